@@ -171,6 +171,9 @@ func (pl *placement) become(ctx context.Context, image *controller.Image, sweep 
 // left are those that do not belong here any more.
 func (pl *placement) topic(ctx context.Context, image *controller.Image, t *controller.Topic, was *running, sameDefaults bool, logs func() map[string]bool) (is *running, left []partition.Ref, err error) {
 	mirror, _ := image.Object(linkapi.MirrorKind, t.ID.String())
+	if restoring, ok := image.Object(controller.TierRestoringKind, t.ID.Hex()); ok {
+		mirror = restoring // the store is its source for now
+	}
 	if was != nil && was.topic == t && was.whole && sameDefaults && was.mirror == mirror.Version {
 		return was, nil, nil
 	}

@@ -118,7 +118,7 @@ func (m *machine) decide(request any, in Input) []Result {
 	case CreateTopics:
 		return m.createTopics(q, in)
 	case DeleteTopics:
-		return m.deleteTopics(q)
+		return m.deleteTopics(q, in)
 	case CreatePartitions:
 		return m.createPartitions(q, in)
 	case MoveReplicas:

@@ -16,10 +16,12 @@ import (
 const (
 	// TierTopicKind marks a topic that was ever tiered. It outlives the topic until the store is purged.
 	TierTopicKind = "tier-topic"
-	// TierRestoredKind has the state that each partition of a restored topic starts from.
+	// TierRestoredKind has the state that each partition starts from, if an earlier release has restored the topic.
 	TierRestoredKind = "tier-restored"
 	// TierRestoringKind marks a topic whose leaders are reading it back from the store. It takes no other writes.
 	TierRestoringKind = "tier-restoring"
+	// TierDeletedKind has a DeletedTopic until its backup is purged.
+	TierDeletedKind = "tier-deleted"
 )
 
 const remoteStorageEnable = "remote.storage.enable"
@@ -59,7 +61,7 @@ func enableTiering[T interface{ tiered() bool }](ctx context.Context, r Ref, val
 // TierKind is the kind of the objects that tiered storage keeps for the cluster.
 const TierKind = "tier"
 
-// TierRestoreTime names the object of TierKind with the time of the last restore, in µs.
+// TierRestoreTime names the object of TierKind with the time of an earlier release's restore, in µs.
 const TierRestoreTime = "restore-time"
 
 // RestoredFromTierMicros is that time, or 0.

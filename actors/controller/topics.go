@@ -216,7 +216,7 @@ func (m *machine) checkReplicas(replicas []int32, factor int) error {
 	return nil
 }
 
-func (m *machine) deleteTopics(q DeleteTopics) []Result {
+func (m *machine) deleteTopics(q DeleteTopics, in Input) []Result {
 	results := make([]Result, len(q.Topics))
 	names := twice(q.Topics, func(t TopicRef) string {
 		if t.Name != "" {
@@ -246,6 +246,7 @@ func (m *machine) deleteTopics(q DeleteTopics) []Result {
 	for _, r := range results {
 		if r.Err == nil && r.Topic != nil {
 			m.stage(change{Gone: &topicGone{r.Topic.Name, r.Topic.ID}})
+			m.rememberDeleted(r.Topic, in)
 		}
 	}
 	return results

@@ -205,7 +205,7 @@ func (s *shared) emptyState() *partitionlog.State {
 	return partitionlog.New()
 }
 
-// seed makes a new log continue a restored tier. Every founder does the same, as if all had
+// seed makes a new log continue a tier that an earlier release has restored. Every founder does the same, as if all had
 // installed one snapshot; a replica that comes later gets it from the leader.
 func (p *part) seed(log *persistence.Log) error {
 	h := p.Restored

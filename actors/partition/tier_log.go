@@ -57,11 +57,10 @@ func (l TierLog) Usage() (u tiered.Usage) {
 // Uploadable is the offset below which the copy lag and open transactions allow uploads. It may wait for the disk.
 func (l TierLog) Uploadable(now time.Time) (record.Offset, error) {
 	p, stable := l.ref.p, l.ref.LastStable()
-	lag := p.config.Load().copyLag()
-	if lag.Age == 0 || lag.Bytes == 0 {
+	if !l.Delayed() {
 		return stable, nil
 	}
-	return p.index.Load().Retain(p.log.Load(), lag, stable, now.UnixMilli())
+	return p.index.Load().Retain(p.log.Load(), p.config.Load().copyLag(), stable, now.UnixMilli())
 }
 
 // Retention is the tier's share of the topic's retention.

@@ -111,6 +111,11 @@ func (r Ref) abortedByMarkers(from, to record.Offset, wait bool) ([]partitionlog
 	if from >= local || r.p.head.Load() == nil {
 		return list, nil
 	}
+	// The tier decides about its own records: an old copy of the log may have aborted what was committed.
+	for i := range list {
+		list[i].First = max(list[i].First, local)
+	}
+	list = slices.DeleteFunc(list, func(a partitionlog.Aborted) bool { return a.First >= to })
 	err := r.withTier(r.p.life, from, wait, func(t tiered.Reader, _ tiered.Head) error {
 		remote, err := t.Aborted(from, min(to, local))
 		for _, a := range remote {

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/sluicehq/sluice/internal/tiered"
@@ -33,9 +34,11 @@ func (s *shared) awaitsTier() bool {
 	return s.startedOver.Load() && s.config.Load().Tiering.Enabled && s.config.Load().Mirror == NotMirror
 }
 
-// resume implements tiered.LostLog.Resume.
-func (c *core) resume(head tiered.Head, done func(tiered.Head, error)) {
-	gap, err := fillGaps(c.next, nil, head.End)
+// resume makes head the tier of a log that ends at end, and skips the offsets up to next. The
+// records that the log has are deleted, so the tier must have them.
+func (c *core) resume(end record.Offset, head tiered.Head, next record.Offset, done func(tiered.Head, error)) {
+	next = max(next, head.End, end)
+	gap, err := fillGaps(end, nil, next)
 	if err != nil {
 		done(head, err)
 		return
@@ -44,24 +47,32 @@ func (c *core) resume(head tiered.Head, done func(tiered.Head, error)) {
 	for _, blank := range gap {
 		entries = append(entries, blank)
 	}
-	settled := c.awaitsTier() && c.knowsHead() && c.next == c.view.hw && c.next <= head.End && len(c.heads)+len(c.trims) == 0
-	if !settled || uint64(head.Term) != c.term || c.member.Propose(append(entries, head.Append(nil))...) != nil {
+	// The tier has the outcome of the transactions that are open here.
+	entries = append(entries, binary.BigEndian.AppendUint64([]byte{forgetEntry}, uint64(next)), head.Append(nil))
+	settled := c.knowsHead() && c.next == end && c.view.hw == end && len(c.heads)+len(c.trims) == 0
+	if !settled || uint64(head.Term) != c.term || !head.After(c.tierHead()) || c.member.Propose(entries...) != nil {
 		done(head, fmt.Errorf("%s: %w", c.id, ErrNotLeader))
 		return
 	}
-	c.next, c.heads = head.End, append(c.heads, headProposal{head, done})
+	c.next, c.heads = next, append(c.heads, headProposal{head, done})
 }
 
-// Lost reports that the partition has started over, and waits for tiered.Tier.Resume.
+// Lost reports that the partition has started over, and waits for ContinueFrom.
 func (l TierLog) Lost() bool { return l.ref.p.awaitsTier() }
 
-// Resume implements tiered.LostLog.
-func (l TierLog) Resume(ctx context.Context, head tiered.Head) error {
-	_, err := askActor(ctx, l.ref, func(a *Actor, done func(tiered.Head, error)) { a.core.resume(head, done) })
+// ContinueFrom makes a log that ends at end continue a tier that has all its records, at offset
+// next. head.Term must be the current term, and above that of the log's own Head.
+func (l TierLog) ContinueFrom(ctx context.Context, end record.Offset, head tiered.Head, next record.Offset) error {
+	_, err := askActor(ctx, l.ref, func(a *Actor, done func(tiered.Head, error)) { a.core.resume(end, head, next, done) })
 	return err
 }
 
-// RaiseTerm implements tiered.LostLog.
+// Resume is ContinueFrom without a gap.
+func (l TierLog) Resume(ctx context.Context, head tiered.Head) error {
+	return l.ContinueFrom(ctx, l.ref.HighWatermark(), head, head.End)
+}
+
+// RaiseTerm begins an election above term. It always fails, as the caller no longer leads.
 func (l TierLog) RaiseTerm(ctx context.Context, term uint32) error {
 	_, err := askActor(ctx, l.ref, func(a *Actor, done func(struct{}, error)) {
 		done(struct{}{}, a.core.member.RaiseTerm(uint64(term)))

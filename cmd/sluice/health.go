@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/container"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 )
@@ -62,6 +63,9 @@ A probe that restarts the node or takes its clients away should pass --ready.`,
 				fmt.Fprintln(out, "ready")
 			case r.Ready:
 				fmt.Fprintln(out, "ready, but not healthy")
+			}
+			if !*onlyReady && !*inContainer {
+				cluster.WriteRestorePoint(ctx, out, c)
 			}
 			for _, why := range r.Reasons {
 				word := "warning"

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
@@ -14,7 +16,7 @@ import (
 func newRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore {FILE... DIR | --from-tier}",
-		Short: "Restore a backup into a new data directory, or topics from the tier",
+		Short: "Restore a backup into a new data directory, or a cluster from the tier",
 		Long: `Restores the backup FILE ("-" for standard input) into DIR, which must be new or empty. A
 truncated or damaged backup is refused with exit code 74. Run it as the node's user, then
 start the node under its old name. Of several backups of the node it takes the newest.
@@ -34,24 +36,32 @@ when one moved between two backups. It exits with 1 if something is missing.
 An encrypted backup needs its key file, and the new directory is encrypted with that file's
 active key. --encrypt and --decrypt convert between plain and encrypted data.
 
---from-tier needs no backup. Start empty nodes with the lost cluster's --tier, and run it
-before any client connects: it creates the topics with their configs, tiered records and group
-offsets, and exits with 1 if the store has lost something. The files of the old cluster are only
-read, until --take-over-tier lets the new one delete them.`,
+--from-tier needs no file. Start nodes with the lost cluster's --tier, empty or from older
+disks: it takes the newest of both, reports what is lost or unknown, and exits with 1 if
+something is known to be lost. Beside a running original it is a rehearsal. With --topics it
+restores those into a running cluster, also deleted ones. The old cluster's files are only
+read, until --take-over-tier lets the new one delete them. See docs/operate/recover.md.`,
 		Example: `  sluice restore /backups/n1.backup /var/lib/sluice
-  sluice restore --check /backups/n1.backup /backups/n2.backup /backups/n3.backup`,
+  sluice restore --check /backups/n1.backup /backups/n2.backup /backups/n3.backup
+  sluice restore --from-tier
+  sluice restore --from-tier --topics orders`,
 	}
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)
 	dryRun := cmd.Flags().Bool("dry-run", false, "only verify the backup's checksums, without DIR; for the tier, only say what would happen")
 	check := cmd.Flags().Bool("check", false, "take the arguments as the backups of all nodes of a cluster, and name what they lack")
-	fromTier := cmd.Flags().Bool("from-tier", false, "restore topics from the tier of the running node that --server names")
+	fromTier := cmd.Flags().Bool("from-tier", false, "restore from the tier of the running node that --server names")
 	source := cmd.Flags().String("source", "", "with --from-tier, the cluster's directory in the store, if there are several")
-	takeOver := cmd.Flags().Bool("take-over-tier", false, "let the restored cluster delete the tiered files that it has inherited; no other cluster may still use them")
+	takeOver := cmd.Flags().Bool("take-over-tier", false, "let the restored cluster delete the tiered files that it has inherited; refused while the original runs")
+	topics := cmd.Flags().StringSlice("topics", nil, "with --from-tier, restore only these topics, by name or id, into the running cluster")
+	acceptLoss := cmd.Flags().Bool("accept-loss", false, "with --from-tier or --take-over-tier, go on although the store has records that the cluster will lack")
 	yes := cmd.Flags().Bool("yes", false, "confirm --take-over-tier")
 	client := nodeflags.WithServer(cmd)
 	cmd.MarkFlagsMutuallyExclusive("from-tier", "take-over-tier", "check")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("topics") && (!*fromTier || len(*topics) == 0) {
+			return errors.New("--topics needs --from-tier and at least one topic; for a topic in a backup file, see docs/operate/recover.md#bring-back-a-deleted-topic")
+		}
 		if *fromTier || *takeOver {
 			return cobra.ExactArgs(0)(cmd, args)
 		}
@@ -62,6 +72,7 @@ read, until --take-over-tier lets the new one delete them.`,
 	cmd.Flags().BoolVar(&o.Encrypt, "encrypt", false, "restore a plain backup into an encrypted data directory")
 	cmd.Flags().BoolVar(&o.Decrypt, "decrypt", false, "restore into a plain data directory although a key file is given")
 	cmd.Flags().BoolVar(&o.KeepOffsets, "keep-offsets", false, "leave no offset gap; only for a standalone node that accepted no writes after the backup, or a tier that has every record")
+	cmd.MarkFlagsMutuallyExclusive("rehearse", "take-over-tier")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *fromTier || *takeOver {
 			c, err := client()
@@ -69,9 +80,11 @@ read, until --take-over-tier lets the new one delete them.`,
 			case err != nil:
 				return err
 			case *takeOver:
-				return cluster.TakeOverTier(cmd, c, *form, *yes, *dryRun)
+				return cluster.TakeOverTier(cmd, c, *form, admin.TierTakeOver{Confirm: *yes && !*dryRun, AcceptLoss: *acceptLoss}, *dryRun)
 			}
-			return cluster.RestoreFromTier(cmd, c, *form, admin.TierRestore{Source: *source, DryRun: *dryRun, KeepOffsets: o.KeepOffsets})
+			return cluster.RestoreFromTier(cmd, c, *form, admin.TierRestore{
+				Source: *source, DryRun: *dryRun, KeepOffsets: o.KeepOffsets, Topics: *topics, Rehearse: o.Rehearse, AcceptLoss: *acceptLoss,
+			})
 		}
 		if *check {
 			return datadir.CheckBackups(cmd, *form, args)

@@ -50,7 +50,7 @@ if that file exists and --settings is not given.`,
 		"cluster-previous", "cluster-previous-routes", "cluster-previous-key", "tls-cert", "tls-key", "tls-client-auth", "tls-ca", "tls-crl",
 		"fleet", "broker-id", "rack", "auto-create-topics", "num-partitions", "default-replication-factor", "replication-factor-clamp",
 		"group-initial-rebalance-delay", "offsets-topic-num-partitions", "transaction-state-log-num-partitions", "broker-configs", "sasl-mechanisms", "initial-users", "acls", "super-users", "flush", "drain",
-		"tier", "tier-interval", "tier-scrub-interval", "tier-compression", "tier-principal", "tier-keytab",
+		"tier", "tier-backup", "tier-backup-grace", "tier-interval", "tier-scrub-interval", "tier-compression", "tier-principal", "tier-keytab",
 		"registry", "schema-registry", "schema-registry-ca",
 		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "zero-copy-fetch", "partition-metrics", "scrub-interval", "scrub-rate", "allow-exec", "allow-chaos", "insecure-public", "log-level")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -95,6 +95,7 @@ var kinds = []Kind{
 	{Name: "tier", Scope: Local, Secret: true},
 	{Name: "tier-topic", Scope: Local},
 	{Name: "tier-restored", Scope: Local},
+	{Name: "tier-deleted", Scope: Local}, // the catalog lists them beside the topics
 	{Name: "tier-restoring", Scope: Local},
 }
 

@@ -24,6 +24,7 @@ var exemptions = map[string][]string{
 		"actors/source/internal/java defaultTimeout",
 		"runtime/internal/link syncTimeout",
 		"runtime/internal/peerhttp headerTimeout",
+		"runtime/internal/tiering workTimeout",
 		"runtime/node electionWait",
 		"topologies/kinds hdfs.retryInterval",
 		"topologies/kinds query.timeout",

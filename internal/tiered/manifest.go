@@ -64,12 +64,22 @@ type Manifest struct {
 	Sequence      uint32        `json:"sequence,omitempty"`
 	Written       int64         `json:"written,omitempty"` // ms
 	HighWatermark record.Offset `json:"highWatermark,omitempty"`
+	// Last is its last batch with records or a marker. Earlier releases do not write it.
+	Last *BatchID `json:"last,omitempty"`
 }
 
 // pageObjects is how many objects move to a page at once, which keeps each new manifest small.
 const pageObjects = 256
 
 func (m *Manifest) extents() []Extent { return slices.Concat(m.Pages, m.Objects) }
+
+// last is Last, or what is known of it.
+func (m *Manifest) last() BatchID {
+	if m.Last != nil {
+		return *m.Last
+	}
+	return BatchID{End: summarize(m.extents()).End}
+}
 
 func (m *Manifest) memory() int64 { return 256 + 80*int64(len(m.Pages)+len(m.Objects)) }
 

@@ -36,10 +36,19 @@ type Partition struct {
 	Name    string // for errors
 	TopicID [16]byte
 	Index   int32
+	// Backup selects the copy of its local log, which only a restore reads.
+	Backup bool
 }
 
+// BackupSuffix follows the index in the name of a backup's directory.
+const BackupSuffix = ".backup"
+
 func (p Partition) dir(in IncarnationID) string {
-	return fmt.Sprintf("%s/%x/%d", in, p.TopicID, p.Index)
+	dir := fmt.Sprintf("%s/%x/%d", in, p.TopicID, p.Index)
+	if p.Backup {
+		dir += BackupSuffix
+	}
+	return dir
 }
 
 // files are the files of one lineage of a partition.

@@ -65,7 +65,8 @@ func (f files) objectFramer(id FileID) (framer, error) {
 }
 
 // buildObject appends to buf an object with at most limit bytes of the batches in [from, to).
-func (f files) buildObject(buf []byte, id FileID, log Log, from, to record.Offset, limit int64) (_ []byte, o Extent, err error) {
+// It sets last, unless they are only a gap.
+func (f files) buildObject(buf []byte, id FileID, log Log, from, to record.Offset, limit int64, last *BatchID) (_ []byte, o Extent, err error) {
 	o = Extent{ID: id, Span: Span{First: from, End: from, MaxTime: -1}}
 	frames, err := f.objectFramer(id)
 	if err != nil {
@@ -88,6 +89,9 @@ func (f files) buildObject(buf []byte, id FileID, log Log, from, to record.Offse
 			b.End, b.MaxTime = batch.LastOffset()+1, max(b.MaxTime, batch.MaxTimestamp())
 			if batch.MaxTimestamp() < 0 {
 				o.Age = time.Now().UnixMilli()
+			}
+			if !IsGap(batch) {
+				*last = IDOf(batch)
 			}
 			if batch.Codec() == record.None {
 				uncompressed += int64(len(batch))

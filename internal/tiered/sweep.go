@@ -1,11 +1,9 @@
 package tiered
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/task"
@@ -87,6 +85,8 @@ func (r Reader) compare(m *Manifest) (found Findings, others map[string]FileID, 
 			if lineage, id, _ := parseName(in.ID, file.Name); lineage == r.lineage {
 				name := dir + "/" + file.Name
 				others[name], sizes[name] = id, file.Size
+			} else if lineage != 0 && r.Backup { // of an earlier generation, whose terms say nothing
+				others[dir+"/"+file.Name] = FileID{Incarnation: in.ID}
 			} else if lineage != 0 && path.Ext(file.Name) == ".records" {
 				found.Abandoned++
 			}
@@ -105,18 +105,7 @@ func (r Reader) compare(m *Manifest) (found Findings, others map[string]FileID, 
 
 // DeleteAll deletes files, several at a time.
 func (t *Tier) DeleteAll(ctx context.Context, names []string) error {
-	for chunk := range slices.Chunk(names, parallelDeletes) {
-		var all task.Group
-		errs := make([]error, len(chunk))
-		for i, name := range chunk {
-			all.Start(func() { errs[i] = t.Delete(ctx, name) })
-		}
-		all.Wait()
-		if err := cmp.Or(errs...); err != nil {
-			return err
-		}
-	}
-	return nil
+	return task.Each(names, parallelDeletes, func(_ int, name string) error { return t.Delete(ctx, name) })
 }
 
 // Purge deletes dir and all below it. It stops if confirm, which it calls after each listing, returns an error.

@@ -31,7 +31,7 @@ func TestAKillAtAnyStepLosesAndLeaksNothing(t *testing.T) {
 		f.restart()
 		h := f.leader.Head
 		f.wantRecords(h.Start, h.End)
-		if found, err := f.tier.Find(t.Context(), orders, f.tier.Settings().Incarnations, h.End); err != nil || found.End < h.End || found.Problem != "" {
+		if found, err := f.tier.Find(t.Context(), orders, []IncarnationID{1}); err != nil || found.End < h.End || found.Problem != "" {
 			t.Fatalf("step %d: a restore finds %+v, %q, %v; want all up to %d", step, found.Span, found.Problem, err, h.End)
 		}
 		f.must(f.upload(8))

@@ -37,8 +37,10 @@ type Leader struct {
 var (
 	// ErrNotProposed matches the errors of Log.Commit after which the Head will never be committed.
 	ErrNotProposed = errors.New("not proposed")
-	// ErrForked says that the cluster runs on an old copy of its disks, and needs a new Incarnation.
+	// ErrForked says that the log is an old copy. It must continue from the store, or write to a new Incarnation.
 	ErrForked = errors.New("the tier has records that the partition's log lacks")
+
+	errLeaderChanged = errors.New("the leader has changed")
 )
 
 // cleanupTimeout bounds the deletions of a leader that was deposed.
@@ -97,7 +99,7 @@ func (w *Writer) load() error {
 	if err != nil {
 		return w.unavailable(Span{First: w.head.Start, End: w.head.End}, err)
 	}
-	if found.id != w.head.Manifest {
+	if found.id != w.head.Manifest || found.End > w.head.End {
 		return w.adopt(found)
 	}
 	w.current = found.Manifest
@@ -113,6 +115,7 @@ func (w *Writer) checkEmpty() error {
 	switch {
 	case err != nil && !lost(err):
 		return err
+	case found.id == w.head.Manifest:
 	case found.Manifest != nil && (found.Sequence > w.head.Sequence+1 || found.End > w.leader.HighWatermark):
 		return w.forked() // more than an upload that was not committed
 	}
@@ -124,7 +127,7 @@ func (w *Writer) checkEmpty() error {
 func (w *Writer) forked() error {
 	now, err := w.log.Confirm(w.ctx)
 	if err == nil && now.Term != w.leader.Term {
-		err = errors.New("the leader has changed")
+		err = errLeaderChanged
 	}
 	return cmp.Or(err, ErrForked)
 }
@@ -142,7 +145,7 @@ func (w *Writer) adopt(found located) error {
 
 // truncate publishes m without the objects that reach beyond end.
 func (w *Writer) truncate(m Manifest, end record.Offset) error {
-	m.End, m.Bytes = end, 0
+	m.End, m.Bytes, m.Last = end, 0, nil
 	err := w.walk(&m, selection{from: m.Start, to: end}, func(o Extent) error {
 		if o.End > end {
 			m.End = o.First
@@ -219,14 +222,24 @@ func (w *Writer) Upload(to record.Offset, limit int64, buf []byte) error {
 	if m.End < w.leader.LocalStart {
 		return fmt.Errorf("offsets %d to %d are neither tiered nor local; to go on without them, trim the partition to %d", m.End, w.leader.LocalStart-1, w.leader.LocalStart)
 	}
-	data, o, err := w.buildObject(buf[:0], w.newID(w.leader.Term), w.log, m.End, to, limit)
+	m, added, err := w.extend(m, to, limit, buf)
+	if err != nil {
+		return err
+	}
+	return w.publish(m, added...)
+}
+
+// extend uploads the object that follows m, and returns m with it, and the new files.
+func (w *Writer) extend(m Manifest, to record.Offset, limit int64, buf []byte) (_ Manifest, added []string, err error) {
+	m.Last = new(m.last())
+	data, o, err := w.buildObject(buf[:0], w.newID(w.leader.Term), w.log, m.End, to, limit, m.Last)
 	if err == nil {
 		err = throttle(w.ctx, w.tier.copyRate, len(data))
 	}
 	if err != nil {
-		return err
+		return m, nil, err
 	}
-	added := []string{w.objectName(o)}
+	added = []string{w.objectName(o)}
 	// The store has checked the bytes as they arrived. The footer shows that the object can be read, to its end.
 	if err = w.tier.put(w.ctx, added[0], data); err == nil {
 		_, err = w.footer(o)
@@ -242,9 +255,9 @@ func (w *Writer) Upload(to record.Offset, limit int64, buf []byte) error {
 	}
 	if err != nil {
 		w.discard(added...)
-		return fmt.Errorf("upload offsets %d to %d: %w", o.First, o.End-1, err)
+		return m, nil, fmt.Errorf("upload offsets %d to %d: %w", o.First, o.End-1, err)
 	}
-	return w.publish(m, added...)
+	return m, added, nil
 }
 
 // Retention says which objects have expired.

@@ -30,7 +30,7 @@ type Unfence struct {
 func (q Unfence) check(fence Fence) error {
 	var next string
 	switch {
-	case fence.By == "tier":
+	case fence.By == "tier" && fence.Kind != lineage.Restoring: // that one also waits for a store which is gone
 		next = "the tier has set this fence, so run sluice restore --from-tier, or sluice restore --take-over-tier"
 	case fence.By == broker.RehearsalFence().By:
 		next = "a rehearsal cannot become the cluster, so restore again without --rehearse"

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/tiering"
 )
 
@@ -52,6 +53,19 @@ func tierRoutes(tier *tiering.Service) []route {
 	}
 }
 
+// tierForPeers adds what only nodes may ask.
+func tierForPeers(tier *tiering.Service, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var q tiering.PeerRequest
+		if caller, _ := httpauth.ForwardedCaller(r); r.URL.Path != tiering.PeerPath || caller.Principal != peerhttp.AsNode.Principal {
+			next.ServeHTTP(w, r)
+		} else if read(w, r, &q) {
+			report, err := tier.ServePeer(r.Context(), q)
+			concludeTier(w, report, err)
+		}
+	})
+}
+
 func concludeTier(w http.ResponseWriter, v any, err error) {
 	if errors.Is(err, tiering.ErrRefused) || errors.Is(err, encryption.ErrKey) {
 		err = &remoteError{err.Error(), ErrBadConfig}
@@ -89,6 +103,7 @@ var (
 	tierLag        = desc("sluice_tier_upload_lag_seconds", "The longest that a partition led by this node has had records to upload without uploading any.", "node")
 	tierFailing    = desc("sluice_tier_failing", "Partitions, and steps for the whole cluster, whose last change in the tier has failed.", "node")
 	tierUnreadable = desc("sluice_tier_unreadable", "1 if tiered objects are missing, or a read has failed within the last minute.", "node")
+	tierPointAge   = desc("sluice_tier_restore_point_age_seconds", "Age of the last complete restore point in the tier.", "node")
 	topicTiered    = desc("sluice_topic_tiered_bytes", "Bytes in the tier, before its compression, of the topic's partitions that this node leads.", "node", "topic")
 	topicUploadLag = desc("sluice_topic_upload_lag_bytes", "Bytes not yet in the tier of the topic's partitions that this node leads.", "node", "topic")
 )
@@ -105,4 +120,7 @@ func (m meter) tier(node string, s *TierStatus) {
 	m.gauge(tierLag, s.LagSeconds, node)
 	m.gauge(tierFailing, float64(s.Failing), node)
 	m.gauge(tierUnreadable, truth(s.Unreadable), node)
+	if s.RestorePointAgeSeconds > 0 {
+		m.gauge(tierPointAge, s.RestorePointAgeSeconds, node)
+	}
 }

@@ -12,6 +12,9 @@ type Tier struct {
 	Compress          bool
 	Interval          time.Duration // 0: the default
 	ScrubInterval     time.Duration // 0: no scrub
+	// Backup keeps the whole cluster in the store, and a deleted topic for BackupGrace.
+	Backup      bool
+	BackupGrace time.Duration
 }
 
 func tierCompression(n *Node, text string) error {

@@ -98,6 +98,9 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := ks.tiering.Admit(ctx); err != nil {
+		return err
+	}
 	ks.cluster.caughtUp.Store(true)
 	if err := ks.security.storeInitialUsers(ctx, b.Controller()); err != nil {
 		return err

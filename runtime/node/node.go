@@ -57,6 +57,8 @@ type Node struct {
 
 	scrub      *scrubService
 	background background
+	// uploads outlast the agents and the clients, whose last records they take.
+	uploads background
 }
 
 // base is what all services share. It does not change after Open.
@@ -151,7 +153,8 @@ func Open(o Options) (*Node, error) {
 		return nil, errors.Join(err, store.Close())
 	}
 	n.access.Audit = n.audit
-	n.background.services = []startFunc{n.monitorHealth, n.followFence, n.startAfterRestore, n.scrub.start, n.tiering.Start, n.tiering.StartScrub, n.links.Start, n.schemas.start}
+	n.uploads.services = []startFunc{n.tiering.Start}
+	n.background.services = []startFunc{n.monitorHealth, n.followFence, n.startAfterRestore, n.scrub.start, n.tiering.StartScrub, n.links.Start, n.schemas.start}
 	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {
 		store.EnableZeroCopy()
 	}
@@ -189,6 +192,7 @@ func (n *Node) Serve(ctx context.Context) error {
 		}
 	}
 	n.waiting.Store(nil)
+	n.uploads.start()
 	n.background.start()
 	n.recordOwner()
 	return nil

@@ -10,18 +10,21 @@ import (
 )
 
 // Stop ends the node: sources first, then the sinks deliver what they can until
-// ctx ends, then clients have their answers, then the store is closed.
+// ctx ends, then clients have their answers, then the tier gets the rest, then the store is closed.
 func (n *Node) Stop(ctx context.Context) error {
 	n.faults.Close() // a paused actor could not stop, nor a failing sink drain
+	n.tiering.BeginDrain()
 	unlock := n.refuseChanges()
 	defer unlock()
 	n.deadLetters.Close()
 	n.background.stop()
 	n.certs.Close()
 	n.stopAgents(ctx)
+	n.drainTier(ctx)
 	n.recordOwner()
 	b := n.Broker()
 	closed := n.closeKafka(context.WithoutCancel(ctx))
+	n.uploads.stop()
 	if b != nil {
 		b.Stop()
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -31,6 +32,9 @@ func openTierStore(c config.Tier) (tiered.Store, error) {
 // checkTier finds the mistakes that need no request: a node starts while its store is down.
 func checkTier(c config.Node) error {
 	if c.Tier.URL == "" {
+		if c.Tier.Backup {
+			return errors.New("--tier-backup needs a store: name it in --tier")
+		}
 		if strings.EqualFold(c.Kafka.Configs["remote.log.storage.system.enable"], "true") {
 			return errors.New("remote.log.storage.system.enable needs a store: name it in --tier")
 		}
@@ -57,6 +61,7 @@ func newTiering(ks *kafkaService) (*tiering.Service, error) {
 	return tiering.New(tiering.Options{
 		Options:  tiered.Options{Store: store, Log: ks.opt.Log, CacheBytes: max(budget/8, 16<<20), Compress: c.Tier.Compress},
 		Interval: max(period.TierUpload.Of(cmp.Or(c.Tier.Interval, period.TierUpload.Default)), time.Second), UploadBytes: max(budget/4, 4<<20),
+		URL: c.Tier.URL, Backup: c.Tier.Backup, Grace: c.Tier.BackupGrace, Dir: c.Dir, Peers: ks.peers,
 		ScrubInterval: c.Tier.ScrubInterval, ScrubRate: c.Scrub.WithDefaults().Rate,
 		Disk: ks.store, Tree: ks.tree, Broker: ks.cluster.Broker, Client: ks.LocalClients().ForNode, Keys: ks.opt.keys,
 	}), nil
@@ -71,9 +76,25 @@ func (ks *kafkaService) tierWarnings() (reasons []admin.Reason) {
 		warnings = status.Warnings
 	} else if image := ks.cluster.metadata(); image != nil && image.Enabled(controller.FeatureTiering) && slices.ContainsFunc(image.Topics(), (*controller.Topic).Tiered) {
 		warnings = []string{"the cluster has tiered topics, which this node can neither upload nor read in full: restart it with --tier"}
+	} else if image != nil && image.BackedUp() {
+		warnings = []string{"the cluster has a backup in a tier, which this node cannot keep up to date: restart it with --tier"}
 	}
 	for _, text := range warnings {
 		reasons = append(reasons, admin.Reason{Part: "store", State: agent.Running, Reason: topologies.Redact(text)})
 	}
 	return reasons
+}
+
+// drainTier closes the Kafka ports, and then uploads the rest.
+func (ks *kafkaService) drainTier(ctx context.Context) {
+	s := ks.served.Load()
+	if ks.tiering == nil || s == nil {
+		return
+	}
+	answered, cancel := context.WithTimeout(context.WithoutCancel(ctx), answersMax)
+	defer cancel()
+	for _, server := range s.kafka {
+		_ = server.Close(answered) // it fails only for clients that were too slow
+	}
+	ks.tiering.Drain(ctx)
 }

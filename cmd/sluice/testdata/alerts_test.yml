@@ -71,6 +71,8 @@ tests:
       - {series: 'sluice_tier_upload_lag_seconds{node="ok"}', values: 300x60}
       - {series: 'sluice_topic_upload_lag_bytes{topic="t"}', values: 2000000000+60000000x60}
       - {series: 'sluice_topic_upload_lag_bytes{topic="ok"}', values: 2000000000x60}
+      - {series: 'sluice_tier_restore_point_age_seconds{node="n1"}', values: 1800+60x60}
+      - {series: 'sluice_tier_restore_point_age_seconds{node="ok"}', values: 300x60}
       - {series: 'sluice_tier_unreadable{node="n1"}', values: 1x60}
       - {series: 'sluice_scrub_damaged_ranges{node="n1"}', values: 1x60}
       - {series: 'sluice_scrub_damaged_ranges{node="repaired"}', values: 1x5 0x54}
@@ -87,6 +89,7 @@ tests:
           - {value: 1, labels: '{alertname="SluiceTierUploadsStalled", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceTierFallingBehind", topic="t"}'}
           - {value: 1, labels: '{alertname="SluiceTierUnreadable", node="n1"}'}
+          - {value: 1, labels: '{alertname="SluiceRestorePointOld", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceStoreNotWritable", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceDiskFillingUp", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceDataDamaged", node="n1"}'}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Group is the progress of a consumer or share group.
@@ -88,4 +89,15 @@ func (g Group) Commit(ctx context.Context, client *kgo.Client) error {
 		return cmp.Or(err, altered.Error())
 	}
 	return kadm.NewClient(client).CommitAllOffsets(ctx, g.Name, offsets)
+}
+
+// RemoveMembers tries to remove the members of a classic group, which an old copy of a cluster
+// remembers. Any others leave when their sessions end.
+func (g Group) RemoveMembers(ctx context.Context, client *kgo.Client) {
+	described, _ := kadm.NewClient(client).DescribeGroups(ctx, g.Name)
+	q := kmsg.LeaveGroupRequest{Group: g.Name}
+	for _, m := range described[g.Name].Members {
+		q.Members = append(q.Members, kmsg.LeaveGroupRequestMember{MemberID: m.MemberID, InstanceID: m.InstanceID})
+	}
+	_, _ = q.RequestWith(ctx, client)
 }

@@ -1,175 +1,212 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
-	"reflect"
+	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/service"
-	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
-// groupsInterval is the most time between two looks at the groups' offsets.
-const groupsInterval = time.Minute
-
-// keeper does what concerns the whole cluster. Every node checks that it has the right store;
-// the controller also writes the catalog and purges.
+// keeper runs what concerns the whole cluster. Each of its passes has a goroutine, which owns the
+// fields that are named after it.
 type keeper struct {
 	*env
-	checks, writes, purges retry
-	checked                int64 // the version of the state
+	guard *guard
+	// publisher is nil unless this node is the controller, and may write.
+	publisher atomic.Pointer[publisher]
 
-	// These are forgotten when the node stops being the controller.
-	written written
-	purger  *purger
+	checks      retry
+	checkedAt   time.Time
+	checkedKeys *[]string
+
+	writes     retry
+	switchedAt time.Time
+	pointWork  *supervise.Work
+
+	purges retry
+	purger *purger
 }
 
-func newKeeper(e *env, run *service.Run) *keeper {
-	k := &keeper{env: e}
+func newKeeper(e *env, g *guard, run *service.Run) *keeper {
+	k := &keeper{env: e, guard: g}
 	k.checks.work = run.Work("finding the cluster in the store")
 	k.writes.work = run.Work("writing the catalog")
+	k.pointWork = run.Work("making a restore point")
 	k.purges.work = run.Work("purging deleted topics")
 	return k
 }
 
-// written is the catalog in the store.
-type written struct {
-	catalog
-	image        *controller.Image
-	keys         string
-	groupsAt, at time.Time
+// leads reports whether this node writes for the whole cluster.
+func (k *keeper) leads(v *view) bool {
+	id := uint64(v.state.current().ID)
+	return v.Controller == k.Broker().Node() && !v.paused() && id != 0 && id == k.writable.Load()
 }
 
-func (k *keeper) pass(ctx context.Context) {
-	image := k.controller().Image()
-	if !image.Enabled(controller.FeatureTiering) {
+func (k *keeper) checkPass(ctx context.Context) {
+	switch v := k.view(); {
+	case v.paused() || !v.Enabled(controller.FeatureTiering):
+		k.writable.Store(0)
+		k.verified.Store(0)
+		k.checks.reset()
+	case k.checks.due():
+		k.checks.note(ctx, errors.Join(k.noteKeys(v), k.check(ctx)), k.Log, "find the cluster in the store")
+	}
+}
+
+// check lets the node upload once the guard has confirmed its store. The controller goes on to ask with each heartbeat.
+func (k *keeper) check(ctx context.Context) (err error) {
+	v := k.view()
+	id := uint64(v.state.current().ID)
+	k.writable.Store(id)
+	switch {
+	case !v.state.Published:
+		k.verified.Store(0)
+	case k.verified.Load() != id:
+		if err = k.guard.confirm(ctx, nil); err == nil {
+			k.verified.Store(id)
+		}
+	case k.leads(v) && time.Since(k.checkedAt) >= k.heartbeatPeriod():
+		if err = k.guard.confirm(ctx, func(seen observation) error { return k.guard.beat(ctx, seen) }); err == nil {
+			k.checkedAt = time.Now()
+		}
+	}
+	switch {
+	case err == nil:
+		return k.incarnate(ctx)
+	case errors.Is(err, catalog.ErrOtherStore) && k.leads(v):
+		return k.changeStore(ctx, v, err)
+	}
+	return err
+}
+
+// changeStore moves a cluster to the store that all its nodes name, unless topics need the old one.
+func (k *keeper) changeStore(ctx context.Context, v *view, missing error) error {
+	switch {
+	case v.hasTieredTopics():
+		return missing
+	case v.progress.Store == k.storeID():
+		return fmt.Errorf("%w. If its content is lost, begin anew with sluice restore --take-over-tier --accept-loss --yes", missing)
+	case !k.allNodes(ctx, func(r PeerReport) bool { return r.Store == k.storeID() }):
+		return missing
+	}
+	return k.forgetStore(ctx)
+}
+
+// forgetStore has the cluster begin anew in the store that its nodes have now.
+func (e *env) forgetStore(ctx context.Context) error {
+	changes := []controller.ObjectChange{remove(reportName)}
+	for _, o := range e.view().Objects(controller.TierDeletedKind) {
+		changes = append(changes, controller.ObjectChange{Kind: o.Kind, Name: o.Name})
+	}
+	return e.alter(ctx, func(s *state) bool {
+		e.Log.Warn("the cluster begins anew in this store; delete its directories in the old one", "directories", idsOf(s.Incarnations))
+		*s = state{version: s.version}
+		return true
+	}, changes...)
+}
+
+// noteKeys tells sluice encryption retire, which reads the data directory, what the catalog needs.
+func (k *keeper) noteKeys(v *view) error {
+	keys := v.progress.Keys
+	if !v.usesStore() {
+		keys = nil
+	}
+	if k.checkedKeys != nil && slices.Equal(keys, *k.checkedKeys) {
+		return nil
+	}
+	if err := tiered.WriteNeededKeys(k.Dir, keys); err != nil {
+		return err
+	}
+	k.checkedKeys = &keys
+	return nil
+}
+
+func (k *keeper) catalogPass(ctx context.Context) {
+	v, p := k.view(), k.publisher.Load()
+	switch {
+	case !k.leads(v):
+		p = nil
+	case p == nil || p.in != v.state.current().ID:
+		p = newPublisher(k.guard, v)
+	}
+	if was := k.publisher.Swap(p); was != nil && was != p {
+		was.retired.Store(true)
+	}
+	if p != nil && v.BackedUp() {
+		k.pointWork.Blocked(p.points.overdue(k.Interval, time.Now()))
+	} else {
+		k.pointWork.Done()
+	}
+	if !k.writes.due() {
 		return
 	}
-	if k.checks.due() {
-		k.checks.note(ctx, k.check(ctx), k.Log, "find the cluster in the store")
+	err := k.switchBackup(ctx, v)
+	if err == nil && p != nil {
+		err = p.publish(ctx, nil)
 	}
-	image = k.controller().Image()
-	s := stateOf(image)
-	if image.Controller != k.Broker().Node() || s.current().ID == 0 || uint64(s.current().ID) != k.writable.Load() {
-		k.written, k.purger = written{}, nil
-		k.writes.reset()
+	k.writes.note(ctx, err, k.Log, "write the catalog")
+}
+
+// switchBackup starts the backup if this node asks for it, and ends it once no node does.
+func (k *keeper) switchBackup(ctx context.Context, v *view) error {
+	if v.paused() || k.Backup == v.BackedUp() || !k.Backup && !k.leads(v) {
+		return nil
+	}
+	if !k.Backup || !v.inUse() {
+		if time.Since(k.switchedAt) < heartbeatMax {
+			return nil
+		}
+		k.switchedAt = time.Now()
+	}
+	if !k.Backup {
+		if !k.allNodes(ctx, func(r PeerReport) bool { return !r.Backup }) {
+			return nil
+		}
+		k.Log.Warn("no node has --tier-backup any more; deleting the backup")
+		return k.controller().AlterObjects(ctx, put(droppedName, true), remove(controller.TierBackup))
+	}
+	if !v.inUse() {
+		// Empty nodes beside another cluster's files may be about to restore it, with read access only.
+		if others, err := k.catalogs.Incarnations(ctx); err != nil || len(others) > 0 {
+			return err
+		}
+	}
+	for _, f := range []controller.Feature{controller.FeatureRecovery, controller.FeatureTiering} {
+		if err := k.controller().Enable(ctx, f); err != nil {
+			return fmt.Errorf("--tier-backup: %w", err)
+		}
+	}
+	return k.controller().AlterObjects(ctx, put(controller.TierBackup, true), remove(droppedName))
+}
+
+func (k *keeper) pointPass(ctx context.Context) {
+	if p := k.publisher.Load(); p != nil && k.view().usesStore() {
+		p.points.pass(ctx)
+	}
+}
+
+func (k *keeper) purgePass(ctx context.Context) {
+	v := k.view()
+	if !k.leads(v) || v.order != nil || v.state.Published && k.verified.Load() != k.writable.Load() {
+		k.purger = nil
 		k.purges.reset()
 		return
 	}
-	if k.writes.due() {
-		k.writes.note(ctx, k.publish(ctx, image, s), k.Log, "write the catalog")
-	}
 	if k.purger == nil {
-		k.purger = &purger{env: k.env, deleted: map[string]purge{}, partitions: map[string]int{}}
+		k.purger = newPurger(k.guard)
 	}
-	if k.purges.due() && s.version == k.checked {
-		k.purges.note(ctx, k.purger.pass(ctx, image, s), k.Log, "purge deleted topics")
+	if k.purges.due() {
+		k.purges.note(ctx, k.purger.pass(ctx, v), k.Log, "purge deleted topics")
 	}
-}
-
-// check keeps a node whose --tier leads elsewhere from uploading: the others would delete
-// their copies of records that they cannot read.
-func (k *keeper) check(ctx context.Context) error {
-	s, err := k.incarnate(ctx, 0)
-	if err != nil {
-		return err
-	}
-	id := s.current().ID
-	k.writable.Store(uint64(id))
-	if !s.Published {
-		k.verified.Store(0)
-	} else if k.verified.Load() != uint64(id) {
-		if err := k.checkStore(ctx, id); err != nil {
-			return err
-		}
-		k.verified.Store(uint64(id))
-	}
-	k.checked = s.version
-	return nil
-}
-
-// topicNamed finds a topic by the hex form of its id.
-func topicNamed(image *controller.Image, name string) (t *controller.Topic, valid bool) {
-	id, err := hex.DecodeString(name)
-	if err != nil || len(id) != len(controller.TopicID{}) {
-		return nil, false
-	}
-	t, _ = image.TopicByID(controller.TopicID(id))
-	return t, true
-}
-
-func usesTier(image *controller.Image) bool {
-	return slices.ContainsFunc(image.Objects(controller.TierTopicKind), func(o controller.Object) bool {
-		t, _ := topicNamed(image, o.Name)
-		return t != nil
-	})
-}
-
-// publish writes the catalog if it has changed.
-func (k *keeper) publish(ctx context.Context, image *controller.Image, s state) error {
-	if !usesTier(image) {
-		k.written = written{}
-		return k.setPublished(ctx, s, false)
-	}
-	if s.version != k.checked {
-		return nil
-	}
-	next, groupsDue := k.written, time.Since(k.written.groupsAt) >= min(k.Interval, groupsInterval)
-	if cipher := k.Disk.Cipher(); cipher != nil {
-		next.keys = cipher.Wrapped().String()
-	}
-	if image == next.image && !groupsDue && next.keys == k.written.keys && s.Published {
-		return nil
-	}
-	next.catalog, next.image = k.catalogOf(image), image
-	next.Groups, next.HighWatermarks = k.written.Groups, k.written.HighWatermarks
-	var stale error
-	if groupsDue || !reflect.DeepEqual(next.Topics, k.written.Topics) { // a name may be another topic's now
-		next.HighWatermarks = k.highWatermarks(ctx, next.Topics)
-		groups, err := k.groups(ctx, image)
-		switch stale = err; {
-		case err == nil:
-			next.Groups, next.groupsAt = groups, time.Now()
-		case k.written.image == nil && s.Published:
-			return err // the stored offsets are better than none
-		}
-	}
-	rewriteDue := time.Since(next.at) > period.TierCatalog.Duration() // somebody may have deleted it
-	period.TierCatalog.FiredOnceIf(rewriteDue && !next.at.IsZero(), next.at)
-	if !s.Published || rewriteDue || next.keys != k.written.keys || !reflect.DeepEqual(next.catalog, k.written.catalog) {
-		next.at = time.Now()
-		if err := k.putCatalog(ctx, next.catalog, func() error { return k.mayPublish(ctx, s) }); err != nil {
-			return err
-		}
-	}
-	k.written = next
-	return errors.Join(stale, k.setPublished(ctx, s, true))
-}
-
-// mayPublish keeps a deposed controller, or one that has lost its store, from replacing the catalog.
-func (k *keeper) mayPublish(ctx context.Context, s state) error {
-	if err := k.controller().CatchUp(ctx); err != nil {
-		return err
-	}
-	switch {
-	case !k.isController():
-		return controller.ErrNotController
-	case s.Published:
-		return k.checkStore(ctx, s.current().ID)
-	}
-	return nil
-}
-
-func (k *keeper) setPublished(ctx context.Context, seen state, published bool) error {
-	_, err := k.alter(ctx, func(s *state) bool {
-		s.Published = published
-		return s.version == seen.version && seen.Published != published
-	})
-	return err
 }
 
 func (k *keeper) describe(status *TierStatus) {
@@ -178,10 +215,21 @@ func (k *keeper) describe(status *TierStatus) {
 			status.Failing++
 		}
 	}
-	switch s := stateOf(k.controller().Image()); {
-	case s.Restoring:
-		status.warn("a restore from the tier is not complete; unless it is running, repeat sluice restore --from-tier")
-	case len(s.borrowed()) > 0:
-		status.warn("this cluster was restored, and deletes nothing that it found in the tier; once no other cluster uses that, see sluice restore --take-over-tier --dry-run")
+	v := k.view()
+	if v.usesStore() && !v.paused() && v.state.current().ID != 0 {
+		if ms := k.guard.point.Load(); ms > 0 {
+			status.RestorePoint = time.UnixMilli(ms).UTC()
+		}
+		since := cmp.Or(status.RestorePoint, time.UnixMicro(v.state.current().Since))
+		status.Backup, status.RestorePointAgeSeconds = v.BackedUp(), max(time.Since(since), time.Millisecond).Seconds()
+	}
+	switch {
+	case v.Fence().Set(): // it speaks for itself
+	case v.state.Restoring || v.order != nil:
+		status.warn("a restore from the tier is not complete; sluice restore --from-tier finishes it")
+	case len(v.state.Unused) > 0:
+		status.warn("the tier keeps records that this cluster lacks: %s; see sluice restore --take-over-tier --dry-run", v.state.Unused[0])
+	case len(v.state.withOwnership(false)) > 0:
+		status.warn("this cluster was restored, and deletes nothing that it found in the tier; once you have checked it, see sluice restore --take-over-tier --dry-run")
 	}
 }

@@ -1,10 +1,14 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -13,49 +17,76 @@ import (
 
 // purger deletes from the store what no partition is left to delete.
 type purger struct {
-	*env
-	deleted    map[string]purge // by topic id
-	partitions map[string]int   // of the ordered topics, when their removed partitions were purged
-	version    int64            // of the state, when its incarnations were purged
+	*guard
+	deleted    map[string]purge           // by topic id
+	partitions map[controller.TopicID]int // of the ordered topics, when their removed partitions were purged
+	version    int64                      // of the state, when its incarnations were purged
+}
+
+func newPurger(g *guard) *purger {
+	return &purger{guard: g, deleted: map[string]purge{}, partitions: map[controller.TopicID]int{}}
 }
 
 // purge is the schedule for a deleted topic. It is purged repeatedly, as uploads may still arrive.
 type purge struct{ first, next time.Time }
 
+// after returns the schedule after a purge, and whether that was the last.
+func (p purge) after(now time.Time) (_ purge, last bool) {
+	p.first = cmp.Or(p.first, now)
+	elapsed := now.Sub(p.first)
+	p.next = now.Add(min(elapsed+time.Second, lateWrites-elapsed))
+	return p, elapsed >= lateWrites
+}
+
 var errInUse = errors.New("it is in use again")
 
-func (p *purger) pass(ctx context.Context, image *controller.Image, s state) error {
-	owned := slices.DeleteFunc(slices.Clone(s.Incarnations), func(in incarnation) bool { return !in.Owned })
-	for _, o := range image.Objects(controller.TierTopicKind) {
-		var err error
-		switch t, _ := topicNamed(image, o.Name); {
-		case t == nil:
-			err = p.deletedTopic(ctx, owned, o.Name)
-		case t.KeepsOrder() && p.partitions[o.Name] != len(t.Partitions):
-			err = p.removedPartitions(ctx, owned, t)
-		}
-		if err != nil {
+// needs reports whether the files of a topic, by the hex form of its id, must stay.
+func (v *view) needs(name string, grace time.Duration, now time.Time) bool {
+	if t, valid := v.topicNamed(name); t != nil || !valid || v.order != nil {
+		return true
+	}
+	var d struct{ At int64 } // of a controller.DeletedTopic
+	o, kept := v.Object(controller.TierDeletedKind, name)
+	return kept && json.Unmarshal(o.Value, &d) == nil && now.Sub(time.UnixMilli(d.At)) < grace
+}
+
+func (p *purger) pass(ctx context.Context, v *view) error {
+	for _, o := range slices.Concat(v.Objects(controller.TierTopicKind), v.Objects(controller.TierDeletedKind)) {
+		if err := p.deletedTopic(ctx, v, o.Name); err != nil {
 			return err
 		}
+	}
+	for _, t := range v.Topics() {
+		if t.KeepsOrder() && v.state.Published && p.partitions[t.ID] != len(t.Partitions) {
+			if err := p.removedPartitions(ctx, v, t); err != nil {
+				return err
+			}
+		}
+	}
+	if _, dropped := v.Object(controller.TierKind, droppedName); dropped {
+		return p.droppedBackup(ctx, v)
 	}
 	// A predecessor's catalog stays until this cluster has its own.
-	if s.version == p.version || s.Restoring || s.Published != usesTier(image) {
+	if v.state.version == p.version || v.state.Restoring || v.state.Published != v.usesStore() {
 		return nil
 	}
-	for _, in := range owned {
-		if err := p.incarnation(ctx, s, in.ID); err != nil && !errors.Is(err, errInUse) {
+	if err := p.confirm(ctx, nil); err != nil {
+		return err
+	}
+	for _, in := range v.owned {
+		if err := p.incarnation(ctx, v, in); err != nil && !errors.Is(err, errInUse) {
 			return err
 		}
 	}
-	p.version = s.version
+	p.version = v.state.version
 	return nil
 }
 
 // unless returns a check that fails if inUse holds for the controller's metadata. This node may have been deposed.
-func (p *purger) unless(ctx context.Context, inUse func(*controller.Image) bool) func() error {
+func (p *purger) unless(ctx context.Context, inUse func(*view) bool) func() error {
 	return func() error {
-		err := p.controller().CatchUp(ctx)
-		if err == nil && inUse(p.controller().Image()) {
+		v, err := p.freshView(ctx)
+		if err == nil && (v.paused() || inUse(v)) {
 			return errInUse
 		}
 		return err
@@ -63,74 +94,87 @@ func (p *purger) unless(ctx context.Context, inUse func(*controller.Image) bool)
 }
 
 func (p *purger) topic(ctx context.Context, in tiered.IncarnationID, name string) error {
-	return p.tier.Purge(ctx, in.String()+"/"+name, p.unless(ctx, func(image *controller.Image) bool {
-		t, _ := topicNamed(image, name)
-		return t != nil
-	}))
+	return p.tier.Purge(ctx, in.String()+"/"+name, p.unless(ctx, func(v *view) bool { return v.needs(name, p.Grace, time.Now()) }))
 }
 
-func (p *purger) deletedTopic(ctx context.Context, owned []incarnation, name string) error {
-	schedule, now := p.deleted[name], time.Now()
-	if now.Before(schedule.next) {
+func (p *purger) deletedTopic(ctx context.Context, v *view, name string) error {
+	now := time.Now()
+	if now.Before(p.deleted[name].next) || v.needs(name, p.Grace, now) {
 		return nil
 	}
-	for _, in := range owned {
-		if err := p.topic(ctx, in.ID, name); err != nil {
+	if err := p.confirm(ctx, nil); err != nil { // an unmounted volume looks purged
+		return err
+	}
+	for _, in := range v.owned {
+		if err := p.topic(ctx, in, name); err != nil {
 			return err
 		}
 	}
-	if schedule.first.IsZero() {
-		schedule.first = now
+	schedule, last := p.deleted[name].after(now)
+	if _, kept := v.Object(controller.TierDeletedKind, name); kept && p.Grace >= lateWrites {
+		last = true
 	}
-	if elapsed := now.Sub(schedule.first); elapsed < lateWrites {
-		p.deleted[name] = purge{schedule.first, now.Add(min(elapsed+time.Second, lateWrites-elapsed))}
+	if !last {
+		p.deleted[name] = schedule
 		return nil
 	}
 	delete(p.deleted, name)
-	if s := stateOf(p.controller().Image()); s.Published { // an unmounted volume looks purged
-		if err := p.checkStore(ctx, s.current().ID); err != nil {
-			return err
-		}
+	var changes []controller.ObjectChange
+	for _, kind := range []string{controller.TierTopicKind, controller.TierRestoredKind, controller.TierDeletedKind} {
+		changes = append(changes, controller.ObjectChange{Kind: kind, Name: name})
 	}
-	delete(p.partitions, name)
-	return p.controller().AlterObjects(ctx,
-		controller.ObjectChange{Kind: controller.TierTopicKind, Name: name}, controller.ObjectChange{Kind: controller.TierRestoredKind, Name: name})
+	return p.controller().AlterObjects(ctx, changes...)
 }
 
-func (p *purger) removedPartitions(ctx context.Context, owned []incarnation, t *controller.Topic) error {
-	for _, in := range owned {
-		dir := in.ID.String() + "/" + t.ID.Hex()
+// partitionDirs purges the directories of a topic's partitions, except while they are in use.
+func (p *purger) partitionDirs(ctx context.Context, v *view, id controller.TopicID, inUse func(v *view, index int, backup bool) bool) error {
+	for _, in := range v.owned {
+		dir := in.String() + "/" + id.Hex()
 		list, err := p.tier.List(ctx, dir)
 		for _, file := range list {
-			if index, _ := strconv.Atoi(file.Name); index >= len(t.Partitions) && err == nil {
-				err = p.tier.Purge(ctx, dir+"/"+file.Name, p.unless(ctx, func(image *controller.Image) bool {
-					now, ok := image.TopicByID(t.ID)
-					return ok && index < len(now.Partitions)
-				}))
+			number, backup := strings.CutSuffix(file.Name, tiered.BackupSuffix)
+			if index, _ := strconv.Atoi(number); err == nil && !inUse(v, index, backup) {
+				err = p.tier.Purge(ctx, dir+"/"+file.Name, p.unless(ctx, func(v *view) bool { return inUse(v, index, backup) }))
 			}
 		}
 		if err != nil {
 			return err
 		}
 	}
-	p.partitions[t.ID.Hex()] = len(t.Partitions)
 	return nil
 }
 
+func (p *purger) removedPartitions(ctx context.Context, v *view, t *controller.Topic) error {
+	err := p.partitionDirs(ctx, v, t.ID, func(v *view, index int, _ bool) bool {
+		now, ok := v.TopicByID(t.ID)
+		return !ok || index < len(now.Partitions)
+	})
+	if err == nil {
+		maps.DeleteFunc(p.partitions, func(id controller.TopicID, _ int) bool {
+			_, exists := v.TopicByID(id)
+			return !exists
+		})
+		p.partitions[t.ID] = len(t.Partitions)
+	}
+	return err
+}
+
+func (p *purger) droppedBackup(ctx context.Context, v *view) error {
+	for _, t := range v.Topics() {
+		if err := p.partitionDirs(ctx, v, t.ID, func(v *view, _ int, backup bool) bool { return !backup || v.BackedUp() }); err != nil {
+			return err
+		}
+	}
+	return p.controller().AlterObjects(ctx, remove(droppedName))
+}
+
 // incarnation deletes the catalogs that describe no cluster, and a predecessor's topics that this one lacks.
-func (p *purger) incarnation(ctx context.Context, s state, in tiered.IncarnationID) error {
-	current := in == s.current().ID
-	if current && s.Published {
+func (p *purger) incarnation(ctx context.Context, v *view, in tiered.IncarnationID) error {
+	current := in == v.state.current().ID
+	if current && v.state.Published {
 		return nil
 	}
-	complete, partial, err := p.catalogs(ctx, in)
-	if err == nil {
-		err = p.unless(ctx, func(image *controller.Image) bool { return current && (usesTier(image) || stateOf(image).Restoring) })()
-	}
-	if err == nil {
-		err = p.deleteCatalogs(ctx, append(complete, partial...))
-	}
-	if err != nil {
+	if err := p.catalogs.Delete(ctx, in, p.unless(ctx, func(v *view) bool { return current && v.usesStore() })); err != nil {
 		return err
 	}
 	list, err := p.tier.List(ctx, in.String())
@@ -138,7 +182,7 @@ func (p *purger) incarnation(ctx context.Context, s state, in tiered.Incarnation
 		return p.tier.Delete(ctx, in.String())
 	}
 	for _, file := range list {
-		if t, valid := topicNamed(p.controller().Image(), file.Name); valid && t == nil && !current && err == nil {
+		if err == nil && !current && !v.needs(file.Name, p.Grace, time.Now()) {
 			err = p.topic(ctx, in, file.Name)
 		}
 	}

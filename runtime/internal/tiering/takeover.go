@@ -1,18 +1,24 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"maps"
 	"slices"
-	"strconv"
+	"time"
 
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
 // TierTakeOver lets a restored cluster delete the files that it has inherited.
 type TierTakeOver struct {
 	// Confirm makes the change; without it the answer only says what it would do.
 	Confirm bool `json:"confirm,omitempty"`
+	// AcceptLoss allows it although the store has something newer, or is lost.
+	AcceptLoss bool `json:"acceptLoss,omitempty"`
 }
 
 // TierTakenOver answers TierTakeOver.
@@ -22,58 +28,129 @@ type TierTakenOver struct {
 	Unused []string `json:"unused,omitempty"`
 }
 
-// TakeOver makes the cluster the owner of all incarnations that it reads.
+// TakeOver makes the cluster the owner of all incarnations that it reads. One that the tier has
+// fenced becomes the newest generation. It is refused while another copy of the cluster runs.
 func (s *Service) TakeOver(ctx context.Context, q TierTakeOver) (taken TierTakenOver, err error) {
-	if err := s.lockRestore(ctx); err != nil {
+	release, err := s.awaitTurn(ctx)
+	if err != nil {
 		return taken, err
 	}
-	defer s.restore.running.Unlock()
-	if err := s.controller().CatchUp(ctx); err != nil {
+	defer release()
+	v, err := s.freshView(ctx)
+	switch f := v.Fence(); {
+	case err != nil:
+		return taken, err
+	case v.state.Restoring || v.order != nil:
+		return taken, refusal("a restore is not complete; sluice restore --from-tier finishes it")
+	case f.Set() && f.By != fenceOwner:
+		return taken, refusal("the cluster is fenced: %s", f.Why)
+	}
+	all, err := s.catalogs.Clusters(ctx)
+	if err != nil {
 		return taken, err
 	}
-	was := stateOf(s.controller().Image())
-	if was.Restoring {
-		return taken, refusal("a restore is not complete; repeat sluice restore --from-tier first")
+	family := v.state.family(all)
+	if v.state.Published && len(family) == 0 {
+		return s.abandonStore(ctx, v, q)
 	}
-	both := tiered.New(s.Options.Options) // the node's own may not be configured yet
-	both.Configure(tiered.Settings{Incarnations: usable(was.Incarnations)})
-	for _, in := range was.borrowed() {
-		unused, err := s.unused(ctx, both, in.ID, was.current().Since/1000)
-		if err != nil {
-			return taken, err
+	sources := v.state.withOwnership(false)
+	for _, c := range family {
+		if v.Fence().Set() && !slices.Contains(sources, c.ID) {
+			sources = append(sources, c.ID)
 		}
-		taken.Sources, taken.Unused = append(taken.Sources, in.ID.String()), append(taken.Unused, unused...)
 	}
-	_, err = s.alter(ctx, func(now *state) bool {
-		for i, in := range now.Incarnations {
-			now.Incarnations[i].Owned = in.Owned || slices.Contains(taken.Sources, in.ID.String())
+	for _, in := range sources {
+		taken.Sources = append(taken.Sources, in.String())
+	}
+	last, _ := object[lastRestore](v.Image, reportName)
+	if q.Confirm {
+		gone := map[tiered.IncarnationID]catalog.Heartbeat{}
+		maps.Copy(gone, last.Heartbeats)
+		if alive, err := s.restores.findAlive(ctx, sources, gone); alive != 0 || err != nil {
+			return taken, cmp.Or(err, refusal("the original is running: it writes to %s. Stop it for good first; a rehearsal needs no take-over", alive))
 		}
-		return q.Confirm && len(taken.Sources) > 0
-	})
-	return taken, err
+	}
+	if taken.Unused, err = s.unused(ctx, v, sources, last); err != nil || !q.Confirm || len(sources) == 0 {
+		return taken, err
+	}
+	if len(taken.Unused) > 0 && !q.AcceptLoss {
+		return taken, refusal("this would delete %s (--dry-run lists all). Restore again into empty nodes to get that, or pass --accept-loss", taken.Unused[0])
+	}
+	return taken, s.own(ctx, v, family)
 }
 
-func (e *env) unused(ctx context.Context, tier *tiered.Tier, in tiered.IncarnationID, restoredAt int64) (unused []string, err error) {
-	topics, err := tier.List(ctx, in.String())
-	for _, dir := range topics {
-		t, valid := topicNamed(e.controller().Image(), dir.Name)
-		if t == nil {
-			if valid {
-				unused = append(unused, fmt.Sprintf("the topic in %s/%s", in, dir.Name))
-			}
-			continue
-		}
-		partitions, err := tier.List(ctx, in.String()+"/"+dir.Name)
+func (e *env) own(ctx context.Context, v *view, replaced family) error {
+	s := stateOf(v.Image)
+	s.setOwned(true)
+	s.Unused = nil
+	if v.Fence().Set() {
+		s.begin(e.Disk.Cipher() != nil, replaced.ids()...)
+	}
+	if err := e.controller().AlterObjects(ctx, s.change(), remove(reportName)); err != nil || !v.Fence().Set() {
+		return err
+	}
+	g := controller.NewGeneration{Cause: lineage.Recovery, Branch: v.lineage.Current().Branch}
+	return e.controller().BeginGeneration(ctx, g, &lineage.Fence{})
+}
+
+// abandonStore is the take-over of a store that has lost the cluster's files.
+func (e *env) abandonStore(ctx context.Context, v *view, q TierTakeOver) (taken TierTakenOver, err error) {
+	switch {
+	case v.hasTieredTopics():
+		return taken, refusal("the store has nothing of this cluster; if it is lost, first switch remote.storage.enable off on all topics")
+	case !q.Confirm || !q.AcceptLoss:
+		return taken, refusal("the store has nothing of this cluster; check --tier, or begin anew in it with --accept-loss --yes")
+	}
+	if err := e.forgetStore(ctx); err != nil {
+		return taken, err
+	}
+	return taken, e.controller().SetFence(ctx, lineage.Fence{})
+}
+
+// unused describes what the sources have and the cluster lacks.
+func (e *env) unused(ctx context.Context, v *view, sources []tiered.IncarnationID, last lastRestore) ([]string, error) {
+	unused, restoredAt := slices.Clone(v.state.Unused), time.UnixMicro(v.state.current().Since)
+	for _, in := range sources {
+		written, err := e.catalogs.Written(ctx, in)
 		if err != nil {
 			return nil, err
 		}
-		for _, dir := range partitions {
-			index, _ := strconv.ParseInt(dir.Name, 10, 32)
-			p := tiered.Partition{Name: t.Name + "-" + dir.Name, TopicID: t.ID, Index: int32(index)}
-			if end, err := tier.Diverged(ctx, p, in, restoredAt); err != nil {
+		// A restore of the whole cluster has compared every partition, and noted what it left.
+		compared := last.Source != "" && slices.Contains(v.state.Replaces, in)
+		seen := restoredAt
+		if in.String() == last.Source {
+			seen = last.Changed
+		}
+		switch {
+		case written.After(seen):
+			addf(&unused, "what another copy of the cluster has written to %s up to %s", in, timestamp(written))
+		case !compared && slices.Contains(idsOf(v.state.Incarnations), in):
+			more, err := e.unusedRecords(ctx, v, in, restoredAt)
+			if err != nil {
+				return nil, err
+			}
+			unused = append(unused, more...)
+		}
+	}
+	return unused, nil
+}
+
+func (e *env) unusedRecords(ctx context.Context, v *view, in tiered.IncarnationID, restoredAt time.Time) (unused []string, err error) {
+	dirs, err := e.tier.List(ctx, in.String())
+	for _, dir := range dirs {
+		t, valid := v.topicNamed(dir.Name)
+		if t == nil {
+			if valid {
+				addf(&unused, "the topic in %s/%s", in, dir.Name)
+			}
+			continue
+		}
+		for index := range int32(len(t.Partitions)) {
+			p := place{t.ID, index}.in(t.Name, false)
+			if end, err := e.tier.Diverged(ctx, p, in, restoredAt.UnixMilli()); err != nil {
 				return nil, err
 			} else if end > 0 {
-				unused = append(unused, fmt.Sprintf("newer records of %s, up to offset %d", p.Name, end-1))
+				addf(&unused, "newer records of %s, up to offset %d", p.Name, end-1)
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"context"
+	"errors"
 	"io"
 	"sync/atomic"
 	"time"
@@ -18,7 +19,11 @@ const requestLimit, slowestUploadBytes = 15 * time.Second, 256 << 10
 type watchedStore struct {
 	tiered.Store
 	run atomic.Pointer[service.Run] // nil before the first
+	// readOnly holds in a rehearsal. Nothing should try a change then, and this makes sure of it.
+	readOnly func() bool
 }
+
+var errReadOnly = errors.New("a rehearsal does not change the store")
 
 func (s *watchedStore) begin(what string, bytes int) (done func()) {
 	run := s.run.Load()
@@ -32,6 +37,9 @@ func (s *watchedStore) begin(what string, bytes int) (done func()) {
 }
 
 func (s *watchedStore) Put(ctx context.Context, name string, data []byte) error {
+	if s.readOnly() {
+		return errReadOnly
+	}
 	defer s.begin("uploading "+name, len(data))()
 	return s.Store.Put(ctx, name, data)
 }
@@ -47,6 +55,9 @@ func (s *watchedStore) List(ctx context.Context, dir string) ([]tiered.File, err
 }
 
 func (s *watchedStore) Delete(ctx context.Context, name string) error {
+	if s.readOnly() {
+		return errReadOnly
+	}
 	defer s.begin("deleting "+name, 0)()
 	return s.Store.Delete(ctx, name)
 }

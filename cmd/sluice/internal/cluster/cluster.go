@@ -125,6 +125,7 @@ func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration
 		}
 	}
 	if form != "json" {
+		WriteRestorePoint(cmd.Context(), cmd.OutOrStdout(), c)
 		for _, w := range warnings {
 			_, _ = fmt.Fprintln(cmd.OutOrStdout(), "warning:", w)
 		}

@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,14 +20,11 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
-// RestoreFromTier has a node restore topics from its tier, and prints what came back.
+// RestoreFromTier has a node restore from its tier, and prints what came back.
 func RestoreFromTier(cmd *cobra.Command, c *admin.Client, form string, q admin.TierRestore) error {
-	ctx, cancel := context.WithCancel(cmd.Context())
-	var progress task.Group
-	progress.Start(func() { showRestoreProgress(ctx, cmd.ErrOrStderr(), c) })
-	restored, err := c.RestoreFromTier(ctx, q)
-	cancel()
-	progress.Wait()
+	stop := showRestoreProgress(cmd, c)
+	restored, err := c.RestoreFromTier(cmd.Context(), q)
+	stop()
 	switch {
 	case err != nil:
 		return err
@@ -34,10 +34,8 @@ func RestoreFromTier(cmd *cobra.Command, c *admin.Client, form string, q admin.T
 		err = writeRestored(cmd.OutOrStdout(), restored, q.DryRun)
 	}
 	var problems []error
-	for _, p := range restored.Partitions {
-		if p.Problem != "" {
-			problems = append(problems, fmt.Errorf("%s-%d is incomplete: %s", p.Topic, p.Partition, p.Problem))
-		}
+	for _, loss := range restored.Losses() {
+		problems = append(problems, errors.New(terminal.Escape(loss)))
 	}
 	if len(problems) > 0 {
 		return cli.Together(problems)
@@ -45,22 +43,39 @@ func RestoreFromTier(cmd *cobra.Command, c *admin.Client, form string, q admin.T
 	return err
 }
 
-func showRestoreProgress(ctx context.Context, w io.Writer, c *admin.Client) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(3 * time.Second):
-			if s, err := c.Tier(ctx); err == nil && s.RestoreTotal > 0 {
-				_, _ = fmt.Fprintf(w, "read %d of %d partitions\n", s.RestoreDone, s.RestoreTotal)
+func showRestoreProgress(cmd *cobra.Command, c *admin.Client) (stop func()) {
+	ctx, cancel := context.WithCancel(cmd.Context())
+	var progress task.Group
+	progress.Start(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(3 * time.Second):
+			}
+			switch s, _ := c.Tier(ctx); {
+			case s.RestoreTotal > 0:
+				_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "%s: %d of %d partitions; this node has downloaded %s\n",
+					cmp.Or(s.RestoreStep, "read"), s.RestoreDone, s.RestoreTotal, humanize.IBytes(uint64(s.DownloadedBytes)))
+			case s.RestoreStep != "":
+				_, _ = fmt.Fprintln(cmd.ErrOrStderr(), s.RestoreStep)
 			}
 		}
+	})
+	return func() {
+		cancel()
+		progress.Wait()
 	}
 }
 
 func writeRestored(w io.Writer, r admin.TierRestored, dryRun bool) error {
 	verb := "restored"
-	if dryRun {
+	switch {
+	case r.Repeated && r.Finished.IsZero():
+		verb = "nothing to restore of"
+	case r.Repeated:
+		verb = "at " + r.Finished.Format(time.RFC3339) + " this cluster restored"
+	case dryRun:
 		verb = "would restore"
 	}
 	_, _ = fmt.Fprintf(w, "%s cluster %s from %s; its catalog is from %s\n", verb, terminal.Escape(r.Cluster), r.Source, r.Changed.Format(time.RFC3339))
@@ -69,12 +84,36 @@ func writeRestored(w io.Writer, r admin.TierRestored, dryRun bool) error {
 			_, _ = fmt.Fprintf(w, "%s: %s\n", label, terminal.Escape(strings.Join(names, ", ")))
 		}
 	}
+	if !r.Point.IsZero() {
+		list("restore point", []string{r.Point.Format(time.RFC3339)})
+	}
+	var counts []string
+	for _, kind := range slices.Sorted(maps.Keys(r.Items)) {
+		counts = append(counts, fmt.Sprintf("%s %d", kind, r.Items[kind]))
+	}
+	list("inventory", counts)
 	list("groups", r.Groups)
 	list("not tiered, so without records", r.Empty)
 	list("left as they are, since they exist", r.Existing)
 	for _, note := range r.Notes {
 		list("note", []string{note})
 	}
+	for _, unknown := range r.Unknown {
+		list("unknown", []string{unknown})
+	}
+	if r.Complete {
+		list("complete", []string{"the source was stopped cleanly, and the store has all that it had then"})
+	}
+	if r.Rehearsal {
+		list("rehearsal", []string{"this cluster runs no topologies, and changes nothing outside its disks"})
+	}
+	if len(r.Partitions) == 0 {
+		return nil
+	}
+	return writeRestoredPartitions(w, r)
+}
+
+func writeRestoredPartitions(w io.Writer, r admin.TierRestored) error {
 	var rows [][]string
 	for _, p := range r.Partitions {
 		offsets, newest, next := "none", "-", "-"
@@ -93,14 +132,15 @@ func writeRestored(w io.Writer, r admin.TierRestored, dryRun bool) error {
 }
 
 // TakeOverTier lets a restored cluster delete the files that it has inherited.
-func TakeOverTier(cmd *cobra.Command, c *admin.Client, form string, yes, dryRun bool) error {
-	confirm := yes && !dryRun
-	taken, err := c.TakeOverTier(cmd.Context(), admin.TierTakeOver{Confirm: confirm})
+func TakeOverTier(cmd *cobra.Command, c *admin.Client, form string, q admin.TierTakeOver, dryRun bool) error {
+	stop := showRestoreProgress(cmd, c)
+	taken, err := c.TakeOverTier(cmd.Context(), q)
+	stop()
 	if err != nil {
 		return err
 	}
 	owns, deletes := "would own", "would delete"
-	if confirm {
+	if q.Confirm {
 		owns, deletes = "now owns", "deletes"
 	}
 	text := "the cluster already owns all that it uses of the tier"
@@ -115,7 +155,7 @@ func TakeOverTier(cmd *cobra.Command, c *admin.Client, form string, yes, dryRun 
 	} else {
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
 	}
-	if !yes && !dryRun && len(taken.Sources) > 0 {
+	if !q.Confirm && !dryRun && len(taken.Sources) > 0 {
 		return &cli.UsageError{Err: errors.New("this cannot be undone; confirm with --yes")}
 	}
 	return err

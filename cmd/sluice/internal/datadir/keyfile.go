@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/backup"
@@ -62,6 +63,12 @@ func RetireKey(cmd *cobra.Command, form, path, id string, users []string) error 
 			}
 			if slices.Contains(ids, id) {
 				return encryption.KeyErrorf("%s still needs key %s: start its node with this key file first, or, for a backup, delete it; nothing was changed", user, id)
+			}
+			if ids, err = tiered.NeededKeys(user); err != nil {
+				return err
+			}
+			if slices.Contains(ids, id) {
+				return encryption.KeyErrorf("the tier of %s still needs key %s: its catalog is written again once the controller has the new key and reaches the store; nothing was changed", user, id)
 			}
 		}
 		return nil

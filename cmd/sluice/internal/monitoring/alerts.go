@@ -40,6 +40,8 @@ var alerts = []alert{
 		"The scrub has found damage on {node} that no replica has repaired.", "The log names the offsets. Start missing replicas, or restore a backup (docs/operate/scrub.md#how-a-replica-is-repaired)."},
 	{"SluiceTierUploadsStalled", warning, "sluice_tier_failing > 0 or sluice_tier_upload_lag_seconds > 3600", "10m",
 		"Node {node} cannot keep the tier up to date, so its disk fills.", "`sluice health` has the store's error (docs/kafka/tiered-storage.md#when-the-store-fails)."},
+	{"SluiceRestorePointOld", warning, "sluice_tier_restore_point_age_seconds > 1800", "5m",
+		"The last restore point that {node} knows of is over 30 minutes old.", "`sluice cluster health` says what the next one waits for (docs/operate/recover.md#prepare)."},
 	{"SluiceTierFallingBehind", warning, "sluice_topic_upload_lag_bytes > 1e9 and deriv(sluice_topic_upload_lag_bytes[30m]) > 1e5", "30m",
 		"Node {node} uploads {topic} more slowly than it is written.", "Check the store's speed and the copy limit, and look for an open transaction (docs/kafka/tiered-storage.md#the-store)."},
 	{"SluiceTierUnreadable", critical, "sluice_tier_unreadable == 1", "5m",

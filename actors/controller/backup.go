@@ -1,0 +1,45 @@
+package controller
+
+// TierBackup names the object of TierKind that exists while the tier keeps a backup of the cluster.
+const TierBackup = "backup"
+
+// BackedUp reports whether the tier keeps a backup of the cluster.
+func (i *Image) BackedUp() bool {
+	_, ok := i.Object(TierKind, TierBackup)
+	return ok
+}
+
+// TopicSpec is what a copy of the cluster needs to create a topic.
+type TopicSpec struct {
+	Name       string            `json:"name"`
+	ID         TopicID           `json:"id"`
+	Partitions int32             `json:"partitions"`
+	Replicas   int16             `json:"replicas"`
+	Configs    map[string]string `json:"configs,omitempty"`
+}
+
+// Tiered reports whether the topic has remote.storage.enable.
+func (t TopicSpec) Tiered() bool { return isTrue(t.Configs[remoteStorageEnable]) }
+
+// Spec describes t.
+func (t *Topic) Spec() TopicSpec {
+	spec := TopicSpec{t.Name, t.ID, int32(len(t.Partitions)), t.ReplicationFactor(), t.Configs}
+	if t.Ordered {
+		spec.Configs = cloned(t.Configs)
+		spec.Configs["scale"] = "ordered"
+	}
+	return spec
+}
+
+// DeletedTopic is a topic that can still be restored from the backup.
+type DeletedTopic struct {
+	TopicSpec
+	Generations []Generation `json:"generations,omitempty"`
+	At          int64        `json:"at"` // ms
+}
+
+func (m *machine) rememberDeleted(t *Topic, in Input) {
+	if m.now().BackedUp() {
+		m.putObject(Object{Kind: TierDeletedKind, Name: t.ID.Hex(), Value: mustJSON(DeletedTopic{t.Spec(), t.Generations, in.Now}), Version: max(in.Now, 1)})
+	}
+}

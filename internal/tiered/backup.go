@@ -1,0 +1,221 @@
+package tiered
+
+import (
+	"cmp"
+	"context"
+	"hash/crc32"
+	"math"
+
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// BackupLog is a Log as its backup sees it. Its Commit is not used.
+type BackupLog interface {
+	Log
+	// Has is BatchID.In, and true below the log's start.
+	Has(BatchID) (bool, error)
+	// LostDeletes reports whether compaction has removed a tombstone or marker at or after an offset.
+	LostDeletes(ctx context.Context, from record.Offset) (bool, error)
+	// Size is that of the local batches.
+	Size() int64
+}
+
+// Backup keeps a copy of a partition's local log in the store, for one leader's term. It has the
+// files of a tier, but no replica reads them, so their Head is not Raft state: a new leader looks
+// for the newest manifest. That is safe since all leaders upload the same committed batches, and a
+// leader confirms its term between writing a manifest and deleting anything.
+//
+// Invariant: each manifest in the store describes a whole copy. So one that begins anew, as after
+// compaction, has no manifest until it is complete.
+type Backup struct {
+	files
+	log  BackupLog
+	term uint32
+	head Head
+	// anew is the copy that will replace that of head, or nil. anewEnd is where it is complete.
+	anew    *Manifest
+	anewEnd record.Offset
+}
+
+// OpenBackup finds the backup of p. identity must differ between logs that may have other records
+// at the same offsets. It fails with ErrForked if the backup has records that the log lacks.
+func (t *Tier) OpenBackup(ctx context.Context, p Partition, identity string, log BackupLog) (*Backup, error) {
+	leader, err := log.Confirm(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p.Backup = true
+	b := &Backup{files: files{t, p, crc32.ChecksumIEEE([]byte(identity)) | 1}, log: log, term: leader.Term}
+	found, err := b.newestManifest(ctx, t.Settings().Incarnations[0].ID)
+	switch {
+	case err != nil && !lost(err):
+		return nil, err
+	case found.Manifest == nil:
+		return b, nil
+	}
+	if leader, err = b.confirm(ctx); err != nil { // else a later leader may have written it
+		return nil, err
+	}
+	continues := found.End <= leader.HighWatermark && found.id.Term <= b.term
+	if continues && found.last().End == found.End {
+		continues, err = log.Has(found.last())
+	}
+	if !continues {
+		return nil, cmp.Or(err, ErrForked)
+	}
+	b.head = Head{Sequence: found.Sequence, Lineage: b.lineage}.with(found.id, found.Manifest)
+	return b, nil
+}
+
+// Head has the offsets that the store holds.
+func (b *Backup) Head() Head { return b.head }
+
+func (b *Backup) confirm(ctx context.Context) (Leader, error) {
+	leader, err := b.log.Confirm(ctx)
+	if err == nil && leader.Term != b.term {
+		err = errLeaderChanged
+	}
+	return leader, err
+}
+
+// headInMemory is the Log of a backup's Writer.
+type headInMemory struct {
+	BackupLog
+	backup *Backup
+}
+
+// Commit never fails with ErrNotProposed: the next leader may have found the manifest already.
+func (l headInMemory) Commit(ctx context.Context, _ uint32, next Head) (Head, error) {
+	_, err := l.backup.confirm(ctx)
+	if err == nil {
+		next.Sequence = l.backup.head.Sequence + 1
+		l.backup.head = next
+	}
+	return next, err
+}
+
+func (b *Backup) writer(ctx context.Context) (*Writer, error) {
+	leader, err := b.confirm(ctx)
+	if err != nil {
+		return nil, err
+	}
+	w := &Writer{Reader: Reader{files: b.files, head: b.head, ctx: ctx}, log: headInMemory{b.log, b}, leader: leader, checked: true}
+	if b.head.Manifest == (FileID{}) {
+		return w, nil
+	}
+	if w.current, err = b.getManifest(ctx, b.head.Manifest, manifestSuffix); lost(err) {
+		b.head = Head{Sequence: b.head.Sequence} // so that it is uploaded again
+	}
+	return w, err
+}
+
+// Upload adds one object with at most limit bytes of what the partition's tier does not have.
+// It reports that the backup was replaced, so that Sweep has files to delete.
+func (b *Backup) Upload(ctx context.Context, limit int64, buf []byte) (replaced bool, err error) {
+	w, err := b.writer(ctx)
+	if err != nil {
+		return false, err
+	}
+	from, to := max(w.leader.LocalStart, w.leader.Head.End), w.leader.HighWatermark
+	if b.anew == nil && (w.current == nil || w.current.Start > from || wasteful(w.current, from, b.log.Size())) {
+		b.anew, b.anewEnd = &Manifest{Start: from, End: from}, to
+	}
+	m := *cmp.Or(b.anew, w.current)
+	m.End = max(m.End, from) // what retention has deleted meanwhile becomes a gap
+	first := m.End
+	var added []string
+	if m.End < to {
+		if m, added, err = w.extend(m, to, limit, buf); err != nil {
+			return false, err
+		}
+	}
+	if b.anew == nil {
+		// Asked after the read. Without a tombstone, a restore would bring back what it has deleted.
+		if missed, err := b.log.LostDeletes(ctx, first); missed || err != nil {
+			w.discard(added...)
+			b.anew, b.anewEnd = &Manifest{Start: from, End: from}, to
+			return false, err
+		}
+		return false, w.publish(m, added...)
+	}
+	b.anew = &m
+	if m.End < b.anewEnd {
+		return false, nil
+	}
+	if err := w.publish(m); err != nil {
+		return false, err
+	}
+	b.anew = nil
+	return true, nil
+}
+
+// A backup is replaced when it has twice the bytes of its log, or more than an object for each
+// smallObjectBytes. So neither its size nor the time of a restore grows with its age.
+const (
+	spareBytes       = 1 << 20
+	smallObjectBytes = 256 << 10
+)
+
+// wasteful reports whether the objects of m from an offset on are worth replacing by a log of size bytes.
+func wasteful(m *Manifest, from record.Offset, size int64) bool {
+	var bytes, objects int64
+	for _, e := range m.extents() {
+		if e.First < from {
+			continue
+		}
+		bytes += e.Bytes
+		objects++
+		if e.isPage() {
+			objects += pageObjects - 1
+		}
+	}
+	return bytes > 2*size+spareBytes || objects > pageObjects+size/smallObjectBytes
+}
+
+// Replacing reports that a new copy is incomplete. Trim and Sweep must wait, as they would delete its objects.
+func (b *Backup) Replacing() bool { return b.anew != nil }
+
+// Trim deletes the objects below start.
+func (b *Backup) Trim(ctx context.Context, start record.Offset) error {
+	w, err := b.writer(ctx)
+	if err != nil || w.current == nil {
+		return err
+	}
+	if start >= b.head.End {
+		if err := w.publish(Manifest{Start: b.head.End, End: b.head.End}); err != nil {
+			return err
+		}
+		_, err = w.Sweep()
+		return err
+	}
+	w.head.Start = start
+	_, err = w.Trim(Retention{Bytes: math.MaxInt64})
+	return err
+}
+
+// Sweep is Writer.Sweep. It also deletes the backups of earlier generations that this cluster owns.
+func (b *Backup) Sweep(ctx context.Context) error {
+	w, err := b.writer(ctx)
+	if err == nil && w.current != nil {
+		_, err = w.Sweep() // what is missing and not uploaded again has left the log too
+	}
+	return err
+}
+
+// DropBackup deletes the backups of p that this cluster owns and that end at or below end.
+func (t *Tier) DropBackup(ctx context.Context, p Partition, end record.Offset) error {
+	p.Backup = true
+	for _, in := range t.Settings().Incarnations {
+		if !in.Owned {
+			continue
+		}
+		found, err := files{tier: t, Partition: p}.newestManifest(ctx, in.ID)
+		if err == nil && found.Manifest != nil && found.End <= end {
+			err = t.Purge(ctx, p.dir(in.ID), ctx.Err)
+		}
+		if err != nil && !lost(err) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,215 @@
+package tiering
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
+)
+
+const (
+	// sampleMax is the most time between two looks at the groups' offsets and the log ends.
+	sampleMax = time.Minute
+	// The longer a round takes, the less often it asks the leaders.
+	pollMin, pollMax = 30 * time.Millisecond, 2 * time.Second
+	// stuckMax is how long a stopping node waits for a leader, a coordinator or a store that fails.
+	stuckMax = 3 * time.Second
+	// coordinatorsTimeout bounds reading all groups and transactional ids.
+	coordinatorsTimeout = time.Minute
+)
+
+// points makes the restore points of a publisher.
+type points struct {
+	publisher *publisher
+	since     time.Time
+	triedAt   time.Time // belongs to pass
+
+	// storing orders the rounds, so that one which began earlier never replaces a later one.
+	storing sync.Mutex
+	newest  time.Time
+
+	mu       sync.Mutex
+	at       time.Time // of the point in the store
+	waitsFor string
+}
+
+// set notes that the store has a point.
+func (p *points) set(point catalog.Point, at time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if at.After(p.at) || point.At.IsZero() || p.at.After(time.Now()) {
+		p.at = at
+		p.publisher.point.Store(max(at.UnixMilli(), 0))
+	}
+}
+
+func (p *points) state() (at time.Time, waitsFor string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.at, p.waitsFor
+}
+
+func (p *points) wait(what string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waitsFor = what
+}
+
+// effort is what a round does to get complete.
+type effort int
+
+const (
+	noRound effort = iota
+	// passive asks for no upload, so it completes only if the store has everything.
+	passive
+	regular
+	// final is for a node that stops.
+	final
+)
+
+// effortDue decides on the next round from the times of the last point and the last attempt.
+func effortDue(point, tried, now time.Time, interval time.Duration) effort {
+	overdue := now.Sub(point).Abs() >= interval
+	switch idle := now.Sub(tried); {
+	case overdue && idle >= min(interval, pollMax):
+		return regular
+	case idle >= min(interval, sampleMax):
+		return passive
+	}
+	return noRound
+}
+
+func (p *points) pass(ctx context.Context) {
+	at, _ := p.state()
+	how := effortDue(at, p.triedAt, time.Now(), p.publisher.Interval)
+	if how == noRound {
+		return
+	}
+	p.triedAt = time.Now()
+	if err := p.make(ctx, how); err != nil {
+		p.wait(err.Error())
+	}
+}
+
+// make runs a round, and publishes what it finds.
+func (p *points) make(ctx context.Context, how effort) error {
+	e, began := p.publisher.env, time.Now()
+	point := catalog.Point{At: began.UTC()}
+	found := sample{backup: e.view().BackedUp()}
+	// Without the groups there is no point, but the records are still worth uploading.
+	noGroups := e.readCoordinators(ctx, how, &found, &point)
+	r := round{final: how == final, targets: map[place]*target{}}
+	var v verdict
+	for sampledAt, movedAt := began, time.Now(); ; {
+		now := e.view()
+		if p.publisher.retired.Load() || now.BackedUp() != found.backup {
+			return controller.ErrNotController
+		}
+		topics, reports := now.settledTopics(), e.askLeaders(ctx, PeerRequest{Report: true, Final: r.final, Demands: v.demands})
+		v = r.step(topics, found.backup, reports, time.Now())
+		found.highWatermarks = highWatermarks(topics, reports)
+		p.wait(v.waitsFor)
+		if !v.stuck {
+			movedAt = time.Now()
+		}
+		switch {
+		case v.done && noGroups == nil:
+			point.Topics = r.ranges(topics)
+			found.point = &point
+			return p.store(ctx, began, found, reports)
+		case v.done, how == passive && v.waitsFor != "":
+			return errors.Join(noGroups, p.publisher.publish(ctx, &found))
+		case r.final && time.Since(movedAt) >= stuckMax:
+			return errors.New(v.waitsFor)
+		case time.Since(sampledAt) >= min(e.Interval, sampleMax):
+			sampledAt = time.Now()
+			_ = p.publisher.publish(ctx, &found) // the keeper reports a store that fails
+		}
+		if err := sleep(ctx, min(max(time.Since(began)/8, pollMin), pollMax)); err != nil {
+			return fmt.Errorf("%s: %w", v.waitsFor, err)
+		}
+	}
+}
+
+func (p *points) store(ctx context.Context, began time.Time, found sample, reports map[place]leaderReport) error {
+	p.storing.Lock()
+	defer p.storing.Unlock()
+	if began.Before(p.newest) {
+		return nil
+	}
+	if err := p.publisher.publish(ctx, &found); err != nil {
+		return err
+	}
+	p.newest = began
+	p.publisher.askLeaders(ctx, PeerRequest{Demands: trims(*found.point, reports), Made: found.point.At})
+	return nil
+}
+
+func (e *env) readCoordinators(ctx context.Context, how effort, found *sample, point *catalog.Point) error {
+	limit := coordinatorsTimeout
+	if how == final {
+		limit = 3 * stuckMax
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return persist(ctx, stuckMax, func() error {
+		client, err := e.Client(kgo.ClientID("sluice-tier"))
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		groups, err := coordinated.Groups(ctx, client)
+		found.groups = nil
+		for _, g := range groups {
+			found.groups = append(found.groups, catalog.Group{Group: g})
+		}
+		if err == nil && found.backup {
+			point.TransactionalIDs, err = coordinated.TransactionalIDs(ctx, client)
+		}
+		return err
+	})
+}
+
+// settledTopics are those that a point describes.
+func (v *view) settledTopics() (topics []controller.TopicSpec) {
+	for _, t := range v.Topics() {
+		if !t.Internal && !v.restoring(t.ID) {
+			topics = append(topics, t.Spec())
+		}
+	}
+	return topics
+}
+
+// highWatermarks has -1 for a partition without a report.
+func highWatermarks(topics []controller.TopicSpec, reports map[place]leaderReport) map[controller.TopicID][]record.Offset {
+	all := map[controller.TopicID][]record.Offset{}
+	for _, t := range topics {
+		for index := range t.Partitions {
+			report, led := reports[place{t.ID, index}]
+			if !led {
+				report.End = -1
+			}
+			all[t.ID] = append(all[t.ID], report.End)
+		}
+	}
+	return all
+}
+
+// overdue says why a backup's last point is too old, or is nil.
+func (p *points) overdue(interval time.Duration, now time.Time) error {
+	at, waitsFor := p.state()
+	age := now.Sub(cmp.Or(at, p.since))
+	if age <= 3*interval+time.Minute || now.Sub(p.since) <= time.Minute { // a new controller's cluster may have been down
+		return nil
+	}
+	return fmt.Errorf("there has been none for %s: %s", age.Round(time.Second), cmp.Or(waitsFor, "one is being made"))
+}

@@ -1,0 +1,254 @@
+package tiering
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
+)
+
+// publisher writes the catalog of one incarnation, for as long as its node is the controller.
+type publisher struct {
+	*guard
+	in      tiered.IncarnationID
+	points  *points
+	retired atomic.Bool
+
+	writing sync.Mutex // guards the rest
+	// last is the catalog in the store, or at first a predecessor's; nil until that is read.
+	last *catalog.Catalog
+	// unreadable says that the store has a catalog which this node cannot carry the point over from.
+	unreadable bool
+	// These are what last was compared with, and when it was written.
+	image     *controller.Image
+	keys      string
+	writtenAt time.Time
+}
+
+func newPublisher(g *guard, v *view) *publisher {
+	p := &publisher{guard: g, in: v.state.current().ID}
+	p.points = &points{publisher: p, since: time.Now()}
+	return p
+}
+
+// sample is what a round has found.
+type sample struct {
+	highWatermarks map[controller.TopicID][]record.Offset
+	// point is nil unless the round is complete. backup says that it has covered all topics.
+	point  *catalog.Point
+	backup bool
+	groups []catalog.Group
+}
+
+// load reads the restore point that earlier controllers have made.
+func (p *publisher) load(ctx context.Context, v *view) error {
+	for _, in := range idsOf(v.state.Incarnations) {
+		if in != p.in && !slices.Contains(v.state.Replaces, in) {
+			continue
+		}
+		stored, err := p.catalogs.Get(ctx, in)
+		switch {
+		case err == nil:
+			p.last = &stored.Catalog
+			status, _ := p.catalogs.Status(ctx, in) // without it the point seems older
+			p.points.set(stored.Point, status.PointOf(stored.Catalog))
+			return nil
+		case errors.Is(err, encryption.ErrKey), errors.Is(err, tiered.ErrDamaged):
+			p.unreadable = v.state.Published
+		case !errors.Is(err, fs.ErrNotExist):
+			return err
+		}
+	}
+	p.last = &catalog.Catalog{}
+	return nil
+}
+
+// publish writes the catalog if the metadata or found, which may be nil, changes it.
+func (p *publisher) publish(ctx context.Context, found *sample) error {
+	p.writing.Lock()
+	defer p.writing.Unlock()
+	v := p.view()
+	switch {
+	case v.paused() || v.state.current().ID != p.in:
+		return errPaused
+	case !v.usesStore():
+		return p.setPublished(ctx, v, false)
+	case p.last == nil:
+		if err := p.load(ctx, v); err != nil {
+			return err
+		}
+	}
+	if p.unreadable && (found == nil || found.point == nil) {
+		return nil // the stored offsets are better than none
+	}
+	var keys string
+	if cipher := p.Disk.Cipher(); cipher != nil {
+		keys = cipher.Wrapped().String()
+	}
+	rewriteDue := time.Since(p.writtenAt) > period.TierCatalog.Duration() // somebody may have deleted it
+	period.TierCatalog.FiredOnceIf(rewriteDue && !p.writtenAt.IsZero(), p.writtenAt)
+	forced := rewriteDue || keys != p.keys || !v.state.Published
+	if !forced && found == nil && v.Image == p.image {
+		return nil
+	}
+	next, changed := nextCatalog(*p.last, p.describe(v), found)
+	if forced || changed {
+		if err := p.write(ctx, v, &next); err != nil {
+			return err
+		}
+		p.writtenAt = time.Now()
+	}
+	p.last, p.unreadable = &next, false
+	p.image, p.keys = v.Image, keys
+	p.points.set(next.Point, next.Point.At)
+	return p.setPublished(ctx, v, true)
+}
+
+// describe returns the part of the catalog that comes from the metadata.
+func (p *publisher) describe(v *view) catalog.Catalog {
+	c := catalog.Catalog{
+		Cluster: v.ClusterID, Lineage: v.lineage, Incarnations: v.state.Incarnations, Backup: v.BackedUp(),
+		Items: carried(v.Items(), v.BackedUp()), Defaults: p.inherited(v), Deleted: v.tombstones(),
+	}
+	for _, b := range v.Brokers {
+		if b.State != controller.Gone {
+			c.Nodes = append(c.Nodes, b.Node)
+		}
+	}
+	for _, t := range v.Topics() {
+		if !t.Internal {
+			c.Topics = append(c.Topics, t.Spec())
+		}
+	}
+	return c
+}
+
+// carried filters items. Without a backup, the store gets only what its topics and groups need.
+func carried(items []inventory.Item, backup bool) []inventory.Item {
+	return slices.DeleteFunc(items, func(i inventory.Item) bool {
+		return !backup && i.Kind != inventory.Scaling && i.Kind != inventory.GroupConfig
+	})
+}
+
+// nextCatalog completes next from found, which may be nil, or else from last. It reports whether
+// the result differs from last by more than the time of its point. A new point has no Sequence yet.
+func nextCatalog(last, next catalog.Catalog, found *sample) (_ catalog.Catalog, changed bool) {
+	found = cmp.Or(found, &sample{})
+	next.Sequence, next.Groups, next.Point = last.Sequence, last.Groups, last.Point
+	if next.Backup && !last.Backup {
+		next.Point.At = time.Time{} // it has covered only tiered topics
+	}
+	known := map[controller.TopicID][]record.Offset{} // a name may be another topic's now
+	for _, t := range last.Topics {
+		known[t.ID] = last.HighWatermarks[t.Name]
+	}
+	maps.Copy(known, found.highWatermarks)
+	next.HighWatermarks = map[string][]record.Offset{}
+	for _, t := range next.Topics {
+		if known[t.ID] != nil {
+			next.HighWatermarks[t.Name] = known[t.ID]
+		}
+	}
+	if found.point == nil || found.backup != next.Backup {
+		return next, !reflect.DeepEqual(next, last)
+	}
+	next.Groups = found.groups
+	next.Point.Topics, next.Point.TransactionalIDs = found.point.Topics, found.point.TransactionalIDs
+	changed = next.Point.At.IsZero() || !reflect.DeepEqual(next, last)
+	next.Point.At = found.point.At
+	if changed {
+		next.Point.Sequence = 0
+	}
+	return next, changed
+}
+
+// write numbers and stores c. The metadata gets the number first, then the heartbeat, then the catalog.
+func (p *publisher) write(ctx context.Context, v *view, c *catalog.Catalog) error {
+	catalogs, keys := p.catalogs, []string(nil)
+	if cipher := p.Disk.Cipher(); cipher != nil {
+		cipher = cipher.Frozen()
+		catalogs.Cipher = func() *encryption.Cipher { return cipher }
+		keys = []string{cipher.Wrapped().KeyID}
+	}
+	var next progress
+	err := p.confirm(ctx, func(seen observation) error {
+		if err := p.stillLeads(ctx); err != nil {
+			return err
+		}
+		was := p.view().progress
+		next = progress{Sequence: was.Sequence + 1, Generation: v.lineage.Current().ID, Epoch: v.Epoch, Store: p.storeID()}
+		next.Keys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(was.Keys, keys))))
+		if p.writtenAt.IsZero() || !v.state.Published {
+			if err := p.catalogs.PutOrigin(ctx, p.in, catalog.Origin{Generation: v.lineage.Current(), Replaces: v.state.Replaces}); err != nil {
+				return err
+			}
+		}
+		if err := p.advance(ctx, was.Sequence, next); err != nil {
+			return err
+		}
+		if c.Point.At.IsZero() {
+			p.point.Store(0)
+		}
+		return p.beat(ctx, seen)
+	})
+	if err != nil {
+		return err
+	}
+	c.Sequence = next.Sequence
+	if c.Point.Sequence == 0 && !c.Point.At.IsZero() {
+		c.Point.Sequence = next.Sequence
+	}
+	if err := catalogs.Put(ctx, *c, func() error { return p.stillLeads(ctx) }); err != nil || slices.Equal(next.Keys, keys) {
+		return err
+	}
+	next.Keys = keys
+	return p.advance(ctx, next.Sequence, next)
+}
+
+// advance replaces the progress that has a sequence. If that ever went back, the cluster would take itself for an old copy.
+func (p *publisher) advance(ctx context.Context, sequence int64, next progress) error {
+	stored, version := object[progress](p.view().Image, progressName)
+	if stored.Sequence != sequence {
+		return controller.ErrNotController
+	}
+	change := put(progressName, next)
+	change.IfVersion = version
+	return p.controller().AlterObjects(ctx, change)
+}
+
+// stillLeads keeps a deposed controller from replacing the catalog.
+func (p *publisher) stillLeads(ctx context.Context) error {
+	switch v, err := p.freshView(ctx); {
+	case err != nil:
+		return err
+	case !p.isController() || p.retired.Load():
+		return controller.ErrNotController
+	case v.paused() || v.state.current().ID != p.in:
+		return errPaused
+	}
+	return nil
+}
+
+func (p *publisher) setPublished(ctx context.Context, seen *view, published bool) error {
+	if seen.state.Published == published {
+		return nil
+	}
+	return p.alter(ctx, func(s *state) bool {
+		s.Published = published
+		return s.version == seen.state.version
+	})
+}

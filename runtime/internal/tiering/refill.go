@@ -1,0 +1,188 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+const (
+	// parallelRefills is how many partitions of a node download at once, a block each.
+	parallelRefills = 8
+	// refillTurn is after how long a node answers, although it is not done.
+	refillTurn = 20 * time.Second
+)
+
+// comparison asks whether a partition has the store's last batch, and the offsets below Reached.
+type comparison struct {
+	place
+	Last    tiered.BatchID
+	Reached record.Offset
+}
+
+// compared answers a comparison.
+type compared struct {
+	place
+	Has, Reached           bool
+	Last                   tiered.BatchID // its last records on the disk
+	Start, LocalStart, End record.Offset
+	Epoch                  int32
+	Compacted              bool
+}
+
+func (e *env) compare(list []comparison) (answers []compared) {
+	for _, q := range list {
+		ref, ok := e.leading(q.place)
+		if !ok {
+			continue
+		}
+		c := compared{place: q.place, Start: ref.LogStart(), LocalStart: ref.LocalStart(), End: ref.HighWatermark(), Epoch: ref.LeaderEpoch(), Compacted: ref.Config().Compact}
+		var errs [3]error
+		c.Has, errs[0] = ref.Tier().Has(q.Last)
+		c.Reached, errs[1] = ref.Tier().Has(tiered.BatchID{End: q.Reached})
+		c.Last, errs[2] = ref.Tier().LastRecords()
+		if err := errors.Join(errs[:]...); err != nil {
+			e.Log.Warn("cannot compare a partition with the store", "partition", ref.ID(), "err", err)
+			continue
+		}
+		answers = append(answers, c)
+	}
+	return answers
+}
+
+// refill is what the leader of a partition does in a restore. It goes by the log's end, so any
+// leader can repeat or continue it.
+type refill struct {
+	place
+	// Epoch is what its leader epoch must exceed.
+	Epoch int32
+	// With Tiered, it continues the store's tier, which ends at TierEnd.
+	Tiered  bool
+	TierEnd record.Offset
+	// It copies the backup up to End, skips the offsets up to Next, and then begins at Start.
+	Start, End, Next record.Offset
+	// Mirror says that its source will end its open transactions.
+	Mirror bool
+}
+
+// refilled answers a refill, which is done unless it has a Failure.
+type refilled struct {
+	place
+	End              record.Offset
+	Problem, Failure string
+}
+
+var errTurnOver = errors.New("the download goes on")
+
+func (e *env) refill(ctx context.Context, list []refill, sources []tiered.IncarnationID) (results []refilled) {
+	var mu sync.Mutex
+	var all task.Group
+	slots, until := semaphore.NewWeighted(parallelRefills), time.Now().Add(refillTurn)
+	for _, job := range list {
+		ref, ok := e.leading(job.place)
+		if !ok || !e.view().restoring(job.Topic) || time.Now().After(until) || slots.Acquire(ctx, 1) != nil {
+			continue
+		}
+		all.Start(func() {
+			defer slots.Release(1)
+			r := refiller{refill: job, tier: e.tier, log: partition.MirrorRef{Ref: ref, Epoch: ref.LeaderEpoch()}, sources: sources, until: until}
+			err := r.run(ctx)
+			result := refilled{place: job.place, End: ref.HighWatermark(), Problem: r.problem}
+			if err != nil {
+				result.Failure = err.Error()
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			results = append(results, result)
+		})
+	}
+	all.Wait()
+	return results
+}
+
+type refiller struct {
+	refill
+	tier    *tiered.Tier
+	log     partition.MirrorRef
+	sources []tiered.IncarnationID
+	until   time.Time
+	problem string
+}
+
+func (r *refiller) run(ctx context.Context) error {
+	err := r.log.RaiseEpoch(ctx, r.Epoch)
+	if head := r.log.Tier().Head(); err == nil && r.Tiered && (head.End < r.TierEnd || head.Lineage == 0) {
+		err = r.continueTier(ctx)
+	}
+	if err == nil && r.log.HighWatermark() < r.End {
+		err = r.copyBackup(ctx)
+	}
+	if err == nil {
+		err = r.log.Copy(ctx, r.log.HighWatermark(), nil, r.Next)
+	}
+	if err == nil && !r.Mirror {
+		err = r.log.EndTransactions(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return r.log.FollowStart(ctx, r.Start)
+}
+
+func (r *refiller) continueTier(ctx context.Context) error {
+	found, err := r.tier.Find(ctx, r.in(r.log.ID().Topic, false), r.sources)
+	if err != nil {
+		return err
+	}
+	if found.Next < r.TierEnd {
+		return fmt.Errorf("its manifest has gone from the store: %s", found.Problem)
+	}
+	leader, err := r.log.Tier().Confirm(ctx)
+	if err != nil {
+		return err
+	}
+	head := found.Head()
+	head.Term = leader.Term
+	head.Start, head.End = min(head.Start, r.TierEnd), r.TierEnd // a source that runs has gone on
+	return r.log.Tier().ContinueFrom(ctx, leader.HighWatermark, head, head.End)
+}
+
+func (r *refiller) copyBackup(ctx context.Context) error {
+	found, err := r.tier.Find(ctx, r.in(r.log.ID().Topic, true), r.sources)
+	if err != nil {
+		return err
+	}
+	if found.Next < r.End {
+		r.problem = fmt.Sprintf("offsets %d to %d have gone from the store meanwhile", max(found.Next, r.TierEnd), r.End-1)
+	}
+	next := r.log.HighWatermark()
+	unreadable, err := found.Replay(ctx, max(next, r.Start), r.End, func(batches []record.Batch) error {
+		// Where retention has deleted a part of a batch, two objects may have it.
+		batches = slices.DeleteFunc(batches, func(b record.Batch) bool { return b.BaseOffset() < next })
+		if len(batches) == 0 {
+			return nil
+		}
+		end := batches[len(batches)-1].LastOffset() + 1
+		if err := r.log.Copy(ctx, next, batches, end); err != nil {
+			return err
+		}
+		if next = end; time.Now().After(r.until) {
+			return errTurnOver
+		}
+		return nil
+	})
+	if len(unreadable) > 0 {
+		r.problem = fmt.Sprintf("the object of offsets %d to %d is missing or damaged (such objects: %d)", unreadable[0].First, unreadable[0].End-1, len(unreadable))
+	}
+	return err
+}

@@ -1,0 +1,183 @@
+package tiering
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
+)
+
+// items returns those of the source's items that are restored.
+func (r *restorer) items() (items []inventory.Item) {
+	if r.Whole {
+		return r.source.Items
+	}
+	for _, t := range r.topics {
+		if t.action != create && t.action != replace {
+			continue
+		}
+		if t.deleted != nil && len(t.deleted.Generations) > 0 {
+			items = append(items, inventory.Item{Kind: inventory.Scaling, Name: t.Name, Value: encode(t.deleted.Generations)})
+		}
+		for _, item := range r.source.Items {
+			var m linkapi.MirrorPolicy
+			switch {
+			case item.Kind == inventory.Scaling && item.Name == t.Name && t.deleted == nil:
+				items = append(items, item)
+			case item.Kind == linkapi.MirrorKind && item.Name == t.ID.String() && json.Unmarshal(item.Value, &m) == nil && m.State == linkapi.Promoted:
+				items = append(items, item) // it hides what a failback has cut
+			}
+		}
+	}
+	for _, g := range r.groups() {
+		at, found := slices.BinarySearchFunc(r.source.Items, inventory.Item{Kind: inventory.GroupConfig, Name: g.Name}, inventory.Compare)
+		if found && r.before.Configs(controller.Resource{Kind: controller.GroupResource, Name: g.Name}) == nil {
+			items = append(items, r.source.Items[at])
+		}
+	}
+	slices.SortFunc(items, inventory.Compare)
+	return items
+}
+
+// itemChanges returns what brings the items that a cluster has up to those of the source.
+func (o *order) itemChanges(have, source []inventory.Item) []inventory.Item {
+	puts, deletions := inventory.Diff(have, source)
+	switch {
+	case !o.Same: // what empty nodes have is theirs, such as the user who runs the restore
+		return puts
+	case !o.Newer:
+		return nil
+	}
+	// An agent may have moved from a topology that is gone to one that is new.
+	undeploys := func(item inventory.Item) bool { return item.Kind == inventory.Topology }
+	first := slices.DeleteFunc(slices.Clone(deletions), func(item inventory.Item) bool { return !undeploys(item) })
+	return slices.Concat(first, puts, slices.DeleteFunc(deletions, undeploys))
+}
+
+// restoreDefaults comes before the topics, which inherit them.
+func (r *restorer) restoreDefaults(ctx context.Context) error {
+	changes := r.itemChanges(carried(r.view().Items(), r.source.Backup), r.items())
+	_, err := r.controller().PutItems(ctx, slices.DeleteFunc(changes, func(item inventory.Item) bool { return item.Kind != inventory.BrokerConfig }))
+	return err // restoreItems reports refusals
+}
+
+func (r *restorer) restoreItems(ctx context.Context) error {
+	r.show("restoring the metadata", 0)
+	var changes []inventory.Item
+	var refusals []error
+	for range 2 { // an item may be refused because of one that a later one replaces
+		var err error
+		changes = r.itemChanges(carried(r.view().Items(), r.source.Backup), r.items())
+		if refusals, err = r.controller().PutItems(ctx, changes); err != nil || errors.Join(refusals...) == nil {
+			return err
+		}
+	}
+	for i, err := range refusals {
+		if err != nil {
+			addf(&r.report.Lost, "%s %.250s is not restored: %v", changes[i].Kind, changes[i].Name, err)
+		}
+	}
+	return nil
+}
+
+// groups returns the source's groups with their offsets in the restored topics.
+func (r *restorer) groups() (groups []coordinated.Group) {
+	topics := map[string]*topicPlan{}
+	for _, t := range r.topics {
+		// At the point, its name may have been another topic's.
+		if known := r.source.Point.Topics; t.action != leave && (known == nil || known[t.ID] != nil) {
+			topics[t.Name] = t
+		}
+	}
+	for _, g := range r.source.Groups {
+		restored := coordinated.Group{Name: g.Name, Share: g.Share}
+		for _, o := range g.Offsets {
+			if t := topics[o.Topic]; t != nil && int(o.Partition) < len(t.parts) {
+				if job := t.parts[o.Partition].refill; job != nil {
+					o.Offset = min(o.Offset, int64(job.Next))
+				}
+				restored.Offsets = append(restored.Offsets, o)
+			}
+		}
+		if len(restored.Offsets) > 0 {
+			groups = append(groups, restored)
+		}
+	}
+	return groups
+}
+
+// lacksResults reports whether the cluster lacks records from before the source's point.
+func (r *restorer) lacksResults() bool {
+	return slices.ContainsFunc(r.topics, func(t *topicPlan) bool {
+		return slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.row.Problem != "" || !t.stored && p.row.NotUploaded > 0 })
+	})
+}
+
+func (r *restorer) restoreGroups(ctx context.Context) error {
+	r.show("restoring the groups' offsets", 0)
+	client, err := r.Client(kgo.ClientID("sluice-tier"))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	// An old copy keeps its own offsets if the source's would skip input whose results are lost.
+	overwrite := r.NewerPoint && (!r.Same || !r.lacksResults())
+	groups := r.groups()
+	failures := make([]error, len(groups))
+	_ = task.Each(groups, parallelPartitions, func(i int, g coordinated.Group) error {
+		_ = persist(ctx, stallMax, func() error {
+			failures[i] = commit(ctx, client, g, overwrite)
+			if !r.Whole && hasMembers(failures[i]) { // no fence makes them leave
+				return nil
+			}
+			return failures[i]
+		})
+		return ctx.Err()
+	})
+	for i, err := range failures {
+		if hasMembers(err) {
+			addf(&r.report.Lost, "the offsets of group %.250q are not restored, as it has members; stop them, and see sluice group seek", groups[i].Name)
+		} else if err != nil {
+			return fmt.Errorf("group %q: %w", groups[i].Name, err)
+		}
+	}
+	if !r.NewerPoint {
+		return ctx.Err()
+	}
+	return persist(ctx, stallMax, func() error { return coordinated.Register(ctx, client, r.source.Point.TransactionalIDs) })
+}
+
+func hasMembers(err error) bool {
+	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) || errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration)
+}
+
+// commit stores the offsets of g. Unless overwrite is set, it leaves those that the group has.
+func commit(ctx context.Context, client *kgo.Client, g coordinated.Group, overwrite bool) error {
+	existing, err := g.Fetch(ctx, client)
+	if err != nil {
+		return err
+	}
+	has := map[partition.ID]coordinated.Offset{}
+	for _, o := range existing {
+		has[partition.ID{Topic: o.Topic, Index: o.Partition}] = o
+	}
+	g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o coordinated.Offset) bool {
+		old, exists := has[partition.ID{Topic: o.Topic, Index: o.Partition}]
+		return old == o || exists && !overwrite
+	})
+	if err = g.Commit(ctx, client); overwrite && hasMembers(err) {
+		g.RemoveMembers(ctx, client)
+	}
+	return err
+}

@@ -1,0 +1,183 @@
+package tiering
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
+)
+
+// standing is how the cluster's copy of a partition relates to the store's.
+type standing int
+
+const (
+	absent   standing = iota // the cluster has none, or one that this restore is filling
+	equal                    // each has the other's last records
+	ahead                    // the cluster has more
+	behind                   // the store has more
+	diverged                 // each has records that the other lacks
+	unled                    // no leader has answered
+)
+
+func standingOf(hasStores, storeHasOurs bool) standing {
+	switch {
+	case hasStores && storeHasOurs:
+		return equal
+	case hasStores:
+		return ahead
+	case storeHasOurs:
+		return behind
+	}
+	return diverged
+}
+
+// partitionPlan is what both sides have of a partition, and what a restore does with it.
+type partitionPlan struct {
+	place
+	tier, backup tiered.Recoverable
+	// point is its part of the restore point, and reached how far it is known to have had records.
+	point   catalog.Range
+	reached record.Offset
+	// highest is the last log end that the source has told of.
+	highest record.Offset
+
+	standing standing
+	local    compared
+
+	refill *refill // nil: it is left as it is
+	row    RestoredPartition
+}
+
+// newest is the copy in the store that reaches further.
+func (p *partitionPlan) newest() *tiered.Recoverable {
+	if p.backup.Next > p.tier.Next {
+		return &p.backup
+	}
+	return &p.tier
+}
+
+// start is the first offset of the store's copy.
+func (p *partitionPlan) start() record.Offset {
+	first := p.newest().First
+	if p.tier.Bytes > 0 {
+		first = p.tier.First
+	}
+	return max(first, p.point.Start)
+}
+
+func (p *partitionPlan) lacks() bool { return p.standing == behind || p.standing == absent }
+
+// inPlace reports whether a log that is behind can get the rest by a new Head. Batches cannot be
+// appended: it has a gap by now, or may have missed tombstones.
+func (p *partitionPlan) inPlace() bool {
+	return p.backup.Next <= p.tier.Next && p.local.LocalStart <= p.tier.Next
+}
+
+// topicAction is what a restore does with a topic.
+type topicAction int
+
+const (
+	create  topicAction = iota
+	keep                // but its partitions may continue from the tier
+	replace             // delete the cluster's, of which the store has everything, and create it
+	leave               // it is not restored
+)
+
+type topicPlan struct {
+	controller.TopicSpec
+	deleted *controller.DeletedTopic // nil unless the source had deleted it
+	// stored says that the source uploaded its records, and mirror that a link goes on copying it.
+	stored, mirror bool
+	action         topicAction
+	parts          []*partitionPlan
+}
+
+// reconcile decides on a topic that both sides have. It returns why neither copy has everything, or "".
+func (t *topicPlan) reconcile() (conflict string) {
+	var needsAll, hasMore *partitionPlan
+	for _, p := range t.parts {
+		switch {
+		case p.standing == diverged:
+			needsAll, hasMore = p, p
+		case p.standing == behind && !p.inPlace():
+			needsAll = cmp.Or(needsAll, p)
+		case p.standing == ahead, p.standing == unled:
+			hasMore = cmp.Or(hasMore, p)
+		}
+	}
+	t.action = keep
+	damaged := slices.IndexFunc(t.parts, func(p *partitionPlan) bool { return p.row.Problem != "" })
+	switch {
+	case needsAll == nil:
+	case hasMore != nil && hasMore.standing == unled:
+		return fmt.Sprintf("the store has newer records of %s-%d, and %[1]s-%[3]d has no leader", t.Name, needsAll.Index, hasMore.Index)
+	case hasMore != nil:
+		return fmt.Sprintf("only the store has the records of %s-%d up to offset %d, and only this cluster those of %[1]s-%[4]d up to offset %d",
+			t.Name, needsAll.Index, needsAll.newest().End-1, hasMore.Index, hasMore.local.Last.End-1)
+	case damaged >= 0:
+		return fmt.Sprintf("the store has newer records of %s, but is damaged: %s", t.Name, t.parts[damaged].row.Problem)
+	default:
+		t.action = replace
+	}
+	return ""
+}
+
+// gaps are how a restore continues beyond what the source may have given out.
+type gaps struct {
+	offsets record.Offset
+	terms   int32
+	// everywhere says that the partitions which the cluster keeps have none yet.
+	everywhere bool
+}
+
+// plan decides what the leader of p does, and fills in its row of the report. newer says that the
+// source's log starts apply, and exact that no records were acknowledged after those in the store.
+func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
+	store := p.newest()
+	job := refill{place: p.place, Mirror: t.mirror}
+	job.Epoch = max(int32(p.tier.Term), int32(p.backup.Term), p.point.Epoch, p.local.Epoch) + g.terms
+	p.row.Bytes, p.row.MaxTime = p.tier.Bytes+p.backup.Bytes, max(p.tier.MaxTime, p.backup.MaxTime)
+	start, end, has := p.start(), store.End, store.Next
+	switch kept := t.action == keep && p.standing != absent; {
+	case t.action == leave:
+		return
+	case !kept || p.standing == behind && p.inPlace():
+		job.Start, job.Tiered, job.TierEnd, job.End = start, t.Tiered(), p.tier.Next, store.Next
+		// Positions that are newer than the point may count work as done whose results are lost.
+		if inventory.RoleOf(t.Name) == inventory.Positions && !exact && p.point.End > 0 && store.First <= p.point.Start {
+			job.End = min(job.End, p.point.End)
+			end = min(end, job.End)
+		}
+		p.refill = &job
+	case p.standing == unled:
+		p.row.Problem = "it has no leader, so it was not compared with the store"
+		return
+	default:
+		if newer && p.standing == equal && t.stored && start > p.local.Start {
+			job.Start = start
+		}
+		start = max(p.local.Start, job.Start)
+		if p.standing == behind || p.standing == diverged {
+			p.row.Problem = fmt.Sprintf("the store has other records, up to offset %d, which are not restored", end-1)
+			end = 0
+		}
+		end = max(end, p.local.Last.End)
+		if has = max(has, end); p.local.Reached {
+			has = max(has, p.reached)
+		}
+		if g.everywhere && !t.mirror || job.Start > 0 {
+			p.refill = &job
+		}
+	}
+	p.row.Start, p.row.End = int64(start), int64(max(start, end))
+	if !t.mirror { // its source still has the rest
+		p.row.NotUploaded = int64(max(p.reached-max(has, p.start()), 0))
+		job.Next = max(p.reached, p.highest, store.Reached, p.local.End) + g.offsets
+	}
+	job.Next = max(job.Next, job.End, job.Start)
+}

@@ -1,0 +1,151 @@
+package tiering
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
+)
+
+// family are the incarnations that one cluster has written, over all its generations.
+type family []catalog.Cluster
+
+// familyOf returns the clusters that are among ids, replace one of them, or are replaced by one.
+func familyOf(all []catalog.Cluster, ids ...tiered.IncarnationID) (f family) {
+	for _, c := range all {
+		if slices.Contains(ids, c.ID) {
+			ids = slices.Concat(ids, c.Replaces)
+		}
+	}
+	related := func(id tiered.IncarnationID) bool { return slices.Contains(ids, id) }
+	for _, c := range all {
+		if related(c.ID) || slices.ContainsFunc(c.Replaces, related) {
+			f = append(f, c)
+		}
+	}
+	return f
+}
+
+func (f family) ids() (ids []tiered.IncarnationID) {
+	for _, c := range f {
+		ids = append(append(ids, c.ID), c.Replaces...)
+	}
+	return ids
+}
+
+// newest returns the clusters with a catalog that no other with a catalog replaces.
+func newest(all []catalog.Cluster) []catalog.Cluster {
+	return slices.DeleteFunc(slices.Clone(all), func(c catalog.Cluster) bool {
+		return c.Written.IsZero() || slices.ContainsFunc(all, func(other catalog.Cluster) bool {
+			return !other.Written.IsZero() && slices.Contains(other.Replaces, c.ID)
+		})
+	})
+}
+
+// chooseSource picks the cluster to restore. own is this cluster's family, and ownOnly says that no
+// other will do unless it is named.
+func chooseSource(all []catalog.Cluster, own family, ownOnly bool, named string) (tiered.IncarnationID, error) {
+	choices := newest(own)
+	foreign := slices.DeleteFunc(newest(all), func(c catalog.Cluster) bool { return slices.Contains(own.ids(), c.ID) })
+	switch {
+	case named != "":
+		choices = slices.DeleteFunc(slices.Clone(all), func(c catalog.Cluster) bool { return c.ID.String() != named || c.Written.IsZero() })
+	case !ownOnly:
+		choices = foreign
+	}
+	switch len(choices) {
+	case 0:
+		return 0, refusal("the store has no catalog of such a cluster; check the node's --tier, and --source")
+	case 1:
+		return choices[0].ID, nil
+	}
+	var names []string
+	for _, c := range choices {
+		addf(&names, "%s (generation %d, last changed %s)", c.ID, max(c.Generation.Number, 1), timestamp(c.Written))
+	}
+	return 0, refusal("the store has several clusters; --dry-run describes the one that --source names: %s", strings.Join(names, ", "))
+}
+
+func (s *state) family(all []catalog.Cluster) family {
+	return familyOf(all, slices.Concat(s.Replaces, []tiered.IncarnationID{s.current().ID})...)
+}
+
+// source is what the store says of the cluster that is restored.
+type source struct {
+	catalog.Stored
+	family family
+	status catalog.Status
+	// stops are those of all its nodes, or nil.
+	stops []catalog.Stop
+}
+
+func (e *env) readSource(ctx context.Context, all []catalog.Cluster, id tiered.IncarnationID) (s source, err error) {
+	s.family = familyOf(all, id)
+	if s.Stored, err = e.catalogs.Get(ctx, id); err == nil {
+		s.status, err = e.catalogs.Status(ctx, id)
+	}
+	if err != nil || !s.status.AllStopped(s.Nodes) {
+		return s, err
+	}
+	stops := make([]catalog.Stop, len(s.Nodes))
+	for i, node := range s.Nodes {
+		if stops[i], err = e.catalogs.GetStop(ctx, id, node); err != nil {
+			return s, ctx.Err() // it then counts as a crash
+		}
+	}
+	s.stops = stops
+	return s, nil
+}
+
+func (s *source) point() time.Time { return s.status.PointOf(s.Catalog) }
+
+// branch is the time up to which a restore has the source's state.
+func (s *source) branch() time.Time { return cmp.Or(s.point(), s.Written) }
+
+// decide fills in the order for a restore of all of s. occupied says that the cluster has work of its own.
+func (o *order) decide(v *view, s *source, occupied bool) {
+	ours := s.In == v.state.current().ID || slices.Contains(v.state.Replaces, s.In)
+	o.Same = s.Cluster == v.ClusterID || slices.Contains(s.family.ids(), v.state.current().ID)
+	o.Whole = o.Same || !occupied
+	switch {
+	case !o.Whole:
+		return
+	case !ours:
+		o.Newer, o.NewerPoint = true, true
+	case s.Sequence == 0: // of an earlier release
+		o.Newer = s.Written.After(v.lineage.Current().Branch)
+		o.NewerPoint = o.Newer
+	default:
+		o.Newer, o.NewerPoint = s.Sequence > v.progress.Sequence, s.Point.Sequence > v.progress.Sequence
+	}
+	// The nodes' generation will do only if it descends from the newest that there is.
+	if !v.branched() || v.lineage.Compare(s.Lineage) != lineage.Descendant {
+		o.Generation = rand.Text()
+	}
+}
+
+// findAlive returns one of the clusters that runs, or 0. gone has, and gets, the last heartbeats of those that do not.
+func (rs *restores) findAlive(ctx context.Context, ids []tiered.IncarnationID, gone map[tiered.IncarnationID]catalog.Heartbeat) (tiered.IncarnationID, error) {
+	rs.show("watching the store for a sign of life of the original", 0)
+	for _, id := range ids {
+		status, err := rs.catalogs.Status(ctx, id)
+		if err != nil {
+			return 0, err
+		}
+		if status.Heartbeat == gone[id] {
+			continue
+		}
+		c, _ := rs.catalogs.Get(ctx, id) // without its nodes, a clean stop takes as long as a crash
+		if alive, err := rs.catalogs.Alive(ctx, id, c.Nodes); alive || err != nil {
+			return id, err
+		}
+		gone[id] = status.Heartbeat
+	}
+	return 0, nil
+}

@@ -1,0 +1,295 @@
+package tiering
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// survey finds what the store and the cluster have of each partition, and plans the restore.
+func (r *restorer) survey(ctx context.Context) error {
+	if err := r.chooseTopics(); err != nil {
+		return err
+	}
+	for _, t := range r.topics {
+		if err := r.meet(ctx, t); err != nil {
+			return err
+		}
+	}
+	for _, step := range []func(context.Context) error{r.findPartitions, r.comparePartitions, r.reconcileTopics} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	exact := r.source.stops != nil
+	for _, p := range r.partitions() {
+		exact = exact && p.reached <= p.newest().Next
+	}
+	for _, t := range r.topics {
+		g := r.gaps(t)
+		for _, p := range t.parts {
+			t.plan(p, g, r.Newer, exact)
+			if r.KeepOffsets && t.stored && p.row.NotUploaded > 0 && r.before.order == nil {
+				return refusal("%d offsets of %s-%d were not uploaded, and --keep-offsets would give them to other records; repeat without it", p.row.NotUploaded, t.Name, p.Index)
+			}
+			if p.standing == unled && p.newest().Bytes > 0 {
+				addf(&r.unused, "records of %s-%d in %s, which had no leader at the restore", t.Name, p.Index, r.Source)
+			}
+		}
+	}
+	return nil
+}
+
+func (r *restorer) partitions() (all []*partitionPlan) {
+	for _, t := range r.topics {
+		all = append(all, t.parts...)
+	}
+	return all
+}
+
+func (r *restorer) gaps(t *topicPlan) gaps {
+	unseen := time.Since(r.source.branch())
+	if t.deleted != nil {
+		for _, p := range t.parts {
+			unseen = max(unseen, time.Since(cmp.Or(p.newest().Written, time.UnixMilli(t.deleted.At))))
+		}
+	}
+	g := gaps{terms: int32(lineage.TermGap(unseen)), everywhere: r.Generation != ""}
+	if !r.KeepOffsets {
+		g.offsets = record.Offset(lineage.OffsetGap(unseen))
+	}
+	return g
+}
+
+func (r *restorer) chooseTopics() error {
+	live, deleted := r.source.Topics, r.source.Deleted
+	if len(r.Topics) > 0 && r.source.In == r.before.state.current().ID {
+		live, deleted = nil, r.before.tombstones()
+	}
+	for _, t := range live {
+		if len(r.Topics) == 0 || r.names(t) {
+			r.topics = append(r.topics, &topicPlan{TopicSpec: t, stored: r.source.Backup || t.Tiered()})
+		}
+	}
+	for _, name := range r.Topics {
+		named := func(t controller.TopicSpec) bool { return t.Name == name || t.ID.String() == name }
+		if slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return named(t.TopicSpec) }) {
+			continue
+		}
+		var choices []string
+		for _, d := range deleted {
+			if named(d.TopicSpec) {
+				addf(&choices, "%s (deleted %s)", d.ID, timestamp(time.UnixMilli(d.At)))
+				r.topics = append(r.topics, &topicPlan{TopicSpec: d.TopicSpec, deleted: &d, stored: true})
+			}
+		}
+		switch _, exists := r.before.Topic(name); {
+		case len(choices) > 1:
+			return refusal("several topics %s were deleted; name one by its id: %s", name, strings.Join(choices, ", "))
+		case len(choices) == 0 && exists && live == nil:
+			return refusal("topic %s exists already", name)
+		case len(choices) == 0:
+			return refusal("the catalog in %s has no topic %.250q; a deleted one is kept for --tier-backup-grace, and --source names another cluster", r.Source, name)
+		}
+	}
+	return nil
+}
+
+// meet decides on a topic by what the cluster has under its name. One that is kept is compared later.
+func (r *restorer) meet(ctx context.Context, t *topicPlan) error {
+	t.mirror = r.Whole && r.isMirror(t.ID)
+	for index := range t.Partitions {
+		t.parts = append(t.parts, &partitionPlan{place: place{t.ID, index}, row: RestoredPartition{Topic: t.Name, Partition: index}})
+	}
+	here, exists := r.before.Topic(t.Name)
+	role := inventory.RoleOf(t.Name)
+	switch {
+	case exists && here.ID == t.ID && !r.before.marker(t.ID).Created:
+		t.action = keep
+		for _, p := range t.parts[:min(len(t.parts), len(here.Partitions))] {
+			p.standing = unled
+		}
+	case role == inventory.Schemas && !t.stored: // an empty one would make sinks reject every restored id
+		t.action = leave
+		t.parts[0].row.Problem = "the tier holds schemas only with --tier-backup, so records with their ids cannot be decoded; mirror this topic from a standby or a restored backup before anything is registered"
+	case !exists || here.ID == t.ID:
+		t.action = create
+	case r.Same && !r.Newer, !t.stored:
+		t.action, t.parts = keep, nil
+	case r.Same && r.sourceDeleted(here), r.Whole && !r.Same, !r.mayHaveRecords(ctx, here):
+		t.action = replace // what a client, a topology or the registry has created on empty nodes is of no use
+	case r.AcceptLoss:
+		t.action = leave
+		t.parts[0].row.Problem = "this cluster has another topic of that name"
+		addf(&r.unused, "the topic %s in %s", t.Name, r.Source)
+	default:
+		return refusal("topic %s exists already, with other records; stop its clients, and delete it", t.Name)
+	}
+	return nil
+}
+
+// sourceDeleted reports that a topic which the source lacks was in one of its earlier catalogs.
+func (r *restorer) sourceDeleted(t *controller.Topic) bool {
+	return r.Newer && (t.Partitions[0].Created < r.before.progress.Epoch ||
+		slices.ContainsFunc(r.source.Deleted, func(d controller.DeletedTopic) bool { return d.ID == t.ID }))
+}
+
+// isMirror reports whether a link will own a topic after the restore.
+func (r *restorer) isMirror(id controller.TopicID) bool {
+	o, _ := r.before.Object(linkapi.MirrorKind, id.String())
+	at, found := slices.BinarySearchFunc(r.source.Items, inventory.Item{Kind: linkapi.MirrorKind, Name: id.String()}, inventory.Compare)
+	if found && r.Newer {
+		o.Value = r.source.Items[at].Value
+	}
+	var m linkapi.MirrorPolicy
+	return json.Unmarshal(o.Value, &m) == nil && m.State != linkapi.Promoted
+}
+
+func (at place) in(topic string, backup bool) tiered.Partition {
+	return tiered.Partition{Name: partition.ID{Topic: topic, Index: at.Index}.String(), TopicID: at.Topic, Index: at.Index, Backup: backup}
+}
+
+func (r *restorer) findPartitions(ctx context.Context) error {
+	// The node's own Tier does not know the source's incarnations yet.
+	store, sources := tiered.New(r.Options.Options), idsOf(r.source.Incarnations)
+	store.Configure(tiered.Settings{Incarnations: usable(r.source.Incarnations)})
+	topics := map[controller.TopicID]*topicPlan{}
+	for _, t := range r.topics {
+		topics[t.ID] = t
+	}
+	all := r.partitions()
+	r.show("reading the manifests", len(all))
+	return task.Each(all, parallelPartitions, func(_ int, p *partitionPlan) (err error) {
+		defer r.done.Add(1)
+		t := topics[p.Topic]
+		if t.Tiered() {
+			p.tier, err = store.Find(ctx, p.in(t.Name, false), sources)
+		}
+		if t.stored && err == nil {
+			p.backup, err = store.Find(ctx, p.in(t.Name, true), sources)
+		}
+		if p.tier.Found() && p.backup.Next <= p.tier.Next {
+			p.backup = tiered.Recoverable{}
+		}
+		r.source.describe(t, p)
+		return err
+	})
+}
+
+// describe adds what the catalog and the stopped nodes say of a partition.
+func (s *source) describe(t *topicPlan, p *partitionPlan) {
+	p.point, _ = s.Point.Range(t.ID, p.Index)
+	if all := s.HighWatermarks[t.Name]; int(p.Index) < len(all) && t.deleted == nil {
+		p.highest = all[p.Index]
+	}
+	if s.stops == nil {
+		p.reached = max(p.highest, p.newest().Reached)
+	}
+	for _, stop := range s.stops {
+		p.reached = max(p.reached, stop.Ends[t.ID][p.Index])
+	}
+	p.row.Problem = cmp.Or(p.row.Problem, p.tier.Problem, p.backup.Problem)
+	if p.row.Problem == "" && s.Backup && !s.Point.At.IsZero() && p.point.End > max(p.point.Start, p.newest().Next) {
+		p.row.Problem = fmt.Sprintf("it was uploaded up to offset %d, and the store no longer has that", p.point.End-1)
+	}
+}
+
+// comparePartitions finds the standing of the partitions that the cluster has.
+func (r *restorer) comparePartitions(ctx context.Context) error {
+	waiting := map[place]*partitionPlan{}
+	for _, p := range r.partitions() {
+		if p.standing == unled {
+			waiting[p.place] = p
+		}
+	}
+	r.show("comparing the cluster with the store", len(waiting))
+	var answered []*partitionPlan
+	_ = persist(ctx, leadersWait, func() error { // those that stay without a leader are reported
+		var q PeerRequest
+		for at, p := range waiting {
+			q.Comparisons = append(q.Comparisons, comparison{at, p.newest().Last, p.reached})
+		}
+		reports, _ := r.askAll(ctx, workTimeout, q)
+		for _, node := range reports {
+			for _, c := range node.Compared {
+				if p := waiting[c.place]; p != nil {
+					p.local = c
+					answered = append(answered, p)
+					delete(waiting, c.place)
+				}
+			}
+		}
+		if len(waiting) > 0 {
+			return partition.ErrNotLeader
+		}
+		return nil
+	})
+	return cmp.Or(ctx.Err(), task.Each(answered, parallelRefills, func(_ int, p *partitionPlan) error {
+		defer r.done.Add(1)
+		return p.compare(ctx, r.NewerPoint)
+	}))
+}
+
+func (p *partitionPlan) compare(ctx context.Context, newer bool) (err error) {
+	store, ours := p.newest(), p.local.Last
+	// Retention on an old copy may have deleted all up to the end of its gap, beyond records that it never had.
+	hasStores := p.local.Has && (!newer || ours.End > 0 || p.local.Start < store.End || p.start() >= store.End)
+	hasOurs := ours.End <= store.Next
+	if !hasStores && hasOurs {
+		if ours.End <= p.tier.Next {
+			store = &p.tier
+		}
+		if hasOurs, err = store.Has(ctx, ours, p.local.Compacted); p.row.Problem != "" {
+			err = nil
+		}
+	}
+	p.standing = standingOf(hasStores, hasOurs)
+	return err
+}
+
+func (r *restorer) reconcileTopics(ctx context.Context) error {
+	// A node that has missed the deletion would take its old log for that of the new topic, which has the same id.
+	allAnswer := sync.OnceValue(func() error {
+		return persist(ctx, leadersWait, func() error {
+			_, err := r.askAll(ctx, reportTimeout, PeerRequest{})
+			return err
+		})
+	})
+	var conflicts []string
+	for _, t := range r.topics {
+		if t.action == create || t.action == replace {
+			if err := allAnswer(); err != nil && !r.DryRun {
+				return refusal("every node must run this version, with --tier, to restore a topic: %v", err)
+			}
+		}
+		if t.action != keep || !r.Whole {
+			continue
+		}
+		conflict := t.reconcile()
+		if t.action == replace && allAnswer() != nil {
+			t.action, conflict = keep, fmt.Sprintf("the store has newer records of %s, for which every node must run: %v", t.Name, allAnswer())
+		}
+		if conflict != "" {
+			conflicts = append(conflicts, conflict)
+			addf(&r.unused, "records of %s in %s", t.Name, r.Source)
+		}
+	}
+	if len(conflicts) > 0 && !r.AcceptLoss && !r.Rehearse && !r.DryRun {
+		return refusal("%s (topics like that: %d; --dry-run names them). Delete such a topic here to get the store's, or keep this cluster's with sluice restore --from-tier --accept-loss", conflicts[0], len(conflicts))
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package tiering
+
+import (
+	"fmt"
+	"time"
+)
+
+// TierStatus is the state of a node's tiered storage. Counters begin with the process.
+type TierStatus struct {
+	Requests        int64 `json:"requests"`
+	Errors          int64 `json:"errors"`
+	UploadedBytes   int64 `json:"uploadedBytes"`
+	DownloadedBytes int64 `json:"downloadedBytes"`
+	CachedBytes     int64 `json:"cachedBytes"`
+	// LagSeconds is the longest that a partition has had records to upload without uploading any.
+	LagSeconds float64 `json:"lagSeconds"`
+	// Failing counts the partitions, and the catalog, whose last change in the store has failed.
+	Failing int `json:"failing"`
+	// Unreadable says that objects are missing, or that a read has failed within the last minute.
+	Unreadable bool     `json:"unreadable"`
+	Warnings   []string `json:"warnings,omitempty"`
+	// RestorePoint is the time before which the store has all that was acknowledged: of the whole cluster with
+	// Backup, and else of tiered topics. Without a point, its age counts from the first use of the store.
+	RestorePoint           time.Time `json:"restorePoint,omitzero"`
+	RestorePointAgeSeconds float64   `json:"restorePointAgeSeconds,omitempty"`
+	Backup                 bool      `json:"backup,omitempty"`
+	// RestoreStep is what a restore on this node is doing.
+	RestoreStep string `json:"restoreStep,omitempty"`
+	// RestoreDone and RestoreTotal count the partitions of a restore that runs on this node.
+	RestoreDone  int64 `json:"restoreDone,omitempty"`
+	RestoreTotal int64 `json:"restoreTotal,omitempty"`
+}
+
+// Status is nil for a nil Service.
+func (s *Service) Status() *TierStatus {
+	if s == nil {
+		return nil
+	}
+	t := s.tier
+	status := &TierStatus{
+		Requests: t.Requests.Load(), Errors: t.Errors.Load(), UploadedBytes: t.UploadedBytes.Load(), DownloadedBytes: t.DownloadedBytes.Load(),
+		CachedBytes: t.CachedBytes(),
+	}
+	s.restores.describe(status)
+	if err := t.ReadFailure(); err != nil {
+		status.Unreadable = true
+		status.warn("cannot read %v", err)
+	}
+	if scrubber := s.scrubber.Load(); scrubber != nil {
+		describeDamage(status, scrubber.Damaged())
+	}
+	if k := s.keeper.Load(); k != nil {
+		k.describe(status)
+		s.uploader.Load().describe(status)
+	}
+	return status
+}
+
+func (s *TierStatus) warn(format string, args ...any) {
+	s.Warnings = append(s.Warnings, fmt.Sprintf(format, args...))
+}
