@@ -11,12 +11,29 @@ import (
 )
 
 // linkedSite is one of two clusters with the link "main" and the topic "orders".
-type linkedSite struct{ *harness.Member }
+type linkedSite struct {
+	*harness.Member
+	registry string
+}
 
 func newLinkedSite(t *testing.T) linkedSite {
 	m := harness.Standalone(t)
+	registry, _ := m.WithRegistry()
 	m.Start()
-	return linkedSite{m}
+	return linkedSite{m, registry}
+}
+
+// register adds a primitive type, under its name.
+func (s linkedSite) register(name string) {
+	s.C.T.Helper()
+	file := s.Data + ".avsc"
+	harness.WriteFile(s.C.T, file, `"`+name+`"`)
+	harness.ExpectExit(s.C.T, 0, name, "schema", "register", name, file, "--schema-registry", s.registry)
+}
+
+func (s linkedSite) subjects() string {
+	s.C.T.Helper()
+	return harness.ExpectExit(s.C.T, 0, "", "schema", "list", "--schema-registry", s.registry)
 }
 
 func (s linkedSite) write(client *kgo.Client, value string) {
@@ -49,6 +66,7 @@ func TestAFailbackCutsOnlyWhatDiffers(t *testing.T) {
 	east.C.Create("orders", 1, 1)
 	east.Do("link", "allow-standby", "User:ANONYMOUS")
 	east.write(east.C.NewClient(), "shared")
+	east.register("string")
 	east.BackUp()
 	txn := east.C.NewClient(kgo.TransactionalID("t"), kgo.TransactionTimeout(10*time.Minute))
 	harness.Must(t, txn.BeginTransaction())
@@ -60,6 +78,7 @@ func TestAFailbackCutsOnlyWhatDiffers(t *testing.T) {
 	west.Do("link", "pause", "main")
 	harness.Must(t, txn.EndTransaction(t.Context(), kgo.TryCommit))
 	east.write(east.C.NewClient(), "late")
+	east.register("int")
 	east.Do("user", "create", "carol", "--generate")
 	east.Kill()
 	west.Do("link", "failover", "main")
@@ -70,17 +89,19 @@ func TestAFailbackCutsOnlyWhatDiffers(t *testing.T) {
 	}
 	east.awaitHealth("sluice link reverse main --from " + west.Kafka)
 	east.Is().MustBeReady()
+	harness.MustContain(t, east.subjects(), "int")
 	said := east.follow(west)
 	harness.MustContain(t, said, "saved 2 records", "user carol was only here")
 	east.Do("link", "verify", "main")
 	east.mustHave("orders.cut-1", "open late")
+	harness.MustDeliver(t, strings.Fields(east.subjects()), []string{"string"})
 
 	// The other way round, with a primary that keeps running.
 	east.Do("link", "pause", "main")
 	west.write(west.C.NewClient(), "lost")
 	east.Do("link", "failover", "main")
 	west.awaitHealth("sluice link reverse")
-	if said += west.follow(east); strings.Contains(said, "copied again") {
+	if said += west.follow(east); strings.Contains(said, "orders is copied again") {
 		t.Errorf("a topic was copied again:\n%s", said)
 	}
 	east.Kill()

@@ -140,6 +140,8 @@ func (t topic) askLeader(ctx context.Context, caller httpauth.Caller, path strin
 // position is the next offset to read in one incarnation of the topic.
 type position struct {
 	TopicID [16]byte
+	// Created tells a topic that a link has copied again under its id; 0 from an earlier release.
+	Created record.Offset
 	Offset  record.Offset
 }
 
@@ -185,9 +187,15 @@ func (t topic) readHere(ctx context.Context, from position) (page, error) {
 		return page{}, err
 	}
 	p := page{From: from, End: ref.HighWatermark(), Complete: ref.Config().Mirror == partition.NotMirror}
-	if from.TopicID != ref.TopicID() || from.Offset > p.End {
+	is := t.metadata()
+	if is == nil {
+		return page{}, errNoLeader
+	}
+	created := is.Partitions[0].Created
+	if from.TopicID != ref.TopicID() || from.Offset > p.End || from.Created != 0 && from.Created != created {
 		p.From = position{TopicID: ref.TopicID()}
 	}
+	p.From.Created = created
 	p.Batches, err = ref.Read(max(p.From.Offset, ref.LogStart()), p.End, pageBytes, nil)
 	return p, err
 }
