@@ -88,7 +88,8 @@ func (c *coordination) startTxns(_ int32, log partition.Ref) (txn.Ref, error) {
 			MaxTimeout: c.millis("transaction.max.timeout.ms"), Expiration: c.millis("transactional.id.expiration.ms"),
 			MinProducerID: cmp.Or(c.image().Lineage().Current().Micros(), c.minProducerID),
 		},
-		Append: c.appender.AppendTo, Gone: c.gone, ProducerIDs: c.Controller().AllocateProducerIDs, Memory: c.env.Memory.Transactions,
+		MinProducerID: func() int64 { return c.image().Lineage().Current().Micros() },
+		Append:        c.appender.AppendTo, Gone: c.gone, ProducerIDs: c.Controller().AllocateProducerIDs, Memory: c.env.Memory.Transactions,
 	})
 }
 

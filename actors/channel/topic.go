@@ -49,3 +49,8 @@ func topicSnapshot(stats topicreader.Stats) Snapshot {
 		Held: stats.Lag, Size: stats.Lag,
 	}
 }
+
+// RewindTopicState takes a topic channel's stored positions back to where a copy of its topics ends.
+//
+// Deprecated: a copy now continues after an offset gap, so no position skips new records.
+var RewindTopicState = topicreader.Rewind

@@ -19,10 +19,7 @@ func (c *core) skipMirrorTo(next record.Offset) error {
 	if c.next >= next {
 		return nil
 	}
-	// Clients hide blank batches, so a reader that waits for the log's end needs a marker there.
-	marker := appendGapMarker(nil, next)
-	record.SetLeaderEpoch(marker, c.view.epoch)
-	gap, err := fillGaps(c.next, []record.Batch{marker}, next)
+	gap, err := fillGaps(c.next, gapEnd(c.next, next, c.view.epoch), next)
 	if err != nil {
 		return err
 	}
@@ -34,4 +31,21 @@ func (c *core) skipMirrorTo(next record.Offset) error {
 		c.next = next
 	}
 	return errMirrorBusy
+}
+
+// gapEnd returns the marker that ends a gap, unless that is empty. Clients hide blank batches, so
+// a reader that waits for the log's end needs it.
+func gapEnd(from, next record.Offset, epoch int32) []record.Batch {
+	if from >= next {
+		return nil
+	}
+	marker := appendGapMarker(nil, next)
+	record.SetLeaderEpoch(marker, epoch)
+	return []record.Batch{marker}
+}
+
+// CopyGap makes a log that is being copied reach next.
+func (m MirrorRef) CopyGap(ctx context.Context, next record.Offset) error {
+	end := m.HighWatermark()
+	return m.Copy(ctx, end, gapEnd(end, next, m.Epoch-1), next)
 }

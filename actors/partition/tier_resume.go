@@ -38,7 +38,7 @@ func (s *shared) awaitsTier() bool {
 // records that the log has are deleted, so the tier must have them.
 func (c *core) resume(end record.Offset, head tiered.Head, next record.Offset, done func(tiered.Head, error)) {
 	next = max(next, head.End, end)
-	gap, err := fillGaps(end, nil, next)
+	gap, err := fillGaps(end, gapEnd(max(end, head.End), next, c.view.epoch), next)
 	if err != nil {
 		done(head, err)
 		return

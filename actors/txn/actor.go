@@ -95,6 +95,7 @@ func (a *Actor) handle(x any) {
 			x.Done(Refusal(x.Body, kerr.ThrottlingQuotaExceeded.Code))
 			return
 		}
+		a.followGeneration(x)
 		a.logic.Handle(a.now(), x)
 	case *Add:
 		if a.idle() {

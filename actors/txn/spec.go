@@ -40,6 +40,8 @@ type Env struct {
 	Gone func(context.Context, partition.ID) (bool, error)
 	// ProducerIDs reserves n producer ids from first on. It may wait.
 	ProducerIDs func(ctx context.Context) (first int64, n int, err error)
+	// MinProducerID raises that of Config while the coordinator runs; it may be nil.
+	MinProducerID func() int64
 	// Wall tells the wall time; nil: the machine does.
 	Wall func() time.Time
 	// Memory is the node's pool for transactional ids; nil: there is no limit.

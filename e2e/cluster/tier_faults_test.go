@@ -288,7 +288,7 @@ func TestTierOfAClusterIsNotHarmedByItsCopiesOrNeighbours(t *testing.T) {
 	})
 	objects := store.named(".records")
 	harness.ExpectExit(t, 0, "0-11", "restore", "--from-tier", "--keep-offsets", "--server", rehearsal.Data())
-	harness.ExpectExit(t, 0, "since they exist: orders", "restore", "--from-tier", "--server", rehearsal.Data())
+	harness.ExpectExit(t, 0, "this cluster restored", "restore", "--from-tier", "--server", rehearsal.Data())
 	if got, err := rehearsal.admin.DescribeShareGroupOffsets(t.Context(), "workers"); err != nil || got["workers"].Offsets["orders"][0].StartOffset != 3 {
 		t.Errorf("the restored share group has %+v, %v", got, err)
 	}
@@ -296,24 +296,25 @@ func TestTierOfAClusterIsNotHarmedByItsCopiesOrNeighbours(t *testing.T) {
 	rehearsal.Start()
 	rehearsal.tags = slices.Clone(original.tags)
 	rehearsal.produce("orders", 2)
-	rehearsal.awaitLocalStart("orders", 13)
 	rehearsal.wantOffsets("orders", 0, 14)
 
 	copied := newTieredNode(t, store, "--tier-interval", "1s")
+	neighbour := newTieredNode(t, store)
+	neighbour.create("other")
+	harness.Until(t, "the neighbour has a catalog", func() bool { return strings.Contains(neighbour.Run.Get("/api/v1/tier"), `"restorePoint"`) })
 	harness.ExpectExit(t, 78, "several clusters", "restore", "--from-tier", "--server", copied.Data())
 	copied.Kill()
 	harness.Must(t, os.RemoveAll(copied.Data()))
 	harness.ExpectExit(t, 0, "", "restore", backup, copied.Data())
 	copied.Start()
-	copied.tags = slices.Clone(original.tags[:6])
+	harness.ExpectExit(t, 0, "so this is a rehearsal", "restore", "--from-tier", "--server", copied.Data())
+	copied.tags = slices.Clone(original.tags)
 	copied.produce("orders", 2)
-	copied.awaitLocalStart("orders", 1000)
-	copied.wantOffsets("orders", 0, 6)
-
-	harness.ExpectExit(t, 0, "would delete newer records of orders-0, up to offset 11", "restore", "--take-over-tier", "--dry-run", "--server", copied.Data())
+	copied.wantOffsets("orders", 0, 12)
 
 	for _, n := range []*tieredNode{rehearsal, copied} {
-		n.awaitWarning("--take-over-tier")
+		n.awaitWarning("rehearsal")
+		harness.ExpectExit(t, 78, "the original is running", "restore", "--take-over-tier", "--yes", "--accept-loss", "--server", n.Data())
 		harness.ExpectExit(t, 0, "", "topic", "delete", "orders", "--yes", "--bootstrap-server", n.Addr)
 	}
 	harness.Until(t, "only the original's objects are left", func() bool { return slices.Equal(store.named(".records"), objects) })

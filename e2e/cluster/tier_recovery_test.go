@@ -83,14 +83,14 @@ func TestTierAfterClusterRecover(t *testing.T) {
 		m.Do("cluster", "recover", m.Data, "--as-is", "--accept-loss")
 		m.Start()
 	}
-	for _, load := range []*bulkLoad{behind, pairs, moved} {
+	harness.Call(t, "restore", "--from-tier", "--server", n1.HTTP) // waits for the one that has begun by itself
+	for _, load := range []*bulkLoad{missed, pairs, moved} {
 		t.Log(load.topic)
 		load = load.again()
 		load.write(1e6, nil)
 		load.awaitEvicted()
 		load.check()
 	}
-	harness.ExpectExit(t, 0, "newer records of behind-0, up to offset 39", "restore", "--take-over-tier", "--dry-run", "--server", n1.HTTP)
 }
 
 func TestTierIsScrubbed(t *testing.T) {

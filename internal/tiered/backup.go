@@ -5,6 +5,7 @@ import (
 	"context"
 	"hash/crc32"
 	"math"
+	"time"
 
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -37,6 +38,11 @@ type Backup struct {
 	anewEnd record.Offset
 }
 
+func (t *Tier) backupFiles(p Partition, identity string) files {
+	p.Backup = true
+	return files{t, p, crc32.ChecksumIEEE([]byte(identity)) | 1}
+}
+
 // OpenBackup finds the backup of p. identity must differ between logs that may have other records
 // at the same offsets. It fails with ErrForked if the backup has records that the log lacks.
 func (t *Tier) OpenBackup(ctx context.Context, p Partition, identity string, log BackupLog) (*Backup, error) {
@@ -44,8 +50,7 @@ func (t *Tier) OpenBackup(ctx context.Context, p Partition, identity string, log
 	if err != nil {
 		return nil, err
 	}
-	p.Backup = true
-	b := &Backup{files: files{t, p, crc32.ChecksumIEEE([]byte(identity)) | 1}, log: log, term: leader.Term}
+	b := &Backup{files: t.backupFiles(p, identity), log: log, term: leader.Term}
 	found, err := b.newestManifest(ctx, t.Settings().Incarnations[0].ID)
 	switch {
 	case err != nil && !lost(err):
@@ -218,4 +223,34 @@ func (t *Tier) DropBackup(ctx context.Context, p Partition, end record.Offset) e
 		}
 	}
 	return nil
+}
+
+// ExtendBackup adds the committed batches in [from, to) that a backup lacks. It deletes nothing,
+// so it needs no leader: the last node of a cluster that stops has no majority.
+func (t *Tier) ExtendBackup(ctx context.Context, p Partition, identity string, log BackupLog, from, to record.Offset, limit int64) error {
+	f := t.backupFiles(p, identity)
+	found, err := f.newestManifest(ctx, t.Settings().Incarnations[0].ID)
+	if err != nil {
+		return err
+	}
+	m := *cmp.Or(found.Manifest, &Manifest{Start: from})
+	if m.End = max(m.End, from); m.End >= to {
+		return nil
+	}
+	if has, err := log.Has(m.last()); !has {
+		return cmp.Or(err, ErrForked)
+	}
+	if missed, err := log.LostDeletes(ctx, m.End); err != nil {
+		return err
+	} else if missed {
+		m = Manifest{Start: from, End: from, Sequence: m.Sequence}
+	}
+	w := &Writer{Reader: Reader{files: f, ctx: ctx}, log: log, leader: Leader{Term: found.id.Term}}
+	for m.End < to {
+		if m, _, err = w.extend(m, to, limit, nil); err != nil {
+			return err
+		}
+	}
+	m.Sequence, m.Written, m.HighWatermark = m.Sequence+1, time.Now().UnixMilli(), m.End
+	return f.putManifest(ctx, f.newID(found.id.Term), manifestSuffix, &m)
 }

@@ -40,7 +40,7 @@ func (id BatchID) In(read ReadFunc, end record.Offset, compacted bool) (bool, er
 		}
 		b := record.Batch(data)
 		if !compacted {
-			return !IsGap(b) && b.LastOffset()+1 == id.End && (id.CRC == 0 || id.CRC == b.CRC()), nil
+			return b.LastOffset()+1 == id.End && (id.CRC == 0 || id.CRC == b.CRC()), nil
 		}
 		if !IsGap(b) {
 			next = b.BaseOffset()

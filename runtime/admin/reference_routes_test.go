@@ -96,7 +96,7 @@ var routeDocs = map[string]routeDoc{
 		summary: "Spreads replicas and leaders evenly, and lists the reassignments.", request: balancing{}, response: []Move{}, errors: changeErrors,
 	},
 	"GET /api/v1/tier":              {summary: "The state of the node's tiered storage.", response: TierStatus{}},
-	"POST /api/v1/tier/restore":     {summary: "Restores the topics and group offsets of another cluster from the tier.", request: TierRestore{}, response: TierRestored{}, errors: changeErrors},
+	"POST /api/v1/tier/restore":     {summary: "Restores a cluster, or chosen topics, from the tier.", request: TierRestore{}, response: TierRestored{}, errors: changeErrors},
 	"POST /api/v1/tier/take-over":   {summary: "Lets a restored cluster delete the tiered files that it has inherited.", request: TierTakeOver{}, response: TierTakenOver{}, errors: changeErrors},
 	"POST /api/v1/cluster/unfence":  {summary: "Lifts a fence whose cause is gone for good, and begins a generation.", request: Unfence{}, response: Generation{}, errors: changeErrors},
 	"POST /api/v1/cluster/throttle": {summary: "Limits the rate of all reassignments, or lifts the limit.", request: Throttle{}, response: struct{}{}, errors: changeErrors},

@@ -220,7 +220,8 @@ func (t *topics) SpawnProducer(spec producer.Spec) (producer.Ref, error) {
 func (t *topics) Feeder(ctx context.Context) (int64, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.left == 0 {
+	// Another cluster may have given out the ids of a block from before this generation.
+	if t.left == 0 || t.next < t.cluster.Broker().Controller().Image().Lineage().Current().Micros() {
 		first, n, err := t.cluster.Broker().Controller().AllocateProducerIDs(ctx)
 		if err != nil {
 			return 0, err

@@ -13,6 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// OffsetsTopic is where coordinators keep groups.
+const OffsetsTopic = "__consumer_offsets"
+
 // Group is the progress of a consumer or share group.
 type Group struct {
 	Name    string   `json:"name"`
@@ -31,7 +34,7 @@ type Offset struct {
 // Groups returns the groups that have offsets, by name. It fails rather than leave one out.
 func Groups(ctx context.Context, client *kgo.Client) (groups []Group, err error) {
 	var listed kadm.ListedGroups
-	err = listWhole(ctx, client, "__consumer_offsets", func() (err error) {
+	err = listWhole(ctx, client, OffsetsTopic, func() (err error) {
 		listed, err = kadm.NewClient(client).ListGroups(ctx)
 		return err
 	})

@@ -6,13 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
@@ -42,13 +46,16 @@ func (s *Service) Drain(ctx context.Context) {
 	}
 	s.Log.Info("uploading the rest to the tier")
 	if err := s.askForPoint(ctx); err != nil {
-		if !errors.Is(err, controller.ErrNoController) { // without a majority, no offset was committed either
+		if !errors.Is(err, controller.ErrNoController) || s.committedSincePoint() {
 			s.unsaved = err.Error()
-			s.Log.Warn("stopping without a new restore point; keep the disks", "err", err)
+			s.Log.Warn("stopping without a new restore point", "err", err)
 		}
-		if waitsFor := s.uploadLed(ctx); waitsFor != "" {
-			s.Log.Warn("the tier lacks records of this node; keep its disk", "why", waitsFor)
-		}
+		s.uploader.Load().halted.Store(true)
+		s.within(ctx, math.MaxInt64, func(ctx context.Context) {
+			if err := s.uploadAlone(ctx); err != nil {
+				s.Log.Warn("the tier lacks records of this node; keep its disk", "err", err)
+			}
+		})
 	}
 	s.draining.Store(false)
 	for s.othersDrain(ctx) && sleep(ctx, 3*pollMin) == nil {
@@ -98,26 +105,41 @@ func (s *Service) finalPoint(ctx context.Context) error {
 	return s.guard.confirm(ctx, func(seen observation) error { return s.guard.beat(ctx, seen) }) // it has the point's time
 }
 
-// uploadLed uploads the partitions that this node still leads, and says which it could not.
-func (s *Service) uploadLed(ctx context.Context) (waitsFor string) {
-	for u := s.uploader.Load(); ; {
-		var demands []demand
-		waitsFor = ""
-		for _, r := range u.reports(true) {
-			t, exists := s.view().TopicByID(r.Topic)
-			if !exists || r.Exempt || r.Stored >= r.End {
-				continue
-			}
-			waitsFor = fmt.Sprintf("%s-%d: %s", t.Name, r.Index, cmp.Or(r.Failure, "--drain was too short"))
-			if r.Failure == "" {
-				demands = append(demands, demand{place: r.place, To: r.End, Final: true})
-			}
+// committedSincePoint reports whether a group may have offsets on this node that the last point lacks.
+func (s *Service) committedSincePoint() (newer bool) {
+	s.Broker().Partitions(func(ref partition.Ref) {
+		if ref.ID().Topic == coordinated.OffsetsTopic {
+			_, at, _, err := ref.MaxTimestamp()
+			newer = newer || err != nil || at > s.guard.point.Load()
 		}
-		u.demand(demands)
-		if len(demands) == 0 || sleep(ctx, pollMin) != nil {
-			return waitsFor
-		}
+	})
+	return newer
+}
+
+// uploadAlone uploads the partitions that no other node leads, without a majority.
+func (s *Service) uploadAlone(ctx context.Context) error {
+	v := s.view()
+	if s.verified.Load() != uint64(v.state.current().ID) {
+		return errors.New("it has not found the cluster in the store")
 	}
+	led := s.askLeaders(ctx, PeerRequest{Report: true})
+	var refs []partition.Ref
+	s.Broker().Partitions(func(ref partition.Ref) {
+		_, elsewhere := led[place{ref.TopicID(), ref.ID().Index}]
+		stored := !controller.InternalTopic(ref.ID().Topic) && !routeOf(ref, v.BackedUp()).exempt(true) && !v.restoring(ref.TopicID())
+		if stored && (ref.Leading() || !elsewhere) && ref.Tier().Next() < ref.HighWatermark() {
+			refs = append(refs, ref)
+		}
+	})
+	failures := make([]error, len(refs))
+	_ = task.Each(refs, parallelPartitions, func(i int, ref partition.Ref) error {
+		log, limit := ref.Tier(), max(s.UploadBytes/parallelPartitions, minObjectBytes)
+		if err := s.tier.ExtendBackup(ctx, log.Partition(), v.backupKey(ref).identity(), log, log.Next(), ref.HighWatermark(), min(limit, tiered.MaxObjectBytes)); err != nil {
+			failures[i] = fmt.Errorf("%s: %w", ref.ID(), err)
+		}
+		return ctx.Err()
+	})
+	return cmp.Or(cmp.Or(failures...), ctx.Err())
 }
 
 // recordStop tells a later restore where the node's logs have ended, so that it knows what it lacks.

@@ -90,7 +90,7 @@ func (j *job) next() func() {
 
 func (j *job) situation() (is situation) {
 	v, head := j.u.view(), j.log.Head()
-	if v.paused() || v.order != nil && v.restoring(j.ref.TopicID()) {
+	if v.paused() || j.u.halted.Load() || v.order != nil && v.restoring(j.ref.TopicID()) {
 		j.uploads.reset()
 		j.upkeep.reset()
 		j.backups.reset()

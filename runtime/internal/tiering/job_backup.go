@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -24,12 +25,22 @@ type backupRange struct {
 	start, end record.Offset
 }
 
+func (v *view) backupKey(ref partition.Ref) backupKey {
+	key := backupKey{in: v.state.current().ID, generation: v.lineage.Current().ID, tiered: ref.Tier().Enabled()}
+	if t, ok := v.TopicByID(ref.TopicID()); ok && int(ref.ID().Index) < len(t.Partitions) {
+		key.created = t.Partitions[ref.ID().Index].Created
+	}
+	return key
+}
+
+// identity is that of tiered.Tier.OpenBackup.
+func (k backupKey) identity() string {
+	return fmt.Sprintf("%s %d %t", k.generation, k.created, k.tiered)
+}
+
 // backedUp describes the backup that v asks for.
 func (j *job) backedUp(v *view) backupRange {
-	key := backupKey{in: v.state.current().ID, generation: v.lineage.Current().ID, tiered: j.log.Enabled()}
-	if t, ok := v.TopicByID(j.ref.TopicID()); ok && int(j.ref.ID().Index) < len(t.Partitions) {
-		key.created = t.Partitions[j.ref.ID().Index].Created
-	}
+	key := v.backupKey(j.ref)
 	if b := j.backupRange.Load(); b != nil && b.key == key {
 		return *b
 	}
@@ -73,7 +84,7 @@ func (j *job) tryBackup(step func(backupRange) error) {
 	if b.open {
 		err = step(b)
 	} else {
-		j.backup, err = j.u.tier.OpenBackup(j.ctx, j.log.Partition(), fmt.Sprint(b.key.generation, b.key.created, b.key.tiered), j.log)
+		j.backup, err = j.u.tier.OpenBackup(j.ctx, j.log.Partition(), b.key.identity(), j.log)
 	}
 	if j.backup == nil {
 		j.backupRange.Store(nil)

@@ -127,8 +127,10 @@ func (r *refiller) run(ctx context.Context) error {
 	if err == nil && r.log.HighWatermark() < r.End {
 		err = r.copyBackup(ctx)
 	}
-	if err == nil {
+	if err == nil && r.Mirror { // a marker would be a batch that its source lacks
 		err = r.log.Copy(ctx, r.log.HighWatermark(), nil, r.Next)
+	} else if err == nil {
+		err = r.log.CopyGap(ctx, r.Next)
 	}
 	if err == nil && !r.Mirror {
 		err = r.log.EndTransactions(ctx)

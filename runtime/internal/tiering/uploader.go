@@ -33,6 +33,7 @@ type uploader struct {
 	*env
 	run           *service.Run
 	slots, memory *semaphore.Weighted
+	halted        atomic.Bool // the node stops, and uploads the rest by itself
 	diskFull      atomic.Bool
 	// demanded asks for a scan now, and wake for a pass.
 	demanded atomic.Bool

@@ -1,0 +1,216 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+// backedUpNode is a standalone node with --tier-backup.
+type backedUpNode struct{ *tieredNode }
+
+func newBackedUpNode(t *testing.T, store tierStore, args ...string) backedUpNode {
+	return backedUpNode{newTieredNode(t, store, append([]string{"--tier-backup"}, args...)...)}
+}
+
+func (n backedUpNode) restore(code int, says string, args ...string) {
+	n.T.Helper()
+	harness.ExpectExit(n.T, code, says, append([]string{"restore", "--server", n.Data()}, args...)...)
+}
+
+func (n backedUpNode) put(topic, value string) {
+	n.T.Helper()
+	if _, stderr, code := harness.CallWith(n.T, value+":"+value+"\n", "topic", "produce", topic, "--key-separator", ":", "--bootstrap-server", n.Addr); code != 0 {
+		n.T.Fatalf("produce to %s: %s", topic, stderr)
+	}
+}
+
+func (n backedUpNode) wantValues(topic, want string) {
+	n.T.Helper()
+	out, stderr, _ := harness.Call(n.T, "topic", "consume", topic, "--exit", "--bootstrap-server", n.Addr)
+	if got := strings.Join(harness.SortedLines(out), " "); got != want {
+		n.T.Errorf("%s has %q, want %q; %s", topic, got, want, stderr)
+	}
+}
+
+// snapshot copies the stopped node's disk, and returns what puts that back.
+func (n backedUpNode) snapshot() (revert func()) {
+	copied := filepath.Join(harness.WorkDir(n.T), "snapshot")
+	harness.CopyDir(n.T, n.Data(), copied)
+	return func() {
+		harness.Must(n.T, os.RemoveAll(n.Data()))
+		harness.CopyDir(n.T, copied, n.Data())
+	}
+}
+
+func TestTierBackupCatchesUpOldDisks(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	n := newBackedUpNode(t, directoryStore(t))
+	topics := []string{"tiered", "plain", "table"}
+	round := func(value string) {
+		for _, topic := range topics {
+			n.put(topic, value)
+		}
+	}
+	check := func(values string) {
+		t.Helper()
+		n.restore(0, "complete: ", "--from-tier")
+		for _, topic := range topics {
+			n.wantValues(topic, values)
+		}
+		harness.ExpectExit(t, 0, "shop", "user", "list", "--bootstrap-server", n.Addr)
+	}
+	n.create("tiered")
+	n.topic(0, "", "create", "plain", "mistake", "--partitions", "2")
+	n.topic(0, "", "create", "table", "--partitions", "1", "-c", "cleanup.policy=compact")
+	round("a")
+	n.put("mistake", "a")
+	n.Stop()
+	revert, backup := n.snapshot(), filepath.Join(n.Dir, "backup")
+	harness.ExpectExit(t, 0, "", "backup", n.Data(), backup)
+	n.Start()
+	round("b")
+	harness.ExpectExit(t, 0, "", "user", "create", "shop", "--generate", "--bootstrap-server", n.Addr)
+	n.topic(0, "", "delete", "mistake", "--yes")
+	n.Stop()
+
+	revert()
+	n.Start()
+	check("a b")
+	round("c")
+	n.restore(0, "now owns", "--take-over-tier", "--yes")
+	n.Stop()
+
+	revert()
+	n.Start()
+	n.awaitWarning("has replaced it")
+	n.Stop()
+	harness.Must(t, os.RemoveAll(n.Data()))
+	harness.ExpectExit(t, 0, "", "restore", backup, n.Data())
+	n.Start()
+	check("a b c")
+	n.restore(0, "0-0", "--from-tier", "--topics", "mistake")
+	n.put("mistake", "b")
+	n.wantValues("mistake", "a b")
+}
+
+func TestTierBackupWaitsIfBothSidesHaveNewerRecords(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	store := directoryStore(t)
+	n := newBackedUpNode(t, store)
+	n.topic(0, "", "create", "ours", "theirs", "--partitions", "1")
+	n.Stop()
+	revert := n.snapshot()
+	n.Start()
+	n.put("ours", "stored")
+	n.put("theirs", "stored")
+	n.Stop()
+	revert()
+	store.down()
+	n.Start()
+	n.put("ours", "local")
+	n.put("theirs", "local")
+	store.up()
+	n.awaitWarning("only the store has the records of ours-0")
+	n.topic(0, "", "delete", "theirs", "--yes")
+	n.restore(1, "ours-0 is incomplete", "--from-tier", "--accept-loss")
+	n.wantValues("ours", "local")
+	n.wantValues("theirs", "stored")
+	n.restore(78, "would delete records of ours", "--take-over-tier", "--yes")
+}
+
+func TestTierBackupKeepsItsKeyAndSecrets(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	store, keys := directoryStore(t), filepath.Join(harness.WorkDir(t), "keys")
+	old := harness.NewKeyFile(t, keys)
+	n := newBackedUpNode(t, store, "--encryption-key-file", keys)
+	n.topic(0, "", "create", "plain")
+	n.put("plain", "confidential")
+	n.Stop()
+	store.down()
+	harness.ExpectExit(t, 0, "", "encryption", "rotate", keys)
+	n.Start()
+	harness.ExpectExit(t, 78, "the tier of", "encryption", "retire", keys, old, n.Data())
+	store.up()
+	harness.Until(t, "the key is retired", func() bool {
+		_, _, code := harness.Call(t, "encryption", "retire", keys, old, n.Data())
+		return code == 0
+	})
+	n.Stop()
+	files := store.files()
+	for _, file := range files {
+		if content, _ := os.ReadFile(file); bytes.Contains(content, []byte("confidential")) {
+			t.Errorf("%s is not encrypted", file)
+		}
+	}
+	rehearsal := newBackedUpNode(t, store, "--encryption-key-file", keys)
+	rehearsal.restore(0, "complete: ", "--from-tier", "--rehearse")
+	rehearsal.put("plain", "trial")
+	rehearsal.wantValues("plain", "confidential trial")
+	rehearsal.Stop()
+	if after := store.files(); !slices.Equal(after, files) {
+		t.Errorf("the rehearsal has changed the store from %q to %q", files, after)
+	}
+
+	other := directoryStore(t)
+	n.Args = []string{"--tier", other.url, "--tier-backup", "--encryption-key-file", keys}
+	n.Start()
+	harness.Until(t, "the backup moves to another store", func() bool { return len(other.named(".records")) > 0 })
+}
+
+func TestTierBackupHasAllThatNodesAcknowledgeWhileTheyStopInTurn(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	store := directoryStore(t)
+	c := store.cluster(t, 3, "--tier-backup", "--tier-interval", "1h")
+	c.StartAll()
+	c.Create("tiered", 1, 3, "remote.storage.enable", "true")
+	c.Create("plain", 1, 3)
+	ctx, cancel := context.WithCancel(t.Context())
+	var load sync.WaitGroup
+	var acked [2]atomic.Int64
+	topics := []string{"tiered", "plain"}
+	open := c.NewClient(kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
+	harness.Must(t, open.BeginTransaction())
+	for i, topic := range topics {
+		harness.ProduceTo(t, open, topic, 1, "never committed")
+		client := c.NewClient(kgo.AllowIdempotentProduceCancellation())
+		load.Go(func() {
+			for ctx.Err() == nil && client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte("v")}).FirstErr() == nil {
+				acked[i].Add(1)
+			}
+		})
+	}
+	harness.Until(t, "records are acknowledged", func() bool { return min(acked[0].Load(), acked[1].Load()) > 0 })
+	for _, m := range c.Nodes[1:] {
+		m.Stop()
+	}
+	cancel()
+	load.Wait()
+
+	fresh := store.cluster(t, 3, "--tier-backup")
+	fresh.StartAll()
+	t.Log(fresh.Nodes[2].Do("restore", "--from-tier"))
+	for i, topic := range topics {
+		harness.ProduceTo(t, fresh.Client(), topic, 1, "last")
+		if got := fresh.ReadCommitted(topic, 1, "last"); int64(len(got)) <= acked[i].Load() || strings.Contains(fmt.Sprint(got), "never") {
+			t.Errorf("%s has %d records from %q on; want %d and the last", topic, len(got), got[0], acked[i].Load())
+		}
+	}
+}

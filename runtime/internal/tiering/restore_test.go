@@ -1,0 +1,127 @@
+package tiering
+
+import (
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
+)
+
+func TestTheGuardFencesOldCopies(t *testing.T) {
+	seen := observation{in: 1, status: catalog.Status{Heartbeat: catalog.Heartbeat{Sequence: 5}}}
+	want(t, "current", seen.fence(1, progress{Sequence: 5}).Kind, "")
+	want(t, "a catalog is on its way", seen.fence(1, progress{Sequence: 6}).Kind, "")
+	want(t, "a snapshot", seen.fence(1, progress{Sequence: 4}).Kind, lineage.Restoring)
+	seen.successor.ID = 2
+	want(t, "restored elsewhere", seen.fence(1, progress{Sequence: 9}).Kind, lineage.Superseded)
+	want(t, "its own successor", seen.fence(2, progress{}).Kind, "")
+}
+
+func TestChooseSource(t *testing.T) {
+	cluster := func(id tiered.IncarnationID, written time.Time, replaces ...tiered.IncarnationID) catalog.Cluster {
+		return catalog.Cluster{ID: id, Written: written, Origin: catalog.Origin{Replaces: replaces}}
+	}
+	all := []catalog.Cluster{cluster(1, noon), cluster(2, noon.Add(-time.Hour), 1), cluster(3, time.Time{}, 1, 2)}
+	choose := func(own tiered.IncarnationID, ownOnly bool, named string) tiered.IncarnationID {
+		id, _ := chooseSource(all, familyOf(all, own), ownOnly, named)
+		return id
+	}
+	want(t, "the last generation with a catalog", choose(0, false, ""), 2)
+	want(t, "an earlier one by name", choose(0, false, "0000000000000001"), 1)
+	want(t, "who may be alive then", len(familyOf(all, 1)), 3)
+	all = append(all, cluster(9, noon))
+	want(t, "with a neighbour", choose(0, false, ""), 0)
+	want(t, "an old copy with a neighbour", choose(1, true, ""), 2)
+	want(t, "empty nodes that have a catalog", choose(9, false, ""), 2)
+}
+
+func TestTheNewerSideDecidesTheMetadata(t *testing.T) {
+	first := lineage.Founded("c")
+	decide := func(l lineage.Lineage, in tiered.IncarnationID, sequence int64, occupied bool) [4]bool {
+		v := &view{Image: &controller.Image{}, lineage: l, progress: progress{Sequence: sequence}, state: state{Incarnations: []catalog.Incarnation{{ID: in}}}}
+		s := source{Stored: catalog.Stored{In: 1, Catalog: catalog.Catalog{Cluster: "c", Lineage: first, Sequence: 5}}, family: family{{ID: 1}}}
+		var o order
+		o.decide(v, &s, occupied)
+		return [4]bool{o.Whole, o.Same, o.Newer, o.Generation != ""}
+	}
+	restored := first.Begin("r", lineage.Restore, noon, noon, 0)
+	want(t, "empty nodes", decide(lineage.Founded("x"), 7, 99, false), [4]bool{true, false, true, true})
+	want(t, "another cluster", decide(lineage.Founded("x"), 7, 0, true), [4]bool{})
+	want(t, "a snapshot", decide(first, 1, 4, true), [4]bool{true, true, true, true})
+	want(t, "an old backup", decide(restored, 1, 4, true), [4]bool{true, true, true, false})
+	want(t, "a newer backup", decide(restored, 1, 5, true), [4]bool{true, true, false, false})
+}
+
+func storedUpTo(end record.Offset) tiered.Recoverable {
+	return tiered.Recoverable{Span: tiered.Span{End: end, Bytes: 1}, Next: end, Reached: end}
+}
+
+func TestATopicIsReplacedOnlyIfTheStoreHasAllOfIt(t *testing.T) {
+	reconcile := func(inTier bool, problem string, standings ...standing) []any {
+		var topic topicPlan
+		for _, s := range standings {
+			p := &partitionPlan{standing: s, backup: storedUpTo(10), row: RestoredPartition{Problem: problem}}
+			if inTier {
+				p.tier, p.backup = p.backup, p.tier
+			}
+			topic.parts = append(topic.parts, p)
+		}
+		conflict := topic.reconcile()
+		return []any{topic.action, conflict != ""}
+	}
+	want(t, "behind", reconcile(false, "", behind, equal, absent), []any{replace, false})
+	want(t, "ahead", reconcile(false, "", ahead, equal), []any{keep, false})
+	want(t, "both, and tiered", reconcile(true, "", ahead, behind), []any{keep, false})
+	want(t, "both", reconcile(false, "", ahead, behind), []any{keep, true})
+	want(t, "diverged", reconcile(true, "", diverged), []any{keep, true})
+	want(t, "not compared", reconcile(false, "", behind, unled), []any{keep, true})
+	want(t, "a damaged store", reconcile(false, "missing", behind), []any{keep, true})
+}
+
+func TestPlanOfAPartition(t *testing.T) {
+	plan := func(topic topicPlan, is standing, g gaps, exact bool) *partitionPlan {
+		p := &partitionPlan{standing: is, backup: storedUpTo(10), reached: 12, point: catalog.Range{Start: 2, End: 8, Epoch: 3}}
+		if is == ahead {
+			p.local = compared{Last: tiered.BatchID{End: 20}, End: 20}
+		}
+		topic.plan(p, g, true, exact)
+		return p
+	}
+	g := gaps{offsets: 100, terms: 50}
+	p := plan(topicPlan{}, absent, g, false)
+	want(t, "new", *p.refill, refill{Epoch: 53, Start: 2, End: 10, Next: 112})
+	want(t, "its report", p.row, RestoredPartition{Start: 2, End: 10, Bytes: 1, NotUploaded: 2})
+	want(t, "a mirror", *plan(topicPlan{mirror: true}, absent, g, false).refill, refill{Epoch: 53, Start: 2, End: 10, Next: 10, Mirror: true})
+
+	positions := topicPlan{TopicSpec: controller.TopicSpec{Name: "sluice.state.a.c"}}
+	want(t, "positions after a crash", plan(positions, absent, g, false).refill.End, 8)
+	want(t, "positions after a clean stop", plan(positions, absent, g, true).refill.End, 10)
+
+	p = plan(topicPlan{action: keep}, ahead, g, false)
+	want(t, "a newer backup", []any{p.refill == nil, p.row}, []any{true, RestoredPartition{End: 20, Bytes: 1}})
+	g.everywhere = true
+	want(t, "a snapshot", *plan(topicPlan{action: keep}, ahead, g, false).refill, refill{Epoch: 53, Next: 120})
+}
+
+func TestOnlyAnOlderCopyLosesItems(t *testing.T) {
+	user := func(name string) []inventory.Item {
+		return []inventory.Item{{Kind: inventory.User, Name: name, Value: encode(1)}}
+	}
+	changes := func(o order) []inventory.Item { return o.itemChanges(user("here"), user("stored")) }
+	want(t, "empty nodes", changes(order{Newer: true}), user("stored"))
+	want(t, "an older copy", changes(order{Same: true, Newer: true}), append(user("stored"), inventory.Item{Kind: inventory.User, Name: "here"}))
+	want(t, "a newer copy", changes(order{Same: true}), nil)
+}
+
+func TestALongReportKeepsItsLosses(t *testing.T) {
+	r := TierRestored{Partitions: make([]RestoredPartition, 10_000)}
+	r.Partitions[9999].NotUploaded = 1
+	kept := r.shortened()
+	want(t, "losses", kept.Losses(), r.Losses())
+	want(t, "partitions", len(kept.Partitions), 1)
+}

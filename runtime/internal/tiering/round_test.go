@@ -1,0 +1,134 @@
+package tiering
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
+)
+
+// leaders are the partitions of a round: one for each topic.
+type leaders struct {
+	round
+	topics  []controller.TopicSpec
+	reports map[string]*leaderReport
+}
+
+func newLeaders(names ...string) *leaders {
+	l := &leaders{round: round{targets: map[place]*target{}}, reports: map[string]*leaderReport{}}
+	for i, name := range names {
+		id := controller.TopicID{byte(i)}
+		l.topics = append(l.topics, controller.TopicSpec{Name: name, ID: id, Partitions: 1})
+		l.reports[name] = &leaderReport{place: place{Topic: id}, Stable: 10, End: 10, Backup: true}
+	}
+	return l
+}
+
+// next returns "done", or else the demands, or else what the round waits for.
+func (l *leaders) next(after time.Duration) string {
+	reports := map[place]leaderReport{}
+	for _, r := range l.reports {
+		reports[r.place] = *r
+	}
+	v := l.step(l.topics, true, reports, noon.Add(after))
+	if v.done {
+		return "done"
+	}
+	var demands []string
+	for _, d := range v.demands {
+		addf(&demands, "%s to %d", l.topics[d.Topic[0]].Name, d.To)
+	}
+	return cmp.Or(strings.Join(demands, ", "), v.waitsFor)
+}
+
+func TestPositionsAreNoNewerThanResults(t *testing.T) {
+	l := newLeaders("sluice.state.a.c", "results")
+	state, results := l.reports["sluice.state.a.c"], l.reports["results"]
+	want(t, "first", l.next(0), "sluice.state.a.c to 10")
+	state.Stored, state.Stable, state.End = 12, 12, 12
+	want(t, "the ends of the same look do not count", l.next(0), "")
+	state.Stored, state.Stable, state.End = 15, 15, 15
+	results.Start, results.Stable, results.End = 5, 30, 30
+	want(t, "second", l.next(0), "results to 30")
+	results.Stored, results.Stable, results.End = 30, 99, 99
+	want(t, "under load", l.next(0), "done")
+	want(t, "the point", l.ranges(l.topics), map[controller.TopicID][]catalog.Range{state.Topic: {{End: 12}}, results.Topic: {{End: 30}}})
+}
+
+func TestAPointIncludesTheMarkersOfItsTransactions(t *testing.T) {
+	l := newLeaders("a")
+	a := l.reports["a"]
+	a.Stable, a.Stored = 4, 10
+	l.next(0)
+	want(t, "open", l.next(time.Hour), "a-0 has an open transaction at offset 4")
+	a.Stable, a.End = 11, 14
+	want(t, "committed", l.next(time.Hour), "a to 14")
+}
+
+func TestAStopDoesNotWaitForAnOpenTransaction(t *testing.T) {
+	l := newLeaders("a")
+	l.final, l.reports["a"].Stable = true, 4
+	want(t, "first", l.next(0), "a to 10")
+	l.reports["a"].Stored = 10
+	l.next(0)
+	want(t, "its marker may be on the way", l.next(markerWait-1), "a-0 has an open transaction at offset 4")
+	want(t, "later", l.next(markerWait), "done")
+}
+
+func TestAPointNeedsEveryPartitionThatExists(t *testing.T) {
+	l := newLeaders("a", "b")
+	l.reports["a"].Stored = 10
+	delete(l.reports, "b")
+	want(t, "offline", l.next(time.Hour), "b-0 has no leader that answers")
+	l.topics = l.topics[:1]
+	l.next(time.Hour)
+	want(t, "deleted", l.next(time.Hour), "done")
+}
+
+func TestBackupsAreTrimmedOnlyToThePoint(t *testing.T) {
+	point := catalog.Point{Topics: map[controller.TopicID][]catalog.Range{{}: {{Start: 5}}}}
+	want(t, "demands", trims(point, map[place]leaderReport{{}: {Start: 9, Backup: true}}), []demand{{Keep: 5}})
+	want(t, "again", trims(point, map[place]leaderReport{{}: {Start: 9, Backup: true, BackupStart: 5}}), nil)
+}
+
+func TestEffortDue(t *testing.T) {
+	due := func(point, tried time.Duration) effort {
+		return effortDue(noon.Add(-point), noon.Add(-tried), noon, 5*time.Minute)
+	}
+	want(t, "fresh", due(time.Second, time.Second), noRound)
+	want(t, "after a minute", due(time.Minute, time.Minute), passive)
+	want(t, "after an interval", due(5*time.Minute, pollMax), regular)
+	want(t, "after a failure", due(time.Hour, time.Second), noRound)
+	want(t, "after the clock was set back", due(-time.Hour, pollMax), regular)
+}
+
+func TestAnOldPointIsUnhealthy(t *testing.T) {
+	p := points{since: noon, at: noon, waitsFor: "why"}
+	want(t, "in time", p.overdue(5*time.Minute, noon.Add(16*time.Minute)), nil)
+	want(t, "late", fmt.Sprint(p.overdue(5*time.Minute, noon.Add(17*time.Minute))), "there has been none for 17m0s: why")
+	p.since = noon.Add(time.Hour)
+	want(t, "after a start", p.overdue(5*time.Minute, p.since), nil)
+}
+
+func TestNextCatalog(t *testing.T) {
+	described := catalog.Catalog{Topics: []controller.TopicSpec{{Name: "a"}}}
+	found := func(at time.Time, end record.Offset) *sample {
+		point := catalog.Point{At: at, Topics: map[controller.TopicID][]catalog.Range{{}: {{End: end}}}}
+		return &sample{point: &point, highWatermarks: map[controller.TopicID][]record.Offset{{}: {end}}}
+	}
+	last, _ := nextCatalog(catalog.Catalog{}, described, found(noon, 1))
+	last.Point.Sequence = 3
+	next, changed := nextCatalog(last, described, found(noon.Add(time.Hour), 1))
+	want(t, "idle", []any{changed, next.Point.At, next.Point.Sequence}, []any{false, noon.Add(time.Hour), int64(3)})
+	next, changed = nextCatalog(last, described, found(noon, 2))
+	want(t, "new records", []any{changed, next.Point.Sequence}, []any{true, int64(0)})
+	described.Backup, described.Topics = true, []controller.TopicSpec{{Name: "a", ID: controller.TopicID{1}}}
+	next, _ = nextCatalog(last, described, found(noon, 1))
+	want(t, "a point from before the backup", next.Point.At, time.Time{})
+	want(t, "the ends of an earlier topic", len(next.HighWatermarks), 0)
+}
