@@ -1,5 +1,11 @@
 package controller
 
+import (
+	"encoding/json"
+
+	"github.com/sluicehq/sluice/internal/linkapi"
+)
+
 // TierBackup names the object of TierKind that exists while the tier keeps a backup of the cluster.
 const TierBackup = "backup"
 
@@ -35,11 +41,17 @@ func (t *Topic) Spec() TopicSpec {
 type DeletedTopic struct {
 	TopicSpec
 	Generations []Generation `json:"generations,omitempty"`
-	At          int64        `json:"at"` // ms
+	At          int64        `json:"at"` // ms; 0: it is purged at once
 }
 
 func (m *machine) rememberDeleted(t *Topic, in Input) {
-	if m.now().BackedUp() {
-		m.putObject(Object{Kind: TierDeletedKind, Name: t.ID.Hex(), Value: mustJSON(DeletedTopic{t.Spec(), t.Generations, in.Now}), Version: max(in.Now, 1)})
+	if !m.now().BackedUp() {
+		return
 	}
+	d := DeletedTopic{t.Spec(), t.Generations, in.Now}
+	var mirror linkapi.MirrorPolicy
+	if o, _ := m.now().Object(linkapi.MirrorKind, t.ID.String()); json.Unmarshal(o.Value, &mirror) == nil && mirror.State != linkapi.Promoted {
+		d.At = 0 // its link copies it again, and needs the id
+	}
+	m.putObject(Object{Kind: TierDeletedKind, Name: t.ID.Hex(), Value: mustJSON(d), Version: max(in.Now, 1)})
 }

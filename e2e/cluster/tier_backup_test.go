@@ -209,7 +209,7 @@ func TestTierBackupHasAllThatNodesAcknowledgeWhileTheyStopInTurn(t *testing.T) {
 	t.Log(fresh.Nodes[2].Do("restore", "--from-tier"))
 	for i, topic := range topics {
 		harness.ProduceTo(t, fresh.Client(), topic, 1, "last")
-		if got := fresh.ReadCommitted(topic, 1, "last"); int64(len(got)) <= acked[i].Load() || strings.Contains(fmt.Sprint(got), "never") {
+		if got := strings.Fields(fresh.ReadCommitted(topic, 1, "last")[0]); int64(len(got)) <= acked[i].Load() || strings.Contains(fmt.Sprint(got), "never") {
 			t.Errorf("%s has %d records from %q on; want %d and the last", topic, len(got), got[0], acked[i].Load())
 		}
 	}

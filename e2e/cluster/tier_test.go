@@ -280,7 +280,7 @@ func TestTierFailuresAreErrorsAndDoNotDelayTheTail(t *testing.T) {
 
 	right := n.Args
 	for warning, args := range map[string][]string{"restart it with --tier": nil, "the same --tier": {"--tier", directoryStore(t).url}} {
-		n.Stop()
+		n.Kill() // a clean stop would upload the rest
 		n.Args = args
 		n.Start()
 		n.produce("orders", 6)

@@ -85,6 +85,11 @@ var (
 		Name: "TierSweep", Default: time.Hour, Floor: 15 * time.Second,
 		Effect: "a partition's objects are compared with its manifest",
 	})
+	BackupGrace = add(&Period{
+		Name: "BackupGrace", Default: 24 * time.Hour, Floor: 10 * time.Second,
+		Setting: "--tier-backup-grace",
+		Effect:  "the backup of a deleted topic is purged",
+	})
 	TierCatalog = add(&Period{
 		Name: "TierCatalog", Default: time.Hour, Floor: 15 * time.Second,
 		Effect: "the catalog is written although it is unchanged",

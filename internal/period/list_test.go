@@ -22,6 +22,7 @@ var exemptions = map[string][]string{
 		"actors/sink/internal/file longestCall",
 		"actors/sink/internal/file openFiles",
 		"actors/source/internal/java defaultTimeout",
+		"runtime/internal/link purgeWait",
 		"runtime/internal/link syncTimeout",
 		"runtime/internal/peerhttp headerTimeout",
 		"runtime/internal/tiering workTimeout",

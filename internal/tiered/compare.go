@@ -11,10 +11,18 @@ import (
 type BatchID struct {
 	End record.Offset `json:"end"`
 	CRC uint32        `json:"crc,omitempty"` // 0: unknown
+	// Time is its greatest timestamp if it has all its records, and else 0. Compaction may change the CRC even then.
+	Time int64 `json:"time,omitempty"`
 }
 
 // IDOf identifies b.
-func IDOf(b record.Batch) BatchID { return BatchID{b.LastOffset() + 1, b.CRC()} }
+func IDOf(b record.Batch) BatchID {
+	id := BatchID{End: b.LastOffset() + 1, CRC: b.CRC()}
+	if int64(b.Count()) == int64(id.End-b.BaseOffset()) {
+		id.Time = b.MaxTimestamp()
+	}
+	return id
+}
 
 // IsGap reports that b only stands for offsets without records.
 func IsGap(b record.Batch) bool { return b.Count() == 0 || b.Control() && b.ProducerID() < 0 }
@@ -25,29 +33,25 @@ type ReadFunc func(from, to record.Offset, limit int, buf []byte) ([]byte, error
 // In reports whether a log that ends at end has the batch, or had it before a compaction.
 // The log must start below id.End.
 func (id BatchID) In(read ReadFunc, end record.Offset, compacted bool) (bool, error) {
-	if id.End > end {
-		return false, nil
-	}
-	next := id.End - 1 // the first offset that may have a record
-	for next < end {
+	for next := id.End - 1; next < end; {
 		data, err := read(next, end, 1, nil)
 		if errors.Is(err, ErrGap) || err == nil && len(data) == 0 {
-			next = end
 			break
 		}
 		if err != nil {
 			return false, err
 		}
 		b := record.Batch(data)
-		if !compacted {
-			return b.LastOffset()+1 == id.End && (id.CRC == 0 || id.CRC == b.CRC()), nil
+		switch found := IDOf(b); {
+		case !compacted:
+			return found.End == id.End && (id.CRC == 0 || id.CRC == found.CRC), nil
+		case b.Blank(), b.Control() && b.ProducerID() < 0:
+			next = found.End
+		case b.BaseOffset() < id.End:
+			return found.End == id.End && (id.Time == found.Time || id.Time == 0 || found.Time == 0), nil
+		default: // it was superseded, unless it would lie in the gap after a branch
+			return b.BaseOffset()-id.End < lineage.OffsetGapMin/2, nil
 		}
-		if !IsGap(b) {
-			next = b.BaseOffset()
-			break
-		}
-		next = b.LastOffset() + 1
 	}
-	// Compaction rewrites and removes batches. Only the gap after a branch shows that one was never there.
-	return compacted && next-id.End < lineage.OffsetGapMin/2, nil
+	return compacted && id.End == end, nil
 }

@@ -90,6 +90,9 @@ func effortDue(point, tried, now time.Time, interval time.Duration) effort {
 
 func (p *points) pass(ctx context.Context) {
 	at, _ := p.state()
+	if !p.publisher.view().BackedUp() { // a new tier has its first interval to fill objects
+		at = cmp.Or(at, p.since)
+	}
 	how := effortDue(at, p.triedAt, time.Now(), p.publisher.Interval)
 	if how == noRound {
 		return

@@ -122,7 +122,7 @@ func (p *publisher) publish(ctx context.Context, found *sample) error {
 func (p *publisher) describe(v *view) catalog.Catalog {
 	c := catalog.Catalog{
 		Cluster: v.ClusterID, Lineage: v.lineage, Incarnations: v.state.Incarnations, Backup: v.BackedUp(),
-		Items: carried(v.Items(), v.BackedUp()), Defaults: p.inherited(v), Deleted: v.tombstones(),
+		Items: carried(v.Items(), v.BackedUp()), Defaults: p.inherited(v), Deleted: v.tombstones(p.Grace, time.Now()),
 	}
 	for _, b := range v.Brokers {
 		if b.State != controller.Gone {

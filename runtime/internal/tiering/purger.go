@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/tiered"
 )
 
@@ -52,7 +53,13 @@ func (v *view) needs(name string, grace time.Duration, now time.Time) bool {
 
 func (p *purger) pass(ctx context.Context, v *view) error {
 	for _, o := range slices.Concat(v.Objects(controller.TierTopicKind), v.Objects(controller.TierDeletedKind)) {
-		if err := p.deletedTopic(ctx, v, o.Name); err != nil {
+		var err error
+		if t, _ := v.topicNamed(o.Name); t == nil {
+			err = p.deletedTopic(ctx, v, o.Name)
+		} else if o.Kind == controller.TierDeletedKind { // it is back
+			err = p.controller().AlterObjects(ctx, controller.ObjectChange{Kind: o.Kind, Name: o.Name, IfVersion: o.Version})
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -111,9 +118,8 @@ func (p *purger) deletedTopic(ctx context.Context, v *view, name string) error {
 		}
 	}
 	schedule, last := p.deleted[name].after(now)
-	if _, kept := v.Object(controller.TierDeletedKind, name); kept && p.Grace >= lateWrites {
-		last = true
-	}
+	_, kept := v.Object(controller.TierDeletedKind, name)
+	period.BackupGrace.FiredIf(kept && p.deleted[name].first.IsZero())
 	if !last {
 		p.deleted[name] = schedule
 		return nil

@@ -91,7 +91,7 @@ func (r *restorer) findSource(ctx context.Context) error {
 	}
 	own := v.state.family(all)
 	settled := v.state.Published && !v.state.Restoring && r.occupiedBy(ctx, nil) != ""
-	undeletes := slices.ContainsFunc(v.tombstones(), func(d controller.DeletedTopic) bool { return r.names(d.TopicSpec) })
+	undeletes := slices.ContainsFunc(v.tombstones(r.Grace, time.Now()), func(d controller.DeletedTopic) bool { return r.names(d.TopicSpec) })
 	ownOnly := undeletes || (r.catchesUp() || settled) && len(own) > 0 || v.behind()
 	id, err := chooseSource(all, own, ownOnly, r.Source)
 	if err == nil {

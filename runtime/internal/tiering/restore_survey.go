@@ -78,7 +78,7 @@ func (r *restorer) gaps(t *topicPlan) gaps {
 func (r *restorer) chooseTopics() error {
 	live, deleted := r.source.Topics, r.source.Deleted
 	if len(r.Topics) > 0 && r.source.In == r.before.state.current().ID {
-		live, deleted = nil, r.before.tombstones()
+		live, deleted = nil, r.before.tombstones(r.Grace, time.Now())
 	}
 	for _, t := range live {
 		if len(r.Topics) == 0 || r.names(t) {

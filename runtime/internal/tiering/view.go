@@ -87,11 +87,15 @@ func (v *view) hasTieredTopics() bool {
 	return slices.ContainsFunc(v.Topics(), (*controller.Topic).Tiered)
 }
 
-// tombstones returns the topics whose backup is kept since they were deleted, also those that are being restored.
-func (v *view) tombstones() (list []controller.DeletedTopic) {
+// tombstones returns the deleted topics whose backup is still kept, also those that are being restored.
+func (v *view) tombstones(grace time.Duration, now time.Time) (list []controller.DeletedTopic) {
 	for _, o := range v.Objects(controller.TierDeletedKind) {
 		var d controller.DeletedTopic
-		if t, _ := v.topicNamed(o.Name); (t == nil || v.order != nil) && json.Unmarshal(o.Value, &d) == nil {
+		if json.Unmarshal(o.Value, &d) != nil {
+			continue
+		}
+		_, exists := v.TopicByID(d.ID)
+		if !exists && now.Sub(time.UnixMilli(d.At)) < grace || exists && v.order != nil {
 			list = append(list, d)
 		}
 	}
