@@ -28,6 +28,7 @@ export interface Get {
   '/api/v1/dlq/job': DeadLetterJob;
   '/api/v1/acl/check': ACLDecision;
   '/api/v1/cluster': ClusterStatus;
+  '/api/v1/cluster/inventory': Inventory;
   '/api/v1/debug/settings': NodeSettings;
   '/api/v1/debug/definitions': Definition[] | null;
   '/api/v1/debug/log': RecentLog;
@@ -80,6 +81,7 @@ export interface Post {
   '/api/v1/cluster/move': { request: Input<Move[] | null>; response: { [key: string]: never } };
   '/api/v1/cluster/balance': { request: Input<Balancing>; response: Move[] | null };
   '/api/v1/cluster/throttle': { request: Input<Throttle>; response: { [key: string]: never } };
+  '/api/v1/cluster/unfence': { request: Input<Unfence>; response: Generation };
   '/api/v1/scale/replicas': { request: Input<ScaleReplicas>; response: { [key: string]: never } };
   '/api/v1/topic/configs': { request: Input<AlterTopicConfigs>; response: { [key: string]: never } };
   '/api/v1/topic/create': { request: Input<NewTopic>; response: { [key: string]: never } };
@@ -592,6 +594,17 @@ export interface ClusterStatus {
   catchingUp?: string[];
   /** The limit on reassignments for each node; absent without one. */
   throttleBytesPerSecond?: number;
+  generation?: Generation;
+  fence?: Fence;
+}
+
+export interface Inventory {
+  /** the cluster's generations, the oldest first */
+  lineage: Generation[] | null;
+  /** set if the cluster must not act as the current one */
+  fence?: Fence;
+  /** by kind and name */
+  items: InventoryItem[] | null;
 }
 
 export interface DrainNode {
@@ -624,6 +637,20 @@ export interface Balancing {
 export interface Throttle {
   /** What each node may send to, and receive for, the replicas that reassignments add; 0 for no limit. */
   bytesPerSecond: number;
+}
+
+export interface Unfence {
+  /** Gives up what only the newer copy of the cluster had. Without it the request is refused. */
+  acceptLoss: boolean;
+}
+
+export interface Generation {
+  id: string;
+  number: number;
+  cause: string;
+  began?: string;
+  branch?: string;
+  firstVersion?: number;
 }
 
 export interface ScaleReplicas {
@@ -971,6 +998,8 @@ export interface Fleet {
   topics?: { [key: string]: number };
   /** nodes that did not answer */
   unreachable?: string[];
+  /** hosts that were turned away within the last minute, and may belong to the fleet */
+  refused?: RefusedHost[];
 }
 
 export interface JoinToken {
@@ -1077,6 +1106,10 @@ export interface TierStatus {
   failing: number;
   unreadable: boolean;
   warnings?: string[];
+  restorePoint?: string;
+  restorePointAgeSeconds?: number;
+  backup?: boolean;
+  restoreStep?: string;
   restoreDone?: number;
   restoreTotal?: number;
 }
@@ -1088,22 +1121,39 @@ export interface TierRestore {
   dryRun?: boolean;
   /** Leave no offset gap; refused if records are known not to have been uploaded. */
   keepOffsets?: boolean;
+  /** Restore only these topics, by name or id, into the running cluster; also deleted ones. */
+  topics?: string[];
+  /** Make a copy that runs no topologies and changes nothing outside its disks. */
+  rehearse?: boolean;
+  /** Keep the cluster's own topic where it and the store each have records that the other lacks. */
+  acceptLoss?: boolean;
 }
 
 export interface TierRestored {
   source: string;
   cluster: string;
   changed: string;
+  point?: string;
+  complete: boolean;
+  rehearsal: boolean;
+  generation?: number;
+  finished?: string;
+  repeated?: boolean;
   partitions: RestoredPartition[] | null;
+  items?: { [key: string]: number };
   empty?: string[];
   existing?: string[];
   groups?: string[];
+  lost?: string[];
+  unknown?: string[];
   notes?: string[];
 }
 
 export interface TierTakeOver {
   /** Make the change; without it the answer only says what it would delete. */
   confirm?: boolean;
+  /** Go on although the store has something newer than the cluster, or is lost. */
+  acceptLoss?: boolean;
 }
 
 export interface TierTakenOver {
@@ -1137,6 +1187,7 @@ export interface LinkStatus {
   lag: number;
   /** when all group offsets were last copied */
   synced?: string;
+  point?: string;
   problems?: string[];
   notes?: string[];
   partitions?: LinkPartition[];
@@ -1167,6 +1218,8 @@ export interface LinkRequest {
   allowActiveGroups?: boolean;
   /** delete: also delete the read-only topics */
   deleteTopics?: boolean;
+  /** With resume, follow a source that is older than the standby. */
+  acceptSource?: boolean;
   /** allow-standby: take the permission back */
   revoke?: boolean;
   /** import: the step */
@@ -1187,6 +1240,11 @@ export interface LinkResult {
   notes?: string[];
   partitions?: LinkPartition[];
   plan?: LinkPlan;
+  point?: string;
+  generation?: number;
+  lost?: string[];
+  mayRepeat?: string[];
+  unknown?: string[];
 }
 
 export interface Fault {
@@ -1691,6 +1749,21 @@ export interface StuckPartition {
   reason: string;
 }
 
+export interface Fence {
+  kind?: string;
+  by?: string;
+  why?: string;
+  successor?: string;
+}
+
+export interface InventoryItem {
+  kind: string;
+  /** for a `topic-config` the topic and the key; for `group-offsets` the group and the topic */
+  name: string;
+  /** the same in two clusters if the value is */
+  digest: string;
+}
+
 export interface Origin {
   name: string;
   value: string;
@@ -1957,6 +2030,10 @@ export interface FleetHost {
   stranded?: number;
   /** that wait in its queues */
   deadLetters?: number;
+  /** topologies of which it keeps a newer version than the cluster has */
+  ahead?: string[];
+  /** topologies whose rollout leaves it out because it is ahead */
+  skips?: string[];
   name: string;
   labels?: { [key: string]: string };
   principal: string;
@@ -1996,6 +2073,13 @@ export interface FleetRollout {
   admitted: number;
   updated: number;
   offline: number;
+}
+
+export interface RefusedHost {
+  /** as the host claims it */
+  name: string;
+  address: string;
+  reason: string;
 }
 
 export interface ChaosRecord {
@@ -2045,6 +2129,7 @@ export interface LinkPartition {
   state: string;
   start: number;
   end: number;
+  next?: number;
   /** the source's high watermark at `seen`; -1: unknown */
   sourceEnd: number;
   lag: number;
@@ -2382,6 +2467,10 @@ export interface HostSummary {
   stranded?: number;
   /** that wait in its queues */
   deadLetters?: number;
+  /** topologies of which it keeps a newer version than the cluster has */
+  ahead?: string[];
+  /** topologies whose rollout leaves it out because it is ahead */
+  skips?: string[];
 }
 
 export interface ImportedTopic {
