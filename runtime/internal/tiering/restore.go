@@ -244,6 +244,9 @@ func (r *restorer) finalFence() lineage.Fence {
 func (r *restorer) finish(ctx context.Context) error {
 	v := r.view()
 	r.report.Finished, r.report.Generation = time.Now().UTC(), v.lineage.Current().Number
+	if r.Whole && r.source.Backup && !r.Backup && !r.Rehearse {
+		addf(&r.report.Notes, "the source had --tier-backup and this node has not, so the backup ends here")
+	}
 	r.summarize()
 	changes := []controller.ObjectChange{remove(orderName)}
 	if r.Whole {

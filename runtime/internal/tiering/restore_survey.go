@@ -280,6 +280,9 @@ func (r *restorer) reconcileTopics(ctx context.Context) error {
 			continue
 		}
 		conflict := t.reconcile()
+		if r.Rehearse && inventory.RoleOf(t.Name) == inventory.Schemas && len(t.parts) > 0 && t.parts[0].standing == diverged {
+			t.action, conflict = replace, "" // a rehearsal takes writes, and its registry has noted the restore
+		}
 		if t.action == replace && allAnswer() != nil {
 			t.action, conflict = keep, fmt.Sprintf("the store has newer records of %s, for which every node must run: %v", t.Name, allAnswer())
 		}
