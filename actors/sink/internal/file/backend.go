@@ -89,6 +89,13 @@ type Writer interface {
 	Close() error
 }
 
+// CommitMarker is a Writer whose file can remember its committed length. Recover keeps that much
+// even if its record says less: the record is then from an old disk, and the events may not come again.
+type CommitMarker interface {
+	// MarkCommitted need not be durable, and may run beside any other method.
+	MarkCommitted(length int64)
+}
+
 // OrphanAdopter is a Backend that can publish what a killed Flume agent left in use.
 type OrphanAdopter interface {
 	// AdoptOrphans publishes each file below Location.Dir to which finalName gives a

@@ -70,8 +70,22 @@ func (p *pendingFiles) Sync() (api.State, error) {
 	return state, nil
 }
 
+// markCommitted must come before f may close. A portable sink's files are committed whole.
+func (s *files) markCommitted(f *file, length int64) {
+	s.mu.Lock()
+	marker, ok := f.w.(CommitMarker)
+	grown := length > f.committed
+	s.mu.Unlock()
+	if ok && grown && s.env.Replays && !s.env.Portable {
+		marker.MarkCommitted(length)
+	}
+}
+
 func (p *pendingFiles) Committed() {
 	s := p.set
+	for _, c := range p.files {
+		s.markCommitted(c.file, c.rec.Length)
+	}
 	s.mu.Lock()
 	for _, c := range p.files {
 		f := c.file

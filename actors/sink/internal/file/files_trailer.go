@@ -63,6 +63,9 @@ func (s *files) commitTrailers(ctx context.Context) error {
 	if err := s.keep(ctx, state); err != nil {
 		return err
 	}
+	for _, f := range ready {
+		s.markCommitted(f, f.size)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range ready {

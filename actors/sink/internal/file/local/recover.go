@@ -24,6 +24,7 @@ func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 	if err != nil {
 		return file.Recovered{}, err
 	}
+	rec.Length = max(rec.Length, markedLength(root, name))
 	if info.Size() <= rec.Length || !b.Replays || b.Portable && name == rec.Final {
 		return file.Recovered{Path: name, Size: info.Size()}, nil
 	}
