@@ -1,0 +1,39 @@
+package manual
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/peers"
+)
+
+// The page's first block defines how its clusters start and stop. Here testdata/secured_site.sh
+// does, and checks the records and the inventory after each other block.
+func TestTheRecoveryPageRunsOnThreeSecuredNodesWithMinIO(t *testing.T) {
+	t.Parallel()
+	minio := peers.Home(t, "minio")
+	for _, tool := range []string{"curl", "jq"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skipf("skipped: needs %s", tool)
+		}
+	}
+	e2e, err := filepath.Abs("..")
+	harness.Must(t, err)
+
+	page := pagesOf(t, repository, func(path string) bool { return path == "docs/operate/recover.md" })[0]
+	first := slices.IndexFunc(page.blocks, func(b docBlock) bool { return b.language == "sh" })
+	page.blocks[first].lines = []string{
+		fmt.Sprintf("export SLUICE_PEERS=%q PEERS_SCRIPT=%q", filepath.Dir(minio), filepath.Join(e2e, "peers", "peers.sh")),
+		fmt.Sprintf("source %q", filepath.Join(e2e, "manual", "testdata", "secured_site.sh")),
+	}
+	for i, b := range page.blocks {
+		if b.language == "sh" {
+			page.blocks[i].lines = append(b.lines, "check") // on the line of the closing fence
+		}
+	}
+	reportAll(t, runPage(t, page))
+}
