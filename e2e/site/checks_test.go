@@ -98,3 +98,44 @@ func TestAFiringThatSeveralNodesReportCountsOnce(t *testing.T) {
 		t.Errorf("got %v, want JoinTokens twice and Purge once", got)
 	}
 }
+
+func TestARecoveryMayLoseOnlyWhatItsReportDoesNotPromise(t *testing.T) {
+	id, acked := logID{"sales", 0}, time.Unix(1000, 0)
+	old, late := entry{0, "", "old"}, entry{1, "", "late"}
+	log := func(entries ...entry) logs { return logs{id: {entries: entries}} }
+	early := report{point: acked.Add(-time.Second)}
+	for _, c := range []struct {
+		name   string
+		report report
+		got    logs
+		ok     bool
+	}{
+		{"all is there", report{complete: true}, log(old, late), true},
+		{"lost after the point", early, log(old), true},
+		{"kept after the point", early, log(old, late), true},
+		{"lost before the point", report{point: acked.Add(time.Second)}, log(old), false},
+		{"lost below the end", report{ends: map[logID]int64{id: 2}}, log(old), false},
+		{"lost after a clean stop", report{complete: true}, log(old), false},
+		{"an old record is lost", early, log(late), false},
+		{"the topic is lost", early, logs{}, false},
+		{"repeated", early, log(old, late, entry{2, "", "late"}), false},
+		{"moved", report{complete: true}, log(old, entry{2, "", "late"}), false},
+	} {
+		if err := c.report.checkLogs(c.got, log(old), []*write{{logID: id, entry: late, acked: acked}}); (err == nil) != c.ok {
+			t.Errorf("%s: got %v, want it to pass: %v", c.name, err, c.ok)
+		}
+	}
+}
+
+func TestAnItemMayBeOlderOnlyIfItChangedAfterThePoint(t *testing.T) {
+	changed := time.Unix(1000, 0)
+	with := func(name string) items { return items{at: changed, digests: map[string]string{name: "1"}} }
+	known, last := with("user deleted"), with("user created")
+	before, after := report{point: changed.Add(-time.Second)}, report{point: changed.Add(time.Second)}
+	if err := errors.Join(before.checkItems(known, known, last), before.checkItems(last, known, last), after.checkItems(last, known, last)); err != nil {
+		t.Error(err)
+	}
+	if after.checkItems(known, known, last) == nil || before.checkItems(with("user other"), known, last) == nil {
+		t.Error("an outdated or a foreign item passes")
+	}
+}

@@ -2,6 +2,7 @@ package site
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -30,7 +31,7 @@ const (
 )
 
 // Where the numbers of the machines begin that are not the main cluster's.
-const standbyMachines, branchMachines = 200, 210
+const standbyMachines, branchMachines, rehearsalMachines = 200, 210, 220
 
 // cluster is a secured cluster with a machine for each node. Only the test's goroutine starts,
 // stops, adds and removes nodes; all else is safe for concurrent use.
@@ -144,10 +145,18 @@ func runAs(binary string) []string { return []string{"sh", "-c", `shift; exec "$
 
 // start runs the nodes together, and waits until they are ready.
 func (c *cluster) start(binary string, nodes ...*node) {
+	begin(binary, nodes...)
+	awaitReady(nodes...)
+}
+
+func begin(binary string, nodes ...*node) {
 	for _, n := range nodes {
 		n.Wrap = slices.Concat(n.enter, runAs(binary))
 		n.Begin()
 	}
+}
+
+func awaitReady(nodes ...*node) {
 	for _, n := range nodes {
 		n.Is().MustBeReady()
 		n.serving.Store(true)
@@ -162,6 +171,21 @@ func (n *node) stop() {
 func (n *node) kill() {
 	n.serving.Store(false)
 	n.Kill()
+}
+
+// together does something to all nodes at the same time.
+func (c *cluster) together(do func(*node)) {
+	var all sync.WaitGroup
+	for _, n := range c.all() {
+		all.Go(func() { do(n) })
+	}
+	all.Wait()
+}
+
+// reconnect replaces the shared client, as applications restart after a disaster. Nobody may be using it.
+func (c *cluster) reconnect() {
+	c.One.Close()
+	c.One = c.connect(c.journal.ctx)
 }
 
 // clientOptions are those of every client. They ask for metadata less often than other tests'
@@ -220,4 +244,9 @@ func (c *cluster) must(args ...string) string {
 	out, err := c.run(ctx, args...)
 	c.journal.must("a command from the manual", err)
 	return out
+}
+
+// mustDecode is must with the answer as JSON.
+func (c *cluster) mustDecode(answer any, args ...string) {
+	c.journal.must("a command's JSON", json.Unmarshal([]byte(c.must(append(args, "-o", "json")...)), answer))
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 const edgeTopology = `version: 1
@@ -40,6 +41,8 @@ type fleet struct {
 	hosts       []*host
 	lake        *lake
 	deployments int
+	// newest is the highest version that runNewest has seen.
+	newest int
 }
 
 // host is an edge agent, and the application whose log it tails.
@@ -52,6 +55,7 @@ type host struct {
 
 func startFleet(s *site) workload {
 	f := &fleet{site: s}
+	s.fleet = f
 	s.cluster.must("acl", "allow", "web", "write", "--topic", "lines")
 	s.must("deploy to the hosts", f.deploy(nil))
 	f.lake = deployLake(s, "lines", "serializer: text", "fileType: DataStream")
@@ -72,9 +76,30 @@ func startFleet(s *site) workload {
 	}
 }
 
-func (f *fleet) deploy(*rand.Rand) error {
+func (f *fleet) deploy(*rand.Rand) error { return f.rollOut("--soak", "2s") }
+
+func (f *fleet) rollOut(flags ...string) error {
 	f.deployments++
-	return deploy(f.site, "web", fmt.Sprintf(edgeTopology, f.site.path("logs"), 10+f.deployments), "--soak", "2s")
+	return deploy(f.site, "web", fmt.Sprintf(edgeTopology, f.site.path("logs"), 10+f.deployments), flags...)
+}
+
+// runNewest checks that each host runs the newest version, even if the active cluster has lost that.
+func (f *fleet) runNewest(ctx context.Context) error {
+	versions, err := f.site.active.anyNode().api.History(ctx, "web")
+	for _, v := range versions {
+		f.newest = max(f.newest, v.Version)
+	}
+	list, listErr := f.site.active.anyNode().api.Fleet(ctx, admin.FleetQuery{Selector: "role=web"})
+	running := 0
+	for _, h := range list.Hosts {
+		if h.State == "connected" && len(h.Topologies) == 1 && h.Topologies[0].Version == f.newest {
+			running++
+		}
+	}
+	if running < len(f.hosts) {
+		err = errors.Join(err, listErr, fmt.Errorf("want version %d on %+v", f.newest, list.Hosts))
+	}
+	return err
 }
 
 func (f *fleet) killHost(rnd *rand.Rand) error {
@@ -133,10 +158,10 @@ func (h *host) join(binary string, tokenFlags ...string) error {
 	return h.start(binary)
 }
 
-func (h *host) start(binary string) error {
+func (h *host) start(binary string, moreAddresses ...string) error {
 	s := h.site
 	h.process = harness.Start(s.t, s.path(h.name+".stderr"), harness.Command(runAs(binary), "agent", "--ready-json", "--host-name", h.name,
-		"--join", strings.Join(s.cluster.addresses(fleetPort), ","), "--token-file", s.path(h.name+".token"),
+		"--join", strings.Join(append(s.cluster.addresses(fleetPort), moreAddresses...), ","), "--token-file", s.path(h.name+".token"),
 		"--data", s.path(h.name), "--allow-read", s.path("logs", h.name)))
 	if !h.process.IsReady() {
 		return fmt.Errorf("%s does not start: %s", h.name, h.process.Messages())

@@ -47,16 +47,20 @@ func deploy(s *site, name, topology string, flags ...string) error {
 	if err := os.WriteFile(path, []byte(topology), 0o600); err != nil {
 		return err
 	}
-	if _, err := s.cluster.insist(append([]string{"deploy", path}, flags...)...); err != nil {
+	if _, err := s.active.insist(append([]string{"deploy", path}, flags...)...); err != nil {
 		return err
 	}
+	s.bindVersions(s.active, name)
+	return nil
+}
+
+func (s *site) bindVersions(c *cluster, topology string) {
 	ctx, cancel := context.WithTimeout(s.ctx, requestMax)
 	defer cancel()
-	versions, _ := s.cluster.anyNode().api.History(ctx, name) // the next deployment looks again
+	versions, _ := c.anyNode().api.History(ctx, topology) // the next deployment looks again
 	for _, v := range versions {
-		s.check("a topology's version", s.ids.bind(fmt.Sprint(name, " version ", v.Version), v.At.UnixMilli()))
+		s.check("a topology's version", s.ids.bind(fmt.Sprint(topology, " version ", v.Version), v.At.UnixMilli()))
 	}
-	return nil
 }
 
 func (l *lake) change() change { return change{"deploy the lake of " + l.topic, l.deploy} }

@@ -19,6 +19,7 @@ type standby struct{ *singleNode }
 
 func startStandby(s *site) workload {
 	b := &standby{startSingleNode(s, "the standby", standbyMachines)}
+	s.standby = b
 	c := b.cluster
 	s.cluster.must("link", "allow-standby", "User:admin")
 	// A link does not follow the deletion of a topic.

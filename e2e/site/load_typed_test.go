@@ -31,6 +31,7 @@ type typed struct {
 
 func startTyped(s *site) workload {
 	t := &typed{site: s}
+	s.typed = t
 	s.must("register a schema", t.evolve(nil))
 	t.lake = deployLake(s, "typed", "serializer: parquet, serializer.input: registry", "")
 	producer := s.cluster.connect(s.readers.ctx)
@@ -50,8 +51,8 @@ func (t *typed) registry(n *node) *schema.Client {
 	if client, ok := t.registries.Load(n); ok {
 		return client.(*schema.Client)
 	}
-	address := url.URL{Scheme: "https", User: url.UserPassword("admin", t.site.cluster.password), Host: n.ip + registryPort}
-	client, err := schema.NewClient(address.String(), t.site.cluster.secure("ca.crt"))
+	address := url.URL{Scheme: "https", User: url.UserPassword("admin", t.site.active.password), Host: n.ip + registryPort}
+	client, err := schema.NewClient(address.String(), t.site.active.secure("ca.crt"))
 	if err != nil {
 		panic(err) // the test has made both arguments
 	}
@@ -69,7 +70,7 @@ func avroSchema(name string, addedFields int) schema.Definition {
 
 // register tries each node in turn, as serializers do with their list of URLs.
 func (t *typed) register(ctx context.Context, subject string, d schema.Definition) (registry *schema.Client, id int, err error) {
-	nodes := t.site.cluster.all()
+	nodes := t.site.active.all()
 	for _, i := range rand.Perm(len(nodes)) {
 		ctx, cancel := context.WithTimeout(ctx, requestMax)
 		version, failed := t.registry(nodes[i]).Register(ctx, subject, d)
@@ -123,7 +124,7 @@ func (t *typed) encode(number int64) []byte {
 }
 
 func (t *typed) verify(ctx context.Context) error {
-	for _, n := range t.site.cluster.all() {
+	for _, n := range t.site.active.all() {
 		for added, id := range t.ids {
 			if version, err := t.registry(n).Version(ctx, "typed-value", added+1); err != nil || version.ID != id {
 				return fmt.Errorf("%s has version %d as id %d, want %d: %v", n.Name(), added+1, version.ID, id, err)

@@ -109,6 +109,7 @@ func (o *operator) victim() *node { return pick(o.rnd, o.cluster.all(o.veteran).
 // upgrade is the rolling restart of docs/operate/upgrade.md.
 func (o *operator) upgrade(workloads []workload) {
 	o.settle()
+	o.addNewFlags()
 	for _, i := range o.rnd.Perm(len(o.cluster.all())) {
 		n := o.cluster.all()[i]
 		o.note("upgrade %s", n.Name())

@@ -40,6 +40,12 @@ type site struct {
 	*journal
 	layout  layout
 	cluster *cluster
+	// active takes deployments and schemas: cluster, but the standby after a failover.
+	active *cluster
+	// These are nil if the seed has switched them off.
+	fleet   *fleet
+	typed   *typed
+	standby *standby
 	ids     identities
 	rnd     *rand.Rand // only for the test's goroutine; see fork
 	// initial is the binary that the site begins on, and current the one under test.
@@ -83,15 +89,7 @@ func TestSite(t *testing.T) {
 		t.Fatalf("SLUICE_SITE is %q; want a duration of at least %v, in which every period can pass", os.Getenv("SLUICE_SITE"), spanMin)
 	}
 	s := newSite(t)
-	defer func() {
-		s.stop()
-		s.watchers.stop()
-		s.writers.stop()
-		s.readers.stop()
-		if t.Failed() {
-			t.Logf("seed %d, %+v. The last steps:\n%s\nreplay: .ci/site -t %v %[1]d", harness.Seed(), s.layout, s.history(), span)
-		}
-	}()
+	defer s.end(fmt.Sprint("-t ", span))
 
 	s.cluster.start(s.initial, s.cluster.all()...)
 	awaitHealthy(s.cluster)
@@ -105,7 +103,9 @@ func TestSite(t *testing.T) {
 	services := watchServices(s, workloads)
 	defer services.stop()
 	replicas := &replicaAudit{site: s}
-	s.watchers.every(2*time.Second, replicas.compareNext)
+	audits := newLoops(s.watchers.ctx)
+	defer audits.stop()
+	audits.every(2*time.Second, replicas.compareNext)
 
 	o := newOperator(s, services, keys)
 	if s.layout.upgraded {
@@ -130,10 +130,39 @@ func TestSite(t *testing.T) {
 		}
 	}
 	s.must("every period has passed", checkPeriods(s))
+	audits.stop()
+	surviveDisasters(s, "all")
 	s.note("seed %d has passed", harness.Seed())
 }
 
-func newSite(t *testing.T) *site {
+// A young site recovers from the disasters that SLUICE_DISASTERS names. That is the quick way to debug them.
+func TestDisasters(t *testing.T) {
+	names := os.Getenv("SLUICE_DISASTERS")
+	if names == "" {
+		t.Skip("skipped: TestSite includes it; .ci/site -d all runs it alone")
+	}
+	s := newSite(t, func(l *layout) { l.upgraded = false })
+	defer s.end("-d " + names)
+	s.cluster.start(s.initial, s.cluster.all()...)
+	awaitHealthy(s.cluster)
+	createTopics(s)
+	drain(s, append(startOptionalPipelines(s), startRelay(s)))
+	surviveDisasters(s, names)
+	s.note("seed %d has passed", harness.Seed())
+}
+
+// end stops all loops. After a failure it says how to repeat the run, with these flags of .ci/site.
+func (s *site) end(flags string) {
+	s.stop()
+	s.watchers.stop()
+	s.writers.stop()
+	s.readers.stop()
+	if s.t.Failed() {
+		s.t.Logf("seed %d, %+v. The last steps:\n%s\nreplay: .ci/site %s %[1]d", harness.Seed(), s.layout, s.history(), flags)
+	}
+}
+
+func newSite(t *testing.T, overrides ...func(*layout)) *site {
 	for _, tool := range []string{"nft", "kcat"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("skipped: no %s; .ci/tools installs it", tool)
@@ -142,6 +171,9 @@ func newSite(t *testing.T) *site {
 	machines := harness.NewMachines(t)
 	s := &site{rnd: rand.New(rand.NewPCG(harness.Seed(), 0)), current: compressedBinary(t)}
 	s.layout = drawLayout(s.rnd)
+	for _, override := range overrides {
+		override(&s.layout)
+	}
 	s.initial = s.current
 	if s.layout.upgraded {
 		s.initial = harness.LastRelease(t).Binary(t)
@@ -149,7 +181,7 @@ func newSite(t *testing.T) *site {
 	s.journal = newJournal(t)
 	s.writers, s.readers, s.watchers = newLoops(s.ctx), newLoops(s.ctx), newLoops(s.ctx)
 	c := newCluster(s.journal, machines, 0, s.layout.nodes, s.layout.encryption)
-	s.cluster, s.logDirs = c, []string{c.Dir}
+	s.cluster, s.active, s.logDirs = c, c, []string{c.Dir}
 	s.note("seed %d in %s: %+v", harness.Seed(), c.Dir, s.layout)
 
 	c.Args = append(c.Args, "--broker-configs", brokerConfigs+" "+trustIssuer(s), "--sasl-mechanisms", "SCRAM-SHA-512,OAUTHBEARER",
@@ -161,7 +193,17 @@ func newSite(t *testing.T) *site {
 		harness.Must(t, os.Mkdir(s.path("tier"), 0o700))
 		c.Args = append(c.Args, "--tier", "file://"+s.path("tier"))
 	}
+	if !s.layout.upgraded {
+		s.addNewFlags()
+	}
 	return s
+}
+
+// addNewFlags gives the nodes, from their next start on, the flags that the last release lacks.
+func (s *site) addNewFlags() {
+	if s.layout.tier {
+		s.cluster.Args = append(s.cluster.Args, "--tier-backup")
+	}
 }
 
 // path names a file in the run's directory.
@@ -185,7 +227,10 @@ func startClients(s *site) []workload {
 
 // startPipelines starts those whose agents, hosts and links are part of an idle site.
 func startPipelines(s *site) []workload {
-	all := []workload{startRelay(s), startBranch(s)}
+	return append([]workload{startRelay(s), startBranch(s)}, startOptionalPipelines(s)...)
+}
+
+func startOptionalPipelines(s *site) (all []workload) {
 	if s.layout.schemas {
 		all = append(all, startTyped(s))
 	}

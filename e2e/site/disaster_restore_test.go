@@ -1,0 +1,237 @@
+package site
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+func (d *disasters) restoreFromTier(end ending) {
+	d.replaceDisks(end, func(*node) error { return nil })
+}
+
+func (d *disasters) restoreFromFiles(end ending) {
+	d.perhaps(d.backUp)
+	d.replaceDisks(end, d.restoreFile)
+}
+
+func (d *disasters) startSnapshots(end ending) {
+	d.perhaps(d.takeSnapshots)
+	d.replaceDisks(end, func(n *node) error { return copyVolume(n.snapshot(), n.Data) })
+}
+
+// perhaps renews copies, which otherwise may be generations old.
+func (d *disasters) perhaps(renew func()) {
+	if d.rnd.IntN(2) == 0 {
+		renew()
+	}
+}
+
+// replaceDisks loses all disks, has fill put something old on the new ones, and restores from the tier.
+func (d *disasters) replaceDisks(end ending, fill func(*node) error) {
+	c := d.cluster
+	if end == killed && d.standby != nil { // with a standby that is ahead of the tier, one would fail over
+		d.standby.cluster.must("link", "pause", "main")
+	}
+	d.work(d.recreateTopic)
+	last := d.known.items
+	if end == killed {
+		d.awaitRestorePoint()
+		last = d.killUnderLoad(func() {})
+	} else {
+		d.note("  stop all nodes")
+		c.together((*node).stop)
+	}
+	d.beginOnNewDisks(fill)
+	restored := d.restore(c)
+	if restored.Rehearsal || restored.Complete != (end == clean) {
+		d.must("the report", fmt.Errorf("after the ending %q it is %+v", end, restored))
+	}
+	awaitReady(c.all()...)
+	d.checkRecovery(reportOfRestore(restored), last)
+	if d.rnd.IntN(2) == 0 {
+		d.note("  take the tier over")
+		_, err := c.insist("restore", "--take-over-tier", "--yes")
+		d.must("take the tier over", err)
+	}
+	if end == killed && d.standby != nil {
+		d.standby.cluster.must("link", "resume", "main")
+	}
+	awaitHealthy(c)
+}
+
+// recreateTopic leaves older copies with a namesake of a topic.
+func (d *disasters) recreateTopic() {
+	maps.DeleteFunc(d.known.logs, func(id logID, _ partitionLog) bool { return id.topic == "scratch" })
+	d.must("recreate a topic", recreateScratch(d.site, d.rnd, fmt.Sprint("round ", d.changes)))
+}
+
+// restoreFromFilesAlone has nothing newer than the backups, so the site is idle from then on.
+func (d *disasters) restoreFromFilesAlone(end ending) {
+	d.work()
+	d.checkOutputs()
+	d.backUp()
+	d.cluster.together(end.take)
+	d.beginOnNewDisks(d.restoreFile)
+	awaitReady(d.cluster.all()...)
+	awaitHealthy(d.cluster)
+	d.checkRecovery(report{complete: true}, d.known.items)
+}
+
+// startOneSnapshot has a node catch up with the others. Without a tier, only they know that it is old.
+func (d *disasters) startOneSnapshot(end ending) {
+	d.perhaps(d.takeSnapshots)
+	d.work()
+	n := pick(d.rnd, d.cluster.all()...)
+	end.take(n)
+	d.must("go back to a snapshot", copyVolume(n.snapshot(), n.Data))
+	d.cluster.start(d.current, n)
+	awaitHealthy(d.cluster)
+	r := report{complete: true}
+	d.must("the inventory is unchanged", r.checkItems(d.readInventory(d.cluster), d.known.items, d.known.items))
+	d.checkRecords(r)
+}
+
+// take takes a node down.
+func (e ending) take(n *node) {
+	if e == killed {
+		n.kill()
+	} else {
+		n.stop()
+	}
+}
+
+// beginOnNewDisks does not wait: a fenced node need not be ready.
+func (d *disasters) beginOnNewDisks(fill func(*node) error) {
+	d.shop.logLines(true) // the hosts' applications go on
+	var names []string
+	for _, n := range d.cluster.all() {
+		names = append(names, n.Name())
+	}
+	d.note("  replace the disks")
+	d.cluster.together(func(n *node) {
+		d.check("empty a directory", os.RemoveAll(n.Data))
+		d.check("fill a new disk", fill(n))
+		n.Args = append(n.Args, "--bootstrap", strings.Join(names, ",")) // the founders may have been removed
+	})
+	d.note("  start on new disks")
+	begin(d.current, d.cluster.all()...)
+}
+
+// awaitNodes waits until all nodes have met, also in a fenced cluster.
+func awaitNodes(c *cluster) {
+	c.journal.must("the nodes form a cluster", eventually(c.journal.ctx, func(ctx context.Context) error {
+		for _, n := range c.all() {
+			status, err := n.api.Cluster(ctx)
+			if err != nil {
+				return err
+			}
+			for _, other := range c.all() {
+				if found, _ := status.Named(other.Name()); found.State != "alive" || status.Controller < 0 {
+					return fmt.Errorf("%s says: %v", n.Name(), status.Problems())
+				}
+			}
+		}
+		return nil
+	}))
+}
+
+func (d *disasters) restore(c *cluster, flags ...string) (restored admin.TierRestored) {
+	awaitNodes(c)
+	d.note("  restore from the tier %v", flags)
+	ctx, cancel := context.WithTimeout(d.ctx, patience)
+	defer cancel()
+	out, err := c.run(ctx, append([]string{"restore", "--from-tier", "-o", "json"}, flags...)...)
+	if decodeErr := json.Unmarshal([]byte(out), &restored); decodeErr != nil {
+		d.must("restore from the tier", errors.Join(err, decodeErr))
+	}
+	// The store is intact, so all that may be lost is what was not uploaded.
+	behind, damaged := false, len(restored.Lost) > 0
+	for _, p := range restored.Partitions {
+		behind = behind || p.NotUploaded > 0
+		damaged = damaged || p.Problem != ""
+	}
+	if damaged || behind != (err != nil) {
+		d.must("the report, and its exit code", fmt.Errorf("lost %q of %+v: %v", restored.Lost, restored.Partitions, err))
+	}
+	return restored
+}
+
+func reportOfRestore(restored admin.TierRestored) report {
+	r := report{point: restored.Point, complete: restored.Complete, ends: map[logID]int64{}}
+	for _, p := range restored.Partitions {
+		r.ends[logID{p.Topic, p.Partition}] = p.End
+	}
+	return r
+}
+
+// awaitRestorePoint waits until the tier is said to have the known state.
+func (d *disasters) awaitRestorePoint() {
+	d.must("a restore point", eventually(d.ctx, func(ctx context.Context) (behind error) {
+		for _, n := range d.cluster.all() {
+			status, err := n.api.Tier(ctx)
+			if status.RestorePoint.After(d.known.at) {
+				return nil
+			}
+			behind = errors.Join(behind, err, fmt.Errorf("%s says %+v", n.Name(), status))
+		}
+		return behind
+	}))
+}
+
+func (d *disasters) backUp() {
+	d.note("  back up")
+	d.cluster.together(func(n *node) {
+		d.check("delete a backup", os.RemoveAll(n.BackupFile()))
+		_, err := d.cluster.run(d.ctx, "backup", n.Data, n.BackupFile())
+		d.check("back up", err)
+	})
+}
+
+func (d *disasters) restoreFile(n *node) error {
+	command := []string{"restore", n.BackupFile(), n.Data}
+	if d.layout.encryption {
+		command = append(command, "--encryption-key-file", d.cluster.keyFile)
+	}
+	_, err := d.cluster.run(d.ctx, command...)
+	return err
+}
+
+func (n *node) snapshot() string { return n.Data + ".snapshot" }
+
+// takeSnapshots copies all disks as they are at one moment.
+func (d *disasters) takeSnapshots() {
+	d.note("  take snapshots of the disks")
+	for _, n := range d.cluster.all() {
+		harness.Halt(n.Is())
+	}
+	sleep(d.ctx, 100*time.Millisecond) // for system calls that are under way
+	d.cluster.together(func(n *node) { d.check("take a snapshot", copyVolume(n.Data, n.snapshot())) })
+	for _, n := range d.cluster.all() {
+		n.Resume()
+	}
+	awaitHealthy(d.cluster)
+}
+
+// copyVolume replaces a data directory as a block device's snapshot would: the file by which a
+// node recognizes a copy keeps its identity.
+func copyVolume(from, to string) error {
+	if err := os.RemoveAll(to); err != nil {
+		return err
+	}
+	if out, err := exec.Command("cp", "-a", from, to).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	owner := filepath.Join(to, "node")
+	return errors.Join(os.Remove(owner), os.Link(filepath.Join(from, "node"), owner))
+}
