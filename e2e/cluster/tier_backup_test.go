@@ -214,3 +214,30 @@ func TestTierBackupHasAllThatNodesAcknowledgeWhileTheyStopInTurn(t *testing.T) {
 		}
 	}
 }
+
+func TestTierBackupRemembersWhatARestoreCouldNotRead(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	store := directoryStore(t)
+	n := newBackedUpNode(t, store)
+	wipe := func() {
+		n.Stop()
+		harness.Must(t, os.RemoveAll(n.Data()))
+		n.Start()
+	}
+	n.topic(0, "", "create", "plain")
+	n.put("plain", "a")
+	wipe()
+	object, saved := store.named(".records")[0], filepath.Join(n.Dir, "saved")
+	source := filepath.Base(filepath.Join(object, "../../.."))
+	harness.Must(t, os.Rename(object, saved))
+	n.restore(1, "offsets 0 to 0 is missing", "--from-tier")
+	harness.Must(t, os.Rename(saved, object))
+	wipe()
+	n.restore(1, "lacked records of plain in "+source, "--from-tier")
+	n.restore(78, "would delete records of plain", "--take-over-tier", "--yes")
+	n.topic(0, "", "delete", "plain", "--yes")
+	n.restore(0, "0-0", "--from-tier", "--topics", "plain", "--source", source)
+	n.restore(0, "now owns", "--take-over-tier", "--yes")
+	n.wantValues("plain", "a")
+}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -161,7 +160,7 @@ func (j *job) conclude(r *retry, in tiered.IncarnationID, err error) {
 		j.cancel()
 	case errors.Is(err, tiered.ErrForked):
 		j.u.Log.Error("the store has records that the partition's log has lost; the cluster stops deleting what is there", "partition", j.ref.ID(), "source", in)
-		err = errors.Join(err, j.u.fork(j.ctx, in, fmt.Sprintf("records of %s in %s, which its log has lost", j.ref.ID(), in)))
+		err = errors.Join(err, j.u.fork(j.ctx, in, recordsOf(j.ref.ID().Topic, in)))
 	}
 	r.note(j.ctx, err, j.u.Log, j.ref.ID().String())
 }

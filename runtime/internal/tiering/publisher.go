@@ -121,7 +121,7 @@ func (p *publisher) publish(ctx context.Context, found *sample) error {
 // describe returns the part of the catalog that comes from the metadata.
 func (p *publisher) describe(v *view) catalog.Catalog {
 	c := catalog.Catalog{
-		Cluster: v.ClusterID, Lineage: v.lineage, Incarnations: v.state.Incarnations, Backup: v.BackedUp(),
+		Cluster: v.ClusterID, Lineage: v.lineage, Incarnations: v.state.Incarnations, Unused: v.state.Unused, Backup: v.BackedUp(),
 		Items: carried(v.Items(), v.BackedUp()), Defaults: p.inherited(v), Deleted: v.tombstones(p.Grace, time.Now()),
 	}
 	for _, b := range v.Brokers {

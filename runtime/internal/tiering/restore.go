@@ -34,7 +34,6 @@ type restorer struct {
 	source source
 	topics []*topicPlan
 	report lastRestore
-	unused []string // for state.Unused
 }
 
 // errUpToDate ends a restore that has nothing to do.
@@ -49,6 +48,9 @@ func (r *restorer) run(ctx context.Context) error {
 	if r.repeats(last) {
 		r.report = last
 		r.report.Repeated = true
+		if len(r.before.state.Unused) > 0 {
+			addf(&r.report.Notes, "to try a topic again, delete it, and pass --topics with --source %s", last.Source)
+		}
 		return nil
 	}
 	r.report.Heartbeats = map[tiered.IncarnationID]catalog.Heartbeat{}
@@ -261,7 +263,12 @@ func (r *restorer) finish(ctx context.Context) error {
 	}
 	err := r.alter(ctx, func(s *state) bool {
 		s.Restoring = false
-		s.addUnused(r.unused...)
+		for _, t := range r.topics {
+			if t.action == create { // an earlier restore may have left it out
+				s.Unused = slices.DeleteFunc(s.Unused, func(text string) bool { return text == recordsOf(t.Name, r.source.In) })
+			}
+		}
+		s.addUnused(r.unused()...)
 		return true
 	}, changes...)
 	if err != nil {
@@ -272,6 +279,19 @@ func (r *restorer) finish(ctx context.Context) error {
 		return nil
 	}
 	return r.end(ctx)
+}
+
+// unused describes what the store may have and the cluster has not got. A missing object may be put back.
+func (r *restorer) unused() (list []string) {
+	if r.Whole {
+		list = slices.Clone(r.source.Unused)
+	}
+	for _, t := range r.topics {
+		if t.stored && (t.action == leave || slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.row.Problem != "" })) {
+			list = append(list, recordsOf(t.Name, r.source.In))
+		}
+	}
+	return list
 }
 
 // end lets a restored cluster work.

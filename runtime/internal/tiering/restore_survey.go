@@ -35,6 +35,11 @@ func (r *restorer) survey(ctx context.Context) error {
 			return err
 		}
 	}
+	for _, lacked := range r.source.Unused {
+		if r.Whole {
+			addf(&r.report.Lost, "the source itself lacked %s; --source restores from there", lacked)
+		}
+	}
 	exact := r.source.stops != nil
 	for _, p := range r.partitions() {
 		exact = exact && p.reached <= p.newest().Next
@@ -45,9 +50,6 @@ func (r *restorer) survey(ctx context.Context) error {
 			t.plan(p, g, r.Newer, exact)
 			if r.KeepOffsets && t.stored && p.row.NotUploaded > 0 && r.before.order == nil {
 				return refusal("%d offsets of %s-%d were not uploaded, and --keep-offsets would give them to other records; repeat without it", p.row.NotUploaded, t.Name, p.Index)
-			}
-			if p.standing == unled && p.newest().Bytes > 0 {
-				addf(&r.unused, "records of %s-%d in %s, which had no leader at the restore", t.Name, p.Index, r.Source)
 			}
 		}
 	}
@@ -135,7 +137,6 @@ func (r *restorer) meet(ctx context.Context, t *topicPlan) error {
 	case r.AcceptLoss:
 		t.action = leave
 		t.parts[0].row.Problem = "this cluster has another topic of that name"
-		addf(&r.unused, "the topic %s in %s", t.Name, r.Source)
 	default:
 		return refusal("topic %s exists already, with other records; stop its clients, and delete it", t.Name)
 	}
@@ -288,7 +289,6 @@ func (r *restorer) reconcileTopics(ctx context.Context) error {
 		}
 		if conflict != "" {
 			conflicts = append(conflicts, conflict)
-			addf(&r.unused, "records of %s in %s", t.Name, r.Source)
 		}
 	}
 	if len(conflicts) > 0 && !r.AcceptLoss && !r.Rehearse && !r.DryRun {

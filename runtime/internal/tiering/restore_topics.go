@@ -66,7 +66,6 @@ func (r *restorer) prepareTopics(ctx context.Context) error {
 		if refused, ok := errors.AsType[*controller.Refusal](err); ok && !errors.Is(err, kerr.TopicAlreadyExists) && !errors.Is(err, kerr.InvalidReplicationFactor) {
 			t.action, t.parts = leave, nil
 			addf(&r.report.Lost, "topic %s is not restored: %s", t.Name, refused.Why)
-			addf(&r.unused, "the topic %s in %s", t.Name, r.Source)
 		} else if err != nil {
 			return fmt.Errorf("topic %s: %w", t.Name, err)
 		}

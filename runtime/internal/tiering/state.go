@@ -149,9 +149,17 @@ func (s *state) begin(encrypted bool, others ...tiered.IncarnationID) {
 	s.Published = false
 }
 
+// recordsOf is an entry of state.Unused.
+func recordsOf(topic string, in tiered.IncarnationID) string {
+	return fmt.Sprintf("records of %s in %s", topic, in)
+}
+
 func (s *state) addUnused(list ...string) {
-	s.Unused = append(s.Unused, list...)
-	s.Unused = s.Unused[:min(len(s.Unused), unusedMax)]
+	for _, text := range list {
+		if len(s.Unused) < unusedMax && !slices.Contains(s.Unused, text) {
+			s.Unused = append(s.Unused, text)
+		}
+	}
 }
 
 func idsOf(list []catalog.Incarnation) (ids []tiered.IncarnationID) {

@@ -26,6 +26,8 @@ type TierTakenOver struct {
 	Sources []string `json:"sources"` // directories of the store
 	// Unused describes the records there that this cluster does not have, and so deletes.
 	Unused []string `json:"unused,omitempty"`
+	// Anew says that the store had lost the cluster's files, and that it begins anew there.
+	Anew bool `json:"anew,omitempty"`
 }
 
 // TakeOver makes the cluster the owner of all incarnations that it reads. One that the tier has
@@ -101,6 +103,7 @@ func (e *env) abandonStore(ctx context.Context, v *view, q TierTakeOver) (taken 
 	case !q.Confirm || !q.AcceptLoss:
 		return taken, refusal("the store has nothing of this cluster; check --tier, or begin anew in it with --accept-loss --yes")
 	}
+	taken.Anew = true
 	if err := e.forgetStore(ctx); err != nil {
 		return taken, err
 	}

@@ -126,7 +126,11 @@ func writeRestoredPartitions(w io.Writer, r admin.TierRestored) error {
 		if p.Next > 0 {
 			next = fmt.Sprint(p.Next)
 		}
-		rows = append(rows, []string{p.Topic, fmt.Sprint(p.Partition), offsets, humanize.IBytes(uint64(p.Bytes)), newest, fmt.Sprint(p.NotUploaded), next})
+		lost := fmt.Sprint(p.NotUploaded)
+		if p.NotUploaded == 0 && !r.Complete {
+			lost = "none known"
+		}
+		rows = append(rows, []string{p.Topic, fmt.Sprint(p.Partition), offsets, humanize.IBytes(uint64(p.Bytes)), newest, lost, next})
 	}
 	return cli.Table(w, "TOPIC PARTITION OFFSETS SIZE NEWEST NOT-UPLOADED NEXT-OFFSET", rows)
 }
@@ -144,6 +148,9 @@ func TakeOverTier(cmd *cobra.Command, c *admin.Client, form string, q admin.Tier
 		owns, deletes = "now owns", "deletes"
 	}
 	text := "the cluster already owns all that it uses of the tier"
+	if taken.Anew {
+		text = "the cluster begins anew in the store; health recovers within seconds"
+	}
 	if len(taken.Sources) > 0 {
 		text = fmt.Sprintf("the cluster %s %s, which no other cluster may use any more", owns, strings.Join(taken.Sources, ", "))
 	}

@@ -34,6 +34,8 @@ type Catalog struct {
 	Deleted  []controller.DeletedTopic `json:"deleted,omitempty"`
 	Groups   []Group                   `json:"groups,omitempty"`
 	Point    Point                     `json:"point,omitzero"`
+	// Unused describes records in earlier incarnations that the cluster lacks.
+	Unused []string `json:"unused,omitempty"`
 	// HighWatermarks, by topic, tell a restore what the store lacks.
 	HighWatermarks map[string][]record.Offset `json:"highWatermarks,omitempty"`
 }
