@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
@@ -73,17 +74,23 @@ func TestTierBackupCatchesUpOldDisks(t *testing.T) {
 			n.wantValues(topic, values)
 		}
 		harness.ExpectExit(t, 0, "shop", "user", "list", "--bootstrap-server", n.Addr)
+		if groups, err := n.admin.ListGroups(t.Context()); err != nil || len(groups) > 0 {
+			t.Errorf("a deleted group is back: %v, %v", groups, err)
+		}
 	}
 	n.create("tiered")
 	n.topic(0, "", "create", "plain", "mistake", "--partitions", "2")
 	n.topic(0, "", "create", "table", "--partitions", "1", "-c", "cleanup.policy=compact")
 	round("a")
 	n.put("mistake", "a")
+	harness.Must(t, n.admin.CommitAllOffsets(t.Context(), "retired", kadm.OffsetsFromRecords(kgo.Record{Topic: "tiered"})))
 	n.Stop()
 	revert, backup := n.snapshot(), filepath.Join(n.Dir, "backup")
 	harness.ExpectExit(t, 0, "", "backup", n.Data(), backup)
 	n.Start()
 	round("b")
+	_, err := n.admin.DeleteGroup(t.Context(), "retired")
+	harness.Must(t, err)
 	harness.ExpectExit(t, 0, "", "user", "create", "shop", "--generate", "--bootstrap-server", n.Addr)
 	n.topic(0, "", "delete", "mistake", "--yes")
 	n.Stop()

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -77,10 +78,25 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (r PeerReport, e
 	s.uploader.Load().demand(q.Demands)
 	if q.Report {
 		r.Leaders = s.uploader.Load().reports(q.Final)
+		s.findGaps(r.Leaders)
 	}
 	r.Compared = s.compare(q.Comparisons)
 	r.Refilled = s.refill(ctx, q.Refills, q.Sources)
 	return r, nil
+}
+
+// findGaps keeps a restore from reporting the gap of an earlier one as lost. It may wait for the disk.
+func (e *env) findGaps(reports []leaderReport) {
+	for i, r := range reports {
+		if r.End-max(r.Stored, r.Start) < lineage.OffsetGapMin {
+			continue
+		}
+		if ref, ok := e.leading(r.place); ok {
+			if last, err := ref.Tier().LastRecords(); err == nil {
+				reports[i].Gap = max(r.End-max(last.End, r.Stored), 0)
+			}
+		}
+	}
 }
 
 func (s *Service) running() error {

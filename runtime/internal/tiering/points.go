@@ -90,7 +90,10 @@ func effortDue(point, tried, now time.Time, interval time.Duration) effort {
 
 func (p *points) pass(ctx context.Context) {
 	at, _ := p.state()
-	if !p.publisher.view().BackedUp() { // a new tier has its first interval to fill objects
+	switch v := p.publisher.view(); {
+	case at.Before(v.lineage.Current().Began): // it is a predecessor's
+		at = time.Time{}
+	case !v.BackedUp(): // a new tier has its first interval to fill objects
 		at = cmp.Or(at, p.since)
 	}
 	how := effortDue(at, p.triedAt, time.Now(), p.publisher.Interval)
@@ -201,7 +204,7 @@ func highWatermarks(topics []controller.TopicSpec, reports map[place]leaderRepor
 			if !led {
 				report.End = -1
 			}
-			all[t.ID] = append(all[t.ID], report.End)
+			all[t.ID] = append(all[t.ID], report.End-report.Gap)
 		}
 	}
 	return all

@@ -102,12 +102,14 @@ func (r *restorer) findSource(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	named := r.Source
 	r.Source = id.String()
 	r.report.Source, r.report.Cluster, r.report.Changed, r.report.Point = r.Source, r.source.Cluster, r.source.Written, r.source.point()
 	switch ours := slices.Contains(own.ids(), id); {
 	case v.order != nil, len(r.Topics) > 0:
-	case ours && !r.catchesUp() && len(familyOf(newest(all), id)) < len(newest(all)):
-		return refusal("this cluster is in use, and is not behind its own catalog; to restore topics of another cluster in the store, name it with --source")
+	case ours && !r.catchesUp() && named == "" && len(own.others(all)) > 0:
+		return refusal("this cluster is in use: it has %s. To restore another cluster, delete that, or use empty nodes; for some topics, pass --topics and --source. The store has %s",
+			r.occupiedBy(ctx, nil), describeClusters(own.others(all)))
 	case ours && !r.catchesUp():
 		r.report.Repeated = true
 		addf(&r.report.Notes, "this is the cluster's own catalog, and the cluster is not behind it; --topics brings back a deleted topic")

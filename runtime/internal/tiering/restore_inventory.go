@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -152,10 +153,34 @@ func (r *restorer) restoreGroups(ctx context.Context) error {
 			return fmt.Errorf("group %q: %w", groups[i].Name, err)
 		}
 	}
+	if overwrite && r.Same && r.source.Backup {
+		if err := persist(ctx, stallMax, func() error { return r.deleteGroups(ctx, client) }); err != nil {
+			return err
+		}
+	}
 	if !r.NewerPoint {
 		return ctx.Err()
 	}
 	return persist(ctx, stallMax, func() error { return coordinated.Register(ctx, client, r.source.Point.TransactionalIDs) })
+}
+
+// deleteGroups deletes those of an old copy that the source no longer had.
+func (r *restorer) deleteGroups(ctx context.Context, client *kgo.Client) error {
+	stored := map[string]bool{}
+	for _, g := range r.source.Groups {
+		stored[g.Name] = true
+	}
+	here, err := coordinated.Groups(ctx, client)
+	for _, g := range here {
+		if stored[g.Name] {
+			continue
+		}
+		g.RemoveMembers(ctx, client)
+		if _, err := kadm.NewClient(client).DeleteGroup(ctx, g.Name); err != nil {
+			addf(&r.report.Notes, "group %.250q is kept, although the source no longer had it: %v", g.Name, err)
+		}
+	}
+	return err
 }
 
 func hasMembers(err error) bool {

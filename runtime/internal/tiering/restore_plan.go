@@ -93,8 +93,10 @@ type topicPlan struct {
 	deleted *controller.DeletedTopic // nil unless the source had deleted it
 	// stored says that the source uploaded its records, and mirror that a link goes on copying it.
 	stored, mirror bool
-	action         topicAction
-	parts          []*partitionPlan
+	// shrunk says that the source has removed partitions which the cluster still has.
+	shrunk bool
+	action topicAction
+	parts  []*partitionPlan
 }
 
 // reconcile decides on a topic that both sides have. It returns why neither copy has everything, or "".
@@ -113,6 +115,8 @@ func (t *topicPlan) reconcile() (conflict string) {
 	t.action = keep
 	damaged := slices.IndexFunc(t.parts, func(p *partitionPlan) bool { return p.row.Problem != "" })
 	switch {
+	case t.shrunk && hasMore == nil && damaged < 0:
+		t.action = replace
 	case needsAll == nil:
 	case hasMore != nil && hasMore.standing == unled:
 		return fmt.Sprintf("the store has newer records of %s-%d, and %[1]s-%[3]d has no leader", t.Name, needsAll.Index, hasMore.Index)
@@ -177,7 +181,7 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 	p.row.Start, p.row.End = int64(start), int64(max(start, end))
 	if !t.mirror { // its source still has the rest
 		p.row.NotUploaded = int64(max(p.reached-max(has, p.start()), 0))
-		job.Next = max(p.reached, p.highest, store.Reached, p.local.End) + g.offsets
+		job.Next = max(p.reached, p.highest, p.point.End, store.Reached, p.local.End) + g.offsets
 	}
 	job.Next = max(job.Next, job.End, job.Start)
 }

@@ -52,12 +52,11 @@ func newest(all []catalog.Cluster) []catalog.Cluster {
 // other will do unless it is named.
 func chooseSource(all []catalog.Cluster, own family, ownOnly bool, named string) (tiered.IncarnationID, error) {
 	choices := newest(own)
-	foreign := slices.DeleteFunc(newest(all), func(c catalog.Cluster) bool { return slices.Contains(own.ids(), c.ID) })
 	switch {
 	case named != "":
 		choices = slices.DeleteFunc(slices.Clone(all), func(c catalog.Cluster) bool { return c.ID.String() != named || c.Written.IsZero() })
 	case !ownOnly:
-		choices = foreign
+		choices = own.others(all)
 	}
 	switch len(choices) {
 	case 0:
@@ -65,11 +64,20 @@ func chooseSource(all []catalog.Cluster, own family, ownOnly bool, named string)
 	case 1:
 		return choices[0].ID, nil
 	}
+	return 0, refusal("the store has several clusters; --dry-run describes the one that --source names: %s", describeClusters(choices))
+}
+
+// others returns the newest of each cluster that is not f.
+func (f family) others(all []catalog.Cluster) []catalog.Cluster {
+	return slices.DeleteFunc(newest(all), func(c catalog.Cluster) bool { return slices.Contains(f.ids(), c.ID) })
+}
+
+func describeClusters(list []catalog.Cluster) string {
 	var names []string
-	for _, c := range choices {
+	for _, c := range list {
 		addf(&names, "%s (generation %d, last changed %s)", c.ID, max(c.Generation.Number, 1), timestamp(c.Written))
 	}
-	return 0, refusal("the store has several clusters; --dry-run describes the one that --source names: %s", strings.Join(names, ", "))
+	return strings.Join(names, ", ")
 }
 
 func (s *state) family(all []catalog.Cluster) family {

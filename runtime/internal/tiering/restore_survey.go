@@ -45,6 +45,9 @@ func (r *restorer) survey(ctx context.Context) error {
 		exact = exact && p.reached <= p.newest().Next
 	}
 	for _, t := range r.topics {
+		if t.deleted != nil && !slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.newest().Found() }) {
+			addf(&r.report.Lost, "topic %s is back without records: it was empty, or deleted before its first upload", t.Name)
+		}
 		g := r.gaps(t)
 		for _, p := range t.parts {
 			t.plan(p, g, r.Newer, exact)
@@ -122,6 +125,7 @@ func (r *restorer) meet(ctx context.Context, t *topicPlan) error {
 	switch {
 	case exists && here.ID == t.ID && !r.before.marker(t.ID).Created:
 		t.action = keep
+		t.shrunk = r.Newer && t.stored && int(t.Partitions) < len(here.Partitions)
 		for _, p := range t.parts[:min(len(t.parts), len(here.Partitions))] {
 			p.standing = unled
 		}

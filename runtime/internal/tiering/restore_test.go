@@ -80,6 +80,9 @@ func TestATopicIsReplacedOnlyIfTheStoreHasAllOfIt(t *testing.T) {
 	want(t, "both", reconcile(false, "", ahead, behind), []any{keep, true})
 	want(t, "diverged", reconcile(true, "", diverged), []any{keep, true})
 	want(t, "not compared", reconcile(false, "", behind, unled), []any{keep, true})
+	shrunk := topicPlan{shrunk: true, parts: []*partitionPlan{{standing: equal}}}
+	shrunk.reconcile()
+	want(t, "shrunk since", shrunk.action, replace)
 	want(t, "a damaged store", reconcile(false, "missing", behind), []any{keep, true})
 }
 

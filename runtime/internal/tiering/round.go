@@ -24,6 +24,8 @@ type leaderReport struct {
 	place
 	Epoch              int32
 	Start, Stable, End record.Offset
+	// Gap counts the offsets before End that are known to have no records.
+	Gap record.Offset `json:",omitempty"`
 	// Stored is the offset below which the store has all of it, and BackupStart where its backup begins.
 	Stored, BackupStart record.Offset
 	// Backup says that the store gets transactions with their markers. A tier gets their outcomes instead.
