@@ -34,6 +34,8 @@ type Generation struct {
 	Began time.Time `json:"began,omitzero"`
 	// Branch is the time up to which the generation has its parent's state; zero if unknown.
 	Branch time.Time `json:"branch,omitzero"`
+	// CaughtUp is a later such time, if it began from backup files and then got the rest from the tier.
+	CaughtUp time.Time `json:"caughtUp,omitzero"`
 	// FirstVersion is the least version of a topology that is deployed in it.
 	FirstVersion int `json:"firstVersion,omitempty"`
 }

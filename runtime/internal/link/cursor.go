@@ -156,7 +156,9 @@ func (c *cursor) compare(rules followRules, got fetched) (missing bool, err erro
 	if got.end < int64(c.next) {
 		return false, c.shorter(got.end)
 	}
-	missing = !c.last.Blank() && c.last.LeaderEpoch() >= 0
+	// A restored source need not have the marker of an earlier gap.
+	gapMarker := c.last.Control() && c.last.ProducerID() < 0
+	missing = !c.last.Blank() && !gapMarker && c.last.LeaderEpoch() >= 0
 	for _, b := range got.batches {
 		if b.BaseOffset() >= c.next || isGap(b) {
 			continue

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
@@ -124,4 +125,14 @@ func TestAFollowerComparesAgainAfterAPauseAndBacksOff(t *testing.T) {
 		f.failed(second(c[0]), errors.New("refused"))
 		wantEqual(t, "retry", f.retryAt, second(c[1]).Add(reconcileEvery))
 	}
+}
+
+func TestAFollowerWithOnlyAGapGoesOnAfterARestoreOfItsSource(t *testing.T) {
+	marker := partitionlog.AppendMarker(nil, -1, -1, partitionlog.Marker{Commit: true}, -1)
+	record.SetBaseOffset(marker, 9)
+	record.SetLeaderEpoch(marker, 1001)
+	f := cursor{next: 10, last: marker}
+	step, err := f.answered(second(1), rulesOf("orders"), fetched{offset: 9, end: 100, batches: []record.Batch{record.Blank(0, 100, 2002)}})
+	wantError(t, "a longer gap", err, "")
+	wantEqual(t, "a longer gap", []any{step.explain, step.caughtUp}, []any{false, true})
 }

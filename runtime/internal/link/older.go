@@ -46,14 +46,14 @@ func doubtAbout(followed linkmeta.Source, e linkmeta.Export) (d doubt) {
 
 // earliestBranch is the time up to which l has the state of its ancestor.
 func earliestBranch(l, ancestor lineage.Lineage) time.Time {
-	branch := l.Current().Branch
+	branch := later(l.Current().Branch, l.Current().CaughtUp)
 	for _, g := range l {
-		switch {
+		switch reached := later(g.Branch, g.CaughtUp); {
 		case ancestor.Has(g.ID):
 		case g.Cause == lineage.Recovery:
 			return time.Time{}
-		case g.Branch.Before(branch):
-			branch = g.Branch
+		case reached.Before(branch):
+			branch = reached
 		}
 	}
 	return branch

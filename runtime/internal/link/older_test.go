@@ -54,3 +54,12 @@ func TestADoubtedSourceIsFollowedIfTheStandbyLosesNothing(t *testing.T) {
 	ahead.addGroups(groupAt(5), groupAt(4), nil)
 	wantError(t, "with losses", ahead.verdict("main", nil), "the configs of orders; the offsets of group job; the last change of user alice")
 }
+
+func TestASourceThatHasCaughtUpWithItsTierIsAsNewAsThat(t *testing.T) {
+	founded := lineage.Founded("east")
+	restored := founded.Begin("files", lineage.Restore, second(10), second(40), 0)
+	followed := linkmeta.Source{Lineage: founded, Progress: linkmeta.Progress{Epoch: 9, At: second(20).UnixMilli()}}
+	wantEqual(t, "from the files alone", doubtAbout(followed, linkmeta.Export{Lineage: restored}).metadata, true)
+	restored[1].CaughtUp = second(30)
+	wantEqual(t, "with the tier", doubtAbout(followed, linkmeta.Export{Lineage: restored}).metadata, false)
+}

@@ -215,6 +215,12 @@ func (r *restorer) begin(ctx context.Context) error {
 		if err := r.controller().BeginGeneration(ctx, g, &held); err != nil {
 			return err
 		}
+	} else if r.source.Backup { // or a standby that lags would take the cluster for older than itself
+		own := slices.Clone(r.view().lineage)
+		own[len(own)-1].CaughtUp = r.source.point()
+		if err := r.controller().AdoptLineage(ctx, own, &held); err != nil {
+			return err
+		}
 	}
 	if err := r.controller().SetFence(ctx, held); err != nil || r.Rehearse {
 		return err
