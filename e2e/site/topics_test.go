@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -86,6 +87,9 @@ func createTopic(ctx context.Context, c *cluster, name string, partitions int32,
 	})
 }
 
+// recreatePause lets period.BackupGrace pass several times in a run.
+const recreatePause = 20 * time.Second
+
 // topicChanges alters configs, and recreates a topic.
 func topicChanges(s *site) workload {
 	ordered := map[[2]string]string{} // by topic and config
@@ -105,8 +109,9 @@ func topicChanges(s *site) workload {
 		return recreateScratch(s, rnd, fmt.Sprint("incarnation ", incarnation))
 	}
 	return workload{
-		name:    "topic configs",
-		changes: []change{{"alter a config", alter}, {"recreate a topic", recreate}},
+		name:     "topic configs",
+		changes:  []change{{"alter a config", alter}},
+		routines: []routine{{change{"recreate a topic", recreate}, recreatePause}},
 		verify: func(ctx context.Context) (err error) {
 			for config, value := range ordered {
 				err = errors.Join(err, hasConfig(ctx, s.cluster.Admin(), config[0], config[1], value))
