@@ -55,7 +55,7 @@ func (r *restorer) run(ctx context.Context) error {
 	}
 	r.report.Heartbeats = map[tiered.IncarnationID]catalog.Heartbeat{}
 	maps.Copy(r.report.Heartbeats, last.Heartbeats)
-	steps := []func(context.Context) error{r.findSource, r.checkOriginal, r.survey}
+	steps := []func(context.Context) error{r.findSource, r.checkDirection, r.checkOriginal, r.survey}
 	if !r.DryRun {
 		steps = append(steps, r.begin, r.restoreDefaults, r.prepareTopics, r.refillTopics, r.restoreItems, r.releaseTopics, r.restoreGroups, r.finish)
 	}
@@ -119,6 +119,19 @@ func (r *restorer) findSource(ctx context.Context) error {
 		if r.decide(v, &r.source, occupant != ""); !r.Whole && r.source.Backup {
 			return refusal("this cluster is in use: it has %s. Restore into empty nodes, delete that, or choose --topics", occupant)
 		}
+	}
+	return nil
+}
+
+func (r *restorer) checkDirection(context.Context) error {
+	switch why := r.goesBack(r.before, &r.source); {
+	case why == "":
+	case r.Rehearse || r.DryRun:
+		addf(&r.report.Notes, "%s", why)
+	case r.AcceptLoss:
+		addf(&r.report.Lost, "%s", why)
+	default:
+		return refusal("%s. To go back to it, pass --accept-loss to sluice restore --from-tier", why)
 	}
 	return nil
 }
@@ -211,7 +224,7 @@ func (r *restorer) begin(ctx context.Context) error {
 	// A rehearsal has its fence from the start, so that its store is read-only throughout.
 	held := cmp.Or(r.finalFence(), fence(lineage.Restoring, "the cluster is being restored from the tier; sluice restore --from-tier waits for that"))
 	if r.Generation != "" {
-		g := controller.NewGeneration{ID: r.Generation, Parent: parent, Cause: lineage.Restore, Branch: r.source.branch(), LastVersion: controller.LastVersion(r.source.Items)}
+		g := controller.NewGeneration{ID: r.Generation, Parent: parent, Cause: lineage.Restore, Branch: r.source.branch(), LastVersion: r.source.lastVersion()}
 		if err := r.controller().BeginGeneration(ctx, g, &held); err != nil {
 			return err
 		}

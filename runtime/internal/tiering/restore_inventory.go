@@ -77,6 +77,11 @@ func (r *restorer) restoreItems(ctx context.Context) error {
 	r.show("restoring the metadata", 0)
 	var changes []inventory.Item
 	var refusals []error
+	for _, item := range r.itemChanges(carried(r.view().Items(), r.source.Backup), r.items()) {
+		if item.Value == nil {
+			addf(&r.report.Notes, "%s %.250s is removed, as the source does not have it", item.Kind, item.Name)
+		}
+	}
 	for range 2 { // an item may be refused because of one that a later one replaces
 		var err error
 		changes = r.itemChanges(carried(r.view().Items(), r.source.Backup), r.items())

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
@@ -109,6 +111,37 @@ func (e *env) readSource(ctx context.Context, all []catalog.Cluster, id tiered.I
 	}
 	s.stops = stops
 	return s, nil
+}
+
+// successors returns the clusters with a catalog that have replaced s.
+func (s *source) successors() []catalog.Cluster {
+	return slices.DeleteFunc(slices.Clone(s.family), func(c catalog.Cluster) bool { return c.Written.IsZero() || !slices.Contains(c.Replaces, s.In) })
+}
+
+// lastVersion is the highest version of a topology that s or its successors are known to have had.
+func (s *source) lastVersion() int {
+	last := controller.LastVersion(s.Items)
+	for _, c := range s.successors() {
+		last = max(last, c.Generation.FirstVersion)
+	}
+	return last
+}
+
+// descendsFrom reports whether s continues the generation in which a cluster wrote its last catalog.
+func (s *source) descendsFrom(v *view) bool {
+	return v.progress.Generation == "" || s.Lineage.Has(v.progress.Generation)
+}
+
+// goesBack says how a restore of s would put older state in the place of newer, or "".
+func (o *order) goesBack(v *view, s *source) string {
+	switch later := s.successors(); {
+	case !o.Whole:
+	case len(later) > 0:
+		return fmt.Sprintf("the store has later generations than that in %s: %s", s.In, describeClusters(later))
+	case o.Same && o.Newer && !s.descendsFrom(v):
+		return fmt.Sprintf("%s in %s branched off before this cluster's %s, whose settings it would replace", s.Lineage.Current(), s.In, v.lineage.Current())
+	}
+	return ""
 }
 
 func (s *source) point() time.Time { return s.status.PointOf(s.Catalog) }

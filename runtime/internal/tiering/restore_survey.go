@@ -66,6 +66,9 @@ func (r *restorer) partitions() (all []*partitionPlan) {
 	return all
 }
 
+// branchesMax keeps a gap below what a partition can skip.
+const branchesMax = 32
+
 func (r *restorer) gaps(t *topicPlan) gaps {
 	unseen := time.Since(r.source.branch())
 	if t.deleted != nil {
@@ -73,9 +76,10 @@ func (r *restorer) gaps(t *topicPlan) gaps {
 			unseen = max(unseen, time.Since(cmp.Or(p.newest().Written, time.UnixMilli(t.deleted.At))))
 		}
 	}
-	g := gaps{terms: int32(lineage.TermGap(unseen)), everywhere: r.Generation != ""}
+	branches := int64(1 + len(r.source.successors())) // each has made a gap of its own
+	g := gaps{terms: int32(lineage.TermGap(unseen) + (branches-1)*2*lineage.TermGap(0)), everywhere: r.Generation != ""}
 	if !r.KeepOffsets {
-		g.offsets = record.Offset(lineage.OffsetGap(unseen))
+		g.offsets = record.Offset(min(branches, branchesMax) * lineage.OffsetGap(unseen))
 	}
 	return g
 }
@@ -149,7 +153,7 @@ func (r *restorer) meet(ctx context.Context, t *topicPlan) error {
 
 // sourceDeleted reports that a topic which the source lacks was in one of its earlier catalogs.
 func (r *restorer) sourceDeleted(t *controller.Topic) bool {
-	return r.Newer && (t.Partitions[0].Created < r.before.progress.Epoch ||
+	return r.Newer && r.source.descendsFrom(r.before) && (t.Partitions[0].Created < r.before.progress.Epoch ||
 		slices.ContainsFunc(r.source.Deleted, func(d controller.DeletedTopic) bool { return d.ID == t.ID }))
 }
 

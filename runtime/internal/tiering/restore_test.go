@@ -128,3 +128,17 @@ func TestALongReportKeepsItsLosses(t *testing.T) {
 	want(t, "losses", kept.Losses(), r.Losses())
 	want(t, "partitions", len(kept.Partitions), 1)
 }
+
+func TestARestoreDoesNotGoBackUnasked(t *testing.T) {
+	s := source{Stored: catalog.Stored{In: 1, Catalog: catalog.Catalog{Lineage: lineage.Founded("first")}}}
+	goesBack := func(generation string) bool {
+		o := order{Whole: true, Same: true, Newer: true}
+		return o.goesBack(&view{progress: progress{Generation: generation}}, &s) != ""
+	}
+	want(t, "an old copy of the source", goesBack("first"), false)
+	want(t, "a generation that the source lacks", goesBack("later"), true)
+	s.family = family{{ID: 2, Origin: catalog.Origin{Replaces: []tiered.IncarnationID{1}, Generation: lineage.Generation{FirstVersion: 500}}}}
+	want(t, "an interrupted restore", goesBack("first"), false)
+	s.family[0].Written = noon
+	want(t, "a successor", []any{goesBack("first"), s.lastVersion()}, []any{true, 500})
+}

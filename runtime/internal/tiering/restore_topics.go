@@ -86,7 +86,12 @@ func (r *restorer) deleteTopics(ctx context.Context) error {
 		switch {
 		case gone && !r.source.Backup: // this may be its only copy, and the reason for the restore
 			addf(&r.report.Notes, "topic %s is kept, although the source had deleted it", here.Name)
+		case !gone && t == nil && r.Same && r.Newer && !here.Internal:
+			addf(&r.report.Notes, "topic %s is kept: only this cluster has it", here.Name)
 		case gone, t != nil && t.action == replace:
+			if gone {
+				addf(&r.report.Notes, "topic %s is deleted, as the source had deleted it", here.Name)
+			}
 			if err := r.deleteTopic(ctx, here); err != nil {
 				return fmt.Errorf("delete the old topic %s: %w", here.Name, err)
 			}

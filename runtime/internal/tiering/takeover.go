@@ -113,6 +113,9 @@ func (e *env) abandonStore(ctx context.Context, v *view, q TierTakeOver) (taken 
 // unused describes what the sources have and the cluster lacks.
 func (e *env) unused(ctx context.Context, v *view, sources []tiered.IncarnationID, last lastRestore) ([]string, error) {
 	unused, restoredAt := slices.Clone(v.state.Unused), time.UnixMicro(v.state.current().Since)
+	if v.Fence().Kind == lineage.Rehearsal {
+		unused = append(unused, e.deletedSince(ctx, v, last)...)
+	}
 	for _, in := range sources {
 		written, err := e.catalogs.Written(ctx, in)
 		if err != nil {
@@ -136,6 +139,18 @@ func (e *env) unused(ctx context.Context, v *view, sources []tiered.IncarnationI
 		}
 	}
 	return unused, nil
+}
+
+// deletedSince describes the restored records that a rehearsal has deleted.
+func (e *env) deletedSince(ctx context.Context, v *view, last lastRestore) (list []string) {
+	leaders := e.askLeaders(ctx, PeerRequest{Report: true})
+	for _, p := range last.Partitions {
+		t, exists := v.Topic(p.Topic)
+		if p.End > p.Start && (!exists || int64(leaders[place{t.ID, p.Partition}].Start) > p.Start) {
+			addf(&list, "the records of %s-%d that were deleted in this rehearsal", p.Topic, p.Partition)
+		}
+	}
+	return list
 }
 
 func (e *env) unusedRecords(ctx context.Context, v *view, in tiered.IncarnationID, restoredAt time.Time) (unused []string, err error) {

@@ -1159,6 +1159,7 @@ export interface TierTakeOver {
 export interface TierTakenOver {
   sources: string[] | null;
   unused?: string[];
+  anew?: boolean;
 }
 
 export interface LinkStatus {
