@@ -21,14 +21,14 @@ func TestTheRecoveryPageRunsOnThreeSecuredNodesWithMinIO(t *testing.T) {
 			t.Skipf("skipped: needs %s", tool)
 		}
 	}
-	e2e, err := filepath.Abs("..")
+	site, err := filepath.Abs("testdata/secured_site.sh")
 	harness.Must(t, err)
 
 	page := pagesOf(t, repository, func(path string) bool { return path == "docs/operate/recover.md" })[0]
 	first := slices.IndexFunc(page.blocks, func(b docBlock) bool { return b.language == "sh" })
 	page.blocks[first].lines = []string{
-		fmt.Sprintf("export SLUICE_PEERS=%q PEERS_SCRIPT=%q", filepath.Dir(minio), filepath.Join(e2e, "peers", "peers.sh")),
-		fmt.Sprintf("source %q", filepath.Join(e2e, "manual", "testdata", "secured_site.sh")),
+		fmt.Sprintf("export SLUICE_PEERS=%q", filepath.Dir(minio)),
+		fmt.Sprintf("source %q", site),
 	}
 	for i, b := range page.blocks {
 		if b.language == "sh" {

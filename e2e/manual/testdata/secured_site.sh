@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2034
 # Replaces the first block of docs/operate/recover.md: each cluster has three secured, encrypted
-# nodes, and the tier is in MinIO. PEERS_SCRIPT is e2e/peers/peers.sh.
+# nodes, and the tier is in MinIO.
 NODES="n1 n2 n3" STANDBY_USER=User:admin
 EAST=127.0.0.1:9100 WEST=127.0.0.1:9200 TRIAL=127.0.0.1:9300
 declare -A pids=([east]="" [west]="" [trial]="")
@@ -84,10 +84,15 @@ check() {
   echo "$current has $written records and all items, after $SECONDS s"
 }
 
-"$PEERS_SCRIPT" run minio "$PWD/minio" >/dev/null &
-until [ -f minio/peer.json ]; do kill -0 $!; sleep 0.2; done
-eval "$(jq -r '@sh "export AWS_ENDPOINT_URL=\(.endpoint) AWS_ACCESS_KEY_ID=\(.access_key) AWS_SECRET_ACCESS_KEY=\(.secret_key)"' minio/peer.json)"
+# Not through peers.sh, whose ps does not work in the page's process namespace.
+export AWS_ENDPOINT_URL=http://127.0.0.1:9000 AWS_ACCESS_KEY_ID=sluice AWS_SECRET_ACCESS_KEY=sluice-secret
 export AWS_REGION=us-east-1 AWS_EC2_METADATA_DISABLED=true TZ=UTC
+MINIO_ROOT_USER=sluice MINIO_ROOT_PASSWORD=sluice-secret MINIO_BROWSER=off MINIO_UPDATE=off MINIO_CI_CD=1 \
+  "$SLUICE_PEERS/minio/env/bin/minio" server --quiet --address 127.0.0.1:9000 "$PWD/minio" &
+until curl -fs -X PUT --aws-sigv4 aws:amz:us-east-1:s3 -u sluice:sluice-secret -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' $AWS_ENDPOINT_URL/lake; do
+  kill -0 $!
+  sleep 0.2
+done
 
 sluice encryption init keys
 export SLUICE_ENCRYPTION_KEY_FILE=$PWD/keys
