@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -98,6 +99,9 @@ func (r *restorer) findSource(ctx context.Context) error {
 	id, err := chooseSource(all, own, ownOnly, r.Source)
 	if err == nil {
 		r.source, err = r.readSource(ctx, all, id)
+	}
+	if errors.Is(err, tiered.ErrDamaged) {
+		return fmt.Errorf("%w that can be read: %v. Put back an earlier version of that file, or restore from backup files", errNoCatalog, err)
 	}
 	if err != nil {
 		return err

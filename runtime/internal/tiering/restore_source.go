@@ -50,6 +50,8 @@ func newest(all []catalog.Cluster) []catalog.Cluster {
 	})
 }
 
+var errNoCatalog = refusal("the store has no catalog")
+
 // chooseSource picks the cluster to restore. own is this cluster's family, and ownOnly says that no
 // other will do unless it is named.
 func chooseSource(all []catalog.Cluster, own family, ownOnly bool, named string) (tiered.IncarnationID, error) {
@@ -62,7 +64,7 @@ func chooseSource(all []catalog.Cluster, own family, ownOnly bool, named string)
 	}
 	switch len(choices) {
 	case 0:
-		return 0, refusal("the store has no catalog of such a cluster; check the node's --tier, and --source")
+		return 0, fmt.Errorf("%w of such a cluster; check the node's --tier, and --source", errNoCatalog)
 	case 1:
 		return choices[0].ID, nil
 	}

@@ -240,6 +240,12 @@ func (r *restorer) releaseTopics(ctx context.Context) error {
 			changes = append(changes, controller.ObjectChange{Kind: controller.TierDeletedKind, Name: d.ID.Hex(), Value: encode(d)})
 		}
 	}
+	for _, t := range r.topics {
+		// Without a backup of its own, the cluster then still writes a catalog, by which other copies know of it.
+		if r.Whole && t.stored && t.action != leave && !r.Backup {
+			changes = append(changes, controller.ObjectChange{Kind: controller.TierTopicKind, Name: t.ID.Hex(), Value: encode(true)})
+		}
+	}
 	for some := range slices.Chunk(changes, 100) {
 		if err := r.controller().AlterObjects(ctx, some...); err != nil {
 			return err

@@ -120,7 +120,7 @@ func (rs *restores) pass(ctx context.Context) {
 	}
 	v, _ := rs.freshView(ctx)
 	waits := fence(lineage.Restoring, "the cluster may be behind its tier, and cannot catch up: %s", topologies.Redact(err.Error()))
-	if v.order == nil && !errors.Is(err, ErrRefused) {
+	if v.order == nil && !errors.Is(err, ErrRefused) || errors.Is(err, errNoCatalog) {
 		waits.Why += ". If the store is gone for good, run sluice cluster unfence --accept-loss"
 	}
 	if v.Fence() != waits {
