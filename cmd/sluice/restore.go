@@ -42,9 +42,7 @@ something is known to be lost. Beside a running original it is a rehearsal. With
 restores those into a running cluster, also deleted ones. The old cluster's files are only
 read, until --take-over-tier lets the new one delete them. See docs/operate/recover.md.`,
 		Example: `  sluice restore /backups/n1.backup /var/lib/sluice
-  sluice restore --check /backups/n1.backup /backups/n2.backup /backups/n3.backup
-  sluice restore --from-tier
-  sluice restore --from-tier --topics orders`,
+  sluice restore --from-tier`,
 	}
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)

@@ -650,6 +650,7 @@ export interface Generation {
   cause: string;
   began?: string;
   branch?: string;
+  caughtUp?: string;
   firstVersion?: number;
 }
 
