@@ -61,7 +61,8 @@ write() {
   use east
   written=$((written + 100))
   seq $((written - 99)) $written | sluice topic produce orders
-  seq $((written - 99)) $written | sluice topic produce archive
+  # Partition 1 gets nothing after the restores, so a failback finds it ending in their gaps.
+  seq $((written - 99)) $written | sluice topic produce archive --partition $((written < 400))
   sluice group seek billing --topic archive --to end
   sluice user create "user-$written" --generate >/dev/null
   sluice acl allow "user-$written" read --topic archive

@@ -18,9 +18,6 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// gapBatchesMax is how many batches without records a follower looks back over: those of a few restores.
-const gapBatchesMax = 2048
-
 // follower copies one partition during one of its leader epochs. The log end is all that it stores.
 type follower struct {
 	partition.MirrorRef
@@ -107,29 +104,18 @@ func (f *follower) position(ctx context.Context, to route) (at position, err err
 	f.start, f.stable, f.next = f.LogStart(), f.LastStable(), f.HighWatermark()
 	f.last = nil
 	if f.mustCompare(time.Now(), to) {
-		f.last, err = f.lastRecords()
+		f.last, err = lastRecords(f.batchFrom, max(f.start, record.Offset(f.sourceStart)), f.next)
 	}
 	return position{f.ID(), to, f.fetchOffset()}, err
 }
 
-// lastRecords returns the last batch that the source should have too, and a gap only if there is no other.
-func (f *follower) lastRecords() (last record.Batch, err error) {
-	floor := max(f.start, record.Offset(f.sourceStart))
-	for n, end := 0, f.next; n < gapBatchesMax && end > floor; n++ {
-		data, err := f.Read(end-1, f.next, 1, nil)
-		if err != nil {
-			return nil, err
-		}
-		b, _, err := record.Split(data)
-		if err != nil || !isGap(b) {
-			return b, err
-		}
-		if last == nil {
-			last = b
-		}
-		end = b.BaseOffset()
+func (f *follower) batchFrom(offset record.Offset) (record.Batch, error) {
+	data, err := f.Read(offset, f.next, 1, nil)
+	if err != nil {
+		return nil, err
 	}
-	return last, nil
+	b, _, err := record.Split(data)
+	return b, err
 }
 
 // take appends what the source has answered.
