@@ -3,6 +3,7 @@ package tiering
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -38,6 +39,15 @@ func (s *Service) TakeOver(ctx context.Context, q TierTakeOver) (taken TierTaken
 		return taken, err
 	}
 	defer release()
+	for { // the first catalog after a restore changes the state too
+		taken, err = s.tryTakeOver(ctx, q)
+		if !errors.Is(err, controller.ErrObjectChanged) {
+			return taken, err
+		}
+	}
+}
+
+func (s *Service) tryTakeOver(ctx context.Context, q TierTakeOver) (taken TierTakenOver, err error) {
 	v, err := s.freshView(ctx)
 	switch f := v.Fence(); {
 	case err != nil:
