@@ -44,7 +44,7 @@ func TestTheLakeOutlivesItsCluster(t *testing.T) {
 
 	l.loseState(founded)
 	old := l.start()
-	l.until("the older generation says why it waits", func() bool { return strings.Contains(fmt.Sprint(old.Member.Trouble()), "written by generation 2") })
+	l.until("the older generation says why it waits", func() bool { return strings.Contains(fmt.Sprint(old.Trouble()), "written by generation 2") })
 	l.halt(old)
 	l.wantAllOnce("")
 
