@@ -306,19 +306,6 @@ func (r *restorer) finish(ctx context.Context) error {
 	return r.end(ctx)
 }
 
-// unused describes what the store may have and the cluster has not got. A missing object may be put back.
-func (r *restorer) unused() (list []string) {
-	if r.Whole {
-		list = slices.Clone(r.source.Unused)
-	}
-	for _, t := range r.topics {
-		if t.stored && (t.action == leave || slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.row.Problem != "" })) {
-			list = append(list, recordsOf(t.Name, r.source.In))
-		}
-	}
-	return list
-}
-
 // end lets a restored cluster work.
 func (r *restorer) end(ctx context.Context) error {
 	if r.view().Fence().By == fenceOwner {
@@ -329,57 +316,4 @@ func (r *restorer) end(ctx context.Context) error {
 	err := r.controller().AlterObjects(ctx, remove(orderName))
 	_, _ = r.askAll(ctx, reportTimeout, PeerRequest{CatchUp: true}) // a node that is late refuses clients a little longer
 	return err
-}
-
-// summarize completes the report from the plans.
-func (r *restorer) summarize() {
-	report := &r.report.TierRestored
-	report.Rehearsal = r.Rehearse
-	report.Partitions, report.Empty, report.Existing = []RestoredPartition{}, nil, nil
-	for _, t := range r.topics {
-		switch {
-		case t.action == keep && !slices.ContainsFunc(t.parts, (*partitionPlan).lacks):
-			report.Existing = append(report.Existing, t.Name)
-		case !t.stored:
-			report.Empty = append(report.Empty, t.Name)
-		}
-		for _, p := range t.parts {
-			if t.stored || !p.row.whole() {
-				report.Partitions = append(report.Partitions, p.row)
-			}
-		}
-	}
-	report.Groups, report.Items = nil, map[string]int{inventory.Topic: len(r.topics)}
-	for _, g := range r.groups() {
-		report.Groups = append(report.Groups, g.Name)
-	}
-	for _, item := range r.items() {
-		report.Items[item.Kind]++
-	}
-	report.Unknown = r.unknown()
-	report.Complete = len(report.Unknown)+len(report.Lost) == 0 && !slices.ContainsFunc(report.Partitions, func(p RestoredPartition) bool { return !p.whole() })
-}
-
-func (r *restorer) unknown() (list []string) {
-	s, point := &r.source, timestamp(r.source.branch())
-	unsaved := slices.IndexFunc(s.stops, func(stop catalog.Stop) bool { return stop.Unsaved != "" })
-	switch {
-	case slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return t.deleted != nil }):
-		addf(&list, "a deleted topic lacks what was written after its last upload, and its groups' offsets")
-	case s.stops == nil && s.point().IsZero():
-		addf(&list, "the store has no restore point: each partition may lack its newest records, and groups may skip input whose results are lost")
-	case s.stops == nil:
-		addf(&list, "the source was not stopped cleanly: what it acknowledged after %s may be lost, and a transaction from then on may be visible in only some partitions", point)
-		addf(&list, "groups and channels continue from %s, and repeat what they had read since", point)
-	case unsaved >= 0:
-		addf(&list, "groups and channels continue from %s, and repeat what they had read since: a node stopped without a restore point (%s)", point, s.stops[unsaved].Unsaved)
-	}
-	switch {
-	case s.Backup || len(r.Topics) > 0:
-	case r.Same:
-		addf(&list, "the source ran without --tier-backup, so users, ACLs, quotas, schemas, topologies, hosts and untiered topics are as old as these disks")
-	default:
-		addf(&list, "the source ran without --tier-backup, so any users, ACLs, quotas, schemas, topologies and hosts are not restored")
-	}
-	return list
 }
