@@ -183,6 +183,8 @@ func (c *cursor) compare(rules followRules, got fetched) (missing bool, err erro
 // checkMissing decides on a last batch that the source lacks. Its leader epoch ends at epochEnd there.
 func (c *cursor) checkMissing(d doubt, epochEnd int64) error {
 	switch end := int64(c.last.LastOffset()) + 1; {
+	case time.UnixMilli(c.last.MaxTimestamp()).Before(d.branch): // the restored source had it, but perhaps not its epoch
+		return nil
 	case d.records && !isGap(c.last):
 		return c.onlyHere()
 	case epochEnd < end:

@@ -136,3 +136,9 @@ func TestAFollowerWithOnlyAGapGoesOnAfterARestoreOfItsSource(t *testing.T) {
 	wantError(t, "a longer gap", err, "")
 	wantEqual(t, "a longer gap", []any{step.explain, step.caughtUp}, []any{false, true})
 }
+
+func TestARestoredSourceMayCompactWhatItHadAtTheBranch(t *testing.T) {
+	f := cursor{next: 10, last: batchAt(t, 9, "a")}
+	wantError(t, "before the branch", f.checkMissing(doubt{records: true, branch: second(10)}, 0), "")
+	wantError(t, "after it", f.checkMissing(doubt{records: true, branch: second(8)}, 1<<24), "only here")
+}
