@@ -41,6 +41,7 @@ func (d *disasters) perhaps(renew func()) {
 func (d *disasters) replaceDisks(end ending, fill func(*node) error) {
 	c := d.cluster
 	if end == killed && d.standby != nil { // with a standby that is ahead of the tier, one would fail over
+		d.awaitCopy(d.standby.cluster)
 		d.standby.cluster.must("link", "pause", "main")
 	}
 	d.work(d.recreateTopic)
