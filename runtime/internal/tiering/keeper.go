@@ -30,7 +30,9 @@ type keeper struct {
 
 	writes     retry
 	switchedAt time.Time
-	pointWork  *supervise.Work
+	// backupWaits is why the backup could not begin when this node last tried.
+	backupWaits atomic.Pointer[string]
+	pointWork   *supervise.Work
 
 	purges retry
 	purger *purger
@@ -161,8 +163,8 @@ func (k *keeper) switchBackup(ctx context.Context, v *view) error {
 	if v.paused() || k.Backup == v.BackedUp() || !k.Backup && !k.leads(v) {
 		return nil
 	}
-	if !k.Backup || !v.inUse() {
-		if time.Since(k.switchedAt) < heartbeatMax {
+	if !k.Backup || !v.inUse() || k.backupWaits.Load() != nil {
+		if time.Since(k.switchedAt) < k.heartbeatPeriod() {
 			return nil
 		}
 		k.switchedAt = time.Now()
@@ -181,7 +183,12 @@ func (k *keeper) switchBackup(ctx context.Context, v *view) error {
 		}
 	}
 	for _, f := range []controller.Feature{controller.FeatureRecovery, controller.FeatureTiering} {
-		if err := k.controller().Enable(ctx, f); err != nil {
+		err := k.controller().Enable(ctx, f)
+		if refused, ok := errors.AsType[*controller.Refusal](err); ok { // a rolling upgrade waits for health after each node
+			k.backupWaits.Store(&refused.Why)
+			return nil
+		}
+		if err != nil {
 			return fmt.Errorf("--tier-backup: %w", err)
 		}
 	}
@@ -222,6 +229,9 @@ func (k *keeper) describe(status *TierStatus) {
 		}
 		since := cmp.Or(status.RestorePoint, time.UnixMicro(v.state.current().Since))
 		status.Backup, status.RestorePointAgeSeconds = v.BackedUp(), max(time.Since(since), time.Millisecond).Seconds()
+	}
+	if why := k.backupWaits.Load(); why != nil && !v.BackedUp() {
+		status.warn("--tier-backup has not begun: %s", *why)
 	}
 	switch {
 	case v.Fence().Set(): // it speaks for itself
