@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -131,7 +132,7 @@ func TestSite(t *testing.T) {
 	}
 	s.must("every period has passed", checkPeriods(s))
 	audits.stop()
-	surviveDisasters(s, "all")
+	surviveDisasters(s, cmp.Or(os.Getenv("SLUICE_DISASTERS"), "all"))
 	s.note("seed %d has passed", harness.Seed())
 }
 
