@@ -74,6 +74,10 @@ func (u *usage) add(name string, noise, value float64) {
 }
 
 func (u *usage) sampleProcess(ctx context.Context) {
+	// A node that is cut off loses its clients. That would make their return look like a leak, or hide one.
+	if u.site.suspect.Load() == u.node {
+		return
+	}
 	// Without a collection the heap shows garbage and pooled buffers, which hide a leak or look like one.
 	if _, err := u.node.api.Raw(ctx, "/debug/pprof/heap?gc=1"); err != nil {
 		return // it is frozen
