@@ -183,7 +183,7 @@ func (c *cursor) compare(rules followRules, got fetched) (missing bool, err erro
 // checkMissing decides on a last batch that the source lacks. Its leader epoch ends at epochEnd there.
 func (c *cursor) checkMissing(d doubt, epochEnd int64) error {
 	switch end := int64(c.last.LastOffset()) + 1; {
-	case time.UnixMilli(c.last.MaxTimestamp()).Before(d.branch): // the restored source had it, but perhaps not its epoch
+	case d.restored(c.lastWritten()): // but perhaps not its epoch
 		return nil
 	case d.records && !isGap(c.last):
 		return c.onlyHere()
@@ -192,6 +192,8 @@ func (c *cursor) checkMissing(d doubt, epochEnd int64) error {
 	}
 	return nil
 }
+
+func (c *cursor) lastWritten() time.Time { return time.UnixMilli(c.last.MaxTimestamp()) }
 
 func (c *cursor) onlyHere() error {
 	return fmt.Errorf("the last records, up to offset %d, are only here: %w", c.last.LastOffset(), errDiverged)
@@ -216,7 +218,7 @@ func (c *cursor) refused(rules followRules, d doubt, start, end int64) (step ski
 		return step, c.shorter(end)
 	case start <= int64(c.next):
 		return step, nil
-	case d.records && c.last != nil && !isGap(c.last) && time.UnixMilli(c.last.MaxTimestamp()).After(d.branch):
+	case d.records && c.last != nil && !isGap(c.last) && !d.restored(c.lastWritten()):
 		return step, c.onlyHere()
 	case c.diverged:
 		return step, errDiverged

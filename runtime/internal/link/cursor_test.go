@@ -4,11 +4,14 @@ package link
 
 import (
 	"errors"
+	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -98,8 +101,8 @@ func TestAFollowerThatTheLogStartHasOvertakenDeletesNothing(t *testing.T) {
 		"retention":                       {"orders", false, doubt{}, "--skip-gaps"},
 		"retention, with --skip-gaps":     {"orders", true, doubt{}, ""},
 		"a log channel":                   {"sluice.channel.a.c", false, doubt{}, ""},
-		"an old backup that has expired":  {"orders", true, doubt{records: true, branch: second(5)}, "only here"},
-		"a whole backup that has expired": {"orders", true, doubt{records: true, branch: second(10)}, ""},
+		"an old backup that has expired":  {"orders", true, restores(5, 20), "only here"},
+		"a whole backup that has expired": {"orders", true, restores(10, 20), ""},
 	} {
 		f, rules := cursor{stable: 10, next: 10, last: batchAt(t, 9, "a")}, rulesOf(c.topic)
 		rules.link.SkipGaps = c.skipGaps
@@ -139,6 +142,20 @@ func TestAFollowerWithOnlyAGapGoesOnAfterARestoreOfItsSource(t *testing.T) {
 
 func TestARestoredSourceMayCompactWhatItHadAtTheBranch(t *testing.T) {
 	f := cursor{next: 10, last: batchAt(t, 9, "a")}
-	wantError(t, "before the branch", f.checkMissing(doubt{records: true, branch: second(10)}, 0), "")
-	wantError(t, "after it", f.checkMissing(doubt{records: true, branch: second(8)}, 1<<24), "only here")
+	wantError(t, "before the branch", f.checkMissing(restores(10, 20), 0), "")
+	wantError(t, "after it", f.checkMissing(restores(8, 20), 1<<24), "only here")
+	wantError(t, "between two restores", f.checkMissing(restores(2, 4, 10, 12), 0), "")
+	wantError(t, "lost by the second", f.checkMissing(restores(2, 4, 8, 12), 1<<24), "only here")
+	wantError(t, "lost by the first", f.checkMissing(restores(8, 10, 12, 14), 1<<24), "only here")
+	wantError(t, "from an original that went on", f.checkMissing(restores(2, 4), 1<<24), "only here")
+}
+
+// restores takes pairs of seconds: up to when a restore has the state, and when it began.
+func restores(seconds ...int64) doubt {
+	followed := lineage.Founded("east")
+	source := followed
+	for pair := range slices.Chunk(seconds, 2) {
+		source = source.Begin(fmt.Sprint(pair), lineage.Restore, second(pair[0]), second(pair[1]), 0)
+	}
+	return doubtAbout(linkmeta.Source{Lineage: followed}, linkmeta.Export{Lineage: source})
 }

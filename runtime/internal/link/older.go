@@ -21,8 +21,24 @@ const namedMax = 3
 type doubt struct {
 	records  bool // and group offsets: they may be older than the copy's
 	metadata bool
-	// branch is the time up to which the source is known to have everything; zero if there is none.
-	branch time.Time
+	// branches are the source's generations after the one that the link has followed. It is empty
+	// if the source does not descend from that.
+	branches []lineage.Generation
+}
+
+// reached is the time up to which g has the state of its parent; zero if unknown.
+func reached(g lineage.Generation) time.Time {
+	if g.Cause == lineage.Recovery {
+		return time.Time{}
+	}
+	return later(g.Branch, g.CaughtUp)
+}
+
+// restored reports whether the source's branches have brought back what it had at a time. Records
+// are copied before the link follows a generation, so that may be between two branches.
+func (d doubt) restored(at time.Time) bool {
+	since := slices.DeleteFunc(slices.Clone(d.branches), func(g lineage.Generation) bool { return g.Began.Before(at) })
+	return at.Before(earliestBranch(since))
 }
 
 // doubtAbout compares the source's lineage and progress with those that the link has followed.
@@ -35,28 +51,21 @@ func doubtAbout(followed linkmeta.Source, e linkmeta.Export) (d doubt) {
 		d.records = e.History == linkmeta.Lacks || followed.Older != nil
 	case lineage.Descendant:
 		d.records = true
-		d.branch = earliestBranch(e.Lineage, followed.Lineage)
+		d.branches = slices.DeleteFunc(slices.Clone(e.Lineage), func(g lineage.Generation) bool { return followed.Lineage.Has(g.ID) })
 	default:
 		d.records = true
 	}
-	branchedLater := followed.Progress.At > 0 && d.branch.After(time.UnixMilli(followed.Progress.At))
+	branchedLater := followed.Progress.At > 0 && earliestBranch(d.branches).After(time.UnixMilli(followed.Progress.At))
 	d.metadata = d.records && e.History != linkmeta.Contains && !branchedLater
 	return d
 }
 
-// earliestBranch is the time up to which l has the state of its ancestor.
-func earliestBranch(l, ancestor lineage.Lineage) time.Time {
-	branch := later(l.Current().Branch, l.Current().CaughtUp)
-	for _, g := range l {
-		switch reached := later(g.Branch, g.CaughtUp); {
-		case ancestor.Has(g.ID):
-		case g.Cause == lineage.Recovery:
-			return time.Time{}
-		case reached.Before(branch):
-			branch = reached
-		}
+// earliestBranch is the time up to which the generations have everything; zero if there is none.
+func earliestBranch(list []lineage.Generation) time.Time {
+	if len(list) == 0 {
+		return time.Time{}
 	}
-	return branch
+	return reached(slices.MinFunc(list, func(a, b lineage.Generation) int { return reached(a).Compare(reached(b)) }))
 }
 
 // unusable says why a standby copies only records from a source for now.
