@@ -136,12 +136,16 @@ func (c *core) forgetProducers(mode MirrorMode, done func(error)) {
 	c.proposeForget(forgetEntry, mode, done)
 }
 
-func (c *core) proposeForget(kind byte, mode MirrorMode, done func(error)) {
+// proposeForget first proposes the positions of hosts, so that the same snapshot stores them.
+func (c *core) proposeForget(kind byte, mode MirrorMode, done func(error), hosts ...partitionlog.HostPosition) {
 	if !c.settledAs(mode) || c.forgetting.done != nil {
 		done(errMirrorBusy)
 		return
 	}
 	var entries [][]byte
+	for _, h := range hosts {
+		entries = append(entries, encodeHost(h))
+	}
 	next := c.next
 	if mode == MirrorStopped {
 		for _, open := range c.state.NewestProducers(0) {

@@ -96,6 +96,8 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 			cut = max(cut, c.applyHead(data))
 		case len(data) == forgetBytes && (data[0] == forgetEntry || data[0] == forgetHostsEntry):
 			c.applyForget(data)
+		case len(data) == hostEntryBytes && data[0] == hostEntry:
+			c.state.RestoreHost(decodeHost(data))
 		case len(data) < record.HeaderSize:
 			to, err := parseTrim(data)
 			if err != nil {

@@ -79,8 +79,8 @@ func (l TierLog) LostDeletes(ctx context.Context, from record.Offset) (lost bool
 }
 
 // EndTransactions aborts the open transactions of a partition that is being restored, whose
-// coordinators will not, and forgets its producers.
-func (m MirrorRef) EndTransactions(ctx context.Context) error {
+// coordinators will not, and forgets its producers. Edge hosts stay, at least at the given positions.
+func (m MirrorRef) EndTransactions(ctx context.Context, hosts ...partitionlog.HostPosition) error {
 	end := m.HighWatermark()
 	var markers []record.Batch
 	m.Producers(func(list []partitionlog.Producer) {
@@ -95,5 +95,5 @@ func (m MirrorRef) EndTransactions(ctx context.Context) error {
 	if err := m.Copy(ctx, end, markers, end); err != nil {
 		return err
 	}
-	return m.await(ctx, func(c *core, done func(error)) { c.forgetProducers(MirrorCopying, done) })
+	return m.await(ctx, func(c *core, done func(error)) { c.proposeForget(forgetEntry, MirrorCopying, done, hosts...) })
 }

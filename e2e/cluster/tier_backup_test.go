@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -247,4 +248,65 @@ func TestTierBackupRemembersWhatARestoreCouldNotRead(t *testing.T) {
 	n.restore(0, "0-0", "--from-tier", "--topics", "plain", "--source", source)
 	n.restore(0, "now owns", "--take-over-tier", "--yes")
 	n.wantValues("plain", "a")
+}
+
+func TestTierBackupOutlastsCarelessCopies(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	store := directoryStore(t)
+	n := newBackedUpNode(t, store)
+	n.topic(0, "", "create", "plain", "--partitions", "1")
+	n.put("plain", "a")
+	n.Stop()
+
+	rehearsal := newBackedUpNode(t, store)
+	rehearsal.restore(0, "complete: ", "--from-tier", "--rehearse")
+	trimmed, err := rehearsal.admin.DeleteRecords(t.Context(), kadm.OffsetsFromRecords(kgo.Record{Topic: "plain"}))
+	harness.Must(t, errors.Join(err, trimmed.Error()))
+	rehearsal.restore(78, "plain-0 that were deleted in this rehearsal", "--take-over-tier", "--yes")
+	rehearsal.Stop()
+
+	withoutBackup := backedUpNode{newTieredNode(t, store)}
+	withoutBackup.restore(0, "complete: ", "--from-tier")
+	withoutBackup.put("plain", "b")
+	withoutBackup.Stop()
+	n.Start()
+	n.awaitWarning("has replaced it")
+	newBackedUpNode(t, store).restore(1, "ran without --tier-backup", "--from-tier")
+}
+
+func TestTierBackupHasThePositionsOfHosts(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	f := newEdgeFleet(t, 1, "127.0.0.1", "--tier", directoryStore(t).url, "--tier-backup")
+	n := f.Nodes[1]
+	positions := func() (list []string) {
+		described, err := f.Admin().DescribeProducers(t.Context(), kadm.TopicsSet{"lines": {0: {}, 1: {}, 2: {}}})
+		harness.Must(t, err)
+		for _, p := range described.SortedProducers() {
+			list = append(list, fmt.Sprint(p.Partition, p.ProducerID, p.ProducerEpoch, p.LastSequence))
+		}
+		return list
+	}
+	harness.ExpectExit(t, 0, "", "topic", "alter", "lines", "--config", "remote.storage.enable=true", "--bootstrap-server", n.Kafka, "--command-config", f.login())
+	f.run(0, "no host matches", "deploy", f.topology())
+	h := f.host("web-1", "--label", "role=web").start()
+	h.write(600)
+	f.awaitLines()
+	before := positions()
+
+	n.Stop()
+	harness.Must(t, os.RemoveAll(n.Data))
+	n.Start()
+	f.run(0, "complete: ", "restore", "--from-tier", "--keep-offsets")
+	n.Kill()
+	n.Start()
+	f.One = f.NewClient(harness.AsInitialAdmin(t, f.secure)...) // the cluster has another id
+	if after := positions(); len(before) == 0 || !slices.Equal(after, before) {
+		t.Errorf("the host is at %q, and was at %q", after, before)
+	}
+	h.write(600)
+	if duplicates := f.awaitLines(); duplicates != 0 {
+		t.Errorf("%d lines are in the topic twice", duplicates)
+	}
 }

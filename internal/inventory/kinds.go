@@ -32,6 +32,9 @@ type Kind struct {
 // Itemized reports whether copies carry the kind as items.
 func (k Kind) Itemized() bool { return k.Scope < Separately }
 
+// Host is the kind of an edge host.
+const Host = "fleet-host"
+
 // The kinds that the controller interprets. Every other is a kind of its objects.
 const (
 	FeatureLevel = "feature-level"
@@ -68,7 +71,7 @@ var kinds = []Kind{
 
 	{Name: "fleet-certificate", Scope: AtFailover, Secret: true, Feature: "fleet"},
 	{Name: "fleet-token", Scope: AtFailover, Secret: true, Feature: "fleet"},
-	{Name: "fleet-host", Scope: AtFailover, Secret: true, Feature: "fleet"},
+	{Name: Host, Scope: AtFailover, Secret: true, Feature: "fleet"},
 	{Name: "fleet-rollout", Scope: AtFailover, Secret: true, Feature: "fleet"},
 
 	{Name: Topology, Scope: AtFailover, Secret: true},

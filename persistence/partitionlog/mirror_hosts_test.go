@@ -12,3 +12,14 @@ func TestASealedMirrorRemembersOnlyTheSinksOfHosts(t *testing.T) {
 		t.Error("the host's sink outlasts ForgetProducers")
 	}
 }
+
+func TestARestoredPositionOfAHostNeverGoesBack(t *testing.T) {
+	host, s := FeederID(1<<61|7), New()
+	newest := HostPosition{host, 1<<31 + 5, 20}
+	for _, h := range []HostPosition{{host, 9, 10}, newest, {host, 9, 30}, {host, PositionMax + 1, 30}, {7, 9, 30}} {
+		s.RestoreHost(h)
+	}
+	if got := s.HostPositions(); len(got) != 1 || got[0] != newest || s.Knows(7) {
+		t.Errorf("the positions are %v, want %v", got, newest)
+	}
+}

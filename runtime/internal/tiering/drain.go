@@ -150,7 +150,13 @@ func (s *Service) recordStop() {
 		return
 	}
 	stop := catalog.Stop{At: time.Now().UTC(), Ends: map[controller.TopicID]map[int32]record.Offset{}, Unsaved: s.unsaved}
+	var hosts []placedHost
 	s.Broker().Partitions(func(ref partition.Ref) {
+		if ref.Config().Tiering.Enabled { // before the end is read, which must cover them
+			for _, h := range ref.Tier().HostPositions() {
+				hosts = append(hosts, placedHost{place{ref.TopicID(), ref.ID().Index}, h})
+			}
+		}
 		last, err := ref.Tier().LastRecords()
 		if err != nil {
 			last.End = ref.LogEnd()
@@ -160,6 +166,7 @@ func (s *Service) recordStop() {
 		}
 		stop.Ends[ref.TopicID()][ref.ID().Index] = last.End
 	})
+	saveHosts(&stop, hosts, hostPositionsMax)
 	s.within(context.Background(), stuckMax, func(ctx context.Context) {
 		s.guard.mu.Lock() // or a look would take it for that of an earlier run
 		defer s.guard.mu.Unlock()

@@ -13,12 +13,15 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 const (
 	// parallelRefills is how many partitions of a node download at once, a block each.
 	parallelRefills = 8
+	// refillsMax keeps a request below the limit of its body.
+	refillsMax = 10_000
 	// refillTurn is after how long a node answers, although it is not done.
 	refillTurn = 20 * time.Second
 )
@@ -73,6 +76,8 @@ type refill struct {
 	Start, End, Next record.Offset
 	// Mirror says that its source will end its open transactions.
 	Mirror bool
+	// Hosts are the positions of edge hosts in the tier.
+	Hosts []partitionlog.HostPosition `json:",omitempty"`
 }
 
 // refilled answers a refill, which is done unless it has a Failure.
@@ -133,7 +138,7 @@ func (r *refiller) run(ctx context.Context) error {
 		err = r.log.CopyGap(ctx, r.Next)
 	}
 	if err == nil && !r.Mirror {
-		err = r.log.EndTransactions(ctx)
+		err = r.log.EndTransactions(ctx, r.Hosts...)
 	}
 	if err != nil {
 		return err

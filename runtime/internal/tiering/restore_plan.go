@@ -8,6 +8,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
@@ -45,6 +46,7 @@ type partitionPlan struct {
 	reached record.Offset
 	// highest is the last log end that the source has told of.
 	highest record.Offset
+	hosts   []partitionlog.HostPosition
 
 	standing standing
 	local    compared
@@ -152,6 +154,7 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 		return
 	case !kept || p.standing == behind && p.inPlace():
 		job.Start, job.Tiered, job.TierEnd, job.End = start, t.Tiered(), p.tier.Next, store.Next
+		job.Hosts = p.hosts
 		// Positions that are newer than the point may count work as done whose results are lost.
 		if inventory.RoleOf(t.Name) == inventory.Positions && !exact && p.point.End > 0 && store.First <= p.point.Start {
 			job.End = min(job.End, p.point.End)

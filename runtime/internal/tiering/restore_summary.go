@@ -51,6 +51,9 @@ func (r *restorer) unknown() (list []string) {
 	case unsaved >= 0:
 		addf(&list, "groups and channels continue from %s, and repeat what they had read since: a node stopped without a restore point (%s)", point, s.stops[unsaved].Unsaved)
 	}
+	if r.Whole && s.hostsMayRepeat() {
+		addf(&list, "an edge host may repeat, in a tiered topic, the batches that were not acknowledged to it")
+	}
 	for _, c := range s.family {
 		if c.Written.IsZero() && slices.Contains(c.Replaces, s.In) && c.ID != r.before.state.current().ID {
 			addf(&list, "%s was begun from this source and has left no catalog: anything that it acknowledged is lost", c.Generation)

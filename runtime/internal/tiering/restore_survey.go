@@ -195,6 +195,7 @@ func (r *restorer) findPartitions(ctx context.Context) error {
 			p.backup = tiered.Recoverable{}
 		}
 		r.source.describe(t, p)
+		p.hosts = r.source.hosts(p)
 		return err
 	})
 }

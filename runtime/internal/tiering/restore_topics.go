@@ -199,7 +199,11 @@ func (r *restorer) refillTopics(ctx context.Context) error {
 	for movedAt := time.Now(); len(waiting) > 0; {
 		q := PeerRequest{CatchUp: true, Sources: idsOf(r.source.Incarnations)}
 		var failure error
+		hosts := 0
 		for _, p := range waiting {
+			if hosts += len(p.refill.Hosts); len(q.Refills) == refillsMax || hosts > hostPositionsMax && len(q.Refills) > 0 {
+				break
+			}
 			q.Refills = append(q.Refills, *p.refill)
 			failure = fmt.Errorf("%s-%d has no leader; see sluice cluster health", p.row.Topic, p.Index)
 		}

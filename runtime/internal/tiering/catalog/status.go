@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -31,6 +32,9 @@ type Stop struct {
 	Ends map[controller.TopicID]map[int32]record.Offset `json:"ends"`
 	// Unsaved says why it could not make a restore point although its cluster had a controller.
 	Unsaved string `json:"unsaved,omitempty"`
+	// Hosts are the positions of edge hosts in its tiered partitions. MoreHosts says that it has left out the oldest.
+	Hosts     map[controller.TopicID]map[int32][]partitionlog.HostPosition `json:"hosts,omitempty"`
+	MoreHosts bool                                                         `json:"moreHosts,omitempty"`
 }
 
 const (

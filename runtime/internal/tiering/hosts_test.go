@@ -1,0 +1,31 @@
+package tiering
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
+)
+
+func TestHostsSkipOnlyWhatTheStoreHas(t *testing.T) {
+	at := place{controller.TopicID{1}, 0}
+	stopAt := func(position int64, limit int) catalog.Stop {
+		var stop catalog.Stop
+		saveHosts(&stop, []placedHost{
+			{at, partitionlog.HostPosition{ID: 1, Position: 3, Time: 100}},
+			{at, partitionlog.HostPosition{ID: 2, Position: position, Time: 200}},
+		}, limit)
+		return stop
+	}
+	s := source{stops: []catalog.Stop{stopAt(8, 2), stopAt(10, 2)}}
+	restored := func(stored record.Offset) string {
+		return fmt.Sprint(s.hosts(&partitionPlan{place: at, tier: storedUpTo(stored), reached: 10}), s.hostsMayRepeat())
+	}
+	want(t, "all is uploaded", restored(10), "[{1 3 100} {2 10 200}] false")
+	want(t, "the last record is not", restored(9), "[] false")
+	s.stops = []catalog.Stop{stopAt(10, 1)}
+	want(t, "too many hosts", restored(10), "[{2 10 200}] true")
+}
