@@ -148,6 +148,13 @@ func TestARestoredSourceMayCompactWhatItHadAtTheBranch(t *testing.T) {
 	wantError(t, "lost by the second", f.checkMissing(restores(2, 4, 8, 12), 1<<24), "only here")
 	wantError(t, "lost by the first", f.checkMissing(restores(8, 10, 12, 14), 1<<24), "only here")
 	wantError(t, "from an original that went on", f.checkMissing(restores(2, 4), 1<<24), "only here")
+
+	beside := restores(2, 4, 10, 12)
+	beside.followedAt = second(8)
+	wantError(t, "from an original that went on between two", f.checkMissing(beside, 1<<24), "only here")
+	caughtUp := restores(2, 4)
+	caughtUp.branches[0].CaughtUp = second(10)
+	wantError(t, "from the tier, after the files", f.checkMissing(caughtUp, 0), "")
 }
 
 // restores takes pairs of seconds: up to when a restore has the state, and when it began.

@@ -24,6 +24,8 @@ type doubt struct {
 	// branches are the source's generations after the one that the link has followed. It is empty
 	// if the source does not descend from that.
 	branches []lineage.Generation
+	// followedAt is when that one was last seen to run.
+	followedAt time.Time
 }
 
 // reached is the time up to which g has the state of its parent; zero if unknown.
@@ -37,7 +39,10 @@ func reached(g lineage.Generation) time.Time {
 // restored reports whether the source's branches have brought back what it had at a time. Records
 // are copied before the link follows a generation, so that may be between two branches.
 func (d doubt) restored(at time.Time) bool {
-	since := slices.DeleteFunc(slices.Clone(d.branches), func(g lineage.Generation) bool { return g.Began.Before(at) })
+	since := slices.DeleteFunc(slices.Clone(d.branches), func(g lineage.Generation) bool {
+		serving := later(g.Began, reached(g))
+		return serving.Before(at) && d.followedAt.Before(serving) // else the original ran beside it
+	})
 	return at.Before(earliestBranch(since))
 }
 
@@ -46,6 +51,7 @@ func doubtAbout(followed linkmeta.Source, e linkmeta.Export) (d doubt) {
 	if len(followed.Lineage) == 0 || len(e.Lineage) == 0 {
 		return d
 	}
+	d.followedAt = time.UnixMilli(followed.Progress.At)
 	switch e.Lineage.Compare(followed.Lineage) {
 	case lineage.Same:
 		d.records = e.History == linkmeta.Lacks || followed.Older != nil
@@ -55,7 +61,7 @@ func doubtAbout(followed linkmeta.Source, e linkmeta.Export) (d doubt) {
 	default:
 		d.records = true
 	}
-	branchedLater := followed.Progress.At > 0 && earliestBranch(d.branches).After(time.UnixMilli(followed.Progress.At))
+	branchedLater := followed.Progress.At > 0 && earliestBranch(d.branches).After(d.followedAt)
 	d.metadata = d.records && e.History != linkmeta.Contains && !branchedLater
 	return d
 }
