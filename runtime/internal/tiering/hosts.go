@@ -48,9 +48,10 @@ func (s *source) hosts(p *partitionPlan) []partitionlog.HostPosition {
 	return slices.CompactFunc(all, func(a, b partitionlog.HostPosition) bool { return a.ID == b.ID })
 }
 
-// hostsMayRepeat reports whether s has edge hosts and tiered topics, and has not saved all positions.
-func (s *source) hostsMayRepeat() bool {
-	if s.stops != nil {
+// hostsMayRepeat reports whether s has edge hosts and tiered topics, and not all positions came back.
+// whole says that all records did.
+func (s *source) hostsMayRepeat(whole bool) bool {
+	if s.stops != nil && whole {
 		return slices.ContainsFunc(s.stops, func(stop catalog.Stop) bool { return stop.MoreHosts })
 	}
 	return slices.ContainsFunc(s.Topics, controller.TopicSpec.Tiered) &&

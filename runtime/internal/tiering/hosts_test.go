@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
@@ -21,11 +22,13 @@ func TestHostsSkipOnlyWhatTheStoreHas(t *testing.T) {
 		return stop
 	}
 	s := source{stops: []catalog.Stop{stopAt(8, 2), stopAt(10, 2)}}
+	s.Topics = []controller.TopicSpec{{Configs: map[string]string{"remote.storage.enable": "true"}}}
+	s.Items = []inventory.Item{{Kind: inventory.Host}}
 	restored := func(stored record.Offset) string {
-		return fmt.Sprint(s.hosts(&partitionPlan{place: at, tier: storedUpTo(stored), reached: 10}), s.hostsMayRepeat())
+		return fmt.Sprint(s.hosts(&partitionPlan{place: at, tier: storedUpTo(stored), reached: 10}), s.hostsMayRepeat(stored == 10))
 	}
 	want(t, "all is uploaded", restored(10), "[{1 3 100} {2 10 200}] false")
-	want(t, "the last record is not", restored(9), "[] false")
+	want(t, "the last record is not", restored(9), "[] true")
 	s.stops = []catalog.Stop{stopAt(10, 1)}
 	want(t, "too many hosts", restored(10), "[{2 10 200}] true")
 }

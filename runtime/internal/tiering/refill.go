@@ -137,6 +137,9 @@ func (r *refiller) run(ctx context.Context) error {
 	} else if err == nil {
 		err = r.log.CopyGap(ctx, r.Next)
 	}
+	if r.problem != "" { // a host may have the only copy
+		r.Hosts = nil
+	}
 	if err == nil && !r.Mirror {
 		err = r.log.EndTransactions(ctx, r.Hosts...)
 	}

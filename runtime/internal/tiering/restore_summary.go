@@ -32,12 +32,13 @@ func (r *restorer) summarize() {
 	for _, item := range r.items() {
 		report.Items[item.Kind]++
 	}
-	report.Unknown = r.unknown()
-	report.Complete = len(report.Unknown)+len(report.Lost) == 0 && !slices.ContainsFunc(report.Partitions, func(p RestoredPartition) bool { return !p.whole() })
+	whole := !slices.ContainsFunc(report.Partitions, func(p RestoredPartition) bool { return !p.whole() })
+	report.Unknown = r.unknown(whole)
+	report.Complete = len(report.Unknown)+len(report.Lost) == 0 && whole
 }
 
-// unknown says what the store cannot tell.
-func (r *restorer) unknown() (list []string) {
+// unknown says what the store cannot tell. whole says that no record is known to be lost.
+func (r *restorer) unknown(whole bool) (list []string) {
 	s, point := &r.source, timestamp(r.source.branch())
 	unsaved := slices.IndexFunc(s.stops, func(stop catalog.Stop) bool { return stop.Unsaved != "" })
 	switch {
@@ -51,7 +52,7 @@ func (r *restorer) unknown() (list []string) {
 	case unsaved >= 0:
 		addf(&list, "groups and channels continue from %s, and repeat what they had read since: a node stopped without a restore point (%s)", point, s.stops[unsaved].Unsaved)
 	}
-	if r.Whole && s.hostsMayRepeat() {
+	if r.Whole && s.hostsMayRepeat(whole) {
 		addf(&list, "an edge host may repeat, in a tiered topic, the batches that were not acknowledged to it")
 	}
 	for _, c := range s.family {

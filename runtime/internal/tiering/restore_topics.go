@@ -218,6 +218,9 @@ func (r *restorer) refillTopics(ctx context.Context) error {
 					ends[p.place], movedAt = result.End, time.Now()
 				}
 				p.row.Problem, p.row.Next = cmp.Or(p.row.Problem, result.Problem), int64(result.End)
+				if result.Problem != "" { // the next turn does not know of it
+					p.refill.Hosts = nil
+				}
 				if result.Failure != "" {
 					failure = fmt.Errorf("%s-%d: %s", p.row.Topic, p.Index, result.Failure)
 					continue
