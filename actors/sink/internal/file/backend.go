@@ -52,7 +52,7 @@ type Backend interface {
 	// rec.Length is durably gone when it returns, or at least never published; without,
 	// every Write is kept. It leaves alone another file that has taken the name.
 	// Nothing is appended to a recovered file. With Location.Portable a published file stays
-	// whole: rec may be from an older copy of the cluster.
+	// whole: rec may be from an older copy of the cluster. See also CommitMarker.
 	Recover(rec Record) (Recovered, error)
 
 	// Close releases what the backend holds, and changes no file.
@@ -87,13 +87,6 @@ type Writer interface {
 	// Close releases the file. It neither syncs nor publishes: that is also how a
 	// failed run leaves its files.
 	Close() error
-}
-
-// CommitMarker is a Writer whose file can remember its committed length. Recover keeps that much
-// even if its record says less: the record is then from an old disk, and the events may not come again.
-type CommitMarker interface {
-	// MarkCommitted need not be durable, and may run beside any other method.
-	MarkCommitted(length int64)
 }
 
 // OrphanAdopter is a Backend that can publish what a killed Flume agent left in use.

@@ -81,7 +81,11 @@ func (b *backend) create(ctx context.Context, rec *file.Record) (file.Writer, er
 	if !knownByName(*rec) {
 		rec.ID = formatID(w.ID())
 	}
-	return &writer{backend: b, rec: *rec, file: w, keep: -1}, nil
+	name := inUsePath(*rec)
+	marker := file.NewDelayedMarker(b.Log, func(value []byte) error {
+		return b.client.SetAttribute(context.Background(), name, file.CommittedAttribute, value)
+	})
+	return &writer{DelayedMarker: marker, backend: b, rec: *rec, file: w, keep: -1}, nil
 }
 
 // isFile reports whether the file of rec has that name now.
@@ -215,10 +219,6 @@ func (b *backend) Remove(rec file.Record) error { return b.Discard(rec) }
 
 func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 	ctx := context.Background()
-	limit := rec.Length
-	if !b.Replays {
-		limit = noLimit
-	}
 	for _, name := range []string{rec.Path, rec.Final} {
 		ours, err := b.isFile(ctx, path.Join(rec.Dir, name), rec)
 		if err != nil {
@@ -227,8 +227,9 @@ func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 		if !ours {
 			continue
 		}
-		if b.Portable && name == rec.Final {
-			limit = noLimit
+		limit, err := b.limit(ctx, rec, name)
+		if err != nil {
+			return file.Recovered{}, err
 		}
 		size, err := b.settle(ctx, path.Join(rec.Dir, name), limit)
 		if err != nil {
@@ -240,6 +241,18 @@ func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 }
 
 const noLimit = 1<<63 - 1
+
+// limit is the length to which Recover truncates the file of rec, which has that name now.
+func (b *backend) limit(ctx context.Context, rec file.Record, name string) (int64, error) {
+	if !b.Replays || b.Portable && name == rec.Final {
+		return noLimit, nil
+	}
+	mark, err := b.client.Attribute(ctx, path.Join(rec.Dir, name), file.CommittedAttribute)
+	if file.DecodeMark(mark) > rec.Length {
+		return noLimit, nil
+	}
+	return rec.Length, err
+}
 
 // Concurrency implements file.Concurrent. A call mostly waits for other machines' disks.
 func (b *backend) Concurrency() int { return 32 }

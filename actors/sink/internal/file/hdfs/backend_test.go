@@ -102,6 +102,7 @@ func testWithPeer(t *testing.T, name, variable string) {
 		{"taken names are left alone", takenNames},
 		{"undone bytes are not published", undoneBytes},
 		{"a recovery can be repeated", repeatedRecovery},
+		{"an old record cuts no newer events", oldRecords},
 		{"refused folders are told from an outage", refusedFolders},
 		{"a quota fails the first write", quota},
 		{"a deleted file is noticed", deletedFile},
@@ -346,4 +347,8 @@ func refusedFolders(t *testing.T, s store) {
 	if err != nil || slices.Index(got, nil) != 3 {
 		t.Errorf("Screen = %v, %v; want all refused but the last", got, err)
 	}
+}
+
+func oldRecords(t *testing.T, s store) {
+	s.expect(t, backendtest.RecoverFromOldRecords(t, s.open(t), s.dir))
 }

@@ -13,6 +13,7 @@ import (
 )
 
 type writer struct {
+	*file.DelayedMarker
 	backend *backend
 	rec     file.Record
 	file    *hdfs.Writer
@@ -69,6 +70,9 @@ func (w *writer) Deleted() bool { return w.deleted.Load() }
 func (w *writer) Close() error {
 	ctx := context.Background()
 	err := w.file.Close(ctx)
+	if err == nil {
+		w.FlushMark() // Recover finds a published file too
+	}
 	switch inPlace := w.rec.Path == w.rec.Final; {
 	case err != nil:
 	case !inPlace:

@@ -1,14 +1,12 @@
 package local
 
 import (
-	"encoding/binary"
 	"os"
 
 	"golang.org/x/sys/unix"
-)
 
-// committedAttribute is the extended attribute that has a file's committed length.
-const committedAttribute = "user.sluice.committed"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+)
 
 // MarkCommitted implements file.CommitMarker, where the file system has extended attributes.
 func (w *writer) MarkCommitted(length int64) {
@@ -17,7 +15,7 @@ func (w *writer) MarkCommitted(length int64) {
 		return
 	}
 	_ = conn.Control(func(fd uintptr) {
-		_ = unix.Fsetxattr(int(fd), committedAttribute, binary.BigEndian.AppendUint64(nil, uint64(length)), 0)
+		_ = unix.Fsetxattr(int(fd), file.CommittedAttribute, file.EncodeMark(length), 0)
 	})
 }
 
@@ -29,8 +27,8 @@ func markedLength(root *os.Root, name string) int64 {
 	}
 	defer func() { _ = f.Close() }()
 	var value [8]byte
-	if n, err := unix.Fgetxattr(int(f.Fd()), committedAttribute, value[:]); err != nil || n != len(value) {
+	if n, err := unix.Fgetxattr(int(f.Fd()), file.CommittedAttribute, value[:]); err != nil || n != len(value) {
 		return 0
 	}
-	return int64(binary.BigEndian.Uint64(value[:]))
+	return file.DecodeMark(value[:])
 }

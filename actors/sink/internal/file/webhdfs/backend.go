@@ -130,7 +130,11 @@ func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, err
 	}
 	rec.ID = newToken()
 	rec.Path = inUseName(*rec)
-	return &writer{backend: b, id: rec.ID, path: path.Join(rec.Dir, rec.Path), replication: replication}, nil
+	w := &writer{backend: b, id: rec.ID, path: path.Join(rec.Dir, rec.Path), replication: replication}
+	w.DelayedMarker = file.NewDelayedMarker(b.Log, func(value []byte) error {
+		return b.client.SetAttribute(b.ctx, w.path, file.CommittedAttribute, value)
+	})
+	return w, nil
 }
 
 func (b *backend) defaultReplication(ctx context.Context) (n int, err error) {

@@ -16,6 +16,7 @@ const maxTakenNames = 1000
 // Recover does not wait for the truncation, which Publish completes: the lease of a dead
 // DataNode lasts a minute, and new files are written meanwhile.
 func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
+	b.takeClosed(rec) // it loses its in-use name
 	name, status, err := b.fence(rec)
 	if errors.Is(err, fs.ErrNotExist) {
 		return file.Recovered{}, nil
@@ -25,6 +26,10 @@ func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 	}
 	found := file.Recovered{Path: rec.Path, Size: status.Size}
 	if b.Replays && status.Size > rec.Length {
+		mark, err := b.client.Attribute(b.ctx, name, file.CommittedAttribute)
+		if err != nil || file.DecodeMark(mark) > rec.Length {
+			return found, err
+		}
 		found.Size, found.Dropped = rec.Length, status.Size-rec.Length
 		if rec.Length > 0 {
 			_, _ = b.client.Truncate(b.ctx, name, rec.Length) // an early start; Publish reports errors

@@ -1,9 +1,11 @@
 package webhdfs_test
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/webhdfs"
 )
@@ -35,6 +37,17 @@ func TestCrashSuite(t *testing.T) {
 		}
 	}
 	backendtest.Run(t, destination)
+	t.Run("an old record cuts no newer events", func(t *testing.T) {
+		d := newDir()
+		b, err := d.Open(func() error { return nil })(file.Location{Dir: d.Dir, Replays: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer b.Close()
+		if want, got := backendtest.RecoverFromOldRecords(t, b, d.Dir), d.Files(t); !maps.Equal(got, want) {
+			t.Errorf("the files are %q, want %q", got, want)
+		}
+	})
 	t.Run("failover", func(t *testing.T) { backendtest.FailOverAtEveryCall(t, destination) })
 	t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, destination, "hdfs") })
 }

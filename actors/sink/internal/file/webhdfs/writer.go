@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/internal/client/webhdfs"
 )
 
@@ -23,6 +24,7 @@ const (
 // writer collects what is written between two commits, and sends it in one request.
 type writer struct {
 	*backend
+	*file.DelayedMarker
 	id, path string
 
 	sending     sync.Mutex // held during a request; taken before mu
@@ -139,6 +141,7 @@ func (w *writer) Undo(length int64) error {
 func (w *writer) Deleted() bool { return false }
 
 func (w *writer) Close() error {
+	w.DropMark() // Recover does not look for a published file
 	_ = w.Undo(0)
 	if !w.sending.TryLock() {
 		return nil // a failed run does not wait for its request
