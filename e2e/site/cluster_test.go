@@ -168,6 +168,16 @@ func (n *node) stop() {
 	n.Stop()
 }
 
+// upgrade restarts a node of the last release on binary.
+func (c *cluster) upgrade(binary string, n *node) {
+	n.serving.Store(false)
+	old := n.Took()
+	if old.Terminate(); old.Err != nil {
+		c.journal.must("stop the last release", fmt.Errorf("%w\n%s", old.Err, old.Messages()))
+	}
+	c.start(binary, n)
+}
+
 func (n *node) kill() {
 	n.serving.Store(false)
 	n.Kill()

@@ -18,7 +18,10 @@ type knownFault struct {
 }
 
 // knownFaults is the only list of excused failures. The fix of a fault removes its line.
-var knownFaults = []knownFault{}
+var knownFaults = []knownFault{{
+	summary: "release d669fc4d exits with 1 if an API request outlasts its stop; later code does not",
+	failure: regexp.MustCompile(`(?s)^stop the last release: exit status 1\n.*\nstopped after \d+ ms\nerror: timed out waiting for an answer [^\n]*\n?$`),
+}}
 
 // historyShown is how many steps a failure prints.
 const historyShown = 40

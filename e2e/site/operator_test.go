@@ -113,8 +113,7 @@ func (o *operator) upgrade(workloads []workload) {
 	for _, i := range o.rnd.Perm(len(o.cluster.all())) {
 		n := o.cluster.all()[i]
 		o.note("upgrade %s", n.Name())
-		n.stop()
-		o.cluster.start(o.current, n)
+		o.cluster.upgrade(o.current, n)
 		awaitHealthy(o.cluster)
 	}
 	for _, w := range workloads {

@@ -22,8 +22,7 @@ func startSingleNode(s *site, name string, firstMachine int, args ...string) *si
 
 func (n *singleNode) upgrade() {
 	n.site.note("upgrade %s", n.name)
-	n.node.stop()
-	n.cluster.start(n.site.current, n.node)
+	n.cluster.upgrade(n.site.current, n.node)
 }
 
 func (n *singleNode) kill() change {
