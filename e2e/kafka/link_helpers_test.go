@@ -67,7 +67,7 @@ func (s *site) tool(command string) string {
 func (s *site) until(command string, words ...string) {
 	s.t.Helper()
 	args := append(strings.Fields(command), "--bootstrap-server", s.addr)
-	if args[0] == "link" || args[0] == "health" || args[0] == "import" {
+	if args[0] == "link" || args[0] == "health" || args[0] == "import" || args[0] == "cluster" {
 		args = append(strings.Fields(command), "--server", s.node.Data())
 	}
 	var said string

@@ -133,3 +133,25 @@ func TestAStandbyFollowsAScaleDown(t *testing.T) {
 	harness.Must(t, err)
 	west.until("link status main", "orders 0 mirroring", "!orders 1", "!problem:")
 }
+
+func TestAStandbyDeletesOffsetsThatItsSourceDeletedWhileItWasDown(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	east, west := newSite(t), newSite(t)
+	east.create("orders", 1)
+	east.produce(east.client(), "orders", "a", "b")
+	east.commit("retired", "orders", 1)
+	east.commit("job", "orders", 1)
+	east.sluice(0, "", "link allow-standby User:ANONYMOUS")
+	west.sluice(0, "was created", "link create main --standby --from "+east.addr)
+	west.until("cluster inventory -o json", "retired orders")
+	west.commit("own", "orders", 2)
+	east.commit("later", "orders", 1)
+	west.until("cluster inventory -o json", "later orders") // so the first pass has ended
+
+	west.node.Kill()
+	_, err := east.admin.DeleteGroup(t.Context(), "retired")
+	harness.Must(t, err)
+	west.node.Start()
+	west.until("cluster inventory -o json", "job orders", "own orders", "!retired orders")
+}

@@ -157,14 +157,15 @@ func dropDeletedCommits(ctx context.Context, s *session, listed map[string]*grou
 	for name, g := range theirs {
 		var gone kadm.TopicsSet
 		for id, at := range written[name] {
-			// A topic that is lost at the source keeps its offsets here.
-			if !g.has(id) && ours[name].has(id) && ours[name].commits[id].offset == at && s.view().mirrors[id.Topic].checkIn(known) == nil {
+			switch {
+			case g.has(id):
+			case !ours[name].has(id) || ours[name].commits[id].offset != at: // deleted already, or this cluster's own
+				delete(written[name], id)
+			case s.view().mirrors[id.Topic].checkIn(known) == nil: // a topic that is lost at the source keeps its offsets here
 				gone.Add(id.Topic, id.Index)
 			}
 		}
-		if _, err := s.local.admin.DeleteOffsets(ctx, name, gone); err == nil {
-			maps.DeleteFunc(written[name], func(id partition.ID, _ int64) bool { return !g.has(id) })
-		}
+		_, _ = s.local.admin.DeleteOffsets(ctx, name, gone) // or the next pass does
 	}
 	maps.DeleteFunc(written, func(_ string, commits offsets) bool { return len(commits) == 0 })
 	return nil

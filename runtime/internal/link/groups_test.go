@@ -2,7 +2,12 @@
 
 package link
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+)
 
 func TestAnOffsetGoesBackOnlyIfTheSourceHasTheLastWord(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -29,4 +34,19 @@ func TestAStandbyCopiesTheGroupsOfLogChannelsWhateverItsFilter(t *testing.T) {
 	l.Groups = []string{"job"}
 	wanted := groupFilter(l)
 	wantEqual(t, "wanted", []bool{wanted("job"), wanted("other"), wanted("sluice.channel.a.c")}, []bool{true, false, true})
+}
+
+func TestAStandbyStoresWhoseOffsetsItHasCopied(t *testing.T) {
+	stored := map[string]linkmeta.Item{"user alice": {}, "group-offsets orders job": {}, "group-offsets orders gone": {}}
+	written := map[string]offsets{"job": {input: 1}, "new job": {input: 2}, "\xff": {input: 3}}
+	var got []string
+	for _, change := range planCopiedOffsets(written, stored) {
+		got = append(got, fmt.Sprint(change.Key, ": ", change.Sum != ""))
+	}
+	wantEqual(t, "changes", got, []string{"group-offsets orders gone: false", "group-offsets orders new job: true"})
+
+	for i := range copiedOffsetsMax {
+		written[fmt.Sprint(i)] = offsets{input: 1}
+	}
+	wantEqual(t, "one deletion, and all that fit beside job", len(planCopiedOffsets(written, stored)), copiedOffsetsMax)
 }

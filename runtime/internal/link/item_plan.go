@@ -95,7 +95,7 @@ func exportedKinds(l linkmeta.Link, e linkmeta.Export, copied map[string]linkmet
 			kinds[kind] = true
 		}
 	}
-	others := []string{linkapi.ACL, linkapi.Quota, linkmeta.TransactionalID}
+	others := []string{linkapi.ACL, linkapi.Quota, linkmeta.TransactionalID, copiedOffsets}
 	if l.KeepTopologies {
 		others = append(others, linkapi.Topology, inventory.SinkScale, inventory.Pause)
 	}

@@ -75,6 +75,7 @@ func (p *pass) run(ctx context.Context) error {
 		p.fail("", dropDeletedCommits(ctx, p.session, c.groups))
 		p.plan.applyShrinks(ctx, p.session, c.ends)
 	}
+	p.fail("", p.storeCopiedOffsets(ctx))
 	return p.follow(ctx)
 }
 
@@ -184,6 +185,9 @@ func (p *pass) askCopy(ctx context.Context) {
 func (p *pass) guard(ctx context.Context) error {
 	if !p.link.Standby {
 		return nil
+	}
+	if err := p.recallCopiedOffsets(ctx); err != nil {
+		return err
 	}
 	followed := p.followedSource()
 	d := doubtAbout(followed, p.export)

@@ -34,6 +34,7 @@ type session struct {
 	export        linkmeta.Export
 	standby       *linkmeta.Standby // nil before readSource, and for other links
 	progress      func(format string, args ...any)
+	recalled      bool // see recallCopiedOffsets
 }
 
 // findings are what a session has to tell. A problem keeps something from being copied, and holds
