@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
@@ -33,7 +32,7 @@ type Registry struct {
 
 func newRegistry(n Node) *Registry {
 	r := &Registry{node: n}
-	r.certificates.kind, r.tokens.kind, r.hosts.kind, r.rollouts.kind = "fleet-certificate", "fleet-token", inventory.Host, "fleet-rollout"
+	r.certificates.kind, r.tokens.kind, r.hosts.kind, r.rollouts.kind = "fleet-certificate", "fleet-token", "fleet-host", "fleet-rollout"
 	return r
 }
 
