@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// knownFault is a fault of the product that is not fixed yet. A failure that matches it is
-// printed, and the run goes on.
+// knownFault is a fault that is not fixed yet, or one of the last release. A failure that matches
+// it is printed, and the run goes on.
 type knownFault struct {
 	summary string
 	failure *regexp.Regexp
 }
 
-// knownFaults is the only list of excused failures. The fix of a fault removes its line.
+// knownFaults is the only list of excused failures. A fix, or the next release, removes a line.
 var knownFaults = []knownFault{{
 	summary: "release d669fc4d exits with 1 if an API request outlasts its stop; later code does not",
 	failure: regexp.MustCompile(`(?s)^stop the last release: exit status 1\n.*\nstopped after \d+ ms\nerror: timed out waiting for an answer [^\n]*\n?$`),

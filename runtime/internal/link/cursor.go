@@ -183,7 +183,7 @@ func (c *cursor) compare(rules followRules, got fetched) (missing bool, err erro
 // checkMissing decides on a last batch that the source lacks. Its leader epoch ends at epochEnd there.
 func (c *cursor) checkMissing(d doubt, epochEnd int64) error {
 	switch end := int64(c.last.LastOffset()) + 1; {
-	case d.restored(c.lastWritten()): // but perhaps not its epoch
+	case d.restored(c.lastWritten()): // the source had the batch, but perhaps not its epoch
 		return nil
 	case d.records && !isGap(c.last):
 		return c.onlyHere()

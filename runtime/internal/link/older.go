@@ -24,7 +24,7 @@ type doubt struct {
 	// branches are the source's generations after the one that the link has followed. It is empty
 	// if the source does not descend from that.
 	branches []lineage.Generation
-	// followedAt is when that one was last seen to run.
+	// followedAt is the time of the last change of its metadata that the link has followed.
 	followedAt time.Time
 }
 

@@ -142,7 +142,8 @@ func (s *Service) uploadAlone(ctx context.Context) error {
 	return cmp.Or(cmp.Or(failures...), ctx.Err())
 }
 
-// recordStop tells a later restore where the node's logs have ended, so that it knows what it lacks.
+// recordStop tells a later restore where the node's logs have ended, so that it knows what it lacks,
+// and how far edge hosts had written.
 func (s *Service) recordStop() {
 	v := s.view()
 	in := v.state.current().ID

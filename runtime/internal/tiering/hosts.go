@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
-// hostPositionsMax bounds the positions of edge hosts in one node's stop, and in one request.
+// hostPositionsMax bounds the positions of edge hosts in one node's stop, and in a request for several partitions.
 const hostPositionsMax = 50_000
 
 // placedHost is a host's position in a partition.
