@@ -57,12 +57,15 @@ func (l *Log) ReadBatches(from, to record.Offset, max int, buf []byte) ([]byte, 
 }
 
 // ReadEntries is ReadBatches for who wants to know each batch: data is those of
-// entries, one behind the other, Entry.Bytes of each. It gives both or an error.
+// entries, one behind the other, Entry.Bytes of each. With an error come
+// the intact batches before it.
 func (l *Log) ReadEntries(from, to record.Offset, max int) (entries []Entry, data []byte, err error) {
-	if data, err = l.readBatches(from, to, max, nil, &entries, nil); err != nil {
-		return nil, nil, err
+	data, err = l.readBatches(from, to, max, nil, &entries, nil)
+	read := 0
+	for left := len(data); read < len(entries) && entries[read].Bytes <= left; read++ {
+		left -= entries[read].Bytes
 	}
-	return entries, data, nil
+	return entries[:read], data, err
 }
 
 // readBatches is ReadBatches, and notes in entries what it has read; nil: nobody

@@ -171,3 +171,27 @@ func TestTheSpillableMemoryChannelKeepsItsPromises(t *testing.T) {
 		return &channel.Spec{Agent: "a1", Name: name, Capacity: capacity, Log: n.OpenLog(name, persistence.Interval(time.Second))}
 	}})
 }
+
+func TestASinkGetsTheEventsBeforeADamagedBatch(t *testing.T) {
+	tier.Medium(t)
+	n := channeltest.Open(t, t.TempDir())
+	defer n.Close()
+	spec := file(n, "c1", 100)
+	spec.Window = 1
+	c := n.Spawn(spec)
+	for i := range 4 {
+		if err := n.Put(t.Context(), channeltest.Numbered(2*i, 2), 0, c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := spec.Log.Corrupt(4); err != nil {
+		t.Fatal(err)
+	}
+	k := n.Sink("k1", c)
+	if _, got := k.Take(100); !slices.Equal(got, channeltest.Numbered(0, 4)) {
+		t.Errorf("took %q, want the first four events", got)
+	}
+	if _, err := k.Taker.Take(100); !errors.As(err, new(*persistence.ErrDamaged)) {
+		t.Errorf("the next take: %v, want the damage", err)
+	}
+}

@@ -198,6 +198,9 @@ func (t *Taker) Take(max int) (*Lease, error) {
 				l.Release()
 				releaseChunks(taken.Chunks[i+1:])
 				t.Rollback(l)
+				if l.Records > 0 { // those before the unreadable batch; the next Take fails
+					return t.Take(l.Records)
+				}
 				return nil, err
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/logscan"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -75,15 +76,22 @@ func (c *damageCase) checkups() (damage []string) {
 	return slices.DeleteFunc(damage, func(s string) bool { return s == "" })
 }
 
+// readsUpTo reports whether one read gets all batches below end: it stops before damage.
+func readsUpTo(r partition.Ref, end record.Offset) bool {
+	out, err := r.Read(0, end, 64<<20, nil)
+	next, _ := logscan.Batches(out, 0, func(record.Batch) error { return nil })
+	return err == nil && next == end
+}
+
 // healed waits until every replica reads and scrubs whole, and checks what it has.
 func (c *damageCase) healed() {
 	c.t.Helper()
 	c.until("every replica is whole", func() bool {
 		whole := len(c.checkups()) == 0
 		for _, m := range c.nodes {
-			_, read := c.ref(m).Read(0, 6, 64<<20, nil)
+			read := readsUpTo(c.ref(m), 6)
 			_, _, scrub := c.log(m).Scrub(0, 6, 64<<20)
-			whole = whole && read == nil && scrub == nil && c.ref(m).HighWatermark() >= 6
+			whole = whole && read && scrub == nil && c.ref(m).HighWatermark() >= 6
 		}
 		return whole
 	})
@@ -229,6 +237,10 @@ func TestABatchThatIsDamagedEverywhereIsReportedAndCostsNothingElse(t *testing.T
 		c.corrupt(m, 1)
 	}
 	_, lead := c.leader(orders)
+	out, err := lead.Read(0, 6, 1<<20, nil)
+	if _, rest, bad := record.Split(out); err != nil || bad != nil || len(rest) > 0 {
+		t.Fatalf("read up to the damage: %d bytes, %v; want the first batch", len(out), err)
+	}
 	if _, err := lead.Read(1, 2, 1<<20, nil); !errors.As(err, new(*persistence.ErrDamaged)) || !kerr.IsRetriable(err) {
 		t.Fatalf("read of the damaged batch: %v; want damage that clients retry", err)
 	}

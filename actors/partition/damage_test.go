@@ -25,7 +25,7 @@ func TestAReplicaThatFindsDamageIsFilledAgain(t *testing.T) {
 	r, _ := follower.replica(orders)
 	c.until("the follower knows what is committed", func() bool { return r.HighWatermark() == 5 })
 	flip(t, follower.dir, strings.Repeat("c", 100))
-	if _, err := r.Read(0, 5, 1<<20, nil); err == nil {
+	if _, err := r.Read(2, 5, 1<<20, nil); err == nil {
 		t.Fatal("what was changed was read without an error")
 	}
 	c.until("the follower has everything again", func() bool {

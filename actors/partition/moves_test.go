@@ -181,12 +181,11 @@ func TestAReplicaThatFindsDamageIsRefilledFromItsPeers(t *testing.T) {
 	r, _ := victim.replica(orders)
 	c.until("the follower has all", func() bool { return r.HighWatermark() == 12 })
 	flipSegments(t, victim.dir)
-	if _, err := r.Read(0, 12, 1<<20, nil); err == nil {
+	if readsUpTo(r, 12) {
 		t.Fatal("what was flipped is read")
 	}
 	c.until("the replica is refilled", func() bool {
-		out, err := r.Read(0, 12, 1<<20, nil)
-		return err == nil && len(out) > 0 && r.HighWatermark() >= 12 && !r.Status().Unclean
+		return readsUpTo(r, 12) && !r.Status().Unclean
 	})
 	if got := values(t, r); len(got) != 12 {
 		t.Errorf("refilled: %d records, want 12", len(got))

@@ -84,7 +84,8 @@ func (r Ref) Config() Config { return *r.p.config.Load() }
 // except that the first one is whole however large it is. At the end there is
 // nothing to read and no error. Where all between from and to was given up, a
 // marker right before to gets readers past it, as that of a transaction does. It
-// reads the log itself and may wait for the disk, or for the tier.
+// reads the log itself and may wait for the disk, or for the tier. It ends before a
+// damaged batch, and fails if that is the first.
 func (r Ref) Read(from, to record.Offset, max int, buf []byte) ([]byte, error) {
 	return r.ReadZeroCopy(from, to, max, buf, nil)
 }
@@ -131,6 +132,9 @@ func (r Ref) read(from, to record.Offset, limit int, buf []byte, files *persiste
 			return r.readTier(from, to, limit, buf, waitForTier)
 		}
 		return buf, fmt.Errorf("read %s at %d: %w: the log start offset is %d", p.ID, from, ErrOffsetOutOfRange, r.LogStart())
+	}
+	if _, damaged := errors.AsType[*persistence.ErrDamaged](err); damaged && found {
+		return out, nil // the log has reported the damage, and the next read begins with it
 	}
 	if err != nil {
 		return out, fmt.Errorf("read %s at %d: %w", p.ID, from, p.retriable(err))

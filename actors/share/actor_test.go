@@ -43,6 +43,12 @@ func start(t *testing.T, coordinate func(kmsg.Request) kmsg.Response) share.Ref 
 	t.Helper()
 	node := partitiontest.New(t)
 	log := node.Partition(partition.ID{Topic: orders.Name}, orders.ID)
+	produce(t, log)
+	return startOn(t, node, log, coordinate)
+}
+
+func produce(t *testing.T, log partition.Ref) {
+	t.Helper()
 	b := record.Builder{At: time.Now().UnixMilli()}
 	b.Add(nil, []byte("a"))
 	done := make(chan error, 1)
@@ -50,7 +56,6 @@ func start(t *testing.T, coordinate func(kmsg.Request) kmsg.Response) share.Ref 
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	return startOn(t, node, log, coordinate)
 }
 
 func startOn(t *testing.T, node *partitiontest.Node, log partition.Ref, coordinate func(kmsg.Request) kmsg.Response) share.Ref {
@@ -192,4 +197,16 @@ func TestTheGapAtTheEndOfAnAgedLogIsNoLag(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Error("the group's start offset stays before the gap")
 	}
+}
+
+func TestAMemberGetsTheRecordsBeforeADamagedBatch(t *testing.T) {
+	tier.Medium(t)
+	node := partitiontest.New(t)
+	log := node.Partition(partition.ID{Topic: orders.Name}, orders.ID)
+	produce(t, log)
+	produce(t, log)
+	if err := node.Store.FindLog(partition.LogName(orders.ID, 0)).Corrupt(1); err != nil {
+		t.Fatal(err)
+	}
+	mustGet(t, startOn(t, node, log, func(kmsg.Request) kmsg.Response { return begun() }), "m")
 }

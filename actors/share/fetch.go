@@ -301,6 +301,9 @@ func readSome(p *part, from, to record.Offset, bytes, records int, any, committe
 	for from < to && bytes > 0 && records > 0 {
 		had := len(out.batches)
 		buf, err := p.ref.ReadCached(from, to, min(bytes, readStep), out.batches, nil)
+		if err != nil && had > 0 {
+			break // the next fetch begins here, and fails
+		}
 		if err != nil {
 			out.err = err
 			return out

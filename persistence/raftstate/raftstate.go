@@ -81,7 +81,7 @@ type Log interface {
 	// Read appends the data of an entry to buf.
 	Read(e persistence.Entry, buf []byte) ([]byte, error)
 	// ReadEntries gives the batches from the one that holds from on, below to and of
-	// about max bytes, with their data one behind the other.
+	// about max bytes, with their data one behind the other. Those that come with an error are intact.
 	ReadEntries(from, to record.Offset, max int) ([]persistence.Entry, []byte, error)
 }
 

@@ -101,10 +101,7 @@ func (s *State) readFollowing(r *reading) {
 	if len(s.flight) > 0 {
 		to = min(to, s.flight[0].base) // as in find
 	}
-	batches, data, err := s.log.ReadEntries(s.cursor.Last+1, to, int(min(r.maxSize-r.size, math.MaxInt32)))
-	if err != nil {
-		return
-	}
+	batches, data, _ := s.log.ReadEntries(s.cursor.Last+1, to, int(min(r.maxSize-r.size, math.MaxInt32)))
 	for _, e := range batches {
 		batch := record.Batch(data[:e.Bytes:e.Bytes])
 		if other, _ := s.otherBefore(e.Index); other.Index >= r.next || e.Index >= s.recentFirst() {
