@@ -111,6 +111,9 @@ func (p *puncher) punch(segs *segment.Log, pin segment.Place) (nextStep, error) 
 	}
 	p.punched = time.Now()
 	switch err := segs.Punch(pin); {
+	case errors.Is(err, segment.ErrLinked) && logindex.Pack(pin.Segment) && pin.Segment == segs.End().Segment:
+		segs.Continue(segs.End(), true) // or a backup's link would also keep all that is packed from now on
+		return lookAgain, nil
 	case errors.Is(err, segment.ErrLinked), errors.Is(err, segment.ErrSending):
 		return lookAgain, nil
 	case errors.Is(err, errors.ErrUnsupported):

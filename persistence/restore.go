@@ -1,7 +1,6 @@
 package persistence
 
 import (
-	"bytes"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/binread"
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/sparse"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/internal/compactguard"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -59,8 +59,7 @@ type Restore struct {
 	created bool            // the directory was not there
 	folders map[string]bool // to fsync
 
-	segment bytes.Buffer // the one that is being re-encrypted
-	log     *segment.Log // its new folder
+	log *segment.Log // the new folder of the segment that is being re-encrypted
 }
 
 // BeginRestore starts a restore into dir, which must be missing, empty, or hold only what
@@ -199,7 +198,11 @@ func FreeBytes(path string) (int64, error) {
 
 func (r *Restore) checkSpace(need int64) error {
 	free, err := FreeBytes(r.dir.path)
-	if err == nil && free-restoreReserve < need {
+	switch {
+	case err != nil || free-restoreReserve >= need:
+	case need == 0:
+		err = fmt.Errorf("%w: the restore needs more than %s has, and leaves %d MiB free; use a larger volume", ErrNoSpace, r.dir.path, restoreReserve>>20)
+	default:
 		err = fmt.Errorf("%w: %s has %d MiB free, and the restore needs %d MiB", ErrNoSpace, r.dir.path, free>>20, (need+restoreReserve)>>20)
 	}
 	return err
@@ -243,13 +246,20 @@ func isSinkFileKey(key []byte) bool {
 // slash-separated path within the directory.
 func (r *Restore) File(name string, content io.Reader) error {
 	path, err := r.prepareFile(name)
+	content = sparse.Checked(content, func() error { return r.checkSpace(0) })
 	switch {
 	case err != nil:
 		return err
-	case r.reencrypts() && strings.HasPrefix(name, "segments/"):
+	case !strings.HasPrefix(name, "segments/"):
+		return createFile(nil, path, content)
+	case r.reencrypts():
 		return r.reencryptSegment(name, path, content)
 	}
-	return createFile(nil, path, content)
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	return errors.Join(sparse.Write(f, content), f.Sync(), f.Close())
 }
 
 // EncryptedFile is File for one that is read through [encryption.Cipher.OpenFile].
@@ -301,6 +311,9 @@ func (r *Restore) Finish() (offsetGap int64, err error) {
 		return 0, err
 	}
 	if err = r.verifyReencrypted(s.catalogue.sortedLogs()); err == nil {
+		err = s.tender.rollRestored(s.catalogue.sortedLogs())
+	}
+	if err == nil {
 		err = next.start(s.catalogue.sortedLogs(), s.queue)
 	}
 	if err := errors.Join(err, s.Close()); err != nil {
@@ -310,6 +323,14 @@ func (r *Restore) Finish() (offsetGap int64, err error) {
 		return 0, err
 	}
 	return next.offsetGap, errors.Join(durable.SyncDir(r.dir.path), r.marker.Close())
+}
+
+// rollRestored rolls the active segments that may have come with a hole. A repair then finds in the
+// new state frame what the omitted frames had set.
+func (t *tender) rollRestored(logs []*Log) error {
+	t.one.Lock()
+	defer t.one.Unlock()
+	return t.roll(slices.DeleteFunc(logs, func(l *Log) bool { return max(l.Start(), l.Rewritten()) == 0 || len(l.segs.Segments()) != 1 }))
 }
 
 // seal closes Badger and writes the store's small files. The witness records an unclean

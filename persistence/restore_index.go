@@ -3,47 +3,19 @@ package persistence
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"sort"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
-	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
-
-// movesFolder has a table for each re-encrypted segment until the index is updated. All of them
-// would not fit into memory.
-const movesFolder = "restore-moves"
-
-const (
-	// A table has, for each frame, its offset and checksum before and after.
-	moveBytes = 24
-	// movesCached exceeds the shared segments, which the heads of all logs refer to.
-	movesCached = 24
-)
-
-func appendMove(table []byte, was, now segment.Place) []byte {
-	for _, p := range []segment.Place{was, now} {
-		table = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(table, uint64(p.Offset)), p.CRC)
-	}
-	return table
-}
-
-func (dd *dataDir) movesFile(gid, id uint32) string {
-	return filepath.Join(dd.path, movesFolder, fmt.Sprintf("%08x-%08x", gid, id))
-}
 
 // indexMover points index values at the new places of their frames. A value whose frames are gone is
 // left alone: it is dead, or Finish reports it.
 type indexMover struct {
-	dir    *dataDir
-	tables map[[2]uint32][]byte
-	err    error        // of reading a table
+	moveTables
 	folder *segment.Log // gets new directories
 	writer logindex.Writer
 }
@@ -54,12 +26,12 @@ func (r *Restore) moveIndex() error {
 		return nil
 	}
 	defer r.dir.files.Close()
-	m := indexMover{dir: r.dir, tables: map[[2]uint32][]byte{}}
+	m := indexMover{moveTables: moveTables{dir: r.dir, pages: map[movePage][]byte{}}}
 	write := r.db.NewWriteBatch()
 	defer write.Cancel()
 	err := r.db.View(func(txn *badger.Txn) error {
 		return (&readTxn{Txn: txn}).scan([]byte{spaceLog}, []byte{spaceLog}, func(k, v []byte) error {
-			if len(k) < 14 || k[5] != 'o' && !compacted(k) && !recordless(k) {
+			if !indexKey(k) {
 				return nil
 			}
 			moved, err := m.value(k, v)
@@ -70,31 +42,6 @@ func (r *Restore) moveIndex() error {
 		})
 	})
 	return errors.Join(err, m.closeFolder(), write.Flush(), os.RemoveAll(filepath.Join(r.dir.path, movesFolder)))
-}
-
-// move changes a place of log gid, and reports whether its frame was restored.
-func (m *indexMover) move(gid uint32, p *segment.Place) bool {
-	if logindex.Shared(p.Segment) {
-		gid = sharedlog.GID
-	}
-	table, cached := m.tables[[2]uint32{gid, p.Segment}]
-	if !cached {
-		var err error
-		if table, err = os.ReadFile(m.dir.movesFile(gid, p.Segment)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			m.err = err
-		}
-		if len(m.tables) == movesCached {
-			clear(m.tables)
-		}
-		m.tables[[2]uint32{gid, p.Segment}] = table
-	}
-	offset := func(b []byte) int64 { return int64(binary.BigEndian.Uint64(b)) }
-	row := table[moveBytes*sort.Search(len(table)/moveBytes, func(i int) bool { return offset(table[i*moveBytes:]) >= p.Offset }):]
-	if len(row) == 0 || offset(row) != p.Offset || binary.BigEndian.Uint32(row[8:]) != p.CRC {
-		return false
-	}
-	p.Offset, p.CRC = offset(row[12:]), binary.BigEndian.Uint32(row[20:])
-	return true
 }
 
 // value returns the new value of k, or nil.

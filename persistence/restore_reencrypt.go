@@ -1,7 +1,7 @@
 package persistence
 
 import (
-	"bytes"
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -29,7 +29,7 @@ func (r *Restore) Cipher() *encryption.Cipher { return r.dir.cipher }
 
 var segmentName = regexp.MustCompile(`^segments/([0-9a-f]{8})(?:/g[0-9a-f]{8}|/packs)?/([0-9a-f]{8})\.seg$`)
 
-// reencryptSegment holds one segment in memory, so that no plaintext reaches the disk.
+// reencryptSegment converts each frame in memory, so that no plaintext reaches the disk.
 func (r *Restore) reencryptSegment(name, path string, content io.Reader) error {
 	parts := segmentName.FindStringSubmatch(name)
 	if parts == nil {
@@ -40,13 +40,6 @@ func (r *Restore) reencryptSegment(name, path string, content io.Reader) error {
 		return uint32(n)
 	}
 	gid, id := number(parts[1]), number(parts[2])
-	r.segment.Reset()
-	if _, err := r.segment.ReadFrom(content); err != nil {
-		return err
-	}
-	if err := r.checkSpace(int64(r.segment.Len())); err != nil {
-		return err
-	}
 	if folder := filepath.Dir(path); r.log == nil || r.log.Folder() != folder {
 		var err error
 		if r.log, err = segment.OpenFolder(r.dir.files, folder, gid, segment.Options{Bytes: math.MaxInt64, Cipher: r.dir.cipher}); err != nil {
@@ -54,19 +47,22 @@ func (r *Restore) reencryptSegment(name, path string, content io.Reader) error {
 		}
 	}
 	defer r.dir.files.Forget(gid)
-	var moves []byte
-	err := r.log.Import(id, r.segment.Bytes(), r.opt.Source, func(f *segment.Frame, was segment.Place) error {
-		moves = appendMove(moves, was, f.At)
-		return nil
-	})
+	if err := os.MkdirAll(filepath.Join(r.dir.path, movesFolder), 0o700); err != nil {
+		return err
+	}
+	table, err := os.OpenFile(r.dir.movesFile(gid, id), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
+		return err
+	}
+	moves := bufio.NewWriter(table)
+	err = r.log.ImportFrom(id, content, r.opt.Source, func(f *segment.Frame, was segment.Place) error {
+		_, err := moves.Write(appendMove(moves.AvailableBuffer(), was, f.At))
+		return err
+	})
+	if err := errors.Join(err, moves.Flush(), table.Close()); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	table := r.dir.movesFile(gid, id)
-	return errors.Join(
-		os.MkdirAll(filepath.Dir(table), 0o700), os.WriteFile(table, moves, 0o600), r.log.Sync(),
-		r.db.Update(func(txn *badger.Txn) error { return movePosition(txn, gid, r.log.End()) }),
-	)
+	return errors.Join(r.log.Sync(), r.db.Update(func(txn *badger.Txn) error { return movePosition(txn, gid, r.log.End()) }))
 }
 
 // movePosition updates the log's position if it is in this segment: a snapshot ends there.
@@ -88,7 +84,6 @@ func (r *Restore) verifyReencrypted(logs []*Log) error {
 	if !r.reencrypts() {
 		return nil
 	}
-	r.segment = bytes.Buffer{}
 	for _, l := range logs {
 		_, doubts, err := l.inspect()
 		if err != nil {

@@ -29,7 +29,7 @@ type SnapshotInfo struct {
 	// Clustered reports whether any log has replicas on other nodes.
 	Clustered bool  `json:"clustered"`
 	Logs      int   `json:"logs"`
-	Bytes     int64 `json:"bytes"` // exact for segments, estimated for Badger
+	Bytes     int64 `json:"bytes"` // an estimate of what is live
 }
 
 // Snapshot is a consistent, read-only view of a running store: one Badger read
@@ -40,9 +40,13 @@ type Snapshot struct {
 
 	s        *snapshotter
 	logs     map[uint32]*snapshotLog
-	shared   snapshotLog       // has only sizes
-	segments []snapshotSegment // not yet copied
-	checked  time.Time         // when checkSpace last looked at the volume
+	shared   *snapshotLog
+	segments []*snapshotSegment // not yet copied
+	checked  time.Time          // when checkSpace last looked at the volume
+
+	tableBytes int64 // of Badger at the beginning
+	keyBytes   int64 // of the live keys and their values
+	damage     error // what findLive met; Keys and Segments return it
 
 	mu     sync.Mutex // held while Badger is in use, so that the store can close safely
 	txn    readTxn
@@ -101,7 +105,13 @@ func (x *snapshotter) Snapshot() (*Snapshot, error) {
 	if err := x.take(p); err != nil {
 		return nil, err
 	}
-	if err := p.use(p.capture); err != nil {
+	err := p.use(p.capture)
+	if err == nil {
+		if err = p.findLive(); isDamage(err) {
+			p.damage, err = err, nil
+		}
+	}
+	if err != nil {
 		p.Close()
 		return nil, fmt.Errorf("snapshot %s: %w", x.dir.path, err)
 	}
@@ -130,8 +140,8 @@ func (p *Snapshot) capture() error {
 	if err := errors.Join(s.dir.removeSnapshotLinks(), os.Mkdir(s.dir.snapshotDir(), 0o700)); err != nil {
 		return err
 	}
-	p.shared = snapshotLog{gid: sharedlog.GID, sizes: map[uint32]int64{}}
-	if err := p.pinToPosition(&p.shared, s.dir.shared.Segments.Folder()); err != nil {
+	p.shared = newSnapshotLog(nil, sharedlog.GID)
+	if err := p.pinToPosition(p.shared, s.dir.shared.Segments.Folder()); err != nil {
 		return err
 	}
 	for _, l := range logs {
@@ -144,9 +154,7 @@ func (p *Snapshot) capture() error {
 		}
 		p.Info.Clustered = p.Info.Clustered || several
 	}
-	for _, t := range s.kv.db.Tables() {
-		p.Info.Bytes += int64(t.OnDiskSize)
-	}
+	p.tableBytes = s.tender.purger.tableBytes()
 	return nil
 }
 
@@ -188,24 +196,23 @@ func getFrom(txn *badger.Txn, key []byte) ([]byte, error) {
 // disk, so none is open while the caller writes.
 const snapshotPageBytes = 1 << 20
 
-// Keys calls fn with every key and value, in key order and about 1 MiB at a time. It
+// Keys calls fn with every live key and its value, in key order and about 1 MiB at a time. It
 // returns *ErrDamaged if the store is damaged.
 func (p *Snapshot) Keys(fn func([]KV) error) error {
-	for from := []byte{0}; from != nil; {
-		var page []KV
-		err := p.use(func() (err error) {
-			page, from, err = p.page(from)
-			return err
-		})
-		if err == nil {
-			err = p.checkSpace()
-		}
-		if err == nil && len(page) > 0 {
-			err = fn(page)
-		}
-		if err != nil {
+	if p.damage != nil {
+		return p.damage
+	}
+	size, err := p.eachPage(func(page []KV) error {
+		if err := p.checkSpace(); err != nil || len(page) == 0 {
 			return err
 		}
+		return fn(page)
+	})
+	if err != nil {
+		return err
+	}
+	if size != p.keyBytes { // findLive may have missed a key, and released what it needs
+		return &ErrDamaged{Dir: p.s.dir.path, Doubts: []Doubt{{What: "two reads of Badger returned different keys"}}}
 	}
 	return p.use(func() error {
 		p.txn.close() // Badger may drop old versions again
@@ -217,7 +224,25 @@ func (p *Snapshot) Keys(fn func([]KV) error) error {
 	})
 }
 
-// page reads the keys that begin at from. next is nil after the last page.
+// eachPage calls fn with every page, and returns the bytes of their keys and values.
+func (p *Snapshot) eachPage(fn func([]KV) error) (size int64, err error) {
+	for from := []byte{0}; from != nil && err == nil; {
+		var page []KV
+		err = p.use(func() (err error) {
+			page, from, err = p.page(from)
+			return err
+		})
+		for _, kv := range page {
+			size += int64(len(kv.Key) + len(kv.Value))
+		}
+		if err == nil {
+			err = fn(page)
+		}
+	}
+	return size, err
+}
+
+// page reads the live keys that begin at from. next is nil after the last page.
 func (p *Snapshot) page(from []byte) (page []KV, next []byte, err error) {
 	it := p.txn.NewIterator(badger.IteratorOptions{})
 	defer it.Close()
@@ -234,10 +259,9 @@ func (p *Snapshot) page(from []byte) (page []KV, next []byte, err error) {
 		if bytes.HasPrefix(kv.Key, prefixSequence) {
 			continue // a restored store numbers its own transactions
 		}
-		if err := p.checkEntry(kv); err != nil {
-			return nil, nil, err
+		if !p.deadKey(kv.Key) {
+			page = append(page, kv)
 		}
-		page = append(page, kv)
 	}
 	return page, nil, nil
 }

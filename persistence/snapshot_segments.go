@@ -1,41 +1,47 @@
 package persistence
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"os"
 	"path/filepath"
-	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/sluicehq/sluice/internal/sparse"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // snapshotLog is one log as a snapshot sees it.
 type snapshotLog struct {
-	log   *Log
-	gid   uint32
-	start record.Offset
-	gen   generation       // number 0: the log was never compacted
-	sizes map[uint32]int64 // of its segments, by id
+	log      *Log // nil for the shared segments
+	gid      uint32
+	start    record.Offset
+	mark     Mark
+	gen      generation // number 0: the log was never compacted
+	position uint32     // the segment in which a replay begins
+	segments map[uint32]*snapshotSegment
+	first    map[uint32]segment.Place // its first live payload in each segment, shared ones included
+}
+
+func newSnapshotLog(l *Log, gid uint32) *snapshotLog {
+	return &snapshotLog{log: l, gid: gid, segments: map[uint32]*snapshotSegment{}, first: map[uint32]segment.Place{}}
 }
 
 // snapshotSegment is a segment that a hard link keeps on disk until it is copied.
 type snapshotSegment struct {
-	log        *Log // nil for a shared segment
+	of         *snapshotLog
 	id         uint32
 	path, link string
-	size       int64 // the part that belongs to the snapshot
+	size       int64        // the part that belongs to the snapshot
+	hole       segment.Hole // its dead beginning
+	liveTo     int64        // the end of its last live payload; 0 if it has none
 }
 
 // pin links the segments of l up to its position, its pack segments, and those of its current generation.
 func (p *Snapshot) pin(l *Log) error {
-	x := &snapshotLog{log: l, gid: l.gid, sizes: map[uint32]int64{}}
+	x := newSnapshotLog(l, l.gid)
 	p.logs[l.gid] = x
 	start, err := p.get(logKey(l.gid, 'f'))
 	if err != nil {
@@ -43,6 +49,11 @@ func (p *Snapshot) pin(l *Log) error {
 	}
 	if start != nil {
 		x.start = offsetOf(start)
+	}
+	if v, err := p.get(logKey(l.gid, KeyMark)); err == nil {
+		if mark, err := DecodeMark(v); err == nil { // without one, all entries are kept
+			x.mark = mark
+		}
 	}
 	all := segment.Position{Segment: segment.All, Offset: math.MaxInt64}
 	v, err := p.get(generationKey(l.gid))
@@ -66,6 +77,7 @@ func (p *Snapshot) pinToPosition(x *snapshotLog, dir string) error {
 	if err != nil {
 		return err
 	}
+	x.position = end.Segment
 	return p.pinFolder(x, dir, end)
 }
 
@@ -78,7 +90,7 @@ func (p *Snapshot) pinFolder(x *snapshotLog, dir string, end segment.Position) e
 		if id > end.Segment {
 			break
 		}
-		seg := snapshotSegment{log: x.log, id: id, path: segment.Path(dir, id)}
+		seg := &snapshotSegment{of: x, id: id, path: segment.Path(dir, id)}
 		seg.link = filepath.Join(p.s.dir.snapshotDir(), fmt.Sprintf("%08x-%08x", x.gid, id))
 		if err := os.Link(seg.path, seg.link); err != nil {
 			return fmt.Errorf("a backup needs hard links within the data directory: %w", err)
@@ -90,48 +102,19 @@ func (p *Snapshot) pinFolder(x *snapshotLog, dir string, end segment.Position) e
 		if seg.size = info.Size(); id == end.Segment {
 			seg.size = min(seg.size, end.Offset)
 		}
-		x.sizes[id] = seg.size
-		p.Info.Bytes += seg.size
+		x.segments[id] = seg
 		p.segments = append(p.segments, seg)
 	}
 	return nil
 }
 
-// checkEntry returns *ErrDamaged if kv is a live entry whose batch the snapshot lacks.
-func (p *Snapshot) checkEntry(kv KV) error {
-	k := kv.Key
-	if len(k) < 14 || k[0] != spaceLog {
-		return nil
-	}
-	x, last := p.logs[binary.BigEndian.Uint32(k[1:])], offsetOf(k)
-	if x == nil || last < x.start {
-		return nil
-	}
-	written := k[5] == 'o' && last >= x.gen.to
-	compacted := k[5] == 'w' && binary.BigEndian.Uint32(k[6:]) == x.gen.number
-	if !written && !compacted {
-		return nil
-	}
-	value, err := decodeValue(k, kv.Value)
-	switch {
-	case err != nil:
-		return x.log.damaged(last, last+1, err.Error())
-	case len(value.Extents) == 0 && !whole(kv.Value):
-		return x.log.damaged(value.Base, last+1, "checksum mismatch")
-	}
-	for _, e := range value.Extents {
-		live := e.Last >= x.start && (compacted || e.Last >= x.gen.to)
-		if live && max(x.sizes[e.Segment], p.shared.sizes[e.Segment]) < e.To {
-			return x.log.damaged(value.Base, last+1, fmt.Sprintf("segment %08x is missing or truncated", e.Segment))
-		}
-	}
-	return nil
-}
-
 // Segments calls fn with the path within the store's directory and the content of every
-// segment. Each is verified first, and released afterwards. It returns *ErrDamaged if a
-// live batch is damaged.
+// segment that is needed, with zeros in place of dead frames. Each is verified first, and
+// released afterwards. It returns *ErrDamaged if a live batch is damaged.
 func (p *Snapshot) Segments(fn func(name string, content io.Reader) error) error {
+	if p.damage != nil {
+		return p.damage
+	}
 	for ; len(p.segments) > 0; p.segments = p.segments[1:] {
 		if err := p.copySegment(p.segments[0], fn); err != nil {
 			return err
@@ -140,40 +123,52 @@ func (p *Snapshot) Segments(fn func(name string, content io.Reader) error) error
 	return nil
 }
 
-func (p *Snapshot) copySegment(seg snapshotSegment, fn func(string, io.Reader) error) error {
+func (p *Snapshot) copySegment(seg *snapshotSegment, fn func(string, io.Reader) error) error {
 	name, err := filepath.Rel(p.s.dir.path, seg.path)
 	if err != nil {
 		return err
 	}
-	var f *os.File
-	if err := p.use(func() (err error) { f, err = os.Open(seg.link); return err }); err != nil {
+	err = p.export(seg, func(file segment.Export) error {
+		content, intactTo, err := file.Content(seg.hole, p.deadShared)
+		if err != nil {
+			return fmt.Errorf("%s: %w", seg.path, err)
+		}
+		if intactTo < seg.liveTo {
+			if err := p.verifyBatches(seg); err != nil {
+				return err
+			}
+		}
+		return fn(filepath.ToSlash(name), sparse.Checked(content, p.checkSpace))
+	})
+	return p.use(func() error { // ErrClosed comes first: it explains a missing link
+		if err != nil {
+			return err
+		}
+		return os.Remove(seg.link)
+	})
+}
+
+// export opens the link of seg for fn.
+func (p *Snapshot) export(seg *snapshotSegment, fn func(segment.Export) error) error {
+	f, err := os.Open(seg.link)
+	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }() // read only
-	if err := p.verify(seg, f); err != nil {
-		return err
-	}
-	if err := fn(filepath.ToSlash(name), spaceChecked{p, io.NewSectionReader(f, 0, seg.size)}); err != nil {
-		return err
-	}
-	return p.use(func() error { return os.Remove(seg.link) })
+	return fn(segment.Export{File: f, GID: seg.of.gid, ID: seg.id, Size: seg.size, Cipher: p.s.dir.cipher})
 }
 
-// verify checks the frames of a segment. A bad frame may be the torn tail of an old crash,
-// so it is damage only if an entry points to a batch that cannot be read.
-func (p *Snapshot) verify(seg snapshotSegment, f *os.File) error {
-	_, bad, err := segment.Scan(f, seg.size, segment.Position{Segment: seg.id}, func(*segment.Frame) error { return nil })
-	if err != nil {
-		return fmt.Errorf("%s: %w", seg.path, err)
-	}
-	if bad == nil {
-		return nil
-	}
+// verifyBatches is for a segment with a bad frame. That may be a dead one, so it is damage
+// only if an entry points to a batch that cannot be read.
+func (p *Snapshot) verifyBatches(seg *snapshotSegment) error {
 	return p.use(func() error {
-		if seg.log != nil {
-			return seg.log.verifySegment(seg.id)
+		if l := seg.of.log; l != nil {
+			return l.verifySegment(seg.id)
 		}
 		for _, x := range p.logs {
+			if _, needs := x.first[seg.id]; !needs {
+				continue
+			}
 			if err := x.log.verifySegment(seg.id); err != nil {
 				return err
 			}
@@ -210,47 +205,4 @@ func (l *Log) verifySegment(id uint32) error {
 		return nil // raft truncated the log meanwhile
 	}
 	return err
-}
-
-// spaceChecked is a reader that fails as soon as checkSpace does.
-type spaceChecked struct {
-	p *Snapshot
-	r io.Reader
-}
-
-func (c spaceChecked) Read(b []byte) (int, error) {
-	if err := c.p.checkSpace(); err != nil {
-		return 0, err
-	}
-	return c.r.Read(b)
-}
-
-const (
-	snapshotSpaceEvery = 250 * time.Millisecond
-	// snapshotPinnedMax is how many bytes of deleted segments a snapshot may keep on a full volume.
-	snapshotPinnedMax = 16 << 20
-)
-
-// checkSpace fails the snapshot if the store refuses writes while deleted segments are on
-// disk only for the snapshot's sake: the node matters more than one backup.
-func (p *Snapshot) checkSpace() error {
-	if time.Since(p.checked) < snapshotSpaceEvery {
-		return nil
-	}
-	p.checked = time.Now()
-	full := p.s.space.writable()
-	if !errors.Is(full, ErrNoSpace) {
-		return full
-	}
-	pinned := int64(0)
-	for _, seg := range p.segments {
-		var st unix.Stat_t
-		if unix.Stat(seg.link, &st) == nil && st.Nlink == 1 {
-			pinned += st.Size
-		}
-	}
-	if pinned > snapshotPinnedMax {
-		return fmt.Errorf("backup cancelled to free %d MiB of deleted segments; run it again, to a faster target: %w", pinned>>20, full)
-	}
-	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 )
 
@@ -17,6 +19,9 @@ func TestSnapshotGivesWayOnlyIfItKeepsAFullVolumeFull(t *testing.T) {
 	if err == nil {
 		err = s.Do(&Write{Appends: []Append{{Log: l, Count: 1, Payload: make([]byte, snapshotPinnedMax)}}})
 	}
+	if err == nil {
+		err = s.Do(&Write{Appends: []Append{{Log: l, Count: 1, Payload: make([]byte, 32<<10)}}})
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,6 +29,7 @@ func TestSnapshotGivesWayOnlyIfItKeepsAFullVolumeFull(t *testing.T) {
 	s.space.stat = func(string) (size, free int64, err error) { return 1 << 30, 90 << 20, nil }
 	s.space.mu.Unlock()
 
+	spare := filepath.Join(t.TempDir(), "link")
 	copyAfter := func(meanwhile func() error) error {
 		p, err := s.Snapshot()
 		if err != nil {
@@ -39,7 +45,17 @@ func TestSnapshotGivesWayOnlyIfItKeepsAFullVolumeFull(t *testing.T) {
 		t.Errorf("a snapshot of a full volume: %v", err)
 	}
 	err = copyAfter(func() error {
-		if err := errors.Join(s.DeleteLog("big"), s.tender.tend()); err != nil {
+		if err := errors.Join(s.Do(&Write{Trims: []Trim{{Log: l, To: 1}}}), s.tender.tend()); err != nil {
+			t.Fatal(err)
+		}
+		// A link of the test's own keeps these bytes for the next step.
+		return os.Link(l.segs.Path(1), spare)
+	})
+	if !errors.Is(err, ErrNoSpace) {
+		t.Errorf("a snapshot that prevents a hole: got %v, want ErrNoSpace", err)
+	}
+	err = copyAfter(func() error {
+		if err := errors.Join(os.Remove(spare), s.DeleteLog("big"), s.tender.tend()); err != nil {
 			t.Fatal(err)
 		}
 		return nil

@@ -50,8 +50,12 @@ func TestLinksWaitForAllNodesAndThenKeepTheReleaseOut(t *testing.T) {
 		}
 		last.Stop()
 		for _, args := range refused {
-			if out, err := harness.Command(from.Wrap(t), args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "format "+after) {
-				t.Errorf("%s of the release: got %v and\n%s\nwant a refusal of format %s", args[0], err, out, after)
+			want := "format " + after
+			if args[0] == "restore" {
+				want = "a newer version of sluice wrote it"
+			}
+			if out, err := harness.Command(from.Wrap(t), args...).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
+				t.Errorf("%s of the release: got %v and\n%s\nwant a refusal with %q", args[0], err, out, want)
 			}
 		}
 		last.Start()

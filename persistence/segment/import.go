@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"bytes"
+	"io"
 	"os"
 
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -11,6 +13,11 @@ import (
 // places: moved is given each batch and directory as it is stored now, and its place in raw. What is no
 // authentic frame in raw becomes a hole. The file is durable after Sync.
 func (l *Log) Import(id uint32, raw []byte, from *encryption.Cipher, moved func(f *Frame, was Place) error) error {
+	return l.ImportFrom(id, bytes.NewReader(raw), from, moved)
+}
+
+// ImportFrom is Import for a stream. It holds one frame at a time.
+func (l *Log) ImportFrom(id uint32, raw io.Reader, from *encryption.Cipher, moved func(f *Frame, was Place) error) error {
 	if err := os.MkdirAll(l.dir, 0o700); err != nil {
 		return err
 	}
@@ -18,7 +25,9 @@ func (l *Log) Import(id uint32, raw []byte, from *encryption.Cipher, moved func(
 		return err
 	}
 	frames := make([]Frame, 1)
+	var last Frame
 	copyFrame := func(f *Frame) error {
+		last = *f
 		if l.end.Offset > 0 && f.Index != l.end.Index+1 {
 			l.end.Offset += headerSize // zeros, as Punch leaves them
 		}
@@ -32,6 +41,11 @@ func (l *Log) Import(id uint32, raw []byte, from *encryption.Cipher, moved func(
 		}
 		return moved(&frames[0], f.At)
 	}
-	_, err := salvage(raw, id, Decrypting(from, copyFrame, func(error) error { return nil }))
-	return err
+	s := stream{r: raw}
+	err := s.walk(id, Decrypting(from, copyFrame, func(error) error { return nil }), func(int64, []byte) {})
+	if err != nil || last.Kind != State || last.End.Offset == s.at {
+		return err
+	}
+	l.end.Offset += headerSize // the log continues after this hole
+	return os.Truncate(l.path(id), l.end.Offset)
 }

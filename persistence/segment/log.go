@@ -63,6 +63,9 @@ type Log struct {
 	segs  []Info // ascending
 	bytes int64  // of all segs
 	hole  int64  // bytes punched out of the oldest
+
+	refused   int64  // bytes of the last hole that a hard link prevented
+	refusedIn uint32 // its segment
 }
 
 // Info is what is known of one segment.

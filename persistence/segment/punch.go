@@ -36,13 +36,16 @@ func (l *Log) Punch(live Place) error {
 	if err != nil {
 		return err
 	}
-	if st, ok := info.Sys().(*syscall.Stat_t); ok && st.Nlink > 1 {
-		return ErrLinked
-	}
 	from := firstFrameBytes(f.Name())
 	to, err := frameStart(f.File, l.storedPlace(live))
 	if err != nil || from == 0 || to <= from {
 		return err
+	}
+	if st, ok := info.Sys().(*syscall.Stat_t); ok && st.Nlink > 1 {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.refusedIn, l.refused = live.Segment, to-from
+		return ErrLinked
 	}
 	if err := l.awaitSends(f, from, to); err != nil {
 		return err
@@ -57,6 +60,16 @@ func (l *Log) Punch(live Place) error {
 	defer l.mu.Unlock()
 	l.hole = to - from
 	return nil
+}
+
+// Unpunched returns the dead bytes that segment id keeps because of ErrLinked.
+func (l *Log) Unpunched(id uint32) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if id != l.refusedIn {
+		return 0
+	}
+	return max(l.refused-l.hole, 0)
 }
 
 // frameStart searches backwards from a payload for the header of its frame.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"strings"
 
 	"github.com/sluicehq/sluice/persistence"
@@ -17,8 +18,12 @@ import (
 )
 
 const (
-	magicPrefix = "sluice backup "
-	magic       = magicPrefix + "1\n"
+	magicPrefix    = "sluice backup "
+	magic          = magicPrefix + "3\n"
+	encryptedMagic = magicPrefix + "4\n"
+	// Earlier releases wrote no holes.
+	denseMagic          = magicPrefix + "1\n"
+	denseEncryptedMagic = magicPrefix + "2\n"
 
 	recordHead = 5       // kind and length
 	recordMax  = 4 << 20 // of a payload: a page of keys and one more value fit
@@ -31,6 +36,7 @@ const (
 	kindKeys   = 'K'
 	kindFile   = 'F'
 	kindData   = 'D'
+	kindHole   = 'Z'
 	kindEnd    = 'E'
 	kindFailed = 'X' // the writer gave up
 )
@@ -102,6 +108,13 @@ func (w *writer) record(kind byte, payload []byte) error {
 	return err
 }
 
+func (w *writer) hole(bytes int64) (err error) {
+	for ; bytes > 0 && err == nil; bytes -= math.MaxUint32 {
+		err = w.record(kindHole, binary.BigEndian.AppendUint32(nil, uint32(min(bytes, math.MaxUint32))))
+	}
+	return err
+}
+
 func (w *writer) json(kind byte, v any) error {
 	payload, err := json.Marshal(v)
 	if err != nil {
@@ -142,6 +155,7 @@ type reader struct {
 	buf     []byte
 	kind    byte
 	payload []byte
+	dense   bool // the backup has dead bytes, and its header counts them
 
 	wrapped encryption.Wrapped // zero in a plain backup
 	stream  *streamCipher      // nil until unlock: payloads stay sealed
@@ -156,12 +170,14 @@ func newReader(from io.Reader) (*reader, Header, error) {
 	start := make([]byte, len(magic))
 	n, err := io.ReadFull(r.r, start)
 	r.offset = int64(n)
-	switch text := string(start[:n]); {
-	case err != nil && (strings.HasPrefix(magic, text) || strings.HasPrefix(encryptedMagic, text)):
+	text := string(start[:n])
+	r.dense = text == denseMagic || text == denseEncryptedMagic
+	switch {
+	case err != nil && (strings.HasPrefix(magicPrefix, text) || strings.HasPrefix(text, magicPrefix)):
 		return nil, h, r.readError(err)
 	case !strings.HasPrefix(text, magicPrefix):
 		return nil, h, fmt.Errorf("%w, or this is no file written by sluice backup: it begins with %q", ErrDamaged, text)
-	case text != magic && text != encryptedMagic:
+	case text != magic && text != encryptedMagic && !r.dense:
 		return nil, h, fmt.Errorf("%w, or a newer version of sluice wrote it: it begins with %q", ErrDamaged, text)
 	}
 	if err := r.next(); err != nil {
@@ -172,7 +188,7 @@ func newReader(from io.Reader) (*reader, Header, error) {
 		return nil, h, r.damaged("invalid header")
 	}
 	r.wrapped, _ = encryption.ParseWrapped(stored.Keys) // zero if there are none
-	if r.encrypted() != (string(start) == encryptedMagic) {
+	if r.encrypted() != (text == encryptedMagic || text == denseEncryptedMagic) {
 		return nil, h, r.damaged("invalid header")
 	}
 	return r, stored.Header, nil
@@ -270,21 +286,49 @@ func (r *reader) copyTo(t target) error {
 	return err
 }
 
-// fileReader reads the data records of one file, and leaves r at the record after them.
+// fileReader is a sparse.Reader of the records of one file. It leaves r at the record after them.
 type fileReader struct {
 	r    *reader
+	hole int64 // what is left of it
 	done bool
 }
 
-func (f *fileReader) Read(b []byte) (int, error) {
-	for !f.done && len(f.r.payload) == 0 {
-		if err := f.r.next(); err != nil {
-			return 0, err
+// advance reads records until there is data or a hole, or the file ends.
+func (f *fileReader) advance() error {
+	for r := f.r; !f.done && f.hole == 0 && len(r.payload) == 0; {
+		switch err := r.next(); {
+		case err != nil:
+			return err
+		case r.kind != kindHole:
+			f.done = r.kind != kindData
+		case r.encrypted() && r.stream == nil:
+			r.payload = nil // only its checksum is verified
+		case len(r.payload) != 4:
+			return r.damaged("invalid hole")
+		default:
+			f.hole, r.payload = int64(binary.BigEndian.Uint32(r.payload)), nil
 		}
-		f.done = f.r.kind != kindData
 	}
-	if f.done {
+	return nil
+}
+
+func (f *fileReader) SkipHole() (bytes int64, err error) {
+	err = f.advance()
+	bytes, f.hole = f.hole, 0
+	return bytes, err
+}
+
+func (f *fileReader) Read(b []byte) (int, error) {
+	switch err := f.advance(); {
+	case err != nil:
+		return 0, err
+	case f.done:
 		return 0, io.EOF
+	case f.hole > 0:
+		b = b[:min(int64(len(b)), f.hole)]
+		clear(b)
+		f.hole -= int64(len(b))
+		return len(b), nil
 	}
 	n := copy(b, f.r.payload)
 	f.r.payload = f.r.payload[n:]

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -17,8 +18,6 @@ import (
 // The backup of an encrypted store has the same records, and every payload after the
 // header is sealed with the store's data keys, which the header holds wrapped. Checksums
 // cover the stored bytes, so a backup is taken and checked for damage without a key.
-
-const encryptedMagic = magicPrefix + "2\n"
 
 // storedHeader is the payload of a kindHeader record.
 type storedHeader struct {
@@ -106,7 +105,7 @@ func (c *copier) plaintextFile(dir, name string) error {
 	if err != nil {
 		return err
 	}
-	content := io.Reader(io.NewSectionReader(f, 0, size))
+	content := io.Reader(shrinking{io.NewSectionReader(f, 0, size)})
 	if c.cipher != nil && encryptedByLine(name) {
 		content = encryption.MapLines(content, func(line []byte) []byte {
 			if plain, err := c.cipher.OpenLine(line); err == nil {
@@ -116,4 +115,15 @@ func (c *copier) plaintextFile(dir, name string) error {
 		})
 	}
 	return c.file(name, content)
+}
+
+// shrinking reads a file that a sink may truncate to its committed length meanwhile.
+type shrinking struct{ r io.Reader }
+
+func (s shrinking) Read(b []byte) (int, error) {
+	n, err := s.r.Read(b)
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		err = io.EOF
+	}
+	return n, err
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/internal/sparse"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
@@ -103,8 +104,7 @@ type discard struct{}
 func (discard) Set([]persistence.KV) error { return nil }
 
 func (discard) File(_ string, content io.Reader) error {
-	_, err := io.Copy(io.Discard, content)
-	return err
+	return sparse.Each(content, make([]byte, 8<<10), func(int64, []byte) error { return nil })
 }
 
 // restoring is the target of a restore.
@@ -184,6 +184,9 @@ func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) 
 	options, err := o.storeOptions(r)
 	if err != nil {
 		return Summary{}, err
+	}
+	if r.dense {
+		h.Store.Bytes = 0 // its zeros take no space, so only the attempt shows whether it fits
 	}
 	to, err := persistence.BeginRestore(dir, h.Store, options)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/internal/sparse"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -129,18 +130,10 @@ func (c *copier) file(name string, content io.Reader) error {
 	if err := c.out.record(kindFile, []byte(name)); err != nil {
 		return err
 	}
-	for {
-		n, err := io.ReadFull(content, c.buf)
-		if n > 0 {
-			if err := c.out.record(kindData, c.buf[:n]); err != nil {
-				return err
-			}
-		}
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil
-		}
-		if err != nil {
+	return sparse.Each(content, c.buf, func(hole int64, data []byte) error {
+		if err := c.out.hole(hole); err != nil || len(data) == 0 {
 			return err
 		}
-	}
+		return c.out.record(kindData, data)
+	})
 }

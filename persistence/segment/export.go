@@ -1,0 +1,73 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+
+	"github.com/sluicehq/sluice/internal/sparse"
+	"github.com/sluicehq/sluice/persistence/encryption"
+)
+
+// Export reads a segment for a backup, from a file that its Log may have unlinked.
+type Export struct {
+	File    *os.File
+	GID, ID uint32
+	Size    int64 // the part that belongs to the backup
+	Cipher  *encryption.Cipher
+}
+
+func (x Export) log() *Log { return &Log{gid: x.GID, opt: Options{Cipher: x.Cipher}} }
+
+// Payload returns the verified plaintext at p.
+func (x Export) Payload(p Place) ([]byte, error) {
+	b := make([]byte, p.Bytes)
+	if x.Cipher != nil {
+		return x.log().readEncrypted(&file{File: x.File}, []Place{p}, b[:0])
+	}
+	_, err := x.File.ReadAt(b, p.Offset)
+	if err == nil && crc32.Checksum(b, Table) != p.CRC {
+		err = fmt.Errorf("%w: payload checksum mismatch", ErrFrame)
+	}
+	return b, err
+}
+
+// HoleBefore returns what Punch would free. For the zero Place that is all but the state frame.
+func (x Export) HoleBefore(live Place) (h Hole, err error) {
+	to := x.Size
+	if live.Segment != 0 {
+		live = x.log().storedPlace(live)
+		if to, err = frameStart(x.File, live); errors.Is(err, ErrFrame) || errors.Is(err, io.EOF) {
+			to, err = min(live.Offset, x.Size), nil // a read needs only the payload
+		}
+	}
+	from := min(firstFrameBytes(x.File.Name()), to)
+	return Hole{Offset: from, Bytes: to - from}, err
+}
+
+// Content verifies the frames after h. It returns the segment with zeros in place of h and of the
+// dead frames, and the first position after h that is not part of an unbroken chain of frames.
+func (x Export) Content(h Hole, dead func(*Frame) bool) (content io.Reader, intactTo int64, err error) {
+	mask, from := sparse.NewMask(x.File, x.Size), h.Offset+h.Bytes
+	mask.Omit(h.Offset, from)
+	s := stream{r: io.NewSectionReader(x.File, from, x.Size-from), at: from}
+	intactTo = x.Size
+	err = s.walk(x.ID, func(f *Frame) error {
+		// What looks like a frame after damage may be part of a live payload.
+		if f.GID == x.GID && f.End.Offset-int64(f.Size()) == from {
+			if dead(f) {
+				mask.Omit(from, f.End.Offset)
+			}
+			from = f.End.Offset
+		}
+		return nil
+	}, func(at int64, b []byte) {
+		if intactTo = min(intactTo, at); at == from && sparse.Zero(b) {
+			from += int64(len(b))
+			mask.Omit(at, from)
+		}
+	})
+	return mask, intactTo, err
+}
