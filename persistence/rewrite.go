@@ -21,6 +21,9 @@ import (
 // rewriteBytes bounds what one transaction takes of a rewriting.
 const rewriteBytes = txnBytes / 2
 
+// RewriteOverhead is what a rewritten batch is taken to need for its frame and its index row.
+const RewriteOverhead = 160
+
 // Rewrite writes the batches of a log below an offset anew. Its methods are
 // called by one goroutine; readers and writers of the log go on meanwhile.
 type Rewrite struct {
@@ -33,6 +36,7 @@ type Rewrite struct {
 	size int
 	over bool
 
+	scratch  *Scratch
 	run      logindex.Writer
 	weight   int64 // of the batches so far
 	unsynced int   // bytes
@@ -51,10 +55,19 @@ var (
 // Rewrite begins to write the batches below to anew. Every entry below to is
 // given to Keep or Drop, in order, and then Finish or Cancel is called. To is
 // the end of a batch; there is at least one acknowledged batch behind it.
-func (l *Log) Rewrite(to record.Offset) (*Rewrite, error) {
-	if err := l.space.admitAs(PriorityMaintenance, 0); err != nil {
+func (l *Log) Rewrite(to record.Offset) (*Rewrite, error) { return l.RewriteIn(l.Scratch(), 0, to) }
+
+// RewriteIn is Rewrite for a copy of about so many bytes, which it reserves in an empty scratch.
+// The store releases that.
+func (l *Log) RewriteIn(scratch *Scratch, bytes int64, to record.Offset) (_ *Rewrite, err error) {
+	if err := scratch.reserve(bytes); err != nil {
 		return nil, fmt.Errorf("compact %s: %w", l.name, err)
 	}
+	defer func() {
+		if err != nil {
+			scratch.Release()
+		}
+	}()
 	if to <= l.Start() || to >= l.Next() {
 		return nil, fmt.Errorf("compact %s up to offset %d: the log spans %d to %d", l.name, to, l.Start(), l.Next())
 	}
@@ -72,8 +85,8 @@ func (l *Log) Rewrite(to record.Offset) (*Rewrite, error) {
 			return nil, fmt.Errorf("compact %s up to offset %d: it is already compacted up to %d", l.name, to, old.to)
 		}
 	}
-	r := &Rewrite{l: l, g: g, anews: l.anews.Load()}
-	err := l.tender.settleRewrite(l) // one that could not even be given up
+	r := &Rewrite{l: l, g: g, scratch: scratch, anews: l.anews.Load()}
+	err = l.tender.settleRewrite(l) // one that could not even be given up
 	if err == nil {
 		err = l.openGeneration(g, last)
 	}
@@ -98,7 +111,7 @@ func (r *Rewrite) Drop(e Entry) {
 // Keep writes payload as the batch of e from now on. MaxTime and what raft
 // knows are taken from e. Payload is the caller's again when Keep returns.
 func (r *Rewrite) Keep(e Entry, payload []byte) error {
-	if err := r.l.space.admitAs(PriorityMaintenance, len(payload)); err != nil { // or there would be no room to give it up
+	if err := r.scratch.Take(int64(len(payload)) + RewriteOverhead); err != nil {
 		return fmt.Errorf("compact %s: %w", r.l.name, err)
 	}
 	r.Drop(e)
@@ -211,7 +224,8 @@ func (r *Rewrite) Finish(sets ...KV) error {
 	}
 	r.over = true
 	r.l.rewriting.Store(false)
-	r.l.tender.reclaim(r.l)
+	r.scratch.unreserve()
+	r.l.tender.reclaimReplaced(r.l, r.scratch)
 	return nil
 }
 
@@ -268,6 +282,7 @@ func (r *Rewrite) Cancel() error {
 	}
 	defer r.l.rewriting.Store(false)
 	err := r.g.segs.Remove()
+	r.scratch.Release()
 	if err == nil {
 		err = r.l.tender.dropUnfinished(r.l, r.g.number)
 	}

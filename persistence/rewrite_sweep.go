@@ -13,6 +13,14 @@ import (
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
+// reclaimReplaced frees what a compaction of l has replaced. Until then its copy counts as borrowed.
+func (t *tender) reclaimReplaced(l *Log, copied *Scratch) {
+	t.mu.Lock()
+	t.trimmed[l], t.copies = true, append(t.copies, copied)
+	t.mu.Unlock()
+	t.nudge()
+}
+
 // dropGeneration deletes the entries of a generation that does not count, and
 // then its segments.
 func (t *tender) dropGeneration(l *Log, number uint32) error {

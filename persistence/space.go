@@ -22,7 +22,7 @@ const (
 	// PriorityRecords is for new records. They never use the reserve.
 	PriorityRecords Priority = iota
 	// PriorityMaintenance is for bulk writes that lead to free space, such as
-	// compaction. They may use half of the reserve.
+	// packing. They may use half of the reserve.
 	PriorityMaintenance
 	// PriorityProgress is for what keeps clients going: committed offsets and
 	// transaction state. It leaves what Badger needs for its next flush.
@@ -45,6 +45,7 @@ type space struct {
 
 	mu      sync.Mutex
 	ballast ballast
+	scratch scratchBytes // of all borrowers
 
 	min     int64 // the reserve: free bytes below which records are refused
 	checked time.Time
@@ -143,9 +144,14 @@ func (g *space) look() error {
 	return g.admit(0)
 }
 
-// resumeAt is the free space at which a shut gate opens. The ballast is part of
-// the reserve.
-func (g *space) resumeAt() int64 { return g.min + max(g.min/8, spaceMargin) - g.ballast.size }
+// shutAt is the free space below which records are refused. The ballast is part of
+// the reserve, and so is Scratch.
+func (g *space) shutAt() int64 { return g.min - g.ballast.size - min(g.scratch.used, g.min/2) }
+
+// resumeAt is the free space at which a shut gate opens.
+func (g *space) resumeAt() int64 { return g.shutAt() + max(g.min/8, spaceMargin) }
+
+func (g *space) progressFloor() int64 { return min(g.needs+criticalBudget, g.min/2) }
 
 // admit refuses records of size bytes that would reach into the reserve. The
 // margin keeps Badger's own churn from opening and shutting the gate.
@@ -153,7 +159,7 @@ func (g *space) admit(size int64) error {
 	g.keepBallast()
 	was := g.shut
 	switch left := g.free - g.handed - size; {
-	case left < g.min-g.ballast.size:
+	case left < g.shutAt():
 		g.shut = true
 	case left >= g.resumeAt():
 		g.shut = false
@@ -173,7 +179,7 @@ func (g *space) admit(size int64) error {
 
 // useReserve refuses size bytes that would leave less than the floor of p.
 func (g *space) useReserve(p Priority, size int64) error {
-	progress := min(g.needs+criticalBudget, g.min/2)
+	progress := g.progressFloor()
 	floor := progress
 	switch p {
 	case PriorityMaintenance:

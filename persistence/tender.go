@@ -33,7 +33,8 @@ type tender struct {
 
 	mu      sync.Mutex
 	trimmed map[*Log]bool
-	gone    []uint32 // deleted logs
+	gone    []uint32   // deleted logs
+	copies  []*Scratch // released after the next pass
 }
 
 const (
@@ -140,7 +141,10 @@ func (t *tender) tend() (err error) {
 	defer t.one.Unlock()
 	t.mu.Lock()
 	trimmed, gone := t.trimmed, t.gone
-	t.trimmed, t.gone = map[*Log]bool{}, nil
+	for _, copied := range t.copies {
+		defer copied.Release()
+	}
+	t.trimmed, t.gone, t.copies = map[*Log]bool{}, nil, nil
 	t.mu.Unlock()
 	for _, gid := range gone {
 		if failed := t.erase(gid); failed != nil {

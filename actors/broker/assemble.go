@@ -43,9 +43,10 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 
 	pl := &placement{
 		catalog: c, registrar: reg, heldLogs: held, coordination: co, progress: co.progress, leaders: l, disks: disks,
-		recovery: &recovery{nodeEnv: c.nodeEnv, restored: restored},
-		cleaners: logcleaner.NewPool(c.liveConfig, env.Memory.Compaction),
-		throttle: throttle.New(throttle.Env{Node: c.Node(), Configs: env.Settings.Configs, Image: c.image, Leadership: l.Leadership}),
+		recovery:   &recovery{nodeEnv: c.nodeEnv, restored: restored},
+		configSync: newConfigSync(co.progress.awaitConfigs),
+		cleaners:   logcleaner.NewPool(c.liveConfig, env.Memory.Compaction),
+		throttle:   throttle.New(throttle.Env{Node: c.Node(), Configs: env.Settings.Configs, Image: c.image, Leadership: l.Leadership}),
 	}
 	pl.loop = newLoop("metadata-reconciler", pl.reconcile)
 

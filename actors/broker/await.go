@@ -13,9 +13,10 @@ import (
 // progress is how far this node has applied the metadata, for those who wait for topics.
 type progress struct {
 	*catalog
-	leaders  *leaders
-	applied  atomic.Int64 // the epoch that the broker looks like
-	advanced broadcast
+	leaders    *leaders
+	applied    atomic.Int64 // the epoch that the broker looks like
+	configured atomic.Int64 // the epoch whose configs the partitions have; behind applied after some failures
+	advanced   broadcast
 }
 
 // reached wakes those who wait for the broker to look like some image.

@@ -32,11 +32,12 @@ type placement struct {
 	heldLogs     *heldLogs
 	coordination *coordination
 	progress     *progress
-	// These three are handed to the partitions.
-	leaders  *leaders
-	disks    *diskMonitor
-	throttle *throttle.Throttle
-	cleaners *logcleaner.Pool
+	// These are handed to the partitions.
+	leaders    *leaders
+	disks      *diskMonitor
+	throttle   *throttle.Throttle
+	cleaners   *logcleaner.Pool
+	configSync *configSync
 
 	// The state of one incarnation.
 	in     *incarnation
@@ -156,6 +157,7 @@ func (pl *placement) become(ctx context.Context, image *controller.Image, sweep 
 	}
 	pl.topics.Store(&next)
 	pl.last = image
+	pl.progress.configured.Store(int64(image.Epoch))
 	failed = cmp.Or(failed, pl.coordination.groups.follow(ctx, image), pl.coordination.txns.follow(ctx, image))
 	failed = cmp.Or(failed, pl.end(ctx, gone), pl.leave(ctx, leaving))
 	if len(gone)+len(leaving) > 0 || sweep {
@@ -226,7 +228,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 	p := &t.Partitions[index]
 	env := partition.Env{
 		Store: pl.env.Store, Tree: pl.env.Tree, Log: pl.env.Log, Node: uint64(pl.env.Settings.Node),
-		ID: partition.ID{Topic: t.Name, Index: index}, TopicID: t.ID, Config: config,
+		ID: partition.ID{Topic: t.Name, Index: index}, TopicID: t.ID, Config: config, SyncConfig: pl.configSync.sync,
 		Exchange: pl.env.Exchange, Founders: raftIDs(p.Founders), Leads: pl.leaders.leads, ISRChanged: pl.leaders.touch,
 		Disks: pl.disks, Throttle: pl.throttle, Cleaners: pl.cleaners, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
 		Tier: pl.env.Tier, Restored: restoredHead(image, t, index),

@@ -2,13 +2,13 @@ package partition
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/logcleaner"
-	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -28,29 +28,27 @@ func (c *Config) compaction() partitionlog.Compaction {
 // compact has the log compacted when enough of it is new. Each replica does that
 // for itself: offsets and what is left are the same. The work is done in
 // goroutines, one pass at a time; the actor takes note in between.
-func (a *Actor) compact(now time.Time) {
-	c := a.config.Load()
+func (a *Actor) compact() {
 	if a.compacting {
 		return
 	}
 	compacting := a.health.Load().compaction
-	if !c.Compact || a.core.unclean {
+	if !a.config.Load().Compact || a.core.unclean {
 		compacting.Done()
 		return
 	}
 	a.compacting = true
 	p, ref, stable := a.part, Ref{a.part}, a.core.view.stable
-	planner, compaction := a, c.compaction()
-	compaction.KeepDeletesFrom = a.core.cleanableTo() + 1
+	planner, ctx, keepDeletesFrom := a, a.passContext(), a.core.cleanableTo()+1
 	p.inBackground(func() {
-		pass, err := p.preparePass(compacting, compaction, stable, now.UnixMilli())
+		pass, err := p.preparePass(ctx, compacting, stable, keepDeletesFrom)
 		ref.call(call{
 			do: func(a *Actor) {
 				if a != planner { // the restart may have replaced the log
 					p.inBackground(func() { p.dropPass(pass) })
 					return
 				}
-				a.prepared(pass, err)
+				a.prepared(ctx, pass, err)
 			},
 			fail: func(error) { p.dropPass(pass) },
 		})
@@ -59,7 +57,13 @@ func (a *Actor) compact(now time.Time) {
 
 // preparePass rewrites the log beside the one that counts; nil: it is not worth
 // it yet. Whoever gets a pass holds its slot until it ends.
-func (p *part) preparePass(compacting *supervise.Work, c partitionlog.Compaction, stable record.Offset, now int64) (pass *partitionlog.Pass, err error) {
+func (p *part) preparePass(ctx context.Context, compacting *supervise.Work, stable record.Offset, keepDeletesFrom uint64) (pass *partitionlog.Pass, err error) {
+	config := p.config.Load()
+	if !config.Compact {
+		return nil, nil
+	}
+	c := config.compaction()
+	c.Store, c.KeepDeletesFrom = p.Store, keepDeletesFrom
 	log, index := p.log.Load(), p.index.Load()
 	backlog := p.backlog.Load()
 	if backlog == nil {
@@ -71,13 +75,17 @@ func (p *part) preparePass(compacting *supervise.Work, c partitionlog.Compaction
 		p.backlog.Store(backlog)
 	}
 	plan := func() (partitionlog.Range, bool, error) {
-		return c.PlanWith(*backlog, log, index, log.Rewritten(), stable, log.Next(), now)
+		return c.PlanWith(*backlog, log, index, log.Rewritten(), stable, log.Next(), p.clock.Wall().UnixMilli())
 	}
-	if _, ok, err := plan(); err != nil || !ok {
+	r, ok, err := plan()
+	if err != nil || !ok {
 		return nil, err
 	}
-	c.Store = p.Store
-	if c.Slot, err = p.cleaners().Acquire(p.life); err != nil {
+	deadline, err := c.Deadline(log, index, r)
+	if err != nil {
+		return nil, err
+	}
+	if c.Slot, err = p.awaitSlot(ctx, compacting, deadline); err != nil {
 		return nil, err
 	}
 	compacting.Begin() // not before: waiting for other partitions is no stall
@@ -86,8 +94,7 @@ func (p *part) preparePass(compacting *supervise.Work, c partitionlog.Compaction
 			c.Slot.Release()
 		}
 	}()
-	r, ok, err := plan()
-	if err != nil || !ok {
+	if r, ok, err = plan(); err != nil || !ok {
 		return nil, err
 	}
 	p.stateMu.RLock()
@@ -100,18 +107,37 @@ func (p *part) preparePass(compacting *supervise.Work, c partitionlog.Compaction
 		defer p.stateMu.RUnlock()
 		return p.state.Producer(id)
 	}
-	return c.PrepareWith(partitionlog.WithProgress(p.life, compacting.Progress), log, r, producer, aborted, now)
+	began := time.Now()
+	pass, err = c.PrepareWith(partitionlog.WithProgress(ctx, compacting.Progress), log, r, producer, aborted, p.clock.Wall().UnixMilli())
+	if noSpace, ok := errors.AsType[*partitionlog.SpaceError](err); ok {
+		p.backoff.Store(newSpaceBackoff(config, noSpace.CopyBytes, began, time.Now()))
+	}
+	return pass, err
+}
+
+// awaitSlot queues a pass that is due, unless it is known not to fit or could not take effect.
+func (p *part) awaitSlot(ctx context.Context, compacting *supervise.Work, deadline time.Time) (*logcleaner.Slot, error) {
+	if b := p.backoff.Load(); b != nil {
+		noSpace := p.Store.Scratch().Fits(b.copyBytes)
+		if err := b.check(p.config.Load(), noSpace, time.Now()); err != nil {
+			return nil, err
+		}
+		if p.backoff.Store(nil); noSpace == nil {
+			compacting.Done() // health need not wait for the end of a long pass
+		}
+	}
+	if err := p.syncConfig(ctx); err != nil {
+		return nil, err
+	}
+	return p.cleaners().AcquireBy(ctx, deadline)
 }
 
 // prepared goes on with a pass. The state forgets the transactions whose
 // markers it removes, on disk too, before the markers are gone: a reader that
 // was told of one would wait for its marker, and skip what follows.
-func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
+func (a *Actor) prepared(ctx context.Context, pass *partitionlog.Pass, err error) {
 	if pass == nil {
 		a.endPass(err)
-		if err != nil && !errors.Is(err, persistence.ErrTrimmed) && a.life.Err() == nil {
-			a.Log.Warn("compaction", "partition", a.ID.String(), "err", err)
-		}
 		return
 	}
 	if pass.SpillErr != nil {
@@ -120,8 +146,8 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 	if u := pass.Unreadable; u.Batches > 0 {
 		a.Log.Warn("compaction skips corrupt batches and keeps them unchanged", "partition", a.ID.String(), "batches", u.Batches, "err", u.First)
 	}
-	a.pass = pass                                // should this life of the actor end meanwhile
-	if pass.LastCleaned > a.core.cleanableTo() { // a copy has begun meanwhile
+	a.pass = pass                                                    // should this life of the actor end meanwhile
+	if pass.LastCleaned > a.core.cleanableTo() || ctx.Err() != nil { // a copy has begun meanwhile, or the configs have changed
 		a.abandonPass()
 		a.endPass(nil)
 		return
@@ -134,7 +160,7 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 			a.endPass(err)
 		default:
 			a.pass = nil
-			a.finishPass(pass)
+			a.finishPass(ctx, pass)
 		}
 	}
 	a.core.storeCleaned(pass.LastCleaned, func(c *core, err error) {
@@ -147,26 +173,36 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 	})
 }
 
-// finishPass makes the rewritten log the one that counts.
-func (a *Actor) finishPass(pass *partitionlog.Pass) {
-	p, ref := a.part, Ref{a.part}
+// finishPass makes the rewritten log the one that counts, if the configs are still the same.
+func (a *Actor) finishPass(ctx context.Context, pass *partitionlog.Pass) {
+	p, ref, planner := a.part, Ref{a.part}, a
+	report := func(err error) {
+		ref.call(call{fail: func(error) {}, do: func(a *Actor) {
+			if a == planner { // else another pass may be under way
+				a.endPass(err)
+			}
+			if err == nil {
+				a.compacted(pass)
+			}
+		}})
+	}
 	p.inBackground(func() {
+		if err := p.syncConfig(ctx); err != nil {
+			p.dropPass(pass)
+			report(err)
+			return
+		}
 		defer pass.Slot.Release()
 		err := pass.Finish()
 		p.backlog.Store(nil)
 		if err == nil {
 			err = p.index.Load().Recount(p.log.Load(), pass.From, pass.To)
 		}
-		ref.call(call{do: func(a *Actor) { a.compacted(pass, err) }, fail: func(error) {}})
+		report(err)
 	})
 }
 
-func (a *Actor) compacted(pass *partitionlog.Pass, err error) {
-	a.endPass(err)
-	if err != nil {
-		a.Log.Warn("compaction", "partition", a.ID.String(), "err", err)
-		return
-	}
+func (a *Actor) compacted(pass *partitionlog.Pass) {
 	a.cleaners().Count(nil)
 	a.core.keepThen(func(*core, error) {}) // the index has other sizes now
 	a.Log.Debug("compacted", "partition", a.ID.String(), "from", int64(pass.From), "to", int64(pass.To), "before", pass.Before, "after", pass.After)
@@ -174,10 +210,11 @@ func (a *Actor) compacted(pass *partitionlog.Pass, err error) {
 
 func (a *Actor) endPass(err error) {
 	a.compacting = false
-	if unlessTrimmed(err) != nil {
+	if unlessOvertaken(err) != nil && !errors.Is(err, errPostponed) {
+		a.Log.Warn("compaction", "partition", a.ID.String(), "err", err)
 		a.cleaners().Count(err)
 	}
-	a.health.Load().compaction.Attempted(unlessTrimmed(err))
+	a.health.Load().compaction.Attempted(unlessOvertaken(err))
 }
 
 // dropPass gives a pass up.

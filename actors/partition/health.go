@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -50,9 +51,9 @@ func (r Ref) checkCommits() {
 	h.committed = committed
 }
 
-// unlessTrimmed drops the error of maintenance that a trim has overtaken.
-func unlessTrimmed(err error) error {
-	if errors.Is(err, persistence.ErrTrimmed) {
+// unlessOvertaken drops the error of maintenance that a trim, other configs or a stop have overtaken.
+func unlessOvertaken(err error) error {
+	if errors.Is(err, persistence.ErrTrimmed) || errors.Is(err, errReconfigured) || errors.Is(err, context.Canceled) {
 		return nil
 	}
 	return err

@@ -293,6 +293,9 @@ func (r Ref) DeleteRecords(to record.Offset, done func(low record.Offset, err er
 // is judged by c.
 func (r Ref) Configure(c Config) {
 	before := r.p.config.Swap(&c)
+	if !before.compactsLike(&c) {
+		r.p.interruptPass()
+	}
 	r.p.limitSegments()
 	if before.Flush == c.Flush {
 		return

@@ -70,6 +70,9 @@ type Env struct {
 	ID      ID
 	TopicID [16]byte
 	Config  Config
+	// SyncConfig returns when Ref.Configure was called for every change that was made before the
+	// call, on whichever node. Retention and compaction wait for it. It may be nil.
+	SyncConfig func(context.Context) error
 
 	// TendEvery is how often retention, compaction and expiry are looked after;
 	// 0: every ten seconds.
@@ -101,6 +104,9 @@ type part struct {
 	discard atomic.Pointer[persistence.Log]      // is replaced at the next start by a copy of the leader's
 	peers   repairPeers
 	health  atomic.Pointer[health] // nil before the actor starts
+
+	cancelPass atomic.Pointer[context.CancelCauseFunc] // of the newest compaction
+	backoff    atomic.Pointer[spaceBackoff]            // nil unless the last one did not fit
 
 	unfit      atomic.Bool // see Checkup
 	stalled    atomic.Bool // see Ref.Stalled

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"errors"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
@@ -26,7 +25,7 @@ func (a *Actor) tend() {
 	// An injected clock shift may postpone deletions, but must never cause one.
 	a.retain(now.Add(min(0, a.Tree.Faults().ClockOffset())))
 	a.evict(now)
-	a.compact(now)
+	a.compact()
 }
 
 // scheduleTend sets the timer. A follower that does not compact has only producers to expire,
@@ -64,6 +63,7 @@ func (a *Actor) expire() {
 // retain finds out in a goroutine where the log should begin: that may read. It
 // is the leader's to decide.
 func (a *Actor) retain(now time.Time) {
+	planned := a.config.Load()
 	r := a.totalRetention(now)
 	index, log, hw := a.agingIndex(), a.log.Load(), a.core.view.hw
 	expirable := min(hw, index.ExpirableTo(now.UnixMilli()))
@@ -88,15 +88,18 @@ func (a *Actor) retain(now time.Time) {
 			bySize, err = index.Retain(log, partitionlog.Retention{Bytes: r.Bytes, Age: partitionlog.Unlimited}, hw, now.UnixMilli())
 			to = max(to, bySize)
 		}
-		ref.call(call{do: func(a *Actor) { a.retained(to, err) }, fail: func(error) {}})
+		if err == nil && to > log.Start() {
+			err = ref.p.syncConfig(ref.p.life)
+		}
+		ref.call(call{do: func(a *Actor) { a.retained(planned, to, err) }, fail: func(error) {}})
 	})
 }
 
-func (a *Actor) retained(to record.Offset, err error) {
+func (a *Actor) retained(planned *Config, to record.Offset, err error) {
 	a.tending = false
-	a.health.Load().retention.Attempted(unlessTrimmed(err))
-	if err != nil {
-		if !errors.Is(err, persistence.ErrTrimmed) {
+	a.health.Load().retention.Attempted(unlessOvertaken(err))
+	if err != nil || a.config.Load() != planned {
+		if unlessOvertaken(err) != nil {
 			a.Log.Warn("retention", "partition", a.ID.String(), "err", err)
 		}
 		return

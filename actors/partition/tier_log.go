@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -156,10 +157,16 @@ func (a *Actor) evict(now time.Time) {
 	eviction.Begin()
 	a.evicting = a.whileAlive(func() {
 		to, err := index.Retain(log, r, end, now.UnixMilli()) // after an error, as far as it got
-		eviction.Attempted(unlessTrimmed(err))
+		var unconfirmed error
+		if to > log.Start() {
+			unconfirmed = ref.p.syncConfig(ref.p.life)
+		}
+		eviction.Attempted(unlessOvertaken(cmp.Or(unconfirmed, err)))
 		ref.call(call{fail: func(error) {}, do: func(a *Actor) {
 			a.evicting = false
-			a.core.evict(to)
+			if unconfirmed == nil && a.config.Load() == c {
+				a.core.evict(to)
+			}
 		}})
 	})
 }

@@ -11,18 +11,48 @@ import (
 	"github.com/sluicehq/sluice/internal/membudget"
 )
 
-// Pool hands out slots in the order in which they were asked for. It is safe for concurrent use.
+// Pool hands out slots to the longest overdue first, and else in the order in which they were asked
+// for. It is safe for concurrent use.
 type Pool struct {
 	config func() Config
 	memory *membudget.Pool
 
 	mu      sync.Mutex
-	waiting []chan *Slot
+	waiting []waiter
 	held    int // bytes of memory, by all slots
 	stats   Stats
 	// debt is the bytes by which compaction was ahead of the throttle at debtAt.
 	debt   float64
 	debtAt time.Time
+}
+
+// waiter is a partition that is due.
+type waiter struct {
+	granted   chan *Slot
+	deadline  time.Time // zero: none
+	overtaken int
+}
+
+// overtakenMax keeps topics that are always overdue from starving the others.
+const overtakenMax = 100
+
+// next removes the waiter whose turn it is.
+func (p *Pool) next(now time.Time) waiter {
+	first, earliest := 0, now
+	for i, w := range p.waiting {
+		if w.overtaken >= overtakenMax {
+			break
+		}
+		if !w.deadline.IsZero() && w.deadline.Before(earliest) {
+			first, earliest = i, w.deadline
+		}
+	}
+	for i := range first {
+		p.waiting[i].overtaken++
+	}
+	w := p.waiting[first]
+	p.waiting = slices.Delete(p.waiting, first, first+1)
+	return w
 }
 
 // Stats is what a Pool has counted.
@@ -65,10 +95,13 @@ type Slot struct {
 }
 
 // Acquire waits for a slot. The caller must release it.
-func (p *Pool) Acquire(ctx context.Context) (*Slot, error) {
+func (p *Pool) Acquire(ctx context.Context) (*Slot, error) { return p.AcquireBy(ctx, time.Time{}) }
+
+// AcquireBy is Acquire for a pass that is overdue after deadline, unless that is zero.
+func (p *Pool) AcquireBy(ctx context.Context, deadline time.Time) (*Slot, error) {
 	granted := make(chan *Slot, 1)
 	p.mu.Lock()
-	p.waiting = append(p.waiting, granted)
+	p.waiting = append(p.waiting, waiter{granted: granted, deadline: deadline})
 	p.grant()
 	p.mu.Unlock()
 	select {
@@ -77,12 +110,12 @@ func (p *Pool) Acquire(ctx context.Context) (*Slot, error) {
 	case <-ctx.Done():
 	}
 	p.mu.Lock()
-	p.waiting = slices.DeleteFunc(p.waiting, func(c chan *Slot) bool { return c == granted })
+	p.waiting = slices.DeleteFunc(p.waiting, func(w waiter) bool { return w.granted == granted })
 	p.mu.Unlock()
 	if len(granted) > 0 {
 		(<-granted).Release()
 	}
-	return nil, ctx.Err()
+	return nil, context.Cause(ctx)
 }
 
 // grant serves those who wait. Slots keep their memory when the configs change.
@@ -93,8 +126,7 @@ func (p *Pool) grant() {
 		s.lease.Resize(int64(s.MemoryBytes))
 		p.held += s.MemoryBytes
 		p.stats.Running++
-		p.waiting[0] <- s
-		p.waiting = p.waiting[1:]
+		p.next(s.began).granted <- s
 	}
 }
 
@@ -124,12 +156,12 @@ func (p *Pool) Count(err error) {
 const (
 	// Shorter pauses are left to add up.
 	pauseMin = 10 * time.Millisecond
-	// pauseMax is how soon a throttled pass notices another rate.
-	pauseMax = time.Second
+	// pauseMax is how soon a throttled pass notices another rate, or that producers need its disk space.
+	pauseMax = 50 * time.Millisecond
 )
 
 // Charge counts disk traffic, and waits until the throttle allows more. It calls progress at least
-// once a second, so that waiting is not taken for a stall.
+// every pauseMax, so that waiting is not taken for a stall.
 func (s *Slot) Charge(ctx context.Context, io IO, progress func()) error {
 	for {
 		progress()

@@ -100,3 +100,19 @@ func TestAThrottledPassReportsProgressAndNoticesANewRate(t *testing.T) {
 		}
 	})
 }
+
+func TestOverduePartitionsGoFirstButStarveNobody(t *testing.T) {
+	now := time.Unix(1000, 0)
+	none, ahead, late, later := time.Time{}, now.Add(time.Second), now.Add(-time.Second), now.Add(-time.Minute)
+	p := &Pool{waiting: []waiter{{deadline: none}, {deadline: ahead}, {deadline: late}, {deadline: later}}}
+	for turn := range overtakenMax + 2 {
+		want, special := map[int]time.Time{0: later, overtakenMax: none, overtakenMax + 1: ahead}[turn]
+		if !special {
+			want = late
+		}
+		if got := p.next(now).deadline; !got.Equal(want) {
+			t.Fatalf("turn %d goes to the deadline %v, want %v", turn, got, want)
+		}
+		p.waiting = append(p.waiting, waiter{deadline: late})
+	}
+}

@@ -4,6 +4,7 @@ package tiered
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"maps"
 	"math"
@@ -289,4 +290,12 @@ func TestTheScrubFindsEveryDamagedByteThatReadersNeed(t *testing.T) {
 		}
 		object[at] ^= 1
 	}
+}
+
+func TestRetentionThatNoLongerHoldsDeletesNothing(t *testing.T) {
+	f := newFixture(t, 8, 60)
+	f.must(f.upload(8))
+	_, err := f.writer().TrimIf(Retention{}, func(context.Context) (bool, error) { return false, nil })
+	f.must(err)
+	f.wantRecords(0, 8)
 }

@@ -277,6 +277,12 @@ func (r Retention) Expires(oldest Extent, bytes int64) bool {
 
 // Trim deletes the objects that have expired or lie below the Head's start, and returns the oldest that is left.
 func (w *Writer) Trim(r Retention) (oldest Extent, err error) {
+	return w.TrimIf(r, func(context.Context) (bool, error) { return true, nil })
+}
+
+// TrimIf is Trim, but asks whether r still holds before records expire: finding them may take long.
+// If not, it changes nothing and returns no object.
+func (w *Writer) TrimIf(r Retention, holds func(context.Context) (bool, error)) (oldest Extent, err error) {
 	if err := w.load(); err != nil {
 		return oldest, err
 	}
@@ -308,6 +314,9 @@ func (w *Writer) Trim(r Retention) (oldest Extent, err error) {
 		return oldest, nil
 	}
 	if next := w.head; next.Start < m.Start {
+		if ok, err := holds(w.ctx); err != nil || !ok {
+			return Extent{}, err
+		}
 		next.Start = m.Start
 		if err := w.commit(next); err != nil {
 			return oldest, err

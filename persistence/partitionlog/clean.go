@@ -120,7 +120,7 @@ func (c *Cleaner) Clean(b record.Batch, hold bool, buf []byte) ([]byte, error) {
 	var removable bool // as a whole, once its time has come
 	if b.Control() {
 		removable = c.txns.endedEmpty(b)
-		if horizon, ok := b.DeleteHorizon(); removable && (!ok || horizon > c.now) && b.Count() > 0 {
+		if horizon, ok := c.horizonOf(b); removable && (!ok || horizon > c.now) && b.Count() > 0 {
 			if ok {
 				return b, nil
 			}
@@ -160,6 +160,15 @@ func (c *Cleaner) horizon() int64 {
 		return 1 << 60
 	}
 	return c.now + c.retain.Milliseconds()
+}
+
+// horizonOf is from when on the tombstones or the marker of b may go. An earlier pass has stored
+// that in b, perhaps by a lower retention than today's, which then counts from b's timestamp.
+func (c *Cleaner) horizonOf(b record.Batch) (horizon int64, ok bool) {
+	if horizon, ok = b.DeleteHorizon(); !ok || b.MaxTimestamp() > horizon {
+		return horizon, ok
+	}
+	return max(horizon, b.MaxTimestamp()+c.horizon()-c.now), true
 }
 
 // lastOfProducer says whether b carries the last sequence of its producer, or
@@ -217,7 +226,7 @@ func (c *Cleaner) filter(b record.Batch, hold bool, buf []byte) (out []byte, err
 }
 
 func (c *Cleaner) filterRecords(b record.Batch, records []byte, hold bool, buf []byte) ([]byte, error) {
-	horizon, hasHorizon := b.DeleteHorizon()
+	horizon, hasHorizon := c.horizonOf(b)
 	kept, tombstones := 0, false
 	c.keep = c.keep[:0]
 	it := record.Iterate(records, b.Count())

@@ -1,6 +1,7 @@
 package partitionlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -199,42 +200,66 @@ func (c Compaction) Prepare(ctx context.Context, l *persistence.Log, r Range, pr
 
 // PrepareWith is Prepare without a copy of all producers: it looks them up as State.Producer does.
 func (c Compaction) PrepareWith(ctx context.Context, l *persistence.Log, r Range, producer func(id int64) (Producer, bool), aborted []Aborted, now int64) (*Pass, error) {
-	run := &passRun{Compaction: c, log: l, cleaner: newCleaner(c.mapBytes(), producer, aborted, c.DeleteRetention, now)}
+	run := &passRun{Compaction: c, log: l, copy: l.Scratch(), cleaner: newCleaner(c.mapBytes(), producer, aborted, c.DeleteRetention, now)}
 	defer run.closeSpill()
 	if c.Cuts != nil {
 		run.cleaner.cuts = *c.Cuts
 	}
-	p := &Pass{Range: r, Slot: c.Slot, log: l}
-	learned, err := run.learn(ctx, p)
+	p, err := run.prepare(ctx, r)
+	if !errors.Is(err, persistence.ErrNoSpace) {
+		return p, err
+	}
+	spilled := run.spill != nil
+	run.closeSpill()
+	noSpace := run.copy.Fits(run.copyBytes)
+	if !spilled || noSpace != nil {
+		return nil, &SpaceError{run.copyBytes, cmp.Or(noSpace, err)}
+	}
+	spillErr := err // the copy fits without the spill file
+	c.Store, run.cleaner.newest = nil, nil
+	if p, err = c.PrepareWith(ctx, l, r, producer, aborted, now); err == nil {
+		p.SpillErr = spillErr
+	}
+	return p, err
+}
+
+// prepare makes one attempt. It gives way to records also while it only reads, or is throttled.
+func (r *passRun) prepare(outer context.Context, of Range) (_ *Pass, err error) {
+	ctx, cancel := context.WithCancelCause(outer)
+	defer func() {
+		if errors.Is(err, context.Canceled) {
+			err = cmp.Or(context.Cause(ctx), err)
+		}
+		cancel(nil)
+	}()
+	ctx = WithProgress(ctx, func() {
+		progressOf(outer)()
+		if err := r.checkSpace(); err != nil {
+			cancel(err)
+		}
+	})
+	p := &Pass{Range: of, Slot: r.Slot, log: r.log}
+	learned, err := r.learn(ctx, p)
 	if err != nil {
 		return nil, err
 	}
 	p.backlog = noBacklog(learned)
-	if p.rewrite, err = l.Rewrite(p.To); err != nil {
+	if err := r.beginRewrite(ctx, p); err != nil {
 		return nil, err
 	}
-	if err := p.clean(ctx, run); err != nil {
+	if err := p.clean(ctx, r); err != nil {
+		r.copyBytes += r.copyBytes / 4 // if space ran out, the next attempt waits for more
 		return nil, errors.Join(err, p.Cancel())
 	}
-	p.Gone, p.Unreadable = run.cleaner.Gone, run.cleaner.unreadable
+	p.Gone, p.Unreadable = r.cleaner.Gone, r.cleaner.unreadable
 	return p, nil
 }
 
 // clean rewrites every batch of the range.
 func (p *Pass) clean(ctx context.Context, run *passRun) error {
 	c := run.cleaner
-	var buf []byte
-	c.Begin(p.From)
-	return run.eachBatch(ctx, p.From, p.To, func(e persistence.Entry, b record.Batch) (bool, error) {
-		p.Before += int64(len(b))
-		// A tombstone may have expired on the replica that it came from. It outlasts what it
-		// deletes by one pass all the same: a copy of this log may span the switch to this pass.
-		c.Expired, c.KeepExpired = 0, e.Last >= p.Dirty || run.keepsDeletes(e)
-		// The last one stays, if empty: it carries the offsets of those that go.
-		out, err := c.Clean(b, e.Last+1 == p.To, buf[:0])
-		if err != nil {
-			return false, err
-		}
+	return run.eachCleaned(ctx, c, p.Range, func(e persistence.Entry, out record.Batch) error {
+		p.Before += int64(e.Bytes)
 		if c.Expired > 0 && c.KeepExpired {
 			p.backlog.Horizon = c.now
 		} else if c.Expired > 0 {
@@ -242,16 +267,13 @@ func (p *Pass) clean(ctx context.Context, run *passRun) error {
 		}
 		if out == nil {
 			p.rewrite.Drop(e)
-			return true, nil
-		}
-		if len(out) > 0 && &out[0] != &b[0] {
-			buf = out
+			return nil
 		}
 		p.After += int64(len(out))
 		run.written += int64(len(out))
-		p.backlog.note(out, c.now)
-		e.MaxTime = record.Batch(out).MaxTimestamp()
-		return true, p.rewrite.Keep(e, out)
+		p.backlog.note(out, c)
+		e.MaxTime = out.MaxTimestamp()
+		return p.rewrite.Keep(e, out)
 	})
 }
 

@@ -41,8 +41,8 @@ func (b Backlog) set(l *persistence.Log) persistence.KV {
 func noBacklog(learned record.Offset) Backlog { return Backlog{math.MaxInt64, learned} }
 
 // note takes a batch that a pass keeps into account.
-func (b *Backlog) note(kept record.Batch, now int64) {
-	if horizon, ok := kept.DeleteHorizon(); ok && horizon >= now && kept.Count() > 0 {
+func (b *Backlog) note(kept record.Batch, c *Cleaner) {
+	if horizon, ok := c.horizonOf(kept); ok && horizon >= c.now && kept.Count() > 0 {
 		b.Horizon = min(b.Horizon, horizon)
 	}
 }
@@ -78,6 +78,21 @@ func (c Compaction) PlanWith(b Backlog, l Reader, x *Index, dirty, stable, end r
 		return false
 	})
 	return r, ok, err
+}
+
+// Deadline is when the first dirty batch of r exceeds MaxLag; zero: never.
+func (c Compaction) Deadline(l Reader, x *Index, r Range) (deadline time.Time, err error) {
+	if c.MaxLag < 0 {
+		return deadline, nil
+	}
+	err = l.Entries(r.Dirty, func(e persistence.Entry) bool {
+		if e.MaxTime < 0 {
+			e.MaxTime = x.StoredAt(e.Base)
+		}
+		deadline = time.UnixMilli(e.MaxTime).Add(c.MaxLag)
+		return false
+	})
+	return deadline, err
 }
 
 // rulesOut reports whether the index and the first dirty batch show that Plan would find nothing.

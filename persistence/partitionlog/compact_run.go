@@ -20,6 +20,10 @@ type passRun struct {
 	cleaner *Cleaner
 	spill   *spillFile // nil: the keys are in memory
 	written int64      // bytes that are not charged yet
+
+	superseded []*spillStream // offsets, in spill
+	copy       *persistence.Scratch
+	copyBytes  int64 // expected
 }
 
 func (c Compaction) mapBytes() int {
@@ -71,7 +75,7 @@ func (r *passRun) learnInMemory(ctx context.Context, from, to record.Offset, ove
 
 // learnOnDisk lists the superseded records of [from, to) in a spill file.
 func (r *passRun) learnOnDisk(ctx context.Context, from, to record.Offset) (err error) {
-	r.spill, err = openSpill(r.Store.Disk, r.mapBytes(), func(io logcleaner.IO) error { return r.charge(ctx, io) })
+	r.spill, err = openSpill(r.Store, r.mapBytes(), func(io logcleaner.IO) error { return r.charge(ctx, io) })
 	if err != nil {
 		return err
 	}
@@ -88,7 +92,7 @@ func (r *passRun) learnOnDisk(ctx context.Context, from, to record.Offset) (err 
 	if err != nil {
 		return err
 	}
-	c.spilled = keys.superseded(c.newest)
+	r.superseded = keys.supersededStreams(c.newest)
 	return r.spill.err
 }
 
@@ -106,6 +110,29 @@ func (r *passRun) charge(ctx context.Context, io logcleaner.IO) error {
 		return ctx.Err()
 	}
 	return r.Slot.Charge(ctx, io, progressOf(ctx))
+}
+
+// eachCleaned gives visit what c leaves of each batch: nil, or a batch that is valid until it returns.
+func (r *passRun) eachCleaned(ctx context.Context, c *Cleaner, of Range, visit func(persistence.Entry, record.Batch) error) error {
+	var buf []byte
+	c.Begin(of.From)
+	if r.spill != nil {
+		c.spilled = mergeOffsets(r.superseded)
+	}
+	return r.eachBatch(ctx, of.From, of.To, func(e persistence.Entry, b record.Batch) (bool, error) {
+		// A tombstone may have expired on the replica that it came from. It outlasts what it
+		// deletes by one pass all the same: a copy of this log may span the switch to this pass.
+		c.Expired, c.KeepExpired = 0, e.Last >= of.Dirty || r.keepsDeletes(e)
+		// The last one stays, if empty: it carries the offsets of those that go.
+		out, err := c.Clean(b, e.Last+1 == of.To, buf[:0])
+		if err != nil {
+			return false, err
+		}
+		if len(out) > 0 && &out[0] != &b[0] {
+			buf = out
+		}
+		return true, visit(e, out)
+	})
 }
 
 // visitBatch is given a batch that is valid until it returns.

@@ -34,8 +34,10 @@ type storedLog struct {
 	state *partitionlog.State
 }
 
-func newStoredLog(t testing.TB) *storedLog {
-	store, err := persistence.Open(t.TempDir(), persistence.Options{Log: slog.New(slog.DiscardHandler), MinFree: 1 << 20, SkipChild: true})
+func newStoredLog(t testing.TB) *storedLog { return newStoredLogWith(t, 1<<20) }
+
+func newStoredLogWith(t testing.TB, minFree int64) *storedLog {
+	store, err := persistence.Open(t.TempDir(), persistence.Options{Log: slog.New(slog.DiscardHandler), MinFree: minFree, SkipChild: true})
 	check(t, err)
 	t.Cleanup(func() { check(t, store.Close()) })
 	log, err := store.OpenLog("table", persistence.LogOptions{})
@@ -213,4 +215,31 @@ func (l *storedLog) addTwice(keys int) {
 		l.add(batches...)
 	}
 	l.add(batchOf(nobody, pairOf("last=1", 1)))
+}
+
+func TestARaisedDeleteRetentionKeepsTombstonesThatWereSeenBefore(t *testing.T) {
+	l := newStoredLog(t)
+	l.add(batchOf(nobody, pairOf("deleted", 1)), batchOf(nobody, pairOf("k=last", 1)))
+	l.compact(partitionlog.Compaction{}, 10)
+	for _, now := range []int64{1000, 1001} {
+		left := l.compact(partitionlog.Compaction{DeleteRetention: time.Second}, now)
+		if kept := bytes.Contains(left, []byte("deleted")); kept != (now == 1000) {
+			t.Errorf("at %d ms: kept = %t", now, kept)
+		}
+	}
+}
+
+func TestAPassThatSpillsAndMeasuresLeavesTheSame(t *testing.T) {
+	tight, roomy := newStoredLogWith(t, 16<<20), newStoredLog(t)
+	batches := transactions(rand.New(rand.NewPCG(1, 1)), 0)
+	for range 20 { // more than may be borrowed
+		batches = append(batches, batchOf(nobody, pairOf(fmt.Sprintf("large=%060000d", 0), 1)))
+	}
+	tight.add(batches...)
+	roomy.add(batches...)
+	tight.store.SimulateFullDisk(true)
+	got := tight.compact(partitionlog.Compaction{MapBytes: 1, Store: tight.store}, 10)
+	if want := roomy.compact(partitionlog.Compaction{}, 10); !bytes.Equal(got, want) {
+		t.Errorf("%d bytes are left that differ from the %d wanted", len(got), len(want))
+	}
 }

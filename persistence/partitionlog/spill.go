@@ -47,14 +47,17 @@ func eachKey(bucket *spillStream, fn func(keyHash, record.Offset) bool) bool {
 
 // superseded ends the partitioning, and returns the offsets of the records whose key comes again.
 // m is its working memory.
-func (b buckets) superseded(m *offsetMap) *offsetMerge {
+func (b buckets) superseded(m *offsetMap) *offsetMerge { return mergeOffsets(b.supersededStreams(m)) }
+
+// supersededStreams is superseded before the merge.
+func (b buckets) supersededStreams(m *offsetMap) []*spillStream {
 	for _, s := range b.streams {
 		s.close()
 	}
 	for i, s := range b.streams {
 		b.streams[i] = b.supersededIn(s, m)
 	}
-	return mergeOffsets(b.streams)
+	return b.streams
 }
 
 func (b buckets) supersededIn(bucket *spillStream, m *offsetMap) *spillStream {

@@ -18,11 +18,10 @@ import (
 // first error writes do nothing and streams end early, so check err before using any result.
 type spillFile struct {
 	file       *os.File
-	disk       func() (persistence.DiskStatus, error)
+	space      *persistence.Scratch
 	charge     func(logcleaner.IO) error
 	blockBytes int
 	size       int64 // of the blocks handed out
-	room       int   // bytes that may be written before free space is checked again
 	err        error
 }
 
@@ -30,15 +29,14 @@ const (
 	wordBytes                    = 8
 	blockHeader                  = 2 * wordBytes
 	blockBytesMin, blockBytesMax = 1 << 10, 32 << 10
-	spillCheckBytes              = 4 << 20
 )
 
 // errSpill marks the failures after which a pass can go on without a spill file.
 var errSpill = errors.New("temporary file for key hashes")
 
 // openSpill creates a file of which fanOut open streams take at most memoryBytes.
-func openSpill(disk func() (persistence.DiskStatus, error), memoryBytes int, charge func(logcleaner.IO) error) (*spillFile, error) {
-	status, err := disk()
+func openSpill(store *persistence.Store, memoryBytes int, charge func(logcleaner.IO) error) (*spillFile, error) {
+	status, err := store.Disk()
 	if err != nil {
 		return nil, err
 	}
@@ -50,34 +48,24 @@ func openSpill(disk func() (persistence.DiskStatus, error), memoryBytes int, cha
 		return nil, fmt.Errorf("%w: %w", errSpill, errors.Join(err, file.Close()))
 	}
 	blockBytes := min(max(memoryBytes/fanOut, blockBytesMin), blockBytesMax) / wordBytes * wordBytes
-	return &spillFile{file: file, disk: disk, charge: charge, blockBytes: blockBytes}, nil
+	return &spillFile{file: file, space: store.Scratch(), charge: charge, blockBytes: blockBytes}, nil
 }
 
-func (f *spillFile) close() { _ = f.file.Close() } // its content is not needed any more
+func (f *spillFile) close() {
+	_ = f.file.Close() // its content is not needed any more
+	f.space.Release()
+}
 
 func (f *spillFile) allocate() (position int64) {
 	f.size += int64(f.blockBytes)
 	return f.size - int64(f.blockBytes)
 }
 
-// checkRoom keeps the file from filling the disk, which would stop producers.
-func (f *spillFile) checkRoom(bytes int) error {
-	if f.room -= bytes; f.room >= 0 {
-		return nil
-	}
-	f.room = spillCheckBytes
-	status, err := f.disk()
-	if err == nil && (status.Full || status.Free < status.ResumeAt+spillCheckBytes) {
-		return persistence.ErrNoSpace
-	}
-	return err
-}
-
 func blockSum(block []byte) uint64 { return uint64(crc32.ChecksumIEEE(block[wordBytes:])) }
 
 func (f *spillFile) write(block []byte, position int64) error {
 	binary.LittleEndian.PutUint64(block, blockSum(block))
-	err := f.checkRoom(len(block))
+	err := f.space.Take(int64(len(block)))
 	if err == nil {
 		_, err = f.file.WriteAt(block, position)
 	}

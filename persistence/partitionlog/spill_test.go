@@ -3,6 +3,7 @@ package partitionlog
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"testing"
 
@@ -11,10 +12,16 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-func testSpill(t *testing.T, free int64) *spillFile {
+func testSpill(t *testing.T, full bool) *spillFile {
 	t.Helper()
-	status := persistence.DiskStatus{Dir: t.TempDir(), Free: free}
-	f, err := openSpill(func() (persistence.DiskStatus, error) { return status, nil }, 0, func(logcleaner.IO) error { return nil })
+	store, err := persistence.Open(t.TempDir(), persistence.Options{Log: slog.New(slog.DiscardHandler), MinFree: 1 << 20, SkipChild: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = store.Close() })
+	store.SimulateFullDisk(full)
+	t.Cleanup(func() { store.SimulateFullDisk(false) })
+	f, err := openSpill(store, 0, func(logcleaner.IO) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +30,7 @@ func testSpill(t *testing.T, free int64) *spillFile {
 }
 
 func TestBucketsThatDoNotFitArePartitionedAgain(t *testing.T) {
-	f, m, random := testSpill(t, 1<<40), newOffsetMap(0), rand.New(rand.NewPCG(1, 1))
+	f, m, random := testSpill(t, false), newOffsetMap(0), rand.New(rand.NewPCG(1, 1))
 	b, keys, newest := newBuckets(f, 2, 0), make([]int, 50_000), map[int]int{}
 	for i := range keys {
 		keys[i] = random.IntN(2) * random.IntN(20_000) // half have one key
@@ -42,8 +49,8 @@ func TestBucketsThatDoNotFitArePartitionedAgain(t *testing.T) {
 }
 
 func TestASpillFileReportsDamageAndLackOfSpace(t *testing.T) {
-	for _, free := range []int64{1 << 40, 1 << 10} {
-		f := testSpill(t, free)
+	for _, full := range []bool{false, true} {
+		f := testSpill(t, full)
 		s := f.newStream()
 		s.add(7)
 		s.close()
@@ -51,8 +58,8 @@ func TestASpillFileReportsDamageAndLackOfSpace(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.reader().next()
-		if !errors.Is(f.err, errSpill) || errors.Is(f.err, persistence.ErrNoSpace) != (free < spillCheckBytes) {
-			t.Errorf("a changed byte, with %d bytes free: got %v", free, f.err)
+		if !errors.Is(f.err, errSpill) || errors.Is(f.err, persistence.ErrNoSpace) != full {
+			t.Errorf("a changed byte, disk full %t: got %v", full, f.err)
 		}
 	}
 }

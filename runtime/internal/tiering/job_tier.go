@@ -107,8 +107,8 @@ func (j *job) upload(w *tiered.Writer, to record.Offset) error {
 }
 
 func (j *job) maintain(w *tiered.Writer) (err error) {
-	start := w.Head().Start
-	if j.oldest, err = w.Trim(j.log.Retention(time.Now())); err != nil {
+	start, unchanged := w.Head().Start, j.log.WatchConfig()
+	if j.oldest, err = w.TrimIf(j.log.Retention(time.Now()), unchanged); err != nil {
 		return err
 	}
 	j.start = max(start, j.oldest.First) // not the Head's start now: records may have been deleted meanwhile
