@@ -1,10 +1,15 @@
 package site
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
+	"os/exec"
 	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -137,5 +142,64 @@ func TestAnItemMayBeOlderOnlyIfItChangedAfterThePoint(t *testing.T) {
 	}
 	if after.checkItems(known, known, last) == nil || before.checkItems(with("user other"), known, last) == nil {
 		t.Error("an outdated or a foreign item passes")
+	}
+}
+
+func TestTheWatchdogFailsARunThatHangsAndThenAbortsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got []string
+		began := time.Now()
+		record := func(what string) { got = append(got, fmt.Sprint(what, time.Since(began))) }
+		w := watchdog{passed: make(chan string), fail: record, abort: func() { record("abort") }}
+		time.AfterFunc(patience, func() { w.passed <- "back up" })
+		w.run(t.Context())
+		if want := []string{fmt.Sprint("back up", patience+stepMax), fmt.Sprint("abort", 2*patience+stepMax)}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+	if got := stepsUnderWay(); !strings.Contains(got, "\n  in site."+t.Name()+" (checks_test.go:") {
+		t.Errorf("the steps under way lack this test:\n%s", got)
+	}
+}
+
+// deafProducer ignores the context of a call.
+type deafProducer struct{ closed <-chan struct{} }
+
+func (p deafProducer) ProduceSync(context.Context, ...*kgo.Record) kgo.ProduceResults {
+	<-p.closed
+	return nil
+}
+
+func TestAWriteWithoutAnAnswerEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if err := produce(t.Context(), deafProducer{t.Context().Done()}); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want a timeout", err)
+		}
+	})
+}
+
+func TestOnlyItsExitCodeAndReasonMakeARefusal(t *testing.T) {
+	exit := func(code int, text string) error {
+		return fmt.Errorf("%w: %s", exec.Command("sh", "-c", fmt.Sprint("exit ", code)).Run(), text)
+	}
+	for err, want := range map[error]bool{exit(78, "in use"): true, exit(78, "no tier"): false, exit(1, "in use"): false, context.DeadlineExceeded: false, nil: false} {
+		if got := expectExit(err, exitRefused, "in use") == nil; got != want {
+			t.Errorf("%v passes: %v, want %v", err, got, want)
+		}
+	}
+}
+
+func TestTheKnownFaultOfARestoreExcusesNoOther(t *testing.T) {
+	const failure = "restore from the tier: sluice restore --from-tier -o json at n2: exit status 78: watching the store for a sign of life of the original\n" +
+		"error: restore from the tier: refused: only the store has the records of sluice.state.lake-sales.in-0 up to offset 9, and only this cluster " +
+		"those of sluice.state.lake-sales.in-0 up to offset 99 (topics like that: 1; --dry-run names them). Delete such a topic here to get the store's"
+	known := knownFaults[0].failure
+	if !known.MatchString(failure) {
+		t.Error("the fault itself is not excused")
+	}
+	for from, to := range map[string]string{"status 78": "status 1", "sluice.state.lake-sales.in": "sales", "json": "json --rehearse", "restore from the tier": "another check"} {
+		if known.MatchString(strings.ReplaceAll(failure, from, to)) {
+			t.Errorf("it is excused with %q too", to)
+		}
 	}
 }

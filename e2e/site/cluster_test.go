@@ -3,6 +3,7 @@ package site
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -168,16 +169,6 @@ func (n *node) stop() {
 	n.Stop()
 }
 
-// upgrade restarts a node of the last release on binary.
-func (c *cluster) upgrade(binary string, n *node) {
-	n.serving.Store(false)
-	old := n.Took()
-	if old.Terminate(); old.Err != nil {
-		c.journal.must("stop the last release", fmt.Errorf("%w\n%s", old.Err, old.Messages()))
-	}
-	c.start(binary, n)
-}
-
 func (n *node) kill() {
 	n.serving.Store(false)
 	n.Kill()
@@ -218,19 +209,52 @@ func (c *cluster) connect(ctx context.Context, options ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// run runs a sluice command as the admin, against any node, and returns its stdout.
+// syncProducer is a client or a transactional session.
+type syncProducer interface {
+	ProduceSync(context.Context, ...*kgo.Record) kgo.ProduceResults
+}
+
+// produce is ProduceSync within ctx and patience. An idempotent client by itself waits for ever
+// for records that it has sent, so after an error they may still be the client's.
+func produce(ctx context.Context, p syncProducer, records ...*kgo.Record) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	answer := make(chan error, 1)
+	go func() { answer <- p.ProduceSync(ctx, records...).FirstErr() }()
+	select {
+	case err := <-answer:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("no acknowledgement: %w", ctx.Err())
+	}
+}
+
+// run runs a sluice command as the admin, against any node, and returns its stdout. patience bounds it.
 func (c *cluster) run(ctx context.Context, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 	n := c.anyNode()
 	cmd := exec.CommandContext(ctx, harness.Binary(), args...)
 	cmd.Env = append(os.Environ(), "SLUICE_SERVER="+n.HTTP, "SLUICE_BOOTSTRAP_SERVER="+strings.Join(c.addresses(kafkaPort), ","),
 		"SLUICE_COMMAND_CONFIG="+c.secure("client.properties"))
 	var stderr strings.Builder
-	cmd.Stderr = &stderr
+	cmd.Stderr, cmd.WaitDelay = &stderr, patience
 	out, err := cmd.Output()
 	if err != nil {
-		err = fmt.Errorf("sluice %s at %s: %w: %s%s", strings.Join(args, " "), n.Name(), err, out, &stderr)
+		err = fmt.Errorf("sluice %s at %s: %w: %s%s", strings.Join(args, " "), n.Name(), errors.Join(err, ctx.Err()), out, &stderr)
 	}
 	return string(out), err
+}
+
+// Exit codes of sluice.
+const exitFailed, exitRefused = 1, 78
+
+// expectExit checks an error of run. A timeout, a crash or another reason does not pass for a refusal.
+func expectExit(err error, code int, reason string) error {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == code && strings.Contains(err.Error(), reason) {
+		return nil
+	}
+	return fmt.Errorf("want exit code %d and %q, got the error: %v", code, reason, err)
 }
 
 // insist repeats a command that fails, as an operator would during a fault.
@@ -249,9 +273,7 @@ func (c *cluster) insist(args ...string) (out string, err error) {
 
 // must runs a command that has to succeed at once, from the test's goroutine.
 func (c *cluster) must(args ...string) string {
-	ctx, cancel := context.WithTimeout(c.journal.ctx, patience)
-	defer cancel()
-	out, err := c.run(ctx, args...)
+	out, err := c.run(c.journal.ctx, args...)
 	c.journal.must("a command from the manual", err)
 	return out
 }

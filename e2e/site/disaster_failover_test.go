@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/linkapi"
@@ -85,16 +85,23 @@ func (d *disasters) returnAsStandby() (notes []string) {
 		}
 		return nil
 	}))
-	ctx, cancel := context.WithTimeout(d.ctx, time.Second)
-	defer cancel()
-	if primary.connect(ctx).ProduceSync(ctx, &kgo.Record{Topic: "sales", Value: []byte("stray")}).FirstErr() == nil {
-		d.must("an old primary takes no writes", errors.New("it has acknowledged one"))
-	}
+	d.must("an old primary takes no writes", refusesWrites(primary))
 	d.note("  reverse the link")
 	var result linkapi.LinkResult
 	primary.mustDecode(&result, "link", "reverse", "main", "--exclude", "scratch", "--skip-gaps",
 		"--from", strings.Join(standby.addresses(kafkaPort), ","), "--from-config", standby.secure("client.properties"))
 	return result.Notes
+}
+
+// refusesWrites wants the error of a fenced cluster.
+func refusesWrites(c *cluster) error {
+	ctx, cancel := c.journal.deadline()
+	defer cancel()
+	err := produce(ctx, c.connect(ctx), &kgo.Record{Topic: "sales", Value: []byte("stray")})
+	if !errors.Is(err, kerr.PolicyViolation) {
+		return fmt.Errorf("want %s, got the error: %v", kerr.PolicyViolation.Message, err)
+	}
+	return nil
 }
 
 // promote undeploys the standby's topologies once it is asked to.

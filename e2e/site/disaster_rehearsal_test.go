@@ -2,7 +2,6 @@ package site
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -36,12 +35,11 @@ func (d *disasters) rehearse(end ending) {
 	d.must("a rehearsal has the inventory", r.checkItems(got.items, d.known.items, d.known.items))
 	d.must("a rehearsal has the records", r.checkLogs(got.logs, d.known.logs, nil))
 
-	if out, err := c.run(d.ctx, "restore", "--take-over-tier", "--yes"); err == nil {
-		d.must("taking over is refused while the original lives", errors.New(out))
-	}
-	ctx, cancel := context.WithTimeout(d.ctx, patience)
+	_, err := c.run(d.ctx, "restore", "--take-over-tier", "--yes")
+	d.must("taking over is refused while the original lives", expectExit(err, exitRefused, "refused: the original is running"))
+	ctx, cancel := d.deadline()
 	defer cancel()
-	d.must("a rehearsal takes writes", c.Client().ProduceSync(ctx, &kgo.Record{Topic: "sales", Value: []byte("rehearsed")}).FirstErr())
+	d.must("a rehearsal takes writes", produce(ctx, c.Client(), &kgo.Record{Topic: "sales", Value: []byte("rehearsed")}))
 	c.must("topic", "delete", "archive", "--yes")
 	sleep(d.ctx, shortened(period.TierUpload)+writePause)
 	tier, tierErr := n.api.Tier(ctx)
@@ -81,7 +79,9 @@ func (d *disasters) startRehearsal() *cluster {
 // outside describes what an idle site leaves alone: the lakes, the hosts, and in the tier the
 // clusters and the objects of the archive.
 func (d *disasters) outside() (list []string) {
-	archive, err := describe(d.ctx, d.cluster, "archive")
+	ctx, cancel := d.deadline()
+	defer cancel()
+	archive, err := describe(ctx, d.cluster, "archive")
 	d.must("describe the archive", err)
 	for _, pattern := range []string{"tier/*", fmt.Sprintf("tier/*/*%x*/*/*.records", archive[0].topicID[:]), "lake/*/*.data"} {
 		files, _ := filepath.Glob(d.path(pattern)) // the pattern is valid
@@ -91,7 +91,7 @@ func (d *disasters) outside() (list []string) {
 		list = append(list, files...)
 	}
 	for _, h := range d.hosts() {
-		fleet, err := d.cluster.anyNode().api.Fleet(d.ctx, admin.FleetQuery{Name: h.name})
+		fleet, err := d.cluster.anyNode().api.Fleet(ctx, admin.FleetQuery{Name: h.name})
 		d.must("describe a host", err)
 		for _, found := range fleet.Hosts {
 			list = append(list, fmt.Sprint(found.Name, " ", found.State, " ", found.Topologies))

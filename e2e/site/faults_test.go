@@ -50,7 +50,9 @@ func (f *faults) longAbsence() {
 
 // loseNode freezes a node until the controller, which is another one, counts it as lost.
 func (f *faults) loseNode() {
-	status, err := f.veteran.api.Cluster(f.ctx)
+	ctx, cancel := f.deadline()
+	defer cancel()
+	status, err := f.veteran.api.Cluster(ctx)
 	f.must("ask for the controller", err)
 	others := slices.DeleteFunc(f.cluster.all(), func(n *node) bool { return n.Number == int(status.Controller) })
 	lost := func() int64 { return int64(firings(f.site)[period.LostNodes.Name]) }
@@ -162,7 +164,9 @@ func (f *faults) killMajority() {
 // partitions and clients from taking every turn.
 func (f *faults) killActors() {
 	n, rnd := pick(f.rnd, f.cluster.all()...), f.fork() // the tree differs from run to run
-	tree, err := n.api.ActorTree(f.ctx)
+	ctx, cancel := f.deadline()
+	defer cancel()
+	tree, err := n.api.ActorTree(ctx)
 	f.must("list the actors", err)
 	var kinds deck[string]
 	paths := map[string][]string{}
@@ -179,7 +183,7 @@ func (f *faults) killActors() {
 	collect(tree)
 	for range 3 {
 		path := pick(rnd, paths[kinds.draw(rnd)]...)
-		err := n.api.KillActor(f.ctx, path) // it may have ended meanwhile
+		err := n.api.KillActor(ctx, path) // it may have ended meanwhile
 		f.note("kill the actor %s on %s; error: %v", path, n.Name(), err)
 	}
 }
@@ -189,7 +193,9 @@ const replicaDown = 4 * time.Second
 
 // killReplicas keeps a replica of each probed partition down for a while, spread over the nodes.
 func (f *faults) killReplicas() {
-	list, err := describe(f.ctx, f.cluster, "probe")
+	ctx, cancel := f.deadline()
+	defer cancel()
+	list, err := describe(ctx, f.cluster, "probe")
 	f.must("list the replicas", err)
 	killed := map[int32]int{}
 	for _, p := range list {

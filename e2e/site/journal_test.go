@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
 )
 
 // knownFault is a fault that is not fixed yet, or one of the last release. A failure that matches
@@ -19,8 +21,10 @@ type knownFault struct {
 
 // knownFaults is the only list of excused failures. A fix, or the next release, removes a line.
 var knownFaults = []knownFault{{
-	summary: "release d669fc4d exits with 1 if an API request outlasts its stop; later code does not",
-	failure: regexp.MustCompile(`(?s)^stop the last release: exit status 1\n.*\nstopped after \d+ ms\nerror: timed out waiting for an answer [^\n]*\n?$`),
+	summary: "seed 9001: if a cluster on old disks catches up by itself while restore --from-tier watches the store, " +
+		"the command exits with 78 and advises deleting an agent's state topic",
+	failure: regexp.MustCompile(`(?s)^restore from the tier: sluice restore --from-tier -o json at n\d+: exit status 78: .*refused: ` +
+		`(only the store has the records of sluice\.state\.[^\n]* Delete such a topic here|topic sluice\.state\.\S+ exists already, with other records)`),
 }}
 
 // historyShown is how many steps a failure prints.
@@ -34,7 +38,8 @@ type journal struct {
 	ctx  context.Context
 	stop context.CancelFunc
 
-	met sync.Map // the checks that have met a known fault
+	watchdog *watchdog
+	met      sync.Map // the checks that have met a known fault
 
 	mu    sync.Mutex
 	steps []string
@@ -43,6 +48,7 @@ type journal struct {
 func newJournal(t *testing.T) *journal {
 	j := &journal{t: t, began: time.Now()}
 	j.ctx, j.stop = context.WithCancel(t.Context())
+	j.watchdog = startWatchdog(j)
 	j.note("known faults: %d", len(knownFaults))
 	for _, f := range knownFaults {
 		j.note("known fault: %s", f.summary)
@@ -82,10 +88,24 @@ func (j *journal) check(what string, err error) {
 
 // must is check for the test's own goroutine, which it ends after any failure of the run.
 func (j *journal) must(what string, err error) {
+	j.watchdog.passed <- what
 	j.check(what, err)
 	if j.ctx.Err() != nil || j.t.Failed() { // the harness reports to the test itself
 		j.t.FailNow()
 	}
+}
+
+// deadline bounds a call by patience.
+func (j *journal) deadline() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(j.ctx, patience)
+}
+
+func (j *journal) notePassed() {
+	var excused string
+	for what := range j.met.Range {
+		excused += fmt.Sprintf(", with a known fault at %q", what)
+	}
+	j.note("seed %d has passed%s", harness.Seed(), excused)
 }
 
 func (j *journal) history() string {

@@ -44,7 +44,7 @@ func startBranch(s *site) workload {
 	b := &branch{singleNode: startSingleNode(s, "the branch", branchMachines, "--tier", "file://"+s.path("branch-tier"),
 		"--memory-budget", "16MiB", "--offsets-topic-num-partitions", "1", "--transaction-state-log-num-partitions", "1")}
 	s.must("create receipts", createTopic(s.ctx, b.cluster, "receipts", 1, forever+" "+tiered))
-	s.must("produce a receipt", b.cluster.Client().ProduceSync(s.ctx, &kgo.Record{Topic: "receipts", Value: []byte("paid")}).FirstErr())
+	s.must("produce a receipt", produce(s.ctx, b.cluster.Client(), &kgo.Record{Topic: "receipts", Value: []byte("paid")}))
 	return workload{
 		name: "branch",
 		routines: []routine{

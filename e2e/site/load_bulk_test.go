@@ -25,7 +25,7 @@ func startBulk(s *site) workload {
 	s.writers.every(bulkPause, func(int) {
 		value := make([]byte, bulkBytes)
 		_, _ = rand.Read(value) // never fails
-		s.check("produce a large record", producer.ProduceSync(s.ctx, &kgo.Record{Topic: "bulk", Value: value}).FirstErr())
+		s.check("produce a large record", produce(s.ctx, producer, &kgo.Record{Topic: "bulk", Value: value}))
 		written = append(written, crc32.ChecksumIEEE(value))
 	})
 	s.writers.every(bulkReadPause, func(int) {

@@ -91,6 +91,8 @@ func (c *copier) transact(ctx context.Context, session *kgo.GroupTransactSession
 	if fetches.NumRecords() == 0 {
 		return fetches.Err()
 	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 	if err := session.Begin(); err != nil {
 		return err
 	}
@@ -98,7 +100,7 @@ func (c *copier) transact(ctx context.Context, session *kgo.GroupTransactSession
 	for r := range fetches.RecordsAll() {
 		copies = append(copies, &kgo.Record{Topic: c.name, Partition: r.Partition, Value: r.Value})
 	}
-	if err := session.ProduceSync(ctx, copies...).FirstErr(); err != nil {
+	if err := produce(ctx, session, copies...); err != nil {
 		return err
 	}
 	committed, err := session.End(ctx, c.rnd.IntN(6) > 0)

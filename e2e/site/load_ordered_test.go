@@ -56,7 +56,10 @@ func (o *ordered) produce(round int) {
 	for key := range orderedKeys {
 		records = append(records, kgo.KeyStringRecord(fmt.Sprint(key), fmt.Sprint(round)))
 	}
-	o.site.check("produce to the ordered topic", o.producer.ProduceSync(o.site.ctx, records...).FirstErr())
+	if err := produce(o.site.ctx, o.producer, records...); err != nil {
+		o.site.check("produce to the ordered topic", err)
+		return
+	}
 	o.rounds.Add(1)
 	for _, r := range records {
 		o.lastWritten.Store(max(o.lastWritten.Load(), r.Partition))

@@ -52,7 +52,7 @@ func probeRecords(s *site) func(context.Context) error {
 		for p := range int32(probePartitions) {
 			records = append(records, &kgo.Record{Topic: "probe", Partition: p, Value: value})
 		}
-		if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		if err := produce(ctx, client, records...); err != nil {
 			return err
 		}
 		ctx, cancel := context.WithTimeout(ctx, requestMax)
@@ -159,7 +159,7 @@ func (t *transactor) write(ctx context.Context, open time.Duration, end kgo.Tran
 	if err := t.client.BeginTransaction(); err != nil {
 		return err
 	}
-	if err := t.client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+	if err := produce(ctx, t.client, records...); err != nil {
 		return err
 	}
 	sleep(ctx, open)

@@ -52,7 +52,7 @@ func startRelay(s *site) workload {
 	s.must("deploy the relay", deploy(s, "relay", fmt.Sprintf(relayTopology, s.path("relay"))))
 	producer := s.cluster.connect(s.readers.ctx, kgo.DefaultProduceTopic("events"))
 	s.writers.every(2*writePause, func(round int) {
-		s.check("produce an event", producer.ProduceSync(s.ctx, kgo.StringRecord(fmt.Sprint(round))).FirstErr())
+		s.check("produce an event", produce(s.ctx, producer, kgo.StringRecord(fmt.Sprint(round))))
 		r.written.Add(1)
 	})
 	count := func() int64 { return int64(len(r.delivered())) }

@@ -247,7 +247,7 @@ func (h *shift) invoice(session *kgo.GroupTransactSession, sales []*kgo.Record) 
 		}
 		invoices = append(invoices, &kgo.Record{Topic: "invoices", Partition: sale.Partition, Key: sale.Value, Value: fmt.Append(nil, "attempt ", attempt)})
 	}
-	if err := session.ProduceSync(h.clients.ctx, invoices...).FirstErr(); err != nil {
+	if err := produce(h.clients.ctx, session, invoices...); err != nil {
 		return err
 	}
 	sleep(h.clients.ctx, shopPause/2)

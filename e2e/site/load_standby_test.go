@@ -59,8 +59,8 @@ func (b *standby) pause(rnd *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(b.site.ctx, greenFor)
 	defer cancel()
 	err := eventually(ctx, func(ctx context.Context) error {
-		if b.node.healthy(ctx) == nil {
-			return errors.New("the standby is healthy, and its link is paused")
+		if err := b.node.healthy(ctx); !strings.Contains(fmt.Sprint(err), "the link is paused") {
+			return fmt.Errorf("the standby's health does not name its paused link: %v", err)
 		}
 		return nil
 	})

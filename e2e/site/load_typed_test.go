@@ -36,7 +36,7 @@ func startTyped(s *site) workload {
 	t.lake = deployLake(s, "typed", "serializer: parquet, serializer.input: registry", "")
 	producer := s.cluster.connect(s.readers.ctx)
 	s.writers.every(4*writePause, func(round int) {
-		s.check("produce a typed record", producer.ProduceSync(s.ctx, &kgo.Record{Topic: "typed", Value: t.encode(int64(round))}).FirstErr())
+		s.check("produce a typed record", produce(s.ctx, producer, &kgo.Record{Topic: "typed", Value: t.encode(int64(round))}))
 		t.written.Add(1)
 	})
 	return workload{

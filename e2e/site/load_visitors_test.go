@@ -78,7 +78,7 @@ func (v *visitors) useKafka(name string) error {
 		return err
 	}
 	record, sent := &kgo.Record{Topic: "visits", Value: []byte(name)}, time.Now()
-	if err := client.ProduceSync(ctx, record).FirstErr(); err != nil {
+	if err := produce(ctx, client, record); err != nil {
 		return err
 	}
 	v.young = append(v.young, visit{sent, record.Offset})

@@ -49,16 +49,20 @@ type operator struct {
 	services *services
 	keys     *keys
 	// veteran keeps its process for the whole run, so that its leaks show.
-	veteran *node
+	veteran    *node
+	operations deck[func()]
+	since      time.Time // when work began
 }
 
 func newOperator(s *site, v *services, k *keys) *operator {
-	return &operator{site: s, services: v, keys: k, veteran: pick(s.rnd, s.cluster.all()...)}
+	o := &operator{site: s, services: v, keys: k, veteran: pick(s.rnd, s.cluster.all()...)}
+	o.operations.cards = []func(){o.restart, o.replaceDisk, o.drain, o.resize, o.move, o.cancelMove}
+	return o
 }
 
-// work takes turns with the faults until span is over.
-func (o *operator) work(span time.Duration, workloads []workload) {
-	end := time.Now().Add(span)
+// work makes the workloads' changes while steps runs.
+func (o *operator) work(workloads []workload, steps func(*faults)) {
+	o.since = time.Now()
 	o.must("a new site works", o.services.await(patience, false))
 	changing := o.startChanges(workloads)
 	defer func() {
@@ -67,16 +71,19 @@ func (o *operator) work(span time.Duration, workloads []workload) {
 		}
 		changing.stop()
 	}()
-	f := newFaults(o.site, o.services, o.veteran)
-	operations := deck[func()]{cards: []func(){o.restart, o.replaceDisk, o.drain, o.resize, o.move, o.cancelMove}}
-	operate := func() { operations.draw(o.rnd)() }
-	steps := deck[func()]{cards: []func(){operate, operate, operate, f.ofProcesses, f.ofProcesses, f.ofNetwork, f.ofNetwork, f.longAbsence}}
-	for taken := 0; time.Now().Before(end) || taken < len(steps.cards); taken++ {
+	steps(newFaults(o.site, o.services, o.veteran))
+}
+
+// takeSteps draws steps until it has taken each, and has worked for span.
+func (o *operator) takeSteps(span time.Duration, cards ...func()) {
+	steps := deck[func()]{cards: cards}
+	for taken := 0; time.Since(o.since) < span || taken < len(cards); taken++ {
 		steps.draw(o.rnd)()
 		o.settle()
 	}
-	o.provokePeriods(f)
 }
+
+func (o *operator) operate() { o.operations.draw(o.rnd)() }
 
 func (o *operator) startChanges(workloads []workload) *loops {
 	l := newLoops(o.ctx)
@@ -95,7 +102,9 @@ func (o *operator) startChanges(workloads []workload) *loops {
 			repeat(r.pause, r.change)
 		}
 	}
-	repeat(changePause, changes...)
+	if len(changes) > 0 {
+		repeat(changePause, changes...)
+	}
 	return l
 }
 
@@ -109,11 +118,11 @@ func (o *operator) victim() *node { return pick(o.rnd, o.cluster.all(o.veteran).
 // upgrade is the rolling restart of docs/operate/upgrade.md.
 func (o *operator) upgrade(workloads []workload) {
 	o.settle()
-	o.addNewFlags()
 	for _, i := range o.rnd.Perm(len(o.cluster.all())) {
 		n := o.cluster.all()[i]
 		o.note("upgrade %s", n.Name())
-		o.cluster.upgrade(o.current, n)
+		n.stop()
+		o.cluster.start(o.current, n)
 		awaitHealthy(o.cluster)
 	}
 	for _, w := range workloads {

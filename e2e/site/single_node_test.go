@@ -22,7 +22,8 @@ func startSingleNode(s *site, name string, firstMachine int, args ...string) *si
 
 func (n *singleNode) upgrade() {
 	n.site.note("upgrade %s", n.name)
-	n.cluster.upgrade(n.site.current, n.node)
+	n.node.stop()
+	n.cluster.start(n.site.current, n.node)
 }
 
 func (n *singleNode) kill() change {

@@ -92,21 +92,17 @@ func TestSite(t *testing.T) {
 	s := newSite(t)
 	defer s.end(fmt.Sprint("-t ", span))
 
-	s.cluster.start(s.initial, s.cluster.all()...)
-	awaitHealthy(s.cluster)
-	createTopics(s)
+	s.start()
 	keys := manageKeys(s)
 	release := s.writers.hold()
-	pipelines := startPipelines(s)
+	pipelines := startPipelines(s, allWorkloads)
 	idleAtFirst := idleCPU(s.cluster)
 	release()
-	workloads := slices.Concat(startClients(s), pipelines, []workload{keys.workload()})
+	workloads := slices.Concat(startClients(s, allWorkloads), pipelines, []workload{keys.workload()})
 	services := watchServices(s, workloads)
 	defer services.stop()
-	replicas := &replicaAudit{site: s}
-	audits := newLoops(s.watchers.ctx)
+	audits := startAudits(s)
 	defer audits.stop()
-	audits.every(2*time.Second, replicas.compareNext)
 
 	o := newOperator(s, services, keys)
 	if s.layout.upgraded {
@@ -114,7 +110,10 @@ func TestSite(t *testing.T) {
 	}
 	usage := watchUsage(s, o.veteran)
 	defer usage.stop()
-	o.work(span, workloads)
+	o.work(workloads, func(f *faults) {
+		o.takeSteps(span, o.operate, o.operate, o.operate, f.ofProcesses, f.ofProcesses, f.ofNetwork, f.ofNetwork, f.longAbsence)
+		o.provokePeriods(f)
+	})
 
 	s.note("steady load")
 	services.expectSteady()
@@ -123,20 +122,49 @@ func TestSite(t *testing.T) {
 	drain(s, workloads)
 	s.must("idle CPU levels off", compareIdleCPU(s, idleAtFirst, idleCPU(s.cluster)))
 
-	o.restartAll()
-	s.must("every replica serves the same", replicas.compareAll())
-	for _, w := range workloads {
-		if w.verify != nil {
-			s.must(w.name, w.verify(s.ctx))
-		}
-	}
+	verify(o, workloads)
 	s.must("every period has passed", checkPeriods(s))
 	audits.stop()
 	surviveDisasters(s, cmp.Or(os.Getenv("SLUICE_DISASTERS"), "all"))
-	s.note("seed %d has passed", harness.Seed())
+	s.notePassed()
 }
 
-// A young site recovers from the disasters that SLUICE_DISASTERS names. That is the quick way to debug them.
+// shortSpan is how long the operator works in a short run.
+const shortSpan = 45 * time.Second
+
+// A young site runs the workloads that SLUICE_WORKLOADS names. That short run is too short for periods and leaks.
+func TestWorkloads(t *testing.T) {
+	names := os.Getenv("SLUICE_WORKLOADS")
+	if names == "" {
+		t.Skip("skipped: TestSite includes it; .ci/site -w all runs it alone")
+	}
+	chosen, err := selectWorkloads(names)
+	harness.Must(t, err)
+	s := newSite(t, chosen.fit)
+	defer s.end("-w " + names)
+
+	s.start()
+	keys := manageKeys(s)
+	pipelines := startPipelines(s, chosen)
+	workloads := slices.Concat(startClients(s, chosen), pipelines, []workload{keys.workload()})
+	services := watchServices(s, workloads)
+	defer services.stop()
+	defer startAudits(s).stop()
+
+	o := newOperator(s, services, keys)
+	if s.layout.upgraded {
+		o.upgrade(workloads)
+	}
+	o.work(workloads, func(f *faults) { o.takeSteps(shortSpan, o.operate, f.ofProcesses, f.ofNetwork) })
+	s.must("every workload goes on", services.await(patience, false))
+	s.backUp()
+	services.stop()
+	drain(s, workloads)
+	verify(o, workloads)
+	s.notePassed()
+}
+
+// A young site recovers from the disasters that SLUICE_DISASTERS names. That short run is the quick way to debug them.
 func TestDisasters(t *testing.T) {
 	names := os.Getenv("SLUICE_DISASTERS")
 	if names == "" {
@@ -144,12 +172,16 @@ func TestDisasters(t *testing.T) {
 	}
 	s := newSite(t, func(l *layout) { l.upgraded = false })
 	defer s.end("-d " + names)
+	s.start()
+	drain(s, startPipelines(s, selection{"relay"}))
+	surviveDisasters(s, names)
+	s.notePassed()
+}
+
+func (s *site) start() {
 	s.cluster.start(s.initial, s.cluster.all()...)
 	awaitHealthy(s.cluster)
 	createTopics(s)
-	drain(s, append(startOptionalPipelines(s), startRelay(s)))
-	surviveDisasters(s, names)
-	s.note("seed %d has passed", harness.Seed())
 }
 
 // end stops all loops. After a failure it says how to repeat the run, with these flags of .ci/site.
@@ -164,9 +196,14 @@ func (s *site) end(flags string) {
 }
 
 func newSite(t *testing.T, overrides ...func(*layout)) *site {
+	t.Cleanup(func() {
+		if t.Skipped() { // also by the harness
+			t.Error("the site test was asked for, and cannot run here")
+		}
+	})
 	for _, tool := range []string{"nft", "kcat"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("skipped: no %s; .ci/tools installs it", tool)
+			t.Fatalf("no %s; .ci/tools installs it", tool)
 		}
 	}
 	machines := harness.NewMachines(t)
@@ -192,19 +229,9 @@ func newSite(t *testing.T, overrides ...func(*layout)) *site {
 	}
 	if s.layout.tier {
 		harness.Must(t, os.Mkdir(s.path("tier"), 0o700))
-		c.Args = append(c.Args, "--tier", "file://"+s.path("tier"))
-	}
-	if !s.layout.upgraded {
-		s.addNewFlags()
+		c.Args = append(c.Args, "--tier", "file://"+s.path("tier"), "--tier-backup")
 	}
 	return s
-}
-
-// addNewFlags gives the nodes, from their next start on, the flags that the last release lacks.
-func (s *site) addNewFlags() {
-	if s.layout.tier {
-		s.cluster.Args = append(s.cluster.Args, "--tier-backup")
-	}
 }
 
 // path names a file in the run's directory.
@@ -212,36 +239,12 @@ func (s *site) path(parts ...string) string {
 	return filepath.Join(s.cluster.Dir, filepath.Join(parts...))
 }
 
-// startClients starts the workloads that leave nothing running when their load ends.
-func startClients(s *site) []workload {
-	orders := startOrders(s, "orders")
-	all := []workload{
-		kafkaServices(s), orders.workload(), startShareGroup(s, orders),
-		startCopier(s, oldProtocols), startCopier(s, newProtocols), startKcatJobs(s),
-		startTable(s), startOrdered(s), startBulk(s), startVisitors(s), topicChanges(s),
-	}
-	if s.layout.tier {
-		all = append(all, startArchive(s))
-	}
-	return all
-}
-
-// startPipelines starts those whose agents, hosts and links are part of an idle site.
-func startPipelines(s *site) []workload {
-	return append([]workload{startRelay(s), startBranch(s)}, startOptionalPipelines(s)...)
-}
-
-func startOptionalPipelines(s *site) (all []workload) {
-	if s.layout.schemas {
-		all = append(all, startTyped(s))
-	}
-	if s.layout.hosts {
-		all = append(all, startFleet(s))
-	}
-	if s.layout.standby {
-		all = append(all, startStandby(s))
-	}
-	return all
+// startAudits starts the checks that go on during the faults.
+func startAudits(s *site) *loops {
+	l := newLoops(s.watchers.ctx)
+	l.every(2*time.Second, (&replicaAudit{s}).compareNext)
+	l.every(samplePause, func(int) { s.check("shared segments are bounded", checkSharedBound(l.ctx, s.cluster)) })
+	return l
 }
 
 // drain ends the load.
@@ -254,4 +257,16 @@ func drain(s *site, workloads []workload) {
 		}
 	}
 	s.readers.stop()
+}
+
+// verify checks what a drained site has on its disks.
+func verify(o *operator, workloads []workload) {
+	awaitSharedEmpty(o.cluster)
+	o.restartAll()
+	o.must("every replica serves the same", (&replicaAudit{o.site}).compareAll())
+	for _, w := range workloads {
+		if w.verify != nil {
+			o.must(w.name, w.verify(o.ctx))
+		}
+	}
 }

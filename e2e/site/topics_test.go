@@ -122,6 +122,8 @@ func topicChanges(s *site) workload {
 }
 
 func hasConfig(ctx context.Context, admin *kadm.Client, topic, key, want string) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 	described, err := admin.DescribeTopicConfigs(ctx, topic)
 	if err != nil {
 		return err
@@ -159,7 +161,7 @@ func recreateScratch(s *site, rnd *rand.Rand, incarnation string) error {
 	return eventually(ctx, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, failoverMax)
 		defer cancel()
-		if err := s.cluster.connect(ctx).ProduceSync(ctx, &kgo.Record{Topic: "scratch", Value: []byte(incarnation)}).FirstErr(); err != nil {
+		if err := produce(ctx, s.cluster.connect(ctx), &kgo.Record{Topic: "scratch", Value: []byte(incarnation)}); err != nil {
 			return err
 		}
 		list, err := describe(ctx, s.cluster, "scratch")
