@@ -16,11 +16,14 @@ import (
 )
 
 // Compaction empties the markers of a producer that keeps its epoch. The group coordinator of
-// d669fc4d cannot load such a log after a restart.
+// d669fc4d cannot load such a log after a restart. Later releases keep only the last marker.
 func TestOffsetsAreServedAfterTheReleaseHasEmptiedTheirMarkers(t *testing.T) {
-	tier.Long(t)
+	tier.Full(t)
 	t.Parallel()
 	harness.ForEachReleaseFrom(t, harness.ThirdRelease, func(t *testing.T, from harness.Release) {
+		if from.Number > harness.ThirdRelease {
+			return
+		}
 		m := harness.Standalone(t)
 		m.Wrap = from.Wrap(t)
 		m.Args = []string{

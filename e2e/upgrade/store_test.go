@@ -43,6 +43,7 @@ func TestADataDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 			t.Run(c.name, func(t *testing.T) {
 				t.Parallel()
 				u := &upgradedNode{t: t, dir: harness.WorkDir(t), kafka: harness.FreeAddr(t), want: map[string][]string{}}
+				u.releasePacks = from.Number >= harness.FourthRelease
 				if c.encrypted {
 					keys := filepath.Join(u.dir, "keys")
 					u.run(released, "encryption", "init", keys)
@@ -63,7 +64,11 @@ func TestADataDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 					u.run(nil, "restore", backup, u.data())
 				}
 				u.goOn(open)
-				if out, err := harness.Command(released, append([]string{"check", u.data()}, u.flags...)...).CombinedOutput(); err == nil || !strings.Contains(string(out), "format") {
+				out, err := harness.Command(released, append([]string{"check", u.data()}, u.flags...)...).CombinedOutput()
+				if err == nil && u.releasePacks {
+					return // the format is still its own
+				}
+				if err == nil || !strings.Contains(string(out), "format") {
 					t.Errorf("the release does not refuse the converted store for its format: %v\n%s", err, out)
 				}
 			})
@@ -76,6 +81,10 @@ func (u *upgradedNode) fill(released []string) (n *harness.Node, open *kgo.Clien
 	u.logLines(upgradeLines)
 	n = u.serve(released, "")
 	open = u.fillTopics()
+	if u.releasePacks {
+		u.burst()
+		u.awaitPacked(n)
+	}
 	harness.Until(u.t, "one file channel holds the backlog and the other is delivered", func() bool {
 		return u.holds(n, "backlog", upgradeLines) && u.holds(n, "flowing", 0) && len(u.delivered("flowing")) == upgradeLines
 	})
@@ -95,9 +104,11 @@ func (u *upgradedNode) goOn(open *kgo.Client) {
 	u.produce(u.client(), "small", "after the upgrade")
 	u.checkTopics()
 	u.checkSinks(n)
-	harness.Until(u.t, "the release's small batches are packed", func() bool {
-		return harness.SumOfSamples(n.Get("/metrics"), "sluice_store_packed_batches_total{") >= upgradeBatches
-	})
+	if u.releasePacks {
+		u.burst()
+	} else {
+		u.awaitPacked(n)
+	}
 	u.checkTopics()
 	n.Kill()
 
@@ -106,6 +117,24 @@ func (u *upgradedNode) goOn(open *kgo.Client) {
 	u.checkSinks(n)
 	n.Stop()
 	u.run(nil, "check", u.data())
+}
+
+// burst writes enough small batches to have them packed at once. Unless the machine is slow, the
+// last ones go to a shared segment.
+func (u *upgradedNode) burst() {
+	var records []*kgo.Record
+	for i := range 4 * upgradeBatches {
+		value := fmt.Sprint(i, strings.Repeat("b", 4000))
+		records = append(records, &kgo.Record{Topic: "small", Value: []byte(value)})
+		u.want["small"] = append(u.want["small"], value)
+	}
+	u.must(u.client(kgo.ProducerBatchMaxBytes(5000)).ProduceSync(u.deadline(), records...).FirstErr())
+}
+
+func (u *upgradedNode) awaitPacked(n *harness.Node) {
+	harness.Until(u.t, "the release's small batches are packed", func() bool {
+		return harness.SumOfMetric(n, "sluice_store_packed_batches_total{") >= upgradeBatches
+	})
 }
 
 func (u *upgradedNode) data() string { return filepath.Join(u.dir, "data") }
@@ -128,6 +157,8 @@ type upgradedNode struct {
 	flags []string            // of every command
 	lines []string            // written to the tailed log
 	want  map[string][]string // committed values by topic
+	// releasePacks: the release leaves format 5 or 6, so there is nothing to convert.
+	releasePacks bool
 }
 
 func (u *upgradedNode) must(err error) {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // Release is a commit that .ci/released lists.
@@ -24,6 +26,9 @@ type Release struct {
 // ThirdRelease is the Number of the first release with tiers, links, schemas, edge hosts, and
 // direct connections on the cluster port.
 const ThirdRelease = 3
+
+// FourthRelease is the Number of the first release with packed stores (formats 5 and 6) and --tier-backup.
+const FourthRelease = 4
 
 // releases are oldest first.
 var releases = sync.OnceValues(func() (list []Release, err error) {
@@ -87,7 +92,8 @@ func mustListReleases(t *testing.T) []Release {
 	return list
 }
 
-// ForEachRelease runs test as a parallel subtest for each release.
+// ForEachRelease runs test as a parallel subtest for each release. Each costs a build, so only
+// .ci/full has those between the first and the last.
 func ForEachRelease(t *testing.T, test func(*testing.T, Release)) {
 	t.Helper()
 	ForEachReleaseFrom(t, 1, test)
@@ -96,8 +102,12 @@ func ForEachRelease(t *testing.T, test func(*testing.T, Release)) {
 // ForEachReleaseFrom is ForEachRelease without the releases before that Number.
 func ForEachReleaseFrom(t *testing.T, number int, test func(*testing.T, Release)) {
 	t.Helper()
-	for _, r := range mustListReleases(t)[number-1:] {
+	list := mustListReleases(t)
+	for _, r := range list[number-1:] {
 		t.Run(r.name, func(t *testing.T) {
+			if !r.First && r.Number < len(list) {
+				tier.Full(t)
+			}
 			t.Parallel()
 			test(t, r)
 		})

@@ -1,0 +1,53 @@
+package upgrade
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+// This build restores an empty node from what a release has backed up, with or without having
+// continued that backup on the release's disk.
+func TestABackupOfTheReleaseInTheTierIsRestored(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	harness.ForEachReleaseFrom(t, harness.FourthRelease, func(t *testing.T, from harness.Release) {
+		for name, c := range map[string]struct{ encrypted, continued bool }{"plain": {}, "encrypted": {encrypted: true}, "continued": {continued: true}} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				m := harness.Standalone(t)
+				m.Wrap = from.Wrap(t)
+				m.Args = []string{"--offsets-topic-num-partitions", "1", "--tier", "file://" + harness.WorkDir(t), "--tier-interval", "1s", "--tier-backup"}
+				if c.encrypted {
+					harness.NewKeyFile(t, m.Data+".keys")
+					m.Args = append(m.Args, "--encryption-key-file", m.Data+".keys")
+				}
+				m.Start()
+				m.C.Create("orders", 1, 1)
+				want := "released"
+				first := harness.ProduceTo(t, m.C.Client(), "orders", 1, want)
+				harness.ProduceTo(t, m.C.Client(), "orders", 1, "unread")
+				want += " unread"
+				harness.Must(t, m.C.Admin().CommitAllOffsets(t.Context(), "billing", kadm.OffsetsFromRecords(*first)))
+				m.Stop()
+				m.Wrap = nil
+				if c.continued {
+					m.Start()
+					harness.ProduceTo(t, m.C.Client(), "orders", 1, "upgraded")
+					want += " upgraded"
+					m.Stop()
+				}
+
+				fresh := harness.Standalone(t)
+				fresh.Args = m.Args
+				fresh.Start()
+				harness.ExpectExit(t, 0, "complete: ", "restore", "--from-tier", "--server", fresh.Data)
+				harness.MustDeliver(t, fresh.C.ReadCommitted("orders", 1, want), []string{want})
+				awaitOffset(fresh, "billing", "orders", 1)
+			})
+		}
+	})
+}
