@@ -17,7 +17,9 @@ const maintenanceLimit = time.Minute
 type health struct {
 	commits, compaction, retention, eviction *supervise.Work
 
-	committed record.Offset // at the last checkCommits, to which it belongs
+	// These belong to checkCommits.
+	committed record.Offset // at its last call
+	pending   bool          // commits has begun
 }
 
 func newHealth(in *supervise.Incarnation) *health {
@@ -33,8 +35,8 @@ func newHealth(in *supervise.Incarnation) *health {
 	return h
 }
 
-// checkCommits samples the offsets, so that an append costs nothing. A new leader has to commit
-// before it serves.
+// checkCommits samples the offsets, so that an append costs nothing, and touches the Work only
+// at a change. A new leader has to commit before it serves.
 func (r Ref) checkCommits() {
 	h := r.p.health.Load()
 	if h == nil {
@@ -43,12 +45,14 @@ func (r Ref) checkCommits() {
 	committed := r.HighWatermark()
 	elected := r.p.leader.Load().node == r.p.Node
 	waits := r.LogEnd() > committed || !r.p.leading.Load()
-	if elected && waits && committed == h.committed {
+	pending := elected && waits && committed == h.committed
+	switch {
+	case pending && !h.pending:
 		h.commits.Begin()
-	} else {
+	case !pending && h.pending:
 		h.commits.Done()
 	}
-	h.committed = committed
+	h.committed, h.pending = committed, pending
 }
 
 // unlessOvertaken drops the error of maintenance that a trim, other configs or a stop have overtaken.

@@ -114,7 +114,7 @@ func (t *Tree) age(p *part) {
 		h.checks = 0
 	}
 	h.received = received
-	p.incarnation.eachPending((*Work).age)
+	p.eachPending((*Work).age)
 }
 
 func (p *part) isDown() bool { return p.down || p.again != nil }
@@ -133,7 +133,7 @@ func (p *part) appendProblems(list []Problem, now time.Time) []Problem {
 	case now.Sub(h.failures[0]) < loopCalm && now.Sub(h.failures[len(h.failures)-1]) < loopWindow:
 		add(CrashLoop, "", "is crash-looping: "+p.Reason)
 	default:
-		p.incarnation.eachPending(func(w *Work) {
+		p.eachPending(func(w *Work) {
 			if why := w.stall(); why != "" {
 				add(Stalled, w.Subject, why)
 			}

@@ -16,16 +16,17 @@ import (
 type Incarnation struct {
 	tree   *Tree
 	pid    *actor.PID
+	meter  *meter
 	ctx    context.Context
 	cancel context.CancelFunc
 
 	mu     sync.Mutex      // taken after Tree.mu
 	timers map[*Timer]bool // those that are set
-	work   map[*Work]bool  // that which is pending
+	work   map[*Work]bool  // that which is pending; meter.pending counts it
 }
 
-func newIncarnation(t *Tree, pid *actor.PID) *Incarnation {
-	in := &Incarnation{tree: t, pid: pid, timers: map[*Timer]bool{}, work: map[*Work]bool{}}
+func newIncarnation(t *Tree, pid *actor.PID, m *meter) *Incarnation {
+	in := &Incarnation{tree: t, pid: pid, meter: m, timers: map[*Timer]bool{}, work: map[*Work]bool{}}
 	in.ctx, in.cancel = context.WithCancel(context.Background())
 	return in
 }
@@ -46,6 +47,7 @@ func (in *Incarnation) end() {
 		t.timer.Stop()
 	}
 	clear(in.timers)
+	in.meter.pending.Add(-int64(len(in.work)))
 	clear(in.work)
 }
 

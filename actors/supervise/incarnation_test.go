@@ -180,3 +180,20 @@ func TestBlockedWorkIsStalledAtOnce(t *testing.T) {
 		h.checks(1, "")
 	})
 }
+
+func TestWorkThatEndsHidesNoOtherWork(t *testing.T) {
+	inHouse(t, slowRestarts, func(_ *testing.T, h *house) {
+		var latest atomic.Pointer[supervise.Incarnation]
+		path := h.hires("c", func(ctx actor.Context) { latest.Store(supervise.IncarnationOf(ctx)) })
+		old := latest.Load().Work("copying")
+		old.Begin()
+		h.must(h.tree.Restart(path))
+		latest.Load().Work("loading").Begin()
+		other := latest.Load().Work("uploading")
+		other.Begin()
+		for _, w := range []*supervise.Work{old, other, other} {
+			w.Done()
+			h.checks(10, "is stalled loading")
+		}
+	})
+}

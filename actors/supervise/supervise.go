@@ -83,7 +83,7 @@ func (g *guarded) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		g.meter.lives.Add(1)
-		g.incarnation = newIncarnation(g.tree, ctx.Self())
+		g.incarnation = newIncarnation(g.tree, ctx.Self(), g.meter)
 		if g.unstarted = g.tree.started(g.incarnation, g.kind, g.meter); g.unstarted {
 			return
 		}

@@ -325,6 +325,7 @@ func (t *Tree) find(path string) (*part, error) {
 // meter counts what goes through a mailbox.
 type meter struct {
 	waiting, received, busy atomic.Int64
+	pending                 atomic.Int64 // Work
 	lives                   atomic.Int64 // incarnations
 	mailbox                 *mailbox
 }

@@ -43,8 +43,9 @@ func (w *Work) Begin() {
 }
 
 func (w *Work) begin() {
-	if w.owner.ctx.Err() == nil {
+	if w.owner.ctx.Err() == nil && !w.owner.work[w] {
 		w.owner.work[w] = true
+		w.owner.meter.pending.Add(1)
 	}
 }
 
@@ -65,7 +66,10 @@ func (w *Work) Attempted(err error) {
 		return
 	}
 	w.idle, w.failing = 0, 0
-	delete(w.owner.work, w)
+	if w.owner.work[w] {
+		delete(w.owner.work, w)
+		w.owner.meter.pending.Add(-1)
+	}
 }
 
 // Blocked is Attempted for an error that no retry is about to clear: the work is stalled at once.
@@ -101,8 +105,13 @@ func (w *Work) stall() string {
 	return ""
 }
 
-// eachPending calls fn with the lock held.
-func (in *Incarnation) eachPending(fn func(*Work)) {
+// eachPending calls fn with the incarnation's lock held. Of an idle actor it reads only the meter,
+// which a check needs anyway: with thousands of actors, each further object is a cache miss.
+func (p *part) eachPending(fn func(*Work)) {
+	if p.meter.pending.Load() == 0 {
+		return
+	}
+	in := p.incarnation
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for w := range in.work {
