@@ -51,6 +51,21 @@ func TestMemoryIsReleasedTwiceAfterABurstAndNeverDuringOne(t *testing.T) {
 	}
 }
 
+func TestALargeHeapIsReleasedOnceAfterABurst(t *testing.T) {
+	u := usage{resident: 300 * mb, scanned: 150 * mb}
+	var r releaser
+	r.released(u)
+	if !r.due(0, usage{resident: 500 * mb, scanned: u.scanned}) {
+		t.Fatal("no release after a burst")
+	}
+	r.released(u)
+	for look := range 10 {
+		if r.due(0, u) {
+			t.Errorf("another release at look %d, want none", look)
+		}
+	}
+}
+
 func TestTheRuntimeHasTheMetrics(t *testing.T) {
 	buffer := make([]byte, 8*mb)
 	runtime.GC()

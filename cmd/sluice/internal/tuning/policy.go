@@ -20,6 +20,9 @@ const (
 	// againAfter so many more looks there is a second release, for what has a timer of its
 	// own: Badger drops one table builder every two seconds.
 	againAfter = 2
+	// againBytes is the gain that is assumed for it. A heap that needs more leaves those bytes to
+	// Go's periodic collection.
+	againBytes = 32 << 20
 )
 
 // pacer chooses GOGC. A collection costs by the bytes that hold pointers, while a fixed GOGC
@@ -57,16 +60,17 @@ type releaser struct {
 func (r *releaser) due(swept int64, u usage) bool {
 	quiet := u.allocated-r.allocated < quietBytes
 	r.allocated, r.swept = u.allocated, r.swept+swept
+	// A large heap takes long to collect, so it takes a larger gain.
+	worth := max(worthBytes, u.scanned/2)
 	switch {
 	case !quiet:
 		return false
-	// A large heap takes long to collect, so it takes a larger gain.
-	case max(u.resident-r.resident, r.swept) >= max(worthBytes, u.scanned/2):
+	case max(u.resident-r.resident, r.swept) >= worth:
 		r.again = againAfter
 		return true
 	case r.again > 0:
 		r.again--
-		return r.again == 0
+		return r.again == 0 && againBytes >= worth
 	}
 	return false
 }
