@@ -170,18 +170,27 @@ func (in *inspector) inspectLogs(r Report, w testimony) (Report, error) {
 		}
 		r.Doubts = append(r.Doubts, d.Doubts...)
 	}
-	shared, err := in.loader.sharedTail(w)
-	if r.take(&err); err != nil {
-		return r, err
+	var shared map[uint32][]segment.Frame
+	tails := len(r.Doubts) == 0 || in.kv.tailsKnown(r.Sequence, w)
+	if tails {
+		t, err := in.loader.sharedTail(w)
+		if r.take(&err); err != nil {
+			return r, err
+		}
+		shared = t.Batches
 	}
+	p := in.dir.beginPass("verifying")
 	for _, l := range in.catalogue.sortedLogs() {
-		lr, doubts, err := l.inspect()
+		lr, doubts, err := l.inspect(p)
 		if err != nil {
 			return r, err
 		}
 		r.Logs = append(r.Logs, lr)
 		r.Doubts = append(r.Doubts, doubts...)
-		t, err := readTail(l, shared.Batches[l.gid])
+		if !tails {
+			continue
+		}
+		t, err := readTail(l, shared[l.gid])
 		if err != nil {
 			var d *ErrDamaged
 			if !errors.As(err, &d) {
@@ -229,8 +238,20 @@ func (in *inspector) remark(rs []Doubt, t *tail, w testimony) ([]Doubt, error) {
 	return rs, nil
 }
 
+// singleDoubts is how many damaged batches of a log are named one by one.
+const singleDoubts = 20
+
+// appendDoubt joins d to an adjacent range, once there are singleDoubts.
+func appendDoubt(doubts []Doubt, d Doubt) []Doubt {
+	if n := len(doubts); n >= singleDoubts && doubts[n-1].Next == d.First {
+		doubts[n-1].Next = d.Next
+		return doubts
+	}
+	return append(doubts, d)
+}
+
 // inspect reads every batch of l.
-func (l *Log) inspect() (r LogReport, doubts []Doubt, err error) {
+func (l *Log) inspect(p *pass) (r LogReport, doubts []Doubt, err error) {
 	r = LogReport{Name: l.name, Start: l.Start(), Next: l.Next()}
 	var buf []byte
 	sizes := fileSizes{}
@@ -238,6 +259,7 @@ func (l *Log) inspect() (r LogReport, doubts []Doubt, err error) {
 		if e.at.Segment != 0 && !sizes.reach(l, e.at.Segment, e.at.Offset+int64(e.at.Bytes)) {
 			return true // examine or the sums have said so
 		}
+		p.read(e.Bytes)
 		r.Batches++
 		r.Bytes += int64(e.Bytes)
 		out, err := l.Read(e, buf[:0])
@@ -246,9 +268,9 @@ func (l *Log) inspect() (r LogReport, doubts []Doubt, err error) {
 		}
 		var d *ErrDamaged
 		if errors.As(err, &d) {
-			doubts = append(doubts, d.Doubts...)
+			doubts = appendDoubt(doubts, d.Doubts[0])
 		} else if err != nil {
-			doubts = append(doubts, Doubt{Log: l.name, First: e.Base, Next: e.Last + 1, What: err.Error()})
+			doubts = appendDoubt(doubts, Doubt{Log: l.name, First: e.Base, Next: e.Last + 1, What: err.Error()})
 		}
 		return true
 	}

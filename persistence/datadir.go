@@ -25,6 +25,7 @@ type dataDir struct {
 	id        string
 	boot      [16]byte
 	restoring bool // in Restore.Finish only
+	repairing bool // in Repair only, once the damage is accepted
 
 	plain     atomic.Int32 // the storeFormat, without encryption
 	upgrading sync.Mutex

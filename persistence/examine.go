@@ -14,6 +14,11 @@ import (
 // that every file is what it was.
 func (ld *loader) examine(w testimony) error {
 	var doubts []Doubt
+	if _, interrupted, err := ld.kv.get(repairingKey()); err != nil {
+		return err
+	} else if interrupted {
+		doubts = append(doubts, Doubt{What: "a repair was interrupted; run it again"})
+	}
 	if got := ld.committer.sequence.Load(); got < w.sequence {
 		doubts = append(doubts, Doubt{What: fmt.Sprintf("transactions %d to %d are lost, with the state they wrote", got+1, w.sequence)})
 		for _, l := range ld.catalogue.sortedLogs() {

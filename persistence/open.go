@@ -225,8 +225,10 @@ func (rc *recovery) recover(old bool, w testimony) error {
 	rc.committer.sequence.Store(max(rc.committer.sequence.Load(), w.sequence))
 	rc.committer.start()
 	if rc.repair != nil {
-		if _, err := rc.loader.sharedTail(w); err != nil {
-			rc.repair.behind = true
+		if rc.kv.tailsKnown(rc.openedAt, w) {
+			if _, err := rc.loader.sharedTail(w); err != nil {
+				rc.repair.behind = true
+			}
 		}
 		return rc.repair.mend(w)
 	}

@@ -38,6 +38,9 @@ type Options struct {
 	// the running node to replace. Otherwise such a log is truncated at the first of them, and the
 	// batches behind it may be the last good copies.
 	KeepReplicated bool
+	// Progress is told how many bytes each step of Check and Repair has read, beginning with 0.
+	// total is an estimate.
+	Progress func(step string, done, total int64)
 	// Offline is for a command that opens the store of a stopped node. Nothing is packed, so the
 	// release that wrote the store can still open it.
 	Offline bool

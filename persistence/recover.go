@@ -90,16 +90,20 @@ func (ld *loader) strangers() error {
 		return err
 	}
 	var doubts []Doubt
+	var p *pass
 	for _, d := range dirs {
 		gid, err := strconv.ParseUint(d.Name(), 16, 32)
 		if err != nil || gid == sharedlog.GID || ld.catalogue.byGID(uint32(gid)) != nil || ld.tender.forgets(uint32(gid)) {
 			continue
 		}
-		v, err := ld.dir.surveyLog(uint32(gid))
+		if p == nil {
+			p = ld.dir.beginPass("reading unregistered logs")
+		}
+		v, err := ld.dir.surveyLog(p, uint32(gid), 0)
 		if err != nil {
 			return err
 		}
-		if len(v.batches) > 0 || v.next > 0 {
+		if v.next > 0 {
 			doubts = append(doubts, Doubt{Log: v.name(), First: v.start, Next: v.next, What: "has segments, but is not registered in Badger"})
 		} else {
 			ld.tender.forget(uint32(gid))

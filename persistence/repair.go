@@ -1,13 +1,16 @@
 package persistence
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/persistence/internal/extsort"
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -47,6 +50,7 @@ func Repair(dir string, accept bool, o Options) (Report, error) {
 	}
 	o.Offline = true
 	s := newStore(dir, o)
+	s.dir.repairing = true
 	fix := &repair{opt: s.opt, dir: s.dir, kv: s.kv, catalogue: s.catalogue, queue: s.queue, committer: s.committer, tender: s.tender, doubts: r.Doubts}
 	if r.aside {
 		if err := fix.putBack(); err != nil {
@@ -57,8 +61,9 @@ func Repair(dir string, accept bool, o Options) (Report, error) {
 		return r, fmt.Errorf("repair %s: %w", dir, err)
 	}
 	out := Report{Sequence: s.Sequence(), Doubts: fix.doubts, Kept: fix.kept}
+	p := s.dir.beginPass("verifying the result")
 	for _, l := range s.catalogue.sortedLogs() {
-		lr, _, err := l.inspect()
+		lr, _, err := l.inspect(p)
 		if err != nil {
 			return out, fmt.Errorf("repair %s: %w", dir, err)
 		}
@@ -128,56 +133,128 @@ func hasManifest(dir string) bool {
 	return err == nil
 }
 
+// repairingKey exists from a repair's first transaction to its last. Meanwhile the store does not
+// open, and only another repair goes on. The value is 1 once the logs' state is restored.
+func repairingKey() []byte { return NodeKey("repairing") }
+
+// tailsKnown reports whether Badger can say where a replay of the segments would begin. If not,
+// every frame would be taken for part of a tail, and be kept in memory.
+func (s *kvStore) tailsKnown(sequence uint64, w testimony) bool {
+	_, interrupted, _ := s.get(repairingKey()) // examine reports the error
+	return !interrupted && sequence > 0 && sequence >= w.sequence
+}
+
 // mend makes every log whole: the union of what Badger and the segments hold.
 func (r *repair) mend(w testimony) error {
-	marks := []KV{{UncheckedTransactionsKey(), []byte{1}}}
-	if r.behind {
-		marks = append(marks, KV{RepairedKey(), []byte{1}})
-	}
-	if err := r.queue.Do(&Write{Sets: marks}); err != nil {
-		return err
-	}
-	all, err := r.dir.surveyAll()
+	stateRestored, err := r.begin()
 	if err != nil {
 		return err
 	}
-	surveys, readopted := map[uint32]*survey{}, map[uint32]bool{}
+	surveys, err := r.recoverLogs(stateRestored)
+	if err != nil {
+		return err
+	}
+	var logs []*logRepair
+	for _, l := range r.catalogue.sortedLogs() {
+		logs = append(logs, &logRepair{log: l, survey: cmp.Or(surveys[l.gid], &survey{gid: l.gid})})
+	}
+	if err := r.mendLogs(logs, w); err != nil {
+		return err
+	}
+	if err := r.restartSequence(); err != nil {
+		return err
+	}
+	return r.queue.Do(&Write{Deletes: [][]byte{repairingKey()}})
+}
+
+// begin marks the store as under repair, or learns how far an interrupted repair came.
+func (r *repair) begin() (stateRestored bool, err error) {
+	stage, interrupted, err := r.kv.get(repairingKey())
+	_, wasBehind, failed := r.kv.get(RepairedKey())
+	if err := errors.Join(err, failed); err != nil {
+		return false, err
+	}
+	marks := []KV{{UncheckedTransactionsKey(), []byte{1}}}
+	if !interrupted {
+		marks = append(marks, KV{repairingKey(), []byte{0}})
+	}
+	if r.behind = r.behind || interrupted && wasBehind; r.behind {
+		marks = append(marks, KV{RepairedKey(), []byte{1}})
+	}
+	return slices.Equal(stage, []byte{1}), r.queue.Do(&Write{Sets: marks})
+}
+
+// recoverLogs surveys the segments, and gives Badger the state and the logs that it lacks.
+func (r *repair) recoverLogs(stateRestored bool) (map[uint32]*survey, error) {
+	generations := map[uint32]uint32{}
+	for _, l := range r.catalogue.sortedLogs() {
+		if g := l.gen.Load(); g != nil {
+			generations[l.gid] = g.number
+		}
+	}
+	all, err := r.dir.surveyAll(generations)
+	if err != nil {
+		return nil, err
+	}
+	surveys, unregistered := map[uint32]*survey{}, map[uint32]bool{}
 	for _, v := range all {
 		surveys[v.gid] = v
-		if r.catalogue.byGID(v.gid) == nil && v.known && !r.tender.forgets(v.gid) {
-			if err := r.readopt(v); err != nil {
-				return fmt.Errorf("log %s: %w", v.reg.name, err)
-			}
-			readopted[v.gid] = true
-		}
+		unregistered[v.gid] = r.catalogue.byGID(v.gid) == nil && v.known && !r.tender.forgets(v.gid)
 		r.catalogue.reserveBelow(v.gid + 1)
 		r.queue.resumeAfter(v.last.Write)
 	}
-	if err := r.restoreState(all, readopted); err != nil {
+	if !stateRestored { // first: a registered log is taken to have its state
+		if err := r.restoreState(all, unregistered); err != nil {
+			return nil, err
+		}
+	}
+	for _, v := range all {
+		if !unregistered[v.gid] {
+			continue
+		}
+		if err := r.readopt(v); err != nil {
+			return nil, fmt.Errorf("log %s: %w", v.reg.name, err)
+		}
+	}
+	return surveys, nil
+}
+
+// mendLogs finds the gaps of all logs before it fills any, so that shared segments are read once.
+func (r *repair) mendLogs(logs []*logRepair, w testimony) error {
+	c := &candidates{Sorter: extsort.New(r.dir.path)}
+	defer c.Close()
+	each := func(p *pass, step func(*logRepair, *pass) error) error {
+		for _, m := range logs {
+			if err := step(m, p); err != nil {
+				return fmt.Errorf("log %s: %w", m.log.name, err)
+			}
+		}
+		return nil
+	}
+	if err := each(r.dir.beginPass("dropping damaged batches"), r.findGaps); err != nil {
 		return err
 	}
-	shared, sharedEnd, err := r.salvageShared(w)
+	search, gaps := r.dir.beginPass("searching for missing batches"), 0
+	for _, m := range logs {
+		m.firstGap, gaps = gaps, gaps+len(m.gaps)
+	}
+	if err := each(search, func(m *logRepair, p *pass) error { return m.search(p, c) }); err != nil {
+		return err
+	}
+	sharedEnd, err := r.searchShared(search, logs, c, w)
 	if err != nil {
 		return err
 	}
-	for _, l := range r.catalogue.sortedLogs() {
-		v := surveys[l.gid]
-		if v == nil {
-			v = &survey{gid: l.gid}
-		}
-		if err = v.addCopies(l.segs.Folder(), shared[l.gid]); err == nil {
-			err = r.mendLog(l, v, w)
-		}
-		if v.batches = nil; err != nil {
-			return fmt.Errorf("log %s: %w", l.name, err)
-		}
+	if err := each(r.dir.beginPass("indexing"), func(m *logRepair, p *pass) error { return r.mendIndex(m, p, c, w) }); err != nil {
+		return err
 	}
-	if r.dir.shared.Continue(sharedEnd); sharedEnd != (segment.Position{}) {
-		if err := r.queue.Do(sharedPosition(r.dir.shared.Segments.End())); err != nil {
-			return err
-		}
+	if err := each(r.dir.beginPass("finishing the logs"), func(m *logRepair, p *pass) error { return r.finishLog(m, p, w) }); err != nil {
+		return err
 	}
-	return r.restartSequence()
+	if r.dir.shared.Continue(sharedEnd); sharedEnd == (segment.Position{}) {
+		return nil
+	}
+	return r.queue.Do(sharedPosition(r.dir.shared.Segments.End()))
 }
 
 // readopt takes a log that Badger does not know back, with its state.
@@ -197,23 +274,23 @@ func (r *repair) readopt(v *survey) error {
 // those that Badger has lost, else what frames behind the last transaction set.
 // Without its membership, a replica would be repaired as if it were the only one.
 func (r *repair) restoreState(all []*survey, readopted map[uint32]bool) error {
+	p := r.dir.beginPass("restoring state")
+	state := salvagedState{values: map[string]stampedValue{}, dropped: map[string]uint64{}}
 	for _, v := range all {
-		if r.fresh || readopted[v.gid] {
-			continue
-		}
 		var pos segment.Position
-		if l := r.catalogue.byGID(v.gid); l != nil {
-			pos, _ = r.kv.position(l.gid) // of one that cannot be read, all frames count
+		if r.fresh || readopted[v.gid] {
+			if err := state.addStateFrame(v); err != nil {
+				return err
+			}
+		} else if r.catalogue.byGID(v.gid) != nil {
+			pos, _ = r.kv.position(v.gid) // of one that cannot be read, all frames count
 		}
-		v.states = nil
-		v.metas = slices.DeleteFunc(v.metas, func(m indexed) bool { return m.index <= pos.Index })
-	}
-	state, err := stateOf(all)
-	if err != nil {
-		return err
+		if err := state.addChanges(p, v, pos.Index); err != nil {
+			return err
+		}
 	}
 	w := &Write{}
-	for k, value := range state {
+	for k, value := range state.all {
 		if value == nil {
 			w.Deletes = append(w.Deletes, []byte(k))
 		} else {
@@ -226,47 +303,47 @@ func (r *repair) restoreState(all []*survey, readopted map[uint32]bool) error {
 			w = &Write{}
 		}
 	}
+	w.Sets = append(w.Sets, KV{repairingKey(), []byte{1}})
 	return r.queue.Do(w)
 }
 
-// mendLog drops entries that lead nowhere, takes in frames that have none,
-// gives up what is still missing, and begins a new segment.
-func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
-	pos, err := r.kv.position(l.gid)
-	if err != nil {
-		pos = segment.Position{}
-	}
+// findGaps drops the entries that lead nowhere, and notes what the index lacks then.
+func (r *repair) findGaps(m *logRepair, p *pass) (err error) {
+	l := m.log
 	if err := r.queue.Do(&Write{Deletes: [][]byte{cursorKey(l.gid)}}); err != nil {
 		return err
 	}
-	if err := r.adoptGeneration(l, v); err != nil {
+	if err := r.adoptGeneration(l, m.survey); err != nil {
 		return err
 	}
-	several, err := l.several()
+	if m.several, err = l.several(); err != nil {
+		return err
+	}
+	at := l.Start()
+	err = r.dropBad(l, p, m.several && r.opt.KeepReplicated, func(e Entry) {
+		if logindex.Own(e.at.Segment) {
+			m.lastOwn = max(m.lastOwn, e.at.Segment)
+		}
+		if e.Base > at {
+			m.gaps = append(m.gaps, span{at, e.Base})
+		}
+		at = max(at, e.Last+1)
+	})
+	m.gaps = append(m.gaps, span{at, math.MaxInt64})
+	return err
+}
+
+// mendIndex takes in frames that have no entry, and gives up what is still missing.
+func (r *repair) mendIndex(m *logRepair, p *pass, c *candidates, w testimony) error {
+	l := m.log
+	end := max(l.Next(), m.survey.next, m.gaps[len(m.gaps)-1].first)
+	lost, err := m.fillGaps(p, c, end)
 	if err != nil {
 		return err
 	}
-	good, err := r.dropBad(l, several && r.opt.KeepReplicated)
-	if err != nil {
-		return err
-	}
-	end := max(l.Next(), v.next)
-	found, lost := merge(good, v.batches, l.Start(), end)
 	known, err := l.voids()
 	if err != nil {
 		return err
-	}
-	for part := range slices.Chunk(found, tendKeys) {
-		index := l.anyIndexWriter()
-		for _, e := range part {
-			if e.Base == l.Rewritten() {
-				index.endRun()
-			}
-			index.add(e, nil)
-		}
-		if err := r.queue.Do(&Write{Sets: index.take()}); err != nil {
-			return err
-		}
 	}
 	if high := record.Offset(w.high); r.behind && end < high {
 		r.doubts = append(r.doubts, Doubt{Log: l.name, First: end, Next: high, What: "permanently lost, if they were assigned"})
@@ -283,26 +360,28 @@ func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
 		}
 	}
 	l.setEnd(end)
+	return nil
+}
+
+// finishLog has a log continue behind all that it may have held, in a new segment.
+func (r *repair) finishLog(m *logRepair, p *pass, w testimony) (err error) {
+	l, v, end := m.log, m.survey, m.log.Next()
 	switch {
-	case several:
+	case m.several:
 		err = r.mendSeveral(l)
 	case isRaft(l.gid, l.state):
-		err = r.mendEntries(l, v, end)
+		err = r.mendEntries(l, v, p, end)
 	}
-	if err == nil && !several {
+	if err == nil && !m.several {
 		err = l.skip(end, l.behindAll(w), "skipped by a repair")
 	}
 	if err != nil {
 		return err
 	}
 	if v.last.Segment == 0 {
-		v.last = pos
+		v.last, _ = r.kv.position(l.gid) // zero if it is corrupt
 	}
-	for _, e := range good { // the number of a missing segment is not used again
-		if logindex.Own(e.at.Segment) {
-			v.last.Segment = max(v.last.Segment, e.at.Segment)
-		}
-	}
+	v.last.Segment = max(v.last.Segment, m.lastOwn) // the number of a missing segment is not used again
 	l.segs.Continue(v.last, true)
 	if err := l.segs.Begin(); err != nil {
 		return err
@@ -313,13 +392,15 @@ func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
 	return r.queue.Do(&Write{Sets: []KV{{logKey(l.gid, 'p'), appendPosition(nil, l.segs.End())}}})
 }
 
-// dropBad deletes the entries whose batch cannot be read, and returns the
+// dropBad deletes the entries whose batch cannot be read, and tells stays of the
 // others. With keep, only an entry that is itself damaged is deleted.
-func (r *repair) dropBad(l *Log, keep bool) (good []Entry, err error) {
-	var bad [][]byte
+func (r *repair) dropBad(l *Log, p *pass, keep bool, stays func(Entry)) error {
+	var good []Entry // of one index value
+	index := reindexer{l: l}
 	kept := Doubt{Log: l.name, What: "damaged batches are kept: the node replaces them from the other replicas once it runs"}
 	var buf []byte
 	take := func(e Entry, v []byte) error {
+		p.read(e.Bytes)
 		var err error
 		if e.at.Segment != 0 {
 			buf, err = l.segsOf(e.at.Segment).Read(e.at, buf[:0])
@@ -339,76 +420,32 @@ func (r *repair) dropBad(l *Log, keep bool) (good []Entry, err error) {
 		good = append(good, e)
 		return nil
 	}
-	err = l.scanStored(l.gen.Load(), 0, func(kv KV, from record.Offset) error {
-		before := len(good)
-		if l.expand(kv, from, take) != nil || len(good) == before {
-			good, bad = good[:before], append(bad, slices.Clone(kv.Key))
+	err := l.scanStored(l.gen.Load(), 0, func(kv KV, from record.Offset) error {
+		if good = good[:0]; l.expand(kv, from, take) != nil {
+			good = good[:0]
+		}
+		for _, e := range good {
+			stays(e)
+		}
+		if x, _ := decodeValue(kv.Key, kv.Value); len(good) > 0 && x.Batches == len(good) {
 			return nil
 		}
-		if x, _ := decodeValue(kv.Key, kv.Value); x.Batches == len(good)-before {
+		return index.replace(kv, func() error {
+			for _, e := range good {
+				if err := index.add(e, nil); err != nil {
+					return err
+				}
+			}
 			return nil
-		}
-		rest := l.indexWriterAt(kv.Key)
-		for _, e := range good[before:] {
-			rest.add(e, nil)
-		}
-		return l.beginEdit().commit([]KV{kv}, rest.take()...)
+		})
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if kept.Next > 0 {
 		r.doubts = append(r.doubts, kept)
 	}
-	for part := range slices.Chunk(bad, tendKeys) {
-		if err := r.queue.Do(&Write{Deletes: part}); err != nil {
-			return nil, err
-		}
-	}
-	return good, nil
-}
-
-// merge finds frames for the gaps between entries in [start, end), and the
-// gaps that remain.
-func merge(good []Entry, frames []segment.Frame, start, end record.Offset) (found []Entry, lost []span) {
-	at := start
-	gap := func(to record.Offset) {
-		for _, f := range frames {
-			last := f.Base + record.Offset(f.Count) - 1
-			// A copy that overlaps the batch before it is of an entry that was truncated.
-			copied := logindex.Pack(f.At.Segment) || logindex.Shared(f.At.Segment)
-			if last < at || last >= to || copied && f.Base < at && at > start {
-				continue
-			}
-			if f.Base > at {
-				lost = append(lost, span{at, f.Base})
-			}
-			e := frameEntry(&f)
-			// It may begin before the log does, which is so then for its readers, or
-			// with the offsets of what a rewriting has dropped.
-			if at > start {
-				e.Base = max(e.Base, at)
-			}
-			found = append(found, e)
-			at = last + 1
-		}
-		if at < to {
-			lost = append(lost, span{at, to})
-		}
-	}
-	for _, e := range good {
-		if e.Last < at {
-			continue
-		}
-		if e.Base > at {
-			gap(e.Base)
-		}
-		at = e.Last + 1
-	}
-	if at < end {
-		gap(end)
-	}
-	return found, lost
+	return index.finish()
 }
 
 // restartSequence drops the numbers of all transactions but the newest, so

@@ -6,7 +6,7 @@ import (
 
 // mendEntries lets a raft log go on behind every entry that may have been. Raft begins
 // anew there with all that is left, so that members which come later get it as well.
-func (r *repair) mendEntries(l *Log, v *survey, end record.Offset) error {
+func (r *repair) mendEntries(l *Log, v *survey, p *pass, end record.Offset) error {
 	if err := r.kv.loadLast(l); err != nil {
 		l.lastIndex.Store(0)
 	}
@@ -17,15 +17,14 @@ func (r *repair) mendEntries(l *Log, v *survey, end record.Offset) error {
 	last.Term = max(last.Term, v.lastEntry.Term)
 	last.Index += doubtSkip
 	m := Mark{EntryID: last, Next: end}
-	n := &renumbering{l: l, last: last, index: l.anyIndexWriter()}
+	n := &renumbering{l: l, last: last, index: reindexer{l: l}, pass: p}
 	if err := l.scanStored(l.gen.Load(), l.Start(), n.take); err != nil {
 		return err
 	}
 	if n.begun {
 		m.Next = n.begin
 	}
-	n.w.Sets = append(n.w.Sets, m.Set(l)) // last: without it the indexes are found to be wrong
-	if err := r.queue.Do(&n.w); err != nil {
+	if err := n.index.finish(m.Set(l)); err != nil {
 		return err
 	}
 	l.lastIndex.Store(n.last.Index)
@@ -40,31 +39,18 @@ type renumbering struct {
 	last        EntryID
 	begun       bool
 	begin, next record.Offset
-	index       *indexWriter
-	w           Write
-	size        int
+	index       reindexer
+	pass        *pass
 	buf         []byte
 }
 
 // take replaces one index value. The last of its successors has its key.
 func (n *renumbering) take(kv KV, from record.Offset) error {
-	if err := n.l.expand(kv, from, n.batch); err != nil {
-		return err
-	}
-	for _, set := range n.index.take() {
-		n.w.Sets = append(n.w.Sets, set)
-		if n.size += len(set.Value); n.size < rewriteBytes && len(n.w.Sets) < tendKeys {
-			continue
-		}
-		if err := n.l.queue.Do(&n.w); err != nil {
-			return err
-		}
-		n.w, n.size = Write{}, 0
-	}
-	return nil
+	return n.index.replace(kv, func() error { return n.l.expand(kv, from, n.batch) })
 }
 
 func (n *renumbering) batch(e Entry, value []byte) (err error) {
+	n.pass.read(e.Bytes)
 	var inline []byte
 	if e.at.Segment == 0 {
 		inline = value[headOf(value[0]):]
@@ -88,15 +74,16 @@ func (n *renumbering) batch(e Entry, value []byte) (err error) {
 		// Of the epoch behind it: with a newer one consumers would take all that follows
 		// for cut off.
 		blank := record.Blank(n.next, end, record.Batch(payload).LeaderEpoch())
-		n.set(Entry{Base: n.next, Last: end - 1, Bytes: len(blank), MaxTime: blank.MaxTimestamp()}, blank)
+		if err := n.set(Entry{Base: n.next, Last: end - 1, Bytes: len(blank), MaxTime: blank.MaxTimestamp()}, blank); err != nil {
+			return err
+		}
 	}
-	n.set(e, inline)
-	return nil
+	return n.set(e, inline)
 }
 
 // set stores e with the next index.
-func (n *renumbering) set(e Entry, inline []byte) {
+func (n *renumbering) set(e Entry, inline []byte) error {
 	n.last.Index++
 	e.Index, e.Term, n.next = n.last.Index, n.last.Term, e.Last+1
-	n.index.add(e, inline)
+	return n.index.add(e, inline)
 }

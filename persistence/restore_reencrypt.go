@@ -85,7 +85,7 @@ func (r *Restore) verifyReencrypted(logs []*Log) error {
 		return nil
 	}
 	for _, l := range logs {
-		_, doubts, err := l.inspect()
+		_, doubts, err := l.inspect(nil)
 		if err != nil {
 			return err
 		}

@@ -16,18 +16,19 @@ func (v *survey) surveyGeneration(dir string) error {
 	if err != nil {
 		return err
 	}
+	named := v.generation // by Badger; it counts even if an interrupted repair has left a segment unsealed
 	for _, number := range slices.Backward(numbers) {
 		folder := generationFolder(dir, number)
 		ids, err := segment.List(folder)
 		if err != nil {
 			return err
 		}
-		if len(ids) == 0 {
+		if len(ids) == 0 || named != 0 && number != named {
 			continue
 		}
 		if _, sealed, err := segment.ReadFooter(segment.Path(folder, ids[len(ids)-1])); err != nil {
 			return err
-		} else if !sealed {
+		} else if !sealed && named == 0 {
 			continue
 		}
 		v.generation = number
@@ -38,7 +39,7 @@ func (v *survey) surveyGeneration(dir string) error {
 
 func (v *survey) takeGeneration(folder string, ids []uint32) error {
 	for _, id := range ids {
-		_, err := v.salvage(folder, id, func(f *segment.Frame) error {
+		_, err := v.surveyFile(folder, id, func(f *segment.Frame) error {
 			switch {
 			case f.Kind == segment.State && !v.known && len(f.Meta) > 0:
 				st, err := decodeState(bytes.Clone(f.Meta))
@@ -46,11 +47,9 @@ func (v *survey) takeGeneration(folder string, ids []uint32) error {
 					return err
 				}
 				v.reg, v.known, v.start = st.registration, true, max(v.start, st.start)
-			case f.Kind == segment.Batch && f.GID == v.gid && f.Count > 0 && f.Base >= 0:
-				kept := *f
-				kept.Meta, kept.Payload, kept.Shares = nil, nil, nil
-				v.batches = append(v.batches, kept)
-				v.next = max(v.next, f.Base+record.Offset(f.Count))
+			case v.isBatch(f):
+				v.generationEnd = max(v.generationEnd, frameSpan(f).next)
+				v.next = max(v.next, v.generationEnd)
 			}
 			return nil
 		})
@@ -67,12 +66,7 @@ func (v *survey) takeGeneration(folder string, ids []uint32) error {
 func (r *repair) adoptGeneration(l *Log, v *survey) error {
 	g := l.gen.Load()
 	if g == nil && v.generation != 0 {
-		g = &generation{number: v.generation}
-		for _, f := range v.batches {
-			if rewrittenSegment(f.At.Segment) {
-				g.to = max(g.to, f.Base+record.Offset(f.Count))
-			}
-		}
+		g = &generation{number: v.generation, to: v.generationEnd}
 		if err := l.openGeneration(g, 0); err != nil {
 			return err
 		}
@@ -81,15 +75,6 @@ func (r *repair) adoptGeneration(l *Log, v *survey) error {
 		}
 		l.gen.Store(g)
 	}
-	if g == nil {
-		return nil
-	}
-	v.batches = slices.DeleteFunc(v.batches, func(f segment.Frame) bool {
-		if rewrittenSegment(f.At.Segment) {
-			return g.number != v.generation
-		}
-		return g.holds(f.Base)
-	})
 	return nil
 }
 

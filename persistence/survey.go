@@ -2,15 +2,15 @@ package persistence
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 
 	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/internal/extsort"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -18,33 +18,27 @@ import (
 
 // survey is what the segments of a log say without Badger.
 type survey struct {
-	gid         uint32
-	cipher      *encryption.Cipher
-	reg         registration
-	known       bool // some state frame could be read
-	start, next record.Offset
-	batches     []segment.Frame // by base; without payload
-	packed      []span          // the offsets in pack segments
-	cuts        []EntryID       // the entries that have truncated the log
-	holes       []string
-	last        segment.Position
-	lastEntry   EntryID   // of a raft log
-	metas       []indexed // the changes of every frame, in order
-	states      []indexed // of state frames: they begin anew
-	generation  uint32    // whose batches are among them; 0: there is none
+	gid           uint32
+	cipher        *encryption.Cipher
+	reg           registration
+	known         bool // some state frame could be read
+	start, next   record.Offset
+	files         []surveyedFile
+	revocations   []revocation // in the order of the log
+	cuts          []EntryID    // the entries that have truncated the log
+	holes         []string
+	last          segment.Position
+	lastEntry     EntryID // of a raft log
+	state         []byte  // the sets of the newest state frame
+	stateWrite    uint64  // the number of its write
+	generation    uint32  // whose segments are among the files; 0: there is none
+	generationEnd record.Offset
+	pass          *pass
 }
 
-// indexed are the changes of one frame.
-type indexed struct {
-	index   uint64
-	write   uint64
-	changes []byte
-	drop    [][]byte // prefixes of keys that are gone unless set again
-}
-
-// surveyAll reads the segments of every log.
-func (dd *dataDir) surveyAll() ([]*survey, error) {
-	root := dd.segmentDir()
+// surveyAll reads the segments of every log. generations has those that Badger names, by gid.
+func (dd *dataDir) surveyAll(generations map[uint32]uint32) ([]*survey, error) {
+	root, p := dd.segmentDir(), dd.beginPass("reading the segments")
 	dirs, err := os.ReadDir(root)
 	if os.IsNotExist(err) {
 		return nil, nil
@@ -61,7 +55,7 @@ func (dd *dataDir) surveyAll() ([]*survey, error) {
 		if gid == sharedlog.GID {
 			continue
 		}
-		v, err := dd.surveyLog(uint32(gid))
+		v, err := dd.surveyLog(p, uint32(gid), generations[uint32(gid)])
 		if err != nil {
 			return nil, err
 		}
@@ -70,18 +64,18 @@ func (dd *dataDir) surveyAll() ([]*survey, error) {
 	return all, nil
 }
 
-func (dd *dataDir) surveyLog(gid uint32) (*survey, error) {
+func (dd *dataDir) surveyLog(p *pass, gid, generation uint32) (*survey, error) {
 	dir := segment.Dir(dd.segmentDir(), gid)
 	ids, err := segment.List(dir)
 	if err != nil {
 		return nil, err
 	}
-	v := &survey{gid: gid, cipher: dd.cipher}
+	v := &survey{gid: gid, cipher: dd.cipher, pass: p, generation: generation}
 	for i, id := range ids {
 		if i > 0 && id != ids[i-1]+1 {
 			v.holes = append(v.holes, fmt.Sprintf("%s: segments %d to %d are missing", dir, ids[i-1]+1, id-1))
 		}
-		holes, err := v.salvage(dir, id, v.take)
+		holes, err := v.surveyFile(dir, id, v.take)
 		if err != nil {
 			return nil, err
 		}
@@ -92,22 +86,27 @@ func (dd *dataDir) surveyLog(gid uint32) (*survey, error) {
 			v.holes = append(v.holes, fmt.Sprintf("%s: %d bytes at %d: %v", segment.Path(dir, id), h.Bytes, h.Offset, h.Why))
 		}
 	}
-	if err := errors.Join(v.surveyPacks(dir), v.surveyGeneration(dir)); err != nil {
-		return nil, err
-	}
-	slices.SortStableFunc(v.batches, func(a, b segment.Frame) int { return cmp.Compare(a.Base, b.Base) })
-	return v, nil
+	// A state frame may lag behind the batches before it, and only now is it known which of those count.
+	err = v.eachBatch(nil, func(file surveyedFile) bool { return file.offsets.next > v.next }, func(f *segment.Frame) error {
+		v.next = max(v.next, frameSpan(f).next)
+		return nil
+	})
+	return v, errors.Join(err, v.surveyPacks(dir), v.surveyGeneration(dir))
 }
 
 // salvage is segment.Salvage with decryption. A frame that is not authentic is a hole.
 func (v *survey) salvage(dir string, id uint32, fn func(*segment.Frame) error) ([]segment.Hole, error) {
-	return segment.Salvage(dir, id, segment.Decrypting(v.cipher, fn, func(why error) error {
+	counted := func(f *segment.Frame) error { v.pass.read(len(f.Payload)); return fn(f) }
+	return segment.Salvage(dir, id, segment.Decrypting(v.cipher, counted, func(why error) error {
 		v.holes = append(v.holes, fmt.Sprintf("%s: %v", segment.Path(dir, id), why))
 		return nil
 	}))
 }
 
 func (v *survey) take(f *segment.Frame) error {
+	if f.Kind == segment.State && f.Index <= v.last.Index {
+		v.revocations = append(v.revocations, revocation{f.At, math.MaxUint64, f.Index})
+	}
 	v.last = f.End
 	switch f.Kind {
 	case segment.State:
@@ -125,19 +124,16 @@ func (v *survey) take(f *segment.Frame) error {
 		if f.Count == 0 {
 			break
 		}
-		kept := *f
-		kept.Meta, kept.Payload, kept.Shares = nil, nil, slices.Clone(f.Shares)
-		v.batches = append(v.batches, kept)
 		v.next = max(v.next, f.Base+record.Offset(f.Count))
 	}
 	if f.Kind == segment.Anew {
-		v.batches, v.lastEntry = nil, EntryID{f.Entry, f.Term}
+		v.revocations = append(v.revocations, revocation{f.At, 0, math.MaxUint64})
+		v.lastEntry = EntryID{f.Entry, f.Term}
 		v.start, v.next = max(v.start, f.Base), f.Base
 	}
 	if len(f.Meta) == 0 {
 		return nil
 	}
-	v.metas = append(v.metas, indexed{index: f.Index, write: f.Write, changes: bytes.Clone(f.Meta)})
 	return readMeta(f.Meta, changes{
 		trim: func(gid uint32, to record.Offset) error {
 			if gid == v.gid {
@@ -150,7 +146,7 @@ func (v *survey) take(f *segment.Frame) error {
 
 // cut forgets the batches that lost to the entry in f.
 func (v *survey) cut(f *segment.Frame) {
-	v.batches = slices.DeleteFunc(v.batches, func(b segment.Frame) bool { return b.Entry >= f.Entry })
+	v.revocations = append(v.revocations, revocation{f.At, f.Entry, math.MaxUint64})
 	v.next, v.cuts = f.Base, append(v.cuts, EntryID{f.Entry, f.Term})
 }
 
@@ -158,82 +154,70 @@ func (v *survey) cut(f *segment.Frame) {
 // number or a later one were given up, and state that it does not repeat is
 // gone.
 func (v *survey) takeState(f *segment.Frame) error {
-	st, err := decodeState(f.Meta)
+	st, err := decodeState(bytes.Clone(f.Meta))
 	if err != nil {
 		return fmt.Errorf("log %08x, segment %d: %w", v.gid, f.At.Segment, err)
 	}
 	v.reg, v.known = st.registration, true
 	v.start = max(v.start, st.start)
-	v.batches = slices.DeleteFunc(v.batches, func(b segment.Frame) bool { return b.Index >= f.Index })
-	v.metas = slices.DeleteFunc(v.metas, func(m indexed) bool { return m.index >= f.Index })
 	v.next = max(st.next, v.start)
-	for _, b := range v.batches {
-		v.next = max(v.next, b.Base+record.Offset(b.Count))
-	}
-	v.states = append(v.states, indexed{index: f.Index, write: f.Write, changes: bytes.Clone(st.changes), drop: st.registration.state})
+	v.state, v.stateWrite = st.changes, f.Write
 	return nil
 }
 
-// stateOf is the state that the segments of all logs know, each value as
-// written last; nil was deleted.
-func stateOf(all []*survey) (map[string][]byte, error) {
-	var events []indexed
-	for _, v := range all {
-		events = append(append(events, v.metas...), v.states...)
-	}
-	slices.SortStableFunc(events, func(a, b indexed) int { return cmp.Compare(a.write, b.write) })
-	state := map[string][]byte{}
-	for _, e := range events {
-		for k := range state {
-			if slices.ContainsFunc(e.drop, func(p []byte) bool { return bytes.HasPrefix([]byte(k), p) }) {
-				delete(state, k)
-			}
-		}
-		err := readMeta(e.changes, changes{
-			set:    func(k, value []byte) error { state[string(k)] = append([]byte{}, value...); return nil },
-			delete: func(k []byte) error { state[string(k)] = nil; return nil },
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return state, nil
-}
-
 // missing lists the ranges from the log start on that no frame holds.
-func (v *survey) missing() (gaps []span) {
-	held := slices.Clone(v.packed)
-	for _, b := range v.batches {
-		held = append(held, span{b.Base, b.Base + record.Offset(b.Count)})
-	}
-	slices.SortFunc(held, func(a, b span) int { return cmp.Compare(a.first, b.first) })
-	at := v.start
-	for _, s := range held {
-		if s.first > at {
-			gaps = append(gaps, span{at, s.first})
+func (v *survey) missing(p *pass) (gaps []span, err error) {
+	held := extsort.New("")
+	defer held.Close()
+	var last span // consecutive batches count as one, so few logs need the sorter's file
+	add := func() error { return held.Add(extsort.Tuple{int64(last.first), int64(last.next)}) }
+	err = v.eachBatch(p, func(file surveyedFile) bool { return file.offsets.next > v.start }, func(f *segment.Frame) (err error) {
+		if f.Base != last.next {
+			err = add()
+			last.first = f.Base
 		}
-		at = max(at, s.next)
+		last.next = frameSpan(f).next
+		return err
+	})
+	if err := errors.Join(err, add()); err != nil {
+		return nil, err
 	}
+	at := v.start
+	err = held.Take(math.MaxInt64, func(t extsort.Tuple) error {
+		if first := record.Offset(t[0]); first > at {
+			gaps = append(gaps, span{at, first})
+		}
+		at = max(at, record.Offset(t[1]))
+		return nil
+	})
 	if at < v.next {
 		gaps = append(gaps, span{at, v.next})
 	}
-	return gaps
+	return gaps, err
 }
 
 // doubtLogs says what each log would keep and lose without Badger. It reads
 // every segment, and is asked only when the store refuses to open.
 func (dd *dataDir) doubtLogs() (doubts []Doubt) {
-	all, err := dd.surveyAll()
+	if dd.repairing {
+		return nil // its check has listed them
+	}
+	all, err := dd.surveyAll(nil)
 	if err != nil {
 		return []Doubt{{What: err.Error()}}
 	}
 	w, _ := readWitness(dd.path)
+	p := dd.beginPass("listing what is missing")
 	for _, v := range all {
 		name := v.name()
 		for _, hole := range v.holes {
 			doubts = append(doubts, Doubt{Log: name, What: hole})
 		}
-		for _, gap := range v.missing() {
+		gaps, err := v.missing(p)
+		if err != nil {
+			doubts = append(doubts, Doubt{Log: name, What: err.Error()})
+		}
+		for _, gap := range gaps {
 			doubts = append(doubts, Doubt{Log: name, First: gap.first, Next: gap.next, What: "not in the segments"})
 		}
 		doubts = append(doubts, Doubt{Log: name, First: v.next, Next: max(v.next, record.Offset(w.high)),

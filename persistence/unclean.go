@@ -1,9 +1,8 @@
 package persistence
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
+	"math"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -132,34 +131,42 @@ func (l *Log) whole() (last EntryID, end Entry, err error) {
 	if err != nil {
 		return last, end, err
 	}
-	var all []Entry
-	if err := l.Recordless(func(e Entry) error { all = append(all, e); return nil }); err != nil {
+	var others []Entry
+	if err := l.Recordless(func(e Entry) error { others = append(others, e); return nil }); err != nil {
 		return last, end, err
 	}
-	err = l.scanEntries(l.gen.Load(), l.Start(), func(e Entry, _ []byte) error {
-		all = append(all, e)
-		return nil
-	})
-	if err != nil {
-		return last, end, err
-	}
-	slices.SortStableFunc(all, func(a, b Entry) int { return cmp.Compare(a.Index, b.Index) })
 	last, end = mark.EntryID, Entry{Last: mark.Next - 1}
-	for _, e := range all {
+	take := func(e Entry) error {
 		if e.Index <= mark.Index {
-			continue
+			return nil
 		}
 		next := follows(last.Index, e.Index, e.Type) || l.gen.Load().holds(e.Last) && e.Base == end.Last+1
 		begins := e.Term == last.Term || e.Term > last.Term && !e.Records()
 		if !next || !begins && !l.gen.Load().holds(e.Last) {
-			break
+			return errStop
 		}
 		last = EntryID{e.Index, e.Term}
 		if e.Records() {
 			end = e
 		}
+		return nil
 	}
-	return last, end, nil
+	takeOthers := func(to uint64) (err error) {
+		for ; err == nil && len(others) > 0 && others[0].Index <= to; others = others[1:] {
+			err = take(others[0])
+		}
+		return err
+	}
+	err = l.scanEntries(l.gen.Load(), l.Start(), func(e Entry, _ []byte) error {
+		if err := takeOthers(e.Index); err != nil {
+			return err
+		}
+		return take(e)
+	})
+	if err == nil {
+		err = takeOthers(math.MaxUint64)
+	}
+	return last, end, ignoreStop(err)
 }
 
 // mendSeveral lets the log of a group of several end before its first gap: what

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -93,12 +92,4 @@ func frameStart(f *os.File, p Place) (int64, error) {
 			return 0, fmt.Errorf("%s: %w: no header for the payload at %d", f.Name(), ErrFrame, p.Offset)
 		}
 	}
-}
-
-// punched reports whether h, in the segment raw, is what Punch leaves: zeros from the
-// end of the state frame to a whole frame.
-func punched(raw []byte, h Hole) bool {
-	end := h.Offset + h.Bytes
-	return h.Offset >= headerSize && end < int64(len(raw)) && int64(binary.BigEndian.Uint32(raw[4:])) == h.Offset &&
-		len(bytes.TrimLeft(raw[h.Offset:end], "\x00")) == 0
 }

@@ -2,7 +2,7 @@ package segment
 
 import (
 	"bytes"
-	"encoding/binary"
+	"io"
 	"os"
 )
 
@@ -16,55 +16,47 @@ type Hole struct {
 // follow damage, and says where the damage is. What lies behind the last whole
 // frame is a hole as well; whether it was ever needed the caller must know.
 func Salvage(dir string, id uint32, fn func(*Frame) error) (holes []Hole, err error) {
-	raw, err := os.ReadFile(Path(dir, id))
+	file, err := os.Open(Path(dir, id))
 	if err != nil {
 		return nil, err
 	}
-	return salvage(raw, id, fn)
-}
-
-func salvage(raw []byte, id uint32, fn func(*Frame) error) (holes []Hole, err error) {
-	var start [4]byte
-	binary.BigEndian.PutUint32(start[:], magic)
-	r := bytes.NewReader(raw)
-	for at := (Position{Segment: id}); at.Offset < int64(len(raw)); {
-		end, why, err := Scan(r, r.Size(), at, fn)
-		if err != nil || why == nil {
-			return holes, err
-		}
-		hole := Hole{Offset: end.Offset, Why: why}
-		at = Position{Segment: id, Offset: int64(len(raw))}
-		for from := end.Offset + 1; from < int64(len(raw)); {
-			i := bytes.Index(raw[from:], start[:])
-			if i < 0 {
-				break
-			}
-			if p, ok := enter(raw, from+int64(i), id); ok {
-				at = p
-				break
-			}
-			from += int64(i) + 1
-		}
-		hole.Bytes = at.Offset - end.Offset
-		if !punched(raw, hole) {
-			holes = append(holes, hole)
-		}
+	defer func() { _ = file.Close() }()
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
 	}
-	return holes, nil
-}
-
-// enter makes the position from which Scan reads the frame at offset, if a
-// whole one begins there.
-func enter(raw []byte, offset int64, id uint32) (Position, bool) {
-	rest := raw[offset:]
-	z, why := measure(rest)
-	if why != nil || z.total > len(rest) {
-		return Position{}, false
+	var (
+		end       = Position{Segment: id} // of the last frame that fn got
+		next      int64                   // where the next frame begins
+		zeros     = true                  // nothing else lies between the two
+		unchained bool                    // the next frame does not follow the one that it touches
+	)
+	endHole := func() error {
+		// Punch leaves zeros from the end of the state frame to a whole frame.
+		if next == end.Offset || zeros && end.Offset > 0 && next < info.Size() && end.Offset == firstFrameBytes(file.Name()) {
+			return nil
+		}
+		_, why, err := Scan(file, next, end, func(*Frame) error { return nil })
+		holes = append(holes, Hole{Offset: end.Offset, Bytes: next - end.Offset, Why: why})
+		return err
 	}
-	var f Frame
-	prev := binary.BigEndian.Uint32(rest[12:])
-	if f.decode(rest[:z.total], z, prev) != nil {
-		return Position{}, false
+	s := stream{r: io.NewSectionReader(file, 0, info.Size())}
+	err = s.walk(id, func(f *Frame) error {
+		if unchained {
+			next, zeros, unchained = f.End.Offset, false, false
+			return nil
+		}
+		if err := endHole(); err != nil {
+			return err
+		}
+		end, next, zeros = f.End, f.End.Offset, true
+		return fn(f)
+	}, func(at int64, b []byte) {
+		next, zeros = at+int64(len(b)), zeros && len(bytes.TrimLeft(b, "\x00")) == 0
+		unchained = next == end.Offset
+	})
+	if err == nil {
+		err = endHole()
 	}
-	return Position{Segment: id, Offset: offset, Index: f.Index - 1, CRC: prev}, true
+	return holes, err
 }

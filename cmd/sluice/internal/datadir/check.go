@@ -24,7 +24,9 @@ func Check(cmd *cobra.Command, form, dir string) error {
 	if err != nil {
 		return err
 	}
+	end := prepareScan(cmd.ErrOrStderr(), &o)
 	r, err := persistence.Check(dir, o)
+	end()
 	if err != nil {
 		return err
 	}

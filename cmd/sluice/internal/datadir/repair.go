@@ -16,7 +16,9 @@ func Repair(cmd *cobra.Command, form, dir string, accept, truncate bool) error {
 		return err
 	}
 	o.KeepReplicated = !truncate
+	end := prepareScan(cmd.ErrOrStderr(), &o)
 	r, err := persistence.Repair(dir, accept, o)
+	end()
 	if err != nil && len(r.Doubts) == 0 {
 		return err
 	}
