@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/durable"
@@ -46,6 +48,14 @@ func (l *Log) Append(frames []Frame) error {
 	return nil
 }
 
+// writeScratch is the memory of one write, which thousands of logs must not each keep.
+type writeScratch struct {
+	heads []byte
+	vec   [][]byte
+}
+
+var writeScratches = sync.Pool{New: func() any { return new(writeScratch) }}
+
 // write puts frames at the end of the open segment. direct: they fill whole blocks, and
 // may pass the page cache by.
 func (l *Log) write(frames []Frame, direct bool) error {
@@ -63,11 +73,11 @@ func (l *Log) write(frames []Frame, direct bool) error {
 		sealed = record.GetBuffer(size)
 		defer record.PutBuffer(sealed)
 	}
-	if cap(l.head) < heads {
-		l.head = make([]byte, 0, heads+heads/2)
-	}
-	b := l.head[:0] // never grows below: the vector points into it
-	vec := l.vec[:0]
+	scratch := writeScratches.Get().(*writeScratch)
+	defer writeScratches.Put(scratch)
+	scratch.heads = slices.Grow(scratch.heads[:0], heads)
+	b := scratch.heads // never grows below: the vector points into it
+	vec := slices.Grow(scratch.vec[:0], 2*len(frames))
 	end, last := l.end, record.Offset(-1)
 	for i := range frames {
 		f := &frames[i]
@@ -105,7 +115,7 @@ func (l *Log) write(frames []Frame, direct bool) error {
 		end.Write = max(end.Write, f.Write)
 		f.End = end
 	}
-	l.vec = vec
+	scratch.vec = vec
 	err := l.writev(vec, direct)
 	clear(vec) // payloads belong to others again
 	if err != nil {
@@ -116,9 +126,6 @@ func (l *Log) write(frames []Frame, direct bool) error {
 	l.wrote(end, last)
 	if last >= 0 && l.active.firstBatch.IsZero() {
 		l.active.noteBatch(time.Now())
-	}
-	if cap(l.head) > 1<<20 || frames[len(frames)-1].Kind == Directory { // the next run may be far off
-		l.head, l.vec = nil, nil
 	}
 	return nil
 }

@@ -44,8 +44,6 @@ type Log struct {
 	dirty []uint32 // segments written since the last Sync
 	made  bool     // a file was created since the last Sync
 	index []mark   // of the segment at the end, for its footer
-	head  []byte   // headers of the frames being written
-	vec   [][]byte // what is being written
 
 	context messageContext // of the message being sealed
 
