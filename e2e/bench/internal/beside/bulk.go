@@ -36,7 +36,7 @@ func (c *client) bulk(ctx context.Context) error {
 }
 
 // produce writes as fast as the server acknowledges. It returns where the records begin, and their number.
-func (c *client) produce(ctx context.Context) (from position, sent int, err error) {
+func (c *client) produce(ctx context.Context, more ...kgo.Opt) (from position, sent int, err error) {
 	value, buffer, options := measure.RandomValues(c.Size), 32<<20/c.Producers, []kgo.Opt{kgo.ProducerLinger(5 * time.Millisecond)}
 	if c.Sticky {
 		buffer, options = 2*buffer, []kgo.Opt{kgo.RecordPartitioner(kgo.StickyPartitioner())}
@@ -45,6 +45,7 @@ func (c *client) produce(ctx context.Context) (from position, sent int, err erro
 		value, options = measure.TextValues(c.Size), append(options, kgo.ProducerBatchCompression(kgo.Lz4Compression()))
 	}
 	options = append(options, kgo.ProducerBatchMaxBytes(int32(c.Batch)), kgo.MaxBufferedBytes(buffer), kgo.MaxBufferedRecords(buffer/c.Size))
+	options = append(options, more...)
 	producers := make([]*kgo.Client, c.Producers)
 	for i := range producers {
 		if producers[i], err = c.producer(ctx, options...); err != nil {
@@ -80,9 +81,6 @@ func (c *client) produce(ctx context.Context) (from position, sent int, err erro
 		return from, 0, err
 	}
 	c.values["on_disk_mbs"] = float64(sent*c.Size) / 1e6 / time.Since(w.began).Seconds()
-	if sent < each*c.Producers {
-		c.values["cut_short"] = 1
-	}
 	return from, sent, c.expect(ctx, from, sent)
 }
 

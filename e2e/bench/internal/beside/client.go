@@ -45,6 +45,7 @@ type workload struct {
 	Quiet            time.Duration // bulk: count the bytes written until there were none for this long; 0: do not count
 	Compressed       bool          // log text in lz4 batches, in place of random bytes
 	SyncEachBatch    bool          // Kafka's flush.messages=1
+	RetentionBytes   int           // of a partition; 0: the default
 	KeepTopic        bool          // for the next round
 	Fresh            bool          // the server has just been started
 	Sticky           bool          // franz-go's default linger, its sticky partitioner and 64 MiB of buffer
@@ -200,6 +201,9 @@ func (c *client) createTopic(ctx context.Context) error {
 	configs := map[string]*string{}
 	if c.SyncEachBatch {
 		configs["flush.messages"] = new("1")
+	}
+	if c.RetentionBytes > 0 {
+		configs["retention.bytes"] = new(fmt.Sprint(c.RetentionBytes))
 	}
 	create := func() error {
 		_, err := c.admin.CreateTopic(ctx, int32(c.Partitions), int16(c.Nodes), configs, c.topic)

@@ -98,7 +98,7 @@ func run(ctx context.Context, name string, args, asked []string) error {
 // commonFlags are those that the rows share with the command age.
 func (s *settings) commonFlags(f *flag.FlagSet, name string) {
 	f.StringVar(&s.sluice, "sluice", "", "the `binary` to measure; by default it is built from this tree")
-	f.StringVar(&s.work, "work", filepath.Join(os.TempDir(), "sluice-"+name), "the `directory` for data (6 GB, on a real disk) and results")
+	f.StringVar(&s.work, "work", filepath.Join(os.TempDir(), "sluice-"+name), "the `directory` for data (30 GB, on a real disk) and results")
 	f.IntVar(&s.port, "port", 19100, "servers listen on the free loopback ports from this one up")
 	f.DurationVar(&s.quiet, "quiet", 35*time.Second, "bytes written are counted until the server has written next to nothing for this long")
 }
@@ -114,13 +114,13 @@ func (s *settings) flags(name string) *flag.FlagSet {
 	f.StringVar(&s.peers, "peers", cmp.Or(os.Getenv("PEERS"), "/tmp/peers"), "the `directory` into which e2e/bench/peers/get.sh has put those tools")
 	f.StringVar(&s.lines, "lines", "full", linesUsage)
 	f.IntVar(&s.rounds, "rounds", 3, "counted runs of each server in a row")
-	f.IntVar(&s.mb, "mb", 1000, "MB of values in a run; some rows take a share of it")
+	f.IntVar(&s.mb, "mb", 4000, "a throughput run produces so many MB of values, unless -limit ends it first")
 	f.IntVar(&s.batch, "batch", 1000012, "bytes of a batch at most")
 	f.IntVar(&s.producers, "producers", 4, "producers of a throughput row")
 	f.IntVar(&s.aged, "aged", 10e6, "`batches` that the store holds before row aged")
 	f.IntVar(&s.rate, "rate", 5000, "records a second in a latency row")
 	f.IntVar(&s.linkMbit, "link", 2000, "Mbit/s of a node's link in row e3, each way")
-	f.DurationVar(&s.limit, "limit", 8*time.Second, "a throughput run beside Kafka stops producing after this long; raise it with -mb")
+	f.DurationVar(&s.limit, "limit", 20*time.Second, "a throughput run stops producing after this long")
 	f.DurationVar(&s.latency, "latency", 3*time.Second, "length of a latency run")
 	f.DurationVar(&s.warm, "warm", 50*time.Second, "longest warm-up of one node; three nodes get twice that")
 	f.DurationVar(&s.idle, "idle", 25*time.Second, "after their last round, rows d and e1 read the memory again after this long without load; 0 skips that")

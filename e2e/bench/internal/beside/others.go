@@ -80,11 +80,11 @@ func (c *client) jetStream(ctx context.Context) error {
 	if err := errors.Join(err, c.settle()); err != nil {
 		return err
 	}
-	value, records := measure.RandomValues(c.Size), c.MB*1e6/c.Size
+	value, records, most := measure.RandomValues(c.Size), 0, c.MB*1e6/c.Size
 	w := c.stopwatch()
-	for i := 0; i < records && ctx.Err() == nil; {
-		if _, err := js.PublishAsync(names[i%len(names)], value(i)); err == nil {
-			i++
+	for records < most && ctx.Err() == nil && (records%64 != 0 || time.Since(w.began) < c.Span) {
+		if _, err := js.PublishAsync(names[records%len(names)], value(records)); err == nil {
+			records++
 		} else if !errors.Is(err, jetstream.ErrTooManyStalledMsgs) { // which comes after a wait
 			return err
 		}

@@ -217,8 +217,8 @@ func (p pair) warnings() (list []string) {
 	if busy := of(both, "busy_cores").Median; busy > 0.25 {
 		list = append(list, fmt.Sprintf("%.1f cores were busy before the runs", busy))
 	}
-	if of(both, "cut_short").Max > 0 {
-		list = append(list, "a run reached its time limit before all was sent")
+	if of(both, "burst").Max > 0 {
+		list = append(list, "a run produced for under 20 s and under 4 GB, so background work may have come after it")
 	}
 	if _, cold := both[0]["disk_read_share"]; cold && of(both, "disk_read_share").Min < 0.9 {
 		list = append(list, "a run read less than 90 % of the data from disk")

@@ -85,3 +85,16 @@ func TestEveryRowIsInTheSummary(t *testing.T) {
 		t.Errorf("the sections name %d rows, and there are %d", len(shown), len(all))
 	}
 }
+
+func TestASoakFailsForEachThingThatDoesNotLast(t *testing.T) {
+	level := values{"produce_mbs": 100, "anon_mb": 200}
+	if err := soakVerdict([]values{level, level, {"produce_mbs": 80, "anon_mb": 220}}, 0); err != nil {
+		t.Error(err)
+	}
+	err := soakVerdict([]values{level, level, {"produce_mbs": 79, "anon_mb": 300, "failed": 2}}, 1)
+	for _, want := range []string{"0.79 of the first", "memory grew 1.50", "2 requests had no answer in minute 3", "leaders changed"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("the verdict is %v, want %q in it", err, want)
+		}
+	}
+}

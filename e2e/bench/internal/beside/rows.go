@@ -46,35 +46,29 @@ func (r row) title() string {
 
 // rows are in the order that restarts the fewest servers.
 func (s settings) rows() []row {
-	share := func(tenths int) workload {
-		w := s.bulk(s.mb, s.limit)
-		if tenths < 10 {
-			w.MB = s.mb*tenths/10 + 1
-		}
-		return w
-	}
+	bulk := s.bulk(s.mb, s.limit)
 	ready := workload{Mode: modeReady, Partitions: 1, Fresh: true}
 	steady := s.steady(s.latency)
-	tool := workload{Mode: modeTool, Partitions: partitions, Size: recordSize, Records: s.mb * 300}
-	small, d, e1, lz4, cold, many := share(3), share(10), share(4), share(5), share(5), share(5)
+	tool := workload{Mode: modeTool, Partitions: partitions, Size: recordSize, Records: s.mb * 500}
+	small, d, e1, lz4, cold, many := bulk, bulk, bulk, bulk, bulk, bulk
 	small.Size = 100
 	d.Idle, e1.Idle = s.idle, s.idle
 	lz4.Compressed = true
-	cold.Mode, cold.Rate = modeCold, s.rate
+	cold.Mode, cold.Rate, cold.MB = modeCold, s.rate, s.mb/8+1
 	many.Partitions, many.KeepTopic = 1000, true
-	keyed := many
-	keyed.MB, keyed.Batch, keyed.Producers, keyed.Quiet = s.mb/5+1, 2200, 16, s.quiet
-	one := workload{Mode: modeBulk, Partitions: partitions, Size: recordSize, MB: s.mb*134/1000 + 1, Batch: s.batch, Producers: 1, Span: 3 * time.Minute, Fresh: true, Sticky: true}
+	keyed := smallBatches(many)
+	keyed.Quiet = s.quiet
+	one := workload{Mode: modeBulk, Partitions: partitions, Size: recordSize, MB: s.mb, Batch: s.batch, Producers: 1, Span: s.limit, Fresh: true, Sticky: true}
 	three := one
-	three.Partitions, three.Size, three.Batch, three.MB = 10, 64000, 65536, s.mb*3/10+1
+	three.Partitions, three.Size, three.Batch = 10, 64000, 65536
 	rows := []row{
 		{name: "r1", work: "one node", nodes: 1, load: ready},
 		{name: "r3", work: "three nodes", nodes: 3, load: ready},
-		{name: "a", work: "1 KiB records", nodes: 1, durability: neitherSyncs, load: share(10)},
+		{name: "a", work: "1 KiB records", nodes: 1, durability: neitherSyncs, load: bulk},
 		{name: "b", work: "100 B records", nodes: 1, durability: neitherSyncs, load: small},
 		{name: "p", work: "kafka-producer-perf-test", nodes: 1, durability: neitherSyncs, load: tool},
 		{name: "f1", work: "fixed rate", nodes: 1, durability: neitherSyncs, load: steady},
-		{name: "c", work: "1 KiB records", nodes: 1, durability: bothSync, load: share(10)},
+		{name: "c", work: "1 KiB records", nodes: 1, durability: bothSync, load: bulk},
 		{name: "d", work: "1 KiB records", nodes: 1, load: d},
 		{name: "f2", work: "fixed rate", nodes: 1, durability: bothSync, load: steady},
 		{name: "f3", work: "fixed rate", nodes: 1, load: steady},
@@ -83,12 +77,12 @@ func (s settings) rows() []row {
 		{name: "many", work: "1,000 partitions", nodes: 1, load: many},
 		{name: "small", work: "2 kB batches, 1,000 partitions", nodes: 1, load: keyed},
 		{name: "aged", work: "2 kB batches, aged store", nodes: 1, aged: true, load: keyed},
-		{name: "tls", work: "TLS 1.3", nodes: 1, durability: neitherSyncs, tls: true, load: share(5)},
+		{name: "tls", work: "TLS 1.3", nodes: 1, durability: neitherSyncs, tls: true, load: bulk},
 		{name: "e1", work: "three replicas", nodes: 3, load: e1},
 		{name: "f4", work: "three replicas, fixed rate", nodes: 3, load: steady},
-		{name: "e2", work: "three replicas", nodes: 3, durability: neitherSyncs, load: share(4)},
+		{name: "e2", work: "three replicas", nodes: 3, durability: neitherSyncs, load: bulk},
 		{name: "small3", work: "2 kB batches, three replicas", nodes: 3, load: keyed},
-		{name: "e3", work: "three replicas over shaped links", nodes: 3, shaped: true, load: share(4)},
+		{name: "e3", work: "three replicas over shaped links", nodes: 3, shaped: true, load: bulk},
 
 		{name: "kfake1", peer: kfakeName, work: "kfake on disk", nodes: 1, durability: bothSync, load: one},
 		{name: "kfake2", peer: kfakeName, work: "kfake in memory, sluice without zero-copy fetch", flags: "--zero-copy-fetch=false", nodes: 1, durability: neitherSyncs, load: one},
@@ -118,6 +112,12 @@ func (s settings) bulk(mb int, limit time.Duration) workload {
 	return workload{Mode: modeBulk, Partitions: partitions, Size: recordSize, MB: mb, Batch: s.batch, Producers: s.producers, Span: limit}
 }
 
+// smallBatches is w from many producers, with two records in a batch.
+func smallBatches(w workload) workload {
+	w.Batch, w.Producers = 2200, 16
+	return w
+}
+
 func (s settings) steady(span time.Duration) workload {
 	return workload{Mode: modeRate, Partitions: partitions, Size: recordSize, Rate: s.rate, Span: span}
 }
@@ -125,7 +125,7 @@ func (s settings) steady(span time.Duration) workload {
 // warmUp is one pass of a server's warm-up. It has small batches too: large ones
 // make too few requests for their path to be compiled.
 func (s settings) warmUp() []workload {
-	small, large := s.bulk(s.mb/10+1, 2*time.Second), s.bulk(s.mb/5+1, 2*time.Second)
+	small, large := s.bulk(s.mb/40+1, 2*time.Second), s.bulk(s.mb/20+1, 2*time.Second)
 	small.Size, small.Batch = 100, 16384
 	return []workload{small, large, s.steady(3 * time.Second)}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/sluicehq/sluice/internal/measure"
 )
 
-// step is a command of its own. All but age are parts of an agent's row, for a tool that -agents does not know.
+// step is a command of its own. All but age and soak are parts of an agent's row, for a tool that -agents does not know.
 type step struct {
 	usage string
 	args  int // -1: one or more
@@ -25,6 +25,7 @@ type step struct {
 
 var steps = map[string]step{
 	"age":         {"[-from 1000000] [-to 10000000] [flags]: what a start and an idle node cost as the store grows", 0, ageStep},
+	"soak":        {"[-nodes 1] [-minutes 3] [flags]: whether speed and memory last under saturating small batches", 0, soakStep},
 	"gen":         {"[-lines N|full|quarter|1g] [-syslog | -json] FILE", 1, genStep},
 	"send-syslog": {"[-connections 4] ADDRESS FILE", 2, syslogStep},
 	"send-http":   {"[-connections 4] [-events 100] [-form flume|otlp] URL FILE", 2, httpStep},

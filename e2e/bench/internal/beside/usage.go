@@ -93,8 +93,17 @@ func (w stopwatch) diskWritten() float64 { return w.servers.DiskWritten() - w.wr
 // jitShare is high if the JVM was not warm.
 func (w stopwatch) jitShare() float64 { return (w.servers.JITCPU() - w.jit) / w.serverCPU() }
 
+// A run that reaches one of these includes the server's background work. Whole records fall just short of 4 GB.
+const (
+	sustainedSeconds = 20
+	sustainedGB      = 3.99
+)
+
 func (c *client) throughput(w stopwatch, name string, records int) {
 	took, gb := time.Since(w.began).Seconds(), float64(records*c.Size)/1e9
+	if name == "produce" && took < sustainedSeconds && gb < sustainedGB {
+		c.values["burst"] = 1
+	}
 	c.values[name+"_mbs"] = gb * 1e3 / took
 	c.values[name+"_cpu"] = w.serverCPU() / gb
 	c.values[name+"_client_cpu"] = (measure.OwnCPU().Seconds() - w.client) / gb
