@@ -62,8 +62,8 @@ func (it *item) size() int {
 // all logs, goes into one transaction and one sync, then the next. What earlyAcks
 // takes is acknowledged without waiting for that.
 //
-// A transaction that only indexes such writes runs in the background, and delays further ones only
-// after indexLagMax. Transactions never overlap.
+// A transaction that only indexes such writes, or does maintenance, runs in the background. It delays
+// further ones only after indexLagMax. Transactions never overlap.
 type committer struct {
 	opt       *Options
 	dir       *dataDir
@@ -86,13 +86,14 @@ type committer struct {
 	cutKeys int
 	done    chan struct{} // nil until start
 
-	mu       sync.Mutex
-	ready    sync.Cond
-	queue    []item
-	arrived  time.Time  // of the last item
-	due      indexScope // has waited long enough for a transaction
-	indexing bool       // the indexer runs
-	stopping bool
+	mu          sync.Mutex
+	ready       sync.Cond
+	queue       []item
+	maintenance []item     // for the next transaction; others may overtake them
+	arrived     time.Time  // of the last item
+	due         indexScope // has waited long enough for a transaction
+	indexing    bool       // the indexer runs
+	stopping    bool
 }
 
 func newCommitter(opt *Options, dir *dataDir, kv *kvStore, h *health, w *witness, gate *space) *committer {
@@ -123,7 +124,14 @@ func (c *committer) stop() {
 // add puts items behind all that waits.
 func (c *committer) add(items []item) {
 	c.mu.Lock()
-	c.queue, c.arrived = append(c.queue, items...), time.Now()
+	for _, it := range items {
+		if it.w != nil && it.w.maintenance && len(it.w.parts) == 0 {
+			c.maintenance, c.due = append(c.maintenance, it), max(c.due, indexOwn)
+		} else {
+			c.queue = append(c.queue, it)
+		}
+	}
+	c.arrived = time.Now()
 	c.mu.Unlock()
 	c.ready.Signal()
 }
@@ -186,7 +194,11 @@ func (c *committer) handle(txn *txn, items []item, due indexScope) (waited int) 
 		return 0
 	}
 	c.indexer.Wait()
-	waited, before := len(items), c.unindexed.takeBefore(items, due)
+	maintenance := c.takeMaintenance()
+	if len(maintenance) > 0 {
+		due = max(due, indexOwn)
+	}
+	waited, before := len(items), append(c.unindexed.takeBefore(items, due), maintenance...)
 	if waited == 0 {
 		c.commitInBackground(txn, before)
 		return 0
@@ -197,6 +209,13 @@ func (c *committer) handle(txn *txn, items []item, due indexScope) (waited int) 
 	c.commit(txn, items)
 	c.unindexed.committed()
 	return waited
+}
+
+func (c *committer) takeMaintenance() (items []item) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	items, c.maintenance = c.maintenance, nil
+	return items
 }
 
 // try runs step unless the store has stopped. The health is read after the items are taken: a failed

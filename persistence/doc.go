@@ -13,7 +13,9 @@
 //	committer    committer.go  group-commits to Badger
 //	earlyAcks    early.go      acknowledges what a start would replay, and writes shared segments
 //	unindexed    unindexed.go  keeps those writes until Badger has them
-//	packer       packer.go     packs batches into runs, and empties the shared segments
+//	packer       packer.go     packs batches into runs
+//	drainer      drain.go      empties the shared segments
+//	pacer        pacer.go      delays their writers while the drainer is behind
 //	kvStore      kv.go         opens and reads Badger
 //	catalogue    catalogue.go  creates, finds and deletes logs
 //	space        space.go      refuses writes before the volume is full
@@ -32,7 +34,7 @@
 // Check, repair during Repair, and loader (recover.go) for all three.
 //
 // A write passes writeQueue, syncPool (unless its batches are stored in Badger) and
-// committer. Locks nest in this order: tender.one, editor.mu or catalogue.openMu,
+// committer. Locks nest in this order: tender.one, sharedlog's Deleting, editor.mu or catalogue.openMu,
 // witness.mu, writeQueue.mu,
 // space.mu, and last one of catalogue.mu, syncPool.mu and committer.mu.
 //

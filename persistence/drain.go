@@ -2,45 +2,162 @@ package persistence
 
 import (
 	"cmp"
+	"errors"
+	"maps"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
+// A drain must keep up with the producers, and mostly waits for fsyncs.
+const drainWorkers = 24
+
+// drainer empties the shared segments. It runs beside the packer's other work, because writers
+// are paced by its progress.
+type drainer struct {
+	packer *packer
+	shared *sharedlog.Log
+	// written wakes it when there are segments again, and behind when writers are paced.
+	written, behind chan struct{}
+
+	one     sync.Mutex // drains at a time
+	drained uint32     // segments up to this one hold only damaged batches
+}
+
+func newDrainer(p *packer) *drainer {
+	return &drainer{packer: p, shared: p.dir.shared, written: make(chan struct{}, 1), behind: make(chan struct{}, 1)}
+}
+
+func (d *drainer) backlog() sharedlog.Backlog { return d.packer.space.backlog(d.shared) }
+
+func (d *drainer) run() {
+	for last := time.Now(); ; {
+		empty := d.shared.Segments.Last() == 0
+		if !d.wait(empty) {
+			return
+		}
+		if empty {
+			last = time.Now()
+		} else if d.backlog().Due(time.Since(last)) {
+			last = time.Now()
+			d.packer.warn(d.drain())
+		}
+	}
+}
+
+// wait returns when it is time for another look, or false when the store stops.
+func (d *drainer) wait(empty bool) bool {
+	wake, tick := d.behind, time.After(packTick)
+	if empty {
+		wake, tick = d.written, nil
+	}
+	select {
+	case <-d.packer.quit:
+		return false
+	case <-wake:
+	case <-tick:
+	}
+	return true
+}
+
 // drain moves the live batches out of the shared segments that there are now, as far as space allows.
 // It then deletes those that nothing needs, whatever has failed.
-func (p *packer) drain() error {
-	p.draining.Lock()
-	defer p.draining.Unlock()
+func (d *drainer) drain() (err error) {
+	d.one.Lock()
+	defer d.one.Unlock()
 	var segments []segment.Info
-	if err := p.queue.checkpoint(func() { segments = p.dir.shared.Roll() }); err != nil || len(segments) == 0 {
+	err = d.packer.queue.checkpoint(func() {
+		if segments = d.shared.Roll(); len(segments) > 0 {
+			d.shared.Progress.Begin(time.Now())
+		}
+	})
+	if err != nil || len(segments) == 0 {
 		return err
 	}
-	through := p.space.backlog(p.dir.shared).Through(segments, p.drained)
-	logs := slices.DeleteFunc(p.logs.sortedLogs(), func(l *Log) bool { return l.head.shared.Load() < segments[0].ID })
+	newest, through := segments[len(segments)-1].ID, d.backlog().Through(segments, d.drained)
+	defer func() {
+		if err != nil { // trying the rest at once would fail too
+			through = newest
+		}
+		d.end(through, newest)
+	}()
+	logs := slices.DeleteFunc(d.packer.logs.sortedLogs(), func(l *Log) bool { return l.head.shared.Load() < segments[0].ID })
+	needed := neededSegments{ids: map[uint32]bool{}}
 	failed := inParallel(logs, drainWorkers, func(l *Log) error {
-		j := newPackJob(l)
-		j.to, j.evict = l.Next(), func(id uint32) bool { return logindex.Shared(id) && id <= through }
-		_, err := p.pack(j, -1)
-		return err
+		err := d.evict(l, through)
+		if errors.Is(err, ErrClosed) {
+			needed.unknown()
+			return err
+		}
+		return cmp.Or(err, needed.addOf(l))
 	})
 	if failed == nil {
-		p.drained = through
+		d.drained = through
 	}
-	needed := map[uint32]bool{}
-	for _, l := range logs {
-		if isClosed(p.quit) {
-			return ErrClosed
-		}
-		if err := l.headNeeds(needed); err != nil {
-			return cmp.Or(failed, err)
+	return cmp.Or(d.shared.Release(slices.DeleteFunc(segments, needed.has)), failed)
+}
+
+// evict packs l, and with that moves its batches out of the shared segments up to through.
+func (d *drainer) evict(l *Log, through uint32) error {
+	if !l.channel() && !l.head.unshared.Load() {
+		d.packer.dequeue(l) // what is left or comes later schedules it again
+	}
+	j := newPackJob(l)
+	j.to, j.evict = l.Next(), func(id uint32) bool { return logindex.Shared(id) && id <= through }
+	j.moved = func(weight int64) { d.shared.Progress.Step(time.Now(), weight) }
+	_, err := d.packer.pack(j, -1)
+	if err != nil {
+		l.head.unshared.Store(true)
+		d.packer.enqueue(l, packRetry)
+	}
+	return err
+}
+
+// end counts what is left of the segments up to newest. Those up to tried are pinned.
+func (d *drainer) end(tried, newest uint32) {
+	var left, pinned int64
+	for _, s := range d.shared.Segments.Segments() {
+		if s.ID <= tried {
+			pinned += s.Bytes
+		} else if s.ID <= newest {
+			left += s.Bytes
 		}
 	}
-	p.tender.one.Lock() // a backup links the segments under it
-	defer p.tender.one.Unlock()
-	return cmp.Or(p.dir.shared.Release(slices.DeleteFunc(segments, func(s segment.Info) bool { return needed[s.ID] })), failed)
+	d.shared.Progress.End(left, pinned)
+}
+
+// neededSegments collects the shared segments that a drain must keep. It is safe for concurrent use.
+type neededSegments struct {
+	mu  sync.Mutex
+	ids map[uint32]bool
+	all bool // some log's needs are unknown
+}
+
+func (n *neededSegments) addOf(l *Log) error {
+	ids := map[uint32]bool{}
+	err := l.headNeeds(ids)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maps.Copy(n.ids, ids)
+	n.all = n.all || err != nil
+	return err
+}
+
+func (n *neededSegments) unknown() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.all = true
+}
+
+func (n *neededSegments) has(s segment.Info) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.all || n.ids[s.ID]
 }
 
 // headNeeds adds the shared segments in which l has live batches.

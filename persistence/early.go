@@ -38,7 +38,7 @@ func (w *Write) replayable() bool {
 // shareable reports whether the frames of a replayable w may lie in a shared segment.
 func (w *Write) shareable() bool {
 	a := &w.Appends[0]
-	return a.Index > 0 && !a.Log.head.converting.Load() && (w.Each || len(w.Appends) == 1) && len(w.Sets)+len(w.Deletes) == 0
+	return a.Index > 0 && !a.Log.head.unshared.Load() && (w.Each || len(w.Appends) == 1) && len(w.Sets)+len(w.Deletes) == 0
 }
 
 // prefersShared reports whether w, of so many bytes, is better off in a shared segment than in its
@@ -47,9 +47,23 @@ func (q *writeQueue) prefersShared(w *Write, bytes int) bool {
 	if q.writing.Load() >= wideLogs {
 		q.wideUntil = q.writes + wideWrites
 	}
-	return q.writes < q.wideUntil && bytes <= min(sharedBytes, len(w.Appends)*2*q.opt.Threshold) && w.replay && w.shareable() &&
-		q.space.backlog(q.committer.dir.shared).Admits(groupBytes)
+	if q.writes >= q.wideUntil || !w.replay || !w.shareable() {
+		return false
+	}
+	limit := min(sharedBytes-w.Appends[0].Log.paced.bytes, len(w.Appends)*2*q.opt.Threshold)
+	return bytes <= limit && q.pacer.recentBacklog().Admits(groupBytes)
 }
+
+// payloadBytes is the size of w's batches.
+func (w *Write) payloadBytes() (bytes int) {
+	for i := range w.Appends {
+		bytes += len(w.Appends[i].Payload)
+	}
+	return bytes
+}
+
+// weight is the work that sharing w leaves for the drainer.
+func (w *Write) weight() int64 { return packing.Weight(len(w.Appends), int64(w.payloadBytes())) }
 
 // earlyAcks picks those writes from the committer's groups. It belongs to the committer's goroutine.
 type earlyAcks struct {
@@ -104,11 +118,15 @@ func (e *earlyAcks) busy(items []item) bool {
 	weight := int64(0)
 	for i := range items {
 		if it := &items[i]; it.mayShare() {
-			weight += packing.Weight(len(it.w.Appends), int64(it.w.size-len(it.w.Appends)*entryBytes))
+			weight += it.w.weight()
 		}
 	}
-	return weight > 0 && e.load.Busy(time.Now(), weight) && e.c.space.backlog(e.c.dir.shared).Admits(weight) &&
-		e.c.dir.upgradeFormat(packedFormat) == nil
+	if weight == 0 {
+		return false
+	}
+	backlog := e.c.space.backlog(e.c.dir.shared)
+	busy := e.load.Busy(time.Now(), weight) || backlog.Paces() // slowed writers are not a quiet node
+	return busy && backlog.Admits(weight) && e.c.dir.upgradeFormat(packedFormat) == nil
 }
 
 // pick returns the writes that need no transaction, and notes those among them that are to be shared.
@@ -146,8 +164,9 @@ func (e *earlyAcks) write() (err error) {
 	if e.places, err = shared.Commit(e.places[:0]); err != nil {
 		return err
 	}
-	places := e.places
+	places, weight := e.places, int64(0)
 	for _, w := range writes {
+		weight += w.weight()
 		for i := range w.Appends {
 			a := &w.Appends[i]
 			a.at, places = places[0], places[1:]
@@ -155,6 +174,7 @@ func (e *earlyAcks) write() (err error) {
 		}
 	}
 	e.c.witness.touch()
-	e.c.packer.nudge()
+	shared.Progress.Wrote(weight)
+	notify(e.c.packer.drainer.written)
 	return nil
 }

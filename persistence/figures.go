@@ -21,6 +21,8 @@ type PackingFigures struct {
 	SharedBytes int64 // in segments that partitions share, all of which waits for it
 	WaitingLogs int
 	Batches     int64 // written into runs since the store was opened
+	// PacedSeconds is for how long, since then, some write was delayed because packing was behind.
+	PacedSeconds float64
 }
 
 // BadgerFigures are the files of Badger. Those of memtables and value logs are

@@ -63,6 +63,7 @@ type Log struct {
 	flushDue    bool
 	flushed     []chan error
 	deleted     bool
+	paced       pacedLog
 	// leaving: it is lazy no more, but its state is still ordered with its appends.
 	leaving bool
 

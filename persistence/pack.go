@@ -30,9 +30,12 @@ type packJob struct {
 	evict func(segment uint32) bool
 	// everywhere includes what lies before the cursor.
 	everywhere bool
+	// moved, unless nil, is told the weight that each step has copied.
+	moved func(weight int64)
 
 	left   int64 // the weight that stays in the head
 	packed int   // batches
+	copied int64 // the weight of the current step
 }
 
 func newPackJob(l *Log) *packJob {
@@ -44,6 +47,7 @@ func newPackJob(l *Log) *packJob {
 func (j *packJob) step(room bool) (more bool, err error) {
 	l := j.log
 	edit := l.beginEdit()
+	j.copied = 0
 	live, cursor, err := l.packedTo()
 	if err != nil {
 		return false, err
@@ -72,6 +76,9 @@ func (j *packJob) step(room bool) (more bool, err error) {
 		if err := edit.commit(old, sets...); err != nil {
 			return false, err
 		}
+	}
+	if j.moved != nil {
+		j.moved(j.copied)
 	}
 	j.from, j.left = max(g.next, g.skipTo), j.left+plan.Left
 	return g.Closed() || g.skipTo > 0, nil
@@ -170,6 +177,7 @@ func (j *packJob) rewrite(values []KV, live record.Offset) ([]KV, error) {
 			}
 			if batch.copied {
 				copied += int64(e.Bytes)
+				j.copied += packing.Weight(1, int64(e.Bytes))
 			}
 			b.batches, live = append(b.batches, batch), e.Last+1
 			return nil

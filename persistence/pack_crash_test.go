@@ -45,6 +45,9 @@ func (c childSettings) writePacking() error {
 	for round := range c.writes {
 		errs := make([]error, packingLogs, packingLogs+3)
 		errs = append(errs, s.ShareForTest(round%3 > 0))
+		if round%3 == 2 {
+			s.FallBehindForTest()
+		}
 		var wg sync.WaitGroup
 		for i := range packingLogs {
 			wg.Go(func() { errs[i] = appendAndPack(s, strconv.Itoa(i)) })
@@ -66,6 +69,7 @@ func appendAndPack(s *persistence.Store, name string) error {
 	if err != nil {
 		return err
 	}
+	l.PaceAs(name)
 	for range 3 {
 		w, first := &persistence.Write{Each: true}, int(l.Next())
 		for n := first; n < first+100; n++ {

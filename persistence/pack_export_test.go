@@ -17,6 +17,12 @@ func (s *Store) ShareForTest(busy bool) error {
 	})
 }
 
+// FallBehindForTest has writers paced at the lowest rate until the next drain ends.
+func (s *Store) FallBehindForTest() {
+	backlog := s.space.backlog(s.dir.shared)
+	s.dir.shared.Progress.Wrote(min(512<<20, backlog.Spare/8) - backlog.Waiting)
+}
+
 // PackForTest packs what Badger has of l.
 func (s *Store) PackForTest(l *Log) error {
 	_, err := s.tender.packer.pack(newPackJob(l), -1)
@@ -24,7 +30,7 @@ func (s *Store) PackForTest(l *Log) error {
 }
 
 // DrainForTest empties the shared segments.
-func (s *Store) DrainForTest() error { return s.tender.packer.drain() }
+func (s *Store) DrainForTest() error { return s.tender.packer.drainer.drain() }
 
 // CheckpointForTest has Badger index everything that was acknowledged.
 func (s *Store) CheckpointForTest() error {

@@ -153,6 +153,10 @@ func (m *modelLog) change(t testing.TB, s *persistence.Store, rnd *rand.Rand) {
 		must(t, err)
 		_, err = m.l.Patch(e, m.batches[n].payload)
 		must(t, err)
+	case op <= 9:
+		m.l.PaceAs(m.name)
+		s.FallBehindForTest()
+		fallthrough
 	default:
 		var c collect
 		for i := range 1 + rnd.IntN(6) {

@@ -19,11 +19,9 @@ const (
 	packTick  = 500 * time.Millisecond
 	packRetry = 10 * time.Second
 	// A pass takes packLogs logs, and packSteps runs of each, so that none waits long for a large one.
-	packLogs  = 64
-	packSteps = 16
-	// Emptying shared segments must keep up with the producers, and mostly waits for fsyncs.
-	packWorkers  = 2
-	drainWorkers = 8
+	packLogs    = 64
+	packSteps   = 16
+	packWorkers = 2
 	// A log with damagedMax unreadable batches is packed no further.
 	damagedMax = 64
 	// A Badger of convertingBytes at a start has a history of small batches.
@@ -38,57 +36,58 @@ type head struct {
 	shared atomic.Uint32 // the newest shared segment that the log may refer to
 	// settled is where the log ended when it was scheduled. A channel is packed no further.
 	settled atomic.Int64
-	// converting keeps the log from sharing until its history is packed. Its newest batches would
-	// else be packed first, and keep retention from freeing the files after theirs.
-	converting atomic.Bool
+	// unshared keeps the log from sharing until it is packed. After a failure it would else pin every
+	// shared segment. In a conversion its newest batches would be packed first, and keep retention
+	// from freeing the files after theirs.
+	unshared atomic.Bool
 	// damaged are the batches that packing leaves where they are, under editor.mu.
 	damaged []span
 }
 
-// packer packs logs in the background, and empties the shared segments.
+// packer packs logs in the background.
 type packer struct {
 	*logEnv
-	logs *catalogue
-	quit <-chan struct{}
-	wake chan struct{}
-	done chan struct{}
+	logs  *catalogue
+	quit  <-chan struct{}
+	wake  chan struct{}
+	loops sync.WaitGroup
 
 	packed atomic.Int64 // batches since the start
 	behind atomic.Bool  // the last pass left work that is due
 
-	draining sync.Mutex
-	drained  uint32 // shared segments up to this one hold only damaged batches
+	drainer *drainer
 
 	mu       sync.Mutex // no other lock is taken under it
 	schedule packing.Schedule[*Log]
+	warned   time.Time
 }
 
 func newPacker(logs *catalogue, quit <-chan struct{}) *packer {
-	return &packer{
+	p := &packer{
 		logEnv: logs.logEnv, logs: logs, quit: quit, schedule: packing.Schedule[*Log]{},
-		wake: make(chan struct{}, 1), done: make(chan struct{}),
+		wake: make(chan struct{}, 1),
 	}
+	p.drainer = newDrainer(p)
+	return p
 }
 
 // start looks at every log once, which is also how a store of an earlier format is converted.
 func (p *packer) start() {
 	if p.opt.Offline {
-		close(p.done)
 		return
 	}
 	converting := p.tender.purger.tableBytes() >= convertingBytes
 	for _, l := range p.logs.sortedLogs() {
 		if l.Next() > l.Start() {
-			l.head.converting.Store(converting)
+			l.head.unshared.Store(converting)
 			l.head.shared.Store(p.dir.shared.Segments.Last())
 			p.enqueue(l, max(packing.StartDelay, packing.Delay(packing.RunWeight, l.channel())))
 		}
 	}
 	owner := task.Logged(p.opt.Log, "packing")
-	task.Go(owner, func() {
-		defer close(p.done)
-		task.Retry(p.quit, owner, p.run)
-	})
+	p.dir.shared.Progress.Wrote(p.dir.shared.Segments.Bytes())
+	p.loops.Go(func() { task.Retry(p.quit, owner, p.run) })
+	p.loops.Go(func() { task.Retry(p.quit, owner, p.drainer.run) })
 }
 
 // channel reports whether l holds anything but Raft entries.
@@ -128,14 +127,22 @@ func (p *packer) enqueue(l *Log, delay time.Duration) {
 		l.head.settled.Store(int64(l.Next()))
 	}
 	p.mu.Unlock()
-	p.nudge()
+	notify(p.wake)
 }
 
-func (p *packer) nudge() {
+// notify wakes the goroutine that waits on c, which has room for one.
+func notify(c chan<- struct{}) {
 	select {
-	case p.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
+}
+
+// dequeue takes l off the schedule.
+func (p *packer) dequeue(l *Log) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.schedule, l)
 }
 
 // waiting is the number of logs that are scheduled.
@@ -146,27 +153,11 @@ func (p *packer) waiting() int {
 }
 
 func (p *packer) run() {
-	var oldest, retry time.Time // of the shared segments, and of a failed attempt to empty them
-	var logged time.Time
 	caughtUp, rest := time.Now(), packTick
 	for sleep(p.quit, rest) {
-		began, shared := time.Now(), p.dir.shared.Segments.Last() != 0
-		if !shared || oldest.IsZero() {
-			oldest = began
-		}
-		var err error
-		if shared && began.After(retry) && p.space.backlog(p.dir.shared).Due(began.Sub(oldest)) {
-			if err = p.drain(); err == nil {
-				oldest = began
-			} else {
-				retry = time.Now().Add(packRetry)
-			}
-		}
-		behind, failed := p.pass(time.Now())
-		if err = cmp.Or(err, failed); err != nil && !errors.Is(err, ErrClosed) && time.Since(logged) >= time.Minute {
-			logged = time.Now()
-			p.opt.Log.Warn("cannot pack small batches, which stay where they are; retrying", "err", err)
-		}
+		began := time.Now()
+		behind, err := p.pass(began)
+		p.warn(err)
 		p.behind.Store(behind)
 		if rest = min(packTick, time.Since(began)); !behind {
 			caughtUp, rest = time.Now(), packTick
@@ -174,13 +165,29 @@ func (p *packer) run() {
 			caughtUp = time.Now()
 			p.opt.Log.Info("packing small batches into runs", "batches_packed", p.packed.Load(), "logs_waiting", p.waiting())
 		}
-		if !shared && p.waiting() == 0 {
+		if p.waiting() == 0 {
 			select {
 			case <-p.quit:
 			case <-p.wake:
 			}
-			oldest, caughtUp = time.Now(), time.Now()
+			caughtUp = time.Now()
 		}
+	}
+}
+
+// warn logs a failure, at most once a minute.
+func (p *packer) warn(err error) {
+	if err == nil || errors.Is(err, ErrClosed) {
+		return
+	}
+	p.mu.Lock()
+	due := time.Since(p.warned) >= time.Minute
+	if due {
+		p.warned = time.Now()
+	}
+	p.mu.Unlock()
+	if due {
+		p.opt.Log.Warn("cannot pack small batches, which stay where they are; retrying", "err", err)
 	}
 }
 
@@ -209,7 +216,7 @@ func (p *packer) pass(now time.Time) (behind bool, err error) {
 		case j.to < l.Next() && l.Start() < l.Next():
 			p.enqueue(l, packing.Delay(0, true))
 		case j.left < packing.MinWeight:
-			l.head.converting.Store(false)
+			l.head.unshared.Store(false)
 		}
 		return err
 	})

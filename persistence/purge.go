@@ -110,7 +110,7 @@ func (p *purger) add(bytes int64) {
 // commit writes w, which changes the garbage by bytes, together with the new count.
 func (p *purger) commit(w *Write, bytes int64) error {
 	done := make(chan error, 1)
-	w.Done = func(err error) { done <- err }
+	w.Done, w.maintenance = func(err error) { done <- err }, true
 	p.mu.Lock() // counts reach the disk in the order in which they were made
 	if p.health.live.Load() {
 		count := binary.BigEndian.AppendUint64(nil, uint64(max(p.garbage+bytes, 0)))

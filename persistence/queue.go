@@ -29,6 +29,7 @@ type writeQueue struct {
 	mu        sync.Mutex
 	inTime    sync.Cond // a log's late count is less; its lock is mu
 	lazies    lazySet
+	pacer     pacer
 	writes    uint64 // handed over so far, in all runs
 	wideUntil uint64 // see wideLogs
 	outbox    []item // for the committer; empty whenever mu is free
@@ -36,7 +37,7 @@ type writeQueue struct {
 
 func newWriteQueue(opt *Options, h *health, gate *space, c *committer, w *witness) *writeQueue {
 	q := &writeQueue{opt: opt, health: h, space: gate, committer: c, witness: w}
-	q.inTime.L = &q.mu
+	q.inTime.L, q.pacer.q = &q.mu, q
 	q.pool = newSyncPool(opt.SyncWorkers, q.work)
 	return q
 }
@@ -68,7 +69,8 @@ func (q *writeQueue) close() bool {
 		l.flushDue = true
 		q.schedule(l)
 	}
-	q.mu.Unlock()
+	q.pacer.releaseAll()
+	q.dispatch()
 	q.pool.stop()
 	return true
 }
@@ -159,7 +161,8 @@ func (q *writeQueue) register(l *Log) {
 // refuse has further writes to l fail with ErrDeleted.
 func (q *writeQueue) refuse(l *Log) {
 	q.mu.Lock()
-	defer q.mu.Unlock()
+	defer q.dispatch()
+	q.pacer.releaseLog(l, false)
 	l.deleted = true
 }
 
@@ -176,6 +179,7 @@ func (q *writeQueue) unregister(l *Log) {
 // on its way to the disk or back.
 func (q *writeQueue) change(l *Log, to registration) error {
 	q.mu.Lock()
+	q.pacer.releaseLog(l, false)
 	was := l.flush
 	l.strict++
 	if to.flush.lazy() {
@@ -183,7 +187,7 @@ func (q *writeQueue) change(l *Log, to registration) error {
 		q.addLazy(l)
 	}
 	busy := l.first != nil || l.working || l.waits()
-	q.mu.Unlock()
+	q.dispatch()
 	var err error
 	if busy {
 		err = q.Do(&Write{Trims: []Trim{{l, l.Start()}}, Strict: true, behind: l})

@@ -133,6 +133,8 @@ func (p *Snapshot) capture() error {
 	// No segment may be unlinked between the read transaction and the hard links.
 	s.tender.one.Lock()
 	defer s.tender.one.Unlock()
+	s.dir.shared.Deleting.Lock()
+	defer s.dir.shared.Deleting.Unlock()
 	logs, err := p.begin()
 	if err != nil {
 		return err

@@ -310,7 +310,7 @@ func (g *space) spare() int64 {
 }
 
 func (g *space) backlog(shared *sharedlog.Log) sharedlog.Backlog {
-	return sharedlog.Backlog{Bytes: shared.Segments.Bytes(), Spare: g.spare()}
+	return shared.Progress.Backlog(time.Now(), shared.Segments.Bytes(), g.spare())
 }
 
 // disk implements Store.Disk.

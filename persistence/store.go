@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
+	"time"
 )
 
 // Store is a node's store. Its methods may be called by anyone at any time.
@@ -60,6 +61,7 @@ func newStore(path string, o Options) *Store {
 	gate.pending = func() int64 { return kv.badgerNeeds() + logs.inFlight() }
 	com.byGID, com.committed, com.finish = logs.byGID, tend.purger.committed, queue.finish
 	queue.crowded = tend.purger.crowded.Load
+	queue.pacer.behind = func() { notify(pack.drainer.behind) }
 	kv.logger = badgerLog{log: o.Log, health: h}
 	wit.progress = func() testimony {
 		return testimony{nextGID: logs.unusedGID(), ends: queue.lazyEnds(), sequence: com.sequence.Load(), high: queue.high.Load()}
@@ -215,6 +217,7 @@ func (s *Store) Disk() (DiskStatus, error) { return s.space.disk() }
 func (s *Store) Figures() (Figures, error) {
 	f, err := s.dir.Figures()
 	f.Packing = PackingFigures{SharedBytes: s.dir.shared.Segments.Bytes(), WaitingLogs: s.tender.packer.waiting(), Batches: s.tender.packer.packed.Load()}
+	f.Packing.PacedSeconds = time.Duration(s.queue.pacer.pacedFor.Load()).Seconds()
 	return s.space.withVisibleFree(f), err
 }
 

@@ -67,7 +67,7 @@ func (t *tender) stop() {
 	t.once.Do(func() {
 		close(t.quit)
 		<-t.done
-		<-t.packer.done
+		t.packer.loops.Wait()
 	})
 }
 

@@ -51,6 +51,8 @@ type Write struct {
 	replay  bool   // see replayable
 	early   bool   // it is durable, and Badger gets it from a bundle
 	id      uint64 // its place in the order of all writes
+	// maintenance: it depends on no write that is still on its way, and no client waits for it.
+	maintenance bool
 }
 
 // Append adds a batch to the end of a log.
@@ -134,6 +136,7 @@ func (q *writeQueue) Submit(w *Write) {
 	if w.err == nil {
 		q.place(w)
 	} else {
+		q.pacer.releaseBefore(w)
 		q.enqueue(w)
 	}
 	q.dispatch()
@@ -178,7 +181,10 @@ func (q *writeQueue) place(w *Write) {
 			q.high.Store(int64(a.Log.handed))
 		}
 	}
-	q.enqueue(w)
+	if !q.pacer.delay(w) {
+		q.pacer.releaseBefore(w)
+		q.enqueue(w)
+	}
 }
 
 // check says why w cannot be taken, and measures it.

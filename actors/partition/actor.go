@@ -64,6 +64,9 @@ func (a *Actor) start(in *supervise.Incarnation) {
 		panic(fmt.Errorf("open %s: %w", a.ID, err))
 	}
 	a.watchLog(log)
+	if a.Priority == persistence.PriorityRecords { // not metadata, offsets or transactions
+		log.PaceAs(a.ID.Topic)
+	}
 	a.log.Store(log)
 	a.backlog.Store(nil)
 	a.limitSegments()

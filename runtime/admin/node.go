@@ -201,6 +201,8 @@ type Packing struct {
 	SharedBytes int64 `json:"sharedBytes"`
 	WaitingLogs int   `json:"waitingLogs"`
 	Batches     int64 `json:"batches"`
+	// PacedSeconds is for how long writes were delayed because packing was behind.
+	PacedSeconds float64 `json:"pacedSeconds"`
 }
 
 // Badger is what the files of the store's Badger are and take.

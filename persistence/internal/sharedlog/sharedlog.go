@@ -14,6 +14,7 @@
 package sharedlog
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
@@ -30,6 +31,10 @@ const segmentBytes = 64 << 20
 type Log struct {
 	// Segments is for reading. It is nil until Open.
 	Segments *segment.Log
+	// Progress is kept by the writer and the drain.
+	Progress Progress
+	// Deleting is held by Release, and by a backup until it has linked the segments.
+	Deleting sync.Mutex
 
 	files   *segment.Files
 	opt     segment.Options
@@ -109,6 +114,8 @@ func (l *Log) Roll() []segment.Info {
 
 // Release deletes segments that Roll has returned.
 func (l *Log) Release(segments []segment.Info) error {
+	l.Deleting.Lock()
+	defer l.Deleting.Unlock()
 	for _, info := range segments {
 		if err := l.Segments.Delete(info.ID); err != nil {
 			return err
