@@ -47,6 +47,7 @@ type Snapshot struct {
 	tableBytes int64 // of Badger at the beginning
 	keyBytes   int64 // of the live keys and their values
 	damage     error // what findLive met; Keys and Segments return it
+	keepDead   bool  // see KeepDeadFrames
 
 	mu     sync.Mutex // held while Badger is in use, so that the store can close safely
 	txn    readTxn

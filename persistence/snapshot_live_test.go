@@ -149,6 +149,25 @@ func TestOnlyDamageToLiveBatchesFailsABackup(t *testing.T) {
 	}
 }
 
+func TestDamageThatIsTrimmedDuringABackupFailsOnlyThatBackup(t *testing.T) {
+	tier.Medium(t)
+	needsPlaintext(t)
+	dir := t.TempDir()
+	s := open(t, dir)
+	defer closeStore(t, s)
+	must(t, s.ShareForTest(true))
+	m := newModelLog(t, s, "a")
+	m.fill(t, s, 100)
+	p := snapshotOf(t, s)
+	flipText(t, segmentFiles(t, dir, sharedFolder), m.text(20))
+	must(t, s.Do(m.trim(50)))
+	if drain(p) == nil {
+		t.Error("a damaged batch was backed up as a live one")
+	}
+	p.Close()
+	must(t, drain(snapshotOf(t, s)))
+}
+
 func TestASlowBackupKeepsNeitherSharedSegmentsNorLaterBatches(t *testing.T) {
 	tier.Medium(t)
 	dir := t.TempDir()

@@ -108,6 +108,15 @@ func (p *Snapshot) pinFolder(x *snapshotLog, dir string, end segment.Position) e
 	return nil
 }
 
+// KeepDeadFrames makes Segments return segments as they are stored, and updates Info.Bytes. A restore
+// by an earlier release needs that: it does not expect a hole in an active segment.
+func (p *Snapshot) KeepDeadFrames() {
+	p.keepDead, p.Info.Bytes = true, min(p.keyBytes, p.tableBytes)
+	for _, seg := range p.segments {
+		p.Info.Bytes += seg.size
+	}
+}
+
 // Segments calls fn with the path within the store's directory and the content of every
 // segment that is needed, with zeros in place of dead frames. Each is verified first, and
 // released afterwards. It returns *ErrDamaged if a live batch is damaged.
@@ -129,14 +138,17 @@ func (p *Snapshot) copySegment(seg *snapshotSegment, fn func(string, io.Reader) 
 		return err
 	}
 	err = p.export(seg, func(file segment.Export) error {
-		content, intactTo, err := file.Content(seg.hole, p.deadShared)
+		content, flaws, err := file.Content(seg.hole, p.deadShared)
 		if err != nil {
 			return fmt.Errorf("%s: %w", seg.path, err)
 		}
-		if intactTo < seg.liveTo {
-			if err := p.verifyBatches(seg); err != nil {
+		if flaws.Gap < seg.liveTo {
+			if err := p.verifyBatches(seg, flaws.Garbage); err != nil {
 				return err
 			}
+		}
+		if p.keepDead {
+			content = sparse.NewMask(file.File, file.Size)
 		}
 		return fn(filepath.ToSlash(name), sparse.Checked(content, p.checkSpace))
 	})
@@ -160,16 +172,16 @@ func (p *Snapshot) export(seg *snapshotSegment, fn func(segment.Export) error) e
 
 // verifyBatches is for a segment with a bad frame. That may be a dead one, so it is damage
 // only if an entry points to a batch that cannot be read.
-func (p *Snapshot) verifyBatches(seg *snapshotSegment) error {
+func (p *Snapshot) verifyBatches(seg *snapshotSegment, garbage int64) error {
 	return p.use(func() error {
-		if l := seg.of.log; l != nil {
-			return l.verifySegment(seg.id)
+		if seg.of.log != nil {
+			return seg.of.verify(seg, garbage)
 		}
 		for _, x := range p.logs {
 			if _, needs := x.first[seg.id]; !needs {
 				continue
 			}
-			if err := x.log.verifySegment(seg.id); err != nil {
+			if err := x.verify(seg, garbage); err != nil {
 				return err
 			}
 		}
@@ -177,8 +189,20 @@ func (p *Snapshot) verifyBatches(seg *snapshotSegment) error {
 	})
 }
 
-// verifySegment reads the live batches that need segment id.
-func (l *Log) verifySegment(id uint32) error {
+// verify asks the running log, since the snapshot's transaction is closed. That log cannot vouch
+// for batches that it has dropped meanwhile, so garbage among those fails the backup too.
+func (x *snapshotLog) verify(seg *snapshotSegment, garbage int64) error {
+	from, err := x.log.verifySegment(seg.id)
+	dropped := x.log.Start() > x.start || x.log.Rewritten() > x.gen.to
+	if err == nil && dropped && from > x.first[seg.id].Offset && garbage < min(from, seg.liveTo) {
+		return fmt.Errorf("%s is damaged at byte %d, in records that were removed during the backup: run it again", seg.path, garbage)
+	}
+	return err
+}
+
+// verifySegment reads the live batches that need segment id. It returns the position of the first,
+// or math.MaxInt64.
+func (l *Log) verifySegment(id uint32) (int64, error) {
 	within := span{first: math.MaxInt64}
 	err := l.scanValues(l.Start(), func(x indexValue, from record.Offset) error {
 		if x.Needs(from, func(other uint32) bool { return other == id }) {
@@ -190,19 +214,23 @@ func (l *Log) verifySegment(id uint32) error {
 		within = span{0, math.MaxInt64}
 	}
 	var damage *ErrDamaged
+	first := int64(math.MaxInt64)
 	err = l.Entries(within.first, func(e Entry) bool {
 		if e.at.Segment != id {
 			return e.Base < within.next
 		}
 		b, err := l.Read(e, nil)
 		record.PutBuffer(b)
+		if err == nil {
+			first = min(first, e.at.Offset)
+		}
 		return !errors.As(err, &damage)
 	})
 	if damage != nil {
-		return damage
+		return first, damage
 	}
 	if errors.Is(err, ErrCut) {
-		return nil // raft truncated the log meanwhile
+		return first, nil // raft truncated the log meanwhile
 	}
-	return err
+	return first, err
 }

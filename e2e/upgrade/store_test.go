@@ -53,6 +53,8 @@ func TestADataDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 				backup := filepath.Join(u.dir, "backup")
 				if c.backup {
 					u.run(released, "backup", u.data(), backup)
+					u.run(nil, "backup", u.data(), backup+".new")
+					u.run(released, "restore", "--dry-run", backup+".new")
 				}
 				if c.kill {
 					n.Kill()
@@ -62,6 +64,7 @@ func TestADataDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 				if c.backup {
 					u.must(os.RemoveAll(u.data()))
 					u.run(nil, "restore", backup, u.data())
+					u.backUpWith = released
 				}
 				u.goOn(open)
 				out, err := harness.Command(released, append([]string{"check", u.data()}, u.flags...)...).CombinedOutput()
@@ -110,7 +113,15 @@ func (u *upgradedNode) goOn(open *kgo.Client) {
 		u.awaitPacked(n)
 	}
 	u.checkTopics()
+	backup := filepath.Join(u.dir, "backup.upgraded")
+	if u.backUpWith != nil {
+		u.run(u.backUpWith, "backup", u.data(), backup)
+	}
 	n.Kill()
+	if u.backUpWith != nil {
+		u.must(os.RemoveAll(u.data()))
+		u.run(nil, "restore", backup, u.data())
+	}
 
 	n = u.serve(nil, "backlog")
 	u.checkTopics()
@@ -159,6 +170,8 @@ type upgradedNode struct {
 	want  map[string][]string // committed values by topic
 	// releasePacks: the release leaves format 5 or 6, so there is nothing to convert.
 	releasePacks bool
+	// backUpWith is a release whose backup of the upgraded node replaces the directory, or nil.
+	backUpWith []string
 }
 
 func (u *upgradedNode) must(err error) {

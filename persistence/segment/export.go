@@ -47,13 +47,19 @@ func (x Export) HoleBefore(live Place) (h Hole, err error) {
 	return Hole{Offset: from, Bytes: to - from}, err
 }
 
+// Flaws locates the first irregularities of a segment. Each is its size if there is none.
+type Flaws struct {
+	Gap     int64 // the chain of frames breaks, perhaps at a hole
+	Garbage int64 // bytes that are neither a frame nor zeros
+}
+
 // Content verifies the frames after h. It returns the segment with zeros in place of h and of the
-// dead frames, and the first position after h that is not part of an unbroken chain of frames.
-func (x Export) Content(h Hole, dead func(*Frame) bool) (content io.Reader, intactTo int64, err error) {
+// dead frames, and its flaws after h.
+func (x Export) Content(h Hole, dead func(*Frame) bool) (content io.Reader, flaws Flaws, err error) {
 	mask, from := sparse.NewMask(x.File, x.Size), h.Offset+h.Bytes
 	mask.Omit(h.Offset, from)
 	s := stream{r: io.NewSectionReader(x.File, from, x.Size-from), at: from}
-	intactTo = x.Size
+	flaws = Flaws{Gap: x.Size, Garbage: x.Size}
 	err = s.walk(x.ID, func(f *Frame) error {
 		// What looks like a frame after damage may be part of a live payload.
 		if f.GID == x.GID && f.End.Offset-int64(f.Size()) == from {
@@ -64,10 +70,13 @@ func (x Export) Content(h Hole, dead func(*Frame) bool) (content io.Reader, inta
 		}
 		return nil
 	}, func(at int64, b []byte) {
-		if intactTo = min(intactTo, at); at == from && sparse.Zero(b) {
+		flaws.Gap = min(flaws.Gap, at)
+		if !sparse.Zero(b) {
+			flaws.Garbage = min(flaws.Garbage, at)
+		} else if at == from {
 			from += int64(len(b))
 			mask.Omit(at, from)
 		}
 	})
-	return mask, intactTo, err
+	return mask, flaws, err
 }

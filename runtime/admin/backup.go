@@ -8,9 +8,14 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/sparse"
 )
 
 const backupPath = "/api/v1/backup"
+
+// backupHolesHeader is "true" if the client reads backups with holes. Earlier releases do not.
+const backupHolesHeader = "Sluice-Backup-Holes"
 
 // backupStall is how long a client may take to read one record of a backup, 1 MiB or so.
 // A stalled backup would keep deleted segments on disk.
@@ -33,8 +38,12 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close")
 	// A stalled client must not hold up a node that stops.
 	defer context.AfterFunc(s.closing, func() { _ = control.SetWriteDeadline(time.Now()) })()
+	out := io.Writer(stallWriter{s.closing, w, control})
+	if r.Header.Get(backupHolesHeader) != "true" {
+		out = sparse.Dense{Writer: out}
+	}
 	began := time.Now()
-	if err := s.o.Backup(r.Context(), stallWriter{s.closing, w, control}); err != nil {
+	if err := s.o.Backup(r.Context(), out); err != nil {
 		s.o.Log.Warn("backup failed", "err", err)
 		return
 	}
@@ -65,6 +74,7 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.Header.Set(backupHolesHeader, "true")
 	unlimited := *c.http
 	unlimited.Timeout = 0
 	res, err := unlimited.Do(r)

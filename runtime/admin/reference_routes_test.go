@@ -104,7 +104,7 @@ var routeDocs = map[string]routeDoc{
 		summary: "Changes the replication factor of a topic.", request: ScaleReplicas{}, response: struct{}{}, errors: changeErrors,
 	},
 	"GET /api/v1/backup": {
-		summary:  "Streams a [backup](../operate/backup.md). A failure after the first byte is recorded in the stream. A client that stalls for a minute is cut off.",
+		summary:  "Streams a [backup](../operate/backup.md). A failure after the first byte is recorded in the stream. A client that stalls for a minute is cut off. Send the header `Sluice-Backup-Holes: true` for a smaller backup, which earlier releases cannot read.",
 		response: "`application/octet-stream`", errors: "403 the request did not come over the Unix socket",
 	},
 	"GET /debug/pprof/": {

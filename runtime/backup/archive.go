@@ -13,6 +13,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/sparse"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
@@ -21,7 +22,7 @@ const (
 	magicPrefix    = "sluice backup "
 	magic          = magicPrefix + "3\n"
 	encryptedMagic = magicPrefix + "4\n"
-	// Earlier releases wrote no holes.
+	// Earlier releases neither write nor read holes.
 	denseMagic          = magicPrefix + "1\n"
 	denseEncryptedMagic = magicPrefix + "2\n"
 
@@ -70,18 +71,25 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // misplaced record is found as well.
 type writer struct {
 	w      io.Writer
+	dense  bool // for a client of an earlier release
 	crc    uint32
 	buf    []byte
 	stream *streamCipher // nil in a plain backup, and before the header
 }
 
 func newWriter(w io.Writer, encrypted bool) (*writer, error) {
+	_, dense := w.(sparse.Dense)
 	start := magic
-	if encrypted {
+	switch {
+	case dense && encrypted:
+		start = denseEncryptedMagic
+	case dense:
+		start = denseMagic
+	case encrypted:
 		start = encryptedMagic
 	}
 	_, err := io.WriteString(w, start)
-	return &writer{w: w}, err
+	return &writer{w: w, dense: dense}, err
 }
 
 // header writes the first record. With a Cipher, those after it are sealed.
