@@ -473,7 +473,17 @@ func (m *Member) Stored(w *Write) {
 	}
 }
 
+// What is kept for reuse follows the current load. Else each member would in time hold the
+// memory of its worst burst.
+const (
+	freeWrites   = 8
+	spareAppends = 8
+)
+
 func (m *Member) reuse(w *Write) {
+	if len(m.free) == freeWrites || cap(w.Appends) > spareAppends+4*len(w.Appends) {
+		return
+	}
 	clear(w.Appends)
 	clear(w.Sets)
 	w.Appends, w.Sets, w.Deletes, w.Trims, w.Strict, w.Direct = w.Appends[:0], w.Sets[:0], nil, nil, false, false
