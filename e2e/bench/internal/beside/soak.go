@@ -96,6 +96,7 @@ func (r *soakRun) run(ctx context.Context) error {
 // load runs both topics' producers, and returns the figures of each minute. Errors cancel ctx.
 func (r *soakRun) load(ctx context.Context, quiet *client) (minutes []values) {
 	c := &r.client
+	r.meter.emptyFree = freeBytes(c.Dir)
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() {

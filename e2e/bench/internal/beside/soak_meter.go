@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,12 +25,13 @@ var soakMetrics = []metric{
 	{key: "ack_p50_ms", title: "quiet topic, ack p50, ms"},
 	{key: "ack_p99_ms", title: "quiet topic, ack p99, ms"},
 	{key: "anon_mb", title: "mean anonymous memory, MB"},
-	{key: "disk_mb", title: "on disk at its end, MB"},
+	{key: "disk_mb", title: "most disk space taken, MB"},
 }
 
 // soakMeter collects what the producers see in the current minute.
 type soakMeter struct {
-	records atomic.Int64
+	records   atomic.Int64
+	emptyFree float64 // the volume's free bytes before the load
 
 	mu      sync.Mutex
 	slowest time.Duration
@@ -65,17 +68,26 @@ func (m *soakMeter) minute(ctx context.Context, c *client) values {
 	w, before, v := c.stopwatch(), m.records.Load(), values{}
 	for second := 1; second <= 60 && ctx.Err() == nil; second++ {
 		time.Sleep(time.Until(w.began.Add(time.Duration(second) * time.Second)))
+		v["disk_mb"] = max(v["disk_mb"], (m.emptyFree-freeBytes(c.Dir))/1e6)
 		v["anon_mb"] += c.Measured.Anonymous() / 1e6 / 60
 	}
 	mb := float64(m.records.Load()-before) * float64(c.Size) / 1e6
 	v["produce_mbs"], v["produce_cpu"] = mb/time.Since(w.began).Seconds(), w.serverCPU()/mb*1e3
-	v["disk_mb"] = allocated(c.Dir) / 1e6
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	v["slowest_ms"], v["failed"] = millis(m.slowest), float64(m.failed)
 	v.percentiles("ack", m.quiet)
 	m.slowest, m.failed, m.quiet = 0, 0, nil
 	return v
+}
+
+// freeBytes asks the volume: a walk of the files would take many seconds beside the load.
+func freeBytes(dir string) float64 {
+	var st syscall.Statfs_t
+	if syscall.Statfs(dir, &st) != nil {
+		return math.NaN()
+	}
+	return float64(st.Bfree) * float64(st.Bsize)
 }
 
 func soakTable(minutes []values) string {
