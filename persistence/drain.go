@@ -14,8 +14,9 @@ import (
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
-// A drain must keep up with the producers, and mostly waits for fsyncs.
-const drainWorkers = 24
+// A drain must keep up with the producers, and mostly waits for fsyncs. More workers gain little,
+// and their writes delay the fsync of every acknowledgement.
+const drainWorkers = 12
 
 // drainer empties the shared segments. It runs beside the packer's other work, because writers
 // are paced by its progress.

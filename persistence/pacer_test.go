@@ -145,3 +145,31 @@ func TestALogThatCannotBePackedPinsNoFurtherSharedSegment(t *testing.T) {
 	}
 	sound.check(t, sound.l)
 }
+
+// slowCommits is the Badger of a saturated node.
+type slowCommits struct{}
+
+func (slowCommits) Before(op, _ string) error {
+	if op == persistence.OpCommit {
+		time.Sleep(time.Millisecond)
+	}
+	return nil
+}
+
+func TestRetentionInManyLogsSharesItsCommits(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, dir, func(o *persistence.Options) { o.Faults = slowCommits{} })
+		defer closeStore(t, s)
+		for i := range 32 {
+			m := newModelLog(t, s, fmt.Sprint(i))
+			m.fill(t, s, 2)
+			must(t, s.Do(m.trim(1)))
+		}
+		before := s.Sequence()
+		must(t, s.TendForTest())
+		if commits := s.Sequence() - before; commits == 0 || commits > 8 {
+			t.Errorf("reclaiming 32 logs took %d commits, want 1 to 8", commits)
+		}
+	})
+}

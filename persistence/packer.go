@@ -285,7 +285,7 @@ func (p *packer) room() bool {
 }
 
 // inParallel calls fn for every log on at most so many goroutines, and returns the first error.
-func inParallel(logs []*Log, workers int, fn func(*Log) error) error {
+func inParallel[L any](logs []L, workers int, fn func(L) error) error {
 	errs := make([]error, len(logs))
 	var next atomic.Int64
 	var wg task.Group

@@ -41,6 +41,8 @@ const (
 	tendEvery = 250 * time.Millisecond
 	tendRetry = 2 * time.Second
 	tendKeys  = 1000
+	// Each log waits for a commit, which is slow on a saturated node. So many logs share one.
+	tendWorkers = 16
 )
 
 func newTender(opt *Options, dir *dataDir, kv *kvStore, q *writeQueue, h *health, gate *space) *tender {
@@ -146,14 +148,15 @@ func (t *tender) tend() (err error) {
 	}
 	t.trimmed, t.gone, t.copies = map[*Log]bool{}, nil, nil
 	t.mu.Unlock()
-	for _, gid := range gone {
-		if failed := t.erase(gid); failed != nil {
-			err = cmp.Or(err, failed)
+	err = inParallel(gone, tendWorkers, func(gid uint32) error {
+		failed := t.erase(gid)
+		if failed != nil {
 			t.mu.Lock()
 			t.gone = append(t.gone, gid)
 			t.mu.Unlock()
 		}
-	}
+		return failed
+	})
 	rolls, failed := t.sweepAll(slices.Collect(maps.Keys(trimmed)))
 	err = cmp.Or(err, failed, t.roll(rolls))
 	again, failed := t.sweepAll(rolls)
@@ -165,23 +168,27 @@ func (t *tender) tend() (err error) {
 
 // sweepAll sweeps logs, and returns those whose active segment should be rolled.
 func (t *tender) sweepAll(logs []*Log) (rolls []*Log, err error) {
-	for _, l := range logs {
-		if t.stopping() {
-			return nil, ErrClosed
-		}
-		if l.isDeleted() {
-			continue
+	var mu sync.Mutex
+	err = inParallel(logs, tendWorkers, func(l *Log) error {
+		if t.stopping() || l.isDeleted() {
+			return nil
 		}
 		next, failed := t.sweep(l)
-		if failed != nil && !errors.Is(failed, errStaleEdit) {
-			err = cmp.Or(err, fmt.Errorf("log %s: %w", l.name, failed))
-		}
 		switch {
 		case next == rollNow:
+			mu.Lock()
 			rolls = append(rolls, l)
+			mu.Unlock()
 		case next == lookAgain || failed != nil:
 			t.requeue(l)
 		}
+		if failed != nil && !errors.Is(failed, errStaleEdit) {
+			return fmt.Errorf("log %s: %w", l.name, failed)
+		}
+		return nil
+	})
+	if len(logs) > 0 && t.stopping() {
+		return nil, ErrClosed
 	}
 	return rolls, err
 }

@@ -2185,6 +2185,7 @@ export interface Packing {
   sharedBytes: number;
   waitingLogs: number;
   batches: number;
+  pacedSeconds: number;
 }
 
 export interface SourceStatus {
