@@ -127,7 +127,11 @@ func (p *part) awaitSlot(ctx context.Context, compacting *supervise.Work, deadli
 		}
 	}
 	if err := p.syncConfig(ctx); err != nil {
+		p.unconfirmed.Store(true)
 		return nil, err
+	}
+	if p.unconfirmed.Swap(false) {
+		compacting.Done() // the controller is back, and the queue may be long
 	}
 	return p.cleaners().AcquireBy(ctx, deadline)
 }
@@ -188,6 +192,7 @@ func (a *Actor) finishPass(ctx context.Context, pass *partitionlog.Pass) {
 	}
 	p.inBackground(func() {
 		if err := p.syncConfig(ctx); err != nil {
+			p.unconfirmed.Store(true)
 			p.dropPass(pass)
 			report(err)
 			return

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -108,4 +109,35 @@ func TestOnAFullDiskOnlyACompactionWithASmallCopyRuns(t *testing.T) {
 	n.store.SimulateFullDisk(false)
 	partitiontest.AwaitStall(t, n.tree, "")
 	pollUntil(t, "the large one is compacted", func() bool { return pool.Stats().Passes == 2 })
+}
+
+func TestAQueuedCompactionIsHealthyOnceTheControllerIsBack(t *testing.T) {
+	tier.Medium(t)
+	n := newNode(t, t.TempDir())
+	pool := logcleaner.NewPool(func(name string) string { return map[string]string{"log.cleaner.threads": "1"}[name] }, nil)
+	other, err := pool.Acquire(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Release()
+	var back atomic.Bool
+	r := n.start(orders, func(env *partition.Env) {
+		env.TendEvery, env.Cleaners = time.Millisecond, pool
+		env.SyncConfig = func(context.Context) error {
+			if back.Load() {
+				return nil
+			}
+			return errors.New("no controller")
+		}
+	})
+	for range 4 {
+		mustProduce(t, r, old("a", "x"))
+	}
+	r.Configure(eagerConfig(t, ""))
+	partitiontest.AwaitStall(t, n.tree, "compacting: no controller")
+	back.Store(true)
+	pollUntil(t, "the pass is queued", func() bool { return pool.Stats().Waiting == 1 })
+	if problems := n.tree.Check(); len(problems) > 0 {
+		t.Errorf("got %v, want no problem", problems)
+	}
 }

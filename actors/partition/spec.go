@@ -105,8 +105,9 @@ type part struct {
 	peers   repairPeers
 	health  atomic.Pointer[health] // nil before the actor starts
 
-	cancelPass atomic.Pointer[context.CancelCauseFunc] // of the newest compaction
-	backoff    atomic.Pointer[spaceBackoff]            // nil unless the last one did not fit
+	cancelPass  atomic.Pointer[context.CancelCauseFunc] // of the newest compaction
+	backoff     atomic.Pointer[spaceBackoff]            // nil unless the last one did not fit
+	unconfirmed atomic.Bool                             // the last one failed in syncConfig
 
 	unfit      atomic.Bool // see Checkup
 	stalled    atomic.Bool // see Ref.Stalled
