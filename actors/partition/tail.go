@@ -29,6 +29,9 @@ type uncommitted struct {
 // headMax is enough for a header, and for a marker.
 const headMax = 96
 
+// tailKept bounds the capacity that an empty tail keeps after a burst.
+const tailKept = 16
+
 // note takes note of a write that was handed to the store. What it replaces has
 // lost.
 func (t *tail) note(w *replica.Write, applied uint64) {
@@ -71,6 +74,9 @@ func (t *tail) applied(index uint64) {
 	}
 	if n > 0 {
 		t.list = t.list[:copy(t.list, t.list[n:])]
+	}
+	if len(t.list) == 0 && cap(t.list) > tailKept {
+		t.list = nil
 	}
 }
 

@@ -481,15 +481,15 @@ const (
 )
 
 func (m *Member) reuse(w *Write) {
-	if len(m.free) == freeWrites || cap(w.Appends) > spareAppends+4*len(w.Appends) {
-		return
-	}
+	keep := len(m.free) < freeWrites && cap(w.Appends) <= spareAppends+4*len(w.Appends)
 	clear(w.Appends)
 	clear(w.Sets)
 	w.Appends, w.Sets, w.Deletes, w.Trims, w.Strict, w.Direct = w.Appends[:0], w.Sets[:0], nil, nil, false, false
 	clear(w.own)
 	w.entries, w.own, w.responses, w.members, w.done = nil, w.own[:0], nil, false, false
-	m.free = append(m.free, w)
+	if keep {
+		m.free = append(m.free, w)
+	}
 }
 
 // RecordsOfBatch is the Records of groups whose entries are RecordBatches.

@@ -53,6 +53,7 @@ func (m *Member) Turn() (*Output, error) {
 func (m *Member) renew() {
 	if m.given {
 		out := &m.out
+		clear(out.Writes)
 		out.Writes, out.Committed, out.Reads, out.Installed, out.Loss = out.Writes[:0], out.Committed[:0], out.Reads[:0], nil, nil
 		m.given = false
 	}

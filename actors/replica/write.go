@@ -131,6 +131,7 @@ func (m *Member) submit(w *Write) {
 func (m *Member) newWrite() *Write {
 	if n := len(m.free); n > 0 {
 		w := m.free[n-1]
+		m.free[n-1] = nil
 		m.free = m.free[:n-1]
 		return w
 	}
