@@ -33,8 +33,10 @@ func eagerConfig(t *testing.T, changes string) partition.Config {
 
 func pollUntil(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	for began := time.Now(); !is(); time.Sleep(time.Millisecond) {
-		if time.Since(began) > time.Minute {
+	for deadline := time.After(time.Minute); !is(); {
+		select {
+		case <-time.After(time.Millisecond):
+		case <-deadline:
 			t.Fatalf("waited a minute until %s", what)
 		}
 	}
