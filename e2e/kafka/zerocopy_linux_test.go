@@ -68,7 +68,10 @@ func TestZeroCopyNeverSendsAFlippedBit(t *testing.T) {
 		client := harness.ScrubConsumer(t, []string{k.Addr}, kgo.DisableFetchCRCValidation(), kgo.KeepRetryableFetchErrors())
 		ctx, cancel := context.WithTimeout(t.Context(), harness.StillMax)
 		fetches := client.PollFetches(ctx)
-		if cancel(); fetches.NumRecords() > 0 || !errors.As(fetches.Err(), new(*kerr.Error)) {
+		for fetches.Err() == nil && fetches.NumRecords() <= hit {
+			fetches = append(fetches, client.PollFetches(ctx)...)
+		}
+		if cancel(); fetches.NumRecords() != hit || !errors.As(fetches.Err(), new(*kerr.Error)) {
 			t.Errorf("offset %d is damaged, and the client got %d records and %v", hit, fetches.NumRecords(), fetches.Err())
 		}
 		if !strings.Contains(k.Messages(), scrubRange(hit)) {
