@@ -102,11 +102,14 @@ func (b *branch) forgetACL(*rand.Rand) error {
 		return nil
 	})
 	return errors.Join(err, eventually(b.site.ctx, func(ctx context.Context) error {
-		deployed, err := b.node.api.Topologies(ctx)
-		if err != nil || len(deployed) == 0 { // after an attempt whose answer was lost
-			return err
+		// The list is asked second: health may name the agent before its topology is listed.
+		err := b.node.api.Undeploy(ctx, "audit")
+		if err != nil {
+			if deployed, listErr := b.node.api.Topologies(ctx); listErr == nil && len(deployed) == 0 {
+				return nil // after an attempt whose answer was lost
+			}
 		}
-		return b.node.api.Undeploy(ctx, "audit")
+		return err
 	}))
 }
 
