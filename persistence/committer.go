@@ -89,7 +89,7 @@ type committer struct {
 	mu          sync.Mutex
 	ready       sync.Cond
 	queue       []item
-	maintenance []item     // for the next transaction; others may overtake them
+	maintenance []item     // for the next transaction, in no order with queue
 	arrived     time.Time  // of the last item
 	due         indexScope // has waited long enough for a transaction
 	indexing    bool       // the indexer runs
@@ -121,7 +121,8 @@ func (c *committer) stop() {
 	<-c.done
 }
 
-// add puts items behind all that waits.
+// add puts items behind all that waits. Maintenance that keeps no log's order waits apart, so
+// that acknowledgements need not wait for its transaction.
 func (c *committer) add(items []item) {
 	c.mu.Lock()
 	for _, it := range items {

@@ -42,7 +42,7 @@ func (w *Write) shareable() bool {
 }
 
 // prefersShared reports whether w, of so many bytes, is better off in a shared segment than in its
-// log's own; q.mu is held.
+// log's own. What the pacer has delayed of that log counts towards sharedBytes; q.mu is held.
 func (q *writeQueue) prefersShared(w *Write, bytes int) bool {
 	if q.writing.Load() >= wideLogs {
 		q.wideUntil = q.writes + wideWrites

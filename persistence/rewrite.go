@@ -86,7 +86,7 @@ func (l *Log) RewriteIn(scratch *Scratch, bytes int64, to record.Offset) (_ *Rew
 		}
 	}
 	r := &Rewrite{l: l, g: g, scratch: scratch, anews: l.anews.Load()}
-	err = l.tender.settleRewrite(l) // one that could not even be given up
+	err = l.tender.settleRewrite(l) // an earlier one whose abort failed
 	if err == nil {
 		err = l.openGeneration(g, last)
 	}

@@ -36,7 +36,7 @@ func (p *Snapshot) deadKey(k []byte) bool {
 	gid := binary.BigEndian.Uint32(k[1:])
 	switch x := p.logs[gid]; {
 	case x == nil:
-		v, _ := p.get(registryKey(gid)) // in doubt the key is kept
+		v, _ := p.get(registryKey(gid)) // after a read error the key is kept
 		r, err := decodeRegistration(v)
 		return err == nil && r.deleted
 	case !indexKey(k):

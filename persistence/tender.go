@@ -41,7 +41,7 @@ const (
 	tendEvery = 250 * time.Millisecond
 	tendRetry = 2 * time.Second
 	tendKeys  = 1000
-	// Each log waits for a commit, which is slow on a saturated node. So many logs share one.
+	// Each log waits for a commit, which is slow on a saturated node. Up to tendWorkers logs share one.
 	tendWorkers = 16
 )
 
@@ -95,12 +95,7 @@ func (t *tender) forgets(gid uint32) bool {
 	return slices.Contains(t.gone, gid)
 }
 
-func (t *tender) nudge() {
-	select {
-	case t.wake <- struct{}{}:
-	default:
-	}
-}
+func (t *tender) nudge() { notify(t.wake) }
 
 func (t *tender) run() {
 	defer close(t.done)
