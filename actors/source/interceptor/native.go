@@ -3,10 +3,10 @@ package interceptor
 import (
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/eventtime"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/expression"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/jsonheaders"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/redaction"
+	"github.com/sluicehq/sluice/internal/eventtime"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -9,9 +9,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/sluicehq/sluice/actors/internal/eventtime"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/internal/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/eventtime"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
+	"github.com/sluicehq/sluice/internal/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/eventtime"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
+	"github.com/sluicehq/sluice/internal/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )

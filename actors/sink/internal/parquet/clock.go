@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/eventtime"
+	"github.com/sluicehq/sluice/internal/eventtime"
 )
 
 const day = 24 * time.Hour
