@@ -132,8 +132,7 @@ func (p *Parquet) open(s *record.Slab, i int) (r parquetRecord, err error) {
 	case r.layout != nil:
 		return r, nil
 	case !r.tombstone:
-		header, _ := s.Header(i, schema.ValueHeader)
-		if r.schema, r.payload, err = p.schemas.Open(context.Background(), r.payload, header); err == nil {
+		if r.schema, r.payload, err = typed.Open(context.Background(), p.schemas, s, i); err == nil {
 			table, err = r.schema.Table(r.payload)
 		}
 		if err != nil {
