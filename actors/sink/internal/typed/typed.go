@@ -67,3 +67,10 @@ func unquoted(value []byte) []byte {
 	}
 	return value
 }
+
+// Versions returns the versions of the subject of the body's schema; see schema.Decoder.Versions.
+func Versions(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) ([]schema.Schema, error) {
+	id, _ := s.Header(i, schema.ValueHeader)
+	topic, _ := s.Header(i, "topic")
+	return d.Versions(ctx, string(topic), s.Body(i), id)
+}
