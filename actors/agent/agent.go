@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -80,6 +81,8 @@ type Agent struct {
 	losses     stagingLosses
 
 	lastSnapshots map[string]channel.Snapshot // by path, under mu; see snapshot
+
+	fields atomic.Pointer[fieldsWanted] // set before any part starts
 }
 
 type channelPart struct {

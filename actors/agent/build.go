@@ -60,6 +60,7 @@ func (g *Agent) channelSpecs(next *topologies.Agent, fate map[string]topologies.
 			continue
 		}
 		spec := &channel.Spec{Agent: g.name, Name: c.Name, Store: g.env.Store}
+		spec.RecordFields = func() []string { return g.fields.Load().channels[c.Name] }
 		spec.TapIn, spec.TapOut = g.tapPoint(kinds.Channel, c, tap.In), g.tapPoint(kinds.Channel, c, tap.Out)
 		if err := channelMaker(c.Kind)(g, c, spec); err != nil {
 			return nil, fmt.Errorf("%s: channel %s: %w", c.Pos, c.Name, err)
@@ -182,6 +183,7 @@ func (g *Agent) openLog(spec *channel.Spec, flush persistence.Policy) error {
 func (g *Agent) startParts(next *topologies.Agent, fate map[kinds.Category]map[string]topologies.Action, specs map[string]*channel.Spec, before map[string]sourcePart) (sources []source.Ref, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.fields.Store(fieldsWantedIn(next))
 	under := spawner{g.env.Tree.System(), g.pid}
 	for _, c := range next.Channels {
 		switch action := fate[kinds.Channel][c.Name]; {
@@ -354,6 +356,7 @@ func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *sou
 
 		DeadLetters: dead.Path(), DeadLetterQueue: dead,
 	}
+	spec.RecordFields = func() []string { return g.fields.Load().sources[c.Name] }
 	spec.TapIn, spec.TapOut = g.tapPoint(kinds.Source, c, tap.In), g.tapPoint(kinds.Source, c, tap.Out)
 	for _, name := range c.Channels {
 		if p, ok := g.channels[name]; ok {

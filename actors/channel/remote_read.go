@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -115,8 +116,12 @@ func (r *remoteReader) arrive(ctx context.Context, b kafkaclient.Batch) error {
 	}
 	slab := record.NewSlab(size)
 	slab.SetTime(time.Now().UnixMilli())
+	var fields []string
+	if r.own == nil {
+		fields = recordfield.Wanted(r.to.spec.RecordFields).Names()
+	}
 	for _, x := range b.Records {
-		r.add(slab, x)
+		r.add(slab, x, fields)
 	}
 	bytes := room(slab)
 	// Giving up on one batch and going on with the next would commit past it.
@@ -135,7 +140,7 @@ func (r *remoteReader) arrive(ctx context.Context, b kafkaclient.Batch) error {
 
 // add makes an event of x as Flume's channel reads it. What is no Flume event
 // is kept as it is: nothing is lost.
-func (r *remoteReader) add(slab *record.Slab, x *kgo.Record) {
+func (r *remoteReader) add(slab *record.Slab, x *kgo.Record, fields []string) {
 	i, err := slab.Len(), error(nil)
 	if r.flume {
 		i, err = slab.AddFlumeEvent(x.Value)
@@ -149,7 +154,12 @@ func (r *remoteReader) add(slab *record.Slab, x *kgo.Record) {
 		r.log.Warn("record is not a Flume event, so its value is used as the body; check parseAsFlumeEvent",
 			"topic", x.Topic, "partition", x.Partition, "offset", x.Offset, "err", err)
 	}
+	var own []kgo.RecordHeader
+	if len(fields) > 0 {
+		own = recordfield.Collisions(slab, i)
+	}
 	if x.Key != nil {
 		slab.SetHeader(i, "key", x.Key)
 	}
+	recordfield.Preserve(slab, i, fields, x, own)
 }

@@ -56,6 +56,9 @@ type Spec struct {
 	origin      string
 	memoryQueue *channelstate.Queue
 	memoryMarks fifo.List[markAt]
+
+	// RecordFields names the fields of Kafka records that sinks must tell from headers. It may be nil.
+	RecordFields func() []string
 }
 
 // disk is what a channel needs of its Store, and journal what it reads of its Log.

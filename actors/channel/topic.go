@@ -34,7 +34,7 @@ func (spec *Spec) ReadTopic(servers string, s topologies.Settings, inside client
 	inside = withPrivate(inside, name, privateGroup)
 	spec.topic = topicreader.New(topicreader.Config{
 		Topic: topic, StateTopic: name, Group: group, Latest: strings.EqualFold(s.String("start"), "latest"), Log: log,
-		Lineage: spec.Lineage,
+		Lineage: spec.Lineage, Fields: spec.RecordFields,
 		Options: []kgo.Opt{kgo.SeedBrokers(strings.Split(servers, ",")...), inside.Option(logDial), kgo.MetadataMinAge(clientprops.LookAgain)},
 	})
 	return s.Err()

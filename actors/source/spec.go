@@ -61,6 +61,9 @@ type Spec struct {
 	opened  chan struct{} // closed when the first run listens, or needs not, or has ended
 	opening sync.Once
 	watched atomic.Pointer[watched] // the running source, if it reports its own trouble
+
+	// RecordFields names the fields of Kafka records that sinks must tell from headers. It may be nil.
+	RecordFields func() []string
 }
 
 // Spawner is what Spawn needs of its caller.
@@ -167,7 +170,7 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	}
 	src, err := New(s.Settings, Env{
 		Log: s.Log, Agent: s.Agent, Name: s.Name, Dir: s.Dir, Compat: s.Compat, AllowExec: s.AllowExec, Inside: s.Inside,
-		Checkpoints: have.perStream(), Counters: &s.Counters,
+		Checkpoints: have.perStream(), Counters: &s.Counters, RecordFields: s.RecordFields,
 	})
 	if err != nil {
 		return err

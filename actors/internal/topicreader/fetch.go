@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies/fetchguard"
@@ -84,7 +85,7 @@ func (s *Session) Peek(b *Batch, limit int) {
 	slab.SetTime(time.Now().UnixMilli())
 	slab.SetCommon("topic", []byte(s.waiting[0].Topic))
 	for i, r := range s.waiting[:s.peeked] {
-		addEvent(slab, r, s.reader.cfg.isPattern())
+		addEvent(slab, r, &s.reader.cfg)
 		if i == 0 || r.Partition != s.waiting[i-1].Partition || r.Offset != s.waiting[i-1].Offset+1 {
 			slab.Retain()
 			b.Views, b.Places = append(b.Views, record.View{Slab: slab, First: i}), append(b.Places, place(s.slots.Load().of(r), r))
@@ -96,14 +97,15 @@ func (s *Session) Peek(b *Batch, limit int) {
 
 // addEvent appends r with the headers that Flume's Kafka source sets. A record's own
 // timestamp header is kept: it is the time of the event.
-func addEvent(slab *record.Slab, r *kgo.Record, ofPattern bool) {
+func addEvent(slab *record.Slab, r *kgo.Record, cfg *Config) {
 	var digits [20]byte
-	i := slab.Len()
+	i, collides := slab.Len(), false
 	slab.Append(r.Value)
 	slab.SetHeader(i, "timestamp", strconv.AppendInt(digits[:0], r.Timestamp.UnixMilli(), 10))
 	for _, h := range r.Headers {
+		collides = collides || recordfield.Collides(h.Key)
 		// One topic's records must not pass for another's, nor a tombstone for an empty message.
-		if ofPattern && h.Key == "topic" || r.Value == nil && h.Key == schema.ValueHeader {
+		if h.Key == "topic" && cfg.isPattern() || r.Value == nil && h.Key == schema.ValueHeader {
 			continue
 		}
 		slab.SetHeader(i, h.Key, h.Value)
@@ -112,6 +114,9 @@ func addEvent(slab *record.Slab, r *kgo.Record, ofPattern bool) {
 	slab.SetHeader(i, "offset", strconv.AppendInt(digits[:0], r.Offset, 10))
 	if r.Key != nil {
 		slab.SetHeader(i, "key", r.Key)
+	}
+	if collides {
+		recordfield.Preserve(slab, i, cfg.Fields.Names(), r, r.Headers)
 	}
 }
 

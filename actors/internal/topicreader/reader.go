@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/topicpattern"
 	"github.com/sluicehq/sluice/topologies/fetchguard"
@@ -34,6 +35,7 @@ type Config struct {
 	Latest bool
 	// Lineage returns the cluster's. It may be nil.
 	Lineage func() lineage.Lineage
+	Fields  recordfield.Wanted
 	// Options say how to connect.
 	Options []kgo.Opt
 	Log     *slog.Logger

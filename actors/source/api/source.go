@@ -93,6 +93,9 @@ type Env struct {
 	// ValidateOnly is true when only the settings are checked: the source will
 	// not run, and its Factory must not read or change any state.
 	ValidateOnly bool
+
+	// RecordFields names the fields of Kafka records that sinks must tell from headers. It may be nil.
+	RecordFields func() []string
 }
 
 // Counters are what a source counts, in Flume's terms. The actor counts

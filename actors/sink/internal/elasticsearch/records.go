@@ -43,7 +43,7 @@ func (k *sink) keyedAction(ctx context.Context, it *item) ([]byte, error) {
 		return nil, err
 	}
 	if len(key) == 0 || len(key) > idBytesMax {
-		return nil, fmt.Errorf("documentId is key, and the header key has %d bytes; an id has 1 to %d", len(key), idBytesMax)
+		return nil, fmt.Errorf("documentId is key, and the key has %d bytes; an id has 1 to %d", len(key), idBytesMax)
 	}
 	operation := "index"
 	if k.deletes(it) {

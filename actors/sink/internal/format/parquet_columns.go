@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
 	"github.com/sluicehq/sluice/internal/eventtime"
@@ -63,14 +64,14 @@ func appendNullable(dst, value []byte, present bool) []byte {
 
 func bytesColumn(name, header, typ string) recordColumn {
 	return recordColumn{name, typ, func(dst []byte, _ *parquetRows, s *record.Slab, i int) ([]byte, error) {
-		value, ok := s.Header(i, header)
+		value, ok := recordfield.Get(s, i, header)
 		return appendNullable(dst, value, ok), nil
 	}}
 }
 
 func numberColumn(name, typ string, parse func([]byte) (int64, bool)) recordColumn {
 	return recordColumn{name, typ, func(dst []byte, _ *parquetRows, s *record.Slab, i int) ([]byte, error) {
-		text, _ := s.Header(i, name)
+		text, _ := recordfield.Get(s, i, name)
 		if n, ok := parse(text); ok {
 			return binary.AppendVarint(append(dst, avroValue), n), nil
 		}
@@ -88,12 +89,8 @@ func appendKeyColumn(dst []byte, f *parquetRows, s *record.Slab, i int) ([]byte,
 
 func appendHeadersColumn(dst []byte, _ *parquetRows, s *record.Slab, i int) ([]byte, error) {
 	dst = append(dst, avroValue)
-	for name, value := range s.Headers(i) {
-		switch name {
-		case "key", "topic", "partition", "offset", "timestamp":
-		default:
-			dst = appendAvroBytes(appendAvroBytes(binary.AppendVarint(dst, 1), []byte(name)), value) // a block of one entry
-		}
+	for name, value := range recordfield.Headers(s, i) {
+		dst = appendAvroBytes(appendAvroBytes(binary.AppendVarint(dst, 1), []byte(name)), value) // a block of one entry
 	}
 	return append(dst, 0), nil
 }

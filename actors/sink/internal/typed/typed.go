@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/actors/internal/jsonscan"
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -45,7 +46,7 @@ func decode(ctx context.Context, d *schema.Decoder, data, id []byte) ([]byte, er
 
 // Key is the key as text. One with a schema id is JSON, and a string then has no quotes.
 func Key(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) (key []byte, ok bool, err error) {
-	if key, ok = s.Header(i, "key"); !ok {
+	if key, ok = recordfield.Get(s, i, "key"); !ok {
 		return nil, false, nil
 	}
 	id, _ := s.Header(i, schema.KeyHeader)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -40,6 +42,7 @@ type kafkaOptions struct {
 	batchSize   int
 	flumeFormat bool
 	setTopic    bool
+	keyChosen   bool // header.key names another header to serve as the key
 	topicHeader string
 	headers     map[string][]string // by Kafka header: event headers
 }
@@ -51,6 +54,7 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 	for _, name := range s.Keys("header.") {
 		from := s.String("header." + name)
 		k.opt.headers[from] = append(k.opt.headers[from], name)
+		k.opt.keyChosen = k.opt.keyChosen || name == "key" && from != name
 	}
 	servers := kafkaclient.Bootstrap(s)
 	topics, match := kafkaSubscription(s)
@@ -127,12 +131,16 @@ func (k *kafka) emit(ctx context.Context, b kafkaclient.Batch, out api.Out) erro
 		at.Anew = true
 		return out.Emit(ctx, record.NewSlab(0), at)
 	}
+	fields := recordfield.Wanted(k.env.RecordFields).Names()
+	if k.opt.keyChosen {
+		fields = slices.DeleteFunc(slices.Clone(fields), func(name string) bool { return name == "key" })
+	}
 	for rest := b.Records; len(rest) > 0; {
 		n := beforeCheckpoint(k.env.Checkpoints[b.Partition.String()], rest)
 		slab := record.NewSlab(sizeOf(rest[:n]))
 		slab.SetTime(time.Now().UnixMilli())
 		for _, r := range rest[:n] {
-			k.add(slab, r)
+			k.add(slab, r, fields)
 		}
 		next := b.Next
 		if n < len(rest) {
@@ -163,7 +171,7 @@ func sizeOf(records []*kgo.Record) (n int) {
 }
 
 // add makes an event of r, with the headers that Flume's source sets.
-func (k *kafka) add(slab *record.Slab, r *kgo.Record) {
+func (k *kafka) add(slab *record.Slab, r *kgo.Record, fields []string) {
 	i := slab.Len()
 	if k.opt.flumeFormat {
 		var err error
@@ -176,6 +184,10 @@ func (k *kafka) add(slab *record.Slab, r *kgo.Record) {
 		}
 	} else {
 		slab.Append(r.Value)
+	}
+	var own []kgo.RecordHeader
+	if len(fields) > 0 {
+		own = recordfield.Collisions(slab, i)
 	}
 	absent := func(name, value string) {
 		if _, there := slab.Header(i, name); !there {
@@ -194,6 +206,10 @@ func (k *kafka) add(slab *record.Slab, r *kgo.Record) {
 	for _, h := range r.Headers {
 		for _, name := range k.opt.headers[h.Key] {
 			slab.SetHeader(i, name, h.Value)
+			if len(fields) > 0 && recordfield.Collides(name) {
+				own = append(own, kgo.RecordHeader{Key: name, Value: h.Value})
+			}
 		}
 	}
+	recordfield.Preserve(slab, i, fields, r, own)
 }

@@ -1,0 +1,116 @@
+// Package recordfield tells the fields of a Kafka record from its headers of the same names.
+//
+// An event has one set of headers for both, as in Flume, and escapes and selectors rely on which of the
+// two wins. Where a sink needs the difference, the reader adds headers, which pass through any channel.
+package recordfield
+
+import (
+	"bytes"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+const (
+	// fieldPrefix+NAME is the field, if the event's header NAME is something else.
+	fieldPrefix = "sluice.record."
+	// ownPrefix+NAME is the record's own header NAME. With it, a field without fieldPrefix is null.
+	ownPrefix = "sluice.header."
+)
+
+// Names are those of all fields.
+var Names = []string{"key", "topic", "partition", "offset", "timestamp"}
+
+// Wanted returns the Names that a reader's sinks need just now. It may be nil.
+type Wanted func() []string
+
+// Names calls w.
+func (w Wanted) Names() []string {
+	if w == nil {
+		return nil
+	}
+	return w()
+}
+
+// Preserve makes Get and Headers exact for the named fields of event i, which is complete
+// and was made of r. own are the headers that came with the record.
+func Preserve(s *record.Slab, i int, names []string, r *kgo.Record, own []kgo.RecordHeader) {
+	if len(names) == 0 {
+		return
+	}
+	for _, h := range own {
+		if hasPrefix(h.Key) {
+			s.DropHeader(i, h.Key)
+		}
+	}
+	for _, h := range own {
+		if hasPrefix(h.Key) || slices.Contains(names, h.Key) {
+			s.SetHeader(i, ownPrefix+h.Key, h.Value)
+		}
+	}
+	var scratch [256]byte
+	for _, name := range names {
+		value := field(scratch[:0], r, name)
+		if got, ok := Get(s, i, name); value != nil && (!ok || !bytes.Equal(got, value)) {
+			s.SetHeader(i, fieldPrefix+name, value)
+		}
+	}
+}
+
+// Collides reports whether a record's own header could pass for a field.
+func Collides(header string) bool { return slices.Contains(Names, header) || hasPrefix(header) }
+
+// Collisions returns copies of those headers of event i that could pass for fields.
+func Collisions(s *record.Slab, i int) (own []kgo.RecordHeader) {
+	for name, value := range s.Headers(i) {
+		if Collides(name) {
+			own = append(own, kgo.RecordHeader{Key: name, Value: slices.Clone(value)})
+		}
+	}
+	return own
+}
+
+func hasPrefix(header string) bool {
+	return strings.HasPrefix(header, fieldPrefix) || strings.HasPrefix(header, ownPrefix)
+}
+
+func field(scratch []byte, r *kgo.Record, name string) []byte {
+	switch name {
+	case "topic":
+		return append(scratch, r.Topic...)
+	case "partition":
+		return strconv.AppendInt(scratch, int64(r.Partition), 10)
+	case "offset":
+		return strconv.AppendInt(scratch, r.Offset, 10)
+	case "timestamp":
+		return strconv.AppendInt(scratch, r.Timestamp.UnixMilli(), 10)
+	}
+	return r.Key
+}
+
+// Get returns a field of the record that event i was made of. For other events it is the header of that name.
+func Get(s *record.Slab, i int, name string) ([]byte, bool) {
+	if value, ok := s.Header(i, fieldPrefix+name); ok {
+		return value, true
+	}
+	if _, ok := s.Header(i, ownPrefix+name); ok {
+		return nil, false
+	}
+	return s.Header(i, name)
+}
+
+// Headers yields the headers of event i that are no fields, under the names that the record gave them.
+func Headers(s *record.Slab, i int) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		for name, value := range s.Headers(i) {
+			if name, own := strings.CutPrefix(name, ownPrefix); (own || !Collides(name)) && !yield(name, value) {
+				return
+			}
+		}
+	}
+}
