@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // checkpoints is the checkpoint.Channel of one run.
@@ -44,3 +45,7 @@ func (c checkpoints) Attach(lake checkpoint.Lake) (map[string][]byte, error) {
 func (c checkpoints) Check() error { return c.session.Check() }
 
 func (c checkpoints) Flush(ctx context.Context) error { return c.session.Flush(ctx) }
+
+func (c checkpoints) Recent(ctx context.Context, each func(*record.Slab, int)) (bool, error) {
+	return c.session.Recent(ctx, each)
+}

@@ -11,6 +11,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // MaxBytes bounds a checkpoint that is read.
@@ -65,4 +67,8 @@ type Channel interface {
 	Check() error
 	// Flush writes the checkpoint if the state has changed since the last one.
 	Flush(ctx context.Context) error
+	// Recent reports whether the channel has ever committed past a record. If so, each gets the last
+	// records before the committed position of every partition, newest first: at most 100 or 4 MiB,
+	// and none that retention has deleted. An event is valid during its call. Retry after an error.
+	Recent(ctx context.Context, each func(s *record.Slab, i int)) (delivered bool, err error)
 }

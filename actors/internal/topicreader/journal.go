@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -22,8 +23,11 @@ import (
 var ErrFenced = errors.New("another node has taken over the channel; run this agent on one node at a time")
 
 const (
-	// entryMax bounds one commit: some 30,000 files.
-	entryMax = 16 << 20
+	// entryMax bounds one record. A commit above splitAbove takes several.
+	entryMax   = 16 << 20
+	splitAbove = entryMax - 1<<20
+	// stateMax bounds the keys and values of a state, so that they fit into a checkpoint as JSON strings.
+	stateMax = checkpoint.MaxBytes / 2
 	// snapshotAfter is how many bytes of entries the next owner may have to replay, unless
 	// the state itself is larger.
 	snapshotAfter = 1 << 20
@@ -80,14 +84,20 @@ func (j *journal) commit(ctx context.Context, changes map[string][]byte) error {
 		e.Snapshot, e.Set = true, maps.Clone(j.values)
 		merge(e.Set, changes)
 	}
-	offset, err := j.append(ctx, e)
-	switch {
-	case err != nil:
-		return err
-	case j.epoch != e.Epoch:
-		return ErrFenced
-	case e.Snapshot:
-		j.trim(ctx, offset)
+	var first int64
+	for i, part := range e.split(splitAbove) {
+		offset, err := j.append(ctx, part)
+		switch {
+		case err != nil:
+			return err
+		case j.epoch != e.Epoch:
+			return ErrFenced
+		case i == 0:
+			first = offset
+		}
+	}
+	if e.Snapshot {
+		j.trim(ctx, first)
 	}
 	return nil
 }
@@ -95,6 +105,9 @@ func (j *journal) commit(ctx context.Context, changes map[string][]byte) error {
 // append writes e, and applies everything up to and including it.
 func (j *journal) append(ctx context.Context, e entry) (offset int64, err error) {
 	e.Version = entryVersion
+	if e.More {
+		e.Version = splitVersion
+	}
 	value, err := json.Marshal(e)
 	if err != nil {
 		return 0, err

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"strings"
 )
 
 // entry is the JSON value of a record in the state topic. It is stored state:
@@ -18,9 +20,32 @@ type entry struct {
 	// Snapshot says that Set is the whole state. Otherwise a null value deletes its key.
 	Snapshot bool              `json:"snapshot,omitempty"`
 	Set      map[string][]byte `json:"set,omitempty"`
+	// More says that Set goes on in the next entry. They count together, with the last one.
+	More bool `json:"more,omitempty"`
 }
 
-const entryVersion = 1
+const (
+	entryVersion = 1
+	// splitVersion is that of an entry with More, which an older node must refuse.
+	splitVersion = 2
+)
+
+// split divides e into entries of at most about limit bytes, if it is larger.
+func (e entry) split(limit int) (parts []entry) {
+	whole, size := e.Set, 0
+	e.Set = map[string][]byte{}
+	for key, value := range whole {
+		encoded := len(key) + len(value)*4/3 + len(`"":"====",`)
+		if size > 0 && size+encoded > limit {
+			parts = append(parts, e)
+			parts[len(parts)-1].More = true
+			e.Seq, e.Set, size = e.Seq+1, map[string][]byte{}, 0
+		}
+		e.Set[key] = value
+		size += encoded
+	}
+	return append(parts, e)
+}
 
 // journalState is the result of applying the entries of a state topic in order. Whether
 // an entry counts depends only on those before it, so all nodes agree.
@@ -30,6 +55,11 @@ type journalState struct {
 	next       int64 // offset after the last entry applied; 0 before the first
 	tailBytes  int   // of the entries after the last snapshot
 	fullBytes  int   // of the last snapshot
+	delivered  bool  // a position has moved together with a sink's state
+
+	parts      map[string][]byte // of the entries with More since the last one without
+	partBytes  int
+	incomplete bool // the topic begins with those
 }
 
 func (s *journalState) apply(offset int64, value []byte) error {
@@ -37,7 +67,7 @@ func (s *journalState) apply(offset int64, value []byte) error {
 	if err := json.Unmarshal(value, &e); err != nil || e.Version < 1 {
 		return fmt.Errorf("offset %d was not written by sluice; nothing else may produce to this topic", offset)
 	}
-	if e.Version > entryVersion {
+	if e.Version > splitVersion {
 		return fmt.Errorf("offset %d has format %d, from a newer sluice; upgrade this node", offset, e.Version)
 	}
 	if s.next == 0 && offset > 0 {
@@ -46,22 +76,63 @@ func (s *journalState) apply(offset int64, value []byte) error {
 			return errors.New("its first records were deleted, so the committed positions are unknown")
 		}
 		s.epoch, s.seq = e.Epoch, e.Seq-1
+		s.incomplete = true
 	}
 	s.next, s.tailBytes = offset+1, s.tailBytes+len(value)
 	if e.Claim {
+		if s.incomplete {
+			return errors.New("it begins with only a part of a snapshot, so the committed positions are unknown")
+		}
 		s.epoch, s.seq = offset, 0
+		s.parts, s.partBytes = nil, 0
 		return nil
 	}
 	if e.Epoch != s.epoch || e.Seq != s.seq+1 {
 		return nil // from a fenced owner
 	}
 	s.seq++
+	if s.parts == nil {
+		s.parts = map[string][]byte{}
+	}
+	maps.Copy(s.parts, e.Set)
+	s.partBytes += len(value)
+	if e.More {
+		return nil
+	}
+	s.delivered = s.delivered || s.delivers(s.parts)
 	if e.Snapshot {
 		clear(s.values)
-		s.tailBytes, s.fullBytes = 0, len(value)
+		s.tailBytes, s.fullBytes = 0, s.partBytes
 	}
-	merge(s.values, e.Set)
+	merge(s.values, s.parts)
+	s.parts, s.partBytes, s.incomplete = nil, 0, false
 	return nil
+}
+
+// delivers tells a lake's commit from one that only says where to start, or passes over a gap.
+func (s *journalState) delivers(changes map[string][]byte) bool {
+	moves, ofSink := false, s.incomplete // what preceded the snapshot is unknown
+	for key := range changes {
+		moves = moves || strings.HasPrefix(key, "offset/") && offsetIn(changes, key) > offsetIn(s.values, key)
+		ofSink = ofSink || key == stampKey || strings.HasPrefix(key, sinkPrefix)
+	}
+	return moves && ofSink
+}
+
+// sizes returns the bytes of all keys and values, before and after changes.
+func (s *journalState) sizes(changes map[string][]byte) (before, after int) {
+	for key, value := range s.values {
+		before += len(key) + len(value)
+		if _, changed := changes[key]; !changed {
+			after += len(key) + len(value)
+		}
+	}
+	for key, value := range changes {
+		if value != nil {
+			after += len(key) + len(value)
+		}
+	}
+	return before, after
 }
 
 func merge(values, changes map[string][]byte) {

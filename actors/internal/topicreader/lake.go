@@ -1,6 +1,7 @@
 package topicreader
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -190,6 +191,9 @@ func encodeValues(values map[string][]byte) []byte {
 		b.Values[key] = string(value)
 	}
 	delete(b.Values, stampKey)
-	text, _ := json.Marshal(b) // it always encodes
-	return append(text, '\n')
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false) // so that JSON text at most doubles: see stateMax
+	_ = encoder.Encode(b)        // it always encodes
+	return text.Bytes()
 }

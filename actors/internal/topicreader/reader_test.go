@@ -34,7 +34,8 @@ type cluster struct {
 func newCluster(t *testing.T) *cluster {
 	t.Parallel()
 	// kfake refuses sluice's own topic config, so it is given the state topic.
-	fake := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "orders"), kfake.SeedTopics(1, "state")))
+	fake := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "orders"), kfake.SeedTopics(1, "state"),
+		kfake.BrokerConfigs(map[string]string{"message.max.bytes": fmt.Sprint(entryMax)})))
 	t.Cleanup(fake.Close)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
@@ -197,7 +198,7 @@ func TestADamagedStateTopicIsRefused(t *testing.T) {
 			return c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "state", Value: []byte("hello")}).FirstErr()
 		},
 		"upgrade this node": func(c *cluster) error {
-			return c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "state", Value: []byte(`{"v":2}`)}).FirstErr()
+			return c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "state", Value: []byte(`{"v":3}`)}).FirstErr()
 		},
 		"first records were deleted": func(c *cluster) error { return c.trim("state", 1) },
 	} {

@@ -251,7 +251,11 @@ func (s *Session) Commit(c Commit) error {
 	if s.lake != nil && c.Position != nil {
 		write = s.commitWithLake
 	}
-	if err := write(s.changes(c.Position, c.State)); err != nil {
+	changes := s.changes(c.Position, c.State)
+	if before, after := s.journal.sizes(changes); after > max(before, stateMax) {
+		return fmt.Errorf("the sink's state would exceed %d MiB; divide its topics or files among several agents", stateMax>>20)
+	}
+	if err := write(changes); err != nil {
 		return err
 	}
 	lag := s.progress.commit(c.Position)

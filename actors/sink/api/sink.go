@@ -98,6 +98,10 @@ type Revocable interface {
 // State is what a sink keeps between runs: small values by name. A nil value
 // removes the name. It is written in the same transaction as the channel's
 // commit, or by Env.Keep.
+//
+// Behind a topic channel the whole state has at most 32 MiB and a value 8 MiB, and each
+// commit copies all of it to a lake's checkpoint, as text. Behind any other channel, one
+// commit or Keep writes less than 1 MiB.
 type State map[string][]byte
 
 // Env is what a sink gets from the node it runs on.

@@ -101,6 +101,9 @@ func (s *files) confirmLake() error {
 // commit. Another cluster needs that only to clean up.
 const flushEvery = time.Second
 
+// flushShare keeps the flushes of a large state to a tenth of the time.
+const flushShare = 10
+
 // flushTimeout bounds how long that holds up a commit or a stop.
 const flushTimeout = 5 * time.Second
 

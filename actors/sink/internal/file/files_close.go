@@ -29,8 +29,9 @@ func (s *files) closer(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-flush:
+			began := time.Now()
 			s.flushCheckpoint(ctx)
-			flush = time.After(flushEvery)
+			flush = time.After(max(flushEvery, flushShare*time.Since(began)))
 			continue
 		case <-s.wake:
 		case <-retry.C:

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 func (b faultyBackend) Checkpoint(name string) checkpoint.Store {
@@ -41,6 +42,10 @@ func (c checkpoints) Attach(lake checkpoint.Lake) (_ map[string][]byte, err erro
 
 func (checkpoints) Check() error                { return nil }
 func (checkpoints) Flush(context.Context) error { return nil }
+
+func (checkpoints) Recent(context.Context, func(*record.Slab, int)) (bool, error) {
+	return false, nil
+}
 
 // storeTaker keeps the Store that a sink offers.
 type storeTaker struct {
