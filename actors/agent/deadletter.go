@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	deadletterfile "github.com/sluicehq/sluice/actors/internal/deadletter"
+	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
@@ -33,6 +34,20 @@ func (g *Agent) Source(name string) (source.Ref, bool) {
 	return p.ref, ok && !g.halted
 }
 
+// TopicSink returns a running sink behind a topic channel, for redriving its dead letters, or nil.
+func (g *Agent) TopicSink(name string) *sink.Member {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, p := range g.sinks {
+		for _, m := range p.spec.Members {
+			if m.Name == name && !g.halted && m.Channel.Topic() != nil {
+				return m
+			}
+		}
+	}
+	return nil
+}
+
 // RedriveChannel returns the channel into which the dead letters of a sink are redriven.
 func (g *Agent) RedriveChannel(sink string) (channel.Ref, error) {
 	g.mu.Lock()
@@ -43,7 +58,7 @@ func (g *Agent) RedriveChannel(sink string) (channel.Ref, error) {
 				continue
 			}
 			if m.Channel.Topic() != nil {
-				return m.Channel, fmt.Errorf("sink %s reads a topic channel, which takes no events; redrive into a topic (--topic)", sink)
+				return m.Channel, fmt.Errorf("sink %s reads a topic channel, which takes no events", sink)
 			}
 			return m.Channel, nil
 		}

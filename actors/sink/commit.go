@@ -54,7 +54,7 @@ var errUnsynced = errors.New("delivered events may not be on disk")
 const commitMax = time.Minute
 
 func (o *outlet) commit(asker *ask.Asker, p uncommitted) error {
-	if p.dead > 0 {
+	if p.dead > p.returned {
 		if err := o.d.dead.Sync(); err != nil {
 			return err
 		}
@@ -126,4 +126,7 @@ func (o *outlet) committed(p uncommitted) {
 	}
 	o.Counters.EventDrainSuccess.Add(int64(p.records - p.dead))
 	o.Counters.DeadLetters.Add(int64(p.dead))
+	if p.redriven != nil {
+		close(p.redriven.committed)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -22,9 +23,23 @@ type aside struct {
 // tellEvery is how often the log hears of dead letters while they go on.
 const tellEvery = time.Minute
 
+// deadLetter is api.Env.DeadLetter.
+func (o *outlet) deadLetter(batch *record.Slab, i int, code, reason string) {
+	l := deadletter.NewLetter(deadletter.Origin{Sink: o.Name}, batch, i, code, reason)
+	if o.topic != nil {
+		o.topic.identify(&l, batch, i)
+	}
+	o.letters = append(o.letters, l)
+}
+
 // setAside writes the letters of the batch that o is done with, and tells of them.
 func (d *drain) setAside(o *outlet) error {
 	if len(o.letters) == 0 {
+		return nil
+	}
+	if o.topic.returnsLetters() {
+		o.pending.dead += len(o.letters)
+		o.pending.returned += len(o.letters)
 		return nil
 	}
 	discarded, err := d.dead.Add(o.letters)
@@ -87,7 +102,8 @@ func (d *drain) giveUp(o *outlet, l *channel.Lease) (gaveUp bool, err error) {
 	}
 	defer l.Release()
 	reason := topologies.Redact(fmt.Sprintf("%s (failures: %d)", f.last, f.count))
-	o.letters = append(o.letters[:0], deadletter.NewLetter(deadletter.Origin{Sink: o.Name}, l.Views[0].Slab, l.Views[0].First, codeFailures, reason))
+	o.letters = o.letters[:0]
+	o.deadLetter(l.Views[0].Slab, l.Views[0].First, codeFailures, reason)
 	if err := d.setAside(o); err != nil {
 		return true, err
 	}

@@ -82,6 +82,7 @@ func (d *drain) run(ctx context.Context) (err error) {
 		if err := d.turn(ctx, i); err != nil {
 			return err
 		}
+		d.members[i].commitRedrive()
 		if d.checkRoom {
 			d.awaitRoom(ctx)
 		}

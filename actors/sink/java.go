@@ -62,7 +62,7 @@ func (d *drain) javaTurn(ctx context.Context, i int, sink *java.Sink) error {
 	}
 	out := &offered{outlet: o}
 	err = out.run(ctx, turn, l)
-	if topic, ok := o.taker.(*topicSupply); ok && err != nil && len(topic.passed) > 0 {
+	if o.topic != nil && err != nil && len(o.topic.passed) > 0 {
 		d.end(fmt.Errorf("%w; %w", err, errRewind)) // as the rollback would, but with the reason
 	}
 	out.giveBack()

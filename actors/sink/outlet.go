@@ -12,7 +12,6 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // outlet is one sink of the run with what it has delivered.
@@ -21,6 +20,7 @@ type outlet struct {
 	d       *drain
 	sink    Sink
 	taker   supply
+	topic   *letterSupply // taker, behind a topic channel
 	every   time.Duration // between two commits
 	planner planner       // the sink, if it says when to commit
 	exact   bool          // see before
@@ -52,6 +52,9 @@ type uncommitted struct {
 	since    time.Time
 	part     Pending // of a Durable sink
 	dead     int
+	returned int // of dead: see letterSupply.returnsLetters
+	landed   State
+	redriven *redriveBatch // that waits for this commit
 }
 
 func (p *uncommitted) add(l *channel.Lease) {
@@ -89,6 +92,7 @@ func (d *drain) open(m *Member) *outlet {
 	m.watched.Store(nil)
 	o := &outlet{Member: m, d: d, taker: d.supplyOf(m), commits: make(chan uncommitted, 1), last: make(chan struct{})}
 	close(o.last)
+	o.topic, _ = o.taker.(*letterSupply)
 	o.isolation.after = m.DeadLetterAfter
 	o.flying, o.ground = context.WithCancel(o.taker.Alive())
 	o.done.Add(1)
@@ -128,9 +132,7 @@ func (o *outlet) make(ctx context.Context) error {
 		Checkpoints: checkpointsOf(ctx, o.taker),
 		Draining:    o.d.draining,
 		Faults:      o.d.Tree.Faults(),
-		DeadLetter: func(batch *record.Slab, i int, code, reason string) {
-			o.letters = append(o.letters, deadletter.NewLetter(deadletter.Origin{Sink: o.Name}, batch, i, code, reason))
-		},
+		DeadLetter:  o.deadLetter,
 	}, o.d.Topics)
 	if err == nil {
 		err = o.startJava(ctx)
@@ -144,6 +146,11 @@ func (o *outlet) make(ctx context.Context) error {
 	}
 	if portable {
 		o.planner, _ = o.sink.(planner)
+		if err := o.topic.start(o.sink); err != nil {
+			o.fail(err)
+		} else {
+			o.inbox.Store(o.topic.inbox)
+		}
 	}
 	_, durable := o.sink.(Durable)
 	o.exact = durable && !o.Channel.Placed()
@@ -236,6 +243,7 @@ func (o *outlet) tryHand() {
 func (o *outlet) cut() uncommitted {
 	p := o.pending
 	p.position = o.taker.position()
+	p.landed = o.topic.landedChanges()
 	if durable, ok := o.sink.(Durable); ok {
 		p.part = durable.Pending()
 	}

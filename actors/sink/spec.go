@@ -72,7 +72,8 @@ type Member struct {
 	DeadLetterAfter int
 
 	trouble atomic.Pointer[Trouble]
-	watched atomic.Pointer[watched] // the current sink, if it watches its destination
+	watched atomic.Pointer[watched]      // the current sink, if it watches its destination
+	inbox   atomic.Pointer[redriveInbox] // of the latest run behind a topic channel
 }
 
 // Trouble is why a sink does not deliver.

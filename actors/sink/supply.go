@@ -31,7 +31,7 @@ type supply interface {
 func (d *drain) supplyOf(m *Member) supply {
 	taker := m.Channel.Taker(m.Name)
 	if reader := m.Channel.Topic(); reader != nil {
-		return &topicSupply{reader: reader, taker: taker, end: d.end}
+		return &letterSupply{topicSupply: &topicSupply{reader: reader, taker: taker, end: d.end}}
 	}
 	return &queueSupply{Taker: taker, spec: d.Spec, member: m}
 }

@@ -14,8 +14,8 @@ type checkpoints struct {
 }
 
 func checkpointsOf(run context.Context, s supply) checkpoint.Channel {
-	if t, ok := s.(*topicSupply); ok {
-		return checkpoints{t, run}
+	if t, ok := s.(*letterSupply); ok {
+		return checkpoints{t.topicSupply, run}
 	}
 	return nil
 }

@@ -45,11 +45,16 @@ func newSerialLake(t *testing.T) *lake {
 	}
 	t.Cleanup(fake.Close)
 	l := &lake{t: t, server: fake.ListenAddrs()[0], dir: t.TempDir()}
-	if l.client, err = kgo.NewClient(kgo.SeedBrokers(l.server), kgo.RecordPartitioner(kgo.ManualPartitioner())); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(l.client.Close)
+	l.connect()
 	return l
+}
+
+func (l *lake) connect() {
+	var err error
+	if l.client, err = kgo.NewClient(kgo.SeedBrokers(l.server), kgo.RecordPartitioner(kgo.ManualPartitioner())); err != nil {
+		l.t.Fatal(err)
+	}
+	l.t.Cleanup(l.client.Close)
 }
 
 // produce writes n records, in turn to partition 0 stamped 2001 and to partition 1 stamped 2002.
@@ -70,6 +75,7 @@ func (l *lake) produce(n int) {
 type lakeNode struct {
 	sink.Ref
 	*sink.Member
+	queue string
 }
 
 // start runs the sink on a new node. rolling are properties and their values.
@@ -97,7 +103,7 @@ func (l *lake) start(rolling ...string) lakeNode {
 		l.t.Fatal(err)
 	}
 	l.t.Cleanup(func() { n.Stop(ref.PID()); spec.AwaitRun() })
-	return lakeNode{ref, m}
+	return lakeNode{ref, m, spec.DeadLetters}
 }
 
 func (l *lake) until(what string, so func() bool) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 	"github.com/sluicehq/sluice/runtime/internal/dlq"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
@@ -145,8 +146,20 @@ func (s *Server) dlqRedrive(w http.ResponseWriter, r *http.Request) {
 			}
 			return s.o.Kafka.ForCaller(callerOf(w), opts...)
 		}
-		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Redrive(r.Context(), request, dial) })
+		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Redrive(r.Context(), request, dial, s.peers) })
 	}
+}
+
+// dlqForPeers adds what only nodes may ask.
+func (s *Server) dlqForPeers(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var q dlq.PeerRequest
+		if caller, _ := httpauth.ForwardedCaller(r); r.URL.Path != dlq.PeerPath || caller.Principal != peerhttp.AsNode.Principal {
+			next.ServeHTTP(w, r)
+		} else if read(w, r, &q) {
+			s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.ServePeer(r.Context(), q) })
+		}
+	})
 }
 
 func (s *Server) dlqPurge(w http.ResponseWriter, r *http.Request) {

@@ -113,7 +113,7 @@ func New(o Options) *Server {
 		task.Keep(s.closing.Done(), task.Logged(o.Log, "history"), historyAPI{s}.record)
 	}
 	s.handler = s.guard(s.routes())
-	s.peers.Serve(s.fleet().forPeers(forPeers(linkAPI{s}.forPeers(o.Schemas.Registry.ForPeers(tierForPeers(o.Tier, s.handler))), s.state)), cmp.Or(o.Log, slog.Default()))
+	s.peers.Serve(s.fleet().forPeers(forPeers(linkAPI{s}.forPeers(o.Schemas.Registry.ForPeers(tierForPeers(o.Tier, s.dlqForPeers(s.handler)))), s.state)), cmp.Or(o.Log, slog.Default()))
 	s.chaos.servePeers(s.checked, cmp.Or(o.Log, slog.Default()))
 	return s
 }

@@ -218,6 +218,19 @@ func (s *Session) State() map[string][]byte {
 	return sinkState(s.journal.values)
 }
 
+// StateOf returns a part of State, whose values must not be changed.
+func (s *Session) StateOf(wanted func(name string) bool) map[string][]byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	state := map[string][]byte{}
+	for key, value := range s.journal.values {
+		if name, ok := strings.CutPrefix(key, sinkPrefix); ok && wanted(name) {
+			state[name] = value
+		}
+	}
+	return state
+}
+
 func sinkState(values map[string][]byte) map[string][]byte {
 	state := map[string][]byte{}
 	for key, value := range values {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -42,6 +43,13 @@ type DeadLetterJob struct {
 	Skipped      int64  `json:"skipped"`
 	SkipReason   string `json:"skipReason,omitempty"`
 	FilterErrors int64  `json:"filterErrors"`
+	Duplicates   int64  `json:"duplicates,omitempty"`
+}
+
+func (j *DeadLetterJob) skip(id string, why error) {
+	if j.Skipped++; j.Skipped == 1 {
+		j.SkipReason = fmt.Sprintf("letter %s: %v", id, why)
+	}
 }
 
 const (

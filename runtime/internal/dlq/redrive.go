@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
 // DeadLetterRedrive asks for letters to be sent again.
@@ -36,7 +37,7 @@ const (
 
 // Redrive starts to send letters again. Each leaves its queue only after its target has
 // acknowledged it, so a crash can repeat an event and cannot lose one.
-func (s *Service) Redrive(ctx context.Context, request DeadLetterRedrive, dial Dial) (DeadLetterJob, error) {
+func (s *Service) Redrive(ctx context.Context, request DeadLetterRedrive, dial Dial, peers *peerhttp.Network) (DeadLetterJob, error) {
 	if request.Rate != 0 && request.Rate < rateMin {
 		return DeadLetterJob{}, invalid("rate %g is too low: give at least %g letters per second, or 0 for no limit", request.Rate, rateMin)
 	}
@@ -44,14 +45,20 @@ func (s *Service) Redrive(ctx context.Context, request DeadLetterRedrive, dial D
 	if err != nil {
 		return DeadLetterJob{}, err
 	}
-	to, err := s.target(ctx, w.name, request, dial)
+	to, err := s.target(ctx, w.name, request, dial, peers)
 	if err != nil {
 		w.rewrite.Close()
 		return DeadLetterJob{}, err
 	}
-	r := &redrive{sweep: w, target: to, rate: request.Rate, batchMax: min(batchLetters, to.batchMax())}
+	r := &redrive{sweep: w, target: to, rate: request.Rate}
+	r.batchMax, r.bytesMax = to.batchMax()
+	r.topicSink, _ = to.(*topicSinkTarget)
 	if r.rate > 0 {
-		r.batchMax = int(min(float64(r.batchMax), math.Ceil(r.rate/10)))
+		perBatch := r.rate / 10
+		if r.topicSink != nil {
+			perBatch = r.rate // each batch closes a lake's files
+		}
+		r.batchMax = int(min(float64(r.batchMax), math.Ceil(perBatch)))
 	}
 	status := w.status("redrive")
 	status.Target = to.String()
@@ -70,6 +77,9 @@ type redrive struct {
 	target   target
 	rate     float64
 	batchMax int
+	bytesMax int
+
+	topicSink *topicSinkTarget // target, or nil
 
 	letters  []deadletter.Letter // of the next batch
 	indexes  []int
@@ -87,6 +97,8 @@ func (r *redrive) run(ctx context.Context, j *job) error {
 	r.job = j
 	if !r.dryRun {
 		r.rewrite.MakeRoom()
+	}
+	if !r.dryRun && r.topicSink == nil {
 		before := r.returned()
 		defer func() {
 			returned := r.returned() - before
@@ -103,12 +115,12 @@ func (r *redrive) run(ctx context.Context, j *job) error {
 			r.skip(l.ID, errors.New("it is a damaged line"))
 			return nil
 		}
-		if len(r.letters) > 0 && (r.bytes+len(l.Body) > batchBytes || !sameWay(&r.letters[0], &l)) {
+		if len(r.letters) > 0 && (r.bytes+eventBytes(&l) > r.bytesMax || !sameWay(&r.letters[0], &l)) {
 			if err := flush(); err != nil {
 				return err
 			}
 		}
-		r.letters, r.indexes, r.bytes = append(r.letters, l), append(r.indexes, index), r.bytes+len(l.Body)
+		r.letters, r.indexes, r.bytes = append(r.letters, l), append(r.indexes, index), r.bytes+eventBytes(&l)
 		if len(r.letters) >= r.batchMax {
 			return flush()
 		}
@@ -129,6 +141,14 @@ func (r *redrive) run(ctx context.Context, j *job) error {
 func (r *redrive) returned() int64 {
 	stats, _ := r.service.store.Queue(r.name).Stats() // the count does not depend on the file
 	return stats.Returned
+}
+
+func eventBytes(l *deadletter.Letter) int {
+	size := len(l.Body)
+	for key, value := range l.Headers {
+		size += len(key) + len(value)
+	}
+	return size
 }
 
 // sameWay reports whether two letters can be in one batch.
@@ -175,7 +195,12 @@ func (r *redrive) send(ctx context.Context, letters []deadletter.Letter, indexes
 	}
 	sent := int64(len(letters) - len(left))
 	r.uncommitted.redriven += sent
-	r.job.update(func(status *DeadLetterJob) { status.Done += sent })
+	r.job.update(func(status *DeadLetterJob) {
+		status.Done += sent
+		if r.topicSink != nil {
+			r.topicSink.report(status)
+		}
+	})
 	switch {
 	case !isRefusal(err):
 		return err
@@ -191,9 +216,5 @@ func (r *redrive) send(ctx context.Context, letters []deadletter.Letter, indexes
 }
 
 func (r *redrive) skip(id string, why error) {
-	r.job.update(func(status *DeadLetterJob) {
-		if status.Skipped++; status.Skipped == 1 {
-			status.SkipReason = fmt.Sprintf("letter %s: %v", id, why)
-		}
-	})
+	r.job.update(func(status *DeadLetterJob) { status.skip(id, why) })
 }

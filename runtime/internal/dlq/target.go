@@ -18,12 +18,13 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
 // target is where a redrive sends letters.
 type target interface {
 	fmt.Stringer
-	batchMax() int
+	batchMax() (letters, bytes int)
 	// send returns nil when the letters may be deleted. With an error, failed says which may
 	// not; nil is all.
 	send(ctx context.Context, letters []deadletter.Letter) (failed []bool, err error)
@@ -36,8 +37,14 @@ func isRefusal(err error) bool {
 		func(refusal error) bool { return errors.Is(err, refusal) })
 }
 
-func (s *Service) target(ctx context.Context, queue deadletter.Name, request DeadLetterRedrive, dial Dial) (target, error) {
+func (s *Service) target(ctx context.Context, queue deadletter.Name, request DeadLetterRedrive, dial Dial, peers *peerhttp.Network) (target, error) {
 	owner, runs := s.agents(queue.Agent)
+	if request.Topic == "" && !queue.Source && (!runs || owner.TopicSink(queue.Component) != nil) {
+		to := clusterSink{s, peers, queue}
+		if _, err := to.deliver(ctx, nil); err == nil {
+			return &topicSinkTarget{sink: queue.Component, queue: s.store.Queue(queue), deliver: to.deliver}, nil
+		}
+	}
 	var from source.Ref
 	if runs && queue.Source {
 		from, runs = owner.Source(queue.Component)
@@ -49,7 +56,7 @@ func (s *Service) target(ctx context.Context, queue deadletter.Name, request Dea
 	case request.Topic != "":
 		return newTopicTarget(ctx, request.Topic, dial)
 	case !runs:
-		return nil, invalid("node %s does not run %s of agent %s; deploy it again, or redrive into a topic (--topic)", s.node, queue.Component, queue.Agent)
+		return nil, invalid("node %s does not run %s of agent %s; deploy it again, wait for its failover, or redrive into a topic (--topic)", s.node, queue.Component, queue.Agent)
 	case queue.Source:
 		return &sourceTarget{source: from}, nil
 	}
@@ -70,7 +77,9 @@ type sinkTarget struct {
 func (t sinkTarget) String() string { return "channel " + t.channel.Name() }
 
 // batchMax leaves room for the channel's sources.
-func (t sinkTarget) batchMax() int { return max(1, t.channel.Capacity()/2) }
+func (t sinkTarget) batchMax() (letters, bytes int) {
+	return min(batchLetters, max(1, t.channel.Capacity()/2)), batchBytes
+}
 
 func (t sinkTarget) close() {}
 
@@ -90,7 +99,7 @@ type sourceTarget struct {
 
 func (t *sourceTarget) String() string { return "the interceptors of source " + t.source.Name() }
 
-func (t *sourceTarget) batchMax() int { return batchLetters }
+func (t *sourceTarget) batchMax() (letters, bytes int) { return batchLetters, batchBytes }
 
 func (t *sourceTarget) close() {
 	if t.redriver != nil {
@@ -143,7 +152,7 @@ func newTopicTarget(ctx context.Context, topic string, dial Dial) (target, error
 
 func (t *topicTarget) String() string { return "topic " + t.topic }
 
-func (t *topicTarget) batchMax() int { return batchLetters }
+func (t *topicTarget) batchMax() (letters, bytes int) { return batchLetters, batchBytes }
 
 func (t *topicTarget) close() { t.closeClient() }
 

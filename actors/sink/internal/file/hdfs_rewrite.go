@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,8 +25,9 @@ const rangesMax = 100_000
 
 // rewriter is what an hdfs sink needs to write the records of lost files again.
 type rewriter struct {
-	rule uint32        // see rewrite.Span
-	plan *rewrite.Plan // nil: every record is written
+	rule    uint32          // see rewrite.Span
+	plan    *rewrite.Plan   // nil: every record is written
+	skipped []record.Offset // see Skipped
 }
 
 var hostEscape = regexp.MustCompile(`%\[\w+\]`)
@@ -56,7 +58,7 @@ func (h *hdfs) noteSpans(batch *api.Batch) {
 				continue
 			}
 			if f.rec.Span == nil {
-				span := &rewrite.Span{Origin: batch.Origin, Bucket: []byte(f.bucket.key), Rule: h.rewriter.rule}
+				span := &rewrite.Span{Bucket: []byte(f.bucket.key), Rule: h.rewriter.rule}
 				if h.escapes.UseLocalTime {
 					span.WallMs = h.wall.UnixMilli()
 				}
@@ -64,7 +66,7 @@ func (h *hdfs) noteSpans(batch *api.Batch) {
 				f.rec.Span = span
 				h.files.mu.Unlock()
 			}
-			if f.rec.Span.Add(batch.Places[view] + record.Offset(i)) {
+			if f.rec.Span.AddFrom(batch.Origin, batch.Places[view]+record.Offset(i)) {
 				h.generation.ranges++
 			}
 		}
@@ -77,7 +79,8 @@ func (h *hdfs) skipPublished(batch *api.Batch, view, i int, now time.Time) bool 
 	v := batch.Views[view]
 	var err error
 	expanded := int64(-1) // the time for which h.key is this record's
-	wanted := h.rewriter.plan.Wants(batch.Origin, batch.Place(view)+record.Offset(i-v.First), func(span *rewrite.Span) bool {
+	place := batch.Place(view) + record.Offset(i-v.First)
+	wanted := h.rewriter.plan.Wants(batch.Origin, place, func(span *rewrite.Span) bool {
 		if expanded != span.WallMs {
 			expanded, err = span.WallMs, h.expand(h.path, h.prefix, v.Slab, i, time.UnixMilli(span.WallMs))
 		}
@@ -87,11 +90,39 @@ func (h *hdfs) skipPublished(batch *api.Batch, view, i int, now time.Time) bool 
 	if wanted {
 		return false
 	}
+	h.rewriter.skipped = append(h.rewriter.skipped, place)
 	// An open file of its bucket ends here, or its span would include this record.
 	if b, err := h.bucketOf(v.Slab, i, now); err == nil {
 		h.finish(b)
 	}
 	return true
+}
+
+// Skipped tells the sink actor what skipPublished has left out since the last call.
+func (h *hdfs) Skipped() []record.Offset {
+	skipped := h.rewriter.skipped
+	h.rewriter.skipped = skipped[:0]
+	return skipped
+}
+
+// UnpublishedFiles tells the sink actor which committed files of state are not published. Those of
+// an earlier hdfs.path may never be, and do not count.
+func (h *hdfs) UnpublishedFiles(state api.State) map[string]bool {
+	keys := map[string]bool{}
+	for key, value := range state {
+		if _, isFile := keyNumber(key); !isFile {
+			continue
+		}
+		if rec, err := decodeFileRecord(value); err == nil && rec.Length > 0 && rec.Store == h.at.Store() {
+			keys[key] = true
+		}
+	}
+	h.files.mu.Lock()
+	defer h.files.mu.Unlock()
+	for _, key := range slices.Concat(h.files.gone, h.files.renamed) {
+		delete(keys, key)
+	}
+	return keys
 }
 
 // settleUpload deals with the result of publishing a sealed file, and says whether it has.

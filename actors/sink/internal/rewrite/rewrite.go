@@ -8,10 +8,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
+	"github.com/sluicehq/sluice/actors/sink/internal/landed"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -19,6 +21,9 @@ const (
 	lostPrefix = "lost/"
 	planKey    = "rewrite"
 )
+
+// LettersOrigin and a partition are the origin of redriven dead letters. Their places are offsets.
+const LettersOrigin = "letters/"
 
 // Span describes the records of one file: those in its Ranges that belong to its Bucket.
 type Span struct {
@@ -30,6 +35,23 @@ type Span struct {
 	Bucket []byte `json:"bucket"`
 	Rule   uint32 `json:"rule"`
 	WallMs int64  `json:"wall,omitempty"`
+	// Letters are the offsets of its redriven dead letters, by partition. They are not in Ranges:
+	// their queue keeps them until the file is published.
+	Letters map[string][]int64 `json:"letters,omitempty"`
+}
+
+// AddFrom extends s by an event of any origin, and says whether that takes more room.
+func (s *Span) AddFrom(origin string, place record.Offset) (grown bool) {
+	partition, redriven := strings.CutPrefix(origin, LettersOrigin)
+	if !redriven {
+		s.Origin = origin
+		return s.Add(place)
+	}
+	if s.Letters == nil {
+		s.Letters = map[string][]int64{}
+	}
+	s.Letters[partition] = append(s.Letters[partition], int64(place))
+	return true
 }
 
 func (s *Span) find(partition int32) (int, bool) {
@@ -79,10 +101,13 @@ func MarkLost(changes map[string][]byte, id string, span *Span) {
 	changes[lostPrefix+id] = encode(span)
 }
 
+// IsLost says whether key is that of a lost file's span.
+func IsLost(key string) bool { return strings.HasPrefix(key, lostPrefix) }
+
 // AnyLost says whether state has the span of a lost file.
 func AnyLost(state map[string][]byte) bool {
 	for key, value := range state {
-		if value != nil && strings.HasPrefix(key, lostPrefix) {
+		if value != nil && IsLost(key) {
 			return true
 		}
 	}
@@ -97,6 +122,10 @@ func Rewind(state map[string][]byte, origin string, at topicreader.Position) (ch
 	if err != nil {
 		return nil, nil, err
 	}
+	inLake, err := landed.Load(state)
+	if err != nil {
+		return nil, nil, err
+	}
 	plan := &Plan{Origin: origin, Until: topicreader.Position{}}
 	if old != nil && old.Origin == origin {
 		plan = old
@@ -108,13 +137,19 @@ func Rewind(state map[string][]byte, origin string, at topicreader.Position) (ch
 	}
 	plan.Spans = slices.DeleteFunc(plan.Spans, func(s *Span) bool { return !s.dropBefore(at) })
 	for key, value := range state {
-		if !strings.HasPrefix(key, lostPrefix) {
+		if !IsLost(key) {
 			continue
 		}
 		span := new(Span)
 		if err := json.Unmarshal(value, span); err != nil {
 			return nil, nil, fmt.Errorf("state %s of the sink: %w", key, err)
 		}
+		for partition, offsets := range span.Letters {
+			for _, offset := range offsets {
+				inLake.Remove(partition, offset)
+			}
+		}
+		span.Letters = nil
 		if changes[key] = nil; span.Origin != origin { // the topic was deleted, with its records
 			continue
 		}
@@ -127,6 +162,7 @@ func Rewind(state map[string][]byte, origin string, at topicreader.Position) (ch
 			plan.Until[partition] = max(plan.Until[partition], at[partition])
 		}
 	}
+	maps.Copy(changes, inLake.Changes())
 	switch {
 	case len(to) > 0:
 		changes[planKey] = encode(plan)

@@ -29,6 +29,9 @@ func newRedrive() *cobra.Command {
 source's through its interceptors, or either into --topic. A letter leaves the queue only when its event is
 durable or delivered, so a crash loses none. One that fails again comes back with the same id.
 
+Behind a topic channel the sink itself gets them, on whichever node it runs, and a lake gets each record once.
+The command then waits for their delivery, and exits with 1 if one fails again.
+
 The node does the work, one node after the other. An interrupt stops it; a lost connection does not.`,
 		Example: `  sluice dlq redrive a1/k1 --code delivery_failed --rate 500/s
   sluice dlq redrive a1/r1.source --topic rejected --where 'json.type=="order"' --dry-run`,
@@ -192,6 +195,9 @@ func (s *session) report(jobs []admin.DeadLetterJob) error {
 		line := fmt.Sprintf("%s on %s: %s %d of %s", job.Queue, job.Node, verb, job.Done, letters(job.Total))
 		if job.Target != "" {
 			line += " into " + job.Target
+		}
+		if job.Duplicates > 0 {
+			line += fmt.Sprintf("; %d of them dropped as duplicates", job.Duplicates)
 		}
 		if job.Returned > 0 {
 			line += fmt.Sprintf("; %d failed again and came back", job.Returned)

@@ -532,12 +532,14 @@ export interface DeadLetterJob {
   done: number;
   /** Of those redriven, how many had failed again when the job ended. From a durable channel more can follow. */
   returned: number;
-  /** Selected letters that cannot be redriven, and stay. */
+  /** Selected letters that cannot be redriven, and stay. Behind a topic channel, also those that failed again. */
   skipped: number;
   /** Why the first of them cannot. */
   skipReason?: string;
   /** Letters on which the filter failed, and which so do not match. */
   filterErrors: number;
+  /** Of those done, how many were dropped: a lake had their records already, or they were copies of another letter. */
+  duplicates?: number;
 }
 
 export interface DeadLetterPurge {

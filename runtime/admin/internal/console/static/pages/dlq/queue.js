@@ -193,6 +193,7 @@ function jobNotice(job, node, refresh) {
   }
   return notice(job.error ? 'bad' : job.skipped || job.returned || job.state !== 'done' ? 'warn' : 'ok',
     `${job.action === 'purge' ? 'Purged' : 'Redrove'} ${plural(job.done, 'letter')}${into}, ${ago(job.finished)}.`,
+    Boolean(job.duplicates) && ` Dropped as duplicates: ${count(job.duplicates ?? 0)}.`,
     job.returned > 0 && ` ${count(job.returned)} failed again and came back.`,
     job.state === 'cancelled' && ' It was stopped.', job.error && ` Then it failed: ${job.error}.`,
     job.skipped > 0 && ` ${count(job.skipped)} could not be sent and stayed; the first is ${job.skipReason}.`);

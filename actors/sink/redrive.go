@@ -1,0 +1,100 @@
+package sink
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/internal/topicreader"
+	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
+	"github.com/sluicehq/sluice/internal/outcome"
+	"github.com/sluicehq/sluice/persistence/deadletter"
+)
+
+// Redrive is for sluice. It has a sink behind a topic channel deliver letters, and returns when they
+// are committed, and in a lake published. After an error any may have been, and a lake knows which.
+// letters must not be changed afterwards.
+func (m *Member) Redrive(ctx context.Context, letters []deadletter.Letter) ([]outcome.Outcome, error) {
+	inbox := m.inbox.Load()
+	if inbox == nil {
+		return nil, fmt.Errorf("sink %s has not started", m.Name)
+	}
+	return inbox.redrive(ctx, letters)
+}
+
+// redriveInbox takes letters from any goroutine to one run of a sink.
+type redriveInbox struct {
+	session *topicreader.Session
+	lake    lakeSink // nil for another sink
+	batches chan *redriveBatch
+	wake    atomic.Pointer[context.CancelFunc] // ends the run's wait for records
+}
+
+func (in *redriveInbox) redrive(ctx context.Context, letters []deadletter.Letter) ([]outcome.Outcome, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(in.session.Context(), func() { cancel(context.Cause(in.session.Context())) })()
+
+	// A lake takes no letter of a record that it may yet read from the topic: one past the
+	// committed position, or among those of an upload that can still be lost.
+	partitions, others := in.session.Partitions()
+	if err := in.awaitPublished(ctx); err != nil {
+		return nil, err
+	}
+	b := newRedriveBatch(ctx, letters, recordIDs(letters, partitions, others), func(id recordID) bool {
+		p, read := partitions[id.partition]
+		return in.lake == nil || !read || id.offset < p.Committed
+	})
+	select {
+	case in.batches <- b:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	if wake := in.wake.Load(); wake != nil {
+		(*wake)()
+	}
+	select {
+	case <-b.committed:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	if err := in.awaitPublished(ctx); err != nil {
+		return nil, err
+	}
+	return b.result(), nil
+}
+
+const publishPoll = 20 * time.Millisecond
+
+// awaitPublished waits for the files that are committed now.
+func (in *redriveInbox) awaitPublished(ctx context.Context) error {
+	if in.lake == nil {
+		return nil
+	}
+	var files map[string]bool // nil in the first round
+	for {
+		state := in.session.StateOf(func(key string) bool { return files == nil || files[key] || rewrite.IsLost(key) })
+		if rewrite.AnyLost(state) {
+			return errLostFiles
+		}
+		if files = in.lake.UnpublishedFiles(state); len(files) == 0 {
+			return nil
+		}
+		select {
+		case <-time.After(publishPoll):
+		case <-ctx.Done():
+			return fmt.Errorf("wait for committed files to be published: %w", context.Cause(ctx))
+		}
+	}
+}
+
+// await returns when there may be records or letters, or ctx ends.
+func (in *redriveInbox) await(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	in.wake.Store(&cancel)
+	if len(in.batches) == 0 {
+		in.session.Await(ctx)
+	}
+}

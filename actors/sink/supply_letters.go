@@ -1,0 +1,190 @@
+package sink
+
+import (
+	"context"
+	"maps"
+	"sort"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/topicreader"
+	"github.com/sluicehq/sluice/actors/sink/internal/landed"
+	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// lakeSink is a sink that has each record of a topic channel once.
+type lakeSink interface {
+	// UnpublishedFiles returns the keys of the committed files in state that readers cannot
+	// see yet. Any goroutine may call it.
+	UnpublishedFiles(state State) map[string]bool
+	// Skipped returns the places, since the last call, that were read again and left as they were.
+	Skipped() []record.Offset
+}
+
+// letterSupply is a topicSupply that also offers redriven dead letters, ahead of the topic's
+// records. No lease of letters is out together with another lease.
+//
+// For a lake it commits which records have landed, together with their files. So all copies of a
+// letter but one are dropped, whichever node or run wrote them.
+type letterSupply struct {
+	*topicSupply
+	inbox *redriveInbox
+	batch *redriveBatch // being delivered, or nil
+
+	landed *landed.Set          // nil unless the sink is a lake
+	next   topicreader.Position // after the last record that was delivered
+
+	// Of the last lease:
+	views        []record.View   // which hold no references
+	dead         []record.Offset // the places of its dead letters
+	unidentified bool            // the sink made a letter of an event of its own
+}
+
+// start follows the making of the sink, which may have replaced the session.
+func (t *letterSupply) start(sink Sink) (err error) {
+	t.inbox = &redriveInbox{session: t.session, batches: make(chan *redriveBatch, 1)}
+	if lake, ok := sink.(lakeSink); ok {
+		t.inbox.lake = lake
+		t.next = t.session.Position()
+		t.landed, err = landed.Load(t.session.State())
+	}
+	return err
+}
+
+func (t *letterSupply) Take(limit int) (l *channel.Lease, err error) {
+	if t.batch == nil && len(t.inbox.batches) > 0 {
+		t.batch = <-t.inbox.batches
+		t.batch.begin(time.Now(), func(id recordID) bool { return t.landed != nil && t.landed.Has(id.partition, id.offset) })
+	}
+	switch {
+	case t.batch == nil:
+		l, err = t.topicSupply.Take(limit)
+	case !t.out && len(t.passed) == 0 && !t.redriving() && !t.batch.over(time.Now()):
+		l = t.batch.lease(limit, t.landed == nil)
+	}
+	if l != nil {
+		t.views = append(t.views[:0], l.Views...)
+		t.dead, t.unidentified = t.dead[:0], false
+	}
+	return l, err
+}
+
+// redriving reports whether a lease of letters is out.
+func (t *letterSupply) redriving() bool { return t.batch != nil && t.batch.leased > 0 }
+
+func (t *letterSupply) Await(ctx context.Context) error {
+	if t.batch == nil {
+		t.inbox.await(ctx)
+	}
+	return ctx.Err()
+}
+
+func (t *letterSupply) Rollback(l *channel.Lease) {
+	if t.landed != nil {
+		t.inbox.lake.Skipped() // they come again
+	}
+	if t.batch != nil {
+		t.batch.rollBack()
+	}
+	t.topicSupply.Rollback(l)
+}
+
+// identify notes a dead letter of event i of the last lease, and gives it its Record.
+func (t *letterSupply) identify(l *deadletter.Letter, slab *record.Slab, i int) {
+	view := sort.Search(len(t.views), func(n int) bool { return t.views[n].First+t.views[n].Count > i })
+	if view == len(t.views) || t.views[view].Slab != slab {
+		t.unidentified = true
+		return
+	}
+	if t.redriving() {
+		t.batch.failed(i, l)
+		return
+	}
+	place := t.lease.Places[view] + record.Offset(i-t.views[view].First)
+	slot, offset := topicreader.Locate(place)
+	l.Record = recordID{t.session.PartitionID(slot), offset}.String()
+	t.dead = append(t.dead, place)
+}
+
+// returnsLetters reports whether the dead letters of the last lease go back to whoever redrove
+// them, and not to the sink's queue. It works on nil.
+func (t *letterSupply) returnsLetters() bool { return t != nil && t.redriving() && !t.unidentified }
+
+func (t *letterSupply) delivered(l *channel.Lease, pending *uncommitted) {
+	if !t.redriving() {
+		t.topicSupply.delivered(l, pending)
+		if t.landed != nil {
+			t.noteLanded(l)
+		}
+		return
+	}
+	pending.add(l)
+	for _, id := range t.batch.delivered() {
+		if t.landed != nil && !t.unidentified {
+			t.landed.Add(id.partition, id.offset, id.offset+1)
+		}
+	}
+}
+
+// gapMax tells transaction markers and compacted records, which must not cost a range each, from
+// the gap of a restore, of whose records there may be letters.
+const gapMax = lineage.OffsetGapMin / 2
+
+// noteLanded notes the records of a lease of the topic.
+func (t *letterSupply) noteLanded(l *channel.Lease) {
+	skipped := t.inbox.lake.Skipped()
+	rereading := len(skipped) > 0
+	partition, ofSlot := "", int32(-1)
+	for n, view := range t.views {
+		slot, first := topicreader.Locate(l.Places[n])
+		if slot != ofSlot {
+			partition, ofSlot = t.session.PartitionID(slot), slot
+		}
+		end := first + int64(view.Count)
+		if next, known := t.next[slot]; known && next < first && first-next < gapMax && !rereading {
+			first = next
+		}
+		t.next[slot] = end
+		if t.unidentified {
+			continue
+		}
+		for len(skipped) > 0 && skipped[0] >= l.Places[n] && skipped[0] < l.Places[n]+record.Offset(view.Count) {
+			_, offset := topicreader.Locate(skipped[0])
+			t.landed.Add(partition, first, offset)
+			first, skipped = offset+1, skipped[1:]
+		}
+		t.landed.Add(partition, first, end)
+	}
+	for _, place := range t.dead {
+		slot, offset := topicreader.Locate(place)
+		t.landed.Remove(t.session.PartitionID(slot), offset)
+	}
+}
+
+// landedChanges is what the next commit adds to the sink's state. It works on nil.
+func (t *letterSupply) landedChanges() State {
+	if t == nil || t.landed == nil {
+		return nil
+	}
+	return t.landed.Changes()
+}
+
+func (t *letterSupply) commit(asker *ask.Asker, p uncommitted, state State) error {
+	if p.landed != nil {
+		maps.Copy(p.landed, state)
+		state = p.landed
+	}
+	return t.topicSupply.commit(asker, p, state)
+}
+
+// commitRedrive commits at once when a batch of letters is over, whatever the rolling rules say.
+func (o *outlet) commitRedrive() {
+	if t := o.topic; t != nil && t.batch != nil && t.batch.over(time.Now()) {
+		p := o.cut()
+		p.redriven, t.batch = t.batch, nil
+		o.commits <- p
+	}
+}
