@@ -29,6 +29,8 @@ type scaler struct {
 	grown map[controller.TopicID]grown
 	still map[place]still             // of partitions that are to go
 	ready map[controller.TopicID]bool // those that are to go took no more records at the last look
+
+	checked map[sealID]sealCheck
 }
 
 // grown is since when this node knows of a generation that is over.
@@ -64,6 +66,7 @@ const stillFor = 5 * time.Second
 // scale is an incarnation of broker/scaler. Its waits start over, which only delays a seal.
 func (s *scaler) scale(in *incarnation) {
 	s.grown, s.still, s.ready = map[controller.TopicID]grown{}, map[place]still{}, map[controller.TopicID]bool{}
+	s.checked = map[sealID]sealCheck{}
 	s.every(in.ctx, shepherdEvery, func() { s.look(in.ctx) })
 }
 
@@ -71,6 +74,10 @@ func (s *scaler) look(ctx context.Context) {
 	maps.DeleteFunc(s.still, func(at place, _ still) bool {
 		t, ok := s.image().TopicByID(at.topic)
 		return !ok || !t.Retiring(at.index)
+	})
+	maps.DeleteFunc(s.checked, func(id sealID, _ sealCheck) bool {
+		t, ok := s.image().TopicByID(id.topic)
+		return !ok || int(id.generation) >= len(t.Generations)-1
 	})
 	topics := *s.topics.Load()
 	for _, now := range s.image().Topics() {
@@ -91,6 +98,7 @@ func (s *scaler) look(ctx context.Context) {
 			} else {
 				s.seal(ctx, now, ref, settled)
 			}
+			s.lowerSeals(ctx, now, ref, settled)
 		}
 		if first := t.refs[0]; first != (partition.Ref{}) && first.Leading() && now.Lasting() < len(now.Partitions) {
 			s.finish(ctx, now)
@@ -104,8 +112,7 @@ func settle(configs map[string]string) time.Duration {
 	return period.ScaleSettle.Of(time.Duration(ms) * time.Millisecond)
 }
 
-// seal finds out where generations are over in a partition, and whether anything
-// is left of them.
+// seal finds out where generations are over in a partition.
 func (s *scaler) seal(ctx context.Context, t *controller.Topic, ref partition.Ref, settled bool) {
 	index := ref.ID().Index
 	if g, yes := t.Unsealed(index); yes {
@@ -123,12 +130,6 @@ func (s *scaler) seal(ctx context.Context, t *controller.Topic, ref partition.Re
 		}
 		s.tell(ctx, t, g, index, to)
 		period.ScaleSettle.Fired()
-		return
-	}
-	for g, generation := range t.Generations {
-		if int(index) < len(generation.Seals) && generation.Seals[index] > 0 && ref.LogStart() >= generation.Seals[index] {
-			s.tell(ctx, t, int32(g), index, 0)
-		}
 	}
 }
 

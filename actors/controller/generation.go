@@ -159,10 +159,11 @@ func (m *machine) partitionSealed(q PartitionSealed) []Result {
 	if g < 0 || g > len(t.Generations)-2 || q.Index < 0 || int(q.Index) >= len(t.Generations[g].Seals) || q.Offset < -1 {
 		return []Result{{Err: refuse(kerr.InvalidRequest, "partition %s-%d has no generation %d to be sealed", t.Name, q.Index, q.Generation)}}
 	}
-	// The first seal counts, until retention has taken all below it. One that is to
+	// The first seal counts, until the records just below it are gone. One that is to
 	// go may take records again.
 	is := t.Generations[g].Seals[q.Index]
-	if is != q.Offset && (is == -1 || q.Offset == 0 || q.Offset == -1 && t.Retiring(q.Index)) {
+	lowered := 0 < q.Offset && q.Offset < is && t.Generations[g].Partitions < t.Generations[g+1].Partitions
+	if is != q.Offset && (is == -1 || q.Offset == 0 || lowered || q.Offset == -1 && t.Retiring(q.Index)) {
 		m.stage(change{Sealed: &partitionSealed{q.Topic, q.Generation, q.Index, q.Offset}})
 	}
 	return []Result{{Topic: m.now().byID[q.Topic]}}

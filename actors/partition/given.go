@@ -21,10 +21,36 @@ const givenStep = 1 << 10
 // records of those that were aborted. Nobody who commits the offsets of what he
 // has read gets further. It reads the log and may wait for the disk.
 func (r Ref) GivenTo() (record.Offset, error) {
-	start, end := r.LogStart(), r.HighWatermark()
+	return r.searchGiven(r.HighWatermark(), func(b record.Batch) record.Offset { return b.LastOffset() + 1 })
+}
+
+// GivenBefore is GivenTo of the records before end. It looks into the batches, so
+// it leaves out records that compaction has removed, and those that do not decode.
+func (r Ref) GivenBefore(end record.Offset) (record.Offset, error) {
+	end = min(end, r.HighWatermark())
+	endOf := func(b record.Batch) (to record.Offset) {
+		_, err := b.Scan(func(s record.Scanned) {
+			if at := b.BaseOffset() + record.Offset(s.OffsetDelta); at < end {
+				to = at + 1
+			}
+		})
+		if err != nil {
+			return 0
+		}
+		return to
+	}
+	if to, err := r.lastGiven(max(r.LogStart(), end-1), end, end, endOf); err == nil && to == end {
+		return end, nil // the usual case reads one batch
+	}
+	return r.searchGiven(end, endOf)
+}
+
+// searchGiven goes back from end in growing steps. endOf is where a batch's records end.
+func (r Ref) searchGiven(end record.Offset, endOf func(record.Batch) record.Offset) (record.Offset, error) {
+	start := r.LogStart()
 	for step := record.Offset(givenStep); ; step *= 8 {
 		from := max(start, end-step)
-		last, err := r.lastGiven(from, end)
+		last, err := r.lastGiven(from, end, r.HighWatermark(), endOf)
 		switch {
 		case err != nil:
 			return 0, fmt.Errorf("scan %s: %w", r.p.ID, err)
@@ -35,15 +61,16 @@ func (r Ref) GivenTo() (record.Offset, error) {
 }
 
 // lastGiven is GivenTo of the batches from the one with offset from on.
-func (r Ref) lastGiven(from, end record.Offset) (last record.Offset, err error) {
+// It does not see a batch that reaches past readTo.
+func (r Ref) lastGiven(from, end, readTo record.Offset, endOf func(record.Batch) record.Offset) (last record.Offset, err error) {
 	aborted, err := r.AbortedIn(from, end, true)
 	if err != nil {
 		return 0, err
 	}
 	for from < end {
-		next, err := logscan.Step(r, from, end, func(b record.Batch) error {
-			if !b.Control() && b.Count() > 0 && !slices.ContainsFunc(aborted, func(a partitionlog.Aborted) bool { return within(b, a) }) {
-				last = b.LastOffset() + 1
+		next, err := logscan.Step(r, from, readTo, func(b record.Batch) error {
+			if b.BaseOffset() < end && !b.Control() && b.Count() > 0 && !slices.ContainsFunc(aborted, func(a partitionlog.Aborted) bool { return within(b, a) }) {
+				last = max(last, endOf(b))
 			}
 			return nil
 		})

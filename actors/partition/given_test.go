@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Whoever commits the offsets of what he reads never gets behind the marks of
@@ -46,6 +47,11 @@ func TestWhatConsumersAreGivenEndsBeforeMarksAndAbortedRecords(t *testing.T) {
 		<-done
 	}
 	want("many marks", 3)
+	for end, to := range map[record.Offset]record.Offset{2: 2, 3: 3, 4: 3, 1 << 30: 3} {
+		if got, err := r.GivenBefore(end); err != nil || got != to {
+			t.Errorf("before %d, consumers are given all to %d, want %d: %v", end, got, to, err)
+		}
+	}
 }
 
 func TestARetiredPartitionTakesNothingFromProducers(t *testing.T) {
