@@ -93,7 +93,12 @@ func configResources(op acl.Operation, on acl.ResourceType) check {
 		case *kmsg.DescribeConfigsRequest:
 			type result = kmsg.DescribeConfigsResponseResource
 			return partial(r, &b.Resources,
-				func(q *kmsg.DescribeConfigsRequestResource) int16 { return code(q.ResourceType, q.ResourceName) },
+				func(q *kmsg.DescribeConfigsRequestResource) int16 {
+					if asksScaling(q) && r.may(acl.Describe, acl.Topic, q.ResourceName) {
+						return 0
+					}
+					return code(q.ResourceType, q.ResourceName)
+				},
 				func(q *kmsg.DescribeConfigsRequestResource, code int16) result {
 					return result{ResourceType: q.ResourceType, ResourceName: q.ResourceName, ErrorCode: code, ErrorMessage: errorText(code)}
 				},

@@ -46,13 +46,17 @@ type Config struct {
 	// It must not call the Consumer.
 	OnGap func(p Partition, from, to int64)
 
-	secured bool // by TLS or SASL
+	secured          bool // by TLS or SASL
+	defaultAssignors bool
 }
 
 // ConfigOf is the part of a Config that a consumer's settings determine.
 func ConfigOf(c *clientprops.Client, log *slog.Logger) Config {
 	refused := slices.Contains([]string{"false", "f", "0"}, strings.ToLower(c.Value("allow.auto.create.topics")))
-	return Config{Options: c.Options, Group: cmp.Or(c.Group, "flume"), AutoCreate: !refused, Reset: c.Value("auto.offset.reset"), Log: log, secured: c.Secured()}
+	return Config{
+		Options: c.Options, Group: cmp.Or(c.Group, "flume"), AutoCreate: !refused, Reset: c.Value("auto.offset.reset"), Log: log, secured: c.Secured(),
+		defaultAssignors: c.Value("partition.assignment.strategy") == "range,cooperative-sticky",
+	}
 }
 
 // Validate reports why no client can be made of the configuration.
@@ -73,6 +77,7 @@ type Consumer struct {
 
 	mu           sync.Mutex
 	subscription subscription
+	order        ordering
 	partitions   map[Partition]*progress
 	oldOffsets   map[Partition]int64 // from ZooKeeper, until a partition has started at its own
 	jumps        []Batch             // to be announced before any more records
@@ -169,7 +174,7 @@ func (c *Consumer) runClient(ctx context.Context, limit int, handle func(Batch) 
 	if c.cfg.AutoCreate && c.cfg.Match == nil {
 		options = append(options, kgo.AllowAutoTopicCreation())
 	}
-	client, err := kgo.NewClient(options...)
+	client, err := kgo.NewClient(append(options, c.assignors()...)...)
 	if err != nil {
 		return err
 	}

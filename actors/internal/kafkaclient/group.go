@@ -29,6 +29,8 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 	if len(offsets) == 0 {
 		return offsets, nil
 	}
+	c.hold(offsets)
+	_ = c.release(ctx) // each probe tries again, and reports a failure
 	cluster, err := c.monitor.describe(ctx, slices.Collect(maps.Keys(offsets)))
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -74,6 +76,9 @@ func (c *Consumer) resumePartition(partition Partition, group Position) (kgo.Off
 		c.jump(partition, Position{group.TopicID, 0, none})
 	case known && !recreated && (ours && (live || p.next.Offset >= group.Offset) || live && group.Offset == none):
 		p.next.TopicID = group.TopicID
+		if !live { // new partitions may wait for the commit of this checkpoint
+			p.settled = p.next
+		}
 		p.dirty = p.settled.Offset != none && p.settled.Offset != group.Offset
 	case group.Offset != none && known && (!ours || recreated):
 		c.cfg.Log.Info("the group's offset was moved by another member or a tool; resuming there",
@@ -143,6 +148,7 @@ func (c *Consumer) disown(partitions map[string][]int32) {
 	for topic, indexes := range partitions {
 		for _, index := range indexes {
 			c.progress(Partition{topic, index}).owned = false
+			delete(c.order.held, Partition{topic, index})
 			c.health.clear(Partition{topic, index})
 		}
 	}

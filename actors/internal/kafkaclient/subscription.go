@@ -39,6 +39,7 @@ func (c *Consumer) subscribe(client *kgo.Client) {
 	c.mu.Lock()
 	s := &c.subscription
 	s.client, s.stale = client, false
+	c.order.held = map[Partition]string{}
 	topics := c.cfg.Topics
 	if c.cfg.Match != nil {
 		topics = slices.Collect(maps.Keys(s.topics))
@@ -69,6 +70,7 @@ func (c *Consumer) probe(ctx context.Context) error {
 	if first && c.cfg.AutoCreate && len(cluster.errs) > 0 {
 		cluster = c.awaitNewTopics(ctx, cluster, true)
 	}
+	c.findOrdered(ctx, cluster.topics)
 	c.follow(cluster.topics)
 	if first {
 		close(c.subscription.known)
@@ -83,7 +85,10 @@ func (c *Consumer) probe(ctx context.Context) error {
 	if err := c.monitor.reachAny(ctx, cluster.leaders()); err != nil {
 		return err
 	}
-	return c.monitor.findCoordinator(ctx, c.cfg.Group)
+	if err := c.monitor.findCoordinator(ctx, c.cfg.Group); err != nil {
+		return err
+	}
+	return c.release(ctx)
 }
 
 // awaitNewTopics gives the broker a moment to elect leaders, and with create to create
@@ -196,6 +201,9 @@ func (c *Consumer) follow(now map[string]topicInfo) {
 			s.stale = true
 		case len(t.leaders) > len(before.leaders):
 			grown = true
+		case len(t.leaders) < len(before.leaders) && c.order.found: // the client would keep its positions in those that went
+			c.cfg.Log.Info("topic has shrunk; rejoining the group", "topic", name)
+			s.stale = true
 		}
 	}
 	next := maps.Clone(now)

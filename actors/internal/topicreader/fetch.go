@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -30,20 +31,24 @@ const (
 // fetcher holds the records that are fetched and not yet delivered.
 type fetcher struct {
 	consumer *kgo.Client
+	admitted map[string]admitted // by topic
 	waiting  []*kgo.Record
 	peeked   int // of waiting, in the last Batch
 }
 
-func (f *fetcher) start(r *Reader, from map[string]map[int32]kgo.Offset) error {
-	cfg := &r.cfg
-	options, err := fetchguard.New(r.noteBroken).Options(cfg.Options)
+func (s *Session) start(ctx context.Context, topics kadm.TopicDetails) error {
+	options, err := fetchguard.New(s.reader.noteBroken).Options(s.reader.cfg.Options)
 	if err != nil {
 		return err
 	}
-	f.consumer, err = kgo.NewClient(append(options,
-		kgo.ConsumePartitions(from), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+	s.consumer, err = kgo.NewClient(append(options,
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxWait(fetchWait))...)
-	return err
+	if err != nil {
+		return err
+	}
+	s.admitted = map[string]admitted{}
+	return s.admit(ctx, topics)
 }
 
 // Batch is records for the sink. Each view holds a reference to its slab.

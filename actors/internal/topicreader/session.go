@@ -106,7 +106,7 @@ func (s *Session) open(ctx context.Context) (err error) {
 	}
 	s.progress.add(position)
 	cfg.Log.Info("reading topic", "topic", cfg.Topic, "partitions", len(position), "epoch", s.journal.epoch)
-	return s.start(s.reader, s.slots.Load().offsets(position))
+	return s.start(ctx, topics)
 }
 
 // describe returns the topics to read, at least one.

@@ -63,6 +63,9 @@ func (s *Session) refresh(ctx context.Context) error {
 		} else if t.ID != from.id {
 			s.end(fmt.Errorf("topic %s was recreated; reading the new one", from.topic))
 			return nil
+		} else if int(from.partition) == len(t.Partitions) && s.removed(ctx, from) {
+			s.end(fmt.Errorf("topic %s has shrunk; reading its other partitions", from.topic))
+			return nil
 		}
 	}
 	added, err := s.track(ctx, topics)
@@ -77,7 +80,9 @@ func (s *Session) refresh(ctx context.Context) error {
 			return err
 		}
 		s.progress.add(position)
-		s.consumer.AddConsumePartitions(slots.offsets(position))
+	}
+	if err := s.admit(ctx, topics); err != nil {
+		return err
 	}
 	ends, err := kadm.NewClient(s.client).ListEndOffsets(ctx, topics.Names()...)
 	ends.Each(func(end kadm.ListedOffset) {

@@ -1,0 +1,53 @@
+package scaling
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Describe returns the histories of topics. It has none from brokers that keep none, such as Kafka's.
+func Describe(ctx context.Context, client kmsg.Requestor, topics []string) (map[string]History, error) {
+	request, histories := kmsg.NewPtrDescribeConfigsRequest(), map[string]History{}
+	if len(topics) == 0 {
+		return histories, nil
+	}
+	for _, topic := range topics {
+		request.Resources = append(request.Resources,
+			kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{Config}})
+	}
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		if lacks(ctx, client, request.Key()) {
+			return histories, nil
+		}
+		return nil, fmt.Errorf("describe the scaling of topic %s: %w", topics[0], err)
+	}
+	for _, r := range response.Resources {
+		if kerr.IsRetriable(kerr.ErrorForCode(r.ErrorCode)) { // as for a topic that is new to the broker
+			histories[r.ResourceName] = History{Partitions: 1}
+		}
+		for _, c := range r.Configs {
+			if c.Name != Config || c.Value == nil {
+				continue
+			}
+			var h History
+			if err := json.Unmarshal([]byte(*c.Value), &h); err != nil {
+				return nil, fmt.Errorf("read %s of topic %s: %w", Config, r.ResourceName, err)
+			}
+			histories[r.ResourceName] = h
+		}
+	}
+	return histories, nil
+}
+
+// lacks reports whether the broker says that it has no such request.
+func lacks(ctx context.Context, client kmsg.Requestor, key int16) bool {
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, client)
+	return err == nil && versions.ErrorCode == 0 &&
+		!slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
+}

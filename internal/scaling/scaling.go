@@ -1,0 +1,50 @@
+// Package scaling tells a reader which partitions of a topic with scale=ordered it may read, so that
+// each key stays in order. The rule is the group coordinator's; see controller.Generation.
+package scaling
+
+import "fmt"
+
+// Config is the topic config whose value is a History as JSON. A broker describes it only if it is
+// asked for alone, and to anybody who may describe the topic.
+const Config = "scale.history"
+
+// History is one broker's view of a topic. It may be out of date, which only holds a reader longer.
+type History struct {
+	Ordered    bool     `json:"ordered,omitempty"`
+	Partitions int32    `json:"partitions"`
+	Growths    []Growth `json:"growths,omitempty"` // oldest first
+}
+
+// Growth added the partitions from len(Seals) to before To.
+type Growth struct {
+	To   int32 `json:"to"`
+	AtMs int64 `json:"at"`
+	// Seals follow the last record of each older partition whose key may have moved; -1 until that is known.
+	Seals []int64 `json:"seals"`
+}
+
+// Readable returns how many of the first partitions a reader at these offsets may read, and what any others wait for.
+func (h History) Readable(offset func(partition int32) int64) (count int32, until string) {
+	for _, g := range h.Growths {
+		for p, seal := range g.Seals {
+			switch {
+			case !h.Ordered:
+			case seal < 0:
+				return int32(len(g.Seals)), "no producer uses the old count (scale.settle.ms)"
+			case max(0, offset(int32(p))) < seal:
+				return int32(len(g.Seals)), fmt.Sprintf("partition %d is read up to offset %d", p, seal)
+			}
+		}
+	}
+	return h.Partitions, "all brokers know of them"
+}
+
+// AddedMs tells a partition from an earlier one of its number, which a shrink has removed. It is 0 if unknown.
+func (h History) AddedMs(partition int32) int64 {
+	for _, g := range h.Growths {
+		if int(partition) >= len(g.Seals) && partition < g.To {
+			return g.AtMs
+		}
+	}
+	return 0
+}
