@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
 // The formats, as a registry names them.
@@ -20,11 +22,11 @@ const (
 
 // Limits of a schema and of a record.
 const (
-	MaxBytes      = 1 << 20  // of a schema's text
-	MaxTotalBytes = 8 << 20  // of all that it references
-	MaxReferences = 200      // direct and indirect
-	MaxDepth      = 128      // of nesting, in a schema or a record
-	MaxJSONBytes  = 16 << 20 // of a decoded record
+	MaxBytes      = 1 << 20        // of a schema's text
+	MaxTotalBytes = 8 << 20        // of all that it references
+	MaxReferences = 200            // direct and indirect
+	MaxDepth      = datum.MaxDepth // of nesting, in a schema or a record
+	MaxJSONBytes  = datum.MaxBytes // of a decoded record
 )
 
 // Latest stands for the newest version of a subject.
@@ -93,19 +95,9 @@ type Schema interface {
 	Validate(payload []byte) error
 	// RecordName is the name that the record name strategies put into a subject.
 	RecordName(payload []byte) string
-	// Table returns the columns of a payload. The result is shared.
-	Table(payload []byte) (*Table, error)
-}
-
-// Table describes records as rows.
-type Table struct {
-	// Avro is a record schema without recursion, whose unions only make a type nullable.
-	// What does not fit that is a string with the logical type json.
-	Avro string
-	// Direct says that a payload is a datum of Avro. Otherwise its JSON has to be converted.
-	Direct bool
-	// Wrapped says that a record is no object, and is the only column, "value".
-	Wrapped bool
+	// Read returns a payload as a typed value, which may share memory with it or overwrite room.
+	// The payloads of one message have the same *datum.Type. JSON is not validated.
+	Read(room, payload []byte) (datum.Value, error)
 }
 
 // Import is the text of a referenced schema.

@@ -222,7 +222,7 @@ type Counters struct {
 	// TimestampMissing counts records whose path needs a time that they do not
 	// carry; the time at which they were read was taken.
 	TimestampMissing atomic.Int64
-	// UnknownFields counts the JSON members that a Parquet schema has no column for.
+	// UnknownFields counts the values that a Parquet schema has no column for.
 	UnknownFields atomic.Int64
 	// Java is for sluice: what the sink and its parts count themselves if they are Java classes.
 	Java jvm.Counters

@@ -2,16 +2,14 @@ package formats
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/twmb/avro"
 
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
 type avroType = avro.SchemaNode
@@ -20,26 +18,13 @@ type avroSchema struct {
 	written  any // the JSON in its order, which the library's tree does not keep
 	imported map[string]avroDefinition
 
-	codec  *avro.Schema
-	root   *avroType
-	named  map[string]*avroType
-	unions map[*avroType]map[string]avroBranch // by tag
-	table  func() *schema.Table
-}
-
-type avroBranch struct {
-	*avroType
-	tagged bool // another branch looks the same in JSON
-}
-
-// avroOptions have logical types decoded as their underlying types: a time.Time cannot show every long.
-var avroOptions = []avro.SchemaOpt{
-	avro.WithLaxNames(func(string) error { return nil }),
-	avro.CustomType{AvroType: "int"}, avro.CustomType{AvroType: "long"}, avro.CustomType{AvroType: "bytes"}, avro.CustomType{AvroType: "fixed"},
+	root  *avroType
+	named map[string]*avroType
+	typ   *datum.Type
 }
 
 func parseAvro(text string, imports []schema.Import, strict bool) (s *avroSchema, err error) {
-	s = &avroSchema{named: map[string]*avroType{}, unions: map[*avroType]map[string]avroBranch{}}
+	s = &avroSchema{named: map[string]*avroType{}}
 	var references avroPrinter
 	for _, i := range imports {
 		v, err := parseJSON(i.Text)
@@ -51,30 +36,28 @@ func parseAvro(text string, imports []schema.Import, strict bool) (s *avroSchema
 	if s.written, err = parseJSON(text); err != nil {
 		return nil, err
 	}
-	s.imported, s.table = references.defined, sync.OnceValue(s.makeTable)
+	s.imported = references.defined
 	p := &avroPrinter{resolve: true, forCodec: true, unique: strict && len(imports) == 0}
 	if text = s.print(p); p.err != nil {
 		return nil, p.err
 	}
-	if s.codec, err = avro.Parse(text, avroOptions...); err != nil {
+	parsed, err := avro.Parse(text, avro.WithLaxNames(func(string) error { return nil }))
+	if err != nil {
 		return nil, err
 	}
-	s.root = s.codec.Root()
-	if s.link(s.root, ""); strict {
-		err = s.checkNew()
+	s.root = parsed.Root()
+	s.link(s.root, "")
+	types := avroTypes{named: map[string]*datum.Type{}}
+	if s.typ = types.of(s.root); strict {
+		err = s.checkNew(types)
 	}
 	return s, err
 }
 
 // checkNew applies all of the library's rules. It expands nested defaults without a limit, so those are measured first.
-func (s *avroSchema) checkNew() error {
-	in := avroInput{avroSchema: s, inDefault: true}
-	for _, name := range slices.Sorted(maps.Keys(s.named)) {
-		for i, f := range s.named[name].Fields {
-			if _, err := in.value(&s.named[name].Fields[i].Type, f.Default, 0); err != nil && f.HasDefault {
-				return inField(f.Name, errors.New("its default: "+err.Error()))
-			}
-		}
+func (s *avroSchema) checkNew(types avroTypes) error {
+	if err := types.checkDefaults(); err != nil {
+		return err
 	}
 	_, err := avro.Parse(s.print(&avroPrinter{resolve: true}))
 	return err
@@ -94,15 +77,8 @@ func (s *avroSchema) link(t *avroType, namespace string) {
 	case avroItems(t) != nil:
 		s.link(avroItems(t), namespace)
 	case t.Branches != nil:
-		alike := map[string]int{}
 		for i := range t.Branches {
 			s.link(&t.Branches[i], namespace)
-			alike[avroJSONType(&t.Branches[i])]++
-		}
-		s.unions[t] = map[string]avroBranch{}
-		for i := range t.Branches {
-			b := &t.Branches[i]
-			s.unions[t][avroTag(b)] = avroBranch{b, alike[avroJSONType(b)] > 1}
 		}
 	case !slices.Contains(avroPrimitives, t.Type):
 		*t = *cmp.Or(s.named[fullName(t.Type, namespace)], s.named[t.Type])
@@ -137,19 +113,5 @@ func avroLabel(t *avroType) string { return strings.TrimSpace(t.Type + " " + t.N
 
 // avroItems is nil unless t is an array or map.
 func avroItems(t *avroType) *avroType { return cmp.Or(t.Items, t.Values) }
-
-func isDecimal(t *avroType) bool { return t.Precision > 0 }
-
-func avroJSONType(t *avroType) string {
-	switch {
-	case clockOf(t) != nil, !isDecimal(t) && slices.Contains([]string{"enum", "bytes", "fixed"}, t.Type):
-		return "string"
-	case isDecimal(t), slices.Contains([]string{"int", "long", "float", "double"}, t.Type):
-		return "number"
-	case t.Type == "map":
-		return "record"
-	}
-	return t.Type
-}
 
 func (s *avroSchema) RecordName([]byte) string { return fullName(s.root.Name, s.root.Namespace) }

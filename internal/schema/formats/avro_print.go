@@ -119,9 +119,9 @@ func (p *avroPrinter) typeProperties(o object) object {
 	case !p.forCodec:
 		return p.properties(o, avroReserved...)
 	case valueOf[string](o, "logicalType") != "decimal":
-		return o.only("logicalType")
+		return o.only("logicalType", connectName)
 	case validDecimal(o):
-		return object{{"logicalType", "decimal"}, {"precision", o.int("precision")}, {"scale", o.int("scale")}}
+		return append(object{{"logicalType", "decimal"}, {"precision", o.int("precision")}, {"scale", o.int("scale")}}, o.only(connectName)...)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -23,11 +24,13 @@ const (
 )
 
 var (
-	errTooDeep    = fmt.Errorf("it is nested more than %d levels deep", schema.MaxDepth)
-	errTooLarge   = fmt.Errorf("it is larger than %d MiB as JSON", schema.MaxJSONBytes>>20)
+	errTooDeep    = datum.ErrTooDeep
+	errTooLarge   = datum.ErrTooLarge
 	errTooMany    = fmt.Errorf("it has more than %d values", maxValues)
 	errTooComplex = fmt.Errorf("it takes more than %d steps to check", maxSteps)
-	errNotUTF8    = errors.New("the text is not valid UTF-8")
+	errNotUTF8    = datum.ErrNotUTF8
+
+	errSchemaTooLarge = fmt.Errorf("the schema is larger than %d MiB", schema.MaxBytes>>20)
 )
 
 // Parse reads a schema that a registry has accepted, perhaps by laxer rules than ParseNew's.
@@ -43,7 +46,7 @@ func ParseNew(d schema.Definition, imports []schema.Import) (schema.Schema, erro
 func parse(d schema.Definition, imports []schema.Import, strict bool) (s schema.Schema, err error) {
 	switch {
 	case len(d.Text) > schema.MaxBytes:
-		return nil, fmt.Errorf("the schema is larger than %d MiB", schema.MaxBytes>>20)
+		return nil, errSchemaTooLarge
 	case strings.TrimSpace(d.Text) == "":
 		return nil, errors.New("the schema is empty")
 	case !utf8.ValidString(d.Text):
@@ -66,6 +69,15 @@ func parse(d schema.Definition, imports []schema.Import, strict bool) (s schema.
 		return nil, err
 	}
 	return s, nil
+}
+
+// decode is Schema.Decode.
+func decode(s schema.Schema, payload []byte) ([]byte, error) {
+	v, err := s.Read(nil, payload)
+	if err != nil {
+		return nil, err
+	}
+	return v.AppendJSON(make([]byte, 0, min(2*len(payload)+256, 64<<10)))
 }
 
 // Incompatibilities lists why next, of a format, may not follow the earlier versions, which are in ascending order.

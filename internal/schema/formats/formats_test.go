@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
 func avroOf(text string) schema.Definition { return schema.Definition{Text: text} }
@@ -176,11 +177,11 @@ func TestSmallRecordsCannotCostMuch(t *testing.T) {
 		payload string
 		want    error
 	}{
-		{avroOf(`{"type":"array","items":"null"}`), string(binary.AppendVarint(nil, 1<<60)), errTooMany},
-		{avroOf(`{"type":"array","items":{"type":"array","items":"null"}}`), strings.Repeat("\x02\x80\x40\x00", 100) + "\x00", errTooMany},
-		{avroOf(`"string"`), string(binary.AppendVarint(nil, 1<<60)), errMalformed},
+		{avroOf(`{"type":"array","items":"null"}`), string(binary.AppendVarint(nil, 1<<60)), datum.ErrTooMany},
+		{avroOf(`{"type":"array","items":{"type":"array","items":"null"}}`), strings.Repeat("\x02\x80\x40\x00", 1000) + "\x00", datum.ErrTooMany},
+		{avroOf(`"string"`), string(binary.AppendVarint(nil, 1<<60)), datum.ErrMalformed},
 		{avroOf(`{"type":"record","name":"R","fields":[{"name":"r","type":["null","R"]}]}`), strings.Repeat("\x02", 1000), errTooDeep},
-		{protoOf(`message M { repeated M m = 1; }`), "\x00" + strings.Repeat("\x0a\x00", maxValues+1), errTooMany},
+		{protoOf(`message M { repeated M m = 1; }`), "\x00" + strings.Repeat("\x0a\x00", datum.MaxValues+1), datum.ErrTooMany},
 		{protoOf(`message M {}`), "\x02\x08", errIndexes},
 		{jsonOf(`{"items":{"allOf":[{"$ref":"#"},{"$ref":"#"}]}}`), strings.Repeat("[", 40) + strings.Repeat("]", 40), errTooComplex},
 	} {
@@ -249,7 +250,6 @@ func FuzzASchemaAndItsRecord(f *testing.F) {
 		}
 		s.Text(true)
 		s.Reads(s)
-		_, _ = s.Table(payload)
 		_, _ = s.Encode(nil, []byte(value), "")
 		if decoded, err := s.Decode(payload); err == nil && !json.Valid(decoded) {
 			t.Errorf("not JSON: %s", decoded)

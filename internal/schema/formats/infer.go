@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
 // Sample proposes an Avro schema for JSON objects. The zero value has seen none.
@@ -55,7 +58,7 @@ func (s *Sample) add(at *shape, v any) {
 			at.widen("json") // a double would round it
 		}
 	case string:
-		if _, ok := avroClocks["timestamp-micros"].count(v); ok {
+		if t, err := time.Parse(time.RFC3339Nano, v); err == nil && t.Nanosecond()%1000 == 0 {
 			at.widen("timestamp")
 		} else {
 			at.widen("string")
@@ -97,7 +100,7 @@ func (s *Sample) Schema(name string) (schema.Definition, error) {
 	if len(s.root.names) == 0 {
 		return schema.Definition{}, errors.New("the sample has no fields: give one JSON object per line")
 	}
-	root := new(tableBuilder).shape(&s.root).(object)
+	root := new(proposal).typeOf(&s.root, 0).(object)
 	d := schema.Definition{Text: printJSON(append(object{{"type", "record"}, {"name", name}}, root.only("fields")...))}
 	_, err := ParseNew(d, nil)
 	return d, err
@@ -105,29 +108,46 @@ func (s *Sample) Schema(name string) (schema.Definition, error) {
 
 var notInName = regexp.MustCompile(`\W`)
 
-func (b *tableBuilder) shape(s *shape) any {
+// proposal writes the Avro schema of a sample.
+type proposal struct{ members, records int }
+
+func (p *proposal) typeOf(s *shape, depth int) any {
+	count := len(s.names)
 	switch s.kind {
-	case "", "json":
-		return b.json()
 	case "timestamp":
-		return logical("long", "timestamp-micros")
+		return object{{"type", "long"}, {"logicalType", "timestamp-micros"}}
 	case "array":
-		return b.nest(s, 1, func() any { return collection("array", nullable(b.shape(s.items))) })
+		count = 1
+	case "", "json":
+		count = 0
 	case "record":
-		taken := map[string]bool{}
-		return b.record(s, len(s.names), func(i int) object {
-			key := s.names[i]
-			name := notInName.ReplaceAllString(key, "_")
-			for name == "" || name[0] <= '9' || taken[name] || name != key && s.fields[name] != nil {
-				name = "_" + name
-			}
-			taken[name] = true
-			field := append(column(name, nullable(b.shape(s.fields[key]))), member{"default", nil})
-			if name != key {
-				field = append(field, member{"aliases", []any{key}})
-			}
-			return field
-		})
+	default:
+		return s.kind
 	}
-	return s.kind
+	if !datum.GetsColumns(depth, p.members, count) {
+		return object{{"type", "string"}, {"logicalType", "json"}}
+	}
+	if p.members += count; s.kind == "array" {
+		return object{{"type", "array"}, {"items", []any{"null", p.typeOf(s.items, depth+1)}}}
+	}
+	fields := p.fieldsOf(s, depth+1)
+	p.records++
+	return object{{"type", "record"}, {"name", "T" + strconv.Itoa(p.records)}, {"fields", fields}}
+}
+
+func (p *proposal) fieldsOf(s *shape, depth int) (fields []any) {
+	taken := map[string]bool{}
+	for _, key := range s.names {
+		name := notInName.ReplaceAllString(key, "_")
+		for name == "" || name[0] <= '9' || taken[name] || name != key && s.fields[name] != nil {
+			name = "_" + name
+		}
+		taken[name] = true
+		field := object{{"name", name}, {"type", []any{"null", p.typeOf(s.fields[key], depth)}}, {"default", nil}}
+		if name != key {
+			field = append(field, member{"aliases", []any{key}})
+		}
+		fields = append(fields, field)
+	}
+	return fields
 }

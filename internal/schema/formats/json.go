@@ -1,17 +1,16 @@
 package formats
 
 import (
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
 // object is a JSON object in its order, which is part of a schema's identity. The other
@@ -111,8 +110,7 @@ func (r *jsonReader) value(depth int) (any, error) {
 	return items, err
 }
 
-// maxDigits keeps exact arithmetic on a number cheap.
-const maxDigits = 1000
+const maxDigits = datum.MaxDigits
 
 func modest(number string) bool {
 	at := strings.IndexAny(number, "eEpP")
@@ -163,65 +161,19 @@ func appendJSON(dst []byte, v any) []byte {
 	case nil:
 		return append(dst, "null"...)
 	case string:
-		return appendString(dst, v)
+		return datum.AppendString(dst, v)
 	case object:
 		dst = append(dst, '{')
 		for _, m := range v {
-			dst = appendJSON(appendName(dst, m.name), m.value)
+			dst = appendJSON(datum.AppendName(dst, m.name), m.value)
 		}
 		return append(dst, '}')
 	case []any:
 		dst = append(dst, '[')
 		for _, item := range v {
-			dst = appendJSON(appendComma(dst), item)
+			dst = appendJSON(datum.AppendComma(dst), item)
 		}
 		return append(dst, ']')
 	}
 	return fmt.Append(dst, v)
-}
-
-// appendComma precedes an item of the open array or object.
-func appendComma(dst []byte) []byte {
-	if last := dst[len(dst)-1]; last == '[' || last == '{' {
-		return dst
-	}
-	return append(dst, ',')
-}
-
-func appendName[T string | []byte](dst []byte, name T) []byte {
-	return append(appendString(appendComma(dst), name), ':')
-}
-
-// appendString escapes as Java's Jackson does, since a GUID is a hash of the text.
-func appendString[T string | []byte](dst []byte, text T) []byte {
-	dst = append(dst, '"')
-	for i := range len(text) {
-		c := text[i]
-		if c >= ' ' && c != '"' && c != '\\' {
-			dst = append(dst, c)
-		} else if short := strings.IndexByte("\"\\\b\t\n\f\r", c); short >= 0 {
-			dst = append(dst, '\\', `"\btnfr`[short])
-		} else {
-			dst = fmt.Appendf(dst, `\u%04X`, c)
-		}
-	}
-	return append(dst, '"')
-}
-
-func appendBase64(dst, data []byte) []byte {
-	return append(base64.StdEncoding.AppendEncode(append(dst, '"'), data), '"')
-}
-
-func appendFloat(dst []byte, f float64, bits int) []byte {
-	switch size := math.Abs(f); {
-	case math.IsNaN(f):
-		return append(dst, `"NaN"`...)
-	case math.IsInf(f, 1):
-		return append(dst, `"Infinity"`...)
-	case math.IsInf(f, -1):
-		return append(dst, `"-Infinity"`...)
-	case size >= 1e-6 && size < 1e15:
-		return strconv.AppendFloat(dst, f, 'f', -1, bits)
-	}
-	return strconv.AppendFloat(dst, f, 'g', -1, bits)
 }

@@ -2,6 +2,7 @@ package formats
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,13 +18,14 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
 type jsonSchema struct {
 	document any
 	root     *jsonschema.Schema
-	table    func() *schema.Table
+	typ      func() *datum.Type
 
 	validating sync.Mutex
 	steps      int // of the validation under way
@@ -38,6 +40,7 @@ func parseJSONSchema(text string, imports []schema.Import) (s *jsonSchema, err e
 	}
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(jsonschema.Draft7)
+	c.AssertFormat() // for its name alone; see meter
 	c.UseLoader(jsonImports(imports))
 	c.UseRegexpEngine(s.compilePattern)
 	if err = c.AddResource(jsonBase, withMaps(s.document)); err == nil {
@@ -47,7 +50,7 @@ func parseJSONSchema(text string, imports []schema.Import) (s *jsonSchema, err e
 		return nil, fmt.Errorf("%.1000s", strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), jsonBase, "")), " "))
 	}
 	s.meter(s.root, map[*jsonschema.Schema]bool{nil: true})
-	s.table = sync.OnceValue(s.makeTable)
+	s.typ = sync.OnceValue(s.makeType)
 	return s, nil
 }
 
@@ -108,7 +111,7 @@ func (s *jsonSchema) meter(at *jsonschema.Schema, seen map[*jsonschema.Schema]bo
 	prefix, rest := itemsOf(at)
 	_, dependent := dependenciesOf(at)
 	inPlace := slices.Concat(conjuncts(at), at.AnyOf, at.OneOf)
-	at.Format = &jsonschema.Format{Validate: func(any) error {
+	at.Format = &jsonschema.Format{Name: cmp.Or(at.Format, &jsonschema.Format{}).Name, Validate: func(any) error {
 		if s.steps += 1 + len(inPlace); s.steps > maxSteps {
 			panic(errTooComplex)
 		}

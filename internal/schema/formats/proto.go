@@ -26,7 +26,7 @@ type protoSchema struct {
 	file       linker.Result
 	text       string
 	normalized func() string
-	tables     sync.Map // by message
+	types      protoTypes
 }
 
 // protoFileName is what Confluent's registry calls the file of a schema.

@@ -13,27 +13,27 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/binread"
 )
 
 var errIndexes = errors.New("its message indexes name no message of the schema")
 
 // messageOf reads the message indexes: their count, and then the path to a message. No index means the first.
 func (s *protoSchema) messageOf(payload []byte) (m protoreflect.MessageDescriptor, rest []byte, _ error) {
-	d, messages := avroBound{in: payload}, s.file.Messages() // the varints are Avro's
-	count, _ := d.index(schema.MaxDepth)
+	d, messages := binread.New(payload), s.file.Messages()
+	count := d.Varint()
 	for range max(count, 1) {
 		var i int64
 		if count > 0 {
-			i, _ = d.index(messages.Len())
+			i = d.Varint()
 		}
-		if d.err != nil || messages.Len() == 0 {
+		if d.Failed() || count < 0 || i < 0 || i >= int64(messages.Len()) {
 			return nil, nil, errIndexes
 		}
 		m = messages.Get(int(i))
 		messages = m.Messages()
 	}
-	return m, d.in, nil
+	return m, d.Rest(), nil
 }
 
 func (s *protoSchema) RecordName(payload []byte) string {

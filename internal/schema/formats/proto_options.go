@@ -148,3 +148,18 @@ func optionValue(f protoreflect.FieldDescriptor, value protoreflect.Value) strin
 		return protoNumber(v)
 	}
 }
+
+func sortedKeys(m protoreflect.Map) (keys []protoreflect.MapKey) {
+	for key := range m.Range {
+		keys = append(keys, key)
+	}
+	slices.SortFunc(keys, func(a, b protoreflect.MapKey) int { return strings.Compare(a.String(), b.String()) })
+	return keys
+}
+
+func enumName(f protoreflect.FieldDescriptor, number protoreflect.EnumNumber) string {
+	if v := f.Enum().Values().ByNumber(number); v != nil {
+		return string(v.Name())
+	}
+	return fmt.Sprint(number)
+}

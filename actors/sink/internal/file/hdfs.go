@@ -16,7 +16,6 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
 	"github.com/sluicehq/sluice/actors/sink/internal/probe"
-	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -55,7 +54,7 @@ type hdfs struct {
 
 // bucket is one folder and file prefix.
 type bucket struct {
-	key     string // folder, a zero byte, prefix
+	key     string // folder, a zero byte, prefix; then a zero byte and its table, if it has one
 	folder  string // below the sink's directory
 	prefix  string
 	number  int64 // of the last file
@@ -94,7 +93,10 @@ func startHDFS(open Open, settings hdfsSettings, s topologies.Settings, env api.
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
 	}
 	h.env.State = h.files.env.State
-	if h.rewriter, err = newRewriter(&h.hdfsSettings, h.env); err != nil {
+	if h.rewriter, err = newRewriter(&h.hdfsSettings, h.env); err == nil {
+		err = h.parquet.OpenLake(h.env, h.at.Dir+"/"+h.below+"/"+h.filePrefix)
+	}
+	if err != nil {
 		h.files.abandon()
 		h.java.Close()
 		return nil, err
@@ -129,7 +131,13 @@ func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 	defer h.mu.Unlock()
 	ctx, done := h.java.Batch(ctx)
 	defer done()
+	if err := h.parquet.BeginBatch(ctx, batch); err != nil {
+		return err
+	}
 	err := h.stage(batch)
+	if err == nil {
+		err = h.parquet.SaveTables(ctx)
+	}
 	if err == nil {
 		for _, b := range h.touched {
 			if b.file != nil {
@@ -280,18 +288,13 @@ func isTimestampError(err error) bool {
 	return errors.As(err, &noTime)
 }
 
-// undecodable is why a record has no bucket, and never will.
-type undecodable struct{ error }
-
 func (h *hdfs) expand(folder, prefix *escape.Escaper, s *record.Slab, i int, now time.Time) error {
-	layout, err := h.parquet.LayoutName(s, i)
-	if err == nil && h.fields != nil {
-		err = h.fields.Load(h.env.Schemas, s, i)
-	}
-	if schema.Retryable(err) {
+	table, err := h.loadBody(s, i)
+	if err != nil {
 		return err
-	} else if err != nil {
-		return undecodable{err}
+	}
+	if own, ok := h.timeOfBody(); ok {
+		folder, prefix, now = h.latePath, h.latePrefix, own
 	}
 	if h.key, err = folder.Expand(h.key[:0], s, i, now); err != nil {
 		return err
@@ -299,7 +302,9 @@ func (h *hdfs) expand(folder, prefix *escape.Escaper, s *record.Slab, i int, now
 	h.key = append(h.key, 0)
 	h.key, err = prefix.Expand(h.key, s, i, now)
 	h.cutNames()
-	h.key = append(h.key, layout...)
+	if table != "" {
+		h.key = append(append(h.key, 0), table...)
+	}
 	return err
 }
 
@@ -332,11 +337,8 @@ func (h *hdfs) addBucket(now time.Time) *bucket {
 		h.drop(oldest)
 	}
 	b := &bucket{key: string(h.key), number: now.UnixMilli()}
-	for i := range b.key {
-		if b.key[i] == 0 {
-			b.folder, b.prefix = b.key[:i], b.key[i+1:]
-		}
-	}
+	b.folder, b.prefix, _ = strings.Cut(b.key, "\x00")
+	b.prefix, _, _ = strings.Cut(b.prefix, "\x00")
 	b.place = h.used.PushFront(b)
 	h.buckets[b.key] = b
 	return b
@@ -365,7 +367,8 @@ func (h *hdfs) open(b *bucket) error {
 		}
 		b.out = made
 	}
-	b.file = h.files.begin(func() (string, string) { return h.nextName(b) })
+	layout := h.parquet.LayoutName()
+	b.file = h.files.begin(func() (string, string) { return h.nextName(b, layout) })
 	b.file.bucket, b.records, b.bytes = b, 0, 0
 	if h.java != nil {
 		b.file.endWith(b.out)
@@ -375,9 +378,9 @@ func (h *hdfs) open(b *bucket) error {
 	return nil
 }
 
-func (h *hdfs) nextName(b *bucket) (inUse, final string) {
+func (h *hdfs) nextName(b *bucket, layout string) (inUse, final string) {
 	b.number++
-	final = b.prefix + "." + strconv.FormatInt(b.number, 10) + h.uniquePart() + h.suffix
+	final = b.prefix + layout + "." + strconv.FormatInt(b.number, 10) + h.uniquePart() + h.suffix
 	inUse, final = below(b.folder, h.inUsePrefix+final+h.inUseSuffix), below(b.folder, final)
 	if h.at.inHDFS() {
 		return legalInHDFS(inUse), legalInHDFS(final)

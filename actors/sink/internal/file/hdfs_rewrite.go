@@ -39,7 +39,7 @@ func newRewriter(h *hdfsSettings, env api.Env) (r rewriter, err error) {
 	// The escapers have failed already if this does.
 	host, _ := expandHost(strings.Join(hostEscape.FindAllString(h.below+h.filePrefix, -1), " "))
 	e, zone := h.escapes, cmp.Or(h.escapes.Location, time.Local)
-	r.rule = crc32.ChecksumIEEE(fmt.Appendln(nil, h.below, h.filePrefix+h.parquet.LayoutRule(), h.prefixMax, host, e.Round, e.Unit, e.Value, e.UseLocalTime, e.Compat, e.AllowSlash,
+	r.rule = crc32.ChecksumIEEE(fmt.Appendln(nil, h.below, h.filePrefix+h.parquet.TableRule()+h.timeField, h.prefixMax, host, e.Round, e.Unit, e.Value, e.UseLocalTime, e.Compat, e.AllowSlash,
 		time.Date(2026, 1, 1, 0, 0, 0, 0, zone), time.Date(2026, 7, 1, 0, 0, 0, 0, zone)))
 	r.plan, err = rewrite.Load(env.State)
 	return r, err

@@ -35,6 +35,8 @@ type hdfsSettings struct {
 	path, prefix         *escape.Escaper
 	latePath, latePrefix *escape.Escaper
 
+	bodyTime
+
 	codec   *format.HadoopCodec
 	parquet *format.Parquet // nil with another serializer
 	fields  *typed.Fields   // nil unless the names have fields of the body
@@ -79,7 +81,7 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 	}
 	if h.parquet != nil {
 		h.parquet.Attach(env)
-		if h.parquet.FromRegistry() {
+		if h.parquet.Evolves() {
 			h.prefixMax -= format.LayoutNameBytes
 		}
 	}
@@ -106,9 +108,7 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 	if h.escapes.Round {
 		h.escapes.Value = s.Int("hdfs.roundValue")
 	}
-	if fields := typed.NewFields(h.below + h.filePrefix); fields != nil && !env.Compat {
-		h.fields, h.escapes.Missing = fields, fields.Value
-	}
+	h.readBodyFields(s, env.Compat)
 	h.compile(s)
 	return h, s.Err()
 }

@@ -43,8 +43,8 @@ func (f *fileRoll) readParquetFormat(s topologies.Settings, env api.Env) error {
 	if err != nil || f.names == nil {
 		return s.Err()
 	}
-	if p.Attach(env); p.FromRegistry() || strings.EqualFold(s.String("sink.serializer.tombstones"), "skip") {
-		s.Fail("sink.serializer", "input = registry and tombstones = skip need the hdfs sink: use it with hdfs.path file:///…")
+	if p.Attach(env); p.Evolves() || strings.EqualFold(s.String("sink.serializer.tombstones"), "skip") {
+		s.Fail("sink.serializer", "input = registry or connect, and tombstones = skip need the hdfs sink: use it with hdfs.path file:///…")
 	}
 	if f.names.extension == "" {
 		f.names.extension = parquetExtension

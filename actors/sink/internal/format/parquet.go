@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -21,18 +22,25 @@ func IsParquet(typ string) bool {
 	return ok && kind.Name == "parquet"
 }
 
-// Parquet makes the serializers of one sink. They share an encoder, so only one may be
+// Parquet makes the serializers of one sink. They share a row, so only one may be
 // called at a time.
 type Parquet struct {
 	schemas  *schema.Decoder
 	counters *api.Counters // may be nil
 
-	input, unknown, tombstones string
-	compression, rowGroupBytes string
-	columns                    []recordColumn
+	input, unknown, tombstones, unwrap string
+	jsonTimes                          bool
+	compression, rowGroupBytes         string
+	columns                            []recordColumn
 
-	fixed   *layout // unless the registry has the schemas
-	layouts map[*schema.Table]*layout
+	fixed   *fixedSchema // nil if the records bring their schemas
+	tables  *tables      // with fixed, only to learn whether the lake is inherited
+	folders []string     // of the lake's partitions, until the first batch
+
+	layouts     map[*table.Columns]*layout
+	layoutBytes int
+	row         parquetRow // the last that was loaded
+	checker     parquet.Checker
 }
 
 // NewParquet checks the settings below "serializer.", and reads the schema.
@@ -51,21 +59,29 @@ func NewParquet(settings topologies.Settings) (*Parquet, error) {
 	}
 	p := &Parquet{
 		input: choice("input"), unknown: choice("unknownFields"), tombstones: choice("tombstones"), compression: choice("compression"),
-		rowGroupBytes: strconv.Itoa(settings.Int("rowGroupBytes")), columns: readRecordColumns(settings), layouts: map[*schema.Table]*layout{},
+		unwrap: choice("unwrap"), jsonTimes: settings.Bool("jsonTimes"),
+		rowGroupBytes: strconv.Itoa(settings.Int("rowGroupBytes")), columns: readRecordColumns(settings), layouts: map[*table.Columns]*layout{},
 	}
-	if p.unknown == "keep" {
-		p.columns = append(p.columns, unknownColumn)
+	if p.unwrap == "debezium" {
+		if p.columns = append(p.columns, changeColumns...); !settings.Has("tombstones") {
+			p.tombstones = "skip" // the deletion before it is a row
+		}
 	}
 	if p.tombstones == "row" && !strings.Contains(settings.String("recordColumns"), "key") {
 		settings.Fail("tombstones", "a row for a tombstone needs key or keyBytes in recordColumns")
 	}
-	if p.FromRegistry() {
+	switch {
+	case p.Evolves():
 		if settings.String("schema")+settings.String("schemaFile") != "" {
-			settings.Fail("input", "with registry the records name their schemas: remove schema and schemaFile")
+			settings.Fail("input", "with "+p.input+" the records name their schemas: remove schema and schemaFile")
 		}
-	} else if text, parsed := readParquetSchema(settings); parsed != nil {
-		if p.fixed = p.newLayout(&schema.Table{Avro: text, Direct: p.input == "avro"}); p.fixed.err != nil {
-			settings.Fail("recordColumns", p.fixed.err.Error())
+	case p.unwrap == "debezium", p.jsonTimes:
+		settings.Fail("input", "unwrap and jsonTimes need the records' own schemas: use registry, or connect for Kafka Connect's JsonConverter")
+	default:
+		if p.fixed = readFixedSchema(settings, p.input, p.unknown); p.fixed != nil {
+			if err := p.layoutOf(p.fixed.columns).err; err != nil {
+				settings.Fail("recordColumns", err.Error())
+			}
 		}
 	}
 	return p, settings.Err()
@@ -74,38 +90,8 @@ func NewParquet(settings topologies.Settings) (*Parquet, error) {
 // Attach gives p the sink's registry and counters.
 func (p *Parquet) Attach(env api.Env) { p.schemas, p.counters = env.Schemas, env.Counters }
 
-// FromRegistry reports whether records name their schemas.
-func (p *Parquet) FromRegistry() bool { return p.input == "registry" }
-
-func readParquetSchema(settings topologies.Settings) (text string, schema *parquet.Schema) {
-	var err error
-	property, where := "schema", settings.Path("schemaFile")
-	switch text = settings.String(property); {
-	case (text == "") == (where == ""):
-		settings.Fail(property, "the parquet serializer needs an Avro schema: set either schema or schemaFile, or input = registry")
-		return "", nil
-	case len(text) > schemaBytesMax:
-		settings.Fail(property, "it is larger than 1 MiB")
-		return "", nil
-	case where != "":
-		property = "schemaFile"
-		text, err = loadSchema(where, settings)
-	}
-	if err == nil {
-		schema, err = parquet.ParseSchema(text)
-	}
-	if err != nil {
-		settings.Fail(property, err.Error())
-	}
-	return text, schema
-}
-
-// New returns a Serializer of row files.
-func (p *Parquet) New() Serializer {
-	f := &parquetRows{of: p}
-	f.encode = f.appendRow
-	return f
-}
+// Evolves reports whether the records bring their schemas. It works on nil.
+func (p *Parquet) Evolves() bool { return p != nil && (p.input == "registry" || p.input == "connect") }
 
 func newParquetConverter(dst io.Writer, metadata map[string]string) (converter, error) {
 	schema, err := parquet.ParseSchema(metadata["avro.schema"])

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
 	"github.com/sluicehq/sluice/internal/eventtime"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -19,7 +20,7 @@ import (
 // recordColumn is a nullable column beside those of the body. Its name gets a leading underscore.
 type recordColumn struct {
 	name, typ string
-	append    func(dst []byte, f *parquetRows, s *record.Slab, i int) ([]byte, error)
+	append    func(dst []byte, p *Parquet, s *record.Slab, i int) ([]byte, error)
 }
 
 // recordColumns come from the headers that a topic channel or Kafka source sets.
@@ -33,13 +34,23 @@ var recordColumns = []recordColumn{
 	{"headers", `{"type":"map","values":"bytes"}`, appendHeadersColumn},
 }
 
-var unknownColumn = recordColumn{"unknown", `"string"`, func(dst []byte, f *parquetRows, _ *record.Slab, _ int) ([]byte, error) {
-	if f.current.tombstone {
-		return append(dst, avroNull), nil
+var unknownColumn = recordColumn{"unknown", `"string"`, func(dst []byte, p *Parquet, _ *record.Slab, _ int) ([]byte, error) {
+	if p.row.Unmapped.Len() == 0 {
+		return append(dst, datum.NullBranch), nil
 	}
-	members := f.current.layout.body.AppendUnknown(nil)
-	return appendNullable(dst, members, members != nil), nil
+	text, err := p.row.Unmapped.AppendJSON(nil)
+	return appendNullable(dst, text, true), err
 }}
+
+// changeColumns come from Debezium's envelope.
+var changeColumns = []recordColumn{envelopeColumn("op"), envelopeColumn("source")}
+
+func envelopeColumn(name string) recordColumn {
+	return recordColumn{name, `"string"`, func(dst []byte, p *Parquet, _ *record.Slab, _ int) ([]byte, error) {
+		text := typed.Text(nil, p.row.event, name)
+		return appendNullable(dst, text, text != nil), nil
+	}}
+}
 
 func readRecordColumns(s topologies.Settings) (columns []recordColumn) {
 	left := slices.Clone(recordColumns)
@@ -57,38 +68,38 @@ func readRecordColumns(s topologies.Settings) (columns []recordColumn) {
 
 func appendNullable(dst, value []byte, present bool) []byte {
 	if !present {
-		return append(dst, avroNull)
+		return append(dst, datum.NullBranch)
 	}
-	return appendAvroBytes(append(dst, avroValue), value)
+	return appendAvroBytes(append(dst, datum.ValueBranch), value)
 }
 
 func bytesColumn(name, header, typ string) recordColumn {
-	return recordColumn{name, typ, func(dst []byte, _ *parquetRows, s *record.Slab, i int) ([]byte, error) {
+	return recordColumn{name, typ, func(dst []byte, _ *Parquet, s *record.Slab, i int) ([]byte, error) {
 		value, ok := recordfield.Get(s, i, header)
 		return appendNullable(dst, value, ok), nil
 	}}
 }
 
 func numberColumn(name, typ string, parse func([]byte) (int64, bool)) recordColumn {
-	return recordColumn{name, typ, func(dst []byte, _ *parquetRows, s *record.Slab, i int) ([]byte, error) {
+	return recordColumn{name, typ, func(dst []byte, _ *Parquet, s *record.Slab, i int) ([]byte, error) {
 		text, _ := recordfield.Get(s, i, name)
 		if n, ok := parse(text); ok {
-			return binary.AppendVarint(append(dst, avroValue), n), nil
+			return binary.AppendVarint(append(dst, datum.ValueBranch), n), nil
 		}
-		return append(dst, avroNull), nil
+		return append(dst, datum.NullBranch), nil
 	}}
 }
 
-func appendKeyColumn(dst []byte, f *parquetRows, s *record.Slab, i int) ([]byte, error) {
-	key, ok, err := typed.Key(context.Background(), f.of.schemas, s, i)
+func appendKeyColumn(dst []byte, p *Parquet, s *record.Slab, i int) ([]byte, error) {
+	key, ok, err := typed.Key(context.Background(), p.schemas, s, i)
 	if err != nil {
 		return dst, fmt.Errorf("%w (keyBytes in serializer.recordColumns takes any key)", err)
 	}
 	return appendNullable(dst, key, ok), nil
 }
 
-func appendHeadersColumn(dst []byte, _ *parquetRows, s *record.Slab, i int) ([]byte, error) {
-	dst = append(dst, avroValue)
+func appendHeadersColumn(dst []byte, _ *Parquet, s *record.Slab, i int) ([]byte, error) {
+	dst = append(dst, datum.ValueBranch)
 	for name, value := range recordfield.Headers(s, i) {
 		dst = appendAvroBytes(appendAvroBytes(binary.AppendVarint(dst, 1), []byte(name)), value) // a block of one entry
 	}

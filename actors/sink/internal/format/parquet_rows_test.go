@@ -10,11 +10,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/typed"
 	"github.com/sluicehq/sluice/internal/measure"
 	"github.com/sluicehq/sluice/internal/parquettest"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/schema/formats"
 	"github.com/sluicehq/sluice/internal/schema/schematest"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -28,7 +31,11 @@ func parquetWith(t testing.TB, d *schema.Decoder, settings map[string]string) *P
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.Attach(api.Env{Schemas: d, Counters: new(api.Counters)})
+	env := api.Env{Schemas: d, Counters: new(api.Counters)}
+	p.Attach(env)
+	if err := p.OpenLake(env, "/lake/%{topic}/part=%Y/file"); err != nil {
+		t.Fatal(err)
+	}
 	return p
 }
 
@@ -46,10 +53,24 @@ func slabOfRecords(t testing.TB, bodies ...[]byte) *record.Slab {
 // landed makes a Parquet file as the hdfs sink does.
 func landed(t testing.TB, p *Parquet, slab *record.Slab) []byte {
 	t.Helper()
+	return landedBy(t, p, slab, nil)
+}
+
+func landedBy(t testing.TB, p *Parquet, slab *record.Slab, fields *typed.Fields) []byte {
+	t.Helper()
 	s := p.New()
 	file := s.Begin(nil)
 	for i := range slab.Len() {
-		_, err := p.LayoutName(slab, i)
+		var err error
+		if p.Evolves() {
+			err = p.Load(slab, i)
+		}
+		if fields != nil {
+			_, row, _ := p.Loaded()
+			if fields.Use(row, datum.Value{}); fields.Value("body.country") == nil {
+				t.Fatal("the row has no country")
+			}
+		}
 		if err == nil {
 			file, err = s.Append(file, slab, i)
 		}
@@ -117,33 +138,57 @@ func TestAnInferredSchemaTakesItsSampleAndCountsWhatIsNew(t *testing.T) {
 }
 
 // A sink finds the records of a lost upload by this name, also after an upgrade.
-func TestALayoutKeepsItsName(t *testing.T) {
+func TestATableKeepsItsName(t *testing.T) {
 	d := schematest.Decoder("", schema.Definition{Text: `"string"`})
-	name, err := parquetWith(t, d, map[string]string{"input": "registry"}).LayoutName(slabOfRecords(t, schematest.Record(t, d, 1, `""`)), 0)
-	if name != "-a9c3813b" || err != nil {
-		t.Errorf("the name is %s (%v); if that is meant, raise layoutVersion", name, err)
+	p, slab := parquetWith(t, d, map[string]string{"input": "registry"}), slabOfRecords(t, schematest.Record(t, d, 1, `""`))
+	slab.SetHeader(0, "topic", []byte("orders"))
+	if err := p.Load(slab, 0); err != nil {
+		t.Fatal(err)
+	}
+	if name, _, _ := p.Loaded(); name != "table/part/orders/" {
+		t.Errorf("the name is %s; if that is meant, raise tableNameVersion and migrate the state", name)
 	}
 }
 
-// BenchmarkAvroToParquet goes from records of about 200 bytes with a schema id to a zstd file, in memory.
-func BenchmarkAvroToParquet(b *testing.B) {
+// BenchmarkTypedToParquet goes from records of about 200 bytes with a schema id to a zstd file, in
+// memory. The formats take turns, so that their ratios hold on a busy machine.
+func BenchmarkTypedToParquet(b *testing.B) {
 	d := schematest.Decoder("", schema.Definition{Text: `{"type":"record","name":"R","fields":[{"name":"id","type":"long"},
 		{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}},{"name":"user","type":"string"},{"name":"country","type":"string"},
-		{"name":"price","type":"double"},{"name":"count","type":"int"},{"name":"url","type":"string"},{"name":"note","type":["null","string"]}]}`})
-	var bodies [][]byte
-	for i := range 50_000 {
-		sum := sha256.Sum256(fmt.Append(nil, i))
-		bodies = append(bodies, schematest.Record(b, d, 1, fmt.Sprintf(`{"id":%d,"at":%d,"user":"%x","country":"c%d","price":%d.5,"count":%d,
-			"url":"https://shop.example.com/catalogue/items/%x","note":"deliver to the side entrance after %d o'clock, and ring the bell of flat %d twice"}`,
-			i, 1_800_000_000_000+i, sum[:16], i%40, sum[16], i%9, sum[20:28], i%12, i%997)))
+		{"name":"price","type":"double"},{"name":"count","type":"int"},{"name":"url","type":"string"},{"name":"note","type":["null","string"]}]}`},
+		schema.Definition{Type: schema.Protobuf, Text: `syntax = "proto3"; import "google/protobuf/timestamp.proto"; message R { int64 id = 1;
+		google.protobuf.Timestamp at = 2; string user = 3; string country = 4; double price = 5; int32 count = 6; string url = 7; optional string note = 8; }`},
+		schema.Definition{Type: schema.JSON, Text: `{"properties":{"id":{"type":"integer"},"at":{"type":"string"},"user":{"type":"string"},"country":{"type":"string"},
+		"price":{"type":"number"},"count":{"type":"integer"},"url":{"type":"string"},"note":{"type":"string"}}}`})
+	const records = 50_000
+	type run struct {
+		name   string
+		id     int
+		fields *typed.Fields
+		p      *Parquet
+		slab   *record.Slab
+		cpu    time.Duration
 	}
-	p, slab := parquetWith(b, d, map[string]string{"input": "registry"}), slabOfRecords(b, bodies...)
-	size := 0
-	began := measure.OwnCPU()
+	runs := []*run{{name: "avro", id: 1}, {name: "avro+field", id: 1, fields: typed.NewFields("%{body.country}")}, {name: "protobuf", id: 2}, {name: "json", id: 3}}
+	for _, r := range runs {
+		var bodies [][]byte
+		for i := range records {
+			sum := sha256.Sum256(fmt.Append(nil, i))
+			bodies = append(bodies, schematest.Record(b, d, r.id, fmt.Sprintf(`{"id":%d,"at":%q,"user":"%x","country":"c%d","price":%d.5,"count":%d,`+
+				`"url":"https://shop.example.com/catalogue/items/%x","note":"deliver to the side entrance after %d o'clock, and ring the bell of flat %d twice"}`,
+				i, time.UnixMilli(1_800_000_000_000+int64(i)).UTC().Format(time.RFC3339Nano), sum[:16], i%40, sum[16], i%9, sum[20:28], i%12, i%997)))
+		}
+		r.p, r.slab = parquetWith(b, d, map[string]string{"input": "registry"}), slabOfRecords(b, bodies...)
+	}
 	for b.Loop() {
-		size = len(landed(b, p, slab))
+		for _, r := range runs {
+			began := measure.OwnCPU()
+			landedBy(b, r.p, r.slab, r.fields)
+			r.cpu += measure.OwnCPU() - began
+		}
 	}
-	b.ReportMetric(float64(size)/float64(len(bodies)), "B/row")
-	b.ReportMetric(float64(len(bodies[len(bodies)/2])), "B/record")
-	b.ReportMetric(float64(b.N*len(bodies))/(measure.OwnCPU()-began).Seconds(), "records/CPU-s")
+	b.ReportMetric(float64(b.N*records)/runs[0].cpu.Seconds(), "avro-records/CPU-s")
+	for _, r := range runs[1:] {
+		b.ReportMetric(runs[0].cpu.Seconds()/r.cpu.Seconds(), r.name+"/avro")
+	}
 }

@@ -13,7 +13,44 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/internal/parquettest"
+	"github.com/sluicehq/sluice/internal/schema/datum"
+	"github.com/sluicehq/sluice/internal/schema/formats"
 )
+
+// encoder makes rows as a sink with a schema in its settings does.
+type encoder struct {
+	datum.Encoder
+	parquet.Checker
+	schema *parquet.Schema
+	typ    *datum.Type
+}
+
+func newEncoder(t testing.TB, text string) *encoder {
+	t.Helper()
+	typ, err := formats.RowType(text)
+	if err != nil {
+		t.Fatalf("schema %s: %v", text, err)
+	}
+	return &encoder{Encoder: datum.Encoder{CheckUnits: true}, schema: mustParse(t, text), typ: typ}
+}
+
+func (e *encoder) AppendAvro(dst, row []byte) ([]byte, error) {
+	if err := e.Check(e.schema, row); err != nil {
+		return dst, err
+	}
+	return append(dst, row...), nil
+}
+
+func (e *encoder) AppendJSON(dst, body []byte) (out []byte, _ error) {
+	v, err := datum.FromJSON(e.typ, body)
+	if err == nil {
+		out, err = e.Append(dst, v)
+	}
+	if err != nil {
+		return dst, err
+	}
+	return e.AppendAvro(dst, out[len(dst):])
+}
 
 func logical(typ, name string) string { return `{"type":"` + typ + `","logicalType":"` + name + `"}` }
 
@@ -46,6 +83,15 @@ func TestJSONValuesBecomeThoseOfTheirColumn(t *testing.T) {
 		{logical("int", "date"), `"19700103"`, le32(2)},
 		{logical("long", "timestamp-millis"), `1700000000000`, le64(1700000000000)},
 		{logical("long", "local-timestamp-nanos"), `"1970-01-01T00:00:01.000000001"`, le64(1_000_000_001)},
+		{logical("long", "timestamp-millis"), `253402318799000`, le64(253402318799000)},
+		{logical("long", "timestamp-millis"), `-62135769600000`, le64(-62135769600000)},
+		{logical("long", "timestamp-millis"), `9223372036825200000`, le64(math.MaxInt64)},
+		{logical("long", "timestamp-micros"), `-9223372036854775808`, le64(-math.MaxInt64)},
+		{logical("long", "timestamp-millis"), `"+12000-01-01T00:00:00Z"`, le64(316516204800000)},
+		{logical("int", "date"), `"infinity"`, le32(math.MaxInt32)},
+		{logical("int", "date"), `-2147472691`, le32(-math.MaxInt32)},
+		{logical("int", "time-millis"), `86400000`, le32(86400000)},
+		{`["null","long"]`, `{"long":5}`, le64(5)},
 		{decimalOf(9, 2), `-12.3`, le32(-1230)},
 		{decimalOf(18, 2), `"1e-2"`, le64(1)},
 		{`{"type":"fixed","name":"D","size":20,"logicalType":"decimal","precision":4,"scale":1}`, `-0.1`, le32(-1)},
@@ -77,12 +123,12 @@ func TestMissingFieldsTakeTheirDefaults(t *testing.T) {
 func TestABodyThatDoesNotFitIsRefusedWithItsField(t *testing.T) {
 	nested := `{"type":"array","items":{"type":"map","values":{"type":"record","name":"N","fields":[{"name":"n","type":"int"}]}}}`
 	for _, c := range [][3]string{
-		{`"int"`, `{"v":1`, "the body is not JSON: unexpected end"},
+		{`"int"`, `{"v":1`, "not JSON: unexpected end"},
 		{`"int"`, `[1]`, "want an object, got an array"},
 		{`"int"`, `{}`, "field v: it is missing"},
 		{`"int"`, `{"v":1,"w":2}`, `the schema has no field "w"`},
 		{`"int"`, `{"v":null}`, "field v: want a 32-bit integer, got null"},
-		{`"int"`, `{"v":2147483648}`, "field v: want a 32-bit integer, got 2147483648"},
+		{`"int"`, `{"v":2147483648}`, "field v: want a 32-bit integer, got the number 2147483648"},
 		{`"long"`, `{"v":1.5}`, "got the number 1.5"},
 		{`"long"`, `{"v":9223372036854775808}`, "want a 64-bit integer"},
 		{`"long"`, `{"v":"1"}`, `got the string "1"`},
@@ -94,7 +140,7 @@ func TestABodyThatDoesNotFitIsRefusedWithItsField(t *testing.T) {
 		{nested, `{"v":[{},{"k":{"n":true}}]}`, `field v[1]["k"].n: want a 32-bit integer, got true`},
 		{nested, `{"v":[{"k":{"n":1},"k":{"n":2}}]}`, `field v[0]: the map has the key "k" twice`},
 		{logical("int", "date"), `{"v":"2026-02-30"}`, `such as "2026-01-31"`},
-		{logical("int", "time-millis"), `{"v":86400000}`, "time of day"},
+		{logical("int", "time-millis"), `{"v":86400001}`, "time of day"},
 		{logical("long", "timestamp-millis"), `{"v":"2026-01-01T00:00:00"}`, `such as "2026-01-31T23:59:59Z"`},
 		{logical("long", "timestamp-millis"), `{"v":1700000000000000}`, "check its unit"},
 		{logical("long", "timestamp-millis"), `{"v":1700000000}`, "check its unit"},
@@ -106,10 +152,10 @@ func TestABodyThatDoesNotFitIsRefusedWithItsField(t *testing.T) {
 		{decimalOf(4, 2), `{"v":100}`, "does not fit decimal(4,2)"},
 		{decimalOf(4, 2), `{"v":"1x1"}`, "not a number"},
 		{`{"type":"array","items":{"type":"record","name":"N","fields":[{"name":"n","type":"string","default":"` + strings.Repeat("x", 1<<16) + `"}]}}`,
-			`{"v":[{}` + strings.Repeat(",{}", 300) + `]}`, "the row has more than 16 MiB"},
+			`{"v":[{}` + strings.Repeat(",{}", 300) + `]}`, "larger than 16 MiB"},
 	} {
-		e := parquet.NewEncoder(mustParse(t, oneField(c[0])))
-		e.RejectUnknown = true
+		e := newEncoder(t, oneField(c[0]))
+		e.Refuse = datum.UnknownMember
 		if got, err := e.AppendJSON([]byte("before"), []byte(c[1])); err == nil || !strings.Contains(err.Error(), c[2]) || string(got) != "before" {
 			t.Errorf("%.80s: %.20q with error %v, want %s", c[1], got, err, c[2])
 		}
@@ -125,7 +171,7 @@ func TestAnAvroBodyOfAnotherSchemaIsRefused(t *testing.T) {
 		{decimalOf(2, 0), "\x02\x9c", "too many digits"},
 		{`{"type":"array","items":"int"}`, "\xfe\xff\xff\xff\x0f", "ends early"},
 	} {
-		if _, err := parquet.NewEncoder(mustParse(t, oneField(c[0]))).AppendAvro(nil, []byte(c[1])); err == nil || !strings.Contains(err.Error(), c[2]) {
+		if _, err := newEncoder(t, oneField(c[0])).AppendAvro(nil, []byte(c[1])); err == nil || !strings.Contains(err.Error(), c[2]) {
 			t.Errorf("%q as %s: error %v, want %s", c[1], c[0], err, c[2])
 		}
 	}
@@ -155,7 +201,7 @@ func TestDecimalsAreExact(t *testing.T) {
 		digits := rapid.StringMatching(fmt.Sprintf(`-?([0-9]{1,%d}|9{%[1]d})`, precision)).Draw(r, "digits")
 		want, _ := new(big.Rat).SetString(digits + ".0e-" + fmt.Sprint(scale))
 		text := oneField(decimalOf(precision, scale))
-		row, err := parquet.NewEncoder(mustParse(t, text)).AppendJSON(nil, []byte(`{"v":`+want.FloatString(scale)+`}`))
+		row, err := newEncoder(t, text).AppendJSON(nil, []byte(`{"v":`+want.FloatString(scale)+`}`))
 		var got struct {
 			V *big.Rat `avro:"v"`
 		}
@@ -173,14 +219,14 @@ func FuzzAcceptedRowsCanBeWritten(f *testing.F) {
 	text := strings.TrimSuffix(clickSchema, "]}") + `,{"name":"m","type":{"type":"map","values":["null",` + enumType + `]},"default":{"k":"A"}}]}`
 	schema, reference := mustParse(f, text), avro.MustParse(text)
 	seed := fmt.Appendf(nil, clickBody, 1, 2, 3, 4, 5)
-	datum, err := parquet.NewEncoder(schema).AppendJSON(nil, seed)
+	datum, err := newEncoder(f, text).AppendJSON(nil, seed)
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(seed)
 	f.Add(datum)
 	f.Fuzz(func(t *testing.T, body []byte) {
-		e := parquet.NewEncoder(schema)
+		e := newEncoder(t, text)
 		row, err := e.AppendJSON(nil, body)
 		if err == nil {
 			if rest, err := reference.Decode(row, new(any)); err != nil || len(rest) > 0 {

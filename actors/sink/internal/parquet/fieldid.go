@@ -2,6 +2,7 @@ package parquet
 
 import (
 	"hash/crc32"
+	"math"
 	"strings"
 )
 
@@ -27,10 +28,23 @@ func assignIDs(root *node) {
 	}
 	visit(root)
 	for _, n := range unnumbered {
-		n.id = int(crc32.ChecksumIEEE([]byte(strings.Join(n.path, "."))) >> 2) // Iceberg reserves the highest ids
-		for taken[n.id] {
-			n.id++
-		}
-		taken[n.id] = true
+		n.id = FieldID(n.path, taken)
+	}
+}
+
+// FieldID returns a free id for a path of a Parquet schema, and marks it as taken.
+func FieldID(path []string, taken map[int]bool) int {
+	id := int(crc32.ChecksumIEEE([]byte(strings.Join(path, "."))) >> 2) // Iceberg reserves the highest ids
+	for taken[id] {
+		id++
+	}
+	taken[id] = true
+	return id
+}
+
+// setID takes a property of an Avro schema as Iceberg writes it, if that is an id. It works on nil.
+func (n *node) setID(property any) {
+	if id, ok := property.(int64); ok && n != nil && id > 0 && id <= math.MaxInt32 {
+		n.id = int(id)
 	}
 }

@@ -8,7 +8,10 @@ import (
 	"math"
 	"math/big"
 	"slices"
+	"time"
 	"unicode/utf8"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
 // Limits of a row, which bound the memory of a Writer beyond its row group.
@@ -17,10 +20,22 @@ const (
 	maxRowValues = 1 << 20  // over all columns, nulls included
 )
 
-var (
-	errRowTooLarge = fmt.Errorf("the row has more than %d MiB or %d values", maxRowBytes>>20, maxRowValues)
-	errShortDatum  = errors.New("the Avro datum ends early or is malformed")
-)
+var errRowTooLarge = fmt.Errorf("the row has more than %d MiB or %d values", maxRowBytes>>20, maxRowValues)
+
+// Checker finds the rows that a Writer would refuse. It is not safe for concurrent use.
+type Checker struct{ shredder shredder }
+
+// Check fails unless row is one datum of the schema, within the limits.
+func (c *Checker) Check(schema *Schema, row []byte) error {
+	if len(row) > maxRowBytes {
+		return errRowTooLarge
+	}
+	rest, err := c.shredder.row(schema, row)
+	if err == nil && len(rest) > 0 {
+		return fmt.Errorf("%d bytes follow the Avro datum: it was written with another schema", len(rest))
+	}
+	return err
+}
 
 // shredder splits rows into the values of columns, with the repetition and definition
 // levels that record their nesting. Without columns it only checks the rows.
@@ -55,14 +70,14 @@ func (s *shredder) value(n *node, rep, def uint8) error {
 		}
 	}
 	switch n.kind {
-	case kindRecord:
+	case datum.Record:
 		for i := range n.fields {
 			if err := s.value(n.fields[i].typ, rep, n.maxDef); err != nil {
-				return inField(n.fields[i].name, err)
+				return datum.InField(n.fields[i].name, err)
 			}
 		}
 		return nil
-	case kindArray, kindMap:
+	case datum.Array, datum.Map:
 		return s.items(n, rep)
 	}
 	plain, err := s.leaf(n)
@@ -118,9 +133,9 @@ func (s *shredder) items(n *node, rep uint8) error {
 }
 
 func (s *shredder) item(n *node, i int, rep uint8) error {
-	if n.kind == kindArray {
+	if n.kind == datum.Array {
 		if err := s.value(n.items, rep, n.maxDef); err != nil {
-			return inItem(i, err)
+			return datum.InItem(i, err)
 		}
 		return nil
 	}
@@ -134,7 +149,7 @@ func (s *shredder) item(n *node, i int, rep uint8) error {
 		s.keys = append(s.keys, key)
 	}
 	if err := s.value(n.items, rep, n.maxDef); err != nil {
-		return inEntry(key, err)
+		return datum.InEntry(key, err)
 	}
 	return nil
 }
@@ -144,7 +159,7 @@ func checkUnique(keys [][]byte) error {
 	slices.SortFunc(keys, bytes.Compare)
 	for i := 1; i < len(keys); i++ {
 		if bytes.Equal(keys[i-1], keys[i]) {
-			return fmt.Errorf("the map has the key %s twice", quote(keys[i]))
+			return fmt.Errorf("the map has the key %s twice", datum.Quote(keys[i]))
 		}
 	}
 	return nil
@@ -158,7 +173,7 @@ func (s *shredder) blockCount() (int64, error) {
 		_, err = s.long()
 	}
 	if err == nil && (count < 0 || count > int64(len(s.rest))) { // every item has a byte
-		err = errShortDatum
+		err = datum.ErrMalformed
 	}
 	return count, err
 }
@@ -166,40 +181,54 @@ func (s *shredder) blockCount() (int64, error) {
 // leaf consumes a value and returns it as its column stores it, valid until the next call.
 func (s *shredder) leaf(n *node) ([]byte, error) {
 	switch n.kind {
-	case kindBoolean:
+	case datum.Boolean:
 		v, err := s.take(1)
 		if err == nil && v[0] > 1 {
-			err = errShortDatum
+			err = datum.ErrMalformed
 		}
 		return v, err
-	case kindFloat:
+	case datum.Float:
 		return s.take(4)
-	case kindDouble:
+	case datum.Double:
 		return s.take(8)
-	case kindFixed:
+	case datum.Fixed:
 		return s.bytes(n, int64(n.size))
 	}
 	v, err := s.long()
 	switch {
 	case err != nil:
 		return nil, err
-	case n.kind == kindString || n.kind == kindBytes:
+	case n.kind == datum.String || n.kind == datum.Bytes:
 		return s.bytes(n, v)
-	case n.kind == kindEnum:
+	case n.kind == datum.Enum:
 		if v < 0 || v >= int64(len(n.symbols)) {
 			return nil, fmt.Errorf("the enum has no symbol %d", v)
 		}
 		return append(s.scratch[:0], n.symbols[v]...), nil
-	case n.kind == kindInt && (v < math.MinInt32 || v > math.MaxInt32):
+	case n.kind == datum.Int && (v < math.MinInt32 || v > math.MaxInt32):
 		return nil, fmt.Errorf("want a 32-bit integer, got %d", v)
 	case n.clock != nil:
-		err = n.clock.check(v)
+		v, err = storedTime(n.clock, v)
 	}
 	binary.LittleEndian.PutUint64(s.scratch[:], uint64(v))
-	if n.kind == kindInt {
+	if n.kind == datum.Int {
 		return s.scratch[:4], err
 	}
 	return s.scratch[:8], err
+}
+
+// storedTime refuses a count on which a reader would fail the whole query, and gives "infinity" one spelling.
+func storedTime(c *datum.Clock, count int64) (int64, error) {
+	const maxMicros = 9.2e18 // readers count in microseconds: about 290,000 years
+	switch sign := c.Infinite(count); {
+	case sign != 0:
+		return sign * c.Infinity(), nil
+	case c.Family == datum.TimeOfDay && (count < 0 || count > int64(datum.Day/c.Unit)):
+		return 0, errors.New("a time of day must be between 00:00:00 and 24:00:00")
+	case c.Kind == datum.Long && c.Unit > time.Nanosecond && max(count, -count) > maxMicros/c.Unit.Microseconds():
+		return 0, fmt.Errorf("%d is more than 290,000 years from now: check its unit", count)
+	}
+	return count, nil
 }
 
 func (s *shredder) bytes(n *node, size int64) ([]byte, error) {
@@ -207,8 +236,8 @@ func (s *shredder) bytes(n *node, size int64) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case n.kind == kindString && s.columns == nil && !utf8.Valid(v):
-		return nil, errNotUTF8
+	case n.kind == datum.String && s.columns == nil && !utf8.Valid(v):
+		return nil, datum.ErrNotUTF8
 	case n.decimal == nil:
 		return v, nil
 	}
@@ -223,7 +252,7 @@ func (s *shredder) bytes(n *node, size int64) ([]byte, error) {
 func (s *shredder) long() (int64, error) {
 	v, size := binary.Varint(s.rest)
 	if size <= 0 {
-		return 0, errShortDatum
+		return 0, datum.ErrMalformed
 	}
 	s.rest = s.rest[size:]
 	return v, nil
@@ -231,7 +260,7 @@ func (s *shredder) long() (int64, error) {
 
 func (s *shredder) take(size int64) ([]byte, error) {
 	if size < 0 || size > int64(len(s.rest)) {
-		return nil, errShortDatum
+		return nil, datum.ErrMalformed
 	}
 	v := s.rest[:size]
 	s.rest = s.rest[size:]

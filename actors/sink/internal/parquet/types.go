@@ -1,6 +1,10 @@
 package parquet
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
 
 // The numbers in this file are those of parquet.thrift.
 
@@ -53,19 +57,19 @@ func (n *node) physical() (typ, width int) {
 		width = n.decimal.width()
 	}
 	switch {
-	case n.kind == kindBoolean:
+	case n.kind == datum.Boolean:
 		return typeBoolean, 1
-	case n.kind == kindInt || width == 4:
+	case n.kind == datum.Int || width == 4:
 		return typeInt32, 4
-	case n.kind == kindLong || width == 8:
+	case n.kind == datum.Long || width == 8:
 		return typeInt64, 8
-	case n.kind == kindFloat:
+	case n.kind == datum.Float:
 		return typeFloat, 4
-	case n.kind == kindDouble:
+	case n.kind == datum.Double:
 		return typeDouble, 8
 	case n.decimal != nil:
 		return typeFixed, width
-	case n.kind == kindFixed:
+	case n.kind == datum.Fixed:
 		return typeFixed, n.size
 	}
 	return typeByteArray, 0
@@ -84,7 +88,7 @@ func (n *node) elements(c *compact) int {
 	c.structItem(func() {
 		c.i32(3, repeated)
 		c.string(4, n.items.path[len(n.path)])
-		c.i32(5, 1+int(n.kind-kindArray))
+		c.i32(5, 1+int(n.kind-datum.Array))
 	})
 	if n.key != nil {
 		count += n.key.elements(c)
@@ -93,7 +97,7 @@ func (n *node) elements(c *compact) int {
 }
 
 func (n *node) element(c *compact) {
-	if n.kind < kindRecord {
+	if n.kind < datum.Record {
 		typ, width := n.physical()
 		if c.i32(1, typ); typ == typeFixed {
 			c.i32(2, width)
@@ -109,7 +113,7 @@ func (n *node) element(c *compact) {
 	} else {
 		c.string(4, n.path[len(n.path)-1])
 	}
-	if n.kind >= kindRecord {
+	if n.kind >= datum.Record {
 		c.i32(5, max(1, len(n.fields)))
 	}
 	n.annotate(c)
@@ -122,16 +126,16 @@ func (n *node) annotate(c *compact) {
 		c.nested(10, func() { c.nested(logical, nil) })
 	}
 	switch {
-	case n.kind == kindString || n.kind == kindEnum: // pyarrow reads an ENUM as bytes
+	case n.kind == datum.String || n.kind == datum.Enum: // pyarrow reads an ENUM as bytes
 		simple(convertedUTF8, logicalString)
-	case n.kind == kindArray:
+	case n.kind == datum.Array:
 		simple(convertedList, logicalList)
-	case n.kind == kindMap:
+	case n.kind == datum.Map:
 		simple(convertedMap, logicalMap)
-	case n.clock != nil && n.clock.layout == layoutDate:
+	case n.clock != nil && n.clock.Family == datum.Date:
 		simple(convertedDate, logicalDate)
 	case n.clock != nil:
-		n.clock.annotate(c, n.id)
+		annotateTime(c, n.clock, n.id)
 	case n.decimal != nil:
 		c.i32(6, convertedDecimal)
 		c.i32(7, n.decimal.scale)
@@ -148,19 +152,19 @@ func (n *node) annotate(c *compact) {
 	}
 }
 
-func (k *clock) annotate(c *compact, id int) {
+func annotateTime(c *compact, k *datum.Clock, id int) {
 	converted, logical := convertedTimestampMillis, byte(logicalTimestamp)
-	if k.layout == layoutTime {
+	if k.Family == datum.TimeOfDay {
 		converted, logical = convertedTimeMillis, logicalTime
 	}
-	if k.unit != time.Nanosecond {
-		c.i32(6, converted+int(timeUnits[k.unit])-1)
+	if k.Unit != time.Nanosecond {
+		c.i32(6, converted+int(timeUnits[k.Unit])-1)
 	}
 	c.i32(9, id)
 	c.nested(10, func() {
 		c.nested(logical, func() {
-			c.bool(1, k.layout == layoutInstant) // isAdjustedToUTC
-			c.nested(2, func() { c.nested(timeUnits[k.unit], nil) })
+			c.bool(1, k.Family == datum.Instant) // isAdjustedToUTC
+			c.nested(2, func() { c.nested(timeUnits[k.Unit], nil) })
 		})
 	})
 }

@@ -40,7 +40,7 @@ func NewWriter(out io.Writer, schema *Schema, codec Codec, rowGroupBytes int64) 
 	return w
 }
 
-// WriteRows adds rows that an Encoder has made, one after the other. After an error
+// WriteRows adds rows that a Checker has accepted, one after the other. After an error
 // the file cannot be finished.
 func (w *Writer) WriteRows(rows []byte) (err error) {
 	for len(rows) > 0 && w.err == nil {

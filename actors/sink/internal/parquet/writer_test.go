@@ -37,7 +37,7 @@ func fileOf(t testing.TB, schemaText string, codec parquet.Codec, rowGroupBytes 
 	t.Helper()
 	schema := mustParse(t, schemaText)
 	var out bytes.Buffer
-	w, encoder := parquet.NewWriter(&out, schema, codec, rowGroupBytes), parquet.NewEncoder(schema)
+	w, encoder := parquet.NewWriter(&out, schema, codec, rowGroupBytes), newEncoder(t, schemaText)
 	for _, body := range bodies {
 		row, err := encoder.AppendJSON(nil, []byte(body))
 		if err == nil {
@@ -172,7 +172,7 @@ func TestAnyNestingComesBackFromItsColumns(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		s := drawShape(r, 3)
 		text, want, got := oneField(s.schema("N")), columns{}, columns{}
-		reference, encoder := avro.MustParse(text), parquet.NewEncoder(mustParse(t, text))
+		reference, encoder := avro.MustParse(text), newEncoder(t, text)
 		var bodies []string
 		for range rapid.IntRange(1, 30).Draw(r, "rows") {
 			value := map[string]any{"v": s.draw(r, want, "v", 0, 0, 0)}
@@ -246,7 +246,7 @@ const (
 
 func BenchmarkClicks(b *testing.B) {
 	schema := mustParse(b, clickSchema)
-	encoder := parquet.NewEncoder(schema)
+	encoder := newEncoder(b, clickSchema)
 	var bodies, rows [][]byte
 	for i := range 100_000 {
 		bodies = append(bodies, fmt.Appendf(nil, clickBody, i, i%60, uint32(i)*2654435761, i%5000, i%97))

@@ -2,28 +2,43 @@ package typed
 
 import (
 	"context"
+	"errors"
 	"regexp"
+	"strings"
 
 	"github.com/sluicehq/sluice/actors/internal/jsonscan"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
+// RoomBytes is the room for schema.Schema.Read in which most records need no allocation.
+const RoomBytes = 16 << 10
+
 // Fields are the values of the escapes %{body.PATH} for one event at a time.
 type Fields struct {
+	wanted map[string]wantedField
+
 	scanner jsonscan.Scanner
-	wanted  map[string]int
-	text    []byte // nil unless the body is JSON
+	text    []byte         // nil unless the body is plain JSON
+	values  [2]datum.Value // of a body with a schema; the first that has a field gives it
+	room    [RoomBytes]byte
+	printed [256]byte
+}
+
+type wantedField struct {
+	path    []string
+	scanned int
 }
 
 var fieldEscape = regexp.MustCompile(`%\{(body\.([\w.-]+))\}`)
 
 // NewFields returns the fields that pattern names, or nil if it names none.
 func NewFields(pattern string) *Fields {
-	f := &Fields{wanted: map[string]int{}}
+	f := &Fields{wanted: map[string]wantedField{}}
 	for _, match := range fieldEscape.FindAllStringSubmatch(pattern, -1) {
 		if path, err := jsonscan.ParsePath(match[2]); err == nil { // else it can only be a header
-			f.wanted[match[1]] = f.scanner.Want(path)
+			f.wanted[match[1]] = wantedField{strings.Split(match[2], "."), f.scanner.Want(path)}
 		}
 	}
 	if len(f.wanted) == 0 {
@@ -34,25 +49,67 @@ func NewFields(pattern string) *Fields {
 
 // Load moves to event i. A plain body that is not JSON has no fields.
 func (f *Fields) Load(d *schema.Decoder, s *record.Slab, i int) error {
-	text, err := Body(context.Background(), d, s, i)
-	if f.text = nil; err != nil {
-		return err
+	f.Use(datum.Value{}, datum.Value{})
+	writer, payload, err := Open(context.Background(), d, s, i)
+	switch {
+	case errors.Is(err, schema.ErrNoID):
+		if f.scanner.Scan(s.Body(i)) {
+			f.text = s.Body(i)
+		}
+		return nil
+	case err != nil:
+		return withoutWaiting(err)
 	}
-	if f.scanner.Scan(text) {
-		f.text = text
+	f.values[0], err = writer.Read(f.room[:], payload)
+	return err
+}
+
+// Use is Load for a body that is read already. Either value may be zero. It works on nil.
+func (f *Fields) Use(row, envelope datum.Value) {
+	if f != nil {
+		f.text, f.values = nil, [...]datum.Value{row, envelope}
+	}
+}
+
+// Value returns the field of an escape, or nil if it is missing or null. It is valid until the next call.
+func (f *Fields) Value(name string) []byte {
+	field, ok := f.wanted[name]
+	switch {
+	case !ok:
+		return nil
+	case f.text != nil:
+		span := f.scanner.Field(field.scanned)
+		return textOf(f.text[span.Start:span.End])
+	}
+	for _, v := range f.values {
+		if v, ok := find(v, field.path); ok {
+			return Text(f.printed[:0], v)
+		}
 	}
 	return nil
 }
 
-// Value returns the field of an escape, or nil if it is missing or null.
-func (f *Fields) Value(name string) []byte {
-	n, ok := f.wanted[name]
-	if !ok || f.text == nil {
-		return nil
+func find(v datum.Value, path []string) (_ datum.Value, ok bool) {
+	ok = v.Data != nil
+	for i := 0; ok && i < len(path); i++ {
+		v, ok = v.Member(path[i])
 	}
-	span := f.scanner.Field(n)
-	if value := f.text[span.Start:span.End]; string(value) != "null" {
-		return unquoted(value)
+	return v, ok
+}
+
+// Text returns what is at a path of v as JSON, a string without its quotes, or nil for null. It may use room.
+func Text(room []byte, v datum.Value, path ...string) []byte {
+	if v, ok := find(v, path); ok {
+		if text, err := v.Interpreted().AppendJSON(room); err == nil {
+			return textOf(text)
+		}
 	}
 	return nil
+}
+
+func textOf(value []byte) []byte {
+	if string(value) == "null" {
+		return nil
+	}
+	return unquoted(value)
 }

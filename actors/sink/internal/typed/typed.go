@@ -34,14 +34,18 @@ func Body(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) ([]byte
 	return decode(ctx, d, s.Body(i), id)
 }
 
-// decode does not wait for a registry that nobody has set: these sinks also take plain JSON,
-// and one binary record must not stop them.
 func decode(ctx context.Context, d *schema.Decoder, data, id []byte) ([]byte, error) {
 	text, err := d.JSON(ctx, data, id)
+	return text, withoutWaiting(err)
+}
+
+// withoutWaiting does not wait for a registry that nobody has set: these sinks also take plain JSON,
+// and one binary record must not stop them.
+func withoutWaiting(err error) error {
 	if errors.Is(err, schema.ErrNoRegistry) {
-		err = fmt.Errorf("it has a schema id, and %v", err)
+		return fmt.Errorf("it has a schema id, and %v", err)
 	}
-	return text, err
+	return err
 }
 
 // Key is the key as text. One with a schema id is JSON, and a string then has no quotes.

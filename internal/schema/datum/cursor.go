@@ -1,9 +1,8 @@
-package parquet
+package datum
 
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"unicode/utf8"
 )
 
@@ -66,15 +65,13 @@ func stringEnd(text []byte) int {
 	}
 }
 
-var errNotUTF8 = errors.New("the text is not valid UTF-8")
-
 // unquote returns the content of a string.
 func unquote(text []byte) ([]byte, error) {
+	if !utf8.Valid(text) { // Unmarshal would replace the bad bytes
+		return nil, ErrNotUTF8
+	}
 	if bytes.IndexByte(text, '\\') < 0 {
 		return text[1 : len(text)-1], nil
-	}
-	if !utf8.Valid(text) { // Unmarshal would replace the bad bytes
-		return nil, errNotUTF8
 	}
 	var content string
 	err := json.Unmarshal(text, &content)
@@ -89,11 +86,11 @@ func describe(value []byte) string {
 	case '[':
 		return "an array"
 	case '"':
-		return "the string " + quote(value[1:len(value)-1])
+		return "the string " + Quote(value[1:len(value)-1])
 	case 't', 'f', 'n':
 		return string(value)
 	}
-	quoted := quote(value)
+	quoted := Quote(value)
 	return "the number " + string(bytes.ReplaceAll([]byte(quoted), []byte(`"`), nil))
 }
 

@@ -1,0 +1,108 @@
+package format
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
+	"github.com/sluicehq/sluice/internal/schema/formats"
+)
+
+var (
+	partitionFolder = regexp.MustCompile(`^([^=%]+)=`)
+	headerEscape    = regexp.MustCompile(`%\{[^}]*\}`)
+)
+
+// readLake finds what the pattern of the files' names says about their tables. A folder NAME=VALUE
+// is a partition within a table, and any other header may set unrelated records apart.
+func readLake(pattern string) (o table.Options, folders []string) {
+	parts := strings.Split(pattern, "/")
+	for n, part := range parts {
+		partition := partitionFolder.FindStringSubmatch(part)
+		isPartition := partition != nil && n < len(parts)-1
+		if isPartition {
+			folders = append(folders, partition[1])
+		}
+		for _, header := range headerEscape.FindAllString(part, -1) {
+			o.ByType = o.ByType || header != "%{topic}" && !isPartition
+			o.ByTopic = o.ByTopic || header == "%{topic}" || o.ByType
+		}
+	}
+	o.Lake = strings.Join(folders, ",")
+	return o, folders
+}
+
+// OpenLake continues the tables of an hdfs sink. pattern is its path and file prefix. It works on nil.
+func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
+	if p == nil {
+		return nil
+	}
+	o, folders := readLake(pattern)
+	if p.tombstones == "row" {
+		o.Path = []string{"value"}
+	} else {
+		p.folders, o.Reserved = folders, append(slices.Clip(folders), "_"+unknownColumn.name)
+		for _, c := range p.columns {
+			o.Reserved = append(o.Reserved, "_"+c.name)
+		}
+	}
+	if p.fixed != nil && !p.fixed.has(p.folders...) {
+		return nil
+	}
+	t := &tables{env: env, unwrap: p.unwrap == "debezium", keepUnmapped: p.unknown != "ignore"}
+	if t.versions = t.getVersions; p.input == "connect" {
+		t.connect = new(formats.ConnectReader)
+	}
+	if t.unwrap {
+		o.Lake += "+debezium"
+	}
+	o.Debezium, o.ConnectTypes, o.JSONTimes, o.RejectUnknown = t.unwrap, t.unwrap || t.connect != nil, p.jsonTimes, p.unknown == "reject"
+	p.tables = t
+	t.Set, err = table.NewSet(o, env.State)
+	return err
+}
+
+// BeginBatch precedes the records of a batch. It works on nil.
+func (p *Parquet) BeginBatch(ctx context.Context, batch *api.Batch) error {
+	if p == nil || p.tables == nil {
+		return nil
+	}
+	if !p.tables.Begun() {
+		if err := p.tables.begin(ctx, batch, p.Evolves()); err != nil {
+			return err
+		}
+	}
+	folders := p.folders
+	if p.folders = nil; p.fixed != nil && folders != nil && !p.tables.Inherited() {
+		return p.fixed.avoid(folders)
+	}
+	return nil
+}
+
+// SaveTables precedes the writing of a batch's rows. It works on nil.
+func (p *Parquet) SaveTables(ctx context.Context) error {
+	if p == nil || p.tables == nil {
+		return nil
+	}
+	return p.tables.Save(func(key string, value []byte) error {
+		if err := p.tables.env.Keep(ctx, api.State{key: value}); err != nil {
+			return fmt.Errorf("store the schema of a table: %w", err)
+		}
+		return nil
+	})
+}
+
+// tableNameVersion must rise when a record's table gets another name than before.
+const tableNameVersion = 2
+
+// TableRule is all that the names of tables depend on besides the record and the pattern; "" unless p.Evolves. It works on nil.
+func (p *Parquet) TableRule() string {
+	if !p.Evolves() {
+		return ""
+	}
+	return fmt.Sprintln(tableNameVersion, p.input, p.tombstones, p.unwrap, p.jsonTimes)
+}

@@ -1,0 +1,110 @@
+package format
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
+	"github.com/sluicehq/sluice/actors/sink/internal/typed"
+	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
+	"github.com/sluicehq/sluice/internal/schema/formats"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// tables makes rows of bodies that bring their schemas.
+type tables struct {
+	*table.Set
+	env          api.Env
+	connect      *formats.ConnectReader // nil with a registry
+	unwrap       bool
+	keepUnmapped bool
+	room         [typed.RoomBytes]byte
+
+	// The event being loaded, and getVersions for it without an allocation.
+	slab     *record.Slab
+	index    int
+	versions func() ([]*datum.Type, error)
+}
+
+// typedBody is the body of an event as it was written.
+type typedBody struct {
+	table.Record
+	event   datum.Value
+	schema  schema.Schema // nil without a registry
+	payload []byte
+}
+
+func (t *tables) read(s *record.Slab, i int) (b typedBody, err error) {
+	if t.connect != nil {
+		b.Value, err = t.connect.Read(s.Body(i))
+	} else if b.schema, b.payload, err = typed.Open(context.Background(), t.env.Schemas, s, i); err == nil {
+		b.Value, err = b.schema.Read(t.room[:], b.payload)
+	}
+	if err == nil && t.unwrap {
+		b.event = b.Value
+		b.Value, err = table.Unwrap(b.event)
+	}
+	b.Topic, _ = s.Header(i, "topic") // as %{topic} has it
+	return b, err
+}
+
+func (t *tables) load(r *parquetRow, dst []byte, s *record.Slab, i int) error {
+	b, err := t.read(s, i)
+	if err != nil {
+		return err
+	}
+	t.slab, t.index, b.Versions = s, i, t.versions
+	r.Row, err = t.Row(dst, b.Record)
+	if err == nil && r.Mismatched && b.schema != nil { // only a valid value is worth keeping
+		err = b.schema.Validate(b.payload)
+	}
+	switch r.event, r.unknown = b.event, r.Unmapped.Len(); {
+	case err != nil, r.unknown == 0:
+	case !t.keepUnmapped:
+		r.Unmapped = datum.Unmapped{}
+	case !r.Columns.Unmapped:
+		r.Columns, err = t.KeepUnmapped(r.Columns)
+	}
+	return err
+}
+
+func (t *tables) getVersions() (types []*datum.Type, _ error) {
+	versions, err := typed.Versions(context.Background(), t.env.Schemas, t.slab, t.index)
+	for _, version := range versions {
+		if typ := formats.AvroType(version); typ != nil {
+			types = append(types, typ)
+		}
+	}
+	return types, err
+}
+
+// begin finds out whether a release without tables has written to the lake, and with which
+// schemas. first is the first batch of a sink that has no tables.
+func (t *tables) begin(ctx context.Context, first *api.Batch, withSchemas bool) error {
+	if t.env.Checkpoints == nil {
+		t.Begin(first.First != 0, table.Recent{})
+		return nil
+	}
+	var recent table.Recent
+	var outage error
+	inherited, err := t.env.Checkpoints.Recent(ctx, func(s *record.Slab, i int) {
+		if !withSchemas || outage != nil {
+			return
+		}
+		if b, err := t.read(s, i); err == nil {
+			header, _ := s.Header(i, schema.ValueHeader)
+			id, _, _ := schema.Split(s.Body(i), header)
+			recent.Add(b.Record, id.Number)
+		} else if schema.Retryable(err) {
+			outage = err
+		}
+	})
+	if err = cmp.Or(err, outage); err != nil {
+		return fmt.Errorf("find the columns of the lake's last files: %w", err)
+	}
+	t.Begin(inherited, recent)
+	return nil
+}

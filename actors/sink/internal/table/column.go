@@ -1,0 +1,155 @@
+package table
+
+import (
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
+
+// column is a node of a table's schema, as it is stored. Once it has a name and an id, it keeps
+// them and its place; it may only become nullable, gain fields, or become a wider number.
+type column struct {
+	Name string `json:"name,omitempty"`
+	// Field is the stable name of the field that fills it. A field has several columns if its
+	// types have no values in common.
+	Field    string `json:"field,omitempty"`
+	ID       int    `json:"id,omitempty"`
+	KeyID    int    `json:"keyId,omitempty"` // of a map
+	Nullable bool   `json:"nullable,omitempty"`
+
+	Kind      datum.Kind `json:"type"` // no Null, Enum, Union or Reference
+	Clock     string     `json:"time,omitempty"`
+	Precision int        `json:"precision,omitempty"`
+	Scale     int        `json:"scale,omitempty"`
+	Size      int        `json:"size,omitempty"`
+	// Source is the stable name of the record or enum that the column was made for.
+	Source string `json:"source,omitempty"`
+
+	Fields []*column `json:"fields,omitempty"`
+	Items  *column   `json:"items,omitempty"`
+
+	// What the schema proposes for a new column.
+	wantedName string
+	wantedID   int
+}
+
+func (c *column) isScalar() bool { return c.Kind < datum.Record }
+
+// scalar returns the type of a scalar or JSON column.
+func (c *column) scalar() *datum.Type {
+	return &datum.Type{Kind: c.Kind, Clock: datum.ClockNamed(c.Clock), Precision: c.Precision, Scale: c.Scale, Size: c.Size}
+}
+
+// walk visits the columns below c with their paths in Parquet.
+func (c *column) walk(path []string, visit func(c *column, path []string)) {
+	below := func(child *column, names ...string) {
+		path := slices.Concat(path, names)
+		visit(child, path)
+		child.walk(path, visit)
+	}
+	for _, f := range c.Fields {
+		below(f, f.Name)
+	}
+	switch c.Kind {
+	case datum.Array:
+		below(c.Items, "list", "element")
+	case datum.Map:
+		below(c.Items, "key_value", "value")
+	}
+}
+
+// leaves counts Parquet's columns at and below c.
+func (c *column) leaves() (count int) {
+	for _, f := range c.Fields {
+		count += f.leaves()
+	}
+	if c.Items != nil {
+		count = c.Items.leaves()
+	}
+	if c.Kind != datum.Record && c.Kind != datum.Array { // a map has its keys
+		count++
+	}
+	return count
+}
+
+// nameFields names the new columns below c. fold says which names count as the same.
+func (c *column) nameFields(reserved []string, fold func(string) string) {
+	taken, fields := map[string]bool{}, map[string]bool{}
+	for _, name := range reserved {
+		taken[fold(name)] = true
+	}
+	for _, f := range c.Fields {
+		taken[fold(f.Name)], fields[fold(f.Field)] = true, true
+	}
+	for _, f := range c.Fields {
+		if f.Name == "" {
+			f.Name = FreeName(f.wantedName, func(name string) bool { return taken[fold(name)] || name != f.Field && fields[fold(name)] })
+			taken[fold(f.Name)] = true
+		}
+		f.nameFields(nil, fold)
+	}
+	if c.Items != nil {
+		c.Items.nameFields(nil, fold)
+	}
+}
+
+// FreeName returns name or, if that is taken, NAME_2, NAME_3 and so on.
+func FreeName(name string, taken func(string) bool) string {
+	free := name
+	for n := 2; taken(free); n++ {
+		free = name + "_" + strconv.Itoa(n)
+	}
+	return free
+}
+
+// assignIDs numbers the new columns below c, which stands at path.
+func (c *column) assignIDs(path []string) {
+	taken := map[int]bool{0: true}
+	c.walk(path, func(c *column, _ []string) { taken[c.ID], taken[c.KeyID] = true, true })
+	c.walk(path, func(c *column, _ []string) {
+		if c.ID == 0 && c.wantedID > 0 && c.wantedID <= math.MaxInt32 && !taken[c.wantedID] {
+			c.ID, taken[c.wantedID] = c.wantedID, true
+		}
+	})
+	c.walk(path, func(c *column, path []string) {
+		if c.ID == 0 {
+			c.ID = parquet.FieldID(path, taken)
+		}
+		if c.Kind == datum.Map && c.KeyID == 0 {
+			c.KeyID = parquet.FieldID(slices.Concat(path, []string{"key_value", "key"}), taken)
+		}
+	})
+}
+
+// avro returns the Avro schema of c, for encoding/json.
+func (c *column) avro() any {
+	t := map[string]any{"type": c.Kind}
+	switch c.Kind {
+	case datum.Record:
+		fields := make([]any, len(c.Fields))
+		for i, f := range c.Fields {
+			fields[i] = map[string]any{"name": f.Name, "type": f.avro(), "field-id": f.ID}
+		}
+		t["name"], t["fields"] = "T"+strconv.Itoa(c.ID), fields
+	case datum.Array:
+		t["items"], t["element-id"] = c.Items.avro(), c.Items.ID
+	case datum.Map:
+		t["values"], t["key-id"], t["value-id"] = c.Items.avro(), c.KeyID, c.Items.ID
+	case datum.Fixed:
+		t["name"], t["size"] = "T"+strconv.Itoa(c.ID), c.Size
+	case datum.JSON:
+		t["type"], t["logicalType"] = datum.String, "json"
+	}
+	if c.Clock != "" {
+		t["logicalType"] = c.Clock
+	} else if c.Precision > 0 {
+		t["logicalType"], t["precision"], t["scale"] = "decimal", c.Precision, c.Scale
+	}
+	if c.Nullable {
+		return []any{"null", t}
+	}
+	return t
+}

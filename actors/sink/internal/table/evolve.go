@@ -1,0 +1,153 @@
+package table
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
+
+// maxLeaves bounds the columns of Parquet in a table. Further fields are unmapped.
+const maxLeaves = 2000
+
+// evolver changes a table so that it holds the values of one more schema. Doing so again changes nothing.
+type evolver struct {
+	matcher
+	options *Options
+	// inherited makes JSON of the types for which the releases without tables did.
+	inherited bool
+
+	members, leaves int           // of the table; see datum.GetsColumns
+	open            []*datum.Type // the types around the current one
+}
+
+// enter puts t around what follows, until the result is called.
+func (e *evolver) enter(t *datum.Type) (leave func()) {
+	outer := e.open
+	if t.Form != datum.Repeated {
+		e.open = append(e.open, t)
+	}
+	return func() { e.open = outer }
+}
+
+// newColumn returns the column of a type that the table has not seen at this place.
+func (e *evolver) newColumn(t *datum.Type) *column {
+	if t.Kind == datum.Union || t.Kind == datum.Null {
+		c := &column{Kind: datum.JSON}
+		if null := slices.IndexFunc(t.Branches, func(b *datum.Type) bool { return b.Kind == datum.Null }); null >= 0 && len(t.Branches) == 2 {
+			c = e.newColumn(t.Branches[1-null])
+		}
+		c.Nullable = true
+		return c
+	}
+	switch {
+	case t.Kind == datum.JSON, t.Form == datum.Inline, t.Inferred && e.inherited:
+		return &column{Kind: datum.JSON}
+	case t.IsScalar():
+		return e.options.scalarColumn(t)
+	case t.Form != datum.Repeated && !e.admit(t):
+		return &column{Kind: datum.JSON}
+	}
+	defer e.enter(t)()
+	switch t.Kind {
+	case datum.Reference:
+		return e.newColumn(t.Items)
+	case datum.Array, datum.Map:
+		return &column{Kind: t.Kind, Items: e.newColumn(t.Items)}
+	}
+	c := &column{Kind: datum.Record, Source: t.Name}
+	for _, f := range t.Fields {
+		e.addField(c, f, f.Number > 0 && f.Type.Form != datum.Repeated)
+	}
+	if len(c.Fields) == 0 {
+		return &column{Kind: datum.JSON}
+	}
+	return c
+}
+
+// admit counts the members of t, unless it is empty, recursive or too large.
+func (e *evolver) admit(t *datum.Type) bool {
+	count := 1
+	if t.Kind == datum.Record {
+		count = len(slices.DeleteFunc(slices.Clone(t.Fields), func(f datum.Field) bool { return f.OmitEmpty }))
+	}
+	if slices.Contains(e.open, t) || !datum.GetsColumns(len(e.open), e.members, count) {
+		return false
+	}
+	e.members += count
+	return true
+}
+
+// addField returns nil if f gets no column.
+func (e *evolver) addField(record *column, f datum.Field, nullable bool) *column {
+	if f.Name == "" || isUnknown(f) {
+		return nil
+	}
+	members, leaves := e.members, e.leaves
+	c := e.newColumn(f.Type)
+	if e.leaves = leaves + c.leaves(); e.leaves > maxLeaves {
+		e.members, e.leaves = members, leaves
+		return nil
+	}
+	c.Field, c.wantedName, c.wantedID, c.Nullable = f.Name, f.Name, f.ID, c.Nullable || nullable
+	if f.OmitEmpty { // the extension [package.name]
+		c.wantedName = unqualified(strings.NewReplacer("[", "", "]", "").Replace(f.Name))
+	}
+	record.Fields = append(record.Fields, c)
+	return c
+}
+
+// record adds the columns that t lacks in c, and evolves the others.
+func (e *evolver) record(c *column, t *datum.Type) {
+	defer e.enter(t)()
+	filled := map[*column]bool{}
+	for i, field := range e.columnsOf(c, t) {
+		if field == nil {
+			field = e.addField(c, t.Fields[i], true)
+		}
+		if filled[field] = true; field != nil {
+			e.column(field, t.Fields[i].Type)
+		}
+	}
+	for _, field := range c.Fields {
+		field.Nullable = field.Nullable || !filled[field]
+	}
+}
+
+// column evolves c for a field or item of type t.
+func (e *evolver) column(c *column, t *datum.Type) {
+	all, nullable := t.Alternatives()
+	types := slices.DeleteFunc(slices.Clone(all), func(t *datum.Type) bool { return !e.takes(c, t, len(all) > 1) })
+	c.Nullable = c.Nullable || nullable || len(types) < len(all) || e.options.ConnectTypes
+	if c.Kind == datum.JSON {
+		return
+	}
+	// A union that only gains a branch promotes nothing.
+	promoted := !slices.ContainsFunc(types, func(t *datum.Type) bool { return e.holds(c, t) })
+	for _, t := range types {
+		switch {
+		case t.Kind == datum.JSON:
+		case e.becomesList(c, t):
+			e.column(c.Items, t)
+		case e.becomesSingle(c, t):
+			e.column(c, datum.Nullable(t.Items))
+		case c.isScalar():
+			if promoted {
+				c.widen(e.options.scalarColumn(t))
+			}
+			promoted = promoted && !e.holds(c, t)
+			c.Nullable = c.Nullable || !e.holds(c, t)
+		case c.Kind == datum.Record:
+			e.record(c, t)
+		default:
+			leave := e.enter(t)
+			e.column(c.Items, t.Items)
+			leave()
+		}
+	}
+}
+
+// holds reports whether c is as wide as the column that the scalar t would get.
+func (e *evolver) holds(c *column, t *datum.Type) bool {
+	return c.isScalar() && t.IsScalar() && datum.Copies(e.options.scalarColumn(t).scalar(), c.scalar())
+}

@@ -1,0 +1,88 @@
+package table
+
+import (
+	"slices"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
+
+// matcher says which values of one schema go into which columns. Types have their stable names.
+type matcher struct {
+	types namedTypes
+	// protobuf reads booleans, enums and integers as each other, and so single and repeated fields.
+	protobuf bool
+}
+
+// columnsOf returns the column in c of each field of t, or nil.
+func (m matcher) columnsOf(c *column, t *datum.Type) []*column {
+	byField, found := map[string][]*column{}, make([]*column, len(t.Fields))
+	for _, f := range c.Fields {
+		byField[f.Field] = append(byField[f.Field], f)
+	}
+	take := func(i int, name string) {
+		if at := slices.IndexFunc(byField[name], func(c *column) bool { return m.takesAny(c, t.Fields[i].Type) }); at >= 0 {
+			found[i] = byField[name][at]
+		}
+		delete(byField, name)
+	}
+	for i, f := range t.Fields {
+		take(i, f.Name)
+	}
+	for i, f := range t.Fields { // t may have replaced another type here
+		for _, alias := range f.Aliases {
+			if found[i] == nil && c.Source != t.Name && !m.protobuf {
+				take(i, alias)
+			}
+		}
+	}
+	return found
+}
+
+// takesAny reports whether some value of t goes into c, or t is only null.
+func (m matcher) takesAny(c *column, t *datum.Type) bool {
+	types, _ := t.Alternatives()
+	return len(types) == 0 || slices.ContainsFunc(types, func(t *datum.Type) bool { return m.takes(c, t, len(types) > 1) })
+}
+
+// takes reports whether some value of t, which is no union, goes into c. Among several
+// branches of a union, only those of the column's own meaning do.
+func (m matcher) takes(c *column, t *datum.Type, several bool) bool {
+	switch {
+	case c.Kind == datum.JSON, t.Kind == datum.JSON:
+		return true
+	case m.becomesList(c, t):
+		return m.takes(c.Items, t, several)
+	case m.becomesSingle(c, t):
+		return m.takes(c, t.Items, several)
+	case c.isScalar() != t.IsScalar(), t.Form == datum.Inline:
+		return false
+	case c.isScalar():
+		return m.takesScalar(c, t) && (!several || (c.Clock == "") == (t.Clock == nil))
+	case c.Kind == datum.Record:
+		return t.Kind == c.Kind && (!several || t.Name == c.Source)
+	}
+	return t.Kind == c.Kind && m.takesAny(c.Items, t.Items)
+}
+
+func (m matcher) takesScalar(c *column, t *datum.Type) bool {
+	return datum.ConversionOf(t, m.scalar(c)) != nil && (m.protobuf || (c.Kind == datum.Boolean) == (t.Kind == datum.Boolean))
+}
+
+// scalar is c.scalar with the numbers of the Protobuf enum that c was made for.
+func (m matcher) scalar(c *column) *datum.Type {
+	t := c.scalar()
+	if m.protobuf && c.Source != "" {
+		if enum := m.types.find(c.Source); enum != nil {
+			t.Numbers = enum.Numbers
+		}
+	}
+	return t
+}
+
+func (m matcher) becomesList(c *column, t *datum.Type) bool {
+	return m.protobuf && c.Kind == datum.Array && t.Form != datum.Repeated
+}
+
+func (m matcher) becomesSingle(c *column, t *datum.Type) bool {
+	return m.protobuf && c.Kind != datum.Array && t.Kind == datum.Array
+}

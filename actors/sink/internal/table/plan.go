@@ -1,0 +1,68 @@
+package table
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
+
+// plan makes rows of the values of one type, or of one branch of it.
+type plan struct {
+	table   *table
+	columns *Columns    // for which it was made
+	named   *datum.Type // the values' type with its stable names
+	wrapped bool
+	step    step        // for a datum
+	json    *datum.Type // for JSON
+	err     error       // why there is no plan
+}
+
+// Row is a record as its table holds it. It is valid until the next one.
+type Row struct {
+	Columns *Columns
+	Data    []byte // a datum of Columns.Avro
+	// Unmapped is what Data lacks, or has only rounded.
+	Unmapped datum.Unmapped
+	// Mismatched says that some JSON has another type than its column, and so perhaps than its schema.
+	Mismatched bool
+	// Named is the record with the table's names for its fields.
+	Named datum.Value
+}
+
+func (p *plan) datumRow(r *rowState, dst []byte, v datum.Value) (row Row, _ error) {
+	if !p.wrapped {
+		v = v.Branch()
+	}
+	r.unmapped, r.err = datum.Unmapped{}, nil
+	row.Data, _ = p.step.run(r, dst, v.Data)
+	row.Unmapped = r.unmapped
+	return row, r.err
+}
+
+func (p *plan) jsonRow(e *datum.Encoder, dst []byte, v datum.Value) (row Row, err error) {
+	text := v.Data
+	if bytes.ContainsAny(text, " \t\r\n") { // equal values are equal in a JSON column too
+		if text, err = v.AppendJSON(nil); err != nil {
+			return row, err
+		}
+	}
+	object := text
+	stray := !p.wrapped && text[0] != '{'
+	if p.wrapped {
+		object = fmt.Appendf(nil, `{%q:%s}`, valueField, text)
+	} else if stray {
+		object = []byte("{}")
+	}
+	row.Data, err = e.Append(dst, datum.Value{Type: p.json, Data: object, IsJSON: true})
+	if row.Unmapped, row.Mismatched = e.Unmapped, e.Mismatched || stray; stray {
+		row.Unmapped.Add(text)
+		row.Unmapped.InField(0, valueField)
+	}
+	return row, err
+}
+
+// nullRow appends a row of p's table that has only nulls. With ConnectTypes, all columns are nullable.
+func (p *plan) nullRow(dst []byte) Row {
+	return Row{Data: append(dst, make([]byte, len(p.table.Root.Fields))...)}
+}

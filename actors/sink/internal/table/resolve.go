@@ -1,0 +1,238 @@
+package table
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
+
+// rowState is that of the row being made of a datum.
+type rowState struct {
+	unmapped datum.Unmapped
+	fields   [][]byte // a stack: the fields of each open record
+	err      error    // the first
+}
+
+func (r *rowState) fail(err error) { r.err = cmp.Or(r.err, err) }
+
+func (r *rowState) keep(t *datum.Type, data []byte) {
+	text, err := datum.Value{Type: t, Data: data}.AppendJSON(nil)
+	r.unmapped.Add(text)
+	r.fail(cmp.Or(err, r.unmapped.Err()))
+}
+
+// step appends what a column holds for a datum. nil copies the datum, which is the usual case.
+type step func(r *rowState, dst, data []byte) ([]byte, datum.Fit)
+
+func (s step) run(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
+	if s == nil {
+		return append(dst, data...), datum.Exact
+	}
+	return s(r, dst, data)
+}
+
+// resolver makes the steps from the datums of one schema to the rows of a table that has evolved for it.
+type resolver struct {
+	matcher
+	speller       speller
+	rejectUnknown bool
+}
+
+// column returns the step for a field or item. It deals with null and with what does not fit, so it is always Exact.
+func (b resolver) column(c *column, t *datum.Type, place string) step {
+	if c.Kind == datum.JSON {
+		return jsonColumn(c, b.speller.at(place, t))
+	}
+	branches := t.Branches
+	if t.Kind != datum.Union {
+		branches = []*datum.Type{t}
+	}
+	types, _ := t.Alternatives()
+	steps := make([]step, len(branches))
+	var printed *datum.Type // nil if all values fit
+	for i, branch := range branches {
+		if branch.Kind == datum.Null {
+			continue
+		}
+		takes := b.takes(c, branch, len(types) > 1)
+		if steps[i] = noFit; takes {
+			steps[i] = b.value(c, branch, place)
+		}
+		if !takes || steps[i] != nil && (c.isScalar() || b.becomesSingle(c, branch)) {
+			printed = b.speller.at(place, t)
+		}
+	}
+	if !c.Nullable && t.Kind != datum.Union && steps[0] == nil || len(branches) == 2 && branches[0].Kind == datum.Null && steps[1] == nil {
+		return nil
+	}
+	return func(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
+		i, value := int64(0), data
+		if t.Kind == datum.Union {
+			i, value = datum.CutLong(data)
+		}
+		switch isNull := branches[i].Kind == datum.Null; {
+		case isNull && b.becomesList(c, t):
+			return append(dst, datum.ValueBranch, 0), datum.Exact
+		case isNull, b.becomesSingle(c, t) && value[0] == 0:
+			return append(dst, datum.NullBranch), datum.Exact
+		}
+		out, fit := steps[i].run(r, c.beginValue(dst), value)
+		if fit != datum.Exact {
+			r.keep(printed, data)
+		}
+		if fit == datum.NoFit {
+			if out = append(dst, datum.NullBranch); !c.Nullable {
+				r.fail(fmt.Errorf("%s: the value is out of range", place))
+			}
+		}
+		return out, datum.Exact
+	}
+}
+
+func noFit(_ *rowState, dst, _ []byte) ([]byte, datum.Fit) { return dst, datum.NoFit }
+
+func (c *column) beginValue(dst []byte) []byte {
+	if c.Nullable {
+		return append(dst, datum.ValueBranch)
+	}
+	return dst
+}
+
+func jsonColumn(c *column, t *datum.Type) step {
+	return func(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
+		text, err := datum.Value{Type: t, Data: data}.AppendJSON(make([]byte, 0, 2*len(data)+16))
+		if r.fail(err); c.Nullable && string(text) == "null" {
+			return append(dst, datum.NullBranch), datum.Exact
+		}
+		return datum.AppendBytes(c.beginValue(dst), text), datum.Exact
+	}
+}
+
+// value returns the step for a type that c takes, without the branch of a nullable column.
+func (b resolver) value(c *column, t *datum.Type, place string) step {
+	switch {
+	case b.becomesList(c, t):
+		item := b.column(c.Items, t, place)
+		return func(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
+			out, _ := item.run(r, dst, data)
+			return datum.EndItems(out, len(dst), 1), datum.Exact
+		}
+	case b.becomesSingle(c, t):
+		return lastItem(t, b.value(c, t.Items, itemPlace(place)))
+	case c.Kind == datum.Record:
+		return b.record(c, t)
+	case !c.isScalar():
+		return eachItem(t, b.column(c.Items, t.Items, itemPlace(place)))
+	}
+	to := b.scalar(c)
+	if datum.Copies(t, to) {
+		return nil
+	}
+	convert := datum.ConversionOf(t, to)
+	return func(_ *rowState, dst, data []byte) ([]byte, datum.Fit) {
+		return convert(dst, datum.Value{Type: t, Data: data}, to)
+	}
+}
+
+// lastItem reads a list that is not empty as Protobuf reads it into a single field.
+func lastItem(t *datum.Type, item step) step {
+	return func(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
+		items, count := datum.ItemsOf(t, data), 0
+		for items.Next() {
+			count++
+		}
+		dst, fit := item.run(r, dst, items.Data)
+		if count > 1 {
+			fit = max(fit, datum.Rounded)
+		}
+		return dst, fit
+	}
+}
+
+func eachItem(t *datum.Type, item step) step {
+	if item == nil {
+		return nil
+	}
+	return func(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
+		start, count := len(dst), 0
+		for items := datum.ItemsOf(t, data); r.err == nil && items.Next(); count++ {
+			if t.Kind == datum.Map {
+				dst = datum.AppendBytes(dst, items.Key)
+			}
+			first := r.unmapped.Len()
+			if dst, _ = item(r, dst, items.Data); len(dst) > datum.MaxBytes {
+				r.fail(datum.ErrTooLarge)
+			}
+			r.unmapped.InItem(first, t, count, items.Key)
+		}
+		return datum.EndItems(dst, start, count), datum.Exact
+	}
+}
+
+// fieldStep fills one column of a record, or keeps a field that has none.
+type fieldStep struct {
+	field int // its index in the writer's type; -1 for null
+	step  step
+}
+
+func (b resolver) record(c *column, t *datum.Type) step {
+	steps := slices.Repeat([]fieldStep{{field: -1}}, len(c.Fields))
+	copies := len(t.Fields) == len(c.Fields)
+	for i, field := range b.columnsOf(c, t) {
+		f, place := t.Fields[i], fieldPlace(t, t.Fields[i].Name)
+		if field == nil {
+			steps, copies = append(steps, fieldStep{i, b.withoutColumn(f, place)}), false
+			continue
+		}
+		at := slices.Index(c.Fields, field)
+		steps[at] = fieldStep{i, b.column(field, f.Type, place)}
+		copies = copies && at == i && steps[at].step == nil
+	}
+	if copies {
+		return nil
+	}
+	return func(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
+		base := len(r.fields)
+		for i := range t.Fields {
+			var field []byte
+			field, data = datum.Cut(t.Fields[i].Type, data)
+			r.fields = append(r.fields, field)
+		}
+		for _, s := range steps {
+			switch first := r.unmapped.Len(); {
+			case s.field < 0:
+				dst = append(dst, datum.NullBranch)
+			case len(dst) > datum.MaxBytes:
+				r.fail(datum.ErrTooLarge)
+			case r.err == nil:
+				dst, _ = s.step.run(r, dst, r.fields[base+s.field])
+				r.unmapped.InField(first, t.Fields[s.field].Name)
+			}
+		}
+		clear(r.fields[base:])
+		r.fields = r.fields[:base]
+		return dst, datum.Exact
+	}
+}
+
+var errUnknownNumber = errors.New("the message has a field whose number the schema lacks")
+
+func (b resolver) withoutColumn(f datum.Field, place string) step {
+	printed := f.Type
+	if !isUnknown(f) {
+		printed = b.speller.at(place, f.Type)
+	}
+	return func(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
+		switch {
+		case datum.Value{Type: f.Type, Data: data}.IsNull():
+		case b.rejectUnknown && isUnknown(f):
+			r.fail(errUnknownNumber)
+		default:
+			r.keep(printed, data)
+		}
+		return dst, datum.Exact
+	}
+}

@@ -1,0 +1,221 @@
+package table
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
+
+// Options are a sink's settings for its tables.
+type Options struct {
+	// Lake tells these tables from those that the sink had with other settings.
+	Lake string
+	// ByTopic and ByType say that there is a table for each topic, and for each record type.
+	ByTopic, ByType bool
+	// Path leads to a table's columns within a file, and Reserved are the names beside them.
+	Path, Reserved []string
+
+	// ConnectTypes applies the logical types of Kafka Connect and Debezium, and makes all columns nullable.
+	ConnectTypes bool
+	// Debezium knows fields by their names alone.
+	Debezium bool
+	// JSONTimes applies JSON Schema's formats date-time and date.
+	JSONTimes bool
+	// RejectUnknown refuses members and field numbers that have no column.
+	RejectUnknown bool
+}
+
+// Record is a value on its way into a table.
+type Record struct {
+	Topic []byte
+	// Value has no Data for a row of nulls, which needs ConnectTypes.
+	Value datum.Value
+	// Versions returns the types of all versions of its Avro subject, oldest first. It may be nil.
+	Versions func() ([]*datum.Type, error)
+}
+
+// tablePrefix begins the keys of tables in a sink's state.
+const tablePrefix = "table/"
+
+// maxCachedFields bounds the memory of plans and open tables, to about 20 MB.
+const maxCachedFields = 40_000
+
+// Set is the tables of one sink. It is not safe for concurrent use.
+//
+// stored has every table as its rows so far need it, so open and plans can be dropped at any
+// time. No row may be committed before the Save that follows it.
+type Set struct {
+	options Options
+	stored  map[string][]byte
+	changes map[string][]byte
+
+	open   map[string]*table
+	plans  map[planKey]*plan
+	fields int // in those
+
+	state   rowState
+	encoder datum.Encoder
+}
+
+type planKey struct {
+	topic       string
+	typ, branch *datum.Type
+}
+
+// NewSet continues the tables in a sink's state.
+func NewSet(options Options, state map[string][]byte) (*Set, error) {
+	s := &Set{options: options, stored: map[string][]byte{originKey: state[originKey]}, changes: map[string][]byte{}}
+	if s.encoder.Keep = datum.UnknownMember | datum.FinerTime | datum.RoundedNumber | datum.Mismatch; options.RejectUnknown {
+		s.encoder.Refuse = datum.UnknownMember
+	}
+	for key, text := range state {
+		if !strings.HasPrefix(key, tablePrefix) {
+			continue
+		}
+		if _, err := decodeTable(text); err != nil {
+			return nil, fmt.Errorf("read the sink's state %q: %w", key, err)
+		}
+		s.stored[key] = text
+	}
+	s.dropCache()
+	return s, nil
+}
+
+func (s *Set) dropCache() { s.open, s.plans, s.fields = map[string]*table{}, map[planKey]*plan{}, 0 }
+
+func (s *Set) store(key string, value []byte) {
+	if !bytes.Equal(s.stored[key], value) {
+		s.stored[key], s.changes[key] = value, value
+	}
+}
+
+// Save hands what has changed to keep, which makes it durable. originKey comes last.
+func (s *Set) Save(keep func(key string, value []byte) error) error {
+	for _, key := range slices.Sorted(maps.Keys(s.changes)) {
+		if err := keep(key, s.changes[key]); err != nil {
+			return err
+		}
+		delete(s.changes, key)
+	}
+	return nil
+}
+
+// Row appends the row of a record to dst, after its table has evolved for it. An error is the
+// record's fault, unless it is that of r.Versions.
+func (s *Set) Row(dst []byte, r Record) (row Row, _ error) {
+	p, err := s.plan(r)
+	if err != nil {
+		return row, err
+	}
+	v := r.Value
+	switch v.Type = p.named; {
+	case v.Data == nil:
+		row = p.nullRow(dst)
+	case v.IsJSON:
+		row, err = p.jsonRow(&s.encoder, dst, v)
+	default:
+		row, err = p.datumRow(&s.state, dst, v)
+	}
+	row.Columns, row.Named = p.columns, v
+	return row, err
+}
+
+// KeepUnmapped gives the table of the last row a column for unmapped values, and returns its new version.
+func (s *Set) KeepUnmapped(c *Columns) (*Columns, error) {
+	t := s.open[c.Table]
+	t.Unmapped = true
+	err := s.commit(c.Table, t)
+	return t.columns, err
+}
+
+// commit stores the changes to an open table, or undoes them.
+func (s *Set) commit(name string, t *table) error {
+	text, err := t.encode(name)
+	if err != nil {
+		s.discard(name)
+		return err
+	}
+	s.store(name, text)
+	return nil
+}
+
+// discard closes a table, and so outdates its plans.
+func (s *Set) discard(name string) {
+	s.open[name].columns = nil
+	delete(s.open, name)
+}
+
+func (s *Set) plan(r Record) (*plan, error) {
+	if !s.options.ByTopic {
+		r.Topic = nil
+	}
+	branch := r.Value.Branch().Type
+	p := s.plans[planKey{string(r.Topic), r.Value.Type, branch}]
+	if p == nil || p.err == nil && p.columns != p.table.columns {
+		if s.fields > maxCachedFields {
+			s.dropCache()
+		}
+		var err error
+		if p, err = s.newPlan(r); err != nil {
+			return nil, err
+		}
+		s.plans[planKey{string(r.Topic), r.Value.Type, branch}] = p
+	}
+	return p, p.err
+}
+
+// newPlan fails only if r.Versions does.
+func (s *Set) newPlan(r Record) (_ *plan, outage error) {
+	history := sync.OnceValue(func() (all namedTypes) {
+		var versions []*datum.Type
+		if r.Versions != nil {
+			versions, outage = r.Versions()
+		}
+		for _, version := range versions {
+			(&renamer{options: &s.options, known: &all, history: func() namedTypes { return nil }}).rename(version)
+		}
+		return all
+	})
+	name := s.tableName(r, history)
+	if s.open[name] == nil {
+		s.open[name], _ = decodeTable(s.stored[name]) // NewSet or encode has checked it
+	}
+	t := s.open[name]
+	known, names := slices.Clip(t.Types), renamer{options: &s.options, known: &t.Types, history: history}
+	if r.Value.Type = names.rename(r.Value.Type); outage != nil {
+		s.discard(name)
+		return nil, outage
+	}
+	p := t.planFor(r.Value, known, &evolver{options: &s.options, inherited: s.Inherited() && t.Root == nil})
+	p.err = s.commit(name, t)
+	p.columns = t.columns
+	s.fields += len(names.copies) + names.fields + t.Root.leaves()
+	return p, nil
+}
+
+// tableName is the key of r's table in the sink's state.
+func (s *Set) tableName(r Record, history func() namedTypes) string {
+	nameFor := func(recordType string) string {
+		return tablePrefix + s.options.Lake + "/" + strings.ToValidUTF8(fmt.Sprintf("%.249s/%.200s", r.Topic, unqualified(recordType)), "?")
+	}
+	if !s.options.ByType {
+		return nameFor("")
+	}
+	own := r.Value.Branch().Type
+	if name := nameFor(own.Name); s.stored[name] != nil || own.Name == "" || isProtobuf(own) {
+		return name
+	}
+	var renamed string
+	for _, former := range slices.Concat(own.Aliases, history().namesOf(own.Name)) {
+		if s.stored[nameFor(former)] != nil {
+			renamed = cmp.Or(renamed, former)
+		}
+	}
+	return nameFor(cmp.Or(renamed, own.Name))
+}

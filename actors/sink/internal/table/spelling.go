@@ -1,0 +1,95 @@
+package table
+
+import (
+	"slices"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
+
+// spelling is how the values of one type are written as JSON at one place, as it is stored. A
+// union's branch is tagged only if another looks the same, so a new branch would change that.
+type spelling struct {
+	Type string `json:"type"`          // a stable name, or a kind
+	Like string `json:"like"`          // the kind that it looks like
+	Tag  string `json:"tag,omitempty"` // "" is none
+}
+
+// speller copies types so that they print as they first did. It adds new places to known, each
+// a record's stable name with the path of a field or item in it.
+type speller struct {
+	known  map[string][]spelling
+	copies map[*datum.Type]*datum.Type
+}
+
+func fieldPlace(record *datum.Type, field string) string { return record.Name + "/" + field }
+func itemPlace(place string) string                      { return place + "[]" }
+
+func (s speller) at(place string, t *datum.Type) *datum.Type {
+	if t.Kind != datum.Union {
+		return s.branch(place, t, []*datum.Type{t})
+	}
+	union := &datum.Type{Kind: datum.Union, Tagged: make([]bool, len(t.Branches))}
+	for _, b := range t.Branches {
+		union.Branches = append(union.Branches, s.branch(place, b, t.Branches))
+	}
+	return union
+}
+
+func (s speller) branch(place string, t *datum.Type, siblings []*datum.Type) *datum.Type {
+	if t.Kind == datum.Null {
+		return t
+	}
+	first := s.spell(place, t, siblings)
+	switch t = s.copy(place, t); {
+	case first.Type == "string" && t.Kind == datum.Bytes && !t.IsDecimal():
+		t = &datum.Type{Kind: datum.Bytes, Form: datum.Text}
+	case first.Type == "bytes" && t.Kind == datum.String:
+		t = &datum.Type{Kind: datum.Bytes}
+	}
+	if first.Tag != "" {
+		return datum.RecordOf(datum.Field{Name: first.Tag, Type: t}) // which has the same datum
+	}
+	return t
+}
+
+// spell returns the spelling of t, or of the type that was promoted to t.
+func (s speller) spell(place string, t *datum.Type, siblings []*datum.Type) spelling {
+	own := spelling{Type: t.Tag(), Like: t.JSONKind().String()}
+	if i := slices.IndexFunc(s.known[place], func(k spelling) bool { return k.Type == own.Type }); i >= 0 {
+		return s.known[place][i]
+	}
+	alike := slices.ContainsFunc(siblings, func(b *datum.Type) bool { return b != t && b.JSONKind() == t.JSONKind() })
+	for _, k := range s.known[place] {
+		if k.Like != own.Like {
+			continue
+		}
+		replaced := !slices.ContainsFunc(siblings, func(b *datum.Type) bool { return b.Tag() == k.Type })
+		if t.IsScalar() && replaced || t.JSONKind() == datum.Double && k.Tag == "" {
+			return k
+		}
+		alike = true
+	}
+	if alike {
+		own.Tag = own.Type
+	}
+	s.known[place] = append(s.known[place], own)
+	return own
+}
+
+func (s speller) copy(place string, from *datum.Type) *datum.Type {
+	if from.IsScalar() || from.Form == datum.Inline {
+		return from
+	}
+	if t := s.copies[from]; t != nil {
+		return t
+	}
+	t := new(*from)
+	if s.copies[from] = t; t.Items != nil {
+		t.Items = s.at(itemPlace(place), t.Items)
+	}
+	t.Fields = slices.Clone(t.Fields)
+	for i, f := range t.Fields {
+		t.Fields[i].Type = s.at(fieldPlace(t, f.Name), f.Type)
+	}
+	return t
+}

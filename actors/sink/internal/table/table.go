@@ -1,0 +1,135 @@
+// Package table turns typed records into the rows of tables whose schemas evolve with theirs.
+//
+// For each schema, once: its types get their stable names (names.go), the table gains what it
+// lacks (evolve.go), and a plan is made (resolve.go). A record then only runs that plan.
+package table
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
+
+// storedVersion rises if a release must not read the tables of a later one.
+const storedVersion = 1
+
+// maxStoredBytes bounds a table in the sink's state, and its Avro schema.
+const maxStoredBytes = 900 << 10
+
+// table is stored as JSON, which persistence/FORMAT.md describes. It only ever grows.
+type table struct {
+	Version int     `json:"v"`
+	Root    *column `json:"root"` // a record; nil until the first schema
+	// Wrapped says that the first schema was no record with columns, and so is the column "value".
+	Wrapped bool `json:"wrapped,omitempty"`
+	// Unmapped says that a row has had values without a column.
+	Unmapped  bool                  `json:"unmapped,omitempty"`
+	Members   int                   `json:"members"` // see datum.GetsColumns
+	Types     namedTypes            `json:"types,omitempty"`
+	Spellings map[string][]spelling `json:"spellings"`
+
+	columns *Columns
+}
+
+// Columns is one version of a table. It does not change.
+type Columns struct {
+	// Table is the same for all versions.
+	Table string
+	// Avro is the schema of the rows.
+	Avro string
+	// Unmapped says that files need a column for Row.Unmapped.
+	Unmapped bool
+}
+
+func decodeTable(text []byte) (*table, error) {
+	t := &table{Version: storedVersion, Spellings: map[string][]spelling{}}
+	if text == nil {
+		return t, nil
+	}
+	if err := json.Unmarshal(text, t); err != nil {
+		return nil, err
+	}
+	if t.Version != storedVersion {
+		return nil, fmt.Errorf("it has version %d; run the release of sluice that wrote it", t.Version)
+	}
+	return t, nil
+}
+
+// encode returns t as it is stored, and brings t.columns up to date. It fails if no file could have them.
+func (t *table) encode(name string) ([]byte, error) {
+	stored, _ := json.Marshal(t) // these always encode
+	avro, _ := json.Marshal(t.Root.avro())
+	if max(len(stored), len(avro)) > maxStoredBytes {
+		return nil, fmt.Errorf("with this schema, that of the table would be larger than %d KiB", maxStoredBytes>>10)
+	}
+	if now := (Columns{name, string(avro), t.Unmapped}); t.columns == nil || *t.columns != now {
+		if _, err := parquet.ParseSchema(now.Avro); err != nil {
+			return nil, err
+		}
+		t.columns = &now
+	}
+	return stored, nil
+}
+
+// valueField holds a record's value if that is not spread over the columns.
+const valueField = "value"
+
+// planFor evolves t for v, whose types have their stable names. known are the names from before.
+func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
+	own := v.Branch().Type.Target()
+	e.matcher, e.members = matcher{t.Types, isProtobuf(own)}, t.Members
+	if t.Root == nil {
+		t.begin(v.Type, e)
+	}
+	p := &plan{table: t, named: v.Type, wrapped: !t.spreads(v, known)}
+	if p.wrapped {
+		if own = v.Type; v.IsJSON && own.Target().Kind != t.Root.Fields[0].Kind {
+			own = datum.Nullable(own)
+		}
+		own = datum.RecordOf(datum.Field{Name: valueField, Type: own})
+	}
+	e.leaves = t.Root.leaves()
+	e.record(t.Root, own)
+	if t.Members = e.members; e.inherited {
+		t.Root.nameFields(nil, func(name string) string { return name })
+	} else {
+		t.Root.nameFields(e.options.Reserved, strings.ToLower) // DuckDB, Hive and Spark ignore case
+	}
+	t.Root.assignIDs(e.options.Path)
+	if v.IsJSON {
+		p.json = e.jsonType(t.Root, own)
+	} else {
+		p.step = resolver{e.matcher, speller{t.Spellings, map[*datum.Type]*datum.Type{}}, e.options.RejectUnknown}.record(t.Root, own)
+	}
+	return p
+}
+
+func (t *table) begin(first *datum.Type, e *evolver) {
+	t.Root = e.newColumn(first)
+	if t.Wrapped = t.Root.Kind != datum.Record || t.Root.Nullable; t.Wrapped {
+		t.Root.Field, t.Root.wantedName = valueField, valueField
+		t.Root = &column{Kind: datum.Record, Fields: []*column{t.Root}}
+	}
+}
+
+// spreads reports whether the fields of v are the columns of t. A type stays where it first went.
+func (t *table) spreads(v datum.Value, known namedTypes) bool {
+	own := v.Branch().Type.Target()
+	switch {
+	case v.IsJSON && t.Wrapped:
+		return own.Kind == datum.Record && t.Root.Fields[0].isScalar()
+	case v.IsJSON:
+		return own.Kind == datum.Record || own.Kind == datum.JSON
+	case own.Kind != datum.Record || own.IsScalar() || own.Form == datum.Inline:
+		return false
+	}
+	n := t.Types.find(own.Name)
+	if !slices.Contains(known, n) {
+		n.Spread = v.Type.Kind != datum.Union && (!t.Wrapped || len(known) > 0)
+	}
+	return n.Spread || !t.Wrapped && v.Type.Kind != datum.Union
+}

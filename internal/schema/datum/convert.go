@@ -1,0 +1,144 @@
+package datum
+
+import (
+	"encoding/binary"
+	"math"
+	"math/big"
+	"strconv"
+	"unicode/utf8"
+)
+
+// Fit says how much of a value another type holds.
+type Fit uint8
+
+// The fits.
+const (
+	Exact Fit = iota
+	Rounded
+	NoFit
+)
+
+// Conversion appends a scalar as a datum of another type. With NoFit, what it appends does not count.
+type Conversion func(dst []byte, v Value, to *Type) ([]byte, Fit)
+
+// Copies reports whether every datum of the scalar from is also the same value of to.
+func Copies(from, to *Type) bool {
+	switch {
+	case from.Clock != nil && to.Clock != nil && from.Clock != to.Clock, from.IsDecimal() != to.IsDecimal():
+		return false
+	case from.IsDecimal() && (from.Scale != to.Scale || from.Precision > to.Precision):
+		return false
+	}
+	return from.Kind == to.Kind && from.Size == to.Size || from.Kind == Int && to.Kind == Long || from.Kind == String && to.Kind == Bytes
+}
+
+// ConversionOf returns nil if the two scalars have no value in common. to is no Enum or Record;
+// a String with Numbers takes the numbers of that enum. Booleans count as 0 and 1.
+func ConversionOf(from, to *Type) Conversion {
+	numeric := from.isNumber() || from.Kind == Boolean || from.Numbers != nil
+	switch {
+	case Copies(from, to):
+		return func(dst []byte, v Value, _ *Type) ([]byte, Fit) { return append(dst, v.Data...), Exact }
+	case from.Clock != nil && to.Clock != nil && from.Clock.Family != to.Clock.Family:
+	case to.Clock != nil && (from.Clock != nil || from.Kind == String):
+		return convertTime
+	case from.isText() && to.isText():
+		return convertText
+	case numeric && (to.isNumber() || to.Kind == Boolean || to.Numbers != nil):
+		return convertNumber
+	}
+	return nil
+}
+
+func convertTime(dst []byte, v Value, to *Type) ([]byte, Fit) {
+	if v.Type.Clock == nil {
+		v.Type = &Type{Kind: String, Clock: to.Clock}
+	}
+	m, ok := v.moment()
+	if !ok {
+		return dst, NoFit
+	}
+	count, fit := to.Clock.count(m)
+	return binary.AppendVarint(dst, count), fit
+}
+
+func convertText(dst []byte, v Value, to *Type) ([]byte, Fit) {
+	switch {
+	case v.Type.Kind == Enum:
+		return AppendBytes(dst, v.Type.symbol(v.long())), exactIf(to.Kind != Fixed)
+	case to.Kind == Fixed:
+		return append(dst, v.bytes()...), exactIf(len(v.bytes()) == to.Size)
+	}
+	return AppendBytes(dst, v.bytes()), exactIf(to.Kind == Bytes || utf8.Valid(v.bytes()))
+}
+
+func exactIf(ok bool) Fit {
+	if ok {
+		return Exact
+	}
+	return NoFit
+}
+
+func roundedIf(rounded bool) Fit {
+	if rounded {
+		return Rounded
+	}
+	return Exact
+}
+
+// convertNumber goes by way of the number's digits.
+func convertNumber(dst []byte, v Value, to *Type) ([]byte, Fit) {
+	var text []byte
+	switch from := v.Type; {
+	case from.isFloat() && to.isFloat():
+		f := v.float()
+		return appendFloat(dst, to, f), exactIf(to.Kind == Double || math.IsNaN(f) || float64(float32(f)) == f)
+	case from.isFloat():
+		f, digits := v.float(), -1
+		if f == math.Trunc(f) {
+			digits = 0 // the shortest text of a large one is another integer
+		}
+		text = strconv.AppendFloat(nil, f, 'f', digits, from.bits())
+	case from.IsDecimal(), from.Form == VariableDecimal:
+		n, ok := v.decimal()
+		if !ok {
+			return dst, NoFit
+		}
+		text = []byte(n.String())
+	default:
+		text = strconv.AppendInt(nil, v.long(), 10)
+	}
+	return convertDigits(dst, text, to)
+}
+
+func convertDigits(dst, text []byte, to *Type) ([]byte, Fit) {
+	if to.IsDecimal() {
+		return roundDecimal(dst, text, to)
+	}
+	if to.isFloat() {
+		f, err := strconv.ParseFloat(string(text), to.bits())
+		whole, _ := parseInteger(text)
+		rounded := !keepsDigits(f, text) || whole != 0 && int64(f) != whole
+		return appendFloat(dst, to, f), max(exactIf(err == nil), roundedIf(rounded))
+	}
+	n, ok := parseInteger(text)
+	switch to.Kind {
+	case Boolean:
+		return AppendBool(dst, n == 1), exactIf(ok && (n == 0 || n == 1))
+	case String:
+		return AppendBytes(dst, to.symbol(n)), exactIf(ok)
+	}
+	return binary.AppendVarint(dst, n), exactIf(ok && to.holds(n))
+}
+
+func roundDecimal(dst, text []byte, to *Type) ([]byte, Fit) {
+	if out, err := appendDecimal(dst, to, text); err == nil {
+		return out, Exact
+	}
+	if n, ok := new(big.Rat).SetString(string(text)); ok {
+		if out, err := appendDecimal(dst, to, []byte(n.FloatString(to.Scale))); err == nil {
+			return out, Rounded
+		}
+	}
+	return dst, NoFit
+}

@@ -1,0 +1,253 @@
+package datum
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Loss is a set of ways in which a datum can hold less than its JSON.
+type Loss uint8
+
+// The losses.
+const (
+	UnknownMember Loss = 1 << iota // a record has no field for it
+	FinerTime                      // a time has more digits than its unit
+	RoundedNumber                  // a number has more digits than its type
+	Mismatch                       // a value has another type; unless kept, it is always refused
+)
+
+// Encoder makes datums of JSON. It is not safe for concurrent use. Avro libraries take only
+// Avro's own JSON encoding, drop unknown members, and expand nested defaults without a limit.
+type Encoder struct {
+	// Refuse are the losses that are errors, and Keep those that go to Unmapped. Others are ignored.
+	Refuse, Keep Loss
+	// CheckUnits refuses a time whose number was most likely meant in another unit.
+	CheckUnits bool
+
+	// Of the last value:
+	Unmapped   Unmapped
+	Unknown    int  // the number of unknown members
+	Mismatched bool // a Mismatch was kept
+
+	members   [][]byte // a stack: for each open record, the JSON of each of its fields
+	limit     int      // the length of dst at which the datum is too large
+	steps     int
+	exceeded  error // a limit, after which no other branch is tried
+	inDefault bool  // where bytes are one character each
+}
+
+// maxSteps also counts the branches of unions, of which nested ones take exponential time.
+const maxSteps = 2 * MaxValues
+
+// bytesPerStep is what scanning a branch again costs.
+const bytesPerStep = 256
+
+// Append appends the datum of v, which is JSON. After an error dst is unchanged.
+func (e *Encoder) Append(dst []byte, v Value) ([]byte, error) {
+	e.limit, e.steps, e.exceeded = len(dst)+MaxBytes, 0, nil
+	e.Unmapped, e.Unknown, e.Mismatched = Unmapped{}, 0, false
+	out, err := e.value(dst, v.Type, v.Data, 0)
+	if err != nil {
+		return dst, err
+	}
+	return out, nil
+}
+
+// CheckDefaults fails unless the defaults of all the records fit their types and, together, the limits.
+func CheckDefaults(records []*Type) (err error) {
+	var out []byte
+	e := Encoder{limit: MaxBytes}
+	for _, t := range records {
+		for i, f := range t.Fields {
+			if f.Default == nil {
+				continue
+			}
+			if out, err = e.missing(out, &t.Fields[i], 0); err != nil {
+				return InField(f.Name, errors.New("its default: "+err.Error()))
+			}
+		}
+	}
+	return nil
+}
+
+func (e *Encoder) value(dst []byte, t *Type, value []byte, depth int) ([]byte, error) {
+	switch e.steps++; {
+	case e.steps > maxSteps:
+		e.exceeded = ErrTooMany
+	case depth > MaxDepth:
+		e.exceeded = ErrTooDeep
+	case len(dst) > e.limit: // defaults can make a datum much larger than its JSON
+		e.exceeded = ErrTooLarge
+	}
+	switch {
+	case e.exceeded != nil:
+		return dst, e.exceeded
+	case t.Kind == Union:
+		return e.union(dst, t, value, depth)
+	case t.Written != nil:
+		return e.converted(dst, t, value, depth)
+	case t.Kind == JSON && !e.inDefault:
+		return AppendBytes(dst, value), nil
+	case t.Kind == Record && value[0] == '{':
+		return e.record(dst, t, value, depth+1)
+	case t.Kind == Map && value[0] == '{', t.Kind == Array && value[0] == '[':
+		return e.items(dst, t, value, depth+1)
+	}
+	return e.scalar(dst, t, value)
+}
+
+// union takes the first branch that fits. It also takes a value that is wrapped in the tag of its
+// branch, as in Avro's own JSON encoding.
+func (e *Encoder) union(dst []byte, t *Type, value []byte, depth int) ([]byte, error) {
+	unmapped, unknown := e.Unmapped, e.Unknown
+	try := func(i int, value []byte) ([]byte, error) {
+		out, err := e.value(binary.AppendVarint(dst, int64(i)), t.Branches[i], value, depth)
+		if err != nil {
+			e.Unmapped, e.Unknown = unmapped, unknown
+			e.steps += len(value) / bytesPerStep
+		}
+		return out, err
+	}
+	named, wrapped := e.unwrap(t, value)
+	if named >= 0 && t.Tagged[named] {
+		return try(named, wrapped)
+	}
+	nullAt := slices.IndexFunc(t.Branches, func(b *Type) bool { return b.Kind == Null })
+	if nullAt >= 0 && value[0] == 'n' {
+		return try(nullAt, value)
+	}
+	failure := errNoBranch
+	for i := range t.Branches {
+		if i == nullAt && i != named {
+			continue
+		}
+		out, err := try(i, value)
+		if err != nil && i == named {
+			out, err = try(i, wrapped)
+		}
+		if failure = err; err == nil {
+			return out, nil
+		}
+	}
+	if nullAt < 0 || e.Keep&Mismatch == 0 || e.exceeded != nil {
+		return dst, failure
+	}
+	e.Mismatched = true
+	if written := t.Branches[len(t.Branches)-1].Written; written != nil {
+		value, _ = Value{Type: written, Data: value, IsJSON: true}.Interpreted().AppendJSON(nil) // a scalar, or JSON
+	}
+	e.Unmapped.Add(value)
+	return binary.AppendVarint(dst, int64(nullAt)), nil
+}
+
+var errNoBranch = errors.New("no branch of the union fits")
+
+// unwrap returns the branch that the only member of value names, or -1. JSON that may be of any
+// type has no such wrappers.
+func (e *Encoder) unwrap(t *Type, value []byte) (branch int, wrapped []byte) {
+	if value[0] != '{' || e.inDefault || e.Keep&Mismatch != 0 {
+		return -1, nil
+	}
+	c := open(value)
+	if key := c.next(); key != nil {
+		tag, _ := unquote(key) // no tag is empty
+		if branch = slices.IndexFunc(t.Branches, func(b *Type) bool { return b.Tag() == string(tag) }); branch >= 0 {
+			if wrapped = c.next(); c.next() == nil {
+				return branch, wrapped
+			}
+		}
+	}
+	return -1, nil
+}
+
+func (e *Encoder) record(dst []byte, t *Type, object []byte, depth int) (_ []byte, err error) {
+	base := len(e.members)
+	e.members = slices.Grow(e.members, len(t.Fields))[:base+len(t.Fields)]
+	defer func() {
+		clear(e.members[base:])
+		e.members = e.members[:base]
+	}()
+	if err := e.findMembers(e.members[base:], t, object); err != nil {
+		return dst, err
+	}
+	for i := range t.Fields {
+		f, first := &t.Fields[i], e.Unmapped.Len()
+		if value := e.members[base+i]; value != nil {
+			dst, err = e.value(dst, f.Type, value, depth)
+		} else {
+			dst, err = e.missing(dst, f, depth)
+		}
+		if err != nil {
+			return dst, InField(f.Name, err)
+		}
+		e.Unmapped.InField(first, f.Name)
+	}
+	return dst, nil
+}
+
+// findMembers puts the JSON of each field of t into members.
+func (e *Encoder) findMembers(members [][]byte, t *Type, object []byte) error {
+	c, i := open(object), -1
+	for key := c.next(); key != nil; key = c.next() {
+		name, err := unquote(key)
+		if err != nil {
+			return err
+		}
+		value, known := c.next(), true
+		if i++; i >= len(t.Fields) || t.Fields[i].Name != string(name) { // most are in order
+			i, known = t.index[string(name)]
+		}
+		switch {
+		case known:
+			members[i] = value
+		case e.inDefault:
+		case e.Refuse&UnknownMember != 0:
+			return fmt.Errorf("the schema has no field %s", Quote(name))
+		default:
+			if e.Unknown++; e.Keep&UnknownMember != 0 {
+				e.Unmapped.Add(value)
+				e.Unmapped.InField(e.Unmapped.Len()-1, string(name))
+			}
+		}
+	}
+	return nil
+}
+
+var jsonNull = []byte("null")
+
+// missing encodes the default of a field, or null.
+func (e *Encoder) missing(dst []byte, f *Field, depth int) (_ []byte, err error) {
+	outer := e.inDefault
+	e.inDefault = true
+	if f.Default != nil {
+		dst, err = e.value(dst, f.Type, f.Default, depth)
+	} else if dst, err = e.value(dst, f.Type, jsonNull, depth); err != nil && e.exceeded == nil {
+		err = errors.New("it is missing, and has no default")
+	}
+	e.inDefault = outer
+	return dst, err
+}
+
+// items encodes an array or map as one block.
+func (e *Encoder) items(dst []byte, t *Type, container []byte, depth int) (_ []byte, err error) {
+	start, count := len(dst), 0
+	c := open(container)
+	for item := c.next(); item != nil; item = c.next() {
+		var key []byte
+		first := e.Unmapped.Len()
+		if t.Kind == Array {
+			if dst, err = e.value(dst, t.Items, item, depth); err != nil {
+				return dst, InItem(count, err)
+			}
+		} else if key, err = unquote(item); err != nil {
+			return dst, err
+		} else if dst, err = e.value(AppendBytes(dst, key), t.Items, c.next(), depth); err != nil {
+			return dst, InEntry(key, err)
+		}
+		e.Unmapped.InItem(first, t, count, key)
+		count++
+	}
+	return EndItems(dst, start, count), nil
+}

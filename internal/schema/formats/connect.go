@@ -1,0 +1,92 @@
+package formats
+
+import (
+	"errors"
+	"strconv"
+
+	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
+
+// ConnectDecimal is the name of Kafka Connect's decimal.
+const ConnectDecimal = "org.apache.kafka.connect.data.Decimal"
+
+// ConnectReader reads what Kafka Connect's JsonConverter writes: {"schema": …, "payload": …}.
+// The zero value is ready. It is not safe for concurrent use.
+type ConnectReader struct {
+	types map[string]*datum.Type // by their text, which has schema.MaxBytes in all
+	bytes int
+}
+
+var errNotConnect = errors.New(`it is not {"schema": …, "payload": …}: set schemas.enable=true for Connect's JsonConverter`)
+
+// Read returns the payload of a body.
+func (r *ConnectReader) Read(body []byte) (datum.Value, error) {
+	v, err := readJSON(datum.Any, body)
+	if err != nil {
+		return v, err
+	}
+	text, hasSchema := v.Member("schema")
+	v, hasPayload := v.Member("payload")
+	if !hasSchema || !hasPayload {
+		return v, errNotConnect
+	}
+	if v.Type = r.types[string(text.Data)]; v.Type == nil {
+		v.Type, err = r.parse(string(text.Data))
+	}
+	return v, err
+}
+
+func (r *ConnectReader) parse(text string) (*datum.Type, error) {
+	if len(text) > schema.MaxBytes {
+		return nil, errSchemaTooLarge
+	}
+	parsed, err := parseJSON(text)
+	if err != nil {
+		return nil, err
+	}
+	if r.bytes += len(text); r.types == nil || r.bytes > schema.MaxBytes {
+		r.types, r.bytes = map[string]*datum.Type{}, len(text)
+	}
+	o, _ := parsed.(object)
+	r.types[text] = connectType(o)
+	return r.types[text], nil
+}
+
+var connectKinds = map[string]datum.Kind{
+	"boolean": datum.Boolean, "int8": datum.Int, "int16": datum.Int, "int32": datum.Int, "int64": datum.Long, "float": datum.Float,
+	"double": datum.Double, "string": datum.String, "bytes": datum.Bytes, "array": datum.Array, "map": datum.Map, "struct": datum.Record,
+}
+
+func connectType(o object) *datum.Type {
+	kind, known := connectKinds[valueOf[string](o, "type")]
+	t := &datum.Type{Kind: kind, Annotation: valueOf[string](o, "name")}
+	switch {
+	case !known, kind == datum.Map && valueOf[string](valueOf[object](o, "keys"), "type") != "string": // that is a list of pairs
+		return datum.Any
+	case kind == datum.Array, kind == datum.Map:
+		t.Items = datum.Nullable(connectType(valueOf[object](o, itemsKey(kind.String()))))
+	case kind == datum.Record:
+		var fields []datum.Field
+		for _, f := range valueOf[[]any](o, "fields") {
+			f, _ := f.(object)
+			fields = append(fields, datum.Field{Name: valueOf[string](f, "field"), Type: datum.Nullable(connectType(f))})
+		}
+		t.SetFields(fields...)
+	case t.Annotation == ConnectDecimal:
+		setConnectDecimal(t, valueOf[object](o, "parameters"))
+	}
+	return t
+}
+
+func setConnectDecimal(t *datum.Type, parameters object) {
+	scale, err := strconv.Atoi(valueOf[string](parameters, "scale"))
+	if err != nil || scale < -datum.MaxDigits || scale > datum.MaxDigits {
+		return
+	}
+	precision, err := strconv.Atoi(valueOf[string](parameters, "connect.decimal.precision"))
+	if err != nil || precision < 1 || precision > datum.MaxDigits {
+		precision = datum.MaxDigits
+	}
+	t.Form, t.Precision, t.Scale = datum.Base64, precision, scale
+}
