@@ -3,6 +3,7 @@ package datum
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"unicode/utf8"
 )
 
@@ -63,6 +64,20 @@ func stringEnd(text []byte) int {
 			return i + 1
 		}
 	}
+}
+
+// appendCompact is json.Compact without its second check, which takes most of its time.
+func appendCompact(dst, text []byte) []byte {
+	dst = slices.Grow(dst, len(text))
+	start := 0
+	for i := 0; i < len(text); i++ {
+		if text[i] == '"' {
+			i += stringEnd(text[i:]) - 1
+		} else if text[i] <= ' ' {
+			dst, start = append(dst, text[start:i]...), i+1
+		}
+	}
+	return append(dst, text[start:]...)
 }
 
 // unquote returns the content of a string.

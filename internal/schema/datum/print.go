@@ -16,9 +16,7 @@ import (
 // filter by them. Map keys are sorted.
 func (v Value) AppendJSON(dst []byte) ([]byte, error) {
 	if v.IsJSON {
-		out := bytes.NewBuffer(dst)
-		err := json.Compact(out, v.Data)
-		return out.Bytes(), err
+		return appendCompact(dst, v.Data), nil
 	}
 	p := printer{out: dst, limit: len(dst) + MaxBytes}
 	if p.value(v.Type, v.Data); len(p.out) > p.limit {

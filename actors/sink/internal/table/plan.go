@@ -1,7 +1,6 @@
 package table
 
 import (
-	"bytes"
 	"fmt"
 
 	"github.com/sluicehq/sluice/internal/schema/datum"
@@ -41,11 +40,9 @@ func (p *plan) datumRow(r *rowState, dst []byte, v datum.Value) (row Row, _ erro
 }
 
 func (p *plan) jsonRow(e *datum.Encoder, dst []byte, v datum.Value) (row Row, err error) {
-	text := v.Data
-	if bytes.ContainsAny(text, " \t\r\n") { // equal values are equal in a JSON column too
-		if text, err = v.AppendJSON(nil); err != nil {
-			return row, err
-		}
+	text, err := v.AppendJSON(nil) // without spaces, so that equal values are equal in a JSON column too
+	if err != nil {
+		return row, err
 	}
 	object := text
 	stray := !p.wrapped && text[0] != '{'

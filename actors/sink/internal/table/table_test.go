@@ -1,0 +1,312 @@
+//go:build long
+
+package table
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
+	"github.com/sluicehq/sluice/internal/schema/formats"
+)
+
+func avro(fields string) schema.Definition {
+	return schema.Definition{Text: `{"type":"record","name":"R","fields":[` + fields + `]}`}
+}
+
+func avroV(typ string) schema.Definition { return avro(`{"name":"v","type":` + typ + `}`) }
+
+func proto(body string) schema.Definition {
+	return schema.Definition{Type: schema.Protobuf, Text: `syntax = "proto3"; import "google/protobuf/timestamp.proto"; message M {` + body + `}`}
+}
+
+func jsonSchema(text string) schema.Definition {
+	return schema.Definition{Type: schema.JSON, Text: text}
+}
+func jsonV(typ string) schema.Definition { return jsonSchema(`{"properties":{"v":` + typ + `}}`) }
+
+func valueOf(t testing.TB, d schema.Definition, text string) datum.Value {
+	t.Helper()
+	var v datum.Value
+	var payload []byte
+	s, err := formats.Parse(d, nil)
+	if err == nil {
+		payload, err = s.Encode(nil, []byte(text), "")
+	}
+	if err == nil {
+		v, err = s.Read(nil, payload)
+	}
+	if err != nil {
+		t.Fatalf("%s with %.300s: %v", text, d.Text, err)
+	}
+	return v
+}
+
+// sink is restarted from its state for each record, and fails if a column loses its id.
+type sink struct {
+	testing.TB
+	options Options
+	state   map[string][]byte
+	ids     map[string]int
+}
+
+func newSink(t testing.TB, o Options) *sink {
+	return &sink{t, o, map[string][]byte{}, map[string]int{}}
+}
+
+func (s *sink) run(work func(*Set)) {
+	s.Helper()
+	set, err := NewSet(s.options, s.state)
+	if err != nil {
+		s.Fatal(err)
+	}
+	work(set)
+	_ = set.Save(func(key string, value []byte) error { s.state[key] = value; return nil })
+	for name, t := range set.open {
+		t.Root.walk([]string{name}, func(c *column, path []string) {
+			key := fmt.Sprintf("%q", path)
+			if id, known := s.ids[key]; known && id != c.ID {
+				s.Errorf("column %s had the id %d, and has %d", key, id, c.ID)
+			}
+			s.ids[key] = c.ID
+		})
+	}
+}
+
+// land returns the row as JSON, followed by what is unmapped.
+func (s *sink) land(r Record) (text string, err error) {
+	s.Helper()
+	var row Row
+	if s.run(func(set *Set) { row, err = set.Row(nil, r) }); err != nil {
+		return "", err
+	}
+	columns, err := formats.Parse(schema.Definition{Text: row.Columns.Avro}, nil)
+	var out []byte
+	if err == nil {
+		out, err = columns.Decode(row.Data)
+	}
+	if err != nil {
+		s.Fatalf("row %q of %s: %v", row.Data, row.Columns.Avro, err)
+	}
+	if row.Unmapped.Len() > 0 {
+		out, err = row.Unmapped.AppendJSON(append(out, ' '))
+	}
+	return strings.ReplaceAll(string(out), `\"`, `'`), err
+}
+
+func (s *sink) mustLand(r Record, want string) {
+	s.Helper()
+	if got, err := s.land(r); got != want {
+		s.Errorf("the row is %s (%v), want %s", got, err, want)
+	}
+}
+
+type landing struct {
+	schema.Definition
+	value, row string
+}
+
+const (
+	card = `{"type":"record","name":"Card","fields":[{"name":"n","type":"int"}]}`
+	bank = `{"type":"record","name":"Bank","fields":[{"name":"n","type":"int"}]}`
+)
+
+var histories = map[string][]landing{
+	"a union gains a record": {
+		{avroV(`["null",` + card + `]`), `{"v":{"n":7}}`, `{"v":{"n":7}}`},
+		{avroV(`[` + bank + `,"null",` + card + `]`), `{"v":{"Card":{"n":7}}}`, `{"v":{"n":7}}`},
+		{avroV(`[` + bank + `,"null",` + card + `]`), `{"v":{"Bank":{"n":7}}}`, `{"v":null} {"v":{"Bank":{"n":7}}}`},
+	},
+	"the items of a list become a union": {
+		{avroV(`{"type":"array","items":"int"}`), `{"v":[1]}`, `{"v":[1]}`},
+		{avroV(`{"type":"array","items":["int","long","string"]}`), `{"v":[1,{"long":2},"x"]}`, `{"v":[1,2,null]} {"v.2":"x"}`},
+	},
+	"a union in JSON keeps its spelling": {
+		{avroV(`["int","string",` + card + `]`), `{"v":5}`, `{"v":"5"}`},
+		{avroV(`["long","double","bytes",` + card + `,` + bank + `]`), `{"v":5}`, `{"v":"5"}`},
+		{avroV(`["long","double","bytes",` + card + `,` + bank + `]`), `{"v":"eA=="}`, `{"v":"'x'"}`},
+		{avroV(`[` + card + `,` + bank + `]`), `{"v":{"Card":{"n":1}}}`, `{"v":"{'n':1}"}`},
+		{avroV(bank), `{"v":{"n":1}}`, `{"v":"{'Bank':{'n':1}}"}`},
+	},
+	"the root becomes a union": {
+		{schema.Definition{Text: card}, `{"n":1}`, `{"n":1}`},
+		{schema.Definition{Text: `[` + card + `,` + bank + `]`}, `{"Bank":{"n":2}}`, `{"n":null,"value":"{'Bank':{'n':2}}"}`},
+		{schema.Definition{Text: `[` + card + `,` + bank + `]`}, `{"Card":{"n":1}}`, `{"n":1,"value":null}`},
+	},
+	"numbers are promoted": {
+		{avroV(`"int"`), `{"v":1}`, `{"v":1}`},
+		{avroV(`"long"`), `{"v":4294967296}`, `{"v":4294967296}`},
+		{avroV(`"float"`), `{"v":1.5}`, `{"v":1.5}`},
+		{avroV(`"long"`), `{"v":9007199254740993}`, `{"v":9.007199254740992e+15} {"v":9007199254740993}`},
+	},
+	"a decimal gets wider": {
+		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":1}`), `{"v":-999.9}`, `{"v":-999.9}`},
+		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":3}`), `{"v":0.001}`, `{"v":0.001}`},
+		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":1}`), `{"v":-999.9}`, `{"v":-999.900}`},
+	},
+	"a time gets finer": {
+		{avroV(`{"type":"long","logicalType":"timestamp-millis"}`), `{"v":1}`, `{"v":"1970-01-01T00:00:00.001Z"}`},
+		{avroV(`{"type":"long","logicalType":"timestamp-micros"}`), `{"v":1001}`, `{"v":"1970-01-01T00:00:00.001Z"} {"v":"1970-01-01T00:00:00.001001Z"}`},
+	},
+	"a string becomes bytes, and then something else": {
+		{avroV(`"string"`), `{"v":"x"}`, `{"v":"x"}`},
+		{avroV(`"bytes"`), `{"v":"eA=="}`, `{"v":"x"}`},
+		{avroV(`"bytes"`), `{"v":"/w=="}`, `{"v":null} {"v":"/w=="}`},
+		{avroV(card), `{"v":{"n":1}}`, `{"v":null,"v_2":{"n":1}}`},
+		{avro(`{"name":"V","type":"string"}`), `{"V":"x"}`, `{"v":null,"v_2":null,"V_3":"x"}`},
+	},
+	"a field is renamed by an alias, and its name is used again": {
+		{avro(`{"name":"a","type":"int"},{"name":"r","type":["null","R"]}`), `{"a":1}`, `{"a":1,"r":null}`},
+		{avro(`{"name":"b","aliases":["a"],"type":"int"},{"name":"r","type":["null","R"]}`), `{"b":2,"r":{"b":3}}`, `{"a":2,"r":"{'a':3,'r':null}"}`},
+		{avro(`{"name":"a","type":"int"},{"name":"b","type":"int"}`), `{"a":4,"b":5}`, `{"a":5,"r":null,"a_2":4}`},
+	},
+	"the older version comes later": {
+		{avro(`{"name":"b","aliases":["a"],"type":"int"}`), `{"b":1}`, `{"b":1}`},
+		{avro(`{"name":"a","type":"int"}`), `{"a":2}`, `{"b":2}`},
+	},
+	"Protobuf swaps two names": {
+		{proto(`int32 a = 1; int32 b = 2;`), `{"a":1,"b":2}`, `{"a":1,"b":2}`},
+		{proto(`int32 a = 2; int32 b = 1;`), `{"a":2,"b":1}`, `{"a":1,"b":2}`},
+		{proto(`int32 a = 3;`), `{"a":3}`, `{"a":null,"b":null,"a_2":3}`},
+	},
+	"a Protobuf enum is renamed and becomes a number": {
+		{proto(`E e = 1; enum E { A = 0; B = 1; }`), `{"e":"B"}`, `{"e":"B"}`},
+		{proto(`E e = 1; enum E { A = 0; C = 1; }`), `{"e":"C"}`, `{"e":"B"}`},
+		{proto(`int32 e = 1;`), `{"e":1}`, `{"e":"B"}`},
+	},
+	"single and repeated fields swap": {
+		{proto(`string a = 1; repeated string b = 2;`), `{}`, `{"a":"","b":[]}`},
+		{proto(`repeated string a = 1; optional string b = 2;`), `{}`, `{"a":null,"b":[]}`},
+		{proto(`repeated string a = 1; string b = 2;`), `{"a":["x","y"],"b":"z"}`, `{"a":"y","b":["z"]} {"a":["x","y"]}`},
+	},
+	"nanoseconds are kept": {
+		{proto(`google.protobuf.Timestamp t = 1;`), `{"t":"2026-01-01T00:00:00.000000001Z"}`, `{"t":"2026-01-01T00:00:00Z"} {"t":"2026-01-01T00:00:00.000000001Z"}`},
+	},
+	"an extension is a column": {
+		{schema.Definition{Type: schema.Protobuf, Text: `package p; message M { optional int32 x = 1; extensions 10 to 20; } extend M { repeated string x = 10; }`},
+			`{"x":1,"[p.x]":["n"]}`, `{"x":1,"x_2":["n"]}`},
+	},
+	"a JSON property gets more types, and is removed": {
+		{jsonV(`{"enum":["NO"]}`), `{"v":"NO"}`, `{"v":"NO"}`},
+		{jsonV(`{"type":["string","object"]}`), `{"v":"NO"}`, `{"v":"NO"}`},
+		{jsonV(`{"type":["string","object"]}`), `{"v":{ "string": "a b" }}`, `{"v":null} {"v":{"string":"a b"}}`},
+		{jsonSchema(`{}`), `{"v":"NO","w":1}`, `{"v":"NO"} {"w":1}`},
+		{jsonSchema(`{}`), `7`, `{"v":null} {"value":7}`},
+	},
+	"JSON numbers keep their digits": {
+		{jsonV(`{"type":"integer"}`), `{"v":18446744073709551616}`, `{"v":null} {"v":18446744073709551616}`},
+		{jsonV(`{"type":"number"}`), `{"v":0.30000000000000004}`, `{"v":0.30000000000000004}`},
+		{jsonV(`{"type":"number"}`), `{"v":0.12345678901234567890123}`, `{"v":0.12345678901234568} {"v":0.12345678901234567890123}`},
+	},
+	"allOf has columns": {{allOf, `{"a":1,"day":"x"}`, `{"a":1,"day_2":"x"}`}},
+	"date-time is a timestamp": {
+		{jsonV(`{"type":"string","format":"date-time"}`), `{"v":"2026-01-01T01:00:00+01:00"}`, `{"v":"2026-01-01T00:00:00Z"}`},
+		{jsonV(`{"type":"string"}`), `{"v":"soon"}`, `{"v":null} {"v":"soon"}`},
+		{jsonV(`{}`), `{"v":5}`, `{"v":null} {"v":5}`},
+	},
+}
+
+var allOf = jsonSchema(`{"allOf":[{"properties":{"a":{"type":"integer"}}}],"properties":{"day":{"type":"string"}}}`)
+
+func TestATableEvolves(t *testing.T) {
+	for name, history := range histories {
+		t.Run(name, func(t *testing.T) {
+			s := newSink(t, Options{JSONTimes: true, Reserved: []string{"day"}})
+			for _, l := range history {
+				s.mustLand(Record{Value: valueOf(t, l.Definition, l.value)}, l.row)
+			}
+		})
+	}
+}
+
+// A row that is no datum of its columns would be a dead letter, or hold wrong values.
+func TestAnyTwoSchemasShareATable(t *testing.T) {
+	var values []datum.Value
+	for _, history := range histories {
+		for _, l := range history {
+			values = append(values, valueOf(t, l.Definition, l.value))
+		}
+	}
+	for _, first := range values {
+		for _, second := range values {
+			s := newSink(t, Options{JSONTimes: true})
+			for _, v := range []datum.Value{first, second, first} {
+				if _, err := s.land(Record{Value: v}); err != nil {
+					t.Fatalf("%q in %s: %v", v.Data, s.state, err)
+				}
+			}
+		}
+	}
+}
+
+func TestAnAliasInAVersionWithoutRecordsCounts(t *testing.T) {
+	first := valueOf(t, avro(`{"name":"a","type":"int"}`), `{"a":1}`)
+	skipped := valueOf(t, avro(`{"name":"b","aliases":["a"],"type":"int"}`), `{"b":1}`)
+	last := valueOf(t, avro(`{"name":"b","type":"int"}`), `{"b":2}`)
+	s, outage := newSink(t, Options{}), schema.ErrUnavailable
+	s.mustLand(Record{Value: first}, `{"a":1}`)
+	r := Record{Value: last, Versions: func() ([]*datum.Type, error) { return []*datum.Type{first.Type, skipped.Type, last.Type}, outage }}
+	if _, err := s.land(r); !errors.Is(err, outage) {
+		t.Errorf("without the registry: %v, want %v", err, outage)
+	}
+	outage = nil
+	s.mustLand(r, `{"a":2}`)
+}
+
+func TestHundredsOfColumnsMoveNone(t *testing.T) {
+	s := newSink(t, Options{})
+	for _, count := range []int{10, 950, 2001} {
+		var fields strings.Builder
+		for i := range count {
+			fmt.Fprintf(&fields, `{"name":"f%d","type":"int","default":1},`, i)
+		}
+		got, err := s.land(Record{Value: valueOf(t, avro(fields.String()+`{"name":"v","type":`+card+`}`), `{"v":{"n":7}}`)})
+		if !strings.Contains(got, `"f9":1,"v":{"n":7}`) || strings.HasSuffix(got, ` {"f1999":1,"f2000":1}`) != (count > maxLeaves) {
+			t.Errorf("with %d fields the row is %.200s…%s (%v)", count, got, got[max(0, len(got)-50):], err)
+		}
+	}
+}
+
+func TestAnInheritedLakeKeepsItsColumns(t *testing.T) {
+	s := newSink(t, Options{ByTopic: true, Reserved: []string{"v"}})
+	var recent Recent
+	recent.Add(Record{Value: valueOf(t, avroV(`["null","string"]`), `{}`)}, 1)
+	s.run(func(set *Set) { set.Begin(true, recent) })
+	s.mustLand(Record{Value: valueOf(t, avroV(`["null","string","long"]`), `{"v":"x"}`)}, `{"v":"x"}`)
+	s.mustLand(Record{Topic: []byte("quiet"), Value: valueOf(t, allOf, `{"a":1}`)}, `{"value":"{'a':1}"}`)
+	if got, want := s.ids[`["table///" "v"]`], parquet.FieldID([]string{"v"}, map[int]bool{}); got != want {
+		t.Errorf("the field id is %d, want %d as in a file without a table", got, want)
+	}
+}
+
+func TestAStoredTableIsRead(t *testing.T) {
+	s := newSink(t, Options{})
+	s.state["table///"] = []byte(`{"v":1,"root":{"type":"record","source":"R","fields":[{"name":"x","field":"a","id":5,"nullable":true,"type":"json"}]},"members":1,
+		"types":[{"names":["R"],"fields":[{"name":"a","keys":["a","v"]}],"spread":true}],"spellings":{"R/a":[{"type":"int","like":"double","tag":"int"}]}}`)
+	s.mustLand(Record{Value: valueOf(t, avroV(`"long"`), `{"v":1}`)}, `{"x":"{'int':1}"}`)
+}
+
+func TestAChangeEventBecomesItsRow(t *testing.T) {
+	const row = `"type":"struct","fields":[{"field":"on","type":"int32","name":"io.debezium.time.Date"},
+		{"field":"price","type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}},
+		{"field":"n","type":"struct","name":"io.debezium.data.VariableScaleDecimal","fields":[{"field":"scale","type":"int32"},{"field":"value","type":"bytes"}]}]`
+	s := newSink(t, Options{Debezium: true, ConnectTypes: true})
+	for payload, want := range map[string]string{
+		`{"op":"u","before":{},"after":{"on":1,"price":"/w==","n":{"scale":1,"value":"BQ=="}}}`: `{"on":"1970-01-02","price":-0.01,"n":0.500000000000000000}`,
+		`{"op":"d","before":{"n":{"scale":-30,"value":"AQ=="}},"after":null}`:                   `{"on":null,"price":null,"n":null} {"n":1000000000000000000000000000000}`,
+		`{"op":"t"}`: `{"on":null,"price":null,"n":null}`,
+	} {
+		v, err := new(formats.ConnectReader).Read([]byte(`{"schema":{"type":"struct","fields":[{"field":"before",` + row + `},{"field":"after",` + row + `}]},"payload":` + payload + `}`))
+		if err == nil {
+			v, err = Unwrap(v)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.mustLand(Record{Value: v}, want)
+	}
+}
