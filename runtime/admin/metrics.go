@@ -89,7 +89,7 @@ var (
 	sinkDelivered = desc("sluice_sink_events_delivered_total", "Events delivered and committed.", onPart...)
 	sinkAttempted = desc("sluice_sink_events_attempted_total", "Events whose delivery was attempted.", onPart...)
 	sinkBytes     = desc("sluice_sink_bytes_total", "Bytes that the sink wrote.", onPart...)
-	sinkUnknown   = desc("sluice_sink_unknown_fields_total", "JSON members that the Parquet schema has no column for.", onPart...)
+	sinkUnknown   = desc("sluice_sink_unknown_fields_total", "Values that the Parquet schema has no column for, or holds only rounded.", onPart...)
 	sinkTimeless  = desc("sluice_sink_timestamp_missing_total", "Events whose path needed a timestamp header that they lacked.", onPart...)
 	sinkFailed    = desc("sluice_sink_events_failed_total", "Events of failed deliveries; they are retried.", onReason...)
 	deadLetters   = desc("sluice_dead_letters_total", "Undeliverable or rejected events written to the dead-letter file.", onReason...)

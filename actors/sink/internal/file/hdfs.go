@@ -131,7 +131,7 @@ func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 	defer h.mu.Unlock()
 	ctx, done := h.java.Batch(ctx)
 	defer done()
-	if err := h.parquet.BeginBatch(ctx, batch); err != nil {
+	if err := h.parquet.BeginBatch(ctx); err != nil {
 		return err
 	}
 	err := h.stage(batch)

@@ -28,10 +28,10 @@ type Parquet struct {
 	schemas  *schema.Decoder
 	counters *api.Counters // may be nil
 
-	input, unknown, tombstones, unwrap string
-	jsonTimes                          bool
-	compression, rowGroupBytes         string
-	columns                            []recordColumn
+	input, unknown, tombstones, unwrap, lake string
+	jsonTimes                                bool
+	compression, rowGroupBytes               string
+	columns                                  []recordColumn
 
 	fixed   *fixedSchema // nil if the records bring their schemas
 	tables  *tables      // with fixed, only to learn whether the lake is inherited
@@ -59,7 +59,7 @@ func NewParquet(settings topologies.Settings) (*Parquet, error) {
 	}
 	p := &Parquet{
 		input: choice("input"), unknown: choice("unknownFields"), tombstones: choice("tombstones"), compression: choice("compression"),
-		unwrap: choice("unwrap"), jsonTimes: settings.Bool("jsonTimes"),
+		unwrap: choice("unwrap"), lake: choice("lake"), jsonTimes: settings.Bool("jsonTimes"),
 		rowGroupBytes: strconv.Itoa(settings.Int("rowGroupBytes")), columns: readRecordColumns(settings), layouts: map[*table.Columns]*layout{},
 	}
 	if p.unwrap == "debezium" {

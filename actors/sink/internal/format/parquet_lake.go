@@ -61,18 +61,21 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 		o.Lake += "+debezium"
 	}
 	o.Debezium, o.ConnectTypes, o.JSONTimes, o.RejectUnknown = t.unwrap, t.unwrap || t.connect != nil, p.jsonTimes, p.unknown == "reject"
+	if p.lake != "auto" {
+		o.Inherited = new(p.lake == "existing")
+	}
 	p.tables = t
 	t.Set, err = table.NewSet(o, env.State)
 	return err
 }
 
 // BeginBatch precedes the records of a batch. It works on nil.
-func (p *Parquet) BeginBatch(ctx context.Context, batch *api.Batch) error {
+func (p *Parquet) BeginBatch(ctx context.Context) error {
 	if p == nil || p.tables == nil {
 		return nil
 	}
 	if !p.tables.Begun() {
-		if err := p.tables.begin(ctx, batch, p.Evolves()); err != nil {
+		if err := p.tables.begin(ctx, p.Evolves()); err != nil {
 			return err
 		}
 	}

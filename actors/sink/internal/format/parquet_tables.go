@@ -82,10 +82,10 @@ func (t *tables) getVersions() (types []*datum.Type, _ error) {
 }
 
 // begin finds out whether a release without tables has written to the lake, and with which
-// schemas. first is the first batch of a sink that has no tables.
-func (t *tables) begin(ctx context.Context, first *api.Batch, withSchemas bool) error {
+// schemas. Only a topic channel can tell: other sinks may share their lake.
+func (t *tables) begin(ctx context.Context, withSchemas bool) error {
 	if t.env.Checkpoints == nil {
-		t.Begin(first.First != 0, table.Recent{})
+		t.Begin(true, table.Recent{})
 		return nil
 	}
 	var recent table.Recent

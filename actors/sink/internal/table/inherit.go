@@ -60,4 +60,9 @@ func (s *Set) Begin(inherited bool, recent Recent) {
 }
 
 // Inherited reports whether new tables get the columns that those releases gave them.
-func (s *Set) Inherited() bool { return string(s.stored[originKey]) == inheritedFrom+s.options.Lake }
+func (s *Set) Inherited() bool {
+	if s.options.Inherited != nil {
+		return *s.options.Inherited
+	}
+	return string(s.stored[originKey]) == inheritedFrom+s.options.Lake
+}

@@ -16,6 +16,8 @@ import (
 type Options struct {
 	// Lake tells these tables from those that the sink had with other settings.
 	Lake string
+	// Inherited, if set, overrides what Begin was told.
+	Inherited *bool
 	// ByTopic and ByType say that there is a table for each topic, and for each record type.
 	ByTopic, ByType bool
 	// Path leads to a table's columns within a file, and Reserved are the names beside them.

@@ -1,0 +1,69 @@
+package file_test
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
+	"github.com/sluicehq/sluice/internal/parquettest"
+	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/schematest"
+)
+
+// landEach delivers each body in a run of its own, and returns the folder and the columns of each file.
+func landEach(t *testing.T, d *schema.Decoder, settings map[string]string, bodies ...string) (files []string) {
+	t.Helper()
+	w, dir := &world{}, t.TempDir()
+	settings["hdfs.timeZone"] = "UTC"
+	for _, body := range bodies {
+		env := w.env(true).API()
+		env.Schemas = d
+		s, err := file.HDFS(local.Open)(parquetSettings(dir+"/line=%{body.line}/%Y-%m-%d", settings), env)
+		if err != nil {
+			t.Fatal(err)
+		}
+		batch := batchOf(body)
+		batch.Views[0].Slab.SetHeader(0, "timestamp", []byte("1700000000000"))
+		deliverAndCommit(t, w, s, batch)
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	names, _ := filepath.Glob(dir + "/*/*/*.parquet")
+	for _, name := range names {
+		content, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, fmt.Sprint(strings.TrimPrefix(filepath.Dir(name), dir), slices.Sorted(maps.Keys(parquettest.Read(t, content).Columns))))
+	}
+	return files
+}
+
+func TestFoldersFollowTheBodyAndOnlyANewLakeRenamesTheirColumns(t *testing.T) {
+	for lake, column := range map[string]string{"auto": "[line]", "new": "[line_2]"} {
+		got := landEach(t, nil, map[string]string{"timeField": "o.at", "serializer.lake": lake},
+			`{"line":"a","o":{"at":"2020-01-01T00:30:00+01:00"}}`, `{"line":"b","o":{"at":1600000000}}`, `{"line":"c"}`)
+		if want := []string{"/line=a/2019-12-31" + column, "/line=b/2020-09-13" + column, "/line=c/2023-11-14" + column}; !slices.Equal(got, want) {
+			t.Errorf("with lake = %s the files are %q, want %q", lake, got, want)
+		}
+	}
+}
+
+func TestFoldersAndColumnsOutlastARenameAndARestart(t *testing.T) {
+	const text = `syntax = "proto3"; import "google/protobuf/timestamp.proto"; message M { string %s = 1; google.protobuf.Timestamp %s = 2; }`
+	d := schematest.Decoder("", schema.Definition{Type: schema.Protobuf, Text: fmt.Sprintf(text, "line", "at")},
+		schema.Definition{Type: schema.Protobuf, Text: fmt.Sprintf(text, "route", "when")})
+	got := landEach(t, d, map[string]string{"timeField": "at", "serializer.lake": "new", "serializer.schema": "", "serializer.input": "registry"},
+		string(schematest.Record(t, d, 1, `{"line":"a","at":"1969-07-20T20:17:00Z"}`)),
+		string(schematest.Record(t, d, 2, `{"route":"b","when":"2020-01-01T00:00:00.000000001Z"}`)))
+	if want := []string{"/line=a/1969-07-20[at line_2]", "/line=b/2020-01-01[_unknown at line_2]"}; !slices.Equal(got, want) {
+		t.Errorf("the files are %q, want %q", got, want)
+	}
+}
