@@ -4,7 +4,12 @@ rows.py print COUNT       prints them as JSON lines
 rows.py check COUNT DIR   reads DIR with pyarrow and DuckDB, and expects each row once
 rows.py java COUNT FILE   expects the same of the output of JavaRows.java
 """
-import base64, datetime as dt, decimal, glob, json, sys
+import base64
+import datetime as dt
+import decimal
+import glob
+import json
+import sys
 
 decimal.getcontext().prec = 50
 WHEN = dt.datetime(1969, 12, 31, 20)
@@ -18,7 +23,7 @@ def row(i):
         "score": None if i % 100 < 30 else sign * i / 7, "text": f'é "{i * 2654435761:x}"\n', "source": "web", "never": None,
         "blob": bytes([i % 256] * (i % 4)), "hash": (i % 2**24).to_bytes(3, "big"), "level": ["LOW", "HIGH"][i % 2],
         "born": dt.date(1900, 1, 1) + dt.timedelta(days=i % 60000), "opens": at.time(), "closes": at.replace(microsecond=i % 10**6).time(),
-        "ms": at.replace(tzinfo=dt.timezone.utc), "us": at.replace(microsecond=i % 10**6, tzinfo=dt.timezone(dt.timedelta(hours=2))),
+        "ms": at.replace(tzinfo=dt.UTC), "us": at.replace(microsecond=i % 10**6, tzinfo=dt.timezone(dt.timedelta(hours=2))),
         "ns": at, "wall": at,
         "d9": decimal.Decimal(sign * i).scaleb(-2), "d18": decimal.Decimal(sign * (10**18 - 1 - i)).scaleb(-4),
         "d38": decimal.Decimal(sign * (10**38 - 1 - i)).scaleb(-10),
@@ -49,7 +54,8 @@ def compare(reader, types, want_types, rows, want):
 
 
 def check(count, folder):
-    import duckdb, pyarrow.parquet as pq
+    import duckdb
+    import pyarrow.parquet as pq
 
     want = [row(i) | {"part": i % 3} for i in range(count)]
     table = pq.read_table(folder, page_checksum_verification=True)
@@ -80,7 +86,7 @@ def stored(name, v):
     if isinstance(v, dt.time):
         v = dt.datetime.combine(dt.date(1970, 1, 1), v)
     if isinstance(v, dt.datetime):
-        micros = (v - dt.datetime(1970, 1, 1, tzinfo=v.tzinfo and dt.timezone.utc)) // dt.timedelta(microseconds=1)
+        micros = (v - dt.datetime(1970, 1, 1, tzinfo=v.tzinfo and dt.UTC)) // dt.timedelta(microseconds=1)
         return micros * 1000 if name == "ns" else micros if name in ("us", "closes") else micros // 1000
     if isinstance(v, dt.date):
         return (v - dt.date(1970, 1, 1)).days
@@ -88,7 +94,8 @@ def stored(name, v):
 
 
 if sys.argv[1] == "java":
-    rows = sorted(map(json.loads, open(sys.argv[3], "rb")), key=lambda r: r["id"])
+    with open(sys.argv[3], "rb") as lines:
+        rows = sorted(map(json.loads, lines), key=lambda r: r["id"])
     compare("parquet-java", [""], "", rows, [{k: stored(k, v) for k, v in row(i).items()} for i in range(int(sys.argv[2]))])
 elif sys.argv[1] == "check":
     check(int(sys.argv[2]), sys.argv[3])

@@ -72,7 +72,7 @@ Path("customer.proto").write_text('syntax = "proto3"; package crm; message Custo
 Path("order.proto").write_text("""syntax = "proto3"; package shop; import "customer.proto"; message First {}
     message Order { int64 id = 1; map<string, string> tags = 2; crm.Customer customer = 3; }""")
 subprocess.check_call([sys.executable, "-m", "grpc_tools.protoc", "-I.", "--python_out=.", "customer.proto", "order.proto"])
-from order_pb2 import Order  # noqa: E402
+from order_pb2 import Order
 
 round_trip("protobuf", Order(**ORDER), lambda conf: ProtobufSerializer(Order, registry(), conf),
            ProtobufDeserializer(Order, schema_registry_client=registry()), "--message", "Order")
