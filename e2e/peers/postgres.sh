@@ -23,7 +23,7 @@ run() {
   # A killed server that nobody has reaped yet still seems to hold its lock file.
   serve db "${as[@]}" sh -c 'rm -f data/postmaster.pid; exec "$@"' sh "$home/env/bin/postgres" -D data -p "$port" \
     -c listen_addresses=127.0.0.1 -c unix_socket_directories= -c dynamic_shared_memory_type=mmap \
-    -c fsync=off -c ssl=on -c ssl_cert_file="$dir/ca.pem" -c ssl_key_file="$dir/key.pem"
+    -c wal_level=logical -c fsync=off -c ssl=on -c ssl_cert_file="$dir/ca.pem" -c ssl_key_file="$dir/key.pem"
   await db "$home/env/bin/pg_isready" -h 127.0.0.1 -p "$port"
   ready url="jdbc:postgresql://127.0.0.1:$port/postgres" user=sluice password=sluice-secret ca="$dir/ca.pem"
 }

@@ -1,0 +1,157 @@
+package connectors
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/peers"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+const historiesPerNode = 150
+
+var historyAgents = []string{"plain", "tuned"}
+
+const historyLake = `version: 1
+topics: # a pattern must match something
+  plain-empty: {partitions: 1}
+  tuned-empty: {partitions: 1}
+agents:
+  plain:
+    channels:
+      topics: {type: topic, topic: "^plain-.*"}
+    sinks:
+      files:
+        type: hdfs
+        channel: topics
+        hdfs: {path: "file://DIR/lake/%{topic}", rollInterval: 1, rollSize: 0, rollCount: 0}
+        serializer: parquet
+        serializer.input: registry
+        serializer.recordColumns: offset
+  tuned:
+    channels:
+      topics: {type: topic, topic: "^tuned-.*"}
+    sinks:
+      files:
+        type: hdfs
+        channel: topics
+        hdfs: {path: "file://DIR/lake/%{topic}/region=north", rollInterval: 1, rollSize: 0, rollCount: 0}
+        serializer: parquet
+        serializer.input: registry
+        serializer.recordColumns: offset
+        serializer.unknownFields: keep
+        serializer.jsonTimes: true
+`
+
+// ../testdata/histories draws and checks the histories. SLUICE_HISTORIES is their count, or a
+// duration; their seeds count up from SLUICE_SEED.
+func TestSchemaHistoriesLandWithTheirValues(t *testing.T) {
+	tier.Long(t)
+	packages := peers.Home(t, "confluent-python") + ":" + peers.Home(t, "parquet-readers")
+	t.Parallel()
+	wanted := cmp.Or(os.Getenv("SLUICE_HISTORIES"), strconv.Itoa(harness.Times(30, 150, 6000)))
+	count, _ := strconv.Atoi(wanted)
+	duration, _ := time.ParseDuration(wanted)
+	if count <= 0 && duration <= 0 {
+		t.Fatalf("SLUICE_HISTORIES is %q; want a count, or a duration such as 10m", wanted)
+	}
+	var passed int
+	var records int64
+	for began := time.Now(); passed < count || time.Since(began) < duration; {
+		seed, size := harness.Seed()+uint64(passed), historiesPerNode
+		if count > 0 {
+			size = min(size, count-passed)
+		}
+		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { records += runHistories(t, packages, seed, size) }) {
+			t.Fatal("repeat one with SLUICE_SEED=N SLUICE_HISTORIES=1; SLUICE_KEEP=1 keeps its lake, and its schemas and values in N.txt")
+		}
+		passed += size
+		t.Logf("%d histories with %d records passed in %v", passed, records, time.Since(began).Round(time.Second))
+	}
+}
+
+// runHistories uses a new node, which it kills twice: after a commit, and with open files.
+func runHistories(t *testing.T, packages string, seed uint64, count int) (records int64) {
+	m := harness.Standalone(t)
+	registry, _ := m.WithRegistry()
+	m.Start()
+	file := filepath.Join(m.C.Dir, "lake.yaml")
+	harness.WriteFile(t, file, strings.ReplaceAll(historyLake, "DIR", m.C.Dir))
+	m.Do("deploy", file)
+
+	var report strings.Builder
+	python := exec.CommandContext(t.Context(), "python3", "../testdata/histories/main.py", m.Kafka, registry, m.C.Dir, fmt.Sprint(seed), fmt.Sprint(count))
+	python.Env, python.Stderr = append(os.Environ(), "PYTHONPATH="+packages), &report
+	resume, err := python.StdinPipe()
+	harness.Must(t, err)
+	progress, err := python.StdoutPipe()
+	harness.Must(t, err)
+	harness.Must(t, python.Start())
+	for _, after := range []struct{ commit, kill bool }{{true, true}, {false, true}, {true, false}} {
+		var sent int64
+		if _, err := fmt.Fscanln(progress, &sent); err != nil {
+			break // Wait says why
+		}
+		if records += sent; after.commit {
+			untilHistoriesAreCommitted(t, m, records)
+		} else {
+			time.Sleep(time.Duration(seed*397%1500) * time.Millisecond) // anywhere between two commits
+		}
+		if after.kill {
+			m.Kill()
+			m.Start()
+		} else {
+			for _, agent := range historyAgents {
+				mustHaveNoDeadLetters(t, m, agent+"/files")
+			}
+			untilPublished(t, filepath.Join(m.C.Dir, "lake"))
+			m.Stop()
+		}
+		_, _ = fmt.Fprintln(resume)
+	}
+	_ = resume.Close()
+	if err := python.Wait(); err != nil {
+		t.Errorf("%v:\n%s", err, &report)
+	} else if report.Len() > 0 {
+		t.Log(&report)
+	}
+	return records
+}
+
+func untilHistoriesAreCommitted(t *testing.T, m *harness.Member, want int64) {
+	var before int64
+	harness.UntilStill(t, fmt.Sprint(want, " records are committed"), func() (done, moved bool) {
+		time.Sleep(100 * time.Millisecond)
+		var sum int64
+		for _, agent := range historyAgents {
+			offsets, _ := m.C.Admin().FetchOffsets(t.Context(), "sluice."+agent+".topics")
+			offsets.Each(func(o kadm.OffsetResponse) { sum += o.At })
+		}
+		moved, before = sum > before, max(sum, before)
+		return sum == want, moved
+	})
+}
+
+func untilPublished(t *testing.T, lake string) {
+	harness.Until(t, "no row file is left", func() bool {
+		left, err := exec.Command("find", lake, "-name", "*.rows*").Output()
+		return err == nil && len(left) == 0
+	})
+}
+
+func mustHaveNoDeadLetters(t *testing.T, m *harness.Member, queue string) {
+	t.Helper()
+	if letters := m.Is().Get("/api/v1/dlq/letters?queue=" + queue); strings.Contains(letters, `"reason"`) {
+		t.Errorf("%s has dead letters: %.3000s", queue, letters)
+	}
+}
