@@ -16,12 +16,22 @@ func fieldsWantedIn(a *topologies.Agent) *fieldsWanted {
 	w := &fieldsWanted{map[string][]string{}, map[string][]string{}}
 	for _, c := range a.Sinks {
 		columns, _ := c.Settings.Value("serializer.recordColumns")
-		id, _ := c.Settings.Value("documentId")
+		is := func(name, value string) bool {
+			v, _ := c.Settings.Value(name)
+			return strings.EqualFold(strings.TrimSpace(v.Text), value)
+		}
+		var names []string
+		if is("documentId", "key") {
+			names = append(names, "key")
+		}
+		if is("serializer", "body") || is("serializer.input", "registry") { // the topic says which context a schema id is of
+			names = append(names, "topic")
+		}
 		for _, from := range c.Channels {
 			if columns.Text != "" {
 				w.channels[from] = recordfield.Names
-			} else if w.channels[from] == nil && strings.EqualFold(strings.TrimSpace(id.Text), "key") {
-				w.channels[from] = []string{"key"}
+			} else {
+				w.channels[from] = slices.Concat(w.channels[from], names)
 			}
 		}
 	}

@@ -7,20 +7,24 @@ import (
 )
 
 // Decode replaces a key or value that has a schema id by its JSON, and says how that went.
+// The record's topic is that of its header "topic".
 func (r *Record) Decode(ctx context.Context, d *schema.Decoder) (key, value *schema.Decoding) {
-	var keyID, valueID []byte
+	return r.DecodeFrom(ctx, d, string(r.lastHeader("topic")))
+}
+
+// DecodeFrom is Decode for a record of a known topic.
+func (r *Record) DecodeFrom(ctx context.Context, d *schema.Decoder, topic string) (key, value *schema.Decoding) {
+	stored := schema.Record{Key: r.Key, KeyID: r.lastHeader(schema.KeyHeader), Value: r.Value, ValueID: r.lastHeader(schema.ValueHeader)}
+	r.Key, key = d.Topic(topic).ShowKey(ctx, stored)
+	r.Value, value = d.Topic(topic).Show(ctx, stored.Value, stored.ValueID)
+	return key, value
+}
+
+func (r *Record) lastHeader(name string) (value []byte) {
 	for _, h := range r.Headers {
-		switch h.Key {
-		case schema.KeyHeader:
-			keyID = h.Value
-		case schema.ValueHeader:
-			valueID = h.Value
+		if h.Key == name {
+			value = h.Value
 		}
 	}
-	r.Key, key = d.Show(ctx, r.Key, keyID)
-	r.Value, value = d.Show(ctx, r.Value, valueID)
-	if value == nil && keyID == nil && !key.Decoded() && (key == nil || !key.Unavailable) {
-		key = nil // more likely a big-endian number than an id
-	}
-	return key, value
+	return value
 }

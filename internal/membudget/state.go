@@ -8,7 +8,7 @@ import (
 // State is the pools for what outlives a request. Nobody waits for them: an owner asks for
 // Room before it takes on more, and accounts with Resize for what it has, be that more than
 // fits. A nil pool has no limit.
-type State struct{ Producers, Groups, Transactions, Compaction *Pool }
+type State struct{ Producers, Groups, Transactions, Compaction, Schemas *Pool }
 
 // Limit is the size of the pool.
 func (p *Pool) Limit() int64 {

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -25,6 +26,7 @@ const ContentType = "application/vnd.schemaregistry.v1+json"
 const (
 	requestTimeout = 30 * time.Second
 	maxAnswerBytes = 64 << 20
+	maxServers     = 32
 )
 
 // Error is a registry's refusal.
@@ -49,19 +51,74 @@ func (e *Error) Is(target error) bool {
 	return target == ErrNotFound && e.Code/100 == http.StatusNotFound || target == ErrUnavailable && e.Status() >= 500
 }
 
+// foreignAnswer is an answer that is not of a registry's API.
+type foreignAnswer struct {
+	status int
+	why    string
+}
+
+func (a foreignAnswer) Error() string { return ErrUnavailable.Error() + ": " + a.why }
+func (foreignAnswer) Unwrap() error   { return ErrUnavailable }
+
+// outageOf is err if it may pass, and nil for a refusal. It is for requests that one can do without.
+func outageOf(err error) error {
+	status := 0
+	if refusal, ok := errors.AsType[*Error](err); ok {
+		status = refusal.Status()
+	} else if foreign, ok := errors.AsType[foreignAnswer](err); ok {
+		status = foreign.status
+	}
+	switch {
+	case status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status >= 500 && status != http.StatusNotImplemented,
+		status == 0 && errors.Is(err, ErrUnavailable):
+		return err
+	}
+	return nil
+}
+
 // Client speaks the API of Confluent's registry. franz-go's client is bound to HTTP and reads answers
 // of any size; this one also runs within a node and over a relay.
 type Client struct {
 	// Send returns the body of a successful answer. A refusal is an *Error.
 	Send func(ctx context.Context, method, path string, body []byte) ([]byte, error)
+
+	context string // that the URL names, or ""
 }
 
-// NewClient returns a client of the registry at address, which may hold a user and password.
-// caFile, unless empty, has the certificates to trust. It opens no connection.
+var (
+	nextURL       = regexp.MustCompile(`\s*,[\s,]*((?i)https?://)`) // a password may have a comma
+	contextSuffix = regexp.MustCompile(`/contexts/:?\.?([^/:]*):?$`)
+)
+
+// parseURLs returns the servers of a list, and the context that they name.
+func parseURLs(list string) (servers []*url.URL, context string, _ error) {
+	for address := range strings.SplitSeq(nextURL.ReplaceAllString(strings.Trim(list, ", \t\r\n"), "\n$1"), "\n") {
+		base, err := url.Parse(strings.TrimRight(address, "/"))
+		if err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" || strings.ContainsAny(address, "?#") ||
+			strings.ContainsAny(base.Host+base.Path, ",@") || len(servers) == maxServers {
+			// Not quoted: it may hold a password.
+			return nil, "", fmt.Errorf("want a URL such as http://HOST:8081, or up to %d with commas between them, with any user and password percent-encoded", maxServers)
+		}
+		named := ""
+		if match := contextSuffix.FindStringSubmatch(base.Path); match != nil {
+			if named = "." + match[1]; named == DefaultContext {
+				base.Path = strings.TrimSuffix(base.Path, match[0])
+			}
+		}
+		if len(servers) > 0 && named != context {
+			return nil, "", errors.New("the URLs name different contexts")
+		}
+		servers, context = append(servers, base), named
+	}
+	return servers, context, nil
+}
+
+// NewClient returns a client of the registry at address: URLs with commas between them, each with any
+// user and password. caFile, unless empty, has the certificates to trust. It opens no connection.
 func NewClient(address, caFile string) (*Client, error) {
-	base, err := url.Parse(strings.TrimRight(address, "/"))
-	if err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" || strings.ContainsAny(address, "?#") || strings.Contains(base.Host, ",") || strings.Contains(base.Path, "@") {
-		return nil, errors.New("want one URL, such as http://HOST:8081, with any user and password percent-encoded") // not quoted: it may hold the password
+	servers, context, err := parseURLs(address)
+	if err != nil {
+		return nil, err
 	}
 	config := &tls.Config{}
 	if caFile != "" {
@@ -78,7 +135,18 @@ func NewClient(address, caFile string) (*Client, error) {
 		Transport:     trust.Transport(&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, IdleConnTimeout: time.Minute}),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	return &Client{func(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+	if len(servers) == 1 {
+		return &Client{sendTo(client, servers[0]), context}, nil
+	}
+	f := new(failover)
+	for _, base := range servers {
+		f.servers = append(f.servers, sendTo(client, base))
+	}
+	return &Client{f.send, context}, nil
+}
+
+func sendTo(client *http.Client, base *url.URL) sendFunc {
+	return func(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 		request, err := http.NewRequestWithContext(ctx, method, base.String()+path, bytes.NewReader(body))
 		var response *http.Response
 		if err == nil {
@@ -91,8 +159,12 @@ func NewClient(address, caFile string) (*Client, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w at %s: %w", ErrUnavailable, base.Host, err)
 		}
-		return ReadAnswer(response)
-	}}, nil
+		answer, err := ReadAnswer(response)
+		if bytes.HasPrefix(bytes.TrimSpace(answer), []byte("<")) {
+			return nil, foreignAnswer{http.StatusOK, "its answer is not that of a registry, but a web page"}
+		}
+		return answer, err
+	}
 }
 
 // ReadAnswer turns a response into what Send returns, and closes it.
@@ -107,7 +179,7 @@ func ReadAnswer(response *http.Response) ([]byte, error) {
 	}
 	refusal := new(Error)
 	if json.Unmarshal(body, refusal) != nil || refusal.Status() != response.StatusCode || refusal.Message == "" {
-		return nil, fmt.Errorf("%w: it answered HTTP %d; check its URL, user and password", ErrUnavailable, response.StatusCode)
+		return nil, foreignAnswer{response.StatusCode, fmt.Sprintf("it answered HTTP %d; check its URL, user and password", response.StatusCode)}
 	}
 	refusal.Message = fmt.Sprintf("%.4000s", refusal.Message)
 	return nil, refusal
@@ -124,7 +196,7 @@ func call[T any](ctx context.Context, c *Client, method, path string, request an
 		return answer, err
 	}
 	if err := json.Unmarshal(body, &answer); err != nil {
-		return answer, fmt.Errorf("%w: its answer is not that of a registry: %w", ErrUnavailable, err)
+		return *new(T), foreignAnswer{http.StatusOK, "its answer is not that of a registry: " + err.Error()}
 	}
 	return answer, nil
 }
@@ -139,8 +211,10 @@ func (id ID) path() string {
 }
 
 // ByID fetches a schema.
-func (c *Client) ByID(ctx context.Context, id ID) (Version, error) {
-	v, err := call[Version](ctx, c, http.MethodGet, id.path(), nil)
+func (c *Client) ByID(ctx context.Context, id ID) (Version, error) { return c.byID(ctx, id, "") }
+
+func (c *Client) byID(ctx context.Context, id ID, subject string) (Version, error) {
+	v, err := call[Version](ctx, c, http.MethodGet, id.pathWith("", subject, false), nil)
 	if err == nil && v.Text == "" {
 		err = fmt.Errorf("%w: its answer has no schema; check its URL", ErrUnavailable)
 	}
@@ -151,21 +225,6 @@ func (c *Client) ByID(ctx context.Context, id ID) (Version, error) {
 type ContextID struct {
 	Context string `json:"context"`
 	ID      int    `json:"id"`
-}
-
-func (c *Client) subjectsOf(ctx context.Context, id ID) (all []string, err error) {
-	if id.Number != 0 {
-		return call[[]string](ctx, c, http.MethodGet, id.path()+"/subjects", nil)
-	}
-	ids, err := call[[]ContextID](ctx, c, http.MethodGet, id.path()+"/ids", nil)
-	for _, in := range ids {
-		subjects, err := call[[]string](ctx, c, http.MethodGet, ID{Number: in.ID}.path()+"/subjects?subject="+url.QueryEscape(":"+in.Context+":"), nil)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, subjects...)
-	}
-	return all, err
 }
 
 // Subjects lists the subjects.

@@ -1,13 +1,16 @@
 package schema
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/membudget"
 )
 
 const (
@@ -19,10 +22,10 @@ const (
 	answerTTL = 30 * time.Second
 	// refreshTimeout bounds the wait for an answer that is only being renewed.
 	refreshTimeout = time.Second
-	maxMisses      = 1000
-	// cacheBytes bounds the cached schemas by their text, and entryBytes more for each.
-	cacheBytes = 32 << 20
-	entryBytes = 1 << 10
+	// maxLoading bounds the queries under way, each of which holds the texts of a schema.
+	maxLoading = 4
+	// maxShadowed bounds the references that define a name differently than an earlier one.
+	maxShadowed = 8
 )
 
 // ParseFunc parses a schema that a registry has accepted.
@@ -30,34 +33,53 @@ type ParseFunc func(Definition, []Import) (Schema, error)
 
 // Decoder caches the schemas of a registry. It is safe for concurrent use. A nil Decoder has no registry.
 type Decoder struct {
-	client *Client
-	parse  ParseFunc
-
-	mu       sync.RWMutex
-	schemas  map[ID]cached
-	misses   map[ID]cached
-	subjects map[membership]time.Time // until when it holds
-	size     int
-	outage   cached
+	client  *Client
+	parse   ParseFunc
+	cache   *cache
+	loading chan struct{}
+	outage  atomic.Pointer[outage]
 }
 
-type cached struct {
-	schema Schema
-	err    error
-	until  time.Time
-	digest [sha256.Size]byte // of the texts that were parsed
+type outage struct {
+	err error
+	at  time.Time
 }
 
-func (c cached) valid() bool { return time.Until(c.until) > 0 }
+// query is what a Decoder asks its registry.
+type query struct {
+	kind queryKind
+	id   ID
+	name string
+}
 
-type membership struct {
-	id      ID
-	subject string
+type queryKind int
+
+const (
+	valueSchemas  queryKind = iota // that id may mean in the values of topic name
+	keySchemas                     // the same for its keys
+	contextSchema                  // that id means in context name
+	membership                     // where id is a version of subject name
+	existence                      // where there is a subject name
+)
+
+func (q query) wantsSchemas() bool { return q.kind <= contextSchema }
+
+// subject is the topic's own.
+func (q query) subject() string {
+	if q.kind == keySchemas {
+		return q.name + "-key"
+	}
+	return q.name + "-value"
 }
 
 // NewDecoder returns a Decoder that has fetched nothing yet.
 func NewDecoder(client *Client, parse ParseFunc) *Decoder {
-	return &Decoder{client: client, parse: parse, schemas: map[ID]cached{}, misses: map[ID]cached{}, subjects: map[membership]time.Time{}}
+	return NewDecoderIn(membudget.NewPool(defaultCacheBytes), client, parse)
+}
+
+// NewDecoderIn is NewDecoder with a pool for its cache alone.
+func NewDecoderIn(pool *membudget.Pool, client *Client, parse ParseFunc) *Decoder {
+	return &Decoder{client: client, parse: parse, cache: newCache(pool), loading: make(chan struct{}, maxLoading)}
 }
 
 // Retryable reports whether err is the registry's fault, and not the record's.
@@ -65,63 +87,82 @@ func Retryable(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrNoRegistry)
 }
 
-// Schema returns the schema with an id. During an outage the last one stands.
-func (d *Decoder) Schema(ctx context.Context, id ID) (Schema, error) {
+// get answers q from the cache or the registry. During an outage the last answer stands.
+func (d *Decoder) get(ctx context.Context, q query) (*answer, error) {
 	if d == nil {
 		return nil, ErrNoRegistry
 	}
-	d.mu.RLock()
-	old, known := d.schemas[id]
-	if !known {
-		old = d.misses[id]
+	old, fresh := d.cache.get(q)
+	if fresh || old != nil && old.err == nil && len(d.loading) == maxLoading {
+		return old, old.err
 	}
-	d.mu.RUnlock()
-	if old.valid() {
-		return old.schema, old.err
+	select {
+	case d.loading <- struct{}{}:
+		defer func() { <-d.loading }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: %w", ErrUnavailable, ctx.Err())
 	}
-	var v Version
-	var imports []Import
-	err := d.ask(ctx, known, func(ctx context.Context) (err error) {
-		if v, err = d.client.ByID(ctx, id); err == nil {
-			imports, err = Imports(v, func(subject string, version int) (Version, error) { return d.client.Version(ctx, subject, version) })
+	if old, fresh = d.cache.get(q); fresh {
+		return old, old.err
+	}
+	known := old != nil && old.err == nil
+	holders, err := d.load(ctx, q, known)
+	a, ttl := &answer{holders: holders}, answerTTL
+	switch {
+	case Retryable(err) && known:
+		a.holders = slices.Clone(old.holders)
+	case Retryable(err) && !isMissing(err):
+		return nil, err
+	case err != nil && q.kind == membership: // its producer may register it now
+		a, ttl = &answer{err: err}, 0
+	case err != nil, len(holders) == 0:
+		a, ttl = &answer{err: err}, failureTTL
+	}
+	d.cache.put(q, a, ttl)
+	return a, a.err
+}
+
+func (d *Decoder) load(ctx context.Context, q query, refresh bool) (holders []holder, err error) {
+	err = d.ask(ctx, refresh, func(ctx context.Context) (err error) {
+		switch q.kind {
+		case contextSchema:
+			holders = []holder{{context: cmp.Or(q.name, d.client.home()), id: q.id}}
+		case membership:
+			holders, err = d.client.members(ctx, q.id, q.name)
+		case existence:
+			holders, err = d.client.contextsWith(ctx, q.name)
+		default:
+			holders, err = d.client.writers(ctx, q)
 		}
 		return err
 	})
-	switch {
-	case err != nil && !Retryable(err):
-		d.noteMiss(id, err)
-		return nil, err
-	case err != nil && !known:
-		return nil, err
+	var bytes int64
+	for i := 0; i < len(holders) && err == nil && q.wantsSchemas(); i++ {
+		if bytes > overdraftBytes {
+			return nil, fmt.Errorf("%w: id %s is in %d contexts, with too large schemas to try them all", ErrAmbiguous, q.id, len(holders))
+		}
+		var s source
+		if err = d.ask(ctx, refresh, func(ctx context.Context) (err error) {
+			s, err = d.client.source(ctx, holders[i])
+			return err
+		}); err != nil {
+			break
+		}
+		digest := s.digest()
+		if same := slices.IndexFunc(holders[:i], func(h holder) bool { return h.parsed.digest == digest }); same >= 0 {
+			holders[i].parsed = holders[same].parsed
+		} else if holders[i].parsed, err = d.parsed(ctx, s, digest); err == nil {
+			bytes += holders[i].parsed.bytes
+		}
 	}
-	c, size := old, 0
-	if text := fmt.Append(nil, v.Format(), v.Text, imports); err == nil && sha256.Sum256(text) != old.digest {
-		c.digest, size = sha256.Sum256(text), len(text)+entryBytes
-		c.schema, c.err = d.parse(v.Definition, imports)
-	}
-	c.until = time.Now().Add(answerTTL)
-	d.remember(size, func() { d.schemas[id] = c })
-	return c.schema, c.err
-}
-
-// noteMiss keeps unknown ids apart, since any binary key may look like one.
-func (d *Decoder) noteMiss(id ID, err error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if delete(d.schemas, id); len(d.misses) == maxMisses {
-		clear(d.misses)
-	}
-	d.misses[id] = cached{err: err, until: time.Now().Add(failureTTL)}
+	return holders, err
 }
 
 // ask runs requests, unless the registry has just failed. Any refusal but "not found" is an
 // outage: a wrong password or URL must not turn records into dead letters.
 func (d *Decoder) ask(ctx context.Context, refresh bool, requests func(context.Context) error) error {
-	d.mu.RLock()
-	outage := d.outage
-	d.mu.RUnlock()
-	if outage.valid() {
-		return outage.err
+	if last := d.outage.Load(); last != nil && time.Since(last.at) < failureTTL {
+		return last.err
 	}
 	timeout := fetchTimeout
 	if refresh {
@@ -133,85 +174,81 @@ func (d *Decoder) ask(ctx context.Context, refresh bool, requests func(context.C
 	if _, refused := errors.AsType[*Error](err); refused && !errors.Is(err, ErrNotFound) && !Retryable(err) {
 		err = fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	if Retryable(err) && ctx.Err() == nil {
-		d.mu.Lock()
-		d.outage = cached{err: err, until: time.Now().Add(failureTTL)}
-		d.mu.Unlock()
+	if Retryable(err) && !isMissing(err) && ctx.Err() == nil {
+		d.outage.Store(&outage{err, time.Now()})
 	}
 	return err
 }
 
-func (d *Decoder) remember(size int, store func()) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.size += size; d.size > cacheBytes {
-		clear(d.schemas)
-		clear(d.subjects)
-		d.size = size
-	}
-	store()
+func (s source) digest() [sha256.Size]byte {
+	h := sha256.New()
+	_, _ = fmt.Fprint(h, s.Format(), s.Text, s.imports) // a hash takes all
+	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// Open returns the schema and payload of a key or value; see Split.
-func (d *Decoder) Open(ctx context.Context, data, header []byte) (Schema, []byte, error) {
-	id, payload, ok := Split(data, header)
-	if !ok {
-		return nil, nil, ErrNoID
+func (d *Decoder) parsed(ctx context.Context, s source, digest [sha256.Size]byte) (p *parsed, err error) {
+	if p = d.cache.find(digest); p != nil {
+		return p, nil
 	}
-	s, err := d.Schema(ctx, id)
-	return s, payload, err
+	err = admit(ctx, ParsingBytes(s.Definition, s.imports), func() error {
+		if p = d.cache.find(digest); p != nil {
+			return nil
+		}
+		p = &parsed{digest: digest, format: s.Format(), bytes: answerBytes}
+		p.schemas, p.err = d.variants(s)
+		for _, variant := range p.schemas {
+			p.bytes += ParsedBytes(s.Definition, s.imports)
+			if with, ok := variant.(WithPatterns); ok {
+				p.bytes += with.PatternBytes()
+			}
+		}
+		return nil
+	})
+	return p, err
 }
 
-// JSON decodes a key or value. One without an id is returned as it is.
-func (d *Decoder) JSON(ctx context.Context, data, header []byte) ([]byte, error) {
-	s, payload, err := d.Open(ctx, data, header)
-	switch {
-	case errors.Is(err, ErrNoID):
-		return data, nil
-	case err != nil:
+// variants parses s as it is, with each shadowed import first, and with all of them first:
+// a writer has one definition of a name, and the registry does not know which.
+func (d *Decoder) variants(s source) ([]Schema, error) {
+	first, err := d.parse(s.Definition, s.imports)
+	if err != nil {
 		return nil, err
 	}
-	return s.Decode(payload)
-}
-
-// Decoding says how a key or value with a schema id is shown.
-type Decoding struct {
-	ID string `json:"id"`
-	// Error is why it is shown as bytes, and not as JSON.
-	Error string `json:"error,omitempty"`
-	// Unavailable says that Error is an outage of the registry.
-	Unavailable bool `json:"unavailable,omitempty"`
-}
-
-// Decoded reports whether JSON has taken the place of the bytes. It works on nil.
-func (d *Decoding) Decoded() bool { return d != nil && d.Error == "" }
-
-// Explain adds to a filter's error why the value was not decoded, if it was not.
-func (d *Decoding) Explain(err error) error {
-	if err == nil || d == nil || d.Error == "" {
-		return err
+	all := []Schema{first}
+	with, ok := first.(WithShadowed)
+	if !ok {
+		return all, nil
 	}
-	return fmt.Errorf("%w (%s)", err, d)
+	shadowed := with.Shadowed()
+	if len(shadowed) > maxShadowed {
+		return nil, fmt.Errorf("%w: more than %d of its references define a name again", ErrAmbiguous, maxShadowed)
+	}
+	fronts := slices.Collect(slices.Chunk(shadowed, 1))
+	if len(shadowed) > 1 {
+		fronts = append(fronts, shadowed)
+	}
+	for _, front := range fronts {
+		next, err := d.parse(s.Definition, slices.Concat(front, s.imports))
+		if err == nil && !slices.ContainsFunc(all, func(old Schema) bool { return old.(WithShadowed).Covers(next) }) {
+			all = append(slices.DeleteFunc(all, next.(WithShadowed).Covers), next)
+		}
+	}
+	return all, nil
 }
 
-func (d *Decoding) String() string {
-	if d.Error == "" {
-		return "decoded with schema " + d.ID
-	}
-	return "not decoded with schema " + d.ID + ": " + d.Error
-}
-
-// Show returns a key or value as JSON if it can, and else as it is. The Decoding is nil if it has no id.
-func (d *Decoder) Show(ctx context.Context, data, header []byte) ([]byte, *Decoding) {
-	id, _, ok := Split(data, header)
-	if !ok || data == nil {
-		return data, nil
-	}
-	text, err := d.JSON(ctx, data, header)
+// in returns the schema with an id in a context; "" is the client's own.
+func (d *Decoder) in(ctx context.Context, context string, id ID) (candidate, error) {
+	a, err := d.get(ctx, query{contextSchema, id, context})
 	if err != nil {
-		return data, &Decoding{ID: id.String(), Error: err.Error(), Unavailable: errors.Is(err, ErrUnavailable)}
+		return candidate{}, err
 	}
-	return text, &Decoding{ID: id.String()}
+	return a.first()
+}
+
+// Schema returns the schema with an id in the default context. For that of a record, see Topic.
+func (d *Decoder) Schema(ctx context.Context, id ID) (Schema, error) {
+	c, err := d.in(ctx, "", id)
+	return c.Schema, err
 }
 
 // Encoder returns a function that makes a key or value of JSON, with a version of a subject
@@ -221,12 +258,12 @@ func (d *Decoder) Encoder(ctx context.Context, as *Client, subject string, versi
 	if err != nil {
 		return nil, err
 	}
-	s, err := d.Schema(ctx, ID{Number: v.ID})
+	c, err := d.in(ctx, ContextOf(Qualify(ContextOf(Qualify(as.home(), subject)), v.Subject)), ID{Number: v.ID})
 	if err != nil {
 		return nil, err
 	}
 	return func(value []byte) ([]byte, error) {
-		out, err := s.Encode(AppendID(nil, v.ID), value, message)
+		out, err := c.encode(ctx, AppendID(nil, v.ID), value, message)
 		if err != nil {
 			return nil, fmt.Errorf("it does not fit version %d of %s: %w", v.Version, v.Subject, err)
 		}
@@ -234,35 +271,8 @@ func (d *Decoder) Encoder(ctx context.Context, as *Client, subject string, versi
 	}, nil
 }
 
-// CheckSubject fails unless id is a version of subject. During an outage the last yes stands.
+// CheckSubject fails unless id is a version of subject in some context. During an outage the last yes stands.
 func (d *Decoder) CheckSubject(ctx context.Context, id ID, subject string) error {
-	if d == nil {
-		return ErrNoRegistry
-	}
-	key := membership{id, subject}
-	d.mu.RLock()
-	until, known := d.subjects[key]
-	d.mu.RUnlock()
-	if known && time.Until(until) > 0 {
-		return nil
-	}
-	err := d.ask(ctx, known, func(ctx context.Context) error {
-		subjects, err := d.client.subjectsOf(ctx, id)
-		if err == nil && !slices.ContainsFunc(subjects, func(s string) bool { _, name := SplitSubject(s); return name == subject }) {
-			return fmt.Errorf("schema %s is not a version of subject %s", id, subject)
-		}
-		return err
-	})
-	switch {
-	case err == nil, known && Retryable(err):
-		size := entryBytes
-		if known {
-			size = 0
-		}
-		d.remember(size, func() { d.subjects[key] = time.Now().Add(answerTTL) })
-		return nil
-	case known:
-		d.remember(0, func() { delete(d.subjects, key) })
-	}
+	_, err := d.get(ctx, query{membership, id, subject})
 	return err
 }

@@ -39,7 +39,7 @@ func (r Relayed) Result(failure error) ([]byte, error) {
 
 // ReadOnly returns a Client that can only get.
 func ReadOnly(get func(ctx context.Context, path string) ([]byte, error)) *Client {
-	return &Client{func(ctx context.Context, method, path string, _ []byte) ([]byte, error) {
+	return &Client{Send: func(ctx context.Context, method, path string, _ []byte) ([]byte, error) {
 		if method != http.MethodGet {
 			return nil, errors.New("the schema registry can only be read from here: name it with --schema-registry URL")
 		}

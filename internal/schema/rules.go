@@ -1,9 +1,11 @@
 package schema
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 )
 
@@ -49,35 +51,76 @@ func (r Rule) Check(ctx context.Context, d *Decoder, topic string, data, header 
 	if r.OfKey {
 		part = "key"
 	}
-	if err := r.check(ctx, d, topic, part, data, header); err != nil {
+	if err := r.check(ctx, d, topic, data, header); err != nil {
 		return fmt.Errorf("topic %s validates schemas, and refuses the %s: %w", topic, part, err)
 	}
 	return nil
 }
 
-func (r Rule) check(ctx context.Context, d *Decoder, topic, part string, data, header []byte) error {
+func (r Rule) check(ctx context.Context, d *Decoder, topic string, data, header []byte) error {
 	id, payload, ok := Split(data, header)
 	if !ok {
 		return ErrNoID
 	}
-	subject := topic + "-" + part
-	if r.ByRecord {
-		s, err := d.Schema(ctx, id)
-		if err != nil {
+	q := query{valueSchemas, id, topic}
+	if r.OfKey {
+		q.kind = keySchemas
+	}
+	if !r.ByRecord {
+		if err := d.CheckSubject(ctx, id, q.subject()); err != nil || !r.Payload {
 			return err
 		}
-		if subject = s.RecordName(payload); r.WithTopic {
-			subject = topic + "-" + subject
-		}
 	}
-	if err := d.CheckSubject(ctx, id, subject); err != nil || !r.Payload {
+	a, err := d.get(ctx, q)
+	if err == nil && r.ByRecord {
+		a, err = r.byRecordName(ctx, d, topic, a, payload)
+	}
+	if err != nil || !r.Payload {
 		return err
 	}
-	s, err := d.Schema(ctx, id)
+	c, err := a.writer(ctx, payload)
 	if err != nil {
 		return err
 	}
-	return s.Validate(payload)
+	return c.validate(ctx, payload)
+}
+
+// byRecordName keeps the schemas that are in the subject of their record's name, at least one.
+func (r Rule) byRecordName(ctx context.Context, d *Decoder, topic string, a *answer, payload []byte) (_ *answer, why error) {
+	kept := new(answer)
+	for _, h := range a.holders {
+		switch err := r.checkRecordName(ctx, d, topic, h, payload); {
+		case Retryable(err):
+			return nil, err
+		case err != nil:
+			why = cmp.Or(why, err)
+		default:
+			kept.holders = append(kept.holders, h)
+		}
+	}
+	if len(kept.holders) == 0 {
+		return nil, why
+	}
+	return kept, nil
+}
+
+func (r Rule) checkRecordName(ctx context.Context, d *Decoder, topic string, h holder, payload []byte) error {
+	if h.parsed.err != nil {
+		return h.parsed.err
+	}
+	c := candidate{Schema: h.parsed.schemas[0], format: h.parsed.format}
+	subject := c.RecordName(payload)
+	if subject == "" && c.format == Protobuf {
+		return cmp.Or(c.validate(ctx, payload), errNotOf(h.id, subject)) // which says what is wrong with the indexes
+	}
+	if r.WithTopic {
+		subject = topic + "-" + subject
+	}
+	in, err := d.get(ctx, query{membership, h.id, subject})
+	if err == nil && !slices.ContainsFunc(in.holders, func(member holder) bool { return member.context == h.context }) {
+		return errNotOf(h.id, subject)
+	}
+	return err
 }
 
 // Check validates a record.

@@ -42,6 +42,10 @@ var (
 	ErrUnavailable = errors.New("the schema registry is unavailable")
 	// ErrNoRegistry says that there is no registry to ask.
 	ErrNoRegistry = errors.New("no schema registry is set: use --schema-registry URL, or serve --registry")
+	// ErrIncomplete comes with ErrUnavailable from a registry that lacks something which a link may still bring.
+	ErrIncomplete = errors.New("does not have this id yet")
+	// ErrAmbiguous is the error for a record that several schemas or messages may have written.
+	ErrAmbiguous = errors.New("its schema is ambiguous")
 	// ErrNoID is the error for bytes that name no schema.
 	ErrNoID = errors.New("it has no schema id: it was not written by a registry's serializer")
 )
@@ -100,36 +104,69 @@ type Schema interface {
 	Read(room, payload []byte) (datum.Value, error)
 }
 
-// Import is the text of a referenced schema.
-type Import struct{ Name, Text string }
+// WithShadowed is a Schema of a format in which a name has one definition: that of the first import.
+type WithShadowed interface {
+	// Shadowed returns the later imports that define a name differently.
+	Shadowed() []Import
+	// Covers reports whether this reads every record of other, the same text with other imports, with the same values.
+	Covers(other Schema) bool
+}
+
+// WithUnknownFields is a Schema whose Validate accepts fields that it lacks.
+type WithUnknownFields interface {
+	// Declares reports whether a payload has no such field.
+	Declares(payload []byte) bool
+}
+
+// WithPatterns is a Schema with regular expressions, whose size does not follow from that of their text.
+type WithPatterns interface{ PatternBytes() int64 }
+
+// Import is the text of a referenced schema. Several may have one name.
+type Import struct {
+	Name, Text string
+	// Direct says that the schema itself references it.
+	Direct bool
+	// Uses has the indexes of the imports that it references.
+	Uses []int
+}
 
 // Imports fetches all that v references, each before the schemas that need it.
 func Imports(v Version, fetch func(subject string, version int) (Version, error)) ([]Import, error) {
+	const underWay = -1
 	var imports []Import
-	seen, size := map[string]bool{}, 0
-	var visit func(Version) error
-	visit = func(from Version) error {
-		for _, ref := range from.References {
-			if seen[ref.Name] {
+	index, size := map[Reference]int{}, 0
+	var visit func(context string, refs []Reference) ([]int, error)
+	visit = func(context string, refs []Reference) (uses []int, _ error) {
+		for _, ref := range refs {
+			ref.Subject = Qualify(context, ref.Subject)
+			if at, seen := index[ref]; seen {
+				if at != underWay {
+					uses = append(uses, at)
+				}
 				continue
 			}
-			if seen[ref.Name] = true; len(seen) > MaxReferences {
-				return fmt.Errorf("the schema has more than %d references", MaxReferences)
+			if index[ref] = underWay; len(index) > MaxReferences {
+				return nil, fmt.Errorf("the schema has more than %d references", MaxReferences)
 			}
-			to, err := fetch(Qualify(ContextOf(from.Subject), ref.Subject), ref.Version)
+			to, err := fetch(ref.Subject, ref.Version)
 			if err != nil {
-				return fmt.Errorf("reference %q: %w", ref.Name, err)
+				return nil, fmt.Errorf("reference %q: %w", ref.Name, err)
 			}
 			if size += len(to.Text); size > MaxTotalBytes {
-				return fmt.Errorf("the referenced schemas are larger than %d MiB", MaxTotalBytes>>20)
+				return nil, fmt.Errorf("the referenced schemas are larger than %d MiB", MaxTotalBytes>>20)
 			}
-			if err := visit(to); err != nil {
-				return err
+			inner, err := visit(ContextOf(Qualify(ContextOf(ref.Subject), to.Subject)), to.References)
+			if err != nil {
+				return nil, err
 			}
-			imports = append(imports, Import{ref.Name, to.Text})
+			index[ref], uses = len(imports), append(uses, len(imports))
+			imports = append(imports, Import{Name: ref.Name, Text: to.Text, Uses: inner})
 		}
-		return nil
+		return uses, nil
 	}
-	err := visit(v)
+	direct, err := visit(ContextOf(v.Subject), v.References)
+	for _, at := range direct {
+		imports[at].Direct = true
+	}
 	return imports, err
 }

@@ -105,7 +105,7 @@ var settings = []setting{
 		text(func(n *Node) *string { return &n.Kafka.Listen })},
 	{"kafka-advertise", "", "HOST:PORT that Kafka clients are told to connect to, by listener where there are several; empty: where the node listens", advertise},
 	{"registry", "", "HOST:PORT of the built-in schema registry, such as 127.0.0.1:8081; empty: none", text(func(n *Node) *string { return &n.Registry })},
-	{"schema-registry", "", "URL of an outside schema registry to decode and validate records with; empty: the built-in one", text(func(n *Node) *string { return &n.SchemaRegistry })},
+	{"schema-registry", "", "comma-separated URLs of an outside schema registry to decode and validate records with; empty: the built-in one", text(func(n *Node) *string { return &n.SchemaRegistry })},
 	{"schema-registry-ca", "", "PEM file with the CA certificates that verify that registry; empty: the system's", text(func(n *Node) *string { return &n.SchemaRegistryCA })},
 	{"cluster", "", "HOST:PORT of the embedded NATS server for other nodes (port 0: any free one); empty: a standalone node", text(func(n *Node) *string { return &n.Cluster.Listen })},
 	{"cluster-advertise", "", "HOST:PORT that other nodes are told to connect to (port 0: the one it listens on); empty: where the node listens", clusterAdvertise},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/kafka/internal/sendfile"
 )
@@ -14,7 +15,7 @@ import (
 //
 // It is split into pools, so that one kind of client cannot starve another and
 // so that waits cannot form a cycle: a request takes from produce or requests,
-// then from recompressed, responses or fetch, then from decompression.
+// then from recompressed, responses or fetch, then from decompression or decoding.
 type Memory struct {
 	limit int64
 
@@ -48,18 +49,19 @@ const (
 	connectionBudget = "memory budget: raise --memory-budget"
 )
 
-// NewMemory splits a budget of so many bytes. A part of it becomes the limit
-// of the process's decompression pool.
+// NewMemory splits a budget of so many bytes. Parts of it become the limits
+// of the process's decompression and decoding pools.
 func NewMemory(bytes int64) *Memory {
 	record.DecompressionPool().SetLimit(bytes / 64 * 5)
+	schema.WorkPool().SetLimit(bytes / 64 * 2)
 	return newMemory(bytes)
 }
 
 func newMemory(bytes int64) *Memory {
 	pool := func(sixtyFourths int64) *membudget.Pool { return membudget.NewPool(bytes / 64 * sixtyFourths) }
 	return &Memory{
-		limit: bytes, produce: pool(14), requests: pool(6), recompressed: pool(2), responses: pool(4), fetch: pool(9), sessions: pool(3),
-		state:   membudget.State{Producers: pool(10), Groups: pool(6), Transactions: pool(2), Compaction: pool(3)},
+		limit: bytes, produce: pool(10), requests: pool(5), recompressed: pool(2), responses: pool(3), fetch: pool(9), sessions: pool(3),
+		state:   membudget.State{Producers: pool(10), Groups: pool(6), Transactions: pool(2), Compaction: pool(3), Schemas: pool(4)},
 		sockets: sendfile.NewLimiter(int(bytes / budgetPerSocket)), deepSockets: sendfile.NewLimiter(int(bytes / budgetPerDeepSocket)),
 	}
 }
@@ -87,6 +89,7 @@ func (m *Memory) Stats() MemoryStats {
 			"produce": m.produce.Stats(), "requests": m.requests.Stats(), "recompressed": m.recompressed.Stats(),
 			"responses": m.responses.Stats(), "fetch": m.fetch.Stats(), "sessions": m.sessions.Stats(),
 			"decompression": record.DecompressionPool().Stats(), "compaction": m.state.Compaction.Stats(),
+			"decoding": schema.WorkPool().Stats(), "schemas": m.state.Schemas.Stats(),
 			"producers": m.state.Producers.Stats(), "groups": m.state.Groups.Stats(), "transactions": m.state.Transactions.Stats(),
 		},
 		Spills: m.spills.Load(), Evictions: m.evicted.count.Load(), InvalidBatches: m.invalid.count.Load(),

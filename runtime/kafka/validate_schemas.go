@@ -19,6 +19,8 @@ const schemaCheckTimeout = 15 * time.Second
 // so they must not take the decompression pool from other topics.
 var expanded = make(chan struct{}, 2)
 
+var errValidationBusy = &refusedBatch{kerr.RequestTimedOut, "too many batches wait for the validation of their schemas"}
+
 // schemaCheck validates the schema ids of one batch. The scan that every batch gets collects
 // them, so that most batches are not read twice.
 type schemaCheck struct {
@@ -58,7 +60,7 @@ func (c schemaCheck) check(d *schema.Decoder, topic string, b record.Batch) erro
 		case expanded <- struct{}{}:
 			defer func() { <-expanded }()
 		case <-ctx.Done():
-			return &refusedBatch{kerr.RequestTimedOut, "too many batches wait for the validation of their schemas"}
+			return errValidationBusy
 		}
 	}
 	records, pooled, err := b.Payload(record.TopicLimits)
@@ -68,11 +70,18 @@ func (c schemaCheck) check(d *schema.Decoder, topic string, b record.Batch) erro
 	if pooled {
 		defer record.PutBuffer(records)
 	}
-	it := record.Iterate(records, b.Count())
+	if b.Codec() != record.None {
+		held := schema.WorkPool().Lease()
+		held.Resize(int64(cap(records))) // never the overdraft, so it stops nobody while it waits
+		defer held.Release()
+	}
+	it, waits := record.Iterate(records, b.Count()), schema.WorkPool().Stats().Waits
 	for it.Next() {
 		switch err := c.rules.Check(ctx, d, topic, it.Key(), it.Value(), it.Headers); {
 		case schema.Retryable(err):
 			return &refusedBatch{kerr.RequestTimedOut, err.Error()} // which producers retry
+		case ctx.Err() != nil && schema.WorkPool().Stats().Waits > waits: // the time may have gone to other batches
+			return errValidationBusy
 		case ctx.Err() != nil:
 			return &refusedBatch{kerr.MessageTooLarge, fmt.Sprintf("validating the batch takes more than %v; send smaller ones", schemaCheckTimeout)}
 		case err != nil:

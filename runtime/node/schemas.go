@@ -45,7 +45,7 @@ func newSchemaService(ks *kafkaService, outside *schema.Client) *schemaService {
 		Store: ks.store, Tree: ks.tree, Authorizer: ks.security.authorizer, Access: ks.security.access, Log: ks.opt.Log,
 	})
 	client := r.Client(hosted.Node)
-	return &schemaService{r, client, schema.NewDecoder(client, formats.Parse), declared.NewBacklog(client, ks.opt.Log)}
+	return &schemaService{r, client, schema.NewDecoderIn(ks.memory.State().Schemas, client, formats.Parse), declared.NewBacklog(client, ks.opt.Log)}
 }
 
 // Schemas returns the node's schema registry and its decoder, for the admin API.

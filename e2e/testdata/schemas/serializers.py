@@ -45,7 +45,7 @@ def round_trip(name, value, serializer, deserializer, *flags):
     producer.flush()
     assert errors == [None, None, None, "INVALID_RECORD"], (name, errors)
 
-    topic("produce", name, "--schema-registry", URL, *flags, stdin=json.dumps(ORDER))
+    topic("produce", name, "--schema-registry", URL, *flags, stdin="\n" + json.dumps(ORDER) + "\n \n")
     lines = topic("consume", name, "--exit", "--schema-registry", URL).splitlines()
     assert [json.loads(line) for line in lines] == [ORDER] * 4, (name, lines)
     consumer = Consumer({"bootstrap.servers": BROKERS, "group.id": name})

@@ -2,7 +2,6 @@ package formats
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ type avroType = avro.SchemaNode
 type avroSchema struct {
 	written  any // the JSON in its order, which the library's tree does not keep
 	imported map[string]avroDefinition
+	shadowed []schema.Import
 
 	root  *avroType
 	named map[string]*avroType
@@ -25,18 +25,15 @@ type avroSchema struct {
 
 func parseAvro(text string, imports []schema.Import, strict bool) (s *avroSchema, err error) {
 	s = &avroSchema{named: map[string]*avroType{}}
-	var references avroPrinter
-	for _, i := range imports {
-		v, err := parseJSON(i.Text)
-		references.print(v, "")
-		if err = cmp.Or(err, references.err); err != nil {
-			return nil, fmt.Errorf("reference %q: %w", i.Name, err)
-		}
-	}
-	if s.written, err = parseJSON(text); err != nil {
+	if err = s.collect(imports); err != nil {
 		return nil, err
 	}
-	s.imported = references.defined
+	if s.written, err = parseSchemaJSON(text, strict); err != nil {
+		return nil, err
+	}
+	if !strict { // Java takes a name before its definition since 1.12
+		_, _ = s.define(s.written) // printing finds the same errors
+	}
 	p := &avroPrinter{resolve: true, forCodec: true, unique: strict && len(imports) == 0}
 	if text = s.print(p); p.err != nil {
 		return nil, p.err
@@ -59,7 +56,7 @@ func (s *avroSchema) checkNew(types avroTypes) error {
 	if err := types.checkDefaults(); err != nil {
 		return err
 	}
-	_, err := avro.Parse(s.print(&avroPrinter{resolve: true}))
+	_, err := avro.Parse(s.print(&avroPrinter{resolve: true}), avro.WithLaxNames(checkJavaName))
 	return err
 }
 

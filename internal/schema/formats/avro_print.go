@@ -38,6 +38,8 @@ type avroPrinter struct {
 	resolve   bool // write out imported types
 	unique    bool // refuse a second definition of a name
 	forCodec  bool // leave out what Java ignores and the library refuses
+	collect   bool // only note the definitions, and take any name
+	shallow   bool // write only the first definition
 
 	imported, defined map[string]avroDefinition
 	err               error // the first
@@ -77,7 +79,7 @@ func (p *avroPrinter) reference(name, namespace string) any {
 		_, defined := p.defined[full]
 		if d, imported := p.imported[full]; imported && p.resolve {
 			return p.definition(d, namespace)
-		} else if defined || imported {
+		} else if defined || imported || p.collect {
 			return relativeName(full, namespace)
 		}
 	}
@@ -118,6 +120,7 @@ func (p *avroPrinter) typeProperties(o object) object {
 	switch {
 	case !p.forCodec:
 		return p.properties(o, avroReserved...)
+	case valueOf[string](o, "logicalType") == "":
 	case valueOf[string](o, "logicalType") != "decimal":
 		return o.only("logicalType", connectName)
 	case validDecimal(o):
@@ -160,7 +163,7 @@ func relativeName(name, namespace string) string {
 
 func (p *avroPrinter) definition(d avroDefinition, namespace string) any {
 	full, o := fullName(d.name, d.namespace), d.attributes
-	if _, again := p.defined[full]; again {
+	if _, again := p.defined[full]; again || p.shallow && len(p.defined) > 0 {
 		if p.unique {
 			p.fail("type %s is defined twice", full)
 		}
@@ -177,7 +180,7 @@ func (p *avroPrinter) definition(d avroDefinition, namespace string) any {
 	out = append(out, docOf(o)...)
 	switch kind, fields := valueOf[string](o, "type"), slices.Clone(valueOf[[]any](o, "fields")); {
 	case kind == "enum":
-		if out = append(out, o.only("symbols")...); valueOf[any](o, "default") != nil {
+		if out = append(out, o.only("symbols")...); valueOf[any](o, "default") != nil && (!p.forCodec || slices.Contains(texts(o, "symbols"), valueOf[string](o, "default"))) {
 			out = append(out, o.only("default")...)
 		}
 		o = o.without("default")

@@ -59,7 +59,7 @@ func parse(d schema.Definition, imports []schema.Import, strict bool) (s schema.
 		case schema.Protobuf:
 			s, err = parseProto(d.Text, imports, strict)
 		case schema.JSON:
-			s, err = parseJSONSchema(d.Text, imports)
+			s, err = parseJSONSchema(d.Text, imports, strict)
 		default:
 			err = fmt.Errorf("unknown schema type %.40q: use AVRO, PROTOBUF or JSON", d.Type)
 		}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
 	"sync"
@@ -27,50 +28,91 @@ type jsonSchema struct {
 	root     *jsonschema.Schema
 	typ      func() *datum.Type
 
+	inverse      *jsonschema.Schema // not root, below which the library collects no reasons
+	unchecked    error              // why root lacks rules of the document, and only serves for reading
+	patternBytes int64
+
 	validating sync.Mutex
 	steps      int // of the validation under way
 }
 
 const jsonBase = "registry://registry/schema"
 
-func parseJSONSchema(text string, imports []schema.Import) (s *jsonSchema, err error) {
+func parseJSONSchema(text string, imports []schema.Import, strict bool) (s *jsonSchema, err error) {
 	s = &jsonSchema{}
-	if s.document, err = parseJSON(text); err != nil {
+	if s.document, err = parseSchemaJSON(text, strict); err != nil {
 		return nil, err
 	}
-	c := jsonschema.NewCompiler()
-	c.DefaultDraft(jsonschema.Draft7)
-	c.AssertFormat() // for its name alone; see meter
-	c.UseLoader(jsonImports(imports))
-	c.UseRegexpEngine(s.compilePattern)
-	if err = c.AddResource(jsonBase, withMaps(s.document)); err == nil {
-		s.root, err = c.Compile(jsonBase)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%.1000s", strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), jsonBase, "")), " "))
+	for r := noRepair; ; r++ {
+		if err = s.compile(jsonLoader{imports, r}); err == nil {
+			break
+		}
+		if r == sameRules {
+			s.unchecked = fmt.Errorf("%.1000s", strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), jsonBase, "")), " "))
+		}
+		if failed, ok := errors.AsType[*jsonschema.LoadURLError](err); ok && errors.Is(failed.Err, schema.ErrAmbiguous) {
+			return nil, failed.Err
+		}
+		if r == dropAll || strict && r == sameRules {
+			return nil, s.unchecked
+		}
 	}
 	s.meter(s.root, map[*jsonschema.Schema]bool{nil: true})
 	s.typ = sync.OnceValue(s.makeType)
 	return s, nil
 }
 
-// jsonImports is the only place where a $ref is looked for.
-type jsonImports []schema.Import
-
-// Load gets a $ref resolved against its schema's $id, so the longest name at its end counts.
-func (imports jsonImports) Load(url string) (any, error) {
-	var best schema.Import
-	for _, i := range imports {
-		if name := strings.TrimSuffix(strings.TrimLeft(i.Name, "./"), "#"); strings.HasSuffix("/"+url, "/"+name) && len(i.Name) > len(best.Name) {
-			best = i
-		}
+func (s *jsonSchema) compile(l jsonLoader) (err error) {
+	const inverseURL = "registry://inverse/"
+	c := jsonschema.NewCompiler()
+	c.DefaultDraft(jsonschema.Draft7)
+	c.AssertFormat() // for its name alone; see meter
+	c.UseLoader(l)
+	c.UseRegexpEngine(s.patternCompiler())
+	if err = cmp.Or(c.AddResource(jsonBase, l.root(s.document)), c.AddResource(inverseURL, map[string]any{"not": map[string]any{"$ref": jsonBase}})); err == nil {
+		s.root, err = c.Compile(jsonBase)
 	}
-	if best.Name == "" {
-		return nil, errors.New("it is not among the schema's references, and files and URLs are never opened")
+	if err == nil {
+		s.inverse, err = c.Compile(inverseURL)
 	}
-	v, err := parseJSON(best.Text)
-	return withMaps(v), err
+	return err
 }
+
+// maxPatternBytes bounds the compiled patterns of a schema, since x{1000} has a thousand instructions.
+const maxPatternBytes, instructionBytes = 32 << 20, 160
+
+// patternCompiler compiles each pattern once, and counts its size.
+func (s *jsonSchema) patternCompiler() jsonschema.RegexpEngine {
+	s.patternBytes = 0
+	compiled := map[string]jsonschema.Regexp{}
+	return func(pattern string) (re jsonschema.Regexp, err error) {
+		if re = compiled[pattern]; re != nil {
+			return re, nil
+		}
+		size := int64(len(pattern))
+		if tree, err := syntax.Parse(pattern, syntax.Perl); err == nil {
+			size = instructions(tree)
+		}
+		if s.patternBytes += instructionBytes * (size + 8); s.patternBytes > maxPatternBytes {
+			return nil, fmt.Errorf("the patterns take more than %d MiB", maxPatternBytes>>20)
+		}
+		compiled[pattern], err = s.compilePattern(pattern)
+		return compiled[pattern], err
+	}
+}
+
+func instructions(re *syntax.Regexp) int64 {
+	n := 1 + int64(len(re.Rune))/16
+	if re.Op == syntax.OpLiteral {
+		n = int64(len(re.Rune))
+	}
+	for _, sub := range re.Sub {
+		n += instructions(sub)
+	}
+	return n * int64(max(1, re.Min, re.Max))
+}
+
+func (s *jsonSchema) PatternBytes() int64 { return s.patternBytes }
 
 // backtracking is a pattern that Go's engine lacks the syntax for, such as a lookahead.
 type backtracking struct {
@@ -151,7 +193,13 @@ func (s *jsonSchema) Encode(dst, value []byte, _ string) ([]byte, error) {
 	return append(dst, value...), s.Validate(value)
 }
 
+// explainSteps bounds the search for why a record is invalid, in which each step may keep a reason.
+const explainSteps = 20_000
+
 func (s *jsonSchema) Validate(payload []byte) error {
+	if s.unchecked != nil {
+		return fmt.Errorf("its schema has rules that cannot be checked: %w", s.unchecked)
+	}
 	if len(payload) > schema.MaxJSONBytes {
 		return errTooLarge
 	}
@@ -161,9 +209,21 @@ func (s *jsonSchema) Validate(payload []byte) error {
 	if err != nil {
 		return err
 	}
-	s.steps = 0
-	if err = task.Try(func() error { return s.root.Validate(withMaps(v)) }); s.steps > maxSteps {
+	v, s.steps = withMaps(v), 0
+	var valid bool
+	err = task.Try(func() error {
+		valid = s.inverse.Validate(v) != nil
+		return nil
+	})
+	switch {
+	case s.steps > maxSteps:
 		return errTooComplex
+	case valid || err != nil:
+		return err
+	}
+	s.steps = maxSteps - explainSteps
+	if err = task.Try(func() error { return s.root.Validate(v) }); s.steps > maxSteps {
+		return errors.New("it does not fit its schema, and is too large to say where")
 	}
 	if invalid, ok := errors.AsType[*jsonschema.ValidationError](err); ok {
 		for len(invalid.Causes) > 0 {

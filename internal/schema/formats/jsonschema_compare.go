@@ -22,6 +22,11 @@ type jsonComparison = comparison[*jsonschema.Schema]
 var anything, nothing = &jsonschema.Schema{Bool: new(true)}, &jsonschema.Schema{Bool: new(false)}
 
 func (s *jsonSchema) Reads(writer schema.Schema) []string {
+	for _, err := range []error{s.unchecked, writer.(*jsonSchema).unchecked} {
+		if err != nil {
+			return []string{"a schema has rules that cannot be compared: " + err.Error()}
+		}
+	}
 	return compare(s.root, writer.(*jsonSchema).root, jsonReads)
 }
 

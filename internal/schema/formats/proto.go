@@ -23,27 +23,50 @@ import (
 )
 
 type protoSchema struct {
+	index    *indexNode
+	roots    []*indexNode // the first message, and those that are no part of another
+	shadowed []schema.Import
+
 	file       linker.Result
 	text       string
 	normalized func() string
 	types      protoTypes
 }
 
+var errNoImport = errors.New("it is neither built in nor among the schema's references")
+
 // protoFileName is what Confluent's registry calls the file of a schema.
 const protoFileName = "default"
 
 // protoLinker links one schema with its imports.
 type protoLinker struct {
-	texts  map[string]string
-	linked map[string]linker.File // nil while its imports are linked
+	texts   map[string]string
+	linked  map[string]linker.File         // nil while its imports are linked
+	implied map[protoreflect.FullName]bool // the messages that the compiler made of maps and groups
+	strict  bool
 }
 
 func parseProto(text string, imports []schema.Import, strict bool) (*protoSchema, error) {
-	l := protoLinker{map[string]string{}, map[string]linker.File{}}
+	l := protoLinker{map[string]string{}, map[string]linker.File{}, map[protoreflect.FullName]bool{}, strict}
+	var shadowed []schema.Import
 	for _, i := range imports {
-		l.texts[i.Name] = i.Text
+		if first, ok := l.texts[i.Name]; !ok {
+			l.texts[i.Name] = i.Text
+		} else if first != i.Text {
+			shadowed = append(shadowed, i)
+		}
 	}
-	return l.parse(protoFileName, text, strict)
+	s, err := l.parse(protoFileName, text, strict)
+	if err != nil && !strict { // a missing import says more than the type that it lacks
+		if _, first := parseProto(text, imports, true); errors.Is(first, errNoImport) {
+			err = first
+		}
+	}
+	if err == nil {
+		s.shadowed = shadowed
+		s.indexMessages(l.implied)
+	}
+	return s, err
 }
 
 // IsDescriptor reports whether d is Protobuf in the base64 form that serializers send.
@@ -88,9 +111,16 @@ func (l protoLinker) compile(name, text string, strict bool) (*protoSchema, erro
 		}
 		imports = append(imports, imported)
 	}
-	if s.file, err = linker.Link(parsed, imports, nil, reporter.NewHandler(nil)); err != nil {
+	restore := scopeEnumValues(file)
+	s.file, err = leniently(strict, func(h *reporter.Handler) (linker.Result, error) { return linker.Link(parsed, imports, nil, h) })
+	if restore(); err != nil {
 		return nil, err
 	}
+	eachDescriptor(s.file, func(d protoreflect.Descriptor) { // while written map entries lack their option
+		if f, ok := d.(protoreflect.FieldDescriptor); ok && (f.IsMap() || f.Kind() == protoreflect.GroupKind && f.Syntax() != protoreflect.Editions) {
+			l.implied[f.Message().FullName()] = true
+		}
+	})
 	// Confluent's registry takes options that nothing defines.
 	if _, err := options.InterpretOptionsLenient(s.file); err != nil {
 		return nil, err
@@ -111,16 +141,7 @@ func parseProtoSource(name, text string, strict bool) (parser.Result, error) {
 	if tree.Edition != nil && strict {
 		return nil, errors.New("editions are not supported: use proto2 or proto3")
 	}
-	parsed, err := parser.ResultFromAST(tree, true, reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
-		if strings.Contains(err.Error(), "map_entry option") { // registries write out the entries of a descriptor's maps
-			return nil
-		}
-		return err
-	}, nil)))
-	if errors.Is(err, reporter.ErrInvalidSource) {
-		err = nil
-	}
-	return parsed, err
+	return leniently(strict, func(h *reporter.Handler) (parser.Result, error) { return parser.ResultFromAST(tree, true, h) })
 }
 
 // protoDepth is the deepest nesting of brackets. The parser limits only that of messages.
@@ -140,7 +161,7 @@ func protoDepth(text string) (deepest int) {
 	return deepest
 }
 
-// moveMapEntriesLast makes a record's message indexes count only the messages in the text.
+// moveMapEntriesLast makes a client that is given the descriptor count as Java does.
 func moveMapEntriesLast(messages []*descriptorpb.DescriptorProto) {
 	var declared, entries []*descriptorpb.DescriptorProto
 	for _, m := range messages {
@@ -182,8 +203,10 @@ func (l protoLinker) find(path string) (file linker.File, err error) {
 		l.linked[path], err = linker.NewFileRecursive(standard)
 		return l.linked[path], err
 	}
-	if !ok {
-		return nil, errors.New("it is neither built in nor among the schema's references")
+	if !ok && l.strict {
+		return nil, errNoImport
+	} else if !ok {
+		text = `syntax = "proto3";` // it may only have had options
 	}
 	s, err := l.parse(path, text, false)
 	if err != nil {

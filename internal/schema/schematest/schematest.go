@@ -15,6 +15,7 @@ import (
 // Decoder knows the definitions by the ids 1, 2 and so on, all under one subject.
 func Decoder(subject string, definitions ...schema.Definition) *schema.Decoder {
 	return schema.NewDecoder(&schema.Client{Send: func(_ context.Context, _, path string, _ []byte) ([]byte, error) {
+		path, _, _ = strings.Cut(path, "?")
 		path, wantsSubjects := strings.CutSuffix(path, "/subjects")
 		switch id, _ := strconv.Atoi(strings.TrimPrefix(path, "/schemas/ids/")); {
 		case id < 1 || id > len(definitions):

@@ -52,7 +52,7 @@ func (s *Service) show(ctx context.Context, l *deadletter.Letter, maxBody int) D
 		}
 		body = append([]byte(nil), body[:end]...)
 	}
-	decoded, decoding := s.Schemas.Show(ctx, l.Body, l.Header(schema.ValueHeader))
+	decoded, decoding := s.Schemas.Topic(string(l.Header("topic"))).Show(ctx, l.Body, l.Header(schema.ValueHeader))
 	if !decoding.Decoded() {
 		decoded = nil
 	} else if maxBody > 0 && len(decoded) > maxBody {

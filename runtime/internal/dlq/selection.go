@@ -32,7 +32,7 @@ type matcher struct {
 	ids    map[string]bool // nil: any
 	code   string
 	filter *filter.Filter
-	decode func(body, header []byte) ([]byte, error)
+	decode func(topic, body, header []byte) ([]byte, error)
 
 	// The letters on which the filter failed, which do not match, and why the first did.
 	misfits int64
@@ -48,7 +48,9 @@ func (s DeadLetterSelection) compile(ctx context.Context, schemas *schema.Decode
 		return nil, invalid("%w", err)
 	}
 	m := &matcher{code: s.Code, filter: f}
-	m.decode = func(body, header []byte) ([]byte, error) { return schemas.JSON(ctx, body, header) }
+	m.decode = func(topic, body, header []byte) ([]byte, error) {
+		return schemas.Topic(string(topic)).JSON(ctx, body, header)
+	}
 	if len(s.IDs) > 0 {
 		m.ids = map[string]bool{}
 		for _, id := range s.IDs {
@@ -74,7 +76,7 @@ func (m *matcher) match(e deadletter.Entry) (l deadletter.Letter, ok bool, err e
 	for key := range l.Headers {
 		r.Headers = append(r.Headers, filter.Header{Key: key, Value: l.Header(key)})
 	}
-	if decoded, err := m.decode(l.Body, l.Header(schema.ValueHeader)); err == nil {
+	if decoded, err := m.decode(l.Header("topic"), l.Body, l.Header(schema.ValueHeader)); err == nil {
 		r.Value = decoded
 	} else if errors.Is(err, schema.ErrUnavailable) { // a purge must not select other letters than a list did
 		return l, false, fmt.Errorf("letter %s: %w", l.ID, err)

@@ -74,7 +74,7 @@ type entry struct {
 
 	hash   string // the GUID by our rule
 	bytes  int
-	prints *sync.Map // hashes of the reprinted text, by whether it is normalized
+	prints *sync.Map // a reprint, by whether it is normalized
 }
 
 // content is what an id names.

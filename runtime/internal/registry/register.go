@@ -23,6 +23,9 @@ type candidate struct {
 	parsed  schema.Schema
 	// loose says that it equals a version whose normalized text is the same.
 	loose bool
+	// numbering is that of the sender's records; see formats.Numbering.
+	numbering string
+	parse     schema.ParseFunc
 }
 
 func (s *State) imports(v schema.Version) ([]schema.Import, error) {
@@ -34,12 +37,21 @@ func (s *State) imports(v schema.Version) ([]schema.Import, error) {
 	})
 }
 
-func (s *State) parse(v schema.Version) (schema.Schema, error) {
-	imports, err := s.imports(v)
+// parseText parses once the call has the memory for its largest schema. It holds two parsed ones at most.
+func (c *call) parseText(d schema.Definition, imports []schema.Import) (schema.Schema, error) {
+	if more := schema.ParsingBytes(d, imports) + schema.ParsedBytes(d, imports) - c.reserved; more > 0 {
+		c.memory.Wait(more, nil)
+		c.reserved += more
+	}
+	return formats.Parse(d, imports)
+}
+
+func (c *call) parse(v schema.Version) (schema.Schema, error) {
+	imports, err := c.imports(v)
 	if err != nil {
 		return nil, err
 	}
-	return formats.Parse(v.Definition, imports)
+	return c.parseText(v.Definition, imports)
 }
 
 func errInvalid(err error) error {
@@ -74,15 +86,18 @@ func (c *call) candidate() (*candidate, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &candidate{entry: e, sent: e.Definition}
+	n := &candidate{entry: e, sent: e.Definition, parse: c.parseText}
 	if n.imports, err = c.imports(e.plain()); err == nil {
-		n.parsed, err = formats.Parse(n.sent, n.imports)
+		n.parsed, err = n.parse(n.sent, n.imports)
 	}
 	if err != nil {
 		return nil, errInvalid(err)
 	}
 	normalize := c.flag("normalize") || c.effectiveConfig(c.subject)["normalize"] == true
-	n.Text, n.loose = n.parsed.Text(normalize), normalize || n.Type == schema.Avro || formats.IsDescriptor(n.sent)
+	if !c.flag("normalize") || formats.IsDescriptor(n.sent) { // Java's serializer counts no map entries if it normalizes
+		n.numbering = formats.Numbering(n.parsed)
+	}
+	n.Text, n.loose = n.parsed.Text(normalize && n.numbering == ""), normalize || n.Type == schema.Avro || formats.IsDescriptor(n.sent)
 	if normalize {
 		n.References = sortedReferences(n.References)
 	}
@@ -103,21 +118,37 @@ func sortedReferences(refs []schema.Reference) []schema.Reference {
 	return slices.SortedFunc(slices.Values(refs), func(a, b schema.Reference) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// among returns the newest version that is n, or nil. Metadata and rules count if n has them.
+// reprint identifies a stored text.
+type reprint struct{ text, numbering [sha256.Size]byte }
+
+func reprintOf(text, numbering string) reprint {
+	return reprint{sha256.Sum256([]byte(text)), sha256.Sum256([]byte(numbering))}
+}
+
+// among returns the newest version that is n, or nil. One without a numbering will do: readers allow for any there.
 func (n *candidate) among(versions []*entry) *entry {
+	if e := n.numbered(n.numbering, versions); e != nil || n.numbering == "" {
+		return e
+	}
+	return n.numbered("", versions)
+}
+
+// numbered returns the newest version that is n with a numbering, or nil. Metadata and rules count if n has them.
+func (n *candidate) numbered(numbering string, versions []*entry) *entry {
 	versions = where(versions, func(e *entry) bool {
 		return e.Type == n.Type && slices.Equal(sortedReferences(e.References), sortedReferences(n.References)) &&
 			(n.Metadata == nil || sameJSON(n.Metadata, e.Metadata)) && (n.RuleSet == nil || sameJSON(content{RuleSet: n.RuleSet}, content{RuleSet: e.RuleSet}))
 	})
-	if e := last(where(versions, func(e *entry) bool { return e.Text == n.Text || e.Text == n.sent.Text })); e != nil {
+	asSent := numbering == formats.Numbering(n.parsed)
+	if e := last(where(versions, func(e *entry) bool { return e.Text == n.Text || asSent && e.Text == n.sent.Text })); e != nil {
 		return e
 	}
-	wanted := sha256.Sum256([]byte(n.parsed.Text(n.loose)))
+	wanted := reprintOf(n.parsed.Text(n.loose), numbering)
 	for _, e := range slices.Backward(versions) {
 		printed, known := e.prints.Load(n.loose)
 		if !known {
-			if stored, err := formats.Parse(e.Definition, n.imports); err == nil {
-				printed = sha256.Sum256([]byte(stored.Text(n.loose)))
+			if stored, err := n.parse(e.Definition, n.imports); err == nil {
+				printed = reprintOf(stored.Text(n.loose), formats.Numbering(stored))
 			}
 			e.prints.Store(n.loose, printed)
 		}
@@ -228,9 +259,21 @@ func (c *call) addVersion() (*entry, error) {
 		return nil, err
 	}
 	versions := live(c.subjects[c.subject])
-	if e := n.among(versions); e != nil && (n.ID <= 0 || n.ID == e.ID) {
-		return e, nil
+	e := n.among(versions)
+	if e == nil || n.ID > 0 && n.ID != e.ID {
+		return c.addNew(n, versions)
 	}
+	// Only a version with the sender's numbering makes all of its records unambiguous.
+	if n.numbering != "" && n.numbered(n.numbering, versions) == nil {
+		if own, err := c.addNew(n, versions); err == nil {
+			return own, nil
+		}
+		c.records = nil
+	}
+	return e, nil
+}
+
+func (c *call) addNew(n *candidate, versions []*entry) (*entry, error) {
 	if err := c.writable(); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/schema"
 )
 
@@ -128,13 +129,17 @@ type call struct {
 	query   url.Values
 	body    []byte
 	records []Record
+
+	memory   membudget.Lease // see parseText
+	reserved int64
 }
 
 // Serve answers q without changing s. allow authorizes its caller.
 func (s *State) Serve(q Request, allow func(access Access, subject string) error) (Result, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	c := &call{State: s, allow: allow, context: schema.DefaultContext, body: q.Body}
+	c := &call{State: s, allow: allow, context: schema.DefaultContext, body: q.Body, memory: schema.WorkPool().Lease()}
+	defer c.memory.Release()
 	answer, err := c.route(q)
 	if err != nil {
 		return Result{Subject: c.subject}, err

@@ -59,7 +59,7 @@ func (t *tables) load(r *parquetRow, dst []byte, s *record.Slab, i int) error {
 	t.slab, t.index, b.Versions = s, i, t.versions
 	r.Row, err = t.Row(dst, b.Record)
 	if err == nil && r.Mismatched && b.schema != nil { // only a valid value is worth keeping
-		err = b.schema.Validate(b.payload)
+		err = schema.Validate(context.Background(), b.schema, b.payload)
 	}
 	switch r.event, r.unknown = b.event, r.Unmapped.Len(); {
 	case err != nil, r.unknown == 0:

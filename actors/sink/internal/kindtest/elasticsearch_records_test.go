@@ -13,6 +13,22 @@ import (
 	"github.com/sluicehq/sluice/internal/schema/schematest"
 )
 
+func TestEachBinaryKeyHasADocumentOfItsOwn(t *testing.T) {
+	f, keys := newFake(t), []string{"\xff", "0xff", "\x000xff", "\x00\x00\x00\x00\x00\x00\x00\xc8", "\x00\x00\x00\x00\x01\x31\x2d\x00"}
+	batch := batchOf(t, slices.Repeat([]string{"{}"}, len(keys))...)
+	for i, key := range keys {
+		batch.Views[0].Slab.SetHeader(i, "key", []byte(key))
+	}
+	s, err := tryNewSink(t, api.Env{}, f.URL, props{"serializer": "body", "documentId": "key", "indexNameBuilder": "simple"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.mustDeliver(batch)
+	if docs, _ := f.stored(); len(docs) != len(keys) || !slices.Contains(docs, document{"index", "flume", "\x000x00000000000000c8", "{}"}) {
+		t.Errorf("the index has %q, and the dead letters are %q", docs, s.dead)
+	}
+}
+
 func TestAnIndexEndsWithTheLastValueOfEachKey(t *testing.T) {
 	d := schematest.Decoder("", schema.Definition{Type: schema.Protobuf, Text: "message M { optional int64 n = 1; }"})
 	f, settings := newFake(t), props{"serializer": "body", "documentId": "key", "tombstones": "delete", "indexNameBuilder": "simple"}

@@ -3,9 +3,11 @@ package typed
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"unicode/utf8"
+	"unique"
 
 	"github.com/sluicehq/sluice/actors/internal/jsonscan"
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
@@ -22,20 +24,22 @@ func IsTombstone(s *record.Slab, i int) bool {
 	return !typed
 }
 
+// ofTopic is the decoder for the topic of event i.
+func ofTopic(d *schema.Decoder, s *record.Slab, i int) schema.TopicDecoder {
+	topic, _ := recordfield.Get(s, i, "topic")
+	return d.Topic(unique.Make(string(topic)).Value()) // allocates nothing
+}
+
 // Open returns the schema that wrote the body, and its payload.
 func Open(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) (schema.Schema, []byte, error) {
 	id, _ := s.Header(i, schema.ValueHeader)
-	return d.Open(ctx, s.Body(i), id)
+	return ofTopic(d, s, i).Open(ctx, s.Body(i), id)
 }
 
 // Body is the body, as JSON if it has a schema id.
 func Body(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) ([]byte, error) {
 	id, _ := s.Header(i, schema.ValueHeader)
-	return decode(ctx, d, s.Body(i), id)
-}
-
-func decode(ctx context.Context, d *schema.Decoder, data, id []byte) ([]byte, error) {
-	text, err := d.JSON(ctx, data, id)
+	text, err := ofTopic(d, s, i).JSON(ctx, s.Body(i), id)
 	return text, withoutWaiting(err)
 }
 
@@ -48,22 +52,31 @@ func withoutWaiting(err error) error {
 	return err
 }
 
-// Key is the key as text. One with a schema id is JSON, and a string then has no quotes.
+// binaryPrefix precedes the hex digits of a binary key. The result begins like a schema id,
+// which no key that stays as it is does, so two keys without a schema never share a text.
+const binaryPrefix = "\x000x"
+
+// Key is the key as text. One with a schema is JSON, and a string then has no quotes.
 func Key(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) (key []byte, ok bool, err error) {
 	if key, ok = recordfield.Get(s, i, "key"); !ok {
 		return nil, false, nil
 	}
-	id, _ := s.Header(i, schema.KeyHeader)
-	if _, _, typed := schema.Split(key, id); typed {
-		if key, err = decode(ctx, d, key, id); err != nil {
-			return nil, true, fmt.Errorf("decode the key: %w", err)
+	r := schema.Record{Key: key, Value: s.Body(i)}
+	r.KeyID, _ = s.Header(i, schema.KeyHeader)
+	if _, _, hasID := schema.Split(key, r.KeyID); hasID {
+		r.ValueID, _ = s.Header(i, schema.ValueHeader)
+		switch text, err := ofTopic(d, s, i).Key(ctx, r); {
+		case err == nil:
+			if text = unquoted(text); utf8.Valid(text) {
+				return text, true, nil
+			}
+		case !errors.Is(err, schema.ErrNoID):
+			return nil, true, fmt.Errorf("decode the key: %w", withoutWaiting(err))
 		}
-		key = unquoted(key)
+	} else if utf8.Valid(key) {
+		return key, true, nil
 	}
-	if !utf8.Valid(key) {
-		return nil, true, errors.New("the key is not UTF-8 text")
-	}
-	return key, true, nil
+	return hex.AppendEncode([]byte(binaryPrefix), key), true, nil
 }
 
 func unquoted(value []byte) []byte {
@@ -73,9 +86,8 @@ func unquoted(value []byte) []byte {
 	return value
 }
 
-// Versions returns the versions of the subject of the body's schema; see schema.Decoder.Versions.
+// Versions returns the versions of the subject of the body's schema; see schema.TopicDecoder.Versions.
 func Versions(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) ([]schema.Schema, error) {
 	id, _ := s.Header(i, schema.ValueHeader)
-	topic, _ := s.Header(i, "topic")
-	return d.Versions(ctx, string(topic), s.Body(i), id)
+	return ofTopic(d, s, i).Versions(ctx, s.Body(i), id)
 }

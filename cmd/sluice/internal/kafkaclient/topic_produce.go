@@ -137,6 +137,9 @@ func ProduceLines(cmd *cobra.Command, broker *BrokerFlags, topic string, partiti
 		}
 	}
 	n, err := sendLines(cmd.Context(), stallReporter{w, cmd.ErrOrStderr()}, in, prompt, func(line []byte, number int) (*kgo.Record, error) {
+		if f.skips(line) {
+			return nil, nil
+		}
 		r, err := f.Record(line, number)
 		if err != nil {
 			return nil, err
@@ -181,7 +184,7 @@ func sendLines(ctx context.Context, w recordWriter, in io.Reader, prompt func(),
 	out := newTopicWriter(sending, w, answered)
 	err := EachLine(reading, in, prompt, func(line []byte, number int) error {
 		r, err := record(line, number)
-		if err == nil {
+		if err == nil && r != nil {
 			out.write(r)
 		}
 		return err

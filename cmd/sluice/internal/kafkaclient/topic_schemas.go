@@ -2,6 +2,7 @@ package kafkaclient
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -88,7 +89,7 @@ func decoding(cmd *cobra.Command, d *schema.Decoder, print PrintFunc) PrintFunc 
 		for _, h := range r.Headers {
 			shown.Headers = append(shown.Headers, filter.Header(h))
 		}
-		key, value := shown.Decode(cmd.Context(), d)
+		key, value := shown.DecodeFrom(cmd.Context(), d, r.Topic)
 		if key == nil && value == nil {
 			return print(w, r)
 		}
@@ -113,6 +114,11 @@ func decoding(cmd *cobra.Command, d *schema.Decoder, print PrintFunc) PrintFunc 
 		r.Key, r.Value, r.Context = shown.Key, shown.Value, context.WithValue(cmd.Context(), decodings{}, decodings{key, value})
 		return print(w, r)
 	}
+}
+
+// skips reports whether a line is blank where JSON is expected.
+func (f LineFormat) skips(line []byte) bool {
+	return (f.EncodeKey != nil || f.EncodeValue != nil) && len(bytes.TrimSpace(textfile.Clean(line))) == 0 && f.bytes(line) != nil
 }
 
 func (f LineFormat) encode(r *kgo.Record, line int) (err error) {

@@ -200,7 +200,7 @@ func (s *scan) visit(ctx context.Context, r *reader, b batch, it *record.Iterato
 	}
 	var key, value *schema.Decoding
 	if !s.raw {
-		key, value = c.Decode(ctx, s.schemas)
+		key, value = c.DecodeFrom(ctx, s.schemas, s.topic)
 	}
 	if value != nil && value.Unavailable && (s.filter != nil || s.text != nil || s.sizes == wholeSizes) { // a search or export would be wrong
 		r.err = fmt.Errorf("%s; decode=false reads the stored bytes", value.Error)

@@ -2,7 +2,7 @@ package edge
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/schema"
@@ -17,9 +17,9 @@ func (t *Topics) Registry() *schema.Client {
 		if err == nil {
 			err = c.callInTurn(ctx, fleet.OpSchema, fleet.Partition{}, []byte(path), &answer)
 		}
-		switch {
+		switch path, _, _ := strings.Cut(path, "?"); {
 		case answer.Incomplete:
-			err = errors.New("it does not have this id yet")
+			err = fmt.Errorf("it %w", schema.ErrIncomplete)
 		case answer.Forbidden() && (strings.HasSuffix(path, "/subjects") || strings.HasSuffix(path, "/ids")):
 			return []byte("[]"), nil // it may read the subjects of its topics, so the id is in none of them
 		}

@@ -92,14 +92,14 @@ func (r *Registry) Client(caller httpauth.Caller) *schema.Client {
 		answer, err := r.do(ctx, caller, registry.Request{Method: method, URI: path, Body: body})
 		// A link may bring records before their schemas. Those must not become dead letters.
 		if errors.Is(err, schema.ErrNotFound) && strings.HasPrefix(path, "/schemas/") && !r.replica.complete.Load() {
-			err = fmt.Errorf("%w: topic %s is missing or a mirror, and does not have this id yet", schema.ErrUnavailable, registry.Topic)
+			err = fmt.Errorf("%w: topic %s is missing or a mirror, and %w", schema.ErrUnavailable, registry.Topic, schema.ErrIncomplete)
 		}
 		return answer, err
 	}}
 }
 
-// relayable are the paths that a Decoder asks for. Each answer is about one schema.
-var relayable = regexp.MustCompile(`^/(schemas/(ids|guids)/|subjects/[^/]+/versions/)`)
+// relayable are the paths that a Decoder asks for. No answer has more than one schema.
+var relayable = regexp.MustCompile(`^/(schemas/(ids|guids)/|subjects/[^/]+/versions[/?]|contexts$)`)
 
 // Relay gets a path for a Kafka client or an edge host. It never asks an outside registry, which the cluster's ACLs do not cover.
 func (r *Registry) Relay(ctx context.Context, principal, host, path string) (answer schema.Relayed) {
