@@ -77,7 +77,7 @@ func NewDecoder(client *Client, parse ParseFunc) *Decoder {
 	return NewDecoderIn(membudget.NewPool(defaultCacheBytes), client, parse)
 }
 
-// NewDecoderIn is NewDecoder with a pool for its cache alone.
+// NewDecoderIn is NewDecoder with a pool for its cache.
 func NewDecoderIn(pool *membudget.Pool, client *Client, parse ParseFunc) *Decoder {
 	return &Decoder{client: client, parse: parse, cache: newCache(pool), loading: make(chan struct{}, maxLoading)}
 }

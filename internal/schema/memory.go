@@ -38,6 +38,19 @@ func admit(ctx context.Context, bytes int64, do func() error) error {
 	return do()
 }
 
+// Reading runs do, which reads or converts a record of that size, within WorkPool.
+func Reading(size int, do func() error) error {
+	return admit(context.Background(), outputFactor*int64(size), do)
+}
+
+// Pool is the memory for d's cache, and for what its users derive from schemas. It works on nil.
+func (d *Decoder) Pool() *membudget.Pool {
+	if d == nil {
+		return membudget.NewPool(defaultCacheBytes)
+	}
+	return d.cache.pool
+}
+
 // elements is about the number of values in JSON, or of declarations in Protobuf source.
 func elements[T string | []byte](text T) (n int64) {
 	for i := range len(text) {

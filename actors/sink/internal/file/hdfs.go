@@ -478,6 +478,7 @@ func (h *hdfs) Abandon() {
 		h.drop(b)
 	}
 	h.files.abandon()
+	h.parquet.CloseLake()
 	h.java.Close()
 }
 
@@ -491,6 +492,7 @@ func (h *hdfs) Close() error {
 	for _, b := range h.buckets {
 		h.drop(b)
 	}
+	h.parquet.CloseLake()
 	defer h.java.Close()
 	return h.files.Close()
 }

@@ -37,10 +37,9 @@ type Parquet struct {
 	tables  *tables      // with fixed, only to learn whether the lake is inherited
 	folders []string     // of the lake's partitions, until the first batch
 
-	layouts     map[*table.Columns]*layout
-	layoutBytes int
-	row         parquetRow // the last that was loaded
-	checker     parquet.Checker
+	layouts map[*table.Columns]*layout
+	row     parquetRow // the last that was loaded
+	checker parquet.Checker
 }
 
 // NewParquet checks the settings below "serializer.", and reads the schema.

@@ -64,9 +64,17 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 	if p.lake != "auto" {
 		o.Inherited = new(p.lake == "existing")
 	}
+	o.Memory, o.OnDrop = env.Schemas.Pool(), func() { clear(p.layouts) }
 	p.tables = t
 	t.Set, err = table.NewSet(o, env.State)
 	return err
+}
+
+// CloseLake follows an OpenLake that has succeeded. It works on nil.
+func (p *Parquet) CloseLake() {
+	if p != nil && p.tables != nil {
+		p.tables.DropCache()
+	}
 }
 
 // BeginBatch precedes the records of a batch. It works on nil.

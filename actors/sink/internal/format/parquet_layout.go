@@ -11,9 +11,6 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 )
 
-// maxLayoutBytes bounds the layouts that a sink keeps ready, by the text of their schemas.
-const maxLayoutBytes = 2 << 20
-
 // LayoutNameBytes is the length of what LayoutName returns.
 const LayoutNameBytes = len("-01234567")
 
@@ -32,10 +29,6 @@ var tombstoneColumns = new(table.Columns)
 func (p *Parquet) layoutOf(body *table.Columns) *layout {
 	l := p.layouts[body]
 	if l == nil {
-		if p.layoutBytes += len(body.Avro); p.layoutBytes > maxLayoutBytes {
-			clear(p.layouts)
-			p.layoutBytes = len(body.Avro)
-		}
 		l = p.newLayout(body)
 		p.layouts[body] = l
 	}

@@ -41,7 +41,7 @@ func (t *tables) read(s *record.Slab, i int) (b typedBody, err error) {
 	if t.connect != nil {
 		b.Value, err = t.connect.Read(s.Body(i))
 	} else if b.schema, b.payload, err = typed.Open(context.Background(), t.env.Schemas, s, i); err == nil {
-		b.Value, err = b.schema.Read(t.room[:], b.payload)
+		b.Value, err = typed.Read(b.schema, t.room[:], b.payload)
 	}
 	if err == nil && t.unwrap {
 		b.event = b.Value

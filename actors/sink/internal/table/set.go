@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
@@ -31,6 +33,10 @@ type Options struct {
 	JSONTimes bool
 	// RejectUnknown refuses members and field numbers that have no column.
 	RejectUnknown bool
+
+	// Memory accounts for the plans. OnDrop, if set, is told when no earlier *Columns will come again.
+	Memory *membudget.Pool
+	OnDrop func()
 }
 
 // Record is a value on its way into a table.
@@ -45,8 +51,12 @@ type Record struct {
 // tablePrefix begins the keys of tables in a sink's state.
 const tablePrefix = "table/"
 
-// maxCachedFields bounds the memory of plans and open tables, to about 20 MB.
-const maxCachedFields = 40_000
+const (
+	// fieldBytes is about what a field or column takes in a plan, an open table and the layout of its files.
+	fieldBytes = 600
+	// keptPlans may overdraw Options.Memory, or records of alternating versions would each need a new one.
+	keptPlans = 16
+)
 
 // Set is the tables of one sink. It is not safe for concurrent use.
 //
@@ -59,7 +69,9 @@ type Set struct {
 
 	open   map[string]*table
 	plans  map[planKey]*plan
+	made   int // plans since DropCache
 	fields int // in those
+	lease  membudget.Lease
 
 	state   rowState
 	encoder datum.Encoder
@@ -85,11 +97,18 @@ func NewSet(options Options, state map[string][]byte) (*Set, error) {
 		}
 		s.stored[key] = text
 	}
-	s.dropCache()
+	s.lease = options.Memory.Lease()
+	s.DropCache()
 	return s, nil
 }
 
-func (s *Set) dropCache() { s.open, s.plans, s.fields = map[string]*table{}, map[planKey]*plan{}, 0 }
+// DropCache returns all memory to Options.Memory.
+func (s *Set) DropCache() {
+	s.open, s.plans, s.made, s.fields = map[string]*table{}, map[planKey]*plan{}, 0, 0
+	if s.lease.Resize(0); s.options.OnDrop != nil {
+		s.options.OnDrop()
+	}
+}
 
 func (s *Set) store(key string, value []byte) {
 	if !bytes.Equal(s.stored[key], value) {
@@ -116,14 +135,18 @@ func (s *Set) Row(dst []byte, r Record) (row Row, _ error) {
 		return row, err
 	}
 	v := r.Value
-	switch v.Type = p.named; {
-	case v.Data == nil:
-		row = p.nullRow(dst)
-	case v.IsJSON:
-		row, err = p.jsonRow(&s.encoder, dst, v)
-	default:
-		row, err = p.datumRow(&s.state, dst, v)
-	}
+	v.Type = p.named
+	err = schema.Reading(len(v.Data), func() (err error) {
+		switch {
+		case v.Data == nil:
+			row = p.nullRow(dst)
+		case v.IsJSON:
+			row, err = p.jsonRow(&s.encoder, dst, v)
+		default:
+			row, err = p.datumRow(&s.state, dst, v)
+		}
+		return err
+	})
 	row.Columns, row.Named = p.columns, v
 	return row, err
 }
@@ -160,8 +183,8 @@ func (s *Set) plan(r Record) (*plan, error) {
 	branch := r.Value.Branch().Type
 	p := s.plans[planKey{string(r.Topic), r.Value.Type, branch}]
 	if p == nil || p.err == nil && p.columns != p.table.columns {
-		if s.fields > maxCachedFields {
-			s.dropCache()
+		if s.made > keptPlans && s.options.Memory.Room(1) < 0 {
+			s.DropCache()
 		}
 		var err error
 		if p, err = s.newPlan(r); err != nil {
@@ -198,6 +221,8 @@ func (s *Set) newPlan(r Record) (_ *plan, outage error) {
 	p.err = s.commit(name, t)
 	p.columns = t.columns
 	s.fields += len(names.copies) + names.fields + t.Root.leaves()
+	s.made++
+	s.lease.Resize(int64(s.fields) * fieldBytes)
 	return p, nil
 }
 

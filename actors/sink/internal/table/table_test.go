@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/schema/formats"
@@ -60,6 +61,7 @@ func newSink(t testing.TB, o Options) *sink {
 
 func (s *sink) run(work func(*Set)) {
 	s.Helper()
+	s.options.Memory = membudget.NewPool(100 << 10)
 	set, err := NewSet(s.options, s.state)
 	if err != nil {
 		s.Fatal(err)
@@ -281,6 +283,20 @@ func TestAnInheritedLakeKeepsItsColumns(t *testing.T) {
 	if got, want := s.ids[`["table///" "v"]`], parquet.FieldID([]string{"v"}, map[int]bool{}); got != want {
 		t.Errorf("the field id is %d, want %d as in a file without a table", got, want)
 	}
+}
+
+func TestPlansStayWithinTheirPool(t *testing.T) {
+	s, v := newSink(t, Options{ByTopic: true}), valueOf(t, avroV(card), `{"v":{"n":1}}`)
+	s.run(func(set *Set) {
+		for topic := range 200 {
+			if _, err := set.Row(nil, Record{Topic: fmt.Append(nil, topic), Value: v}); err != nil || s.options.Memory.Room(1.1) < 0 {
+				t.Fatalf("topic %d: %v, with %+v", topic, err, s.options.Memory.Stats())
+			}
+		}
+		if set.DropCache(); s.options.Memory.Stats().Used != 0 {
+			t.Errorf("at the end the pool is %+v", s.options.Memory.Stats())
+		}
+	})
 }
 
 func TestAStoredTableIsRead(t *testing.T) {

@@ -15,6 +15,15 @@ import (
 // RoomBytes is the room for schema.Schema.Read in which most records need no allocation.
 const RoomBytes = 16 << 10
 
+// Read is s.Read within the memory budget.
+func Read(s schema.Schema, room, payload []byte) (v datum.Value, err error) {
+	err = schema.Reading(len(payload), func() (err error) {
+		v, err = s.Read(room, payload)
+		return err
+	})
+	return v, err
+}
+
 // Fields are the values of the escapes %{body.PATH} for one event at a time.
 type Fields struct {
 	wanted map[string]wantedField
@@ -60,7 +69,7 @@ func (f *Fields) Load(d *schema.Decoder, s *record.Slab, i int) error {
 	case err != nil:
 		return withoutWaiting(err)
 	}
-	f.values[0], err = writer.Read(f.room[:], payload)
+	f.values[0], err = Read(writer, f.room[:], payload)
 	return err
 }
 
