@@ -194,6 +194,9 @@ func (d *disasters) checkOutputs() {
 	if d.typed != nil {
 		d.must("the schemas, and their lake", eventually(d.ctx, d.typed.verify))
 	}
+	if d.index != nil {
+		d.must("the index by key", d.index.verify(d.ctx))
+	}
 	d.must("the relay delivers each event", eventually(d.ctx, func(context.Context) error {
 		delivered := map[string]int{}
 		for _, number := range (&relay{site: d.site}).delivered() {

@@ -22,6 +22,8 @@ const (
 	scalePause = 30 * time.Second
 	// shrinkTakes is how soon empty partitions would go.
 	shrinkTakes = 12 * time.Second
+	// indexStall keeps the index behind until the producer knows of new partitions. The sink waits longer for an answer.
+	indexStall = 8 * time.Second
 )
 
 // ordered counts up for each key of a topic with scale=ordered, which is scaled under its group.
@@ -54,13 +56,13 @@ func (o *ordered) produce(round int) {
 	defer o.writing.Unlock()
 	var records []*kgo.Record
 	for key := range orderedKeys {
-		records = append(records, kgo.KeyStringRecord(fmt.Sprint(key), fmt.Sprint(round)))
+		records = append(records, kgo.KeyStringRecord(fmt.Sprint(key), fmt.Sprintf(`{"number":%d}`, round)))
 	}
 	if err := produce(o.site.ctx, o.producer, records...); err != nil {
 		o.site.check("produce to the ordered topic", err)
 		return
 	}
-	o.rounds.Add(1)
+	o.site.index.rounds.Store(o.rounds.Add(1))
 	for _, r := range records {
 		o.lastWritten.Store(max(o.lastWritten.Load(), r.Partition))
 	}
@@ -68,7 +70,7 @@ func (o *ordered) produce(round int) {
 
 func numbersOf(r *kgo.Record) (key int, number int64) {
 	key, _ = strconv.Atoi(string(r.Key))
-	number, _ = strconv.ParseInt(string(r.Value), 10, 64)
+	_, _ = fmt.Sscanf(string(r.Value), `{"number":%d}`, &number)
 	return key, number
 }
 
@@ -102,6 +104,7 @@ func (o *ordered) scale(rnd *rand.Rand) error {
 		return nil
 	}
 	o.partitions *= 2
+	time.AfterFunc(indexStall, o.site.index.Stall())
 	return o.scaleTo(o.partitions)
 }
 

@@ -46,6 +46,7 @@ type site struct {
 	// These are nil if the seed has switched them off.
 	fleet   *fleet
 	typed   *typed
+	index   *index
 	standby *standby
 	ids     identities
 	rnd     *rand.Rand // only for the test's goroutine; see fork

@@ -80,6 +80,7 @@ func startPipelines(s *site, chosen selection) []workload {
 	return startWanted(s, []starter{
 		{chosen.has("relay"), startRelay},
 		{chosen.has("branch"), startBranch},
+		{chosen.has("ordered"), startIndex},
 		{s.layout.schemas, startTyped},
 		{s.layout.hosts, startFleet},
 		{s.layout.standby, startStandby},
