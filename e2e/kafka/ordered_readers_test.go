@@ -88,7 +88,7 @@ func TestOwnReadersKeepKeysInOrderAcrossGrowthsBeforeAndAfterTheirStart(t *testi
 	x.scale(2)
 	x.update(200)
 	x.scale(4)
-	x.update(1)
+	x.update(1, &kgo.Record{Value: []byte(`{"number":0}`), Headers: []kgo.RecordHeader{{Key: "key", Value: []byte("no key")}}}) // a dead letter
 	x.deployReaders()
 	x.awaitIndexes()
 

@@ -128,10 +128,26 @@ func (d *disasters) work(steps ...func()) {
 		step()
 	}
 	d.changeMetadata()
+	d.evolveTable()
 	d.must("the application catches up", shift.finish())
 	d.checkRecords(report{complete: true})
 	d.must("every sale has an invoice", d.known.checkInvoices())
 	d.note("  has worked")
+}
+
+// evolveTable writes two records of a new schema, so that the typed lake is ahead of each older backup.
+func (d *disasters) evolveTable() {
+	if d.typed == nil {
+		return
+	}
+	d.must("evolve the schema", d.typed.evolve(nil))
+	ctx, disconnect := context.WithCancel(d.ctx)
+	defer disconnect()
+	producer := d.active.connect(ctx)
+	for range 2 {
+		r := d.typed.write(producer)
+		d.shop.acknowledged(d.shop.sending(writeOf(r)), r)
+	}
 }
 
 // changeMetadata adds, alters and deletes items. It changes none twice.

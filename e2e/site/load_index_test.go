@@ -32,6 +32,10 @@ func startIndex(s *site) workload {
 	s.cluster.must("acl", "allow", "agent-index", "read", "--topic", "ordered")
 	s.cluster.must("acl", "allow", "agent-index", "read", "--group", "*")
 	s.must("deploy the index", deploy(s, "index", fmt.Sprintf(indexTopology, s.index.Sink("in", "ordered"))))
+	s.readers.every(samplePause, func(int) {
+		_, early := s.index.Index("ordered")
+		s.check("each key reaches the index in order", early)
+	})
 	return workload{name: "index by key", drain: s.index.verify, verify: s.index.verify}
 }
 
@@ -40,9 +44,6 @@ func (x *index) verify(ctx context.Context) error {
 	want := map[string]int64{}
 	for key := range orderedKeys {
 		want[fmt.Sprint(key)] = x.rounds.Load() - 1
-	}
-	if _, early := x.Index("ordered"); early != nil {
-		return early
 	}
 	return eventually(ctx, func(context.Context) error {
 		got, early := x.Index("ordered")

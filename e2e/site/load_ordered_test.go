@@ -23,7 +23,7 @@ const (
 	// shrinkTakes is how soon empty partitions would go.
 	shrinkTakes = 12 * time.Second
 	// indexStall keeps the index behind until the producer knows of new partitions. The sink waits longer for an answer.
-	indexStall = 8 * time.Second
+	indexStall = 12 * time.Second
 )
 
 // ordered counts up for each key of a topic with scale=ordered, which is scaled under its group.
@@ -41,7 +41,7 @@ type ordered struct {
 func startOrdered(s *site) workload {
 	o := &ordered{site: s, partitions: int(topics["ordered"].partitions)}
 	o.producer = s.cluster.connect(s.readers.ctx, kgo.DefaultProduceTopic("ordered"), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
-	s.writers.every(4*writePause, o.produce)
+	s.writers.every(4*writePause, func(int) { o.produce() })
 	member := append([]kgo.Opt{kgo.ConsumerGroup("ordered"), kgo.ConsumeTopics("ordered"), kgo.AutoCommitInterval(time.Second)},
 		pick(s.rnd, oldProtocols, newProtocols).groups...)
 	for range 2 {
@@ -51,12 +51,12 @@ func startOrdered(s *site) workload {
 	return workload{name: "ordered topic", routines: []routine{{change{"scale the ordered topic", o.scale}, scalePause}}, drain: o.drain, verify: o.verify}
 }
 
-func (o *ordered) produce(round int) {
+func (o *ordered) produce() {
 	o.writing.Lock()
 	defer o.writing.Unlock()
 	var records []*kgo.Record
 	for key := range orderedKeys {
-		records = append(records, kgo.KeyStringRecord(fmt.Sprint(key), fmt.Sprintf(`{"number":%d}`, round)))
+		records = append(records, kgo.KeyStringRecord(fmt.Sprint(key), fmt.Sprintf(`{"number":%d}`, o.rounds.Load())))
 	}
 	if err := produce(o.site.ctx, o.producer, records...); err != nil {
 		o.site.check("produce to the ordered topic", err)
@@ -105,6 +105,10 @@ func (o *ordered) scale(rnd *rand.Rand) error {
 	}
 	o.partitions *= 2
 	time.AfterFunc(indexStall, o.site.index.Stall())
+	for range 5 { // more than its reader fetches ahead
+		o.produce()
+		sleep(o.site.ctx, writePause/4)
+	}
 	return o.scaleTo(o.partitions)
 }
 

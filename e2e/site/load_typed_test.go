@@ -18,15 +18,16 @@ import (
 	"github.com/sluicehq/sluice/internal/schema"
 )
 
-// typed writes Avro records, whose schema gains fields, to a topic that validates them and lands as Parquet.
+// typed writes Avro records, whose schema evolves, to a topic that validates them and lands as Parquet.
 type typed struct {
 	site       *site
 	lake       *lake
 	registries sync.Map // *schema.Client by *node
 	written    atomic.Int64
 
-	mu  sync.Mutex
-	ids []int // by the number of added fields
+	mu       sync.Mutex
+	ids      []int // by version, from 0
+	versions []int // of the records, by number
 }
 
 func startTyped(s *site) workload {
@@ -35,16 +36,22 @@ func startTyped(s *site) workload {
 	s.must("register a schema", t.evolve(nil))
 	t.lake = deployLake(s, "typed", "serializer: parquet, serializer.input: registry", "")
 	producer := s.cluster.connect(s.readers.ctx)
-	s.writers.every(4*writePause, func(round int) {
-		s.check("produce a typed record", produce(s.ctx, producer, &kgo.Record{Topic: "typed", Value: t.encode(int64(round))}))
-		t.written.Add(1)
-	})
+	t.write(producer) // the first version gives the first columns
+	s.writers.every(4*writePause, func(int) { t.write(producer) })
 	return workload{
 		name:    "schemas",
 		probes:  []*probe{{name: "schema registration", try: t.probeRegistry(), direct: true}, t.lake.probe()},
-		changes: []change{{"add a field to the schema", t.evolve}, t.lake.change()},
+		changes: []change{{"evolve the schema", t.evolve}, t.lake.change()},
 		verify:  func(ctx context.Context) error { return eventually(ctx, t.verify) },
 	}
+}
+
+// write produces the next number. Only one goroutine at a time calls it.
+func (t *typed) write(producer *kgo.Client) *kgo.Record {
+	r := &kgo.Record{Topic: "typed", Value: t.encode(t.written.Load())}
+	t.site.check("produce a typed record", produce(t.site.ctx, producer, r))
+	t.written.Add(1)
+	return r
 }
 
 func (t *typed) registry(n *node) *schema.Client {
@@ -60,9 +67,16 @@ func (t *typed) registry(n *node) *schema.Client {
 	return client
 }
 
-func avroSchema(name string, addedFields int) schema.Definition {
-	fields := []string{`{"name":"number","type":"long"}`}
-	for i := range addedFields {
+// avroSchema has one more field in each version, renames one, and widens a union while there are types.
+func avroSchema(name string, version int) schema.Definition {
+	branches := []string{`"null"`, `"long"`, `"string"`, `"boolean"`, `"bytes"`}
+	renamed := `{"name":"name0","type":"long"}`
+	if version > 0 {
+		renamed = fmt.Sprintf(`{"name":"name%d","type":"long","aliases":["name%d"]}`, version, version-1)
+	}
+	choice := fmt.Sprintf(`{"name":"choice","type":[%s]}`, strings.Join(branches[:min(2+version, len(branches))], ","))
+	fields := []string{choice, `{"name":"number","type":"long"}`, renamed}
+	for i := range version {
 		fields = append(fields, fmt.Sprintf(`{"name":"added%d","type":"long","default":0}`, i))
 	}
 	return schema.Definition{Text: fmt.Sprintf(`{"type":"record","name":%q,"fields":[%s]}`, name, strings.Join(fields, ","))}
@@ -112,12 +126,19 @@ func (t *typed) probeRegistry() func(context.Context) error {
 	}
 }
 
-// encode returns a record of the newest schema, with the number in every field.
+// encode returns a record of the newest schema, with the number in every field. The union
+// has odd ones as text, once it can.
 func (t *typed) encode(number int64) []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.versions = append(t.versions, len(t.ids)-1)
 	value := binary.BigEndian.AppendUint32([]byte{0}, uint32(t.ids[len(t.ids)-1]))
-	for range t.ids {
+	if text := fmt.Sprint(number); len(t.ids) > 1 && number%2 == 1 {
+		value = append(binary.AppendVarint(binary.AppendVarint(value, 2), int64(len(text))), text...)
+	} else {
+		value = binary.AppendVarint(binary.AppendVarint(value, 1), number)
+	}
+	for range len(t.ids) + 1 {
 		value = binary.AppendVarint(value, number)
 	}
 	return value
@@ -132,20 +153,15 @@ func (t *typed) verify(ctx context.Context) error {
 		}
 	}
 	var files [][]int64
+	table := tableColumns{}
 	for _, path := range t.lake.files() {
 		data, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
-		columns := parquettest.Read(t.site.t, data).Columns
-		for name, column := range columns {
-			if err := sameSequence("column "+name+" of "+path, column.Strings(), columns["number"].Strings()); err != nil {
-				return err
-			}
-		}
-		var numbers []int64
-		for _, value := range columns["number"].Strings() {
-			numbers = append(numbers, int64(binary.LittleEndian.Uint64([]byte(value))))
+		numbers, err := table.read(parquettest.Read(t.site.t, data).Columns, t.versions)
+		if err != nil {
+			return fmt.Errorf("%s: %w", path, err)
 		}
 		files = append(files, numbers)
 	}

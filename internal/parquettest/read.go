@@ -23,6 +23,8 @@ type File struct {
 type Column struct {
 	Entries []Entry
 	Chunks  []Chunk
+	// Type is the physical type, numbered as in the format. FieldID is 0 without one.
+	Type, FieldID int
 
 	width          int // of a value; 0 if it varies
 	boolean        bool
@@ -72,6 +74,7 @@ func Read(t testing.TB, data []byte) File {
 				continue
 			}
 			f.Columns[name] = &Column{width: []int{1, 4, 8, 12, 4, 8, 0, e.int(2)}[e.int(1)], boolean: e.int(1) == 0, maxRep: rep, maxDef: def}
+			f.Columns[name].Type, f.Columns[name].FieldID = e.int(1), e.int(9)
 			columns = append(columns, f.Columns[name])
 		}
 	}
