@@ -173,6 +173,15 @@ func (c *Clock) parse(text []byte) (int64, Fit, error) {
 // The years 1 to 9999, in seconds since 1970.
 const firstSecond, lastSecond = -62135596800, 253402300799
 
+// inRange reports whether count is a time of day, or a time in the years 1 to 9999.
+func (c *Clock) inRange(count int64) bool {
+	if c.Family == TimeOfDay {
+		return 0 <= count && count <= int64(Day/c.Unit)
+	}
+	m := c.moment(count)
+	return m.infinite == 0 && firstSecond <= m.seconds && m.seconds <= lastSecond
+}
+
 // checkUnit refuses a count that was most likely meant in another unit.
 func (c *Clock) checkUnit(count int64) error {
 	const slack = 3 * daySeconds // for those years' ends in any zone, and in the Julian calendar

@@ -24,7 +24,7 @@ type Conversion func(dst []byte, v Value, to *Type) ([]byte, Fit)
 // Copies reports whether every datum of the scalar from is also the same value of to.
 func Copies(from, to *Type) bool {
 	switch {
-	case from.Clock != nil && to.Clock != nil && from.Clock != to.Clock, from.IsDecimal() != to.IsDecimal():
+	case to.Clock != nil && from.Clock != to.Clock, from.IsDecimal() != to.IsDecimal():
 		return false
 	case from.IsDecimal() && (from.Scale != to.Scale || from.Precision > to.Precision):
 		return false
@@ -128,7 +128,7 @@ func convertDigits(dst, text []byte, to *Type) ([]byte, Fit) {
 	case String:
 		return AppendBytes(dst, to.symbol(n)), exactIf(ok)
 	}
-	return binary.AppendVarint(dst, n), exactIf(ok && to.holds(n))
+	return binary.AppendVarint(dst, n), exactIf(ok && to.holds(n) && (to.Clock == nil || to.Clock.inRange(n)))
 }
 
 func roundDecimal(dst, text []byte, to *Type) ([]byte, Fit) {

@@ -204,6 +204,15 @@ var histories = map[string][]landing{
 		{jsonV(`{"type":"number"}`), `{"v":0.30000000000000004}`, `{"v":0.30000000000000004}`},
 		{jsonV(`{"type":"number"}`), `{"v":0.12345678901234567890123}`, `{"v":0.12345678901234568} {"v":0.12345678901234567890123}`},
 	},
+	"a time of day loses its logical type": {
+		{avroV(`{"type":"int","logicalType":"time-millis"}`), `{"v":1}`, `{"v":1}`},
+		{avroV(`"int"`), `{"v":2}`, `{"v":2}`},
+		{avroV(`"int"`), `{"v":-1}`, `{"v":null} {"v":-1}`},
+	},
+	"a timestamp loses its logical type": {
+		{avroV(`{"type":"long","logicalType":"timestamp-millis"}`), `{"v":0}`, `{"v":"1970-01-01T00:00:00Z"}`},
+		{avroV(`"long"`), `{"v":9000000000000000000}`, `{"v":null} {"v":9000000000000000000}`},
+	},
 	"allOf has columns": {{allOf, `{"a":1,"day":"x"}`, `{"a":1,"day_2":"x"}`}},
 	"date-time is a timestamp": {
 		{jsonV(`{"type":"string","format":"date-time"}`), `{"v":"2026-01-01T01:00:00+01:00"}`, `{"v":"2026-01-01T00:00:00Z"}`},
