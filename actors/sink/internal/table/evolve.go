@@ -65,11 +65,12 @@ func (e *evolver) newColumn(t *datum.Type) *column {
 	return c
 }
 
-// admit counts the members of t, unless it is empty, recursive or too large.
+// admit counts the members of t, unless it is empty, recursive or too large. The releases
+// without tables saw no extensions.
 func (e *evolver) admit(t *datum.Type) bool {
 	count := 1
 	if t.Kind == datum.Record {
-		count = len(slices.DeleteFunc(slices.Clone(t.Fields), func(f datum.Field) bool { return f.OmitEmpty }))
+		count = len(slices.DeleteFunc(slices.Clone(t.Fields), func(f datum.Field) bool { return f.OmitEmpty && (e.inherited || isUnknown(f)) }))
 	}
 	if slices.Contains(e.open, t) || !datum.GetsColumns(len(e.open), e.members, count) {
 		return false
