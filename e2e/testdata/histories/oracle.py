@@ -137,6 +137,8 @@ def untag(c):
     if isinstance(c.read, dict) and len(c.read) == 1:
         [(tag, inner)] = c.read.items()
         t = c.written.type
+        if tag == t.kind == "bytes" and not is_utf8(c.written.data):
+            return tag, c
         if tag in t.identity.names or (c.reused and t.kind not in ("record", "map")):
             return tag, c._replace(read=inner)
     return None, c
@@ -311,7 +313,7 @@ def equals_json_text(c, spellings):
     t, data = c.written.type, as_bytes(c.written.data)
     encoded, both = base64.b64encode(data).decode(), c.reused or len(t.identity.columns) > 1
     if not is_utf8(data):
-        return c.read == encoded or (both and c.read == {"bytes": encoded})
+        return c.read == {"bytes": encoded} or (c.read == encoded and not spellings.setdefault((t.identity, "text"), False))
     as_text = spellings.setdefault((t.identity, "text"), c.read != encoded) if both and data else t.kind == "string"
     return c.read == (data.decode() if as_text else encoded)
 

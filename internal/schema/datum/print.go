@@ -141,6 +141,8 @@ func SortMap(dst []byte, start int, t *Type) []byte {
 	return EndItems(append(dst[:start], dst[end:]...), start, len(starts))
 }
 
+var taggedBytes = RecordOf(Field{Name: "bytes", Type: &Type{Kind: Bytes}})
+
 func (p *printer) scalar(v Value) {
 	t := v.Type
 	if t.Clock != nil {
@@ -168,6 +170,8 @@ func (p *printer) scalar(v Value) {
 		p.record(t, v.Data)
 	case t.Kind == String, t.Form == Text && utf8.Valid(v.bytes()):
 		p.out = AppendString(p.out, v.bytes())
+	case t.Form == Text: // bare base64 would read as a string
+		p.record(taggedBytes, v.Data)
 	default:
 		p.out = append(base64.StdEncoding.AppendEncode(append(p.out, '"'), v.bytes()), '"')
 	}

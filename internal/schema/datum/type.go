@@ -60,7 +60,7 @@ const (
 	Plain           Form = iota
 	Inline               // a Record that stands for its first field that is not null, as Protobuf's Struct does
 	VariableDecimal      // a Record with the fields scale and value
-	Text                 // Bytes that are printed as a string if they are UTF-8
+	Text                 // Bytes that are printed as a string if they are UTF-8, and else with a tag
 	Base64               // a decimal whose JSON may be its bytes, as Kafka Connect writes it
 	Repeated             // an Array or Map that is a repeated field of Protobuf
 )

@@ -216,6 +216,10 @@ var histories = map[string][]landing{
 	"a message has only extensions": {
 		{schema.Definition{Type: schema.Protobuf, Text: `message M { extensions 10 to 20; } extend M { optional int32 x = 10; }`}, `{"[x]":1}`, `{"x":1}`},
 	},
+	"a string in JSON becomes bytes": {
+		{avroV(`["int","string"]`), `{"v":"/w=="}`, `{"v":"'/w=='"}`},
+		{avroV(`["int","bytes"]`), `{"v":"/w=="}`, `{"v":"{'bytes':'/w=='}"}`},
+	},
 	"allOf has columns": {{allOf, `{"a":1,"day":"x"}`, `{"a":1,"day_2":"x"}`}},
 	"date-time is a timestamp": {
 		{jsonV(`{"type":"string","format":"date-time"}`), `{"v":"2026-01-01T01:00:00+01:00"}`, `{"v":"2026-01-01T00:00:00Z"}`},
