@@ -87,7 +87,7 @@ func (e *Encoder) text(dst []byte, t *Type, value []byte) ([]byte, error) {
 		return AppendBytes(dst, text), nil
 	case t.IsDecimal() && !e.inDefault && t.Form != Base64:
 		return appendDecimal(dst, t, text)
-	case t.isFloat() && (e.inDefault || slices.Contains([]string{"NaN", "Infinity", "-Infinity"}, string(text))):
+	case t.isFloat() && t.Form != Finite && (e.inDefault || slices.Contains([]string{"NaN", "Infinity", "-Infinity"}, string(text))):
 		if f, err := strconv.ParseFloat(string(text), t.bits()); err == nil {
 			return appendFloat(dst, t, f), nil
 		}

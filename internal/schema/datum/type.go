@@ -62,6 +62,7 @@ const (
 	VariableDecimal      // a Record with the fields scale and value
 	Text                 // Bytes that are printed as a string if they are UTF-8, and else with a tag
 	Base64               // a decimal whose JSON may be its bytes, as Kafka Connect writes it
+	Finite               // a Float or Double whose JSON is a number, and never a string such as "NaN"
 	Repeated             // an Array or Map that is a repeated field of Protobuf
 )
 

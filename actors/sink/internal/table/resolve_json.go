@@ -19,6 +19,8 @@ func (m matcher) jsonType(c *column, t *datum.Type) *datum.Type {
 		out.Items = m.jsonType(c.Items, datum.Any)
 	case t.Kind == datum.JSON && c.Clock != "": // a number is no time
 		out.Written = stringType
+	case t.Kind == datum.JSON && c.Kind == datum.Double:
+		out.Form = datum.Finite
 	case c.isScalar() && (t.Clock != nil || out.Clock != nil || t.Form != datum.Plain || t.Kind != c.Kind && !exactInJSON(t)):
 		out.Written = t
 	}

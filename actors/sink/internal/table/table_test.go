@@ -220,6 +220,10 @@ var histories = map[string][]landing{
 		{avroV(`["int","string"]`), `{"v":"/w=="}`, `{"v":"'/w=='"}`},
 		{avroV(`["int","bytes"]`), `{"v":"/w=="}`, `{"v":"{'bytes':'/w=='}"}`},
 	},
+	"a JSON number may also be a string": {
+		{jsonV(`{"type":"number"}`), `{"v":1}`, `{"v":1}`},
+		{jsonV(`{"type":["number","string"]}`), `{"v":"NaN"}`, `{"v":null} {"v":"NaN"}`},
+	},
 	"allOf has columns": {{allOf, `{"a":1,"day":"x"}`, `{"a":1,"day_2":"x"}`}},
 	"date-time is a timestamp": {
 		{jsonV(`{"type":"string","format":"date-time"}`), `{"v":"2026-01-01T01:00:00+01:00"}`, `{"v":"2026-01-01T00:00:00Z"}`},
