@@ -142,9 +142,10 @@ func untilHistoriesAreCommitted(t *testing.T, m *harness.Member, want int64) {
 	})
 }
 
+// untilPublished ignores empty row files: a kill just after their creation leaves them behind.
 func untilPublished(t *testing.T, lake string) {
 	harness.Until(t, "no row file is left", func() bool {
-		left, err := exec.Command("find", lake, "-name", "*.rows*").Output()
+		left, err := exec.Command("find", lake, "-name", "*.rows*", "-size", "+0").Output()
 		return err == nil && len(left) == 0
 	})
 }

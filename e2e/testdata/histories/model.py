@@ -116,7 +116,7 @@ class Format:
         return [t for t in dict.fromkeys([self.root, *self.root.descendants()]) if t.kind in kinds]
 
     def begin(self):
-        self.fill(self.root, 0, self.rng.randint(2, 8))
+        self.fill(self.root, 0, self.rng.choice([1, 1, 2, 2, 3, 4, 6, 8]))  # in a small schema, changes meet
         if self.chance(0.04):
             self.add_many_fields(self.root)
 
