@@ -43,6 +43,8 @@ func (e *evolver) newColumn(t *datum.Type) *column {
 	switch {
 	case t.Kind == datum.JSON, t.Form == datum.Inline, t.Inferred && e.inherited:
 		return &column{Kind: datum.JSON}
+	case t.Kind == datum.Reference && !e.inherited: // it is no level and no member
+		return e.newColumn(t.Items)
 	case t.IsScalar():
 		return e.options.scalarColumn(t)
 	case t.Form != datum.Repeated && !e.admit(t):

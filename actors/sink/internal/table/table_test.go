@@ -346,3 +346,14 @@ func TestAChangeEventBecomesItsRow(t *testing.T) {
 		s.mustLand(Record{Value: v}, want)
 	}
 }
+
+func TestHundredsOfOptionalPropertiesHaveTheirTypes(t *testing.T) {
+	var properties []string
+	for i := range 600 {
+		properties = append(properties, fmt.Sprintf(`"f%03d":{"anyOf":[{"type":"null"},{"type":"integer"}]}`, i))
+	}
+	v := valueOf(t, jsonSchema(`{"properties":{`+strings.Join(properties, ",")+`}}`), `{"f599":7}`)
+	if row, err := newSink(t, Options{}).land(Record{Value: v}); !strings.HasSuffix(row, `"f599":7}`) {
+		t.Errorf("the row is %s (%v), want the number 7 at its end", row, err)
+	}
+}
