@@ -91,7 +91,7 @@ type Type struct {
 	index  map[string]int
 	Items  *Type // of an Array, Map or Reference
 
-	Branches []*Type // of a Union; none is a Union
+	Branches []*Type // of a Union, and some that JSON may have; none is a Union
 	Tagged   []bool  // which of them are printed as {"TAG": value}
 
 	// Written, if set, is the scalar type of the JSON that an Encoder converts to this one.

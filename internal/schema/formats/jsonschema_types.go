@@ -53,9 +53,7 @@ func (b jsonTypes) of(s *jsonschema.Schema) *datum.Type {
 			t.Kind, t.Items = datum.Reference, target
 		}
 	case slices.Equal(types, []string{"array"}):
-		if prefix, rest := itemsOf(s); len(prefix) == 0 {
-			t.Kind, t.Items = datum.Array, datum.Nullable(b.of(rest))
-		}
+		b.array(t, s)
 	case len(types) == 1 && types[0] != "object":
 		t.Kind = jsonKinds[types[0]]
 		b.annotate(t, s)
@@ -63,9 +61,25 @@ func (b jsonTypes) of(s *jsonschema.Schema) *datum.Type {
 		t.Kind, t.Inferred = datum.String, true
 	case s.Types == nil || len(types) == 1:
 		t.Inferred = len(parts) > 0
-		b.object(t, s)
+		if b.object(t, s); t.Kind == datum.JSON {
+			for _, part := range parts {
+				t.Branches = append(t.Branches, b.of(part))
+			}
+		}
+	default:
+		t.Branches = []*datum.Type{{Kind: datum.JSON}, {Kind: datum.JSON}}
+		if b.object(t.Branches[0], s); slices.Contains(types, "array") {
+			b.array(t.Branches[1], s)
+		}
 	}
 	return t
+}
+
+// array gives t the items of s, unless that is a tuple.
+func (b jsonTypes) array(t *datum.Type, s *jsonschema.Schema) {
+	if prefix, rest := itemsOf(s); len(prefix) == 0 {
+		t.Kind, t.Items = datum.Array, datum.Nullable(b.of(rest))
+	}
 }
 
 // object gives t the properties of s and of the schemas that a value must also match.

@@ -128,7 +128,7 @@ func (e *evolver) column(c *column, t *datum.Type) {
 	// A union that only gains a branch promotes nothing.
 	promoted := !slices.ContainsFunc(types, func(t *datum.Type) bool { return e.holds(c, t) })
 	for _, t := range types {
-		switch {
+		switch t = e.shape(c, t); {
 		case t.Kind == datum.JSON:
 		case e.becomesList(c, t):
 			e.column(c.Items, t)

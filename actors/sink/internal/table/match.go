@@ -64,6 +64,18 @@ func (m matcher) takes(c *column, t *datum.Type, several bool) bool {
 	return t.Kind == c.Kind && m.takesAny(c.Items, t.Items)
 }
 
+// shape returns the one kind of object or array that the JSON t allows for c, or else t.
+func (m matcher) shape(c *column, t *datum.Type) *datum.Type {
+	if t.Kind != datum.JSON || c.Kind != datum.Record && c.Kind != datum.Array {
+		return t
+	}
+	shapes := slices.DeleteFunc(slices.Clone(t.Branches), func(b *datum.Type) bool { return b.Target().Kind != c.Kind })
+	if len(shapes) != 1 || !m.takes(c, shapes[0].Target(), false) {
+		return t
+	}
+	return shapes[0].Target()
+}
+
 func (m matcher) takesScalar(c *column, t *datum.Type) bool {
 	return datum.ConversionOf(t, m.scalar(c)) != nil && (m.protobuf || (c.Kind == datum.Boolean) == (t.Kind == datum.Boolean))
 }

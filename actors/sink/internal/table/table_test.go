@@ -224,6 +224,12 @@ var histories = map[string][]landing{
 		{jsonV(`{"type":"number"}`), `{"v":1}`, `{"v":1}`},
 		{jsonV(`{"type":["number","string"]}`), `{"v":"NaN"}`, `{"v":null} {"v":"NaN"}`},
 	},
+	"an object among other JSON types gains properties": {
+		{jsonV(`{"properties":{"a":{"type":"integer"}}}`), `{"v":{"a":1}}`, `{"v":{"a":1}}`},
+		{jsonV(`{"type":["object","string"],"properties":{"b":{"type":"integer"}}}`), `{"v":{"b":2}}`, `{"v":{"a":null,"b":2}}`},
+		{jsonV(`{"anyOf":[{"type":"string"},{"properties":{"c":{"type":"integer"}}}]}`), `{"v":{"c":3}}`, `{"v":{"a":null,"b":null,"c":3}}`},
+		{jsonV(`{"anyOf":[{"type":"string"},{"properties":{"c":{"type":"integer"}}}]}`), `{"v":"x"}`, `{"v":null} {"v":"x"}`},
+	},
 	"allOf has columns": {{allOf, `{"a":1,"day":"x"}`, `{"a":1,"day_2":"x"}`}},
 	"date-time is a timestamp": {
 		{jsonV(`{"type":"string","format":"date-time"}`), `{"v":"2026-01-01T01:00:00+01:00"}`, `{"v":"2026-01-01T00:00:00Z"}`},
