@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
 var work = membudget.NewPool(64 << 20)
@@ -19,7 +20,7 @@ const (
 	smallWorkBytes = 64 << 10
 	// readFactor times its size is what reading an Avro or Protobuf payload takes, and
 	// outputFactor times what its JSON takes while that grows.
-	readFactor, outputFactor = 8, 32
+	readFactor, outputFactor = 8, datum.GrowthFactor
 	// treeBytes is what a JSON value takes as Go objects.
 	treeBytes = 400
 	// parseFactor times its parsed size is what parsing a schema takes.

@@ -131,7 +131,7 @@ func (e *Encoder) union(dst []byte, t *Type, value []byte, depth int) ([]byte, e
 			return out, nil
 		}
 	}
-	if nullAt < 0 || e.Keep&Mismatch == 0 || e.exceeded != nil {
+	if nullAt < 0 || e.Keep&Mismatch == 0 || e.exceeded != nil || errors.Is(failure, errNoField) {
 		return dst, failure
 	}
 	e.Mismatched = true
@@ -142,7 +142,10 @@ func (e *Encoder) union(dst []byte, t *Type, value []byte, depth int) ([]byte, e
 	return binary.AppendVarint(dst, int64(nullAt)), nil
 }
 
-var errNoBranch = errors.New("no branch of the union fits")
+var (
+	errNoBranch = errors.New("no branch of the union fits")
+	errNoField  = errors.New("the schema has no field")
+)
 
 // unwrap returns the branch that the only member of value names, or -1. JSON that may be of any
 // type has no such wrappers.
@@ -204,7 +207,7 @@ func (e *Encoder) findMembers(members [][]byte, t *Type, object []byte) error {
 			members[i] = value
 		case e.inDefault:
 		case e.Refuse&UnknownMember != 0:
-			return fmt.Errorf("the schema has no field %s", Quote(name))
+			return fmt.Errorf("%w %s", errNoField, Quote(name))
 		default:
 			if e.Unknown++; e.Keep&UnknownMember != 0 {
 				e.Unmapped.Add(value)

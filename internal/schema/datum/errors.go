@@ -40,6 +40,8 @@ func (e *fieldError) Error() string {
 	return "field " + strings.TrimPrefix(e.path, ".") + ": " + e.err.Error()
 }
 
+func (e *fieldError) Unwrap() error { return e.err }
+
 // InField puts a field before the path of err.
 func InField(name string, err error) error { return within("."+name, err) }
 

@@ -18,20 +18,22 @@ func (v Value) AppendJSON(dst []byte) ([]byte, error) {
 	if v.IsJSON {
 		return appendCompact(dst, v.Data), nil
 	}
-	p := printer{out: dst, limit: len(dst) + MaxBytes}
-	if p.value(v.Type, v.Data); len(p.out) > p.limit {
+	p := printer{out: dst, start: len(dst), growth: GrowthOf(len(v.Data))}
+	defer p.growth.End()
+	if p.value(v.Type, v.Data); p.full() {
 		return dst, ErrTooLarge
 	}
 	return p.out, nil
 }
 
-// printer stops soon after limit: names can make JSON far larger than its datum.
+// printer stops soon after MaxBytes: names can make JSON far larger than its datum.
 type printer struct {
-	out   []byte
-	limit int
+	out    []byte
+	start  int
+	growth Growth
 }
 
-func (p *printer) full() bool { return len(p.out) > p.limit }
+func (p *printer) full() bool { return !p.growth.Fits(len(p.out) - p.start) }
 
 // value prints the datum at the start of data, and returns what follows.
 func (p *printer) value(t *Type, data []byte) (rest []byte) {
@@ -79,16 +81,32 @@ func (p *printer) union(t *Type, data []byte) []byte {
 
 func (p *printer) record(t *Type, data []byte) []byte {
 	p.out = append(p.out, '{')
-	for i := 0; i < len(t.Fields) && !p.full(); i++ {
-		if f := &t.Fields[i]; f.OmitEmpty && data[0] == 0 {
-			data = data[1:]
-		} else {
-			p.out = AppendName(p.out, f.Name)
-			data = p.value(f.Type, data)
+	if t.PrintOrder == nil {
+		for i := range t.Fields {
+			data = p.field(&t.Fields[i], data)
+		}
+	} else {
+		fields := make([][]byte, len(t.Fields))
+		for i := range fields {
+			fields[i], data = Cut(t.Fields[i].Type, data)
+		}
+		for _, i := range t.PrintOrder {
+			p.field(&t.Fields[i], fields[i])
 		}
 	}
 	p.out = append(p.out, '}')
 	return data
+}
+
+func (p *printer) field(f *Field, data []byte) []byte {
+	switch {
+	case p.full():
+		return nil
+	case f.OmitEmpty && data[0] == 0:
+		return data[1:]
+	}
+	p.out = AppendName(p.out, f.Name)
+	return p.value(f.Type, data)
 }
 
 func (p *printer) array(t *Type, data []byte) []byte {

@@ -87,9 +87,10 @@ type Type struct {
 	Symbols []string         // of Avro's Enum
 	Numbers map[int64]string // of Protobuf's Enum, which may hold other numbers too
 
-	Fields []Field // see SetFields
-	index  map[string]int
-	Items  *Type // of an Array, Map or Reference
+	Fields     []Field // see SetFields
+	PrintOrder []int   // of Fields; nil is their own
+	index      map[string]int
+	Items      *Type // of an Array, Map or Reference
 
 	Branches []*Type // of a Union, and some that JSON may have; none is a Union
 	Tagged   []bool  // which of them are printed as {"TAG": value}

@@ -63,7 +63,11 @@ func (u *Unmapped) AppendJSON(dst []byte) ([]byte, error) {
 		return dst, err
 	}
 	dst = append(dst, '{')
+	uses := map[string]int{} // a name may have a dot
 	for _, p := range u.parts {
+		for uses[p.path]++; uses[p.path] > 1; uses[p.path]++ {
+			p.path += "_" + strconv.Itoa(uses[p.path])
+		}
 		dst = append(AppendName(dst, strings.TrimPrefix(p.path, ".")), p.value...)
 	}
 	return append(dst, '}'), nil

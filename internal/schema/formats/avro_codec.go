@@ -79,14 +79,6 @@ func RowType(text string) (*datum.Type, error) {
 	return avroTypes{named: map[string]*datum.Type{}, jsonStrings: true}.of(s.(*avroSchema).root), nil
 }
 
-// AvroType returns the type of the records of s, or nil if s is of another format.
-func AvroType(s schema.Schema) *datum.Type {
-	if s, ok := s.(*avroSchema); ok {
-		return s.typ
-	}
-	return nil
-}
-
 func (s *avroSchema) Read(room, payload []byte) (datum.Value, error) {
 	if s.typ.Kind == datum.Bytes { // serializers write these without a length
 		payload = datum.AppendBytes(room[:0], payload)

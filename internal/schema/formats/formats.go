@@ -71,6 +71,17 @@ func parse(d schema.Definition, imports []schema.Import, strict bool) (s schema.
 	return s, nil
 }
 
+// NamedTypes returns a type that holds all records or messages of s. It is nil for JSON Schema.
+func NamedTypes(s schema.Schema) *datum.Type {
+	switch s := s.(type) {
+	case *avroSchema:
+		return s.typ
+	case *protoSchema:
+		return allMessages(s.file)
+	}
+	return nil
+}
+
 // decode is Schema.Decode.
 func decode(s schema.Schema, payload []byte) ([]byte, error) {
 	v, err := s.Read(nil, payload)

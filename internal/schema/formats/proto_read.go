@@ -39,11 +39,14 @@ func (s *protoSchema) read(dst, payload []byte, checkOnly bool) (v datum.Value, 
 		return v, datum.ErrTooLarge
 	}
 	m, r := s.types.root(s.file, descriptor), protoReaders.Get().(*protoReader)
-	*r = protoReader{checkOnly: checkOnly, chains: r.chains[:0], links: r.links[:0]}
+	*r = protoReader{checkOnly: checkOnly, growth: datum.GrowthOf(len(payload)), chains: r.chains[:0], links: r.links[:0]}
+	defer func() {
+		if r.growth.End(); cap(r.links)+cap(r.chains) <= pooledLinks {
+			protoReaders.Put(r)
+		}
+	}()
 	v.Type = m.typ
-	if v.Data, err = r.message(dst, m, payload, 0); cap(r.links)+cap(r.chains) <= pooledLinks {
-		protoReaders.Put(r)
-	}
+	v.Data, err = r.message(dst, m, payload, 0)
 	return v, err
 }
 
@@ -54,6 +57,7 @@ func (s *protoSchema) read(dst, payload []byte, checkOnly bool) (v datum.Value, 
 // occurrences for each field. chains and links are stacks, with a part for each open message.
 type protoReader struct {
 	checkOnly bool // the datum is not needed
+	growth    datum.Growth
 	chains    []chain
 	links     []link
 	values    int
@@ -136,7 +140,7 @@ func (r *protoReader) message(dst []byte, m *wireMessage, data []byte, depth int
 	switch {
 	case depth >= datum.MaxDepth:
 		return dst, datum.ErrTooDeep
-	case len(dst) > datum.MaxBytes, r.merged > datum.MaxBytes:
+	case !r.growth.Fits(max(len(dst), r.merged)):
 		return dst, datum.ErrTooLarge
 	case m.asText && !r.checkOnly:
 		return appendProtoText(dst, m, data)

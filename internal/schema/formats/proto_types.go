@@ -68,6 +68,19 @@ func (b *protoTypes) root(file protoreflect.FileDescriptor, d protoreflect.Messa
 	return m
 }
 
+// allMessages returns the union of a file's messages.
+func allMessages(file protoreflect.FileDescriptor) *datum.Type {
+	var b protoTypes
+	var types []*datum.Type
+	_ = walk.Descriptors(file, func(d protoreflect.Descriptor) error { // it fails only if this does
+		if m, ok := d.(protoreflect.MessageDescriptor); ok && !m.IsMapEntry() {
+			types = append(types, b.root(file, m).typ)
+		}
+		return nil
+	})
+	return datum.UnionOf(types...)
+}
+
 func (b *protoTypes) findExtensions(file protoreflect.FileDescriptor, seen map[string]bool) {
 	if seen[file.Path()] {
 		return

@@ -53,14 +53,15 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 	if p.fixed != nil && !p.fixed.has(p.folders...) {
 		return nil
 	}
-	t := &tables{env: env, unwrap: p.unwrap == "debezium", keepUnmapped: p.unknown != "ignore"}
+	t := &tables{env: env, unwrap: p.unwrap == "debezium"}
 	if t.versions = t.getVersions; p.input == "connect" {
 		t.connect = new(formats.ConnectReader)
 	}
 	if t.unwrap {
 		o.Lake += "+debezium"
 	}
-	o.Debezium, o.ConnectTypes, o.JSONTimes, o.RejectUnknown = t.unwrap, t.unwrap || t.connect != nil, p.jsonTimes, p.unknown == "reject"
+	o.Debezium, o.ConnectTypes, o.JSONTimes = t.unwrap, t.unwrap || t.connect != nil, p.jsonTimes
+	o.RejectUnknown, o.IgnoreUnknown = p.unknown == "reject", p.unknown == "ignore"
 	if p.lake != "auto" {
 		o.Inherited = new(p.lake == "existing")
 	}

@@ -17,11 +17,10 @@ import (
 // tables makes rows of bodies that bring their schemas.
 type tables struct {
 	*table.Set
-	env          api.Env
-	connect      *formats.ConnectReader // nil with a registry
-	unwrap       bool
-	keepUnmapped bool
-	room         [typed.RoomBytes]byte
+	env     api.Env
+	connect *formats.ConnectReader // nil with a registry
+	unwrap  bool
+	room    [typed.RoomBytes]byte
 
 	// The event being loaded, and getVersions for it without an allocation.
 	slab     *record.Slab
@@ -61,11 +60,7 @@ func (t *tables) load(r *parquetRow, dst []byte, s *record.Slab, i int) error {
 	if err == nil && r.Mismatched && b.schema != nil { // only a valid value is worth keeping
 		err = schema.Validate(context.Background(), b.schema, b.payload)
 	}
-	switch r.event, r.unknown = b.event, r.Unmapped.Len(); {
-	case err != nil, r.unknown == 0:
-	case !t.keepUnmapped:
-		r.Unmapped = datum.Unmapped{}
-	case !r.Columns.Unmapped:
+	if r.event, r.unknown = b.event, r.Unmapped.Len()+r.Ignored; err == nil && r.Unmapped.Len() > 0 && !r.Columns.Unmapped {
 		r.Columns, err = t.KeepUnmapped(r.Columns)
 	}
 	return err
@@ -74,7 +69,7 @@ func (t *tables) load(r *parquetRow, dst []byte, s *record.Slab, i int) error {
 func (t *tables) getVersions() (types []*datum.Type, _ error) {
 	versions, err := typed.Versions(context.Background(), t.env.Schemas, t.slab, t.index)
 	for _, version := range versions {
-		if typ := formats.AvroType(version); typ != nil {
+		if typ := formats.NamedTypes(version); typ != nil {
 			types = append(types, typ)
 		}
 	}

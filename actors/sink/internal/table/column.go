@@ -25,6 +25,8 @@ type column struct {
 	Precision int        `json:"precision,omitempty"`
 	Scale     int        `json:"scale,omitempty"`
 	Size      int        `json:"size,omitempty"`
+	// Counts is the first logical type of time that has gone into a plain integer. Others are converted to it.
+	Counts string `json:"counts,omitempty"`
 	// Source is the stable name of the record or enum that the column was made for.
 	Source string `json:"source,omitempty"`
 

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -83,16 +84,19 @@ func (e *evolver) admit(t *datum.Type) bool {
 
 // addField returns nil if f gets no column.
 func (e *evolver) addField(record *column, f datum.Field, nullable bool) *column {
-	if f.Name == "" || isUnknown(f) {
+	if f.Name == "" || isUnknown(f) || e.leaves >= maxLeaves {
 		return nil
 	}
-	members, leaves := e.members, e.leaves
+	leaves := e.leaves
 	c := e.newColumn(f.Type)
 	if e.leaves = leaves + c.leaves(); e.leaves > maxLeaves {
-		e.members, e.leaves = members, leaves
+		e.leaves = leaves
 		return nil
 	}
 	c.Field, c.wantedName, c.wantedID, c.Nullable = f.Name, f.Name, f.ID, c.Nullable || nullable
+	if len(f.Aliases) > 0 && slices.ContainsFunc(record.Fields, func(other *column) bool { return other.Field == f.Name }) {
+		c.wantedName = f.Aliases[len(f.Aliases)-1] // its own: a number may have been used again
+	}
 	if f.OmitEmpty { // the extension [package.name]
 		c.wantedName = unqualified(strings.NewReplacer("[", "", "]", "").Replace(f.Name))
 	}
@@ -138,7 +142,9 @@ func (e *evolver) column(c *column, t *datum.Type) {
 			if promoted {
 				c.widen(e.options.scalarColumn(t))
 			}
-			promoted = promoted && !e.holds(c, t)
+			if promoted = promoted && !e.holds(c, t); c.countsTime(t) {
+				c.Counts = cmp.Or(c.Counts, t.Clock.Name)
+			}
 			c.Nullable = c.Nullable || !e.holds(c, t)
 		case c.Kind == datum.Record:
 			e.record(c, t)
@@ -152,5 +158,5 @@ func (e *evolver) column(c *column, t *datum.Type) {
 
 // holds reports whether c is as wide as the column that the scalar t would get.
 func (e *evolver) holds(c *column, t *datum.Type) bool {
-	return c.isScalar() && t.IsScalar() && datum.Copies(e.options.scalarColumn(t).scalar(), c.scalar())
+	return c.isScalar() && t.IsScalar() && datum.Copies(e.options.scalarColumn(t).scalar(), e.scalar(c, t))
 }

@@ -84,7 +84,7 @@ func (c *column) widen(other *column) {
 	isFloat := func(c *column) bool { return c.Kind == datum.Float || c.Kind == datum.Double }
 	whole, wholeOther := c.wholeDigits(), other.wholeDigits()
 	switch {
-	case c.Clock != "" || other.Clock != "":
+	case c.Clock != "":
 	case c.Precision > 0 || other.Precision > 0:
 		scale := max(c.Scale, other.Scale)
 		precision := min(max(whole, wholeOther)+scale, parquet.MaxPrecision)

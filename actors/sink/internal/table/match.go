@@ -77,18 +77,28 @@ func (m matcher) shape(c *column, t *datum.Type) *datum.Type {
 }
 
 func (m matcher) takesScalar(c *column, t *datum.Type) bool {
-	return datum.ConversionOf(t, m.scalar(c)) != nil && (m.protobuf || (c.Kind == datum.Boolean) == (t.Kind == datum.Boolean))
+	return datum.ConversionOf(t, m.scalar(c, t)) != nil && (m.protobuf || (c.Kind == datum.Boolean) == (t.Kind == datum.Boolean))
 }
 
-// scalar is c.scalar with the numbers of the Protobuf enum that c was made for.
-func (m matcher) scalar(c *column) *datum.Type {
+// scalar is the type to which from is converted for c: with the unit of time that c counts, or
+// the numbers of the Protobuf enum that c was made for.
+func (m matcher) scalar(c *column, from *datum.Type) *datum.Type {
 	t := c.scalar()
-	if m.protobuf && c.Source != "" {
+	if c.Counts != "" && c.countsTime(from) {
+		t.Clock = datum.ClockNamed(c.Counts)
+	}
+	if m.protobuf && c.Source != "" && from.Kind != datum.Enum {
 		if enum := m.types.find(c.Source); enum != nil {
-			t.Numbers = enum.Numbers
+			t.Numbers = enum.numbers()
 		}
 	}
 	return t
+}
+
+// countsTime reports whether c is a plain integer, and t counts units of time.
+func (c *column) countsTime(t *datum.Type) bool {
+	isInteger := func(k datum.Kind) bool { return k == datum.Int || k == datum.Long }
+	return c.Clock == "" && isInteger(c.Kind) && t.Clock != nil && isInteger(t.Kind)
 }
 
 func (m matcher) becomesList(c *column, t *datum.Type) bool {

@@ -23,6 +23,8 @@ type Row struct {
 	Data    []byte // a datum of Columns.Avro
 	// Unmapped is what Data lacks, or has only rounded.
 	Unmapped datum.Unmapped
+	// Ignored counts what Options.IgnoreUnknown has left out of that.
+	Ignored int
 	// Mismatched says that some JSON has another type than its column, and so perhaps than its schema.
 	Mismatched bool
 	// Named is the record with the table's names for its fields.
@@ -33,9 +35,9 @@ func (p *plan) datumRow(r *rowState, dst []byte, v datum.Value) (row Row, _ erro
 	if !p.wrapped {
 		v = v.Branch()
 	}
-	r.unmapped, r.err = datum.Unmapped{}, nil
+	r.unmapped, r.ignored, r.err = datum.Unmapped{}, 0, nil
 	row.Data, _ = p.step.run(r, dst, v.Data)
-	row.Unmapped = r.unmapped
+	row.Unmapped, row.Ignored = r.unmapped, r.ignored
 	return row, r.err
 }
 
@@ -52,6 +54,9 @@ func (p *plan) jsonRow(e *datum.Encoder, dst []byte, v datum.Value) (row Row, er
 		object = []byte("{}")
 	}
 	row.Data, err = e.Append(dst, datum.Value{Type: p.json, Data: object, IsJSON: true})
+	if e.Keep&datum.UnknownMember == 0 {
+		row.Ignored = e.Unknown
+	}
 	if row.Unmapped, row.Mismatched = e.Unmapped, e.Mismatched || stray; stray {
 		row.Unmapped.Add(text)
 		row.Unmapped.InField(0, valueField)

@@ -12,6 +12,7 @@ import (
 // rowState is that of the row being made of a datum.
 type rowState struct {
 	unmapped datum.Unmapped
+	ignored  int
 	fields   [][]byte // a stack: the fields of each open record
 	err      error    // the first
 }
@@ -37,8 +38,8 @@ func (s step) run(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
 // resolver makes the steps from the datums of one schema to the rows of a table that has evolved for it.
 type resolver struct {
 	matcher
-	speller       speller
-	rejectUnknown bool
+	speller speller
+	options *Options
 }
 
 // column returns the step for a field or item. It deals with null and with what does not fit, so it is always Exact.
@@ -80,7 +81,9 @@ func (b resolver) column(c *column, t *datum.Type, place string) step {
 			return append(dst, datum.NullBranch), datum.Exact
 		}
 		out, fit := steps[i].run(r, c.beginValue(dst), value)
-		if fit != datum.Exact {
+		if fit == datum.Rounded && b.options.IgnoreUnknown && !b.becomesSingle(c, t) {
+			r.ignored++
+		} else if fit != datum.Exact {
 			r.keep(printed, data)
 		}
 		if fit == datum.NoFit {
@@ -127,7 +130,7 @@ func (b resolver) value(c *column, t *datum.Type, place string) step {
 	case !c.isScalar():
 		return eachItem(t, b.column(c.Items, t.Items, itemPlace(place)))
 	}
-	to := b.scalar(c)
+	to := b.scalar(c, t)
 	if datum.Copies(t, to) {
 		return nil
 	}
@@ -228,7 +231,9 @@ func (b resolver) withoutColumn(f datum.Field, place string) step {
 	return func(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
 		switch {
 		case datum.Value{Type: f.Type, Data: data}.IsNull():
-		case b.rejectUnknown && isUnknown(f):
+		case b.options.IgnoreUnknown:
+			r.ignored++
+		case b.options.RejectUnknown && isUnknown(f):
 			r.fail(errUnknownNumber)
 		default:
 			r.keep(printed, data)

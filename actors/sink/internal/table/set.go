@@ -33,6 +33,8 @@ type Options struct {
 	JSONTimes bool
 	// RejectUnknown refuses members and field numbers that have no column.
 	RejectUnknown bool
+	// IgnoreUnknown drops those, and digits that a column does not hold.
+	IgnoreUnknown bool
 
 	// Memory accounts for the plans. OnDrop, if set, is told when no earlier *Columns will come again.
 	Memory *membudget.Pool
@@ -44,7 +46,7 @@ type Record struct {
 	Topic []byte
 	// Value has no Data for a row of nulls, which needs ConnectTypes.
 	Value datum.Value
-	// Versions returns the types of all versions of its Avro subject, oldest first. It may be nil.
+	// Versions returns the types of all versions of its subject, oldest first. It may be nil.
 	Versions func() ([]*datum.Type, error)
 }
 
@@ -54,8 +56,9 @@ const tablePrefix = "table/"
 const (
 	// fieldBytes is about what a field or column takes in a plan, an open table and the layout of its files.
 	fieldBytes = 600
-	// keptPlans may overdraw Options.Memory, or records of alternating versions would each need a new one.
-	keptPlans = 16
+	// keptPlans, or keptFields in them, may overdraw Options.Memory, or records of alternating types
+	// would each need a new plan.
+	keptPlans, keptFields = 16, 7000
 )
 
 // Set is the tables of one sink. It is not safe for concurrent use.
@@ -87,6 +90,8 @@ func NewSet(options Options, state map[string][]byte) (*Set, error) {
 	s := &Set{options: options, stored: map[string][]byte{originKey: state[originKey]}, changes: map[string][]byte{}}
 	if s.encoder.Keep = datum.UnknownMember | datum.FinerTime | datum.RoundedNumber | datum.Mismatch; options.RejectUnknown {
 		s.encoder.Refuse = datum.UnknownMember
+	} else if options.IgnoreUnknown {
+		s.encoder.Keep = datum.Mismatch
 	}
 	for key, text := range state {
 		if !strings.HasPrefix(key, tablePrefix) {
@@ -183,7 +188,7 @@ func (s *Set) plan(r Record) (*plan, error) {
 	branch := r.Value.Branch().Type
 	p := s.plans[planKey{string(r.Topic), r.Value.Type, branch}]
 	if p == nil || p.err == nil && p.columns != p.table.columns {
-		if s.made > keptPlans && s.options.Memory.Room(1) < 0 {
+		if s.made > keptPlans && s.fields > keptFields && s.options.Memory.Room(1) < 0 {
 			s.DropCache()
 		}
 		var err error
@@ -218,9 +223,12 @@ func (s *Set) newPlan(r Record) (_ *plan, outage error) {
 		return nil, outage
 	}
 	p := t.planFor(r.Value, known, &evolver{options: &s.options, inherited: s.Inherited() && t.Root == nil})
+	before, leaves := t.columns, t.Root.leaves()
 	p.err = s.commit(name, t)
-	p.columns = t.columns
-	s.fields += len(names.copies) + names.fields + t.Root.leaves()
+	if p.columns = t.columns; p.columns == before && p.json == nil {
+		leaves /= 32 // the plan has only a step for each
+	}
+	s.fields += len(names.copies) + names.fields + leaves
 	s.made++
 	s.lease.Resize(int64(s.fields) * fieldBytes)
 	return p, nil

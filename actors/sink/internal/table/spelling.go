@@ -45,6 +45,9 @@ func (s speller) branch(place string, t *datum.Type, siblings []*datum.Type) *da
 		t = &datum.Type{Kind: datum.Bytes, Form: datum.Text}
 	case first.Type == "bytes" && t.Kind == datum.String:
 		t = &datum.Type{Kind: datum.Bytes}
+	case first.Type == "long" && t.Kind == datum.Double:
+		t = datum.RecordOf(datum.Field{Type: t})
+		t.Form = datum.Inline // which prints no exponent for a long
 	}
 	if first.Tag != "" {
 		return datum.RecordOf(datum.Field{Name: first.Tag, Type: t}) // which has the same datum
@@ -64,7 +67,8 @@ func (s speller) spell(place string, t *datum.Type, siblings []*datum.Type) spel
 			continue
 		}
 		replaced := !slices.ContainsFunc(siblings, func(b *datum.Type) bool { return b.Tag() == k.Type })
-		if t.IsScalar() && replaced || t.JSONKind() == datum.Double && k.Tag == "" {
+		unnamed := t.Name == "" && new(datum.Kind).UnmarshalText([]byte(k.Type)) == nil
+		if t.IsScalar() && replaced && (unnamed || k.Tag == "") || t.JSONKind() == datum.Double && k.Tag == "" {
 			return k
 		}
 		alike = true

@@ -1,6 +1,6 @@
 // Package table turns typed records into the rows of tables whose schemas evolve with theirs.
 //
-// For each schema, once: its types get their stable names (names.go), the table gains what it
+// For each schema, once: its types get their stable names (rename.go), the table gains what it
 // lacks (evolve.go), and a plan is made (resolve.go). A record then only runs that plan.
 package table
 
@@ -87,7 +87,7 @@ func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 	}
 	p := &plan{table: t, named: v.Type, wrapped: !t.spreads(v, known)}
 	if p.wrapped {
-		if own = v.Type; v.IsJSON && own.Target().Kind != t.Root.Fields[0].Kind {
+		if own = v.Type; v.IsJSON && (!t.Wrapped || t.Root.Fields[0].Kind != datum.JSON) {
 			own = datum.Nullable(own)
 		}
 		own = datum.RecordOf(datum.Field{Name: valueField, Type: own})
@@ -103,7 +103,7 @@ func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 	if v.IsJSON {
 		p.json = e.jsonType(t.Root, own)
 	} else {
-		p.step = resolver{e.matcher, speller{t.Spellings, map[*datum.Type]*datum.Type{}}, e.options.RejectUnknown}.record(t.Root, own)
+		p.step = resolver{e.matcher, speller{t.Spellings, map[*datum.Type]*datum.Type{}}, e.options}.record(t.Root, own)
 	}
 	return p
 }

@@ -1,5 +1,3 @@
-//go:build long
-
 package table
 
 import (
@@ -9,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/datum"
@@ -61,7 +60,7 @@ func newSink(t testing.TB, o Options) *sink {
 
 func (s *sink) run(work func(*Set)) {
 	s.Helper()
-	s.options.Memory = membudget.NewPool(100 << 10)
+	s.options.Memory = membudget.NewPool(5 << 20)
 	set, err := NewSet(s.options, s.state)
 	if err != nil {
 		s.Fatal(err)
@@ -150,6 +149,13 @@ var histories = map[string][]landing{
 		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":3}`), `{"v":0.001}`, `{"v":0.001}`},
 		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":1}`), `{"v":-999.9}`, `{"v":-999.900}`},
 	},
+	"a number becomes a time, which gets finer": {
+		{avroV(`"long"`), `{"v":1}`, `{"v":1}`},
+		{avroV(`{"type":"long","logicalType":"timestamp-millis"}`), `{"v":1}`, `{"v":1}`},
+		{avroV(`{"type":"long","logicalType":"timestamp-micros"}`), `{"v":1000}`, `{"v":1}`},
+	},
+	"JSON is no object":      {{jsonSchema(`{"type":["string","null"]}`), `null`, `{"value":null}`}},
+	"two paths are the same": {{jsonV(`{"properties":{"a":{}}}`), `{"v":{"x":2},"v.x":3}`, `{"v":{"a":null}} {"v.x":3,"v.x_2":2}`}},
 	"a time gets finer": {
 		{avroV(`{"type":"long","logicalType":"timestamp-millis"}`), `{"v":1}`, `{"v":"1970-01-01T00:00:00.001Z"}`},
 		{avroV(`{"type":"long","logicalType":"timestamp-micros"}`), `{"v":1001}`, `{"v":"1970-01-01T00:00:00.001Z"} {"v":"1970-01-01T00:00:00.001001Z"}`},
@@ -165,6 +171,8 @@ var histories = map[string][]landing{
 		{avro(`{"name":"a","type":"int"},{"name":"r","type":["null","R"]}`), `{"a":1}`, `{"a":1,"r":null}`},
 		{avro(`{"name":"b","aliases":["a"],"type":"int"},{"name":"r","type":["null","R"]}`), `{"b":2,"r":{"b":3}}`, `{"a":2,"r":"{'a':3,'r':null}"}`},
 		{avro(`{"name":"a","type":"int"},{"name":"b","type":"int"}`), `{"a":4,"b":5}`, `{"a":5,"r":null,"a_2":4}`},
+		{avro(`{"name":"a","type":"int"}`), `{"a":6}`, `{"a":null,"r":null,"a_2":6}`},
+		{avro(`{"name":"r","type":["null","R"]},{"name":"a","type":"int"}`), `{"a":7,"r":{"a":3}}`, `{"a":7,"r":"{'a':3,'r':null}","a_2":null}`},
 	},
 	"the older version comes later": {
 		{avro(`{"name":"b","aliases":["a"],"type":"int"}`), `{"b":1}`, `{"b":1}`},
@@ -253,6 +261,7 @@ func TestATableEvolves(t *testing.T) {
 
 // A row that is no datum of its columns would be a dead letter, or hold wrong values.
 func TestAnyTwoSchemasShareATable(t *testing.T) {
+	tier.Long(t)
 	var values []datum.Value
 	for _, history := range histories {
 		for _, l := range history {
@@ -285,7 +294,27 @@ func TestAnAliasInAVersionWithoutRecordsCounts(t *testing.T) {
 	s.mustLand(r, `{"a":2}`)
 }
 
+func TestAnUnrelatedMessageOfTheSameNameIsNoRename(t *testing.T) {
+	s := newSink(t, Options{})
+	for _, l := range []landing{
+		{proto(`int32 paid = 1; E e = 2; enum E { OK = 0; }`), `{"paid":5}`, `{"paid":5,"e":"OK"}`},
+		{proto(`int32 refund = 1; E e = 2; enum E { LOST = 0; }`), `{"refund":5}`, `{"paid":null,"e":"LOST","refund":5}`},
+	} {
+		v := valueOf(t, l.Definition, l.value)
+		s.mustLand(Record{Value: v, Versions: func() ([]*datum.Type, error) { return []*datum.Type{v.Type}, nil }}, l.row)
+	}
+}
+
+func TestOnlyUnknownMembersAreRejectedOrIgnored(t *testing.T) {
+	r := Record{Value: valueOf(t, jsonV(`{"properties":{"a":{"type":"integer"}}}`), `{"v":{"a":1e30,"x":2}}`)}
+	newSink(t, Options{IgnoreUnknown: true}).mustLand(r, `{"v":{"a":null}} {"v.a":1e30}`)
+	if row, err := newSink(t, Options{RejectUnknown: true}).land(r); fmt.Sprint(err) != `field v: the schema has no field "x"` {
+		t.Errorf("the row is %s (%v), want a refusal of x", row, err)
+	}
+}
+
 func TestHundredsOfColumnsMoveNone(t *testing.T) {
+	tier.Medium(t)
 	s := newSink(t, Options{})
 	for _, count := range []int{10, 950, 2001} {
 		var fields strings.Builder
@@ -312,9 +341,10 @@ func TestAnInheritedLakeKeepsItsColumns(t *testing.T) {
 }
 
 func TestPlansStayWithinTheirPool(t *testing.T) {
+	tier.Medium(t)
 	s, v := newSink(t, Options{ByTopic: true}), valueOf(t, avroV(card), `{"v":{"n":1}}`)
 	s.run(func(set *Set) {
-		for topic := range 200 {
+		for topic := range 3000 {
 			if _, err := set.Row(nil, Record{Topic: fmt.Append(nil, topic), Value: v}); err != nil || s.options.Memory.Room(1.1) < 0 {
 				t.Fatalf("topic %d: %v, with %+v", topic, err, s.options.Memory.Stats())
 			}
@@ -328,7 +358,7 @@ func TestPlansStayWithinTheirPool(t *testing.T) {
 func TestAStoredTableIsRead(t *testing.T) {
 	s := newSink(t, Options{})
 	s.state["table///"] = []byte(`{"v":1,"root":{"type":"record","source":"R","fields":[{"name":"x","field":"a","id":5,"nullable":true,"type":"json"}]},"members":1,
-		"types":[{"names":["R"],"fields":[{"name":"a","keys":["a","v"]}],"spread":true}],"spellings":{"R/a":[{"type":"int","like":"double","tag":"int"}]}}`)
+		"types":[{"names":["R"],"fields":[{"name":"a","keys":["a","v"]}],"versions":{},"spread":true}],"spellings":{"R/a":[{"type":"int","like":"double","tag":"int"}]}}`)
 	s.mustLand(Record{Value: valueOf(t, avroV(`"long"`), `{"v":1}`)}, `{"x":"{'int':1}"}`)
 }
 
