@@ -38,7 +38,7 @@ func (w Wanted) Names() []string {
 }
 
 // Preserve makes Get and Headers exact for the named fields of event i, which is complete
-// and was made of r. own are the headers that came with the record.
+// and was made of r. own are those of its headers that came with the record.
 func Preserve(s *record.Slab, i int, names []string, r *kgo.Record, own []kgo.RecordHeader) {
 	if len(names) == 0 {
 		return
@@ -48,7 +48,7 @@ func Preserve(s *record.Slab, i int, names []string, r *kgo.Record, own []kgo.Re
 			s.DropHeader(i, h.Key)
 		}
 	}
-	for _, h := range own {
+	for _, h := range slices.Concat(r.Headers, own) {
 		if hasPrefix(h.Key) || slices.Contains(names, h.Key) {
 			s.SetHeader(i, ownPrefix+h.Key, h.Value)
 		}
