@@ -40,6 +40,8 @@ type Parquet struct {
 	layouts map[*table.Columns]*layout
 	row     parquetRow // the last that was loaded
 	checker parquet.Checker
+
+	unflushed int // bytes in the open blocks of all files, at most
 }
 
 // NewParquet checks the settings below "serializer.", and reads the schema.

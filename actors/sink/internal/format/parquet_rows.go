@@ -12,6 +12,10 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
+// maxUnflushedBytes bounds the uncompressed rows of a batch over all its files. The batch's
+// size does not: defaults make a row far larger than its record.
+const maxUnflushedBytes = 8 << 20
+
 // parquetRow is the row of one record.
 type parquetRow struct {
 	table.Row
@@ -133,5 +137,17 @@ func (f *parquetRows) Append(dst []byte, s *record.Slab, i int) ([]byte, error) 
 	if p.row.unknown > 0 && p.counters != nil {
 		p.counters.UnknownFields.Add(int64(p.row.unknown))
 	}
-	return f.rowFile.Append(dst, s, i)
+	p.unflushed -= len(f.block)
+	dst, err := f.rowFile.Append(dst, s, i)
+	if p.unflushed+len(f.block) > maxUnflushedBytes {
+		dst = f.rowFile.Flush(dst)
+	}
+	p.unflushed += len(f.block)
+	return dst, err
+}
+
+// Flush ends a batch, for which the sink flushes all its files.
+func (f *parquetRows) Flush(dst []byte) []byte {
+	f.of.unflushed = 0
+	return f.rowFile.Flush(dst)
 }

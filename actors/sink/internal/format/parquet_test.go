@@ -98,3 +98,27 @@ func FuzzRowFile(f *testing.F) {
 		}
 	})
 }
+
+func TestSmallRecordsWithLargeRowsHoldBoundedMemoryAcrossFiles(t *testing.T) {
+	const rowBytes = rowBlockBytes / 2
+	schema := strings.Replace(lineSchema, `"string"`, `"string","default":"`+strings.Repeat("x", rowBytes)+`"`, 1)
+	p, err := NewParquet(topologies.SettingsOf(kinds.Serializer, "parquet", map[string]string{"schema": schema}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	slab, held := record.NewSlab(0), 0
+	defer slab.Release()
+	slab.Append([]byte(`{}`))
+	for range maxUnflushedBytes/rowBytes + 2 {
+		f := p.New().(*parquetRows)
+		f.Begin(nil)
+		out, err := f.Append(nil, slab, 0)
+		if err != nil || (len(out) == 0) == (f.count == 0) {
+			t.Fatalf("%d bytes are written and %d rows held, %v; want the row in one place", len(out), f.count, err)
+		}
+		held += len(f.block)
+	}
+	if held > maxUnflushedBytes {
+		t.Errorf("the files hold %d bytes, want at most %d", held, maxUnflushedBytes)
+	}
+}
