@@ -293,7 +293,7 @@ func (h *hdfs) expand(folder, prefix *escape.Escaper, s *record.Slab, i int, now
 	if err != nil {
 		return err
 	}
-	if own, ok := h.timeOfBody(); ok {
+	if own, ok := h.timeOfBody(s, i); ok {
 		folder, prefix, now = h.latePath, h.latePrefix, own
 	}
 	if h.key, err = folder.Expand(h.key[:0], s, i, now); err != nil {

@@ -47,8 +47,8 @@ func (h *hdfs) loadBody(s *record.Slab, i int) (_ string, err error) {
 	case s == nil:
 	case h.parquet.Evolves():
 		if err = h.parquet.Load(s, i); err == nil {
-			table, row, envelope := h.parquet.Loaded()
-			h.fields.Use(row, envelope)
+			table, values := h.parquet.Loaded()
+			h.fields.Use(values)
 			return table, nil
 		}
 	case h.fields != nil:
@@ -60,12 +60,12 @@ func (h *hdfs) loadBody(s *record.Slab, i int) (_ string, err error) {
 	return "", err
 }
 
-// timeOfBody returns the time in the loaded body.
-func (h *hdfs) timeOfBody() (time.Time, bool) {
-	if h.timeField == "" {
+// timeOfBody returns the time in the body of record i, which is loaded.
+func (h *hdfs) timeOfBody(s *record.Slab, i int) (time.Time, bool) {
+	if h.timeField == "" || s == nil || typed.IsTombstone(s, i) {
 		return time.Time{}, false
 	}
-	t, ok := h.timeFormat.Parse(string(h.fields.Value(h.timeField)))
+	t, ok := h.timeFormat.Parse(string(h.fields.Time(h.timeField)))
 	if !ok {
 		if h.env.Counters.TimestampMissing.Add(1); !h.warnedOfIt {
 			h.env.Log.Warn("events have no time in their timeField; using their timestamps for the path's escapes", "field", h.timeField)

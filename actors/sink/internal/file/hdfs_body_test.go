@@ -67,3 +67,16 @@ func TestFoldersAndColumnsOutlastARenameAndARestart(t *testing.T) {
 		t.Errorf("the files are %q, want %q", got, want)
 	}
 }
+
+func TestPathsTakeARenamedFieldsNewNameButNoTimeWithoutADate(t *testing.T) {
+	const text = `{"type":"record","name":"R","fields":[{"name":%s,"type":"string"},{"name":%s,"type":["null",{"type":"int","logicalType":"date"}]}]}`
+	d := schematest.Decoder("", schema.Definition{Type: schema.Avro, Text: fmt.Sprintf(text, `"route"`, `"at"`)},
+		schema.Definition{Type: schema.Avro, Text: fmt.Sprintf(text, `"line","aliases":["route"]`, `"until","aliases":["at"]`)})
+	got := landEach(t, d, map[string]string{"timeField": "until", "serializer.schema": "", "serializer.input": "registry"},
+		string(schematest.Record(t, d, 1, `{"route":"a","at":null}`)),
+		string(schematest.Record(t, d, 2, `{"line":"b","until":"2020-01-01"}`)),
+		string(schematest.Record(t, d, 2, `{"line":"c","until":"infinity"}`)))
+	if want := []string{"/line=b/2020-01-01[at route]", "/line=c/2023-11-14[at route]"}; len(got) != 3 || !slices.Equal(got[1:], want) {
+		t.Errorf("the files are %q, want one and then %q", got, want)
+	}
+}

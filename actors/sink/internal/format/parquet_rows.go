@@ -19,6 +19,7 @@ const maxUnflushedBytes = 8 << 20
 // parquetRow is the row of one record.
 type parquetRow struct {
 	table.Row
+	written datum.Value // Named, with the names of its own schema
 	event   datum.Value // the whole body, if it is unwrapped
 	unknown int         // values without a column
 	layout  *layout
@@ -78,9 +79,9 @@ func (p *Parquet) loadTombstone(dst []byte) error {
 	return nil
 }
 
-// Loaded returns the name of the loaded row's table, its values, and the change event that they are from, if any.
-func (p *Parquet) Loaded() (tableName string, row, event datum.Value) {
-	return p.row.Columns.Table, p.row.Named, p.row.event
+// Loaded returns the name of the loaded row's table, and where to look for its fields.
+func (p *Parquet) Loaded() (tableName string, _ typed.Values) {
+	return p.row.Columns.Table, typed.Values{p.row.Named, p.row.written, p.row.event}
 }
 
 // LayoutName is a hash of the loaded row's columns, for the name of its file; "" unless p.Evolves. It works on nil.

@@ -17,7 +17,6 @@ import (
 	"github.com/sluicehq/sluice/internal/measure"
 	"github.com/sluicehq/sluice/internal/parquettest"
 	"github.com/sluicehq/sluice/internal/schema"
-	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/schema/formats"
 	"github.com/sluicehq/sluice/internal/schema/schematest"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -66,8 +65,8 @@ func landedBy(t testing.TB, p *Parquet, slab *record.Slab, fields *typed.Fields)
 			err = p.Load(slab, i)
 		}
 		if fields != nil {
-			_, row, _ := p.Loaded()
-			if fields.Use(row, datum.Value{}); fields.Value("body.country") == nil {
+			_, values := p.Loaded()
+			if fields.Use(values); fields.Value("body.country") == nil {
 				t.Fatal("the row has no country")
 			}
 		}
@@ -145,7 +144,7 @@ func TestATableKeepsItsName(t *testing.T) {
 	if err := p.Load(slab, 0); err != nil {
 		t.Fatal(err)
 	}
-	if name, _, _ := p.Loaded(); name != "table/part/orders/" {
+	if name, _ := p.Loaded(); name != "table/part/orders/" {
 		t.Errorf("the name is %s; if that is meant, raise tableNameVersion and migrate the state", name)
 	}
 }

@@ -60,7 +60,8 @@ func (t *tables) load(r *parquetRow, dst []byte, s *record.Slab, i int) error {
 	if err == nil && r.Mismatched && b.schema != nil { // only a valid value is worth keeping
 		err = schema.Validate(context.Background(), b.schema, b.payload)
 	}
-	if r.event, r.unknown = b.event, r.Unmapped.Len()+r.Ignored; err == nil && r.Unmapped.Len() > 0 && !r.Columns.Unmapped {
+	r.written, r.event = b.Value, b.event
+	if r.unknown = r.Unmapped.Len() + r.Ignored; err == nil && r.Unmapped.Len() > 0 && !r.Columns.Unmapped {
 		r.Columns, err = t.KeepUnmapped(r.Columns)
 	}
 	return err

@@ -29,11 +29,14 @@ type Fields struct {
 	wanted map[string]wantedField
 
 	scanner jsonscan.Scanner
-	text    []byte         // nil unless the body is plain JSON
-	values  [2]datum.Value // of a body with a schema; the first that has a field gives it
+	text    []byte // nil unless the body is plain JSON
+	values  Values
 	room    [RoomBytes]byte
 	printed [256]byte
 }
+
+// Values are views of a body with a schema. The first that has a field gives it. Any may be zero.
+type Values [3]datum.Value
 
 type wantedField struct {
 	path    []string
@@ -58,7 +61,7 @@ func NewFields(pattern string) *Fields {
 
 // Load moves to event i. A plain body that is not JSON has no fields.
 func (f *Fields) Load(d *schema.Decoder, s *record.Slab, i int) error {
-	f.Use(datum.Value{}, datum.Value{})
+	f.Use(Values{})
 	writer, payload, err := Open(context.Background(), d, s, i)
 	switch {
 	case errors.Is(err, schema.ErrNoID):
@@ -73,10 +76,10 @@ func (f *Fields) Load(d *schema.Decoder, s *record.Slab, i int) error {
 	return err
 }
 
-// Use is Load for a body that is read already. Either value may be zero. It works on nil.
-func (f *Fields) Use(row, envelope datum.Value) {
+// Use is Load for a body that is read already. It works on nil.
+func (f *Fields) Use(values Values) {
 	if f != nil {
-		f.text, f.values = nil, [...]datum.Value{row, envelope}
+		f.text, f.values = nil, values
 	}
 }
 
@@ -90,12 +93,31 @@ func (f *Fields) Value(name string) []byte {
 		span := f.scanner.Field(field.scanned)
 		return textOf(f.text[span.Start:span.End])
 	}
-	for _, v := range f.values {
-		if v, ok := find(v, field.path); ok {
-			return Text(f.printed[:0], v)
+	return Text(f.printed[:0], f.values.find(field.path))
+}
+
+// Time is Value, but nil for a typed time that has no date, such as "infinity" or a time of day.
+// Those print as counts, which would be read in another unit.
+func (f *Fields) Time(name string) []byte {
+	v := f.values.find(f.wanted[name].path)
+	if v.Data == nil {
+		return f.Value(name)
+	}
+	v = v.Interpreted()
+	text, err := v.AppendJSON(f.printed[:0])
+	if err != nil || v.Branch().Type.Target().Clock != nil && text[0] != '"' {
+		return nil
+	}
+	return textOf(text)
+}
+
+func (all *Values) find(path []string) datum.Value {
+	for _, v := range all {
+		if v, ok := find(v, path); ok {
+			return v
 		}
 	}
-	return nil
+	return datum.Value{}
 }
 
 func find(v datum.Value, path []string) (_ datum.Value, ok bool) {
