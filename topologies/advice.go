@@ -163,7 +163,7 @@ func (v *validator) hdfs(a *Agent, c *Component) {
 		f.Hint, f.Flume = "add hdfs.codeC, such as gzip", "drop this sink"
 	}
 	escapes := target + c.Settings.String("hdfs.filePrefix")
-	if timeEscape.MatchString(strings.ReplaceAll(escapes, "%%", "")) && !c.Settings.Bool("hdfs.useLocalTimeStamp") && !stamped(a, c) {
+	if timeEscape.MatchString(strings.ReplaceAll(escapes, "%%", "")) && !c.Settings.Bool("hdfs.useLocalTimeStamp") && c.Settings.String("timeField") == "" && !stamped(a, c) {
 		f := v.add("SL0336", Warning, c.place("hdfs.path"), 0, "%s: the path needs the header timestamp, which nothing here sets", who)
 		f.Hint, f.Flume = "add a timestamp interceptor to the source, or hdfs.useLocalTimeStamp", "block forever at the first event without it"
 	}

@@ -130,6 +130,8 @@ func TestValidateWarnsOfWhatWorksAndIsLikelyNotMeant(t *testing.T) {
 		"rounding that is off":            {agent(seq(), texts{"type": "memory"}, hdfs(texts{"hdfs.roundValue": "3600", "hdfs.roundUnit": "day"})), ""},
 		"rounding to a unit that is none": {agent(seq(), texts{"type": "memory"}, hdfs(texts{"hdfs.round": "true", "hdfs.roundUnit": "day"})), "warning SL0305"},
 		"times without a clock":           {agent(seq(), texts{"type": "memory"}, hdfs(texts{"hdfs.path": "file:///x/%Y"})), "warning SL0336"},
+		"times of the body":               {agent(seq(), texts{"type": "memory"}, hdfs(texts{"hdfs.path": "file:///x/%Y", "timeField": "at"})), ""},
+		"times of Kafka records":          {agent(texts{"type": "kafka", "channels": "c", "kafka.bootstrap.servers": "k:9092", "kafka.topics": "t", "batchSize": "10"}, texts{"type": "memory"}, hdfs(texts{"hdfs.path": "file:///x/%Y"})), ""},
 		"times of writing":                {agent(seq(), texts{"type": "memory"}, hdfs(texts{"hdfs.path": "file:///x/%Y", "hdfs.useLocalTimeStamp": "true"})), ""},
 		"times of a timestamp header": {agent(texts{"type": "seq", "channels": "c", "interceptors": "i", "interceptors.i.type": "timestamp"}, texts{"type": "memory"},
 			hdfs(texts{"hdfs.path": "file:///x/%Y"})), ""},

@@ -17,7 +17,7 @@ var kafkaTarget = []Property{
 
 var kafkaSource = &Kind{
 	Category: Source, Name: "kafka", Class: "org.apache.flume.source.kafka.KafkaSource",
-	Abilities: KafkaClient,
+	Abilities: KafkaClient | SetsTimestamp,
 	StandIn: StandIn{
 		Name: "producer",
 		Set:  kafkaServers,
