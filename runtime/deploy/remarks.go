@@ -28,7 +28,7 @@ func newRemarks(faults []topologies.Fault, def, previous Definition) []topologie
 		files[f.Name] = lines(f.Text)
 	}
 	told := map[string]bool{}
-	return slices.DeleteFunc(faults, func(f topologies.Fault) bool {
+	return slices.DeleteFunc(slices.Clone(faults), func(f topologies.Fault) bool { // an error may hold faults too
 		if f.Severity != topologies.Note || f.Code != noEffect && f.Code != unlikeFlume {
 			return false
 		}

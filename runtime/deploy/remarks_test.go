@@ -22,3 +22,11 @@ func TestRemarksOnFlumeAreForNewLinesOfAFlumeConfAndComeOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestDroppedRemarksLeaveNoBlanksInARefusal(t *testing.T) {
+	note := topologies.Fault{Severity: topologies.Note, Code: noEffect}
+	faults := []topologies.Fault{note, note}
+	if kept := newRemarks(faults, Definition{}, Definition{}); len(kept) != 1 || faults[1].Code != noEffect {
+		t.Errorf("kept %v and left %v, want one note and both", kept, faults)
+	}
+}
