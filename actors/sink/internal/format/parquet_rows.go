@@ -70,7 +70,7 @@ func (p *Parquet) loadBody(dst []byte, s *record.Slab, i int) error {
 func (p *Parquet) loadTombstone(dst []byte) error {
 	switch {
 	case p.tombstones != "row":
-		return errors.New("the body is empty, as that of a tombstone is; serializer.tombstones can skip those, or make rows of them")
+		return errors.New("the body is empty, as that of a tombstone is; serializer.tombstones = skip leaves those out; row keeps them, but moves all columns and so needs a new directory")
 	case p.fixed != nil:
 		p.row.Columns, p.row.Data = p.fixed.columns, append(dst, datum.NullBranch)
 	default:
