@@ -124,7 +124,8 @@ func (e *evolver) record(c *column, t *datum.Type) {
 // column evolves c for a field or item of type t.
 func (e *evolver) column(c *column, t *datum.Type) {
 	all, nullable := t.Alternatives()
-	types := slices.DeleteFunc(slices.Clone(all), func(t *datum.Type) bool { return !e.takes(c, t, len(all) > 1) })
+	several := e.compete(c, all)
+	types := slices.DeleteFunc(slices.Clone(all), func(t *datum.Type) bool { return !e.takes(c, t, several) })
 	c.Nullable = c.Nullable || nullable || len(types) < len(all) || e.options.ConnectTypes
 	if c.Kind == datum.JSON {
 		return

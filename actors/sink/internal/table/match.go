@@ -41,7 +41,16 @@ func (m matcher) columnsOf(c *column, t *datum.Type) []*column {
 // takesAny reports whether some value of t goes into c, or t is only null.
 func (m matcher) takesAny(c *column, t *datum.Type) bool {
 	types, _ := t.Alternatives()
-	return len(types) == 0 || slices.ContainsFunc(types, func(t *datum.Type) bool { return m.takes(c, t, len(types) > 1) })
+	several := m.compete(c, types)
+	return len(types) == 0 || slices.ContainsFunc(types, func(t *datum.Type) bool { return m.takes(c, t, several) })
+}
+
+// compete reports whether several branches of a union might go into c.
+func (m matcher) compete(c *column, types []*datum.Type) bool {
+	if c.isScalar() {
+		types = slices.DeleteFunc(slices.Clone(types), func(t *datum.Type) bool { return !m.takes(c, t, false) })
+	}
+	return len(types) > 1
 }
 
 // takes reports whether some value of t, which is no union, goes into c. Among several

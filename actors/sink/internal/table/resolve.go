@@ -52,13 +52,13 @@ func (b resolver) column(c *column, t *datum.Type, place string) step {
 		branches = []*datum.Type{t}
 	}
 	types, _ := t.Alternatives()
-	steps := make([]step, len(branches))
+	steps, several := make([]step, len(branches)), b.compete(c, types)
 	var printed *datum.Type // nil if all values fit
 	for i, branch := range branches {
 		if branch.Kind == datum.Null {
 			continue
 		}
-		takes := b.takes(c, branch, len(types) > 1)
+		takes := b.takes(c, branch, several)
 		if steps[i] = noFit; takes {
 			steps[i] = b.value(c, branch, place)
 		}
