@@ -35,7 +35,7 @@ type Parquet struct {
 
 	fixed   *fixedSchema // nil if the records bring their schemas
 	tables  *tables      // with fixed, only to learn whether the lake is inherited
-	folders []string     // of the lake's partitions, until the first batch
+	folders []string     // of the lake's partitions, until their columns are renamed or warned of
 
 	layouts map[*table.Columns]*layout
 	row     parquetRow // the last that was loaded

@@ -88,11 +88,19 @@ func (p *Parquet) BeginBatch(ctx context.Context) error {
 			return err
 		}
 	}
-	folders := p.folders
-	if p.folders = nil; p.fixed != nil && folders != nil && !p.tables.Inherited() {
+	if folders := p.folders; p.fixed != nil && folders != nil && !p.tables.Inherited() {
+		p.folders = nil
 		return p.fixed.avoid(folders)
 	}
 	return nil
+}
+
+// warnOfFolders says once that a file has a column which readers also make of a folder.
+func (p *Parquet) warnOfFolders(l *layout) {
+	if i := slices.IndexFunc(p.folders, l.schema.Has); i >= 0 && p.tables != nil && p.lake == "auto" {
+		p.tables.env.Log.Warn("a column has the name of a folder, which pyarrow refuses; rename the folder, or set serializer.lake = new in a new sink and directory", "column", p.folders[i])
+		p.folders = nil
+	}
 }
 
 // SaveTables precedes the writing of a batch's rows. It works on nil.

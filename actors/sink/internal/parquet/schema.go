@@ -74,6 +74,11 @@ func ParseSchema(text string) (*Schema, error) {
 	return s, nil
 }
 
+// Has reports whether a top-level column has the name.
+func (s *Schema) Has(name string) bool {
+	return slices.ContainsFunc(s.root.fields, func(f field) bool { return f.name == name })
+}
+
 // place is where a node stands in the Parquet schema.
 type place struct {
 	path     []string

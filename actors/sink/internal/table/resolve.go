@@ -38,8 +38,9 @@ func (s step) run(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
 // resolver makes the steps from the datums of one schema to the rows of a table that has evolved for it.
 type resolver struct {
 	matcher
-	speller speller
-	options *Options
+	speller  speller
+	options  *Options
+	sortMaps bool
 }
 
 // column returns the step for a field or item. It deals with null and with what does not fit, so it is always Exact.
@@ -127,6 +128,11 @@ func (b resolver) value(c *column, t *datum.Type, place string) step {
 		return lastItem(t, b.value(c, t.Items, itemPlace(place)))
 	case c.Kind == datum.Record:
 		return b.record(c, t)
+	case t.Kind == datum.Map && b.sortMaps && !b.protobuf: // those are sorted already
+		entries := eachItem(t, b.column(c.Items, t.Items, itemPlace(place)))
+		return func(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
+			return entries.run(r, dst, datum.SortMap(append(make([]byte, 0, 2*len(data)), data...), 0, t))
+		}
 	case !c.isScalar():
 		return eachItem(t, b.column(c.Items, t.Items, itemPlace(place)))
 	}

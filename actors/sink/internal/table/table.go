@@ -26,6 +26,8 @@ type table struct {
 	Root    *column `json:"root"` // a record; nil until the first schema
 	// Wrapped says that the first schema was no record with columns, and so is the column "value".
 	Wrapped bool `json:"wrapped,omitempty"`
+	// Sorted says that Avro's maps are sorted by key, since DuckDB compares them entry by entry.
+	Sorted bool `json:"sorted,omitempty"`
 	// Unmapped says that a row has had values without a column.
 	Unmapped  bool                  `json:"unmapped,omitempty"`
 	Members   int                   `json:"members"` // see datum.GetsColumns
@@ -103,7 +105,7 @@ func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 	if v.IsJSON {
 		p.json = e.jsonType(t.Root, own)
 	} else {
-		p.step = resolver{e.matcher, speller{t.Spellings, map[*datum.Type]*datum.Type{}}, e.options}.record(t.Root, own)
+		p.step = resolver{e.matcher, speller{t.Spellings, map[*datum.Type]*datum.Type{}}, e.options, t.Sorted}.record(t.Root, own)
 	}
 	return p
 }
@@ -114,6 +116,8 @@ func (t *table) begin(first *datum.Type, e *evolver) {
 		t.Root.Field, t.Root.wantedName = valueField, valueField
 		t.Root = &column{Kind: datum.Record, Fields: []*column{t.Root}}
 	}
+	t.Sorted = !e.inherited // the releases without tables sorted only beside a JSON column
+	t.Root.walk(nil, func(c *column, _ []string) { t.Sorted = t.Sorted || c.Kind == datum.JSON })
 }
 
 // spreads reports whether the fields of v are the columns of t. A type stays where it first went.

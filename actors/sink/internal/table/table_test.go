@@ -314,6 +314,15 @@ func TestOnlyUnknownMembersAreRejectedOrIgnored(t *testing.T) {
 	}
 }
 
+func TestEqualMapsAreEqualRows(t *testing.T) {
+	newSink(t, Options{}).run(func(set *Set) {
+		row, err := set.Row(nil, Record{Value: valueOf(t, avroV(`{"type":"map","values":"int"}`), `{"v":{"z":1,"a":2,"z":3}}`)})
+		if want := "\x04\x02a\x04\x02z\x06\x00"; string(row.Data) != want {
+			t.Errorf("the row is %q (%v), want %q", row.Data, err, want)
+		}
+	})
+}
+
 func TestHundredsOfColumnsMoveNone(t *testing.T) {
 	tier.Medium(t)
 	s := newSink(t, Options{})
