@@ -38,13 +38,13 @@ func (in *redriveInbox) redrive(ctx context.Context, letters []deadletter.Letter
 
 	// A lake takes no letter of a record that it may yet read from the topic: one past the
 	// committed position, or among those of an upload that can still be lost.
-	partitions, others := in.session.Partitions()
+	committed := in.session.Committed()
 	if err := in.awaitPublished(ctx); err != nil {
 		return nil, err
 	}
-	b := newRedriveBatch(ctx, letters, recordIDs(letters, partitions, others), func(id recordID) bool {
-		p, read := partitions[id.partition]
-		return in.lake == nil || !read || id.offset < p.Committed
+	b := newRedriveBatch(ctx, letters, recordIDs(letters), func(id recordID) bool {
+		position, read := committed[id.partition]
+		return in.lake == nil || !read || id.offset < position
 	})
 	select {
 	case in.batches <- b:

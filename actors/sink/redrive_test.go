@@ -3,6 +3,7 @@ package sink_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/s3/s3test"
@@ -83,9 +85,10 @@ func TestALetterLandsOnceInItsFolder(t *testing.T) {
 	l.halt(n)
 
 	n = l.start()
-	unedited, edited, older := letters[0], letters[0], letters[1]
-	unedited.Body, edited.Edited, older.Record = []byte("broken"), time.Now(), ""
-	l.wantRedrive(n, "[duplicate delivered delivered]", unedited, edited, older)
+	unedited, edited := letters[0], letters[0]
+	unedited.Body, edited.Edited = []byte("broken"), time.Now()
+	letters[1].Record = "" // as an earlier release wrote it
+	l.wantRedrive(n, "[duplicate delivered delivered]", unedited, edited, letters[1])
 	var concurrent sync.WaitGroup
 	for range 3 {
 		concurrent.Go(func() { l.redrive(n, letters...) })
@@ -127,6 +130,42 @@ func TestALetterOfADeletedTopicIsNotTakenForTheNewOnesRecord(t *testing.T) {
 	l.wantRedrive(n, "[delivered delivered]", letters...)
 	l.wantRedrive(n, "[duplicate duplicate]", letters...)
 	l.wantAllOnce("")
+}
+
+func TestALetterWithoutARecordIsOnlyADuplicateOfItsCopies(t *testing.T) {
+	tier.Slow(t)
+	l := newLake(t)
+	l.produce(1)
+	n := l.start()
+	l.written(n, 1)
+	l.halt(n)
+	foreign := func(id, body string) deadletter.Letter {
+		return deadletter.Letter{ID: id, Body: []byte(body), Headers: map[string]string{"topic": "orders", "partition": "0", "offset": "0", "timestamp": "1"}}
+	}
+	l.wantRedrive(l.start(), "[delivered delivered duplicate]", foreign("1", "a"), foreign("2", "b"), foreign("3", "a"))
+}
+
+// To the reader, an aborted record is the same gap as a compacted one.
+func TestOfTheOffsetsInAGapOnlyMarkersCountAsLanded(t *testing.T) {
+	tier.Slow(t)
+	l := newLake(t)
+	first := l.deadLetters(1)[0]
+	producer, err := kgo.NewClient(kgo.SeedBrokers(l.server), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.TransactionalID("t"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
+		r := &kgo.Record{Topic: "orders", Value: []byte("record")}
+		if err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(t.Context(), r).FirstErr(), producer.EndTransaction(t.Context(), end)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n := l.start()
+	l.written(n, 1)
+	l.halt(n)
+	missing, marker, written := ofFailedRun(first, 2), ofFailedRun(first, 4), ofFailedRun(first, 6)
+	l.wantRedrive(l.start(), "[delivered duplicate duplicate]", missing, marker, written)
 }
 
 // Both files have letters and records of the topic, and one is lost.

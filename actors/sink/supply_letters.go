@@ -10,7 +10,6 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/internal/landed"
-	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -34,8 +33,7 @@ type letterSupply struct {
 	inbox *redriveInbox
 	batch *redriveBatch // being delivered, or nil
 
-	landed *landed.Set          // nil unless the sink is a lake
-	next   topicreader.Position // after the last record that was delivered
+	landed *landed.Set // nil unless the sink is a lake
 
 	// Of the last lease:
 	views        []record.View   // which hold no references
@@ -48,7 +46,6 @@ func (t *letterSupply) start(sink Sink) (err error) {
 	t.inbox = &redriveInbox{session: t.session, batches: make(chan *redriveBatch, 1)}
 	if lake, ok := sink.(lakeSink); ok {
 		t.inbox.lake = lake
-		t.next = t.session.Position()
 		t.landed, err = landed.Load(t.session.State())
 	}
 	return err
@@ -129,14 +126,10 @@ func (t *letterSupply) delivered(l *channel.Lease, pending *uncommitted) {
 	}
 }
 
-// gapMax tells transaction markers and compacted records, which must not cost a range each, from
-// the gap of a restore, of whose records there may be letters.
-const gapMax = lineage.OffsetGapMin / 2
-
-// noteLanded notes the records of a lease of the topic.
+// noteLanded notes the records of a lease of the topic, and transaction markers, which must not cost
+// a range each. Any other gap may have had a record, of which a failed run's letter is all that is left.
 func (t *letterSupply) noteLanded(l *channel.Lease) {
 	skipped := t.inbox.lake.Skipped()
-	rereading := len(skipped) > 0
 	partition, ofSlot := "", int32(-1)
 	for n, view := range t.views {
 		slot, first := topicreader.Locate(l.Places[n])
@@ -144,10 +137,7 @@ func (t *letterSupply) noteLanded(l *channel.Lease) {
 			partition, ofSlot = t.session.PartitionID(slot), slot
 		}
 		end := first + int64(view.Count)
-		if next, known := t.next[slot]; known && next < first && first-next < gapMax && !rereading {
-			first = next
-		}
-		t.next[slot] = end
+		first -= t.session.MarkersBefore(slot, first)
 		if t.unidentified {
 			continue
 		}
@@ -160,7 +150,7 @@ func (t *letterSupply) noteLanded(l *channel.Lease) {
 	}
 	for _, place := range t.dead {
 		slot, offset := topicreader.Locate(place)
-		t.landed.Remove(t.session.PartitionID(slot), offset)
+		t.landed.Remove(t.session.PartitionID(slot), offset, offset+1)
 	}
 }
 

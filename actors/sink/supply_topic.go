@@ -3,6 +3,7 @@ package sink
 import (
 	"context"
 	"errors"
+	"maps"
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
@@ -52,7 +53,7 @@ func (t *topicSupply) open(ctx context.Context) (*topicreader.Session, error) {
 		return nil, err
 	}
 	at := session.Position()
-	changes, to, err := rewrite.Rewind(session.State(), session.Origin(), at)
+	changes, to, err := rewindLost(session, at)
 	if err == nil && len(changes) > 0 {
 		var again int64 // these count as delivered when they have been read once more
 		for partition, offset := range to {
@@ -67,6 +68,18 @@ func (t *topicSupply) open(ctx context.Context) (*topicreader.Session, error) {
 		return nil, err
 	}
 	return t.reader.Open(ctx, t.Alive())
+}
+
+// rewindLost returns what to commit if the sink has lost files.
+func rewindLost(session *topicreader.Session, at topicreader.Position) (State, topicreader.Position, error) {
+	state := session.State()
+	changes, err := rewrite.ForgetLost(state, session.PartitionKey)
+	if err != nil {
+		return nil, nil, err
+	}
+	planned, to, err := rewrite.Rewind(state, session.Origin(), at)
+	maps.Copy(changes, planned)
+	return changes, to, err
 }
 
 func (t *topicSupply) Take(limit int) (*channel.Lease, error) {

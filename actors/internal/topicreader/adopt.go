@@ -42,6 +42,7 @@ func (s *Session) adopt(ctx context.Context, l checkpoint.Lake, c comparison) er
 		return fmt.Errorf("compare topic %s with the lake's checkpoint: %w", s.reader.cfg.Topic, err)
 	}
 	limitPositions(values, s.journal.values, shared)
+	c.noteReused(values, s.journal.values, shared)
 
 	for key := range s.journal.values {
 		if _, stays := values[key]; !stays {
@@ -74,6 +75,15 @@ func limitPositions(values, own map[string][]byte, shared map[string]int64) {
 func (c comparison) reusesOffsets(unread int64) bool {
 	own := c.writer.Generation
 	return own.ID == c.lake.Generation.ID || own.Cause == lineage.Restore && unread < gapMin
+}
+
+// noteReused gives a new PartitionID in values to each partition that may reuse offsets.
+func (c comparison) noteReused(values, own map[string][]byte, shared map[string]int64) {
+	for key, end := range shared {
+		if c.reusesOffsets(end - offsetIn(own, key)) {
+			values[reusedPrefix+strings.TrimPrefix(key, "offset/")] = []byte(c.lake.ID)
+		}
+	}
 }
 
 // sharedEnds returns, by offset key, below which offset a partition has no other records than the

@@ -158,7 +158,7 @@ func (s *Session) fill(ctx context.Context) bool {
 	for s.ctx.Err() == nil {
 		for len(s.waiting) > 0 && s.waiting[0].Attrs.IsControl() {
 			r := s.waiting[0]
-			s.progress.change(s.slots.Load().of(r), func(o *offsets) { o.pass(r.Offset + 1) })
+			s.progress.change(s.slots.Load().of(r), func(o *offsets) { o.passMarker(r.Offset) })
 			s.waiting = s.waiting[1:]
 		}
 		if len(s.waiting) > 0 {

@@ -12,8 +12,8 @@ import (
 	"github.com/sluicehq/sluice/internal/scaling"
 )
 
-// addedPrefix begins the journal's keys that list, for a topic, when each partition that was read had been added.
-const addedPrefix = "added/"
+// addedKey is the journal's key that lists when each partition of a topic that was read had been added.
+func addedKey(topic kadm.TopicID) string { return fmt.Sprintf("added/%x", topic[:]) }
 
 // admitted is which partitions of a topic are fetched. The others wait until the sink has got the
 // earlier records of their keys. They need not wait for a commit: that covers all partitions at once.
@@ -67,6 +67,9 @@ func (s *Session) admit(ctx context.Context, topics kadm.TopicDetails) error {
 		s.end(reused)
 		return reused
 	}
+	for slot, id := range partitionIDs(s.journal.values, slots.sources) {
+		s.progress.change(slot, func(o *offsets) { o.partitionID = id })
+	}
 	s.consumer.AddConsumePartitions(slots.offsets(start))
 	return nil
 }
@@ -80,7 +83,7 @@ func (s *Session) removed(ctx context.Context, from source) bool {
 // noteAdded returns the changes to the journal before the first count partitions of a topic are read.
 // restart says that they drop a position in a partition that is gone, and whose number is used again.
 func noteAdded(values map[string][]byte, topic kadm.TopicID, h scaling.History, count int32) (changes map[string][]byte, restart bool) {
-	key := fmt.Sprintf("%s%x", addedPrefix, topic[:])
+	key := addedKey(topic)
 	known := []int64{0}                     // the first partition never goes
 	_ = json.Unmarshal(values[key], &known) // it may be missing
 	added, changes := slices.Clone(known), map[string][]byte{}

@@ -19,6 +19,9 @@ type offsets struct {
 	read      int64 // beyond delivered lie only transaction markers, aborted records and gaps
 	end       int64
 	gap       gap // the latest that was read across
+
+	markersFrom, markersTo int64  // the latest run of consecutive transaction markers
+	partitionID            string // kept here, as the journal is locked throughout a commit
 }
 
 // gap is the offsets from from to before to, which a restore or a failover has skipped.
@@ -36,6 +39,19 @@ func (o *offsets) pass(next int64) {
 		o.gap = gap{o.read, next}
 	}
 	o.read = next
+}
+
+// passMarker notes a transaction marker.
+func (o *offsets) passMarker(offset int64) {
+	o.markersFrom, o.markersTo = offset-o.markersBefore(offset), offset+1
+	o.pass(offset + 1)
+}
+
+func (o *offsets) markersBefore(offset int64) int64 {
+	if offset != o.markersTo {
+		return 0
+	}
+	return o.markersTo - o.markersFrom
 }
 
 func (o *offsets) lag() int64 {

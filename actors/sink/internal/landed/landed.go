@@ -5,6 +5,7 @@ package landed
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sort"
 	"strings"
@@ -13,12 +14,12 @@ import (
 // halfPrefix begins the keys of a Set in a sink's state.
 var halfPrefix = [2]string{"landed/new/", "landed/old/"}
 
-// rangesMax bounds each half of a Set, which then takes about 500 kB of the state.
+// rangesMax bounds each half of a Set, which then takes about 500 kB of the state, or 2 MB if its offsets are hashes.
 const rangesMax = 100_000
 
 // Set is offsets by partition, as ranges: one for each partition, and one more after each run of
-// dead letters. When its newer half is full, that replaces the older one. So it has at least the
-// last rangesMax ranges. To forget can repeat a record, and cannot lose one.
+// dead letters or missing records. When its newer half is full, that replaces the older one. So it has
+// at least the last rangesMax ranges. To forget can repeat a record, and cannot lose one.
 type Set struct {
 	halves  [2]map[string]ranges // the newer first
 	count   int                  // of ranges in the newer half
@@ -93,16 +94,25 @@ func (s *Set) rotate() {
 	}
 }
 
-// Remove removes an offset.
-func (s *Set) Remove(partition string, offset int64) {
+// Remove removes the offsets in [first, end).
+func (s *Set) Remove(partition string, first, end int64) {
 	for half := range s.halves {
 		list := s.halves[half][partition]
-		if i, found := list.find(offset); found {
-			rest := ranges{{list[i].first, offset}, {offset + 1, list[i].end}}
-			rest = slices.DeleteFunc(rest, func(r offsetRange) bool { return r.first == r.end })
-			s.put(half, partition, slices.Replace(list, i, i+1, rest...))
+		from, _ := list.find(first)
+		to := sort.Search(len(list), func(i int) bool { return list[i].first >= end })
+		if from < to && first < end {
+			rest := ranges{{list[from].first, first}, {end, list[to-1].end}}
+			rest = slices.DeleteFunc(rest, func(r offsetRange) bool { return r.first >= r.end })
+			s.put(half, partition, slices.Replace(list, from, to, rest...))
 		}
 	}
+}
+
+// Partitions returns those that have offsets in the Set.
+func (s *Set) Partitions() []string {
+	all := maps.Clone(s.halves[0])
+	maps.Copy(all, s.halves[1])
+	return slices.Collect(maps.Keys(all))
 }
 
 // Changes returns the changes of the state since the last call.

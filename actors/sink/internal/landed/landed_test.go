@@ -22,14 +22,15 @@ func TestASetHasWhatWasAddedAndNotRemoved(t *testing.T) {
 	s, _ := Load(nil)
 	var want [64]bool
 	for step := range 2000 {
-		if at := random.Int64N(60); random.IntN(3) > 0 {
-			s.Remove("p", at)
-			want[at] = false
+		at, add := random.Int64N(60), random.IntN(2) == 0
+		end := at + random.Int64N(5)
+		if add {
+			s.Add("p", at, end)
 		} else {
-			end := at + random.Int64N(5)
-			for s.Add("p", at, end); at < end; at++ {
-				want[at] = true
-			}
+			s.Remove("p", at, end)
+		}
+		for ; at < end; at++ {
+			want[at] = add
 		}
 		s = reload(t, s, state)
 		for offset, has := range want {

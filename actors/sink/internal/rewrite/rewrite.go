@@ -8,12 +8,10 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
-	"github.com/sluicehq/sluice/actors/sink/internal/landed"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -122,10 +120,6 @@ func Rewind(state map[string][]byte, origin string, at topicreader.Position) (ch
 	if err != nil {
 		return nil, nil, err
 	}
-	inLake, err := landed.Load(state)
-	if err != nil {
-		return nil, nil, err
-	}
 	plan := &Plan{Origin: origin, Until: topicreader.Position{}}
 	if old != nil && old.Origin == origin {
 		plan = old
@@ -144,11 +138,6 @@ func Rewind(state map[string][]byte, origin string, at topicreader.Position) (ch
 		if err := json.Unmarshal(value, span); err != nil {
 			return nil, nil, fmt.Errorf("state %s of the sink: %w", key, err)
 		}
-		for partition, offsets := range span.Letters {
-			for _, offset := range offsets {
-				inLake.Remove(partition, offset)
-			}
-		}
 		span.Letters = nil
 		if changes[key] = nil; span.Origin != origin { // the topic was deleted, with its records
 			continue
@@ -162,7 +151,6 @@ func Rewind(state map[string][]byte, origin string, at topicreader.Position) (ch
 			plan.Until[partition] = max(plan.Until[partition], at[partition])
 		}
 	}
-	maps.Copy(changes, inLake.Changes())
 	switch {
 	case len(to) > 0:
 		changes[planKey] = encode(plan)
