@@ -121,6 +121,7 @@ func (p *avroPrinter) typeProperties(o object) object {
 	case !p.forCodec:
 		return p.properties(o, avroReserved...)
 	case valueOf[string](o, "logicalType") == "":
+		return o.only(connectName)
 	case valueOf[string](o, "logicalType") != "decimal":
 		return o.only("logicalType", connectName)
 	case validDecimal(o):

@@ -403,3 +403,8 @@ func TestHundredsOfOptionalPropertiesHaveTheirTypes(t *testing.T) {
 		t.Errorf("the row is %s (%v), want the number 7 at its end", row, err)
 	}
 }
+
+func TestConnectsNameMakesADateWithoutALogicalType(t *testing.T) {
+	v := valueOf(t, avroV(`{"type":"int","connect.name":"io.debezium.time.Date"}`), `{"v":1}`)
+	newSink(t, Options{ConnectTypes: true}).mustLand(Record{Value: v}, `{"v":"1970-01-02"}`)
+}
