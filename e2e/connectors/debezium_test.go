@@ -48,6 +48,7 @@ func TestTheLastRowOfEachKeyFromDebeziumEqualsTheTable(t *testing.T) {
 	topology := "version: 1\nagents:"
 	for input, converter := range converters {
 		topology += strings.NewReplacer("INPUT", input, "DIR", m.C.Dir).Replace(debeziumAgent)
+		m.C.Create(input+".public.orders", 1, 1) // a pattern must match something
 		startDebezium(t, connect, postgres, input, converter, registry)
 	}
 	file := filepath.Join(m.C.Dir, "lake.yaml")

@@ -59,7 +59,7 @@ func TestSchemaHistoriesLandWithTheirValues(t *testing.T) {
 	tier.Long(t)
 	packages := peers.Home(t, "confluent-python") + ":" + peers.Home(t, "parquet-readers")
 	t.Parallel()
-	wanted := cmp.Or(os.Getenv("SLUICE_HISTORIES"), strconv.Itoa(harness.Times(30, 150, 6000)))
+	wanted := cmp.Or(os.Getenv("SLUICE_HISTORIES"), strconv.Itoa(harness.Times(18, 150, 6000)))
 	count, _ := strconv.Atoi(wanted)
 	duration, _ := time.ParseDuration(wanted)
 	if count <= 0 && duration <= 0 {

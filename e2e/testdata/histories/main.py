@@ -47,6 +47,9 @@ class History:
                 if e.http_status_code != 409:
                     raise
                 self.format.root = self.versions[-1][0]
+        for root, _ in self.versions:  # again, now that all promotions are known
+            self.format.root = root
+            self.format.accept()
 
     def register(self):
         conf = {"subject.name.strategy": topic_subject_name_strategy}
