@@ -45,12 +45,14 @@ func (m matcher) takesAny(c *column, t *datum.Type) bool {
 	return len(types) == 0 || slices.ContainsFunc(types, func(t *datum.Type) bool { return m.takes(c, t, several) })
 }
 
-// compete reports whether several branches of a union might go into c.
+// compete reports whether several branches of a union might go into c. Plain numbers share
+// a column of times if no branch is a time.
 func (m matcher) compete(c *column, types []*datum.Type) bool {
 	if c.isScalar() {
 		types = slices.DeleteFunc(slices.Clone(types), func(t *datum.Type) bool { return !m.takes(c, t, false) })
 	}
-	return len(types) > 1
+	isTime := func(t *datum.Type) bool { return t.Clock != nil }
+	return len(types) > 1 && (c.Clock == "" || slices.ContainsFunc(types, isTime))
 }
 
 // takes reports whether some value of t, which is no union, goes into c. Among several

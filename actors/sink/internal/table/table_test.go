@@ -220,6 +220,7 @@ var histories = map[string][]landing{
 	"a timestamp loses its logical type": {
 		{avroV(`{"type":"long","logicalType":"timestamp-millis"}`), `{"v":0}`, `{"v":"1970-01-01T00:00:00Z"}`},
 		{avroV(`"long"`), `{"v":9000000000000000000}`, `{"v":null} {"v":9000000000000000000}`},
+		{avroV(`["long","int"]`), `{"v":0}`, `{"v":"1970-01-01T00:00:00Z"}`},
 		{avroV(`["long","bytes"]`), `{"v":0}`, `{"v":"1970-01-01T00:00:00Z"}`},
 	},
 	"a message has only extensions": {
