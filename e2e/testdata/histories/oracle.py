@@ -82,7 +82,11 @@ def check(cells):
         if c.column is PARSED:
             tag, c = untag(c)
             if t.kind != "bytes" or is_utf8(c.written.data):  # other bytes need a tag among strings
-                c.require(spellings.setdefault(t.identity, tag) == tag, f"the tag is {tag}, and was {spellings[t.identity]}")
+                first = spellings.setdefault(t.identity, tag)
+                if len(t.identity.names) > 1 and t.kind in TEXTS + NUMBERS:  # it may have taken the type of a former branch
+                    first = tag if spellings.get(t.name, first) == tag else first
+                spellings.setdefault(t.name, tag)
+                c.require(tag == first, f"the tag is {tag}, and was {first}")
         else:
             moved = c.path in c.unknown
             if t.kind == "record":
@@ -95,7 +99,7 @@ def check(cells):
             c.require(c.column.kind in (t.kind, "parsed") and isinstance(c.read, list if t.kind == "list" else dict), f"want a {t.kind}")
             groups[t.kind].append(c)
         else:
-            c.require(equals_json(c, spellings) if c.column is PARSED else equals_cell(c), "the value differs")
+            c.require(equals_json(c, spellings.setdefault(("within", tag), {})) if c.column is PARSED else equals_cell(c), "the value differs")
             if t.kind == "enum":
                 c.require(spellings.setdefault(c.written.data.identity, c.read) == c.read, "the symbol had another name before")
     for kind, group in groups.items():
