@@ -95,10 +95,20 @@ func field(scratch []byte, r *kgo.Record, name string) []byte {
 
 // Get returns a field of the record that event i was made of. For other events it is the header of that name.
 func Get(s *record.Slab, i int, name string) ([]byte, bool) {
-	if value, ok := s.Header(i, fieldPrefix+name); ok {
+	return get(s, i, name, fieldPrefix+name, ownPrefix+name)
+}
+
+// Topic is Get for the field that every typed record needs, without joining names.
+func Topic(s *record.Slab, i int) []byte {
+	topic, _ := get(s, i, "topic", fieldPrefix+"topic", ownPrefix+"topic")
+	return topic
+}
+
+func get(s *record.Slab, i int, name, asField, asOwn string) ([]byte, bool) {
+	if value, ok := s.Header(i, asField); ok {
 		return value, true
 	}
-	if _, ok := s.Header(i, ownPrefix+name); ok {
+	if _, ok := s.Header(i, asOwn); ok {
 		return nil, false
 	}
 	return s.Header(i, name)

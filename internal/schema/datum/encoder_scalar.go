@@ -34,10 +34,10 @@ func (e *Encoder) converted(dst []byte, t *Type, value []byte, depth int) ([]byt
 	end := len(dst)
 	written := Value{Type: t.Written, Data: dst[start:]}
 	dst, fit := ConversionOf(t.Written, t)(dst, written, t)
-	switch {
-	case fit == NoFit:
+	switch fit {
+	case NoFit:
 		return dst, mismatch(t, value)
-	case fit == Rounded:
+	case Rounded:
 		if value, err = written.AppendJSON(nil); err == nil {
 			err = e.lose(RoundedNumber, value)
 		}

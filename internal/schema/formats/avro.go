@@ -56,7 +56,7 @@ func (s *avroSchema) checkNew(types avroTypes) error {
 	if err := types.checkDefaults(); err != nil {
 		return err
 	}
-	_, err := avro.Parse(s.print(&avroPrinter{resolve: true}), avro.WithLaxNames(checkJavaName))
+	_, err := avro.Parse(s.print(&avroPrinter{resolve: true, laxDecimals: true}), avro.WithLaxNames(checkJavaName))
 	return err
 }
 

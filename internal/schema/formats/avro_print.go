@@ -34,12 +34,13 @@ func Render(s schema.Schema, format string) (string, error) {
 
 // avroPrinter rewrites the JSON of a schema as Avro's Java library prints it.
 type avroPrinter struct {
-	normalize bool
-	resolve   bool // write out imported types
-	unique    bool // refuse a second definition of a name
-	forCodec  bool // leave out what Java ignores and the library refuses
-	collect   bool // only note the definitions, and take any name
-	shallow   bool // write only the first definition
+	normalize   bool
+	resolve     bool // write out imported types
+	unique      bool // refuse a second definition of a name
+	forCodec    bool // leave out what Java ignores and the library refuses
+	collect     bool // only note the definitions, and take any name
+	shallow     bool // write only the first definition
+	laxDecimals bool // leave out an invalid decimal, which Java ignores
 
 	imported, defined map[string]avroDefinition
 	err               error // the first
@@ -118,6 +119,7 @@ func (p *avroPrinter) object(o object, namespace string) any {
 
 func (p *avroPrinter) typeProperties(o object) object {
 	switch {
+	case p.laxDecimals && valueOf[string](o, "logicalType") == "decimal" && !validDecimal(o):
 	case !p.forCodec:
 		return p.properties(o, avroReserved...)
 	case valueOf[string](o, "logicalType") == "":

@@ -114,6 +114,14 @@ func TestAvroThatOnlyOlderRegistriesTookIsRead(t *testing.T) {
 	}
 }
 
+// Debezium describes PostgreSQL's numeric(5,-2) like this, and Java ignores the logical type.
+func TestAnInvalidDecimalIsBytes(t *testing.T) {
+	got, err := mustParse(t, avroOf(`{"type":"bytes","logicalType":"decimal","precision":5,"scale":2046}`)).Decode([]byte{1})
+	if string(got) != `"AQ=="` {
+		t.Errorf("decoded %s (%v)", got, err)
+	}
+}
+
 func TestEncodingAvroNeverDropsOrRounds(t *testing.T) {
 	s := mustParse(t, samples[0].Definition)
 	for _, c := range [][3]string{{`"next"`, `"nxet"`, `no field "nxet"`}, {"1.28", "1.285", "field price"}, {"1.28", "1e7", "field price"}, {"59.5Z", "59.5001Z", "field at"}} {

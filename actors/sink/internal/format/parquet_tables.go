@@ -20,6 +20,7 @@ type tables struct {
 	env     api.Env
 	connect *formats.ConnectReader // nil with a registry
 	unwrap  bool
+	opener  typed.Opener
 	room    [typed.RoomBytes]byte
 
 	// The event being loaded, and getVersions for it without an allocation.
@@ -39,7 +40,7 @@ type typedBody struct {
 func (t *tables) read(s *record.Slab, i int) (b typedBody, err error) {
 	if t.connect != nil {
 		b.Value, err = t.connect.Read(s.Body(i))
-	} else if b.schema, b.payload, err = typed.Open(context.Background(), t.env.Schemas, s, i); err == nil {
+	} else if b.schema, b.payload, err = t.opener.Open(context.Background(), t.env.Schemas, s, i); err == nil {
 		b.Value, err = typed.Read(b.schema, t.room[:], b.payload)
 	}
 	if err == nil && t.unwrap {

@@ -28,6 +28,7 @@ func Read(s schema.Schema, room, payload []byte) (v datum.Value, err error) {
 type Fields struct {
 	wanted map[string]wantedField
 
+	opener  Opener
 	scanner jsonscan.Scanner
 	text    []byte // nil unless the body is plain JSON
 	values  Values
@@ -62,7 +63,7 @@ func NewFields(pattern string) *Fields {
 // Load moves to event i. A plain body that is not JSON has no fields.
 func (f *Fields) Load(d *schema.Decoder, s *record.Slab, i int) error {
 	f.Use(Values{})
-	writer, payload, err := Open(context.Background(), d, s, i)
+	writer, payload, err := f.opener.Open(context.Background(), d, s, i)
 	switch {
 	case errors.Is(err, schema.ErrNoID):
 		if f.scanner.Scan(s.Body(i)) {

@@ -26,14 +26,19 @@ func IsTombstone(s *record.Slab, i int) bool {
 
 // ofTopic is the decoder for the topic of event i.
 func ofTopic(d *schema.Decoder, s *record.Slab, i int) schema.TopicDecoder {
-	topic, _ := recordfield.Get(s, i, "topic")
-	return d.Topic(unique.Make(string(topic)).Value()) // allocates nothing
+	return d.Topic(unique.Make(string(recordfield.Topic(s, i))).Value()) // allocates nothing
 }
 
+// Opener finds the schemas of bodies. It remembers the last topic, and is not safe for concurrent use.
+type Opener struct{ topic string }
+
 // Open returns the schema that wrote the body, and its payload.
-func Open(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) (schema.Schema, []byte, error) {
+func (o *Opener) Open(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) (schema.Schema, []byte, error) {
+	if topic := recordfield.Topic(s, i); string(topic) != o.topic {
+		o.topic = string(topic)
+	}
 	id, _ := s.Header(i, schema.ValueHeader)
-	return ofTopic(d, s, i).Open(ctx, s.Body(i), id)
+	return d.Topic(o.topic).Open(ctx, s.Body(i), id)
 }
 
 // Body is the body, as JSON if it has a schema id.
