@@ -23,6 +23,7 @@ var exemptions = map[string][]string{
 		"actors/sink/internal/file openFiles",
 		"actors/source/internal/java defaultTimeout",
 		"runtime/internal/link purgeWait",
+		"runtime/internal/dlq deliverTimeout",
 		"runtime/internal/link syncTimeout",
 		"runtime/internal/peerhttp headerTimeout",
 		"runtime/internal/tiering workTimeout",
@@ -58,8 +59,7 @@ var exemptions = map[string][]string{
 	"a unit or calendar arithmetic": {
 		"actors/share duration",
 		"actors/sink/internal/escape/escape_time.go",
-		"actors/sink/internal/parquet day",
-		"internal/schema/formats day",
+		"internal/schema/datum Day",
 	},
 	"a Kafka config whose default has no effect": {
 		"topologies/configs delegation.token.expiry.check.interval.ms",
