@@ -19,6 +19,8 @@ type column struct {
 	ID       int    `json:"id,omitempty"`
 	KeyID    int    `json:"keyId,omitempty"` // of a map
 	Nullable bool   `json:"nullable,omitempty"`
+	// Mixed says that its field has had other types beside this one, whose values are unmapped.
+	Mixed bool `json:"mixed,omitempty"`
 
 	Kind      datum.Kind `json:"type"` // no Null, Enum, Union or Reference
 	Clock     string     `json:"time,omitempty"`

@@ -130,6 +130,7 @@ func (e *evolver) column(c *column, t *datum.Type) {
 	if c.Kind == datum.JSON {
 		return
 	}
+	c.Mixed = c.Mixed || len(all) > 1 && len(types) < len(all) || len(all) == 1 && all[0].Kind == datum.JSON
 	// A union that only gains a branch promotes nothing.
 	promoted := !slices.ContainsFunc(types, func(t *datum.Type) bool { return e.holds(c, t) })
 	for _, t := range types {

@@ -11,6 +11,9 @@ type matcher struct {
 	types namedTypes
 	// protobuf reads booleans, enums and integers as each other, and so single and repeated fields.
 	protobuf bool
+	// avro reads a decimal as a string, so a union of the two can become either.
+	avro   bool
+	strict bool // see takesAny
 }
 
 // columnsOf returns the column in c of each field of t, or nil.
@@ -20,8 +23,10 @@ func (m matcher) columnsOf(c *column, t *datum.Type) []*column {
 		byField[f.Field] = append(byField[f.Field], f)
 	}
 	take := func(i int, name string) {
-		if at := slices.IndexFunc(byField[name], func(c *column) bool { return m.takesAny(c, t.Fields[i].Type) }); at >= 0 {
-			found[i] = byField[name][at]
+		for _, m.strict = range []bool{false, true} { // a column that holds values is the better one
+			if at := slices.IndexFunc(byField[name], func(c *column) bool { return m.takesAny(c, t.Fields[i].Type) }); at >= 0 {
+				found[i] = byField[name][at]
+			}
 		}
 		delete(byField, name)
 	}
@@ -38,12 +43,17 @@ func (m matcher) columnsOf(c *column, t *datum.Type) []*column {
 	return found
 }
 
-// takesAny reports whether some value of t goes into c, or t is only null.
+// takesAny reports whether some value of t goes into c, or t is only null. Unless strict, c also
+// keeps a type whose values another version leaves unmapped: in a new column they would differ from those.
 func (m matcher) takesAny(c *column, t *datum.Type) bool {
 	types, _ := t.Alternatives()
 	several := m.compete(c, types)
-	return len(types) == 0 || slices.ContainsFunc(types, func(t *datum.Type) bool { return m.takes(c, t, several) })
+	return len(types) == 0 || slices.ContainsFunc(types, func(t *datum.Type) bool {
+		return m.takes(c, t, several) || !m.strict && (c.Mixed || m.avro && isBytes(c.Kind) && isBytes(t.Kind))
+	})
 }
+
+func isBytes(k datum.Kind) bool { return k == datum.String || k == datum.Bytes }
 
 // compete reports whether several branches of a union might go into c. Plain numbers share
 // a column of times if no branch is a time.

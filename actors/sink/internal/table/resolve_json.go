@@ -8,7 +8,9 @@ var stringType = &datum.Type{Kind: datum.String}
 // A member that t does not declare still goes into its column, if it fits.
 func (m matcher) jsonType(c *column, t *datum.Type) *datum.Type {
 	types, _ := t.Alternatives()
-	t = m.shape(c, types[0])
+	if t = m.shape(c, types[0]); !m.takes(c, t, false) {
+		t = datum.Any
+	}
 	out := c.scalar()
 	switch {
 	case c.Kind == datum.Record:

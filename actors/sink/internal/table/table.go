@@ -83,7 +83,8 @@ const valueField = "value"
 // planFor evolves t for v, whose types have their stable names. known are the names from before.
 func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 	own := v.Branch().Type.Target()
-	e.matcher, e.members = matcher{t.Types, isProtobuf(own)}, t.Members
+	e.matcher, e.members = matcher{types: t.Types, protobuf: isProtobuf(own)}, t.Members
+	e.avro = !v.IsJSON && !e.protobuf && !e.options.Debezium // whose unions only add null
 	if t.Root == nil {
 		t.begin(v.Type, e)
 	}

@@ -156,6 +156,15 @@ var histories = map[string][]landing{
 	},
 	"JSON is no object":      {{jsonSchema(`{"type":["string","null"]}`), `null`, `{"value":null}`}},
 	"two paths are the same": {{jsonV(`{"properties":{"a":{}}}`), `{"v":{"x":2},"v.x":3}`, `{"v":{"a":null}} {"v.x":3,"v.x_2":2}`}},
+	"a union loses its first type": {
+		{avroV(`"int"`), `{"v":1}`, `{"v":1}`},
+		{avroV(`["int","string"]`), `{"v":"x"}`, `{"v":null} {"v":"x"}`},
+		{avroV(`"string"`), `{"v":"x"}`, `{"v":null} {"v":"x"}`},
+	},
+	"a decimal is read as a string": {
+		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4}`), `{"v":1}`, `{"v":1}`},
+		{avroV(`["string"]`), `{"v":"x"}`, `{"v":null} {"v":"x"}`},
+	},
 	"a time gets finer": {
 		{avroV(`{"type":"long","logicalType":"timestamp-millis"}`), `{"v":1}`, `{"v":"1970-01-01T00:00:00.001Z"}`},
 		{avroV(`{"type":"long","logicalType":"timestamp-micros"}`), `{"v":1001}`, `{"v":"1970-01-01T00:00:00.001Z"} {"v":"1970-01-01T00:00:00.001001Z"}`},
