@@ -116,6 +116,9 @@ func keepsDigits(f float64, number []byte) bool {
 		return true
 	}
 	var room, printed, again [32]byte
+	if !bytes.ContainsAny(number, ".eE") { // the last zeros of an integer count
+		return bytes.Equal(number, strconv.AppendFloat(printed[:0], f, 'f', 0, 64))
+	}
 	digits := significant(room[:0], number)
 	return bytes.Equal(digits, significant(again[:0], strconv.AppendFloat(printed[:0], f, 'e', len(digits)-1, 64)))
 }

@@ -219,6 +219,7 @@ var histories = map[string][]landing{
 	"JSON numbers keep their digits": {
 		{jsonV(`{"type":"integer"}`), `{"v":18446744073709551616}`, `{"v":null} {"v":18446744073709551616}`},
 		{jsonV(`{"type":"number"}`), `{"v":0.30000000000000004}`, `{"v":0.30000000000000004}`},
+		{jsonV(`{"type":"integer"}`), `{"v":39945030397099810}`, `{"v":3.994503039709981e+16} {"v":39945030397099810}`},
 		{jsonV(`{"type":"number"}`), `{"v":0.12345678901234567890123}`, `{"v":0.12345678901234568} {"v":0.12345678901234567890123}`},
 	},
 	"a time of day loses its logical type": {
