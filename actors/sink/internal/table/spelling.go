@@ -58,7 +58,8 @@ func (s speller) branch(place string, t *datum.Type, siblings []*datum.Type) *da
 // spell returns the spelling of t, or of the type that was promoted to t.
 func (s speller) spell(place string, t *datum.Type, siblings []*datum.Type) spelling {
 	own := spelling{Type: t.Tag(), Like: t.JSONKind().String()}
-	if i := slices.IndexFunc(s.known[place], func(k spelling) bool { return k.Type == own.Type }); i >= 0 {
+	same := func(k spelling) bool { return k.Type == own.Type && (k.Like == own.Like || t.Kind != datum.Bytes) } // a decimal is bytes too
+	if i := slices.IndexFunc(s.known[place], same); i >= 0 {
 		return s.known[place][i]
 	}
 	alike := slices.ContainsFunc(siblings, func(b *datum.Type) bool { return b != t && b.JSONKind() == t.JSONKind() })

@@ -165,6 +165,11 @@ var histories = map[string][]landing{
 		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4}`), `{"v":1}`, `{"v":1}`},
 		{avroV(`["string"]`), `{"v":"x"}`, `{"v":null} {"v":"x"}`},
 	},
+	"a decimal in JSON becomes bytes, and then a string": {
+		{avroV(`{"type":"bytes","logicalType":"decimal","precision":45}`), `{"v":1}`, `{"v":"1"}`},
+		{avroV(`"bytes"`), `{"v":"eA=="}`, `{"v":"'eA=='"}`},
+		{avroV(`"string"`), `{"v":"x"}`, `{"v":"'eA=='"}`},
+	},
 	"a time gets finer": {
 		{avroV(`{"type":"long","logicalType":"timestamp-millis"}`), `{"v":1}`, `{"v":"1970-01-01T00:00:00.001Z"}`},
 		{avroV(`{"type":"long","logicalType":"timestamp-micros"}`), `{"v":1001}`, `{"v":"1970-01-01T00:00:00.001Z"} {"v":"1970-01-01T00:00:00.001001Z"}`},
