@@ -143,7 +143,7 @@ def untag(c):
         t = c.written.type
         if tag == t.kind == "bytes" and not is_utf8(c.written.data):
             return tag, c
-        if tag in t.identity.names or (c.reused and t.kind not in ("record", "map")):
+        if tag in t.identity.names or (c.reused and (t.kind not in ("record", "map") or tag.endswith("." + t.name))):
             return tag, c._replace(read=inner)
     return None, c
 
@@ -174,6 +174,9 @@ def check_records(cells):
     for c in cells:
         for f in c.written.data:
             uses[f.identity].append((c, f))
+    # To a table, a number in the union of a field whose name is used again is a promotion.
+    for f in {f for c in cells for f in c.written.data if f.identity.reused and f.type}:
+        f.identity.columns.update(t.column for t in f.type.descendants() if t.kind in NUMBERS)
     for name in {name for c in cells for name in c.read}:
         for stem in stems_of(name):
             named[stem].add(name)
@@ -256,6 +259,12 @@ def is_utf8(data):
     return data.decode(errors="replace").encode() == data
 
 
+def as_sent(value, column):
+    """A number in JSON is its digits, which above 2^53 are not those of Python's float."""
+    in_json = isinstance(value.data, float) and value.type.kind == "real" and value.type.name not in ("float", "double")
+    return Decimal(repr(value.data)) if in_json and column.kind == "integer" else value.data
+
+
 def fits(value, column):
     """Says whether the value converts exactly to the column's type."""
     kind, data, t = value.type.kind, value.data, column.type
@@ -270,7 +279,7 @@ def fits(value, column):
         if not math.isfinite(data) or repr(data) == "-0.0":
             return False
         scale, limit = (t.scale, 10**t.precision) if column.kind == "decimal" else (0, 2 ** (t.bit_width - 1))
-        digits = Fraction(data) * 10**scale
+        digits = Fraction(as_sent(value, column)) * 10**scale
         return digits.denominator == 1 and abs(digits) < limit
     if kind == column.kind and value.type.unit:
         return is_same_clock(value.type, column) and (math.isinf(data) or (data % unit_of(t) == 0 and abs(data // unit_of(t)) < 2**63))
@@ -291,7 +300,7 @@ def is_rounded(c):
 
 
 def equals_cell(c):
-    t, data, kind = c.written.type, c.written.data, c.column.kind
+    t, data, kind = c.written.type, as_sent(c.written, c.column), c.column.kind
     if t.kind in TEXTS and kind in TEXTS:
         return as_bytes(c.read) in map(as_bytes, data.identity.names if t.kind == "enum" else [data])
     if t.unit and t.kind == kind:
