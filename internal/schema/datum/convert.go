@@ -94,11 +94,12 @@ func convertNumber(dst []byte, v Value, to *Type) ([]byte, Fit) {
 		f := v.float()
 		return appendFloat(dst, to, f), exactIf(to.Kind == Double || math.IsNaN(f) || float64(float32(f)) == f)
 	case from.isFloat():
-		f, digits := v.float(), -1
-		if f == math.Trunc(f) {
-			digits = 0 // the shortest text of a large one is another integer
+		n := new(big.Rat).SetFloat64(v.float())
+		if n == nil {
+			return dst, NoFit
 		}
-		text = strconv.AppendFloat(nil, f, 'f', digits, from.bits())
+		digits, _ := n.FloatPrec() // all of them: the shortest text is another number
+		text = []byte(n.FloatString(digits))
 	case from.IsDecimal(), from.Form == VariableDecimal:
 		n, ok := v.decimal()
 		if !ok {
@@ -117,9 +118,11 @@ func convertDigits(dst, text []byte, to *Type) ([]byte, Fit) {
 	}
 	if to.isFloat() {
 		f, err := strconv.ParseFloat(string(text), to.bits())
-		whole, _ := parseInteger(text)
-		rounded := !keepsDigits(f, text) || whole != 0 && int64(f) != whole
-		return appendFloat(dst, to, f), max(exactIf(err == nil), roundedIf(rounded))
+		if err != nil {
+			return dst, NoFit
+		}
+		n, _ := new(big.Rat).SetString(string(text)) // it is a number
+		return appendFloat(dst, to, f), roundedIf(n.Cmp(new(big.Rat).SetFloat64(f)) != 0)
 	}
 	n, ok := parseInteger(text)
 	switch to.Kind {

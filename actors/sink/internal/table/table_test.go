@@ -148,6 +148,8 @@ var histories = map[string][]landing{
 		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":1}`), `{"v":-999.9}`, `{"v":-999.9}`},
 		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":3}`), `{"v":0.001}`, `{"v":0.001}`},
 		{avroV(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":1}`), `{"v":-999.9}`, `{"v":-999.900}`},
+		{avroV(`"double"`), `{"v":0.125}`, `{"v":0.125}`},
+		{avroV(`"double"`), `{"v":0.1}`, `{"v":0.100} {"v":0.1}`},
 	},
 	"a number becomes a time, which gets finer": {
 		{avroV(`"long"`), `{"v":1}`, `{"v":1}`},
