@@ -114,12 +114,12 @@ def branch_of(value):
 def reshape(c):
     """Parses JSON, and lets a single value and a list of one stand for each other."""
     value = branch_of(c.written)
-    if value and value.type.kind == "json":
+    if schemaless := value and value.type.kind == "json":
         value = typed(value.data)
     c = c._replace(written=value)
     if c.column.kind == "json":
         return c._replace(read=None if c.read is None else parse(c.read), column=PARSED)
-    if not value or c.column is PARSED:
+    if not value or schemaless or c.column is PARSED:
         return c
     if c.column.kind == "list" and value.type.kind != "list" and c.read and len(c.read) == 1:
         return reshape(c._replace(read=c.read[0], column=c.column.children[ITEMS]))
@@ -185,7 +185,7 @@ def check_records(cells):
         # Only at the top is a field's first value also the first sight of its name.
         stems = identity.names if first.steps or identity.reused else [f.name]
         names = sorted({name for stem in stems for name in named[stem]})
-        if not f.declared or not names:
+        if not f.declared or not names or first.column is PARSED:  # JSON may leave a field out
             names.append(None)
         problems = []
         for name, step, as_json in readings(pairs, names):
