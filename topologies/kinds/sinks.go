@@ -114,7 +114,7 @@ var sinks = []*Kind{
 		StandIn: StandIn{
 			Name: "scratch file system",
 			Set:  "hdfs.path",
-			Keep: "hdfs.filePrefix hdfs.fileSuffix hdfs.inUsePrefix hdfs.inUseSuffix hdfs.codeC hdfs.timeZone",
+			Keep: "hdfs.filePrefix hdfs.fileSuffix hdfs.inUsePrefix hdfs.inUseSuffix hdfs.codeC hdfs.timeZone timeField",
 			Drop: "hdfs.kerberosPrincipal hdfs.kerberosKeytab hdfs.proxyUser",
 		},
 		FilePrefixProperty: "hdfs.filePrefix",
