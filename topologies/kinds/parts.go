@@ -191,7 +191,7 @@ var serializers = []*Kind{
 	{
 		Category: Serializer, Name: "parquet",
 		StandIn: StandIn{Name: "default part"},
-		Meaning: "Writes a Parquet file of JSON or Avro bodies. An event that does not fit the schema becomes a dead letter.",
+		Meaning: "Writes a Parquet file of JSON, Avro or Protobuf bodies. An event that does not fit the schema becomes a dead letter.",
 		Note:    "Flume has no such serializer. It needs no hdfs.fileType, and takes no hdfs.codeC.",
 		Properties: []Property{
 			{Name: "schema", Type: String, Meaning: "The Avro schema of the rows, as JSON. This or schemaFile is required, unless input is registry or connect."},

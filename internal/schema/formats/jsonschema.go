@@ -1,9 +1,7 @@
 package formats
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/dlclark/regexp2"
 	"github.com/santhosh-tekuri/jsonschema/v6"
@@ -176,17 +173,11 @@ func (s *jsonSchema) Text(normalize bool) string {
 func (s *jsonSchema) RecordName([]byte) string { return s.root.Title }
 
 func (s *jsonSchema) Decode(payload []byte) ([]byte, error) {
-	var out bytes.Buffer
-	switch {
-	case len(payload) > schema.MaxJSONBytes:
-		return nil, errTooLarge
-	case !utf8.Valid(payload):
-		return nil, errNotUTF8
+	v, err := readJSON(datum.Any, payload)
+	if err != nil {
+		return nil, err
 	}
-	if err := json.Compact(&out, payload); err != nil {
-		return nil, fmt.Errorf("not JSON: %w", err)
-	}
-	return out.Bytes(), nil
+	return v.AppendJSON(nil)
 }
 
 func (s *jsonSchema) Encode(dst, value []byte, _ string) ([]byte, error) {

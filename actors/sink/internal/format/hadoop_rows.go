@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"strconv"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
 // The row files of codecs that are Deferred, and their conversion.
@@ -25,7 +27,7 @@ func newStreamRows(inner Serializer, codec *HadoopCodec) Serializer {
 	s := &streamRows{rows: rowFile{metadata: rowMetadata("stream", `"bytes"`, codec.class)}}
 	s.inner, s.encode = inner, func(dst, plain []byte) []byte {
 		s.rows.grow(len(plain))
-		s.rows.block, s.rows.count = appendAvroBytes(s.rows.block, plain), 1
+		s.rows.block, s.rows.count = datum.AppendBytes(s.rows.block, plain), 1
 		return s.rows.Flush(dst)
 	}
 	return s

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/internal/eventtime"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -86,7 +87,7 @@ func (f *sequenceFile) Append(dst []byte, s *record.Slab, i int) ([]byte, error)
 
 // appendRow encodes a record by sequenceRowSchema.
 func (f *sequenceFile) appendRow(dst []byte, s *record.Slab, i int) ([]byte, error) {
-	return appendAvroBytes(binary.AppendVarint(dst, int64(f.keyOf(s, i))), s.Body(i)), nil
+	return datum.AppendBytes(binary.AppendVarint(dst, int64(f.keyOf(s, i))), s.Body(i)), nil
 }
 
 func (f *sequenceFile) appendToBlock(dst []byte, key uint64, body []byte) []byte {

@@ -70,7 +70,7 @@ func appendNullable(dst, value []byte, present bool) []byte {
 	if !present {
 		return append(dst, datum.NullBranch)
 	}
-	return appendAvroBytes(append(dst, datum.ValueBranch), value)
+	return datum.AppendBytes(append(dst, datum.ValueBranch), value)
 }
 
 func bytesColumn(name, header, typ string) recordColumn {
@@ -101,7 +101,7 @@ func appendKeyColumn(dst []byte, p *Parquet, s *record.Slab, i int) ([]byte, err
 func appendHeadersColumn(dst []byte, _ *Parquet, s *record.Slab, i int) ([]byte, error) {
 	dst = append(dst, datum.ValueBranch)
 	for name, value := range recordfield.Headers(s, i) {
-		dst = appendAvroBytes(appendAvroBytes(binary.AppendVarint(dst, 1), []byte(name)), value) // a block of one entry
+		dst = datum.AppendBytes(datum.AppendBytes(binary.AppendVarint(dst, 1), name), value) // a block of one entry
 	}
 	return append(dst, 0), nil
 }

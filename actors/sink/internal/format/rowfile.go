@@ -76,7 +76,3 @@ func (r *rowFile) Flush(dst []byte) []byte {
 }
 
 func (r *rowFile) End(dst []byte) []byte { return r.Flush(dst) }
-
-func appendAvroBytes(dst, v []byte) []byte {
-	return append(binary.AppendVarint(dst, int64(len(v))), v...)
-}
