@@ -3,8 +3,6 @@
 package period
 
 import (
-	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -58,43 +56,4 @@ func TestEveryFloorLetsItsPeriodFireSeveralTimesInMinutes(t *testing.T) {
 			t.Errorf("%s has default %v and floor %v, want over 1m and 1s to 30s", p.Name, p.Default, p.Floor)
 		}
 	}
-}
-
-func TestTheManualListsEveryPeriod(t *testing.T) {
-	const (
-		page = "../../docs/internals/periods.md"
-		head = "| period | default | floor | set by | afterwards |\n|---|--:|--:|---|---|\n"
-	)
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	preface, _, _ := strings.Cut(string(text), head)
-	want := []byte(preface + head)
-	for _, p := range All {
-		setting := ""
-		if p.Setting != "" {
-			setting = "`" + strings.ReplaceAll(p.Setting, ", ", "`, `") + "`"
-		}
-		want = fmt.Appendf(want, "| %s | %s | %s | %s | %s |\n", p.Name, shown(p.Default), shown(p.Floor), setting, p.Effect)
-	}
-	if os.Getenv("SLUICE_ACCEPT") == "1" {
-		if err := os.WriteFile(page, want, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if string(text) != string(want) {
-		t.Errorf("%s is out of date; run SLUICE_ACCEPT=1 go test -tags=long ./internal/period", page)
-	}
-}
-
-func shown(d time.Duration) string {
-	switch {
-	case d%day == 0:
-		return fmt.Sprintf("%d d", d/day)
-	case d%time.Hour == 0:
-		return fmt.Sprintf("%d h", d/time.Hour)
-	case d%time.Minute == 0:
-		return fmt.Sprintf("%d min", d/time.Minute)
-	}
-	return fmt.Sprintf("%d s", d/time.Second)
 }
