@@ -27,7 +27,7 @@ func (f *joinFlags) add(cmd *cobra.Command) {
 	l.StringVar(&f.Name, "host-name", "", "with --join: the host's name in the fleet (default: the machine's)")
 	l.StringSliceVar(&f.labels, "label", nil, "with --join: KEY=VALUE, by which topologies choose their hosts")
 	l.StringArrayVar(&f.AllowRead, "allow-read", nil, "with --join: a directory or file that deployed topologies may read")
-	l.StringArrayVar(&f.AllowWrite, "allow-write", nil, "with --join: a directory that they may read and write")
+	l.StringArrayVar(&f.AllowWrite, "allow-write", nil, "with --join: a directory that deployed topologies may read and write")
 }
 
 // read returns nil without --join.

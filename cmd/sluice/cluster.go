@@ -259,10 +259,10 @@ Each partition continues from the surviving replica with the longest log. Record
 the lost nodes had are gone. So are topics that only they had; delete those. No offset is
 assigned twice.
 
---as-is lets tiered partitions that have lost all replicas continue from their store. It is
-also for a restored, repaired or copied directory whose node asks for it. The node then
-stops waiting for nodes that may have joined since, and partitions of which no node has a
-complete copy go on with what is left.
+--as-is lets tiered partitions that have lost all replicas continue from tiered storage. Also use
+it when a node with a restored, repaired or copied data directory tells you to. That node then
+stops waiting for nodes that may have joined since. A partition of which no node has a complete
+copy continues with the records that remain.
 
 Without --accept-loss it only shows what would be recovered.`,
 		Example: `  sluice cluster recover /var/lib/sluice --lost n2,n3
@@ -272,7 +272,7 @@ Without --accept-loss it only shows what would be recovered.`,
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)
 	lost := cmd.Flags().StringSlice("lost", nil, "nodes whose data directories are permanently lost")
-	asIs := cmd.Flags().Bool("as-is", false, "go on with a restored, repaired or copied directory as it is")
+	asIs := cmd.Flags().Bool("as-is", false, "accept a restored, repaired or copied data directory although it may lack newer data")
 	accept := cmd.Flags().Bool("accept-loss", false, "recover, discarding the data that only the lost nodes had")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return datadir.RecoverCluster(cmd, *form, args[0], *lost, *asIs, *accept)

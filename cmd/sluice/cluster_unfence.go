@@ -10,7 +10,7 @@ import (
 func newClusterUnfence() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unfence --accept-loss",
-		Short: "Let a fenced cluster go on after its successor is lost",
+		Short: "Make a fenced cluster writable again after its successor is lost",
 		Long: `A cluster that has learned of a newer copy of itself takes no writes and runs no topologies.
 If that copy is permanently lost, this lifts the fence and begins a new generation. What only
 the copy had is lost. If it still runs, fail back instead: otherwise both would take writes.
@@ -21,7 +21,7 @@ Without --accept-loss it only says why the cluster is fenced.`,
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
-	accept := cmd.Flags().Bool("accept-loss", false, "go on without the data that only the newer copy had")
+	accept := cmd.Flags().Bool("accept-loss", false, "continue without the data that only the newer copy had")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {

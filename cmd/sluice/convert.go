@@ -18,7 +18,7 @@ import (
 func newConvert() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "convert FILE...",
-		Short: "Convert a flume.conf to YAML, or ZooKeeper-era server.properties to a cluster's",
+		Short: "Convert a flume.conf to YAML, or ZooKeeper-based server.properties files for sluice",
 		Long: `Converts Flume configuration files to one YAML topology on stdout. Comments and references
 such as ${env:HOME} are preserved. Warnings go to stderr. Later files override earlier ones.
 

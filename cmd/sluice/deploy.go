@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/fleetcmd"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -27,6 +28,7 @@ restores the previous version and exits non-zero. To preview a deployment, use s
 	wait := withRolloutWait(cmd)
 	stages := cmd.Flags().String("rollout", "", "update edge hosts in stages, such as 1,10%,100%, while the updated ones are healthy (default: all at once)")
 	soak := cmd.Flags().String("soak", "", "how long updated hosts must be healthy in each stage, 2s to 1h (default: 10s with --rollout, else 2s)")
+	help.SetType(cmd.Flags(), "soak", "duration")
 	cmd.MarkFlagsMutuallyExclusive("rollout", "no-wait")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
@@ -49,9 +51,9 @@ restores the previous version and exits non-zero. To preview a deployment, use s
 	return cmd
 }
 
-// withRolloutWait adds the flags that say how long new components may take to run.
+// withRolloutWait adds the flags that say how long new components may take to start.
 func withRolloutWait(cmd *cobra.Command) func() time.Duration {
-	timeout := cmd.Flags().Duration("timeout", 30*time.Second, "how long new components may take to run, at most 10m; one that keeps failing gets a third of it")
+	timeout := cmd.Flags().Duration("timeout", 30*time.Second, "how long new components may take to start, at most 10m; a component that keeps failing is rejected after a third of this time")
 	noWait := cmd.Flags().Bool("no-wait", false, "return once the new version is stored, and keep it even if its components fail")
 	cmd.MarkFlagsMutuallyExclusive("timeout", "no-wait")
 	return func() time.Duration {

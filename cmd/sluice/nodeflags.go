@@ -2,11 +2,13 @@ package main
 
 import (
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/storeplace"
 )
@@ -20,6 +22,16 @@ type nodeFlags struct {
 	properties map[string]string
 	// origins are those of the last read.
 	origins []config.Origin
+}
+
+// settingsByType has the types that help shows. The flags stay strings, so that runtime/config
+// parses a value in the same way wherever it was set.
+var settingsByType = map[string][]string{
+	"int": {"bootstrap-expect", "broker-id", "num-partitions", "default-replication-factor",
+		"offsets-topic-num-partitions", "transaction-state-log-num-partitions"},
+	"size": {"audit-log-size", "store-value-threshold", "store-min-free", "memory-limit", "memory-budget", "scrub-rate"},
+	"duration": {"cluster-lost-after", "group-initial-rebalance-delay", "tier-backup-grace", "tier-interval",
+		"tier-scrub-interval", "scrub-interval", "drain"},
 }
 
 // withNodeFlags gives cmd a flag for each of the settings named. standard are
@@ -37,7 +49,15 @@ func withNodeFlags(cmd *cobra.Command, standard map[string]string, names ...stri
 		} else {
 			cmd.Flags().String(name, usual, meaning)
 		}
+		for valueType, settings := range settingsByType {
+			if slices.Contains(settings, name) {
+				help.SetType(cmd.Flags(), name, valueType)
+			}
+		}
 	}
+	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(config.Canonical(name))
+	})
 	cmd.Flags().StringVar(&f.file, "settings", "", "YAML file of settings; its keys are the names of these flags")
 	return f
 }

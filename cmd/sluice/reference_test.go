@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
 )
 
 func TestTheCommandReferenceIsUpToDate(t *testing.T) {
@@ -107,16 +109,15 @@ func commandSection(c *cobra.Command, common []string) string {
 }
 
 func flagRow(f *pflag.Flag) string {
-	kind, usage := pflag.UnquoteUsage(f)
-	name := strings.TrimSpace("--" + f.Name + " " + strings.Replace(kind, "stringArray", "string", 1))
+	name := strings.TrimSpace("--" + f.Name + " " + help.Type(f))
 	if f.Shorthand != "" {
 		name += ", -" + f.Shorthand
 	}
 	initial := ""
-	if !slices.Contains([]string{"", "false", "0", "0s", "[]"}, f.DefValue) {
+	if help.Default(f) != "" {
 		initial = "`" + f.DefValue + "`"
 	}
-	return "| `" + name + "` | " + initial + " | " + escapeMarkdown(usage) + " |\n"
+	return "| `" + name + "` | " + initial + " | " + escapeMarkdown(help.Meaning(f)) + " |\n"
 }
 
 func escapeMarkdown(text string) string {

@@ -17,7 +17,7 @@ the store from what is readable, so that the node can start again, and keeps the
 files. An undamaged store is not changed. The node must be stopped.
 
 Damaged batches of a partition that has other replicas are kept, and the node replaces them
-from those once it runs. If no replica has them intact, --truncate-replicas gives them up.`,
+from those once it runs. If no replica has them intact, --truncate-replicas discards them.`,
 		Example: `  sluice repair /var/lib/sluice
   sluice repair /var/lib/sluice --accept-loss`,
 		Args: cobra.ExactArgs(1),

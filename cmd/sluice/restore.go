@@ -22,7 +22,7 @@ truncated or damaged backup is refused with exit code 74. Run it as the node's u
 start the node under its old name. Of several backups of the node it takes the newest.
 
 With --rehearse the node serves its topics, but runs no topologies, changes nothing outside
-its directory, and meets only nodes that were restored with --rehearse too.
+its directory, and connects only to nodes that were restored with --rehearse too.
 
 Restored records keep their offsets. New records get offsets far beyond them, because
 consumers may remember offsets that were assigned after the backup.
@@ -52,7 +52,7 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 	source := cmd.Flags().String("source", "", "with --from-tier, the cluster's directory in the store, if there are several")
 	takeOver := cmd.Flags().Bool("take-over-tier", false, "let the restored cluster delete the tiered files that it has inherited; refused while the original runs")
 	topics := cmd.Flags().StringSlice("topics", nil, "with --from-tier, restore only these topics, by name or id, into the running cluster")
-	acceptLoss := cmd.Flags().Bool("accept-loss", false, "with --from-tier or --take-over-tier, go on although the store has records that the cluster will lack")
+	acceptLoss := cmd.Flags().Bool("accept-loss", false, "with --from-tier or --take-over-tier, continue although the tier has records that the cluster will lack")
 	yes := cmd.Flags().Bool("yes", false, "confirm --take-over-tier")
 	client := nodeflags.WithServer(cmd)
 	cmd.MarkFlagsMutuallyExclusive("from-tier", "take-over-tier", "check")

@@ -121,7 +121,7 @@ func newTopicTrim() *cobra.Command {
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
 	partition := cmd.Flags().Int32("partition", -1, "only this partition; -1 means all")
-	before := cmd.Flags().String("before", "", "the first offset to keep, or end")
+	before := cmd.Flags().String("before", "", "the first `offset` to keep, or end")
 	yes := cmd.Flags().Bool("yes", false, "confirm the deletion (required)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return kafkaclient.TrimTopic(cmd, broker, *form, args[0], *partition, *before, *yes)

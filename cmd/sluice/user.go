@@ -30,7 +30,7 @@ func newUserCreate() *cobra.Command {
 never the password.
 
 With --initial-users the user is added to a file instead of a running cluster. A cluster that is
-started with sluice serve --initial-users FILE takes those users in once.`,
+started with sluice serve --initial-users FILE imports those users once.`,
 		Example: `  sluice user create alice --generate
   sluice user create admin --password-file admin.pw --initial-users users.txt`,
 		Args: cobra.ExactArgs(1),

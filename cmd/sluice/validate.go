@@ -19,9 +19,9 @@ func newValidate() *cobra.Command {
 		Aliases: []string{"lint"},
 		Short:   "Check configuration files and report all errors at once",
 		Long: `Reports every error and warning in each file with its location, a suggested fix, and what Flume
-would have done. Exits with 78 if a file has an error. A file is a flume.conf, a YAML topology, or an
-Apache Kafka node's server.properties. It opens no connection, except to read a FILE that is an http or
-https URI, or the configuration of agent -n in ZooKeeper (-z).
+would have done. Exits with 78 if a file has an error. A file is a flume.conf, a YAML topology, or
+an Apache Kafka node's server.properties. The command opens no connection, except to read a FILE
+that is an http or https URI, or the configuration of agent -n in ZooKeeper (-z).
 
 With --connect it also tries the remote target of each component, all at once, and lists what
 it could and could not check. It writes no event. Exits with 69 if a target fails.

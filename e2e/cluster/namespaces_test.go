@@ -38,7 +38,7 @@ func TestNothingIsLostWhenPacketsVanish(t *testing.T) {
 		t.Run(way.name, func(t *testing.T) {
 			t.Parallel()
 			// Half of the cases replicate over direct connections.
-			c := harness.PrepareCluster(t, harness.ClusterSettings{Args: []string{"--cluster-lines", []string{"any", "off"}[i%2]}})
+			c := harness.PrepareCluster(t, harness.ClusterSettings{Args: []string{"--cluster-direct", []string{"on", "off"}[i%2]}})
 			m := harness.Spread(c)
 			c.StartAll()
 			rnd := harness.Choices(t, 2300+i)

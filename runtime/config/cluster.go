@@ -112,9 +112,16 @@ func bootstrap(n *Node, v string) error {
 	return nil
 }
 
-func clusterLines(n *Node, v string) error {
+// clusterDirect also takes "any" and a port, which earlier releases needed. Both mean on.
+func clusterDirect(n *Node, v string) error {
+	switch v {
+	case "on", "true":
+		v = ""
+	case "false": // Helm reads an unquoted off as a boolean
+		v = "off"
+	}
 	if _, err := strconv.ParseUint(v, 10, 16); err != nil && v != "" && v != "off" && v != "any" {
-		return fmt.Errorf("%q is not a port, any or off", v)
+		return fmt.Errorf("%q is neither on nor off", v)
 	}
 	n.Cluster.Lines = v
 	return nil

@@ -88,7 +88,7 @@ type setting struct {
 }
 
 var settings = []setting{
-	{"server-properties", "", "an Apache Kafka node's server.properties to take the settings from; flags, the environment and --settings override it", func(*Node, string) error { return nil }},
+	{"server-properties", "", "read the settings from this Apache Kafka server.properties; flags, the environment and --settings override it", func(*Node, string) error { return nil }},
 	{"kafka-env", "false", "take the settings from KAFKA_* and KAFKA_CFG_* variables, if there are any, as the Kafka images of Apache, Confluent and Bitnami do; the image turns this on", truth(func(*Node) *bool { return new(bool) })},
 	{"node", "n1", "the node's name", text(func(n *Node) *string { return &n.Name })},
 	{"data", "", "the node's data directory", text(func(n *Node) *string { return &n.Dir })},
@@ -101,30 +101,30 @@ var settings = []setting{
 	{"http-trust-owner", "true", "let local programs of the node's user and of root use the admin API over loopback without logging in; turn it off behind a local proxy", trustOwner},
 	{"audit-log", "", "file of the audit log, stderr, or off; empty: audit/audit.log in the data directory if there is authentication or an authorizer", text(func(n *Node) *string { return &n.Audit.Log })},
 	{"audit-log-size", "256MiB", "disk space for the audit log and its rotated files", auditLogSize},
-	{"kafka", "", "HOST:PORT for Kafka's protocol (port 0: any free one), or several: inside=HOST:PORT,outside=HOST:PORT; SASL_SSL://HOST:PORT for a secured one; empty: no such port",
+	{"kafka", "", "HOST:PORT to listen on for Kafka clients (port 0: any free one); SASL_SSL://HOST:PORT for a secured listener; inside=HOST:PORT,outside=HOST:PORT for several; empty: no listener",
 		text(func(n *Node) *string { return &n.Kafka.Listen })},
-	{"kafka-advertise", "", "HOST:PORT that Kafka clients are told to connect to, by listener where there are several; empty: where the node listens", advertise},
+	{"kafka-advertise", "", "HOST:PORT that Kafka clients are told to connect to, or NAME=HOST:PORT for each of several listeners; empty: the address in --kafka", advertise},
 	{"registry", "", "HOST:PORT of the built-in schema registry, such as 127.0.0.1:8081; empty: none", text(func(n *Node) *string { return &n.Registry })},
-	{"schema-registry", "", "comma-separated URLs of an outside schema registry to decode and validate records with; empty: the built-in one", text(func(n *Node) *string { return &n.SchemaRegistry })},
-	{"schema-registry-ca", "", "PEM file with the CA certificates that verify that registry; empty: the system's", text(func(n *Node) *string { return &n.SchemaRegistryCA })},
-	{"cluster", "", "HOST:PORT of the embedded NATS server for other nodes (port 0: any free one); empty: a standalone node", text(func(n *Node) *string { return &n.Cluster.Listen })},
+	{"schema-registry", "", "comma-separated URLs of an external schema registry, for decoding and validating records; empty: the built-in one", text(func(n *Node) *string { return &n.SchemaRegistry })},
+	{"schema-registry-ca", "", "PEM file with the CA certificates that verify --schema-registry; empty: the system's CAs", text(func(n *Node) *string { return &n.SchemaRegistryCA })},
+	{"cluster", "", "HOST:PORT to listen on for other nodes (port 0: any free one); empty: a standalone node", text(func(n *Node) *string { return &n.Cluster.Listen })},
 	{"cluster-advertise", "", "HOST:PORT that other nodes are told to connect to (port 0: the one it listens on); empty: where the node listens", clusterAdvertise},
-	{"cluster-lines", "", "off: send records through the NATS servers, which uses more CPU; otherwise they go over direct connections to the --cluster port, and any or a port number changes nothing", clusterLines},
+	{"cluster-direct", "on", "on: replicate over direct connections to the --cluster port; off: through the NATS servers, which uses more CPU; --cluster-lines is an alias", clusterDirect},
 	{"cluster-lost-after", "10m", "how long a node may be down before its replicas are reassigned; set the same on every node", lostAfter},
-	{"routes", "", "where other nodes of the cluster listen: nats://HOST:PORT,nats://HOST:PORT", routes},
+	{"routes", "", "the --cluster addresses of other nodes: nats://HOST:PORT,nats://HOST:PORT", routes},
 	{"bootstrap", "", "the initial nodes of a new cluster, the same on each of them: n1,n2,n3; empty: join an existing cluster", bootstrap},
 	{"bootstrap-expect", "0", "create a new cluster only once this many nodes are connected, and all are empty; 1: the node has no peers, so a copy of its directory need not wait for any; 0: a majority of --bootstrap", within(0, 1000, func(n *Node) *int64 { return &n.Cluster.Expect })},
 	{"nats-url", "", "URL of an external NATS server to use instead of the embedded one", text(func(n *Node) *string { return &n.Cluster.URL })},
-	{"cluster-key", "", "file with the cluster's shared secret; with nats-url, with the nkey seed for that server", text(func(n *Node) *string { return &n.Cluster.KeyFile })},
-	{"nats-credentials", "", "file with a user's credentials for nats-url, as nsc writes it", text(func(n *Node) *string { return &n.Cluster.Credentials })},
+	{"cluster-key", "", "file with the cluster's shared secret; with --nats-url, the file has the nkey seed for that server instead", text(func(n *Node) *string { return &n.Cluster.KeyFile })},
+	{"nats-credentials", "", "NATS credentials file for --nats-url, as nsc writes it", text(func(n *Node) *string { return &n.Cluster.Credentials })},
 	{"cluster-cert", "", "file with this node's certificate for TLS between nodes", text(func(n *Node) *string { return &n.Cluster.CertFile })},
-	{"cluster-cert-key", "", "file with the key of that certificate", text(func(n *Node) *string { return &n.Cluster.CertKeyFile })},
+	{"cluster-cert-key", "", "file with the private key of --cluster-cert", text(func(n *Node) *string { return &n.Cluster.CertKeyFile })},
 	{"cluster-ca", "", "file with the CA certificates that verify other nodes", text(func(n *Node) *string { return &n.Cluster.CAFile })},
 	{"cluster-crl", "", "file with certificate revocation lists for other nodes; reloaded when it changes", text(func(n *Node) *string { return &n.Cluster.CRLFile })},
 	{"cluster-previous", "", "during the rolling restart that secures a cluster: the node's former --cluster, which stays open without TLS", text(func(n *Node) *string { return &n.Cluster.Previous.Listen })},
-	{"cluster-previous-routes", "", "with cluster-previous: the node's former --routes", previousRoutes},
-	{"cluster-previous-key", "", "with cluster-previous: the node's former --cluster-key, if it had one", text(func(n *Node) *string { return &n.Cluster.Previous.KeyFile })},
-	{"fleet", "", "HOST:PORT that edge agents join, always with TLS and credentials (port 0: any free one); empty: no such port", text(func(n *Node) *string { return &n.Fleet })},
+	{"cluster-previous-routes", "", "with --cluster-previous: the node's former --routes", previousRoutes},
+	{"cluster-previous-key", "", "with --cluster-previous: the node's former --cluster-key, if it had one", text(func(n *Node) *string { return &n.Cluster.Previous.KeyFile })},
+	{"fleet", "", "HOST:PORT to listen on for edge agents, always with TLS and credentials (port 0: any free one); empty: no listener", text(func(n *Node) *string { return &n.Fleet })},
 	{"broker-id", "0", "the node's Kafka broker id, from 1; 0: the number at the end of its name, else 1", brokerID},
 	{"rack", "", "the node's rack, as Kafka's broker.rack", text(func(n *Node) *string { return &n.Kafka.Rack })},
 	{"auto-create-topics", "false", "create topics when Kafka clients first ask for them", truth(func(n *Node) *bool { return &n.Kafka.AutoCreateTopics })},
@@ -137,36 +137,36 @@ var settings = []setting{
 	{"transaction-state-log-num-partitions", "8", "partitions of __transaction_state when it is created",
 		within(1, 1000, func(n *Node) *int64 { return &n.Kafka.TransactionsPartitions })},
 	{"broker-configs", "", "broker configs by their Kafka names: \"log.retention.hours=24 super.users='User:CN=a b'\"; secrets only from the environment or the settings file", brokerConfigs},
-	{"sasl-mechanisms", "", "what the SASL listeners offer, as sasl.enabled.mechanisms: SCRAM-SHA-256,SCRAM-SHA-512,PLAIN,GSSAPI,OAUTHBEARER", saslMechanisms},
-	{"initial-users", "", "file of users that the cluster takes in once; sluice user create --initial-users writes it", text(func(n *Node) *string { return &n.InitialUsers })},
-	{"acls", "false", "check every Kafka request against the ACLs; what no ACL allows is denied", enableACLs},
+	{"sasl-mechanisms", "", "comma-separated mechanisms of the SASL listeners, as in sasl.enabled.mechanisms: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, GSSAPI or OAUTHBEARER", saslMechanisms},
+	{"initial-users", "", "file of users that the cluster imports once; sluice user create --initial-users writes it", text(func(n *Node) *string { return &n.InitialUsers })},
+	{"acls", "false", "check every Kafka request against the ACLs, and deny it unless one allows it", enableACLs},
 	{"super-users", "", "principals that ACLs do not restrict: \"User:admin;User:ops\"", superUsers},
 	{"tls-cert", "", "PEM file with the node's certificate chain for TLS listeners, or a PKCS12 or JKS keystore; reloaded when it changes", tlsCert},
-	{"tls-key", "", "PEM file with the key of that certificate; empty: it is in the same file", tlsKey},
+	{"tls-key", "", "PEM file with the private key of --tls-cert; empty: the key is in the certificate's file", tlsKey},
 	{"tls-client-auth", "", "whether clients of TLS listeners present a certificate: none, requested or required; empty: as ssl.client.auth says", tlsClientAuth},
 	{"tls-ca", "", "file with the CA certificates that verify clients", tlsCA},
 	{"tls-crl", "", "file with certificate revocation lists for clients; reloaded when it changes", tlsCRL},
 	{"flush", "always", "fsync policy: always (before each acknowledgement), interval:D (at most D later), or os (interval:1s)", flush},
-	{"store-value-threshold", "16384", "batches above this many bytes are stored in value segments instead of Badger",
+	{"store-value-threshold", "16384", "batches above this size are stored in segment files instead of the key-value store",
 		number(func(n *Node) *int64 { return &n.ValueThreshold })},
-	{"store-min-free", "0", "disk space in bytes that is reserved for metadata, offsets and deletions; 0: 500 MiB, less on a small volume",
+	{"store-min-free", "0", "disk space that is reserved for metadata, offsets and deletions; 0: 500 MiB, less on a small volume",
 		number(func(n *Node) *int64 { return &n.MinFree })},
 	{"encryption-key-file", "", "file with the keys that encrypt the data directory and its backups; see sluice encryption init", text(func(n *Node) *string { return &n.EncryptionKeyFile })},
 	{"memory-limit", "0", "memory that the process may use, such as 2GiB; 0: the cgroup's limit, else the machine's memory", memoryLimit},
-	{"memory-budget", "0", "memory for clients' requests, responses and decompression; 0: a quarter of memory-limit, at most 512MiB", memoryBudget},
+	{"memory-budget", "0", "memory for clients' requests, responses and decompression; 0: a quarter of --memory-limit, at most 512MiB", memoryBudget},
 	{"validate-batches", "true", "read the records of each produced batch and refuse a broken one, as Kafka does", validateBatches},
 	{"zero-copy-fetch", "true", "send large batches to plaintext consumers straight from the page cache, by sendfile (Linux)", zeroCopyFetch},
 	{"partition-metrics", "auto", "whether /metrics has series for each partition: on, off, or auto (on up to 1000 partitions in the cluster)", partitionMetrics},
 	{"tier", "", "where topics with remote.storage.enable keep their older records, the same on every node: s3://BUCKET/PREFIX, hdfs://NAMENODE/DIR or file:///DIR", text(func(n *Node) *string { return &n.Tier.URL })},
-	{"tier-backup", "false", "keep the whole cluster in the tier: every topic, and all metadata, secrets included", truth(func(n *Node) *bool { return &n.Tier.Backup })},
-	{"tier-backup-grace", "24h", "how long tier-backup keeps a deleted topic, which can be restored meanwhile", duration(func(n *Node) *time.Duration { return &n.Tier.BackupGrace })},
-	{"tier-interval", "5m", "the time between restore points, and how long records wait for their upload to the tier if they do not fill an object", tierInterval},
-	{"tier-scrub-interval", "0", "how often all tiered objects are downloaded and verified, at the scrub-rate; 0: never", tierScrubInterval},
-	{"tier-compression", "none", "zstd: compress in the tier what producers did not compress", tierCompression},
-	{"tier-principal", "", "Kerberos principal for a tier on HDFS; empty: the ticket cache's", text(func(n *Node) *string { return &n.Tier.Principal })},
-	{"tier-keytab", "", "keytab file of tier-principal", text(func(n *Node) *string { return &n.Tier.Keytab })},
+	{"tier-backup", "false", "back up the whole cluster to --tier: every topic, and all metadata, secrets included", truth(func(n *Node) *bool { return &n.Tier.Backup })},
+	{"tier-backup-grace", "24h", "how long a deleted topic can still be restored from --tier-backup", duration(func(n *Node) *time.Duration { return &n.Tier.BackupGrace })},
+	{"tier-interval", "5m", "time between restore points; records that do not fill an object are uploaded to the tier after this time", tierInterval},
+	{"tier-scrub-interval", "0", "how often all tiered objects are downloaded and verified, at --scrub-rate; 0: never", tierScrubInterval},
+	{"tier-compression", "none", "compression in the tier for batches that producers did not compress: none or zstd", tierCompression},
+	{"tier-principal", "", "Kerberos principal for a tier on HDFS; empty: the one in the ticket cache", text(func(n *Node) *string { return &n.Tier.Principal })},
+	{"tier-keytab", "", "keytab file of --tier-principal", text(func(n *Node) *string { return &n.Tier.Keytab })},
 	{"scrub-interval", "168h", "how often all stored batches are read back and verified in the background; 0: never", scrubInterval},
-	{"scrub-rate", "8MiB", "bytes a second that the scrub reads at most", scrubRate},
+	{"scrub-rate", "8MiB", "maximum bytes per second that background verification reads", scrubRate},
 	{"drain", "30s", "how long a stopping node waits for its sinks, and for uploads to the tier", duration(func(n *Node) *time.Duration { return &n.Drain })},
 	{"allow-exec", "false", "let configurations run commands (exec sources) and Java plugins", truth(func(n *Node) *bool { return &n.AllowExec })},
 	{"allow-chaos", "false", "allow sluice chaos, sluice actor kill and sluice actor restart", truth(func(n *Node) *bool { return &n.AllowChaos })},
@@ -187,7 +187,7 @@ func Names() []string {
 // Meaning is the setting called name in a sentence, with its default.
 func Meaning(name string) (meaning, standard string) {
 	for _, s := range settings {
-		if s.name == name {
+		if s.name == Canonical(name) {
 			return s.meaning, s.standard
 		}
 	}
@@ -201,7 +201,7 @@ func Variable(name string) string {
 
 func known(name string) bool {
 	for _, s := range settings {
-		if s.name == name {
+		if s.name == Canonical(name) {
 			return true
 		}
 	}

@@ -132,7 +132,7 @@ func TestANodeOfAClusterSaysWhereItMeetsTheOthers(t *testing.T) {
 		{"direct on any port", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-lines: any\n", ""},
 		{"direct on a port", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-lines: 6223\n", ""},
 		{"direct off", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-lines: off\n", ""},
-		{"direct misspelt", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-lines: on\n", "not a port, any or off"},
+		{"direct misspelt", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-direct: of\n", "neither on nor off"},
 		{"nowhere", "node: n1\nbootstrap: n1,n2,n3\n", "need either cluster"},
 		{"both", "node: n1\ncluster: 127.0.0.1:1\nnats-url: nats://a:4222\n", "not both"},
 		{"with nobody", "node: n1\ncluster: 127.0.0.1:6222\n", "needs bootstrap"},

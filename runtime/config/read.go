@@ -48,14 +48,14 @@ func Read(in Input) (Node, []Origin, error) {
 	}
 	given := map[string][]Origin{} // the strongest place first
 	for _, s := range settings {
-		if v, ok := in.Flags[s.name]; ok {
-			given[s.name] = append(given[s.name], Origin{s.name, v, "flag"})
+		if as, v, ok := lookup(in.Flags, s.name, verbatim); ok {
+			given[s.name] = append(given[s.name], Origin{as, v, "flag"})
 		}
-		if v, ok := environ[Variable(s.name)]; ok {
-			given[s.name] = append(given[s.name], Origin{s.name, v, Variable(s.name)})
+		if as, v, ok := lookup(environ, s.name, Variable); ok {
+			given[s.name] = append(given[s.name], Origin{as, v, Variable(as)})
 		}
-		if v, ok := file[s.name]; ok {
-			given[s.name] = append(given[s.name], Origin{s.name, v, in.File})
+		if as, v, ok := lookup(file, s.name, verbatim); ok {
+			given[s.name] = append(given[s.name], Origin{as, v, in.File})
 		}
 	}
 	kafkas, err := readServerProperties(in, given, environ)
@@ -74,7 +74,7 @@ func Read(in Input) (Node, []Origin, error) {
 func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result) (n Node, origins []Origin, err error) {
 	for _, s := range settings {
 		o := Origin{s.name, s.standard, "default"}
-		if v, ok := in.Standard[s.name]; ok {
+		if _, v, ok := lookup(in.Standard, s.name, verbatim); ok {
 			o.Value = v
 		}
 		if v, ok := kafkas.Settings[s.name]; ok {
@@ -85,11 +85,11 @@ func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result) (n 
 			o, replaced = places[0], places[1:]
 		}
 		if err := s.set(&n, o.Value); err != nil {
-			return Node{}, nil, fmt.Errorf("%s (%s): %w", s.name, o.From, err)
+			return Node{}, nil, fmt.Errorf("%s (%s): %w", o.Name, o.From, err)
 		}
 		if s.name == "broker-configs" {
 			if o.Value, err = withoutSecrets(o, n.Kafka.Configs); err != nil {
-				return Node{}, nil, fmt.Errorf("%s (%s): %w", s.name, o.From, err)
+				return Node{}, nil, fmt.Errorf("%s (%s): %w", o.Name, o.From, err)
 			}
 			if err := n.keepSecurity(replaced); err != nil {
 				return Node{}, nil, err
@@ -143,7 +143,7 @@ func readFile(path string) (map[string]string, error) {
 	values := map[string]string{}
 	for i := 0; i+1 < len(top.Content); i += 2 {
 		key, value := top.Content[i], top.Content[i+1]
-		switch _, twice := values[key.Value]; {
+		switch _, _, twice := lookup(values, Canonical(key.Value), verbatim); {
 		case !known(key.Value):
 			return nil, fmt.Errorf("%s:%d: unknown setting %q; there are: %s", path, key.Line, key.Value, strings.Join(Names(), ", "))
 		case value.Kind != yaml.ScalarNode:

@@ -90,7 +90,7 @@ Connections of Kafka clients are not affected.`,
 		},
 	}, {
 		kind: chaos.Drop, args: nodeArgs, short: "Drop a share of the messages between nodes",
-		long:     "Drops at random some of the messages that NODE receives from other nodes." + aboutLink,
+		long:     "Drops random messages that NODE receives from other nodes." + aboutLink,
 		examples: [2]string{"--percent 5", "n2 --from n1 --percent 50 --for 1m"},
 		flags: func(cmd *cobra.Command, f *chaos.Fault) {
 			withFrom(cmd, f)

@@ -11,7 +11,7 @@ import (
 // WithClasspath gives cmd flume-ng's flags that say where Java plugins are.
 func WithClasspath(cmd *cobra.Command) {
 	l := cmd.Flags()
-	l.StringArrayP("classpath", "C", nil, "where else Java plugins are: jars, DIR/* and class directories, separated by colons")
+	l.StringArrayP("classpath", "C", nil, "extra class path for Java plugins: jars, DIR/* and class directories, separated by colons")
 	l.StringArray("plugins-path", nil, "plugins.d directories, separated by colons (default: $FLUME_HOME/plugins.d)")
 }
 

@@ -29,8 +29,9 @@ func newEdit() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "edit QUEUE ID",
 		Short: "Change the body or headers of a dead letter",
-		Long: `Changes a letter, which keeps its id and stays in its queue until it is redriven. Without a flag that
-says how, it opens the body in $VISUAL or $EDITOR, in a private temporary file. A new body has 5 MiB at most.`,
+		Long: `Changes a letter, which keeps its id and stays in its queue until it is redriven. Unless a flag
+gives the change, the command opens the body in $VISUAL or $EDITOR, in a private temporary file.
+A new body has 5 MiB at most.`,
 		Example: `  sluice dlq edit a1/k1 3f9c2a7be1d04c55
   sluice dlq edit a1/k1 3f9c2a7be1d04c55 --body '{"id":7}' --header topic=orders`,
 		Args: cobra.ExactArgs(2),

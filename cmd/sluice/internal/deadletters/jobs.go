@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -25,14 +26,15 @@ func newRedrive() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "redrive QUEUE [ID...]",
 		Short: "Send dead letters again",
-		Long: `Sends the letters of a queue again: all, or those selected. A sink's letters go into its channel, a
-source's through its interceptors, or either into --topic. A letter leaves the queue only when its event is
-durable or delivered, so a crash loses none. One that fails again comes back with the same id.
+		Long: `Sends the letters of a queue again: all, or those selected. A sink's letters go into its channel,
+and a source's letters through its interceptors. With --topic they go to that topic instead.
+A letter leaves the queue only when its event is durable or delivered, so a crash loses none.
+A letter that fails again comes back with the same id.
 
-Behind a topic channel the sink itself gets them, on whichever node it runs, and a lake gets each record once.
-The command then waits for their delivery, and exits with 1 if one fails again.
+A sink that reads a topic channel gets its letters directly, on whichever node it runs, and a data
+lake gets each record once. The command then waits for delivery, and exits with 1 if a letter fails.
 
-The node does the work, one node after the other. An interrupt stops it; a lost connection does not.`,
+The redrive runs on the nodes, one after the other. Ctrl-C stops it; a lost connection does not.`,
 		Example: `  sluice dlq redrive a1/k1 --code delivery_failed --rate 500/s
   sluice dlq redrive a1/r1.source --topic rejected --where 'json.type=="order"' --dry-run`,
 		Args: cobra.MinimumNArgs(1),
@@ -43,6 +45,7 @@ The node does the work, one node after the other. An interrupt stops it; a lost 
 	cmd.Flags().StringVar(&request.Topic, "topic", "", "produce the events to this topic of the cluster instead")
 	cmd.Flags().BoolVar(&request.Unredacted, "unredacted", false, "allow --topic for letters that have not passed their source's redact interceptor")
 	rate := cmd.Flags().String("rate", "", "letters per second, such as 500 or 500/s (default: unlimited)")
+	help.SetType(cmd.Flags(), "rate", "rate")
 	withSession(cmd, func(s *session, args []string) (err error) {
 		if *rate != "" {
 			request.Rate, err = strconv.ParseFloat(strings.TrimSuffix(*rate, "/s"), 64)
@@ -61,8 +64,8 @@ The node does the work, one node after the other. An interrupt stops it; a lost 
 func newPurge() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "purge QUEUE [ID...]",
-		Short: "Delete dead letters for good",
-		Long:  `Deletes the letters of a queue: all, or those selected. It needs --yes; without it, it only says how many there are.`,
+		Short: "Delete dead letters permanently",
+		Long:  `Deletes the letters of a queue: all, or those selected. Without --yes it only counts them.`,
 		Example: `  sluice dlq purge a1/k1 --code size --dry-run
   sluice dlq purge a1/k1 --yes`,
 		Args: cobra.MinimumNArgs(1),

@@ -41,7 +41,7 @@ func newList() *cobra.Command {
 		Args: cobra.MaximumNArgs(1),
 	}
 	selection := withSelection(cmd)
-	limit := cmd.Flags().Uint("limit", 100, "stop after so many letters; 0 is all")
+	limit := cmd.Flags().Uint("limit", 100, "stop after this many letters; 0 is all")
 	withSession(cmd, func(s *session, args []string) error {
 		switch {
 		case len(args) > 0:
@@ -189,7 +189,8 @@ func newShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show QUEUE ID",
 		Short: "Show one dead letter with its reason, headers and body",
-		Long:  `Shows one letter. A body that is not UTF-8 is shown as a hex dump. -o body writes only the body, unchanged unless the output is a terminal.`,
+		Long: `Shows one letter. A body that is not UTF-8 is shown as a hex dump.
+-o body writes only the body, unchanged unless the output is a terminal.`,
 		Example: `  sluice dlq show a1/k1 3f9c2a7be1d04c55
   sluice dlq show a1/k1 3f9c2a7be1d04c55 -o body`,
 		Args: cobra.ExactArgs(2),

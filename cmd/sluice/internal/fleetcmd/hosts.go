@@ -109,7 +109,7 @@ func newList() *cobra.Command {
 		_, err = io.WriteString(s.OutOrStdout(), terminal.EscapeLines(text))
 		return err
 	})
-	cmd.Flags().StringVarP(&q.Selector, "selector", "l", "", "only hosts with such labels: role=web,dc!=ams")
+	cmd.Flags().StringVarP(&q.Selector, "selector", "l", "", "only hosts whose labels match: role=web,dc!=ams")
 	cmd.Flags().StringVar(&q.Topology, "topology", "", "only hosts with this topology")
 	return cmd
 }
@@ -166,7 +166,7 @@ func newDescribe() *cobra.Command {
 func newRemove() *cobra.Command {
 	var force bool
 	cmd := withSession(&cobra.Command{
-		Use: "remove HOST...", Short: "Forget hosts, and cut them off", Args: cobra.MinimumNArgs(1),
+		Use: "remove HOST...", Short: "Remove hosts and revoke their credentials", Args: cobra.MinimumNArgs(1),
 		Long: `Deletes the hosts' credentials and frees their names. A host that still runs keeps its topologies
 and its events, and can join again with a new token. If it is compromised, expire its token too.`,
 		Example: "  sluice fleet remove web-17\n  sluice fleet remove web-17 web-18 --force",
@@ -191,6 +191,6 @@ and its events, and can join again with a new token. If it is compromised, expir
 		}
 		return o.End()
 	})
-	cmd.Flags().BoolVar(&force, "force", false, "also remove a host that holds events, or may")
+	cmd.Flags().BoolVar(&force, "force", false, "also remove a host that may still hold undelivered events")
 	return cmd
 }

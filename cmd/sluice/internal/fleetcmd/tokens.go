@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -32,8 +33,8 @@ func newToken() *cobra.Command {
 		Example: "  sluice fleet token create --label role=web\n  sluice fleet token list",
 	}
 	cmd.AddCommand(newTokenCreate(), newTokenList(),
-		newTokenEnd("expire", "Let no further host join with a token", "its hosts stay", (*admin.Client).ExpireJoinToken),
-		newTokenEnd("revoke", "Expire a token, and cut off the hosts that joined with it", "its hosts are cut off until they have a new one", (*admin.Client).RevokeJoinToken))
+		newTokenEnd("expire", "Expire a token, so that no more hosts can join with it", "its hosts stay", (*admin.Client).ExpireJoinToken),
+		newTokenEnd("revoke", "Expire a token, and disconnect the hosts that joined with it", "its hosts are cut off until they have a new one", (*admin.Client).RevokeJoinToken))
 	return cmd
 }
 
@@ -64,11 +65,12 @@ choose their own labels, and so can get any edge agent's definition with its sec
 		return err
 	})
 	l := cmd.Flags()
-	l.StringVar(&q.TTL, "ttl", "24h", "how long hosts can join with it; 0: for ever")
+	l.StringVar(&q.TTL, "ttl", "24h", "how long hosts can join with the token; 0: no limit")
+	help.SetType(l, "ttl", "duration")
 	l.IntVar(&q.MaxHosts, "max-hosts", 0, "how many hosts can join with it (default: any number)")
-	l.StringSliceVar(&labels, "label", nil, "KEY=VALUE that its hosts get, or KEY=* for a value of their choice; they can have no other labels")
-	l.BoolVar(&q.Ephemeral, "ephemeral", false, "for autoscaled hosts: a new one may take the name of one that is away, and silent ones are removed after 15 minutes")
-	l.StringVar(&q.Principal, "principal", "", "who its hosts are to ACLs and quotas (default: User:host-NAME)")
+	l.StringSliceVar(&labels, "label", nil, "label of the token's hosts, as KEY=VALUE, or KEY=* for a value of their choice; they can have no other labels")
+	l.BoolVar(&q.Ephemeral, "ephemeral", false, "for autoscaled hosts: a new host may take the name of a disconnected one, and hosts are removed after 15 minutes without a report")
+	l.StringVar(&q.Principal, "principal", "", "principal of the token's hosts, for ACLs and quotas (default: User:host-NAME)")
 	return cmd
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 func newKafkaACLs() *cobra.Command {
-	cmd, broker := kafkaCommand("kafka-acls", "Add, remove and list ACLs, like kafka-acls.sh", `  sluice kafka-acls --bootstrap-server localhost:9092 --add --allow-principal User:alice --consumer --topic orders --group billing
+	cmd, broker := kafkaCommand("kafka-acls", "Add, remove and list ACLs, like kafka-acls.sh", `  sluice kafka-acls --add --allow-principal User:alice --consumer --topic orders --group billing
   sluice kafka-acls --list --topic orders --resource-pattern-type match`)
 	flags := withACLFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

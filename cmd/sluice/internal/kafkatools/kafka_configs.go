@@ -22,8 +22,8 @@ import (
 )
 
 func newKafkaConfigs() *cobra.Command {
-	cmd, broker := kafkaCommand("kafka-configs", "Describe and alter configs, quotas and SCRAM credentials, like kafka-configs.sh", `  sluice kafka-configs --bootstrap-server localhost:9092 --entity-type topics --entity-name orders --describe
-  sluice kafka-configs --entity-type topics --entity-name orders --alter --add-config retention.ms=3600000,cleanup.policy=[compact,delete]`)
+	cmd, broker := kafkaCommand("kafka-configs", "Describe and alter configs, quotas and SCRAM credentials, like kafka-configs.sh", `  sluice kafka-configs --bootstrap-server localhost:9092 --entity-type topics --describe
+  sluice kafka-configs --topic orders --alter --add-config cleanup.policy=[compact,delete]`)
 	f := cmd.Flags()
 	f.Bool("describe", false, "show configs or quotas")
 	f.Bool("alter", false, "change configs or quotas")

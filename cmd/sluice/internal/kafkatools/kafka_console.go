@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 )
 
@@ -35,6 +36,7 @@ func newKafkaConsoleProducer() *cobra.Command {
 	for _, inert := range []string{"message-send-max-retries", "max-block-ms", "max-memory-bytes", "max-partition-memory-bytes",
 		"metadata-expiry-ms", "request-timeout-ms", "retry-backoff-ms", "socket-buffer-size"} {
 		f.String(inert, "", "ignored")
+		help.SetType(f, inert, "int")
 	}
 	f.Bool("sync", false, "ignored")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -98,7 +100,7 @@ func unescape(s string) string { return strings.NewReplacer(`\t`, "\t", `\n`, "\
 
 func newKafkaConsoleConsumer() *cobra.Command {
 	cmd, broker := kafkaCommand("kafka-console-consumer", "Print records, like kafka-console-consumer.sh", `  sluice kafka-console-consumer --bootstrap-server localhost:9092 --topic orders --from-beginning
-  sluice kafka-console-consumer --topic orders --group billing --max-messages 10 --property print.key=true`)
+  sluice kafka-console-consumer --topic orders --max-messages 10 --property print.key=true`)
 	f := cmd.Flags()
 	topic := f.String("topic", "", "topic name")
 	include := f.String("include", "", "regular expression of topics to consume")

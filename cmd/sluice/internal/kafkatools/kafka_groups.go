@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
@@ -20,7 +21,7 @@ import (
 
 func newKafkaConsumerGroups() *cobra.Command {
 	cmd, broker := kafkaCommand("kafka-consumer-groups", "Manage consumer groups, like kafka-consumer-groups.sh", `  sluice kafka-consumer-groups --bootstrap-server localhost:9092 --describe --group billing
-  sluice kafka-consumer-groups --group billing --topic orders --reset-offsets --to-earliest --execute`)
+  sluice kafka-consumer-groups --group billing --all-topics --reset-offsets --to-earliest --execute`)
 	f := cmd.Flags()
 	f.Bool("list", false, "list groups")
 	f.Bool("describe", false, "describe groups: offsets and lag")
@@ -50,6 +51,7 @@ func newKafkaConsumerGroups() *cobra.Command {
 	f.String("to-datetime", "", "reset to the first record at or after YYYY-MM-DDTHH:mm:SS.sss")
 	f.String("by-duration", "", "reset to this long ago, such as P1DT2H3M4S")
 	f.String("timeout", "", "ignored")
+	help.SetType(f, "timeout", "int")
 	f.StringArrayVar(&broker.Extra, "command-property", nil, "Kafka client property as name=value; repeatable")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		action, err := oneAction(cmd, "list", "describe", "delete", "delete-offsets", "reset-offsets")

@@ -37,7 +37,7 @@ func newPrepare() *cobra.Command {
 		Long: `Writes sluice.yaml into DIR, and with --ca and --users also node.pem and initial-users.
 The node has the pod's name, and its broker id is the pod's ordinal plus 1.`,
 		Example: `  sluice kubernetes prepare /run/sluice --pod sluice-0 --internal sluice-0.sluice-nodes:9092
-  sluice kubernetes prepare /run/sluice --pod sluice-3 --internal sluice-3.sluice-nodes:9092 --ca /etc/sluice/ca --users /etc/sluice/users`,
+  sluice kubernetes prepare /run/sluice --pod s-3 --internal s-3.nodes:9092 --ca /ca --users /users`,
 		Args: cobra.ExactArgs(1),
 	}
 	var p pod
@@ -51,7 +51,7 @@ The node has the pod's name, and its broker id is the pod's ordinal plus 1.`,
 	flags.StringSliceVar(&p.hosts, "hosts", nil, "names for the certificate, besides the advertised ones")
 	flags.StringVar(&p.usersDir, "users", "", "directory with a password file for each initial user")
 	node := flags.String("kubernetes-node", "", "the Kubernetes node that runs the pod")
-	label := flags.String("rack-label", "", "the label of that node whose value is the rack")
+	label := flags.String("rack-label", "", "the label of --kubernetes-node whose value is the rack")
 	cmd.MarkFlagsRequiredTogether("ca", "users")
 	cmd.MarkFlagsRequiredTogether("kubernetes-node", "rack-label")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

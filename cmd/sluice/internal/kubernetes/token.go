@@ -17,8 +17,9 @@ func newToken() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "token SECRET ROLE",
 		Short: "Keep a valid join token for edge hosts in a Secret",
-		Long: `Unless the key token of SECRET is a valid join token, it creates one, and expires its predecessors.
-The token does not expire by itself. Its hosts are ephemeral, have the label role=ROLE, and write as User:ROLE.`,
+		Long: `Creates a join token and stores it in SECRET under the key "token", unless a valid one is there.
+It then expires the earlier tokens. The new token does not expire by itself. Its hosts are
+ephemeral, have the label role=ROLE, and write as User:ROLE.`,
 		Example: `  sluice kubernetes token sluice-pod-logs pod-logs --server sluice:8484
   sluice kubernetes token sluice-pod-logs pod-logs --command-config client.properties`,
 		Args: cobra.ExactArgs(2),

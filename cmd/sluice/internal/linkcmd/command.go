@@ -65,14 +65,14 @@ mirrored stay so until they are deleted, whatever the filters say.`,
 }, {
 	use: "verify NAME", short: "Compare the copy with its source",
 	long: `Reads both sides in full, up to where the source ends now, and compares checksums of offsets, keys,
-values, headers, timestamps and transaction markers. On a standby it then waits for the group offsets
-and the metadata. It exits with 1 on a difference.`,
+values, headers, timestamps and transaction markers. On a standby it then waits for the group
+offsets and the metadata. It exits with 1 on a difference.`,
 	examples: [2]string{"old", "old --topics orders -o json"},
 	flags:    []func(*invocation){withTopics},
 }, {
-	use: "pause NAME", short: "Stop copying for now", examples: [2]string{"old", "old -o json"},
+	use: "pause NAME", short: "Pause a link's copying", examples: [2]string{"old", "old -o json"},
 }, {
-	use: "resume NAME", short: "Go on copying after a pause", examples: [2]string{"old", "main --accept-source"},
+	use: "resume NAME", short: "Resume a paused link", examples: [2]string{"old", "main --accept-source"},
 	flags: []func(*invocation){func(in *invocation) {
 		in.cmd.Flags().BoolVar(&in.q.AcceptSource, "accept-source", false, "let a source that is older than this standby overwrite its users, configs, topologies and offsets")
 	}},
@@ -87,13 +87,14 @@ If that does not happen within --timeout, it promotes nothing and exits with 1.`
 	use: "failover NAME", short: "Make the topics writable without the source",
 	long: `Stops the copy where it is, aborts open transactions, and makes the topics writable after an offset
 gap. A standby begins a generation, and starts its source's topologies, hosts and links. It reports
-the time up to which the copy is whole, and what is lost, may repeat or is unknown.`,
+the time up to which the copy is complete, and what is lost, may repeat or is unknown.`,
 	examples: [2]string{"main", "main --topics orders -o json"},
 	flags:    []func(*invocation){withTopics},
 }, {
 	use: "reverse NAME", short: "Follow the sluice cluster that has taken over from this one",
 	long: `Turns the topics that the other cluster has promoted into mirrors of it. Records that it never got
-are saved in a topic TOPIC.cut-N, and the copy goes on from where the two parted. It lifts the fence.
+are saved in a topic TOPIC.cut-N, and copying resumes at the offset where the two logs diverged.
+The command lifts this cluster's fence.
 Without --from it uses the settings of the promoted link NAME.`,
 	examples: [2]string{"main --from west1:9092", "main"},
 	flags:    []func(*invocation){withSettings},
@@ -116,7 +117,7 @@ the secrets in its text, the fleet's key and the credentials of this cluster's l
 fence this cluster by a failover. User:ANONYMOUS is everybody who reaches an open listener.`,
 	examples: [2]string{"User:standby", "User:standby --revoke"},
 	flags: []func(*invocation){func(in *invocation) {
-		in.cmd.Flags().BoolVar(&in.q.Revoke, "revoke", false, "take the permission back")
+		in.cmd.Flags().BoolVar(&in.q.Revoke, "revoke", false, "revoke the permission")
 	}},
 }}
 
@@ -176,7 +177,7 @@ func withSettings(in *invocation) {
 	f.StringVar(&in.configFile, "from-config", "", "file of Kafka client properties for the source; the files that it names must be on every node")
 	f.StringSliceVar(&in.q.Groups, "groups", nil, "regular expressions for the groups whose offsets are copied (default: all)")
 	f.StringSliceVar(&in.q.Skip, "skip", nil, "what not to copy: acls, quotas, groups")
-	f.BoolVar(&in.q.SkipGaps, "skip-gaps", false, "go on when the source has deleted records before they were copied")
+	f.BoolVar(&in.q.SkipGaps, "skip-gaps", false, "continue when the source has deleted records before they were copied")
 	f.Func("throttle", "`bytes` a second that each node may copy, such as 50MiB; or off", func(text string) (err error) {
 		in.q.Throttle, err = cluster.ParseRate(text)
 		return err

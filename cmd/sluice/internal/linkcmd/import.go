@@ -49,7 +49,7 @@ running. A user that exists here is left alone.`,
 	in := withImport(logs, (*importer).logs)
 	withTopics(in.invocation)
 	withExclude(in.invocation)
-	logs.Flags().IntVar(&in.brokers, "brokers", 0, "how many brokers a Kafka with ZooKeeper had, which its files do not say")
+	logs.Flags().IntVar(&in.brokers, "brokers", 0, "number of brokers of a Kafka cluster with ZooKeeper, whose files do not record it")
 	withImport(users, (*importer).users)
 	return []*cobra.Command{logs, users}
 }

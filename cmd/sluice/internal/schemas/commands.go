@@ -96,7 +96,7 @@ func fetch(ctx context.Context, c *schema.Client, name string) (schema.Version, 
 
 func newShow() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "show [SUBJECT[@VERSION]]", Short: "Print a schema: a subject's latest, a version, or that of an id", Args: cobra.MaximumNArgs(1),
+		Use: "show [SUBJECT[@VERSION]]", Short: "Print a schema by subject, version or id", Args: cobra.MaximumNArgs(1),
 		Example: "  sluice schema show orders-value@2\n  sluice schema show --id 7",
 	}
 	id := cmd.Flags().Int("id", 0, "the schema id that a record has")
@@ -175,7 +175,7 @@ func withFile(cmd *cobra.Command, run func(ctx context.Context, c *schema.Client
 
 func newRegister() *cobra.Command {
 	return withFile(&cobra.Command{
-		Use: "register SUBJECT FILE", Short: "Add a schema to a subject, unless it is there",
+		Use: "register SUBJECT FILE", Short: "Register a schema under a subject, unless it is already registered",
 		Example: "  sluice schema register orders-value order.avsc\n  sluice schema register orders-value order.proto --reference money.proto=money",
 	}, func(ctx context.Context, c *schema.Client, subject string, d schema.Definition) (*result, error) {
 		v, err := c.Register(ctx, subject, d)
@@ -216,10 +216,10 @@ func newCompatibility() *cobra.Command {
 
 func newDelete() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "delete SUBJECT[@VERSION]", Short: "Delete a subject or a version; its records stay readable unless --permanent follows", Args: cobra.ExactArgs(1),
+		Use: "delete SUBJECT[@VERSION]", Short: "Delete a subject or a version; without --permanent its records stay readable", Args: cobra.ExactArgs(1),
 		Example: "  sluice schema delete orders-value@1 --yes\n  sluice schema delete orders-value --permanent --yes",
 	}
-	permanent := cmd.Flags().Bool("permanent", false, "remove what is deleted already for good; records with its id can then not be decoded")
+	permanent := cmd.Flags().Bool("permanent", false, "permanently remove a subject or version that is already deleted; records with its schema id can no longer be decoded")
 	yes := cmd.Flags().Bool("yes", false, "confirm the deletion (required)")
 	return withClient(cmd, func(ctx context.Context, c *schema.Client, args []string) (*result, error) {
 		if !*yes {

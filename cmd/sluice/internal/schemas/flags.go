@@ -30,7 +30,7 @@ type Registry struct{ url, ca, fallback string }
 func WithRegistry(cmd *cobra.Command, fallback string) *Registry {
 	r := &Registry{fallback: fallback}
 	cmd.Flags().StringVar(&r.url, "schema-registry", "", "comma-separated URLs of the schema registry, with any user and password ("+urlVariable+"; default: "+cmp.Or(fallback, "the cluster's built-in one")+")")
-	cmd.Flags().StringVar(&r.ca, "schema-registry-ca", "", "PEM file with the CA certificates that verify it ("+caVariable+")")
+	cmd.Flags().StringVar(&r.ca, "schema-registry-ca", "", "PEM file with the CA certificates that verify the registry ("+caVariable+")")
 	return r
 }
 

@@ -17,7 +17,8 @@ func newInfer() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "infer [FILE]", Short: "Propose an Avro schema for a sample of JSON lines", Args: cobra.MaximumNArgs(1),
 		Long: `Reads up to 64 MiB of JSON objects, one per line, from FILE or standard input, and prints an Avro
-schema for the parquet serializer. Every field is nullable. One of mixed types becomes a JSON column.`,
+schema for the parquet serializer. Every field is nullable. A field with mixed types becomes a
+JSON column.`,
 		Example: "  sluice schema infer sample.jsonl\n  sluice schema infer --name Order",
 	}
 	name := cmd.Flags().String("name", "Record", "the name of the record type")

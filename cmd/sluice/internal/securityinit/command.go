@@ -52,7 +52,7 @@ consecutive ports.
 Each node gets a directory to copy to its machine, with a settings file for SASL_SSL, ACLs,
 HTTPS and TLS between nodes. The admin's password is in DIR/client.properties and DIR/kcat.conf.`,
 		Example: `  sluice security init secure
-  sluice security init secure n1=kafka1.example.com n2=kafka2.example.com n3=kafka3.example.com,10.0.0.3`,
+  sluice security init secure n1=a.example.com n2=b.example.com n3=c.example.com,10.0.0.3`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	var l layout

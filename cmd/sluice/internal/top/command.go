@@ -24,11 +24,13 @@ func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top [flows|topics|groups|nodes|failures]",
 		Short: "Watch the cluster's flows, topics, groups and nodes, each second",
-		Long: `Shows the whole cluster through any of its nodes: rates, channel fill, lag, the ledger, and what is failing.
+		Long: `Shows the whole cluster through any of its nodes: rates, channel fill, lag, the ledger, and
+what is failing.
 
-On a terminal it fills the screen: Tab or 1 to 6 choose a view, s the column to sort by, r reverses the order,
-the arrow and page keys scroll, and q quits. With --count, or into a pipe, it prints one frame after the other;
-with -o json, one line for each. If the node goes away, top says so and reconnects.`,
+On a terminal it fills the screen: Tab or 1 to 6 choose a view, s the column to sort by, r reverses
+the order, the arrow and page keys scroll, and q quits. With --count, or into a pipe, it prints one
+frame after the other; with -o json, one line for each. A dash stands for an unknown number.
+If the node goes away, top says so and reconnects.`,
 		Example: `  sluice top
   sluice top groups --sort lag --count 1`,
 		Args: cobra.MatchAll(cobra.MaximumNArgs(1), cobra.OnlyValidArgs),

@@ -6,9 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
-
-	"golang.org/x/text/width"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
@@ -124,7 +121,7 @@ func (s section) table(first, n, screenWidth int) []line {
 			texts[i] = terminal.Escape(c.text)
 		}
 		if screenWidth > 0 {
-			texts[0] = clip(texts[0], max(screenWidth*2/5, 12))
+			texts[0] = terminal.Clip(texts[0], max(screenWidth*2/5, 12))
 		}
 		grid = append(grid, texts)
 	}
@@ -143,7 +140,7 @@ func (s section) align(grid [][]string, screenWidth int) []line {
 	widths := make([]int, len(s.columns))
 	for _, texts := range grid {
 		for i, text := range texts {
-			widths[i] = max(widths[i], displayWidth(text))
+			widths[i] = max(widths[i], terminal.Width(text))
 		}
 	}
 	s.dropMinor(widths, screenWidth)
@@ -154,7 +151,7 @@ func (s section) align(grid [][]string, screenWidth int) []line {
 			if widths[i] == 0 {
 				continue
 			}
-			if pad := strings.Repeat(" ", widths[i]-displayWidth(text)); s.columns[i].numeric {
+			if pad := strings.Repeat(" ", widths[i]-terminal.Width(text)); s.columns[i].numeric {
 				b.WriteString(pad + text + "  ")
 			} else {
 				b.WriteString(text + pad + "  ")
@@ -177,36 +174,6 @@ func (s section) dropMinor(widths []int, screenWidth int) {
 			total, widths[i] = total-widths[i]-2, 0
 		}
 	}
-}
-
-func runeWidth(r rune) int {
-	switch kind := width.LookupRune(r).Kind(); {
-	case unicode.In(r, unicode.Mn, unicode.Me, unicode.Cf):
-		return 0
-	case kind == width.EastAsianWide || kind == width.EastAsianFullwidth:
-		return 2
-	}
-	return 1
-}
-
-func displayWidth(s string) (n int) {
-	for _, r := range s {
-		n += runeWidth(r)
-	}
-	return n
-}
-
-// clip shortens s to n columns, the last of them a tilde.
-func clip(s string, n int) string {
-	if displayWidth(s) <= n {
-		return s
-	}
-	for i, r := range s {
-		if n -= runeWidth(r); n < 1 {
-			return s[:i] + "~"
-		}
-	}
-	return s
 }
 
 // plainFrame has at most limit rows in each table; 0 is all. It shortens no name.
@@ -244,7 +211,7 @@ func screenFrame(o *admin.Overview, lost error, s *selection, columns, rows int)
 	}
 	lines = append(lines[:max(rows-1, 0)], line{keys, faint})
 	for i := range lines {
-		lines[i].text = clip(lines[i].text, columns)
+		lines[i].text = terminal.Clip(lines[i].text, columns)
 	}
 	return lines
 }

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -77,7 +78,7 @@ func TestTopFitsAnyScreen(t *testing.T) {
 	for _, size := range [][2]int{{1, 1}, {10, 3}, {80, 24}, {300, 100}} {
 		for s := topSelection(t); s.tab <= len(views); s.tab++ {
 			lines := screenFrame(&o, errors.New("gone"), s, size[0], size[1])
-			if len(lines) != size[1] || slices.ContainsFunc(lines, func(l line) bool { return displayWidth(l.text) > size[0] }) {
+			if len(lines) != size[1] || slices.ContainsFunc(lines, func(l line) bool { return terminal.Width(l.text) > size[0] }) {
 				t.Errorf("view %d does not fit %v: %v", s.tab, size, lines)
 			}
 		}
@@ -97,7 +98,7 @@ func TestTopLeavesOutMinorColumnsOnANarrowScreen(t *testing.T) {
 		t.Errorf("no screen: %q", got)
 	}
 	s.orders[s.tab-1].column = len(views[s.tab-1].columns) - 1
-	if got := titles(70); !strings.Contains(got, "VERSION") || displayWidth(got) > 70 {
+	if got := titles(70); !strings.Contains(got, "VERSION") || terminal.Width(got) > 70 {
 		t.Errorf("70 columns, sorted by version: %q", got)
 	}
 }

@@ -60,7 +60,7 @@ Exits with 0 if all tests pass, 1 if one fails or has no verdict, and 78 if a te
 	l.StringVar(&f.junit, "junit", "", "also write the results to this file as JUnit XML")
 	l.BoolVar(&f.keep, "keep", false, "keep each test's directory, with the nodes' logs and what the sinks wrote")
 	l.BoolVarP(&f.verbose, "verbose", "v", false, "list everything that a stand-in replaces")
-	l.BoolVar(&f.java, "allow-java", false, "run Java interceptors and selectors, which no stand-in keeps from reaching production")
+	l.BoolVar(&f.java, "allow-java", false, "run Java interceptors and selectors, although they are not isolated and could reach production systems")
 	cli.WithClasspath(cmd)
 	l.BoolVar(&f.janitor, janitorFlag, false, "")
 	l.Lookup(janitorFlag).Hidden = true

@@ -57,7 +57,7 @@ what was written; a second Ctrl-C quits.
 Exit codes: 0 verified; 1 a violation, also a log that shrank; 3 could not verify (nothing was
 acknowledged, or records could not be checked); 69 no broker answers.`,
 		Example: `  sluice verify --topic verify --seconds 60
-  sluice verify --topic verify --seconds 600 --bootstrap-server kafka1:9093 --command-config client.properties -o json`,
+  sluice verify --topic verify --bootstrap-server kafka1:9093 --command-config client.properties`,
 		Args: cobra.NoArgs,
 	}
 	var o options

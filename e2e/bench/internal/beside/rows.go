@@ -88,7 +88,7 @@ func (s settings) rows() []row {
 		{name: "kfake2", peer: kfakeName, work: "kfake in memory, sluice without zero-copy fetch", flags: "--zero-copy-fetch=false", nodes: 1, durability: neitherSyncs, load: one},
 		{name: "js1", peer: jetStreamName, work: "JetStream", nodes: 1, durability: neitherSyncs, load: one},
 		{name: "js2", peer: jetStreamName, work: "JetStream, three replicas", nodes: 3, durability: bothSync, load: three},
-		{name: "js3", peer: jetStreamName, work: "JetStream, three replicas, sluice through its NATS servers", flags: "--cluster-lines=off", nodes: 3, durability: bothSync, load: three},
+		{name: "js3", peer: jetStreamName, work: "JetStream, three replicas, sluice through its NATS servers", flags: "--cluster-direct=off", nodes: 3, durability: bothSync, load: three},
 
 		{name: "agent-a", peer: flumeName, work: "TAILDIR, memory channel"},
 		{name: "agent-b", peer: flumeName, work: "TAILDIR, file channel"},
