@@ -11,8 +11,8 @@ import (
 	"github.com/sluicehq/sluice/e2e/peers"
 )
 
-// The page's first block defines how its clusters start and stop. Here testdata/secured_site.sh
-// does, and checks the records and the inventory after each other block.
+// testdata/secured_site.sh replaces the single nodes of testdata/recover.sh. The records and the
+// inventory are checked after each block.
 func TestTheRecoveryPageRunsOnThreeSecuredNodesWithMinIO(t *testing.T) {
 	t.Parallel()
 	minio := peers.Home(t, "minio")
@@ -26,10 +26,7 @@ func TestTheRecoveryPageRunsOnThreeSecuredNodesWithMinIO(t *testing.T) {
 
 	page := pagesOf(t, repository, func(path string) bool { return path == "docs/operate/recover.md" })[0]
 	first := slices.IndexFunc(page.blocks, func(b docBlock) bool { return b.language == "sh" })
-	page.blocks[first].lines = []string{
-		fmt.Sprintf("export SLUICE_PEERS=%q", filepath.Dir(minio)),
-		fmt.Sprintf("source %q", site),
-	}
+	page.blocks[first].comment = fmt.Sprintf("setup: export SLUICE_PEERS=%q; source %q; start_site", filepath.Dir(minio), site)
 	for i, b := range page.blocks {
 		if b.language == "sh" {
 			page.blocks[i].lines = append(b.lines, "check") // on the line of the closing fence

@@ -15,6 +15,10 @@ package manual
 // <!-- not run: REASON --> on the line before a block exempts it, except from the check of
 // sluice's commands and flags. Each page has its own network and process namespaces, so it
 // uses the ports it prints and need not stop its servers.
+//
+// A runbook shows only what the operator types. <!-- setup: COMMAND --> on the line before an sh
+// block runs first, in the same shell, to start nodes or stage a failure. Its functions are in
+// testdata/setup.sh, and those of a single page, such as recover.md, in testdata/recover.sh.
 
 import (
 	"context"
@@ -52,6 +56,16 @@ const docPrelude = `set -Eu -o pipefail; ` +
 // blockMark is printed before each block's output.
 func blockMark(line int) string { return fmt.Sprintf("--- block at line %d ---", line) }
 
+// setupFiles define the functions that the page's setup comments call.
+func (p docPage) setupFiles() []string {
+	files := []string{"testdata/setup.sh"}
+	own := "testdata/" + strings.TrimSuffix(filepath.Base(p.path), ".md") + ".sh"
+	if _, err := os.Stat(own); err == nil {
+		files = append(files, own)
+	}
+	return files
+}
+
 // script returns a bash script whose line N+1 is line N of the page, or "" if nothing is to run.
 func (p docPage) script() string {
 	var commands strings.Builder
@@ -67,6 +81,9 @@ func (p docPage) script() string {
 			continue
 		case b.language == "sh":
 			lines[b.line] = fmt.Sprintf("echo '%s'", blockMark(b.line))
+			if setup, ok := strings.CutPrefix(b.comment, "setup: "); ok {
+				lines[b.line-1] = setup
+			}
 		case name != "":
 			lines[b.line] = fmt.Sprintf("cat >%s <<'END_OF_BLOCK'", name)
 			end := b.line + 1 + len(b.lines)
@@ -84,6 +101,9 @@ func (p docPage) script() string {
 		return ""
 	}
 	lines[0] = docPrelude
+	for _, file := range p.setupFiles() {
+		lines[0] += fmt.Sprintf(`; source "$DOCS_PACKAGE/%s"`, file)
+	}
 	return strings.Join(lines, "\n") + "\nexit 0\n"
 }
 
@@ -103,6 +123,8 @@ func runPage(t *testing.T, p docPage) []error {
 	}
 	sluice, err := filepath.Abs(harness.Binary())
 	must(err)
+	here, err := os.Getwd()
+	must(err)
 	must(os.Symlink(sluice, in("bin/sluice")))
 	must(os.WriteFile(in("script"), []byte(p.script()), 0o600))
 	log, err := os.OpenFile(in("output"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
@@ -117,7 +139,7 @@ func runPage(t *testing.T, p docPage) []error {
 	defer cancel()
 	cmd := harness.Sandboxed(ctx, t, in("script"), []string{
 		"PATH=" + in("bin") + ":" + os.Getenv("PATH"), "HOME=" + in("w"), "TMPDIR=" + in("tmp"),
-		"DOCS_LINES=" + in("lines"), "DOCS_DEMO_FLAGS=" + demoFlags,
+		"DOCS_LINES=" + in("lines"), "DOCS_DEMO_FLAGS=" + demoFlags, "DOCS_PACKAGE=" + here,
 	})
 	cmd.Dir, cmd.Stdout, cmd.Stderr = in("w"), log, log
 	failure := cmd.Run()
@@ -170,6 +192,11 @@ func TestDocsRun(t *testing.T) {
 		}
 		t.Run(strings.TrimPrefix(p.path, "docs/"), func(t *testing.T) {
 			t.Parallel()
+			for _, file := range p.setupFiles() {
+				text, err := os.ReadFile(file)
+				harness.Must(t, err)
+				script += string(text)
+			}
 			for _, tool := range optionalTools.FindAllStringSubmatch(script, -1) {
 				if _, err := exec.LookPath(tool[1]); err != nil && p.path != "README.md" {
 					t.Skipf("skipped: the page needs %s", tool[1])
@@ -187,6 +214,7 @@ func TestDocsRunNamesTheLineThatFails(t *testing.T) {
 		want  string
 	}{
 		"command":       {[]string{"'''sh", "sleep 600 &", "'''", "'''sh", "yes | head -1", "false | cat", "true", "'''"}, "p.md:6: exit status 1"},
+		"setup":         {[]string{"text", "<!-- setup: false -->", "'''sh", "true", "'''"}, "p.md:2: exit status 1"},
 		"configuration": {[]string{"text", "'''properties", "# a.conf", "a.sources = r", "'''"}, "p.md:2: exit status 1"},
 		"output":        {[]string{"'''sh", "echo a   b", "'''", "<!-- output -->", "'''text", "a b", "c", "'''"}, "p.md:7: this line is not"},
 	} {

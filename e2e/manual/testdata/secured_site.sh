@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034
-# Replaces the first block of docs/operate/recover.md: each cluster has three secured, encrypted
+# Replaces the site of recover.sh: each cluster has three secured, encrypted
 # nodes, and the tier is in MinIO.
 NODES="n1 n2 n3" STANDBY_USER=User:admin
 EAST=127.0.0.1:9100 WEST=127.0.0.1:9200 TRIAL=127.0.0.1:9300
@@ -70,12 +70,6 @@ write() {
   use "$before"
 }
 
-await_restore_point() {
-  local now=$EPOCHSECONDS
-  until curl -fsS --unix-socket east/n1/admin.sock http://localhost/api/v1/tier |
-    jq -e ".restorePoint // empty | .[:19] + \"Z\" | fromdate > $now" >/dev/null; do sleep 0.5; done
-}
-
 # check follows each block: the cluster in use has each record once, and every item.
 check() {
   [ -n "${pids[$current]}" ] || return 0
@@ -107,11 +101,13 @@ done
 for n in $NODES; do cp secure-east/initial-users "secure-trial/$n/"; done
 { grep -v password= secure-trial/client.properties; grep password= east.properties; } >trial.properties
 
-start east
-use east
-sluice cluster health --wait 60s
-sluice topic create orders --partitions 3
-sluice topic create archive --partitions 2 -c remote.storage.enable=true -c local.retention.ms=1 -c retention.ms=-1
-sluice kafka-configs --alter --user clerks --add-config producer_byte_rate=1000000
-write
-await_restore_point
+start_site() {
+  start east
+  use east
+  sluice cluster health --wait 60s
+  sluice topic create orders --partitions 3
+  sluice topic create archive --partitions 2 -c remote.storage.enable=true -c local.retention.ms=1 -c retention.ms=-1
+  sluice kafka-configs --alter --user clerks --add-config producer_byte_rate=1000000
+  write
+  await_restore_point
+}
