@@ -82,7 +82,11 @@ func (h *handover) successorAwaited() (awaited bool) {
 // depart has the metadata say that the node is draining, until it registers again. Where
 // nobody could take over, or the node was removed, there is nothing to say.
 func (h *handover) depart(ctx context.Context) error {
-	if !slices.ContainsFunc(h.image().Live(), func(n int32) bool { return n != h.Node() && h.leaders.reachable(n) }) {
+	image := h.image()
+	couldTakeOver := func(b controller.Broker) bool {
+		return b.Node != h.Node() && (b.Live() || image.MayBeFallback(b)) && h.leaders.reachable(b.Node)
+	}
+	if !slices.ContainsFunc(image.Brokers, couldTakeOver) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, drainMax)

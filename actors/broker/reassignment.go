@@ -20,6 +20,7 @@ type reassignment struct {
 	leaders  *leaders
 	disks    *diskMonitor
 	balancer *balancer
+	fallback overdueFallback
 }
 
 // shepherd has the partitions that this node leads go where the metadata has
@@ -82,6 +83,7 @@ func (r *reassignment) reassign(in *incarnation) {
 	r.every(in.ctx, shepherdEvery, func() {
 		if r.env.Exchange != nil {
 			s.look(in.ctx)
+			r.endOverdueDrain(in.ctx)
 		}
 	})
 }

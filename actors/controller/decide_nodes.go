@@ -38,7 +38,7 @@ func (m *machine) register(b Broker, in Input) (stale bool, err error) {
 	}
 	again := b.Incarnation != 0 && b.Incarnation == was.Incarnation
 	stale = same && !again && b.Sequence < was.Sequence && was.State != Gone
-	b.State, b.Since = Alive, 0
+	b.Since = 0
 	b.Remove, b.Abandon = was.Remove && was.State != Gone, was.Abandon // also with a new disk
 	if same {
 		b.Sequence = max(b.Sequence, was.Sequence)
@@ -46,12 +46,15 @@ func (m *machine) register(b Broker, in Input) (stale bool, err error) {
 	}
 	if was.State == Gone {
 		b.Since = 0 // it is as new
+		m.endDrain(b.Node)
 	}
-	if b.Remove || was.State != Gone && m.now().drained(b.Node) {
-		b.State = Draining
+	if !again && m.now().Drained(b.Node) {
+		m.setDrain(b.Node, orderFor(was)) // an earlier release has stored no incarnation
 	}
+	b.State = m.now().stateWhenUp(b)
 	if !known || b != was {
 		m.stage(change{Broker: &b})
+		m.reviewDrains()
 		m.assign(in)
 	}
 	return stale, nil
@@ -120,13 +123,16 @@ func (m *machine) drainNode(q Drain, in Input) error {
 			b.State = Draining
 		}
 	}
-	if q.Off || q.Lasting {
-		m.setDrained(b.Node, !q.Off)
+	if q.Off {
+		m.endDrain(b.Node)
+	} else if q.Lasting || m.now().Drained(b.Node) { // a node that stops is no fallback either
+		m.setDrain(b.Node, orderFor(b))
 	}
 	if b != was {
 		m.stage(change{Broker: &b})
-		m.assign(in)
 	}
+	m.reviewDrains()
+	m.assign(in)
 	return nil
 }
 

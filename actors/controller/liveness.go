@@ -124,10 +124,7 @@ func (l *liveness) step(m *machine, self int32, peers map[int32]peerFact, now ti
 		case !answering && b.Up() && now.Sub(s.since) >= fenceAfter:
 			b.State = Fenced
 		case answering && b.State == Fenced && now.Sub(s.since) >= s.patience():
-			b.State = Alive
-			if b.Remove || m.now().drained(b.Node) {
-				b.State = Draining
-			}
+			b.State = m.now().stateWhenUp(b)
 			if s.flaps == 0 {
 				s.calm = now
 			}

@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 	"fmt"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -15,32 +14,6 @@ const (
 	pauseResource ResourceKind = "pause" // by instance of an agent
 	pausedKey                  = "components"
 )
-
-func drainOf(node int32) Resource { return Resource{drainResource, strconv.Itoa(int(node))} }
-
-// drained reports whether an operator has drained node, and not ended that.
-func (i *Image) drained(node int32) bool { return i.configs[drainOf(node)] != nil }
-
-func (m *machine) setDrained(node int32, drained bool) {
-	if m.now().drained(node) == drained {
-		return
-	}
-	set := &configsSet{Resource: drainOf(node)}
-	if drained {
-		set.Values = map[string]string{"drained": "true"}
-	}
-	m.stage(change{Configs: set})
-}
-
-// forgetEndedDrains drops the drains of removed nodes, and those that a controller of an
-// earlier release has ended.
-func (m *machine) forgetEndedDrains() {
-	for _, b := range m.now().Brokers {
-		if b.State == Alive || b.State == Gone {
-			m.setDrained(b.Node, false)
-		}
-	}
-}
 
 func pausesOf(a Assignment) Resource {
 	return Resource{pauseResource, fmt.Sprintf("%s/%s/%d", a.Topology, a.Agent, a.Instance)}

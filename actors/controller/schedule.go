@@ -29,7 +29,7 @@ func (s *schedule) step(m *machine, now time.Time, in Input, voters []int32) {
 	s.replicas(m, lost, in, now)
 	s.internal(m, in, now)
 	s.removals(m, voters)
-	m.forgetEndedDrains()
+	m.reviewDrains()
 	if len(m.now().deployed) > 0 || len(m.now().assigned) > 0 {
 		m.assign(in)
 	}

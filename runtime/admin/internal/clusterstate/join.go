@@ -70,7 +70,7 @@ func (j *join) describeBroker(n *NodeState) {
 	if !ok {
 		return
 	}
-	n.State, n.Rack, n.Leaving, n.ControllerOnly = b.State.String(), b.Rack, b.Remove, b.ControllerOnly
+	n.State, n.Rack, n.Leaving, n.ControllerOnly = j.image.ShownState(b).String(), b.Rack, b.Remove, b.ControllerOnly
 	if b.Port != 0 {
 		n.Kafka = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
