@@ -19,7 +19,7 @@ const (
 
 const (
 	// A report names alikeMax problems that are alike. Beyond problemsMax it names only those that
-	// make the node unready. It counts the others.
+	// make the node unready or need a restart. It counts the others.
 	alikeMax, problemsMax = 3, 100
 	problemBytesMax       = 2000
 )
@@ -32,7 +32,8 @@ func ActorProblems(found []supervise.Problem) []Problem {
 		unready := p.Failed && !p.Under("agent") || p.Cause == supervise.Down && costsLeadership(p)
 		r.add(Problem{
 			Cause: string(p.Cause), Text: p.Path + " " + p.Why, Unready: unready,
-			Actor: p.Path, Kind: p.Kind, Subject: p.Subject, Failed: p.Failed,
+			Actor: p.Path, Kind: p.Kind, Subject: p.Subject, Failed: p.Failed, Background: p.Background,
+			NeedsRestart: p.Failed || p.Hung && !p.Under("agent"), // a component may hang on its server
 		})
 	}
 	return r.Problems
@@ -46,21 +47,30 @@ func StoreProblems(store *persistence.Store) []Problem {
 	return nil
 }
 
+// OfStorage says that p is a slow disk or a damaged store.
+func (p Problem) OfStorage() bool { return p.Cause == causeDisk || p.Cause == causeStore }
+
 // costsLeadership says whether p is about an actor that a partition's leader needs. Stalled work
 // costs none: its cause is mostly in the data or outside, and would meet the next leader too.
 func costsLeadership(p supervise.Problem) bool {
 	return p.Cause != supervise.Stalled && slices.Contains([]string{"broker", "partition", "controller", "group", "share", "txn"}, p.Kind)
 }
 
+// isLike says that q may be counted with p: health judges them the same.
+func (p Problem) isLike(q Problem) bool {
+	return p.Cause == q.Cause && p.Kind == q.Kind && p.Subject == q.Subject &&
+		p.Failed == q.Failed && p.Background == q.Background && p.NeedsRestart == q.NeedsRestart
+}
+
 // add names a problem, or counts it with the last one that is like it.
 func (r *HealthReport) add(p Problem) {
 	alike, last := 0, len(r.Problems)-1
 	for i, named := range r.Problems {
-		if named.Cause == p.Cause && named.Kind == p.Kind && named.Subject == p.Subject && named.Failed == p.Failed {
+		if named.isLike(p) {
 			alike, last = alike+1, i
 		}
 	}
-	if alike == alikeMax || len(r.Problems) >= problemsMax && !p.Unready {
+	if alike == alikeMax || len(r.Problems) >= problemsMax && !p.Unready && !p.NeedsRestart {
 		r.Problems[last].More++
 		return
 	}

@@ -202,7 +202,8 @@ type Problem struct {
 
 	// These are set for the problem of an actor, as in supervise.Problem.
 	Actor, Kind, Subject string
-	Failed               bool
+	Failed, Background   bool
+	NeedsRestart         bool // the actor will not recover by itself
 }
 
 // AskLogs asks a node what it has of some partitions.

@@ -29,9 +29,9 @@ func newHealth(in *supervise.Incarnation) *health {
 		retention:  in.Work("applying retention"),
 		eviction:   in.Work("applying local retention"),
 	}
-	h.compaction.Limit = maintenanceLimit
-	h.retention.Limit = maintenanceLimit
-	h.eviction.Limit = maintenanceLimit
+	for _, w := range []*supervise.Work{h.compaction, h.retention, h.eviction} {
+		w.Limit, w.Background = maintenanceLimit, true
+	}
 	return h
 }
 

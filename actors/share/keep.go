@@ -38,6 +38,7 @@ func (a *Actor) part(k key) (*part, int16) {
 	of := fmt.Sprintf("of share group %q for %s", k.group, ref.ID())
 	p.stateWork = a.incarnation.Work("loading or storing the state " + of)
 	p.letterWork = a.incarnation.Work("writing the dead letters " + of)
+	p.letterWork.Background = true
 	s := a.shares
 	p.watcher = &partition.Watcher{Wake: func() { s.put(moved{p}) }}
 	a.parts[k] = p

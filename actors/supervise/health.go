@@ -15,6 +15,8 @@ const (
 	// An actor is down or stuck once this many calls of Check in a row have seen it so. They
 	// are counted, not timed: a process that was starved of CPU must not blame its actors.
 	downChecks, stuckChecks = 2, 4
+	// After hungChecks a stuck actor is not expected to go on by itself.
+	hungChecks = 60
 	// It is crash-looping after len(health.failures) failures within loopWindow, until it has
 	// run for loopCalm.
 	loopWindow, loopCalm = time.Minute, 15 * time.Second
@@ -48,6 +50,8 @@ type Problem struct {
 	Subject    string // of stalled Work
 	Cause      Cause
 	Failed     bool   // it is down until somebody restarts it
+	Hung       bool   // it has been stuck for hungChecks
+	Background bool   // of stalled Work
 	Why        string // continues a sentence that begins with Path
 }
 
@@ -120,22 +124,23 @@ func (t *Tree) age(p *part) {
 func (p *part) isDown() bool { return p.down || p.again != nil }
 
 func (p *part) appendProblems(list []Problem, now time.Time) []Problem {
-	add := func(cause Cause, subject, why string) {
-		list = append(list, Problem{Path: p.Path, Kind: p.Kind, Subject: subject, Cause: cause, Failed: p.State == Failed, Why: why})
+	add := func(found Problem) {
+		found.Path, found.Kind = p.Path, p.Kind
+		list = append(list, found)
 	}
 	switch h := &p.health; {
 	case p.State == Failed:
-		add(Down, "", fmt.Sprintf("is FAILED (%s); see sluice actor inspect %s, then restart the node", p.Reason, p.Path))
+		add(Problem{Cause: Down, Failed: true, Why: fmt.Sprintf("is FAILED (%s); see sluice actor inspect %s, then restart the node", p.Reason, p.Path)})
 	case p.isDown() && h.checks >= downChecks:
-		add(Down, "", "is down: "+p.Reason)
+		add(Problem{Cause: Down, Why: "is down: " + p.Reason})
 	case h.checks >= stuckChecks:
-		add(Down, "", fmt.Sprintf("is stuck: it has finished no message for %d s", h.checks))
+		add(Problem{Cause: Down, Hung: h.checks >= hungChecks, Why: fmt.Sprintf("is stuck: it has finished no message for %d s", h.checks)})
 	case now.Sub(h.failures[0]) < loopCalm && now.Sub(h.failures[len(h.failures)-1]) < loopWindow:
-		add(CrashLoop, "", "is crash-looping: "+p.Reason)
+		add(Problem{Cause: CrashLoop, Why: "is crash-looping: " + p.Reason})
 	default:
 		p.eachPending(func(w *Work) {
 			if why := w.stall(); why != "" {
-				add(Stalled, w.Subject, why)
+				add(Problem{Cause: Stalled, Subject: w.Subject, Background: w.Background, Why: why})
 			}
 		})
 	}

@@ -51,6 +51,15 @@ func TestUnhealthyNamesActorsThatAreStuckDownOrCrashLooping(t *testing.T) {
 		after(5, "is stuck")
 		after(2, "")
 
+		system.Root.Send(pid, 70*time.Second)
+		for _, hung := range []bool{false, true} {
+			after(33, "is stuck")
+			if got := tree.Problems()[0]; got.Hung != hung {
+				t.Errorf("%+v: want Hung to be %v", got, hung)
+			}
+		}
+		after(6, "")
+
 		revive, err := tree.KeepDown("worker", time.Now().Add(time.Hour))
 		if err != nil {
 			t.Fatal(err)

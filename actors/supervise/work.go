@@ -22,6 +22,8 @@ type Work struct {
 	// Limit replaces stallAfter for steps that may take longer. Set both before the first call.
 	Subject string
 	Limit   time.Duration
+	// Background marks work that no client or replica waits for, such as compaction.
+	Background bool
 
 	owner *Incarnation
 	what  string

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 func newCluster() *cobra.Command {
@@ -59,19 +60,29 @@ func newClusterHealth() *cobra.Command {
 		Use:   "health",
 		Short: "Check that all nodes are up, in sync and get their work done",
 		Long: `Exits with 0 if every node is up, every partition has a leader, every replica is in sync, and no
-node has a failing actor or stalled work. Otherwise it prints one line per problem and exits with 1.`,
+node has a failing actor or stalled work. Otherwise it prints one line per problem and exits with 1.
+It warns of drained nodes, and of sources and sinks that wait for an outside server.
+
+With --wait it asks whether the next node of a rolling restart may stop. It then prints a paused
+link, a slow bucket, a failing agent or stalled compaction, but waits for them only with --all.`,
 		Example: `  sluice cluster health
-  sluice cluster health --wait 60s`,
+  sluice cluster health --wait 60s
+  sluice cluster health --wait 10m --all`,
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
-	wait := cmd.Flags().Duration("wait", 0, "how long to wait for the cluster to become healthy")
+	wait := cmd.Flags().Duration("wait", 0, "how long to wait until all nodes are up and in sync")
+	all := cmd.Flags().Bool("all", false, "with --wait: also wait for links, the tier and all other stalled work")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {
 			return err
 		}
-		return cluster.Health(cmd, c, *form, *wait)
+		question := admin.ClusterStatus.Problems
+		if *wait > 0 && !*all {
+			question = admin.ClusterStatus.StopBlockers
+		}
+		return cluster.Health(cmd, c, *form, *wait, question)
 	}
 	return cmd
 }
@@ -147,7 +158,9 @@ func newClusterDrain() *cobra.Command {
 		Short: "Move leadership off a node before stopping it",
 		Long: `Transfers leadership of the node's partitions to other nodes and assigns it no new ones. Its
 replicas stay, as followers. Agents that keep no state on its disk move to other nodes.
-The drain lasts through restarts, until --off ends it.`,
+
+The drain lasts through restarts, until --off ends it. But a drained node that has restarted is a
+fallback: it works as usual for as long as another drain has nowhere else to go.`,
 		Example: `  sluice cluster drain n2
   sluice cluster drain n2 --off`,
 		Args: cobra.ExactArgs(1),

@@ -93,7 +93,7 @@ func TestAdministrationGoesOnRightAfterTheControllerFails(t *testing.T) {
 			})
 
 			fault.end(victim)
-			other.Do("cluster", "health", "--wait", "60s")
+			other.Do("cluster", "health", "--all", "--wait", "60s")
 			for _, topic := range []string{"r3", "orders"} {
 				c.AwaitInSync(topic, 6, 3)
 			}

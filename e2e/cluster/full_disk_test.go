@@ -118,7 +118,7 @@ func TestOneFullNodeOfThreeIsNamedDrainedAndEmptied(t *testing.T) {
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	other.Do("cluster", "health", "--wait", "60s")
+	other.Do("cluster", "health", "--all", "--wait", "60s")
 	c.StopAll()
 }
 

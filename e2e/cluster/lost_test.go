@@ -20,7 +20,7 @@ func TestTheReplicasOfANodeThatStaysDeadAreMadeAnew(t *testing.T) {
 	t.Parallel()
 	const lostAfter = 15 * time.Second
 	c := harness.NewCluster(t, harness.ClusterSettings{Nodes: 4, Args: []string{"--cluster-lost-after", lostAfter.String()}})
-	c.Nodes[1].Do("cluster", "health", "--wait", "60s")
+	c.Nodes[1].Do("cluster", "health", "--all", "--wait", "60s")
 	rnd := harness.Choices(t, 2170)
 	tr := c.Begin(rnd, "orders", 8, 3)
 	tr.Flows(3000)

@@ -82,7 +82,7 @@ func TestANodeWithAStalledDiskGivesWayAndIsNamed(t *testing.T) {
 	healthy.Do("topic", "create", "later", "--partitions", "3", "--replicas", "3")
 
 	sick.Do("chaos", "heal")
-	healthy.Do("cluster", "health", "--wait", "60s")
+	healthy.Do("cluster", "health", "--all", "--wait", "60s")
 	tr.Judge()
 	c.StopAll()
 }
@@ -143,13 +143,13 @@ func TestALeaderWhoseActorIsDownGivesWayAndIsNamed(t *testing.T) {
 		harness.Until(t, "another node takes over from "+path, func() bool { return x.leader() != sick })
 		isNamed(sick, "actor_down", path)
 		sick.Do("chaos", "heal")
-		sick.Do("cluster", "health", "--wait", "60s")
+		sick.Do("cluster", "health", "--all", "--wait", "60s")
 	}
 	// The actor that reports the others is reported too.
 	sick := c.Nodes[1]
 	sick.Do("chaos", "kill-actor", "watchdog", "--node", sick.Name(), "--for", "1h", "--detach")
 	isNamed(sick, "actor_down", "watchdog")
 	sick.Do("chaos", "heal")
-	c.Nodes[2].Do("cluster", "health", "--wait", "60s")
+	c.Nodes[2].Do("cluster", "health", "--all", "--wait", "60s")
 	c.StopAll()
 }

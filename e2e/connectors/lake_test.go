@@ -150,7 +150,7 @@ func (l *lake) fails(how string, fault func(*harness.Member)) *harness.Member {
 func (l *lake) rejoins(m *harness.Member) {
 	l.T.Helper()
 	harness.Until(l.T, m.Name()+" has stopped the agent", func() bool { return !runsLake(m) })
-	m.Do("cluster", "health", "--wait", "90s")
+	m.Do("cluster", "health", "--all", "--wait", "90s")
 }
 
 var lakeFile = regexp.MustCompile(`^([\w-]+)/([\d-]+)/FlumeData\.\d+-\w+(\.parquet)?$`)

@@ -172,5 +172,5 @@ func TestALinkThatMissedATombstoneIsUnhealthyUntilItCopiesAgain(t *testing.T) {
 	here.sluice(1, "run sluice link verify", "link promote old --timeout 0s")
 	here.tool("topic delete deleted --yes")
 	here.until("link verify old --topics deleted", "equal")
-	here.sluice(0, "", "cluster health --wait 30s")
+	here.sluice(0, "", "cluster health --all --wait 30s")
 }

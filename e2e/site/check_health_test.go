@@ -120,7 +120,13 @@ func (v *services) poll(c *cluster) {
 		if process != nil && hasExited(process) && n.Is() == process {
 			v.site.check(n.Name()+" has ended by itself", errors.New(process.Messages()))
 		}
-		green := n.serving.Load() && n.healthy(v.ctx) == nil
+		green := n.serving.Load()
+		if green {
+			err := n.healthy(v.ctx)
+			if green = err == nil; errors.Is(err, errNeedsRestart) {
+				v.site.check("no passing fault fails a liveness probe", err)
+			}
+		}
 		v.mu.Lock()
 		s := v.streaks[n]
 		s.observe(time.Now(), green)
@@ -201,6 +207,8 @@ func (v *services) expectSteady() {
 	v.site.must("health is true", v.await(failoverMax, false))
 }
 
+var errNeedsRestart = errors.New("needs a restart")
+
 // healthy is what sluice cluster health says at this node.
 func (n *node) healthy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
@@ -208,6 +216,12 @@ func (n *node) healthy(ctx context.Context) error {
 	status, err := n.api.Cluster(ctx)
 	if err != nil {
 		return err
+	}
+	self, _ := status.Named(n.Name())
+	for _, p := range self.Problems {
+		if p.NeedsRestart {
+			return fmt.Errorf("%s %w: %s", n.Name(), errNeedsRestart, p.Text)
+		}
 	}
 	if problems := status.Problems(); len(problems) > 0 {
 		return fmt.Errorf("%s says: %s", n.Name(), strings.Join(problems, "; "))

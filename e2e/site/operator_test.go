@@ -169,7 +169,24 @@ func (o *operator) drain() {
 		drained, _ := s.Named(n.Name())
 		return drained.State == "draining" && drained.Leaders == 0 && len(s.Behind) == 0
 	})
-	o.cluster.must("cluster", "drain", n.Name(), "--off")
+	o.cluster.must("cluster", "health", "--wait", "80s")
+	o.drainOthers(n)
+	for _, drained := range o.cluster.all() {
+		o.cluster.must("cluster", "drain", drained.Name(), "--off")
+	}
+}
+
+// drainOthers leaves the partitions of restarted, which is still drained, no other node to go to.
+func (o *operator) drainOthers(restarted *node) {
+	o.note("drain all other nodes")
+	for _, n := range o.cluster.all(restarted) {
+		o.cluster.must("cluster", "drain", n.Name(), "--wait", "0")
+	}
+	o.awaitStatus("a drained node that has restarted is the fallback", func(s admin.ClusterStatus) bool {
+		fallback, _ := s.Named(restarted.Name())
+		return fallback.Fallback && fallback.Leaders == fallback.Replicas
+	})
+	o.must("a fallback serves", o.services.await(failoverMax, true))
 }
 
 func (o *operator) awaitStatus(what string, done func(admin.ClusterStatus) bool) {

@@ -103,7 +103,7 @@ func rollingUpgrade(t *testing.T, from harness.Release, args ...string) {
 		m.Do("scale", "topic", topic, "--partitions", "4")
 		c.AwaitInSync(topic, 4, 3)
 		for _, asked := range c.Nodes[1:] {
-			asked.Do("cluster", "health", "--wait", harness.StillMax.String())
+			asked.Do("cluster", "health", "--all", "--wait", harness.StillMax.String())
 		}
 		tr.Flows(300)
 	}

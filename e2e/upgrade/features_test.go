@@ -228,7 +228,7 @@ func (s *site) check() {
 		}
 	}
 	s.checkSchemas()
-	s.node.Do("cluster", "health", "--wait", harness.StillMax.String())
+	s.node.Do("cluster", "health", "--all", "--wait", harness.StillMax.String())
 }
 
 func (s *site) checkTopic(topic string) {

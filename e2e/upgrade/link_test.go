@@ -40,7 +40,7 @@ func TestLinksWaitForAllNodesAndThenKeepTheReleaseOut(t *testing.T) {
 		if last.Start(); !hasFormat(before) {
 			t.Errorf("the upgrade alone has changed format %s", before)
 		}
-		c.Nodes[1].Do("cluster", "health", "--wait", "60s")
+		c.Nodes[1].Do("cluster", "health", "--all", "--wait", "60s")
 		harness.ExpectExit(t, 0, "was created", create...)
 		harness.Until(t, "the store has format "+after, func() bool { return hasFormat(after) })
 		refused := [][]string{last.Command()}
@@ -76,5 +76,5 @@ func linksWorkInAMixedCluster(t *testing.T, from harness.Release) {
 	harness.MustDeliver(t, c.ReadCommitted("orders", 3, "copied"), []string{"copied", "copied", "copied"})
 	c.Nodes[3].Stop()
 	c.Nodes[3].Start()
-	c.Nodes[3].Do("cluster", "health", "--wait", harness.StillMax.String())
+	c.Nodes[3].Do("cluster", "health", "--all", "--wait", harness.StillMax.String())
 }

@@ -52,7 +52,7 @@ func TestOffsetsAreServedAfterTheReleaseHasEmptiedTheirMarkers(t *testing.T) {
 		awaitOffset(m, "app", "in", offset)
 		commitInTransaction(t, app, offset+1)
 		awaitOffset(m, "app", "in", offset+1)
-		m.Do("cluster", "health", "--wait", harness.StillMax.String())
+		m.Do("cluster", "health", "--all", "--wait", harness.StillMax.String())
 	})
 }
 

@@ -82,6 +82,9 @@ type ClusterNode struct {
 	Problems []NodeProblem `json:"problems,omitempty"`
 	// ControllerOnly is set for a node that serves no clients and holds no replicas.
 	ControllerOnly bool `json:"controllerOnly,omitempty"`
+	// Fallback is set for a drained node that has restarted and leads again, because another
+	// drain has nowhere else to go.
+	Fallback bool `json:"fallback,omitempty"`
 }
 
 // FullDisk is the volume of a node that refuses records.

@@ -10,9 +10,18 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
-// livez answers as long as the process can answer at all.
+func needsRestart(problems []NodeProblem) bool {
+	return slices.ContainsFunc(problems, func(p NodeProblem) bool { return p.NeedsRestart })
+}
+
+// livez fails only if a restart would help.
 func (s *Server) livez(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	if s.o.Problems != nil && needsRestart(s.o.Problems()) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		io.WriteString(w, "needs a restart; see /readyz?verbose\n")
+		return
+	}
 	io.WriteString(w, "ok\n")
 }
 
@@ -21,6 +30,8 @@ type Readiness struct {
 	Ready   bool        `json:"ready"`
 	Reasons []Reason    `json:"reasons"` // blocking ones make Ready false
 	Parts   []PartState `json:"parts"`   // all of them
+	// NeedsRestart is true while /livez fails.
+	NeedsRestart bool `json:"needsRestart,omitempty"`
 }
 
 // Healthy says that the node is ready, and that all its work gets done.
@@ -78,7 +89,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 		if reasons == nil {
 			reasons = []Reason{}
 		}
-		answer(w, code, Readiness{Ready: code == http.StatusOK, Reasons: reasons, Parts: parts})
+		answer(w, code, Readiness{Ready: code == http.StatusOK, Reasons: reasons, Parts: parts, NeedsRestart: needsRestart(st.Problems)})
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -18,6 +18,10 @@ type NodeProblem struct {
 	// Actor is the path of the actor that has the problem, and Subject what its stalled work is for, such as link/east.
 	Actor   string `json:"actor,omitempty"`
 	Subject string `json:"subject,omitempty"`
+	// Background is true for a broker's stalled work that no client or replica waits for, such as compaction.
+	Background bool `json:"background,omitempty"`
+	// NeedsRestart is true if a restart of the node would help. It fails /livez.
+	NeedsRestart bool `json:"needsRestart,omitempty"`
 }
 
 func (p NodeProblem) reason() Reason {

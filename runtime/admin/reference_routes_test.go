@@ -20,7 +20,10 @@ const (
 )
 
 var routeDocs = map[string]routeDoc{
-	"GET /livez": {summary: "Liveness probe: answers while the process runs.", response: "`ok` as text"},
+	"GET /livez": {
+		summary:  "Liveness probe: fails only if a restart would help. See [health](../operate/operations.md#health).",
+		response: "`ok` as text", errors: "503 an actor is FAILED, or has been stuck for a minute",
+	},
 	"GET /readyz": {
 		summary:  "Readiness probe: whether the node serves and everything deployed runs. See [readiness](../pipelines/readiness.md).",
 		query:    "`verbose`: answer with the JSON below; without it the answer is one line of text",

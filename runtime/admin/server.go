@@ -49,6 +49,8 @@ type Options struct {
 	Hosts []string
 	// Backup writes a backup of Node. Without it none is served.
 	Backup func(context.Context, io.Writer) error
+	// Problems are those of Node, for /livez, and must not wait for the disk. Without them it always passes.
+	Problems func() []NodeProblem
 	// Diagnostics are for debug bundles. Without them neither settings nor the log are served.
 	Diagnostics *diagnostics.Node
 	// Authorizer is the node's; nil if it checks no ACLs.

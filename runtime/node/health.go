@@ -2,7 +2,9 @@ package node
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/task"
@@ -37,11 +39,31 @@ func (n *Node) problems() []broker.Problem {
 	return append(broker.ActorProblems(n.tree.Problems()), broker.StoreProblems(n.store)...)
 }
 
+// Problems are those of Status, without a fence. Unlike Status it does not touch the disk.
+func (n *Node) Problems() []admin.NodeProblem { return nodeProblems(n.problems()) }
+
+// nodeProblems takes the problems of one node.
 func nodeProblems(problems []broker.Problem) (list []admin.NodeProblem) {
+	// Actors hang on a slow disk after a restart too, and a damaged store does not open again.
+	futile := slices.ContainsFunc(problems, broker.Problem.OfStorage)
 	for _, p := range problems {
-		list = append(list, admin.NodeProblem{Cause: p.Cause, Text: problemText(p), Blocks: p.Unready, Actor: p.Actor, Subject: p.Subject})
+		list = append(list, admin.NodeProblem{
+			Cause: p.Cause, Text: problemText(p), Blocks: p.Unready, Actor: p.Actor, Subject: p.Subject,
+			Background: p.Background, NeedsRestart: p.NeedsRestart && !futile,
+		})
 	}
 	return list
+}
+
+// drainWarnings reminds of an operator's drain of this node.
+func (n *Node) drainWarnings() []admin.Reason {
+	b, image := n.Broker(), n.metadata()
+	if b == nil || image == nil || !image.Drained(b.Node()) {
+		return nil
+	}
+	me, _ := image.Broker(b.Node())
+	self := admin.ClusterNode{Name: n.opt.Config.Name, Fallback: image.IsFallback(me)}
+	return []admin.Reason{{Part: "node", State: agent.Running, Reason: self.DrainWarning()}}
 }
 
 // firstFailed describes a FAILED actor that makes the node unready; "" if there is none.

@@ -63,6 +63,7 @@ func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	s.Warnings = append(s.Warnings, n.standbyWarnings()...)
 	s.Warnings = append(s.Warnings, n.schemas.warnings()...)
 	s.Warnings = append(s.Warnings, n.notResumed()...)
+	s.Warnings = append(s.Warnings, n.drainWarnings()...)
 	n.reportFence(&s)
 	return s
 }

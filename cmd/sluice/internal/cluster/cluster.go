@@ -3,17 +3,14 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -25,7 +22,9 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 		switch {
 		case n.Leaving:
 			state += ", leaving"
-		case !n.Reached && n.State == "alive":
+		case n.Fallback && n.Reached:
+			state += ", fallback"
+		case !n.Reached && (n.State == "alive" || n.Fallback):
 			state = "unreachable"
 		}
 		if n.ControllerOnly {
@@ -70,70 +69,6 @@ func nodeList(nodes []int32) string {
 		words = append(words, fmt.Sprint(n))
 	}
 	return cli.OrDash(strings.Join(words, ","))
-}
-
-// notHealthy explains a wait during which the node never gave its status. The last request
-// is often cut off by the deadline; the first one's error then says more.
-func notHealthy(wait time.Duration, first, last error) error {
-	if first != nil && errors.Is(last, context.DeadlineExceeded) {
-		last = first
-	}
-	if last == nil {
-		return nil
-	}
-	return fmt.Errorf("cluster not healthy after %s: %w", wait, last)
-}
-
-// Health prints the cluster's problems, after waiting up to wait for them to clear.
-func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration) error {
-	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
-	defer cancel()
-	s, err := Status(cmd.Context(), c)
-	if wait > 0 {
-		// What it was last is the answer, also when the time is over.
-		werr := c.AwaitCluster(ctx, func(now admin.ClusterStatus) bool {
-			s, err = now, nil
-			return len(now.Problems()) == 0
-		})
-		if s.ID == "" && failure.ExitCode(err) != cli.ExitUnreachable {
-			err = notHealthy(wait, err, werr)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	problems := s.Problems()
-	members := len(slices.DeleteFunc(s.Nodes, func(n admin.ClusterNode) bool { return n.State == "gone" }))
-	warnings := []string{}
-	if s.Fence.Set() && !s.Fence.RefusesWrites() {
-		warnings = append(warnings, s.Fence.String())
-	}
-	if len(problems) == 0 { // else a node may be slow to answer
-		hosts, _ := c.Fleet(cmd.Context(), admin.FleetQuery{}) // an earlier release has no fleet
-		warnings = append(warnings, hosts.Warnings()...)
-	}
-	if form == "json" {
-		if problems == nil {
-			problems = []string{}
-		}
-		err = cli.WriteJSON(cmd.OutOrStdout(), map[string]any{"healthy": len(problems) == 0, "problems": problems, "warnings": warnings, "nodes": members})
-	} else if len(problems) == 0 {
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "healthy: %s, %s, every replica in sync\n", cli.Plural(members, "node"), cli.Plural(s.Partitions, "partition"))
-	} else {
-		for _, p := range problems {
-			_, _ = fmt.Fprintln(cmd.OutOrStdout(), p)
-		}
-	}
-	if form != "json" {
-		WriteRestorePoint(cmd.Context(), cmd.OutOrStdout(), c)
-		for _, w := range warnings {
-			_, _ = fmt.Fprintln(cmd.OutOrStdout(), "warning:", w)
-		}
-	}
-	if err == nil && len(problems) > 0 {
-		return &cli.ExitError{Code: cli.ExitFailed, Err: nil}
-	}
-	return err
 }
 
 // awaitMoves waits until left says that nothing is left, and shows how far it is.
@@ -182,7 +117,7 @@ func Drain(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Dur
 	}
 	err = awaitMoves(cmd, c, wait, "drain "+node, func(s admin.ClusterStatus) (int, bool) {
 		n, _ := s.Named(node)
-		return n.Leaders, n.State != "alive" && n.Leaders <= len(sole)
+		return n.Leaders, n.State != "alive" && !n.Fallback && n.Leaders <= len(sole)
 	})
 	if err != nil || wait == 0 {
 		return err

@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -33,8 +34,40 @@ func TestAHealthWaitThatTimesOutKeepsTheNodesReason(t *testing.T) {
 	}
 	cmd := &cobra.Command{}
 	cmd.SetContext(t.Context())
-	err = Health(cmd, c, "table", 50*time.Millisecond)
+	err = Health(cmd, c, "table", 50*time.Millisecond, admin.ClusterStatus.StopBlockers)
 	if err == nil || !strings.HasPrefix(err.Error(), "cluster not healthy after 50ms: ") || !strings.Contains(err.Error(), "waiting for n2 and n3") {
 		t.Errorf("got %v, want the time waited and the node's reason", err)
+	}
+}
+
+func TestHealthPrintsEveryProblemAndFailsOnlyForThoseOfItsQuestion(t *testing.T) {
+	status := admin.ClusterStatus{ID: "c", Nodes: []admin.ClusterNode{
+		{Name: "n1", State: "draining", Reached: true, Problems: []admin.NodeProblem{{Cause: "stalled", Actor: "link-sync", Text: "paused"}}},
+	}}
+	mux := http.NewServeMux()
+	mux.HandleFunc("/api/v1/cluster", func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(status) })
+	node := httptest.NewServer(mux)
+	defer node.Close()
+	client, err := admin.NewClient(node.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const drained = "warning: node n1 is drained; to end the drain: sluice cluster drain n1 --off\n"
+	for _, c := range []struct {
+		question   Question
+		form, want string
+		passes     bool
+	}{
+		{admin.ClusterStatus.Problems, "table", "on node n1, paused\n" + drained, false},
+		{admin.ClusterStatus.StopBlockers, "table", "the next node may stop: 1 node, 0 partitions, every replica in sync\nnot waited for: on node n1, paused\n" + drained, true},
+		{admin.ClusterStatus.StopBlockers, "json", "{\n  \"healthy\": false,\n  \"nextMayStop\": true,", true},
+	} {
+		var out strings.Builder
+		cmd := &cobra.Command{}
+		cmd.SetContext(t.Context())
+		cmd.SetOut(&out)
+		if err := Health(cmd, client, c.form, time.Millisecond, c.question); (err == nil) != c.passes || !strings.HasPrefix(out.String(), c.want) {
+			t.Errorf("got %v and\n%s\nwant it to pass (%v) with\n%s", err, &out, c.passes, c.want)
+		}
 	}
 }

@@ -18,14 +18,24 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 )
 
-// CheckListeners makes r not ready if a Kafka client outside the container would not
-// reach the node. It does not log in, and so needs no credentials.
-func CheckListeners(ctx context.Context, node *admin.Client, r *admin.Readiness) error {
+// Serves reports whether the node has started, which dependent containers wait for, and a Kafka client
+// outside the container would reach it. It adds what it finds to r. It does not log in, and so needs no credentials.
+func Serves(ctx context.Context, node *admin.Client, r *admin.Readiness) (bool, error) {
+	if slices.ContainsFunc(r.Reasons, startsOrStops) {
+		return false, nil
+	}
 	problems, err := listenerProblems(ctx, node)
 	for _, problem := range problems {
 		r.Ready, r.Reasons = false, append(r.Reasons, admin.Reason{Part: "kafka", State: agent.Failed, Reason: problem, Blocks: true})
 	}
-	return err
+	return len(problems) == 0, err
+}
+
+// startsOrStops leaves out the broker's partitions without a leader: they may wait for another node.
+func startsOrStops(why admin.Reason) bool {
+	starts := why.State == agent.Starting && why.Part != "broker"
+	stops := why.State == agent.Stopping && why.Part == "node"
+	return why.Blocks && (starts || stops)
 }
 
 func listenerProblems(ctx context.Context, node *admin.Client) (problems []string, err error) {
@@ -40,7 +50,7 @@ func listenerProblems(ctx context.Context, node *admin.Client) (problems []strin
 		}
 		if len(deployed) == 0 { // a node that runs topologies may have no use for Kafka clients
 			return []string{"every listener is on loopback, which a published port does not reach; " +
-				"listen on 0.0.0.0, or on the host's network use sluice health --ready without --container"}, nil
+				"listen on 0.0.0.0, or on the host's network use sluice health --live without --container"}, nil
 		}
 	}
 	for _, l := range listeners {

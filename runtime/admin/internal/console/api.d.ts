@@ -137,6 +137,8 @@ export interface Readiness {
   reasons: Reason[] | null;
   /** The state of every component. */
   parts: PartState[] | null;
+  /** A restart would help, and `/livez` fails. */
+  needsRestart?: boolean;
 }
 
 export interface Session {
@@ -1382,6 +1384,10 @@ export interface NodeProblem {
   blocks: boolean;
   actor?: string;
   subject?: string;
+  /** A broker's stalled work that no client or replica waits for, such as compaction. */
+  background?: boolean;
+  /** A restart of the node would help. */
+  needsRestart?: boolean;
 }
 
 export interface ClusterTotals {
@@ -1740,6 +1746,8 @@ export interface ClusterNode {
   problems?: NodeProblem[];
   /** It serves no clients and holds no replicas. */
   controllerOnly?: boolean;
+  /** It is drained and has restarted, and leads because another drain has nowhere else to go. */
+  fallback?: boolean;
 }
 
 export interface StuckPartition {

@@ -1,0 +1,143 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+// waitNoticeEvery is how often a wait says what it waits for.
+const waitNoticeEvery = 10 * time.Second
+
+// Question returns the problems that fail a health check: admin.ClusterStatus.Problems or StopBlockers.
+type Question func(admin.ClusterStatus) []string
+
+// healthReport is what cluster health prints. Healthy implies NextMayStop.
+type healthReport struct {
+	Healthy     bool     `json:"healthy"`
+	NextMayStop bool     `json:"nextMayStop"`
+	Nodes       int      `json:"nodes"`
+	Problems    []string `json:"problems"`
+	Warnings    []string `json:"warnings"`
+}
+
+func reportOn(s admin.ClusterStatus) healthReport {
+	r := healthReport{Problems: append([]string{}, s.Problems()...), Warnings: append([]string{}, s.Warnings()...)}
+	r.Healthy, r.NextMayStop = len(r.Problems) == 0, len(s.StopBlockers()) == 0
+	for _, n := range s.Nodes {
+		if n.State != "gone" {
+			r.Nodes++
+		}
+	}
+	return r
+}
+
+// Health prints all of the cluster's problems, after waiting up to wait for those of question to clear.
+func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration, question Question) error {
+	s, err := awaitHealth(cmd, c, wait, question)
+	if err != nil {
+		return err
+	}
+	r, failing := reportOn(s), question(s)
+	if r.NextMayStop { // else a node may be slow to answer
+		ctx, cancel := context.WithTimeout(cmd.Context(), clusterStatusTimeout)
+		defer cancel()
+		hosts, _ := c.Fleet(ctx, admin.FleetQuery{}) // an earlier release has no fleet
+		r.Warnings = append(r.Warnings, hosts.Warnings()...)
+		if wait <= 0 { // the node caches its overview, which a script that goes on would find stale
+			r.Warnings = append(r.Warnings, failingComponents(ctx, c)...)
+		}
+	}
+	if out := cmd.OutOrStdout(); form == "json" {
+		err = cli.WriteJSON(out, r)
+	} else {
+		err = r.writeProblems(out, failing, s.Partitions)
+		WriteRestorePoint(cmd.Context(), out, c)
+		for _, w := range r.Warnings {
+			_, _ = fmt.Fprintln(out, "warning:", terminal.Escape(w))
+		}
+	}
+	if err == nil && len(failing) > 0 {
+		return &cli.ExitError{Code: cli.ExitFailed, Err: nil}
+	}
+	return err
+}
+
+func (r healthReport) writeProblems(w io.Writer, failing []string, partitions int) error {
+	lines := slices.Clone(failing)
+	if len(failing) == 0 {
+		verdict := "healthy"
+		if !r.Healthy {
+			verdict = "the next node may stop"
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s, %s, every replica in sync", verdict, cli.Plural(r.Nodes, "node"), cli.Plural(partitions, "partition")))
+	}
+	for _, p := range r.Problems {
+		if !slices.Contains(failing, p) {
+			lines = append(lines, "not waited for: "+p)
+		}
+	}
+	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
+	return err
+}
+
+// failingComponents names the sources and sinks that wait for an outside server, if the node can tell.
+func failingComponents(ctx context.Context, c *admin.Client) (components []string) {
+	overview, _ := c.Overview(ctx, admin.OverviewQuery{})
+	for _, f := range overview.Failures {
+		if f.Health == "error" && strings.HasPrefix(f.Path, "agent/") {
+			components = append(components, fmt.Sprintf("on node %s, %s: %s", f.Node, f.Path, cli.FirstLine(f.Reason)))
+		}
+	}
+	if more := len(components) - namedMax; more > 0 {
+		components = append(components[:namedMax], fmt.Sprintf("and %d more; see sluice top", more))
+	}
+	return components
+}
+
+// awaitHealth returns the last status that the node gave, also when the time is over.
+func awaitHealth(cmd *cobra.Command, c *admin.Client, wait time.Duration, question Question) (admin.ClusterStatus, error) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
+	defer cancel()
+	s, err := Status(cmd.Context(), c)
+	if wait <= 0 {
+		return s, err
+	}
+	noticed := time.Now()
+	lastErr := c.AwaitCluster(ctx, func(now admin.ClusterStatus) bool {
+		s, err = now, nil
+		failing := question(s)
+		if len(failing) > 0 && time.Since(noticed) >= waitNoticeEvery {
+			noticed = time.Now()
+			_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", failing[0])
+		}
+		return len(failing) == 0
+	})
+	if s.ID == "" && failure.ExitCode(err) != cli.ExitUnreachable {
+		err = notHealthy(wait, err, lastErr)
+	}
+	return s, err
+}
+
+// notHealthy explains a wait during which the node never gave its status. The last request
+// is often cut off by the deadline; the first one's error then says more.
+func notHealthy(wait time.Duration, first, last error) error {
+	if first != nil && errors.Is(last, context.DeadlineExceeded) {
+		last = first
+	}
+	if last == nil {
+		return nil
+	}
+	return fmt.Errorf("cluster not healthy after %s: %w", wait, last)
+}

@@ -1,0 +1,64 @@
+package upgrade
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+// The script was written for d669fc4d, where a restart ended a drain and health ignored links.
+// It first upgrades the cluster, and then restarts it again with the drains that it has left.
+func TestAScriptThatDrainsRestartsAndWaitsRunsToItsEndWithAPausedLink(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	harness.ForEachReleaseFrom(t, harness.ThirdRelease, func(t *testing.T, from harness.Release) {
+		source := harness.Standalone(t)
+		source.Start()
+		source.C.Create("copied", 1, 1)
+
+		c := harness.PrepareCluster(t, harness.ClusterSettings{})
+		harness.Describes.Store(t.Name(), c.Describe)
+		for _, m := range c.Nodes[1:] {
+			m.Wrap = from.Wrap(t)
+		}
+		c.StartAll()
+		first := c.Nodes[1]
+		traffic := c.Begin(harness.Choices(t, 1501), "orders", 6, 3)
+		c.Create("pairs", 3, 2)
+		first.Do("link", "create", "old", "--from", source.Kafka)
+		first.Do("link", "pause", "old")
+
+		for range 2 {
+			for _, m := range c.Nodes[1:] {
+				drainRestartAndWait(t, m)
+				traffic.Flows(100)
+			}
+		}
+		traffic.Judge()
+
+		harness.Until(t, "the wait prints the paused link", func() bool {
+			return strings.Contains(first.Do("cluster", "health", "--wait", harness.StillMax.String()), "the link is paused")
+		})
+		harness.ExpectExit(t, 1, "the link is paused", "cluster", "health", "--wait", "1s", "--all", "--server", first.Data)
+		harness.ExpectExit(t, 1, "node n3 is drained", "cluster", "health", "--server", first.Data)
+		harness.ExpectExit(t, 0, "node n1 is drained", "health", "--live", "--server", first.Data)
+		c.StopAll()
+	})
+}
+
+func drainRestartAndWait(t *testing.T, m *harness.Member) {
+	t.Helper()
+	m.Do("cluster", "drain", m.Name(), "--wait", harness.StillMax.String())
+	var status admin.ClusterStatus
+	m.Ask(&status, "cluster", "info")
+	if drained, _ := status.Named(m.Name()); drained.State != "draining" || drained.Fallback {
+		t.Errorf("after its drain the node is %+v", drained)
+	}
+	m.Stop()
+	m.Wrap = nil
+	m.Start()
+	m.Do("cluster", "health", "--wait", harness.StillMax.String())
+}

@@ -1,0 +1,50 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// servingActors are the roots of the actors that clients and replicas depend on. Without the
+// watchdog nobody would know how the others are.
+var servingActors = []string{"broker", "schema-registry", "watchdog"}
+
+// delaysStop says that p makes it unsafe to stop another node. It goes by the actor's path, which
+// nodes of earlier releases report too: a rolling upgrade asks them.
+func (p NodeProblem) delaysStop() bool {
+	root, _, _ := strings.Cut(p.Actor, "/")
+	return p.Blocks || p.Actor == "" || !p.Background && slices.Contains(servingActors, root)
+}
+
+// StopBlockers are those of the Problems that must clear before the next node of a rolling
+// restart stops. Trouble of links, the tier, agents and compaction is not among them.
+func (s ClusterStatus) StopBlockers() []string {
+	s.Nodes = slices.Clone(s.Nodes)
+	for i, n := range s.Nodes {
+		s.Nodes[i].Problems = slices.DeleteFunc(slices.Clone(n.Problems), func(p NodeProblem) bool { return !p.delaysStop() })
+	}
+	return s.Problems()
+}
+
+// Warnings name what an operator has ordered and may have forgotten: a rehearsal, and drains.
+func (s ClusterStatus) Warnings() (list []string) {
+	if s.Fence.Set() && !s.Fence.RefusesWrites() {
+		list = append(list, s.Fence.String())
+	}
+	for _, n := range s.Nodes {
+		if n.State == "draining" && n.Reached && !n.Leaving {
+			list = append(list, n.DrainWarning())
+		}
+	}
+	return list
+}
+
+// DrainWarning says that n is drained, and how to end that.
+func (n ClusterNode) DrainWarning() string {
+	state := "drained"
+	if n.Fallback {
+		state = "drained, but leads as a fallback"
+	}
+	return fmt.Sprintf("node %s is %s; to end the drain: sluice cluster drain %[1]s --off", n.Name, state)
+}
