@@ -15,7 +15,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
@@ -96,18 +95,13 @@ type tunneled struct {
 	*inprocess.Label
 }
 
-// dial connects to the node that clients reach at address. It returns nil if that is no
-// other node of the cluster, or if it refuses: the client then dials, and reports the error.
-func (a *agentAccess) dial(image *controller.Image, address string) net.Conn {
+// dial connects to another node, which clients reach at address; loops says that from here the address
+// leads back to this node. It returns nil if the node refuses: the client then dials, and reports the error.
+func (a *agentAccess) dial(node int32, address string, loops bool) net.Conn {
 	if a.tunnel == nil {
 		return nil
 	}
-	at := slices.IndexFunc(image.Brokers, func(b controller.Broker) bool { return advertises(b, address) })
-	if at < 0 || image.Brokers[at].Node == a.kafka.opt.Config.BrokerID() {
-		return nil
-	}
-	node := image.Brokers[at].Node
-	if link := a.sockets.link(node); !a.secured && !a.relayed(node) {
+	if link := a.sockets.link(node); !a.secured && !loops && !a.relayed(node) {
 		if conn, err := dialPeer(link, address); err == nil || errors.Is(err, syscall.ECONNREFUSED) {
 			return conn
 		}

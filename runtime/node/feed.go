@@ -58,14 +58,31 @@ func (ks *kafkaService) insideAddr() string {
 // inside connects the node's agents to its topics where address names this node, and to
 // the other nodes of its cluster. Else it returns nil.
 func (ks *kafkaService) inside(address string) net.Conn {
-	switch s := ks.served.Load(); {
-	case s == nil:
+	s := ks.served.Load()
+	if s == nil {
 		return nil
-	case s.reachedAt(address):
-		return s.inside.Connect()
-	default:
-		return ks.agentAccess.dial(s.broker.Controller().Image(), address)
 	}
+	if peer, ok := s.peerAt(address); ok {
+		return ks.agentAccess.dial(peer, address, s.reachedAt(address))
+	}
+	if s.reachedAt(address) {
+		return s.inside.Connect()
+	}
+	return nil
+}
+
+// peerAt returns the other node that advertises address. A node that is away may have left its
+// address to this one.
+func (s *serving) peerAt(address string) (node int32, ok bool) {
+	if strings.EqualFold(address, s.advertised) {
+		return 0, false
+	}
+	for _, b := range s.broker.Controller().Image().Brokers {
+		if b.Node != s.broker.Node() && advertises(b, address) && (b.Up() || !s.reachedAt(address)) {
+			return b.Node, true
+		}
+	}
+	return 0, false
 }
 
 // Here says whether every one of servers is a node of the cluster, by an address
@@ -108,7 +125,7 @@ func samePlace(server, place string) bool {
 	if err != nil || err2 != nil || port != atPort {
 		return false
 	}
-	if strings.EqualFold(host, at) || loopback(host) && loopback(at) {
+	if strings.EqualFold(host, at) || localhostFor(host, at) || localhostFor(at, host) {
 		return true
 	}
 	if ip := net.ParseIP(at); at != "" && (ip == nil || !ip.IsUnspecified()) {
@@ -116,6 +133,12 @@ func samePlace(server, place string) bool {
 	}
 	name, err := os.Hostname()
 	return loopback(host) || err == nil && strings.EqualFold(host, name)
+}
+
+// localhostFor reports whether name is localhost, and stands for ip. Another process may listen
+// on the same port of any other loopback address.
+func localhostFor(name, ip string) bool {
+	return strings.EqualFold(name, "localhost") && (ip == "127.0.0.1" || ip == "::1")
 }
 
 func loopback(host string) bool {
