@@ -89,6 +89,8 @@ type Env struct {
 	Peers func(fn func(node int32, up bool)) (stop func())
 	// BrokenLinks describes the links to running nodes that fail. It may be nil, and must not block.
 	BrokenLinks func() []string
+	// ForeignPeers describes the peers that belong to another cluster. It may be nil, and must not block.
+	ForeignPeers func() []string
 	// AddressCurrent reports whether clients may be told another node's address; nil: always.
 	// The metadata of a copy has the addresses of the original, which may still run.
 	AddressCurrent func(controller.Broker) bool

@@ -15,6 +15,7 @@ const (
 	causeDamage = "damaged_replica"
 	causeStore  = "damaged_store"
 	causeLink   = "broken_link"
+	causePeer   = "other_cluster"
 )
 
 const (

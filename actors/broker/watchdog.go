@@ -136,6 +136,11 @@ func (w *watchdog) checkLinks(report *HealthReport) {
 			report.add(Problem{Cause: causeLink, Text: problem})
 		}
 	}
+	if w.env.ForeignPeers != nil {
+		for _, problem := range w.env.ForeignPeers() {
+			report.add(Problem{Cause: causePeer, Text: problem})
+		}
+	}
 }
 
 // checkReplicas has each replica give way whose disk, actor, coordinator or log is sick.

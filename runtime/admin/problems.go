@@ -10,7 +10,7 @@ import (
 
 // NodeProblem is something that keeps a running node from doing its work.
 type NodeProblem struct {
-	// Cause is slow_disk, actor_down, actor_crash_loop, stalled, damaged_replica, damaged_store, cluster_fenced or broken_link.
+	// Cause is slow_disk, actor_down, actor_crash_loop, stalled, damaged_replica, damaged_store, cluster_fenced, broken_link or other_cluster.
 	Cause string `json:"cause"`
 	Text  string `json:"text"`
 	// Blocks is true when the node is not ready for it.
@@ -62,10 +62,10 @@ func (s Status) appendAgentProblems(reasons []Reason) []Reason {
 	return reasons
 }
 
-var nodeUnhealthy = desc("sluice_node_unhealthy", "1 while this cause keeps the node from doing its work: slow_disk, actor_down, actor_crash_loop, stalled, damaged_replica, damaged_store, cluster_fenced, broken_link.", "node", "cause")
+var nodeUnhealthy = desc("sluice_node_unhealthy", "1 while this cause keeps the node from doing its work: slow_disk, actor_down, actor_crash_loop, stalled, damaged_replica, damaged_store, cluster_fenced, broken_link, other_cluster.", "node", "cause")
 
 func (m meter) problems(node string, list []NodeProblem) {
-	for _, cause := range []string{"slow_disk", "actor_down", "actor_crash_loop", "stalled", "damaged_replica", "damaged_store", CauseFenced, "broken_link"} {
+	for _, cause := range []string{"slow_disk", "actor_down", "actor_crash_loop", "stalled", "damaged_replica", "damaged_store", CauseFenced, "broken_link", "other_cluster"} {
 		m.gauge(nodeUnhealthy, truth(slices.ContainsFunc(list, func(p NodeProblem) bool { return p.Cause == cause })), node, cause)
 	}
 }

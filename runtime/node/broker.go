@@ -141,6 +141,7 @@ func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) 
 	env.Exchange, env.Peers = ks.cluster.meeting.exchange, ks.cluster.meeting.watchPeers
 	env.Founders, env.Name = ks.opt.Config.Cluster.Founders(), ks.opt.Config.Name
 	env.BrokenLinks = ks.cluster.meeting.transport.BrokenLinks
+	env.ForeignPeers = ks.cluster.foreignPeers
 	env.AddressCurrent = ks.cluster.addressCheck()
 	env.Founded = ks.cluster.meeting.transport.Founded
 	env.Unled = ks.cluster.unled.Store

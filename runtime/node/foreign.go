@@ -35,7 +35,18 @@ func (m *membership) foreignCluster(least int) error {
 		return nil
 	}
 	return &wrongDirectory{m.opt.Config.Dir, fmt.Sprintf("belongs to another cluster than %q (cluster %q): point --data at this node's directory "+
-		"of that cluster or at an empty one, or correct --routes or --nats-url", strings.Join(names[largest], ", "), largest)}
+		"of that cluster or at an empty one, or correct --routes or --nats-url. If that cluster was created by mistake, keep this directory and stop those nodes",
+		strings.Join(names[largest], ", "), largest)}
+}
+
+// foreignPeers describes each node of another cluster that is heard. Neither side can tell which is the mistake.
+func (m *membership) foreignPeers() (problems []string) {
+	for _, f := range m.meeting.transport.Foreign() {
+		problems = append(problems, fmt.Sprintf("peer %q belongs to another cluster (id %q), so clients may write to either. "+
+			"If one was created by mistake, save its records, then start its nodes on empty data directories while the other runs. "+
+			"If both are wanted, correct --routes or --nats-url", f.Name, f.Cluster))
+	}
+	return problems
 }
 
 // startInOwnCluster is startBroker, which it ends when the routes lead to two or more
