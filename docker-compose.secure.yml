@@ -28,6 +28,7 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 45s # longer than --drain
   environment:
+    SLUICE_BOOTSTRAP_EXPECT: "3" # nodes that have lost their volumes create no second cluster
     SLUICE_KAFKA: inside=0.0.0.0:9092,outside=0.0.0.0:19092
     SLUICE_BROKER_CONFIGS: listener.security.protocol.map=INSIDE:SASL_SSL,OUTSIDE:SASL_SSL
 

@@ -27,6 +27,7 @@ x-node: &node
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   environment:
+    SLUICE_BOOTSTRAP_EXPECT: "3" # nodes that have lost their volumes create no second cluster
     SLUICE_CLUSTER: ${SLUICE_CLUSTER-0.0.0.0:6222}
     SLUICE_CLUSTER_DIRECT: ${SLUICE_CLUSTER_DIRECT-}
     SLUICE_CLUSTER_LINES: ${SLUICE_CLUSTER_LINES-}

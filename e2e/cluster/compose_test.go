@@ -96,6 +96,17 @@ func TestComposePublishesOnLoopbackOnly(t *testing.T) {
 	}
 }
 
+func TestComposeCreatesAClusterOnlyWithAllNodes(t *testing.T) {
+	for _, name := range []string{"docker-compose.yml", "docker-compose.secure.yml"} {
+		f := readCompose(t, name, nil)
+		for _, node := range f.nodes() {
+			if got, want := f.Services[node].Environment["SLUICE_BOOTSTRAP_EXPECT"], strconv.Itoa(len(f.nodes())); got != want {
+				t.Errorf("%s: %s expects %q nodes, want %s", name, node, got, want)
+			}
+		}
+	}
+}
+
 func publishesOnLoopbackOnly(t *testing.T, f composeFile) {
 	if got := f.nodes(); !slices.Equal(got, []string{"n1", "n2", "n3"}) {
 		t.Fatalf("nodes %v, want n1 n2 n3", got)

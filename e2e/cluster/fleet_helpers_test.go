@@ -38,6 +38,7 @@ func newEdgeFleet(t *testing.T, nodes int, ip string, args ...string) *edgeFleet
 		port := net.JoinHostPort(ip, harness.FreePort(t))
 		ports = append(ports, port)
 		m.Args = append(m.Args, "--settings", filepath.Join(f.secure, m.Name(), "sluice.yaml"), "--kafka", "SASL_SSL://"+m.Kafka, "--fleet", port, "--http-trust-owner=false")
+		m.Args = append(m.Args, "--bootstrap-expect", "0") // the files are for three nodes
 		m.Args = append(m.Args, args...)
 	}
 	f.Call.Do(func() { f.One = f.NewClient(harness.AsInitialAdmin(t, f.secure)...) })

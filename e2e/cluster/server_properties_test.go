@@ -46,7 +46,7 @@ func kraftQuorum(nodes []*kraftNode, ids bool) string {
 }
 
 // begin starts the node from its file alone, but for the admin port: other tests run beside this one.
-func (n *kraftNode) begin(t *testing.T, dir, shared string) {
+func (n *kraftNode) begin(t *testing.T, dir, shared string, flags ...string) {
 	t.Helper()
 	var listeners []string
 	if strings.Contains(n.roles, "broker") {
@@ -60,7 +60,8 @@ func (n *kraftNode) begin(t *testing.T, dir, shared string) {
 	if err := os.WriteFile(path+".properties", []byte(text+shared+n.more), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n.Node = harness.Start(t, path+".stderr", harness.Command(nil, "serve", "--server-properties", path+".properties", "--http", "127.0.0.1:0", "--ready-json"))
+	args := append([]string{"serve", "--server-properties", path + ".properties", "--http", "127.0.0.1:0", "--ready-json"}, flags...)
+	n.Node = harness.Start(t, path+".stderr", harness.Command(nil, args...))
 }
 
 func TestKRaftFilesFormACluster(t *testing.T) {
@@ -125,7 +126,7 @@ func TestASASLControllerListenerKeepsOutANodeWithAnotherPassword(t *testing.T) {
 	for i, n := range nodes {
 		n.more = `listener.name.controller.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="kafka" password="` +
 			[]string{"shared", "shared", "another"}[i] + `";`
-		n.begin(t, dir, kraftQuorum(nodes, true)+"listener.security.protocol.map=CLIENT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT\nsasl.mechanism.controller.protocol=PLAIN\n")
+		n.begin(t, dir, kraftQuorum(nodes, true)+"listener.security.protocol.map=CLIENT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT\nsasl.mechanism.controller.protocol=PLAIN\n", "--bootstrap-expect", "2")
 	}
 	nodes[0].MustBeReady()
 	nodes[1].MustBeReady()

@@ -63,7 +63,7 @@ func TestAServerPropertiesBecomesSettings(t *testing.T) {
 		"before listeners": {"broker.id=0\nhost.name=127.0.0.1\nport=1\nadvertised.host.name=k\nzookeeper.connect=z:2181", nil, words{"broker-id": "1000000", "kafka": "PLAINTEXT://127.0.0.1:1", "kafka-advertise": "PLAINTEXT://k:1"}},
 		"flags win":        {"listeners=PLAINTEXT://:1\nadvertised.listeners=PLAINTEXT://k:1\nlog.dir=/a", []string{"kafka=127.0.0.1:0", "data=/b"}, words{"kafka": "127.0.0.1:0", "kafka-advertise": "", "data": "/b"}},
 		"voters": {combined + plain + voters, nil, words{
-			"kafka": "B://:9092", "cluster": ":9093", "cluster-advertise": "b:9093", "routes": "nats://a:9093,nats://c:9093", "bootstrap": "n1,n2,n3", "http": "127.0.0.1:8484",
+			"kafka": "B://:9092", "cluster": ":9093", "cluster-advertise": "b:9093", "routes": "nats://a:9093,nats://c:9093", "bootstrap": "n1,n2,n3", "bootstrap-expect": "3", "http": "127.0.0.1:8484",
 		}},
 		"voters on one machine": {combined + plain + "node.id=1\ncontroller.quorum.voters=0@localhost:1,1@localhost:9093,2@127.0.0.1:3", []string{"broker-id=2"}, words{
 			"cluster": "127.0.0.1:9093", "bootstrap": "n1,n2,n1000000", "http": "127.0.0.1:8485",
@@ -71,8 +71,12 @@ func TestAServerPropertiesBecomesSettings(t *testing.T) {
 		"the only voter":      {combined + plain + "node.id=1\ncontroller.quorum.voters=1@a:9093", nil, words{"cluster": "", "bootstrap": ""}},
 		"that lets others in": {combined + plain + "node.id=1\ncontroller.quorum.voters=1@a:9093", []string{"bootstrap=n1"}, words{"cluster": ":9093", "routes": ""}},
 		"the lowest address starts": {combined + plain + "node.id=5\ncontroller.quorum.bootstrap.servers=b.example:9093,a.example:9093\nadvertised.listeners=C://a.example:9093", nil, words{
-			"bootstrap": "n5", "routes": "nats://b.example:9093", "default-replication-factor": "2",
+			"bootstrap": "n5", "bootstrap-expect": "2", "routes": "nats://b.example:9093", "default-replication-factor": "2",
 		}},
+		"loopback addresses on one port": {combined + plain + "node.id=2\ncontroller.quorum.bootstrap.servers=127.0.1.1:9093,127.0.1.2:9093\nadvertised.listeners=C://127.0.1.2:9093", nil, words{
+			"bootstrap": "", "cluster": "127.0.1.2:9093", "routes": "nats://127.0.1.1:9093",
+		}},
+		"fewer expected":      {combined + plain + voters, []string{"bootstrap-expect=2"}, words{"bootstrap-expect": "2"}},
 		"the others join":     {combined + plain + "node.id=6\ncontroller.quorum.bootstrap.servers=b.example:9093,a.example:9093\nadvertised.listeners=C://b.example:9093", nil, words{"bootstrap": ""}},
 		"unlisted nodes join": {combined + plain + "node.id=6\ncontroller.quorum.bootstrap.servers=a.example:9093", nil, words{"bootstrap": "", "routes": "nats://a.example:9093"}},
 		"a broker":            {onlyB + plain + "controller.quorum.voters=1@a.example:9093", nil, words{"bootstrap": "", "cluster": "d:9093", "routes": "nats://a.example:9093"}},

@@ -97,8 +97,11 @@ func (m *membership) waitsFor() string {
 	if m.meeting == nil {
 		return *why
 	}
-	if err := cmp.Or(m.meeting.transport.Unreachable(), m.foreignCluster(1)); err != nil {
+	if err := m.meeting.transport.Unreachable(); err != nil {
 		return err.Error()
+	}
+	if peers := m.foreignPeers(); len(peers) > 0 && m.foreignCluster(1) != nil {
+		return peers[0]
 	}
 	if gated := m.gated.Load(); gated != nil {
 		return *gated
@@ -127,7 +130,8 @@ func (m *membership) waitsFor() string {
 	case len(founders) > 0:
 		return "waiting for a controller election; connected: " + with
 	}
-	return "waiting to join a cluster; connected: " + with
+	at := cmp.Or(strings.Join(routeAddresses(m.opt.Config.Cluster), ", "), "--nats-url")
+	return "waiting to join a cluster; connected: " + with + ". Start its nodes at " + at + ", or check their addresses and keys"
 }
 
 // headlessAfter is after what time a node that has started should have heard of somebody

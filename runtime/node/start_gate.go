@@ -16,9 +16,8 @@ const peersWait = 3 * time.Second
 // may have newer state. With others like it, it could otherwise elect a leader beside that one.
 // Once they are connected, that node tells them what they have lost.
 type startGate struct {
-	// founders are those of --bootstrap, if the directory is empty.
-	founders []int32
-	expect   int
+	// bootstrap is zero unless the directory is empty.
+	bootstrap bootstrapGate
 	// voters are those that the directory knows, if it is a copy.
 	voters []int32
 	// restored: the copy is from a backup, so that only all voters together elect a leader.
@@ -31,6 +30,7 @@ type startGate struct {
 type peerView struct {
 	waited    time.Duration
 	connected []int32 // with this node
+	routed    int     // how many of them answer at an address of --routes
 	founded   bool    // one of them is in a cluster
 	started   bool    // one of them has passed its own gate
 }
@@ -39,28 +39,28 @@ func (v peerView) missing(nodes []int32) []int32 {
 	return slices.DeleteFunc(slices.Sorted(slices.Values(nodes)), func(node int32) bool { return slices.Contains(v.connected, node) })
 }
 
-// step reports whether the node waits, and why unless that ends by itself.
+// step reports whether the node waits, and why unless that ends within peersWait.
 func (g startGate) step(v peerView) (waits bool, why string) {
+	if waits, why := g.bootstrap.step(v); waits {
+		return true, why
+	}
 	unchecked := len(v.missing(g.voters)) > 0 && !v.started
-	switch {
-	case len(g.founders) > 0 && !v.founded && len(v.connected) < g.expect:
-		return true, fmt.Sprintf("this data directory is empty, and another node may have the cluster: %d of the %d nodes of --bootstrap-expect are connected", len(v.connected), g.expect)
-	case unchecked && g.restored:
+	if unchecked && g.restored {
 		return true, fmt.Sprintf("this data directory was restored; waiting for the nodes %v, which may have newer state. Start or restore them. "+
 			"If they are permanently lost, stop this node and see sluice cluster recover", v.missing(g.voters))
 	}
-	return v.waited < peersWait && (unchecked || g.alone || len(v.missing(g.founders)) > 0), ""
+	return v.waited < peersWait && (unchecked || g.alone), ""
 }
 
 func (m *membership) startGate() startGate {
 	c := m.opt.Config
-	g := startGate{expect: int(c.Cluster.Expect), voters: broker.VotersOfCopy(m.store, c.BrokerID())}
+	g := startGate{voters: broker.VotersOfCopy(m.store, c.BrokerID())}
 	restored, _ := m.store.Restored() // the broker reports the error
 	g.restored = restored.Adopting
 	if len(m.store.RaftLogs()) == 0 {
-		g.founders = c.Cluster.Founders()
+		g.bootstrap = newBootstrapGate(c.Cluster)
 	}
-	if len(g.voters) == 1 && (g.expect == 1 || m.rehearsal) {
+	if len(g.voters) == 1 && (c.Cluster.Expect == 1 || m.rehearsal) {
 		image, _, err := broker.StoredMetadata(m.store)
 		g.alone = err == nil && len(image.Brokers) == 1
 	}
@@ -74,6 +74,8 @@ func (m *membership) peerView(since time.Time) peerView {
 			v.connected = append(v.connected, p.Node)
 		}
 	}
+	routed := m.meeting.transport.Routed()
+	v.routed = len(routed) - len(v.missing(routed))
 	v.founded = len(m.meeting.transport.Founded()) > 0
 	return v
 }
@@ -82,10 +84,17 @@ func (m *membership) peerView(since time.Time) peerView {
 func (m *membership) awaitPeers(ctx context.Context) error {
 	gate, since := m.startGate(), time.Now()
 	defer m.gated.Store(nil)
+	logged := ""
 	waiting, done := while(ctx, m.opt.Log, func() bool {
 		v := m.peerView(since)
 		waits, why := gate.step(v)
-		if why != "" && v.waited >= peersWait && m.gated.Swap(&why) == nil {
+		if why == "" {
+			m.gated.Store(nil)
+			return waits
+		}
+		m.gated.Store(&why)
+		if v.waited >= peersWait && why != logged {
+			logged = why
 			m.opt.Log.Warn("waiting for other nodes", "why", why)
 		}
 		return waits

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestAnEmptyOrCopiedDirectoryWaitsForNodesThatMayBeAhead(t *testing.T) {
+func TestACopiedDirectoryWaitsForNodesThatMayBeAhead(t *testing.T) {
 	one, two, three := []int32{1}, []int32{1, 2}, []int32{1, 2, 3}
 	const year = 365 * 24 * time.Hour
 	for name, c := range map[string]struct {
@@ -13,20 +13,14 @@ func TestAnEmptyOrCopiedDirectoryWaitsForNodesThatMayBeAhead(t *testing.T) {
 		view  peerView
 		waits bool
 	}{
-		"an ordinary restart":               {startGate{expect: 3}, peerView{connected: one}, false},
-		"the sole founder, cut off":         {startGate{founders: one, expect: 3}, peerView{waited: year, connected: one}, true},
-		"the sole founder, beside a member": {startGate{founders: one, expect: 3}, peerView{connected: two, founded: true}, false},
-		"an empty majority":                 {startGate{founders: three, expect: 3}, peerView{waited: year, connected: two}, true},
-		"all empty":                         {startGate{founders: three, expect: 3}, peerView{connected: three}, false},
-		"nothing expected, at first":        {startGate{founders: three}, peerView{connected: two}, true},
-		"nothing expected, later":           {startGate{founders: three}, peerView{waited: peersWait, connected: two}, false},
-		"a majority of backups":             {startGate{voters: three, restored: true}, peerView{waited: year, connected: two}, true},
-		"a majority of copies, at first":    {startGate{voters: three}, peerView{connected: two}, true},
-		"a majority of copies, later":       {startGate{voters: three}, peerView{waited: peersWait, connected: two}, false},
-		"a copy beside an original":         {startGate{voters: three}, peerView{connected: two, started: true}, false},
-		"all copies":                        {startGate{voters: three}, peerView{connected: three}, false},
-		"a lone copy, at first":             {startGate{voters: one, alone: true}, peerView{connected: one}, true},
-		"a lone copy, later":                {startGate{voters: one, alone: true}, peerView{waited: peersWait, connected: one}, false},
+		"an ordinary restart":            {startGate{}, peerView{connected: one}, false},
+		"a majority of backups":          {startGate{voters: three, restored: true}, peerView{waited: year, connected: two}, true},
+		"a majority of copies, at first": {startGate{voters: three}, peerView{connected: two}, true},
+		"a majority of copies, later":    {startGate{voters: three}, peerView{waited: peersWait, connected: two}, false},
+		"a copy beside an original":      {startGate{voters: three}, peerView{connected: two, started: true}, false},
+		"all copies":                     {startGate{voters: three}, peerView{connected: three}, false},
+		"a lone copy, at first":          {startGate{voters: one, alone: true}, peerView{connected: one}, true},
+		"a lone copy, later":             {startGate{voters: one, alone: true}, peerView{waited: peersWait, connected: one}, false},
 	} {
 		if waits, why := c.gate.step(c.view); waits != c.waits {
 			t.Errorf("%s: waits is %v (%q), want %v", name, waits, why, c.waits)

@@ -170,6 +170,24 @@ func routesByNode(s *server.Server) map[int32][]*server.RouteInfo {
 	return routes
 }
 
+// Routed lists the nodes that have answered at a configured route. One that has only dialed this
+// node, or that another has introduced, is not among them.
+func (t *Transport) Routed() (nodes []int32) {
+	w, ok := t.carrier.(*wired)
+	if m, migrates := t.carrier.(*migrating); migrates {
+		w, ok = m.wired, true
+	}
+	if !ok || w.server == nil {
+		return nil
+	}
+	for node, routes := range routesByNode(w.server) {
+		if slices.ContainsFunc(routes, func(r *server.RouteInfo) bool { return r.IsConfigured }) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
 // roundTrips are those between this server and those of other nodes, by node.
 func (w *wired) roundTrips() map[int32]time.Duration {
 	if w.server == nil {

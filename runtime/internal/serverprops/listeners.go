@@ -44,6 +44,8 @@ func (a address) loopback() bool {
 	return a.host == "localhost" || err == nil && ip.IsLoopback()
 }
 
+func (a address) equal(b address) bool { return a.port == b.port && strings.EqualFold(a.host, b.host) }
+
 func (a address) sameHost(b address) bool {
 	return strings.EqualFold(a.host, b.host) || a.loopback() && b.loopback()
 }

@@ -194,14 +194,17 @@ func (t *translation) voters(m *member) bool {
 // and prefers no to a wrong yes, which would start a second cluster.
 func (m *member) reachedAt(a address) bool {
 	listen, _ := find(m.listen, m.controller)
-	if told, ok := find(m.advertised, listen.name); ok && told.port == a.port && strings.EqualFold(told.host, a.host) {
-		return true
+	told, _ := find(m.advertised, listen.name)
+	for _, own := range []address{told.address, listen.address} {
+		if slices.ContainsFunc(m.voters, func(v voter) bool { return own.equal(v.address) }) {
+			return own.equal(a) // and no other, however alike
+		}
 	}
 	switch {
 	case listen.port != a.port:
 		return false
 	case !listen.wildcard():
-		return strings.EqualFold(listen.host, a.host) || listen.sameHost(a) && (listen.host == "localhost" || a.host == "localhost")
+		return listen.sameHost(a) && (listen.host == "localhost" || a.host == "localhost")
 	}
 	return a.loopback() || thisMachine(a.host)
 }
@@ -225,7 +228,8 @@ func (t *translation) name(m member, id int32) string {
 }
 
 // bootstrap names the nodes that start the cluster. Where the file has no ids, the
-// controller with the lowest address starts it and the others join.
+// controller with the lowest address starts it and the others join. Either way all controllers
+// must answer first, since any of them may have the cluster.
 func (t *translation) bootstrap(m member) {
 	var names []string
 	switch {
@@ -242,8 +246,9 @@ func (t *translation) bootstrap(m member) {
 			"if this is that node, add its controller listener to advertised.listeners")
 	}
 	t.set("bootstrap", strings.Join(names, ","), m.key)
-	if m.isBroker && m.self == 0 && len(m.voters) == 1 && !t.given("bootstrap") {
-		t.set("bootstrap-expect", "1", m.key) // most Compose files have no other broker
+	// 1 says that there are no peers: true of most sole voters with both roles, and of no mere controller.
+	if len(names) > 0 && (m.isBroker || len(m.voters) > 1) && !t.given("bootstrap") {
+		t.set("bootstrap-expect", fmt.Sprint(len(m.voters)), m.key)
 	}
 	if _, set := t.Settings["default-replication-factor"]; !set && m.key == serversKey && m.isBroker && m.isController {
 		t.set("default-replication-factor", fmt.Sprint(min(len(m.voters), 3)), m.key) // as if all had bootstrapped it

@@ -41,6 +41,7 @@ func (l *layout) settings(n node, founder bool) []byte {
 	set("routes", l.list(func(n node) string { return "nats://" + n.address(n.Ports.Cluster) }))
 	if founder {
 		set("bootstrap", l.list(func(n node) string { return n.Name }))
+		set("bootstrap-expect", fmt.Sprint(len(l.Nodes)))
 	}
 	file("cluster-key", clusterKeyFile)
 	file("cluster-cert", keystoreFile)
