@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -60,20 +59,6 @@ func WriteJSON(w io.Writer, v any) error {
 
 // WriteJSONLine writes v as one line, for scripts that read line by line.
 func WriteJSONLine(w io.Writer, v any) error { return json.NewEncoder(w).Encode(v) }
-
-// Table writes rows under a head, in columns. Nothing is cut; cells are escaped.
-func Table(w io.Writer, head string, rows [][]string) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, strings.ReplaceAll(head, " ", "\t"))
-	for _, r := range rows {
-		cells := make([]string, len(r))
-		for i, cell := range r {
-			cells[i] = terminal.Escape(cell)
-		}
-		fmt.Fprintln(t, strings.Join(cells, "\t"))
-	}
-	return t.Flush()
-}
 
 // Ago is how long t is past, for people: "3m12s".
 func Ago(t time.Time) string {

@@ -65,9 +65,9 @@ func explainKinds(w io.Writer, form string, ks []*kinds.Kind) error {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
-		fmt.Fprintf(w, "%s %s (%s): %s\n", k.Category, k.Name, k.Verdict, k.Meaning)
+		cli.Caption(w, fmt.Sprintf("%s %s (%s): %s", k.Category, k.Name, k.Verdict, k.Meaning))
 		if k.Note != "" {
-			fmt.Fprintln(w, k.Note)
+			cli.Caption(w, k.Note)
 		}
 		if len(k.Properties) == 0 {
 			continue

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,6 +17,11 @@ import (
 func WriteTree(w io.Writer, tree admin.ActorNode, all bool) error {
 	var rows [][]string
 	clients := selectClients(tree, all)
+	// A path ends with the actor's name, so on a terminal one column serves for both.
+	head, compact := "ACTOR KIND STATE SINCE RESTARTS MAILBOX PATH REASON", cli.TableWidth(w) > 0
+	if compact {
+		head = "PATH KIND STATE SINCE RESTARTS MAILBOX REASON"
+	}
 	tree.Walk(func(n admin.ActorNode, depth int) {
 		if clients.hidden[n.Path] {
 			return
@@ -27,10 +33,16 @@ func WriteTree(w io.Writer, tree admin.ActorNode, all bool) error {
 		if !n.RetryAt.IsZero() {
 			why += fmt.Sprintf(" (retry in %s)", max(time.Until(n.RetryAt), 0).Round(100*time.Millisecond))
 		}
-		rows = append(rows, []string{strings.Repeat("  ", depth) + n.Name, n.Kind, string(n.State),
-			cli.Ago(n.Since), fmt.Sprint(n.Restarts), fmt.Sprint(n.Mailbox), cli.OrDash(n.Path), cli.FirstLine(why)})
+		indent := strings.Repeat("  ", depth)
+		row := []string{indent + n.Name, n.Kind, string(n.State), cli.Ago(n.Since), fmt.Sprint(n.Restarts), fmt.Sprint(n.Mailbox)}
+		if compact {
+			row[0] = indent + cmp.Or(n.Path, n.Name)
+		} else {
+			row = append(row, cli.OrDash(n.Path))
+		}
+		rows = append(rows, append(row, cli.FirstLine(why)))
 	})
-	if err := cli.Table(w, "ACTOR KIND STATE SINCE RESTARTS MAILBOX PATH REASON", rows); err != nil {
+	if err := cli.Table(w, head, rows); err != nil {
 		return err
 	}
 	return clients.write(w)

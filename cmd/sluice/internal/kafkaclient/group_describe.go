@@ -116,8 +116,8 @@ func PrintGroups(cmd *cobra.Command, broker *BrokerFlags, form string, names []s
 }
 
 func writeGroup(w io.Writer, g GroupRow) error {
-	fmt.Fprintf(w, "%s group %s, %s, protocol %s, coordinator %d, %s, lag %d\n", g.Type, terminal.Escape(g.Name), g.State,
-		terminal.Escape(cli.OrDash(g.Protocol)), g.Coordinator, cli.Plural(len(g.Members), "member"), g.Total)
+	cli.Caption(w, fmt.Sprintf("%s group %s, %s, protocol %s, coordinator %d, %s, lag %d", g.Type, terminal.Escape(g.Name), g.State,
+		terminal.Escape(cli.OrDash(g.Protocol)), g.Coordinator, cli.Plural(len(g.Members), "member"), g.Total))
 	var rows [][]string
 	for _, p := range g.Lag {
 		row := []string{p.Topic, fmt.Sprint(p.Partition), Known(p.Committed), Known(p.End), Known(p.Lag)}

@@ -148,7 +148,7 @@ func kafkaListGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client, st
 		rows = append(rows, row)
 	}
 	if withType || withState {
-		return errors.Join(cli.Table(cmd.OutOrStdout(), head, rows), failed)
+		return errors.Join(cli.PlainTable(cmd.OutOrStdout(), head, rows), failed)
 	}
 	for _, r := range rows {
 		fmt.Fprintln(cmd.OutOrStdout(), terminal.Escape(r[0]))
@@ -205,7 +205,7 @@ func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client
 			}
 		}
 		// Kafka's tool has an empty line before each group.
-		if err := cli.Table(cmd.OutOrStdout(), "", rows); err != nil {
+		if err := cli.PlainTable(cmd.OutOrStdout(), "", rows); err != nil {
 			return err
 		}
 	}
@@ -294,7 +294,7 @@ func kafkaReset(ctx context.Context, cmd *cobra.Command, c *kadm.Client, names, 
 		err = writeResetPlan(cmd.OutOrStdout(), lines, len(names) == 1 && !f.Changed("all-groups"))
 	default:
 		fmt.Fprintln(cmd.OutOrStdout())
-		err = cli.Table(cmd.OutOrStdout(), "GROUP TOPIC PARTITION NEW-OFFSET", lines)
+		err = cli.PlainTable(cmd.OutOrStdout(), "GROUP TOPIC PARTITION NEW-OFFSET", lines)
 	}
 	return errors.Join(err, cli.Together(errs))
 }

@@ -1,5 +1,6 @@
 // Package terminal makes text from clients, files and brokers safe to print: such text
-// must not move the cursor, change colours, reorder a line or forge a row.
+// must not move the cursor, change colours, reorder a line or forge a row. It also fits text and
+// tables to a width.
 package terminal
 
 import (

@@ -63,6 +63,8 @@ type section struct {
 	view
 	rows  []row
 	order order
+	// wrapWidth is what a printed frame fits by giving a row several lines; 0: each row has one.
+	wrapWidth int
 }
 
 // sections returns the chosen view, or all that have rows with the failures first.
@@ -71,7 +73,7 @@ func sections(o *admin.Overview, s *selection) (list []section) {
 		if s.tab != 0 && s.tab != i+1 {
 			continue
 		}
-		next := section{v, v.rows(o, s.filter), s.orders[i]}
+		next := section{view: v, rows: v.rows(o, s.filter), order: s.orders[i]}
 		switch next.sort(); {
 		case s.tab == 0 && len(next.rows) == 0:
 		case v.name == failuresView:
@@ -102,33 +104,28 @@ func (s section) sort() {
 }
 
 // table lays out at most n rows from first on, with a last line for those after them.
-// A screen's width shortens the first column, leaves out minor ones and marks the sorted one; 0 is no screen.
+// A screenWidth of 0 is no screen.
 func (s section) table(first, n, screenWidth int) []line {
 	if len(s.rows) == 0 {
 		return []line{{s.empty, faint}}
 	}
 	shown := s.rows[first:min(first+n, len(s.rows))]
-	grid := [][]string{nil}
+	columns := make([]terminal.Column, len(s.columns))
 	for i, c := range s.columns {
-		if screenWidth > 0 && i == s.order.column {
-			c.title += map[bool]string{true: "↓", false: "↑"}[c.numeric != s.order.reversed]
+		columns[i] = terminal.Column{Title: c.title, Right: c.numeric}
+		for _, r := range shown {
+			columns[i].Cells = append(columns[i].Cells, terminal.Escape(r.cells[i].text))
 		}
-		grid[0] = append(grid[0], c.title)
 	}
-	for _, r := range shown {
-		texts := make([]string, len(r.cells))
-		for i, c := range r.cells {
-			texts[i] = terminal.Escape(c.text)
-		}
-		if screenWidth > 0 {
-			texts[0] = terminal.Clip(texts[0], max(screenWidth*2/5, 12))
-		}
-		grid = append(grid, texts)
+	if screenWidth > 0 {
+		columns = s.forScreen(columns, screenWidth)
 	}
-	lines := s.align(grid, screenWidth)
-	lines[0].style = heading
-	for i, r := range shown {
-		lines[i+1].style = r.style
+	titles, rows := terminal.FitTable(columns, s.wrapWidth)
+	lines := []line{{titles, heading}}
+	for i, texts := range rows {
+		for _, text := range texts {
+			lines = append(lines, line{text, shown[i].style})
+		}
 	}
 	if more := len(s.rows) - first - len(shown); more > 0 {
 		lines = append(lines, line{fmt.Sprintf("and %d more", more), faint})
@@ -136,50 +133,33 @@ func (s section) table(first, n, screenWidth int) []line {
 	return lines
 }
 
-func (s section) align(grid [][]string, screenWidth int) []line {
-	widths := make([]int, len(s.columns))
-	for _, texts := range grid {
-		for i, text := range texts {
-			widths[i] = max(widths[i], terminal.Width(text))
-		}
+// forScreen marks the sorted column, shortens the first, and leaves out minor ones, from the right,
+// until the table fits the screen. The sorted column stays.
+func (s section) forScreen(columns []terminal.Column, screenWidth int) []terminal.Column {
+	if at := s.order.column; at >= 0 {
+		columns[at].Title += map[bool]string{true: "↓", false: "↑"}[s.columns[at].numeric != s.order.reversed]
 	}
-	s.dropMinor(widths, screenWidth)
-	lines := make([]line, len(grid))
-	for k, texts := range grid {
-		var b strings.Builder
-		for i, text := range texts {
-			if widths[i] == 0 {
-				continue
-			}
-			if pad := strings.Repeat(" ", widths[i]-terminal.Width(text)); s.columns[i].numeric {
-				b.WriteString(pad + text + "  ")
-			} else {
-				b.WriteString(text + pad + "  ")
-			}
-		}
-		lines[k].text = strings.TrimRight(b.String(), " ")
+	for i, name := range columns[0].Cells {
+		columns[0].Cells[i] = terminal.Clip(name, max(screenWidth*2/5, 12))
 	}
-	return lines
-}
-
-// dropMinor sets the widths of minor columns to 0, from the right, until the table fits the
-// screen. The sorted column stays.
-func (s section) dropMinor(widths []int, screenWidth int) {
 	total := -2
-	for _, w := range widths {
-		total += w + 2
+	for _, c := range columns {
+		total += c.Width() + 2
 	}
-	for i := len(widths) - 1; i >= 0 && screenWidth > 0 && total > screenWidth; i-- {
+	for i := len(columns) - 1; i >= 0 && total > screenWidth; i-- {
 		if s.columns[i].minor && i != s.order.column {
-			total, widths[i] = total-widths[i]-2, 0
+			total -= columns[i].Width() + 2
+			columns = slices.Delete(columns, i, i+1)
 		}
 	}
+	return columns
 }
 
 // plainFrame has at most limit rows in each table; 0 is all. It shortens no name.
-func plainFrame(o *admin.Overview, s *selection, limit int) []line {
+func plainFrame(o *admin.Overview, s *selection, limit, wrapWidth int) []line {
 	lines := summary(o)
 	for _, section := range sections(o, s) {
+		section.wrapWidth = wrapWidth
 		lines = append(append(lines, line{}), section.table(0, cmp.Or(limit, len(section.rows)), 0)...)
 	}
 	return lines

@@ -152,11 +152,21 @@ func TestTopNamesTheColumnsThatSortKnows(t *testing.T) {
 func TestTopListsWhatFailsFirstUntilAnOrderIsChosen(t *testing.T) {
 	o, s := topOverview(50), topSelection(t, "groups")
 	o.Groups[3].Health, o.Groups[7].Health = "error", "warning"
-	if got := topNames(plainFrame(&o, s, 3)); !slices.Equal(got, []string{"g003", "g007", "g049"}) {
+	if got := topNames(plainFrame(&o, s, 3, 0)); !slices.Equal(got, []string{"g003", "g007", "g049"}) {
 		t.Errorf("by default the rows are %v", got)
 	}
 	s.press("r", 12)
-	if got := topNames(plainFrame(&o, s, 4)); !slices.Equal(got, []string{"g000", "g001", "g002", "g003"}) {
+	if got := topNames(plainFrame(&o, s, 4, 0)); !slices.Equal(got, []string{"g000", "g001", "g002", "g003"}) {
 		t.Errorf("by rising lag the rows are %v", got)
+	}
+}
+
+func TestTopWrapsAPrintedFrame(t *testing.T) {
+	o := topOverview(0)
+	o.Topics = []admin.TopicState{{Name: "customer-orders", Condition: admin.Condition{Reason: "12 of 12 partitions under-replicated"}}}
+	lines := plainFrame(&o, topSelection(t), 0, 100)
+	tooWide := slices.ContainsFunc(lines, func(l line) bool { return terminal.Width(l.text) > 100 })
+	if tooWide || !strings.Contains(fmt.Sprint(lines), o.Topics[0].Reason) {
+		t.Errorf("want the whole reason within 100 columns, got %v", lines)
 	}
 }

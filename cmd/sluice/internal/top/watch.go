@@ -110,7 +110,7 @@ func (p printer) print(o admin.Overview, first bool) error {
 		if !first {
 			text.WriteString("\n")
 		}
-		for _, l := range plainFrame(&o, p.selection, p.limit) {
+		for _, l := range plainFrame(&o, p.selection, p.limit, cli.TableWidth(p.out)) {
 			text.WriteString(l.text + "\n")
 		}
 	}

@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"golang.org/x/term"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+)
+
+// tableWidthMin keeps a narrow terminal from turning a table into a line for each cell.
+const tableWidthMin = 80
+
+// TableWidth returns the columns that a table on w must fit. It is 0, for no limit, unless w is a
+// terminal: scripts rely on one line for each row.
+func TableWidth(w io.Writer) int {
+	f, ok := w.(*os.File)
+	if !ok || !IsTerminal(f) {
+		return 0
+	}
+	width, _, err := term.GetSize(int(f.Fd()))
+	if err != nil || width == 0 {
+		return terminal.StandardWidth
+	}
+	return max(width, tableWidthMin)
+}
+
+// Table writes rows under the titles in head. On a terminal it fits the width, and elsewhere it is
+// a PlainTable. Nothing is cut; cells are escaped. A row has at most one cell for each title.
+func Table(w io.Writer, head string, rows [][]string) error {
+	width := TableWidth(w)
+	if width == 0 {
+		return PlainTable(w, head, rows)
+	}
+	var columns []terminal.Column
+	for i, title := range strings.Fields(head) {
+		cells := make([]string, len(rows))
+		for k, row := range rows {
+			if i < len(row) {
+				cells[k] = terminal.Escape(row[i])
+			}
+		}
+		columns = append(columns, terminal.Column{Title: title, Cells: cells})
+	}
+	titles, lines := terminal.FitTable(columns, width)
+	_, err := fmt.Fprintln(w, strings.Join(append([]string{titles}, slices.Concat(lines...)...), "\n"))
+	return err
+}
+
+// PlainTable writes one line for each row, however wide it is. Cells are escaped.
+func PlainTable(w io.Writer, head string, rows [][]string) error {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	_, _ = fmt.Fprintln(t, strings.ReplaceAll(head, " ", "\t")) // Flush reports a broken writer
+	for _, r := range rows {
+		cells := make([]string, len(r))
+		for i, cell := range r {
+			cells[i] = terminal.Escape(cell)
+		}
+		_, _ = fmt.Fprintln(t, strings.Join(cells, "\t"))
+	}
+	return t.Flush()
+}
+
+// Caption writes a line of text that goes with a table, wrapped to the same width.
+func Caption(w io.Writer, text string) {
+	if width := TableWidth(w); width > 0 {
+		text = strings.Join(terminal.Wrap("", text, width), "\n")
+	}
+	_, _ = fmt.Fprintln(w, text) // the table reports a broken writer
+}
