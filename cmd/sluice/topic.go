@@ -65,6 +65,8 @@ func newTopicList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List topics",
+		Long: `Lists the topics. OFFSETS counts the offsets from the start to the end of each partition. While a
+partition has no leader, it shows a lower bound such as 1200+, or a dash.`,
 		Example: `  sluice topic list
   sluice topic list --internal -o json`,
 		Args: cobra.NoArgs,

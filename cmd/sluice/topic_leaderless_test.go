@@ -2,7 +2,9 @@ package main
 
 import (
 	"bytes"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -43,14 +45,26 @@ func TestTopicsAreToldOfWhereAPartitionHasNoLeader(t *testing.T) {
 			p.Leader, p.ErrorCode = -1, kerr.LeaderNotAvailable.Code
 		}
 	}
+	var offline atomic.Bool
 	c.ControlKey(int16(kmsg.Metadata), func(q kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		answer := *known
+		if offline.Load() {
+			topic := known.Topics[0]
+			topic.Partitions = slices.Clone(topic.Partitions)
+			for i := range topic.Partitions {
+				topic.Partitions[i].Leader, topic.Partitions[i].ErrorCode = -1, kerr.LeaderNotAvailable.Code
+			}
+			answer.Topics = []kmsg.MetadataResponseTopic{topic}
+		}
 		answer.Version = q.GetVersion()
 		return &answer, nil, true
 	})
 	for line, want := range map[string]string{
-		"topic list":                                       "orders 2 1 7",
+		"topic list":                                       "orders 2 1 7+",
+		"topic list -o json":                               `"offsetsUnknown": true`,
+		"group describe billing -o json":                   `"lag": 4, "lagUnknown": true`,
+		"group describe billing -o table":                  "lag 4+ TOPIC",
 		"topic describe orders":                            "0 0 0 0 0 0 7 -",
 		"kafka-get-offsets --topic orders":                 "orders:0:7",
 		"group describe billing":                           "orders 0 3 7 4 - - - orders 1 - - - - - ",
@@ -65,6 +79,14 @@ func TestTopicsAreToldOfWhereAPartitionHasNoLeader(t *testing.T) {
 		}
 		if n := strings.Count(errs.String(), "without a leader"); strings.Contains(line, "group") && n != 1 {
 			t.Errorf("sluice %s: %d remarks, want one: %s", line, n, &errs)
+		}
+	}
+	offline.Store(true)
+	for line, want := range map[string]string{"topic list": "orders 2 1 -", "group describe billing": "lag - TOPIC"} {
+		var out, errs bytes.Buffer
+		code := run(strings.Fields(line), &out, &errs)
+		if got := strings.Join(strings.Fields(out.String()), " "); code != 0 || !strings.Contains(got, want) || !strings.Contains(errs.String(), "unknown") {
+			t.Errorf("sluice %s without any leader: exit code %d, got\n%s%s\nwant %q and a warning", line, code, &errs, &out, want)
 		}
 	}
 }

@@ -96,3 +96,17 @@ scenario('a topic is created, tailed, scaled, configured and deleted', async ({ 
   await page.getByRole('link', { name: 'orders', exact: true }).waitFor();
   assert.equal(await page.getByRole('link', { name: 'returns' }).count(), 0);
 });
+
+scenario('an unknown size is not shown as 0', async ({ open }) => {
+  const page = await open('#/topics');
+  await page.route('**/api/v1/topic?*', async (route) => { // for real, all replicas would have to be down
+    const json = await (await route.fetch()).json();
+    Object.assign(json.topic, { records: 0, bytes: 0, sizeUnknown: true });
+    await route.fulfill({ json });
+  });
+  await page.go('#/topics/orders');
+  await page.getByText(/^(Records\s*–|–\s*Records)$/).waitFor();
+  await page.getByRole('button', { name: 'Delete' }).click();
+  await page.getByText('This deletes an unknown number of records').waitFor();
+  await page.unrouteAll({ behavior: 'wait' });
+});

@@ -24,6 +24,7 @@ type Group struct {
 	Members     []Member       `json:"members"`
 	Lag         []PartitionLag `json:"partitions"`
 	Total       int64          `json:"lag"`
+	LagUnknown  bool           `json:"lagUnknown,omitempty"` // for some partitions, which Total leaves out
 
 	Epoch     int32  `json:"-"` // of the target assignment
 	Address   string `json:"-"` // of the coordinator

@@ -77,6 +77,7 @@ func (g *Group) Measure(starts, ends kadm.ListedOffsets) {
 		for _, p := range t.Partitions {
 			row := g.at(t.Topic, p, starts, ends)
 			g.Total += max(row.Lag, 0)
+			g.LagUnknown = g.LagUnknown || row.Lag < 0
 			g.Lag = append(g.Lag, row)
 		}
 	}

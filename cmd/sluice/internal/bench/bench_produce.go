@@ -148,6 +148,9 @@ func benchConsume(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, topic str
 	var total int64
 	err := broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
 		found, err := kafkaclient.Topics(ctx, c, topic)
+		if err == nil && found[0].OffsetsUnknown {
+			err = fmt.Errorf("some offsets of topic %s are unknown; see sluice topic describe %[1]s", topic)
+		}
 		if err == nil {
 			total = found[0].Records()
 		}

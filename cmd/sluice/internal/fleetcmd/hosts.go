@@ -85,7 +85,7 @@ func newList() *cobra.Command {
 				backlog = "unknown"
 			}
 			rows = append(rows, []string{h.Name, h.State, cli.OrDash(topologies.FormatLabels(h.Labels)), cli.OrDash(h.Version), revisions(h), cli.Ago(h.LastSeen),
-				fmt.Sprintf("%.0f", h.InRate), fmt.Sprintf("%.0f", h.OutRate), backlog, h.Reason})
+				hostRate(h, h.InRate), hostRate(h, h.OutRate), backlog, h.Reason})
 		}
 		if err := s.show(f, "HOST STATE LABELS VERSION TOPOLOGIES SEEN IN/S OUT/S BACKLOG PROBLEM", rows); err != nil || s.form == "json" {
 			return err
@@ -112,6 +112,14 @@ func newList() *cobra.Command {
 	cmd.Flags().StringVarP(&q.Selector, "selector", "l", "", "only hosts whose labels match: role=web,dc!=ams")
 	cmd.Flags().StringVar(&q.Topology, "topology", "", "only hosts with this topology")
 	return cmd
+}
+
+// hostRate is a dash unless h is connected: a host goes on working without the cluster.
+func hostRate(h admin.FleetHost, perSecond float64) string {
+	if h.State != "connected" {
+		return "-"
+	}
+	return fmt.Sprintf("%.0f", perSecond)
 }
 
 // revisions is "web@3,audit@1".
@@ -151,7 +159,7 @@ func newDescribe() *cobra.Command {
 			{"host", h.Name}, {"state", h.State}, {"health", strings.TrimSuffix(h.Health+": "+h.Reason, ": ")},
 			{"labels", cli.OrDash(topologies.FormatLabels(h.Labels))}, {"principal", h.Principal}, {"joined", cli.Ago(h.Joined) + " ago, with token " + h.Token},
 			{"last seen", cli.Ago(h.LastSeen)}, {"address", cli.OrDash(h.Address)}, {"node", cli.OrDash(h.Node)}, {"version", cli.OrDash(h.Version)},
-			{"topologies", revisions(h)}, {"events/s", fmt.Sprintf("%.0f in, %.0f out", h.InRate, h.OutRate)},
+			{"topologies", revisions(h)}, {"events/s", fmt.Sprintf("%s in, %s out", hostRate(h, h.InRate), hostRate(h, h.OutRate))},
 		}
 		if !h.LastSeen.IsZero() {
 			rows = append(rows, ledger(h.Ledger, h.Topics)...)

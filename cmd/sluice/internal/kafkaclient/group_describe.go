@@ -116,8 +116,8 @@ func PrintGroups(cmd *cobra.Command, broker *BrokerFlags, form string, names []s
 }
 
 func writeGroup(w io.Writer, g GroupRow) error {
-	cli.Caption(w, fmt.Sprintf("%s group %s, %s, protocol %s, coordinator %d, %s, lag %d", g.Type, terminal.Escape(g.Name), g.State,
-		terminal.Escape(cli.OrDash(g.Protocol)), g.Coordinator, cli.Plural(len(g.Members), "member"), g.Total))
+	cli.Caption(w, fmt.Sprintf("%s group %s, %s, protocol %s, coordinator %d, %s, lag %s", g.Type, terminal.Escape(g.Name), g.State,
+		terminal.Escape(cli.OrDash(g.Protocol)), g.Coordinator, cli.Plural(len(g.Members), "member"), sumText(g.Total, g.LagUnknown)))
 	var rows [][]string
 	for _, p := range g.Lag {
 		row := []string{p.Topic, fmt.Sprint(p.Partition), Known(p.Committed), Known(p.End), Known(p.Lag)}
@@ -138,4 +138,16 @@ func Known(n int64) string {
 		return "-"
 	}
 	return fmt.Sprint(n)
+}
+
+// sumText shows a sum of which some parts may be unknown: "7+" is at least 7, and a dash stands
+// in for a 0 that nobody has measured.
+func sumText(n int64, partial bool) string {
+	switch {
+	case !partial:
+		return fmt.Sprint(n)
+	case n == 0:
+		return "-"
+	}
+	return fmt.Sprint(n, "+")
 }

@@ -4,13 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
 
 // listLagTimeout bounds the extra requests of `group list`: a partition without a
@@ -38,7 +36,7 @@ func withLag(ctx context.Context, c *kadm.Client, warn io.Writer, listed []Liste
 	}
 	lags := map[string]int64{}
 	for _, g := range described {
-		if !slices.ContainsFunc(g.Lag, func(p kafkaadmin.PartitionLag) bool { return p.Lag < 0 }) {
+		if !g.LagUnknown {
 			lags[g.Name] = g.Total
 		}
 	}

@@ -76,6 +76,8 @@ type TopicRow struct {
 	Configs    map[string]string `json:"configs,omitempty"` // those that differ from the default
 	Partitions []PartitionRow    `json:"partitions"`
 	Scaling    []string          `json:"scaling,omitempty"` // what of a topic with scale=ordered waits, and for what
+
+	OffsetsUnknown bool `json:"offsetsUnknown,omitempty"` // a partition's Start or End is -1
 }
 
 type PartitionRow struct {
@@ -94,9 +96,12 @@ type PartitionRow struct {
 // TopicID is an id as Kafka prints it: fit for URLs, and without padding.
 func TopicID(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
+// Records counts the offsets of the partitions whose start and end are known.
 func (t TopicRow) Records() (n int64) {
 	for _, p := range t.Partitions {
-		n += max(p.End-p.Start, 0)
+		if p.Start >= 0 {
+			n += max(p.End-p.Start, 0)
+		}
 	}
 	return n
 }
@@ -150,6 +155,7 @@ func Topics(ctx context.Context, c *kadm.Client, names ...string) ([]TopicRow, e
 				row.Error = p.Err.Error()
 			}
 			t.Partitions = append(t.Partitions, row)
+			t.OffsetsUnknown = t.OffsetsUnknown || row.Start < 0 || row.End < 0
 		}
 		rows = append(rows, t)
 	}
@@ -169,7 +175,10 @@ func PrintTopicList(cmd *cobra.Command, broker *BrokerFlags, form string, intern
 		}
 		var rows [][]string
 		for _, t := range all {
-			rows = append(rows, []string{t.Name, fmt.Sprint(len(t.Partitions)), fmt.Sprint(t.Replicas), fmt.Sprint(t.Records())})
+			rows = append(rows, []string{t.Name, fmt.Sprint(len(t.Partitions)), fmt.Sprint(t.Replicas), sumText(t.Records(), t.OffsetsUnknown)})
+		}
+		if slices.ContainsFunc(all, func(t TopicRow) bool { return t.OffsetsUnknown }) {
+			cmd.PrintErrln("warning: some offsets are unknown (-) or incomplete (+); see sluice topic describe NAME")
 		}
 		return cli.Table(cmd.OutOrStdout(), "NAME PARTITIONS REPLICAS OFFSETS", rows)
 	})
@@ -242,7 +251,7 @@ func writeTopic(w io.Writer, t TopicRow) error {
 	}
 	var rows [][]string
 	for _, p := range t.Partitions {
-		rows = append(rows, []string{fmt.Sprint(p.Partition), fmt.Sprint(p.Leader), fmt.Sprint(p.Epoch), Numbers(p.Replicas), Numbers(p.InSync),
+		rows = append(rows, []string{fmt.Sprint(p.Partition), fmt.Sprint(p.Leader), fmt.Sprint(p.Epoch), Numbers(p.Replicas), cli.OrDash(Numbers(p.InSync)),
 			fmt.Sprint(p.Start), fmt.Sprint(p.End), cli.OrDash(p.Error)})
 	}
 	if err := cli.Table(w, "PARTITION LEADER EPOCH REPLICAS IN-SYNC START END ERROR", rows); err != nil {

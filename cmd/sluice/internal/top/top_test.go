@@ -170,3 +170,15 @@ func TestTopWrapsAPrintedFrame(t *testing.T) {
 		t.Errorf("want the whole reason within 100 columns, got %v", lines)
 	}
 }
+
+func TestTopShowsUnknownNumbersAsDashes(t *testing.T) {
+	o := topOverview(1)
+	o.Totals.LagUnknown, o.Groups[0].LagUnknown = true, true
+	o.Topics = []admin.TopicState{{Name: "orders", PartitionCount: 1, Replicas: 1, SizeUnknown: true}}
+	got := strings.Join(strings.Fields(fmt.Sprint(plainFrame(&o, topSelection(t), 0, 0))), " ")
+	for _, want := range []string{"lag -", "orders 1 1 0 0 B - - 0", "g000 - 0 0 - -"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in %s", want, got)
+		}
+	}
+}

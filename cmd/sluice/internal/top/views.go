@@ -122,8 +122,8 @@ func topicRows(o *admin.Overview, _ string) (rows []row) {
 			health = string(t.Health)
 		}
 		rows = append(rows, row{style: styleOf(t.Condition), cells: []cell{
-			text(t.Name), number(t.PartitionCount), number(t.Replicas), rate(t.Rate), size(int64(t.ByteRate)), number(t.Records), size(t.Bytes),
-			number(t.Groups), text(health),
+			text(t.Name), number(t.PartitionCount), number(t.Replicas), rate(t.Rate), size(int64(t.ByteRate)),
+			number(t.Records).unless(t.SizeUnknown), size(t.Bytes).unless(t.SizeUnknown), number(t.Groups), text(health),
 		}})
 	}
 	return rows
@@ -140,7 +140,8 @@ func groupRows(o *admin.Overview, _ string) (rows []row) {
 			g.State += ", stalled"
 		}
 		rows = append(rows, row{style: styleOf(g.Condition), cells: []cell{
-			text(g.Name), text(g.State), number(g.Members), rate(g.Rate), number(g.Lag), seconds(g.LagSeconds), text(topics),
+			text(g.Name), text(g.State), number(g.Members), rate(g.Rate),
+			number(g.Lag).unless(g.LagUnknown), seconds(g.LagSeconds).unless(g.LagUnknown), text(topics),
 		}})
 	}
 	return rows
@@ -198,6 +199,13 @@ func styleOf(c admin.Condition) style {
 
 // none sorts below every number.
 var none = cell{"-", -1}
+
+func (c cell) unless(unknown bool) cell {
+	if unknown {
+		return none
+	}
+	return c
+}
 
 func text(s string) cell { return cell{text: cli.OrDash(s)} }
 

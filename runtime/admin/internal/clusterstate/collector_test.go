@@ -265,3 +265,26 @@ func TestStateLagLookupsAreBoundedAndReachEveryGroup(t *testing.T) {
 		t.Errorf("two rounds of 5 lookups reached %d groups", len(seen))
 	}
 }
+
+func TestStateSaysWhichSumsAreUnknown(t *testing.T) {
+	for name, c := range map[string]struct {
+		partition Partition
+		size, lag bool
+	}{
+		"led":             {Partition{Leader: 1, End: 9}, false, false},
+		"last known":      {Partition{Leader: -1, End: 9}, false, true},
+		"never reported":  {Partition{Leader: -1, Start: -1, End: -1}, true, true},
+		"a silent leader": {Partition{Leader: 1, Start: -1, End: -1}, true, true},
+	} {
+		s := &Snapshot{
+			Topics: []Topic{{TopicState: TopicState{Name: "t"}, Partitions: []Partition{c.partition, {Leader: 1}}}},
+			Groups: []Group{{Offsets: []GroupOffset{{Topic: "t"}, {Topic: "t", Partition: 1}}}},
+		}
+		j := join{s: s, previous: &Snapshot{}, baseline: &Snapshot{}}
+		j.sumUp(&s.Topics[0])
+		j.addLag(&s.Groups[0])
+		if got := s.totals(); got.SizeUnknown != c.size || got.LagUnknown != c.lag {
+			t.Errorf("%s: size unknown %v and lag unknown %v, want %v and %v", name, got.SizeUnknown, got.LagUnknown, c.size, c.lag)
+		}
+	}
+}

@@ -93,7 +93,7 @@ func (j *join) addLag(g *Group) {
 			t.Groups++
 		}
 	}
-	g.Lag, g.Rate = 0, 0
+	g.Lag, g.Rate, g.LagUnknown = 0, 0, false
 	var topic *Topic
 	for i := range g.Offsets {
 		o := &g.Offsets[i]
@@ -105,6 +105,7 @@ func (j *join) addLag(g *Group) {
 			o.partition = &topic.Partitions[o.Partition]
 			o.End = o.partition.End
 		}
+		g.LagUnknown = g.LagUnknown || o.partition == nil || !o.partition.IsLed()
 		o.Lag = max(0, o.End-o.Committed-int64(o.done))
 		if was := baseline.offset(o, i); was != nil {
 			o.Rate = rate(was.Committed, o.Committed, baseline.at, g.at)

@@ -52,6 +52,9 @@ type ClusterTotals struct {
 	DeliverRate     float64 `json:"deliverRate"` // of all sinks
 	WriteRate       float64 `json:"writeRate"`   // into all topics
 	ReadRate        float64 `json:"readRate"`    // of all groups
+
+	SizeUnknown bool `json:"sizeUnknown,omitempty"` // Bytes may be too low
+	LagUnknown  bool `json:"lagUnknown,omitempty"`  // Lag may be too low
 }
 
 // Query chooses the topics and groups of an Overview.
@@ -104,10 +107,15 @@ func (s *Snapshot) totals() ClusterTotals {
 		if !topic.Internal {
 			t.Topics, t.Partitions = t.Topics+1, t.Partitions+topic.PartitionCount
 			t.Bytes, t.WriteRate = t.Bytes+topic.Bytes, t.WriteRate+topic.Rate
+			t.SizeUnknown = t.SizeUnknown || topic.SizeUnknown
+		}
+		if topic.Name == offsetsTopic && topic.Offline > 0 { // whole groups may be missing
+			t.LagUnknown = true
 		}
 	}
 	for i := range s.Groups {
 		t.Lag, t.ReadRate = t.Lag+s.Groups[i].Lag, t.ReadRate+s.Groups[i].Rate
+		t.LagUnknown = t.LagUnknown || s.Groups[i].LagUnknown
 	}
 	for _, a := range s.Agents {
 		for _, c := range a.Components {

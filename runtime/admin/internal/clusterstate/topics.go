@@ -80,6 +80,7 @@ func (j *join) sumUp(t *Topic) {
 			p.setRates(&baseline[i])
 		}
 		t.Records, t.Bytes = t.Records+max(0, p.End-p.Start), t.Bytes+p.Bytes
+		t.SizeUnknown = t.SizeUnknown || p.End < 0
 		t.TieredBytes, t.UploadLagBytes = t.TieredBytes+p.TieredBytes, t.UploadLagBytes+p.UploadLagBytes
 		t.Rate, t.ByteRate = t.Rate+p.Rate, t.ByteRate+p.ByteRate
 		if i < leadersMax {

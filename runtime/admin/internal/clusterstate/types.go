@@ -162,6 +162,9 @@ type TopicState struct {
 	ByteRate        float64 `json:"byteRate"`
 	Groups          int     `json:"groups"`
 	Leaders         []int32 `json:"leaders"` // of the first leadersMax partitions; -1: none
+
+	// SizeUnknown says that Records and Bytes leave out a partition that no leader has reported.
+	SizeUnknown bool `json:"sizeUnknown,omitempty"`
 }
 
 const leadersMax = 32
@@ -194,6 +197,9 @@ type Partition struct {
 	at        int64 // when End was read, see clock; 0: never
 }
 
+// IsLed reports whether End is current.
+func (p *Partition) IsLed() bool { return p.Leader >= 0 && p.End >= 0 }
+
 // GroupState sums up a group.
 type GroupState struct {
 	Condition
@@ -209,6 +215,9 @@ type GroupState struct {
 	LagSeconds  float64  `json:"lagSeconds"`        // the greatest
 	Rate        float64  `json:"rate"`              // at which the committed offsets advance
 	Stalled     bool     `json:"stalled,omitempty"` // it has lag, no members and no commits
+
+	// LagUnknown says that a partition has no leader, so Lag and LagSeconds may be too low.
+	LagUnknown bool `json:"lagUnknown,omitempty"`
 }
 
 // Group is a group with its committed offsets.

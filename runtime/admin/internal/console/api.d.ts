@@ -1410,6 +1410,10 @@ export interface ClusterTotals {
   writeRate: number;
   /** records that all groups commit */
   readRate: number;
+  /** `bytes` leaves out a partition that no leader has reported */
+  sizeUnknown?: boolean;
+  /** `lag` may be too low: a partition that a group reads, or one of `__consumer_offsets`, has no leader */
+  lagUnknown?: boolean;
 }
 
 export interface Failure {
@@ -1515,6 +1519,8 @@ export interface TopicState {
   groups: number;
   /** the broker ids for the first 32 partitions; -1: none */
   leaders: number[] | null;
+  /** `records` and `bytes` leave out a partition that no leader has reported */
+  sizeUnknown?: boolean;
 }
 
 export interface GroupState {
@@ -1540,6 +1546,8 @@ export interface GroupState {
   rate: number;
   /** it has lag and no members, and does not commit */
   stalled?: boolean;
+  /** a partition has no leader, so `lag` and `lagSeconds` may be too low */
+  lagUnknown?: boolean;
 }
 
 export interface FlowEdge {

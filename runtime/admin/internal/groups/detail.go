@@ -164,7 +164,7 @@ func (d *GroupDetail) positions(s *clusterstate.Snapshot, g *clusterstate.Group)
 		}
 		for _, p := range t.Partitions {
 			row := GroupPartition{Topic: name, Partition: p.Index, Committed: -1, End: -1, Lag: -1}
-			if isLed(s, name, p.Index) {
+			if p.IsLed() {
 				row.End = p.End
 			}
 			switch o := committed[partition.ID{Topic: name, Index: p.Index}]; {

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
-	"slices"
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
@@ -72,7 +71,7 @@ func List(s *clusterstate.Snapshot, q ListQuery) GroupList {
 	for i := range s.Groups {
 		g := &s.Groups[i]
 		all[i] = GroupSummary{g.Name, g.Type, g.State, g.Coordinator, g.Members, g.Topics, g.Lag, g.LagSeconds, g.Stalled}
-		if slices.ContainsFunc(g.Offsets, func(o clusterstate.GroupOffset) bool { return !isLed(s, o.Topic, o.Partition) }) {
+		if g.LagUnknown {
 			all[i].Lag = -1
 		}
 	}
@@ -84,10 +83,4 @@ func List(s *clusterstate.Snapshot, q ListQuery) GroupList {
 		}
 	}
 	return list
-}
-
-// isLed reports whether a partition's end offset is current. Without a leader it is the last known.
-func isLed(s *clusterstate.Snapshot, topic string, index int32) bool {
-	t, ok := s.Topic(topic)
-	return ok && int(index) < len(t.Partitions) && t.Partitions[index].Leader >= 0 && t.Partitions[index].End >= 0
 }

@@ -9,6 +9,9 @@ const short = new Intl.NumberFormat('en-US', { notation: 'compact', maximumSigni
 /** @param {Maybe} n @returns {n is number} */
 const known = (n) => typeof n === 'number' && Number.isFinite(n);
 
+/** The number, unless the node says that it is unknown. @param {boolean | undefined} unknown @param {Maybe} n */
+export const unless = (unknown, n) => (unknown ? undefined : n);
+
 /** 1,234,567. @param {Maybe | bigint} n */
 export const count = (n) => (typeof n === 'bigint' || known(n) ? grouped.format(n) : dash);
 

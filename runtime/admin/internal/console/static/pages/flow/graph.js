@@ -1,5 +1,5 @@
 // Turns the overview into what the picture shows: cards, and the edges between them.
-import { bytes, compact, count, duration, percent, plural } from '../../lib/format.js';
+import { bytes, compact, count, duration, percent, plural, unless } from '../../lib/format.js';
 import { componentHref, severity, spreadOf, stateOf } from '../../lib/health.js';
 import { href } from '../../lib/router.js';
 
@@ -137,7 +137,8 @@ function componentCard(agent, c) {
 function topicCard(t) {
   return {
     ...base(t), category: 'topic', topic: t, rate: t.rate, href: href(['topics', t.name]),
-    tag: `${count(t.partitions)} × ${t.replicas}`, figure: `${compact(t.records)} ${t.records === 1 ? 'record' : 'records'}`, aside: bytes(t.bytes),
+    tag: `${count(t.partitions)} × ${t.replicas}`, figure: `${compact(unless(t.sizeUnknown, t.records))} ${t.records === 1 ? 'record' : 'records'}`,
+    aside: bytes(unless(t.sizeUnknown, t.bytes)),
   };
 }
 
@@ -146,6 +147,6 @@ function groupCard(g) {
   return {
     ...base(g), category: 'group', group: g, rate: g.rate, href: href(['groups', g.name]),
     tag: g.stalled ? 'stalled' : /^(stable|empty)$/i.test(g.state) ? plural(g.members, 'member') : /rebalanc|assign|reconcil/i.test(g.state) ? 'rebalancing' : g.state.toLowerCase(),
-    figure: `lag ${compact(g.lag)}`, aside: g.lag > 0 && g.lagSeconds > 0 ? duration(g.lagSeconds) : '',
+    figure: `lag ${compact(unless(g.lagUnknown, g.lag))}`, aside: g.lag > 0 && g.lagSeconds > 0 ? duration(unless(g.lagUnknown, g.lagSeconds)) : '',
   };
 }

@@ -1,6 +1,6 @@
 // The flow as a table: a row for each source, channel, sink, topic and group, and for each agent with trouble of its own.
 import { h } from '../../lib/dom.js';
-import { clip, count, rate } from '../../lib/format.js';
+import { clip, count, rate, unless } from '../../lib/format.js';
 import { componentBadge, severity, toneOf } from '../../lib/health.js';
 import { paged, table } from '../../lib/table.js';
 import { badge } from '../../lib/ui.js';
@@ -10,7 +10,7 @@ import { cardsOf, focusHref, focusOf, ownTrouble, placeOf } from './graph.js';
 /** @typedef {import('./graph.js').Card} Card */
 
 /** @param {Card} c */
-const backlog = (c) => (c.category === 'channel' ? c.component?.size : c.group?.lag);
+const backlog = (c) => (c.category === 'channel' ? c.component?.size : unless(c.group?.lagUnknown, c.group?.lag));
 /** @param {Card} c */
 const fullName = (c) => (c.agent && c.component ? `${c.agent.name}/${c.name}` : c.name);
 

@@ -1,6 +1,6 @@
 // Draws the whole graph.
 import { h, svg } from '../../lib/dom.js';
-import { bytes, compact, count, plural, rate } from '../../lib/format.js';
+import { bytes, compact, count, plural, rate, unless } from '../../lib/format.js';
 import { nodeColor } from '../../lib/ui.js';
 import { cardHeight, drawCard } from './card.js';
 import { cardsOf, focusHref, focusOf, ownTrouble, placeOf } from './graph.js';
@@ -34,7 +34,7 @@ export function picture(graph, overview, view) {
     : (scene.stacked ? layOutStack : layOutColumns)(graph, view.width, (card, width) => cardHeight(card, width, scene));
   /** @param {string} id */
   const pointing = (id) => ({ onpointerenter: () => view.onPoint(id), onpointerleave: () => view.onPoint(''), onfocus: () => view.onPoint(id), onblur: () => view.onPoint('') });
-  const totals = view.focused ? totalsOf(graph) : { ...overview.totals, held: overview.ledger.held };
+  const totals = view.focused ? totalsOf(graph) : { sizeUnknown: false, lagUnknown: false, ...overview.totals, held: overview.ledger.held };
 
   return [
     !scene.stacked && h('div', { class: 'flow-columns' }, layout.columns.map((c) => heading(c, totals))),
@@ -60,6 +60,7 @@ function totalsOf({ agents, topics, groups }) {
   return {
     receiveRate: sum('source'), held: sum('channel', (c) => c.component?.size), deliverRate: sum('sink'),
     writeRate: sum('topic'), bytes: sum('topic', (c) => c.topic?.bytes), readRate: sum('group'), lag: sum('group', (c) => c.group?.lag),
+    sizeUnknown: cards.some((c) => c.topic?.sizeUnknown), lagUnknown: cards.some((c) => c.group?.lagUnknown),
   };
 }
 
@@ -69,8 +70,8 @@ function heading({ category, x, w }, totals) {
     source: ['Sources', rate(totals.receiveRate), 'received'],
     channel: ['Channels', compact(totals.held), 'held'],
     sink: ['Sinks', rate(totals.deliverRate), 'delivered'],
-    topic: ['Topics', rate(totals.writeRate), 'written', bytes(totals.bytes)],
-    group: ['Groups', rate(totals.readRate), 'read', `lag ${compact(totals.lag)}`],
+    topic: ['Topics', rate(totals.writeRate), 'written', bytes(unless(totals.sizeUnknown, totals.bytes))],
+    group: ['Groups', rate(totals.readRate), 'read', `lag ${compact(unless(totals.lagUnknown, totals.lag))}`],
   })[category];
   return h('div', { key: category, style: { left: `${x}px`, width: `${w}px` } },
     h('div', { class: 'row' }, h('h2', null, title), aside), h('p', { class: 'truncate' }, h('strong', null, figure), ` ${unit}`));

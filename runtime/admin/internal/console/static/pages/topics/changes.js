@@ -49,7 +49,7 @@ export function scaleTopic({ topic, ordered, brokers }) {
         ordered ? `A multiple or a divisor of ${partitions}: this topic keeps each key in order. Stop its producers before you remove partitions.`
           : 'Partitions cannot be removed again. Keys may move to the new ones, so a group may read a key’s records out of order.'),
       textField('Replicas', { name: 'replicas', type: 'number', required: true, min: 1, max: Math.max(nodes, topic.replicas), value: topic.replicas },
-        `The cluster has ${plural(nodes, 'node')}. New replicas copy ${bytes(topic.bytes)} each, in the background. Writes need a majority: 3 replicas survive the loss of a node, 2 do not.`),
+        `The cluster has ${plural(nodes, 'node')}. New replicas copy ${topic.sizeUnknown ? 'the whole topic' : bytes(topic.bytes)} each, in the background. Writes need a majority: 3 replicas survive the loss of a node, 2 do not.`),
     ],
     async onSubmit(values) {
       const wanted = Number(values.partitions), replicas = Number(values.replicas);
@@ -71,7 +71,7 @@ export function deleteTopic(topic) {
   return confirmDialog({
     title: `Delete ${topic.name}`, confirm: 'Delete topic', typed: topic.name,
     message: h('div', { class: 'stack' },
-      h('p', null, `This deletes ${plural(topic.records, 'record')} (${bytes(topic.bytes)}${topic.tieredBytes ? `, and ${bytes(topic.tieredBytes)} in the tier` : ''}) in ${plural(topic.partitions, 'partition')}, and cannot be undone.`),
+      h('p', null, `This deletes ${contentOf(topic)} in ${plural(topic.partitions, 'partition')}, and cannot be undone.`),
       topic.groups > 0 && h('p', null, `${plural(topic.groups, 'group')} will lose the offsets in it.`),
       topic.rate > 0 && h('p', null, 'It is being written to. A producer may create it again, if the cluster creates topics on demand.')),
     async action() {
@@ -80,4 +80,10 @@ export function deleteTopic(topic) {
       navigate('topics');
     },
   });
+}
+
+/** @param {API.TopicState} topic */
+function contentOf(topic) {
+  if (topic.sizeUnknown) return 'an unknown number of records';
+  return `${plural(topic.records, 'record')} (${bytes(topic.bytes)}${topic.tieredBytes ? `, and ${bytes(topic.tieredBytes)} in the tier` : ''})`;
 }

@@ -1,7 +1,7 @@
 import { ApiError, get } from '../../lib/api.js';
 import { h, render } from '../../lib/dom.js';
 import { checkbox, searchBox } from '../../lib/form.js';
-import { bytes, compact, count, plural, rate } from '../../lib/format.js';
+import { bytes, compact, count, plural, rate, unless } from '../../lib/format.js';
 import { watch } from '../../lib/poll.js';
 import { href } from '../../lib/router.js';
 import { needsAdmin } from '../../lib/session.js';
@@ -32,8 +32,8 @@ export function mountList(page) {
         { label: 'Leaders', wide: true, cell: (t) => leaderLanes(t, shown.brokers ?? []) },
         { label: 'Partitions', sort: 'partitions', numeric: true, wide: true, cell: (t) => count(t.partitions) },
         { label: 'Replicas', sort: 'replicas', numeric: true, wide: true, cell: (t) => t.replicas },
-        { label: 'Records', sort: 'records', numeric: true, wide: true, cell: (t) => compact(t.records) },
-        { label: 'Size', sort: 'bytes', numeric: true, cell: (t) => bytes(t.bytes) + (t.tieredBytes ? ` (${bytes(t.tieredBytes)} tiered)` : '') },
+        { label: 'Records', sort: 'records', numeric: true, wide: true, cell: (t) => compact(unless(t.sizeUnknown, t.records)) },
+        { label: 'Size', sort: 'bytes', numeric: true, cell: (t) => bytes(unless(t.sizeUnknown, t.bytes)) + (t.tieredBytes ? ` (${bytes(t.tieredBytes)} tiered)` : '') },
         { label: 'Written', sort: 'rate', numeric: true, cell: (t) => h('span', { class: !t.rate && 'muted' }, rate(t.rate)) },
         { label: 'Groups', sort: 'groups', numeric: true, wide: true, cell: (t) => h('span', { class: !t.groups && 'muted' }, count(t.groups)) },
       ],
@@ -49,7 +49,7 @@ export function mountList(page) {
     const totals = list?.totals;
     render(page.root,
       pageHeader('Topics', {
-        summary: totals && `${plural(totals.topics, 'topic')} · ${plural(totals.partitions, 'partition')} · ${bytes(totals.bytes)}`,
+        summary: totals && `${plural(totals.topics, 'topic')} · ${plural(totals.partitions, 'partition')} · ${bytes(unless(totals.sizeUnknown, totals.bytes))}`,
         actions: [
           checkbox('Internal', { checked: page.query.has('internal'), onchange: () => page.setQuery({ internal: !page.query.has('internal'), offset: '' }) }),
           searchBox('Filter by name', page.query.get('q'), (q) => page.setQuery({ q, offset: '' })),

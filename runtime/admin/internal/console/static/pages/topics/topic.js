@@ -1,6 +1,6 @@
 import { ApiError, get } from '../../lib/api.js';
 import { h, keep, render } from '../../lib/dom.js';
-import { bytes, compact, count, duration, rate } from '../../lib/format.js';
+import { bytes, compact, count, duration, rate, unless } from '../../lib/format.js';
 import { poll } from '../../lib/poll.js';
 import { href } from '../../lib/router.js';
 import { needsAdmin } from '../../lib/session.js';
@@ -71,8 +71,8 @@ export function mountTopic(page, topic) {
         t.reason && notice(t.health === 'error' ? 'bad' : 'warn', t.reason),
         h('div', { class: tab() !== 'partitions' && 'wide' }, stats([
           { label: 'Partitions', value: count(t.partitions) }, { label: 'Replicas', value: t.replicas },
-          { label: 'Records', value: compact(t.records), hint: 'Offsets from start to end: compacted records and transaction markers count' },
-          { label: isTiered(t) ? 'Local' : 'Size', value: bytes(t.bytes), hint: 'Of one replica' },
+          { label: 'Records', value: compact(unless(t.sizeUnknown, t.records)), hint: 'Offsets from start to end: compacted records and transaction markers count' },
+          { label: isTiered(t) ? 'Local' : 'Size', value: bytes(unless(t.sizeUnknown, t.bytes)), hint: 'Of one replica' },
           ...isTiered(t) ? [{ label: 'Tiered', value: bytes(t.tieredBytes ?? 0) }, { label: 'Upload lag', value: bytes(t.uploadLagBytes ?? 0), hint: 'Not yet in the tier' }] : [],
           { label: 'Written', value: rate(t.rate) }, { label: 'Throughput', value: `${bytes(t.byteRate)}/s` },
         ])),
@@ -124,7 +124,7 @@ function partitions(page, detail) {
       { label: 'Epoch', numeric: true, wide: true, cell: (p) => count(p.leaderEpoch < 0 ? undefined : p.leaderEpoch) },
       { label: 'Start', numeric: true, wide: true, cell: (p) => exact(p.start) },
       { label: 'End', numeric: true, cell: (p) => exact(p.end) },
-      { label: isTiered(detail.topic) ? 'Local' : 'Size', numeric: true, cell: (p) => bytes(p.bytes) },
+      { label: isTiered(detail.topic) ? 'Local' : 'Size', numeric: true, cell: (p) => bytes(unless(p.end === '-1', p.bytes)) },
       ...isTiered(detail.topic) ? tierColumns : [],
       { label: 'Written', numeric: true, wide: true, cell: (p) => rate(p.rate) },
     ],
@@ -141,8 +141,8 @@ function groups(detail) {
       { label: 'Group', cell: (g) => h('a', { href: href(['groups', g.name]) }, g.name) },
       { label: 'State', cell: (g) => (g.stalled ? badge('Stalled', 'warn', g.reason) : g.state) },
       { label: 'Members', numeric: true, wide: true, cell: (g) => count(g.members) },
-      { label: 'Lag in all its topics', numeric: true, cell: (g) => count(g.lag) },
-      { label: 'Behind by', numeric: true, wide: true, cell: (g) => duration(g.lagSeconds) },
+      { label: 'Lag in all its topics', numeric: true, cell: (g) => count(unless(g.lagUnknown, g.lag)) },
+      { label: 'Behind by', numeric: true, wide: true, cell: (g) => duration(unless(g.lagUnknown, g.lagSeconds)) },
     ],
   }), more > 0 && h('p', { class: 'muted' }, `${count(more)} more are on the `, h('a', { href: href('groups', { q: detail.topic.name }) }, 'Groups page'), '.')];
 }
