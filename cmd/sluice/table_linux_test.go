@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -75,11 +77,17 @@ func TestTablesFitATerminalButNotAPipe(t *testing.T) {
 		write(&out)
 		return out.String()
 	}
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"deployed": [{"name": "shop", "agents": ["a1"]}], "agents": [{"name": "a1", "sinks": [
+			{"name": "k1", "reason": "connect to 127.0.0.1:4141: dial tcp 127.0.0.1:4141: connect: connection refused"}]}]}`)
+	}))
+	defer node.Close()
 	tree := admin.ActorNode{Name: "n1", Children: []admin.ActorNode{
 		{Name: "__consumer_offsets-0", Path: "broker/partition/__consumer_offsets-0", Kind: "partition", Reason: "the disk is full"},
 	}}
 	for want, write := range map[string]func(io.Writer){
 		topic:                 command("group describe billing"),
+		"refused":             command("topology describe --server " + node.URL),
 		"positionFile":        command("explain taildir"),
 		tree.Children[0].Path: func(w io.Writer) { _ = inspect.WriteTree(w, tree, false) },
 	} {

@@ -100,7 +100,7 @@ func (p *capacityPath) write(w io.Writer) error {
 	}
 	row("caveat", "%s", p.Article.Differs)
 	for _, l := range rows {
-		if _, err := fmt.Fprintf(w, "%-14s%s\n", l[0], l[1]); err != nil {
+		if err := cli.Field(w, fmt.Sprintf("%-14s", l[0]), l[1]); err != nil {
 			return err
 		}
 	}

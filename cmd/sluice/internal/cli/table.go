@@ -16,9 +16,18 @@ import (
 // tableWidthMin keeps a narrow terminal from turning a table into a line for each cell.
 const tableWidthMin = 80
 
+// Buffer collects text that will be written to For, so its tables have that width.
+type Buffer struct {
+	strings.Builder
+	For io.Writer
+}
+
 // TableWidth returns the columns that a table on w must fit. It is 0, for no limit, unless w is a
 // terminal: scripts rely on one line for each row.
 func TableWidth(w io.Writer) int {
+	if b, ok := w.(*Buffer); ok {
+		w = b.For
+	}
 	f, ok := w.(*os.File)
 	if !ok || !IsTerminal(f) {
 		return 0
@@ -68,8 +77,15 @@ func PlainTable(w io.Writer, head string, rows [][]string) error {
 
 // Caption writes a line of text that goes with a table, wrapped to the same width.
 func Caption(w io.Writer, text string) {
+	_ = Field(w, "", text) // the table reports a broken writer
+}
+
+// Field writes a padded label and its text, which on a terminal wraps beside the label.
+func Field(w io.Writer, label, text string) error {
+	lines := []string{label + text}
 	if width := TableWidth(w); width > 0 {
-		text = strings.Join(terminal.Wrap("", text, width), "\n")
+		lines = terminal.Wrap(label, text, width)
 	}
-	_, _ = fmt.Fprintln(w, text) // the table reports a broken writer
+	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
+	return err
 }

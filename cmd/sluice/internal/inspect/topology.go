@@ -51,7 +51,7 @@ func PrintTopologies(cmd *cobra.Command, c *admin.Client, form string, names []s
 		if i > 0 {
 			_, _ = fmt.Fprintln(cmd.OutOrStdout())
 		}
-		var text strings.Builder // an edge host may have written any part of it
+		text := cli.Buffer{For: cmd.OutOrStdout()} // an edge host may have written any part of it
 		if err := writeDescription(&text, d); err != nil {
 			return err
 		}
