@@ -66,8 +66,7 @@ It warns of drained nodes, and of sources and sinks that wait for an outside ser
 With --wait it asks whether the next node of a rolling restart may stop. It then prints a paused
 link, a slow bucket, a failing agent or stalled compaction, but waits for them only with --all.`,
 		Example: `  sluice cluster health
-  sluice cluster health --wait 60s
-  sluice cluster health --wait 10m --all`,
+  sluice cluster health --wait 60s`,
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
