@@ -48,6 +48,7 @@ func (v *validator) advice(a *Agent) {
 			v.elasticsearch(c)
 		case c.Kind.Name == "kafka":
 			v.shared(a, i)
+			v.kafkaLoops(a, c)
 		}
 	}
 }

@@ -191,6 +191,16 @@ A directory or a command is missing where sluice validate runs. If it is missing
 where the agent runs, too, the agent starts, is not ready, and retries the
 component until it exists. sluice health says why.`,
 
+	"SL0342": `
+A Kafka sink writes events back to the topic that a Kafka source read them from.
+
+The source names that topic in the header "topic", and the sink prefers this header
+to its own kafka.topic. So each event is read and written again without end, and none
+reaches kafka.topic. Flume does the same. Set allowTopicOverride = false on the sink,
+or setTopicHeader = false on the source. A static interceptor replaces the header only
+with preserveExisting = false. The warning needs a bootstrap server that both name; a
+loop through two different addresses of one cluster is only logged once events flow.`,
+
 	"SL0350": `
 A component cannot use its remote target.
 
