@@ -2,6 +2,7 @@ package remoteconf
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/durable"
@@ -44,11 +46,21 @@ func (b *Backup) path() string {
 	return filepath.Join(b.Dir, "."+url.PathEscape(b.Agent)+".sluice-backup")
 }
 
+// pathOf is a second copy, for the files with these names: another agent of the same name may
+// replace the first.
+func (b *Backup) pathOf(names []string) string {
+	return fmt.Sprintf("%s.%.4x", b.path(), sha256.Sum256([]byte(strings.Join(names, "\n"))))
+}
+
 func (b *Backup) write(files []deploy.File) error {
+	var names []string
+	for _, f := range files {
+		names = append(names, f.Name)
+	}
 	content := backupFile{Version: backupVersion, Saved: time.Now().UTC().Truncate(time.Second)}
 	for _, f := range files {
 		if b.KeyFile == "" && channelEncryption.MatchString(f.Text) {
-			_ = os.Remove(b.path()) // an older one must not start instead
+			_ = errors.Join(os.Remove(b.path()), os.Remove(b.pathOf(names))) // an older one must not start instead
 			return errors.New("the store is encrypted with keys that only this configuration names; use --encryption-key-file to get a backup")
 		}
 		content.Files = append(content.Files, backupText{f.Name, []byte(f.Text)})
@@ -68,20 +80,28 @@ func (b *Backup) write(files []deploy.File) error {
 		}
 		data = append([]byte(cipher.Wrapped().String()), cipher.SealLine(data)...)
 	}
-	return b.replace(data)
+	return errors.Join(b.replace(b.path(), data), b.replace(b.pathOf(names), data))
 }
 
 // replace writes the file so that a crash leaves the old or the new one.
-func (b *Backup) replace(data []byte) error {
+func (b *Backup) replace(path string, data []byte) error {
 	if err := os.MkdirAll(b.Dir, 0o700); err != nil {
 		return err
 	}
-	return durable.File{Path: b.path()}.Replace(data)
+	return durable.File{Path: path}.Replace(data)
 }
 
 // read returns the backup if it is of the files with these names.
 func (b *Backup) read(names []string) (files []deploy.File, saved time.Time, err error) {
-	data, err := os.ReadFile(b.path())
+	files, saved, err = b.readFile(b.path(), names)
+	if _, missing := os.Stat(b.pathOf(names)); err != nil && missing == nil {
+		return b.readFile(b.pathOf(names), names)
+	}
+	return files, saved, err
+}
+
+func (b *Backup) readFile(path string, names []string) (files []deploy.File, saved time.Time, err error) {
+	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, saved, err
 	}
@@ -94,11 +114,11 @@ func (b *Backup) read(names []string) (files []deploy.File, saved time.Time, err
 	}
 	switch {
 	case err != nil:
-		return nil, saved, fmt.Errorf("%s: %w", b.path(), err)
+		return nil, saved, fmt.Errorf("%s: %w", path, err)
 	case content.Version != backupVersion:
-		return nil, saved, fmt.Errorf("%s has format %d, which this release does not read", b.path(), content.Version)
+		return nil, saved, fmt.Errorf("%s has format %d, which this release does not read", path, content.Version)
 	case !slices.EqualFunc(content.Files, names, func(f backupText, name string) bool { return f.Name == name }):
-		return nil, saved, fmt.Errorf("%s is a copy of another location", b.path())
+		return nil, saved, fmt.Errorf("%s is a copy of another location", path)
 	}
 	for _, f := range content.Files {
 		files = append(files, deploy.File{Name: f.Name, Text: string(f.Data)})

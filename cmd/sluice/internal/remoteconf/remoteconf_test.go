@@ -141,6 +141,20 @@ func TestABackupStandsInForTheServer(t *testing.T) {
 	}
 }
 
+func TestAgentsWithOneNameKeepTheirBackupsInOneDirectory(t *testing.T) {
+	b := &Backup{Dir: t.TempDir(), Agent: "a1"}
+	for _, name := range []string{"web", "audit"} {
+		if err := b.write([]deploy.File{{Name: name, Text: name}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"web", "audit"} {
+		if files, _, err := b.read([]string{name}); err != nil || files[0].Text != name {
+			t.Errorf("%s: got %v, %v; want its own backup", name, files, err)
+		}
+	}
+}
+
 func TestBackupFormat(t *testing.T) {
 	b := &Backup{Dir: t.TempDir(), Agent: "a1"}
 	for stored, want := range map[string]string{
