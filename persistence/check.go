@@ -132,26 +132,34 @@ func (in *inspector) inspectBadger(from string, r Report, w testimony) (Report, 
 		return r, err
 	}
 	defer os.RemoveAll(copied)
-	// A missing directory is inspected like an empty one, which reports what it held.
-	if _, err := os.Stat(from); !errors.Is(err, os.ErrNotExist) {
-		if err := copyBadger(from, copied, false); err != nil {
-			return r, err
-		}
-	}
-	if err := removeEmpty(copied); err != nil {
+	if err := in.openCopy(from, copied, w); err != nil {
 		return r, err
-	}
-	if err := w.manifest.check(from); err != nil {
-		return r, in.dir.broken(err)
-	}
-	if err := in.dir.tryBadger(copied); err != nil {
-		return r, in.dir.broken(err)
-	}
-	if err = in.kv.open(copied); err != nil {
-		return r, in.dir.broken(err)
 	}
 	defer in.kv.close()
 	return in.inspectLogs(r, w)
+}
+
+// openCopy copies the Badger in from to the empty directory copied, and opens it there.
+func (in *inspector) openCopy(from, copied string, w testimony) error {
+	// A missing directory is inspected like an empty one, which reports what it held.
+	if _, err := os.Stat(from); !errors.Is(err, os.ErrNotExist) {
+		if err := copyBadger(from, copied, false); err != nil {
+			return err
+		}
+	}
+	if err := removeEmpty(copied); err != nil {
+		return err
+	}
+	if err := w.manifest.check(from); err != nil {
+		return in.dir.broken(err)
+	}
+	if err := in.dir.tryBadger(copied); err != nil {
+		return in.dir.broken(err)
+	}
+	if err := in.kv.open(copied); err != nil {
+		return in.dir.broken(err)
+	}
+	return nil
 }
 
 // inspectLogs reads every batch of every log.

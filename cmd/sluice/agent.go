@@ -42,10 +42,10 @@ func newAgent() *cobra.Command {
 		Long: `Agent takes flume-ng's command line, in all its spellings, and runs flume-env.sh in the directory
 of -c unless --allow-exec=false. The configuration is in files, at URIs or in ZooKeeper.
 
-Its data directory is where the configuration
-already keeps state: beside the first file channel's checkpointDir, else beside the TAILDIR
-position file, else in ~/.flume/sluice/NAME. It prints which. An existing
-store in any of these places is reused; if there are several, choose one with --data.
+Its data directory is where the configuration already keeps state: beside the first file channel's
+checkpointDir, else beside the TAILDIR position file, else in ~/.flume/sluice. It prints which, also
+with --dryrun. Agents with the same name each get their own, and find it again by the path of their
+configuration, their sources and their sinks. --data overrides the choice.
 
 When the configuration changes, only the components that differ are restarted. An invalid one is
 rejected with its errors, and the previous configuration keeps running.
@@ -167,16 +167,17 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 		return &deploy.ConfigError{Faults: faults}
 	}
 	flumeng.WarnLocale(t, properties, cmd.ErrOrStderr())
-	store, err := findStore(cfg.Dir, &t.Agents[0], f.dryRun, cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel))
+	store, err := f.findStore(cmd, cfg, def, &t.Agents[0])
 	if err != nil {
 		return err
 	}
-	cfg.Dir = store.dir
+	defer store.Release()
+	cfg.Dir = store.Dir
 	if !f.node.given("node") {
 		cfg.Name = f.name
 	}
 	cfg.Kafka.Always = needsOwnBroker(t, join != nil)
-	fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", cfg.Dir, store.why)
+	fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", cfg.Dir, store.Why)
 	if f.dryRun {
 		return dryRun(cmd.OutOrStdout(), t, validate.Result{File: strings.Join(def.Paths, " "), Agents: []string{f.name}, Faults: faults, Def: def})
 	}
@@ -188,10 +189,10 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	}
 	o.OnDeploy = func(t *topologies.Topology) {
 		if a, ok := t.Agent(f.name); ok {
-			store.link(a)
+			store.Record(a)
 		}
 	}
-	return runDaemon(cmd, o, f.readyJSON)
+	return store.Explain(runDaemon(cmd, o, f.readyJSON))
 }
 
 // dryRun says what would run: what flows where, and all that there is to say

@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/agentstore"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/linkcmd"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -64,17 +64,19 @@ offset, imports nothing of that channel, and exits with 74.`,
 }
 
 func runImport(cmd *cobra.Command, f *agentFlags, o agent.ImportOptions, form string) error {
-	t, cfg, err := loadForImport(cmd, f, o.DryRun)
+	t, def, cfg, err := loadForImport(cmd, f)
 	if err != nil {
 		return err
 	}
-	o.Dir, o.Store = cfg.Dir, persistence.Options{MinFree: cfg.MinFree, Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")}
-	if cfg.EncryptionKeyFile != "" {
-		o.Store.Keys, err = encryption.ReadKeyFile(cfg.EncryptionKeyFile)
-	} else {
-		o.Store.Keys, err = agent.EncryptionKeys(t.Agents)
-	}
+	f.dryRun, cfg.LogLevel = o.DryRun, "warn"
+	store, err := f.findStore(cmd, cfg, def, &t.Agents[0])
 	if err != nil {
+		return err
+	}
+	defer store.Release()
+	_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", terminal.Escape(store.Dir), terminal.Escape(store.Why))
+	o.Dir, o.Store = store.Dir, persistence.Options{MinFree: cfg.MinFree, Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")}
+	if o.Store.Keys, err = agentstore.Keys(&t.Agents[0], cfg.EncryptionKeyFile); err != nil {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	progress := stepProgress{w: cmd.ErrOrStderr()}
@@ -93,26 +95,21 @@ func runImport(cmd *cobra.Command, f *agentFlags, o agent.ImportOptions, form st
 	return errors.Join(err, writeImported(cmd.OutOrStdout(), results, o.DryRun))
 }
 
-// loadForImport reads the configuration and finds the store as runAgent does.
-func loadForImport(cmd *cobra.Command, f *agentFlags, dryRun bool) (*topologies.Topology, config.Node, error) {
+// loadForImport reads the configuration as runAgent does.
+func loadForImport(cmd *cobra.Command, f *agentFlags) (t *topologies.Topology, def deploy.Definition, cfg config.Node, err error) {
 	properties, cfg, err := f.setUp(cmd)
 	if err != nil {
-		return nil, cfg, err
+		return nil, def, cfg, err
 	}
-	def, err := f.definition(cmd, properties, cfg)
+	def, err = f.definition(cmd, properties, cfg)
 	if err != nil {
-		return nil, cfg, err
+		return nil, def, cfg, err
 	}
 	t, faults := daemon.Load(def, daemon.LoadOptions{AllowExec: cfg.AllowExec, Java: cli.Java(cmd, properties)})
 	if t == nil || len(t.Agents) == 0 || !f.lenient && !f.compat && topologies.Failed(faults, f.name) {
-		return nil, cfg, &deploy.ConfigError{Faults: faults}
+		return nil, def, cfg, &deploy.ConfigError{Faults: faults}
 	}
-	store, err := findStore(cfg.Dir, &t.Agents[0], dryRun, cli.NewLogger(cmd.ErrOrStderr(), "warn"))
-	if err == nil {
-		cfg.Dir = store.dir
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", terminal.Escape(cfg.Dir), terminal.Escape(store.why))
-	}
-	return t, cfg, err
+	return t, def, cfg, nil
 }
 
 // stepProgress shows one step after the other.

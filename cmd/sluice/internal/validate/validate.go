@@ -82,7 +82,7 @@ func Files(ctx context.Context, w io.Writer, form string, base admin.Definition,
 		v.Faults = append(v.Faults, faults...)
 		if t != nil {
 			v.Faults = append(v.Faults, machineNotes(t)...)
-			v.Faults = append(v.Faults, flumeBacklogs(t, f.Data)...)
+			v.Faults = append(v.Faults, flumeBacklogs(ctx, t, d, location.URIs, f.Data)...)
 			topologies.SortFaults(v.Faults)
 			for _, a := range t.Agents {
 				if !topologies.Failed(faults, a.Name) {

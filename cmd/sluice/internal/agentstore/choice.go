@@ -1,0 +1,141 @@
+package agentstore
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/storeplace"
+)
+
+// candidate is a store of some agent with the name, or a directory that one has reserved.
+type candidate struct {
+	storeplace.Entry
+	owned   bool
+	owner   owner    // if owned
+	where   location // if owned
+	running bool
+	used    time.Time
+	// state reads the store once.
+	state func() (*persistence.AgentState, error)
+}
+
+// choice is one agent's search for its store. It is valid only while lockChoice is held.
+type choice struct {
+	Request
+	me         owner
+	own        *storeplace.Places // nil without a checkpointDir
+	shared     storeplace.Shared
+	candidates []*candidate
+	unreadable bool // the chosen store has no owner, and its content could not be read
+}
+
+func newChoice(r Request, own *storeplace.Places, shared storeplace.Shared) *choice {
+	c := &choice{Request: r, me: ownerOf(r), own: own, shared: shared}
+	for _, e := range shared.Entries() {
+		o, owned := readOwner(e.Dir, r.Agent.Name)
+		if !owned && !persistence.Exists(e.Dir) {
+			continue
+		}
+		s := &candidate{Entry: e, owned: owned, owner: o, where: locate(o.Config, c.me.Config), running: inUse(e.Dir)}
+		if info, err := os.Stat(filepath.Join(e.Dir, "witness")); err == nil { // each start and stop writes it
+			s.used = info.ModTime()
+		}
+		s.state = sync.OnceValues(func() (*persistence.AgentState, error) { return c.readState(e.Dir) })
+		c.candidates = append(c.candidates, s)
+	}
+	return c
+}
+
+func (c *choice) readState(dir string) (_ *persistence.AgentState, err error) {
+	if !persistence.Exists(dir) {
+		return &persistence.AgentState{Clean: true}, nil
+	}
+	o := persistence.Options{Log: slog.New(slog.DiscardHandler), Fatal: func(error) {}}
+	if wrapped, _ := persistence.WrappedKeys(dir); len(wrapped) > 0 {
+		if o.Keys, err = Keys(c.Agent, c.KeyFile); err != nil {
+			return nil, err
+		}
+	}
+	return persistence.ReadAgentState(dir, c.Agent.Name, o)
+}
+
+// choose returns the agent's store, or the place for a new one. It changes nothing.
+func (c *choice) choose(ctx context.Context) (e storeplace.Entry, err error) {
+	if c.own != nil {
+		e.Dir, e.Why, err = c.own.Find()
+		if err != nil || persistence.Exists(e.Dir) || !c.shared.Usable() {
+			return e, err
+		}
+	}
+	if s := c.bestOwned(); s != nil {
+		return s.Entry, nil
+	}
+	for _, s := range c.candidates {
+		if !s.owned && c.inherits(ctx, s) {
+			return s.Entry, nil
+		}
+	}
+	if err := c.shared.Missing(c.me.tag(0)); err != nil {
+		return e, fmt.Errorf("agent %s: %w", c.Agent.Name, err)
+	}
+	if c.own != nil {
+		return e, nil
+	}
+	return c.freePlace(), nil
+}
+
+// bestOwned prefers, of equal stores, the last used: so one start with --data corrects a choice.
+func (c *choice) bestOwned() (best *candidate) {
+	most := -1
+	for _, s := range c.lastUsedFirst() {
+		if !s.owned || !c.me.is(s.owner, s.where, s.running) {
+			continue
+		}
+		if points := c.me.likeness(s.owner, s.where); points > most {
+			best, most = s, points
+		}
+	}
+	return best
+}
+
+func (c *choice) lastUsedFirst() []*candidate {
+	return slices.SortedStableFunc(slices.Values(c.candidates), func(a, b *candidate) int { return b.used.Compare(a.used) })
+}
+
+func (c *choice) freePlace() storeplace.Entry {
+	first := c.shared.First()
+	e := storeplace.Entry{Dir: first.Dir, Why: "new, " + first.Why}
+	if s := c.at(first.Dir); s != nil {
+		e.Why += fmt.Sprintf("; %s belongs to %s", filepath.Base(first.Dir), s.ownerName())
+	}
+	for n := 0; c.at(e.Dir) != nil; n++ {
+		e.Dir = first.Dir + c.me.tag(n)
+	}
+	return e
+}
+
+func (c *choice) at(path string) *candidate {
+	for _, s := range c.candidates {
+		if sameFile(s.Dir, storeplace.Follow(path)) {
+			return s
+		}
+	}
+	return nil
+}
+
+func (s *candidate) ownerName() string {
+	switch {
+	case !s.owned:
+		return "another configuration"
+	case s.where == sameConfig:
+		return "another run of " + s.owner.String()
+	}
+	return s.owner.String()
+}

@@ -1,0 +1,185 @@
+package agentstore
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+// owner tells an agent from others of its name. persistence/FORMAT.md has its format.
+type owner struct {
+	// Config are URLs, or absolute paths with their symbolic links unresolved: a link may lead
+	// elsewhere after each deployment. It is empty if the configuration came through a pipe.
+	Config  []string  `json:"config"`
+	Sources endpoints `json:"sources"`
+	Sinks   endpoints `json:"sinks"`
+}
+
+// endpoints are the files, ports, topics and servers that one side of an agent uses. They are
+// kept as hashes, since the file is not encrypted.
+type endpoints struct {
+	// IDs are sorted. A component that uses nothing, such as a logger sink, has none.
+	IDs []string `json:"ids,omitempty"`
+	// Written covers all endpoints without the working directory, which may move with the configuration.
+	Written string `json:"written"`
+	// Variables are those whose values are part of the endpoints, by name.
+	Variables map[string]string `json:"variables,omitempty"`
+}
+
+// endpointProperties say what a built-in component reads or writes. Hashes of them are stored,
+// so a change for an existing kind looks like an edit of every such component.
+var endpointProperties = strings.Fields(`bind host hostname hostNames port ports endpoint command spoolDir includePattern
+	positionFile sink.directory sink.pathManager.prefix hdfs.path hdfs.filePrefix kafka.bootstrap.servers zookeeperConnect
+	kafka.topics kafka.topics.regex kafka.topic kafka.consumer.group.id topic group hibernate.connection.url connection.url
+	table custom.query zookeeperQuorum indexName`)
+
+var (
+	variableReference = regexp.MustCompile(`\$\{(?:env:|sys:)?([\w.-]+)`)
+	secretName        = regexp.MustCompile(`(?i)passw|secret|token|key|credential|jaas`)
+	// releaseDir is a directory that deployment tools make anew for each version.
+	releaseDir = regexp.MustCompile(`/releases/[^/]*\d[^/]*/`)
+	notInTag   = regexp.MustCompile(`[^\w-]`)
+)
+
+func ownerOf(r Request) owner {
+	var o owner
+	for _, path := range r.Definition.Paths {
+		if r.Definition.Remote != nil {
+			o.Config = append(o.Config, path)
+		} else if !isDescriptor(path) {
+			o.Config = append(o.Config, absolute(path))
+		}
+	}
+	o.Sources = endpointsOf(r, r.Agent.Sources)
+	o.Sinks = endpointsOf(r, r.Agent.Sinks)
+	return o
+}
+
+func isDescriptor(path string) bool {
+	return path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/self/fd/")
+}
+
+func endpointsOf(r Request, components []topologies.Component) endpoints {
+	if len(components) == 0 {
+		components = r.Agent.Channels // a Kafka channel needs no source, or no sink
+	}
+	e := endpoints{Variables: map[string]string{}}
+	var all string
+	for _, c := range components {
+		if text := endpoint(c, absolute); text != "" {
+			all += endpoint(c, filepath.Clean) + "\n"
+			e.IDs = append(e.IDs, c.Kind.Name+":"+hash(anyRelease(text)))
+		}
+	}
+	slices.Sort(e.IDs)
+	e.Written = hash(all)
+	for _, f := range r.Definition.Files {
+		for _, reference := range variableReference.FindAllStringSubmatch(f.Text, -1) {
+			name := reference[1]
+			value := cmp.Or(r.Definition.Properties[name], os.Getenv(name))
+			// An unset variable counts too: its default may be in the endpoints.
+			if strings.Contains(all, strings.Trim(value, "~./")) && !secretName.MatchString(name) {
+				e.Variables[name] = hash(anyRelease(value + "/"))
+			}
+		}
+	}
+	for _, uri := range r.URIs { // a query may select the agent, or be a token that changes
+		if _, query, ok := strings.Cut(uri, "?"); ok {
+			e.Variables["?"] += hash(query)
+		}
+	}
+	return e
+}
+
+// endpoint returns the values that say what c reads or writes, one in a line.
+func endpoint(c topologies.Component, resolve func(path string) string) string {
+	if c.Kind == nil {
+		return ""
+	}
+	names := slices.Clone(endpointProperties)
+	for _, group := range slices.Sorted(slices.Values(c.Settings.List("filegroups"))) {
+		names = append(names, "filegroups."+group)
+	}
+	if c.Kind.Factory != nil { // any property of a plugin may say it
+		names = slices.DeleteFunc(slices.Sorted(maps.Keys(c.Settings.Values())), secretName.MatchString)
+	}
+	var values []string
+	for _, name := range names {
+		if c.Settings.Written(name) == "" {
+			continue
+		}
+		value := topologies.Redact(c.Settings.Path(name))
+		if p, ok := c.Kind.Property(name); ok && p.Type == kinds.Path {
+			value = resolve(value)
+		}
+		if name == "command" && !strings.Contains(" "+value, " /") { // it reads in the working directory
+			value += " " + resolve(".") + "/"
+		}
+		values = append(values, value)
+	}
+	return strings.Join(values, "\n")
+}
+
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil && !strings.Contains(path, "://") {
+		return abs
+	}
+	return path
+}
+
+func anyRelease(path string) string { return releaseDir.ReplaceAllLiteralString(path, "/releases/*/") }
+
+func hash(text string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text))) }
+
+// String names the configuration in messages.
+func (o owner) String() string {
+	return cmp.Or(terminal.Escape(strings.Join(o.Config, " ")), "a piped configuration")
+}
+
+// tag returns the nth choice for the end of a store's name, such as ".web@3fa9c104".
+func (o owner) tag(n int) string {
+	config := anyRelease(strings.Join(o.Config, "\n"))
+	word, _, _ := strings.Cut(filepath.Base(config), ".")
+	return fmt.Sprintf(".%.24s@%.8s", notInTag.ReplaceAllString(word, ""), hash(fmt.Sprint(config, o.Sources.Variables, o.Sinks.Variables, n)))
+}
+
+// ownerFile is among the files that a backup includes.
+func ownerFile(store, agent string) string {
+	return filepath.Join(store, "agents", agent, "owner.json")
+}
+
+// readOwner takes a damaged file for none, so that the store's content decides.
+func readOwner(store, agent string) (o owner, ok bool) {
+	text, err := os.ReadFile(ownerFile(store, agent))
+	if err != nil || json.Unmarshal(text, &o) != nil {
+		return owner{}, false
+	}
+	return o, true
+}
+
+func (o owner) write(store, agent string) error {
+	path := ownerFile(store, agent)
+	text, err := json.Marshal(o)
+	if old, _ := os.ReadFile(path); err != nil || bytes.Equal(old, text) {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	err = durable.File{Path: path, KeepOwner: true}.Replace(text)
+	return errors.Join(err, durable.SyncDir(filepath.Join(store, "agents")), durable.SyncDir(store))
+}

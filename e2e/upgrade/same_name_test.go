@@ -1,0 +1,97 @@
+package upgrade
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+var holdsOneEvent = regexp.MustCompile(`sluice_channel_events\{[^}]*\} 1\n`)
+
+// sameNameAgent is an a1 that reads the line in JOB.log. Its sink fails until the directory JOB.out can be made.
+type sameNameAgent struct{ job, source, channel string }
+
+func (a sameNameAgent) prepare(t *testing.T, home string) {
+	base := filepath.Join(home, a.job)
+	properties := []string{"sources = r1", "channels = c1", "sinks = k1", "sources.r1.channels = c1", "sinks.k1.channel = c1",
+		"sources.r1.type = " + a.source, "channels.c1.type = " + a.channel, "sinks.k1.type = file_roll", "sinks.k1.sink.directory = " + base + ".out/d"}
+	if a.source == "exec" {
+		properties = append(properties, "sources.r1.command = cat "+base+".log")
+	} else {
+		properties = append(properties, "sources.r1.filegroups = f", "sources.r1.filegroups.f = "+base+".log", "sources.r1.positionFile = "+base+".json")
+	}
+	harness.Must(t, os.WriteFile(base+".conf", []byte("a1."+strings.Join(properties, "\na1.")), 0o600))
+	harness.Must(t, os.WriteFile(base+".log", []byte(a.job+"\n"), 0o600))
+	harness.Must(t, os.WriteFile(base+".out", nil, 0o600))
+}
+
+func (a sameNameAgent) start(t *testing.T, home string, wrap []string) *harness.Node {
+	c := harness.Command(wrap, "agent", "-n", "a1", "-f", a.job+".conf", "--http", "127.0.0.1:0", "--ready-json", "--drain", "1s")
+	c.Dir, c.Env = home, append(os.Environ(), "HOME="+home)
+	return harness.Start(t, filepath.Join(home, a.job+".stderr"), c)
+}
+
+func (a sameNameAgent) mustDeliverOnlyItsLine(t *testing.T, home string) {
+	out := filepath.Join(home, a.job+".out")
+	harness.Must(t, os.Remove(out))
+	harness.Must(t, os.MkdirAll(out+"/d", 0o700))
+	a.start(t, home, nil).MustBeReady()
+	var got string
+	harness.Until(t, a.job+" delivers", func() bool {
+		files, _ := filepath.Glob(out + "/d/*")
+		for _, file := range files {
+			text, _ := os.ReadFile(file)
+			got += string(text)
+		}
+		return got != ""
+	})
+	if got != a.job+"\n" {
+		t.Errorf("%s delivered %q", a.job, got)
+	}
+}
+
+func TestAStoreOfTheReleaseStaysWithItsAgentThoughAnotherOfItsNameStartsFirst(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
+		released := from.Wrap(t)
+		for _, c := range []struct {
+			source, otherSource, otherChannel string
+			running                           bool
+		}{
+			{"TAILDIR", "TAILDIR", "file", false},
+			{"TAILDIR", "exec", "file", false},
+			{"exec", "TAILDIR", "file", false},
+			{"exec", "exec", "memory", false},
+			{"exec", "exec", "file", true},
+		} {
+			t.Run(fmt.Sprint(c), func(t *testing.T) {
+				home := t.TempDir()
+				web, other := sameNameAgent{"web", c.source, "file"}, sameNameAgent{"other", c.otherSource, c.otherChannel}
+				web.prepare(t, home)
+				other.prepare(t, home)
+				old := web.start(t, home, released)
+				old.MustBeReady()
+				harness.Until(t, "the line is in the channel", func() bool { return holdsOneEvent.MatchString(old.Get("/metrics")) })
+				harness.Must(t, os.Remove(filepath.Join(home, "web.log")))
+				if !c.running {
+					old.Kill()
+				} else if twice := web.start(t, home, nil); twice.ExitCode() != 1 || twice.Said("seems to run already") != 1 {
+					t.Errorf("the same agent is not refused:\n%s", twice.Messages())
+				}
+				other.mustDeliverOnlyItsLine(t, home)
+				if said := harness.LastLines(filepath.Join(home, "other.stderr"), 50); strings.Contains(said, "events=1 staged") == c.running {
+					t.Errorf("want a warning of the backlog only if its agent is stopped:\n%s", said)
+				}
+				old.Kill()
+				web.mustDeliverOnlyItsLine(t, home)
+			})
+		}
+	})
+}
