@@ -14,16 +14,21 @@ import (
 
 var holdsOneEvent = regexp.MustCompile(`sluice_channel_events\{[^}]*\} 1\n`)
 
-// sameNameAgent is an a1 that reads the line in JOB.log. Its sink fails until the directory JOB.out can be made.
+// sameNameAgent is an a1 that reads one line, its job. Its sink fails until the directory JOB.out can be made.
 type sameNameAgent struct{ job, source, channel string }
 
 func (a sameNameAgent) prepare(t *testing.T, home string) {
 	base := filepath.Join(home, a.job)
 	properties := []string{"sources = r1", "channels = c1", "sinks = k1", "sources.r1.channels = c1", "sinks.k1.channel = c1",
 		"sources.r1.type = " + a.source, "channels.c1.type = " + a.channel, "sinks.k1.type = file_roll", "sinks.k1.sink.directory = " + base + ".out/d"}
-	if a.source == "exec" {
+	switch a.source {
+	case "spooldir":
+		properties = append(properties, "sources.r1.spoolDir = "+base)
+		harness.Must(t, os.Mkdir(base, 0o700))
+		harness.Must(t, os.WriteFile(base+"/file", []byte(a.job+"\n"), 0o600))
+	case "exec":
 		properties = append(properties, "sources.r1.command = cat "+base+".log")
-	} else {
+	default:
 		properties = append(properties, "sources.r1.filegroups = f", "sources.r1.filegroups.f = "+base+".log", "sources.r1.positionFile = "+base+".json")
 	}
 	harness.Must(t, os.WriteFile(base+".conf", []byte("a1."+strings.Join(properties, "\na1.")), 0o600))
@@ -68,6 +73,7 @@ func TestAStoreOfTheReleaseStaysWithItsAgentThoughAnotherOfItsNameStartsFirst(t 
 			{"TAILDIR", "TAILDIR", "file", false},
 			{"TAILDIR", "exec", "file", false},
 			{"exec", "TAILDIR", "file", false},
+			{"spooldir", "spooldir", "file", false},
 			{"exec", "exec", "memory", false},
 			{"exec", "exec", "file", true},
 		} {

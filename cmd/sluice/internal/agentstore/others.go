@@ -24,7 +24,7 @@ func (c *choice) reviewOthers(ctx context.Context, chosen string) {
 	stopped := slices.DeleteFunc(c.lastUsedFirst(), func(s *candidate) bool { return s.running || sameFile(s.Dir, chosen) })
 	reads := 0
 	for _, s := range stopped {
-		abandoned := !s.owned || s.where == goneFile || s.where == sameConfig
+		abandoned := !s.owned || s.where == goneFile || c.me.is(s.owner, s.where, false)
 		if reads < readsMax && (isNew || abandoned) && c.Log.Enabled(ctx, slog.LevelWarn) && hasFiles(s.Dir, "segments", "staging") {
 			reads++
 			c.warnOfBacklog(s)

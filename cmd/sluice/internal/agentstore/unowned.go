@@ -136,6 +136,9 @@ func sourceEvidence(a *topologies.Agent, store string, state *persistence.AgentS
 			continue
 		}
 		known = true
+		if source.Kind.Name == "spooldir" && neverSpooled(source.Settings) {
+			found = max(found, contradicts)
+		}
 		for kind, file := range sourceFiles {
 			_, err := os.Stat(filepath.Join(store, "agents", a.Name, source.Name, file))
 			isKind := source.Kind.Name == kind
@@ -155,6 +158,16 @@ func sourceEvidence(a *topologies.Agent, store string, state *persistence.AgentS
 		return contradicts
 	}
 	return found
+}
+
+// neverSpooled reports whether a local spoolDir lacks the trackerDir that its source makes at the start.
+func neverSpooled(s topologies.Settings) bool {
+	dir, tracker := absolute(s.Path("spoolDir")), s.String("trackerDir")
+	if !filepath.IsAbs(tracker) {
+		tracker = filepath.Join(dir, tracker)
+	}
+	_, err := os.Stat(dir)
+	return err == nil && isGone(tracker)
 }
 
 // positionEvidence says whether a stored position is in something that source reads.
