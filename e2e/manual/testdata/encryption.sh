@@ -2,7 +2,6 @@
 # The setup of docs/secure/encryption.md.
 
 check_encryption() {
-  sluice cluster health --wait 60s
   sluice topic create cards
   echo 4111-1111-1111-1111 | sluice topic produce cards
   sluice backup data monday.backup
@@ -10,9 +9,8 @@ check_encryption() {
   OLD_KEY_ID=$(sed -n 's/^active //p' node.keys)
 }
 
-back_up_with_new_key() {
+await_new_key() {
   until sluice encryption status node.keys data | grep ' active  *data'; do sleep 0.5; done
-  sluice backup data tuesday.backup
 }
 
 make_plain_store() {
