@@ -64,7 +64,7 @@ sasl.mechanism=SCRAM-SHA-512
 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="bob" password="$(<bob.pw)";
 END
   sluice undeploy shop --server http://127.0.0.1:8484 --command-config bob.properties 2>refusal || true
-  grep 'admin' refusal
+  grep 'does not have the admin role' refusal
 }
 
 make_audit_log() {

@@ -67,7 +67,7 @@ var alerts = []alert{
 	{"SluiceDeadLetterQueueFull", critical, "sluice_dead_letter_queue_full == 1", "",
 		"The dead-letter queue of {agent}/{component} on {node} is full, and blocks or discards.", "Redrive or purge with `sluice dlq`, or raise `deadLetter.maxBytes`."},
 	{"SluiceEventsUnaccounted", critical, "sluice_ledger_unaccounted_events != 0", "1m",
-		"The ledger of agent {agent} on {node} does not balance; events may be lost.", "See the ledger in `sluice topology describe` and the log, and report it with `sluice debug bundle` (docs/operate/troubleshooting.md#events-do-not-arrive)."},
+		"The ledger of agent {agent} on {node} does not balance; events may be lost.", "Look for a known cause in the log, and report any other as a bug (docs/operate/monitoring.md#unaccounted-events)."},
 	{"SluiceActorRestarted", warning, "increase(sluice_actor_restarts_total[10m]) > 0", "",
 		"An actor of kind {kind} crashed on {node}.", "`sluice actor tree` shows which, and `sluice actor inspect PATH` its stack. For the kind `goroutine`, search the log for `goroutine panicked` (docs/operate/troubleshooting.md#an-actor-keeps-crashing)."},
 	{"SluiceLinkFailing", warning, "sluice_link_problems > 0", "5m",
