@@ -11,14 +11,11 @@ import (
 
 // AgentState is what a store holds of one agent. FORMAT.md describes the keys and values.
 type AgentState struct {
-	// Clean is false after a crash. Then recovery may find more events than Backlogs counts.
-	Clean bool
 	// Backlogs has, for each file channel, the events from its first undelivered one on.
+	// After a crash, recovery may find more.
 	Backlogs map[string]int64
 	// Sources and Sinks have each component's entries, without the names in their keys.
 	Sources, Sinks map[string][]KV
-	// OtherLogs counts partitions, and the channels of other agents.
-	OtherLogs int
 	// FleetIdentity is set if the store is an edge host's.
 	FleetIdentity []byte
 }
@@ -48,7 +45,7 @@ func ReadAgentState(dir, agent string, o Options) (_ *AgentState, err error) {
 	}
 	defer func() { err = errors.Join(err, in.kv.close()) }()
 
-	s := &AgentState{Clean: w.clean, Backlogs: map[string]int64{}}
+	s := &AgentState{Backlogs: map[string]int64{}}
 	if s.Sources, err = in.componentEntries(name([]byte{spaceSource}, agent), 2); err != nil {
 		return nil, err
 	}
@@ -90,7 +87,6 @@ func (in *inspector) countBacklogs(agent string, s *AgentState) error {
 	for _, l := range in.catalogue.sortedLogs() {
 		channel, ok := strings.CutPrefix(l.name, "channel/"+agent+"/")
 		if !ok {
-			s.OtherLogs++
 			continue
 		}
 		first := l.Start()

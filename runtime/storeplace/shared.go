@@ -45,14 +45,12 @@ func (s Shared) Usable() bool { return len(s.all.shared) > 0 }
 // Entry is a directory in a shared place, or one that a pointer there leads to.
 type Entry struct {
 	Dir, Why string
-	Tagged   bool // Dir is a real directory with a tag
 }
 
 // Entries lists each directory once, in the order in which Find prefers them.
 func (s Shared) Entries() (entries []Entry) {
 	add := func(e Entry) {
 		if isDir(e.Dir) && !slices.ContainsFunc(entries, func(o Entry) bool { return same(o.Dir, e.Dir) }) {
-			e.Tagged = tagForm.MatchString(filepath.Ext(e.Dir)) && !isLink(e.Dir)
 			entries = append(entries, e)
 		}
 	}
@@ -123,20 +121,4 @@ func (s Shared) unlink(store, keep string) (err error) {
 		}
 	}
 	return err
-}
-
-// Delete removes a store that is not open, with its pointers. A crash leaves no part of it in
-// its place.
-func (s Shared) Delete(store string) error {
-	if err := s.unlink(store, ""); err != nil {
-		return err
-	}
-	trash := filepath.Join(filepath.Dir(store), ".sluice-deleted")
-	if err := os.RemoveAll(trash); err != nil {
-		return err
-	}
-	if err := os.Rename(store, trash); err != nil {
-		return err
-	}
-	return os.RemoveAll(trash)
 }

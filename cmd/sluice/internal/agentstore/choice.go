@@ -55,7 +55,7 @@ func newChoice(r Request, own *storeplace.Places, shared storeplace.Shared) *cho
 
 func (c *choice) readState(dir string) (_ *persistence.AgentState, err error) {
 	if !persistence.Exists(dir) {
-		return &persistence.AgentState{Clean: true}, nil
+		return &persistence.AgentState{}, nil
 	}
 	o := persistence.Options{Log: slog.New(slog.DiscardHandler), Fatal: func(error) {}}
 	if wrapped, _ := persistence.WrappedKeys(dir); len(wrapped) > 0 {

@@ -51,12 +51,15 @@ func (o owner) is(stored owner, where location, running bool) bool {
 	sameEndpoints := o.Sources.equal(stored.Sources) && o.Sinks.equal(stored.Sinks)
 	// Two agents that both write to a logger have no destination in common.
 	sameWork := sameEndpoints && len(o.Sources.IDs) > 0 && len(o.Sinks.IDs) > 0
+	otherSources, otherSinks := o.Sources.variedFrom(stored.Sources), o.Sinks.variedFrom(stored.Sinks)
 	switch {
-	case o.Sources.variedFrom(stored.Sources):
-		return false
+	case where == sameConfig && running:
+		return !otherSources && !otherSinks
 	case where == sameConfig:
-		// With other sinks, a stopped agent was given a new destination for its backlog.
-		return !running || !o.Sinks.variedFrom(stored.Sinks)
+		// One side may change between runs, as with a pod's address or a date. The backlog must not stay behind.
+		return !otherSources || !otherSinks
+	case otherSources:
+		return false
 	case running:
 		return sameWork && !o.Sources.allKafka() // the members of a consumer group divide the work
 	case where == goneFile, where == overridden:

@@ -11,14 +11,10 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 )
 
-const (
-	// stoppedMax is how many stores of stopped agents with one name are kept whatever they hold.
-	stoppedMax = 64
-	// readsMax is how many stores one start reads for warnings, and how many for deletion.
-	readsMax = 8
-)
+// readsMax is how many stores one start reads for warnings.
+const readsMax = 8
 
-// reviewOthers warns of events that the choice leaves behind, and makes room for a new store.
+// reviewOthers warns of events that the choice leaves behind.
 func (c *choice) reviewOthers(ctx context.Context, chosen string) {
 	isNew := !persistence.Exists(chosen)
 	stopped := slices.DeleteFunc(c.lastUsedFirst(), func(s *candidate) bool { return s.running || sameFile(s.Dir, chosen) })
@@ -29,12 +25,6 @@ func (c *choice) reviewOthers(ctx context.Context, chosen string) {
 			reads++
 			c.warnOfBacklog(s)
 		}
-	}
-	if !isNew || c.DryRun || len(stopped) <= stoppedMax {
-		return
-	}
-	for _, s := range stopped[stoppedMax:min(len(stopped), stoppedMax+readsMax)] {
-		c.deleteIfEmpty(s)
 	}
 }
 
@@ -56,27 +46,6 @@ func backlog(state *persistence.AgentState) (events int64) {
 		events += n
 	}
 	return events
-}
-
-// deleteIfEmpty gives up only the positions of sources, which Flume's own files have too.
-func (c *choice) deleteIfEmpty(s *candidate) {
-	if !s.Tagged || !s.owned || hasFiles(s.Dir, "staging", "dead-letters", "deployed") {
-		return
-	}
-	state, err := s.state()
-	if err != nil || !isEmpty(state) || inUse(s.Dir) {
-		return
-	}
-	if err := c.shared.Delete(s.Dir); err != nil {
-		c.Log.Warn("cannot delete an unused store", "store", s.Dir, "err", err)
-		return
-	}
-	c.Log.Info("deleted an unused store without events", "store", s.Dir, "owner", s.ownerName(), "used", s.used)
-}
-
-func isEmpty(state *persistence.AgentState) bool {
-	mayHoldEvents := backlog(state) > 0 || !state.Clean && len(state.Backlogs) > 0
-	return !mayHoldEvents && state.OtherLogs == 0 && len(state.Sinks) == 0 && state.FleetIdentity == nil
 }
 
 // hasFiles reports whether any of these directories of a store has a file, or is unreadable.

@@ -103,7 +103,8 @@ func TestAnAgentGetsAStoreOnlyIfItIsItsOwn(t *testing.T) {
 		"same source":           {"a/f /in h", "a/g /in h2", nil, false, false},
 		"same sink":             {"a/f /in h", "a/g /in2 h", nil, false, false},
 		"after a deleted one":   {"a/f /in h", "a/g /in2 h", remove, false, false},
-		"variable source":       {"a/f /${sys:v} h v=web", "a/f /${sys:v} h v=db", nil, false, false},
+		"variable source":       {"a/f /${sys:v} h v=web", "a/f /${sys:v} h v=db", nil, true, false},
+		"both variable":         {"a/f /${sys:v} ${sys:v} v=web", "a/f /${sys:v} ${sys:v} v=db", nil, false, false},
 		"variable sink":         {"a/f /in ${sys:v} v=web", "a/f /in ${sys:v} v=db", nil, true, false},
 		"edited template":       {"a/f /${sys:v} h v=web", "a/f /log/${sys:v} h2 v=web", nil, true, true},
 	} {
@@ -198,25 +199,28 @@ func TestAMissingStoreStopsOnlyItsOwnAgent(t *testing.T) {
 	run(t, request(t, home, "g /in2 h2"))
 }
 
-func TestOldStoresAreDeletedUnlessTheyHoldEvents(t *testing.T) {
+func TestInstancesOfOneFileThatHaveRunTogetherKeepTheirStores(t *testing.T) {
 	home := enterHome(t)
-	var staged string
-	var log bytes.Buffer
-	for day := range stoppedMax + 10 {
-		r := request(t, home, fmt.Sprint("f /${sys:day} h day=", day))
-		r.Log = slog.New(slog.NewTextHandler(&log, nil))
-		if dir := run(t, r); day == 1 {
-			staged = dir
-			must(t, os.Mkdir(dir+"/staging", 0o700), os.WriteFile(dir+"/staging/events", nil, 0o600))
+	requests := []Request{request(t, home, "f /${sys:v} h v=web"), request(t, home, "f /${sys:v} h v=db")}
+	stores := []*Store{start(t, requests[0]), start(t, requests[1])}
+	for _, s := range stores {
+		s.Release()
+	}
+	for _, i := range []int{1, 0, 1} {
+		if got := run(t, requests[i]); got != stores[i].Dir || got == stores[1-i].Dir {
+			t.Errorf("instance %d got %s; they had %s and %s", i, got, stores[0].Dir, stores[1].Dir)
 		}
 	}
-	const want = stoppedMax + 3 // the first, the newest, and the one with events
-	stores, _ := filepath.Glob(".flume/sluice/a1*")
-	pointers, _ := filepath.Glob(".flume/sluice/sluice.*")
-	if len(stores) != want || len(pointers) != want || !persistence.Exists(staged) {
-		t.Errorf("got %d pointers and %q, want %d with %s", len(pointers), stores, want, staged)
-	}
-	if !strings.Contains(log.String(), `its path" store=`+staged) {
+}
+
+func TestANewAgentWarnsOfEventsInAStoppedOnesStore(t *testing.T) {
+	home := enterHome(t)
+	staged := run(t, request(t, home, "f /in h"))
+	must(t, os.Mkdir(staged+"/staging", 0o700), os.WriteFile(staged+"/staging/events", nil, 0o600))
+	var log bytes.Buffer
+	r := request(t, home, "g /in2 h2")
+	r.Log = slog.New(slog.NewTextHandler(&log, nil))
+	if run(t, r); !strings.Contains(log.String(), `its path" store=`+staged) {
 		t.Errorf("no warning names %s:\n%s", staged, &log)
 	}
 }
