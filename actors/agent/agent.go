@@ -80,6 +80,9 @@ type Agent struct {
 	leftBehind error // by its stop
 	losses     stagingLosses
 
+	afterDrain map[string]sourcePart // the sources that Drain has left running, under changing; nil before it
+	stopped    bool                  // under changing
+
 	lastSnapshots map[string]channel.Snapshot // by path, under mu; see snapshot
 
 	fields atomic.Pointer[fieldsWanted] // set before any part starts
@@ -430,26 +433,18 @@ func (g *Agent) Stop(ctx context.Context) { g.stop(ctx, g.drainMemory) }
 func (g *Agent) stop(ctx context.Context, drain func(context.Context, map[string]channelPart, map[string]sinkPart)) {
 	g.changing.Lock()
 	defer g.changing.Unlock()
-	g.mu.Lock()
-	g.halted = true
-	sources, sinks, channels := g.sources, g.sinks, g.channels
-	g.mu.Unlock()
-	var wait task.Group
-	for _, p := range sources {
-		wait.Start(func() { _ = g.end(ctx, p.ref.Halt, p.ref.PID()) })
+	if g.stopped {
+		return
 	}
-	wait.Wait()
-	drain(ctx, channels, sinks)
-	for _, p := range sinks {
-		wait.Start(func() {
-			halt := p.ref.Halt
-			if g.drainUploads(ctx, p) {
-				halt = nil
-			}
-			_ = g.end(ctx, halt, p.ref.PID())
-		})
+	g.stopped = true
+	sources, sinks, channels := g.halt()
+	if g.afterDrain != nil {
+		g.endSources(ctx, g.afterDrain)
+	} else {
+		g.endSources(ctx, sources)
+		drain(ctx, channels, sinks)
+		g.endSinks(ctx, context.WithoutCancel(ctx), sinks)
 	}
-	wait.Wait()
 	g.account()
 	left := g.leftStaged()
 	for name, p := range channels {

@@ -153,7 +153,7 @@ const uploadGrace = 3 * time.Second
 
 // drainUploads halts a sink that stages files, and lets it upload them until the deadline
 // of ctx. It does nothing for another sink.
-func (g *Agent) drainUploads(ctx context.Context, p sinkPart) (halted bool) {
+func (g *Agent) drainUploads(ctx, grace context.Context, p sinkPart) (halted bool) {
 	_, bounded := ctx.Deadline()
 	if !bounded || !slices.ContainsFunc(p.spec.Members, func(m *sink.Member) bool {
 		_, err := os.Stat(filepath.Join(g.stagingDir(), m.Name))
@@ -163,7 +163,7 @@ func (g *Agent) drainUploads(ctx context.Context, p sinkPart) (halted bool) {
 	}
 	p.ref.Drain(ctx)
 	if p.ref.Halt(ctx) != nil {
-		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), uploadGrace)
+		grace, cancel := context.WithTimeout(grace, uploadGrace)
 		defer cancel()
 		_ = p.ref.Halt(grace) // LeftBehind tells what it could not upload
 	}

@@ -79,14 +79,18 @@ func (h *handover) successorAwaited() (awaited bool) {
 	return awaited
 }
 
+// HasSuccessor reports whether another node could take work over from this one.
+func (h *handover) HasSuccessor() bool {
+	image := h.image()
+	return slices.ContainsFunc(image.Brokers, func(b controller.Broker) bool {
+		return b.Node != h.Node() && (b.Live() || image.MayBeFallback(b)) && h.leaders.reachable(b.Node)
+	})
+}
+
 // depart has the metadata say that the node is draining, until it registers again. Where
 // nobody could take over, or the node was removed, there is nothing to say.
 func (h *handover) depart(ctx context.Context) error {
-	image := h.image()
-	couldTakeOver := func(b controller.Broker) bool {
-		return b.Node != h.Node() && (b.Live() || image.MayBeFallback(b)) && h.leaders.reachable(b.Node)
-	}
-	if !slices.ContainsFunc(image.Brokers, couldTakeOver) {
+	if !h.HasSuccessor() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, drainMax)

@@ -24,15 +24,16 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/ganglia"
 	"github.com/sluicehq/sluice/runtime/internal/registry/declared"
+	"github.com/sluicehq/sluice/runtime/internal/shutdown"
 	"github.com/sluicehq/sluice/runtime/node"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
 )
 
-// How long a failed start may drain, and how long API requests may outlast the node.
+// How long a failed start may drain, and how long API requests and watchers may outlast the node.
 const (
-	abortTimeout    = 5 * time.Second
-	apiCloseTimeout = 2 * time.Second
+	abortTimeout = 5 * time.Second
+	closeTimeout = 200 * time.Millisecond
 )
 
 // Daemon is a running node with its admin API and its deployments.
@@ -97,8 +98,8 @@ func (d *Daemon) Status() admin.Status {
 // error such as a failed fsync. Stop then returns that error.
 func (d *Daemon) Done() <-chan struct{} { return d.done }
 
-// Stop stops the sources, lets the sinks empty the memory channels until ctx ends, and
-// closes the store and the listeners. Events in durable channels stay on disk. Later
+// Stop lets the sinks empty the memory channels, and closes the listeners and the store, all by
+// the deadline of ctx; see [node.Node.Stop]. Events in durable channels stay on disk. Later
 // calls wait for the first and return its result.
 func (d *Daemon) Stop(ctx context.Context) error {
 	d.stopOnce.Do(func() {
@@ -118,14 +119,15 @@ func (d *Daemon) Stop(ctx context.Context) error {
 func (d *Daemon) stop(ctx context.Context) error {
 	d.stopWatching()
 	d.keys.stop()
-	errs := []error{d.fleet.stopAround(func() error { return d.node.Stop(ctx) })}
-	d.leaveZooKeeper()
+	errs := []error{d.node.Stop(ctx)}
 	d.deploys.Close()
-	if d.watcherDone != nil {
-		<-d.watcherDone
-	}
-	soon, cancel := context.WithTimeout(context.Background(), apiCloseTimeout)
+	soon, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
+	defer shutdown.Start(d.o.Log, "leave the fleet", d.fleet.leave).Wait(soon)
+	defer shutdown.Start(d.o.Log, "leave ZooKeeper", d.leaveZooKeeper).Wait(soon)
+	if d.watcherDone != nil {
+		defer shutdown.Start(d.o.Log, "stop watching the configuration", func() { <-d.watcherDone }).Wait(soon)
+	}
 	if d.monitor != nil {
 		errs = append(errs, d.monitor.Close(soon))
 	}
@@ -158,7 +160,7 @@ func open(ctx context.Context, o Options) (_ *Daemon, err error) {
 		return nil, fmt.Errorf("--data: %w", err)
 	}
 	d.failed, d.fail = context.WithCancelCause(context.Background())
-	options := node.Options{Config: c, Version: d.o.Version, Log: d.o.Log, Keys: keys}
+	options := node.Options{Config: c, Version: d.o.Version, Log: d.o.Log, Keys: keys, OnDisconnect: d.disconnectHosts}
 	if !d.o.Standalone { // the node's default exits
 		options.Fatal = d.fatal
 	}

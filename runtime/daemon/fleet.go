@@ -62,15 +62,18 @@ func (d *Daemon) startFleet(ctx context.Context) error {
 	return err
 }
 
-// stopAround stops the node after its hosts have left, or before its own link ends.
-func (r fleetRole) stopAround(stopNode func() error) error {
-	if r.service != nil {
-		r.service.Close()
+// disconnectHosts is a step of the node's stop.
+func (d *Daemon) disconnectHosts() {
+	if d.fleet.service != nil {
+		d.fleet.service.Close()
 	}
+}
+
+// leave comes after the node's stop: the sinks of an edge host drain through its link.
+func (r fleetRole) leave() {
 	if r.edge != nil {
-		defer r.edge.Stop()
+		r.edge.Stop()
 	}
-	return stopNode()
 }
 
 // reasons are for the status. An edge agent that has topologies needs no cluster to be ready.

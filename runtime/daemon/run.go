@@ -23,8 +23,8 @@ const (
 	forcedStopTimeout = time.Second
 )
 
-// Run starts a daemon, runs it until ctx ends or a fatal error occurs, and stops it,
-// draining for at most Config.Drain. It returns nil after a clean stop: one that lost no
+// Run starts a daemon, runs it until ctx ends or a fatal error occurs, and stops it
+// within Config.Drain. It returns nil after a clean stop: one that lost no
 // events with a memory channel, and left none staged for S3.
 //
 // With Options.Standalone, SIGTERM and SIGINT stop it too, a second signal stops it
@@ -66,18 +66,37 @@ type runner struct {
 }
 
 func (r runner) run(ctx context.Context) error {
+	// A reload may wait for a sink or a registry, and must not delay the signal to stop.
+	reloads, stopping := make(chan struct{}, 1), make(chan struct{})
+	task.Keep(stopping, task.Logged(r.o.Log, "reload"), func() { r.reloadOn(context.WithoutCancel(ctx), reloads, stopping) })
 	why := r.awaitStop(ctx, func() {
-		r.node.Certificates().Reload()
-		r.out.say("reloading the topology files")
-		r.deploys.ReloadAll(context.WithoutCancel(ctx))
+		select {
+		case reloads <- struct{}{}:
+		default: // one is waiting already
+		}
 	})
+	close(stopping)
+	asked := time.Now()
 	select {
 	case <-r.done:
 		return r.stopErr
 	default:
 	}
 	r.out.say("draining: sources stop, sinks deliver; %s%s", backlog(r.node.Status()), r.forceHint())
-	return r.drain(why, time.Now())
+	return r.drain(why, asked)
+}
+
+func (r runner) reloadOn(ctx context.Context, reloads, stopping <-chan struct{}) {
+	for {
+		select {
+		case <-stopping:
+			return
+		case <-reloads:
+			r.node.Certificates().Reload()
+			r.out.say("reloading the topology files")
+			r.deploys.ReloadAll(ctx)
+		}
+	}
 }
 
 // awaitStop returns the signal that asks for a stop, or nil if ctx or the daemon ends.
@@ -100,17 +119,16 @@ func (r runner) awaitStop(ctx context.Context, reload func()) os.Signal {
 // drain stops the daemon, which was asked to at the given time, and reports progress.
 func (r runner) drain(why os.Signal, asked time.Time) error {
 	r.notify("STOPPING=1")
-	ctx, force := context.WithCancel(context.Background())
+	ctx, force := context.WithDeadline(context.Background(), asked.Add(r.o.Config.Drain))
 	defer force()
-	timedOut := make(chan bool, 1)
-	task.Go(task.Logged(r.o.Log, "shutdown"), func() { timedOut <- r.stopAfterReload(ctx) })
+	task.Go(task.Logged(r.o.Log, "shutdown"), func() { _ = r.Stop(ctx) }) // kept in stopErr
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	var giveUp <-chan time.Time
 	for {
 		select {
-		case late := <-timedOut:
-			r.stopped(asked, late)
+		case <-r.done:
+			r.stopped(asked)
 			left := r.node.LeftBehind()
 			if giveUp != nil || why == os.Interrupt {
 				if left != nil { // the command prints no error of an interrupted stop
@@ -123,7 +141,7 @@ func (r runner) drain(why os.Signal, asked time.Time) error {
 			}
 			return r.stopErr
 		case <-giveUp:
-			r.stopped(asked, false)
+			r.stopped(asked)
 			return ErrInterrupted
 		case <-tick.C:
 			r.out.say("draining: %s%s", backlog(r.node.Status()), r.forceHint())
@@ -137,29 +155,8 @@ func (r runner) drain(why os.Signal, asked time.Time) error {
 	}
 }
 
-// stopAfterReload lets a reload finish first, so that it does not use up Config.Drain.
-// It reports whether the drain timed out.
-func (r runner) stopAfterReload(ctx context.Context) bool {
-	r.stopWatching()
-	if r.watcherDone != nil {
-		select {
-		case <-r.watcherDone:
-		case <-ctx.Done():
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, r.o.Config.Drain)
-	defer cancel()
-	_ = r.Stop(ctx) // kept in stopErr
-	return errors.Is(ctx.Err(), context.DeadlineExceeded)
-}
-
-func (r runner) stopped(asked time.Time, timedOut bool) {
-	took := time.Since(asked).Milliseconds()
-	if timedOut {
-		r.out.warn("stopped after %d ms, with events left after %s (--drain); events in durable channels stay on disk", took, r.o.Config.Drain)
-		return
-	}
-	r.out.say("stopped after %d ms", took)
+func (r runner) stopped(asked time.Time) {
+	r.out.say("stopped after %d ms", time.Since(asked).Milliseconds())
 }
 
 func (r runner) forceHint() string {

@@ -28,6 +28,10 @@ type agentHost struct {
 	taps        *tap.Hub
 	deadLetters *dlq.Service
 
+	// interrupted ends when a stop waits no longer for the deployment under way.
+	interrupted context.Context
+	interrupt   context.CancelFunc
+
 	changing sync.Mutex // one deployment at a time
 	mu       sync.Mutex // what is below
 	agents   map[string]*agent.Agent
@@ -41,6 +45,7 @@ func newAgentHost(b *base, cluster *membership, ks *kafkaService) *agentHost {
 		base: b, cluster: cluster, kafka: ks, topics: &topics{kafka: ks, cluster: cluster, security: ks.security},
 		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{}, local: map[string]localTopology{},
 	}
+	h.interrupted, h.interrupt = context.WithCancel(context.Background())
 	h.taps = tap.NewHub(h.tappable)
 	h.deadLetters = dlq.New(b.opt.Config.Name, deadletter.NewStore(b.opt.Config.Dir, b.store.Cipher()), h.agent, b.opt.Log)
 	h.taps.Schemas, h.deadLetters.Schemas = ks.schemas.decoder, ks.schemas.decoder
@@ -115,7 +120,9 @@ func (h *agentHost) deploy(ctx context.Context, t *topologies.Topology) (topolog
 	if len(t.Selectors()) > 0 {
 		return topologies.Plan{}, fmt.Errorf("%w: it places agents on edge hosts, so give it to their cluster with sluice deploy", admin.ErrBadConfig)
 	}
-	plan, err := h.plan(old, t)
+	ctx, cancel := h.interruptible(ctx)
+	defer cancel()
+	plan, err := h.plan(ctx, old, t)
 	if err != nil {
 		return topologies.Plan{}, err
 	}
@@ -136,6 +143,16 @@ func (h *agentHost) deploy(ctx context.Context, t *topologies.Topology) (topolog
 	return plan, nil
 }
 
+// interruptible returns the context of a change that a stop may have to wait for.
+func (h *agentHost) interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	unbind := context.AfterFunc(h.interrupted, cancel)
+	return ctx, func() {
+		unbind()
+		cancel()
+	}
+}
+
 // changeOrRestore is change, which goes back to old if it fails.
 func (h *agentHost) changeOrRestore(ctx context.Context, old, next *topologies.Topology) error {
 	err := h.change(ctx, next.Name, old, next)
@@ -150,6 +167,8 @@ func (h *agentHost) changeOrRestore(ctx context.Context, old, next *topologies.T
 
 // change brings the agents of old to what next says. Either may be nil.
 func (h *agentHost) change(ctx context.Context, name string, old, next *topologies.Topology) error {
+	ctx, cancel := h.interruptible(ctx)
+	defer cancel()
 	if old == nil {
 		old = &topologies.Topology{}
 	}

@@ -10,7 +10,7 @@ import (
 type startFunc func() (stop func())
 
 // background runs services from the end of Serve until Stop, which ends them in reverse order
-// before the agents and the broker. Stop may come first; then none starts.
+// before the broker. Stop may come first; then none starts.
 type background struct {
 	mu       sync.Mutex
 	services []startFunc // not started yet

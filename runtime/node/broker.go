@@ -31,8 +31,8 @@ const (
 	// leadersMax is how long a start waits for all partitions to have a leader.
 	// Where there are thousands the rest follow while clients are served already.
 	leadersMax = time.Second
-	// answersMax is how long a stopping node waits for what clients have begun.
-	answersMax = 5 * time.Second
+	// abortMax is how long the stop after a failed start may take.
+	abortMax = 5 * time.Second
 )
 
 // kafkaService starts the broker, and serves Kafka's protocol to clients, agents and other nodes.
@@ -262,27 +262,6 @@ func (ks *kafkaService) serverOptions(b *broker.Broker, o kafka.Options) kafka.O
 
 // servers are all of them.
 func (s *serving) servers() []*kafka.Server { return append(slices.Clone(s.kafka), s.inside) }
-
-// closeKafka lets clients have the answers to what they have begun.
-func (ks *kafkaService) closeKafka(ctx context.Context) error {
-	s := ks.served.Load()
-	if s == nil {
-		return nil
-	}
-	if s.unwatch != nil {
-		s.unwatch()
-	}
-	ctx, cancel := context.WithTimeout(ctx, answersMax)
-	defer cancel()
-	ks.agentAccess.close(ctx)
-	var failed error
-	for _, server := range s.servers() {
-		if err := server.Close(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
-			failed = errors.Join(failed, err)
-		}
-	}
-	return failed
-}
 
 // KafkaAddr is where the node listens for Kafka's protocol; "" where it does not.
 func (ks *kafkaService) KafkaAddr() string {

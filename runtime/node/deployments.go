@@ -51,7 +51,7 @@ func (d deployments) Plan(old, t *topologies.Topology) (topologies.Plan, error) 
 	if _, err := d.agentsOf(t); err != nil {
 		return topologies.Plan{}, fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 	}
-	return d.host.plan(old, t)
+	return d.host.plan(d.host.interrupted, old, t)
 }
 
 func (d deployments) MakeTopics(ctx context.Context, old, t *topologies.Topology) error {

@@ -40,6 +40,8 @@ type Options struct {
 	Topics sink.Topics
 	// Account is that of agent.Env.
 	Account func(status func() agent.Status)
+	// OnDisconnect, unless nil, is called when Stop disconnects the clients, to close listeners that write to the node.
+	OnDisconnect func()
 }
 
 // Node runs agents over one store. It consists of services, which Open joins and Stop ends.
@@ -57,8 +59,8 @@ type Node struct {
 
 	scrub      *scrubService
 	background background
-	// uploads outlast the agents and the clients, whose last records they take.
-	uploads background
+	// forClients run for as long as clients are served.
+	forClients background
 }
 
 // base is what all services share. It does not change after Open.
@@ -81,7 +83,7 @@ func Start(o Options) (*Node, error) {
 		return nil, err
 	}
 	if err := n.Serve(context.Background()); err != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), answersMax)
+		ctx, cancel := context.WithTimeout(context.Background(), abortMax)
 		defer cancel()
 		return nil, errors.Join(err, n.Stop(ctx))
 	}
@@ -153,8 +155,8 @@ func Open(o Options) (*Node, error) {
 		return nil, errors.Join(err, store.Close())
 	}
 	n.access.Audit = n.audit
-	n.uploads.services = []startFunc{n.tiering.Start}
-	n.background.services = []startFunc{n.monitorHealth, n.followFence, n.startAfterRestore, n.scrub.start, n.tiering.StartScrub, n.links.Start, n.schemas.start}
+	n.forClients.services = []startFunc{n.startTier, n.schemas.start}
+	n.background.services = []startFunc{n.monitorHealth, n.followFence, n.startAfterRestore, n.scrub.start, n.tiering.StartScrub, n.links.Start}
 	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {
 		store.EnableZeroCopy()
 	}
@@ -192,7 +194,7 @@ func (n *Node) Serve(ctx context.Context) error {
 		}
 	}
 	n.waiting.Store(nil)
-	n.uploads.start()
+	n.forClients.start()
 	n.background.start()
 	n.recordOwner()
 	return nil

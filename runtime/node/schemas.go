@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/schema"
@@ -21,7 +22,11 @@ type schemaService struct {
 	client   *schema.Client
 	decoder  *schema.Decoder
 	backlog  *declared.Backlog
+	outside  bool // the registry is not the cluster's own
 }
+
+// startupPlanTimeout is how long an outside registry may delay a topology at the node's start. The backlog then takes its schemas.
+const startupPlanTimeout = time.Second
 
 // outsideRegistry is that of --schema-registry, or else that of an edge host's cluster, or nil.
 func outsideRegistry(o Options) (*schema.Client, error) {
@@ -45,7 +50,7 @@ func newSchemaService(ks *kafkaService, outside *schema.Client) *schemaService {
 		Store: ks.store, Tree: ks.tree, Authorizer: ks.security.authorizer, Access: ks.security.access, Log: ks.opt.Log,
 	})
 	client := r.Client(hosted.Node)
-	return &schemaService{r, client, schema.NewDecoderIn(ks.memory.State().Schemas, client, formats.Parse), declared.NewBacklog(client, ks.opt.Log)}
+	return &schemaService{r, client, schema.NewDecoderIn(ks.memory.State().Schemas, client, formats.Parse), declared.NewBacklog(client, ks.opt.Log), outside != nil}
 }
 
 // Schemas returns the node's schema registry and its decoder, for the admin API.
@@ -71,8 +76,13 @@ func (s *schemaService) start() (stop func()) {
 }
 
 // plan fills in what would become of t's schemas, or says which field breaks compatibility.
-func (s *schemaService) plan(p topologies.Plan, t *topologies.Topology) error {
-	changes, err := declared.Plan(context.Background(), s.client, t.Schemas)
+func (s *schemaService) plan(ctx context.Context, p topologies.Plan, t *topologies.Topology) error {
+	if s.outside && declared.IsStartup(ctx) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, startupPlanTimeout)
+		defer cancel()
+	}
+	changes, err := declared.Plan(ctx, s.client, t.Schemas)
 	for i, c := range p.Changes {
 		if planned, ok := changes[c.Name]; ok && c.Category == topologies.SchemaCategory {
 			p.Changes[i] = planned

@@ -6,30 +6,28 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/shutdown"
 )
 
-// Stop ends the node: sources first, then the sinks deliver what they can until
-// ctx ends, then clients have their answers, then the tier gets the rest, then the store is closed.
+// Stop ends the node by the deadline of ctx, or within two seconds if that is nearer. Clients are
+// served while the sinks deliver and the tier gets its backlog. The store is closed last, and in
+// order however long that takes.
 func (n *Node) Stop(ctx context.Context) error {
 	n.faults.Close() // a paused actor could not stop, nor a failing sink drain
-	n.tiering.BeginDrain()
-	unlock := n.refuseChanges()
-	defer unlock()
-	n.deadLetters.Close()
-	n.background.stop()
-	n.certs.Close()
-	n.stopAgents(ctx)
-	n.drainTier(ctx)
+	var tier shutdown.Tier
+	if n.tiering != nil {
+		tier = n.tiering
+	}
+	stopped, done := context.WithCancel(context.Background())
+	defer done()
+	shutdown.Run(ctx, n.opt.Log, &stopSteps{node: n, stopped: stopped}, tier)
 	n.recordOwner()
-	b := n.Broker()
-	closed := n.closeKafka(context.WithoutCancel(ctx))
-	n.uploads.stop()
-	if b != nil {
+	if b := n.Broker(); b != nil {
 		b.Stop()
 	}
+	var closed error
 	if n.meeting != nil {
-		closed = errors.Join(closed, n.meeting.leave(context.WithoutCancel(ctx)))
+		closed = n.meeting.leave(context.WithoutCancel(ctx))
 	}
 	n.tree.System().Shutdown()
 	return errors.Join(closed, n.store.Close(), n.closeAudit())
@@ -44,34 +42,8 @@ func (h *agentHost) LeftBehind() (err error) {
 	return err
 }
 
-// stopAgents ends agents, some of which are clients of this node. Others take over
-// meanwhile, as one sink that cannot deliver uses up all of ctx.
-func (h *agentHost) stopAgents(ctx context.Context) {
-	agents, _ := h.running()
-	var running sync.Map // by name
-	for _, a := range agents {
-		running.Store(a.Name(), a)
-	}
-	var wait sync.WaitGroup
-	owner := task.Logged(h.opt.Log, "shutdown") // the store must still be closed
-	wait.Go(task.Guard(owner, func() { h.cluster.handOver(ctx) }))
-	wait.Go(task.Guard(owner, func() { h.cluster.release(ctx, &running) }))
-	for _, a := range agents {
-		wait.Go(task.Guard(owner, func() {
-			a.Stop(ctx)
-			running.Delete(a.Name())
-			h.cluster.release(ctx, &running)
-		}))
-	}
-	wait.Wait()
-}
-
-// How long a stopping node waits for others to lead what it led: at least handOverMin,
-// however little time its sinks have.
-const (
-	handOverMin = 3 * time.Second
-	handOverMax = 10 * time.Second
-)
+// handOverMax is how long a stopping node waits for others to lead what it led.
+const handOverMax = 10 * time.Second
 
 // handOver has other nodes lead what this one leads, so that clients hardly
 // notice that it stops. What they do not take they elect leaders for.
@@ -80,26 +52,25 @@ func (m *membership) handOver(ctx context.Context) {
 	if b == nil {
 		return
 	}
-	most := handOverMax
-	if end, ok := ctx.Deadline(); ok && time.Until(end) < handOverMin {
-		ctx, most = context.WithoutCancel(ctx), handOverMin
-	}
-	ctx, cancel := context.WithTimeout(ctx, most)
+	ctx, cancel := context.WithTimeout(ctx, handOverMax)
 	defer cancel()
+	defer context.AfterFunc(b.WhileConnected(), cancel)() // without a majority nobody is elected
 	if left, err := b.HandOver(ctx); err != nil {
 		m.opt.Log.Warn("could not transfer all leadership before stopping", "partitions", left, "err", err)
 	}
 }
 
-// release has other nodes run the agents that have stopped here, also when ctx is over: a
-// sink may have used it up. What others are not told they find out when this node's lease
-// has ended.
+// release has other nodes run the agents that have stopped here. What others are not told they
+// find out when this node's lease has ended.
 func (m *membership) release(ctx context.Context, running *sync.Map) {
 	b := m.withOthers()
 	if b == nil {
 		return
 	}
-	err := b.Release(context.WithoutCancel(ctx), func(agent string) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(b.WhileConnected(), cancel)()
+	err := b.Release(ctx, func(agent string) bool {
 		_, runs := running.Load(agent)
 		return runs
 	})

@@ -2,7 +2,6 @@ package node
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -85,16 +84,8 @@ func (ks *kafkaService) tierWarnings() (reasons []admin.Reason) {
 	return reasons
 }
 
-// drainTier closes the Kafka ports, and then uploads the rest.
-func (ks *kafkaService) drainTier(ctx context.Context) {
-	s := ks.served.Load()
-	if ks.tiering == nil || s == nil {
-		return
-	}
-	answered, cancel := context.WithTimeout(context.WithoutCancel(ctx), answersMax)
-	defer cancel()
-	for _, server := range s.kafka {
-		_ = server.Close(answered) // it fails only for clients that were too slow
-	}
-	ks.tiering.Drain(ctx)
+// startTier returns no stop, as that of the tier has several steps; see shutdown.Tier.
+func (ks *kafkaService) startTier() (stop func()) {
+	ks.tiering.Start()
+	return nil
 }

@@ -17,16 +17,16 @@ import (
 // Plan says what Deploy would do, or why it would not.
 func (h *agentHost) Plan(t *topologies.Topology) (topologies.Plan, error) {
 	old, _ := h.topology(t.Name)
-	return h.plan(old, t)
+	return h.plan(h.interrupted, old, t)
 }
 
 // plan is the difference of two topologies, with what channels that stop hold,
 // and with what is true of the topics that are there already: nobody may have
 // deployed them.
-func (h *agentHost) plan(old, t *topologies.Topology) (topologies.Plan, error) {
+func (h *agentHost) plan(ctx context.Context, old, t *topologies.Topology) (topologies.Plan, error) {
 	p := topologies.Diff(old, t)
 	h.tellHeld(p)
-	if err := h.kafka.schemas.plan(p, t); err != nil {
+	if err := h.kafka.schemas.plan(ctx, p, t); err != nil {
 		return topologies.Plan{}, err
 	}
 	if len(t.Topics) == 0 {

@@ -37,6 +37,9 @@ const (
 	ExactlyOnce
 	// KafkaClient components take the properties of Kafka's Java clients.
 	KafkaClient
+
+	// Listens sources have a port for senders, which stays open while a stopping node drains its sinks.
+	Listens
 )
 
 // Has reports whether k has any of the abilities. k may be nil.

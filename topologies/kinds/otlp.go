@@ -2,7 +2,7 @@ package kinds
 
 var otlpSource = &Kind{
 	Category: Source, Name: "otlp",
-	Abilities: Pushed | SetsTimestamp,
+	Abilities: Pushed | SetsTimestamp | Listens,
 	StandIn:   StandIn{Name: "OTLP client", Set: "bind port", Drop: tlsNames + "token"},
 	Meaning:   "Receives OpenTelemetry logs by OTLP/HTTP, as protobuf or JSON, and answers once they are stored.",
 	Note:      "sluice only",

@@ -22,7 +22,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "netcat", Class: "org.apache.flume.source.NetcatSource",
-		Abilities: Pushed | AtomicPuts,
+		Abilities: Pushed | AtomicPuts | Listens,
 		StandIn:   StandIn{Name: "netcat client", Set: "bind port"},
 		Aliases:   []string{"org.apache.flume.source.netcat.NetcatSource"},
 		Meaning:   "Listens on a TCP port and makes an event of each line.",
@@ -109,7 +109,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "avro", Class: "org.apache.flume.source.AvroSource",
-		Abilities: AtomicPuts,
+		Abilities: AtomicPuts | Listens,
 		StandIn:   StandIn{Name: "RPC client", Set: "bind port", Drop: tlsNames + "ipFilter ipFilterRules"},
 		Aliases:   []string{"org.apache.flume.rpc.avro.source.AvroSource"},
 		Meaning:   "Takes events by Avro RPC from other agents, log4j appenders and Flume's SDK; those of one call are stored together or not at all.",
@@ -124,7 +124,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "thrift", Class: "org.apache.flume.source.ThriftSource",
-		Abilities: AtomicPuts,
+		Abilities: AtomicPuts | Listens,
 		StandIn:   StandIn{Name: "RPC client", Set: "bind port", Drop: tlsNames + "kerberos agent-principal agent-keytab"},
 		Aliases:   []string{"org.apache.flume.rpc.thrift.source.ThriftSource"},
 		Meaning:   "Takes events by Thrift RPC from agents and from clients in any language; those of one call are stored together or not at all.",
@@ -140,7 +140,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "http", Class: "org.apache.flume.source.http.HTTPSource",
-		Abilities: Pushed | AtomicPuts | SetsTimestamp,
+		Abilities: Pushed | AtomicPuts | SetsTimestamp | Listens,
 		StandIn:   StandIn{Name: "HTTP client", Set: "bind port", Drop: tlsNames + "enableSSL keystorePassword excludeProtocols"},
 		Meaning:   "Takes events by HTTP POST; the events of one request are stored together or not at all.",
 		Properties: with(with(sourceCommon, serverTLS...),
@@ -161,7 +161,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "syslogtcp", Class: "org.apache.flume.source.SyslogTcpSource",
-		Abilities: Pushed | SetsTimestamp,
+		Abilities: Pushed | SetsTimestamp | Listens,
 		StandIn:   StandIn{Name: "syslog TCP client", Set: "host port", Keep: syslogNames, Drop: tlsNames},
 		Aliases:   []string{"org.apache.flume.source.syslog.SyslogTcpSource"},
 		Meaning:   "Listens on a TCP port for syslog messages, one a line.",
@@ -173,6 +173,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "multiport_syslogtcp", Class: "org.apache.flume.source.MultiportSyslogTCPSource",
+		Abilities:     Listens,
 		StandIn:       StandIn{Name: "syslog multiport client", Set: "host ports charset.port.*", Keep: syslogNames + "portHeader", Drop: tlsNames},
 		Aliases:       []string{"org.apache.flume.source.syslog.MultiportSyslogTCPSource"},
 		Meaning:       "Listens on several TCP ports for syslog messages, one a line.",
@@ -193,9 +194,10 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "netcatudp", Class: "org.apache.flume.source.NetcatUdpSource",
-		StandIn: StandIn{Name: "netcat UDP client", Set: "bind port", Keep: "remoteAddressHeader"},
-		Aliases: []string{"org.apache.flume.source.netcat.NetcatUdpSource"},
-		Meaning: "Makes an event of each UDP datagram, up to its first end of line.",
+		Abilities: Listens,
+		StandIn:   StandIn{Name: "netcat UDP client", Set: "bind port", Keep: "remoteAddressHeader"},
+		Aliases:   []string{"org.apache.flume.source.netcat.NetcatUdpSource"},
+		Meaning:   "Makes an event of each UDP datagram, up to its first end of line.",
 		Properties: with(sourceCommon,
 			Property{Name: "bind", Type: String, Meaning: "The host name or address to listen on; without it all addresses."},
 			Property{Name: "port", Type: Int, Required: true, Min: 0, Max: maxPort, Meaning: "The port to listen on; 0 takes a free one."},
@@ -204,7 +206,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "syslogudp", Class: "org.apache.flume.source.SyslogUDPSource",
-		Abilities:  Pushed | SetsTimestamp,
+		Abilities:  Pushed | SetsTimestamp | Listens,
 		StandIn:    StandIn{Name: "syslog UDP client", Set: "host port", Keep: syslogNames},
 		Aliases:    []string{"org.apache.flume.source.syslog.SyslogUDPSource"},
 		Meaning:    "Listens on a UDP port for syslog messages, one a datagram.",

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -20,51 +19,107 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
-// drainMin is the time that uploads get when the sinks have used up all of --drain.
-const drainMin = 2 * time.Second
+// cancelTimeout is how long a stop waits for canceled requests to the store.
+const cancelTimeout = 200 * time.Millisecond
+
+// stopState is what the steps of a stop have found. It belongs to the goroutine that stops the node.
+type stopState struct {
+	// timeout is how long the store may be silent while clients are served.
+	timeout time.Duration
+	// failure is why the store does not work. No step that keeps clients out uses it then.
+	failure      error
+	latency      time.Duration // of the last probe
+	uploadedAt   time.Time     // when UploadBacklog last ran to its end
+	noController bool
+	unsaved      string // see catalog.Stop
+}
+
+// finalTimeout is how long the store may be silent while clients are kept out.
+func (s stopState) finalTimeout() time.Duration { return stuckMax + 2*s.latency }
+
+// useStore runs work unless the store has failed. It fails by being silent for timeout.
+func (s *Service) useStore(ctx context.Context, timeout time.Duration, work func(context.Context) error) error {
+	if err := cmp.Or(s.stop.failure, ctx.Err()); err != nil {
+		return err
+	}
+	err := s.store.silence.await(ctx, timeout, work)
+	if _, silent := errors.AsType[silentError](err); silent {
+		s.stop.failure = err
+	}
+	return err
+}
 
 // BeginDrain says that the node stops. Others that stop too stay until its Drain is done, as it needs their votes.
-func (s *Service) BeginDrain() {
-	if s != nil {
-		s.draining.Store(true)
+func (s *Service) BeginDrain(timeout time.Duration) {
+	s.stop.timeout = timeout
+	s.delivering.Store(true)
+	s.draining.Store(true)
+}
+
+func (s *Service) uploadsAtStop() bool {
+	if s.running() != nil {
+		return false
 	}
+	v := s.view()
+	return !v.paused() && (v.usesStore() || s.Backup && v.inUse())
+}
+
+// AwaitPeers waits for the sinks of other nodes that stop, and for a controller. Drain would wait
+// for both, but with the ports closed.
+func (s *Service) AwaitPeers(ctx context.Context) {
+	s.delivering.Store(false)
+	if !s.uploadsAtStop() {
+		return
+	}
+	s.awaitNone(ctx, func(r PeerReport) bool { return r.Delivering })
+	connected := s.Broker().WhileConnected()
+	soon, cancel := context.WithTimeout(ctx, stuckMax)
+	defer cancel()
+	defer context.AfterFunc(connected, cancel)()
+	err := persist(soon, stuckMax, func() error { return s.controller().CatchUp(soon) })
+	s.stop.noController = err != nil && (ctx.Err() == nil || s.Broker().ControllerNode() < 0)
 }
 
 // Drain uploads what the store lacks, until ctx ends. The node must take no more records.
 func (s *Service) Drain(ctx context.Context) {
-	if s.running() != nil {
-		return
-	}
 	defer s.draining.Store(false)
-	if v := s.view(); v.paused() || !v.usesStore() && (!s.Backup || !v.inUse()) {
+	if !s.uploadsAtStop() {
 		return
-	}
-	if end, ok := ctx.Deadline(); ok && time.Until(end) < drainMin {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), drainMin)
-		defer cancel()
 	}
 	s.Log.Info("uploading the rest to the tier")
-	if err := s.askForPoint(ctx); err != nil {
+	err := controller.ErrNoController
+	if !s.stop.noController || s.Broker().ControllerNode() >= 0 {
+		err = s.useStore(ctx, s.stop.finalTimeout(), s.askForPoint)
+	}
+	if err != nil {
 		if !errors.Is(err, controller.ErrNoController) || s.committedSincePoint() {
-			s.unsaved = err.Error()
-			s.Log.Warn("stopping without a new restore point", "err", err)
+			s.stop.unsaved = explain(err)
+			s.Log.Warn("stopping without a new restore point", "err", s.stop.unsaved)
 		}
 		s.uploader.Load().halted.Store(true)
-		s.within(ctx, math.MaxInt64, func(ctx context.Context) {
-			if err := s.uploadAlone(ctx); err != nil {
-				s.Log.Warn("the tier lacks records of this node; keep its disk", "err", err)
-			}
-		})
+		if err := s.useStore(ctx, s.stop.finalTimeout(), s.uploadAlone); err != nil {
+			s.Log.Warn("the tier may lack records of this node; keep its disk", "err", explain(err))
+		}
 	}
 	s.draining.Store(false)
-	for s.othersDrain(ctx) && sleep(ctx, 3*pollMin) == nil {
-	}
+	s.awaitNone(ctx, func(r PeerReport) bool { return r.Draining })
 }
 
-func (s *Service) othersDrain(ctx context.Context) bool {
-	reports, _ := s.askAll(ctx, time.Second, PeerRequest{})
-	return slices.ContainsFunc(slices.Collect(maps.Values(reports)), func(r PeerReport) bool { return r.Draining })
+func explain(err error) string {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "the uploads did not finish within --drain"
+	}
+	return err.Error()
+}
+
+// awaitNone returns when no node that answers is busy, or ctx ends.
+func (s *Service) awaitNone(ctx context.Context, busy func(PeerReport) bool) {
+	for {
+		reports, _ := s.askAll(ctx, time.Second, PeerRequest{})
+		if !slices.ContainsFunc(slices.Collect(maps.Values(reports)), busy) || sleep(ctx, 3*pollMin) != nil {
+			return
+		}
+	}
 }
 
 // askForPoint has the controller make a restore point.
@@ -144,13 +199,13 @@ func (s *Service) uploadAlone(ctx context.Context) error {
 
 // recordStop tells a later restore where the node's logs have ended, so that it knows what it lacks,
 // and how far edge hosts had written.
-func (s *Service) recordStop() {
+func (s *Service) recordStop(ctx context.Context) {
 	v := s.view()
 	in := v.state.current().ID
 	if v.paused() || !v.state.Published || s.verified.Load() != uint64(in) {
 		return
 	}
-	stop := catalog.Stop{At: time.Now().UTC(), Ends: map[controller.TopicID]map[int32]record.Offset{}, Unsaved: s.unsaved}
+	stop := catalog.Stop{At: time.Now().UTC(), Ends: map[controller.TopicID]map[int32]record.Offset{}, Unsaved: s.stop.unsaved}
 	var hosts []placedHost
 	s.Broker().Partitions(func(ref partition.Ref) {
 		if ref.Config().Tiering.Enabled { // before the end is read, which must cover them
@@ -168,12 +223,13 @@ func (s *Service) recordStop() {
 		stop.Ends[ref.TopicID()][ref.ID().Index] = last.End
 	})
 	saveHosts(&stop, hosts, hostPositionsMax)
-	s.within(context.Background(), stuckMax, func(ctx context.Context) {
+	err := s.useStore(ctx, s.stop.finalTimeout(), func(ctx context.Context) error {
 		s.guard.mu.Lock() // or a look would take it for that of an earlier run
 		defer s.guard.mu.Unlock()
 		s.guard.stopped = true
-		if err := s.catalogs.PutStop(ctx, in, s.Broker().Node(), stop); err != nil {
-			s.Log.Warn("cannot record the stop in the tier", "err", err)
-		}
+		return s.catalogs.PutStop(ctx, in, s.Broker().Node(), stop)
 	})
+	if err != nil {
+		s.Log.Warn("cannot record the stop in the tier", "err", explain(err))
+	}
 }

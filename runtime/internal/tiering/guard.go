@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
@@ -23,6 +22,8 @@ const (
 	heartbeatMax = 10 * time.Second
 	// admitTimeout is how long a node's start waits for the store.
 	admitTimeout = 5 * time.Second
+	// admitSilence is how long it waits for one that answers nothing, unless its disk is known to be a copy.
+	admitSilence = time.Second
 )
 
 func fence(kind lineage.FenceKind, format string, args ...any) lineage.Fence {
@@ -84,18 +85,14 @@ func (s *Service) Admit(ctx context.Context) error {
 			return s.controller().SetFence(ctx, fence(lineage.Restoring, "the cluster is catching up with the tier after its %s; sluice restore --from-tier shows the result", v.lineage.Current().Cause))
 		})
 	}
-	s.within(ctx, admitTimeout, func(ctx context.Context) { _ = s.guard.confirm(ctx, nil) }) // the keeper repeats it, and reports errors
+	silence := admitSilence
+	if s.copied {
+		silence = admitTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
+	defer cancel()
+	_ = s.store.silence.await(ctx, silence, func(ctx context.Context) error { return s.guard.confirm(ctx, nil) }) // the keeper repeats it, and reports errors
 	return nil
-}
-
-// within waits for work only so long: a mount that hangs ignores its context.
-func (e *env) within(ctx context.Context, limit time.Duration, work func(context.Context)) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	task.Go(task.Logged(e.Log, "tier"), func() {
-		defer cancel()
-		work(ctx)
-	})
-	<-ctx.Done()
 }
 
 var errPaused = errors.New("the cluster is fenced, or being restored")

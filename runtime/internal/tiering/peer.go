@@ -50,6 +50,7 @@ type PeerRequest struct {
 type PeerReport struct {
 	Store                       string // see progress.Store
 	Backup, Draining, Restoring bool
+	Delivering                  bool `json:",omitempty"` // see Service.delivering
 	Leaders                     []leaderReport
 	Compared                    []compared
 	Refilled                    []refilled
@@ -60,7 +61,7 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (r PeerReport, e
 	if err := s.running(); err != nil {
 		return r, err
 	}
-	r = PeerReport{Store: s.storeID(), Backup: s.Backup, Draining: s.draining.Load(), Restoring: s.restores.active.Load()}
+	r = PeerReport{Store: s.storeID(), Backup: s.Backup, Draining: s.draining.Load(), Delivering: s.delivering.Load(), Restoring: s.restores.active.Load()}
 	if q.Point {
 		return r, s.finalPoint(ctx)
 	}

@@ -75,9 +75,11 @@ type Service struct {
 	uploader atomic.Pointer[uploader]
 	keeper   atomic.Pointer[keeper]
 	scrubber atomic.Pointer[scrub.Scrubber]
-	// draining is set from the start of the node's stop until its uploads are done.
-	draining atomic.Bool
-	unsaved  string // see catalog.Stop; it belongs to the goroutine that stops the node
+	actor    *service.Service
+	copied   bool // the node has started on a copy of its data directory
+	// From the start of the node's stop, delivering is set until its sinks are done, and draining until its uploads are.
+	delivering, draining atomic.Bool
+	stop                 stopState
 }
 
 // New returns a Service that does nothing before Start.
@@ -87,7 +89,9 @@ func New(o Options) *Service {
 	e := &env{Options: o, tier: tiered.New(o.Options)}
 	e.catalogs = catalog.Store{Tier: e.tier, Cipher: o.Disk.Cipher, Keys: o.Keys}
 	store.readOnly = func() bool { return e.controller().Image().Fence().Kind == lineage.Rehearsal }
-	return &Service{env: e, store: store, guard: newGuard(e), restores: newRestores(e)}
+	s := &Service{env: e, store: store, guard: newGuard(e), restores: newRestores(e), copied: broker.IsCopy(o.Disk)}
+	s.actor = service.New("tier", s.run)
+	return s
 }
 
 // Tier is what partitions read through; nil for a nil Service.
@@ -98,23 +102,32 @@ func (s *Service) Tier() *tiered.Tier {
 	return s.tier
 }
 
-// Start starts the actor "tier", once the broker has the cluster's metadata. It returns what stops it, or nil.
-func (s *Service) Start() (stop func()) {
+// Start starts the actor "tier", once the broker has the cluster's metadata.
+func (s *Service) Start() {
 	if s == nil {
-		return nil
+		return
 	}
 	if s.Backup && s.Disk.Cipher() == nil {
 		s.Log.Warn("--tier-backup stores secrets unencrypted: password hashes, the fleet's key, and the credentials of topologies and links. Restrict access to the store, or use --encryption-key-file")
 	}
-	actor := service.New("tier", s.run)
-	if err := actor.Start(s.Tree, nil); err != nil {
+	if err := s.actor.Start(s.Tree, nil); err != nil {
 		s.Log.Error("cannot start tiered storage", "err", err)
 	}
-	return func() {
-		actor.Cancel()
-		s.recordStop()
+}
+
+// Stop records the stop in the store, and ends the actor. It returns when ctx ends at the latest.
+func (s *Service) Stop(ctx context.Context) {
+	s.actor.Cancel()
+	if s.running() == nil {
+		s.recordStop(ctx)
+	}
+	err := s.store.silence.await(ctx, cancelTimeout, func(context.Context) error {
 		s.tier.Close()
-		actor.Stop()
+		s.actor.Stop()
+		return nil
+	})
+	if err != nil {
+		s.Log.Warn("stopping with requests to the tier in flight", "err", err)
 	}
 }
 

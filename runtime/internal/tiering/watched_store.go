@@ -21,43 +21,52 @@ type watchedStore struct {
 	run atomic.Pointer[service.Run] // nil before the first
 	// readOnly holds in a rehearsal. Nothing should try a change then, and this makes sure of it.
 	readOnly func() bool
+	silence  silence
 }
 
 var errReadOnly = errors.New("a rehearsal does not change the store")
 
-func (s *watchedStore) begin(what string, bytes int) (done func()) {
+func (s *watchedStore) begin(what string, bytes int) (done func(*error)) {
+	sending := time.Duration(bytes/slowestUploadBytes) * time.Second
+	answered := s.silence.begin(sending)
 	run := s.run.Load()
 	if run == nil {
-		return func() {}
+		return func(err *error) { answered(*err) }
 	}
 	request := run.Work(what)
-	request.Limit = requestLimit + time.Duration(bytes/slowestUploadBytes)*time.Second
+	request.Limit = requestLimit + sending
 	request.Begin()
-	return request.Done
+	return func(err *error) {
+		answered(*err)
+		request.Done()
+	}
 }
 
-func (s *watchedStore) Put(ctx context.Context, name string, data []byte) error {
+func (s *watchedStore) Put(ctx context.Context, name string, data []byte) (err error) {
 	if s.readOnly() {
 		return errReadOnly
 	}
-	defer s.begin("uploading "+name, len(data))()
-	return s.Store.Put(ctx, name, data)
+	defer s.begin("uploading "+name, len(data))(&err)
+	if err = s.Store.Put(ctx, name, data); err == nil {
+		s.silence.noteWrite()
+	}
+	return err
 }
 
-func (s *watchedStore) Open(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	defer s.begin("opening "+name, 0)()
+func (s *watchedStore) Open(ctx context.Context, name string, offset, length int64) (_ io.ReadCloser, err error) {
+	defer s.begin("opening "+name, 0)(&err)
 	return s.Store.Open(ctx, name, offset, length)
 }
 
-func (s *watchedStore) List(ctx context.Context, dir string) ([]tiered.File, error) {
-	defer s.begin("listing "+dir, 0)()
+func (s *watchedStore) List(ctx context.Context, dir string) (_ []tiered.File, err error) {
+	defer s.begin("listing "+dir, 0)(&err)
 	return s.Store.List(ctx, dir)
 }
 
-func (s *watchedStore) Delete(ctx context.Context, name string) error {
+func (s *watchedStore) Delete(ctx context.Context, name string) (err error) {
 	if s.readOnly() {
 		return errReadOnly
 	}
-	defer s.begin("deleting "+name, 0)()
+	defer s.begin("deleting "+name, 0)(&err)
 	return s.Store.Delete(ctx, name)
 }

@@ -24,9 +24,12 @@ func AtStartup(ctx context.Context) context.Context {
 	return context.WithValue(ctx, startupKey{}, true)
 }
 
+// IsStartup reports whether ctx comes from AtStartup.
+func IsStartup(ctx context.Context) bool { return ctx.Value(startupKey{}) != nil }
+
 // Postpones reports whether a deployment that failed with err should leave its schemas to a Backlog.
 func Postpones(ctx context.Context, err error) bool {
-	return ctx.Value(startupKey{}) != nil && ctx.Err() == nil && errors.Is(err, schema.ErrUnavailable)
+	return IsStartup(ctx) && ctx.Err() == nil && errors.Is(err, schema.ErrUnavailable)
 }
 
 // Backlog registers the schemas of running topologies once the registry is back.

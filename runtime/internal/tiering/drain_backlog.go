@@ -1,0 +1,100 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// backlogAge is how soon after one UploadBacklog another has nothing to add.
+const backlogAge = time.Second
+
+// UploadBacklog finds out whether the store works, and has the cluster's records
+// uploaded. The node still serves, so that Drain keeps clients out for the last records only.
+func (s *Service) UploadBacklog(ctx context.Context) {
+	if ctx.Err() != nil || !s.uploadsAtStop() || time.Since(s.stop.uploadedAt) < backlogAge {
+		return
+	}
+	s.checkStore(ctx)
+	if s.stop.failure == nil {
+		_ = s.useStore(ctx, s.stop.timeout, s.awaitBacklog) // Drain reports what is missing
+	}
+	if ctx.Err() == nil {
+		s.stop.uploadedAt = time.Now()
+	}
+}
+
+// checkStore sets or clears the stop's failure. If ctx ends first, the earlier result stands.
+func (s *Service) checkStore(ctx context.Context) {
+	began := time.Now()
+	_ = persist(ctx, min(stuckMax, s.stop.timeout), func() error {
+		asked := time.Now()
+		switch err := s.store.silence.await(ctx, s.stop.timeout, s.probe); {
+		case err == nil, errors.Is(err, errPaused), s.store.silence.writtenSince(began):
+			s.stop.failure, s.stop.latency = nil, time.Since(asked)
+		case ctx.Err() == nil:
+			s.stop.failure = err
+		default:
+			s.stop.latency = time.Since(asked)
+		}
+		return s.stop.failure
+	})
+}
+
+// probe reads the store, and on the controller also writes a heartbeat.
+func (s *Service) probe(ctx context.Context) error {
+	switch v := s.view(); {
+	case !v.state.Published:
+		_, err := s.catalogs.Incarnations(ctx)
+		return err
+	case s.keeper.Load().leads(v):
+		return s.guard.confirm(ctx, func(seen observation) error { return s.guard.beat(ctx, seen) })
+	}
+	return s.guard.confirm(ctx, nil)
+}
+
+func (s *Service) awaitBacklog(ctx context.Context) error {
+	var backlog stopBacklog
+	var demands []demand
+	for began := time.Now(); ; {
+		reports := s.askLeaders(ctx, PeerRequest{Report: true, Final: true, Demands: demands})
+		if demands = backlog.step(reports); len(demands) == 0 {
+			return nil
+		}
+		if err := sleep(ctx, min(max(time.Since(began)/8, pollMin), pollMax)); err != nil {
+			return err
+		}
+	}
+}
+
+// stopBacklog follows the upload of the records that the partitions had at its first step.
+type stopBacklog struct {
+	first map[place]leaderReport
+}
+
+// step returns the uploads that are still worth waiting for. There are none once records prove
+// to arrive faster than the store takes them: serving on would leave more of them behind.
+func (b *stopBacklog) step(reports map[place]leaderReport) (demands []demand) {
+	if b.first == nil {
+		b.first = reports
+	}
+	var backlog, uploaded, added record.Offset
+	for at, was := range b.first {
+		now, led := reports[at]
+		if !led || now.Exempt || now.Failure != "" {
+			continue
+		}
+		backlog += was.End - max(was.Stored, was.Start)
+		uploaded += now.Stored - was.Stored
+		added += now.End - was.End
+		if now.Stored < was.End {
+			demands = append(demands, demand{place: at, To: was.End, Final: true})
+		}
+	}
+	if uploaded > 0 && added-uploaded > backlog/4 {
+		return nil
+	}
+	return demands
+}
