@@ -167,7 +167,7 @@ var settings = []setting{
 	{"tier-keytab", "", "keytab file of --tier-principal", text(func(n *Node) *string { return &n.Tier.Keytab })},
 	{"scrub-interval", "168h", "how often all stored batches are read back and verified in the background; 0: never", scrubInterval},
 	{"scrub-rate", "8MiB", "maximum bytes per second that background verification reads", scrubRate},
-	{"drain", "30s", "how long a stopping node waits for its sinks, and for uploads to the tier", duration(func(n *Node) *time.Duration { return &n.Drain })},
+	{"drain", "30s", "how long a whole stop may take; under 2s, it limits only the sinks", duration(func(n *Node) *time.Duration { return &n.Drain })},
 	{"allow-exec", "false", "let configurations run commands (exec sources) and Java plugins", truth(func(n *Node) *bool { return &n.AllowExec })},
 	{"allow-chaos", "false", "allow sluice chaos, sluice actor kill and sluice actor restart", truth(func(n *Node) *bool { return &n.AllowChaos })},
 	{"insecure-public", "false", "allow unauthenticated listeners on addresses other than loopback",
