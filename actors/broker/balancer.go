@@ -26,7 +26,7 @@ func (b *balancer) wantedLeader(image *controller.Image, ref partition.Ref, p *c
 	me, _ := image.Broker(b.Node())
 	// A draining node does not wait for a preferred replica that is behind.
 	awaited := me.Live() || slices.Contains(ref.InSync(), uint64(preferred))
-	if awaited && !b.watchdog.avoids(ref.ID(), preferred) && !b.disks.isFull(b.Node()) {
+	if awaited && !stopping(image, preferred) && !b.watchdog.avoids(ref.ID(), preferred) && !b.disks.isFull(b.Node()) {
 		return preferred
 	}
 	inSync, fallback := ref.InSync(), b.Node()
@@ -43,6 +43,12 @@ func (b *balancer) wantedLeader(image *controller.Image, ref partition.Ref, p *c
 		}
 	}
 	return fallback
+}
+
+// stopping reports that a node drains without an operator's order, so its clients would soon have to move again.
+func stopping(image *controller.Image, node int32) bool {
+	b, _ := image.Broker(node)
+	return b.State == controller.Draining && !b.Remove && !image.Drained(node)
 }
 
 // heir is a node that could lead a partition in the place of this one; 0: none.
