@@ -72,12 +72,24 @@ func (s *Service) AwaitPeers(ctx context.Context) {
 		return
 	}
 	s.awaitNone(ctx, func(r PeerReport) bool { return r.Delivering })
+	s.checkController(ctx)
+}
+
+// lacksController reports that checkController has found none, and none was elected since.
+func (s *Service) lacksController() bool {
+	return s.stop.noController && s.Broker().ControllerNode() < 0
+}
+
+func (s *Service) checkController(ctx context.Context) {
+	if s.lacksController() {
+		return
+	}
 	connected := s.Broker().WhileConnected()
 	soon, cancel := context.WithTimeout(ctx, stuckMax)
 	defer cancel()
 	defer context.AfterFunc(connected, cancel)()
 	err := persist(soon, stuckMax, func() error { return s.controller().CatchUp(soon) })
-	s.stop.noController = err != nil && (ctx.Err() == nil || s.Broker().ControllerNode() < 0)
+	s.stop.noController = err != nil
 }
 
 // Drain uploads what the store lacks, until ctx ends. The node must take no more records.
@@ -88,7 +100,7 @@ func (s *Service) Drain(ctx context.Context) {
 	}
 	s.Log.Info("uploading the rest to the tier")
 	err := controller.ErrNoController
-	if !s.stop.noController || s.Broker().ControllerNode() >= 0 {
+	if !s.lacksController() {
 		err = s.useStore(ctx, s.stop.finalTimeout(), s.askForPoint)
 	}
 	if err != nil {

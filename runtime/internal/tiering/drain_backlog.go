@@ -17,6 +17,7 @@ func (s *Service) UploadBacklog(ctx context.Context) {
 	if ctx.Err() != nil || !s.uploadsAtStop() || time.Since(s.stop.uploadedAt) < backlogAge {
 		return
 	}
+	s.checkController(ctx)
 	s.checkStore(ctx)
 	if s.stop.failure == nil {
 		_ = s.useStore(ctx, s.stop.timeout, s.awaitBacklog) // Drain reports what is missing
@@ -28,10 +29,10 @@ func (s *Service) UploadBacklog(ctx context.Context) {
 
 // checkStore sets or clears the stop's failure. If ctx ends first, the earlier result stands.
 func (s *Service) checkStore(ctx context.Context) {
-	began := time.Now()
+	began, probe := time.Now(), s.probe()
 	_ = persist(ctx, min(stuckMax, s.stop.timeout), func() error {
 		asked := time.Now()
-		switch err := s.store.silence.await(ctx, s.stop.timeout, s.probe); {
+		switch err := s.store.silence.await(ctx, s.stop.timeout, probe); {
 		case err == nil, errors.Is(err, errPaused), s.store.silence.writtenSince(began):
 			s.stop.failure, s.stop.latency = nil, time.Since(asked)
 		case ctx.Err() == nil:
@@ -43,16 +44,18 @@ func (s *Service) checkStore(ctx context.Context) {
 	})
 }
 
-// probe reads the store, and on the controller also writes a heartbeat.
-func (s *Service) probe(ctx context.Context) error {
-	switch v := s.view(); {
-	case !v.state.Published:
+// probe returns a request to the store: a heartbeat if this node may write one, or else a read.
+// Without a majority a heartbeat would wait for the catalog's writer, which waits for the metadata.
+func (s *Service) probe() func(context.Context) error {
+	if v := s.view(); v.state.Published && s.keeper.Load().leads(v) && !s.stop.noController {
+		return func(ctx context.Context) error {
+			return s.guard.confirm(ctx, func(seen observation) error { return s.guard.beat(ctx, seen) })
+		}
+	}
+	return func(ctx context.Context) error {
 		_, err := s.catalogs.Incarnations(ctx)
 		return err
-	case s.keeper.Load().leads(v):
-		return s.guard.confirm(ctx, func(seen observation) error { return s.guard.beat(ctx, seen) })
 	}
-	return s.guard.confirm(ctx, nil)
 }
 
 func (s *Service) awaitBacklog(ctx context.Context) error {
