@@ -37,6 +37,10 @@ type stopState struct {
 // finalTimeout is how long the store may be silent while clients are kept out.
 func (s stopState) finalTimeout() time.Duration { return stuckMax + 2*s.latency }
 
+// slow reports that the few dozen requests of a restore point may need most of --drain. A round of
+// uploads before it would then cost the point.
+func (s stopState) slow() bool { return s.latency > s.timeout/4 }
+
 // useStore runs work unless the store has failed. It fails by being silent for timeout.
 func (s *Service) useStore(ctx context.Context, timeout time.Duration, work func(context.Context) error) error {
 	if err := cmp.Or(s.stop.failure, ctx.Err()); err != nil {

@@ -19,7 +19,7 @@ func (s *Service) UploadBacklog(ctx context.Context) {
 	}
 	s.checkController(ctx)
 	s.checkStore(ctx)
-	if s.stop.failure == nil {
+	if s.stop.failure == nil && !s.stop.slow() {
 		_ = s.useStore(ctx, s.stop.timeout, s.awaitBacklog) // Drain reports what is missing
 	}
 	if ctx.Err() == nil {

@@ -59,6 +59,8 @@ type guard struct {
 	*env
 	// point is the time of the last restore point that this node knows of, in ms; 0: none.
 	point atomic.Int64
+	// beatAt is when this node last began a heartbeat; nil: never.
+	beatAt atomic.Pointer[time.Time]
 
 	mu      sync.Mutex // held for a whole look and what follows from it
 	origins map[tiered.IncarnationID]catalog.Origin
@@ -155,8 +157,15 @@ func (g *guard) look(ctx context.Context, v *view) (seen observation, err error)
 	return seen, err
 }
 
+// beatRecently reports that the last heartbeat is younger than their period.
+func (g *guard) beatRecently() bool {
+	at := g.beatAt.Load()
+	return at != nil && time.Since(*at) < g.heartbeatPeriod()
+}
+
 // beat tells other copies of the cluster that this one runs, and how far it is.
 func (g *guard) beat(ctx context.Context, seen observation) error {
+	g.beatAt.Store(new(time.Now()))
 	return g.catalogs.PutHeartbeat(ctx, seen.in, seen.status, catalog.Heartbeat{
 		At: time.Now().UnixMilli(), Period: g.heartbeatPeriod().Milliseconds(), Sequence: g.view().progress.Sequence, Point: g.point.Load(),
 	})

@@ -76,6 +76,7 @@ func (k *keeper) check(ctx context.Context) (err error) {
 		if err = k.guard.confirm(ctx, nil); err == nil {
 			k.verified.Store(id)
 		}
+	case k.draining.Load() && k.guard.beatRecently(): // another would delay the last restore point
 	case k.leads(v) && time.Since(k.checkedAt) >= k.heartbeatPeriod():
 		if err = k.guard.confirm(ctx, func(seen observation) error { return k.guard.beat(ctx, seen) }); err == nil {
 			k.checkedAt = time.Now()

@@ -50,7 +50,7 @@ type PeerRequest struct {
 type PeerReport struct {
 	Store                       string // see progress.Store
 	Backup, Draining, Restoring bool
-	Delivering                  bool `json:",omitempty"` // see Service.delivering
+	Delivering                  bool `json:",omitempty"` // see env.delivering
 	Leaders                     []leaderReport
 	Compared                    []compared
 	Refilled                    []refilled

@@ -60,6 +60,8 @@ type env struct {
 	views    views
 	// writable is the incarnation that this node may change, and verified the one whose catalog it has seen.
 	writable, verified atomic.Uint64
+	// From the start of the node's stop, delivering is set until its sinks are done, and draining until its uploads are.
+	delivering, draining atomic.Bool
 }
 
 func (e *env) controller() controller.Ref { return e.Broker().Controller() }
@@ -77,9 +79,7 @@ type Service struct {
 	scrubber atomic.Pointer[scrub.Scrubber]
 	actor    *service.Service
 	copied   bool // the node has started on a copy of its data directory
-	// From the start of the node's stop, delivering is set until its sinks are done, and draining until its uploads are.
-	delivering, draining atomic.Bool
-	stop                 stopState
+	stop     stopState
 }
 
 // New returns a Service that does nothing before Start.
