@@ -141,6 +141,9 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 	node := b.Node
 	stay := slices.DeleteFunc(m.now().liveStores(), func(n int32) bool { return n == node })
 	if len(stay) == 0 {
+		if err := m.now().checkDrains(1, node); err != nil {
+			return err
+		}
 		if slices.ContainsFunc(m.now().Brokers, func(o Broker) bool { return o.Node != node && o.Live() }) {
 			return refuse(kerr.InvalidRequest, "without node %d no live node has a Kafka listener, so none could hold partitions: first start one with --kafka", node)
 		}
@@ -150,6 +153,9 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
 			if wanted := wantedReplicas(p); contains(wanted, node) && len(wanted) > len(stay) {
+				if err := m.now().checkDrains(len(wanted), node); err != nil {
+					return err
+				}
 				return refuse(kerr.InvalidReplicationFactor,
 					"topic %s has %d replicas, and only %d nodes would remain: first run sluice scale topic %s --replicas %d", t.Name, len(wanted), len(stay), t.Name, len(stay))
 			}
@@ -234,6 +240,9 @@ func (m *machine) scaleReplicas(q ScaleReplicas, in Input) []Result {
 func (m *machine) scale(c ReplicaCount, in Input) (*Topic, error) {
 	t, err := m.topic(c.Name)
 	if err != nil {
+		return nil, err
+	}
+	if err := m.now().checkDrains(int(c.Factor), 0); err != nil {
 		return nil, err
 	}
 	live := m.now().liveStores()

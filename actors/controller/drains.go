@@ -3,6 +3,8 @@ package controller
 import (
 	"slices"
 	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // drainOrder is what the metadata stores of an operator's drain of a node.
@@ -76,6 +78,27 @@ func (i *Image) NeededAsFallback(b Broker) bool {
 
 func anyIn(nodes []int32, set map[int32]bool) bool {
 	return slices.ContainsFunc(nodes, func(node int32) bool { return set[node] })
+}
+
+// checkDrains names the drains that leave too few nodes, besides the leaving one, for so many
+// replicas. The operator may have forgotten them, and should not lower a replication factor instead.
+func (i *Image) checkDrains(replicas int, leaving int32) error {
+	var drained []string
+	usable := 0
+	for _, b := range i.Brokers {
+		switch {
+		case b.Node == leaving || b.Remove || !i.Stores(b):
+		case b.Live():
+			usable++
+		case b.Up() && i.Drained(b.Node):
+			drained = append(drained, strconv.Itoa(int(b.Node)))
+		}
+	}
+	if usable >= replicas || len(drained) == 0 {
+		return nil
+	}
+	return refuse(kerr.InvalidReplicationFactor, "too few nodes can take replicas (%d of %d; drained: %s): first run sluice cluster drain %s --off",
+		usable, replicas, listed(drained), drained[0])
 }
 
 // stateWhenUp is the state of b while it answers and is not stopping.

@@ -92,3 +92,18 @@ func TestAnAgentLeavesTheLastNodeOfARollingRestart(t *testing.T) {
 		t.Errorf("the agent is on node %d, want 1", got)
 	}
 }
+
+func TestARefusalForLackOfNodesNamesTheDrains(t *testing.T) {
+	m := newMachine(Settings{}, imageOf("", "", ""))
+	m.stage(change{Topic: &topicMade{Name: "orders", ID: TopicID{1}, Replicas: [][]int32{{2, 3}}}})
+	m = operate(t, m, "drain 1, restart 1")
+	_, scaling := m.scale(ReplicaCount{Name: "orders", Factor: 3}, Input{})
+	for _, err := range []error{scaling, m.drainNode(Drain{Node: 3, Remove: true}, Input{})} {
+		if err == nil || !strings.Contains(err.Error(), "sluice cluster drain 1 --off") {
+			t.Errorf("got %v, want the advice to end the drain", err)
+		}
+	}
+	if err := operate(t, m, "undrain 1").drainNode(Drain{Node: 3, Remove: true}, Input{}); err != nil {
+		t.Errorf("after following the advice: %v", err)
+	}
+}
