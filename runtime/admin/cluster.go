@@ -59,6 +59,12 @@ type ClusterStatus struct {
 	Generation Generation `json:"generation,omitzero"`
 	// Fence is set while the cluster runs no topologies and, unless it is a rehearsal, takes no writes.
 	Fence Fence `json:"fence,omitzero"`
+	// Stopping is set once the answering node has begun to stop.
+	Stopping bool `json:"stopping,omitempty"`
+	// NoLease is set while no controller answers the answering node, as for a moment after its start.
+	NoLease bool `json:"noLease,omitempty"`
+	// Unconfirmed is what the nodes, asked with ?confirm, hold against stopping one of them.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
 }
 
 // ClusterNode is a node of a cluster.
@@ -85,6 +91,8 @@ type ClusterNode struct {
 	// Fallback is set for a drained node that has restarted and leads again, because another
 	// drain has nowhere else to go.
 	Fallback bool `json:"fallback,omitempty"`
+	// UntilRestart is set for a node that is draining only until its next start, as one that stops is.
+	UntilRestart bool `json:"untilRestart,omitempty"`
 }
 
 // FullDisk is the volume of a node that refuses records.
@@ -166,6 +174,9 @@ func (s ClusterStatus) Problems() (list []string) {
 	if s.Fence.RefusesWrites() {
 		list = append(list, s.Fence.String())
 	}
+	if s.Stopping {
+		list = append(list, fmt.Sprintf("node %s is stopping", s.Asked))
+	}
 	if s.Failed != "" {
 		list = append(list, fmt.Sprintf("on node %s, %s", s.Asked, s.Failed))
 	}
@@ -214,11 +225,14 @@ func (s ClusterStatus) Problems() (list []string) {
 		}
 	}
 	some("an under-replicated partition", "under-replicated partitions", s.Behind)
-	return list
+	return append(list, s.Unconfirmed...)
 }
 
-func (s *Server) cluster(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) cluster(w http.ResponseWriter, r *http.Request) {
 	c, err := s.o.Node.Cluster()
+	if err == nil && r.URL.Query().Has("confirm") && len(c.Nodes) > 1 && len(c.StopBlockers()) == 0 {
+		c.Unconfirmed = unconfirmed(r.Context(), s.peers, c.Epoch)
+	}
 	conclude(w, c, err)
 }
 
@@ -292,10 +306,14 @@ func (c *Client) ScaleReplicas(ctx context.Context, q ScaleReplicas) error {
 // until see says that it is done or ctx ends. A node that does not answer for a
 // moment is asked again.
 func (c *Client) AwaitCluster(ctx context.Context, see func(ClusterStatus) (done bool)) error {
+	return awaitCluster(ctx, c.Cluster, see)
+}
+
+func awaitCluster(ctx context.Context, ask func(context.Context) (ClusterStatus, error), see func(ClusterStatus) bool) error {
 	look := time.NewTicker(200 * time.Millisecond)
 	defer look.Stop()
 	for {
-		s, err := c.Cluster(ctx)
+		s, err := ask(ctx)
 		if err == nil && see(s) {
 			return nil
 		}

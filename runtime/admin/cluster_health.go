@@ -33,7 +33,7 @@ func (s ClusterStatus) Warnings() (list []string) {
 		list = append(list, s.Fence.String())
 	}
 	for _, n := range s.Nodes {
-		if n.State == "draining" && n.Reached && !n.Leaving {
+		if n.State == "draining" && n.Reached && !n.Leaving && !n.UntilRestart {
 			list = append(list, n.DrainWarning())
 		}
 	}

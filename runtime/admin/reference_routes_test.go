@@ -89,7 +89,10 @@ var routeDocs = map[string]routeDoc{
 		query:    "`principal`, `host`, `operation` (`READ`), `type` (`TOPIC`) and `name`",
 		response: ACLDecision{}, errors: "400 a parameter is missing or unknown; 503 the node is starting",
 	},
-	"GET /api/v1/cluster": {summary: "The cluster as this node sees it.", response: ClusterStatus{}, errors: clusterErrors},
+	"GET /api/v1/cluster": {
+		summary: "The cluster as this node sees it.", response: ClusterStatus{}, errors: clusterErrors,
+		query: "`confirm`: if all nodes seem up and in sync, ask each of them, for 6 s at most",
+	},
 	"POST /api/v1/cluster/drain": {
 		summary: "Starts to move leadership off a node, or to remove the node, or cancels that. `GET /api/v1/cluster` shows the progress.",
 		request: DrainNode{}, response: struct{}{}, errors: changeErrors,

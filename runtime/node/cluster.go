@@ -35,7 +35,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 		ID: image.ClusterID, Asked: ca.opt.Config.Name, Controller: b.ControllerNode(), Headless: ca.cluster.headless(), Epoch: int64(image.Epoch),
 		Topics: len(image.Topics()), Partitions: image.Partitions(), Leaderless: []string{}, Behind: []string{}, Moves: []admin.Move{},
 		Failed: firstFailed(b.Problems(b.Node())), ThrottleBytesPerSecond: throttleOf(image),
-		Generation: image.Lineage().Current(), Fence: image.Fence(),
+		Generation: image.Lineage().Current(), Fence: image.Fence(), NoLease: ca.cluster.fencedOff() != "",
 	}
 	for _, founder := range image.Founders {
 		if _, came := image.Broker(founder); !came {
@@ -89,6 +89,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 			Number: peer.Node, Name: ca.cluster.displayName(peer), Kafka: net.JoinHostPort(peer.Host, strconv.Itoa(int(peer.Port))), Rack: peer.Rack,
 			State: image.ShownState(peer).String(), Reached: b.Reachable(image, peer.Node), Leaving: peer.Remove, Leaders: leads[peer.Node], Replicas: l.Replicas, Agents: l.Agents, Pinned: pinned,
 			DiskFull: fullDisk(b, peer.Node), Problems: nodeProblems(b.Problems(peer.Node)), ControllerOnly: peer.ControllerOnly, Fallback: image.IsFallback(peer),
+			UntilRestart: peer.State == controller.Draining && !peer.Remove && !image.Drained(peer.Node),
 		})
 	}
 	return s, nil

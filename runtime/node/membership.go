@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/transport"
 )
 
 // membership is the node's place in its cluster: the connections to the other nodes, the broker
@@ -190,13 +191,16 @@ func (m *membership) members() []peerhttp.Member {
 	}
 	var list []peerhttp.Member
 	registered := false
+	later := m.meeting.transport.OutOfBand().Peers() // that channel came with the second release
 	image := b.Controller().Image()
 	for _, member := range image.Brokers {
 		switch {
 		case member.Node == self.ID:
 			list, registered = append(list, self), true
 		case member.State != controller.Gone:
-			list = append(list, peerhttp.Member{ID: member.Node, Name: nameOf(member), Up: b.Reachable(image, member.Node)})
+			up := b.Reachable(image, member.Node)
+			first := up && !slices.ContainsFunc(later, func(p transport.Peer) bool { return p.Node == member.Node })
+			list = append(list, peerhttp.Member{ID: member.Node, Name: nameOf(member), Up: up, FirstRelease: first})
 		}
 	}
 	if !registered {

@@ -21,6 +21,13 @@ func (n *Node) Details() admin.NodeDetails {
 	return d
 }
 
+// Cluster is what this node knows of all nodes.
+func (n *Node) Cluster() (admin.ClusterStatus, error) {
+	s, err := n.clusterAdmin.Cluster()
+	_, s.Stopping = n.running()
+	return s, err
+}
+
 // Status is how the node is now.
 func (n *Node) Status() admin.Status { return n.statusWith(n.kafkaStatus(true)) }
 

@@ -39,6 +39,9 @@ type Member struct {
 	Name string
 	Self bool
 	Up   bool // the transport hears from it
+	// FirstRelease is set for a running node that has shown no sign of a release after 2bd0d21.
+	// That release answers no request.
+	FirstRelease bool
 }
 
 // Options connect a Network to its node.

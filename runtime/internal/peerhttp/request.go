@@ -120,9 +120,13 @@ type Reply[T any] struct {
 // AskAll sends q to all nodes at once, this one included, and decodes their JSON. It returns
 // within limit, with the replies in the order of Members.
 func AskAll[T any](ctx context.Context, n *Network, limit time.Duration, q Request) []Reply[T] {
+	return AskEach[T](ctx, n, n.Members(), limit, q)
+}
+
+// AskEach is AskAll for some of the nodes.
+func AskEach[T any](ctx context.Context, n *Network, members []Member, limit time.Duration, q Request) []Reply[T] {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	members := n.Members()
 	replies := make([]Reply[T], len(members))
 	var wg task.Group
 	for i, m := range members {

@@ -14,9 +14,13 @@ import (
 const clusterStatusTimeout = 15 * time.Second
 
 func Status(ctx context.Context, c *admin.Client) (admin.ClusterStatus, error) {
+	return statusFrom(ctx, c.Cluster)
+}
+
+func statusFrom(ctx context.Context, ask func(context.Context) (admin.ClusterStatus, error)) (admin.ClusterStatus, error) {
 	limited, cancel := context.WithTimeout(ctx, clusterStatusTimeout)
 	defer cancel()
-	s, err := c.Cluster(limited)
+	s, err := ask(limited)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		err = &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("the node has not answered within %s; try another node with --server", clusterStatusTimeout)}
 	}

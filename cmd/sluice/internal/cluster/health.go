@@ -110,12 +110,12 @@ func failingComponents(ctx context.Context, c *admin.Client) (components []strin
 func awaitHealth(cmd *cobra.Command, c *admin.Client, wait time.Duration, question Question) (admin.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
 	defer cancel()
-	s, err := Status(cmd.Context(), c)
-	if wait <= 0 {
+	s, err := statusFrom(cmd.Context(), c.ConfirmedCluster)
+	if wait <= 0 || err == nil && len(question(s)) == 0 {
 		return s, err
 	}
 	noticed := time.Now()
-	lastErr := c.AwaitCluster(ctx, func(now admin.ClusterStatus) bool {
+	lastErr := c.AwaitConfirmedCluster(ctx, func(now admin.ClusterStatus) bool {
 		s, err = now, nil
 		failing := question(s)
 		if len(failing) > 0 && time.Since(noticed) >= waitNoticeEvery {

@@ -600,6 +600,9 @@ export interface ClusterStatus {
   throttleBytesPerSecond?: number;
   generation?: Generation;
   fence?: Fence;
+  stopping?: boolean;
+  noLease?: boolean;
+  unconfirmed?: string[];
 }
 
 export interface Inventory {
@@ -1756,6 +1759,7 @@ export interface ClusterNode {
   controllerOnly?: boolean;
   /** It is drained and has restarted, and leads because another drain has nowhere else to go. */
   fallback?: boolean;
+  untilRestart?: boolean;
 }
 
 export interface StuckPartition {
