@@ -26,6 +26,8 @@ type OwnWrites struct {
 	damaged bool
 	// Restored: sluice restore has replaced the hashes. The file is ahead of the store.
 	Restored bool
+	// Shared: sources of other agents may write the file too, so each version names its writer.
+	Shared bool
 }
 
 func OpenOwnWrites(dir, name string) *OwnWrites {
@@ -72,7 +74,7 @@ func (w *OwnWrites) Write(path string, text []byte) error {
 		w.hashes = next
 	}
 	w.last = ""
-	if err := ReplaceFile(path, text); err != nil {
+	if err := w.replace(path, text); err != nil {
 		return err
 	}
 	w.last = hash
@@ -90,9 +92,13 @@ func ReplaceFile(path string, text []byte) error { return ReplaceFileMode(path, 
 
 // ReplaceFileMode is ReplaceFile with other permissions.
 func ReplaceFileMode(path string, text []byte, mode os.FileMode) error {
+	return replaceFile(path, mode, func(string) []byte { return text })
+}
+
+func replaceFile(path string, mode os.FileMode, content func(temp string) []byte) error {
 	err := os.MkdirAll(filepath.Dir(path), 0o755)
 	if err == nil {
-		err = durable.File{Path: path, Mode: mode, SyncDir: SyncDir}.Replace(text)
+		err = durable.File{Path: path, Mode: mode, SyncDir: SyncDir}.ReplaceFunc(content)
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)

@@ -75,7 +75,7 @@ func appendPositions(text []byte, all []position) []byte {
 // written by somebody else since our last run. A damaged file is kept aside
 // under another name and counts as none.
 func loadPositions(path string, wrote *fileio.OwnWrites, log *slog.Logger) (all []position, foreign bool) {
-	text, err := os.ReadFile(path)
+	text, byOtherSource, err := wrote.Read(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, false
@@ -84,6 +84,9 @@ func loadPositions(path string, wrote *fileio.OwnWrites, log *slog.Logger) (all 
 		return nil, false
 	case err != nil:
 		log.Warn("cannot read position file; resuming at sluice's checkpoints", "err", err)
+		return nil, false
+	case byOtherSource && wrote.Known && !wrote.Has(text):
+		log.Warn("another source writes this position file too; resuming at sluice's checkpoints; give each its own positionFile", "file", path)
 		return nil, false
 	}
 	all, err = parsePositions(text)

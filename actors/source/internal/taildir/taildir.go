@@ -161,6 +161,7 @@ func (t *taildir) load(env api.Env) {
 		}
 	}
 	wrote := fileio.OpenOwnWrites(env.Dir, "taildir-position.sha256")
+	wrote.Shared = strings.HasSuffix(t.positionFile, "/.flume/taildir_position.json") // the default, also with -Duser.home
 	entries, foreign := loadPositions(t.positionFile, wrote, t.log)
 	// Without the hashes nobody can tell who wrote the file; what is stored is
 	// exact, and the file may lag behind it.
