@@ -14,6 +14,8 @@ type AgentState struct {
 	// Backlogs has, for each file channel, the events from its first undelivered one on.
 	// After a crash, recovery may find more.
 	Backlogs map[string]int64
+	// LastEventMillis is the time of the newest batch that a file channel still holds, or 0.
+	LastEventMillis int64
 	// Sources and Sinks have each component's entries, without the names in their keys.
 	Sources, Sinks map[string][]KV
 	// FleetIdentity is set if the store is an edge host's.
@@ -98,6 +100,13 @@ func (in *inspector) countBacklogs(agent string, s *AgentState) error {
 			return err
 		}
 		s.Backlogs[channel] = max(0, int64(l.Next()-first))
+		err = l.Entries(l.Next()-1, func(e Entry) bool {
+			s.LastEventMillis = max(s.LastEventMillis, e.MaxTime)
+			return true
+		})
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }

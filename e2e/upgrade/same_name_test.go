@@ -101,3 +101,53 @@ func TestAStoreOfTheReleaseStaysWithItsAgentThoughAnotherOfItsNameStartsFirst(t 
 		}
 	})
 }
+
+// edit replaces text in the agent's configuration.
+func (a sameNameAgent) edit(t *testing.T, home, from, to string) {
+	path := filepath.Join(home, a.job+".conf")
+	text, err := os.ReadFile(path)
+	harness.Must(t, err)
+	harness.Must(t, os.WriteFile(path, []byte(strings.ReplaceAll(string(text), from, to)), 0o600))
+}
+
+func TestAStoreOfTheReleaseIsRecognizedByItsPositionFile(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
+		released := from.Wrap(t)
+		web := sameNameAgent{"web", "TAILDIR", "file"}
+		runUntilBacklog := func(t *testing.T, a sameNameAgent, home string, wrap []string) {
+			n := a.start(t, home, wrap)
+			n.MustBeReady()
+			harness.Until(t, "the line is in the channel and the position file", func() bool {
+				positions, _ := os.ReadFile(filepath.Join(home, a.job+".json"))
+				return holdsOneEvent.MatchString(n.Get("/metrics")) && strings.Contains(string(positions), "web.log")
+			})
+			n.Kill()
+		}
+		for name, between := range map[string]func(t *testing.T, home string){
+			"another agent tails the file": func(t *testing.T, home string) {
+				other := sameNameAgent{"other", "TAILDIR", "file"}
+				other.prepare(t, home)
+				other.edit(t, home, "other.log", "web.log")
+				runUntilBacklog(t, other, home, nil)
+			},
+			"it tails another file now": func(t *testing.T, home string) { web.edit(t, home, "web.log", "next.log") },
+			"its source has changed its kind": func(t *testing.T, home string) {
+				sameNameAgent{"web", "exec", "file"}.prepare(t, home)
+				web.edit(t, home, "= c1", "= c2") // so that only the new line is delivered
+				web.edit(t, home, ".c1.", ".c2.")
+				runUntilBacklog(t, web, home, released)
+			},
+		} {
+			t.Run(name, func(t *testing.T) {
+				home := t.TempDir()
+				web.prepare(t, home)
+				runUntilBacklog(t, web, home, released)
+				between(t, home)
+				harness.Must(t, os.Remove(filepath.Join(home, "web.log")))
+				web.mustDeliverOnlyItsLine(t, home)
+			})
+		}
+	})
+}

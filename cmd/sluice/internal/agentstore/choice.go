@@ -44,13 +44,20 @@ func newChoice(r Request, own *storeplace.Places, shared storeplace.Shared) *cho
 			continue
 		}
 		s := &candidate{Entry: e, owned: owned, owner: o, where: locate(o.Config, c.me.Config), running: inUse(e.Dir)}
-		if info, err := os.Stat(filepath.Join(e.Dir, "witness")); err == nil { // each start and stop writes it
-			s.used = info.ModTime()
-		}
+		s.used = modified(filepath.Join(e.Dir, "witness")) // each start and stop writes it
 		s.state = sync.OnceValues(func() (*persistence.AgentState, error) { return c.readState(e.Dir) })
 		c.candidates = append(c.candidates, s)
 	}
 	return c
+}
+
+// modified is zero for a missing file.
+func modified(path string) time.Time {
+	info, err := os.Stat(path)
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
 }
 
 func (c *choice) readState(dir string) (_ *persistence.AgentState, err error) {
@@ -95,7 +102,7 @@ func (c *choice) choose(ctx context.Context) (e storeplace.Entry, err error) {
 func (c *choice) bestOwned() (best *candidate) {
 	most := -1
 	for _, s := range c.lastUsedFirst() {
-		if !s.owned || !c.me.is(s.owner, s.where, s.running) {
+		if !c.owns(s) {
 			continue
 		}
 		if points := c.me.likeness(s.owner, s.where); points > most {
@@ -103,6 +110,13 @@ func (c *choice) bestOwned() (best *candidate) {
 		}
 	}
 	return best
+}
+
+func (c *choice) owns(s *candidate) bool {
+	if s.running {
+		return s.owned && c.me.isRunning(s.owner, s.where)
+	}
+	return s.owned && c.me.isStopped(s.owner, s.where)
 }
 
 func (c *choice) lastUsedFirst() []*candidate {

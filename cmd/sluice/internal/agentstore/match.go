@@ -3,6 +3,7 @@ package agentstore
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -13,11 +14,13 @@ type location int
 const (
 	otherFile location = iota
 	sameConfig
-	// goneFile may have been moved or renamed.
+	// goneFile may have been moved or renamed, or was made for one run.
 	goneFile
 	// overridden has the same first files, with more or fewer after them.
 	overridden
 )
+
+var mktempFile = regexp.MustCompile(`/tmp\.[[:alnum:]]{10}(\.\w+)?$`)
 
 func locate(theirs, mine []string) location {
 	n := min(len(theirs), len(mine))
@@ -27,7 +30,7 @@ func locate(theirs, mine []string) location {
 	switch {
 	case sameStart && len(theirs) == len(mine):
 		return sameConfig
-	case len(theirs) == 0 || slices.ContainsFunc(theirs, isGone):
+	case len(theirs) == 0, slices.ContainsFunc(theirs, isGone), slices.ContainsFunc(theirs, mktempFile.MatchString):
 		return goneFile
 	case sameStart:
 		return overridden
@@ -46,40 +49,50 @@ func sameFile(a, b string) bool {
 	return err == nil && err2 == nil && os.SameFile(one, two)
 }
 
-// is reports whether o, which starts, is the agent that was recorded as stored.
-func (o owner) is(stored owner, where location, running bool) bool {
-	sameEndpoints := o.Sources.equal(stored.Sources) && o.Sinks.equal(stored.Sinks)
-	// Two agents that both write to a logger have no destination in common.
-	sameWork := sameEndpoints && len(o.Sources.IDs) > 0 && len(o.Sinks.IDs) > 0
-	otherSources, otherSinks := o.Sources.variedFrom(stored.Sources), o.Sinks.variedFrom(stored.Sinks)
+// isStopped reports whether o, which starts, is the stopped agent that was recorded as stored.
+func (o owner) isStopped(stored owner, where location) bool {
+	sameSources, sameSinks := o.Sources.equal(stored.Sources), o.Sinks.equal(stored.Sinks)
+	otherSources := !sameSources && o.Sources.variedFrom(stored.Sources)
+	otherSinks := !sameSinks && o.Sinks.variedFrom(stored.Sinks)
 	switch {
-	case where == sameConfig && running:
-		return !otherSources && !otherSinks
+	case sameSources && sameSinks:
+		return true
 	case where == sameConfig:
-		// One side may change between runs, as with a pod's address or a date. The backlog must not stay behind.
+		// One side may change between runs, as with a pod's address. The backlog must not stay behind.
 		return !otherSources || !otherSinks
-	case otherSources:
+	case where == otherFile, otherSources:
 		return false
-	case running:
-		return sameWork && !o.Sources.allKafka() // the members of a consumer group divide the work
-	case where == goneFile, where == overridden:
-		sameText := o.Sources.Written == stored.Sources.Written && o.Sinks.Written == stored.Sinks.Written
-		return sameText || o.Sources.overlap(stored.Sources)
 	}
-	return sameWork
+	return o.sameText(stored) || o.Sources.overlap(stored.Sources)
 }
 
-// likeness ranks the stores for which is holds. Any two of sources, configuration and sinks
+// isRunning reports whether o, which starts, runs already as stored.
+func (o owner) isRunning(stored owner, where location) bool {
+	if where == sameConfig {
+		return !o.Sources.variedFrom(stored.Sources) && !o.Sinks.variedFrom(stored.Sinks)
+	}
+	// Agents that write to a logger have no destination in common, and the members of a consumer group divide the work.
+	duplicates := len(o.Sinks.IDs) > 0 && slices.ContainsFunc(o.Sources.IDs, func(id string) bool { return !strings.HasPrefix(id, "kafka:") })
+	return duplicates && o.sameText(stored) && o.Sources.equal(stored.Sources) && o.Sinks.equal(stored.Sinks)
+}
+
+func (o owner) sameText(stored owner) bool {
+	return o.Sources.Written == stored.Sources.Written && o.Sinks.Written == stored.Sinks.Written
+}
+
+// likeness ranks the stores that may be o's. Any two of sources, configuration and sinks
 // outweigh the third.
 func (o owner) likeness(stored owner, where location) (points int) {
 	if where == sameConfig {
-		points = 5
+		points = 7
 	}
 	return points + 3*o.Sources.likeness(stored.Sources) + 2*o.Sinks.likeness(stored.Sinks)
 }
 
 func (e endpoints) likeness(other endpoints) int {
 	switch {
+	case e.equal(other) && e.Written == other.Written:
+		return 3
 	case e.equal(other):
 		return 2
 	case e.overlap(other):
@@ -98,12 +111,8 @@ func (e endpoints) overlap(other endpoints) bool {
 func (e endpoints) variedFrom(other endpoints) bool {
 	for name, value := range e.Variables {
 		if was, ok := other.Variables[name]; ok && was != value {
-			return !e.equal(other)
+			return e.Written != other.Written
 		}
 	}
 	return false
-}
-
-func (e endpoints) allKafka() bool {
-	return !slices.ContainsFunc(e.IDs, func(id string) bool { return !strings.HasPrefix(id, "kafka:") })
 }

@@ -20,8 +20,8 @@ func (c *choice) reviewOthers(ctx context.Context, chosen string) {
 	stopped := slices.DeleteFunc(c.lastUsedFirst(), func(s *candidate) bool { return s.running || sameFile(s.Dir, chosen) })
 	reads := 0
 	for _, s := range stopped {
-		abandoned := !s.owned || s.where == goneFile || c.me.is(s.owner, s.where, false)
-		if reads < readsMax && (isNew || abandoned) && c.Log.Enabled(ctx, slog.LevelWarn) && hasFiles(s.Dir, "segments", "staging") {
+		abandoned := !s.owned || s.where == goneFile || c.owns(s)
+		if reads < readsMax && (isNew || abandoned) && c.Log.Enabled(ctx, slog.LevelWarn) {
 			reads++
 			c.warnOfBacklog(s)
 		}
@@ -32,7 +32,7 @@ func (c *choice) warnOfBacklog(s *candidate) {
 	const remedy = "; if it is this agent's, start once with --data and its path"
 	log := c.Log.With("store", s.Dir, "owner", s.ownerName())
 	state, err := s.state()
-	staged := hasFiles(s.Dir, "staging")
+	staged := hasFiles(filepath.Join(s.Dir, "staging"))
 	switch {
 	case err != nil:
 		log.Warn("cannot read the store of a stopped agent with this name"+remedy, "err", err)
@@ -48,16 +48,14 @@ func backlog(state *persistence.AgentState) (events int64) {
 	return events
 }
 
-// hasFiles reports whether any of these directories of a store has a file, or is unreadable.
-func hasFiles(store string, dirs ...string) (found bool) {
-	for _, dir := range dirs {
-		_ = filepath.WalkDir(filepath.Join(store, dir), func(_ string, d fs.DirEntry, err error) error {
-			if os.IsNotExist(err) || err == nil && d.IsDir() {
-				return nil
-			}
-			found = true
-			return fs.SkipAll
-		})
-	}
+// hasFiles reports whether there is a file below dir, or something unreadable.
+func hasFiles(dir string) (found bool) {
+	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
+		if os.IsNotExist(err) || err == nil && d.IsDir() {
+			return nil
+		}
+		found = true
+		return fs.SkipAll
+	})
 	return found
 }

@@ -32,7 +32,7 @@ type owner struct {
 // endpoints are the files, ports, topics and servers that one side of an agent uses. They are
 // kept as hashes, since the file is not encrypted.
 type endpoints struct {
-	// IDs are sorted. A component that uses nothing, such as a logger sink, has none.
+	// IDs are sorted, and omit what anyRun masks. A component that uses nothing, such as a logger sink, has none.
 	IDs []string `json:"ids,omitempty"`
 	// Written covers all endpoints without the working directory, which may move with the configuration.
 	Written string `json:"written"`
@@ -52,6 +52,7 @@ var (
 	secretName        = regexp.MustCompile(`(?i)passw|secret|token|key|credential|jaas`)
 	// releaseDir is a directory that deployment tools make anew for each version.
 	releaseDir = regexp.MustCompile(`/releases/[^/]*\d[^/]*/`)
+	date       = regexp.MustCompile(`20\d\d[-/._]?(0[1-9]|1[0-2])[-/._]?[0-3]\d+`)
 	notInTag   = regexp.MustCompile(`[^\w-]`)
 )
 
@@ -82,7 +83,7 @@ func endpointsOf(r Request, components []topologies.Component) endpoints {
 	for _, c := range components {
 		if text := endpoint(c, absolute); text != "" {
 			all += endpoint(c, filepath.Clean) + "\n"
-			e.IDs = append(e.IDs, c.Kind.Name+":"+hash(anyRelease(text)))
+			e.IDs = append(e.IDs, c.Kind.Name+":"+hash(anyRun(text)))
 		}
 	}
 	slices.Sort(e.IDs)
@@ -142,6 +143,15 @@ func absolute(path string) string {
 }
 
 func anyRelease(path string) string { return releaseDir.ReplaceAllLiteralString(path, "/releases/*/") }
+
+// anyRun masks what a start script may fill in anew for each run of one agent: the release, the
+// date, and the host's name, which changes with each container.
+func anyRun(text string) string {
+	if host, _ := os.Hostname(); host != "" {
+		text = strings.ReplaceAll(text, host, "HOST")
+	}
+	return date.ReplaceAllLiteralString(anyRelease(text), "DATE")
+}
 
 func hash(text string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text))) }
 

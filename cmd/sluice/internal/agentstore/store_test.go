@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -27,7 +28,7 @@ func must(t *testing.T, errs ...error) {
 }
 
 // request writes a configuration. Its words are its path, the source's directory, the sink's
-// host, and then system properties.
+// host or "logger", and then system properties.
 func request(t *testing.T, home, words string) Request {
 	t.Helper()
 	w := strings.Fields(words)
@@ -43,6 +44,9 @@ a1.sinks.k.hostname = %s
 a1.sinks.k.port = 4141
 a1.sinks.k.channel = c
 `, w[1], w[2])
+	if w[2] == "logger" {
+		text = regexp.MustCompile(`avro\n.*\n.*`).ReplaceAllString(text, "logger")
+	}
 	must(t, os.MkdirAll(filepath.Dir(w[0]), 0o700), os.WriteFile(w[0], []byte(text), 0o600))
 	def, err := deploy.ReadDefinition(deploy.Definition{Agent: "a1", Properties: map[string]string{}}, w[0])
 	must(t, err)
@@ -91,22 +95,27 @@ func TestAnAgentGetsAStoreOnlyIfItIsItsOwn(t *testing.T) {
 		// Whether the second gets the first's store, if that is stopped and if it runs.
 		stopped, running bool
 	}{
-		"unchanged":             {"a/f /in h", "b/../a/f /in h", func() error { return os.Mkdir("b", 0o700) }, true, true},
-		"edited":                {"a/f /in h", "a/f /in2 h2", nil, true, true},
-		"copied":                {"a/f /in h", "b/g /in h", nil, true, true},
-		"moved":                 {"a/f /in h", "b/g /in h", remove, true, true},
-		"moved, with new sink":  {"a/f /in h", "b/g /in h2", remove, true, false},
-		"moved with its folder": {"a/f in h", "f in h", func() error { return errors.Join(os.Rename("a", "b"), os.Chdir("b")) }, true, false},
-		"edited through a link": {"a/f /in h", "b/f /in2 h2", func() error { return os.Symlink("a", "b") }, true, true},
-		"a new release":         {"releases/1/f /in h", "releases/2/f /in2 h2", nil, true, true},
-		"same base name":        {"a/f /in h", "b/f /in2 h2", nil, false, false},
-		"same source":           {"a/f /in h", "a/g /in h2", nil, false, false},
-		"same sink":             {"a/f /in h", "a/g /in2 h", nil, false, false},
-		"after a deleted one":   {"a/f /in h", "a/g /in2 h", remove, false, false},
-		"variable source":       {"a/f /${sys:v} h v=web", "a/f /${sys:v} h v=db", nil, true, false},
-		"both variable":         {"a/f /${sys:v} ${sys:v} v=web", "a/f /${sys:v} ${sys:v} v=db", nil, false, false},
-		"variable sink":         {"a/f /in ${sys:v} v=web", "a/f /in ${sys:v} v=db", nil, true, false},
-		"edited template":       {"a/f /${sys:v} h v=web", "a/f /log/${sys:v} h2 v=web", nil, true, true},
+		"unchanged":              {"a/f /in h", "b/../a/f /in h", func() error { return os.Mkdir("b", 0o700) }, true, true},
+		"edited":                 {"a/f /in h", "a/f /in2 h2", nil, true, true},
+		"copied":                 {"a/f /in h", "b/g /in h", nil, true, true},
+		"moved":                  {"a/f /in h", "b/g /in h", remove, true, true},
+		"moved, with new sink":   {"a/f /in h", "b/g /in h2", remove, true, false},
+		"moved with its folder":  {"a/f in h", "f in h", func() error { return errors.Join(os.Rename("a", "b"), os.Chdir("b")) }, true, false},
+		"edited through a link":  {"a/f /in h", "b/f /in2 h2", func() error { return os.Symlink("a", "b") }, true, true},
+		"a new release":          {"releases/1/f /in h", "releases/2/f /in2 h2", nil, true, true},
+		"copied, with a logger":  {"a/f /in logger", "b/g /in logger", nil, true, false},
+		"mktemp, with new sink":  {"tmp.Kb4CuWSO30 /in h", "tmp.8aNYCqgdpx /in h2", nil, true, false},
+		"mktemp, another source": {"tmp.Kb4CuWSO30 /in h", "tmp.8aNYCqgdpx /in2 h", nil, false, false},
+		"generated with a date":  {"a/f /in/2026/01/31 h", "b/g /in/2026/02/01 h", nil, true, false},
+		"a date on both sides":   {"a/f /${sys:v} h${sys:v} v=20260131", "a/f /${sys:v} h${sys:v} v=20260201", nil, true, false},
+		"same base name":         {"a/f /in h", "b/f /in2 h2", nil, false, false},
+		"same source":            {"a/f /in h", "a/g /in h2", nil, false, false},
+		"same sink":              {"a/f /in h", "a/g /in2 h", nil, false, false},
+		"after a deleted one":    {"a/f /in h", "a/g /in2 h", remove, false, false},
+		"variable source":        {"a/f /${sys:v} h v=web", "a/f /${sys:v} h v=db", nil, true, false},
+		"both variable":          {"a/f /${sys:v} ${sys:v} v=web", "a/f /${sys:v} ${sys:v} v=db", nil, false, false},
+		"variable sink":          {"a/f /in ${sys:v} v=web", "a/f /in ${sys:v} v=db", nil, true, false},
+		"edited template":        {"a/f /${sys:v} h v=web", "a/f /log/${sys:v} h2 v=web", nil, true, true},
 	} {
 		for running, want := range map[bool]bool{false: c.stopped, true: c.running} {
 			t.Run(fmt.Sprint(name, ", running ", running), func(t *testing.T) {
@@ -222,5 +231,13 @@ func TestANewAgentWarnsOfEventsInAStoppedOnesStore(t *testing.T) {
 	r.Log = slog.New(slog.NewTextHandler(&log, nil))
 	if run(t, r); !strings.Contains(log.String(), `its path" store=`+staged) {
 		t.Errorf("no warning names %s:\n%s", staged, &log)
+	}
+}
+
+func TestTheNameOfTheHostIsNoPartOfAnEndpoint(t *testing.T) {
+	host, err := os.Hostname()
+	must(t, err)
+	if got, want := anyRun("/"+host+"/"), "/HOST/"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

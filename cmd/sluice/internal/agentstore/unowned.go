@@ -96,10 +96,10 @@ func (c *choice) weigh(store string, state *persistence.AgentState) (found evide
 		found = contradicts
 	}
 	var host struct{ Name string }
-	if json.Unmarshal(state.FleetIdentity, &host) == nil && host.Name != c.HostName {
+	if c.HostName != "" && json.Unmarshal(state.FleetIdentity, &host) == nil && host.Name != c.HostName {
 		found = contradicts
 	}
-	found = max(found, sourceEvidence(c.Agent, store, state))
+	found = max(found, c.sourceEvidence(store, state))
 	if found == noEvidence { // agents may share a destination, so it overrules nothing
 		return sinkEvidence(c.Agent, state)
 	}
@@ -126,9 +126,10 @@ func channelsFit(a *topologies.Agent, state *persistence.AgentState) bool {
 // sourceFiles are left in the store by the sources of these kinds.
 var sourceFiles = map[string]string{"taildir": "taildir-position.sha256", "spooldir": "spooldir-meta.sha256", "kafka": "committed.json"}
 
-// sourceEvidence looks at the sources that a and the store both name. The store also has those
+// sourceEvidence looks at the sources that the agent and the store both name. The store also has those
 // that were removed long ago.
-func sourceEvidence(a *topologies.Agent, store string, state *persistence.AgentState) (found evidence) {
+func (c *choice) sourceEvidence(store string, state *persistence.AgentState) (found evidence) {
+	a := c.Agent
 	known := false
 	for _, source := range a.Sources {
 		entries := state.Sources[source.Name]
@@ -136,6 +137,10 @@ func sourceEvidence(a *topologies.Agent, store string, state *persistence.AgentS
 			continue
 		}
 		known = true
+		if e, decides := c.positionFileEvidence(store, state, source); decides {
+			found = max(found, e)
+			continue
+		}
 		if source.Kind.Name == "spooldir" && neverSpooled(source.Settings) {
 			found = max(found, contradicts)
 		}
@@ -161,13 +166,14 @@ func sourceEvidence(a *topologies.Agent, store string, state *persistence.AgentS
 }
 
 // neverSpooled reports whether a local spoolDir lacks the trackerDir that its source makes at the start.
+// That says nothing of a directory that is new each day.
 func neverSpooled(s topologies.Settings) bool {
 	dir, tracker := absolute(s.Path("spoolDir")), s.String("trackerDir")
 	if !filepath.IsAbs(tracker) {
 		tracker = filepath.Join(dir, tracker)
 	}
 	_, err := os.Stat(dir)
-	return err == nil && isGone(tracker)
+	return err == nil && isGone(tracker) && !date.MatchString(dir)
 }
 
 // positionEvidence says whether a stored position is in something that source reads.
@@ -192,8 +198,12 @@ func positionEvidence(source topologies.Component, stream string, data []byte) e
 // inFileGroup errs towards yes: it accepts any directory below a wildcard, any suffix of a
 // rotated file, and a pattern that Go cannot compile.
 func inFileGroup(group, path string) bool {
-	dir, pattern := filepath.Split(anyRelease(group))
-	at, file := filepath.Split(anyRelease(absolute(path)))
+	mask := anyRelease
+	if anyRun(group) != anyRelease(group) { // else its pattern may need the digits of a date
+		mask = anyRun
+	}
+	dir, pattern := filepath.Split(mask(group))
+	at, file := filepath.Split(mask(absolute(path)))
 	if i := strings.IndexAny(dir, "*?"); i >= 0 && strings.HasPrefix(at, dir[:i]) {
 		at = dir
 	}
@@ -209,7 +219,7 @@ func sinkEvidence(a *topologies.Agent, state *persistence.AgentState) (found evi
 		for _, e := range state.Sinks[sink.Name] {
 			var file struct{ Dir string }
 			if dir != "" && strings.HasPrefix(string(e.Key), "file/") && json.Unmarshal(e.Value, &file) == nil {
-				found = max(found, evidenceOf(absolute(file.Dir) == absolute(dir) || sameFile(file.Dir, dir)))
+				found = max(found, evidenceOf(anyRun(absolute(file.Dir)) == anyRun(absolute(dir)) || sameFile(file.Dir, dir)))
 			}
 		}
 	}
