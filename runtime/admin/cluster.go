@@ -306,14 +306,10 @@ func (c *Client) ScaleReplicas(ctx context.Context, q ScaleReplicas) error {
 // until see says that it is done or ctx ends. A node that does not answer for a
 // moment is asked again.
 func (c *Client) AwaitCluster(ctx context.Context, see func(ClusterStatus) (done bool)) error {
-	return awaitCluster(ctx, c.Cluster, see)
-}
-
-func awaitCluster(ctx context.Context, ask func(context.Context) (ClusterStatus, error), see func(ClusterStatus) bool) error {
 	look := time.NewTicker(200 * time.Millisecond)
 	defer look.Stop()
 	for {
-		s, err := ask(ctx)
+		s, err := c.Cluster(ctx)
 		if err == nil && see(s) {
 			return nil
 		}

@@ -21,11 +21,6 @@ func (c *Client) ConfirmedCluster(ctx context.Context) (ClusterStatus, error) {
 	return get[ClusterStatus](ctx, c, "/api/v1/cluster?confirm")
 }
 
-// AwaitConfirmedCluster is AwaitCluster with the answers of ConfirmedCluster.
-func (c *Client) AwaitConfirmedCluster(ctx context.Context, see func(ClusterStatus) (done bool)) error {
-	return awaitCluster(ctx, c.ConfirmedCluster, see)
-}
-
 // unconfirmed asks every node whether it agrees that the next may stop. One node's view is not
 // enough: it misses a kill for a second, and never shows that another is starting or stopping.
 func unconfirmed(ctx context.Context, peers *peerhttp.Network, epoch int64) []string {

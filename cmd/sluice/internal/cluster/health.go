@@ -1,8 +1,8 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -17,8 +17,11 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
-// waitNoticeEvery is how often a wait says what it waits for.
-const waitNoticeEvery = 10 * time.Second
+const (
+	healthPollEvery = 200 * time.Millisecond
+	// waitNoticeEvery is how often a wait says what it waits for.
+	waitNoticeEvery = 10 * time.Second
+)
 
 // Question returns the problems that fail a health check: admin.ClusterStatus.Problems or StopBlockers.
 type Question func(admin.ClusterStatus) []string
@@ -106,38 +109,31 @@ func failingComponents(ctx context.Context, c *admin.Client) (components []strin
 	return components
 }
 
-// awaitHealth returns the last status that the node gave, also when the time is over.
+// awaitHealth returns the node's last answer, also when the time is over.
 func awaitHealth(cmd *cobra.Command, c *admin.Client, wait time.Duration, question Question) (admin.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
 	defer cancel()
 	s, err := statusFrom(cmd.Context(), c.ConfirmedCluster)
-	if wait <= 0 || err == nil && len(question(s)) == 0 {
-		return s, err
-	}
-	noticed := time.Now()
-	lastErr := c.AwaitConfirmedCluster(ctx, func(now admin.ClusterStatus) bool {
-		s, err = now, nil
+	for noticed := time.Now(); ctx.Err() == nil; {
 		failing := question(s)
-		if len(failing) > 0 && time.Since(noticed) >= waitNoticeEvery {
+		if err != nil {
+			failing = []string{err.Error()}
+		}
+		if len(failing) == 0 {
+			break
+		}
+		if time.Since(noticed) >= waitNoticeEvery {
 			noticed = time.Now()
 			_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", failing[0])
 		}
-		return len(failing) == 0
-	})
-	if s.ID == "" && failure.ExitCode(err) != cli.ExitUnreachable {
-		err = notHealthy(wait, err, lastErr)
+		time.Sleep(healthPollEvery)
+		// A request that the deadline cuts off says less than the one before it.
+		if next, nextErr := statusFrom(ctx, c.ConfirmedCluster); ctx.Err() == nil {
+			s, err = next, nextErr
+		}
+	}
+	if err != nil && wait > 0 && failure.ExitCode(err) != cli.ExitUnreachable {
+		err = fmt.Errorf("cluster not healthy after %s: %w", wait, cmp.Or(cmd.Context().Err(), err))
 	}
 	return s, err
-}
-
-// notHealthy explains a wait during which the node never gave its status. The last request
-// is often cut off by the deadline; the first one's error then says more.
-func notHealthy(wait time.Duration, first, last error) error {
-	if first != nil && errors.Is(last, context.DeadlineExceeded) {
-		last = first
-	}
-	if last == nil {
-		return nil
-	}
-	return fmt.Errorf("cluster not healthy after %s: %w", wait, last)
 }

@@ -40,6 +40,26 @@ func TestAHealthWaitThatTimesOutKeepsTheNodesReason(t *testing.T) {
 	}
 }
 
+func TestAHealthWaitThatBeganBeforeTheNodeGivesItsReason(t *testing.T) {
+	var asked atomic.Bool
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !asked.Swap(true) {
+			panic(http.ErrAbortHandler)
+		}
+		http.Error(w, `{"error":"waiting for n3"}`, http.StatusServiceUnavailable)
+	}))
+	defer node.Close()
+	c, err := admin.NewClient(node.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := &cobra.Command{}
+	cmd.SetContext(t.Context())
+	if err := Health(cmd, c, "table", 3*time.Second, admin.ClusterStatus.StopBlockers); err == nil || !strings.Contains(err.Error(), "waiting for n3") {
+		t.Errorf("got %v, want the node's reason", err)
+	}
+}
+
 func TestHealthPrintsEveryProblemAndFailsOnlyForThoseOfItsQuestion(t *testing.T) {
 	status := admin.ClusterStatus{ID: "c", Nodes: []admin.ClusterNode{
 		{Name: "n1", State: "draining", Reached: true, Problems: []admin.NodeProblem{{Cause: "stalled", Actor: "link-sync", Text: "paused"}}},
