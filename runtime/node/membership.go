@@ -25,6 +25,7 @@ type membership struct {
 	broker    atomic.Pointer[broker.Broker]
 	waiting   atomic.Pointer[string] // what Serve waits for; nil when it is done
 	gated     atomic.Pointer[string] // what awaitPeers waits for
+	gatedFor  atomic.Int64           // how long it has waited, in nanoseconds
 	caughtUp  atomic.Bool            // the metadata is at least as new as this start of the node
 	unled     atomic.Bool            // those who could take the node in know of nobody who leads
 }
@@ -125,7 +126,7 @@ func (m *membership) waitsFor() string {
 	switch missing := slices.ContainsFunc(m.opt.Config.Cluster.Founders(), func(id int32) bool { return !slices.Contains(ids, id) }); {
 	case missing:
 		return fmt.Sprintf("waiting for a quorum of %s; connected: %s", strings.Join(founders, ", "), with)
-	case (len(founders) > 0 || m.unled.Load()) && time.Since(m.started) >= headlessAfter:
+	case (len(founders) > 0 || m.unled.Load()) && m.controllerOverdue():
 		return "no active controller, although these nodes are connected: " + with + ". Start any other node of the cluster. " +
 			"A node whose data directory was replaced must be started with its original one; if that is lost, see sluice cluster recover"
 	case len(founders) > 0:
@@ -139,11 +140,16 @@ func (m *membership) waitsFor() string {
 // who leads the metadata.
 const headlessAfter = 15 * time.Second
 
+// controllerOverdue does not count the wait for peers, during which there can be no election.
+func (m *membership) controllerOverdue() bool {
+	return time.Since(m.started)-time.Duration(m.gatedFor.Load()) >= headlessAfter
+}
+
 // headless says why nobody leads the metadata where it takes an operator to change that;
 // "" where it does not, or somebody does.
 func (m *membership) headless() string {
 	b := m.Broker()
-	if b == nil || m.meeting == nil || time.Since(m.started) < headlessAfter || b.Controller().Leased() {
+	if b == nil || m.meeting == nil || !m.controllerOverdue() || b.Controller().Leased() {
 		return ""
 	}
 	if here, _ := b.Controller().Image().Broker(b.Node()); !here.Up() {

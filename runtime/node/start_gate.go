@@ -87,6 +87,7 @@ func (m *membership) awaitPeers(ctx context.Context) error {
 	logged := ""
 	waiting, done := while(ctx, m.opt.Log, func() bool {
 		v := m.peerView(since)
+		m.gatedFor.Store(int64(v.waited))
 		waits, why := gate.step(v)
 		if why == "" {
 			m.gated.Store(nil)
