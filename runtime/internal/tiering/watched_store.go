@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -59,7 +60,7 @@ func (s *watchedStore) Open(ctx context.Context, name string, offset, length int
 }
 
 func (s *watchedStore) List(ctx context.Context, dir string) (_ []tiered.File, err error) {
-	defer s.begin("listing "+dir, 0)(&err)
+	defer s.begin("listing "+cmp.Or(dir, "the store"), 0)(&err)
 	return s.Store.List(ctx, dir)
 }
 
