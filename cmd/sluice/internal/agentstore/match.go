@@ -30,12 +30,17 @@ func locate(theirs, mine []string) location {
 	switch {
 	case sameStart && len(theirs) == len(mine):
 		return sameConfig
-	case len(theirs) == 0, slices.ContainsFunc(theirs, isGone), slices.ContainsFunc(theirs, mktempFile.MatchString):
+	case isGenerated(theirs), slices.ContainsFunc(theirs, isGone):
 		return goneFile
 	case sameStart:
 		return overridden
 	}
 	return otherFile
+}
+
+// isGenerated reports whether a configuration has no lasting path.
+func isGenerated(config []string) bool {
+	return len(config) == 0 || slices.ContainsFunc(config, mktempFile.MatchString)
 }
 
 func isGone(path string) bool {
@@ -60,6 +65,8 @@ func (o owner) isStopped(stored owner, where location) bool {
 	case where == sameConfig:
 		// One side may change between runs, as with a pod's address. The backlog must not stay behind.
 		return !otherSources || !otherSinks
+	case sameSinks && isGenerated(o.Config) && isGenerated(stored.Config):
+		return true // likewise
 	case where == otherFile, otherSources:
 		return false
 	}
