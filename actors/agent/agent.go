@@ -54,6 +54,8 @@ type Env struct {
 	// Account, unless nil, is called while Status has the final counts of a component that
 	// stops, and again when it is gone, before another takes its name.
 	Account func(status func() Status)
+	// Lost, if set, is told of the events that Apply loses with a memory channel.
+	Lost func(error)
 	// Pauses, unless nil, carries pauses to the node that runs the agent next.
 	Pauses SharedPauses
 }
@@ -307,6 +309,9 @@ func (g *Agent) haltParts(ctx context.Context, fate map[kinds.Category]map[strin
 	for name, p := range channels {
 		if ends(fate[kinds.Channel][name]) {
 			events := g.loses(name, p)
+			if events > 0 && g.env.Lost != nil {
+				g.env.Lost(g.memoryLoss(name, events))
+			}
 			g.account()
 			if err := g.end(ctx, nil, p.ref.PID()); err != nil {
 				return fmt.Errorf("stop channel %s: %w", name, err)
@@ -428,6 +433,7 @@ func (g *Agent) respawn() error {
 
 // Stop ends the agent: sources first, then the sinks deliver what memory
 // channels hold and upload what is staged, for as long as ctx allows, then the rest.
+// After Drain it only ends what that has left running.
 func (g *Agent) Stop(ctx context.Context) { g.stop(ctx, g.drainMemory) }
 
 func (g *Agent) stop(ctx context.Context, drain func(context.Context, map[string]channelPart, map[string]sinkPart)) {
@@ -449,7 +455,7 @@ func (g *Agent) stop(ctx context.Context, drain func(context.Context, map[string
 	left := g.leftStaged()
 	for name, p := range channels {
 		if events := g.loses(name, p); events > 0 {
-			left = errors.Join(left, fmt.Errorf("%d events in memory channel %s.%s are lost; use a file channel, or raise --drain", events, g.name, name))
+			left = errors.Join(left, g.memoryLoss(name, events))
 		}
 		_ = g.end(ctx, nil, p.ref.PID())
 		p.awaitRemote(ctx, g.env.Log)

@@ -4,10 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
+
+// lateHaltMax is how long a sink may take to halt once the time for delivering is over.
+const lateHaltMax = 500 * time.Millisecond
 
 // Drain is the part of Stop that waits for destinations, for a node that stops. Sinks deliver until
 // ctx ends, and may store their state until grace does. Sources that listen for senders and store
@@ -68,6 +72,13 @@ func (g *Agent) endSources(ctx context.Context, sources map[string]sourcePart) {
 }
 
 func (g *Agent) endSinks(ctx, grace context.Context, sinks map[string]sinkPart) {
+	// When one sink has used up ctx, the others must still commit what they have delivered.
+	halting := ctx
+	if end, bounded := grace.Deadline(); bounded && ctx.Err() != nil {
+		var cancel context.CancelFunc
+		halting, cancel = context.WithTimeout(grace, min(time.Until(end)/2, lateHaltMax))
+		defer cancel()
+	}
 	var wait task.Group
 	for _, p := range sinks {
 		wait.Start(func() {
@@ -75,8 +86,12 @@ func (g *Agent) endSinks(ctx, grace context.Context, sinks map[string]sinkPart) 
 			if g.drainUploads(ctx, grace, p) {
 				halt = nil
 			}
-			_ = g.end(ctx, halt, p.ref.PID())
+			_ = g.end(halting, halt, p.ref.PID())
 		})
 	}
 	wait.Wait()
+}
+
+func (g *Agent) memoryLoss(channel string, events int64) error {
+	return fmt.Errorf("%d events in memory channel %s.%s are lost; use a file channel, or raise --drain", events, g.name, channel)
 }

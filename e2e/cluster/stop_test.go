@@ -156,3 +156,39 @@ func TestAStopInterruptsAReloadThatWaitsForARegistry(t *testing.T) {
 		t.Errorf("the start or the stop has waited for the registry\n%s", n.Messages())
 	}
 }
+
+const netcatToHTTP = `version: 1
+name: shop
+agents:
+  %s:
+    sources: {r: {type: netcat, bind: 127.0.0.1, port: %s, channels: [%s]}}
+    channels: {%[3]s: {type: memory}}
+    sinks: {k: {type: http, channel: %[3]s, endpoint: %[4]q}}
+`
+
+func TestAStopThatInterruptsAReloadReportsWhatThatLoses(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	for renamed, next := range map[string][2]string{"agent": {"b", "c"}, "channel": {"a", "d"}} {
+		t.Run(renamed, func(t *testing.T) {
+			file, nobody := filepath.Join(harness.WorkDir(t), "shop.yaml"), "http://"+harness.FreeAddr(t)
+			declare := func(agent, channel string) (source string) {
+				source = harness.FreeAddr(t)
+				_, port, _ := net.SplitHostPort(source)
+				harness.WriteFile(t, file, fmt.Sprintf(netcatToHTTP, agent, port, channel, nobody))
+				return source
+			}
+			source := declare("a", "c")
+			n := harness.NewKafkaNode(t, "--drain", "4s", file).Run
+			harness.Until(t, "the source takes a line", func() bool { return acknowledgesLine(source) })
+
+			declare(next[0], next[1])
+			harness.Must(t, n.Cmd.Process.Signal(syscall.SIGHUP))
+			harness.Until(t, "the reload has stopped the source", func() bool { return !acknowledgesLine(source) })
+			harness.Must(t, n.Cmd.Process.Signal(syscall.SIGTERM))
+			if code := n.ExitCode(); code != 1 || n.Said("in memory channel a.c are lost") == 0 {
+				t.Errorf("exit code %d, want 1 and the loss named\n%s", code, n.Messages())
+			}
+		})
+	}
+}

@@ -32,12 +32,13 @@ type agentHost struct {
 	interrupted context.Context
 	interrupt   context.CancelFunc
 
-	changing sync.Mutex // one deployment at a time
-	mu       sync.Mutex // what is below
-	agents   map[string]*agent.Agent
-	deployed map[string]*topologies.Topology
-	draining bool
-	local    map[string]localTopology // by name; changed under both locks
+	changing        sync.Mutex // one deployment at a time
+	mu              sync.Mutex // what is below
+	agents          map[string]*agent.Agent
+	deployed        map[string]*topologies.Topology
+	draining        bool
+	local           map[string]localTopology // by name; changed under both locks
+	lostByInterrupt error                    // what the interrupted deployment has lost
 }
 
 func newAgentHost(b *base, cluster *membership, ks *kafkaService) *agentHost {
@@ -211,6 +212,7 @@ func (h *agentHost) remove(ctx context.Context, name string) {
 		running.Abort(ctx)
 	} else {
 		running.Remove(ctx)
+		h.noteLoss(running.LeftBehind())
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -222,7 +224,7 @@ func (h *agentHost) agentEnv(topology string) agent.Env {
 		Topology: topology, Store: h.store, Tree: h.tree, Log: h.opt.Log, Dir: h.opt.Config.Dir,
 		DeadLetters: h.deadLetters.Store(),
 		AllowExec:   h.opt.Config.AllowExec, Fatal: h.opt.Fatal, Topics: h.sinkTopics(), Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
-		Taps: h.taps, Schemas: h.kafka.schemas.decoder, Account: h.opt.Account,
+		Taps: h.taps, Schemas: h.kafka.schemas.decoder, Account: h.opt.Account, Lost: h.noteLoss,
 		Pauses:  sharedPauses{h.cluster, topology},
 		Lineage: func() lineage.Lineage { return cmp.Or(h.cluster.metadata(), new(controller.Image)).Lineage() },
 	}

@@ -39,7 +39,18 @@ func (h *agentHost) LeftBehind() (err error) {
 	for _, a := range agents {
 		err = errors.Join(err, a.LeftBehind())
 	}
-	return err
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return errors.Join(err, h.lostByInterrupt)
+}
+
+// noteLoss counts what a deployment loses against the stop, if that has interrupted it.
+func (h *agentHost) noteLoss(loss error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.interrupted.Err() != nil {
+		h.lostByInterrupt = errors.Join(h.lostByInterrupt, loss)
+	}
 }
 
 // handOverMax is how long a stopping node waits for others to lead what it led.

@@ -72,6 +72,7 @@ func (s *stopSteps) StopAgents(ctx context.Context) {
 
 func (s *stopSteps) CloseClients(ctx context.Context) {
 	var wait task.Group
+	wait.Start(s.node.forClients.stop) // the registry must acknowledge nothing after the last restore point
 	if others := s.node.opt.OnDisconnect; others != nil {
 		wait.Start(others)
 	}
@@ -84,7 +85,6 @@ func (s *stopSteps) CloseClients(ctx context.Context) {
 }
 
 func (s *stopSteps) CloseServices(ctx context.Context) {
-	s.node.forClients.stop()
 	served := s.node.served.Load()
 	if served == nil {
 		return

@@ -17,7 +17,7 @@ const (
 // schedule has the deadlines of a stop's steps, in their order. A step that ends early leaves its
 // time to the next. All are zero for a stop without a deadline.
 type schedule struct {
-	deployment, firstUpload, sinks, serving, clients, lastUpload, services time.Time
+	firstUpload, deployment, sinks, serving, clients, lastUpload, services time.Time
 	// tierTimeout is how long the tier's store may be silent before the stop goes on without it.
 	tierTimeout time.Duration
 }
@@ -43,6 +43,6 @@ func newSchedule(ctx context.Context, hasTier bool) schedule {
 	s.serving = s.clients.Add(-share / 2)
 	s.sinks = now.Add(min(asked, s.serving.Sub(now)-share))
 	s.firstUpload = now.Add(asked / 3)
-	s.deployment = now.Add(asked / 6)
+	s.deployment = now.Add(min(asked/2, s.sinks.Sub(now)*2/3)) // it may be emptying a memory channel
 	return s
 }

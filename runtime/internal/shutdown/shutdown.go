@@ -73,10 +73,11 @@ func Run(ctx context.Context, log *slog.Logger, node Node, tier Tier) {
 	Start(log, "finish the deployment", func() { node.RefuseChanges(until(optional, at.deployment)) }).Wait(serving)
 	handover := Start(log, "transfer leadership", func() { node.HandOver(waiting) })
 	background := Start(log, "stop links and scrubs", node.StopBackground)
+	agents := Start(log, "drain the agents", func() { node.DrainAgents(until(optional, at.sinks), serving) })
 	if tier != nil {
-		tier.UploadBacklog(until(optional, at.firstUpload)) // while all sources still run
+		tier.UploadBacklog(until(optional, at.firstUpload))
 	}
-	Start(log, "drain the agents", func() { node.DrainAgents(until(optional, at.sinks), serving) }).Wait(serving)
+	agents.Wait(serving)
 	handover.Wait(serving)
 	background.Wait(serving)
 	if tier != nil {
@@ -85,7 +86,7 @@ func Run(ctx context.Context, log *slog.Logger, node Node, tier Tier) {
 	}
 
 	clients := until(needed, at.clients)
-	Start(log, "stop the sources", func() { node.StopAgents(clients) }).Wait(clients)
+	Start(log, "stop the sources", func() { node.StopAgents(until(clients, time.Now().Add(AnswerTimeout))) }).Wait(clients)
 	closeSoon(clients, log, "disconnect the clients", node.CloseClients)
 	if tier != nil {
 		tier.Drain(until(optional, at.lastUpload))

@@ -85,7 +85,7 @@ var (
 func TestStepsRunInOrderAlsoAfterAPanic(t *testing.T) {
 	f := &fake{panics: "sinks"}
 	f.run(t, f, within(time.Minute))
-	slices.Sort(f.order[1:4]) // these run side by side
+	slices.Sort(f.order[1:5]) // these run side by side
 	want := []string{"deployment", "background", "backlog", "handover", "sinks", "peers", "backlog", "sources", "clients", "rest", "services", "record"}
 	if !slices.Equal(f.order, want) {
 		t.Errorf("got %v, want %v", f.order, want)
@@ -137,6 +137,20 @@ func TestSinksGetMostOfTheDrain(t *testing.T) {
 		if f.run(t, nil, within(drain)); (f.began["sources"] - want).Abs() > time.Millisecond {
 			t.Errorf("of %s the sinks got %s, want %s", drain, f.began["sources"], want)
 		}
+	}
+}
+
+func TestSinksDoNotWaitForTheTier(t *testing.T) {
+	f := &fake{slow: []string{"backlog"}}
+	if f.run(t, f, within(30*time.Second)); f.began["sinks"] != time.Millisecond {
+		t.Errorf("the sinks began after %s, want right after the deployment", f.began["sinks"])
+	}
+}
+
+func TestASlowSourceLeavesTimeForTheClientsAnswers(t *testing.T) {
+	f := &fake{slow: []string{"sources"}}
+	if f.run(t, f, within(30*time.Second)); f.began["clients"]-f.began["sources"] != AnswerTimeout {
+		t.Errorf("the steps began at %v, want %s for the sources", f.began, AnswerTimeout)
 	}
 }
 
