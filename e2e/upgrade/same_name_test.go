@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,7 +13,13 @@ import (
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
-var holdsOneEvent = regexp.MustCompile(`sluice_channel_events\{[^}]*\} 1\n`)
+// channelSize also matches a channel that is no longer configured, but still holds events.
+var channelSize = regexp.MustCompile(`sluice_channel_events\{[^}]*\} (\d+)\n`)
+
+func eachChannelHoldsOneEvent(n *harness.Node) bool {
+	sizes := channelSize.FindAllStringSubmatch(n.Get("/metrics"), -1)
+	return len(sizes) > 0 && !slices.ContainsFunc(sizes, func(size []string) bool { return size[1] != "1" })
+}
 
 // sameNameAgent is an a1 that reads one line, its job. Its sink fails until the directory JOB.out can be made.
 type sameNameAgent struct{ job, source, channel string }
@@ -46,7 +53,9 @@ func (a sameNameAgent) mustDeliverOnlyItsLine(t *testing.T, home string) {
 	out := filepath.Join(home, a.job+".out")
 	harness.Must(t, os.Remove(out))
 	harness.Must(t, os.MkdirAll(out+"/d", 0o700))
-	a.start(t, home, nil).MustBeReady()
+	n := a.start(t, home, nil)
+	n.MustBeReady()
+	harness.Describes.Store(t.Name(), func() { t.Log(n.Messages()) })
 	var got string
 	harness.Until(t, a.job+" delivers", func() bool {
 		files, _ := filepath.Glob(out + "/d/*")
@@ -84,7 +93,7 @@ func TestAStoreOfTheReleaseStaysWithItsAgentThoughAnotherOfItsNameStartsFirst(t 
 				other.prepare(t, home)
 				old := web.start(t, home, released)
 				old.MustBeReady()
-				harness.Until(t, "the line is in the channel", func() bool { return holdsOneEvent.MatchString(old.Get("/metrics")) })
+				harness.Until(t, "the line is in the channel", func() bool { return eachChannelHoldsOneEvent(old) })
 				harness.Must(t, os.Remove(filepath.Join(home, "web.log")))
 				if !c.running {
 					old.Kill()
@@ -121,7 +130,7 @@ func TestAStoreOfTheReleaseIsRecognizedByItsPositionFile(t *testing.T) {
 			n.MustBeReady()
 			harness.Until(t, "the line is in the channel and the position file", func() bool {
 				positions, _ := os.ReadFile(filepath.Join(home, a.job+".json"))
-				return holdsOneEvent.MatchString(n.Get("/metrics")) && strings.Contains(string(positions), "web.log")
+				return eachChannelHoldsOneEvent(n) && strings.Contains(string(positions), "web.log")
 			})
 			n.Kill()
 		}
@@ -131,6 +140,9 @@ func TestAStoreOfTheReleaseIsRecognizedByItsPositionFile(t *testing.T) {
 				other.prepare(t, home)
 				other.edit(t, home, "other.log", "web.log")
 				runUntilBacklog(t, other, home, nil)
+			},
+			"it was killed while it wrote that file": func(t *testing.T, home string) {
+				harness.Must(t, os.Rename(filepath.Join(home, "web.json"), filepath.Join(home, ".sluice-1.tmp")))
 			},
 			"it tails another file now": func(t *testing.T, home string) { web.edit(t, home, "web.log", "next.log") },
 			"its source has changed its kind": func(t *testing.T, home string) {

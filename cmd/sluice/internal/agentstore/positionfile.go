@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/sluicehq/sluice/persistence"
@@ -32,6 +33,8 @@ func (c *choice) positionFileEvidence(store string, state *persistence.AgentStat
 		mine = absolute(source.Settings.Path("positionFile"))
 	}
 	beside, _ := filepath.Glob(filepath.Join(filepath.Dir(store), "*"))
+	// A kill can leave the position file under its temporary name, which says nothing of its owner.
+	beside = slices.DeleteFunc(beside, func(path string) bool { return strings.HasSuffix(path, ".tmp") })
 	theirs := firstWithHash(append([]string{mine, standard}, beside...), hashes)
 	switch {
 	case theirs == "":
