@@ -111,10 +111,10 @@ func (s Shared) Link(store, tag string) error {
 	if err := point(pointer, store); err != nil || !same(Follow(pointer), store) {
 		return err
 	}
-	return s.unlink(store, pointer)
+	return s.removeOtherPointers(store, pointer)
 }
 
-func (s Shared) unlink(store, keep string) (err error) {
+func (s Shared) removeOtherPointers(store, keep string) (err error) {
 	for _, pointer := range tagged(s.pointer()) {
 		if to := Follow(pointer); pointer != keep && to != pointer && same(to, store) {
 			err = errors.Join(err, os.Remove(pointer))

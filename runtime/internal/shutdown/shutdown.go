@@ -31,7 +31,7 @@ type Node interface {
 	DrainAgents(ctx, grace context.Context)
 	// StopAgents ends what DrainAgents has left serving.
 	StopAgents(ctx context.Context)
-	// CloseClients disconnects the clients outside the process.
+	// CloseClients disconnects the clients outside the process, and stops the registry's writer.
 	CloseClients(ctx context.Context)
 	// CloseServices ends what serves the node's own clients and other nodes.
 	CloseServices(ctx context.Context)

@@ -14,8 +14,8 @@ import (
 // readsMax is how many stores one start reads for warnings.
 const readsMax = 8
 
-// reviewOthers warns of events that the choice leaves behind.
-func (c *choice) reviewOthers(ctx context.Context, chosen string) {
+// warnOfOtherStores warns of events that the choice leaves behind.
+func (c *choice) warnOfOtherStores(ctx context.Context, chosen string) {
 	isNew := !persistence.Exists(chosen)
 	stopped := slices.DeleteFunc(c.lastUsedFirst(), func(s *candidate) bool { return s.running || sameFile(s.Dir, chosen) })
 	reads := 0

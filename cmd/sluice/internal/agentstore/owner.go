@@ -50,7 +50,7 @@ var endpointProperties = strings.Fields(`bind host hostname hostNames port ports
 var (
 	variableReference = regexp.MustCompile(`\$\{(?:env:|sys:)?([\w.-]+)`)
 	secretName        = regexp.MustCompile(`(?i)passw|secret|token|key|credential|jaas`)
-	// releaseDir is a directory that deployment tools make anew for each version.
+	// releaseDir is a directory that deployment tools create for each version.
 	releaseDir = regexp.MustCompile(`/releases/[^/]*\d[^/]*/`)
 	date       = regexp.MustCompile(`20\d\d[-/._]?(0[1-9]|1[0-2])[-/._]?[0-3]\d+`)
 	notInTag   = regexp.MustCompile(`[^\w-]`)
@@ -144,7 +144,7 @@ func absolute(path string) string {
 
 func anyRelease(path string) string { return releaseDir.ReplaceAllLiteralString(path, "/releases/*/") }
 
-// anyRun masks what a start script may fill in anew for each run of one agent: the release, the
+// anyRun masks what a start script may change with each run of one agent: the release, the
 // date, and the host's name, which changes with each container.
 func anyRun(text string) string {
 	if host, _ := os.Hostname(); host != "" {

@@ -78,7 +78,7 @@ func Find(ctx context.Context, r Request) (*Store, error) {
 			return nil, err
 		}
 		s.Dir, s.Why, s.unverified = chosen.Dir, chosen.Why, c.unreadable
-		c.reviewOthers(ctx, s.Dir)
+		c.warnOfOtherStores(ctx, s.Dir)
 	}
 	if err := s.protect(places); err != nil {
 		return nil, err
