@@ -5,11 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/runtime/internal/consistent"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -20,18 +19,13 @@ const (
 	checkpointAgeMax = 30 * time.Second
 )
 
-// checkpoint says how far the source's consumers were at one time, and which records they may
-// have written by then. The ends are read last, so a copy that has reached them can take the rest
-// without skipping input whose results it lacks.
+// checkpoint is a consistent cut of the source. Its Starts are those whose trims wait, and its Ends
+// leave out the topics that hold positions, which are copied only as far as Positions.
 type checkpoint struct {
-	at        time.Time // before the first request
-	since     time.Time // see checkpoints.since
-	groups    map[string]*group
-	starts    offsets // of the partitions whose trims wait
-	positions offsets // the ends of the topics that hold positions
-	ends      offsets // of all other topics
-	// committing says that a transaction may have had its offsets, and not yet all its markers.
-	committing bool
+	consistent.Cut[partition.ID]
+	at     time.Time // before the first request
+	since  time.Time // see checkpoints.since
+	groups map[string]*group
 	// whole says that no group is missing, and that the metadata of that time is copied.
 	whole bool
 }
@@ -73,9 +67,7 @@ func (q *checkpoints) lostSource() { q.since = time.Time{} }
 // add queues c. Earlier checkpoints stop waiting for partitions that are no longer copied.
 func (q *checkpoints) add(c *checkpoint) {
 	for _, earlier := range append(slices.Clip(q.pending), cmp.Or(q.awaited, c)) {
-		earlier.ends.keepThoseOf(c.ends)
-		earlier.starts.keepThoseOf(c.ends)
-		earlier.positions.keepThoseOf(c.positions)
+		earlier.KeepThoseOf(&c.Cut)
 	}
 	q.pending = append(q.pending, c)
 	if len(q.pending) <= checkpointsMax {
@@ -90,14 +82,6 @@ func (q *checkpoints) add(c *checkpoint) {
 		}
 	}
 	q.pending = slices.Delete(q.pending, densest, densest+1)
-}
-
-func (o offsets) keepThoseOf(other offsets) {
-	for id := range o {
-		if _, stays := other[id]; !stays {
-			delete(o, id)
-		}
-	}
 }
 
 // step moves the point, and returns the newest checkpoint that can be applied, or nil.
@@ -119,13 +103,13 @@ func (q *checkpoints) done(c *checkpoint, copied copyState) {
 }
 
 func (q *checkpoints) movePoint(copied copyState) {
-	if q.awaited != nil && copied.reaches(q.awaited.positions) {
+	if q.awaited != nil && copied.reaches(q.awaited.Positions) {
 		q.point = q.awaited.at
 		q.awaited = nil
 	}
 	switch c := q.applied; {
 	case c == nil || !c.whole || c.at.Before(q.since):
-	case copied.reaches(c.positions):
+	case copied.reaches(c.Positions):
 		q.point = c.at
 		q.awaited = nil
 	case q.awaited == nil:
@@ -144,14 +128,13 @@ func (s copyState) reaches(ends offsets) bool {
 
 // waitsFor says why c cannot be applied yet, or nil.
 func (c *checkpoint) waitsFor(copied copyState) error {
-	for id, end := range c.ends {
-		switch r, led := copied.reports[id]; {
-		case !led:
+	for id := range c.Ends {
+		r, led := copied.reports[id]
+		if !led {
 			return fmt.Errorf("%s has no leader here", id)
-		case r.End < end:
-			return fmt.Errorf("%s is copied up to offset %d of %d", id, r.End, end)
-		case c.committing && r.Stable < end:
-			return fmt.Errorf("the transaction at offset %d of %s is open", r.Stable, id)
+		}
+		if err := c.Missing(id, consistent.Log{Stable: r.Stable, End: r.End}); err != nil {
+			return err
 		}
 	}
 	return c.uncompared(copied)
@@ -159,7 +142,7 @@ func (c *checkpoint) waitsFor(copied copyState) error {
 
 // uncompared names a partition whose copy the source of c is not known to continue.
 func (c *checkpoint) uncompared(copied copyState) error {
-	for _, ends := range []offsets{c.ends, c.positions} {
+	for _, ends := range []offsets{c.Ends, c.Positions} {
 		for id := range ends {
 			r := copied.reports[id]
 			compared := r.Progress.Checked && !copied.asked.Add(-r.Progress.CheckedAgo).Before(c.since)
@@ -196,12 +179,12 @@ type release struct {
 
 // releases returns what the leaders have yet to do for c.
 func (c *checkpoint) releases(copied copyState) (list []release) {
-	for id, start := range c.starts {
+	for id, start := range c.Starts {
 		if start > copied.reports[id].Start {
 			list = append(list, release{ID: id, Start: start})
 		}
 	}
-	for id, end := range c.positions {
+	for id, end := range c.Positions {
 		if end > copied.reports[id].End {
 			list = append(list, release{ID: id, End: end})
 		}
@@ -209,15 +192,9 @@ func (c *checkpoint) releases(copied copyState) (list []release) {
 	return list
 }
 
-func holdsPositions(topic string) bool { return inventory.RoleOf(topic) == inventory.Positions }
+func holdsPositions(topic string) bool { return consistent.HoldsPositions(topic) }
 
 // trimWaits reports whether a topic's log start moves only with a checkpoint.
 func trimWaits(l linkmeta.Link, topic string) bool {
-	return !holdsPositions(topic) && (l.Standby || purgedByOwner(topic))
-}
-
-// purgedByOwner reports whether the topic's only reader deletes what it no longer needs, as Kafka
-// Streams and channels do.
-func purgedByOwner(topic string) bool {
-	return strings.HasSuffix(topic, "-repartition") || holdsPositions(topic) || inventory.RoleOf(topic) == inventory.Events
+	return !holdsPositions(topic) && (l.Standby || consistent.PurgedByOwner(topic))
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/runtime/internal/consistent"
 )
 
 var (
@@ -19,6 +20,10 @@ var (
 
 // second is a time of the tests' clock.
 func second(n int64) time.Time { return time.Unix(1_000_000+n, 0) }
+
+func cutAt(ends offsets) consistent.Cut[partition.ID] {
+	return consistent.Cut[partition.ID]{Ends: ends}
+}
 
 // copiedTo is a copy that has just been compared with its source.
 func copiedTo(now int64, ends offsets) copyState {
@@ -46,7 +51,8 @@ func wantEqual[T any](t *testing.T, what string, got, want T) {
 
 func TestPositionsAndTrimsWaitForTheResultsAndThePointForThePositions(t *testing.T) {
 	var q checkpoints
-	c := &checkpoint{at: second(1), whole: true, starts: offsets{input: 9}, positions: offsets{journal: 3}, ends: offsets{input: 9, results: 20}}
+	c := &checkpoint{at: second(1), whole: true, Cut: cutAt(offsets{input: 9, results: 20})}
+	c.Starts, c.Positions = offsets{input: 9}, offsets{journal: 3}
 	q.add(c)
 	wantEqual(t, "due while a result is missing", q.step(copiedTo(2, offsets{input: 9, results: 19})), nil)
 
@@ -73,7 +79,8 @@ func TestACheckpointWaitsFor(t *testing.T) {
 		"a comparison after the restart":  {replicaReport{End: 9, Progress: progress{Checked: true, CheckedAgo: 3 * time.Second}}, false, "match"},
 		"no source that has died since":   {replicaReport{End: 5, Progress: progress{Checked: true, CheckedAgo: time.Second, Problem: "refused"}}, false, ""},
 	} {
-		next := checkpoint{since: second(8), ends: offsets{results: 5}, committing: c.committing}
+		next := checkpoint{since: second(8), Cut: cutAt(offsets{results: 5})}
+		next.Committing = c.committing
 		wantError(t, name, next.waitsFor(copyState{second(10), map[partition.ID]replicaReport{results: c.report}}), c.want)
 	}
 }
@@ -82,7 +89,7 @@ func TestALinkThatAlwaysLagsStillMovesItsPoint(t *testing.T) {
 	const behind = 600
 	var q checkpoints
 	for now := int64(1); now < 10*behind; now++ {
-		q.add(&checkpoint{at: second(now), whole: true, ends: offsets{results: now}})
+		q.add(&checkpoint{at: second(now), whole: true, Cut: cutAt(offsets{results: now})})
 		copied := copiedTo(now, offsets{results: now - behind})
 		if c := q.step(copied); c != nil {
 			q.done(c, copied)
@@ -97,9 +104,9 @@ func TestALinkThatAlwaysLagsStillMovesItsPoint(t *testing.T) {
 func TestCheckpointsOutliveATopicButNotARestartOfTheSource(t *testing.T) {
 	var q checkpoints
 	q.sawSource(second(0), 1)
-	first := &checkpoint{at: second(1), ends: offsets{input: 1, results: 5}}
+	first := &checkpoint{at: second(1), Cut: cutAt(offsets{input: 1, results: 5})}
 	q.add(first)
-	q.add(&checkpoint{at: second(2), ends: offsets{input: 2}})
+	q.add(&checkpoint{at: second(2), Cut: cutAt(offsets{input: 2})})
 	copied := copiedTo(31, offsets{input: 1})
 	wantEqual(t, "due without the deleted topic", q.step(copied), first)
 	wantError(t, "after 30 s", q.stalled(copiedTo(30, nil)), "")

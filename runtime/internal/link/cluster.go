@@ -22,6 +22,7 @@ import (
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/runtime/internal/consistent"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -207,7 +208,7 @@ func unlessUnsupported(err error) error {
 }
 
 // offsets has one offset for each partition.
-type offsets map[partition.ID]int64
+type offsets = consistent.Offsets[partition.ID]
 
 // bound is an offset that ListOffsets can find.
 type bound struct {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/consistent"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -222,7 +223,7 @@ func (c *cursor) refused(rules followRules, d doubt, start, end int64) (step ski
 		return step, c.onlyHere()
 	case c.diverged:
 		return step, errDiverged
-	case start > missed && !purgedByOwner(topic):
+	case start > missed && !consistent.PurgedByOwner(topic):
 		step.gap = fmt.Sprintf("the source deleted offsets %d to %d before they were copied", missed, start-1)
 		if !rules.link.SkipGaps && c.next > 0 { // an empty log has nothing to lose by going on
 			return step, errors.New(step.gap + "; go on without them with sluice link update " + rules.link.Name + " --skip-gaps")

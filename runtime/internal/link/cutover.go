@@ -106,19 +106,20 @@ func drain(ctx context.Context, s *session, q linkapi.LinkRequest) error {
 
 // releaseQuiet copies the positions and trims of topics that rest at ends, even if the link's others lag.
 func releaseQuiet(ctx context.Context, p *pass, ends offsets) {
-	c := checkpoint{starts: maps.Clone(p.next.starts), positions: offsets{}, ends: offsets{}}
-	c.starts.keepThoseOf(ends)
+	var c checkpoint
+	c.Starts, c.Positions, c.Ends = maps.Clone(p.next.Starts), offsets{}, offsets{}
+	c.Starts.KeepThoseOf(ends)
 	for id, end := range ends {
 		if holdsPositions(id.Topic) {
-			c.positions[id] = end
+			c.Positions[id] = end
 		} else {
-			c.ends[id] = end
+			c.Ends[id] = end
 		}
 	}
 	p.askCopy(ctx)
 	if c.waitsFor(p.copied) == nil {
 		p.release(ctx, &c)
-		awaitCopy(ctx, p.session, c.positions)
+		awaitCopy(ctx, p.session, c.Positions)
 	}
 }
 

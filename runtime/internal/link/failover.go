@@ -149,7 +149,7 @@ func (o outcome) newest() *checkpoint {
 }
 
 func (o outcome) neverCreated() (lost []string) {
-	for id, end := range cmp.Or(o.newest(), new(checkpoint)).ends {
+	for id, end := range cmp.Or(o.newest(), new(checkpoint)).Ends {
 		if o.wanted(id.Topic) && int(id.Index) >= o.mirrors[id.Topic].partitions {
 			lost = append(lost, fmt.Sprintf("%s: the whole partition, which ended at offset %d", id, end))
 		}
@@ -164,7 +164,7 @@ func (o outcome) repeats(partitions []linkapi.LinkPartition) (list []string) {
 		return []string{"every group and channel: what it has read since the point"}
 	}
 	moved := slices.ContainsFunc(partitions, func(p linkapi.LinkPartition) bool {
-		return !holdsPositions(p.Topic) && max(p.End, p.SourceEnd) > applied.ends[partition.ID{Topic: p.Topic, Index: p.Partition}]
+		return !holdsPositions(p.Topic) && max(p.End, p.SourceEnd) > applied.Ends[partition.ID{Topic: p.Topic, Index: p.Partition}]
 	})
 	for _, p := range partitions {
 		if holdsPositions(p.Topic) && (moved || p.Lag != 0) {

@@ -73,7 +73,7 @@ func (p *pass) run(ctx context.Context) error {
 	p.fail("", p.applyCheckpoint(ctx))
 	if c := p.state.checkpoints.applied; c != before && p.groupsErr == nil {
 		p.fail("", dropDeletedCommits(ctx, p.session, c.groups))
-		p.plan.applyShrinks(ctx, p.session, c.ends)
+		p.plan.applyShrinks(ctx, p.session, c.Ends)
 	}
 	p.fail("", p.storeCopiedOffsets(ctx))
 	return p.follow(ctx)
@@ -126,10 +126,10 @@ func (p *pass) readPositions(ctx context.Context, mirrors []mirror) {
 	}
 	var startsErr, positionsErr error
 	p.next.groups, p.groupsErr = readGroups(ctx, p.session, p.source, mirrors)
-	p.next.starts, startsErr = p.source.list(ctx, logStart, trimmed)
-	p.next.positions, positionsErr = p.source.list(ctx, highWatermark, positions)
+	p.next.Starts, startsErr = p.source.list(ctx, logStart, trimmed)
+	p.next.Positions, positionsErr = p.source.list(ctx, highWatermark, positions)
 	p.offsetsErr = cmp.Or(startsErr, positionsErr)
-	p.next.committing = len(p.next.groups) > 0 && mayBeCommitting(ctx, p.source)
+	p.next.Committing = (len(p.next.groups) > 0 || p.next.Any()) && mayBeCommitting(ctx, p.source)
 }
 
 // mayBeCommitting also holds if the cluster shows no transaction, as it may hide them from the link.
@@ -143,14 +143,14 @@ func mayBeCommitting(ctx context.Context, c *cluster) bool {
 	return err != nil || len(listed) == 0
 }
 
-// readEnds lists the topics again: a consumer may have created one for its results meanwhile.
+// readEnds lists the topics again, as consistent.Cut requires.
 func (p *pass) readEnds(ctx context.Context) error {
 	topics, _, err := p.source.topics(ctx)
 	if err != nil {
 		return atSource("list topics", err)
 	}
 	mirrors := slices.DeleteFunc(p.followed(topics), func(m mirror) bool { return holdsPositions(m.Topic) })
-	p.next.ends, err = p.source.list(ctx, highWatermark, partitionsOf(mirrors...))
+	p.next.Ends, err = p.source.list(ctx, highWatermark, partitionsOf(mirrors...))
 	p.offsetsErr = cmp.Or(p.offsetsErr, err)
 	return nil
 }

@@ -113,7 +113,7 @@ func (p *points) make(ctx context.Context, how effort) error {
 	found := sample{backup: e.view().BackedUp()}
 	// Without the groups there is no point, but the records are still worth uploading.
 	noGroups := e.readCoordinators(ctx, how, &found, &point)
-	r := round{final: how == final, targets: map[place]*target{}}
+	r := newRound(how == final)
 	var v verdict
 	for sampledAt, movedAt := began, time.Now(); ; {
 		now := e.view()

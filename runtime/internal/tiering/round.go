@@ -3,13 +3,12 @@ package tiering
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/consistent"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
@@ -46,27 +45,32 @@ type demand struct {
 // markerWait is how long a final round waits for open transactions.
 const markerWait = time.Second
 
-// round makes one restore point, after the group offsets were read. It takes two steps, so that
-// nothing which says "done" is newer than the results of that work:
+// round makes one restore point, which is a consistent cut, after the group offsets were read:
 //
-//  1. It notes all log starts, and has the topics with positions and with consumed input uploaded.
-//  2. It then notes all log ends, waits for the transactions below them, and has all that uploaded.
+//  1. It notes what is consumed. Records that their owner purges are uploaded now, so that the
+//     output of any that are gone by then lies below the ends.
+//  2. It notes the ends, and has all below them uploaded.
 type round struct {
 	final   bool
+	cut     consistent.Cut[place]
 	targets map[place]*target
 	// secondAt is when the first step was complete.
 	secondAt time.Time
+	// listed says that the second step has seen the topics. Any later one is newer than the point.
+	listed bool
 }
 
 // target is a partition's part of a round.
 type target struct {
-	catalog.Range
-	// upload is how far the store must get in the current step, and reached says that it has.
-	upload  record.Offset
+	first leaderReport // zero until its leader has answered
+	// reached says that the store has all that the current step needs.
 	reached bool
-	// noted says that upload is the log end of the second step, and decided that it includes the
-	// markers of the transactions below that.
-	noted, decided bool
+}
+
+func newRound(final bool) round {
+	consumed := consistent.Consumed[place]{Starts: map[place]int64{}, Positions: map[place]int64{}}
+	cut := consistent.Cut[place]{Consumed: consumed, Committing: true, Ends: map[place]int64{}}
+	return round{final: final, cut: cut, targets: map[place]*target{}}
 }
 
 // verdict is the result of a step.
@@ -85,42 +89,35 @@ func (v *verdict) wait(stuck bool, format string, args ...any) {
 	}
 }
 
-// uploadedFirst reports whether a topic belongs to the first step. The owners of channels and of
-// Kafka Streams' repartition topics delete records as soon as they have their results.
-func uploadedFirst(topic string) bool {
-	role := inventory.RoleOf(topic)
-	return role == inventory.Positions || role == inventory.Events || strings.HasSuffix(topic, "-repartition")
-}
-
 // step takes the present topics and the reports of their leaders. backup says that all topics count.
 func (r *round) step(topics []controller.TopicSpec, backup bool, reports map[place]leaderReport, now time.Time) (v verdict) {
 	second := !r.secondAt.IsZero()
+	if second && r.final && now.Sub(r.secondAt) >= markerWait {
+		r.cut.Committing = false
+	}
 	for _, t := range topics {
 		for index := range t.Partitions {
 			at, name := place{t.ID, index}, partition.ID{Topic: t.Name, Index: index}
 			report, led := reports[at]
-			goal := r.targets[at]
-			switch {
-			case goal == nil && second, goal != nil && goal.reached: // the former is newer than the point
-				continue
-			case !led:
-				if backup || t.Tiered() {
-					v.wait(true, "%s has no leader that answers", name)
-				}
-				continue
-			case goal == nil:
-				goal = &target{Range: catalog.Range{Start: report.Start, End: report.End, Epoch: report.Epoch}}
-				if uploadedFirst(t.Name) || r.final { // the second step may never come
-					goal.upload = report.End
-				}
-				r.targets[at] = goal
+			needed := backup || t.Tiered()
+			if r.targets[at] == nil && !r.listed && (led || needed) {
+				r.targets[at] = &target{}
 			}
-			if second {
-				goal.aim(report, r.final && now.Sub(r.secondAt) >= markerWait)
+			switch goal := r.targets[at]; {
+			case goal == nil || goal.reached:
+			case led:
+				goal.first = cmp.Or(goal.first, report)
+				if second {
+					goal.reached = report.Exempt || r.noteEnd(name, report, &v)
+				} else {
+					goal.reached = r.noteConsumed(name, goal.first, report, &v)
+				}
+			case needed:
+				v.wait(true, "%s has no leader that answers", name)
 			}
-			r.follow(name, goal, report, &v)
 		}
 	}
+	r.listed = second
 	if v.waitsFor == "" && !second {
 		r.secondAt = now
 		for _, goal := range r.targets {
@@ -131,36 +128,45 @@ func (r *round) step(topics []controller.TopicSpec, backup bool, reports map[pla
 	return v
 }
 
-// aim sets the goal of the second step.
-func (t *target) aim(report leaderReport, impatient bool) {
-	if !t.noted {
-		t.noted, t.upload = true, report.End
+// noteConsumed is the first step for a partition, and reports whether that is complete.
+func (r *round) noteConsumed(name partition.ID, first, report leaderReport, v *verdict) bool {
+	r.cut.Starts[report.place] = int64(first.Start)
+	due := consistent.PurgedByOwner(name.Topic) || r.final // the second step may never come
+	switch {
+	case report.Exempt:
+	case due && report.Stored < first.End:
+		r.upload(name, report, first.End, v)
+		return false
+	case consistent.HoldsPositions(name.Topic): // its owner may have deleted what lay below first.End
+		r.cut.Positions[report.place] = int64(report.Stored)
 	}
-	if !t.decided && (report.Stable >= t.upload || impatient) {
-		t.decided = true
-		if report.Backup {
-			t.upload = report.End
-		}
-	}
+	return true
 }
 
-func (r *round) follow(name partition.ID, goal *target, report leaderReport, v *verdict) {
-	switch positions := inventory.RoleOf(name.Topic) == inventory.Positions; {
-	case report.Exempt:
-		goal.reached = true
-	case goal.noted && !goal.decided:
-		v.wait(false, "%s has an open transaction at offset %d", name, report.Stable)
-	case report.Stored < goal.upload:
-		v.demands = append(v.demands, demand{place: report.place, To: goal.upload, Final: r.final})
-		v.wait(report.Failure != "", "%s is not uploaded: %s", name, cmp.Or(report.Failure, "it is in progress"))
-	default:
-		goal.reached = true
-		if goal.noted && !positions {
-			goal.End = goal.upload
-		} else if !goal.noted && positions { // its owner may have deleted what lay below goal.upload
-			goal.End = report.Stored
-		}
+// noteEnd is the second step for a partition, and reports whether that is complete.
+func (r *round) noteEnd(name partition.ID, report leaderReport, v *verdict) bool {
+	at := report.place
+	if _, noted := r.cut.Ends[at]; !noted {
+		r.cut.Ends[at] = int64(report.End)
 	}
+	source := consistent.Log{Stable: int64(report.Stable), End: int64(report.End)}
+	if !report.Backup { // it needs no markers
+		source.End = r.cut.Ends[at]
+	}
+	switch {
+	case !r.cut.Settle(at, source):
+		v.wait(false, "%s has an open transaction at offset %d", name, report.Stable)
+	case r.cut.Missing(at, consistent.Log{End: int64(report.Stored)}) != nil:
+		r.upload(name, report, record.Offset(r.cut.Ends[at]), v)
+	default:
+		return true
+	}
+	return false
+}
+
+func (r *round) upload(name partition.ID, report leaderReport, to record.Offset, v *verdict) {
+	v.demands = append(v.demands, demand{place: report.place, To: to, Final: r.final})
+	v.wait(report.Failure != "", "%s is not uploaded: %s", name, cmp.Or(report.Failure, "it is in progress"))
 }
 
 // ranges is catalog.Point.Topics of a round that is done.
@@ -168,7 +174,15 @@ func (r *round) ranges(topics []controller.TopicSpec) map[controller.TopicID][]c
 	all := map[controller.TopicID][]catalog.Range{}
 	for _, t := range topics {
 		for index := int32(0); index < t.Partitions && r.targets[place{t.ID, index}] != nil; index++ {
-			all[t.ID] = append(all[t.ID], r.targets[place{t.ID, index}].Range)
+			at := place{t.ID, index}
+			first := r.targets[at].first
+			end, noted := r.cut.Ends[at]
+			if !noted { // the store does not get it
+				end = int64(first.End)
+			} else if consistent.HoldsPositions(t.Name) {
+				end = r.cut.Positions[at]
+			}
+			all[t.ID] = append(all[t.ID], catalog.Range{Start: record.Offset(r.cut.Starts[at]), End: record.Offset(end), Epoch: first.Epoch})
 		}
 	}
 	return all

@@ -20,7 +20,7 @@ type leaders struct {
 }
 
 func newLeaders(names ...string) *leaders {
-	l := &leaders{round: round{targets: map[place]*target{}}, reports: map[string]*leaderReport{}}
+	l := &leaders{round: newRound(false), reports: map[string]*leaderReport{}}
 	for i, name := range names {
 		id := controller.TopicID{byte(i)}
 		l.topics = append(l.topics, controller.TopicSpec{Name: name, ID: id, Partitions: 1})
@@ -58,6 +58,30 @@ func TestPositionsAreNoNewerThanResults(t *testing.T) {
 	results.Stored, results.Stable, results.End = 30, 99, 99
 	want(t, "under load", l.next(0), "done")
 	want(t, "the point", l.ranges(l.topics), map[controller.TopicID][]catalog.Range{state.Topic: {{End: 12}}, results.Topic: {{End: 30}}})
+}
+
+func TestAPointIncludesATopicThatWasCreatedWhilePositionsWereRead(t *testing.T) {
+	l := newLeaders("sluice.state.a.c", "results", "later")
+	state, results, all := l.reports["sluice.state.a.c"], l.reports["results"], l.topics
+	state.Stored, results.Start = 10, 5
+	l.topics = all[:1]
+	want(t, "first", l.next(0), "")
+	l.topics = all[:2]
+	want(t, "second", l.next(0), "results to 10")
+	results.Stored = 10
+	l.topics = all
+	want(t, "with a topic that is newer than the point", l.next(0), "done")
+	want(t, "the point, without the late trim", l.ranges(all), map[controller.TopicID][]catalog.Range{state.Topic: {{End: 10}}, results.Topic: {{End: 10}}})
+}
+
+func TestATierNeedsNoMarkers(t *testing.T) {
+	l := newLeaders("a")
+	a := l.reports["a"]
+	a.Backup, a.Stable = false, 4
+	l.next(0)
+	want(t, "open", l.next(0), "a-0 has an open transaction at offset 4")
+	a.Stable, a.End = 11, 14
+	want(t, "committed", l.next(0), "a to 10")
 }
 
 func TestAPointIncludesTheMarkersOfItsTransactions(t *testing.T) {
