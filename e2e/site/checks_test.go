@@ -188,18 +188,3 @@ func TestOnlyItsExitCodeAndReasonMakeARefusal(t *testing.T) {
 		}
 	}
 }
-
-func TestTheKnownFaultOfARestoreExcusesNoOther(t *testing.T) {
-	const failure = "restore from the tier: sluice restore --from-tier -o json at n2: exit status 78: watching the store for a sign of life of the original\n" +
-		"error: restore from the tier: refused: only the store has the records of sluice.state.lake-sales.in-0 up to offset 9, and only this cluster " +
-		"those of sluice.state.lake-sales.in-0 up to offset 99 (topics like that: 1; --dry-run names them). Delete such a topic here to get the store's"
-	known := knownFaults[0].failure
-	if !known.MatchString(failure) {
-		t.Error("the fault itself is not excused")
-	}
-	for from, to := range map[string]string{"status 78": "status 1", "sluice.state.lake-sales.in": "sales", "json": "json --rehearse", "restore from the tier": "another check"} {
-		if known.MatchString(strings.ReplaceAll(failure, from, to)) {
-			t.Errorf("it is excused with %q too", to)
-		}
-	}
-}

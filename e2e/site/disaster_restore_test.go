@@ -154,11 +154,6 @@ func (d *disasters) restore(c *cluster, flags ...string) (restored admin.TierRes
 	out, err := c.run(d.ctx, command...)
 	if decodeErr := json.Unmarshal([]byte(out), &restored); decodeErr != nil {
 		d.must("restore from the tier", errors.Join(err, decodeErr))
-		// Only the known fault of seed 9001 gets here. It is that one only if the cluster has restored itself.
-		out, err = c.run(d.ctx, command...)
-		if json.Unmarshal([]byte(out), &restored) != nil || !restored.Repeated || restored.Finished.IsZero() {
-			d.must("the cluster has caught up by itself", fmt.Errorf("the report is %q, and the error: %v", out, err))
-		}
 	}
 	// The store is intact, so all that may be lost is what was not uploaded.
 	behind, damaged := false, len(restored.Lost) > 0

@@ -20,12 +20,7 @@ type knownFault struct {
 }
 
 // knownFaults is the only list of excused failures. A fix, or the next release, removes a line.
-var knownFaults = []knownFault{{
-	summary: "seed 9001: if a cluster on old disks catches up by itself while restore --from-tier watches the store, " +
-		"the command exits with 78 and advises deleting an agent's state topic",
-	failure: regexp.MustCompile(`(?s)^restore from the tier: sluice restore --from-tier -o json at n\d+: exit status 78: .*refused: ` +
-		`(only the store has the records of sluice\.state\.[^\n]* Delete such a topic here|topic sluice\.state\.\S+ exists already, with other records)`),
-}}
+var knownFaults []knownFault
 
 // historyShown is how many steps a failure prints.
 const historyShown = 40

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -129,9 +128,9 @@ func explain(err error) string {
 }
 
 // awaitNone returns when no node that answers is busy, or ctx ends.
-func (s *Service) awaitNone(ctx context.Context, busy func(PeerReport) bool) {
+func (e *env) awaitNone(ctx context.Context, busy func(PeerReport) bool) {
 	for {
-		reports, _ := s.askAll(ctx, time.Second, PeerRequest{})
+		reports, _ := e.askAll(ctx, time.Second, PeerRequest{})
 		if !slices.ContainsFunc(slices.Collect(maps.Values(reports)), busy) || sleep(ctx, 3*pollMin) != nil {
 			return
 		}
@@ -141,16 +140,7 @@ func (s *Service) awaitNone(ctx context.Context, busy func(PeerReport) bool) {
 // askForPoint has the controller make a restore point.
 func (s *Service) askForPoint(ctx context.Context) error {
 	attempt := func() error {
-		soon, cancel := context.WithTimeout(ctx, stuckMax)
-		defer cancel()
-		v, err := s.freshView(soon)
-		if err != nil {
-			return controller.ErrNoController
-		}
-		to, err := s.Peers.Find(strconv.Itoa(int(v.Controller)))
-		if err == nil {
-			_, err = s.Peers.Read(ctx, to, PeerRequest{Point: true}.encode())
-		}
+		_, err := s.askController(ctx, PeerRequest{Point: true})
 		return err
 	}
 	for {

@@ -3,10 +3,12 @@ package tiering
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -32,6 +34,7 @@ type PeerRequest struct {
 	// Report asks for PeerReport.Leaders, and Final says that it is for a node that stops.
 	Report, Final bool
 	Demands       []demand
+	Command       *command `json:",omitempty"`
 	// Point has the controller make a restore point.
 	Point bool
 	// Made is the time of one that it has made.
@@ -48,12 +51,15 @@ type PeerRequest struct {
 
 // PeerReport answers a PeerRequest.
 type PeerReport struct {
-	Store                       string // see progress.Store
-	Backup, Draining, Restoring bool
-	Delivering                  bool `json:",omitempty"` // see env.delivering
-	Leaders                     []leaderReport
-	Compared                    []compared
-	Refilled                    []refilled
+	Store            string // see progress.Store
+	Backup, Draining bool
+	Delivering       bool `json:",omitempty"` // see env.delivering
+	Leaders          []leaderReport
+	Compared         []compared
+	Refilled         []refilled
+	Outcome          *outcome `json:",omitempty"`
+	// Restoring is set only by an earlier release, in which any node may run a restore.
+	Restoring bool `json:",omitempty"`
 }
 
 // ServePeer answers another node, or this one.
@@ -61,7 +67,11 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (r PeerReport, e
 	if err := s.running(); err != nil {
 		return r, err
 	}
-	r = PeerReport{Store: s.storeID(), Backup: s.Backup, Draining: s.draining.Load(), Delivering: s.delivering.Load(), Restoring: s.restores.active.Load()}
+	r = PeerReport{Store: s.storeID(), Backup: s.Backup, Draining: s.draining.Load(), Delivering: s.delivering.Load()}
+	if q.Command != nil {
+		r.Outcome, err = s.serveCommand(ctx, *q.Command)
+		return r, err
+	}
 	if q.Point {
 		return r, s.finalPoint(ctx)
 	}
@@ -145,6 +155,25 @@ func (e *env) askAll(ctx context.Context, limit time.Duration, q PeerRequest) (r
 		}
 	}
 	return reports, err
+}
+
+// askController fails with controller.ErrNoController if there is none for stuckMax.
+func (e *env) askController(ctx context.Context, q PeerRequest) (r PeerReport, err error) {
+	soon, cancel := context.WithTimeout(ctx, stuckMax)
+	defer cancel()
+	v, err := e.freshView(soon)
+	if err != nil {
+		return r, controller.ErrNoController
+	}
+	to, err := e.Peers.Find(strconv.Itoa(int(v.Controller)))
+	if err != nil {
+		return r, err
+	}
+	body, err := e.Peers.Read(ctx, to, q.encode())
+	if err == nil {
+		err = json.Unmarshal(body, &r)
+	}
+	return r, err
 }
 
 // allNodes reports whether every node answers, and agrees.

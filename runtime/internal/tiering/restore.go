@@ -50,8 +50,13 @@ func (r *restorer) run(ctx context.Context) error {
 		r.report = last
 		r.report.Repeated = true
 		if len(r.before.state.Unused) > 0 {
-			addf(&r.report.Notes, "to try a topic again, delete it, and pass --topics with --source %s", last.Source)
+			addf(&r.report.Notes, "to try one of your own topics again, delete it, and pass --topics with --source %s", last.Source)
 		}
+		return nil
+	}
+	if last, _ := object[lastTopicsRestore](r.before.Image, topicsReportName); r.repeatsTopics(last.Order) {
+		r.report.TierRestored = last.Report
+		r.report.Repeated = true
 		return nil
 	}
 	r.report.Heartbeats = map[tiered.IncarnationID]catalog.Heartbeat{}
@@ -61,6 +66,9 @@ func (r *restorer) run(ctx context.Context) error {
 		steps = append(steps, r.begin, r.restoreDefaults, r.prepareTopics, r.refillTopics, r.restoreItems, r.releaseTopics, r.restoreGroups, r.finish)
 	}
 	for _, step := range steps {
+		if err := r.confirmController(ctx); err != nil {
+			return err
+		}
 		if err := step(ctx); errors.Is(err, errUpToDate) {
 			return nil
 		} else if err != nil {
@@ -69,6 +77,17 @@ func (r *restorer) run(ctx context.Context) error {
 	}
 	r.summarize()
 	return nil
+}
+
+// repeatsTopics reports whether the request is that of last, whose topics the cluster still has.
+func (r *restorer) repeatsTopics(last order) bool {
+	for _, id := range last.Created {
+		if _, exists := r.before.TopicByID(id); !exists {
+			return false
+		}
+	}
+	createdAll := len(last.Created) > 0 && len(last.Created) == len(last.Topics)
+	return createdAll && r.before.order == nil && slices.Equal(r.Topics, last.Topics) && cmp.Or(r.Source, last.Source) == last.Source
 }
 
 // catchesUp reports whether the cluster may be an old copy of one in the store.
@@ -198,7 +217,6 @@ func (r *restorer) begin(ctx context.Context) error {
 	if err := r.controller().Enable(ctx, controller.FeatureTiering); err != nil {
 		return err
 	}
-	r.Node = r.Broker().Node()
 	claim := put(orderName, r.order)
 	_, claim.IfVersion = object[order](r.before.Image, orderName)
 	changes := []controller.ObjectChange{claim}
@@ -275,7 +293,7 @@ func (r *restorer) finish(ctx context.Context) error {
 		addf(&r.report.Notes, "the source had --tier-backup and this node has not, so the backup ends here")
 	}
 	r.summarize()
-	changes := []controller.ObjectChange{remove(orderName)}
+	changes := []controller.ObjectChange{remove(orderName), put(topicsReportName, lastTopicsRestore{r.order, r.report.shortened()})}
 	if r.Whole {
 		r.Finished = true
 		next := v.progress

@@ -103,6 +103,12 @@ type lastRestore struct {
 	Heartbeats map[tiered.IncarnationID]catalog.Heartbeat `json:"heartbeats,omitempty"`
 }
 
+// lastTopicsRestore is the last restore of chosen topics, for a command that has missed its end.
+type lastTopicsRestore struct {
+	Order  order        `json:"order"`
+	Report TierRestored `json:"report"`
+}
+
 // keptReportBytes is below the limit of an object.
 const keptReportBytes = 512 << 10
 

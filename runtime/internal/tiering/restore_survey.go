@@ -35,6 +35,11 @@ func (r *restorer) survey(ctx context.Context) error {
 			return err
 		}
 	}
+	for _, t := range r.topics {
+		if len(r.Topics) > 0 && r.before.order == nil && (t.action == create || t.action == replace) {
+			r.Created = append(r.Created, t.ID)
+		}
+	}
 	for _, lacked := range r.source.Unused {
 		if r.Whole {
 			addf(&r.report.Lost, "the source itself lacked %s; --source restores from there", lacked)
@@ -101,7 +106,7 @@ func (r *restorer) chooseTopics() error {
 		}
 		var choices []string
 		for _, d := range deleted {
-			if named(d.TopicSpec) {
+			if named(d.TopicSpec) && (r.Created == nil || slices.Contains(r.Created, d.ID)) { // not one that this restore has replaced
 				addf(&choices, "%s (deleted %s)", d.ID, timestamp(time.UnixMilli(d.At)))
 				r.topics = append(r.topics, &topicPlan{TopicSpec: d.TopicSpec, deleted: &d, stored: true})
 			}
@@ -280,8 +285,9 @@ func (r *restorer) reconcileTopics(ctx context.Context) error {
 		})
 	})
 	var conflicts []string
+	remedy := "Delete such a topic here"
 	for _, t := range r.topics {
-		if t.action == create || t.action == replace {
+		if _, begun := r.before.TopicByID(t.ID); !begun && (t.action == create || t.action == replace) {
 			if err := allAnswer(); err != nil && !r.DryRun {
 				return refusal("every node must run this version, with --tier, to restore a topic: %v", err)
 			}
@@ -298,10 +304,13 @@ func (r *restorer) reconcileTopics(ctx context.Context) error {
 		}
 		if conflict != "" {
 			conflicts = append(conflicts, conflict)
+			if inventory.RoleOf(t.Name) != inventory.Records { // sluice keeps its own state there
+				remedy = "Restore into empty nodes"
+			}
 		}
 	}
 	if len(conflicts) > 0 && !r.AcceptLoss && !r.Rehearse && !r.DryRun {
-		return refusal("%s (topics like that: %d; --dry-run names them). Delete such a topic here to get the store's, or keep this cluster's with sluice restore --from-tier --accept-loss", conflicts[0], len(conflicts))
+		return refusal("%s (topics like that: %d; --dry-run names them). %s to get the store's, or keep this cluster's with sluice restore --from-tier --accept-loss", conflicts[0], len(conflicts), remedy)
 	}
 	return nil
 }

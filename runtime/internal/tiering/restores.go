@@ -1,15 +1,13 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/lineage"
@@ -17,10 +15,9 @@ import (
 )
 
 // order is a restore in progress. It is in the metadata from the first change to the last, so
-// that any node can finish it. It keeps the decisions that those changes would falsify.
+// that the next controller can finish it. It keeps the decisions that those changes would falsify.
 type order struct {
 	TierRestore
-	Node int32 `json:"node"` // that works on it
 	// Whole says that the cluster becomes a continuation of the source. Otherwise it only gains topics.
 	Whole bool `json:"whole,omitempty"`
 	// Same says that the cluster is a copy of the source already, from backup files or a snapshot.
@@ -30,6 +27,8 @@ type order struct {
 	NewerPoint bool `json:"newerPoint,omitempty"`
 	// Generation is the id of the one to begin; "" if the nodes have begun it, with its offset gaps.
 	Generation string `json:"generation,omitempty"`
+	// Created are the topics that a restore of chosen topics creates.
+	Created []controller.TopicID `json:"created,omitempty"`
 	// Finished says that only the fence is left to lift.
 	Finished bool `json:"finished,omitempty"`
 }
@@ -37,23 +36,26 @@ type order struct {
 // refusedPause is how long the controller leaves a restore alone that needs the operator.
 const refusedPause = 30 * time.Second
 
-// restores runs a node's restores and take-overs, one at a time.
+// restores runs the controller's restores, in the goroutine of Service.drive.
 type restores struct {
 	*env
-	turn *semaphore.Weighted
-	// active says that this node works on the order.
-	active      atomic.Bool
 	step        atomic.Pointer[string]
 	done, total atomic.Int64
-	retryAt     time.Time // belongs to pass
+	// relayed is the controller's progress, while a command waits on this node.
+	relayed atomic.Pointer[restoreProgress]
+	retryAt time.Time // belongs to pass
 }
 
-func newRestores(e *env) *restores { return &restores{env: e, turn: semaphore.NewWeighted(1)} }
+func (rs *restores) progress() restoreProgress {
+	if step := rs.step.Load(); step != nil {
+		return restoreProgress{*step, rs.done.Load(), rs.total.Load()}
+	}
+	return restoreProgress{}
+}
 
 func (rs *restores) describe(status *TierStatus) {
-	if step := rs.step.Load(); step != nil {
-		status.RestoreStep, status.RestoreDone, status.RestoreTotal = *step, rs.done.Load(), rs.total.Load()
-	}
+	p := cmp.Or(rs.relayed.Load(), new(rs.progress()))
+	status.RestoreStep, status.RestoreDone, status.RestoreTotal = p.Step, p.Done, p.Total
 }
 
 // show sets the progress to the start of a step with so many partitions.
@@ -63,42 +65,6 @@ func (rs *restores) show(step string, total int) {
 	rs.step.Store(&step)
 }
 
-// awaitTurn returns what ends the turn.
-func (s *Service) awaitTurn(ctx context.Context) (release func(), err error) {
-	if s == nil {
-		return nil, s.running()
-	}
-	// A node is ready a moment before this service runs.
-	if err = persist(ctx, leadersWait, s.running); err == nil {
-		err = s.restores.turn.Acquire(ctx, 1)
-	}
-	return s.restores.release, err
-}
-
-func (rs *restores) release() {
-	rs.step.Store(nil)
-	rs.turn.Release(1)
-}
-
-// Restore brings the cluster up to the newest that it and the store have, or restores chosen topics.
-// It changes none of the source's files. If a restore is in progress, it finishes that one.
-func (s *Service) Restore(ctx context.Context, q TierRestore) (TierRestored, error) {
-	release, err := s.awaitTurn(ctx)
-	if err != nil {
-		return TierRestored{}, err
-	}
-	defer release()
-	for {
-		report, err := s.restores.attempt(ctx, q, false)
-		if err == nil {
-			return report, nil
-		}
-		if !errors.Is(err, controller.ErrObjectChanged) || sleep(ctx, time.Second) != nil {
-			return report, fmt.Errorf("restore from the tier: %w", err)
-		}
-	}
-}
-
 // behind reports that the cluster is fenced until it has caught up with the store.
 func (v *view) behind() bool {
 	return v.Fence().Kind == lineage.Restoring && v.Fence().By == fenceOwner
@@ -106,13 +72,15 @@ func (v *view) behind() bool {
 
 // pass has the controller restore a cluster that is behind, and finish what was interrupted.
 func (rs *restores) pass(ctx context.Context) {
-	if v := rs.view(); !v.behind() && v.order == nil || !rs.isController() || time.Now().Before(rs.retryAt) || !rs.turn.TryAcquire(1) {
+	if v := rs.view(); !v.behind() && v.order == nil || !rs.isController() || time.Now().Before(rs.retryAt) {
 		return
 	}
-	defer rs.release()
-	_, err := rs.attempt(ctx, TierRestore{}, true)
+	err := rs.asController(ctx, func(ctx context.Context) error {
+		_, err := rs.attempt(ctx, TierRestore{}, true)
+		return err
+	})
 	rs.retryAt = time.Now().Add(pollMax)
-	if err == nil || ctx.Err() != nil || errors.Is(err, controller.ErrObjectChanged) {
+	if err == nil || errors.Is(err, controller.ErrNotController) {
 		return
 	}
 	if errors.Is(err, ErrRefused) {
@@ -131,26 +99,21 @@ func (rs *restores) pass(ctx context.Context) {
 	}
 }
 
-// attempt fails with controller.ErrObjectChanged if another node has the restore.
+// attempt fails with controller.ErrObjectChanged if it has to begin again.
 func (rs *restores) attempt(ctx context.Context, q TierRestore, automatic bool) (TierRestored, error) {
+	rs.awaitNone(ctx, func(r PeerReport) bool { return r.Restoring })
 	v, err := rs.freshView(ctx)
 	if err != nil || automatic && !v.behind() && v.order == nil {
 		return TierRestored{}, err
 	}
 	r := &restorer{restores: rs, order: order{TierRestore: q}, before: v}
 	if v.order != nil {
-		if reports, _ := rs.askAll(ctx, reportTimeout, PeerRequest{}); reports[v.order.Node].Restoring {
-			rs.show(fmt.Sprintf("waiting for the restore on node %d", v.order.Node), 0)
-			return TierRestored{}, controller.ErrObjectChanged
-		}
 		if !automatic && !slices.Equal(q.Topics, v.order.Topics) {
 			return TierRestored{}, refusal("another restore is not complete; repeat it first, with --topics=%s", strings.Join(v.order.Topics, ","))
 		}
 		r.order = *v.order
 		r.DryRun, r.AcceptLoss = q.DryRun, q.AcceptLoss || r.AcceptLoss
 	}
-	rs.active.Store(!q.DryRun)
-	defer rs.active.Store(false)
 	err = r.run(ctx)
 	return r.report.TierRestored, err
 }

@@ -1,6 +1,6 @@
 // Package tiering runs tiered storage on a node. Every node uploads the partitions that it leads
 // (uploader) and compares the cluster with the store (guard). The controller also writes the catalog
-// (keeper), makes restore points (round) and purges (purger). Any node can run a restore.
+// (keeper), makes restore points (round), purges (purger) and runs restores (driver).
 //
 // Packages tiered and catalog have the formats, and docs/internals/recovery.md the design.
 package tiering
@@ -74,6 +74,7 @@ type Service struct {
 	store    *watchedStore
 	guard    *guard
 	restores *restores
+	commands *commandQueue
 	uploader atomic.Pointer[uploader]
 	keeper   atomic.Pointer[keeper]
 	scrubber atomic.Pointer[scrub.Scrubber]
@@ -89,7 +90,7 @@ func New(o Options) *Service {
 	e := &env{Options: o, tier: tiered.New(o.Options)}
 	e.catalogs = catalog.Store{Tier: e.tier, Cipher: o.Disk.Cipher, Keys: o.Keys}
 	store.readOnly = func() bool { return e.controller().Image().Fence().Kind == lineage.Rehearsal }
-	s := &Service{env: e, store: store, guard: newGuard(e), restores: newRestores(e), copied: broker.IsCopy(o.Disk)}
+	s := &Service{env: e, store: store, guard: newGuard(e), restores: &restores{env: e}, commands: newCommandQueue(), copied: broker.IsCopy(o.Disk)}
 	s.actor = service.New("tier", s.run)
 	return s
 }
@@ -137,9 +138,10 @@ func (s *Service) run(run *service.Run) {
 	s.uploader.Store(u)
 	s.keeper.Store(k)
 	// Each has its own goroutine: a slow purge must not delay a heartbeat.
-	for _, pass := range []func(context.Context){k.checkPass, k.catalogPass, k.pointPass, k.purgePass, s.restores.pass} {
+	for _, pass := range []func(context.Context){k.checkPass, k.catalogPass, k.pointPass, k.purgePass} {
 		run.Start(func() { s.repeat(run, nil, pass) })
 	}
+	run.Start(func() { s.repeat(run, s.commands.wake, s.drive) })
 	s.repeat(run, u.wake, func(context.Context) { u.pass() })
 }
 

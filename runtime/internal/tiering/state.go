@@ -21,11 +21,12 @@ import (
 
 // The objects of controller.TierKind, besides controller.TierBackup.
 const (
-	stateName    = "cluster"
-	progressName = "progress"
-	orderName    = "restore"
-	reportName   = "restored"
-	droppedName  = "backup-dropped" // until the files of a backup that was switched off are deleted
+	stateName        = "cluster"
+	progressName     = "progress"
+	orderName        = "restore"
+	reportName       = "restored"
+	topicsReportName = "restored-topics"
+	droppedName      = "backup-dropped" // until the files of a backup that was switched off are deleted
 )
 
 // object decodes one of them; the zero value and controller.ObjectAbsent if there is none.

@@ -24,9 +24,9 @@ type TierStatus struct {
 	RestorePoint           time.Time `json:"restorePoint,omitzero"`
 	RestorePointAgeSeconds float64   `json:"restorePointAgeSeconds,omitempty"`
 	Backup                 bool      `json:"backup,omitempty"`
-	// RestoreStep is what a restore on this node is doing.
+	// RestoreStep is what a restore is doing that this node runs or waits for.
 	RestoreStep string `json:"restoreStep,omitempty"`
-	// RestoreDone and RestoreTotal count the partitions of a restore that runs on this node.
+	// RestoreDone and RestoreTotal count the partitions of that step.
 	RestoreDone  int64 `json:"restoreDone,omitempty"`
 	RestoreTotal int64 `json:"restoreTotal,omitempty"`
 }

@@ -3,7 +3,6 @@ package tiering
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -34,17 +33,8 @@ type TierTakenOver struct {
 // TakeOver makes the cluster the owner of all incarnations that it reads. One that the tier has
 // fenced becomes the newest generation. It is refused while another copy of the cluster runs.
 func (s *Service) TakeOver(ctx context.Context, q TierTakeOver) (taken TierTakenOver, err error) {
-	release, err := s.awaitTurn(ctx)
-	if err != nil {
-		return taken, err
-	}
-	defer release()
-	for { // the first catalog after a restore changes the state too
-		taken, err = s.tryTakeOver(ctx, q)
-		if !errors.Is(err, controller.ErrObjectChanged) {
-			return taken, err
-		}
-	}
+	result, err := s.submit(ctx, command{TakeOver: &q})
+	return result.TakenOver, err
 }
 
 func (s *Service) tryTakeOver(ctx context.Context, q TierTakeOver) (taken TierTakenOver, err error) {
