@@ -32,6 +32,7 @@ type placement struct {
 	heldLogs     *heldLogs
 	coordination *coordination
 	progress     *progress
+	deleted      deletedLogs
 	// These are handed to the partitions.
 	leaders    *leaders
 	disks      *diskMonitor
@@ -225,6 +226,9 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 }
 
 func (pl *placement) startPartition(image *controller.Image, t *controller.Topic, index int32, config partition.Config, logs func() map[string]bool) (partition.Ref, error) {
+	if err := pl.deleted.release(pl.env.Store, partition.LogName(t.ID, index)); err != nil { // a link reuses ids
+		return partition.Ref{}, err
+	}
 	p := &t.Partitions[index]
 	env := partition.Env{
 		Store: pl.env.Store, Tree: pl.env.Tree, Log: pl.env.Log, Node: uint64(pl.env.Settings.Node),
@@ -297,6 +301,9 @@ func (pl *placement) leave(ctx context.Context, refs []partition.Ref) error {
 // deleteLogs deletes logs of topics that are gone. What it does not get to, the
 // next start does.
 func (pl *placement) deleteLogs(ctx context.Context, names []string) {
+	if pl.env.Tier != nil {
+		names = pl.deleted.keep(pl.env.Store, pl.image(), names)
+	}
 	for _, name := range names {
 		if ctx.Err() != nil {
 			return

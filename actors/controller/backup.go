@@ -42,16 +42,27 @@ type DeletedTopic struct {
 	TopicSpec
 	Generations []Generation `json:"generations,omitempty"`
 	At          int64        `json:"at"` // ms; 0: it is purged at once
+	// UploadIn is the id of the cluster's generation in which the nodes upload the rest of its logs; "": none.
+	UploadIn string `json:"uploadIn,omitempty"`
+	// Logs has every partition, or none if the logs were deleted with the topic.
+	Logs []DeletedPartition `json:"logs,omitempty"`
 }
 
 func (m *machine) rememberDeleted(t *Topic, in Input) {
 	if !m.now().BackedUp() {
 		return
 	}
-	d := DeletedTopic{t.Spec(), t.Generations, in.Now}
+	d := DeletedTopic{TopicSpec: t.Spec(), Generations: t.Generations, At: in.Now}
 	var mirror linkapi.MirrorPolicy
 	if o, _ := m.now().Object(linkapi.MirrorKind, t.ID.String()); json.Unmarshal(o.Value, &mirror) == nil && mirror.State != linkapi.Promoted {
 		d.At = 0 // its link copies it again, and needs the id
+	}
+	// The logs of a fenced cluster, or of a topic that is being restored, may be older than the store's.
+	if _, restoring := m.now().Object(TierRestoringKind, t.ID.Hex()); d.At != 0 && !restoring && !m.now().Fence().Set() {
+		d.UploadIn = m.now().Lineage().Current().ID
+		for _, p := range t.Partitions {
+			d.Logs = append(d.Logs, DeletedPartition{Created: p.Created})
+		}
 	}
 	m.putObject(Object{Kind: TierDeletedKind, Name: t.ID.Hex(), Value: mustJSON(d), Version: max(in.Now, 1)})
 }

@@ -72,6 +72,11 @@ func (l TierLog) LostDeletes(ctx context.Context, from record.Offset) (lost bool
 	if err != nil || index == 0 {
 		return false, err
 	}
+	return l.precedes(from, index)
+}
+
+// precedes reports whether an offset lies in or before the entry with a Raft index.
+func (l TierLog) precedes(from record.Offset, index uint64) (bool, error) {
 	// A gap that compaction has left has the index of the last entry that it stands for, so this
 	// goes by the entry before it.
 	before, _, err := l.ref.p.log.Load().Before(from)

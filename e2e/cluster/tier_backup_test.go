@@ -272,7 +272,9 @@ func TestTierBackupOutlastsCarelessCopies(t *testing.T) {
 	withoutBackup.Stop()
 	n.Start()
 	n.awaitWarning("has replaced it")
-	newBackedUpNode(t, store).restore(1, "ran without --tier-backup", "--from-tier")
+	last := newBackedUpNode(t, store)
+	last.restore(0, "complete: ", "--from-tier")
+	last.wantValues("plain", "a b")
 }
 
 func TestTierBackupHasThePositionsOfHosts(t *testing.T) {

@@ -228,6 +228,11 @@ func (t *Tier) DropBackup(ctx context.Context, p Partition, end record.Offset) e
 // ExtendBackup adds the committed batches in [from, to) that a backup lacks. It deletes nothing,
 // so it needs no leader: the last node of a cluster that stops has no majority.
 func (t *Tier) ExtendBackup(ctx context.Context, p Partition, identity string, log BackupLog, from, to record.Offset, limit int64) error {
+	return t.ExtendBackupIn(ctx, 0, p, identity, log, from, to, limit)
+}
+
+// ExtendBackupIn is ExtendBackup in at least a term. Writers of lower terms neither supersede nor sweep its files.
+func (t *Tier) ExtendBackupIn(ctx context.Context, term uint32, p Partition, identity string, log BackupLog, from, to record.Offset, limit int64) error {
 	f := t.backupFiles(p, identity)
 	found, err := f.newestManifest(ctx, t.Settings().Incarnations[0].ID)
 	if err != nil {
@@ -245,12 +250,12 @@ func (t *Tier) ExtendBackup(ctx context.Context, p Partition, identity string, l
 	} else if missed {
 		m = Manifest{Start: from, End: from, Sequence: m.Sequence}
 	}
-	w := &Writer{Reader: Reader{files: f, ctx: ctx}, log: log, leader: Leader{Term: found.id.Term}}
+	w := &Writer{Reader: Reader{files: f, ctx: ctx}, log: log, leader: Leader{Term: max(term, found.id.Term)}}
 	for m.End < to {
 		if m, _, err = w.extend(m, to, limit, nil); err != nil {
 			return err
 		}
 	}
 	m.Sequence, m.Written, m.HighWatermark = m.Sequence+1, time.Now().UnixMilli(), m.End
-	return f.putManifest(ctx, f.newID(found.id.Term), manifestSuffix, &m)
+	return f.putManifest(ctx, f.newID(w.leader.Term), manifestSuffix, &m)
 }

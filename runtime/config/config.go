@@ -159,7 +159,7 @@ var settings = []setting{
 	{"partition-metrics", "auto", "whether /metrics has series for each partition: on, off, or auto (on up to 1000 partitions in the cluster)", partitionMetrics},
 	{"tier", "", "where topics with remote.storage.enable keep their older records, the same on every node: s3://BUCKET/PREFIX, hdfs://NAMENODE/DIR or file:///DIR", text(func(n *Node) *string { return &n.Tier.URL })},
 	{"tier-backup", "false", "back up the whole cluster to --tier: every topic, and all metadata, secrets included", truth(func(n *Node) *bool { return &n.Tier.Backup })},
-	{"tier-backup-grace", "24h", "how long a deleted topic can still be restored from --tier-backup", duration(func(n *Node) *time.Duration { return &n.Tier.BackupGrace })},
+	{"tier-backup-grace", "24h", "how long --tier-backup keeps a deleted topic, and goes on once no node has that flag", duration(func(n *Node) *time.Duration { return &n.Tier.BackupGrace })},
 	{"tier-interval", "5m", "time between restore points; records that do not fill an object are uploaded to the tier after this time", tierInterval},
 	{"tier-scrub-interval", "0", "how often all tiered objects are downloaded and verified, at --scrub-rate; 0: never", tierScrubInterval},
 	{"tier-compression", "none", "compression in the tier for batches that producers did not compress: none or zstd", tierCompression},

@@ -96,6 +96,9 @@ func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result) (n 
 			}
 			n.adopt(kafkas) // before the settings that override single configs
 		}
+		if s.name == "tier-backup-grace" {
+			n.Tier.BackupGraceOmitted = o.From == "default"
+		}
 		o.Value = topologies.Redact(o.Value)
 		origins = append(origins, o)
 	}

@@ -15,6 +15,8 @@ type Tier struct {
 	// Backup keeps the whole cluster in the store, and a deleted topic for BackupGrace.
 	Backup      bool
 	BackupGrace time.Duration
+	// BackupGraceOmitted says that nobody has set BackupGrace, so the cluster keeps a longer one.
+	BackupGraceOmitted bool
 }
 
 func tierCompression(n *Node, text string) error {

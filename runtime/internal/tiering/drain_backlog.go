@@ -21,6 +21,7 @@ func (s *Service) UploadBacklog(ctx context.Context) {
 	s.checkStore(ctx)
 	if s.stop.failure == nil && !s.stop.slow() {
 		_ = s.useStore(ctx, s.stop.timeout, s.awaitBacklog) // Drain reports what is missing
+		_ = s.useStore(ctx, s.stop.timeout, s.awaitDeletedLogs)
 	}
 	if ctx.Err() == nil {
 		s.stop.uploadedAt = time.Now()

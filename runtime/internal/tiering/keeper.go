@@ -101,12 +101,12 @@ func (k *keeper) changeStore(ctx context.Context, v *view, missing error) error 
 	case !k.allNodes(ctx, func(r PeerReport) bool { return r.Store == k.storeID() }):
 		return missing
 	}
-	return k.forgetStore(ctx)
+	return k.forgetStore(ctx, put(formerName(v.progress.Store), v.state))
 }
 
 // forgetStore has the cluster begin anew in the store that its nodes have now.
-func (e *env) forgetStore(ctx context.Context) error {
-	changes := []controller.ObjectChange{remove(reportName)}
+func (e *env) forgetStore(ctx context.Context, changes ...controller.ObjectChange) error {
+	changes = append(changes, remove(reportName))
 	for _, o := range e.view().Objects(controller.TierDeletedKind) {
 		changes = append(changes, controller.ObjectChange{Kind: o.Kind, Name: o.Name})
 	}
@@ -194,6 +194,7 @@ func (k *keeper) describe(status *TierStatus) {
 		since := cmp.Or(status.RestorePoint, time.UnixMicro(v.state.current().Since))
 		status.Backup, status.RestorePointAgeSeconds = v.BackedUp(), max(time.Since(since), time.Millisecond).Seconds()
 	}
+	k.describeGrace(v, status)
 	if why := k.backupWaits.Load(); why != nil && !v.BackedUp() {
 		status.warn("--tier-backup has not begun: %s", *why)
 	}

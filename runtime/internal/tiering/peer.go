@@ -124,7 +124,7 @@ func (e *env) checkDeleted(ids []controller.TopicID) error {
 	for _, id := range ids {
 		prefix := strings.TrimSuffix(partition.LogName(id, 0), "0")
 		if slices.ContainsFunc(e.Disk.Logs(), func(name string) bool { return strings.HasPrefix(name, prefix) }) {
-			return errors.New("it is still deleting the earlier copy of a topic")
+			return errors.New("it still has the logs of the deleted topic")
 		}
 	}
 	return nil

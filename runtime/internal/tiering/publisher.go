@@ -85,6 +85,8 @@ func (p *publisher) publish(ctx context.Context, found *sample) error {
 	switch {
 	case v.paused() || v.state.current().ID != p.in:
 		return errPaused
+	case p.hasReturned(v):
+		return cmp.Or(p.resumeStore(ctx, v), errPaused)
 	case !v.usesStore():
 		return p.setPublished(ctx, v, false)
 	case p.last == nil:
@@ -122,7 +124,7 @@ func (p *publisher) publish(ctx context.Context, found *sample) error {
 func (p *publisher) describe(v *view) catalog.Catalog {
 	c := catalog.Catalog{
 		Cluster: v.ClusterID, Lineage: v.lineage, Incarnations: v.state.Incarnations, Unused: v.state.Unused, Backup: v.BackedUp(),
-		Items: carried(v.Items(), v.BackedUp()), Defaults: p.inherited(v), Deleted: v.tombstones(p.Grace, time.Now()),
+		Items: carried(v.Items(), v.BackedUp()), Defaults: p.inherited(v), Deleted: v.tombstones(p.grace(v), time.Now()), Grace: p.grace(v),
 	}
 	for _, b := range v.Brokers {
 		if b.State != controller.Gone {
@@ -149,6 +151,7 @@ func carried(items []inventory.Item, backup bool) []inventory.Item {
 func nextCatalog(last, next catalog.Catalog, found *sample) (_ catalog.Catalog, changed bool) {
 	found = cmp.Or(found, &sample{})
 	next.Sequence, next.Groups, next.Point = last.Sequence, last.Groups, last.Point
+	next.KeepDeletedGroups(&last)
 	if next.Backup && !last.Backup {
 		next.Point.At = time.Time{} // it has covered only tiered topics
 	}

@@ -101,12 +101,12 @@ func (p *purger) unless(ctx context.Context, inUse func(*view) bool) func() erro
 }
 
 func (p *purger) topic(ctx context.Context, in tiered.IncarnationID, name string) error {
-	return p.tier.Purge(ctx, in.String()+"/"+name, p.unless(ctx, func(v *view) bool { return v.needs(name, p.Grace, time.Now()) }))
+	return p.tier.Purge(ctx, in.String()+"/"+name, p.unless(ctx, func(v *view) bool { return v.needs(name, p.grace(v), time.Now()) }))
 }
 
 func (p *purger) deletedTopic(ctx context.Context, v *view, name string) error {
 	now := time.Now()
-	if now.Before(p.deleted[name].next) || v.needs(name, p.Grace, now) {
+	if now.Before(p.deleted[name].next) || v.needs(name, p.grace(v), now) {
 		return nil
 	}
 	if err := p.confirm(ctx, nil); err != nil { // an unmounted volume looks purged
@@ -188,7 +188,7 @@ func (p *purger) incarnation(ctx context.Context, v *view, in tiered.Incarnation
 		return p.tier.Delete(ctx, in.String())
 	}
 	for _, file := range list {
-		if err == nil && !current && !v.needs(file.Name, p.Grace, time.Now()) {
+		if err == nil && !current && !v.needs(file.Name, p.grace(v), time.Now()) {
 			err = p.topic(ctx, in, file.Name)
 		}
 	}

@@ -61,9 +61,9 @@ func (r *restorer) run(ctx context.Context) error {
 	}
 	r.report.Heartbeats = map[tiered.IncarnationID]catalog.Heartbeat{}
 	maps.Copy(r.report.Heartbeats, last.Heartbeats)
-	steps := []func(context.Context) error{r.findSource, r.checkDirection, r.checkOriginal, r.survey}
+	steps := []func(context.Context) error{r.awaitDeleted, r.findSource, r.checkDirection, r.checkOriginal, r.survey}
 	if !r.DryRun {
-		steps = append(steps, r.begin, r.restoreDefaults, r.prepareTopics, r.refillTopics, r.restoreItems, r.releaseTopics, r.restoreGroups, r.finish)
+		steps = append(steps, r.begin, r.restoreDefaults, r.dropReplacedTails, r.prepareTopics, r.refillTopics, r.restoreItems, r.releaseTopics, r.restoreGroups, r.finish)
 	}
 	for _, step := range steps {
 		if err := r.confirmController(ctx); err != nil {
@@ -113,7 +113,7 @@ func (r *restorer) findSource(ctx context.Context) error {
 	}
 	own := v.state.family(all)
 	settled := v.state.Published && !v.state.Restoring && r.occupiedBy(ctx, nil) != ""
-	undeletes := slices.ContainsFunc(v.tombstones(r.Grace, time.Now()), func(d controller.DeletedTopic) bool { return r.names(d.TopicSpec) })
+	undeletes := slices.ContainsFunc(v.tombstones(r.grace(v), time.Now()), func(d controller.DeletedTopic) bool { return r.names(d.TopicSpec) })
 	ownOnly := undeletes || (r.catchesUp() || settled) && len(own) > 0 || v.behind()
 	id, err := chooseSource(all, own, ownOnly, r.Source)
 	if err == nil {
@@ -290,7 +290,7 @@ func (r *restorer) finish(ctx context.Context) error {
 	v := r.view()
 	r.report.Finished, r.report.Generation = time.Now().UTC(), v.lineage.Current().Number
 	if r.Whole && r.source.Backup && !r.Backup && !r.Rehearse {
-		addf(&r.report.Notes, "the source had --tier-backup and this node has not, so the backup ends here")
+		addf(&r.report.Notes, "the source had --tier-backup and this node has not, so the backup ends after --tier-backup-grace")
 	}
 	r.summarize()
 	changes := []controller.ObjectChange{remove(orderName), put(topicsReportName, lastTopicsRestore{r.order, r.report.shortened()})}
@@ -300,8 +300,8 @@ func (r *restorer) finish(ctx context.Context) error {
 		next.Sequence, next.Generation = max(next.Sequence, r.source.Sequence), v.lineage.Current().ID
 		next.Keys = strings.Fields(r.source.KeyID)
 		changes = []controller.ObjectChange{put(orderName, r.order), put(progressName, next), put(reportName, lastRestore{r.report.shortened(), r.report.Heartbeats})}
-		if r.source.Backup && r.Backup { // or its first catalog would lack the inventory
-			changes = append(changes, put(controller.TierBackup, true))
+		if r.source.Backup { // or its first catalog would lack the inventory
+			changes = append(changes, put(controller.TierBackup, true), put(graceName, backupGrace{Period: r.source.Grace}))
 		}
 	}
 	err := r.alter(ctx, func(s *state) bool {

@@ -101,6 +101,12 @@ func (r *restorer) restoreItems(ctx context.Context) error {
 func (r *restorer) groups() (groups []coordinated.Group) {
 	topics := map[string]*topicPlan{}
 	for _, t := range r.topics {
+		if t.deleted != nil && t.action != leave {
+			for _, g := range r.source.GroupsOf(t.TopicSpec) {
+				groups = append(groups, g.Group)
+			}
+			continue
+		}
 		// At the point, its name may have been another topic's.
 		if known := r.source.Point.Topics; t.action != leave && (known == nil || known[t.ID] != nil) {
 			topics[t.Name] = t
@@ -151,9 +157,13 @@ func (r *restorer) restoreGroups(ctx context.Context) error {
 		})
 		return ctx.Err()
 	})
+	missed := &r.report.Lost
+	if !slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return t.deleted == nil }) {
+		missed = &r.report.Notes // the consumers of a deleted topic usually still run
+	}
 	for i, err := range failures {
 		if hasMembers(err) {
-			addf(&r.report.Lost, "the offsets of group %.250q are not restored, as it has members; stop them, and see sluice group seek", groups[i].Name)
+			addf(missed, "the offsets of group %.250q are not restored, as it has members; stop them, and see sluice group seek", groups[i].Name)
 		} else if err != nil {
 			return fmt.Errorf("group %q: %w", groups[i].Name, err)
 		}

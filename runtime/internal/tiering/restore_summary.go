@@ -29,6 +29,7 @@ func (r *restorer) summarize() {
 	for _, g := range r.groups() {
 		report.Groups = append(report.Groups, g.Name)
 	}
+	report.Groups = slices.Compact(slices.Sorted(slices.Values(report.Groups)))
 	for _, item := range r.items() {
 		report.Items[item.Kind]++
 	}
@@ -43,7 +44,7 @@ func (r *restorer) unknown(whole bool) (list []string) {
 	unsaved := slices.IndexFunc(s.stops, func(stop catalog.Stop) bool { return stop.Unsaved != "" })
 	switch {
 	case slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return t.deleted != nil }):
-		addf(&list, "a deleted topic lacks what was written after its last upload, and its groups' offsets")
+		list = r.unknownOfDeleted()
 	case s.stops == nil && s.point().IsZero():
 		addf(&list, "the store has no restore point: each partition may lack its newest records, and groups may skip input whose results are lost")
 	case s.stops == nil:

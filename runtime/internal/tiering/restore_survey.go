@@ -50,7 +50,7 @@ func (r *restorer) survey(ctx context.Context) error {
 		exact = exact && p.reached <= p.newest().Next
 	}
 	for _, t := range r.topics {
-		if t.deleted != nil && !slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.newest().Found() }) {
+		if t.deleted != nil && !endsKnown(*t.deleted) && !slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.newest().Found() }) {
 			addf(&r.report.Lost, "topic %s is back without records: it was empty, or deleted before its first upload", t.Name)
 		}
 		g := r.gaps(t)
@@ -92,7 +92,7 @@ func (r *restorer) gaps(t *topicPlan) gaps {
 func (r *restorer) chooseTopics() error {
 	live, deleted := r.source.Topics, r.source.Deleted
 	if len(r.Topics) > 0 && r.source.In == r.before.state.current().ID {
-		live, deleted = nil, r.before.tombstones(r.Grace, time.Now())
+		live, deleted = nil, r.before.tombstones(r.grace(r.before), time.Now())
 	}
 	for _, t := range live {
 		if len(r.Topics) == 0 || r.names(t) {
@@ -105,8 +105,8 @@ func (r *restorer) chooseTopics() error {
 			continue
 		}
 		var choices []string
-		for _, d := range deleted {
-			if named(d.TopicSpec) && (r.Created == nil || slices.Contains(r.Created, d.ID)) { // not one that this restore has replaced
+		for _, d := range deletedNamed(deleted, name) {
+			if r.Created == nil || slices.Contains(r.Created, d.ID) { // not one that this restore has replaced
 				addf(&choices, "%s (deleted %s)", d.ID, timestamp(time.UnixMilli(d.At)))
 				r.topics = append(r.topics, &topicPlan{TopicSpec: d.TopicSpec, deleted: &d, stored: true})
 			}
@@ -200,6 +200,7 @@ func (r *restorer) findPartitions(ctx context.Context) error {
 			p.backup = tiered.Recoverable{}
 		}
 		r.source.describe(t, p)
+		p.describeDeleted(t.deleted)
 		p.hosts = r.source.hosts(p)
 		return err
 	})

@@ -244,7 +244,9 @@ func (r *restorer) releaseTopics(ctx context.Context) error {
 	}
 	if r.Whole {
 		for _, d := range r.source.Deleted {
-			changes = append(changes, controller.ObjectChange{Kind: controller.TierDeletedKind, Name: d.ID.Hex(), Value: encode(d)})
+			if err := r.controller().AlterObjects(ctx, putTombstone(d, 0)); err != nil { // one may fill a request
+				return err
+			}
 		}
 	}
 	for _, t := range r.topics {

@@ -32,6 +32,8 @@ type Options struct {
 	// Backup keeps the inventory and all topics in the store, and deleted topics for Grace.
 	Backup bool
 	Grace  time.Duration
+	// GraceOmitted says that Grace is only the default, which does not shorten the cluster's.
+	GraceOmitted bool
 	// Dir is the node's data directory.
 	Dir   string
 	Peers *peerhttp.Network
@@ -138,7 +140,7 @@ func (s *Service) run(run *service.Run) {
 	s.uploader.Store(u)
 	s.keeper.Store(k)
 	// Each has its own goroutine: a slow purge must not delay a heartbeat.
-	for _, pass := range []func(context.Context){k.checkPass, k.catalogPass, k.pointPass, k.purgePass} {
+	for _, pass := range []func(context.Context){k.checkPass, k.catalogPass, k.pointPass, k.purgePass, u.releasePass, u.deletedPass} {
 		run.Start(func() { s.repeat(run, nil, pass) })
 	}
 	run.Start(func() { s.repeat(run, s.commands.wake, s.drive) })

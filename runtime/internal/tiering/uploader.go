@@ -41,13 +41,17 @@ type uploader struct {
 	// busy are the jobs that had work at the last scan. These two belong to pass.
 	busy   []*job
 	scanAt time.Time
+	// deletions belongs to deletedPass.
+	deletions retry
 
 	mu   sync.Mutex
 	jobs map[partition.Ref]*job
 }
 
 func newUploader(e *env, run *service.Run) *uploader {
-	return &uploader{env: e, run: run, wake: make(chan struct{}, 1), slots: semaphore.NewWeighted(parallelPartitions), memory: semaphore.NewWeighted(e.UploadBytes), jobs: map[partition.Ref]*job{}}
+	u := &uploader{env: e, run: run, wake: make(chan struct{}, 1), slots: semaphore.NewWeighted(parallelPartitions), memory: semaphore.NewWeighted(e.UploadBytes), jobs: map[partition.Ref]*job{}}
+	u.deletions.work = run.Work("uploading deleted topics")
+	return u
 }
 
 func (u *uploader) pass() {
@@ -113,6 +117,9 @@ func (u *uploader) jobOf(ref partition.Ref) *job {
 func (u *uploader) describe(s *TierStatus) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if u.deletions.err() != nil {
+		s.Failing++
+	}
 	var missing, offline int
 	var loss, waiting string
 	for ref, j := range u.jobs {

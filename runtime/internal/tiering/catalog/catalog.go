@@ -34,6 +34,10 @@ type Catalog struct {
 	Deleted  []controller.DeletedTopic `json:"deleted,omitempty"`
 	Groups   []Group                   `json:"groups,omitempty"`
 	Point    Point                     `json:"point,omitzero"`
+	// Grace is the cluster's --tier-backup-grace.
+	Grace time.Duration `json:"grace,omitempty"`
+	// DeletedGroups are the groups' offsets in the Deleted topics.
+	DeletedGroups map[controller.TopicID][]Group `json:"deletedGroups,omitempty"`
 	// Unused describes records in earlier incarnations that the cluster lacks.
 	Unused []string `json:"unused,omitempty"`
 	// HighWatermarks, by topic, tell a restore what the store lacks.

@@ -1,0 +1,75 @@
+package broker
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/persistence"
+)
+
+// DeletedLog is the log of a deleted topic's partition, which may have records that the tier's backup lacks.
+type DeletedLog struct {
+	Log   *persistence.Log
+	Topic controller.TopicID
+	Index int32
+	Since time.Time // when this run of the node set it aside
+}
+
+// deletedLogs are the logs that stay on the disk until the tier releases them. No replica runs on
+// any of them. After a restart, the reconciler's sweep finds them again.
+type deletedLogs struct {
+	mu   sync.Mutex
+	logs map[string]DeletedLog
+}
+
+// keep sets aside those of the named logs whose tombstone asks for it, and returns the others.
+func (k *deletedLogs) keep(store *persistence.Store, image *controller.Image, names []string) []string {
+	logs := raftLogs(store)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.logs == nil {
+		k.logs = map[string]DeletedLog{}
+	}
+	for id := range storedPartitions(names) {
+		if _, exists := image.TopicByID(id); exists {
+			continue
+		}
+		d, _ := image.DeletedTopic(id)
+		for index := range int32(len(d.Logs)) {
+			if name := (place{id, index}).logName(); logs[name] != nil && slices.Contains(names, name) {
+				k.logs[name] = DeletedLog{Log: logs[name], Topic: id, Index: index, Since: time.Now()}
+			}
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return k.logs[name].Log != nil })
+}
+
+// release deletes a log if it was set aside.
+func (k *deletedLogs) release(store *persistence.Store, name string) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if _, kept := k.logs[name]; !kept {
+		return nil
+	}
+	err := store.DeleteLog(name)
+	if err == nil {
+		delete(k.logs, name)
+	}
+	return err
+}
+
+// DeletedLogs returns the logs that wait for ReleaseLog. A node without a tier has none.
+func (b *Broker) DeletedLogs() []DeletedLog {
+	k := &b.placement.deleted
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return slices.Collect(maps.Values(k.logs))
+}
+
+// ReleaseLog deletes one of DeletedLogs.
+func (b *Broker) ReleaseLog(l DeletedLog) error {
+	return b.placement.deleted.release(b.env.Store, l.Log.Name())
+}

@@ -1,0 +1,124 @@
+package tiering
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/tiered"
+)
+
+// awaitDeleted waits until the nodes have uploaded the rest of the deleted topics that the request names.
+func (r *restorer) awaitDeleted(ctx context.Context) error {
+	q := PeerRequest{CatchUp: true}
+	for _, d := range r.before.tombstones(r.grace(r.before), time.Now()) {
+		if r.names(d.TopicSpec) && d.UploadIn != "" {
+			q.Deleted = append(q.Deleted, d.ID)
+		}
+	}
+	if len(q.Deleted) == 0 || r.before.order != nil {
+		return nil
+	}
+	r.show("waiting for the last uploads of the deleted topics", 0)
+	err := persist(ctx, leadersWait, func() error {
+		_, err := r.askAll(ctx, reportTimeout, q)
+		return err
+	})
+	switch {
+	case err == nil, r.DryRun:
+	case r.AcceptLoss:
+		if err := r.cancelUploads(ctx, q.Deleted); err != nil {
+			return err
+		}
+	default:
+		return refusal("every node must run, and have uploaded the rest of a deleted topic: %v. See sluice cluster health, and repeat this; --accept-loss gives up what is not uploaded", err)
+	}
+	if r.before, err = r.freshView(ctx); err == nil && r.before.order != nil {
+		return controller.ErrObjectChanged
+	}
+	return err
+}
+
+func (r *restorer) cancelUploads(ctx context.Context, topics []controller.TopicID) error {
+	for _, id := range topics {
+		if d, version := r.view().DeletedTopic(id); d.UploadIn != "" {
+			d.UploadIn = ""
+			if err := r.controller().AlterObjects(ctx, putTombstone(d, version)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// endsKnown reports whether it is known where each log of a deleted topic has ended.
+func endsKnown(d controller.DeletedTopic) bool {
+	for index := range d.Partitions {
+		if !d.EndKnown(index) {
+			return false
+		}
+	}
+	return true
+}
+
+// deletedNamed returns the deleted topics that a name or id may mean. One that was never written to,
+// as when a client has created it again, counts only if there is no other.
+func deletedNamed(all []controller.DeletedTopic, name string) []controller.DeletedTopic {
+	var used, unused []controller.DeletedTopic
+	for _, d := range all {
+		switch {
+		case d.Name != name && d.ID.String() != name:
+		case endsKnown(d) && !slices.ContainsFunc(d.Logs, func(l controller.DeletedPartition) bool { return l.Next > 0 }):
+			unused = append(unused, d)
+		default:
+			used = append(used, d)
+		}
+	}
+	if len(used) == 0 {
+		return unused
+	}
+	return used
+}
+
+// describeDeleted adds what the replicas of a deleted topic have reported.
+func (p *partitionPlan) describeDeleted(d *controller.DeletedTopic) {
+	if d == nil || int(p.Index) >= len(d.Logs) {
+		return
+	}
+	log := d.Logs[p.Index]
+	p.reached, p.highest = max(p.reached, log.End), max(p.highest, log.Next)
+	p.point.Epoch = max(p.point.Epoch, int32(log.Term))
+	if !d.Tiered() {
+		p.point.Start = max(p.point.Start, log.Start)
+	}
+}
+
+// unknownOfDeleted says what the store cannot tell of the deleted topics.
+func (r *restorer) unknownOfDeleted() (list []string) {
+	for _, t := range r.topics {
+		if t.deleted != nil && !endsKnown(*t.deleted) {
+			addf(&list, "topic %s may lack what was written after its last upload: too few replicas have reported where it ended", t.Name)
+		}
+	}
+	return append(list, "groups continue from the last restore point before the deletion; any that began later need sluice group seek")
+}
+
+// dropReplacedTails deletes what a tiered topic has uploaded at its deletion, if another source's copy
+// takes its place. A later restore would append those records to that copy.
+func (r *restorer) dropReplacedTails(ctx context.Context) error {
+	for _, t := range r.topics {
+		d, _ := r.before.DeletedTopic(t.ID)
+		if r.Whole || r.Rehearse || !d.Tiered() || r.source.In == r.before.state.current().ID || t.deleted != nil {
+			continue
+		}
+		for index := range d.Logs {
+			dir := fmt.Sprintf("%s/%s/%d%s", r.before.state.current().ID, t.ID.Hex(), index, tiered.BackupSuffix)
+			if err := r.tier.Purge(ctx, dir, ctx.Err); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
