@@ -15,6 +15,9 @@ func asMirror(config *partition.Config, object controller.Object) {
 	var m linkapi.MirrorPolicy
 	writable := len(object.Value) == 0 || json.Unmarshal(object.Value, &m) == nil && m.State == linkapi.Promoted
 	config.Cuts = cutsOf(m)
+	if m.Rehearsal {
+		config.Delete, config.Compact = false, false
+	}
 	if writable {
 		return
 	}

@@ -238,6 +238,8 @@ func (m *machine) deleteTopics(q DeleteTopics, in Input) []Result {
 			err = refuse(kerr.InvalidRequest, "topic %s appears twice in the request", t.Name)
 		case err == nil && guarded(t.Configs):
 			err = errGuarded(t.Name)
+		case err == nil && m.rehearsed(t):
+			err = errRehearsed(t.Name)
 		case err == nil && t.Internal:
 			err = refuse(kerr.InvalidRequest, "topic %s is internal: it holds group offsets or transaction state", t.Name)
 		}
@@ -306,6 +308,8 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 	switch {
 	case guarded(t.Configs):
 		return nil, errGuarded(t.Name)
+	case m.rehearsed(t):
+		return nil, errRehearsed(t.Name)
 	case t.Internal:
 		return nil, refuse(kerr.InvalidPartitions, "internal topic %s cannot grow: groups and transactions are hashed to its %d partitions", t.Name, has)
 	case more == 0 && t.Lasting() < has:

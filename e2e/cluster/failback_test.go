@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // linkedSite is one of two clusters with the link "main" and the topic "orders".
@@ -99,7 +100,7 @@ func TestAFailbackCutsOnlyWhatDiffers(t *testing.T) {
 	// The other way round, with a primary that keeps running.
 	east.Do("link", "pause", "main")
 	west.write(west.C.NewClient(), "lost")
-	east.Do("link", "failover", "main")
+	east.Do("link", "failover", "main", "--force")
 	west.awaitHealth("sluice link reverse")
 	if said += west.follow(east); strings.Contains(said, "orders is copied again") {
 		t.Errorf("a topic was copied again:\n%s", said)
@@ -119,4 +120,40 @@ func TestAFailbackCutsOnlyWhatDiffers(t *testing.T) {
 	east.awaitHealth("sluice link reverse")
 	harness.MustContain(t, east.follow(west), "orders is copied again")
 	east.mustHave("orders", "shared west east")
+}
+
+func TestTheSchemasOfARehearsalAreDiscarded(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	east, west := newLinkedSite(t), newLinkedSite(t)
+	east.register("string")
+	west.Do("link", "create", "main", "--standby", "--from", east.Kafka)
+	west.Do("link", "verify", "main")
+	west.Do("link", "failover", "main", "--rehearse")
+	west.register("int")
+	west.Do("link", "resume", "main")
+	west.Do("link", "verify", "main")
+	harness.MustDeliver(t, strings.Fields(west.subjects()), []string{"string"})
+
+	west.Do("link", "failover", "main", "--rehearse")
+	west.register("int")
+	east.Kill()
+	west.Do("link", "failover", "main")
+	west.register("long")
+	harness.MustDeliver(t, strings.Fields(west.subjects()), []string{"long", "string"})
+}
+
+func TestAPrimaryIsAliveWhileItHasAQuorum(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	east, west := harness.NewCluster(t, harness.ClusterSettings{}), newLinkedSite(t)
+	east.Create("orders", 1, 3)
+	west.Do("link", "create", "main", "--standby", "--from", east.Nodes[1].Kafka)
+	west.Do("link", "verify", "main")
+	west.Kill()
+	east.Nodes[1].Kill()
+	west.Start()
+	harness.ExpectExit(t, 1, "is running", "link", "failover", "main", "--server", west.Data)
+	east.Nodes[2].Kill()
+	west.Do("link", "failover", "main")
 }

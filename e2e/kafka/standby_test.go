@@ -115,6 +115,7 @@ func TestAStandbyKeepsWhatAnOldDiskOfItsSourceLacks(t *testing.T) {
 	west.until("link status main", "older than this standby", "user alice", "configs of orders", "group job", "orders 0 mirroring 0 2")
 	west.until("health", "older than this standby")
 	west.sluice(1, "older than this standby", "link promote main --timeout 0s")
+	west.sluice(1, "--force", "link failover main")
 	west.until("user list", "alice")
 	west.wantCommitted("job", "orders", 2)
 

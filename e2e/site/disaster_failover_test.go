@@ -18,6 +18,7 @@ func (d *disasters) failOverAndBack(end ending) {
 	primary, standby := d.cluster, d.standby.cluster
 	d.work()
 	d.awaitCopy(standby)
+	d.rehearseFailover(end)
 	last := d.known.items
 	if end == killed {
 		last = d.killUnderLoad(pick(d.rnd, func() {}, d.cutOffStandby))

@@ -95,6 +95,7 @@ var kinds = []Kind{
 	{Name: Drain, Scope: Local},
 	{Name: Placement, Scope: Local},
 	{Name: "link-contact", Scope: Local},
+	{Name: "link-rehearsal", Scope: Local, Secret: true},
 	{Name: "tier", Scope: Local, Secret: true},
 	{Name: "tier-topic", Scope: Local},
 	{Name: "tier-restored", Scope: Local},

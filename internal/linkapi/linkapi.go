@@ -25,6 +25,7 @@ const (
 	Promoted   State = "promoted"
 	Frozen     State = "frozen"
 	Paused     State = "paused"
+	Rehearsing State = "rehearsing"
 	Reversing  State = "reversing"
 	RolledBack State = "rolled-back"
 )
@@ -32,10 +33,17 @@ const (
 // MirrorKind is the kind of the metadata object, named by a topic id, that ties a topic to a link.
 const MirrorKind = "mirror"
 
+// RehearsalKind is the kind of the objects that hold a standby's state from before its rehearsal,
+// and the lineage.Fence.By of that rehearsal.
+const RehearsalKind = "link-rehearsal"
+
 // MirrorPolicy is the part of that object that partitions go by.
 type MirrorPolicy struct {
 	State   State `json:"state"`
 	Standby bool  `json:"standby,omitempty"`
+	// Rehearsal says that test clients may have written after the copied records. Those must outlast
+	// the rehearsal, so the topic is not trimmed, compacted or deleted.
+	Rehearsal bool `json:"rehearsal,omitempty"`
 	// Cuts are by partition, ascending. They describe this cluster's logs, in every State.
 	Cuts map[int32][]Cut `json:"cuts,omitempty"`
 }
@@ -68,6 +76,8 @@ type LinkRequest struct {
 	AllowActive  bool              `json:"allowActiveGroups,omitempty"`
 	DeleteTopics bool              `json:"deleteTopics,omitempty"`
 	AcceptSource bool              `json:"acceptSource,omitempty"`
+	Force        bool              `json:"force,omitempty"`
+	Rehearse     bool              `json:"rehearse,omitempty"`
 	Revoke       bool              `json:"revoke,omitempty"`
 	Import       *LinkImport       `json:"import,omitempty"`
 	Job          string            `json:"job,omitempty"`

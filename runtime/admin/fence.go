@@ -8,6 +8,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/linkapi"
 )
 
 type (
@@ -34,6 +35,8 @@ func (q Unfence) check(fence Fence) error {
 		next = "the tier has set this fence, so run sluice restore --from-tier, or sluice restore --take-over-tier"
 	case fence.By == broker.RehearsalFence().By:
 		next = "a rehearsal cannot become the cluster, so restore again without --rehearse"
+	case fence.By == linkapi.RehearsalKind:
+		next = "a rehearsal cannot become the cluster"
 	case !q.AcceptLoss:
 		next = "if the other side is lost for good, pass --accept-loss to go on without what only it has"
 	default:

@@ -85,14 +85,17 @@ start_restored_nodes() {
   start east
 }
 
-lose_primary() {
+start_standby() {
   start west
   sluice link allow-standby "$STANDBY_USER"
   use west
   sluice link create main --from "$EAST" --from-config east.properties --standby
   until sluice link verify main; do sleep 1; done
-  crash east
 }
+
+write_in_rehearsal() { echo 1001 | sluice topic produce orders; }
+
+lose_primary() { crash east; }
 
 start_old_primary() {
   start east

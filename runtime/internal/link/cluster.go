@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -156,19 +158,28 @@ func (c *cluster) topics(ctx context.Context) (all map[string]sourceTopic, clust
 }
 
 // export returns the zero Export for a cluster that is not a sluice with links.
-func (c *cluster) export(ctx context.Context, q linkmeta.ExportRequest) (e linkmeta.Export, err error) {
+func (c *cluster) export(ctx context.Context, q linkmeta.ExportRequest) (linkmeta.Export, error) {
+	e, _, err := exportOf(ctx, c, q)
+	return e, err
+}
+
+// exportOf also returns the id that the cluster tells clients.
+func exportOf(ctx context.Context, c kmsg.Requestor, q linkmeta.ExportRequest) (e linkmeta.Export, id string, err error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(linkmeta.ExportTag, linkmeta.JSON(q))
 	resp, err := req.RequestWith(ctx, c)
 	if err != nil {
-		return e, unlessUnsupported(err)
+		return e, "", unlessUnsupported(err)
 	}
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag == linkmeta.ExportTag {
 			err = json.Unmarshal(value, &e)
 		}
 	})
-	return e, err
+	for _, b := range resp.Brokers {
+		e.Brokers = append(e.Brokers, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+	}
+	return e, resp.ClusterID, err
 }
 
 // descendsFrom reports whether the cluster has replaced one with that lineage, under another id.

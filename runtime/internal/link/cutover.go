@@ -37,6 +37,8 @@ func promote(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.
 		} else if s.fail("", err); len(s.problems) > 0 {
 			return waiting(s), nil
 		}
+	case linkapi.Rehearsing:
+		return r, rehearsing(s.link)
 	case linkapi.Reversing, linkapi.RolledBack:
 		return r, fmt.Errorf("the link is %s; see sluice link status", s.link.State)
 	}
@@ -73,7 +75,7 @@ func drain(ctx context.Context, s *session, q linkapi.LinkRequest) error {
 	wanted, _ := linkapi.Filter(q.Topics, nil) // chosen has compiled them
 	s.problems = slices.DeleteFunc(s.problems, func(p problem) bool { return p.topic != "" && !wanted(p.topic) })
 	if len(q.Topics) == 0 {
-		err = awaitUndeploy(ctx, s)
+		err = cmp.Or(awaitUndeploy(ctx, s), checkUnwritten(ctx, s.source, "at the source", leftOut(s, p.topics)))
 	}
 	if err != nil || len(s.problems) > 0 {
 		return err
@@ -102,6 +104,17 @@ func drain(ctx context.Context, s *session, q linkapi.LinkRequest) error {
 		p.state.checkpoints.point = p.next.at
 	}
 	return err
+}
+
+// leftOut returns the writable topics of a primary that its standby does not copy. A promotion
+// fences those too.
+func leftOut(s *session, topics map[string]sourceTopic) (list []mirror) {
+	for name, t := range topics {
+		if s.link.Standby && s.view().mirrors[name].State != linkapi.Mirroring && s.export.Mirrors[name].State != linkapi.Mirroring {
+			list = append(list, mirror{linkmeta.Mirror{Topic: name}, len(t.routes)})
+		}
+	}
+	return list
 }
 
 // releaseQuiet copies the positions and trims of topics that rest at ends, even if the link's others lag.
@@ -169,13 +182,16 @@ func cutOver(ctx context.Context, s *session, patterns []string, failover bool) 
 	if err != nil {
 		return r, err
 	}
+	if s.link.State == linkapi.Rehearsing { // see handOverMirrors
+		mirrors = slices.DeleteFunc(mirrors, func(m mirror) bool { return keptMirror(s, m) != nil })
+	}
 	s.progress("making the topics writable")
 	switch {
 	case !failover && slices.ContainsFunc(mirrors, func(m mirror) bool { return m.State == linkapi.Frozen }):
 		err = errors.New("a rollback has frozen the topics; finish it, or use sluice link failover")
-	case len(patterns) > 0:
+	case len(patterns) > 0, s.link.State == linkapi.Rehearsing:
 		err = stopMirrors(ctx, s, mirrors, failover)
-	case s.link.State != linkapi.Stopping && (s.link.State != linkapi.Promoted || len(s.mirrors(linkapi.Frozen)) > 0):
+	case !s.cutOverDecided():
 		s.link.State, s.link.Failover = linkapi.Stopping, failover
 		if s.link.Standby {
 			s.link.Generation = rand.Text()
@@ -203,6 +219,11 @@ func cutOver(ctx context.Context, s *session, patterns []string, failover bool) 
 	}
 	r.Summary = fmt.Sprintf("%s now writable here", countOf(mirrors))
 	return r, nil
+}
+
+// cutOverDecided reports whether a cut-over of the whole link would only repeat an earlier one.
+func (s *session) cutOverDecided() bool {
+	return s.link.State == linkapi.Stopping || s.link.State == linkapi.Promoted && len(s.mirrors(linkapi.Frozen)) == 0
 }
 
 func countOf(mirrors []mirror) string {
@@ -263,6 +284,7 @@ func advanceMirrors(ctx context.Context, s *session, from, to linkapi.State) (st
 			stuck = err
 			continue
 		}
+		before := m
 		m.State = to
 		if from == linkapi.Stopping {
 			m = m.stopped(reports, s.syncOf(s.link.Name).report().ends)
@@ -277,7 +299,7 @@ func advanceMirrors(ctx context.Context, s *session, from, to linkapi.State) (st
 				return err
 			}
 		}
-		changes = append(changes, m.Change())
+		changes = append(changes, m.rehearsed(before, s.link.State == linkapi.Rehearsing, reports).Change())
 	}
 	if from == linkapi.Stopping && len(changes) > 0 {
 		if err := s.control().SkipProducerIDs(ctx, producer+producerSlack); err != nil {

@@ -12,10 +12,10 @@ import (
 )
 
 func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.LinkResult, error) {
-	if _, err := chosen(s.mirrors(), q.Topics); err != nil {
+	if err := checkFailover(ctx, s, q); err != nil {
 		return linkapi.LinkResult{}, err
 	}
-	wanted, _ := linkapi.Filter(q.Topics, nil) // chosen has compiled them
+	wanted, _ := linkapi.Filter(q.Topics, nil) // checkFailover has compiled them
 	p := s.newPass()
 	if s.link.State == linkapi.Mirroring || s.link.State == linkapi.Paused {
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
@@ -24,7 +24,18 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 			s.note("the last group offsets are not copied: %s", err)
 		}
 	}
+	if s.link.State == linkapi.Rehearsing && !q.Rehearse {
+		if err := abandonRehearsal(ctx, s); err != nil {
+			return linkapi.LinkResult{}, err
+		}
+		s.link.State = linkapi.Paused // never stored: the logs still end in the rehearsal's records
+	}
 	before, _ := s.Status(ctx, s.link.Name) // the fetchers forget the source's ends when they stop
+	if q.Rehearse {
+		if err := beginRehearsal(ctx, s); err != nil {
+			return linkapi.LinkResult{}, err
+		}
+	}
 	suspects := s.view().suspects(s.link.Name)
 	r, err := cutOver(ctx, s, q.Topics, true)
 	if err == nil && before.State == linkapi.Promoted {
@@ -43,7 +54,28 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 			s.note("%s: keys that were deleted at the source may be back; delete them again here", suspect.id)
 		}
 	}
+	if q.Rehearse {
+		r.Summary += "; " + rehearsing(s.link).Error()
+	}
 	return r, nil
+}
+
+// checkFailover changes nothing. Only the first failover of a whole standby displaces an owner.
+func checkFailover(ctx context.Context, s *session, q linkapi.LinkRequest) error {
+	switch _, err := chosen(s.mirrors(), q.Topics); {
+	case err != nil:
+		return err
+	case q.Rehearse && q.Force:
+		return invalid("--rehearse leaves the primary alone, and --force stops it; pass only one")
+	case q.Rehearse && !s.link.Standby:
+		return invalid("only a link that was created with --standby can rehearse")
+	case q.Rehearse, !s.link.Standby, s.cutOverDecided():
+		return nil
+	case len(q.Topics) > 0:
+		s.note("the primary is not fenced, and this standby no longer copies what it writes to these topics")
+		return rehearsing(s.link)
+	}
+	return checkPrimaryGone(ctx, s, q.Force)
 }
 
 // addEarlierTrouble adds to a failover's report what the link could not copy before its point.

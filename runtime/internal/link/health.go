@@ -154,6 +154,7 @@ func (s *Service) Health() (all []Health) {
 	for _, l := range s.view().links {
 		var recorded findings
 		if s.coordinates() {
+			recorded.fail("", rehearsing(l))
 			recorded.addRecorded(s.view(), l.Name, anyTopic)
 		}
 		f := s.fetcherOf(l.Name)

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/service"
-	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
@@ -57,7 +56,7 @@ func (s *Service) notifyBroker(ctx context.Context, run *service.Run, l linkmeta
 	}
 	defer source.close()
 	for ; run.Proceed() && ctx.Err() == nil; sleep(ctx, noticeEvery) {
-		if s.view().Fence().Kind == lineage.Rehearsal {
+		if s.view().fenced(l) != nil {
 			continue
 		}
 		if err := source.notify(ctx, s.noticeOf(l)); err != nil {

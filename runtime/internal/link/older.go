@@ -154,7 +154,7 @@ func (a surplus) verdict(link string, source lineage.Lineage) error {
 	if len(source) > 0 {
 		state += " in " + source.Current().String()
 	}
-	return fmt.Errorf("%w; keep the standby's state with sluice link failover %s, or the source's with sluice link resume %[2]s --accept-source. The source has gone on from %s, and only the standby has %s",
+	return fmt.Errorf("%w; keep the standby's state with sluice link failover %s --force, or the source's with sluice link resume %[2]s --accept-source. The source has gone on from %s, and only the standby has %s",
 		errOlder, link, state, strings.Join(has, "; "))
 }
 

@@ -61,6 +61,8 @@ func (s *Service) Do(ctx context.Context, op Operation, q linkapi.LinkRequest) (
 		return r, ErrUnavailable
 	case op.Name != allowStandbyName && !linkName.MatchString(q.Name):
 		return r, invalid("%.80q is no name for a link: use up to 64 letters, digits, '.', '_' and '-'", q.Name)
+	case q.Rehearse && op.Name != "failover":
+		return r, invalid("only a failover can be rehearsed")
 	case q.Job == "":
 		request := q
 		q.Job, err = s.jobs.start(task.Logged(s.Log, "link "+op.Name), func(ctx context.Context, j *job) error { return op.perform(ctx, s, request, j) })
@@ -94,7 +96,7 @@ func (op Operation) perform(ctx context.Context, service *Service, q linkapi.Lin
 	case !exists && !op.mayBeNew:
 		return notFound(q.Name)
 	case s.view().Fence().Kind == lineage.Restoring:
-		return s.view().fenced()
+		return s.view().fenced(s.link)
 	}
 	s.progress("%s is running", op.Name)
 	j.result, err = op.run(ctx, s, q)
@@ -142,7 +144,7 @@ func store(ctx context.Context, s *session, changes ...controller.ObjectChange) 
 		s.syncOf(s.link.Name).reset()
 		var source linkmeta.Source
 		if s.link.Standby {
-			source = linkmeta.Source{Lineage: s.export.Lineage, Progress: s.export.Progress}
+			source = linkmeta.Source{Lineage: s.export.Lineage, Progress: s.export.Progress, Brokers: s.export.Brokers}
 		}
 		changes = append(changes, source.Change(s.link.Name))
 	}
@@ -215,6 +217,9 @@ func update(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 
 func switchTo(state linkapi.State) func(context.Context, *session, linkapi.LinkRequest) (linkapi.LinkResult, error) {
 	return func(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
+		if s.link.State == linkapi.Rehearsing && state == linkapi.Mirroring {
+			return endRehearsal(ctx, s, q.AcceptSource)
+		}
 		if s.link.State != linkapi.Mirroring && s.link.State != linkapi.Paused {
 			return r, fmt.Errorf("link %s is %s, and copies nothing", q.Name, s.link.State)
 		}
@@ -252,6 +257,8 @@ func deleteTopics(ctx context.Context, s *session, mirrors []mirror) error {
 func remove(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
 	readOnly := s.mirrors(linkapi.Mirroring, linkapi.Frozen)
 	switch {
+	case s.link.State == linkapi.Rehearsing:
+		return r, rehearsing(s.link)
 	case s.link.State == linkapi.Stopping || len(s.mirrors(linkapi.Stopping, linkapi.Sealing)) > 0:
 		return r, errors.New("a cut-over is under way; see sluice link status")
 	case s.link.State != linkapi.RolledBack && len(s.mirrors(linkapi.Frozen)) > 0:
@@ -266,7 +273,7 @@ func remove(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	if s.link.Standby && s.link.State == linkapi.Promoted {
 		s.note("an old primary that returns is no longer told that this cluster has taken over")
 	}
-	changes := forget(s)
+	changes := append(forget(s), deletions(savepointParts(s))...)
 	for _, o := range image.Objects(linkapi.MirrorKind) {
 		if m := linkmeta.Decode[linkmeta.Mirror](o); m.Link == q.Name {
 			m.Link, m.Configs = "", nil

@@ -232,6 +232,7 @@ func (p *pass) unread() error {
 func (p *pass) follow(ctx context.Context) error {
 	stored := linkmeta.FindSource(p.view().Image, p.link.Name)
 	p.state.commits = p.reached.Commits
+	p.reached.Brokers = p.export.Brokers
 	p.reached.Point = p.followedSource().Point
 	same := stored.Progress == p.reached.Progress && stored.Older == nil && stored.Commits <= p.reached.Commits
 	if same && p.reached.Point.Sub(stored.Point) < storePointEvery {

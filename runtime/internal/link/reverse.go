@@ -26,6 +26,7 @@ const purgeWait = 3 * cutoverWait
 // can be repeated.
 type failback struct {
 	s             *session
+	force         bool
 	source, local side
 	// superseded says that the source has taken over the cluster, and not only some topics.
 	superseded bool
@@ -37,15 +38,17 @@ type failback struct {
 // reverse makes this cluster a mirror of the one that took over from it.
 func reverse(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
 	switch isNew := s.link.Version == controller.ObjectAbsent; {
+	case s.link.State == linkapi.Rehearsing:
+		return r, rehearsing(s.link)
 	case !isNew && s.link.State != linkapi.Promoted && s.link.State != linkapi.Reversing:
 		return r, fmt.Errorf("link %s is %s; reverse is run on the cluster that was the source, after a promotion or failover", q.Name, s.link.State)
-	case !bytes.Equal(linkmeta.JSON(q), linkmeta.JSON(linkapi.LinkRequest{Name: q.Name})), isNew: // any setting replaces all
+	case !bytes.Equal(linkmeta.JSON(q), linkmeta.JSON(linkapi.LinkRequest{Name: q.Name, Force: q.Force})), isNew: // any setting replaces all
 		if err := configure(s, q); err != nil {
 			return r, err
 		}
 	}
-	f := &failback{s: s}
-	for _, step := range []func(context.Context) error{f.survey, f.begin, f.yieldItems, f.rejoinTopics, f.dropOwnOffsets, f.finish} {
+	f := &failback{s: s, force: q.Force}
+	for _, step := range []func(context.Context) error{f.survey, f.checkUnused, f.begin, f.yieldItems, f.rejoinTopics, f.dropOwnOffsets, f.finish} {
 		if err := step(ctx); err != nil {
 			return r, err
 		}
@@ -76,6 +79,17 @@ func (f *failback) survey(ctx context.Context) error {
 	s.link.Standby = s.link.Standby || slices.ContainsFunc(f.taken, func(m mirror) bool { return s.export.Mirrors[m.Topic].Standby })
 	f.source, f.local, err = bothSides(ctx, s)
 	return cmp.Or(err, checkStandby(s))
+}
+
+// checkUnused keeps a primary in service whose standby has taken over only some topics.
+func (f *failback) checkUnused(ctx context.Context) error {
+	if f.superseded || f.force || !f.s.link.Standby {
+		return nil
+	}
+	if err := checkUnwritten(ctx, f.s.local, "here", f.taken); err != nil {
+		return fmt.Errorf("refused: this cluster is still the primary: %w, or pass --force", err)
+	}
+	return nil
 }
 
 func (f *failback) handover() handover {
@@ -221,6 +235,12 @@ func (f *failback) finish(ctx context.Context) error {
 	if err := s.save(ctx); err != nil {
 		return err
 	}
+	return f.awaitTopics(ctx)
+}
+
+// awaitTopics creates the mirrors that are missing.
+func (f *failback) awaitTopics(ctx context.Context) error {
+	s := f.s
 	s.progress("creating the missing topics; a tiered one waits a minute for its earlier copy to be purged")
 	problems := len(s.problems)
 	var err error

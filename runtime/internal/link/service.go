@@ -139,7 +139,7 @@ func (s *Service) forEachLink(run *service.Run, wanted func(linkmeta.Link) bool,
 	for ; run.Proceed(); sleep(run.Ctx, reconcileEvery) {
 		next := map[int64]context.CancelFunc{}
 		for _, l := range s.view().links {
-			if !wanted(l) || s.view().fenced() != nil {
+			if !wanted(l) || s.view().fenced(l) != nil {
 				continue
 			}
 			if next[l.Version] = running[l.Version]; next[l.Version] == nil {

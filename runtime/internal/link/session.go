@@ -124,7 +124,7 @@ func topicFilter(l linkmeta.Link) func(string) bool {
 
 // readSource returns the source's topics, and refreshes its export.
 func (s *session) readSource(ctx context.Context) (topics map[string]sourceTopic, err error) {
-	if err := cmp.Or(s.view().fenced(), s.connect()); err != nil {
+	if err := cmp.Or(s.view().fenced(s.link), s.connect()); err != nil {
 		return nil, err
 	}
 	if s.source == nil {
@@ -285,6 +285,9 @@ func syncPass(ctx context.Context, s *session, state *syncState) {
 	}
 	s.findings = findings{}
 	_, obsolete := s.view().recorded(s.link.Name)
+	if s.link.State != linkapi.Rehearsing {
+		obsolete = append(obsolete, savepointParts(s)...)
+	}
 	s.fail("", s.put(ctx, deletions(obsolete)...))
 	s.fail("", advanceCutover(ctx, s))
 	s.fail("", syncAll(ctx, s))
@@ -303,7 +306,7 @@ func syncAll(ctx context.Context, s *session) error {
 		return errors.New("the reverse was interrupted; run sluice link reverse again")
 	case s.link.From == "", s.link.State == linkapi.RolledBack, s.link.State == linkapi.Stopping:
 		return nil
-	case len(s.mirrors(linkapi.Frozen)) > 0:
+	case len(s.mirrors(linkapi.Frozen)) > 0 && s.link.State != linkapi.Rehearsing:
 		return errors.New("the rollback was interrupted; run sluice link rollback again, or make the topics writable here with sluice link failover")
 	case s.link.State == linkapi.Mirroring:
 		return syncMirroring(ctx, s)
@@ -340,7 +343,7 @@ func syncMirroring(ctx context.Context, s *session) error {
 // watchEnds notes the source's end offsets, and finds producers that a promotion has left behind.
 func watchEnds(ctx context.Context, s *session, topics map[string]sourceTopic) {
 	mirrors := slices.DeleteFunc(s.mirrors(), func(m mirror) bool {
-		reversed := m.State == linkapi.Promoted && s.export.Mirrors[m.Topic].Generation >= m.Generation
+		reversed := m.State == linkapi.Promoted && !m.Rehearsal && s.export.Mirrors[m.Topic].Generation >= m.Generation
 		return reversed || m.checkIn(topics) != nil
 	})
 	asked, state := time.Now(), s.syncOf(s.link.Name)

@@ -41,13 +41,13 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 	}
 	var last syncReport
 	unknown := retry(ctx, firstPassWait, func() error {
-		if last = s.syncOf(name).report(); !last.passed && l.From != "" && view.fenced() == nil {
+		if last = s.syncOf(name).report(); !last.passed && l.From != "" && view.fenced(l) == nil {
 			return errors.New("the source is not checked yet, since the controller has just started or moved")
 		}
 		return nil
 	})
 	found := findings{slices.Clone(last.problems), slices.Clone(last.notes)}
-	found.fail("", cmp.Or(view.fenced(), unknown))
+	found.fail("", cmp.Or(view.fenced(l), rehearsing(l), unknown))
 	if !s.coordinates() {
 		found.problems = []problem{{"", "there is no controller, so only records are copied; see sluice cluster health"}}
 	}
@@ -91,14 +91,19 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 	found.addHealth(s, name)
 	found.addRecorded(view, name, anyTopic)
 	if l.Standby && l.State != linkapi.Promoted {
-		for key, item := range copiedItems(s.newSession(l)) {
-			if item.Value != nil {
-				found.note("%s starts at the failover", key)
-			}
-		}
+		found.noteKept(view.copied()[name])
 	}
 	status.Problems, status.Notes = found.problemTexts(), bounded(found.notes)
 	return status, nil
+}
+
+// noteKept names the topologies among a standby's items.
+func (f *findings) noteKept(copied map[string]linkmeta.Item) {
+	for key, item := range copied {
+		if item.Value != nil {
+			f.note("%s starts at the failover", key)
+		}
+	}
 }
 
 func lagOf(p linkapi.LinkPartition) int64 {

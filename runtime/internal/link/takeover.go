@@ -65,7 +65,7 @@ func handOverMirrors(ctx context.Context, s *session) error {
 	var changes []controller.ObjectChange
 	for _, m := range s.mirrors(linkapi.Mirroring) {
 		var theirs linkmeta.Mirror
-		if json.Unmarshal(copiedItems(s)[linkmeta.Key(linkapi.MirrorKind, m.ID.String())].Kept, &theirs) != nil {
+		if json.Unmarshal(keptMirror(s, m), &theirs) != nil {
 			continue
 		}
 		if _, taken := s.view().Object(linkmeta.LinkKind, theirs.Link); taken {
@@ -77,6 +77,11 @@ func handOverMirrors(ctx context.Context, s *session) error {
 		changes = append(changes, theirs.Change())
 	}
 	return s.put(ctx, changes...)
+}
+
+// keptMirror is nil unless the topic is a mirror at the source too.
+func keptMirror(s *session, m mirror) json.RawMessage {
+	return copiedItems(s)[linkmeta.Key(linkapi.MirrorKind, m.ID.String())].Kept
 }
 
 // keptTopologies returns the histories. A definition that a promotion has had undeployed, or that

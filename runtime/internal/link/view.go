@@ -57,9 +57,9 @@ func (v *view) decodeCopied() map[string]map[string]linkmeta.Item {
 	return copied
 }
 
-// fenced says why no link runs, or nil.
-func (v *view) fenced() error {
-	if f := v.Fence(); dormant(f) {
+// fenced says why a link does not run, or nil. One that rehearses keeps in touch with its source.
+func (v *view) fenced(l linkmeta.Link) error {
+	if f := v.Fence(); dormant(f) && (f.By != linkapi.RehearsalKind || l.State != linkapi.Rehearsing) {
 		return fmt.Errorf("links do not run while this cluster is fenced (%s); see sluice cluster health", f.Kind)
 	}
 	return nil

@@ -72,7 +72,10 @@ offsets and the metadata. It exits with 1 on a difference.`,
 }, {
 	use: "pause NAME", short: "Pause a link's copying", examples: [2]string{"old", "old -o json"},
 }, {
-	use: "resume NAME", short: "Resume a paused link", examples: [2]string{"old", "main --accept-source"},
+	use: "resume NAME", short: "Resume a paused link, or end a standby's rehearsal",
+	long: `After a rehearsal it undoes all changes of users, ACLs, quotas, configs and group offsets, deletes
+the new topics, and copies those again that were written. Stop the test clients first.`,
+	examples: [2]string{"old", "main --accept-source"},
 	flags: []func(*invocation){func(in *invocation) {
 		in.cmd.Flags().BoolVar(&in.q.AcceptSource, "accept-source", false, "let a source that is older than this standby overwrite its users, configs, topologies and offsets")
 	}},
@@ -87,9 +90,13 @@ If that does not happen within --timeout, it promotes nothing and exits with 1.`
 	use: "failover NAME", short: "Make the topics writable without the source",
 	long: `Stops the copy where it is, aborts open transactions, and makes the topics writable after an offset
 gap. A standby begins a generation, and starts its source's topologies, hosts and links. It reports
-the time up to which the copy is complete, and what is lost, may repeat or is unknown.`,
-	examples: [2]string{"main", "main --topics orders -o json"},
-	flags:    []func(*invocation){withTopics},
+the time up to which the copy is complete, and what is lost, may repeat or is unknown.
+
+A standby's failover fences the primary, so it is refused while that runs. With --topics it fences
+nobody. With --rehearse the primary goes on and nothing starts here: test clients can use the topics
+until sluice link resume or a real failover discards what they wrote.`,
+	examples: [2]string{"main", "main --rehearse"},
+	flags:    []func(*invocation){withTopics, withRehearse, withForce("fail over although the primary runs, and stop its writes")},
 }, {
 	use: "reverse NAME", short: "Follow the sluice cluster that has taken over from this one",
 	long: `Turns the topics that the other cluster has promoted into mirrors of it. Records that it never got
@@ -97,7 +104,7 @@ are saved in a topic TOPIC.cut-N, and copying resumes at the offset where the tw
 The command lifts this cluster's fence.
 Without --from it uses the settings of the promoted link NAME.`,
 	examples: [2]string{"main --from west1:9092", "main"},
-	flags:    []func(*invocation){withSettings},
+	flags:    []func(*invocation){withSettings, withForce("give up the topics although this cluster is the primary, and in use")},
 }, {
 	use: "rollback NAME", short: "Go back to the source after a promotion",
 	long: `Waits until the clients here have stopped, makes the promoted topics read-only, produces their new
@@ -159,6 +166,14 @@ func (v verb) command() *cobra.Command {
 
 func withTopics(in *invocation) {
 	in.cmd.Flags().StringSliceVar(&in.q.Topics, "topics", nil, "regular expressions that match whole topic names (default: all)")
+}
+
+func withRehearse(in *invocation) {
+	in.cmd.Flags().BoolVar(&in.q.Rehearse, "rehearse", false, "practise on a standby, and leave its primary alone")
+}
+
+func withForce(usage string) func(*invocation) {
+	return func(in *invocation) { in.cmd.Flags().BoolVar(&in.q.Force, "force", false, usage) }
 }
 
 func withExclude(in *invocation) {

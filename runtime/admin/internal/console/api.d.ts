@@ -1188,7 +1188,7 @@ export interface LinkStatus {
   /** also copy users and topologies */
   standby?: boolean;
   name: string;
-  /** `mirroring`, `paused`, `stopping`, `promoted`, `reversing` or `rolled-back` */
+  /** `mirroring`, `paused`, `rehearsing`, `stopping`, `promoted`, `reversing` or `rolled-back` */
   state: string;
   /** the number of its topics */
   mirrors: number;
@@ -1229,6 +1229,10 @@ export interface LinkRequest {
   deleteTopics?: boolean;
   /** With resume, follow a source that is older than the standby. */
   acceptSource?: boolean;
+  /** failover and reverse: stop the writes of a primary that runs */
+  force?: boolean;
+  /** failover: leave the primary alone, and discard all writes at the next resume or failover */
+  rehearse?: boolean;
   /** allow-standby: take the permission back */
   revoke?: boolean;
   /** import: the step */

@@ -38,6 +38,8 @@ type Standby struct {
 // Export is what Kafka's protocol cannot say about a sluice cluster.
 type Export struct {
 	Cluster string `json:"cluster"`
+	// Brokers are the addresses in the response that has carried the Export.
+	Brokers []string `json:"-"`
 	// Lineage is empty from a release before the inventory, like the four fields after it.
 	Lineage lineage.Lineage `json:"lineage,omitempty"`
 	Fence   lineage.Fence   `json:"fence,omitzero"`

@@ -60,6 +60,6 @@ func MayFence(image *controller.Image, principal string, administrator bool) boo
 func IsStandby(image *controller.Image) bool {
 	return slices.ContainsFunc(image.Objects(LinkKind), func(o controller.Object) bool {
 		l := Decode[Link](o)
-		return l.Standby && (l.State == linkapi.Mirroring || l.State == linkapi.Paused || l.State == linkapi.Reversing)
+		return l.Standby && (l.State == linkapi.Mirroring || l.State == linkapi.Paused || l.State == linkapi.Reversing || l.State == linkapi.Rehearsing)
 	})
 }

@@ -73,6 +73,8 @@ type Source struct {
 	Commits int64 `json:"commits,omitempty"`
 	// Point is a time, by this cluster's clock, before which all that the source acknowledged is here.
 	Point time.Time `json:"point,omitzero"`
+	// Brokers are the addresses at which a failover looks for the source, besides the link's own.
+	Brokers []string `json:"brokers,omitempty"`
 	// Older is the source's lineage while the source may be older than the copy.
 	Older lineage.Lineage `json:"older,omitempty"`
 }

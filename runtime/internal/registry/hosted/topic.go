@@ -140,7 +140,7 @@ func (t topic) askLeader(ctx context.Context, caller httpauth.Caller, path strin
 // position is the next offset to read in one incarnation of the topic.
 type position struct {
 	TopicID [16]byte
-	// Created tells a topic that a link has copied again under its id; 0 from an earlier release.
+	// Created tells a topic that a link has cut, or copied again under its id; 0 from an earlier release.
 	Created record.Offset
 	Offset  record.Offset
 }
@@ -192,6 +192,11 @@ func (t topic) readHere(ctx context.Context, from position) (page, error) {
 		return page{}, errNoLeader
 	}
 	created := is.Partitions[0].Created
+	if cuts := ref.Config().Cuts; cuts != nil {
+		for _, cut := range (*cuts)[0] { // the reader may have applied the records that it hides
+			created += cut.To
+		}
+	}
 	if from.TopicID != ref.TopicID() || from.Offset > p.End || from.Created != 0 && from.Created != created {
 		p.From = position{TopicID: ref.TopicID()}
 	}

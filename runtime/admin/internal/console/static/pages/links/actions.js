@@ -62,8 +62,9 @@ export function actions({ name, state, from }, changed) {
     button('Verify', () => show(`Verify ${name}`, 'verify', name), { disabled }),
     state === 'mirroring' && button('Pause', () => operate('pause', name).then(changed), { disabled }),
     state === 'paused' && button('Resume', () => operate('resume', name).then(changed), { disabled }),
+    state === 'rehearsing' && cutOver('End rehearsal', 'resume', 'All that was written or changed here since the rehearsal began is discarded, and the copy goes on.'),
     state === 'mirroring' && cutOver('Promote', 'promote', 'This waits until the clients of the source have stopped and everything is copied. Then the topics become writable, and the copy ends.'),
-    ['mirroring', 'paused'].includes(state) && cutOver('Fail over', 'failover', 'The topics become writable at once. Records that are not copied yet stay behind, and open transactions are aborted.'),
+    ['mirroring', 'paused', 'rehearsing'].includes(state) && cutOver('Fail over', 'failover', 'The topics become writable at once. Records that are not copied yet stay behind, and open transactions are aborted. A standby refuses while its primary runs.'),
     state === 'promoted' && button('Delete', remove, { disabled, kind: 'danger' }),
   ] : null;
 }
