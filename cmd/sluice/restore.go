@@ -53,12 +53,16 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 	takeOver := cmd.Flags().Bool("take-over-tier", false, "let the restored cluster delete the tiered files that it has inherited; refused while the original runs")
 	topics := cmd.Flags().StringSlice("topics", nil, "with --from-tier, restore only these topics, by name or id, into the running cluster")
 	acceptLoss := cmd.Flags().Bool("accept-loss", false, "with --from-tier or --take-over-tier, continue although the tier has records that the cluster will lack")
+	replace := cmd.Flags().Bool("replace-existing", false, "with --from-tier, delete the topics that have the name of a restored one, with their records")
 	yes := cmd.Flags().Bool("yes", false, "confirm --take-over-tier")
 	client := nodeflags.WithServer(cmd)
 	cmd.MarkFlagsMutuallyExclusive("from-tier", "take-over-tier", "check")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("topics") && (!*fromTier || len(*topics) == 0) {
 			return errors.New("--topics needs --from-tier and at least one topic; for a topic in a backup file, see docs/operate/recover.md#bring-back-a-deleted-topic")
+		}
+		if *replace && !*fromTier {
+			return errors.New("--replace-existing needs --from-tier")
 		}
 		if *fromTier || *takeOver {
 			return cobra.ExactArgs(0)(cmd, args)
@@ -81,7 +85,8 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 				return cluster.TakeOverTier(cmd, c, *form, admin.TierTakeOver{Confirm: *yes && !*dryRun, AcceptLoss: *acceptLoss}, *dryRun)
 			}
 			return cluster.RestoreFromTier(cmd, c, *form, admin.TierRestore{
-				Source: *source, DryRun: *dryRun, KeepOffsets: o.KeepOffsets, Topics: *topics, Rehearse: o.Rehearse, AcceptLoss: *acceptLoss,
+				ReplaceExisting: *replace,
+				Source:          *source, DryRun: *dryRun, KeepOffsets: o.KeepOffsets, Topics: *topics, Rehearse: o.Rehearse, AcceptLoss: *acceptLoss,
 			})
 		}
 		if *check {

@@ -88,6 +88,9 @@ func TestRestoreReportsTheCatchUpThatOvertakesIt(t *testing.T) {
 	for _, m := range c.Others() {
 		m.BackUp()
 	}
+	const state = "sluice.state.lake.in"
+	c.Create(state, 1, 3)
+	harness.ProduceTo(t, c.Client(), state, 1, "position")
 	crashAfter(t, c, "stored")
 	for _, m := range c.Others() {
 		harness.Must(t, os.RemoveAll(m.Data))
@@ -97,6 +100,7 @@ func TestRestoreReportsTheCatchUpThatOvertakesIt(t *testing.T) {
 		m.Begin()
 	}
 	awaitWatch(t, c.Others()...)
+	_, _ = c.Admin().CreateTopic(t.Context(), 1, 3, nil, state) // as an agent would; the catch-up may have been first
 	time.Sleep(5 * time.Second) // of 8: a watch that began now would outlast the catch-up, and the write below
 	var commands []*runningRestore
 	for _, m := range c.Others() {

@@ -17,7 +17,11 @@ import (
 )
 
 func (d *disasters) restoreFromTier(end ending) {
-	d.replaceDisks(end, func(*node) error { return nil })
+	fill := func(*node) error { return nil }
+	if end == killed {
+		fill = d.keepStaleStops()
+	}
+	d.replaceDisks(end, fill)
 }
 
 func (d *disasters) restoreFromFiles(end ending) {

@@ -40,6 +40,7 @@ func tierRoutes(tier *tiering.Service) []route {
 			var q TierRestore
 			if read(w, r, &q) {
 				restored, err := tier.Restore(r.Context(), q)
+				tiering.NoteLogin(&restored, callerOf(w).Principal.Name())
 				concludeTier(w, restored, err)
 			}
 		}},

@@ -211,7 +211,7 @@ func (s *Service) recordStop(ctx context.Context) {
 	if v.paused() || !v.state.Published || s.verified.Load() != uint64(in) {
 		return
 	}
-	stop := catalog.Stop{At: time.Now().UTC(), Ends: map[controller.TopicID]map[int32]record.Offset{}, Unsaved: s.stop.unsaved}
+	stop := catalog.Stop{Ends: map[controller.TopicID]map[int32]record.Offset{}, Unsaved: s.stop.unsaved}
 	var hosts []placedHost
 	s.Broker().Partitions(func(ref partition.Ref) {
 		if ref.Config().Tiering.Enabled { // before the end is read, which must cover them
@@ -223,6 +223,9 @@ func (s *Service) recordStop(ctx context.Context) {
 		if err != nil {
 			last.End = ref.LogEnd()
 		}
+		if head := ref.Tier().Head(); ref.Tier().Enabled() && head.End > head.Start { // the disk may have none of its records
+			last.End = max(last.End, head.End)
+		}
 		if stop.Ends[ref.TopicID()] == nil {
 			stop.Ends[ref.TopicID()] = map[int32]record.Offset{}
 		}
@@ -233,9 +236,25 @@ func (s *Service) recordStop(ctx context.Context) {
 		s.guard.mu.Lock() // or a look would take it for that of an earlier run
 		defer s.guard.mu.Unlock()
 		s.guard.stopped = true
+		s.stamp(&stop)
 		return s.catalogs.PutStop(ctx, in, s.Broker().Node(), stop)
 	})
 	if err != nil {
 		s.Log.Warn("cannot record the stop in the tier", "err", explain(err))
+	}
+}
+
+// stamp ties a stop to this run of the cluster. The node must write no heartbeat after it.
+func (e *env) stamp(stop *catalog.Stop) {
+	v := e.view()
+	stop.At, stop.Sequence, stop.Stored = time.Now().UTC(), v.progress.Sequence, e.storedCatalog.Load()
+	stop.Runs = map[int32]uint64{}
+	for _, b := range v.Brokers {
+		stop.Runs[b.Node] = b.Incarnation
+	}
+	for _, t := range v.Topics() {
+		if !t.Internal && t.Partitions[0].Created >= v.progress.Epoch {
+			stop.Unsaved = cmp.Or(stop.Unsaved, "a topic was created after the last catalog")
+		}
 	}
 }

@@ -118,7 +118,7 @@ func (g *guard) confirm(ctx context.Context, then func(observation) error) error
 		g.Log.Error("fencing the cluster", "why", f.Why)
 		return cmp.Or(g.controller().SetFence(ctx, f), errPaused)
 	case slices.Contains(seen.status.Stopped, g.Broker().Node()):
-		err = g.catalogs.DeleteStop(ctx, seen.in, g.Broker().Node())
+		err = g.catalogs.RetractStop(ctx, seen.in, g.Broker().Node(), seen.status)
 	}
 	if then == nil {
 		g.point.CompareAndSwap(0, seen.status.Point)

@@ -45,6 +45,8 @@ type PeerRequest struct {
 	Sources []tiered.IncarnationID
 	// CatchUp has the node apply all changes of the metadata first.
 	CatchUp bool
+	// Written asks whether the node has records of a topic.
+	Written *controller.TopicID `json:",omitempty"`
 	// Deleted are topics of which the node must have nothing left.
 	Deleted []controller.TopicID
 }
@@ -58,6 +60,7 @@ type PeerReport struct {
 	Compared         []compared
 	Refilled         []refilled
 	Outcome          *outcome `json:",omitempty"`
+	Written          bool     `json:",omitempty"`
 	// Restoring is set only by an earlier release, in which any node may run a restore.
 	Restoring bool `json:",omitempty"`
 }
@@ -91,6 +94,7 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (r PeerReport, e
 		r.Leaders = s.uploader.Load().reports(q.Final)
 		s.findGaps(r.Leaders)
 	}
+	r.Written = q.Written != nil && s.hasWritten(*q.Written)
 	r.Compared = s.compare(q.Comparisons)
 	r.Refilled = s.refill(ctx, q.Refills, q.Sources)
 	return r, nil

@@ -215,8 +215,12 @@ func (p *publisher) write(ctx context.Context, v *view, c *catalog.Catalog) erro
 	if c.Point.Sequence == 0 && !c.Point.At.IsZero() {
 		c.Point.Sequence = next.Sequence
 	}
-	if err := catalogs.Put(ctx, *c, func() error { return p.stillLeads(ctx) }); err != nil || slices.Equal(next.Keys, keys) {
+	if err := catalogs.Put(ctx, *c, func() error { return p.stillLeads(ctx) }); err != nil {
 		return err
+	}
+	p.storedCatalog.Store(c.Sequence)
+	if slices.Equal(next.Keys, keys) {
+		return nil
 	}
 	next.Keys = keys
 	return p.advance(ctx, next.Sequence, next)

@@ -11,11 +11,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
@@ -131,8 +129,7 @@ func (r *restorer) findSource(ctx context.Context) error {
 	switch ours := slices.Contains(own.ids(), id); {
 	case v.order != nil, len(r.Topics) > 0:
 	case ours && !r.catchesUp() && named == "" && len(own.others(all)) > 0:
-		return refusal("this cluster is in use: it has %s. To restore another cluster, delete that, or use empty nodes; for some topics, pass --topics and --source. The store has %s",
-			r.occupiedBy(ctx, nil), describeClusters(own.others(all)))
+		return fmt.Errorf("%w. The store has %s", r.inUse(r.occupiedBy(ctx, nil)), describeClusters(own.others(all)))
 	case ours && !r.catchesUp():
 		r.report.Repeated = true
 		addf(&r.report.Notes, "this is the cluster's own catalog, and the cluster is not behind it; --topics brings back a deleted topic")
@@ -140,7 +137,7 @@ func (r *restorer) findSource(ctx context.Context) error {
 	default:
 		occupant := r.occupiedBy(ctx, r.source.Topics)
 		if r.decide(v, &r.source, occupant != ""); !r.Whole && r.source.Backup {
-			return refusal("this cluster is in use: it has %s. Restore into empty nodes, delete that, or choose --topics", occupant)
+			return r.inUse(occupant)
 		}
 	}
 	return nil
@@ -169,6 +166,9 @@ func (r *restorer) occupiedBy(ctx context.Context, except []controller.TopicSpec
 	if deployed := r.before.Deployments(); len(deployed) > 0 {
 		return "the topology " + deployed[0].Name
 	}
+	if r.ReplaceExisting && len(r.Topics) == 0 {
+		return ""
+	}
 	for _, t := range r.before.Topics() {
 		role := inventory.RoleOf(t.Name)
 		restored := slices.ContainsFunc(except, func(s controller.TopicSpec) bool { return s.ID == t.ID })
@@ -177,14 +177,6 @@ func (r *restorer) occupiedBy(ctx context.Context, except []controller.TopicSpec
 		}
 	}
 	return ""
-}
-
-func (e *env) mayHaveRecords(ctx context.Context, t *controller.Topic) bool {
-	var ids []partition.ID
-	for i := range t.Partitions {
-		ids = append(ids, partition.ID{Topic: t.Name, Index: int32(i)})
-	}
-	return slices.ContainsFunc(e.Broker().Ends(ctx, ids), func(end record.Offset) bool { return end != 0 })
 }
 
 // checkOriginal makes a restore beside a running cluster a rehearsal. Both would run the same topologies otherwise.
@@ -206,7 +198,7 @@ func (r *restorer) checkOriginal(ctx context.Context) error {
 		r.Rehearse = true
 		addf(&r.report.Notes, "the original is running, and writes to %s, so this is a rehearsal", alive)
 	}
-	if written, err := r.catalogs.Written(ctx, r.source.In); err == nil && !r.Rehearse && written.After(r.source.Written) {
+	if written, err := r.catalogs.Written(ctx, r.source.In); err == nil && !r.Rehearse && written.After(cmp.Or(r.source.Damaged, r.source.Written)) {
 		return controller.ErrObjectChanged // it has stopped only now
 	}
 	return nil
@@ -293,7 +285,7 @@ func (r *restorer) finish(ctx context.Context) error {
 		addf(&r.report.Notes, "the source had --tier-backup and this node has not, so the backup ends after --tier-backup-grace")
 	}
 	r.summarize()
-	changes := []controller.ObjectChange{remove(orderName), put(topicsReportName, lastTopicsRestore{r.order, r.report.shortened()})}
+	changes := []controller.ObjectChange{remove(orderName), put(topicsReportName, lastTopicsRestore{order{TierRestore: r.TierRestore, Created: r.Created}, r.report.shortened()})}
 	if r.Whole {
 		r.Finished = true
 		next := v.progress

@@ -25,6 +25,8 @@ type TierRestore struct {
 	KeepOffsets bool   `json:"keepOffsets,omitempty"`
 	// Topics, by name or id, are restored into a cluster that goes on running.
 	Topics []string `json:"topics,omitempty"`
+	// ReplaceExisting deletes the cluster's own topics that have the name of a restored one, with their records.
+	ReplaceExisting bool `json:"replaceExisting,omitempty"`
 	// Rehearse makes a copy that changes nothing outside its disks.
 	Rehearse bool `json:"rehearse,omitempty"`
 	// AcceptLoss keeps the cluster's own copy of a topic where each side has records that the other lacks.
@@ -40,7 +42,9 @@ type TierRestored struct {
 	// Point is the restore point: what was acknowledged before it is back, unless it is named as lost.
 	// Group offsets are from then, and records may be newer.
 	Point time.Time `json:"point,omitzero"`
-	// Complete says that the source was stopped cleanly, and that nothing is lost or unknown.
+	// Stopped is when the source was stopped cleanly, if the store proves that and shows no later run.
+	Stopped time.Time `json:"stopped,omitzero"`
+	// Complete says that nothing is lost or unknown of what the source had then.
 	Complete   bool `json:"complete"`
 	Rehearsal  bool `json:"rehearsal"`
 	Generation int  `json:"generation,omitempty"`
@@ -119,8 +123,10 @@ func (r TierRestored) shortened() TierRestored {
 	}
 	r.Partitions = slices.DeleteFunc(slices.Clone(r.Partitions), RestoredPartition.whole)
 	r.Groups, r.Existing = nil, nil
-	r.Notes = []string{"this report was too long to keep; it names only the first losses"}
+	last := r.Notes[max(len(r.Notes)-replacedMax-1, 0):] // order.Replaced is there
+	r.Notes = append([]string{"this report was too long to keep; it names only the first losses"}, last...)
 	for len(encode(r)) > keptReportBytes {
+		r.Notes = r.Notes[:(len(r.Notes)+1)/2]
 		r.Partitions, r.Empty, r.Lost = r.Partitions[:len(r.Partitions)/2], r.Empty[:len(r.Empty)/2], r.Lost[:len(r.Lost)/2]
 	}
 	return r

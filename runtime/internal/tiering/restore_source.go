@@ -93,26 +93,18 @@ type source struct {
 	catalog.Stored
 	family family
 	status catalog.Status
-	// stops are those of all its nodes, or nil.
-	stops []catalog.Stop
+	// stops are those of all its nodes, if they prove that it ended in this state. Otherwise unproven says why not.
+	stops    []catalog.Stop
+	unproven error
 }
 
 func (e *env) readSource(ctx context.Context, all []catalog.Cluster, id tiered.IncarnationID) (s source, err error) {
 	s.family = familyOf(all, id)
 	if s.Stored, err = e.catalogs.Get(ctx, id); err == nil {
-		s.status, err = e.catalogs.Status(ctx, id)
+		s.status, err = e.catalogs.StatusWithStops(ctx, id, s.Nodes)
 	}
-	if err != nil || !s.status.AllStopped(s.Nodes) {
-		return s, err
-	}
-	stops := make([]catalog.Stop, len(s.Nodes))
-	for i, node := range s.Nodes {
-		if stops[i], err = e.catalogs.GetStop(ctx, id, node); err != nil {
-			return s, ctx.Err() // it then counts as a crash
-		}
-	}
-	s.stops = stops
-	return s, nil
+	s.stops, s.unproven = s.status.CleanStop(s.Stored)
+	return s, err
 }
 
 // successors returns the clusters with a catalog that have replaced s.

@@ -10,7 +10,12 @@ import (
 // summarize completes the report from the plans.
 func (r *restorer) summarize() {
 	report := &r.report.TierRestored
-	report.Rehearsal = r.Rehearse
+	report.Rehearsal, report.Stopped = r.Rehearse, catalog.LastStop(r.source.stops)
+	for _, note := range r.Replaced {
+		if !slices.Contains(report.Notes, note) {
+			report.Notes = append(report.Notes, note)
+		}
+	}
 	report.Partitions, report.Empty, report.Existing = []RestoredPartition{}, nil, nil
 	for _, t := range r.topics {
 		switch {
@@ -48,7 +53,7 @@ func (r *restorer) unknown(whole bool) (list []string) {
 	case s.stops == nil && s.point().IsZero():
 		addf(&list, "the store has no restore point: each partition may lack its newest records, and groups may skip input whose results are lost")
 	case s.stops == nil:
-		addf(&list, "the source was not stopped cleanly: what it acknowledged after %s may be lost, and a transaction from then on may be visible in only some partitions", point)
+		addf(&list, "%v: what it acknowledged after %s may be lost, and a transaction from then on may be visible in only some partitions", s.unproven, point)
 		addf(&list, "groups and channels continue from %s, and repeat what they had read since", point)
 	case unsaved >= 0:
 		addf(&list, "groups and channels continue from %s, and repeat what they had read since: a node stopped without a restore point (%s)", point, s.stops[unsaved].Unsaved)

@@ -30,7 +30,7 @@ func (r *restorer) survey(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, step := range []func(context.Context) error{r.findPartitions, r.comparePartitions, r.reconcileTopics} {
+	for _, step := range []func(context.Context) error{r.findPartitions, r.comparePartitions, r.checkStops, r.reconcileTopics} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -40,6 +40,7 @@ func (r *restorer) survey(ctx context.Context) error {
 			r.Created = append(r.Created, t.ID)
 		}
 	}
+	r.notePasswords(carried(r.view().Items(), r.source.Backup), r.items())
 	for _, lacked := range r.source.Unused {
 		if r.Whole {
 			addf(&r.report.Lost, "the source itself lacked %s; --source restores from there", lacked)
@@ -129,7 +130,7 @@ func (r *restorer) meet(ctx context.Context, t *topicPlan) error {
 	for index := range t.Partitions {
 		t.parts = append(t.parts, &partitionPlan{place: place{t.ID, index}, row: RestoredPartition{Topic: t.Name, Partition: index}})
 	}
-	here, exists := r.before.Topic(t.Name)
+	here, exists := r.view().Topic(t.Name) // clients may have created it while the store was watched
 	role := inventory.RoleOf(t.Name)
 	switch {
 	case exists && here.ID == t.ID && !r.before.marker(t.ID).Created:
@@ -145,13 +146,18 @@ func (r *restorer) meet(ctx context.Context, t *topicPlan) error {
 		t.action = create
 	case r.Same && !r.Newer, !t.stored:
 		t.action, t.parts = keep, nil
-	case r.Same && r.sourceDeleted(here), r.Whole && !r.Same, !r.mayHaveRecords(ctx, here):
-		t.action = replace // what a client, a topology or the registry has created on empty nodes is of no use
+	case r.Same && r.sourceDeleted(here):
+		t.action = replace
+	case !r.mayHaveRecords(ctx, here):
+		t.action = create // see createInPlace
+	case r.mayDrop(here):
+		t.action = create
+		r.noteDropped(here)
 	case r.AcceptLoss:
 		t.action = leave
 		t.parts[0].row.Problem = "this cluster has another topic of that name"
 	default:
-		return refusal("topic %s exists already, with other records; stop its clients, and delete it", t.Name)
+		return topicExists(t.Name)
 	}
 	return nil
 }

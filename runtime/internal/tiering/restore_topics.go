@@ -57,7 +57,7 @@ func (r *restorer) prepareTopics(ctx context.Context) error {
 		case t.action == leave || len(t.parts) == 0:
 		case !exists:
 			if err = r.mark(ctx, t.ID, true); err == nil {
-				err = r.createTopic(ctx, t)
+				err = r.createInPlace(ctx, t)
 			}
 		case t.action == keep:
 			err = r.updateTopic(ctx, t, here)

@@ -29,6 +29,8 @@ type order struct {
 	Generation string `json:"generation,omitempty"`
 	// Created are the topics that a restore of chosen topics creates.
 	Created []controller.TopicID `json:"created,omitempty"`
+	// Replaced are notes on the topics and passwords that the cluster gives up.
+	Replaced []string `json:"replaced,omitempty"`
 	// Finished says that only the fence is left to lift.
 	Finished bool `json:"finished,omitempty"`
 }
@@ -113,6 +115,7 @@ func (rs *restores) attempt(ctx context.Context, q TierRestore, automatic bool) 
 		}
 		r.order = *v.order
 		r.DryRun, r.AcceptLoss = q.DryRun, q.AcceptLoss || r.AcceptLoss
+		r.ReplaceExisting = r.ReplaceExisting || q.ReplaceExisting
 	}
 	err = r.run(ctx)
 	return r.report.TierRestored, err

@@ -62,6 +62,8 @@ type env struct {
 	views    views
 	// writable is the incarnation that this node may change, and verified the one whose catalog it has seen.
 	writable, verified atomic.Uint64
+	// storedCatalog is catalog.Stop.Stored.
+	storedCatalog atomic.Int64
 	// From the start of the node's stop, delivering is set until its sinks are done, and draining until its uploads are.
 	delivering, draining atomic.Bool
 }

@@ -7,17 +7,20 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies"
 )
 
 // RestoreFromTier has a node restore from its tier, and prints what came back.
@@ -26,6 +29,8 @@ func RestoreFromTier(cmd *cobra.Command, c *admin.Client, form string, q admin.T
 	restored, err := c.RestoreFromTier(cmd.Context(), q)
 	stop()
 	switch {
+	case err != nil && strings.Contains(err.Error(), "--replace-existing"):
+		return fmt.Errorf("%w. To replace them, run: %s --replace-existing", err, commandLine(cmd))
 	case err != nil:
 		return err
 	case form == "json":
@@ -41,6 +46,27 @@ func RestoreFromTier(cmd *cobra.Command, c *admin.Client, form string, q admin.T
 		return cli.Together(problems)
 	}
 	return err
+}
+
+var needsQuotes = regexp.MustCompile(`[^\w.,:/@=-]`)
+
+// commandLine returns cmd with the flags that it was given, for a shell. It hides passwords.
+func commandLine(cmd *cobra.Command) string {
+	line := cmd.CommandPath()
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		value := topologies.Redact(f.Value.String())
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			value = strings.Join(list.GetSlice(), ",")
+		}
+		if needsQuotes.MatchString(value) {
+			value = "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
+		}
+		line += " --" + f.Name
+		if value == "" || value != f.NoOptDefVal {
+			line += "=" + value
+		}
+	})
+	return line
 }
 
 func showRestoreProgress(cmd *cobra.Command, c *admin.Client) (stop func()) {
@@ -103,6 +129,9 @@ func writeRestored(w io.Writer, r admin.TierRestored, dryRun bool) error {
 	}
 	if r.Complete {
 		list("complete", []string{"the source was stopped cleanly, and the store has all that it had then"})
+	}
+	if !r.Stopped.IsZero() {
+		list("stopped", []string{r.Stopped.Format(time.RFC3339) + "; the store cannot show a later run that never reached it"})
 	}
 	if r.Rehearsal {
 		list("rehearsal", []string{"this cluster runs no topologies, and changes nothing outside its disks"})

@@ -1131,6 +1131,8 @@ export interface TierRestore {
   keepOffsets?: boolean;
   /** Restore only these topics, by name or id, into the running cluster; also deleted ones. */
   topics?: string[];
+  /** Delete the cluster's topics that have the name of a restored one, with their records. */
+  replaceExisting?: boolean;
   /** Make a copy that runs no topologies and changes nothing outside its disks. */
   rehearse?: boolean;
   /** Keep the cluster's own topic where it and the store each have records that the other lacks. */
@@ -1142,6 +1144,8 @@ export interface TierRestored {
   cluster: string;
   changed: string;
   point?: string;
+  /** When the source was stopped cleanly, if the store proves that and shows no later run. */
+  stopped?: string;
   complete: boolean;
   rehearsal: boolean;
   generation?: number;

@@ -54,7 +54,7 @@ const lookInterval = 500 * time.Millisecond
 // Alive watches the cluster of an incarnation, which has these nodes, until it knows whether that runs.
 func (s Store) Alive(ctx context.Context, in tiered.IncarnationID, nodes []int32) (bool, error) {
 	for watch := (Watch{Nodes: nodes}); ; {
-		status, err := s.Status(ctx, in)
+		status, err := s.StatusWithStops(ctx, in, nodes)
 		if err != nil {
 			return false, err
 		}

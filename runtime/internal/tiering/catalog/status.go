@@ -31,6 +31,7 @@ type Status struct {
 	Stopped   []int32
 
 	heartbeats []string
+	stops      map[int32]Stop // see StatusWithStops
 }
 
 // PointOf returns the last time at which c was a restore point; zero if it never was.

@@ -2,7 +2,9 @@ package catalog
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -12,9 +14,16 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// Stop is what a node writes when it has stopped cleanly. It deletes that when it starts.
+// Stop is what a node writes when it has stopped cleanly. It deletes that when it starts, but a copy
+// of the store may keep it: see Status.CleanStop.
 type Stop struct {
 	At time.Time `json:"at"`
+	// Sequence is the last that the node knew to be given to a catalog; 0 from an earlier release.
+	Sequence int64 `json:"sequence,omitempty"`
+	// Stored is that of the last catalog that this process has completed.
+	Stored int64 `json:"stored,omitempty"`
+	// Runs has the controller.Broker.Incarnation of each node, as this one last knew it.
+	Runs map[int32]uint64 `json:"runs,omitempty"`
 	// Ends are where the records of its replicas end, by topic and partition.
 	Ends map[controller.TopicID]map[int32]record.Offset `json:"ends"`
 	// Unsaved says why it could not make a restore point although its cluster had a controller.
@@ -30,23 +39,36 @@ func stopName(in tiered.IncarnationID, node int32) string {
 	return statusDir(in) + "/" + fmt.Sprintf(stopFormat, node)
 }
 
-// AllStopped reports whether these nodes, which are some, have stopped cleanly.
-func (s Status) AllStopped(nodes []int32) bool {
-	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n int32) bool { return !slices.Contains(s.Stopped, n) })
-}
-
 // PutStop stores a node's Stop. It says no more than the names of objects do, and is not encrypted.
 func (s Store) PutStop(ctx context.Context, in tiered.IncarnationID, node int32, stop Stop) error {
 	return s.Tier.PutDocument(ctx, stopName(in, node), nil, stop)
 }
 
-// GetStop reads a node's Stop.
-func (s Store) GetStop(ctx context.Context, in tiered.IncarnationID, node int32) (stop Stop, err error) {
-	err = s.Tier.GetDocument(ctx, stopName(in, node), nil, &stop)
-	return stop, err
+// StatusWithStops also reads the stops of these nodes, if each has one. A damaged one counts as a crash.
+func (s Store) StatusWithStops(ctx context.Context, in tiered.IncarnationID, nodes []int32) (Status, error) {
+	status, err := s.Status(ctx, in)
+	if err != nil || slices.ContainsFunc(nodes, func(n int32) bool { return !slices.Contains(status.Stopped, n) }) {
+		return status, err
+	}
+	status.stops = map[int32]Stop{}
+	for _, node := range nodes {
+		var stop Stop
+		switch err := s.Tier.GetDocument(ctx, stopName(in, node), nil, &stop); {
+		case err == nil:
+			status.stops[node] = stop
+		case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, tiered.ErrDamaged):
+			return status, err
+		}
+	}
+	return status, nil
 }
 
-// DeleteStop says that a node runs again.
-func (s Store) DeleteStop(ctx context.Context, in tiered.IncarnationID, node int32) error {
+// RetractStop says that a node runs again. It first renews the heartbeat, since a deletion may fail, or not be copied.
+func (s Store) RetractStop(ctx context.Context, in tiered.IncarnationID, node int32, seen Status) error {
+	renewed := seen.Heartbeat
+	renewed.At = time.Now().UnixMilli()
+	if err := s.PutHeartbeat(ctx, in, Status{}, renewed); err != nil {
+		return err
+	}
 	return s.Tier.Delete(ctx, stopName(in, node))
 }

@@ -162,6 +162,8 @@ type Stored struct {
 	In      tiered.IncarnationID
 	Written time.Time
 	KeyID   string // of the key that it needs; "" if none
+	// Damaged is when the newest catalog was written, if that is damaged and this is an older one.
+	Damaged time.Time
 }
 
 // Get returns the newest readable catalog of an incarnation, or fs.ErrNotExist.
@@ -171,8 +173,14 @@ func (s Store) Get(ctx context.Context, in tiered.IncarnationID) (c Stored, err 
 		if len(files) == 0 {
 			return c, cmp.Or(failed, fmt.Errorf("the catalog of %s: %w", in, fs.ErrNotExist))
 		}
-		for _, f := range files {
+		for i, f := range files {
+			if i > 0 && f.written != files[i-1].written && !errors.Is(err, tiered.ErrDamaged) {
+				break // a wrong key or a failed request is no reason to go back in time
+			}
 			if c, err = s.getCatalog(ctx, f); err == nil {
+				if f.written != files[0].written {
+					c.Damaged = time.UnixMilli(files[0].written).UTC()
+				}
 				return c, nil
 			}
 		}

@@ -1,0 +1,107 @@
+package catalog
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// stopSlack is by how much a node's last heartbeat may be dated after its Stop. No node restarts that fast.
+const stopSlack = 20 * time.Millisecond
+
+// ErrOldCatalog says that a node has stored a later catalog than the one that was read.
+var ErrOldCatalog = errors.New("the store lacks the source's last catalog")
+
+var errNotStopped = errors.New("the source was not stopped cleanly")
+
+// LastStop returns the time of the last of stops.
+func LastStop(stops []Stop) (last time.Time) {
+	for _, stop := range stops {
+		if stop.At.After(last) {
+			last = stop.At
+		}
+	}
+	return last
+}
+
+// AllStopped reports whether these nodes, which are some, have stopped cleanly and given no sign of
+// life since. s must come from Store.StatusWithStops.
+func (s Status) AllStopped(nodes []int32) bool {
+	_, err := s.currentStops(nodes)
+	return err == nil
+}
+
+// currentStops fails unless the Stop of each node is that of its last run. Any file may be stale.
+//
+// A node runs again only under a controller. If that process has written one of the stops, it names
+// the newer run. Any other has written a heartbeat with a sequence that no stop knows.
+func (s Status) currentStops(nodes []int32) (stops []Stop, err error) {
+	beat := time.UnixMilli(s.At).Add(-stopSlack)
+	for _, node := range nodes {
+		stop, found := s.stops[node]
+		if !found {
+			return nil, errNotStopped
+		}
+		if stop.Sequence == 0 && (s.At == 0 || beat.After(stop.At)) {
+			return nil, fmt.Errorf("node %d has stopped under an earlier release, and may have run again", node)
+		}
+		for _, other := range s.stops {
+			if stop.Sequence != 0 && other.Runs[node] > stop.Runs[node] {
+				return nil, fmt.Errorf("%w (node %d ran again after its last clean stop)", errNotStopped, node)
+			}
+		}
+		stops = append(stops, stop)
+	}
+	switch {
+	case len(stops) == 0:
+		return nil, errNotStopped
+	case beat.After(LastStop(stops)) || s.Sequence > s.lastSequence(): // the writer of the last heartbeat stops after it, by the same clock
+		return nil, ErrRanAgain
+	}
+	return stops, nil
+}
+
+// ErrRanAgain says that something is newer than the stops.
+var ErrRanAgain = fmt.Errorf("%w (it ran again after its last clean stop)", errNotStopped)
+
+// lastSequence is the highest that a node knew when it stopped.
+func (s Status) lastSequence() (last int64) {
+	for _, stop := range s.stops {
+		if stop.Sequence == 0 { // currentStops has found it to be later than the heartbeat
+			stop.Sequence = s.Sequence
+		}
+		last = max(last, stop.Sequence)
+	}
+	return last
+}
+
+// CleanStop returns the stops of c's nodes if they prove that the cluster ended in the state of c.
+// Otherwise it says why they do not. No file tells of a later run that never reached the store.
+func (s Status) CleanStop(c Stored) ([]Stop, error) {
+	var stored int64
+	for _, stop := range s.stops {
+		stored = max(stored, stop.Stored)
+	}
+	stops, err := s.currentStops(c.Nodes)
+	switch {
+	case c.Sequence < stored || !c.Damaged.IsZero():
+		return nil, ErrOldCatalog
+	case err != nil:
+		return nil, err
+	case c.Sequence > s.lastSequence():
+		return nil, ErrRanAgain
+	case c.Sequence < s.lastSequence() && !s.knowsLastCatalog(stored):
+		return nil, errors.New("the store may lack the source's last catalog")
+	}
+	return stops, nil
+}
+
+// knowsLastCatalog reports that no catalog after stored was completed. A stop may interrupt one.
+func (s Status) knowsLastCatalog(stored int64) bool {
+	for _, stop := range s.stops {
+		if stop.Sequence == 0 {
+			return false
+		}
+	}
+	return stored > 0
+}
