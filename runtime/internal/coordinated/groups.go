@@ -42,40 +42,57 @@ func Groups(ctx context.Context, client *kgo.Client) (groups []Group, err error)
 		return nil, fmt.Errorf("list groups: %w", err)
 	}
 	for _, l := range listed.Sorted() {
-		g := Group{Name: l.Group, Share: l.ProtocolType == "share"}
-		if g.Offsets, err = g.Fetch(ctx, client); err != nil {
-			return nil, fmt.Errorf("offsets of group %q: %w", g.Name, err)
-		}
-		if len(g.Offsets) > 0 {
-			groups = append(groups, g)
-		}
+		groups = append(groups, Group{Name: l.Group, Share: l.ProtocolType == "share"})
 	}
-	return groups, nil
+	if groups, err = FetchAll(ctx, client, groups); err != nil {
+		return nil, fmt.Errorf("offsets of %w", err)
+	}
+	return slices.DeleteFunc(groups, func(g Group) bool { return len(g.Offsets) == 0 }), nil
 }
 
-// Fetch returns the offsets that a cluster has for g.
-func (g Group) Fetch(ctx context.Context, client *kgo.Client) ([]Offset, error) {
-	offsets, err := g.fetch(ctx, kadm.NewClient(client))
-	if errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, nil
+// requestGroups bounds the groups of one request.
+const requestGroups = 500
+
+// FetchAll returns the groups with the offsets that a cluster has for them. With an error it
+// leaves out those that it could not read.
+func FetchAll(ctx context.Context, client *kgo.Client, groups []Group) (read []Group, failed error) {
+	admin := kadm.NewClient(client)
+	for some := range slices.Chunk(groups, requestGroups) {
+		var names []string
+		for _, g := range some {
+			if !g.Share {
+				names = append(names, g.Name)
+			}
+		}
+		fetched := admin.FetchManyOffsets(ctx, names...)
+		for _, g := range some {
+			offsets, err := g.offsets(ctx, admin, fetched[g.Name])
+			if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+				failed = fmt.Errorf("group %s: %w", g.Name, err)
+				continue
+			}
+			g.Offsets = slices.DeleteFunc(offsets, func(o Offset) bool { return o.Offset < 0 })
+			read = append(read, g)
+		}
 	}
-	return slices.DeleteFunc(offsets, func(o Offset) bool { return o.Offset < 0 }), err
+	return read, failed
 }
 
-func (g Group) fetch(ctx context.Context, client *kadm.Client) (offsets []Offset, err error) {
+// offsets asks for those of a share group, which OffsetFetch does not tell.
+func (g Group) offsets(ctx context.Context, admin *kadm.Client, fetched kadm.FetchOffsetsResponse) (offsets []Offset, err error) {
 	if g.Share {
-		described, err := client.DescribeShareGroupOffsets(ctx, g.Name)
+		described, err := admin.DescribeShareGroupOffsets(ctx, g.Name)
 		for _, o := range described[g.Name].Offsets.Sorted() {
 			offsets = append(offsets, Offset{o.Topic, o.Partition, o.StartOffset, ""})
 			err = cmp.Or(err, o.Err)
 		}
 		return offsets, cmp.Or(err, described[g.Name].Err)
 	}
-	fetched, err := client.FetchOffsets(ctx, g.Name)
-	for _, o := range fetched.Sorted() {
+	delete(fetched.Fetched, "") // a deleted topic
+	for _, o := range fetched.Fetched.Sorted() {
 		offsets = append(offsets, Offset{o.Topic, o.Partition, o.At, o.Metadata})
 	}
-	return offsets, cmp.Or(err, fetched.Error())
+	return offsets, cmp.Or(fetched.Err, fetched.Fetched.Error())
 }
 
 // Commit stores the offsets of g, which must have no members.
@@ -92,6 +109,11 @@ func (g Group) Commit(ctx context.Context, client *kgo.Client) error {
 		return cmp.Or(err, altered.Error())
 	}
 	return kadm.NewClient(client).CommitAllOffsets(ctx, g.Name, offsets)
+}
+
+// HasMembers reports whether Commit has failed because the group has members.
+func HasMembers(err error) bool {
+	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) || errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration)
 }
 
 // RemoveMembers tries to remove the members of a classic group, which an old copy of a cluster

@@ -3,14 +3,12 @@ package link
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
@@ -78,48 +76,27 @@ func readGroups(ctx context.Context, s *session, c *cluster, mirrors []mirror) (
 		counts[m.Topic] = m.partitions
 	}
 	maps.DeleteFunc(groups, func(_ string, g *group) bool {
-		maps.DeleteFunc(g.commits, func(id partition.ID, c commit) bool { return c.offset < 0 || int(id.Index) >= counts[id.Topic] })
+		maps.DeleteFunc(g.commits, func(id partition.ID, _ commit) bool { return int(id.Index) >= counts[id.Topic] })
 		return len(g.commits) == 0
 	})
 	return groups, err
 }
 
 // fetchCommits fills in the groups, and removes those for which that fails.
-func fetchCommits(ctx context.Context, c *cluster, groups map[string]*group) (failed error) {
-	check := func(name string, err error) {
-		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-			failed = fmt.Errorf("group %s: %w", name, err)
-			delete(groups, name)
-		}
-	}
-	var names []string
+func fetchCommits(ctx context.Context, c *cluster, groups map[string]*group) error {
+	var asked []coordinated.Group
 	for name, g := range groups {
-		if g.protocol == shareProtocol {
-			check(name, fetchShareCommits(ctx, c, g))
-		} else {
-			names = append(names, name)
+		asked = append(asked, coordinated.Group{Name: name, Share: g.protocol == shareProtocol})
+	}
+	read, err := coordinated.FetchAll(ctx, c.Client, asked)
+	answered := map[string]bool{}
+	for _, g := range read {
+		answered[g.Name] = true
+		for _, o := range g.Offsets {
+			groups[g.Name].commits[partition.ID{Topic: o.Topic, Index: o.Partition}] = commit{o.Offset, o.Metadata}
 		}
 	}
-	for some := range slices.Chunk(names, requestNames) {
-		fetched := c.admin.FetchManyOffsets(ctx, some...)
-		for _, name := range some {
-			err := fetched[name].Err
-			fetched[name].Fetched.Each(func(o kadm.OffsetResponse) {
-				if o.Topic != "" { // else it is deleted
-					groups[name].commits[partition.ID{Topic: o.Topic, Index: o.Partition}], err = commit{o.At, o.Metadata}, cmp.Or(err, o.Err)
-				}
-			})
-			check(name, err)
-		}
-	}
-	return failed
-}
-
-func fetchShareCommits(ctx context.Context, c *cluster, g *group) error {
-	list, err := coordinated.Group{Name: g.name, Share: true}.Fetch(ctx, c.Client)
-	for _, o := range list {
-		g.commits[partition.ID{Topic: o.Topic, Index: o.Partition}] = commit{offset: o.Offset}
-	}
+	maps.DeleteFunc(groups, func(name string, _ *group) bool { return !answered[name] })
 	return err
 }
 
@@ -176,8 +153,8 @@ func (g *group) has(id partition.ID) bool {
 	if g == nil {
 		return false
 	}
-	c, ok := g.commits[id]
-	return ok && c.offset >= 0
+	_, ok := g.commits[id]
+	return ok
 }
 
 // settleGroups copies the source's last offsets, and tells of groups that would start elsewhere.
@@ -264,7 +241,7 @@ func copyCommits(ctx context.Context, s *session, groups map[string]*group) erro
 	}
 	for i, err := range concurrently(updates, func(g *group) error { return g.commitTo(ctx, s.local) }) {
 		switch name := updates[i].name; {
-		case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.NonEmptyGroup):
+		case coordinated.HasMembers(err):
 			groups[name].refused = true
 			s.note("group %s has members here, so its offsets are not copied", name)
 		case err != nil:

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -150,7 +149,7 @@ func (r *restorer) restoreGroups(ctx context.Context) error {
 	_ = task.Each(groups, parallelPartitions, func(i int, g coordinated.Group) error {
 		_ = persist(ctx, stallMax, func() error {
 			failures[i] = commit(ctx, client, g, overwrite)
-			if !r.Whole && hasMembers(failures[i]) { // no fence makes them leave
+			if !r.Whole && coordinated.HasMembers(failures[i]) { // no fence makes them leave
 				return nil
 			}
 			return failures[i]
@@ -162,7 +161,7 @@ func (r *restorer) restoreGroups(ctx context.Context) error {
 		missed = &r.report.Notes // the consumers of a deleted topic usually still run
 	}
 	for i, err := range failures {
-		if hasMembers(err) {
+		if coordinated.HasMembers(err) {
 			addf(missed, "the offsets of group %.250q are not restored, as it has members; stop them, and see sluice group seek", groups[i].Name)
 		} else if err != nil {
 			return fmt.Errorf("group %q: %w", groups[i].Name, err)
@@ -198,25 +197,21 @@ func (r *restorer) deleteGroups(ctx context.Context, client *kgo.Client) error {
 	return err
 }
 
-func hasMembers(err error) bool {
-	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) || errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration)
-}
-
 // commit stores the offsets of g. Unless overwrite is set, it leaves those that the group has.
 func commit(ctx context.Context, client *kgo.Client, g coordinated.Group, overwrite bool) error {
-	existing, err := g.Fetch(ctx, client)
+	existing, err := coordinated.FetchAll(ctx, client, []coordinated.Group{g})
 	if err != nil {
 		return err
 	}
 	has := map[partition.ID]coordinated.Offset{}
-	for _, o := range existing {
+	for _, o := range existing[0].Offsets {
 		has[partition.ID{Topic: o.Topic, Index: o.Partition}] = o
 	}
 	g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o coordinated.Offset) bool {
 		old, exists := has[partition.ID{Topic: o.Topic, Index: o.Partition}]
 		return old == o || exists && !overwrite
 	})
-	if err = g.Commit(ctx, client); overwrite && hasMembers(err) {
+	if err = g.Commit(ctx, client); overwrite && coordinated.HasMembers(err) {
 		g.RemoveMembers(ctx, client)
 	}
 	return err
