@@ -85,6 +85,18 @@ start_restored_nodes() {
   start east
 }
 
+# lose_majority leaves d1 of a cluster of three, beside the site.
+lose_majority() (
+  unset SLUICE_SERVER SLUICE_BOOTSTRAP_SERVER SLUICE_COMMAND_CONFIG
+  for i in 1 2 3; do
+    sluice serve --node n$i --data d$i --bootstrap n1,n2,n3 --cluster 127.0.0.1:660$i \
+      --routes 127.0.0.1:6601,127.0.0.1:6602,127.0.0.1:6603 --kafka 127.0.0.1:960$i --http '' &
+  done
+  until sluice cluster health --server ./d1; do sleep 0.5; done
+  stop_nodes
+  rm -r d2 d3
+)
+
 start_standby() {
   start west
   sluice link allow-standby "$STANDBY_USER"
