@@ -25,6 +25,7 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/consistent"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -193,7 +194,7 @@ func (c *cluster) commits(ctx context.Context) (sum int64) {
 	if c.hidesCommits {
 		return 0
 	}
-	const topic = "__consumer_offsets"
+	const topic = coordinated.OffsetsTopic
 	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(topic)}}}
 	resp, err := req.RequestWith(ctx, c)
 	if err != nil || len(resp.Topics) != 1 {

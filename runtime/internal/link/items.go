@@ -255,13 +255,10 @@ func applyItems(ctx context.Context, s *session, changes []itemChange) (failed [
 // concurrently returns fn's error for each of list.
 func concurrently[T any](list []T, fn func(T) error) []error {
 	errs := make([]error, len(list))
-	var group task.Group
-	for i, v := range list {
-		if group.Start(func() { errs[i] = fn(v) }); (i+1)%changesAtOnce == 0 {
-			group.Wait()
-		}
-	}
-	group.Wait()
+	_ = task.Each(list, changesAtOnce, func(i int, v T) error {
+		errs[i] = fn(v)
+		return nil
+	})
 	return errs
 }
 

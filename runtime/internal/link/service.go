@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
@@ -211,10 +212,7 @@ func (s *Service) put(ctx context.Context, changes ...controller.ObjectChange) e
 }
 
 func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	_ = backoff.Policy{Min: d, Max: d}.Wait(ctx, 0) // callers check ctx
 }
 
 // retry calls try until it succeeds or limit has passed, and returns its last error.
