@@ -42,6 +42,9 @@ type RestoreOptions struct {
 	// KeepOffsets continues every log where the snapshot ends, although those offsets may
 	// have been assigned since. It is refused for a snapshot of a cluster member.
 	KeepOffsets bool
+	// Gaps, if set, returns how many offsets some logs of the new store skip, by their names. The
+	// others get a gap that allows for any rate. It is not called with KeepOffsets.
+	Gaps func(*Store) map[string]int64
 	// Source is the Cipher of the store that the snapshot is of, if that is encrypted.
 	// Options.Keys decides whether the new store is.
 	Source *encryption.Cipher
@@ -299,7 +302,8 @@ func createFile(c *encryption.Cipher, path string, content io.Reader) error {
 }
 
 // Finish opens the store, checks that every log is complete, starts its new incarnation
-// and makes the directory usable. It returns by how much the offsets jump, at least.
+// and makes the directory usable. It returns by how much the offsets jump, at least, in the logs
+// that RestoreOptions.Gaps does not name.
 func (r *Restore) Finish() (offsetGap int64, err error) {
 	next := newIncarnation(r.info, r.opt.KeepOffsets)
 	if err := r.seal(next); err != nil {
@@ -312,6 +316,9 @@ func (r *Restore) Finish() (offsetGap int64, err error) {
 	}
 	if err = r.verifyReencrypted(s.catalogue.sortedLogs()); err == nil {
 		err = s.tender.rollRestored(s.catalogue.sortedLogs())
+	}
+	if err == nil && r.opt.Gaps != nil && !r.opt.KeepOffsets {
+		next.gaps = r.opt.Gaps(s)
 	}
 	if err == nil {
 		err = next.start(s.catalogue.sortedLogs(), s.queue)

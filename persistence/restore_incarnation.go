@@ -31,6 +31,7 @@ type incarnation struct {
 	number    uint64 // microseconds since the Unix epoch, at least
 	sequence  uint64
 	offsetGap int64
+	gaps      map[string]int64 // of the logs that do not skip offsetGap
 	termJump  uint64
 	clustered bool
 }
@@ -44,7 +45,7 @@ func newIncarnation(info SnapshotInfo, keepOffsets bool) incarnation {
 		clustered: info.Clustered,
 	}
 	if !keepOffsets {
-		n.offsetGap = lineage.OffsetGap(age)
+		n.offsetGap = lineage.WideGap(age)
 	}
 	// A member of a cluster marks its own replicas as stale, so its peers need not: they
 	// would go on doing so at later restarts. A store that had no peers keeps its sequence,
@@ -70,12 +71,19 @@ func (n incarnation) start(logs []*Log, q *writeQueue) error {
 			}
 			sets = append(sets, hard)
 		}
+		gap, sized := n.gaps[l.name]
+		if !sized {
+			gap = n.offsetGap
+		}
 		switch {
 		case raft && n.clustered: // a leader elected among stale replicas makes the gap
 			sets = append(sets, l.restoredMarks()...)
+			if sized {
+				sets = append(sets, KV{l.gapKey(), appendOffset(nil, record.Offset(gap))})
+			}
 		case raft && l.lastEntry().Index == 0: // the group has not begun
-		case n.offsetGap > 0:
-			next := l.Next() + record.Offset(n.offsetGap)
+		case gap > 0:
+			next := l.Next() + record.Offset(gap)
 			sets = append(sets, voidOf(l.gid, span{l.Next(), next}, "skipped by a restore: they may have been assigned after the backup"))
 		}
 	}
@@ -105,6 +113,9 @@ func (l *Log) jumpTerm(jump uint64) (KV, error) {
 func (l *Log) restoredMarks() []KV {
 	return []KV{{l.uncleanKey(), []byte("restored from a backup")}, {l.acceptedKey(), []byte{acceptedByRestore}}}
 }
+
+// gapKey holds the offset gap of a restored replica, for as long as it has those marks.
+func (l *Log) gapKey() []byte { return l.StateKey(KeyConfState, 'o') }
 
 // setAll stores sets in as many transactions as they need.
 func (q *writeQueue) setAll(sets []KV) error {

@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 
@@ -54,6 +55,9 @@ func (l *Log) Accepted() (bool, error) {
 // Unused is an offset from which on the log has never given out any, also where
 // it has lost its end.
 func (l *Log) Unused() record.Offset {
+	if gap, _, _ := l.Get(l.gapKey()); len(gap) == 8 { // after an error, the wider gap is safe
+		return l.Next() + record.Offset(binary.BigEndian.Uint64(gap))
+	}
 	return max(l.Next(), record.Offset(l.queue.highBefore)) + doubtSkip
 }
 

@@ -344,6 +344,9 @@ func (c *core) driveFrom(source cleaned) error {
 		c.next = c.tail.end
 	}
 	c.view.end, c.view.alone = max(c.next, c.view.hw), c.member.Alone()
+	if int64(c.blanksTo) != c.skippedTo.Load() {
+		c.skippedTo.Store(int64(c.blanksTo))
+	}
 	if c.startsOver() {
 		c.startedOver.Store(true)
 		c.publish(c.view)

@@ -25,6 +25,7 @@ func (c *core) install(s *replica.Snapshot) error {
 	index.Trim(start)
 	state.Behind(partitionlog.New())
 	c.restored(state, index)
+	c.setMeter(assumedMeter(s.End))
 	c.applied = s.Index
 	c.tail = tail{end: s.End, last: s.Index, old: s.Index}
 	c.next = s.End

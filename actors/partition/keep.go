@@ -123,6 +123,7 @@ func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error)
 		return 0, 0, fmt.Errorf("time index: %w", err)
 	}
 	c.restored(state, index)
+	c.setMeter(loadMeter(c.log, hw))
 	return applied, hw, nil
 }
 
@@ -197,7 +198,7 @@ func (c *core) toKeep() [2]family {
 	segments := persistence.KV{Key: c.kafkaSegmentsKey(), Value: index.AppendSegments(nil)}
 	return [...]family{
 		{persistence.KeySnapshot, c.snapshot(), c.storedBlanks()},
-		{persistence.KeyTimes, index.Append(nil), []persistence.KV{segments}},
+		{persistence.KeyTimes, index.Append(nil), []persistence.KV{segments, c.meter.stored(c.log)}},
 	}
 }
 

@@ -98,6 +98,8 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 			c.applyForget(data)
 		case len(data) == hostEntryBytes && data[0] == hostEntry:
 			c.state.RestoreHost(decodeHost(data))
+		case len(data) == peakEntryBytes && data[0] == peakEntry:
+			c.applyPeak(data)
 		case len(data) < record.HeaderSize:
 			to, err := parseTrim(data)
 			if err != nil {
@@ -116,6 +118,9 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 				c.blanksTo = max(c.blanksTo, b.LastOffset()+1)
 			} else {
 				c.hasRecords = true
+				if len(b) > record.HeaderSize {
+					c.meter.add(base, b.LastOffset()+1, c.now)
+				}
 			}
 			c.kept.batches++
 			c.kept.bytes += len(b)

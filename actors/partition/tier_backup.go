@@ -66,6 +66,9 @@ func (l TierLog) LastRecords() (tiered.BatchID, error) {
 	return tiered.BatchID{}, nil
 }
 
+// SkippedTo is the end of the replica's last offset gap, or 0.
+func (l TierLog) SkippedTo() record.Offset { return record.Offset(l.ref.p.skippedTo.Load()) }
+
 // LostDeletes implements tiered.BackupLog.
 func (l TierLog) LostDeletes(ctx context.Context, from record.Offset) (lost bool, err error) {
 	index, err := askActor(ctx, l.ref, func(a *Actor, done func(uint64, error)) { done(a.core.cleaned.index, nil) })

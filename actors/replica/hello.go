@@ -467,6 +467,6 @@ func (m *Member) unmark() {
 	}
 	m.marked = 0
 	w := m.newWrite()
-	w.Deletes = append(w.Deletes, m.uncleanKey(), m.acceptedKey(), m.anewKey())
+	w.Deletes = append(w.Deletes, m.uncleanKey(), m.acceptedKey(), m.anewKey(), memberKey(m.conf.Log, gapSuffix))
 	m.submit(w)
 }

@@ -61,6 +61,9 @@ func memberKey(log raftstate.Log, suffix ...byte) []byte {
 // The suffixes of Member.acceptedKey and Member.anewKey.
 const acceptedSuffix, anewSuffix = 'a', 'n'
 
+// gapSuffix is that of the offset gap which a restore has chosen; see persistence.Log.Unused.
+const gapSuffix = 'o'
+
 // Inspect reads the log of the member self, which may be running.
 func Inspect(log raftstate.Log, self uint64) (Stored, error) {
 	var conf raftpb.ConfState
@@ -88,7 +91,7 @@ func MarkRestored(log raftstate.Log) *persistence.Write {
 
 // Unmark returns the write that makes a closed member clean.
 func Unmark(log raftstate.Log) *persistence.Write {
-	return &persistence.Write{Deletes: [][]byte{persistence.UncleanKey(log), memberKey(log, acceptedSuffix), memberKey(log, anewSuffix)}}
+	return &persistence.Write{Deletes: [][]byte{persistence.UncleanKey(log), memberKey(log, acceptedSuffix), memberKey(log, anewSuffix), memberKey(log, gapSuffix)}}
 }
 
 // TakeOver returns the write after which the closed member self is the only voter, as if

@@ -24,8 +24,9 @@ start the node under its old name. Of several backups of the node it takes the n
 With --rehearse the node serves its topics, but runs no topologies, changes nothing outside
 its directory, and connects only to nodes that were restored with --rehearse too.
 
-Restored records keep their offsets. New records get offsets far beyond them, because
-consumers may remember offsets that were assigned after the backup.
+Restored records keep their offsets. New records follow a gap, because consumers may remember
+offsets that were assigned after the backup. Each partition's peak rate sizes its gap. There is
+none if the tier proves where the old log ended.
 
 If a whole cluster is lost, restore every node from its own backup and start them all. A
 single node that is restored into a running cluster catches up with the others.
@@ -74,6 +75,8 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 	cmd.Flags().BoolVar(&o.Encrypt, "encrypt", false, "restore a plain backup into an encrypted data directory")
 	cmd.Flags().BoolVar(&o.Decrypt, "decrypt", false, "restore into a plain data directory although a key file is given")
 	cmd.Flags().BoolVar(&o.KeepOffsets, "keep-offsets", false, "leave no offset gap; only for a standalone node that accepted no writes after the backup, or a tier that has every record")
+	cli.WithOffsetGap(cmd, &o.OffsetGap)
+	cmd.MarkFlagsMutuallyExclusive("offset-gap", "keep-offsets")
 	cmd.MarkFlagsMutuallyExclusive("rehearse", "take-over-tier")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *fromTier || *takeOver {
@@ -86,7 +89,7 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 			}
 			return cluster.RestoreFromTier(cmd, c, *form, admin.TierRestore{
 				ReplaceExisting: *replace,
-				Source:          *source, DryRun: *dryRun, KeepOffsets: o.KeepOffsets, Topics: *topics, Rehearse: o.Rehearse, AcceptLoss: *acceptLoss,
+				Source:          *source, DryRun: *dryRun, KeepOffsets: o.KeepOffsets, OffsetGap: o.OffsetGap, Topics: *topics, Rehearse: o.Rehearse, AcceptLoss: *acceptLoss,
 			})
 		}
 		if *check {

@@ -66,7 +66,7 @@ func TestAStandbyTakesOverTheWholeInventory(t *testing.T) {
 		t.Errorf("transactional ids: got %v (%v), want billing with a producer id of the new generation", listed, err)
 	}
 	at := west.produce(west.client(), "orders", "b")
-	if at < lineage.OffsetGapMin {
+	if at < (lineage.Gap{}).Offsets(1) || at > lineage.WideGapMin/2 {
 		t.Errorf("the first record after the failover has offset %d, want one after a gap", at)
 	}
 	west.until("kafka-consumer-groups --describe --group sluice.flow.c", fmt.Sprint(at+1, at+1))

@@ -34,7 +34,7 @@ func TestCompare(t *testing.T) {
 func TestTwoRestoresOfOneBackupShareNoNumbers(t *testing.T) {
 	early := Founded("a").Begin("b", Restore, noon, noon.Add(time.Minute), 7).Current()
 	late := Founded("a").Begin("c", Restore, noon, noon.Add(time.Hour), 7).Current()
-	if early.FirstVersion != 167 || late.FirstVersion != 3707 || OffsetGap(late.Unseen())-OffsetGap(early.Unseen()) != 3540e6 {
+	if early.FirstVersion != 167 || late.FirstVersion != 3707 || WideGap(late.Unseen())-WideGap(early.Unseen()) != 3540e6 {
 		t.Errorf("got %+v and %+v", early, late)
 	}
 }

@@ -78,6 +78,7 @@ type LinkRequest struct {
 	AcceptSource bool              `json:"acceptSource,omitempty"`
 	Force        bool              `json:"force,omitempty"`
 	Rehearse     bool              `json:"rehearse,omitempty"`
+	OffsetGap    *int64            `json:"offsetGap,omitempty"`
 	Revoke       bool              `json:"revoke,omitempty"`
 	Import       *LinkImport       `json:"import,omitempty"`
 	Job          string            `json:"job,omitempty"`

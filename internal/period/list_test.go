@@ -31,6 +31,9 @@ var exemptions = map[string][]string{
 		"topologies/kinds hdfs.retryInterval",
 		"topologies/kinds query.timeout",
 	},
+	"the memory of a statistic, which a unit test ages": {
+		"actors/partition peakMemory",
+	},
 	"an upper limit of input": {
 		"actors/group Defaults",
 		"actors/sink/internal/otlp retryAfterMax",

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -249,6 +250,9 @@ func (t *Tier) ExtendBackupIn(ctx context.Context, term uint32, p Partition, ide
 		return err
 	} else if missed {
 		m = Manifest{Start: from, End: from, Sequence: m.Sequence}
+	}
+	if m.Peak > 0 {
+		m.Peak = max(m.Peak, lineage.PeakOf(int64(to-m.End)))
 	}
 	w := &Writer{Reader: Reader{files: f, ctx: ctx}, log: log, leader: Leader{Term: max(term, found.id.Term)}}
 	for m.End < to {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -64,6 +65,7 @@ type Manifest struct {
 	Sequence      uint32        `json:"sequence,omitempty"`
 	Written       int64         `json:"written,omitempty"` // ms
 	HighWatermark record.Offset `json:"highWatermark,omitempty"`
+	Peak          lineage.Peak  `json:"peak,omitempty"`
 	// Last is its last batch with records or a marker. Earlier releases do not write it.
 	Last *BatchID `json:"last,omitempty"`
 }

@@ -1,10 +1,12 @@
 package tiered
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -18,7 +20,8 @@ type Recoverable struct {
 	// Next is End, or beyond it after a gap. Reached is how far the partition is known to have got.
 	Next, Reached record.Offset
 	Last          BatchID
-	Term          uint32 // of the last upload
+	Peak          lineage.Peak // estimated for a manifest of an earlier release
+	Term          uint32       // of the last upload
 	Written       time.Time
 	Problem       string // what the store has lost; "" if nothing
 
@@ -56,6 +59,7 @@ func (t *Tier) find(ctx context.Context, p Partition, incarnations []Incarnation
 	r.files.lineage, r.Last = m.lineage, m.last()
 	r.Span = Span{First: m.Start, End: max(r.Last.End, m.Start), Bytes: m.Bytes, MaxTime: summarize(m.extents()).MaxTime}
 	r.Next, r.Reached = m.End, max(m.End, m.HighWatermark)
+	r.Peak = cmp.Or(m.Peak, lineage.PeakOf(int64(r.Reached)))
 	r.Term, r.Written = m.id.Term, time.UnixMilli(m.Written)
 	found, _, err := Reader{files: r.files, ctx: ctx}.compare(m.Manifest)
 	r.Problem = found.String()

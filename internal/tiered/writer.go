@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -32,6 +33,7 @@ type Leader struct {
 	Term                      uint32
 	Head                      Head
 	LocalStart, HighWatermark record.Offset
+	Peak                      lineage.Peak
 }
 
 var (
@@ -173,6 +175,7 @@ func (w *Writer) remember(id FileID, suffix string, value cached) {
 func (w *Writer) publish(m Manifest, added ...string) error {
 	id, previous := w.newID(w.leader.Term), w.head.Manifest
 	m.Sequence, m.Written, m.HighWatermark = w.head.Sequence+1, time.Now().UnixMilli(), max(w.leader.HighWatermark, m.End)
+	m.Peak = w.leader.Peak
 	err := w.putManifest(w.ctx, id, manifestSuffix, &m)
 	if err == nil {
 		if err = w.commit(w.head.with(id, &m)); err != nil && !errors.Is(err, ErrNotProposed) {

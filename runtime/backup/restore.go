@@ -5,11 +5,14 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/sparse"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -26,6 +29,8 @@ type Summary struct {
 	Bytes     int64     `json:"bytes"`
 	// OffsetGap is by how much the offsets of a restored node jump, at least.
 	OffsetGap int64 `json:"offsetGap,omitempty"`
+	// OffsetGapMax is the widest gap in a user's topic.
+	OffsetGapMax int64 `json:"offsetGapMax,omitempty"`
 	// EncryptionKey is the id of the key that an encrypted backup needs.
 	EncryptionKey string `json:"encryptionKey,omitempty"`
 	// Authenticated reports whether the backup was decrypted, which proves it unchanged.
@@ -147,6 +152,8 @@ type RestoreOptions struct {
 	Decrypt bool
 	// Rehearse makes a directory whose node runs no topologies, and meets only other such nodes.
 	Rehearse bool
+	// OffsetGap, if set, is how many offsets each partition of a user's topic skips.
+	OffsetGap *int64
 }
 
 // storeOptions unlocks r, and returns the options of the new store.
@@ -174,7 +181,7 @@ func (o RestoreOptions) storeOptions(r *reader) (persistence.RestoreOptions, err
 // Restore makes dir a data directory with the contents of a backup. dir must be missing or
 // empty, and is so again after an error.
 func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) (Summary, error) {
-	if err := checkOwner(dir); err != nil {
+	if err := errors.Join(checkOwner(dir), lineage.CheckFixedGap(o.OffsetGap, o.KeepOffsets)); err != nil {
 		return Summary{}, err
 	}
 	r, h, err := openMetered(ctx, from, o.Progress)
@@ -187,6 +194,11 @@ func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) 
 	}
 	if r.dense {
 		h.Store.Bytes = 0 // its zeros take no space, so only the attempt shows whether it fits
+	}
+	var gaps map[string]int64
+	options.Gaps = func(store *persistence.Store) map[string]int64 {
+		gaps = broker.RestoreGaps(store, lineage.Gap{Unseen: time.Since(h.Store.Taken), Fixed: o.OffsetGap})
+		return gaps
 	}
 	to, err := persistence.BeginRestore(dir, h.Store, options)
 	if err != nil {
@@ -202,6 +214,9 @@ func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) 
 	s.Rehearsal = o.Rehearse
 	if s.OffsetGap, err = to.Finish(); err != nil {
 		return Summary{}, errors.Join(err, to.Abort())
+	}
+	if sizes := slices.Collect(maps.Values(gaps)); len(sizes) > 0 {
+		s.OffsetGap, s.OffsetGapMax = slices.Min(sizes), slices.Max(sizes)
 	}
 	return s, nil
 }

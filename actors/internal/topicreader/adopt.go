@@ -37,12 +37,9 @@ func (s *Session) adopt(ctx context.Context, l checkpoint.Lake, c comparison) er
 	maps.Copy(values, s.changes(nil, state))
 
 	leaveOtherBranches(values, s.reader.cfg.lineage())
-	shared, err := s.sharedEnds(ctx, c, newer.AtMs)
-	if err != nil {
+	if err := s.fitPositions(ctx, c, values, newer.AtMs); err != nil {
 		return fmt.Errorf("compare topic %s with the lake's checkpoint: %w", s.reader.cfg.Topic, err)
 	}
-	limitPositions(values, s.journal.values, shared)
-	c.noteReused(values, s.journal.values, shared)
 
 	for key := range s.journal.values {
 		if _, stays := values[key]; !stays {
@@ -52,6 +49,34 @@ func (s *Session) adopt(ctx context.Context, l checkpoint.Lake, c comparison) er
 	s.reader.cfg.Log.Warn("the lake is ahead of the cluster; continuing from its checkpoint", "checkpoint", s.lake.store.String(), "writer", c.lake.Generation.String())
 	s.reader.update(func(stats *Stats) { stats.Skipped = "" }) // by the outdated position
 	return s.writeInTime(values)
+}
+
+// fitPositions takes back the positions in values that would skip records of this cluster.
+func (s *Session) fitPositions(ctx context.Context, c comparison, values map[string][]byte, checkpointMs int64) error {
+	listing, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
+	defer cancel()
+	topics, err := s.describe(listing)
+	if err != nil {
+		return err
+	}
+	shared, err := s.sharedEnds(listing, c, topics, checkpointMs)
+	var valid map[string]int64
+	if err == nil && c.writer.Generation.ID != c.lake.Generation.ID { // a disk snapshot reuses epochs too
+		valid, err = s.validate(ctx, topics, values)
+	}
+	if err != nil {
+		return err
+	}
+	for key, end := range valid {
+		delete(shared, key)
+		if end < offsetIn(values, key) {
+			c.markReused(values, key)
+		}
+	}
+	c.noteReused(values, s.journal.values, shared)
+	maps.Copy(shared, valid)
+	limitPositions(values, s.journal.values, shared)
+	return nil
 }
 
 // offsetIn is 0 for a missing key.
@@ -71,34 +96,32 @@ func limitPositions(values, own map[string][]byte, shared map[string]int64) {
 }
 
 // reusesOffsets reports whether a partition may have given new records the offsets of lost ones:
-// that of a disk snapshot, or of a restore with --keep-offsets. unread is by the own position.
+// that of a disk snapshot, or of a restore or failover without a wide gap. unread is by the own position.
 func (c comparison) reusesOffsets(unread int64) bool {
 	own := c.writer.Generation
-	return own.ID == c.lake.Generation.ID || own.Cause == lineage.Restore && unread < gapMin
+	return own.ID == c.lake.Generation.ID || (own.Cause == lineage.Restore || own.Cause == lineage.Failover) && unread < gapMin
 }
 
 // noteReused gives a new PartitionID in values to each partition that may reuse offsets.
 func (c comparison) noteReused(values, own map[string][]byte, shared map[string]int64) {
 	for key, end := range shared {
 		if c.reusesOffsets(end - offsetIn(own, key)) {
-			values[reusedPrefix+strings.TrimPrefix(key, "offset/")] = []byte(c.lake.ID)
+			c.markReused(values, key)
 		}
 	}
 }
 
-// sharedEnds returns, by offset key, below which offset a partition has no other records than the
-// lake's writer had. After an offset gap that is its end. Without one, the records of its current
+func (c comparison) markReused(values map[string][]byte, offsetKey string) {
+	values[reusedPrefix+strings.TrimPrefix(offsetKey, "offset/")] = []byte(c.lake.ID)
+}
+
+// sharedEnds estimates, by offset key, below which offset a partition has no other records than the
+// lake's writer had. After a wide gap that is its end. Without one, the records of its current
 // leader epoch are new, and so are those with a later timestamp than the checkpoint.
-func (s *Session) sharedEnds(ctx context.Context, c comparison, checkpointMs int64) (map[string]int64, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
-	defer cancel()
-	topics, err := s.describe(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (s *Session) sharedEnds(ctx context.Context, c comparison, topics kadm.TopicDetails, checkpointMs int64) (map[string]int64, error) {
 	admin, shared := kadm.NewClient(s.client), map[string]int64{}
 	lower := func(topic string, partition int32, offset int64) {
-		key := source{topicPartition{topic, partition}, topics[topic].ID}.offsetKey()
+		key := sourceIn(topics, topic, partition).offsetKey()
 		if end, known := shared[key]; offset >= 0 && (!known || offset < end && c.reusesOffsets(end-offsetIn(s.journal.values, key))) {
 			shared[key] = offset
 		}

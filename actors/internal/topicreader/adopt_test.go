@@ -38,8 +38,28 @@ func TestAnAdoptedPositionPassesOverNothingNew(t *testing.T) {
 	}
 }
 
+func TestAJumpOfEpochsShowsABranchWhateverItsGap(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after int32
+		next          int64
+		want          gap
+	}{
+		"a small gap":              {3, 1003, 15, gap{10, 15}},
+		"no gap":                   {3, 1003, 10, gap{10, 10}},
+		"compaction and elections": {3, 5, 15, gap{}},
+		"the first record read":    {-1, 1003, 10, gap{}},
+	} {
+		o := offsets{read: 10, epoch: c.before}
+		o.enter(c.next, c.after)
+		o.pass(c.next)
+		if o.gap != c.want {
+			t.Errorf("%s: got the gap %v, want %v", name, o.gap, c.want)
+		}
+	}
+}
+
 func TestAGapIsNoLag(t *testing.T) {
-	const after = 2 * lineage.OffsetGapMin
+	const after = 2 * lineage.WideGapMin
 	o := offsets{committed: 5, delivered: 10, read: 10, end: after + 3}
 	o.pass(after / 2)
 	o.pass(after)

@@ -130,8 +130,9 @@ func (s *Session) Advance() {
 	batch := s.waiting[:s.peeked]
 	first := 0
 	for i, r := range batch {
-		if i == len(batch)-1 || batch[i+1].Partition != r.Partition || batch[i+1].Offset-r.Offset >= gapMin {
+		if i == len(batch)-1 || batch[i+1].Partition != r.Partition || batch[i+1].LeaderEpoch != r.LeaderEpoch || batch[i+1].Offset-r.Offset >= gapMin {
 			s.progress.change(s.slots.Load().of(r), func(o *offsets) {
+				o.enter(batch[first].Offset, r.LeaderEpoch)
 				o.pass(batch[first].Offset)
 				o.delivered, o.read = r.Offset+1, r.Offset+1
 			})
@@ -158,7 +159,10 @@ func (s *Session) fill(ctx context.Context) bool {
 	for s.ctx.Err() == nil {
 		for len(s.waiting) > 0 && s.waiting[0].Attrs.IsControl() {
 			r := s.waiting[0]
-			s.progress.change(s.slots.Load().of(r), func(o *offsets) { o.passMarker(r.Offset) })
+			s.progress.change(s.slots.Load().of(r), func(o *offsets) {
+				o.enter(r.Offset, r.LeaderEpoch)
+				o.passMarker(r.Offset)
+			})
 			s.waiting = s.waiting[1:]
 		}
 		if len(s.waiting) > 0 {

@@ -70,6 +70,10 @@ func (s *Session) admit(ctx context.Context, topics kadm.TopicDetails) error {
 	for slot, id := range partitionIDs(s.journal.values, slots.sources) {
 		s.progress.change(slot, func(o *offsets) { o.partitionID = id })
 	}
+	for slot := range start {
+		epoch := epochIn(s.journal.values, s.offsetKey(slot))
+		s.progress.change(slot, func(o *offsets) { o.epoch = epoch })
+	}
 	s.consumer.AddConsumePartitions(slots.offsets(start))
 	return nil
 }

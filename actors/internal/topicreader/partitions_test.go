@@ -37,7 +37,7 @@ func TestAPartitionGetsANewIDOnlyIfItMayReuseOffsets(t *testing.T) {
 	want(true, "a shrink and a growth")
 	adopt("A", lineage.Generation{}, 5)
 	want(true, "a disk snapshot")
-	adopt("B", restored, lineage.OffsetGapMin)
+	adopt("B", restored, lineage.WideGapMin)
 	want(false, "a restore with a gap")
 	adopt("C", restored, 5)
 	want(true, "a restore without a gap")

@@ -18,7 +18,8 @@ type offsets struct {
 	delivered int64
 	read      int64 // beyond delivered lie only transaction markers, aborted records and gaps
 	end       int64
-	gap       gap // the latest that was read across
+	gap       gap   // the latest that was read across
+	epoch     int32 // the leader epoch of the last record read; -1: unknown
 
 	markersFrom, markersTo int64  // the latest run of consecutive transaction markers
 	partitionID            string // kept here, as the journal is locked throughout a commit
@@ -27,8 +28,8 @@ type offsets struct {
 // gap is the offsets from from to before to, which a restore or a failover has skipped.
 type gap struct{ from, to int64 }
 
-// gapMin allows for a position that lies inside the gap.
-const gapMin = lineage.OffsetGapMin / 2
+// gapMin tells the gap of an unclean election, which skips no epochs. It allows for a position inside it.
+const gapMin = lineage.WideGapMin / 2
 
 // pass notes that the offsets from read to before next have no records.
 func (o *offsets) pass(next int64) {
@@ -39,6 +40,19 @@ func (o *offsets) pass(next int64) {
 		o.gap = gap{o.read, next}
 	}
 	o.read = next
+}
+
+// enter notes the leader epoch of the next record or marker. A jump shows a restore or a failover,
+// however few offsets that has skipped.
+func (o *offsets) enter(offset int64, epoch int32) {
+	if epoch < 0 {
+		return
+	}
+	inGap := o.gap.to > 0 && o.gap.to == o.read
+	if !inGap && lineage.Branched(o.epoch, epoch) && (o.epoch >= 0 || offset > o.read) {
+		o.gap, o.read = gap{o.read, offset}, offset
+	}
+	o.epoch = epoch
 }
 
 // passMarker notes a transaction marker.
@@ -74,7 +88,7 @@ func (p *progress) add(start Position) {
 		p.partitions = map[int32]*offsets{}
 	}
 	for partition, at := range start {
-		p.partitions[partition] = &offsets{committed: at, delivered: at, read: at, end: at}
+		p.partitions[partition] = &offsets{committed: at, delivered: at, read: at, end: at, epoch: -1}
 	}
 }
 

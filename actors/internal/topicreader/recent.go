@@ -117,6 +117,12 @@ func (l partitionLog) window(ctx context.Context, start, end int64) (records []*
 
 // scan visits the committed records in [from, end) while visit returns true.
 func (l partitionLog) scan(ctx context.Context, from, end int64, visit func(*kgo.Record) bool) error {
+	_, err := l.scanTo(ctx, from, end, visit)
+	return err
+}
+
+// scanTo is scan, and also returns the offset at which it has stopped.
+func (l partitionLog) scanTo(ctx context.Context, from, end int64, visit func(*kgo.Record) bool) (int64, error) {
 	for from < end {
 		wanted := kmsg.NewFetchRequestTopicPartition()
 		wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = l.partition, from, 256<<10
@@ -125,22 +131,22 @@ func (l partitionLog) scan(ctx context.Context, from, end int64, visit func(*kgo
 		request.Topics = []kmsg.FetchRequestTopic{{Topic: l.topic, TopicID: l.id, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
 		response, err := request.RequestWith(ctx, l.leader)
 		if err != nil {
-			return err
+			return from, err
 		}
 		if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-			return cmp.Or(kerr.ErrorForCode(response.ErrorCode), errors.New("the fetch response lacks the partition"))
+			return from, cmp.Or(kerr.ErrorForCode(response.ErrorCode), errors.New("the fetch response lacks the partition"))
 		}
 		how := kgo.ProcessFetchPartitionOpts{Offset: from, Topic: l.topic, Partition: l.partition, IsolationLevel: kgo.ReadCommitted()}
 		got, next := kgo.ProcessFetchPartition(how, &response.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 		if got.Err != nil || next <= from {
-			return got.Err
+			return from, got.Err
 		}
 		for _, r := range got.Records {
 			if r.Offset >= end || !visit(r) {
-				return nil
+				return r.Offset, nil
 			}
 		}
 		from = next
 	}
-	return nil
+	return from, nil
 }

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -54,27 +56,30 @@ func (m mirror) undrained(reports map[partition.ID]replicaReport, ends offsets) 
 	return nil
 }
 
-// offsetGap covers the offsets that the source may have given out, or skipped, since the copy was
-// last whole. It is the largest there is if nothing is known of the source's ends.
-func (m mirror) offsetGap(now time.Time, source linkmeta.Source, endsKnown bool) int64 {
+// withGap returns m with a gap over the offsets that the source may have given out, or skipped, since
+// the copy was last whole. The copy's rate says nothing of a source whose ends it has never seen, or
+// that was restored since.
+func (m mirror) withGap(now time.Time, source linkmeta.Source, endsKnown bool, fixed *int64) mirror {
 	since := source.Point
 	if since.IsZero() && endsKnown {
 		since = time.UnixMilli(m.Created)
 	}
-	gap := lineage.OffsetGap(now.Sub(since))
+	m.Gap, m.Sized = lineage.WideGap(now.Sub(since)), nil
 	for _, g := range source.Older {
 		if !source.Lineage.Has(g.ID) {
-			gap += lineage.OffsetGap(g.Unseen())
+			m.Gap += lineage.WideGap(g.Unseen())
 		}
 	}
-	return gap
+	if inventory.RoleOf(m.Topic) == inventory.Records && (fixed != nil || !since.IsZero() && source.Older == nil) {
+		m.Sized = &lineage.Gap{Unseen: now.Sub(since), Fixed: fixed}
+	}
+	return m
 }
 
 // stopping returns m with its cut-over decided. A frozen topic was written here last, and needs no gap.
-func (m mirror) stopping(failover bool, gap int64) mirror {
-	m.Gap = 0
-	if failover && m.State == linkapi.Mirroring {
-		m.Gap = gap
+func (m mirror) stopping(failover bool) mirror {
+	if !failover || m.State != linkapi.Mirroring {
+		m.Gap, m.Sized = 0, nil
 	}
 	m.State = linkapi.Stopping
 	m.Failover = failover
@@ -93,6 +98,9 @@ func (m mirror) stopped(reports map[partition.ID]replicaReport, sourceEnds offse
 		case m.Gap == 0:
 		case r.End == 0 && holdsPositions(m.Topic): // its channel would take a gap for deleted positions
 			m.Next = append(m.Next, 0)
+		case m.Sized != nil: // a copy that lags has not seen the source's rate
+			peak := max(cmp.Or(r.Peak, lineage.PeakOf(r.End)), lineage.PeakOf(sourceEnds[id]-r.End))
+			m.Next = append(m.Next, max(r.End, sourceEnds[id])+m.Sized.Offsets(peak))
 		default:
 			m.Next = append(m.Next, max(r.End, sourceEnds[id])+m.Gap)
 		}

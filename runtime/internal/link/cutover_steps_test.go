@@ -33,14 +33,21 @@ func TestAPromotionWaitsForClientsAndForTheCopy(t *testing.T) {
 func TestOnlyAFailoverSkipsOffsets(t *testing.T) {
 	m, reports := mirrorNamed("orders"), copiedTo(0, offsets{input: 5}).reports
 	source := linkmeta.Source{Lineage: lineage.Founded("east"), Point: second(100)}
-	gap := m.offsetGap(second(160), source, true)
-	wantEqual(t, "gap", gap, lineage.OffsetGap(time.Minute))
-	wantEqual(t, "after a failover", m.stopping(true, gap).stopped(reports, offsets{input: 70}).Next, []int64{70 + gap})
-	wantEqual(t, "after a promotion", m.stopping(false, gap).stopped(reports, nil).Next, nil)
-	wantEqual(t, "without positions", mirrorNamed(journal.Topic).stopping(true, gap).stopped(reports, nil).Next, []int64{0})
+	next := func(m mirror, failover bool, fixed *int64, sourceEnd int64) []int64 {
+		return m.withGap(second(160), source, true, fixed).stopping(failover).stopped(reports, offsets{input: sourceEnd}).Next
+	}
+	gap := lineage.Gap{Unseen: time.Minute}
+	wantEqual(t, "with a leader of an earlier release", next(m, true, nil, 5), []int64{5 + gap.Offsets(5)})
+	reports[input] = replicaReport{End: 5, Peak: 3}
+	wantEqual(t, "after a failover", next(m, true, nil, 5), []int64{5 + gap.Offsets(3)})
+	wantEqual(t, "of a copy that lags", next(m, true, nil, 70), []int64{70 + gap.Offsets(65)})
+	wantEqual(t, "by the operator", next(m, true, new(int64(0)), 70), []int64{70})
+	wantEqual(t, "after a promotion", next(m, false, nil, 5), nil)
+	wantEqual(t, "without positions", next(mirrorNamed(journal.Topic), true, nil, 5), []int64{0})
+	wantEqual(t, "of a log channel", next(mirrorNamed("sluice.channel.a.c"), true, new(int64(7)), 5), []int64{lineage.WideGap(time.Minute)})
 
 	source.Older = source.Lineage.Begin("a", lineage.Restore, second(0), second(120), 0)
-	wantEqual(t, "gap beside a restored source", m.offsetGap(second(160), source, true), gap+lineage.OffsetGap(2*time.Minute))
+	wantEqual(t, "beside a restored source", next(m, true, nil, 5), []int64{5 + lineage.WideGap(time.Minute) + lineage.WideGap(2*time.Minute)})
 	wantEqual(t, "parent", parentLineage(source, standbyLink, nil), source.Older)
 }
 

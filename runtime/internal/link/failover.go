@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 )
 
@@ -29,6 +30,9 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 			return linkapi.LinkResult{}, err
 		}
 		s.link.State = linkapi.Paused // never stored: the logs still end in the rehearsal's records
+	}
+	if s.link.State != linkapi.Stopping {
+		s.link.OffsetGap = q.OffsetGap
 	}
 	before, _ := s.Status(ctx, s.link.Name) // the fetchers forget the source's ends when they stop
 	if q.Rehearse {
@@ -62,6 +66,9 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 
 // checkFailover changes nothing. Only the first failover of a whole standby displaces an owner.
 func checkFailover(ctx context.Context, s *session, q linkapi.LinkRequest) error {
+	if err := lineage.CheckFixedGap(q.OffsetGap, false); err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
 	switch _, err := chosen(s.mirrors(), q.Topics); {
 	case err != nil:
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -61,8 +62,9 @@ type replicaReport struct {
 	ID                 partition.ID
 	Epoch              int32
 	Start, Stable, End int64
-	Producer           int64 // the highest id of a client
-	Compacted          bool  `json:",omitempty"` // ever
+	Producer           int64        // the highest id of a client
+	Compacted          bool         `json:",omitempty"` // ever
+	Peak               lineage.Peak `json:",omitempty"`
 	Progress           progress
 }
 
@@ -108,6 +110,7 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (report PeerRepo
 				if q.step(ctx, ref, view.mirrors[ref.ID().Topic]) == nil {
 					reports[i] = reportOn(ref)
 					reports[i].Producer = highestProducer(ref)
+					reports[i].Peak = ref.Peak()
 					reports[i].Compacted = ref.CompactedTo() > 0
 				}
 			})

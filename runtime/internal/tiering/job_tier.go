@@ -69,7 +69,11 @@ func (j *job) catchUp() error {
 	if term := max(found.Term+uint32(lineage.TermGap(0)), leader.Head.Term+1); leader.Term < term {
 		return j.log.RaiseTerm(j.ctx, term)
 	}
-	head, next := found.Head(), found.Reached+record.Offset(lineage.OffsetGap(time.Since(found.Written)))
+	peak := max(found.Peak, leader.Peak)
+	if err := j.log.SetPeak(j.ctx, peak); err != nil {
+		return err
+	}
+	head, next := found.Head(), found.Reached+record.Offset(lineage.Gap{Unseen: time.Since(found.Written)}.Offsets(peak))
 	head.Term = leader.Term
 	if err := j.log.ContinueFrom(j.ctx, leader.HighWatermark, head, next); err != nil {
 		return err

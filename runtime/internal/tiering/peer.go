@@ -15,7 +15,6 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -103,10 +102,7 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (r PeerReport, e
 // findGaps keeps a restore from reporting the gap of an earlier one as lost. It may wait for the disk.
 func (e *env) findGaps(reports []leaderReport) {
 	for i, r := range reports {
-		if r.End-max(r.Stored, r.Start) < lineage.OffsetGapMin {
-			continue
-		}
-		if ref, ok := e.leading(r.place); ok {
+		if ref, ok := e.leading(r.place); ok && ref.Tier().SkippedTo() > max(r.Stored, r.Start) {
 			if last, err := ref.Tier().LastRecords(); err == nil {
 				reports[i].Gap = max(r.End-max(last.End, r.Stored), 0)
 			}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -76,6 +77,8 @@ type refill struct {
 	Start, End, Next record.Offset
 	// Mirror says that its source will end its open transactions.
 	Mirror bool
+	// Peak is that of the source's log; 0 keeps its own.
+	Peak lineage.Peak `json:",omitempty"`
 	// Hosts are the positions of edge hosts in the tier.
 	Hosts []partitionlog.HostPosition `json:",omitempty"`
 }
@@ -136,6 +139,9 @@ func (r *refiller) run(ctx context.Context) error {
 		err = r.log.Copy(ctx, r.log.HighWatermark(), nil, r.Next)
 	} else if err == nil {
 		err = r.log.CopyGap(ctx, r.Next)
+	}
+	if err == nil && r.Peak > 0 {
+		err = r.log.Tier().SetPeak(ctx, r.Peak)
 	}
 	if r.problem != "" { // a host may have the only copy
 		r.Hosts = nil

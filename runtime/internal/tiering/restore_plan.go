@@ -46,7 +46,9 @@ type partitionPlan struct {
 	reached record.Offset
 	// highest is the last log end that the source has told of.
 	highest record.Offset
-	hosts   []partitionlog.HostPosition
+	// endKnown says that the source gave out no offset from lastEnd on, so that no gap is needed.
+	endKnown bool
+	hosts    []partitionlog.HostPosition
 
 	standing standing
 	local    compared
@@ -133,14 +135,6 @@ func (t *topicPlan) reconcile() (conflict string) {
 	return ""
 }
 
-// gaps are how a restore continues beyond what the source may have given out.
-type gaps struct {
-	offsets record.Offset
-	terms   int32
-	// everywhere says that the partitions which the cluster keeps have none yet.
-	everywhere bool
-}
-
 // plan decides what the leader of p does, and fills in its row of the report. newer says that the
 // source's log starts apply, and exact that no records were acknowledged after those in the store.
 func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
@@ -154,7 +148,7 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 		return
 	case !kept || p.standing == behind && p.inPlace():
 		job.Start, job.Tiered, job.TierEnd, job.End = start, t.Tiered(), p.tier.Next, store.Next
-		job.Hosts = p.hosts
+		job.Hosts, job.Peak = p.hosts, p.peak()
 		// Positions that are newer than the point may count work as done whose results are lost.
 		if inventory.RoleOf(t.Name) == inventory.Positions && !exact && p.point.End > 0 && store.First <= p.point.Start {
 			job.End = min(job.End, p.point.End)
@@ -177,14 +171,19 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 		if has = max(has, end); p.local.Reached {
 			has = max(has, p.reached)
 		}
-		if g.everywhere && !t.mirror || job.Start > 0 {
+		// The gap after backup files does not allow for what the source has told of since.
+		tooNarrow := g.whole && p.reached > has && p.local.End < g.next(p)
+		if (g.everywhere || tooNarrow) && !t.mirror || job.Start > 0 {
 			p.refill = &job
 		}
 	}
 	p.row.Start, p.row.End = int64(start), int64(max(start, end))
 	if !t.mirror { // its source still has the rest
 		p.row.NotUploaded = int64(max(p.reached-max(has, p.start()), 0))
-		job.Next = max(p.reached, p.highest, p.point.End, store.Reached, p.local.End) + g.offsets
+		job.Next = g.next(p)
 	}
 	job.Next = max(job.Next, job.End, job.Start)
+	if p.refill != nil {
+		p.row.Gap = int64(max(job.Next-max(p.lastEnd(), end), 0))
+	}
 }

@@ -23,6 +23,8 @@ type TierRestore struct {
 	Source      string `json:"source,omitempty"`
 	DryRun      bool   `json:"dryRun,omitempty"`
 	KeepOffsets bool   `json:"keepOffsets,omitempty"`
+	// OffsetGap, if set, is how many offsets each partition of a user's topic skips.
+	OffsetGap *int64 `json:"offsetGap,omitempty"`
 	// Topics, by name or id, are restored into a cluster that goes on running.
 	Topics []string `json:"topics,omitempty"`
 	// ReplaceExisting deletes the cluster's own topics that have the name of a restored one, with their records.
@@ -75,6 +77,8 @@ type RestoredPartition struct {
 	Next      int64  `json:"next"` // 0 in a dry run, or if it is left as it is
 	Bytes     int64  `json:"bytes"`
 	MaxTime   int64  `json:"maxTime"` // ms; not positive if there is none
+	// Gap counts the offsets that this restore skips beyond the source's last known end.
+	Gap int64 `json:"gap"`
 	// NotUploaded counts the offsets from End on that the partition is known to have had.
 	NotUploaded int64  `json:"notUploaded"`
 	Problem     string `json:"problem,omitempty"`

@@ -17,11 +17,13 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // survey finds what the store and the cluster have of each partition, and plans the restore.
 func (r *restorer) survey(ctx context.Context) error {
+	if err := lineage.CheckFixedGap(r.OffsetGap, r.KeepOffsets); err != nil {
+		return refusal("%v", err)
+	}
 	if err := r.chooseTopics(); err != nil {
 		return err
 	}
@@ -46,6 +48,7 @@ func (r *restorer) survey(ctx context.Context) error {
 			addf(&r.report.Lost, "the source itself lacked %s; --source restores from there", lacked)
 		}
 	}
+	earlier, now := r.readEarlierRestores(ctx), time.Now()
 	exact := r.source.stops != nil
 	for _, p := range r.partitions() {
 		exact = exact && p.reached <= p.newest().Next
@@ -54,9 +57,8 @@ func (r *restorer) survey(ctx context.Context) error {
 		if t.deleted != nil && !endsKnown(*t.deleted) && !slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.newest().Found() }) {
 			addf(&r.report.Lost, "topic %s is back without records: it was empty, or deleted before its first upload", t.Name)
 		}
-		g := r.gaps(t)
 		for _, p := range t.parts {
-			t.plan(p, g, r.Newer, exact)
+			t.plan(p, r.gaps(t, p, earlier, now), r.Newer, exact)
 			if r.KeepOffsets && t.stored && p.row.NotUploaded > 0 && r.before.order == nil {
 				return refusal("%d offsets of %s-%d were not uploaded, and --keep-offsets would give them to other records; repeat without it", p.row.NotUploaded, t.Name, p.Index)
 			}
@@ -70,24 +72,6 @@ func (r *restorer) partitions() (all []*partitionPlan) {
 		all = append(all, t.parts...)
 	}
 	return all
-}
-
-// branchesMax keeps a gap below what a partition can skip.
-const branchesMax = 32
-
-func (r *restorer) gaps(t *topicPlan) gaps {
-	unseen := time.Since(r.source.branch())
-	if t.deleted != nil {
-		for _, p := range t.parts {
-			unseen = max(unseen, time.Since(cmp.Or(p.newest().Written, time.UnixMilli(t.deleted.At))))
-		}
-	}
-	branches := int64(1 + len(r.source.successors())) // each has made a gap of its own
-	g := gaps{terms: int32(lineage.TermGap(unseen) + (branches-1)*2*lineage.TermGap(0)), everywhere: r.Generation != ""}
-	if !r.KeepOffsets {
-		g.offsets = record.Offset(min(branches, branchesMax) * lineage.OffsetGap(unseen))
-	}
-	return g
 }
 
 func (r *restorer) chooseTopics() error {
@@ -224,6 +208,7 @@ func (s *source) describe(t *topicPlan, p *partitionPlan) {
 	for _, stop := range s.stops {
 		p.reached = max(p.reached, stop.Ends[t.ID][p.Index])
 	}
+	p.endKnown = t.deleted == nil && s.provesEnd(p)
 	p.row.Problem = cmp.Or(p.row.Problem, p.tier.Problem, p.backup.Problem)
 	if p.row.Problem == "" && s.Backup && !s.Point.At.IsZero() && p.point.End > max(p.point.Start, p.newest().Next) {
 		p.row.Problem = fmt.Sprintf("it was uploaded up to offset %d, and the store no longer has that", p.point.End-1)

@@ -97,9 +97,9 @@ func TestPlanOfAPartition(t *testing.T) {
 	}
 	g := gaps{offsets: 100, terms: 50}
 	p := plan(topicPlan{}, absent, g, false)
-	want(t, "new", *p.refill, refill{Epoch: 53, Start: 2, End: 10, Next: 112})
-	want(t, "its report", p.row, RestoredPartition{Start: 2, End: 10, Bytes: 1, NotUploaded: 2})
-	want(t, "a mirror", *plan(topicPlan{mirror: true}, absent, g, false).refill, refill{Epoch: 53, Start: 2, End: 10, Next: 10, Mirror: true})
+	want(t, "new", *p.refill, refill{Epoch: 53, Start: 2, End: 10, Next: 112, Peak: 2})
+	want(t, "its report", p.row, RestoredPartition{Start: 2, End: 10, Bytes: 1, NotUploaded: 2, Gap: 100})
+	want(t, "a mirror", *plan(topicPlan{mirror: true}, absent, g, false).refill, refill{Epoch: 53, Start: 2, End: 10, Next: 10, Peak: 2, Mirror: true})
 
 	positions := topicPlan{TopicSpec: controller.TopicSpec{Name: "sluice.state.a.c"}}
 	want(t, "positions after a crash", plan(positions, absent, g, false).refill.End, 8)

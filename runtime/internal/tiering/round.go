@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/consistent"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
@@ -23,6 +24,7 @@ type leaderReport struct {
 	place
 	Epoch              int32
 	Start, Stable, End record.Offset
+	Peak               lineage.Peak `json:",omitempty"`
 	// Gap counts the offsets before End that are known to have no records.
 	Gap record.Offset `json:",omitempty"`
 	// Stored is the offset below which the store has all of it, and BackupStart where its backup begins.
@@ -182,7 +184,7 @@ func (r *round) ranges(topics []controller.TopicSpec) map[controller.TopicID][]c
 			} else if consistent.HoldsPositions(t.Name) {
 				end = r.cut.Positions[at]
 			}
-			all[t.ID] = append(all[t.ID], catalog.Range{Start: record.Offset(r.cut.Starts[at]), End: record.Offset(end), Epoch: first.Epoch})
+			all[t.ID] = append(all[t.ID], catalog.Range{Start: record.Offset(r.cut.Starts[at]), End: record.Offset(end), Epoch: first.Epoch, Peak: first.Peak})
 		}
 	}
 	return all

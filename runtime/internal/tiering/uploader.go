@@ -173,6 +173,7 @@ func (u *uploader) reports(final bool) (list []leaderReport) {
 		}
 		r := leaderReport{place: place{ref.TopicID(), ref.ID().Index}, Epoch: ref.LeaderEpoch(), Start: ref.LogStart(), Stable: ref.LastStable(), End: ref.HighWatermark()}
 		way := routeOf(ref, v.BackedUp())
+		r.Peak = ref.Peak()
 		r.Backup, r.Exempt = way.backup, way.exempt(final)
 		if ref.Tier().Enabled() {
 			r.Stored = ref.Tier().Next()

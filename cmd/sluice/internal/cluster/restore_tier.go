@@ -145,7 +145,7 @@ func writeRestored(w io.Writer, r admin.TierRestored, dryRun bool) error {
 func writeRestoredPartitions(w io.Writer, r admin.TierRestored) error {
 	var rows [][]string
 	for _, p := range r.Partitions {
-		offsets, newest, next := "none", "-", "-"
+		offsets, newest, next, gap := "none", "-", "-", "-"
 		if p.End > p.Start {
 			offsets = fmt.Sprintf("%d-%d", p.Start, p.End-1)
 		}
@@ -155,13 +155,16 @@ func writeRestoredPartitions(w io.Writer, r admin.TierRestored) error {
 		if p.Next > 0 {
 			next = fmt.Sprint(p.Next)
 		}
+		if p.Next > 0 || p.Gap > 0 {
+			gap = fmt.Sprint(p.Gap)
+		}
 		lost := fmt.Sprint(p.NotUploaded)
 		if p.NotUploaded == 0 && !r.Complete {
 			lost = "none known"
 		}
-		rows = append(rows, []string{p.Topic, fmt.Sprint(p.Partition), offsets, humanize.IBytes(uint64(p.Bytes)), newest, lost, next})
+		rows = append(rows, []string{p.Topic, fmt.Sprint(p.Partition), offsets, humanize.IBytes(uint64(p.Bytes)), newest, lost, next, gap})
 	}
-	return cli.Table(w, "TOPIC PARTITION OFFSETS SIZE NEWEST NOT-UPLOADED NEXT-OFFSET", rows)
+	return cli.Table(w, "TOPIC PARTITION OFFSETS SIZE NEWEST NOT-UPLOADED NEXT-OFFSET GAP", rows)
 }
 
 // TakeOverTier lets a restored cluster delete the files that it has inherited.

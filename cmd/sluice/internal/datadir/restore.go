@@ -102,8 +102,9 @@ func writeRestored(stdout, stderr io.Writer, r restoreJSON, encrypt bool) error 
 	case r.Clustered:
 		next += "; it catches up with a running cluster, or waits until all nodes of a restored one are started. " +
 			"Before you restore a whole cluster, sluice restore --check FILE... names what its backups lack"
-	case r.OffsetGap > 0:
-		next += fmt.Sprintf("; new records follow a gap of %d offsets, so that none is used twice (see --keep-offsets)", r.OffsetGap)
+	}
+	if max(r.OffsetGap, r.OffsetGapMax) > 0 {
+		next += "; new records follow a gap of " + cli.GapRange(r.OffsetGap, r.OffsetGapMax) + ", so that none is used twice (see --offset-gap and --keep-offsets)"
 	}
 	_, err := fmt.Fprintln(stderr, next)
 	return err

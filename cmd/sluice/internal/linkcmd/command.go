@@ -96,7 +96,7 @@ A standby's failover fences the primary, so it is refused while that runs. With 
 nobody. With --rehearse the primary goes on and nothing starts here: test clients can use the topics
 until sluice link resume or a real failover discards what they wrote.`,
 	examples: [2]string{"main", "main --rehearse"},
-	flags:    []func(*invocation){withTopics, withRehearse, withForce("fail over although the primary runs, and stop its writes")},
+	flags:    []func(*invocation){withTopics, withOffsetGap, withRehearse, withForce("fail over although the primary runs, and stop its writes")},
 }, {
 	use: "reverse NAME", short: "Follow the sluice cluster that has taken over from this one",
 	long: `Turns the topics that the other cluster has promoted into mirrors of it. Records that it never got
@@ -175,6 +175,8 @@ func withRehearse(in *invocation) {
 func withForce(usage string) func(*invocation) {
 	return func(in *invocation) { in.cmd.Flags().BoolVar(&in.q.Force, "force", false, usage) }
 }
+
+func withOffsetGap(in *invocation) { cli.WithOffsetGap(in.cmd, &in.q.OffsetGap) }
 
 func withExclude(in *invocation) {
 	in.cmd.Flags().StringSliceVar(&in.q.Exclude, "exclude", nil, "regular expressions for topics to leave out")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 )
 
@@ -100,6 +102,7 @@ func writeResult(cmd *cobra.Command, form string, r linkapi.LinkResult) (err err
 	if !r.Point.IsZero() {
 		say(w, "point: ", r.Point.Format(time.RFC3339)+"; all that the source had acknowledged by then is here")
 	}
+	writeGaps(w, r.Partitions)
 	if r.Generation > 0 {
 		say(w, "generation: ", strconv.Itoa(r.Generation))
 	}
@@ -108,6 +111,19 @@ func writeResult(cmd *cobra.Command, form string, r linkapi.LinkResult) (err err
 		say(w, "", r.Summary)
 	}
 	return cmp.Or(err, failedIf(r.Problems))
+}
+
+// writeGaps says what a failover has skipped in users' topics, beyond their last known ends.
+func writeGaps(w io.Writer, partitions []linkapi.LinkPartition) {
+	var gaps []int64
+	for _, p := range partitions {
+		if p.Next > 0 && inventory.RoleOf(p.Topic) == inventory.Records {
+			gaps = append(gaps, max(p.Next-max(p.End, p.SourceEnd), 0))
+		}
+	}
+	if len(gaps) > 0 {
+		say(w, "offset gap: ", cli.GapRange(slices.Min(gaps), slices.Max(gaps))+" in each partition")
+	}
 }
 
 func writePartitions(w io.Writer, partitions []linkapi.LinkPartition, checksums bool) error {

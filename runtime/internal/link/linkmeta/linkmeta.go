@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 )
 
@@ -32,6 +33,8 @@ type Link struct {
 	// Failover says that the link was stopped without its source.
 	Failover bool `json:"failover,omitempty"`
 	Reversed bool `json:"reversed,omitempty"`
+	// OffsetGap is what the operator has chosen for the last failover, or nil.
+	OffsetGap *int64 `json:"offsetGap,omitempty"`
 	// KeepTopologies is set while a promotion waits for them to be undeployed at the source.
 	KeepTopologies bool `json:"keepTopologies,omitempty"`
 	// Generation is the id of the generation that a standby's last cut-over begins.
@@ -72,6 +75,8 @@ type Mirror struct {
 	// Gap is how many offsets a failover skips, and Next where each partition continues after them.
 	Gap  int64   `json:"gap,omitempty"`
 	Next []int64 `json:"next,omitempty"`
+	// Sized, if set, gives each partition a gap of its own in place of Gap.
+	Sized *lineage.Gap `json:"sized,omitempty"`
 }
 
 // Change writes m, unless it has changed since it was read.

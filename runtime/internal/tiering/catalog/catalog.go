@@ -75,6 +75,7 @@ type Range struct {
 	Start record.Offset `json:"start,omitempty"`
 	End   record.Offset `json:"end,omitempty"`
 	Epoch int32         `json:"epoch,omitempty"` // of its leader
+	Peak  lineage.Peak  `json:"peak,omitempty"`
 }
 
 // Range returns that of a partition, if the point has it.

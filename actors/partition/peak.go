@@ -1,0 +1,123 @@
+package partition
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+const (
+	keyPeak = 'p'
+	// peakEntry is the Raft entry with which a restore gives all replicas the old log's peak; see FORMAT.md.
+	peakEntry      = 5
+	peakEntryBytes = 9
+	// peakMemory is for how long a peak counts, at least.
+	peakMemory = 7 * 24 * time.Hour
+)
+
+// peakMeter finds a partition's peak rate, which sizes its offset gap after a loss. Every replica
+// counts the batches that it commits, by its own clock.
+//
+// Records that it could not time, because they were copied or replayed, count as having come at
+// once. So it errs only towards a wider gap. Its fields are stored in this order.
+type peakMeter struct {
+	// Count is of the window that began at WindowMs.
+	WindowMs, Count int64
+	// Current is the highest Count since WeekMs, and Previous that of the week with records before.
+	WeekMs, Current, Previous int64
+	// Next is the first offset that is not counted.
+	Next record.Offset
+}
+
+func (m *peakMeter) peak() lineage.Peak { return lineage.Peak(max(m.Current, m.Previous, 1)) }
+
+// add counts the offsets [base, end), which were committed at a time in ms.
+func (m *peakMeter) add(base, end record.Offset, now int64) {
+	if now < m.WindowMs || now-m.WindowMs >= lineage.PeakWindow.Milliseconds() {
+		m.WindowMs, m.Count = now, 0
+		if now-m.WeekMs >= peakMemory.Milliseconds() {
+			m.WeekMs, m.Previous, m.Current = now, m.Current, 0
+		}
+	}
+	m.count(base, end)
+}
+
+func (m *peakMeter) count(base, end record.Offset) {
+	m.Count += int64(end - base)
+	m.Current = max(m.Current, m.Count)
+	m.Next = end
+}
+
+// assumedMeter is that of a log whose offsets below end were not counted.
+func assumedMeter(end record.Offset) peakMeter {
+	return peakMeter{Current: int64(lineage.PeakOf(int64(end))), Next: end}
+}
+
+func peakKey(log journal) []byte { return log.StateKey(persistence.KeyTimes, keyPeak) }
+
+// stored is set with each snapshot of the time index.
+func (m *peakMeter) stored(log journal) persistence.KV {
+	value, _ := binary.Append(nil, binary.BigEndian, m) // its size is fixed
+	return persistence.KV{Key: peakKey(log), Value: value}
+}
+
+// loadMeter returns the stored meter, with the later batches below end. An estimate replaces what
+// cannot be read: other reads report that damage.
+func loadMeter(log journal, end record.Offset) (m peakMeter) {
+	value, found, err := log.Get(peakKey(log))
+	if found {
+		_, err = binary.Decode(value, binary.BigEndian, &m)
+	} else if _, earlierRelease, _ := log.Get(log.StateKey(persistence.KeyTimes)); earlierRelease {
+		return assumedMeter(end)
+	}
+	if from := max(m.Next, log.Start()); err == nil && from < end {
+		err = log.Entries(from, func(e persistence.Entry) bool {
+			if e.Base < end && e.Records() && e.Bytes > record.HeaderSize {
+				m.count(e.Base, e.Last+1)
+			}
+			return e.Last+1 < end
+		})
+	}
+	if err != nil {
+		return assumedMeter(end)
+	}
+	return m
+}
+
+// StoredPeak is the peak rate of a replica that does not run.
+func StoredPeak(log *persistence.Log) lineage.Peak {
+	m := loadMeter(log, log.Next())
+	return m.peak()
+}
+
+// Peak is the partition's peak rate, as this replica has seen it.
+func (r Ref) Peak() lineage.Peak {
+	r.p.stateMu.RLock()
+	defer r.p.stateMu.RUnlock()
+	return r.p.meter.peak()
+}
+
+func (s *shared) setMeter(m peakMeter) {
+	s.stateMu.Lock()
+	defer s.stateMu.Unlock()
+	s.meter = m
+}
+
+// SetPeak proposes the peak of the log that a partition was restored from, in place of the speed of
+// that copy. The step that ends the restore commits and stores it.
+func (l TierLog) SetPeak(ctx context.Context, peak lineage.Peak) error {
+	_, err := askActor(ctx, l.ref, func(a *Actor, done func(struct{}, error)) {
+		done(struct{}{}, a.core.member.Propose(binary.BigEndian.AppendUint64([]byte{peakEntry}, uint64(peak))))
+		a.drive()
+	})
+	return err
+}
+
+// applyPeak is called with stateMu held.
+func (c *core) applyPeak(entry []byte) {
+	c.meter = peakMeter{Current: int64(binary.BigEndian.Uint64(entry[1:])), Next: c.view.hw}
+}
