@@ -21,7 +21,8 @@ func (d *disasters) restoreFromTier(end ending) {
 	if end == killed {
 		fill = d.keepStaleStops()
 	}
-	d.replaceDisks(end, fill)
+	restored := d.replaceDisks(end, fill)
+	d.must("the offset gaps", checkGapSizes(restored, end))
 }
 
 func (d *disasters) restoreFromFiles(end ending) {
@@ -42,7 +43,7 @@ func (d *disasters) perhaps(renew func()) {
 }
 
 // replaceDisks loses all disks, has fill put something old on the new ones, and restores from the tier.
-func (d *disasters) replaceDisks(end ending, fill func(*node) error) {
+func (d *disasters) replaceDisks(end ending, fill func(*node) error) admin.TierRestored {
 	c := d.cluster
 	if end == killed && d.standby != nil { // with a standby that is ahead of the tier, one would fail over
 		d.awaitCopy(d.standby.cluster)
@@ -73,6 +74,7 @@ func (d *disasters) replaceDisks(end ending, fill func(*node) error) {
 		d.standby.cluster.must("link", "resume", "main")
 	}
 	awaitHealthy(c)
+	return restored
 }
 
 // recreateTopic leaves older copies with a namesake of a topic.

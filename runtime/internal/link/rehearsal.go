@@ -138,7 +138,7 @@ func endRehearsal(ctx context.Context, s *session, acceptSource bool) (r linkapi
 			written = append(written, m)
 			continue
 		}
-		m.Rehearsal, m.Failover, m.Gap = false, false, 0
+		m.Rehearsal, m.Failover, m.Gap, m.Sized = false, false, 0, nil
 		m.Ends, m.Stable, m.Next = nil, nil, nil
 		intact = append(intact, m)
 	}

@@ -89,6 +89,7 @@ func (p *partitionPlan) describeDeleted(d *controller.DeletedTopic) {
 	}
 	log := d.Logs[p.Index]
 	p.reached, p.highest = max(p.reached, log.End), max(p.highest, log.Next)
+	p.endKnown = d.EndKnown(p.Index)
 	p.point.Epoch = max(p.point.Epoch, int32(log.Term))
 	if !d.Tiered() {
 		p.point.Start = max(p.point.Start, log.Start)

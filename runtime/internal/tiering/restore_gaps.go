@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -25,16 +26,38 @@ type gaps struct {
 	whole, everywhere bool
 }
 
-// readEarlierRestores returns the clusters that have continued the source. One without a catalog
-// that can be read is empty: it may have taken writes all the same.
-func (r *restorer) readEarlierRestores(ctx context.Context) (earlier []source) {
+// earlierRestores are what has continued the source's logs before this restore.
+type earlierRestores struct {
+	// clusters has an empty source for one without a catalog that can be read. It may have taken writes all the same.
+	clusters []source
+	// deleted are the topics that those, or this cluster, have deleted.
+	deleted []controller.DeletedTopic
+}
+
+func (r *restorer) readEarlierRestores(ctx context.Context) (e earlierRestores) {
+	e.deleted = r.before.tombstones(r.grace(r.before), time.Now())
 	for _, c := range r.source.family {
 		if thisOne := c.Written.IsZero() && c.ID == r.before.state.current().ID; !thisOne && slices.Contains(c.Replaces, r.source.In) {
 			s, _ := r.readSource(ctx, r.source.family, c.ID)
-			earlier = append(earlier, s)
+			e.clusters, e.deleted = append(e.clusters, s), append(e.deleted, s.Deleted...)
 		}
 	}
-	return earlier
+	return e
+}
+
+// lastEnd is the highest log end that any of them has told of.
+func (e earlierRestores) lastEnd(t *topicPlan, at place) (end record.Offset) {
+	for _, s := range e.clusters {
+		theirs := partitionPlan{place: at}
+		s.describe(t, &theirs)
+		end = max(end, theirs.lastEnd())
+	}
+	for _, d := range e.deleted {
+		if d.ID == t.ID && int(at.Index) < len(d.Logs) {
+			end = max(end, d.Logs[at.Index].Next)
+		}
+	}
+	return end
 }
 
 // provesEnd reports that all nodes have stopped cleanly, and none with records of p beyond a log end that the store has.
@@ -57,24 +80,19 @@ func (p *partitionPlan) peak() lineage.Peak {
 	return max(p.tier.Peak, p.backup.Peak, p.point.Peak, lineage.PeakOf(int64(p.lastEnd()-timed)))
 }
 
-func (r *restorer) gaps(t *topicPlan, p *partitionPlan, earlier []source, now time.Time) gaps {
+func (r *restorer) gaps(t *topicPlan, p *partitionPlan, earlier earlierRestores, now time.Time) gaps {
 	unseen := now.Sub(r.source.branch())
 	if t.deleted != nil {
 		unseen = max(unseen, now.Sub(cmp.Or(p.newest().Written, time.UnixMilli(t.deleted.At))))
 	}
-	g := gaps{terms: int32(lineage.TermGap(unseen) + int64(len(earlier))*2*lineage.TermGap(0)), whole: r.Whole, everywhere: r.Generation != ""}
+	g := gaps{terms: int32(lineage.TermGap(unseen) + int64(len(earlier.clusters))*2*lineage.TermGap(0)), whole: r.Whole, everywhere: r.Generation != ""}
 	if r.KeepOffsets {
 		return g
 	}
-	allRead := true
-	for _, s := range earlier {
-		allRead = allRead && s.Cluster != ""
-		theirs := partitionPlan{place: p.place}
-		s.describe(t, &theirs)
-		g.beyond = max(g.beyond, theirs.lastEnd())
-	}
-	branches := min(int64(1+len(earlier)), branchesMax) // each has made a gap of its own
-	wentOn := len(earlier) > 0 || p.local.Last.End > p.lastEnd() || p.standing == diverged
+	g.beyond = earlier.lastEnd(t, p.place)
+	allRead := !slices.ContainsFunc(earlier.clusters, func(s source) bool { return s.Cluster == "" })
+	branches := min(int64(1+len(earlier.clusters)), branchesMax) // each has made a gap of its own
+	wentOn := len(earlier.clusters) > 0 || max(g.beyond, p.local.Last.End) > p.lastEnd() || p.standing == diverged
 	switch ofUsers := inventory.RoleOf(t.Name) == inventory.Records; {
 	case ofUsers && r.OffsetGap != nil:
 		g.offsets = record.Offset(*r.OffsetGap)

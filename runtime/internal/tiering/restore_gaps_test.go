@@ -22,6 +22,7 @@ func TestWhereARestoredPartitionContinues(t *testing.T) {
 		fixed   *int64
 		local   record.Offset
 		earlier []source
+		deleted []controller.DeletedTopic
 		want    int64
 	}{
 		"a known end":                 {topic: "t", known: true, want: 100},
@@ -30,13 +31,14 @@ func TestWhereARestoredPartitionContinues(t *testing.T) {
 		"a snapshot that went on":     {topic: "t", known: true, local: 120, want: 120 + sized(7)},
 		"a second restore":            {topic: "t", known: true, earlier: []source{wentOn}, want: 900 + 2*sized(800)},
 		"after one without a catalog": {topic: "t", known: true, earlier: []source{{}}, want: 100 + 2*wide},
+		"written and deleted":         {topic: "t", known: true, deleted: []controller.DeletedTopic{{Logs: []controller.DeletedPartition{{Next: 105}}}}, want: 105 + sized(7)},
 		"positions":                   {topic: "sluice.state.a.c", fixed: new(int64(5)), want: 100 + wide},
 	} {
 		var r restorer
 		r.Generation, r.OffsetGap, r.source.Written = "new", c.fixed, time.Unix(0, 0)
 		p := &partitionPlan{backup: tiered.Recoverable{Next: 100, Reached: 100, Peak: 7}, endKnown: c.known}
 		p.local.End, p.local.Last.End = c.local, c.local
-		g := r.gaps(&topicPlan{TopicSpec: controller.TopicSpec{Name: c.topic}}, p, c.earlier, time.Unix(60, 0))
+		g := r.gaps(&topicPlan{TopicSpec: controller.TopicSpec{Name: c.topic}}, p, earlierRestores{c.earlier, c.deleted}, time.Unix(60, 0))
 		want(t, name, int64(g.next(p)), c.want)
 	}
 }
