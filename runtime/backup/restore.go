@@ -188,6 +188,9 @@ func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) 
 	if err != nil {
 		return Summary{}, err
 	}
+	if h.Store.Clustered && o.OffsetGap != nil && *o.OffsetGap == 0 {
+		return Summary{}, errors.New("a member of a cluster needs an --offset-gap above 0: its replicas may have gone further")
+	}
 	options, err := o.storeOptions(r)
 	if err != nil {
 		return Summary{}, err
