@@ -1129,6 +1129,8 @@ export interface TierRestore {
   dryRun?: boolean;
   /** Leave no offset gap; refused if records are known not to have been uploaded. */
   keepOffsets?: boolean;
+  /** How many offsets each partition skips; by default its peak rate decides. */
+  offsetGap?: number;
   /** Restore only these topics, by name or id, into the running cluster; also deleted ones. */
   topics?: string[];
   /** Delete the cluster's topics that have the name of a restored one, with their records. */
@@ -1237,6 +1239,8 @@ export interface LinkRequest {
   force?: boolean;
   /** failover: leave the primary alone, and discard all writes at the next resume or failover */
   rehearse?: boolean;
+  /** With failover, how many offsets each partition skips; by default its peak rate decides. */
+  offsetGap?: number;
   /** allow-standby: take the permission back */
   revoke?: boolean;
   /** import: the step */
@@ -2131,6 +2135,8 @@ export interface RestoredPartition {
   next: number;
   bytes: number;
   maxTime: number;
+  /** The offsets that this restore skips beyond the source's last known end. */
+  gap: number;
   notUploaded: number;
   problem?: string;
 }
