@@ -118,7 +118,7 @@ func TestRestoreReportsTheCatchUpThatOvertakesIt(t *testing.T) {
 func TestRestoreOutlastsItsCommandAndItsController(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	for _, fault := range []string{"command killed", "controller killed", "controller paused"} {
+	for _, fault := range []string{"command killed", "controller killed", "controller killed midway", "controller paused"} {
 		t.Run(fault, func(t *testing.T) {
 			store := directoryStore(t)
 			lost, c := store.cluster(t, 1, "--tier-backup"), store.cluster(t, 3, "--tier-backup")
@@ -137,6 +137,12 @@ func TestRestoreOutlastsItsCommandAndItsController(t *testing.T) {
 				_ = command.Wait()
 				c.AwaitInSync("plain", 1, 1)
 				command = startRestore(t, asked.HTTP)
+			case "controller killed midway":
+				harness.Until(t, "the restore copies records, or is past that", func() bool {
+					step := tierOf(t, controller.HTTP).RestoreStep
+					return step == "" || strings.HasPrefix(step, "copying") || strings.HasPrefix(step, "restoring")
+				})
+				fallthrough
 			case "controller killed":
 				controller.Kill()
 				controller.Start()
@@ -148,6 +154,7 @@ func TestRestoreOutlastsItsCommandAndItsController(t *testing.T) {
 			if r := command.report(t); r.Generation != 2 || r.Rehearsal {
 				t.Errorf("got %+v, want one restore", r)
 			}
+			t.Log(&command.stderr)
 			harness.MustDeliver(t, c.ReadCommitted("plain", 1, "stored"), []string{"stored"})
 			harness.ExpectExit(t, 0, "now owns", "restore", "--take-over-tier", "--yes", "--server", asked.HTTP)
 		})

@@ -242,6 +242,7 @@ func TestRestoreDropsWhatEarlyClientsWroteOnlyWithItsFlag(t *testing.T) {
 				}
 			})
 			harness.ExpectExit(t, 0, "topic plain is replaced", strings.Fields(remedy)...)
+			harness.ExpectExit(t, 0, `"repeated": true`, strings.Fields(remedy)...)
 			cancel()
 			if out := harness.ExpectExit(t, 0, "stored", "topic", "consume", "plain", "--exit", "--bootstrap-server", n.Addr); strings.Contains(out, "early") {
 				t.Error("the early record is still there")
