@@ -29,6 +29,7 @@ type Report struct {
 type LogReport struct {
 	Name        string
 	Start, Next record.Offset
+	Records     int64 // that can be read
 	Batches     int
 	Bytes       int64
 }
@@ -258,6 +259,19 @@ func appendDoubt(doubts []Doubt, d Doubt) []Doubt {
 	return append(doubts, d)
 }
 
+// recordsIn counts the records of an entry from start on. That of a partition may stand for an offset gap.
+func recordsIn(e Entry, payload []byte, start record.Offset) int64 {
+	offsets := int64(e.Last + 1 - max(e.Base, start))
+	switch b := record.Batch(payload); {
+	case e.Index == 0 || len(b) < record.HeaderSize:
+		return offsets
+	case b.Control():
+		return 0
+	default:
+		return min(int64(b.Count()), offsets)
+	}
+}
+
 // inspect reads every batch of l.
 func (l *Log) inspect(p *pass) (r LogReport, doubts []Doubt, err error) {
 	r = LogReport{Name: l.name, Start: l.Start(), Next: l.Next()}
@@ -279,6 +293,8 @@ func (l *Log) inspect(p *pass) (r LogReport, doubts []Doubt, err error) {
 			doubts = appendDoubt(doubts, d.Doubts[0])
 		} else if err != nil {
 			doubts = appendDoubt(doubts, Doubt{Log: l.name, First: e.Base, Next: e.Last + 1, What: err.Error()})
+		} else {
+			r.Records += recordsIn(e, out, r.Start)
 		}
 		return true
 	}

@@ -267,6 +267,16 @@ func (l *Log) Void(from, to record.Offset) bool {
 	return err == nil && v.past(from) >= to
 }
 
+// Voids yields the ranges [first, next) of which Void holds.
+func (l *Log) Voids(yield func(first, next record.Offset) bool) {
+	v, _ := l.voids() // reads report the error
+	for _, s := range v {
+		if !yield(s.first, s.next) {
+			return
+		}
+	}
+}
+
 // VoidBefore is where the void begins that ends at to; to if there is none.
 func (l *Log) VoidBefore(to record.Offset) (from record.Offset) {
 	v, err := l.voids()

@@ -30,6 +30,8 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	co.txns.prepare(l, txn.Topic, env.Settings.TransactionsPartitions, co.startTxns)
 	sc := &scaler{catalog: c, coordination: co, lagReader: &lagReader{c, l, co}}
 	sc.loop = newLoop("scaler", sc.scale)
+	skipper := &gapSkipper{lagReader: sc.lagReader}
+	skipper.loop = newLoop("gap-skipper", skipper.run)
 
 	disks := &diskMonitor{catalog: c, leaders: l, reports: map[int32]receivedReport{}}
 	disks.loop = newLoop("disk-monitor", disks.monitor)
@@ -50,12 +52,12 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	}
 	pl.loop = newLoop("metadata-reconciler", pl.reconcile)
 
-	l.wakes = []bell{re.wake, sc.wake}
+	l.wakes = []bell{re.wake, sc.wake, skipper.wake}
 	reg.placementWake, held.placementWake = pl.wake, pl.wake
 	disks.reassignWake, disks.transferController = re.wake, bal.transferController
 	return &Broker{
 		catalog: c, leaders: l, registrar: reg, progress: co.progress, appender: co.appender, coordination: co, lagReader: sc.lagReader,
 		watchdog: w, balancer: bal, handover: &handover{c, l, bal, re.wake}, heldLogs: held,
-		recovery: pl.recovery, disks: disks, throttle: pl.throttle, placement: pl, reassignment: re, scaler: sc,
+		recovery: pl.recovery, disks: disks, throttle: pl.throttle, placement: pl, reassignment: re, scaler: sc, gapSkipper: skipper,
 	}
 }

@@ -112,6 +112,8 @@ type Env struct {
 	StoreID     string
 	Incarnation uint64
 	Sequence    func() uint64 // nil: it is not told
+	// Admitted reports that the cluster is fenced by now if it is behind its tier; nil: it has none.
+	Admitted func() bool
 }
 
 // Broker starts the parts of a node's broker and stops them. Its methods, most of which
@@ -135,6 +137,7 @@ type Broker struct {
 	placement    *placement
 	reassignment *reassignment
 	scaler       *scaler
+	gapSkipper   *gapSkipper
 
 	starting sync.Mutex         // held while the parts are started, and stopped
 	done     context.CancelFunc // nothing is started any more
@@ -244,7 +247,7 @@ func (b *Broker) startParts(ctx context.Context) error {
 		return err
 	}
 	b.progress.reached(-1) // nothing runs yet
-	for _, l := range []*loop{b.leaders.loop, b.reassignment.loop, b.scaler.loop, b.placement.loop, b.heldLogs.loop, b.disks.loop} {
+	for _, l := range []*loop{b.leaders.loop, b.reassignment.loop, b.scaler.loop, b.placement.loop, b.heldLogs.loop, b.disks.loop, b.gapSkipper.loop} {
 		if err := l.start(b.nodeEnv); err != nil {
 			return err
 		}
@@ -348,7 +351,7 @@ func (b *Broker) rebuild(life context.Context) {
 
 // stopFollowing ends the goroutines of the broker. What runs runs on.
 func (b *Broker) stopFollowing() {
-	for _, l := range []*loop{b.disks.loop, b.placement.loop, b.heldLogs.loop, b.reassignment.loop, b.scaler.loop, b.registrar.loop, b.leaders.loop} {
+	for _, l := range []*loop{b.gapSkipper.loop, b.disks.loop, b.placement.loop, b.heldLogs.loop, b.reassignment.loop, b.scaler.loop, b.registrar.loop, b.leaders.loop} {
 		l.stop()
 	}
 }

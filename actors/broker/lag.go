@@ -5,8 +5,10 @@ import (
 	"context"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -14,7 +16,7 @@ import (
 type Lag struct {
 	Group   string
 	ID      partition.ID
-	Records int64 // between what it has committed and the high watermark
+	Records int64 // between what it has committed and the high watermark, without offset gaps
 	// Since is when the first of them was written, in ms since the epoch; 0: there
 	// is none.
 	Since int64
@@ -29,8 +31,7 @@ type lagReader struct {
 
 // Lags are those of the groups that this node coordinates, in all partitions of
 // which they have an offset, ordered by group and partition. What
-// cannot be found out now is left out. It blocks, and asks each node that leads one
-// of the partitions once.
+// cannot be found out now is left out. It blocks.
 func (lr *lagReader) Lags(ctx context.Context) (lags []Lag) {
 	var ids []partition.ID
 	var from, done []int64
@@ -48,13 +49,13 @@ func (lr *lagReader) Lags(ctx context.Context) (lags []Lag) {
 			}
 		}
 	}
-	at := lr.ends(ctx, ids, from)
+	at := lr.ends(ctx, Ends{IDs: ids, From: from, GapsFrom: from})
 	known := lags[:0]
 	for i, l := range lags {
 		if at.Offsets[i] < 0 {
 			continue
 		}
-		if l.Records = max(0, at.Offsets[i]-from[i]-done[i]); l.Records > 0 {
+		if l.Records = at.Gaps[i].Lag(from[i], at.Offsets[i], done[i]); l.Records > 0 {
 			l.Since = max(0, at.Times[i])
 		}
 		known = append(known, l)
@@ -68,7 +69,20 @@ func (lr *lagReader) Lags(ctx context.Context) (lags []Lag) {
 // Ends are the high watermarks of partitions, whichever nodes lead them; -1 where
 // that cannot be found out now. It blocks.
 func (lr *lagReader) Ends(ctx context.Context, ids []partition.ID) []record.Offset {
-	return lr.ends(ctx, ids, nil).offsets()
+	return lr.ends(ctx, Ends{IDs: ids}).offsets()
+}
+
+// ShareLags returns the lag in each partition of a share group that starts at from[i], and is done
+// with done[i] offsets after that; -1 where it is unknown. It blocks.
+func (lr *lagReader) ShareLags(ctx context.Context, ids []partition.ID, from, done []int64) []int64 {
+	at := lr.ends(ctx, Ends{IDs: ids, GapsFrom: from})
+	lags := slices.Repeat([]int64{-1}, len(ids))
+	for i, end := range at.Offsets {
+		if end >= 0 && from[i] >= 0 {
+			lags[i] = at.Gaps[i].Lag(from[i], end, done[i])
+		}
+	}
+	return lags
 }
 
 // onlyIfFinal in Ends.From asks for an end only if the log cannot grow any more.
@@ -77,7 +91,7 @@ const onlyIfFinal = math.MaxInt64 - 1
 
 // finalEnds is Ends with -1 for each partition that may yet acknowledge a record.
 func (lr *lagReader) finalEnds(ctx context.Context, ids []partition.ID) []record.Offset {
-	return lr.ends(ctx, ids, slices.Repeat([]int64{onlyIfFinal}, len(ids))).offsets()
+	return lr.ends(ctx, Ends{IDs: ids, From: slices.Repeat([]int64{onlyIfFinal}, len(ids))}).offsets()
 }
 
 func (m EndsAt) offsets() []record.Offset {
@@ -88,13 +102,19 @@ func (m EndsAt) offsets() []record.Offset {
 	return out
 }
 
-// ends asks the nodes that lead the partitions, each once. See Ends and EndsAt,
-// the messages.
-func (lr *lagReader) ends(ctx context.Context, ids []partition.ID, from []int64) EndsAt {
-	out := EndsAt{make([]int64, len(ids)), make([]int64, len(ids))}
+const (
+	// lagQueryMax bounds the positions in one message to a leader, whose answer has up to 1 KiB of gaps for each.
+	lagQueryMax = 750
+	// tierGapsTimeout is how long the leader waits for the offset gaps in the tier.
+	tierGapsTimeout = 250 * time.Millisecond
+)
+
+// ends divides q among the nodes that lead the partitions. All lists of the answer are as long as q.IDs.
+func (lr *lagReader) ends(ctx context.Context, q Ends) EndsAt {
+	n := len(q.IDs)
+	out := EndsAt{slices.Repeat([]int64{-1}, n), slices.Repeat([]int64{-1}, n), make([]offsetgap.List, n)}
 	places := map[int32][]int{}
-	for i, id := range ids {
-		out.Offsets[i], out.Times[i] = -1, -1
+	for i, id := range q.IDs {
 		if node, _, ok := lr.leaders.Leader(id); ok {
 			places[node] = append(places[node], i)
 		}
@@ -102,24 +122,10 @@ func (lr *lagReader) ends(ctx context.Context, ids []partition.ID, from []int64)
 	var queries []func()
 	for node, places := range places {
 		queries = append(queries, func() {
-			var q Ends
-			for _, i := range places {
-				q.IDs = append(q.IDs, ids[i])
-				if from != nil {
-					q.From = append(q.From, from[i])
+			for some := range slices.Chunk(places, lagQueryMax) {
+				if !out.fill(some, lr.endsOn(ctx, node, q.only(some))) {
+					return
 				}
-			}
-			var m EndsAt
-			if node == lr.env.Settings.Node {
-				m = lr.endsFor(ctx, q)
-			} else {
-				m, _ = askPeer[EndsAt](ctx, lr.nodeEnv, node, q)
-			}
-			if len(m.Offsets) != len(places) || len(m.Times) != len(places) {
-				return
-			}
-			for k, i := range places {
-				out.Offsets[i], out.Times[i] = m.Offsets[k], m.Times[k]
 			}
 		})
 	}
@@ -127,9 +133,45 @@ func (lr *lagReader) ends(ctx context.Context, ids []partition.ID, from []int64)
 	return out
 }
 
+func (m Ends) only(places []int) (part Ends) {
+	for _, i := range places {
+		part.IDs = append(part.IDs, m.IDs[i])
+		if m.From != nil {
+			part.From = append(part.From, m.From[i])
+		}
+		if m.GapsFrom != nil {
+			part.GapsFrom = append(part.GapsFrom, m.GapsFrom[i])
+		}
+	}
+	return part
+}
+
+// fill copies the answer to Ends.only into m, and reports whether there was one.
+func (m EndsAt) fill(places []int, part EndsAt) bool {
+	if len(part.Offsets) != len(places) || len(part.Times) != len(places) {
+		return false
+	}
+	for k, i := range places {
+		m.Offsets[i], m.Times[i] = part.Offsets[k], part.Times[k]
+		if k < len(part.Gaps) {
+			m.Gaps[i] = part.Gaps[k]
+		}
+	}
+	return true
+}
+
+func (lr *lagReader) endsOn(ctx context.Context, node int32, q Ends) EndsAt {
+	if node == lr.env.Settings.Node {
+		return lr.endsFor(ctx, q)
+	}
+	m, _ := askPeer[EndsAt](ctx, lr.nodeEnv, node, q)
+	return m
+}
+
 // endsFor may wait for the disk. What it has not found out when ctx ends is -1.
 func (lr *lagReader) endsFor(ctx context.Context, m Ends) EndsAt {
-	at := EndsAt{make([]int64, len(m.IDs)), make([]int64, len(m.IDs))}
+	at := EndsAt{make([]int64, len(m.IDs)), make([]int64, len(m.IDs)), make([]offsetgap.List, len(m.GapsFrom))}
+	deadline := time.Now().Add(tierGapsTimeout)
 	for i, id := range m.IDs {
 		at.Offsets[i], at.Times[i] = -1, -1
 		ref, err := lr.here(id, -1)
@@ -140,8 +182,13 @@ func (lr *lagReader) endsFor(ctx context.Context, m Ends) EndsAt {
 			continue
 		}
 		at.Offsets[i] = int64(ref.HighWatermark())
+		var gaps offsetgap.List
+		if i < len(m.GapsFrom) {
+			gaps = ref.Gaps(record.Offset(m.GapsFrom[i]), deadline)
+			at.Gaps[i] = gaps
+		}
 		if i < len(m.From) && m.From[i] < at.Offsets[i] {
-			at.Times[i] = ref.TimeAt(record.Offset(m.From[i]))
+			at.Times[i] = ref.TimeAt(record.Offset(gaps.Past(m.From[i])))
 		}
 	}
 	return at

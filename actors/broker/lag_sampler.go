@@ -22,19 +22,21 @@ type GroupLag struct {
 // have deleted the batch whose timestamp it knows.
 const lagRefresh = 20
 
-// lagQueryMax bounds the positions in one message to a leader.
-const lagQueryMax = 2500
-
 // LagSampler measures, again and again, the lag of the groups that a node coordinates. It asks
 // only coordinators whose log has grown, and looks up only timestamps of offsets that have
 // moved, so on an idle cluster a sample reads nothing but high watermarks. The zero value is
 // ready to use, by one goroutine at a time.
 type LagSampler struct {
 	samples int
+	commits commitCache
+	times   map[position]int64 // of the first batch from each position on
+	byTopic map[string]int64
+}
+
+// commitCache has the committed offsets of the groups that a node coordinates, in the topics of image.
+type commitCache struct {
 	image   *controller.Image
 	commits map[int32]coordinatorCommits // by the coordinator's partition
-	times   map[position]int64           // of the first batch from each position on
-	byTopic map[string]int64
 }
 
 // coordinatorCommits are a coordinator's committed offsets, as of its log's high watermark.
@@ -44,9 +46,10 @@ type coordinatorCommits struct {
 }
 
 type groupCommits struct {
-	name      string
-	positions []position
-	done      []int32 // records after each position that a share group has finished
+	name        string
+	coordinator group.Ref
+	positions   []position
+	done        []int32 // records after each position that a share group has finished
 }
 
 type position struct {
@@ -58,29 +61,25 @@ type position struct {
 // without a reachable leader, because a partial sum would look like progress. It blocks.
 func (s *LagSampler) Sample(ctx context.Context, b *Broker) []GroupLag {
 	image := b.Controller().Image()
-	if s.samples++; image != s.image || s.samples%lagRefresh == 0 { // a topic may have been recreated
-		s.image, s.commits, s.times = image, nil, nil
+	if s.samples++; image != s.commits.image || s.samples%lagRefresh == 0 { // a topic may have been recreated
+		s.commits, s.times = commitCache{}, nil
 	}
-	groups := s.committed(ctx, b)
+	groups := s.commits.read(ctx, b.lagReader, image)
 
-	var ids []partition.ID
-	var from []int64
+	var all Ends
 	asked := map[position]int{}
 	for _, g := range groups {
 		for _, p := range g.positions {
 			q := s.query(p)
-			if _, ok := asked[q]; !ok {
-				asked[q] = len(ids)
-				ids, from = append(ids, q.id), append(from, q.offset)
+			if i, ok := asked[q]; ok {
+				all.GapsFrom[i] = min(all.GapsFrom[i], p.offset)
+				continue
 			}
+			asked[q] = len(all.IDs)
+			all.IDs, all.From, all.GapsFrom = append(all.IDs, q.id), append(all.From, q.offset), append(all.GapsFrom, p.offset)
 		}
 	}
-	var ends EndsAt
-	for start := 0; start < len(ids); start += lagQueryMax {
-		end := min(start+lagQueryMax, len(ids))
-		part := b.ends(ctx, ids[start:end], from[start:end])
-		ends.Offsets, ends.Times = append(ends.Offsets, part.Offsets...), append(ends.Times, part.Times...)
-	}
+	ends := b.ends(ctx, all)
 
 	lags := make([]GroupLag, 0, len(groups))
 	times := make(map[position]int64, len(s.times))
@@ -90,7 +89,7 @@ func (s *LagSampler) Sample(ctx context.Context, b *Broker) []GroupLag {
 		for k, p := range g.positions {
 			i := asked[s.query(p)]
 			complete = complete && ends.Offsets[i] >= 0
-			records := max(0, ends.Offsets[i]-p.offset-int64(g.done[k]))
+			records := ends.Gaps[i].Lag(p.offset, ends.Offsets[i], int64(g.done[k]))
 			lag.Records += records
 			s.byTopic[p.id.Topic] += records
 			if since := max(s.times[p], ends.Times[i]); since > 0 {
@@ -119,11 +118,14 @@ func (s *LagSampler) query(p position) position {
 	return p
 }
 
-// committed returns the groups of the coordinators that lead on this node.
-func (s *LagSampler) committed(ctx context.Context, b *Broker) (all []groupCommits) {
+// read returns the groups of the coordinators that lead on this node.
+func (s *commitCache) read(ctx context.Context, lr *lagReader, image *controller.Image) (all []groupCommits) {
+	if image != s.image {
+		*s = commitCache{image: image}
+	}
 	commits := map[int32]coordinatorCommits{}
-	for _, ref := range b.Groups() {
-		log, err := b.Partition(partition.ID{Topic: groupTopic, Index: ref.Index()})
+	for _, ref := range lr.coordination.Groups() {
+		log, err := lr.Partition(partition.ID{Topic: groupTopic, Index: ref.Index()})
 		if err != nil || !log.Leading() {
 			continue
 		}
@@ -143,10 +145,10 @@ func (s *LagSampler) committed(ctx context.Context, b *Broker) (all []groupCommi
 }
 
 // fetch asks a coordinator for its offsets in the topics that exist.
-func (s *LagSampler) fetch(ctx context.Context, ref group.Ref) (groups []groupCommits, ok bool) {
+func (s *commitCache) fetch(ctx context.Context, ref group.Ref) (groups []groupCommits, ok bool) {
 	summaries, err := ref.Summaries(ctx)
 	for _, g := range summaries {
-		c := groupCommits{name: g.ID}
+		c := groupCommits{name: g.ID, coordinator: ref}
 		for _, t := range g.Topics {
 			_, exists := s.image.Topic(t.Topic)
 			for _, o := range t.Offsets {
@@ -166,5 +168,5 @@ func (s *LagSampler) fetch(ctx context.Context, ref group.Ref) (groups []groupCo
 // TimesAt returns the timestamp, in ms since the epoch, of the first batch at or after from[i]
 // in each partition; -1 where there is none or no leader answers. It blocks.
 func (lr *lagReader) TimesAt(ctx context.Context, ids []partition.ID, from []int64) []int64 {
-	return lr.ends(ctx, ids, from).Times
+	return lr.ends(ctx, Ends{IDs: ids, From: from, GapsFrom: from}).Times
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -103,11 +104,16 @@ type Coordinated struct{ Body []byte }
 type Ends struct {
 	IDs  []partition.ID
 	From []int64 // nil, or one for each of IDs
+	// GapsFrom is nil, or asks for the offset gaps of each of IDs from an offset on.
+	GapsFrom []int64
 }
 
 // EndsAt are high watermarks, -1 of a partition that the node does not lead, and
 // times in ms since the epoch, -1 where there is no such record.
-type EndsAt struct{ Offsets, Times []int64 }
+type EndsAt struct {
+	Offsets, Times []int64
+	Gaps           []offsetgap.List // nil unless they were asked for, and from an earlier release
+}
 
 // Quorum asks the node that leads the metadata who decides about it.
 // From broker. Answered by QuorumIs.

@@ -4,9 +4,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/offsetgap"
 )
 
 // How the messages of protocol.go look between nodes: numbers big-endian in their
@@ -203,23 +206,43 @@ func (m *Coordinated) UnmarshalBinary(b []byte) error {
 	return r.end("coordinated")
 }
 
+// AppendBinary puts GapsFrom at the end of From, where earlier releases ignore it.
 func (m Ends) AppendBinary(b []byte) ([]byte, error) {
-	return appendNumbers(appendIDs(b, m.IDs), m.From), nil
+	if m.From == nil {
+		m.From = slices.Repeat([]int64{math.MaxInt64}, len(m.GapsFrom))
+	}
+	return appendNumbers(appendIDs(b, m.IDs), slices.Concat(m.From, m.GapsFrom)), nil
 }
 
 func (m *Ends) UnmarshalBinary(b []byte) error {
 	r := newReader(b)
-	*m = Ends{r.ids(), r.numbers()}
+	*m = Ends{IDs: r.ids(), From: r.numbers()}
+	if n := len(m.IDs); n > 0 && len(m.From) == 2*n {
+		m.From, m.GapsFrom = m.From[:n], m.From[n:]
+	}
 	return r.end("ends")
 }
 
 func (m EndsAt) AppendBinary(b []byte) ([]byte, error) {
-	return appendNumbers(appendNumbers(b, m.Offsets), m.Times), nil
+	b = appendNumbers(appendNumbers(b, m.Offsets), m.Times)
+	for _, gaps := range m.Gaps {
+		b = appendBytes(b, gaps.Append(nil))
+	}
+	return b, nil
 }
 
 func (m *EndsAt) UnmarshalBinary(b []byte) error {
 	r := newReader(b)
-	*m = EndsAt{r.numbers(), r.numbers()}
+	*m = EndsAt{Offsets: r.numbers(), Times: r.numbers()}
+	if r.Len() > 0 {
+		for range m.Offsets {
+			gaps, err := offsetgap.Parse(r.bytes())
+			if err != nil {
+				return fmt.Errorf("end offsets: %w", err)
+			}
+			m.Gaps = append(m.Gaps, gaps)
+		}
+	}
 	return r.end("end offsets")
 }
 

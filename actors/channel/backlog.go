@@ -1,6 +1,10 @@
 package channel
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/sluicehq/sluice/internal/offsetgap"
+)
 
 // backlog is what the topic of a log channel has for this node to read: that is
 // held as well as what was read. Instances of an agent share the topic, and each
@@ -8,15 +12,13 @@ import "sync"
 type backlog struct {
 	mu    sync.Mutex
 	parts map[int32]span
-	gaps  map[int32]span // the latest offsets that were found to have no events
+	gaps  map[int32]offsetgap.List // offsets that were found to have no events
 	// shared: the group has said which partitions are this node's. Before, all are.
 	shared bool
 }
 
 // span is what was not read of a partition: from next to before end.
 type span struct{ next, end int64 }
-
-func (s span) overlap(o span) int64 { return max(0, min(s.end, o.end)-max(s.next, o.next)) }
 
 // unknown is where to read on in a partition that nobody has looked at.
 const unknown = -1
@@ -26,7 +28,7 @@ func (b *backlog) events() (n int64) {
 	defer b.mu.Unlock()
 	for p, s := range b.parts {
 		if s.next != unknown {
-			n += s.end - s.next - s.overlap(b.gaps[p])
+			n += b.gaps[p].Count(s.next, s.end)
 		}
 	}
 	return n
@@ -58,13 +60,13 @@ func (b *backlog) note(partition int32, s span) {
 }
 
 // noteGap takes up offsets that a repair or a restore has skipped.
-func (b *backlog) noteGap(partition int32, gap span) {
+func (b *backlog) noteGap(partition int32, gaps ...offsetgap.Gap) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.gaps == nil {
-		b.gaps = map[int32]span{}
+		b.gaps = map[int32]offsetgap.List{}
 	}
-	b.gaps[partition] = gap
+	b.gaps[partition] = b.gaps[partition].With(gaps...)
 }
 
 // rewind is for a partition that was truncated or recreated, and is read again from next.

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -42,7 +44,9 @@ func NewLog(agent, name, servers string, s topologies.Settings, inside clientpro
 		Options: []kgo.Opt{seeds, way, kgo.MetadataMinAge(clientprops.LookAgain), kgo.SessionTimeout(logSession), kgo.HeartbeatInterval(logSession / 5)},
 		Group:   k.topic, Topics: []string{k.topic}, Reset: "earliest", Log: log,
 		OnAssigned: k.assigned, OnRevoked: k.revoked, OnLost: k.lost,
-		OnGap: func(p kafkaclient.Partition, from, to int64) { k.own.left.noteGap(p.Index, span{from, to}) },
+		OnGap: func(p kafkaclient.Partition, from, to int64) {
+			k.own.left.noteGap(p.Index, offsetgap.Gap{From: from, To: to})
+		},
 	}
 	return k, nil
 }
@@ -164,6 +168,7 @@ func (k *Remote) unsettled(ctx context.Context, client *kgo.Client) map[int32]sp
 	if err != nil {
 		return all
 	}
+	k.noteGaps(ctx, client, ends)
 	for p, end := range ends[k.topic] {
 		start, ok := starts.Lookup(k.topic, p)
 		at, _ := settled.Lookup(k.topic, p)
@@ -172,4 +177,12 @@ func (k *Remote) unsettled(ctx context.Context, client *kgo.Client) map[int32]sp
 		}
 	}
 	return all
+}
+
+// noteGaps keeps the topic's offset gaps from counting as events. The reader finds any that it misses.
+func (k *Remote) noteGaps(ctx context.Context, client *kgo.Client, ends kadm.ListedOffsets) {
+	gaps, _ := gapquery.All(ctx, client, ends)
+	for p, list := range gaps[k.topic] {
+		k.own.left.noteGap(p, list...)
+	}
 }

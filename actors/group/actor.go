@@ -37,6 +37,7 @@ type Actor struct {
 	applied record.Offset
 	// batches that were handed to the log, and that came back.
 	handed, back uint64
+	txnBatches   int  // of transactions, handed and not back
 	lost         bool // a batch was refused that state takes for written
 	waiting      []waiting
 	early        []*Request // came while the log is read
@@ -127,6 +128,7 @@ func (a *Actor) begin() {
 	a.life = a.lives
 	a.meter.Release()
 	a.state, a.lost, a.waiting, a.early, a.handed, a.back = nil, false, nil, nil, 0, 0
+	a.txnBatches = 0
 	a.timer.Stop()
 	a.loading.Done()
 	a.timerAt = 0
@@ -203,6 +205,8 @@ func (a *Actor) work() {
 			}
 		case summarize:
 			item <- a.summaries()
+		case []GapSkip:
+			a.skipGaps(item)
 		case appended:
 			a.appended(item)
 		case loaded:
@@ -246,10 +250,7 @@ func (a *Actor) request(r *Request) {
 		a.reply(Answer{r, refuse(r.Body, kerr.CoordinatorLoadInProgress.Code)})
 		return
 	}
-	if w := a.World(); w != a.world {
-		a.world = w
-		a.step(w)
-	}
+	a.observeWorld()
 	if _, fetch := r.Body.(*kmsg.OffsetFetchRequest); fetch {
 		a.catchUp() // a marker that is committed counts
 	}
@@ -260,6 +261,13 @@ func (a *Actor) request(r *Request) {
 	a.step(r)
 	if g := a.state.group(need.group); need.assigns && g != nil {
 		a.meter.Charge(int64(g.bytes()))
+	}
+}
+
+func (a *Actor) observeWorld() {
+	if w := a.World(); w != a.world {
+		a.world = w
+		a.step(w)
 	}
 }
 
@@ -334,6 +342,7 @@ func (a *Actor) append(b *batch) {
 	var guard partitionlog.Guard
 	if b.txn != nil {
 		build.Transactional, build.Producer, build.Epoch, guard = true, b.txn.Producer, b.txn.Epoch, b.txn.Guard
+		a.txnBatches++
 	}
 	for _, r := range b.records {
 		build.Add(r.Key, r.Value)
@@ -355,6 +364,9 @@ func (a *Actor) appended(m appended) {
 		return
 	}
 	a.back++
+	if m.batch.txn != nil {
+		a.txnBatches--
+	}
 	switch {
 	case m.Err == nil && !a.lost:
 		a.readTo(m.Base)

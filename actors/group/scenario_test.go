@@ -28,6 +28,7 @@ import (
 //	> topic NAME PARTITIONS      the topic exists; 0 partitions: no longer
 //	> ordered NAME N M=SEALS …   the ordered topic has N partitions; it had M, sealed at 5,-1 or so
 //	> set GROUP NAME VALUE       a config of a group
+//	> gap GROUP TOPIC FROM TO    the group was seen at an offset gap of partition 0
 //	> reload                     the coordinator reads its log anew
 //
 // UPDATE=1 writes the outputs anew; read the difference before you keep it.
@@ -236,6 +237,9 @@ func (s *scenario) command(line string) {
 		s.world = s.world.clone()
 		s.world.configs[words[1]+"/"+words[2]] = words[3]
 		s.show(s.state.Step(s.now, World(s.world)))
+	case "gap":
+		skip := GapSkip{Group: words[1], Topic: s.world.topics[words[2]].ID, From: int64(s.number(words[3])), To: int64(s.number(words[4]))}
+		s.show(s.state.Step(s.now, []GapSkip{skip}))
 	case "reload":
 		s.reload()
 	default:

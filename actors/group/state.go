@@ -123,6 +123,8 @@ func (s *State) Step(now int64, in any) Output {
 	switch in := in.(type) {
 	case *Request:
 		s.handle(in)
+	case []GapSkip:
+		s.skipGaps(in)
 	case Marker:
 		s.complete(in.Producer, in.Commit)
 	case World:

@@ -119,6 +119,9 @@ func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error)
 	if err := c.restoreAging(index, hw); err != nil {
 		return 0, 0, err
 	}
+	if err := c.restoreGaps(index, hw); err != nil {
+		return 0, 0, err
+	}
 	if err := index.LoadTo(c.log, hw, c.now); err != nil {
 		return 0, 0, fmt.Errorf("time index: %w", err)
 	}
@@ -196,9 +199,10 @@ type family struct {
 func (c *core) toKeep() [2]family {
 	index := c.index.Load()
 	segments := persistence.KV{Key: c.kafkaSegmentsKey(), Value: index.AppendSegments(nil)}
+	gaps := persistence.KV{Key: c.gapsKey(), Value: index.AppendGaps(nil)}
 	return [...]family{
 		{persistence.KeySnapshot, c.snapshot(), c.storedBlanks()},
-		{persistence.KeyTimes, index.Append(nil), []persistence.KV{segments, c.meter.stored(c.log)}},
+		{persistence.KeyTimes, index.Append(nil), []persistence.KV{segments, gaps, c.meter.stored(c.log)}},
 	}
 }
 

@@ -112,6 +112,7 @@ type part struct {
 	unfit      atomic.Bool // see Checkup
 	stalled    atomic.Bool // see Ref.Stalled
 	uploads    tiered.UploadGate
+	tierGaps   atomic.Pointer[tierGaps]
 	receiving  sync.Mutex // held during Receive; Check takes it from an actor that is down
 	downChecks int        // belongs to Check
 

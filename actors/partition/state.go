@@ -6,7 +6,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -111,7 +110,7 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 			base = b.BaseOffset()
 			c.state.Follow(base, b, c.now)
 			if base >= index.Next() {
-				index.Add(persistence.Entry{Base: base, Last: b.LastOffset(), Bytes: len(b), MaxTime: b.MaxTimestamp()}, c.now)
+				index.AddBatch(b, c.now)
 			}
 			c.view.hw = max(c.view.hw, b.LastOffset()+1)
 			if b.Blank() {

@@ -59,7 +59,11 @@ func TestAStandbyTakesOverTheWholeInventory(t *testing.T) {
 	if report.Point.IsZero() || report.Generation != 2 || len(report.Lost) > 0 {
 		t.Errorf("a failover at zero lag reports %+v", report)
 	}
-	west.wantCommitted("job", "orders", 1)
+	ends, err := west.admin.ListEndOffsets(t.Context(), "orders")
+	harness.Must(t, err)
+	pastGap := ends["orders"][0].Offset
+	west.until("kafka-consumer-groups --describe --group job", fmt.Sprint(pastGap, pastGap))
+	west.wantCommitted("job", "orders", pastGap)
 	west.until("kafka-configs --describe --entity-type brokers --entity-default", "987654321")
 	west.until("kafka-configs --describe --entity-type groups --entity-name job", "54321")
 	if listed, err := west.admin.ListTransactions(t.Context(), nil, nil); listed["billing"].ProducerID < 1<<40 {

@@ -203,6 +203,7 @@ func (d *disasters) checkRecovery(r report, last items) {
 	d.must("a recovery begins a generation", got.succeeds(last))
 	d.shop.allowRepeats(r)
 	d.checkRecords(r)
+	d.must("no record and no group is in an offset gap", eventually(d.ctx, d.checkGaps))
 	d.note("  the topics are right")
 	d.checkOutputs()
 	if d.fleet != nil {

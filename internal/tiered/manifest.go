@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -60,6 +61,8 @@ type Manifest struct {
 	Bytes   int64         `json:"bytes"`
 	Pages   []Extent      `json:"pages,omitempty"` // the older objects
 	Objects []Extent      `json:"objects,omitempty"`
+	// Gaps are those inside the objects. Earlier releases drop them.
+	Gaps offsetgap.Tracker `json:"gaps,omitzero"`
 
 	// These are for a restore, which has no Head.
 	Sequence      uint32        `json:"sequence,omitempty"`

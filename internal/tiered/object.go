@@ -65,8 +65,8 @@ func (f files) objectFramer(id FileID) (framer, error) {
 }
 
 // buildObject appends to buf an object with at most limit bytes of the batches in [from, to).
-// It sets last, unless they are only a gap.
-func (f files) buildObject(buf []byte, id FileID, log Log, from, to record.Offset, limit int64, last *BatchID) (_ []byte, o Extent, err error) {
+// It updates Last and Gaps of m.
+func (f files) buildObject(buf []byte, id FileID, log Log, from, to record.Offset, limit int64, m *Manifest) (_ []byte, o Extent, err error) {
 	o = Extent{ID: id, Span: Span{First: from, End: from, MaxTime: -1}}
 	frames, err := f.objectFramer(id)
 	if err != nil {
@@ -90,8 +90,9 @@ func (f files) buildObject(buf []byte, id FileID, log Log, from, to record.Offse
 			if batch.MaxTimestamp() < 0 {
 				o.Age = time.Now().UnixMilli()
 			}
+			m.Gaps.Batch(batch)
 			if !IsGap(batch) {
-				*last = IDOf(batch)
+				*m.Last = IDOf(batch)
 			}
 			if batch.Codec() == record.None {
 				uncompressed += int64(len(batch))

@@ -235,7 +235,8 @@ func (w *Writer) Upload(to record.Offset, limit int64, buf []byte) error {
 // extend uploads the object that follows m, and returns m with it, and the new files.
 func (w *Writer) extend(m Manifest, to record.Offset, limit int64, buf []byte) (_ Manifest, added []string, err error) {
 	m.Last = new(m.last())
-	data, o, err := w.buildObject(buf[:0], w.newID(w.leader.Term), w.log, m.End, to, limit, m.Last)
+	m.Gaps.Clip(m.Start, m.End)
+	data, o, err := w.buildObject(buf[:0], w.newID(w.leader.Term), w.log, m.End, to, limit, &m)
 	if err == nil {
 		err = throttle(w.ctx, w.tier.copyRate, len(data))
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -38,6 +39,7 @@ type Index struct {
 	aging     Aging
 	lineBegan int64 // when the last line got its first batch; 0 after a restart
 	segments  kafkaSegments
+	gaps      offsetgap.Tracker
 }
 
 // line tells of the batches in [base, next).
@@ -117,6 +119,7 @@ func (x *Index) Trim(start record.Offset) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.start = max(x.start, start)
+	x.gaps.Clip(start, max(start, record.Offset(x.gaps.Next)))
 	n := 0
 	for n < len(x.lines) && x.lines[n].next <= start {
 		x.bytes -= x.lines[n].bytes

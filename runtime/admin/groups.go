@@ -104,5 +104,5 @@ func (a groupAPI) lag(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a groupAPI) preview(w http.ResponseWriter, r *http.Request, q groups.PreviewQuery) {
-	a.withKafka(w, func(c *kgo.Client) (any, error) { return q.Preview(r.Context(), kadm.NewClient(c)) })
+	a.withKafka(w, func(c *kgo.Client) (any, error) { return q.Preview(r.Context(), c) })
 }

@@ -41,21 +41,18 @@ func (h *groupHandler) describeShareGroupOffsets(r *request) {
 // there how many records behind the start are done with.
 func (h *groupHandler) lag(topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic) {
 	var ids []partition.ID
+	var from, done []int64
 	for _, t := range topics {
 		for i := range t.Partitions {
 			ids = append(ids, partition.ID{Topic: t.Topic, Index: t.Partitions[i].Partition})
+			from, done = append(from, t.Partitions[i].StartOffset), append(done, t.Partitions[i].Lag)
 		}
 	}
-	ends := h.broker.Ends(context.Background(), ids)
+	lags := h.broker.ShareLags(context.Background(), ids, from, done)
 	for _, t := range topics {
 		for i := range t.Partitions {
-			p, end := &t.Partitions[i], int64(ends[0])
-			ends = ends[1:]
-			if end < 0 || p.StartOffset < 0 {
-				p.Lag = -1
-				continue
-			}
-			p.Lag = max(0, end-p.StartOffset-p.Lag)
+			t.Partitions[i].Lag = lags[0]
+			lags = lags[1:]
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -29,7 +30,8 @@ func (h *partitionHandler) listOffsets(r *request) {
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
 			p := &req.Topics[i].Partitions[j]
-			looks = looks || p.Timestamp >= 0 || p.Timestamp == offsetMaxTime
+			_, gaps := gapquery.Requested(&p.UnknownTags)
+			looks = looks || gaps || p.Timestamp >= 0 || p.Timestamp == offsetMaxTime
 			c.ask(h.clusterView, req.Topics[i].Topic, p.Partition)
 		}
 	}
@@ -41,6 +43,9 @@ func (h *partitionHandler) listOffsets(r *request) {
 		r.background(func() { r.answer(h.offsets(req, r.version, c)) }) // looks into batches
 	})
 }
+
+// tierGapsTimeout is how long a request waits for the offset gaps in the tier.
+const tierGapsTimeout = 2 * time.Second
 
 // The times that are none.
 const (
@@ -86,6 +91,9 @@ func (h *partitionHandler) offsets(req *kmsg.ListOffsetsRequest, version int16, 
 					err = offsetAt(ref, c, want, req.IsolationLevel == 1, version, &p)
 					tierDown = tierDown || errors.Is(err, partition.ErrTierUnavailable) && time.Since(began) > time.Second
 				}
+				if err == nil {
+					addGaps(ref, want, began.Add(tierGapsTimeout), &p)
+				}
 			}
 			p.ErrorCode = codeOf(err)
 			topic.Partitions = append(topic.Partitions, p)
@@ -93,6 +101,19 @@ func (h *partitionHandler) offsets(req *kmsg.ListOffsetsRequest, version int16, 
 		resp.Topics = append(resp.Topics, topic)
 	}
 	return resp
+}
+
+// addGaps answers a gapquery.Query, if want has one.
+func addGaps(ref partition.Ref, want *kmsg.ListOffsetsRequestTopicPartition, deadline time.Time, p *kmsg.ListOffsetsResponseTopicPartition) {
+	q, asked := gapquery.Requested(&want.UnknownTags)
+	if !asked {
+		return
+	}
+	gaps := ref.Gaps
+	if q.LastMarkers {
+		gaps = ref.GapsWithLastMarkers
+	}
+	p.UnknownTags.Set(gapquery.Tag, gaps(record.Offset(q.From), deadline).Append(nil))
 }
 
 func offsetAt(ref partition.Ref, c *confirmation, want *kmsg.ListOffsetsRequestTopicPartition, committed bool, version int16, p *kmsg.ListOffsetsResponseTopicPartition) error {

@@ -65,9 +65,14 @@ func (g *Group) places() kadm.TopicsSet {
 // Measure sets the lag of each partition of the group's topics, and the total. Without a
 // committed offset it counts from the start of the partition.
 func (g *Group) Measure(starts, ends kadm.ListedOffsets) {
+	g.MeasureIn(Bounds{Starts: starts, Ends: ends})
+}
+
+// MeasureIn is Measure for partitions that may have offset gaps.
+func (g *Group) MeasureIn(b Bounds) {
 	places := g.places()
 	for topic := range places {
-		for p := range ends[topic] {
+		for p := range b.Ends[topic] {
 			if p >= 0 { // -1 stands for a topic that is not there
 				places.Add(topic, p)
 			}
@@ -75,7 +80,7 @@ func (g *Group) Measure(starts, ends kadm.ListedOffsets) {
 	}
 	for _, t := range places.Sorted() {
 		for _, p := range t.Partitions {
-			row := g.at(t.Topic, p, starts, ends)
+			row := g.at(t.Topic, p, b)
 			g.Total += max(row.Lag, 0)
 			g.LagUnknown = g.LagUnknown || row.Lag < 0
 			g.Lag = append(g.Lag, row)
@@ -83,25 +88,25 @@ func (g *Group) Measure(starts, ends kadm.ListedOffsets) {
 	}
 }
 
-func (g *Group) at(topic string, p int32, starts, ends kadm.ListedOffsets) PartitionLag {
+func (g *Group) at(topic string, p int32, b Bounds) PartitionLag {
 	row := PartitionLag{Topic: topic, Partition: p, Committed: -1, End: -1, Lag: -1}
 	committed, ok := g.committed.Lookup(topic, p)
 	if ok {
 		row.Committed = committed.At
 	}
-	end, listed := ends.Lookup(topic, p)
+	end, listed := b.Ends.Lookup(topic, p)
 	if !listed {
-		end.Err = cmp.Or(ends[topic][-1].Err, errors.New("log end offset unknown"))
+		end.Err = cmp.Or(b.Ends[topic][-1].Err, errors.New("log end offset unknown"))
 	}
 	if err := cmp.Or(committed.Err, end.Err); err != nil {
 		row.Error = err.Error()
 	} else {
 		row.End = end.Offset
 		from := row.Committed
-		if start, ok := starts.Lookup(topic, p); ok && from < 0 {
+		if start, ok := b.Starts.Lookup(topic, p); ok && from < 0 {
 			from = start.Offset
 		}
-		row.Lag = max(end.Offset-max(from, 0), 0)
+		row.Lag = b.Gaps[topic][p].Count(max(from, 0), end.Offset)
 	}
 	if g.Type == "share" { // what is done behind the start only the broker knows; members share partitions
 		row.Lag = -1

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 )
 
 // Target is where a reset puts a group's offsets.
@@ -59,6 +61,9 @@ func ParseTarget(s string) (Target, error) {
 	return Target{}, fmt.Errorf("%q: want start, end, N, -N, +N, ~N or @TIME", s)
 }
 
+// Relative reports whether N is a distance.
+func (t Target) Relative() bool { return t.Kind == BeforeEnd || t.Kind == FromCommitted }
+
 // Move is the reset of one partition.
 type Move struct {
 	Topic     string
@@ -68,8 +73,11 @@ type Move struct {
 }
 
 // Bounds are what the partitions hold. Times, the first offsets at or after a Target's time,
-// are needed for AtTime only.
-type Bounds struct{ Starts, Ends, Times kadm.ListedOffsets }
+// are needed for AtTime only. Distances and lags leave out the Gaps.
+type Bounds struct {
+	Starts, Ends, Times kadm.ListedOffsets
+	Gaps                gapquery.Gaps
+}
 
 // Range returns the start and end offset of a partition.
 func (b Bounds) Range(topic string, partition int32) (start, end int64, err error) {
@@ -87,14 +95,14 @@ func (t Target) Resolve(m Move, b Bounds) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	at := end
+	at, gaps := end, b.Gaps[m.Topic][m.Partition]
 	switch t.Kind {
 	case ToStart:
 		at = start
 	case ToOffset:
 		at = t.N
 	case BeforeEnd:
-		at = end - t.N
+		at = gaps.Shift(end, -t.N)
 	case AsPlanned:
 		at = m.After
 	case ToCommitted:
@@ -105,7 +113,7 @@ func (t Target) Resolve(m Move, b Bounds) (int64, error) {
 		if m.Before < 0 {
 			return 0, fmt.Errorf("shift by %d: no committed offset for %s-%d; reset to an absolute position instead", t.N, m.Topic, m.Partition)
 		}
-		at = m.Before + min(t.N, end-m.Before) // the plain sum may overflow
+		at = gaps.Shift(m.Before, t.N)
 	case AtTime:
 		found, ok := b.Times.Lookup(m.Topic, m.Partition)
 		if ok && found.Err != nil { // taking the end would skip records

@@ -129,6 +129,7 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 // startAlone starts the broker with what is on this node.
 func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) {
 	env := broker.Env{Store: ks.store, Tree: ks.tree, Log: ks.opt.Log, Settings: ks.brokerSettings(), Memory: ks.memory.State(), Tier: ks.tiering.Tier()}
+	env.Admitted = ks.cluster.caughtUp.Load
 	listeners, _ := ks.opt.Config.Kafka.Listeners() // listen reports the error
 	if self := endpointsOf(listeners); self.Port != 0 {
 		env.Endpoints = self

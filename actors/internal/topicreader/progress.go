@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/offsetgap"
 )
 
 // progress is how far each partition is read, delivered and committed.
@@ -23,6 +24,8 @@ type offsets struct {
 
 	markersFrom, markersTo int64  // the latest run of consecutive transaction markers
 	partitionID            string // kept here, as the journal is locked throughout a commit
+
+	gapsAhead offsetgap.List // as the leader has told
 }
 
 // gap is the offsets from from to before to, which a restore or a failover has skipped.
@@ -69,7 +72,7 @@ func (o *offsets) markersBefore(offset int64) int64 {
 }
 
 func (o *offsets) lag() int64 {
-	return max(o.end, o.read) - o.done() - max(0, o.gap.to-max(o.gap.from, o.done()))
+	return o.gapsAhead.With(offsetgap.Gap{From: o.gap.from, To: o.gap.to}).Count(o.done(), max(o.end, o.read))
 }
 
 // done is the offset before which nothing is left to do.

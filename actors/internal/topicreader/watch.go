@@ -72,7 +72,6 @@ func (s *Session) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	slots := s.slots.Load()
 	if len(added) > 0 {
 		position, err := s.resume(ctx, added, topics.Names())
 		if err != nil {
@@ -85,11 +84,7 @@ func (s *Session) refresh(ctx context.Context) error {
 		return err
 	}
 	ends, err := kadm.NewClient(s.client).ListEndOffsets(ctx, topics.Names()...)
-	ends.Each(func(end kadm.ListedOffset) {
-		if slot, ok := slots.byName[topicPartition{end.Topic, end.Partition}]; ok {
-			s.progress.change(slot, func(o *offsets) { o.end = max(o.end, end.Offset) })
-		}
-	})
+	s.noteEnds(ctx, ends)
 	s.reader.update(func(stats *Stats) { stats.Lag = s.progress.commit(nil) })
 	if err = errors.Join(err, ends.Error()); err != nil {
 		return fmt.Errorf("list offsets of topic %s: %w", s.reader.cfg.Topic, err)

@@ -69,7 +69,7 @@ func TestAFailoverNamesWhatIsLostAndWhatMayRepeat(t *testing.T) {
 		m.State = linkapi.Promoted
 		q := checkpoints{applied: &checkpoint{groups: groupAt(3), Cut: cutAt(offsets{input: 5})}, pending: []*checkpoint{{groups: groupAt(c.sourceOffset)}}}
 		r := linkapi.LinkResult{Point: second(0)}
-		outcome{map[string]mirror{"orders": m}, &q, anyTopic}.report(&r, []linkapi.LinkPartition{{Topic: "orders", SourceEnd: c.sourceEnd}})
+		outcome{map[string]mirror{"orders": m}, &q, anyTopic, nil}.report(&r, []linkapi.LinkPartition{{Topic: "orders", SourceEnd: c.sourceEnd}})
 		wantEqual(t, name, [][]string{r.Lost, r.MayRepeat}, [][]string{c.lost, c.repeats})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 )
 
 func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.LinkResult, error) {
@@ -49,7 +50,7 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 		return r, err
 	}
 	s.addRecorded(s.view(), s.link.Name, wanted)
-	outcome{s.view().mirrors, &p.state.checkpoints, wanted}.report(&r, before.Partitions)
+	outcome{s.view().mirrors, &p.state.checkpoints, wanted, p.state.report().gaps}.report(&r, before.Partitions)
 	if len(r.Partitions) > 0 {
 		addEarlierTrouble(p, &r, wanted)
 	}
@@ -137,6 +138,7 @@ type outcome struct {
 	mirrors     map[string]mirror
 	checkpoints *checkpoints
 	wanted      func(topic string) bool
+	sourceGaps  gapquery.Gaps
 }
 
 // report fills in r, which has its Point. before are the partitions as they were while they were copied.
@@ -150,7 +152,7 @@ func (o outcome) report(r *linkapi.LinkResult, before []linkapi.LinkPartition) {
 		p.State = m.State
 		p.End = offsetAt(m.Ends, p.Partition)
 		p.Next = offsetAt(m.Next, p.Partition)
-		p.Lag = lagOf(p)
+		p.Lag = lagOf(p, o.sourceGaps)
 		p.Problem = ""
 		r.Partitions = append(r.Partitions, p)
 

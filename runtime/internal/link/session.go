@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -185,6 +186,7 @@ type syncReport struct {
 	point  time.Time // see linkmeta.Source
 	passed bool      // on this node
 	ends   offsets   // at the source
+	gaps   gapquery.Gaps
 	seen   time.Time
 }
 
@@ -351,7 +353,8 @@ func watchEnds(ctx context.Context, s *session, topics map[string]sourceTopic) {
 	if err != nil {
 		s.note("%s", atSource("list offsets", err))
 	} else {
-		state.locked(func() { state.last.ends, state.last.seen = ends, asked })
+		gaps := sourceGaps(ctx, s, ends)
+		state.locked(func() { state.last.ends, state.last.gaps, state.last.seen = ends, gaps, asked })
 	}
 	for _, m := range mirrors {
 		for _, id := range partitionsOf(m) {

@@ -7,7 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -72,7 +75,7 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 			}
 		}
 		if m.State == linkapi.Mirroring {
-			p.Lag = lagOf(p)
+			p.Lag = lagOf(p, last.gaps)
 		}
 		if status.Lag >= 0 {
 			if status.Lag += p.Lag; p.Lag < 0 {
@@ -106,9 +109,22 @@ func (f *findings) noteKept(copied map[string]linkmeta.Item) {
 	}
 }
 
-func lagOf(p linkapi.LinkPartition) int64 {
+// sourceGaps returns the offset gaps of a source that has had a recovery, as far as it tells them.
+func sourceGaps(ctx context.Context, s *session, ends offsets) gapquery.Gaps {
+	if len(s.export.Lineage) <= 1 {
+		return nil
+	}
+	var from kadm.Offsets
+	for id := range ends {
+		from.AddOffset(id.Topic, id.Index, 0, -1)
+	}
+	gaps, _ := gapquery.From(ctx, s.source.Client, from)
+	return gaps
+}
+
+func lagOf(p linkapi.LinkPartition, gaps gapquery.Gaps) int64 {
 	if p.SourceEnd < 0 || p.End < 0 {
 		return -1
 	}
-	return max(p.SourceEnd-p.End, 0)
+	return gaps[p.Topic][p.Partition].Count(p.End, p.SourceEnd)
 }

@@ -89,7 +89,7 @@ func writeReport(w io.Writer, form, dir string, r persistence.Report, queues ...
 	}
 	var rows [][]string
 	for _, l := range r.Logs {
-		rows = append(rows, []string{l.Name, fmt.Sprint(l.Start), fmt.Sprint(l.Next), fmt.Sprint(int64(l.Next - l.Start)), fmt.Sprint(l.Batches), fmt.Sprint(l.Bytes)})
+		rows = append(rows, []string{l.Name, fmt.Sprint(l.Start), fmt.Sprint(l.Next), fmt.Sprint(l.Records), fmt.Sprint(l.Batches), fmt.Sprint(l.Bytes)})
 	}
 	if err := cli.Table(w, "LOG START NEXT RECORDS BATCHES BYTES", rows); err != nil {
 		return err

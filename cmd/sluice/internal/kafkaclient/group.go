@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
@@ -18,9 +19,9 @@ import (
 
 // PrintGroupList prints one row for each group in one of states, or in any state.
 func PrintGroupList(cmd *cobra.Command, broker *BrokerFlags, form string, states []string) error {
-	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-		listed, failed := ListGroups(ctx, c, states...)
-		found := withLag(ctx, c, cmd.ErrOrStderr(), listed)
+	return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		listed, failed := ListGroups(ctx, kadm.NewClient(cl), states...)
+		found := withLag(ctx, cl, cmd.ErrOrStderr(), listed)
 		if form == "json" {
 			return errors.Join(cli.WriteJSON(cmd.OutOrStdout(), found), failed)
 		}
@@ -119,8 +120,8 @@ func SeekGroup(cmd *cobra.Command, broker *BrokerFlags, form, group, to string, 
 	if err != nil {
 		return err
 	}
-	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-		rows, err := Seek(ctx, c, group, only, target, dry)
+	return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		rows, err := Seek(ctx, cl, group, only, target, dry)
 		if err != nil {
 			return err
 		}
@@ -144,7 +145,8 @@ type SeekRow struct {
 }
 
 // Seek moves a group's offsets, within what the partitions hold.
-func Seek(ctx context.Context, c *kadm.Client, group string, only []string, to Target, dry bool) ([]SeekRow, error) {
+func Seek(ctx context.Context, cl *kgo.Client, group string, only []string, to Target, dry bool) ([]SeekRow, error) {
+	c := kadm.NewClient(cl)
 	committed, err := unused(ctx, c, group)
 	if err != nil {
 		return nil, err
@@ -156,12 +158,13 @@ func Seek(ctx context.Context, c *kadm.Client, group string, only []string, to T
 	if len(rows) == 0 {
 		return nil, fmt.Errorf("seek group %s: it has no committed offsets; name a topic with --topic", group)
 	}
-	return rows, move(ctx, c, group, rows, to, dry)
+	return rows, move(ctx, cl, group, rows, to, dry)
 }
 
 // SeekPlanned moves a group's offsets to where the rows say, within what the
 // partitions hold.
-func SeekPlanned(ctx context.Context, c *kadm.Client, group string, rows []SeekRow, dry bool) error {
+func SeekPlanned(ctx context.Context, cl *kgo.Client, group string, rows []SeekRow, dry bool) error {
+	c := kadm.NewClient(cl)
 	committed, err := unused(ctx, c, group)
 	if err != nil {
 		return err
@@ -169,7 +172,7 @@ func SeekPlanned(ctx context.Context, c *kadm.Client, group string, rows []SeekR
 	for i := range rows {
 		rows[i].Before = before(committed, rows[i].Topic, rows[i].Partition)
 	}
-	return move(ctx, c, group, rows, Target{Kind: AsPlanned}, dry)
+	return move(ctx, cl, group, rows, Target{Kind: AsPlanned}, dry)
 }
 
 // unused answers what a group has committed, and refuses one with members: they
@@ -192,7 +195,8 @@ func unused(ctx context.Context, c *kadm.Client, group string) (kadm.OffsetRespo
 }
 
 // move sets where the rows go, and commits that unless it is dry.
-func move(ctx context.Context, c *kadm.Client, group string, rows []SeekRow, to Target, dry bool) error {
+func move(ctx context.Context, cl *kgo.Client, group string, rows []SeekRow, to Target, dry bool) error {
+	c := kadm.NewClient(cl)
 	var topics []string
 	for _, r := range rows {
 		topics = append(topics, r.Topic)
@@ -201,7 +205,7 @@ func move(ctx context.Context, c *kadm.Client, group string, rows []SeekRow, to 
 	if err != nil {
 		return Refusal("list offsets", err, "")
 	}
-	if err := to.place(ctx, c, rows, ends); err != nil || dry {
+	if err := to.place(ctx, cl, rows, ends); err != nil || dry {
 		return err
 	}
 	offsets := kadm.Offsets{}

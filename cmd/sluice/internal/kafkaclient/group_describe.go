@@ -13,9 +13,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
 
@@ -40,7 +42,8 @@ func Assignment(set kadm.TopicsSet) string {
 
 // Groups describes the groups named with where they stand. What cannot be told is
 // in the error and hides nothing else; warn is told of partitions without a leader.
-func Groups(ctx context.Context, c *kadm.Client, warn io.Writer, names []string, share bool) ([]GroupRow, error) {
+func Groups(ctx context.Context, cl *kgo.Client, warn io.Writer, names []string, share bool) ([]GroupRow, error) {
+	c := kadm.NewClient(cl)
 	described, failed := kafkaadmin.DescribeGroups(ctx, c, names, share)
 	rows, topics := kafkaadmin.FetchOffsets(ctx, c, described, failed)
 	errs := Refusals(failed)
@@ -57,8 +60,10 @@ func Groups(ctx context.Context, c *kadm.Client, warn io.Writer, names []string,
 				errs = append(errs, Refusal("list topics", err, ""))
 			}
 		}
+		gaps, err := gapquery.All(ctx, cl, ends)
+		warnOfGaps(warn, err)
 		for i := range rows {
-			rows[i].Measure(starts, ends)
+			rows[i].MeasureIn(kafkaadmin.Bounds{Starts: starts, Ends: ends, Gaps: gaps})
 		}
 	}
 	return rows, cli.Together(errs)
@@ -98,8 +103,8 @@ func Refusals(failed map[string]error) (errs []error) {
 
 // PrintGroups prints the members, offsets and lag of the named groups.
 func PrintGroups(cmd *cobra.Command, broker *BrokerFlags, form string, names []string) error {
-	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-		found, failed := Groups(ctx, c, cmd.ErrOrStderr(), names, true)
+	return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		found, failed := Groups(ctx, cl, cmd.ErrOrStderr(), names, true)
 		if form == "json" {
 			return errors.Join(cli.WriteJSON(cmd.OutOrStdout(), found), failed)
 		}

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
@@ -23,14 +23,14 @@ type groupWithLag struct {
 
 // withLag adds each group's total lag. A failure leaves lags unknown and is reported
 // on warn, because the list is still correct without them.
-func withLag(ctx context.Context, c *kadm.Client, warn io.Writer, listed []ListedGroup) []groupWithLag {
+func withLag(ctx context.Context, cl *kgo.Client, warn io.Writer, listed []ListedGroup) []groupWithLag {
 	ctx, cancel := context.WithTimeout(ctx, listLagTimeout)
 	defer cancel()
 	names := make([]string, len(listed))
 	for i, g := range listed {
 		names[i] = g.Group
 	}
-	described, err := Groups(ctx, c, warn, names, true)
+	described, err := Groups(ctx, cl, warn, names, true)
 	if err != nil {
 		_, _ = fmt.Fprintf(warn, "warning: the lag of some groups is unknown (%s); see sluice group describe NAME\n", cli.FirstLine(err.Error()))
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
 
@@ -56,7 +57,8 @@ func (t Target) offset() kgo.Offset {
 
 // place sets where each row goes, between the start of its partition and its end in
 // ends.
-func (t Target) place(ctx context.Context, c *kadm.Client, rows []SeekRow, ends kadm.ListedOffsets) error {
+func (t Target) place(ctx context.Context, cl *kgo.Client, rows []SeekRow, ends kadm.ListedOffsets) error {
+	c := kadm.NewClient(cl)
 	topics := slices.Collect(maps.Keys(ends))
 	starts, err := listOffsets(ctx, c.ListStartOffsets, topics)
 	if err != nil {
@@ -66,6 +68,11 @@ func (t Target) place(ctx context.Context, c *kadm.Client, rows []SeekRow, ends 
 	if t.Kind == AtTime {
 		if bounds.Times, err = c.ListOffsetsAfterMilli(ctx, t.N, topics...); err != nil {
 			return Refusal("list offsets", err, "")
+		}
+	}
+	if kafkaadmin.Target(t).Relative() {
+		if bounds.Gaps, err = gapquery.All(ctx, cl, ends); err != nil {
+			return Refusal("list offset gaps", err, "")
 		}
 	}
 	for i := range rows {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/internal/tiered"
 )
 
@@ -90,17 +91,18 @@ type PartitionRow struct {
 	End       int64   `json:"end"`   // one past the last record; -1 is unknown
 	Error     string  `json:"error,omitempty"`
 
-	Tier *tiered.Usage `json:"tier,omitempty"`
+	Tier *tiered.Usage  `json:"tier,omitempty"`
+	Gaps offsetgap.List `json:"gaps,omitempty"`
 }
 
 // TopicID is an id as Kafka prints it: fit for URLs, and without padding.
 func TopicID(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// Records counts the offsets of the partitions whose start and end are known.
+// Records counts the offsets of the partitions whose start and end are known, without their gaps.
 func (t TopicRow) Records() (n int64) {
 	for _, p := range t.Partitions {
 		if p.Start >= 0 {
-			n += max(p.End-p.Start, 0)
+			n += p.Gaps.Count(p.Start, p.End)
 		}
 	}
 	return n
@@ -164,12 +166,13 @@ func Topics(ctx context.Context, c *kadm.Client, names ...string) ([]TopicRow, e
 
 // PrintTopicList prints one row for each topic.
 func PrintTopicList(cmd *cobra.Command, broker *BrokerFlags, form string, internal bool) error {
-	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-		all, err := Topics(ctx, c)
+	return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		all, err := Topics(ctx, kadm.NewClient(cl))
 		if err != nil {
 			return err
 		}
 		all = slices.DeleteFunc(all, func(t TopicRow) bool { return t.Internal && !internal })
+		addGaps(ctx, cl, cmd.ErrOrStderr(), all)
 		if form == "json" {
 			return cli.WriteJSON(cmd.OutOrStdout(), all)
 		}
@@ -195,6 +198,7 @@ func PrintTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names []s
 		if err := AddConfigs(ctx, c, found, everything); err != nil {
 			return err
 		}
+		addGaps(ctx, client, cmd.ErrOrStderr(), found)
 		for i := range found {
 			addTier(ctx, client, &found[i])
 		}

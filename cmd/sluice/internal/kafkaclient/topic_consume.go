@@ -213,6 +213,10 @@ func (r Reading) Run(cmd *cobra.Command) (n int64, err error) {
 }
 
 func (r Reading) options(cmd *cobra.Command, c *clientprops.Client) ([]kgo.Opt, error) {
+	starts, err := r.acrossGaps(cmd.Context(), c)
+	if err != nil {
+		return nil, err
+	}
 	options := append(c.Options, kgo.ConsumeResetOffset(r.At.offset()))
 	if r.Pattern {
 		options = append(options, kgo.ConsumeRegex())
@@ -227,16 +231,18 @@ func (r Reading) options(cmd *cobra.Command, c *clientprops.Client) ([]kgo.Opt, 
 	case r.Partition >= 0:
 		parts := map[string]map[int32]kgo.Offset{}
 		for _, t := range r.Topics {
-			parts[t] = map[int32]kgo.Offset{r.Partition: r.At.offset()}
+			parts[t] = map[int32]kgo.Offset{r.Partition: starts.of(t, r.Partition, r.At.offset())}
 		}
 		return append(options, kgo.ConsumePartitions(parts)), nil
 	case c.Group != "":
-		options = append(options, kgo.ConsumerGroup(c.Group))
+		options = append(options, kgo.ConsumerGroup(c.Group), kgo.AdjustFetchOffsetsFn(starts.adjust))
 		if c.AutoCommit {
 			options = append(options, kgo.AutoCommitMarks(), kgo.AutoCommitInterval(time.Second), kgo.OnPartitionsAssigned(r.note(cmd, c)))
 		} else {
 			options = append(options, kgo.DisableAutoCommit())
 		}
+	case len(starts) > 0:
+		return append(options, starts.consume(r.Topics)...), nil
 	}
 	return append(options, kgo.ConsumeTopics(r.Topics...)), nil
 }

@@ -42,11 +42,7 @@ func (r Reading) Look(ctx context.Context, cl *kgo.Client, c *clientprops.Client
 // unread finds what there is to read from where this run begins.
 func (r Reading) unread(ctx context.Context, cl *kgo.Client, c *clientprops.Client) (Unread, error) {
 	ac := kadm.NewClient(cl)
-	list := ac.ListEndOffsets
-	if c.Value("isolation.level") == "read_committed" {
-		list = ac.ListCommittedOffsets
-	}
-	ends, err := listOffsets(ctx, list, r.Topics)
+	ends, err := listOffsets(ctx, readableEnds(ac, c), r.Topics)
 	if err == nil {
 		err = ends.Error()
 	}
@@ -70,10 +66,10 @@ func (r Reading) unread(ctx context.Context, cl *kgo.Client, c *clientprops.Clie
 			begun = append(begun, row)
 		}
 	})
-	if err := (Target{Kind: ToCommitted}).place(ctx, ac, resumed, ends); err != nil {
+	if err := (Target{Kind: ToCommitted}).place(ctx, cl, resumed, ends); err != nil {
 		return nil, err
 	}
-	if err := r.At.place(ctx, ac, begun, ends); err != nil {
+	if err := r.At.place(ctx, cl, begun, ends); err != nil {
 		return nil, err
 	}
 	left := Unread{}
@@ -153,7 +149,7 @@ func (u Unread) leaveToOthers(ctx context.Context, cl *kgo.Client, group string)
 	ctx, cancel := context.WithTimeout(ctx, reachMax)
 	defer cancel()
 	self, _ := cl.GroupMetadata()
-	found, _ := Groups(ctx, kadm.NewClient(cl), io.Discard, []string{group}, false)
+	found, _ := Groups(ctx, cl, io.Discard, []string{group}, false)
 	for _, g := range found {
 		// While partitions are dealt out, those who had them may not get them again.
 		dealt := g.State == "Stable" && g.HasMember(self)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
@@ -65,7 +66,8 @@ func newKafkaConsumerGroups() *cobra.Command {
 			return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --describe: --state takes no value (%s)", states.text)}
 		}
 		out := cmd.OutOrStdout()
-		return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+			c := kadm.NewClient(cl)
 			if action == "list" {
 				return kafkaListGroups(ctx, cmd, c, states.text, types.text)
 			}
@@ -82,7 +84,7 @@ func newKafkaConsumerGroups() *cobra.Command {
 			}
 			switch action {
 			case "describe":
-				return errors.Join(kafkaDescribeGroups(ctx, cmd, c, *names), unlisted)
+				return errors.Join(kafkaDescribeGroups(ctx, cmd, cl, *names), unlisted)
 			case "delete":
 				answers, err := c.DeleteGroups(ctx, *names...)
 				if err == nil {
@@ -101,7 +103,7 @@ func newKafkaConsumerGroups() *cobra.Command {
 				}
 				return nil
 			}
-			return kafkaReset(ctx, cmd, c, *names, *only, *execute)
+			return kafkaReset(ctx, cmd, cl, *names, *only, *execute)
 		})
 	}
 	return cmd
@@ -173,16 +175,16 @@ func oneOf(flag, list string, known ...string) (found []string, err error) {
 
 // kafkaDescribeGroups prints those groups that can be described, and answers why
 // the others cannot.
-func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client, names []string) error {
+func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, names []string) error {
 	var found []kafkaclient.GroupRow
 	var failed error
 	members, state := cmd.Flags().Changed("members"), cmd.Flags().Changed("state")
 	if members || state {
 		var why map[string]error
-		found, why = kafkaadmin.DescribeGroups(ctx, c, names, false)
+		found, why = kafkaadmin.DescribeGroups(ctx, kadm.NewClient(cl), names, false)
 		failed = cli.Together(kafkaclient.Refusals(why))
 	} else {
-		found, failed = kafkaclient.Groups(ctx, c, cmd.ErrOrStderr(), names, false)
+		found, failed = kafkaclient.Groups(ctx, cl, cmd.ErrOrStderr(), names, false)
 	}
 	for _, g := range found {
 		var rows [][]string
@@ -247,7 +249,7 @@ func kafkaMembers(g kafkaclient.GroupRow, verbose bool) [][]string {
 }
 
 // kafkaReset moves the groups that can be moved, and answers why the others cannot.
-func kafkaReset(ctx context.Context, cmd *cobra.Command, c *kadm.Client, names, only []string, execute bool) error {
+func kafkaReset(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, names, only []string, execute bool) error {
 	f := cmd.Flags()
 	to, err := resetTarget(cmd)
 	if err != nil {
@@ -271,11 +273,11 @@ func kafkaReset(ctx context.Context, cmd *cobra.Command, c *kadm.Client, names, 
 		rows, err := plan[g], error(nil)
 		switch {
 		case to.Kind != kafkaclient.AsPlanned:
-			rows, err = kafkaclient.Seek(ctx, c, g, only, to, !execute)
+			rows, err = kafkaclient.Seek(ctx, cl, g, only, to, !execute)
 		case len(rows) == 0:
 			err = fmt.Errorf("group %s: the --from-file has no offsets for it", g)
 		default:
-			err = kafkaclient.SeekPlanned(ctx, c, g, rows, !execute)
+			err = kafkaclient.SeekPlanned(ctx, cl, g, rows, !execute)
 		}
 		if err != nil {
 			errs = append(errs, err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/group"
+	"github.com/sluicehq/sluice/internal/offsetgap"
 )
 
 const offsetsTopic = "__consumer_offsets"
@@ -101,16 +102,17 @@ func (j *join) addLag(g *Group) {
 			topic, _ = j.s.Topic(o.Topic)
 		}
 		o.End, o.partition, o.written = -1, nil, 0
+		var gaps offsetgap.List
 		if topic != nil && int(o.Partition) < len(topic.Partitions) {
 			o.partition = &topic.Partitions[o.Partition]
-			o.End = o.partition.End
+			o.End, gaps = o.partition.End, o.partition.gaps
 		}
 		g.LagUnknown = g.LagUnknown || o.partition == nil || !o.partition.IsLed()
-		o.Lag = max(0, o.End-o.Committed-int64(o.done))
+		o.Lag = gaps.Lag(o.Committed, o.End, int64(o.done))
 		if was := baseline.offset(o, i); was != nil {
-			o.Rate = rate(was.Committed, o.Committed, baseline.at, g.at)
+			o.Rate = rate(0, gaps.Count(was.Committed, o.Committed), baseline.at, g.at)
 		} else {
-			o.Rate = j.firstCommitRate(o, g.at)
+			o.Rate = j.firstCommitRate(o, gaps, g.at)
 		}
 		if was := last.offset(o, i); was != nil && was.Committed == o.Committed && was.End <= o.End {
 			o.written = was.written
@@ -125,13 +127,13 @@ func (j *join) addLag(g *Group) {
 
 // firstCommitRate is a lower bound for a partition that had no committed offset in the baseline:
 // it counts the records that were both written and committed since then.
-func (j *join) firstCommitRate(o *GroupOffset, at int64) float64 {
+func (j *join) firstCommitRate(o *GroupOffset, gaps offsetgap.List, at int64) float64 {
 	topic, ok := j.baseline.Topic(o.Topic)
 	if !ok || int(o.Partition) >= len(topic.Partitions) {
 		return 0
 	}
 	was := &topic.Partitions[o.Partition]
-	return rate(was.End, o.Committed, was.at, at)
+	return rate(0, gaps.Count(was.End, o.Committed), was.at, at)
 }
 
 // offset returns g's offset in the partition of like, which is mostly at hint. g may be nil.

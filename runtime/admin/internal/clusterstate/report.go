@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
@@ -22,6 +23,9 @@ const ReportPath = "/cluster/report"
 
 // coordinatorTimeout bounds the wait for all of a node's group coordinators.
 const coordinatorTimeout = 500 * time.Millisecond
+
+// tierGapsTimeout bounds the wait for the offset gaps of all tiered partitions.
+const tierGapsTimeout = 100 * time.Millisecond
 
 // report is what one node knows at first hand. It travels as gob, which costs a fraction of
 // JSON's CPU time for thousands of partitions. Fields may be added, but not renamed or retyped.
@@ -47,6 +51,7 @@ type partitionReport struct {
 	Index                        int32
 	Start, End, Bytes, LiveBytes int64
 	Tier                         TierBytes
+	Gaps                         offsetgap.List
 }
 
 // report describes this node.
@@ -62,6 +67,7 @@ func (c *Collector) report(ctx context.Context) *report {
 }
 
 func (r *report) addPartitions(b *broker.Broker) {
+	deadline := time.Now().Add(tierGapsTimeout)
 	for _, t := range b.Controller().Image().Topics() {
 		topic := topicReport{Name: t.Name}
 		for i := range t.Partitions {
@@ -74,6 +80,7 @@ func (r *report) addPartitions(b *broker.Broker) {
 			switch {
 			case ref.Leading():
 				p.End, p.LiveBytes = int64(ref.HighWatermark()), ref.Size()
+				p.Gaps = ref.Gaps(0, deadline)
 				usage := ref.Tier().Usage()
 				p.Tier = TierBytes{usage.TieredBytes, usage.UploadLagBytes}
 				p.LiveBytes = max(p.LiveBytes, usage.TieredBytes+usage.UploadLagBytes)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Sampler turns a node's own counters into Figures. It asks no other node. One goroutine uses it.
@@ -121,7 +122,7 @@ func (s *Sampler) addTopics(figures map[string]Figures, b *broker.Broker, lags m
 			}
 			key, end := ledPartition{uuid, id.Index}, int64(ref.HighWatermark())
 			if was, ok := s.ends[key]; ok {
-				f.In += float32(max(0, end-was)) / seconds
+				f.In += float32(ref.Gaps(record.Offset(was), time.Time{}).Count(was, end)) / seconds
 			}
 			ends[key], f.Bytes, leads = end, f.Bytes+float32(ref.DiskBytes()), true
 		}

@@ -25,7 +25,7 @@ func (j *join) addTopics() {
 			p.Leader, p.LeaderEpoch, p.InSync, _ = j.broker.Leadership(partition.ID{Topic: t.Name, Index: p.Index})
 			if k < len(last) {
 				p.Start, p.End, p.Bytes, p.liveBytes, p.at = last[k].Start, last[k].End, last[k].Bytes, last[k].liveBytes, last[k].at
-				p.TierBytes = last[k].TierBytes
+				p.TierBytes, p.gaps = last[k].TierBytes, last[k].gaps
 			}
 		}
 	}
@@ -62,7 +62,7 @@ func (j *join) applyOffsets(node int32, r *report) {
 			// During an election two nodes may claim it: the known leader counts, or who is further.
 			if p := &t.Partitions[led.Index]; node == p.Leader || led.End > p.End {
 				p.Start, p.End, p.Bytes, p.liveBytes, p.at = led.Start, led.End, led.Bytes, led.LiveBytes, r.at
-				p.TierBytes = led.Tier
+				p.TierBytes, p.gaps = led.Tier, led.Gaps
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func (j *join) sumUp(t *Topic) {
 		if i < len(baseline) {
 			p.setRates(&baseline[i])
 		}
-		t.Records, t.Bytes = t.Records+max(0, p.End-p.Start), t.Bytes+p.Bytes
+		t.Records, t.Bytes = t.Records+p.Records(), t.Bytes+p.Bytes
 		t.SizeUnknown = t.SizeUnknown || p.End < 0
 		t.TieredBytes, t.UploadLagBytes = t.TieredBytes+p.TieredBytes, t.UploadLagBytes+p.UploadLagBytes
 		t.Rate, t.ByteRate = t.Rate+p.Rate, t.ByteRate+p.ByteRate
@@ -106,11 +106,11 @@ func (j *join) sumUp(t *Topic) {
 }
 
 func (p *Partition) setRates(was *Partition) {
-	p.Rate = rate(was.End, p.End, was.at, p.at)
+	p.Rate = rate(0, p.gaps.Count(was.End, p.End), was.at, p.at)
 	if p.Start == was.Start && p.liveBytes >= was.liveBytes {
 		p.ByteRate = rate(was.liveBytes, p.liveBytes, was.at, p.at)
-	} else if p.End > p.Start { // retention or compaction hides the growth: go by the average record
-		p.ByteRate = p.Rate * float64(p.liveBytes) / float64(p.End-p.Start)
+	} else if p.Records() > 0 { // retention or compaction hides the growth: go by the average record
+		p.ByteRate = p.Rate * float64(p.liveBytes) / float64(p.Records())
 	}
 }
 
@@ -137,7 +137,7 @@ func (j *join) progress(t *Topic, p *Partition) float64 {
 		case !ok:
 			return 0
 		case end < p.End:
-			least = min(least, fraction(end-p.Start, p.End-p.Start))
+			least = min(least, fraction(p.gaps.Count(p.Start, end), p.Records()))
 		}
 	}
 	return least

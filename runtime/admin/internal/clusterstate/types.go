@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
 
@@ -193,9 +194,13 @@ type Partition struct {
 	Rate, ByteRate             float64
 	TierBytes
 
+	gaps      offsetgap.List
 	liveBytes int64 // of the batches from Start to End
 	at        int64 // when End was read, see clock; 0: never
 }
+
+// Records counts the offsets from Start to End, without the gaps.
+func (p *Partition) Records() int64 { return p.gaps.Count(p.Start, p.End) }
 
 // IsLed reports whether End is current.
 func (p *Partition) IsLed() bool { return p.Leader >= 0 && p.End >= 0 }

@@ -756,7 +756,7 @@ export interface RecordPage {
   older: string;
   /** The cursor at its newer end. A tail goes on from it. */
   newer: string;
-  /** Offsets between the two cursors. Transaction markers and compacted records have offsets too. */
+  /** Offsets between the two cursors, without offset gaps. Transaction markers and compacted records have offsets too. */
   scanned: number;
   /** Offsets before `older`. */
   before: number;
@@ -1929,6 +1929,8 @@ export interface PreviewedOffset {
   before: string;
   /** The new offset. */
   after: string;
+  /** How many offsets from `after` on lie in an offset gap. A reset ignores it. */
+  gapOffsets?: string;
   start: string;
   end: string;
 }
@@ -1942,6 +1944,8 @@ export interface OffsetChange {
   before: string;
   /** The new offset. */
   after: string;
+  /** How many offsets from `after` on lie in an offset gap. A reset ignores it. */
+  gapOffsets?: string;
 }
 
 export interface HistorySample {

@@ -64,6 +64,7 @@ func Read(ctx context.Context, image *controller.Image, client *kgo.Client) (Inv
 	for _, t := range image.Topics() {
 		items = append(items, ofTopic(t)...)
 	}
+	normalizeOffsets(ctx, client, groups)
 	for _, g := range groups {
 		items = append(items, ofGroup(g)...)
 	}

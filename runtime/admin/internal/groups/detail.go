@@ -173,7 +173,7 @@ func (d *GroupDetail) positions(s *clusterstate.Snapshot, g *clusterstate.Group)
 			case o != nil:
 				row.Committed = o.Committed
 				d.Unknown++
-			case p.End > p.Start:
+			case p.Records() > 0:
 				d.Uncommitted++
 			}
 			rows = append(rows, row)

@@ -13,7 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
@@ -27,6 +29,8 @@ type OffsetChange struct {
 	Partition int32  `json:"partition"`
 	Before    int64  `json:"before,string"` // -1: nothing is committed
 	After     int64  `json:"after,string"`
+	// GapOffsets is set by a preview. A reset ignores it, so that a client may send it back.
+	GapOffsets int64 `json:"gapOffsets,string,omitempty"`
 }
 
 // PreviewedOffset is an OffsetChange with the bounds of its partition.
@@ -72,7 +76,8 @@ func ParsePreviewQuery(v url.Values) (q PreviewQuery, err error) {
 }
 
 // Preview resolves the target for each partition. It changes nothing.
-func (q PreviewQuery) Preview(ctx context.Context, c *kadm.Client) (ResetPreview, error) {
+func (q PreviewQuery) Preview(ctx context.Context, cl *kgo.Client) (ResetPreview, error) {
+	c := kadm.NewClient(cl)
 	committed, err := resettable(ctx, c, q.name)
 	if err != nil {
 		return ResetPreview{}, err
@@ -87,16 +92,20 @@ func (q PreviewQuery) Preview(ctx context.Context, c *kadm.Client) (ResetPreview
 	if err != nil {
 		return ResetPreview{}, err
 	}
+	if b.Gaps, err = gapquery.All(ctx, cl, b.Ends); err != nil {
+		return ResetPreview{}, fmt.Errorf("list the offset gaps of the topics: %w", err)
+	}
 	preview := ResetPreview{Name: q.name}
 	for _, t := range q.chosen(committed, b).Sorted() {
 		for _, p := range t.Partitions {
 			o := PreviewedOffset{OffsetChange: OffsetChange{Topic: t.Topic, Partition: p, Before: committedIn(committed, t.Topic, p)}}
 			if o.Start, o.End, err = b.Range(t.Topic, p); err == nil {
-				o.After, err = q.to.Resolve(kafkaadmin.Move(o.OffsetChange), b)
+				o.After, err = q.to.Resolve(kafkaadmin.Move{Topic: t.Topic, Partition: p, Before: o.Before}, b)
 			}
 			if err != nil {
 				return ResetPreview{}, localclient.Invalid("%v", err)
 			}
+			o.GapOffsets = o.End - o.After - b.Gaps[t.Topic][p].Count(o.After, o.End)
 			preview.Partitions = append(preview.Partitions, o)
 		}
 	}

@@ -207,9 +207,11 @@ func (s *scan) pageOf(ctx context.Context, t *topic, places []int64) *RecordPage
 			continue
 		}
 		low.offsets, high.offsets = append(low.offsets, from), append(high.offsets, to)
-		page.Scanned, page.Before, page.After = page.Scanned+to-from, page.Before+from-r.start, page.After+r.end-to
+		page.Scanned += r.gaps.Count(from, to)
+		page.Before += r.gaps.Count(r.start, from)
+		page.After += r.gaps.Count(to, r.end)
 		if s.direction == tail && places[i] != unknown {
-			page.Skipped += from - r.bound
+			page.Skipped += r.gaps.Count(r.bound, from)
 		}
 		if s.direction != older && s.cursor != nil && places[i] != unknown {
 			page.Expired += max(r.start-places[i], 0)

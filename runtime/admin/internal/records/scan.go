@@ -151,6 +151,9 @@ func (s *scan) refill(ctx context.Context, r *reader) error {
 // stretch fetches the batches next to r's position, in the order of the scan, and returns
 // the position after them.
 func (s *scan) stretch(ctx context.Context, r *reader) (batches []batch, last int64, err error) {
+	if recordsEnd := r.gaps.Before(r.position); s.backwards && recordsEnd < r.position {
+		return nil, max(recordsEnd, r.bound), nil
+	}
 	for {
 		from, to := r.position, r.bound
 		if s.backwards {

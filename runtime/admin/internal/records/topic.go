@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 )
@@ -35,6 +37,7 @@ const (
 type partition struct {
 	index, leader int32
 	start, end    int64 // of what the caller may read
+	gaps          offsetgap.List
 	err           error // why it cannot be read
 }
 
@@ -115,7 +118,11 @@ func (t *topic) listOffsets(ctx context.Context, at int64, set func(*partition, 
 			p.err = kerr.LeaderNotAvailable
 		}
 		if p.err == nil {
-			wanted[p.leader] = append(wanted[p.leader], kmsg.ListOffsetsRequestTopicPartition{Partition: p.index, CurrentLeaderEpoch: -1, Timestamp: at})
+			want := kmsg.ListOffsetsRequestTopicPartition{Partition: p.index, CurrentLeaderEpoch: -1, Timestamp: at}
+			if at == earliest {
+				want.UnknownTags = gapquery.Query{}.Tags()
+			}
+			wanted[p.leader] = append(wanted[p.leader], want)
 		}
 	}
 	var asking task.Group
@@ -131,6 +138,7 @@ func (t *topic) listOffsets(ctx context.Context, at int64, set func(*partition, 
 			for _, answer := range resp.Topics[0].Partitions {
 				p := t.partitions[answer.Partition-t.partitions[0].index]
 				if p.err = kerr.ErrorForCode(answer.ErrorCode); p.err == nil {
+					p.gaps = p.gaps.With(gapquery.Answered(&answer.UnknownTags)...)
 					set(p, answer.Offset)
 				}
 			}

@@ -105,7 +105,7 @@ export function openReset({ name, topics }, onDone) {
         { label: 'Now', numeric: true, cell: (p) => offset(p.before) },
         { label: 'New', numeric: true, cell: (p) => h('strong', null, offset(p.after)) },
         { label: 'Change', numeric: true, wide: true, cell: (p) => `${(distance(p) ?? 0n) > 0n ? '+' : ''}${count(distance(p))}` },
-        { label: 'New lag', numeric: true, cell: (p) => count(BigInt(p.end) - BigInt(p.after)) },
+        { label: 'New lag', numeric: true, cell: (p) => count(BigInt(p.end) - BigInt(p.after) - BigInt(p.gapOffsets ?? 0)) },
       ],
     });
   }

@@ -1,0 +1,100 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/group"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/offsetgap"
+)
+
+// A gap comes with an election or a change of the metadata. After one, the pause between two passes
+// doubles from the first of these to the second.
+const (
+	skipPauseMin = 100 * time.Millisecond
+	skipPauseMax = 15 * time.Second
+)
+
+// gapSkipper moves the committed offsets that stand at an offset gap past it, in the groups that this
+// node coordinates. Kafka's tools subtract offsets, and would show the gap as lag until a record
+// after it is committed. It does no more than a consumer that fetched now.
+type gapSkipper struct {
+	*loop
+	*lagReader
+}
+
+// run is an incarnation of broker/gap-skipper.
+func (s *gapSkipper) run(in *incarnation) {
+	var commits commitCache
+	for wait := skipPauseMin; s.proceed(in.ctx); {
+		began := time.Now()
+		s.pass(in.ctx, &commits)
+		pause(in.ctx, min(skipPauseMin+pausePerPass*time.Since(began), peerMax))
+		select {
+		case <-s.wake:
+			wait = skipPauseMin
+		case <-time.After(wait):
+			wait = min(2*wait, skipPauseMax)
+		case <-in.ctx.Done():
+		}
+	}
+}
+
+func (s *gapSkipper) pass(ctx context.Context, commits *commitCache) {
+	if s.env.Admitted != nil && !s.env.Admitted() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*peerMax)
+	defer cancel()
+	image := s.image()
+	groups := commits.read(ctx, s.lagReader, image)
+	gaps := s.gapsAhead(ctx, groups)
+	skips := map[group.Ref][]group.GapSkip{}
+	for _, g := range groups {
+		for _, p := range g.positions {
+			to := gaps[p.id].Past(p.offset)
+			if t, ok := image.Topic(p.id.Topic); ok && to > p.offset && gapsAreFinal(image, t.ID) {
+				skips[g.coordinator] = append(skips[g.coordinator], group.GapSkip{Group: g.name, Topic: t.ID, Partition: p.id.Index, From: p.offset, To: to})
+			}
+		}
+	}
+	// A leader may know of a restore before this node does. Any change brings another pass.
+	if len(skips) == 0 || s.Controller().CatchUp(ctx) != nil || s.image() != image {
+		return
+	}
+	for coordinator, list := range skips {
+		coordinator.SkipGaps(list)
+	}
+}
+
+// gapsAreFinal reports that no restore is about to fill a topic's gaps, and that no link sets its offsets.
+func gapsAreFinal(image *controller.Image, topic controller.TopicID) bool {
+	_, restoring := image.Object(controller.TierRestoringKind, topic.Hex())
+	return !restoring && !image.Fence().RefusesWrites() && !isMirror(image, topic)
+}
+
+// gapsAhead returns the gaps that some group has yet to pass. It asks about each partition once.
+func (s *gapSkipper) gapsAhead(ctx context.Context, groups []groupCommits) map[partition.ID]offsetgap.List {
+	lowest := map[partition.ID]int64{}
+	for _, g := range groups {
+		for _, p := range g.positions {
+			if known, ok := lowest[p.id]; !ok || p.offset < known {
+				lowest[p.id] = p.offset
+			}
+		}
+	}
+	var q Ends
+	for id, offset := range lowest {
+		q.IDs = append(q.IDs, id)
+		q.GapsFrom = append(q.GapsFrom, offset)
+	}
+	all := map[partition.ID]offsetgap.List{}
+	for i, gaps := range s.ends(ctx, q).Gaps {
+		if len(gaps) > 0 {
+			all[q.IDs[i]] = gaps
+		}
+	}
+	return all
+}
