@@ -41,7 +41,14 @@ func (r *restorer) awaitDeleted(ctx context.Context) error {
 	return err
 }
 
+// cancelUploads has the nodes drop the logs, unless the restore would fail all the same.
 func (r *restorer) cancelUploads(ctx context.Context, topics []controller.TopicID) error {
+	if _, err := r.askAll(ctx, reportTimeout, PeerRequest{}); err != nil {
+		return refusal("every node must run to restore a topic: %v", err)
+	}
+	if _, err := r.catalogs.Get(ctx, r.before.state.current().ID); err != nil {
+		return err
+	}
 	for _, id := range topics {
 		if d, version := r.view().DeletedTopic(id); d.UploadIn != "" {
 			d.UploadIn = ""
