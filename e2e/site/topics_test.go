@@ -112,6 +112,7 @@ func topicChanges(s *site) workload {
 		name:     "topic configs",
 		changes:  []change{{"alter a config", alter}},
 		routines: []routine{{change{"recreate a topic", recreate}, recreatePause}},
+		drain:    func(ctx context.Context) error { return undeleteScratch(ctx, s) },
 		verify: func(ctx context.Context) (err error) {
 			for config, value := range ordered {
 				err = errors.Join(err, hasConfig(ctx, s.cluster.Admin(), config[0], config[1], value))
