@@ -54,6 +54,9 @@ func TestADeletedTopicComesBackWhole(t *testing.T) {
 		t.Errorf("the group has %v, %v; want offset 1", offsets, err)
 	}
 	lose("c", func() { n.topic(0, "", "create", "plain") })
+	if ends, err := n.admin.ListEndOffsets(t.Context(), "table"); err != nil || ends["table"][0].Offset != 3 {
+		t.Errorf("three records end at %v, %v; want no gap", ends, err)
+	}
 	store.down()
 	lose("d", func() {
 		n.Kill()
@@ -159,6 +162,7 @@ func TestTierBackupOutlastsStartsWithWrongFlags(t *testing.T) {
 	const inACentury = "the backup goes on only until 21"
 	restart("--tier", store.url)
 	n.awaitWarning(inACentury)
+	harness.ExpectExit(t, 0, inACentury, "cluster", "health", "--wait", "30s", "--server", n.Data())
 	restart()
 	n.put("plain", "b")
 	restart("--tier", mistyped.url, "--tier-backup")

@@ -90,13 +90,14 @@ func deletedNamed(all []controller.DeletedTopic, name string) []controller.Delet
 }
 
 // describeDeleted adds what the replicas of a deleted topic have reported.
-func (p *partitionPlan) describeDeleted(d *controller.DeletedTopic) {
+func (p *partitionPlan) describeDeleted(d *controller.DeletedTopic, generation string) {
 	if d == nil || int(p.Index) >= len(d.Logs) {
 		return
 	}
 	log := d.Logs[p.Index]
 	p.reached, p.highest = max(p.reached, log.End), max(p.highest, log.Next)
-	p.endKnown = d.EndKnown(p.Index)
+	// An earlier generation may have brought it back, and written to it, after its last catalog.
+	p.endKnown = d.EndKnown(p.Index) && d.UploadIn == generation
 	p.point.Epoch = max(p.point.Epoch, int32(log.Term))
 	if !d.Tiered() {
 		p.point.Start = max(p.point.Start, log.Start)

@@ -190,7 +190,7 @@ func (r *restorer) findPartitions(ctx context.Context) error {
 			p.backup = tiered.Recoverable{}
 		}
 		r.source.describe(t, p)
-		p.describeDeleted(t.deleted)
+		p.describeDeleted(t.deleted, r.before.lineage.Current().ID)
 		p.hosts = r.source.hosts(p)
 		return err
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies"
 )
 
 const (
@@ -58,6 +59,10 @@ func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration
 		defer cancel()
 		hosts, _ := c.Fleet(ctx, admin.FleetQuery{}) // an earlier release has no fleet
 		r.Warnings = append(r.Warnings, hosts.Warnings()...)
+		tier, _ := c.Tier(ctx) // the node may have none
+		for _, w := range tier.Warnings {
+			r.Warnings = append(r.Warnings, topologies.Redact(w))
+		}
 		if wait <= 0 { // the node caches its overview, which a script that goes on would find stale
 			r.Warnings = append(r.Warnings, failingComponents(ctx, c)...)
 		}
