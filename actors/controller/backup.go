@@ -57,8 +57,11 @@ func (m *machine) rememberDeleted(t *Topic, in Input) {
 	if o, _ := m.now().Object(linkapi.MirrorKind, t.ID.String()); json.Unmarshal(o.Value, &mirror) == nil && mirror.State != linkapi.Promoted {
 		d.At = 0 // its link copies it again, and needs the id
 	}
-	// The logs of a fenced cluster, or of a topic that is being restored, may be older than the store's.
-	if _, restoring := m.now().Object(TierRestoringKind, t.ID.Hex()); d.At != 0 && !restoring && !m.now().Fence().Set() {
+	// The logs of a fenced cluster, or of a topic that a restore is filling, may be older than the store's.
+	var restore struct{ Created bool }
+	marker, _ := m.now().Object(TierRestoringKind, t.ID.Hex())
+	_ = json.Unmarshal(marker.Value, &restore) // zero without one
+	if d.At != 0 && !restore.Created && !m.now().Fence().Set() {
 		d.UploadIn = m.now().Lineage().Current().ID
 		for _, p := range t.Partitions {
 			d.Logs = append(d.Logs, DeletedPartition{Created: p.Created})

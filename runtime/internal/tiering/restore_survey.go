@@ -79,6 +79,9 @@ func (r *restorer) chooseTopics() error {
 	if len(r.Topics) > 0 && r.source.In == r.before.state.current().ID {
 		live, deleted = nil, r.before.tombstones(r.grace(r.before), time.Now())
 	}
+	if r.Created != nil { // not those that this restore has replaced
+		deleted = slices.DeleteFunc(slices.Clone(deleted), func(d controller.DeletedTopic) bool { return !slices.Contains(r.Created, d.ID) })
+	}
 	for _, t := range live {
 		if len(r.Topics) == 0 || r.names(t) {
 			r.topics = append(r.topics, &topicPlan{TopicSpec: t, stored: r.source.Backup || t.Tiered()})
@@ -91,10 +94,8 @@ func (r *restorer) chooseTopics() error {
 		}
 		var choices []string
 		for _, d := range deletedNamed(deleted, name) {
-			if r.Created == nil || slices.Contains(r.Created, d.ID) { // not one that this restore has replaced
-				addf(&choices, "%s (deleted %s)", d.ID, timestamp(time.UnixMilli(d.At)))
-				r.topics = append(r.topics, &topicPlan{TopicSpec: d.TopicSpec, deleted: &d, stored: true})
-			}
+			addf(&choices, "%s (deleted %s)", d.ID, timestamp(time.UnixMilli(d.At)))
+			r.topics = append(r.topics, &topicPlan{TopicSpec: d.TopicSpec, deleted: &d, stored: true})
 		}
 		switch _, exists := r.before.Topic(name); {
 		case len(choices) > 1:
