@@ -141,8 +141,12 @@ func (h *heldLogs) review(image *controller.Image, state copyState) error {
 		for n := range t.Partitions {
 			at, p := place{t.ID, int32(n)}, &t.Partitions[n]
 			log := logs[at.logName()]
-			// Replicas that are all empty elect nobody. With consent, a tiered partition goes on from its store.
-			emptied := state&(asIs|copied) == asIs && t.Tiered() && h.belongs(p) && (log == nil || log.LastEntry().Index == 0)
+			// Replicas that are all empty elect nobody. With consent, a partition goes on from the tier.
+			emptied := state&(asIs|copied) == asIs && (t.Tiered() || inStore(image, t.ID)) && h.belongs(p) && (log == nil || log.LastEntry().Index == 0)
+			// An only replica needs none, although it was ordered to move while its node was away.
+			me, _ := image.Broker(h.Node())
+			stranded := log == nil && me.Since > p.Created && p.Target != nil && slices.Equal(p.Replicas, []int32{me.Node})
+			emptied = emptied || stranded && inStore(image, t.ID)
 			if h.env.Exchange == nil || log != nil && state&copied == 0 && !emptied {
 				continue
 			}

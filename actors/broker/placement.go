@@ -245,7 +245,8 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 	lateFounder := p.FirstMove && slices.Contains(p.Founders, me.Node)
 	lost := pl.env.Exchange != nil && (me.Since > p.Created || p.Moved && !lateFounder) && !logs()[partition.LogName(t.ID, index)]
 	env.Unclean = lost || pl.registrar.stale.Load() && pl.registrar.had(image, pl.env.Settings.Node, pl.env.Incarnation, p.Created)
-	if lost && pl.registrar.only(env.ID) {
+	env.InStore = func() bool { return inStore(pl.image(), env.TopicID) }
+	if lost && pl.registrar.only(env.ID) && !env.InStore() {
 		pl.env.Log.Error("the only replica of the partition was lost with this node's data directory; it starts empty", "partition", env.ID)
 	}
 	env.Only = func() bool { return pl.registrar.only(env.ID) }

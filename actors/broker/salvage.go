@@ -98,6 +98,9 @@ func (h *heldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeov
 		} else if _, _, led := h.leaders.Leader(id); !led {
 			next = decide(h.Node(), p, nodes, i)
 		}
+		if next.why == missing && slices.Equal(p.Replicas, []int32{h.Node()}) && inStore(image, at.topic) && allEmpty(nodes, i) {
+			next = heldLog{takeOver, "it is refilled from the tier"}
+		}
 		switch {
 		case next == held[at]:
 			continue
@@ -114,6 +117,11 @@ func (h *heldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeov
 		}
 		h.mu.Unlock()
 	}
+}
+
+// allEmpty reports that every node has answered, and has no entry of log i.
+func allEmpty(nodes []nodeLogs, i int) bool {
+	return !slices.ContainsFunc(nodes, func(n nodeLogs) bool { return n.Logs == nil || n.Logs[i].Index > 0 })
 }
 
 // nodeLogs is a node's answer. Logs is nil if it gave none.

@@ -4,8 +4,16 @@ import (
 	"encoding/base64"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/tiered"
 )
+
+// inStore reports whether the tier can refill a partition of the topic. A mirror has its source for
+// that, and a rehearsal uploads nothing.
+func inStore(image *controller.Image, id controller.TopicID) bool {
+	t, ok := image.TopicByID(id)
+	return ok && (t.Tiered() || image.BackedUp() && !t.Internal) && !isMirror(image, id) && image.Fence().Kind != lineage.Rehearsal
+}
 
 // restoredHead is what a partition of a topic that was restored from the tier starts with; zero for any other.
 func restoredHead(image *controller.Image, t *controller.Topic, index int32) tiered.Head {

@@ -107,6 +107,7 @@ func (a *Actor) openMember(c *core, applied uint64) (*replica.Member, error) {
 		Snapshot: c.snapshot, Unclean: a.Unclean, AcceptLoss: accepted || log.Lazy() && !a.Unclean, Only: a.only, Unused: log.Unused, First: a.Founders[0] == a.Node, Logger: a.Log,
 		Paused: func(id uint64) bool { return a.paused(id) || c.holdsBack(id) }, Unfit: a.unfit.Load, Unreadable: a.unreadable,
 		Assigned: a.Assigned, Crowded: a.Exchange.Crowded, Stalled: func() { a.stalled.Store(true) }, Lost: a.ElectedUnclean,
+		Refill: func(term uint64) []byte { return c.beginRefill(term, a.InStore) },
 	})
 }
 

@@ -33,7 +33,7 @@ func (a *Actor) compact() {
 		return
 	}
 	compacting := a.health.Load().compaction
-	if !a.config.Load().Compact || a.core.unclean {
+	if !a.config.Load().Compact || a.core.unclean || a.refilling() {
 		compacting.Done()
 		return
 	}

@@ -63,7 +63,8 @@ type core struct {
 	retention  retentionLimit
 	throttle   throttling
 	forgetting forgetting
-	hasRecords bool // false: not known; see startsOver
+	hasRecords bool   // false: not known; see startsOver
+	refillTerm uint64 // in which this replica began a refill
 
 	blanksTo       record.Offset        // the end of the last blank batch that this replica has applied
 	producerExpiry func() time.Duration // see begin
@@ -251,7 +252,7 @@ func (c *core) propose(p *pending) {
 		c.refuse(p, ErrNotLeader)
 		return
 	}
-	if err := c.checkEpoch(p.LeaderEpoch); err != nil {
+	if err := c.checkLeader(p.LeaderEpoch, p.Origin); err != nil {
 		c.refuse(p, err)
 		return
 	}
@@ -259,7 +260,7 @@ func (c *core) propose(p *pending) {
 		c.refuse(p, ErrTooFew)
 		return
 	}
-	if mode := c.config.Load().Mirror; mode != NotMirror || p.Origin == partitionlog.Mirror {
+	if mode := c.mirrorMode(); mode != NotMirror || p.Origin == partitionlog.Mirror {
 		c.proposeMirrored(p, mode)
 		return
 	}
@@ -347,6 +348,7 @@ func (c *core) driveFrom(source cleaned) error {
 	if int64(c.blanksTo) != c.skippedTo.Load() {
 		c.skippedTo.Store(int64(c.blanksTo))
 	}
+	c.refillBegins.Store(c.refillProposed())
 	if c.startsOver() {
 		c.startedOver.Store(true)
 		c.publish(c.view)

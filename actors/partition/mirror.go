@@ -113,7 +113,7 @@ func (c *core) raiseEpoch(source int32) error {
 
 // settledAs reports whether this node leads a mirror in that mode, with all its batches committed.
 func (c *core) settledAs(mode MirrorMode) bool {
-	return c.view.leading && c.config.Load().Mirror == mode && c.next == c.view.hw
+	return c.view.leading && c.mirrorMode() == mode && c.next == c.view.hw
 }
 
 // forgetting is the state of a forgetEntry.
@@ -184,7 +184,7 @@ func (c *core) keepForgotten() {
 // boundMirroredProducers takes the place of admission: a mirror cannot refuse a producer, and needs
 // only those with open transactions. It is called with stateMu held.
 func (c *core) boundMirroredProducers() {
-	if c.state.ProducerBytes() > producerBytesMax/4 && c.config.Load().Mirror == MirrorCopying {
+	if c.state.ProducerBytes() > producerBytesMax/4 && c.mirrorMode() == MirrorCopying {
 		c.state.Expire(math.MaxInt64, 0)
 	}
 }

@@ -58,7 +58,7 @@ func (m MirrorRef) FollowStart(ctx context.Context, start record.Offset) error {
 		return nil
 	}
 	return m.await(ctx, func(c *core, done func(error)) {
-		if c.config.Load().Mirror != MirrorCopying {
+		if c.mirrorMode() != MirrorCopying {
 			done(errMirrorBusy)
 			return
 		}
@@ -108,7 +108,7 @@ func (m MirrorRef) await(ctx context.Context, step func(c *core, done func(error
 		}
 	}
 	m.call(call{fail: done, do: func(a *Actor) {
-		if err := cmp.Or(a.full, a.checkEpoch(m.Epoch)); err != nil {
+		if err := cmp.Or(a.full, a.checkLeader(m.Epoch, partitionlog.Mirror)); err != nil {
 			done(err)
 			return
 		}

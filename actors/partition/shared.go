@@ -35,6 +35,7 @@ type shared struct {
 	serving                                     atomic.Bool // it may be read
 	down                                        atomic.Bool // see Checkup; the watchdog sets it
 	startedOver                                 atomic.Bool // see awaitsTier
+	refillBegins                                atomic.Bool // see refillProposed
 	leader                                      atomic.Pointer[leadership]
 	status                                      atomic.Pointer[Status]
 
@@ -154,7 +155,10 @@ func (s *shared) publish(v view) {
 
 // checkEpoch says whether this node leads, with the epoch that a client takes
 // for the current one; -1: it does not say.
-func (s *shared) checkEpoch(current int32) error {
+func (s *shared) checkEpoch(current int32) error { return s.checkLeader(current, Client) }
+
+// checkLeader is checkEpoch for a writer, which may be the one that refills the log.
+func (s *shared) checkLeader(current int32, origin partitionlog.Origin) error {
 	epoch := s.epoch.Load()
 	switch {
 	case current >= 0 && current < epoch:
@@ -163,7 +167,7 @@ func (s *shared) checkEpoch(current int32) error {
 		return fmt.Errorf("%s with epoch %d, now %d: %w", s.id, current, epoch, ErrUnknownLeaderEpoch)
 	case !s.leading.Load() || s.down.Load():
 		return fmt.Errorf("%s: %w", s.id, ErrNotLeader)
-	case s.awaitsTier():
+	case s.awaitsTier() && origin != partitionlog.Mirror:
 		return fmt.Errorf("%s has lost its log, and waits for the tier: %w", s.id, ErrNotLeader)
 	}
 	return nil

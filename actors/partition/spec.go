@@ -61,6 +61,8 @@ type Env struct {
 	Cleaners *logcleaner.Pool
 	// Tier reads tiered records; nil: the node has no store.
 	Tier *tiered.Tier
+	// InStore reports whether the tier may have records to refill a lost log with. It may be nil, and must not block.
+	InStore func() bool
 	// ElectedUnclean is called when this replica was elected although it may lack committed entries.
 	// It may be nil, and must not block.
 	ElectedUnclean func()

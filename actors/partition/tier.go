@@ -74,7 +74,7 @@ func (c *core) newestHead() tiered.Head {
 // knowsHead reports that this replica leads, and has applied the entries of all earlier leaders.
 func (c *core) knowsHead() bool {
 	term, _ := c.member.State().Term(c.applied) // 0 after an error
-	return c.view.leading && term == c.term
+	return c.view.leading && term == c.term && !c.refillProposed()
 }
 
 // tierLeader implements tiered.Log.Confirm, after the quorum has answered.

@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/tiered"
@@ -23,6 +24,15 @@ func (l TierLog) BytesFrom(from record.Offset) int64 {
 func (l TierLog) Delayed() bool {
 	lag := l.ref.p.config.Load().copyLag()
 	return lag.Age != 0 && lag.Bytes != 0
+}
+
+// Retained is where the local log would begin under the retention of c. It may wait for the disk.
+func (l TierLog) Retained(c Config, now time.Time) (record.Offset, error) {
+	log := l.ref.p.log.Load()
+	if log == nil || !c.Delete {
+		return l.ref.LocalStart(), nil
+	}
+	return l.ref.p.index.Load().Retain(log, c.Retention, l.ref.HighWatermark(), now.UnixMilli())
 }
 
 // Has implements tiered.BackupLog.
@@ -89,19 +99,24 @@ func (l TierLog) precedes(from record.Offset, index uint64) (bool, error) {
 // EndTransactions aborts the open transactions of a partition that is being restored, whose
 // coordinators will not, and forgets its producers. Edge hosts stay, at least at the given positions.
 func (m MirrorRef) EndTransactions(ctx context.Context, hosts ...partitionlog.HostPosition) error {
+	if err := m.AbortTransactions(ctx, math.MaxInt64); err != nil {
+		return err
+	}
+	return m.await(ctx, func(c *core, done func(error)) { c.proposeForget(forgetEntry, MirrorCopying, done, hosts...) })
+}
+
+// AbortTransactions appends a marker for each open transaction, as far as there are offsets below limit.
+func (m MirrorRef) AbortTransactions(ctx context.Context, limit record.Offset) error {
 	end := m.HighWatermark()
 	var markers []record.Batch
 	m.Producers(func(list []partitionlog.Producer) {
 		for _, p := range list {
-			if p.TxnFirst >= 0 {
+			if p.TxnFirst >= 0 && end+record.Offset(len(markers)) < limit {
 				marker := partitionlog.AppendMarker(nil, p.ID, p.Epoch, partitionlog.Marker{}, time.Now().UnixMilli())
 				record.SetBaseOffset(marker, end+record.Offset(len(markers)))
 				markers = append(markers, marker)
 			}
 		}
 	})
-	if err := m.Copy(ctx, end, markers, end); err != nil {
-		return err
-	}
-	return m.await(ctx, func(c *core, done func(error)) { c.proposeForget(forgetEntry, MirrorCopying, done, hosts...) })
+	return m.Copy(ctx, end, markers, end)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// A partition that has lost all its replicas starts over with nothing but an offset gap. If it is
+// A partition that was restored without records starts over with nothing but an offset gap. If it is
 // tiered, it serves nobody until its leader has asked the store: consumers would skip the tiered
 // records, and producers could be given their offsets.
 
@@ -31,13 +31,16 @@ func (c *core) startsOver() bool {
 
 // awaitsTier reports that the replica must not serve yet. A mirror has gaps of its own, and a source.
 func (s *shared) awaitsTier() bool {
+	if s.refillBegins.Load() || s.refilling() {
+		return true
+	}
 	return s.startedOver.Load() && s.config.Load().Tiering.Enabled && s.config.Load().Mirror == NotMirror
 }
 
 // resume makes head the tier of a log that ends at end, and skips the offsets up to next. The
 // records that the log has are deleted, so the tier must have them.
 func (c *core) resume(end record.Offset, head tiered.Head, next record.Offset, done func(tiered.Head, error)) {
-	next = max(next, head.End, end)
+	next, head.Refilling = max(next, head.End, end), c.refilling()
 	gap, err := fillGaps(end, gapEnd(max(end, head.End), next, c.view.epoch), next)
 	if err != nil {
 		done(head, err)
@@ -57,7 +60,7 @@ func (c *core) resume(end record.Offset, head tiered.Head, next record.Offset, d
 	c.next, c.heads = next, append(c.heads, headProposal{head, done})
 }
 
-// Lost reports that the partition has started over, and waits for ContinueFrom.
+// Lost reports that the partition has started over, and waits for ContinueFrom or EndRefill.
 func (l TierLog) Lost() bool { return l.ref.p.awaitsTier() }
 
 // ContinueFrom makes a log that ends at end continue a tier that has all its records, at offset

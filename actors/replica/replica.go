@@ -66,6 +66,9 @@ type Config struct {
 	AcceptLoss bool
 	// Lost, unless nil, is called with each Loss, before the member acts as the leader.
 	Lost func()
+	// Refill, unless nil, is asked when the member leads a group that has lost its whole log. If it returns
+	// an entry, that is proposed in place of the offset gap, which the owner makes once it has the records back.
+	Refill func(term uint64) []byte
 	// Only says whether nobody else has a replica, whatever the log says; nil: others
 	// may. It is asked whenever that matters, and does not block.
 	Only func() bool
@@ -129,6 +132,7 @@ type Member struct {
 	term, lead uint64
 	alone      bool
 	begun      uint64        // index of the first entry of the term, if it is the leader's, or of what it has begun with
+	anew       bool          // the log was lost, and has begun again; see anewKey
 	marked     uint64        // with this entry applied the mark of an unclean member goes; 0: there is none
 	skip       record.Offset // the term begins with a leap to there; 0: without
 	applied    uint64        // what has come out

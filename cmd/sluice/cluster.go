@@ -271,7 +271,7 @@ Each partition continues from the surviving replica with the longest log. Record
 the lost nodes had are gone. So are topics that only they had; delete those. No offset is
 assigned twice.
 
---as-is lets tiered partitions that have lost all replicas continue from tiered storage. Also use
+--as-is lets partitions that have lost all replicas continue from the tier or its backup. Also use
 it when a node with a restored, repaired or copied data directory tells you to. That node then
 stops waiting for nodes that may have joined since. A partition of which no node has a complete
 copy continues with the records that remain.

@@ -111,7 +111,6 @@ func TestTierBackupCatchesUpOldDisks(t *testing.T) {
 	harness.ExpectExit(t, 0, "", "restore", backup, n.Data())
 	n.Start()
 	check("a b c")
-	n.restore(0, "0-0", "--from-tier", "--topics", "mistake")
 	n.put("mistake", "b")
 	n.wantValues("mistake", "a b")
 }

@@ -44,12 +44,16 @@ func (d *disasters) perhaps(renew func()) {
 
 // replaceDisks loses all disks, has fill put something old on the new ones, and restores from the tier.
 func (d *disasters) replaceDisks(end ending, fill func(*node) error) admin.TierRestored {
+	return d.replaceDisksAfter(end, fill, func() { d.work(d.recreateTopic) })
+}
+
+func (d *disasters) replaceDisksAfter(end ending, fill func(*node) error, work func()) admin.TierRestored {
 	c := d.cluster
 	if end == killed && d.standby != nil { // with a standby that is ahead of the tier, one would fail over
 		d.awaitCopy(d.standby.cluster)
 		d.standby.cluster.must("link", "pause", "main")
 	}
-	d.work(d.recreateTopic)
+	work()
 	last := d.known.items
 	if end == killed {
 		d.awaitRestorePoint()

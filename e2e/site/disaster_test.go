@@ -74,6 +74,7 @@ func (d *disasters) possible() map[string]func(ending) {
 	all := map[string]func(ending){"files": d.restoreFromFilesAlone, "snapshots": d.startOneSnapshot}
 	if d.layout.tier {
 		all = map[string]func(ending){"files": d.restoreFromFiles, "snapshots": d.startSnapshots, "tier": d.restoreFromTier, "rehearsal": d.rehearse}
+		all["trim"] = d.undoTrim
 	}
 	if d.layout.standby {
 		all["failover"] = d.failOverAndBack

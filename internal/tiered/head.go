@@ -20,6 +20,8 @@ type Head struct {
 	// The tier serves the offsets [Start, End). Start may be ahead of the manifest's.
 	Start, End record.Offset
 	Bytes      int64 // of the manifest's batches, before compression
+	// Refilling says that the partition has lost its log, and serves nobody until it has what the store has.
+	Refilling bool
 	// newest bounds Extent.Age of all objects, in seconds.
 	newest uint32
 }
@@ -30,6 +32,8 @@ const (
 	HeadBytes = 57
 	// HeadKind is the first byte of an encoded Head.
 	HeadKind = 'T'
+	// refillingBit is in the encoded Bytes, which replicas of earlier releases pass on unchanged.
+	refillingBit = 1 << 62
 )
 
 // Empty reports that the tier serves no offset.
@@ -55,6 +59,9 @@ func (h Head) with(id FileID, m *Manifest) Head {
 
 // Append appends the encoding of h to b.
 func (h Head) Append(b []byte) []byte {
+	if h.Refilling {
+		h.Bytes |= refillingBit
+	}
 	b = append(b, HeadKind)
 	for _, v := range [...]uint32{h.Term, h.Sequence, h.Lineage, h.newest, h.Manifest.Term, h.Manifest.Nonce} {
 		b = binary.BigEndian.AppendUint32(b, v)
@@ -77,5 +84,6 @@ func ParseHead(b []byte) (h Head) {
 	h.Term, h.Sequence, h.Lineage, h.newest = r.Uint32(), r.Uint32(), r.Uint32(), r.Uint32()
 	h.Manifest = FileID{Term: r.Uint32(), Nonce: r.Uint32(), Incarnation: IncarnationID(r.Uint64())}
 	h.Start, h.End, h.Bytes = record.Offset(r.Uint64()), record.Offset(r.Uint64()), int64(r.Uint64())
+	h.Refilling, h.Bytes = h.Bytes&refillingBit != 0, h.Bytes&^refillingBit
 	return h
 }

@@ -38,12 +38,20 @@ type Partition struct {
 	Index   int32
 	// Backup selects the copy of its local log, which only a restore reads.
 	Backup bool
+	// Staged selects the records that a restore keeps in the store while it replaces the log.
+	Staged bool
 }
+
+// StagingDir has the files of all partitions with Staged.
+func StagingDir(in IncarnationID) string { return in.String() + "/staged" }
 
 // BackupSuffix follows the index in the name of a backup's directory.
 const BackupSuffix = ".backup"
 
 func (p Partition) dir(in IncarnationID) string {
+	if p.Staged {
+		return fmt.Sprintf("%s/%x/%d", StagingDir(in), p.TopicID, p.Index)
+	}
 	dir := fmt.Sprintf("%s/%x/%d", in, p.TopicID, p.Index)
 	if p.Backup {
 		dir += BackupSuffix

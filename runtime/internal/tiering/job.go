@@ -32,6 +32,8 @@ type job struct {
 	start    record.Offset // of the tier, at the last trim
 	oldest   tiered.Extent
 	backup   *tiered.Backup // that of backupRange
+	// unrefilled is what refillLost could not read.
+	unrefilled string
 }
 
 // current reports that the job's leader epoch lasts, and cancels the job if not.
@@ -66,6 +68,13 @@ func (j *job) work() {
 
 // next returns the step that is due, or nil.
 func (j *job) next() func() {
+	if j.log.Head().Refilling {
+		v := j.u.view()
+		if j.suspended(v) || !j.upkeep.due() {
+			return nil
+		}
+		return func() { j.tryRefill(v) }
+	}
 	step := j.schedule.step(j.situation(), time.Now())
 	if since := cmp.Or(j.schedule.tier.pendingSince, j.schedule.backup.pendingSince); since.IsZero() {
 		j.pendingSince.Store(nil)
@@ -87,9 +96,13 @@ func (j *job) next() func() {
 	return nil
 }
 
+func (j *job) suspended(v *view) bool {
+	return v.paused() || j.u.halted.Load() || v.order != nil && v.restoring(j.ref.TopicID())
+}
+
 func (j *job) situation() (is situation) {
 	v, head := j.u.view(), j.log.Head()
-	if v.paused() || j.u.halted.Load() || v.order != nil && v.restoring(j.ref.TopicID()) {
+	if j.suspended(v) {
 		j.uploads.reset()
 		j.upkeep.reset()
 		j.backups.reset()

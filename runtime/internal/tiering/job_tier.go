@@ -52,8 +52,8 @@ func (j *job) try(r *retry, step func(*tiered.Writer) error) {
 // catchUp continues from the tier. It fails with tiered.ErrForked if the log has records that the tier has not.
 func (j *job) catchUp() error {
 	leader, err := j.log.Confirm(j.ctx)
-	if err != nil {
-		return err
+	if err != nil || leader.Head.Refilling { // that has begun since the step was chosen
+		return cmp.Or(err, partition.ErrInterrupted)
 	}
 	found, err := j.u.tier.Find(j.ctx, j.log.Partition(), idsOf(j.u.view().state.Incarnations))
 	if err != nil || !found.Found() && j.log.Lost() {

@@ -32,6 +32,8 @@ type comparison struct {
 	place
 	Last    tiered.BatchID
 	Reached record.Offset
+	// Lowered are retention configs to try on it.
+	Lowered map[string]string `json:",omitempty"`
 }
 
 // compared answers a comparison.
@@ -41,7 +43,26 @@ type compared struct {
 	Last                   tiered.BatchID // its last records on the disk
 	Start, LocalStart, End record.Offset
 	Epoch                  int32
-	Compacted              bool
+	Compacted, Refilling   bool
+	// Retained is where its own retention would begin its local log. WouldExpire says that Lowered would delete more records.
+	Retained       record.Offset
+	RetentionBytes int64
+	WouldExpire    bool
+}
+
+// tryRetention needs Last.
+func (c *compared) tryRetention(ref partition.Ref, lowered map[string]string) (err error) {
+	c.RetentionBytes = ref.Config().Retention.Bytes
+	if c.Retained, err = ref.Tier().Retained(ref.Config(), time.Now()); err != nil || lowered == nil {
+		return err
+	}
+	config, err := partition.ParseConfig(lowered)
+	if err != nil {
+		return err
+	}
+	start, err := ref.Tier().Retained(config, time.Now())
+	c.WouldExpire = min(start, c.Last.End) > c.Retained
+	return err
 }
 
 func (e *env) compare(list []comparison) (answers []compared) {
@@ -51,10 +72,12 @@ func (e *env) compare(list []comparison) (answers []compared) {
 			continue
 		}
 		c := compared{place: q.place, Start: ref.LogStart(), LocalStart: ref.LocalStart(), End: ref.HighWatermark(), Epoch: ref.LeaderEpoch(), Compacted: ref.Config().Compact}
-		var errs [3]error
+		c.Refilling = ref.Tier().Head().Refilling
+		var errs [4]error
 		c.Has, errs[0] = ref.Tier().Has(q.Last)
 		c.Reached, errs[1] = ref.Tier().Has(tiered.BatchID{End: q.Reached})
 		c.Last, errs[2] = ref.Tier().LastRecords()
+		errs[3] = c.tryRetention(ref, q.Lowered)
 		if err := errors.Join(errs[:]...); err != nil {
 			e.Log.Warn("cannot compare a partition with the store", "partition", ref.ID(), "err", err)
 			continue
@@ -64,8 +87,8 @@ func (e *env) compare(list []comparison) (answers []compared) {
 	return answers
 }
 
-// refill is what the leader of a partition does in a restore. It goes by the log's end, so any
-// leader can repeat or continue it.
+// refill is what the leader of a partition does in a restore, or after losing its log. It goes by
+// the log's end, so any leader can repeat or continue it.
 type refill struct {
 	place
 	// Epoch is what its leader epoch must exceed.
@@ -75,6 +98,11 @@ type refill struct {
 	TierEnd record.Offset
 	// It copies the backup up to End, skips the offsets up to Next, and then begins at Start.
 	Start, End, Next record.Offset
+	// Stage has it only upload its own records from Start to End, for the log that will replace it.
+	Stage bool `json:",omitempty"`
+	// Below StagedEnd it copies those instead of the backup. Hole says that they end before it.
+	StagedEnd record.Offset `json:",omitempty"`
+	Hole      bool          `json:",omitempty"`
 	// Mirror says that its source will end its open transactions.
 	Mirror bool
 	// Peak is that of the source's log; 0 keeps its own.
@@ -90,7 +118,7 @@ type refilled struct {
 	Problem, Failure string
 }
 
-var errTurnOver = errors.New("the download goes on")
+var errTurnOver = errors.New("the copy goes on")
 
 func (e *env) refill(ctx context.Context, list []refill, sources []tiered.IncarnationID) (results []refilled) {
 	var mu sync.Mutex
@@ -103,9 +131,9 @@ func (e *env) refill(ctx context.Context, list []refill, sources []tiered.Incarn
 		}
 		all.Start(func() {
 			defer slots.Release(1)
-			r := refiller{refill: job, tier: e.tier, log: partition.MirrorRef{Ref: ref, Epoch: ref.LeaderEpoch()}, sources: sources, until: until}
-			err := r.run(ctx)
-			result := refilled{place: job.place, End: ref.HighWatermark(), Problem: r.problem}
+			r := refiller{refill: job, env: e, log: partition.MirrorRef{Ref: ref, Epoch: ref.LeaderEpoch()}, sources: sources, until: until}
+			end, err := r.run(ctx)
+			result := refilled{place: job.place, End: end, Problem: r.problem}
 			if err != nil {
 				result.Failure = err.Error()
 			}
@@ -120,17 +148,40 @@ func (e *env) refill(ctx context.Context, list []refill, sources []tiered.Incarn
 
 type refiller struct {
 	refill
-	tier    *tiered.Tier
+	env     *env
 	log     partition.MirrorRef
 	sources []tiered.IncarnationID
 	until   time.Time
 	problem string
 }
 
-func (r *refiller) run(ctx context.Context) error {
+// run returns how far it has got.
+func (r *refiller) run(ctx context.Context) (end record.Offset, err error) {
+	if r.Stage {
+		return r.stage(ctx)
+	}
+	if err = r.fill(ctx); err == nil {
+		err = r.log.EndRefill(ctx)
+	}
+	return r.log.HighWatermark(), err
+}
+
+func (r *refiller) stage(ctx context.Context) (record.Offset, error) {
+	log, limit := r.log.Tier(), min(max(r.env.UploadBytes/parallelRefills, minObjectBytes), tiered.MaxObjectBytes)
+	end, err := r.env.tier.Stage(ctx, log.Partition(), log, max(r.Start, r.log.LocalStart()), r.End, limit, r.until)
+	if err == nil && end < r.End {
+		err = errTurnOver
+	}
+	return end, err
+}
+
+func (r *refiller) fill(ctx context.Context) error {
 	err := r.log.RaiseEpoch(ctx, r.Epoch)
 	if head := r.log.Tier().Head(); err == nil && r.Tiered && (head.End < r.TierEnd || head.Lineage == 0) {
 		err = r.continueTier(ctx)
+	}
+	if err == nil && r.log.HighWatermark() < r.StagedEnd {
+		err = r.copyStaged(ctx)
 	}
 	if err == nil && r.log.HighWatermark() < r.End {
 		err = r.copyBackup(ctx)
@@ -156,7 +207,7 @@ func (r *refiller) run(ctx context.Context) error {
 }
 
 func (r *refiller) continueTier(ctx context.Context) error {
-	found, err := r.tier.Find(ctx, r.in(r.log.ID().Topic, false), r.sources)
+	found, err := r.env.tier.Find(ctx, r.in(r.log.ID().Topic, false), r.sources)
 	if err != nil {
 		return err
 	}
@@ -174,19 +225,42 @@ func (r *refiller) continueTier(ctx context.Context) error {
 }
 
 func (r *refiller) copyBackup(ctx context.Context) error {
-	found, err := r.tier.Find(ctx, r.in(r.log.ID().Topic, true), r.sources)
+	found, err := r.env.tier.Find(ctx, r.in(r.log.ID().Topic, true), r.sources)
 	if err != nil {
 		return err
 	}
 	if found.Next < r.End {
 		r.problem = fmt.Sprintf("offsets %d to %d have gone from the store meanwhile", max(found.Next, r.TierEnd), r.End-1)
 	}
+	return r.replay(ctx, found, max(r.Start, r.StagedEnd), r.End)
+}
+
+func (r *refiller) copyStaged(ctx context.Context) error {
+	found, err := r.env.findStaged(ctx, r.place, r.log.ID().Topic)
+	if err != nil {
+		return err
+	}
+	if !found.Found() {
+		r.problem = fmt.Sprintf("its trimmed records below offset %d have gone from the store; restore the same backup again", r.StagedEnd)
+	}
+	return r.replay(ctx, found, r.Start, r.StagedEnd)
+}
+
+// replay appends the batches that end in (from, to], as far as the log lacks them.
+func (r *refiller) replay(ctx context.Context, found tiered.Recoverable, from, to record.Offset) error {
 	next := r.log.HighWatermark()
-	unreadable, err := found.Replay(ctx, max(next, r.Start), r.End, func(batches []record.Batch) error {
+	unreadable, err := found.Replay(ctx, max(next, from), to, func(batches []record.Batch) error {
 		// Where retention has deleted a part of a batch, two objects may have it.
 		batches = slices.DeleteFunc(batches, func(b record.Batch) bool { return b.BaseOffset() < next })
 		if len(batches) == 0 {
 			return nil
+		}
+		// A transaction may have been aborted in the hole, and its producer's next marker must not commit it.
+		if r.Hole && next < r.StagedEnd && from >= r.StagedEnd {
+			if err := r.log.AbortTransactions(ctx, batches[0].BaseOffset()); err != nil {
+				return err
+			}
+			next = r.log.HighWatermark()
 		}
 		end := batches[len(batches)-1].LastOffset() + 1
 		if err := r.log.Copy(ctx, next, batches, end); err != nil {

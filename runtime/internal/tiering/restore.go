@@ -61,7 +61,7 @@ func (r *restorer) run(ctx context.Context) error {
 	maps.Copy(r.report.Heartbeats, last.Heartbeats)
 	steps := []func(context.Context) error{r.awaitDeleted, r.findSource, r.checkDirection, r.checkOriginal, r.survey}
 	if !r.DryRun {
-		steps = append(steps, r.begin, r.restoreDefaults, r.dropReplacedTails, r.prepareTopics, r.rewindGroups, r.refillTopics, r.restoreItems, r.releaseTopics, r.restoreGroups, r.finish)
+		steps = append(steps, r.begin, r.protectTrimmed, r.restoreDefaults, r.dropReplacedTails, r.prepareTopics, r.rewindGroups, r.refillTopics, r.restoreItems, r.releaseTopics, r.restoreGroups, r.finish)
 	}
 	for _, step := range steps {
 		if err := r.confirmController(ctx); err != nil {
@@ -318,6 +318,7 @@ func (r *restorer) finish(ctx context.Context) error {
 
 // end lets a restored cluster work.
 func (r *restorer) end(ctx context.Context) error {
+	r.dropStaged(ctx)
 	if r.view().Fence().By == fenceOwner {
 		if err := r.controller().SetFence(ctx, r.finalFence()); err != nil {
 			return err

@@ -52,6 +52,10 @@ type partitionPlan struct {
 
 	standing standing
 	local    compared
+	// trimmed has the offsets of users' records that the cluster has and the source has deleted.
+	trimmed tiered.Span
+	// lowered has the source's retentionConfigs, if they keep less than the cluster's.
+	lowered map[string]string
 
 	refill *refill // nil: it is left as it is
 	row    RestoredPartition
@@ -99,6 +103,8 @@ type topicPlan struct {
 	stored, mirror bool
 	// shrunk says that the source has removed partitions which the cluster still has.
 	shrunk bool
+	// laxer has the cluster's retentionConfigs that keep more than the source's.
+	laxer  map[string]string
 	action topicAction
 	parts  []*partitionPlan
 }
@@ -149,6 +155,10 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 	case !kept || p.standing == behind && p.inPlace():
 		job.Start, job.Tiered, job.TierEnd, job.End = start, t.Tiered(), p.tier.Next, store.Next
 		job.Hosts, job.Peak = p.hosts, p.peak()
+		if p.isTrimmed() && !t.Tiered() {
+			job.Start, job.StagedEnd, job.Hole = p.trimmed.First, start, p.trimmed.End < start
+			start = job.Start
+		}
 		// Positions that are newer than the point may count work as done whose results are lost.
 		if inventory.RoleOf(t.Name) == inventory.Positions && !exact && p.point.End > 0 && store.First <= p.point.Start {
 			job.End = min(job.End, p.point.End)
@@ -159,6 +169,12 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 		p.row.Problem = "it has no leader, so it was not compared with the store"
 		return
 	default:
+		if p.isTrimmed() { // what only the tier had is gone
+			start = min(start, p.local.LocalStart)
+		}
+		if p.isTrimmed() && p.trimmed.End < p.start() { // the source has given out later offsets
+			p.refill = &job
+		}
 		if newer && p.standing == equal && t.stored && start > p.local.Start {
 			job.Start = start
 		}

@@ -15,7 +15,7 @@ import (
 func (r *restorer) checkStops(context.Context) error {
 	s := &r.source
 	live := slices.DeleteFunc(slices.Clone(r.topics), func(t *topicPlan) bool { return t.deleted != nil })
-	if errors.Is(s.unproven, catalog.ErrOldCatalog) && len(live) == len(r.topics) && (!r.Same || r.Newer) {
+	if errors.Is(s.unproven, catalog.ErrOldCatalog) && (r.Whole || len(live) == len(r.topics)) && (!r.Same || r.Newer) {
 		addf(&r.report.Lost, "the source's last catalog is missing or damaged, so topics, settings and group offsets are as of %s; if the store is a copy, copy it again", timestamp(s.Written))
 	}
 	for _, t := range live {

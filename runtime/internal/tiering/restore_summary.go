@@ -48,7 +48,7 @@ func (r *restorer) unknown(whole bool) (list []string) {
 	s, point := &r.source, timestamp(r.source.branch())
 	unsaved := slices.IndexFunc(s.stops, func(stop catalog.Stop) bool { return stop.Unsaved != "" })
 	switch {
-	case slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return t.deleted != nil }):
+	case !r.Whole && slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return t.deleted != nil }):
 		list = r.unknownOfDeleted()
 	case s.stops == nil && s.point().IsZero():
 		addf(&list, "the store has no restore point: each partition may lack its newest records, and groups may skip input whose results are lost")

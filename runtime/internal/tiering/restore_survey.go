@@ -27,12 +27,13 @@ func (r *restorer) survey(ctx context.Context) error {
 	if err := r.chooseTopics(); err != nil {
 		return err
 	}
+	r.keepDeleted()
 	for _, t := range r.topics {
 		if err := r.meet(ctx, t); err != nil {
 			return err
 		}
 	}
-	for _, step := range []func(context.Context) error{r.findPartitions, r.comparePartitions, r.checkStops, r.reconcileTopics} {
+	for _, step := range []func(context.Context) error{r.findPartitions, r.findLowered, r.comparePartitions, r.findTrims, r.checkStops, r.reconcileTopics} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -54,11 +55,12 @@ func (r *restorer) survey(ctx context.Context) error {
 		exact = exact && p.reached <= p.newest().Next
 	}
 	for _, t := range r.topics {
-		if t.deleted != nil && !endsKnown(*t.deleted) && !slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.newest().Found() }) {
+		if !r.Whole && t.deleted != nil && !endsKnown(*t.deleted) && !slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.newest().Found() }) {
 			addf(&r.report.Lost, "topic %s is back without records: it was empty, or deleted before its first upload", t.Name)
 		}
 		for _, p := range t.parts {
 			t.plan(p, r.gaps(t, p, earlier, now), r.Newer, exact)
+			r.report.Notes = append(r.report.Notes, p.describeTrim()...)
 			if r.KeepOffsets && t.stored && p.row.NotUploaded > 0 && r.before.order == nil {
 				return refusal("%d offsets of %s-%d were not uploaded, and --keep-offsets would give them to other records; repeat without it", p.row.NotUploaded, t.Name, p.Index)
 			}
@@ -181,20 +183,26 @@ func (r *restorer) findPartitions(ctx context.Context) error {
 	return task.Each(all, parallelPartitions, func(_ int, p *partitionPlan) (err error) {
 		defer r.done.Add(1)
 		t := topics[p.Topic]
-		if t.Tiered() {
-			p.tier, err = store.Find(ctx, p.in(t.Name, false), sources)
-		}
-		if t.stored && err == nil {
-			p.backup, err = store.Find(ctx, p.in(t.Name, true), sources)
-		}
-		if p.tier.Found() && p.backup.Next <= p.tier.Next {
-			p.backup = tiered.Recoverable{}
-		}
+		err = p.find(ctx, store, t, sources)
 		r.source.describe(t, p)
 		p.describeDeleted(t.deleted, r.before.lineage.Current().ID)
 		p.hosts = r.source.hosts(p)
 		return err
 	})
+}
+
+// find looks for the store's copies of p.
+func (p *partitionPlan) find(ctx context.Context, store *tiered.Tier, t *topicPlan, sources []tiered.IncarnationID) (err error) {
+	if t.Tiered() {
+		p.tier, err = store.Find(ctx, p.in(t.Name, false), sources)
+	}
+	if t.stored && err == nil {
+		p.backup, err = store.Find(ctx, p.in(t.Name, true), sources)
+	}
+	if p.tier.Found() && p.backup.Next <= p.tier.Next {
+		p.backup = tiered.Recoverable{}
+	}
+	return err
 }
 
 // describe adds what the catalog and the stopped nodes say of a partition.
@@ -229,7 +237,7 @@ func (r *restorer) comparePartitions(ctx context.Context) error {
 	_ = persist(ctx, leadersWait, func() error { // those that stay without a leader are reported
 		var q PeerRequest
 		for at, p := range waiting {
-			q.Comparisons = append(q.Comparisons, comparison{at, p.newest().Last, p.reached})
+			q.Comparisons = append(q.Comparisons, comparison{at, p.newest().Last, p.reached, p.lowered})
 		}
 		reports, _ := r.askAll(ctx, workTimeout, q)
 		for _, node := range reports {
@@ -253,6 +261,10 @@ func (r *restorer) comparePartitions(ctx context.Context) error {
 }
 
 func (p *partitionPlan) compare(ctx context.Context, newer bool) (err error) {
+	if p.local.Refilling {
+		p.standing = absent
+		return nil
+	}
 	store, ours := p.newest(), p.local.Last
 	// Retention on an old copy may have deleted all up to the end of its gap, beyond records that it never had.
 	hasStores := p.local.Has && (!newer || ours.End > 0 || p.local.Start < store.End || p.start() >= store.End)
@@ -291,6 +303,10 @@ func (r *restorer) reconcileTopics(ctx context.Context) error {
 		conflict := t.reconcile()
 		if r.Rehearse && inventory.RoleOf(t.Name) == inventory.Schemas && len(t.parts) > 0 && t.parts[0].standing == diverged {
 			t.action, conflict = replace, "" // a rehearsal takes writes, and its registry has noted the restore
+		}
+		if r.Rehearse && slices.ContainsFunc(t.parts, t.stages) {
+			t.action = keep
+			addf(&r.report.Notes, "topic %s does not catch up: it has records that the source had deleted, and only a real restore joins them with newer ones", t.Name)
 		}
 		if t.action == replace && allAnswer() != nil {
 			t.action, conflict = keep, fmt.Sprintf("the store has newer records of %s, for which every node must run: %v", t.Name, allAnswer())

@@ -84,13 +84,15 @@ func (r *restorer) deleteTopics(ctx context.Context) error {
 		t := plans[here.Name]
 		gone := t == nil && r.Same && !here.Internal && r.sourceDeleted(here)
 		switch {
-		case gone && !r.source.Backup: // this may be its only copy, and the reason for the restore
+		case gone && (!r.source.Backup || r.keepsRecords(here.Spec()) && !here.Tiered()): // this may be its only copy, and the reason for the restore
 			addf(&r.report.Notes, "topic %s is kept, although the source had deleted it", here.Name)
 		case !gone && t == nil && r.Same && r.Newer && !here.Internal:
 			addf(&r.report.Notes, "topic %s is kept: only this cluster has it", here.Name)
 		case gone, t != nil && t.action == replace:
 			if gone {
 				addf(&r.report.Notes, "topic %s is deleted, as the source had deleted it", here.Name)
+			} else if here.ID != t.ID && r.keepsRecords(here.Spec()) {
+				addf(&r.report.Notes, "topic %s drops the records of these disks, as the source had deleted it and created it again. Within --tier-backup-grace, delete the new one, and pass --topics %s", here.Name, here.ID)
 			}
 			if err := r.deleteTopic(ctx, here); err != nil {
 				return fmt.Errorf("delete the old topic %s: %w", here.Name, err)
@@ -187,15 +189,19 @@ func (r *restorer) createTopic(ctx context.Context, t *topicPlan) error {
 	return err
 }
 
-// refillTopics asks the leaders until each has done its refill.
 func (r *restorer) refillTopics(ctx context.Context) error {
+	return r.runRefills(ctx, "copying the records", r.partitions())
+}
+
+// runRefills asks the leaders until each has done its refill.
+func (r *restorer) runRefills(ctx context.Context, step string, parts []*partitionPlan) error {
 	waiting, ends := map[place]*partitionPlan{}, map[place]record.Offset{}
-	for _, p := range r.partitions() {
+	for _, p := range parts {
 		if p.refill != nil {
 			waiting[p.place] = p
 		}
 	}
-	r.show("copying the records", len(waiting))
+	r.show(step, len(waiting))
 	for movedAt := time.Now(); len(waiting) > 0; {
 		q := PeerRequest{CatchUp: true, Sources: idsOf(r.source.Incarnations)}
 		var failure error

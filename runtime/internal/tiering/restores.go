@@ -31,6 +31,9 @@ type order struct {
 	Created []controller.TopicID `json:"created,omitempty"`
 	// Replaced are notes on the topics and passwords that the cluster gives up.
 	Replaced []string `json:"replaced,omitempty"`
+	// Undeleted are the topics that stay although the source had deleted them, and Retention the configs that stay although it had lowered them.
+	Undeleted []controller.TopicID                     `json:"undeleted,omitempty"`
+	Retention map[controller.TopicID]map[string]string `json:"retention,omitempty"`
 	// Finished says that only the fence is left to lift.
 	Finished bool `json:"finished,omitempty"`
 }

@@ -87,7 +87,7 @@ func (u *uploader) scan() {
 	backup := u.view().BackedUp()
 	u.Broker().Partitions(func(ref partition.Ref) {
 		pause += scanPausePerPartition
-		stored := ref.Tier().Enabled() || ref.Tier().Head().Lineage != 0 || backup && !controller.InternalTopic(ref.ID().Topic)
+		stored := ref.Tier().Enabled() || ref.Tier().Lost() || ref.Tier().Head().Lineage != 0 || backup && !controller.InternalTopic(ref.ID().Topic)
 		if !ref.Leading() || !stored {
 			return
 		}
@@ -138,7 +138,7 @@ func (u *uploader) describe(s *TierStatus) {
 	}
 	if offline > 0 {
 		s.Unreadable = true
-		s.warn("%s has lost its log, and is offline until the store answers (partitions: %d)", waiting, offline)
+		s.warn("%s has lost its log, and is offline until it is refilled from the tier (partitions: %d)", waiting, offline)
 	}
 	if missing > 0 {
 		s.Unreadable = true
@@ -168,7 +168,7 @@ func (u *uploader) reports(final bool) (list []leaderReport) {
 	defer u.mu.Unlock()
 	v := u.view()
 	u.Broker().Partitions(func(ref partition.Ref) {
-		if !ref.Leading() || controller.InternalTopic(ref.ID().Topic) {
+		if !ref.Leading() || ref.Tier().Head().Refilling || controller.InternalTopic(ref.ID().Topic) {
 			return
 		}
 		r := leaderReport{place: place{ref.TopicID(), ref.ID().Index}, Epoch: ref.LeaderEpoch(), Start: ref.LogStart(), Stable: ref.LastStable(), End: ref.HighWatermark()}

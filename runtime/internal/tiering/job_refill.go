@@ -1,0 +1,79 @@
+package tiering
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+var errLogLost = errors.New("it has lost its log, and is offline until it is refilled from the tier")
+
+// tryRefill keeps the cluster unhealthy for as long as the refill takes.
+func (j *job) tryRefill(v *view) {
+	j.upkeep.work.Blocked(cmp.Or(j.upkeep.err(), errLogLost))
+	err := j.refillLost(v)
+	if err != nil {
+		err = fmt.Errorf("%w: %w. If the store is gone for good, change it or delete the topic (docs/operate/recover.md#replace-a-lost-disk)", errLogLost, err)
+	}
+	j.conclude(&j.upkeep, v.state.current().ID, err)
+}
+
+// lossGaps are those of a lost log. Its terms do not grow with the time, so that each turn asks for the same epoch.
+func lossGaps(t *topicPlan, p *partitionPlan, point, now time.Time) gaps {
+	unseen := now.Sub(cmp.Or(point, p.newest().Written, now))
+	offsets := lineage.WideGap(unseen)
+	if inventory.RoleOf(t.Name) == inventory.Records && max(p.point.Peak, p.newest().Peak) > 0 {
+		offsets = lineage.Gap{Unseen: unseen}.Offsets(p.peak())
+	}
+	return gaps{offsets: record.Offset(offsets), terms: int32(lineage.TermGap(0))}
+}
+
+// refillLost does one turn of the refill of a partition that has lost all its replicas.
+func (j *job) refillLost(v *view) error {
+	in, sources := v.state.current().ID, idsOf(v.state.Incarnations)
+	t := &topicPlan{stored: true}
+	p := &partitionPlan{place: place{j.ref.TopicID(), j.ref.ID().Index}}
+	here, ok := v.TopicByID(p.Topic)
+	if !ok {
+		return partition.ErrInterrupted
+	}
+	t.TopicSpec = here.Spec()
+	var s source
+	var err error
+	if v.state.Published { // the catalog also tells an empty backup from a volume that is not mounted
+		s.Stored, err = j.u.catalogs.Get(j.ctx, in)
+	}
+	if err == nil {
+		err = p.find(j.ctx, j.u.tier, t, sources)
+	}
+	if err != nil {
+		return err
+	}
+	s.describe(t, p)
+	t.plan(p, lossGaps(t, p, s.Point.At, time.Now()), true, true)
+
+	r := refiller{refill: *p.refill, env: j.u.env, log: partition.MirrorRef{Ref: j.ref, Epoch: j.epoch}, sources: sources, until: time.Now().Add(refillTurn)}
+	err = r.fill(j.ctx)
+	j.unrefilled = cmp.Or(j.unrefilled, r.problem, p.backup.Problem)
+	if errors.Is(err, errTurnOver) {
+		return nil
+	}
+	if err == nil && j.unrefilled != "" { // the missing files may be put back, so the next upload must not replace the rest
+		err = j.u.fork(j.ctx, in, recordsOf(t.Name, in))
+	}
+	if err == nil {
+		err = r.log.EndRefill(j.ctx)
+	}
+	if err != nil {
+		return err
+	}
+	j.u.Log.Error("the partition had lost its log, and is refilled from the tier; any records from end on were not uploaded, and are lost",
+		"partition", j.ref.ID(), "start", p.row.Start, "end", p.row.End, "next", j.ref.HighWatermark(), "lost_at_least", p.row.NotUploaded, "problem", cmp.Or(j.unrefilled, p.row.Problem))
+	return nil
+}

@@ -1,0 +1,38 @@
+package tiering
+
+import (
+	"testing"
+
+	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
+)
+
+func TestOrdinaryExpiryIsNoTrim(t *testing.T) {
+	trimmedTo := func(sourceStart record.Offset, local compared) record.Offset {
+		local.Last.End = 10
+		p := partitionPlan{standing: behind, backup: storedUpTo(30), point: catalog.Range{Start: sourceStart}, local: local}
+		p.findTrim()
+		return p.trimmed.End
+	}
+	want(t, "nothing deleted", trimmedTo(0, compared{}), 0)
+	want(t, "a part", trimmedTo(4, compared{}), 4)
+	want(t, "beyond the disks", trimmedTo(20, compared{}), 10)
+	want(t, "before the backup", trimmedTo(4, compared{Start: 4, LocalStart: 4, Retained: 4}), 0)
+	want(t, "by age", trimmedTo(4, compared{Retained: 4}), 0)
+	want(t, "more than by age", trimmedTo(4, compared{Retained: 3}), 4)
+	want(t, "by size", trimmedTo(4, compared{RetentionBytes: 1}), 0)
+}
+
+func TestOnlyLaxerRetentionIsKept(t *testing.T) {
+	own := retentionConfigs(map[string]string{"cleanup.policy": "compact", "retention.ms": "5000"})
+	source := retentionConfigs(map[string]string{"retention.bytes": "1", "retention.ms": "1"}, map[string]string{"retention.ms": "-1"})
+	want(t, "kept", laxer(own, source), map[string]string{"cleanup.policy": "compact", "retention.bytes": "-1"})
+}
+
+func TestAKeptLogSkipsTheOffsetsThatTheSourceHasTrimmed(t *testing.T) {
+	p := &partitionPlan{standing: equal, backup: storedUpTo(500), point: catalog.Range{Start: 500}, local: compared{Last: tiered.BatchID{End: 10}, End: 20}}
+	p.findTrim()
+	(&topicPlan{action: keep, stored: true}).plan(p, gaps{}, true, true)
+	want(t, "its start and next offset", []record.Offset{p.refill.Start, p.refill.Next}, []record.Offset{0, 500})
+}
