@@ -49,6 +49,8 @@ type NewGeneration struct {
 	Branch time.Time
 	// LastVersion is the highest version of a topology that is yet to be written.
 	LastVersion int
+	// Takeover sets lineage.Generation.Takeover, whatever the cause.
+	Takeover bool
 }
 
 // BeginGeneration starts a generation, after which producer ids, schema ids and topology versions
@@ -92,7 +94,11 @@ func (m *machine) branch(g NewGeneration, in Input) {
 	for name := range m.now().deployed {
 		lastVersion = max(lastVersion, m.now().lastVersion(name))
 	}
-	m.setLineage(g.Parent.Begin(g.ID, g.Cause, g.Branch, time.UnixMilli(in.Now), lastVersion))
+	next := g.Parent.Begin(g.ID, g.Cause, g.Branch, time.UnixMilli(in.Now), lastVersion)
+	if g.Takeover {
+		next[len(next)-1].Takeover = true
+	}
+	m.setLineage(next)
 }
 
 func (m *machine) setLineage(l lineage.Lineage) {

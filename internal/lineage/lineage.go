@@ -23,6 +23,9 @@ const (
 	Recovery  Cause = "recovery"  // forced, with what was left
 )
 
+// ByStandby reports whether a standby begins such a generation.
+func (c Cause) ByStandby() bool { return c == Failover || c == Promotion }
+
 // Generation is a stretch of a cluster's history without a branch.
 type Generation struct {
 	// ID is random. That of the first generation is the id of the cluster that was founded.
@@ -38,6 +41,8 @@ type Generation struct {
 	CaughtUp time.Time `json:"caughtUp,omitzero"`
 	// FirstVersion is the least version of a topology that is deployed in it.
 	FirstVersion int `json:"firstVersion,omitempty"`
+	// Takeover says that it has made another site the primary. Earlier releases do not set it.
+	Takeover bool `json:"takeover,omitempty"`
 }
 
 func (g Generation) String() string {
@@ -85,7 +90,7 @@ func (l Lineage) Has(id string) bool {
 func (l Lineage) Begin(id string, cause Cause, branch, now time.Time, lastVersion int) Lineage {
 	parent := l.Current()
 	began := slices.MaxFunc([]time.Time{now, branch, parent.Began.Add(time.Millisecond)}, time.Time.Compare)
-	next := Generation{ID: id, Number: parent.Number + 1, Cause: cause, Began: began.UTC(), Branch: branch.UTC()}
+	next := Generation{ID: id, Number: parent.Number + 1, Cause: cause, Began: began.UTC(), Branch: branch.UTC(), Takeover: cause.ByStandby()}
 	next.FirstVersion = max(lastVersion, parent.FirstVersion) + versionGap(next.Unseen())
 	l = append(slices.Clone(l), next)
 	if len(l) > generationsMax {
