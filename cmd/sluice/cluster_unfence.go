@@ -13,7 +13,7 @@ func newClusterUnfence() *cobra.Command {
 		Short: "Make a fenced cluster writable again after its successor is lost",
 		Long: `A cluster that has learned of a newer copy of itself takes no writes and runs no topologies.
 If that copy is permanently lost, this lifts the fence and begins a new generation. What only
-the copy had is lost. If it still runs, fail back instead: otherwise both would take writes.
+the copy had is lost. While it is seen to run, the command is refused: fail back instead.
 
 Without --accept-loss it only says why the cluster is fenced.`,
 		Example: `  sluice cluster unfence
@@ -22,12 +22,13 @@ Without --accept-loss it only says why the cluster is fenced.`,
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	accept := cmd.Flags().Bool("accept-loss", false, "continue without the data that only the newer copy had")
+	force := cmd.Flags().Bool("force", false, "fence the newer copy although it is running")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {
 			return err
 		}
-		generation, err := c.Unfence(cmd.Context(), admin.Unfence{AcceptLoss: *accept})
+		generation, err := c.Unfence(cmd.Context(), admin.Unfence{AcceptLoss: *accept, Force: *force})
 		if err != nil {
 			return err
 		}

@@ -55,12 +55,16 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 	topics := cmd.Flags().StringSlice("topics", nil, "with --from-tier, restore only these topics, by name or id, into the running cluster")
 	acceptLoss := cmd.Flags().Bool("accept-loss", false, "with --from-tier or --take-over-tier, continue although the tier has records that the cluster will lack")
 	replace := cmd.Flags().Bool("replace-existing", false, "with --from-tier, delete the topics that have the name of a restored one, with their records")
+	force := cmd.Flags().Bool("force", false, "with --take-over-tier, fence the original although it is running")
 	yes := cmd.Flags().Bool("yes", false, "confirm --take-over-tier")
 	client := nodeflags.WithServer(cmd)
 	cmd.MarkFlagsMutuallyExclusive("from-tier", "take-over-tier", "check")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("topics") && (!*fromTier || len(*topics) == 0) {
 			return errors.New("--topics needs --from-tier and at least one topic; for a topic in a backup file, see docs/operate/recover.md#bring-back-a-deleted-topic")
+		}
+		if *force && !*takeOver {
+			return errors.New("--force needs --take-over-tier; to replace a running cluster, restore first, and then take over")
 		}
 		if *replace && !*fromTier {
 			return errors.New("--replace-existing needs --from-tier")
@@ -85,7 +89,7 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 			case err != nil:
 				return err
 			case *takeOver:
-				return cluster.TakeOverTier(cmd, c, *form, admin.TierTakeOver{Confirm: *yes && !*dryRun, AcceptLoss: *acceptLoss}, *dryRun)
+				return cluster.TakeOverTier(cmd, c, *form, admin.TierTakeOver{Confirm: *yes && !*dryRun, AcceptLoss: *acceptLoss, Force: *force}, *dryRun)
 			}
 			return cluster.RestoreFromTier(cmd, c, *form, admin.TierRestore{
 				ReplaceExisting: *replace,

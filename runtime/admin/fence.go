@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/ownership"
 )
 
 type (
@@ -25,13 +26,15 @@ const CauseFenced = "cluster_fenced"
 type Unfence struct {
 	// AcceptLoss gives up what only the other side has. Without it the request is refused.
 	AcceptLoss bool `json:"acceptLoss"`
+	// Force allows it although the standby that has taken over is running, which is then fenced.
+	Force bool `json:"force,omitempty"`
 }
 
 // check returns why fence cannot be lifted, or nil.
 func (q Unfence) check(fence Fence) error {
 	var next string
 	switch {
-	case fence.By == "tier" && fence.Kind != lineage.Restoring: // that one also waits for a store which is gone
+	case fence.By == ownership.ByTier && fence.Kind != lineage.Restoring: // that one also waits for a store which is gone
 		next = "the tier has set this fence, so run sluice restore --from-tier, or sluice restore --take-over-tier"
 	case fence.By == broker.RehearsalFence().By:
 		next = "a rehearsal cannot become the cluster, so restore again without --rehearse"
@@ -62,7 +65,13 @@ func (s *Server) unfence(ctx context.Context, q Unfence) (Generation, error) {
 	if err := q.check(status.Fence); err != nil {
 		return Generation{}, err
 	}
-	err = b.Controller().BeginGeneration(ctx, controller.NewGeneration{Cause: lineage.Recovery}, &Fence{})
+	takeover := status.Fence.By == ownership.ByLink
+	if takeover && !q.Force && s.o.Links != nil {
+		if err := s.o.Links.CheckSuccessorGone(ctx); err != nil {
+			return Generation{}, fmt.Errorf("%w: the new primary is running: %w; fail back with sluice link reverse, or fence it with --force", ErrBadConfig, err)
+		}
+	}
+	err = b.Controller().BeginGeneration(ctx, controller.NewGeneration{Cause: lineage.Recovery, Takeover: takeover}, &Fence{})
 	return b.Controller().Image().Lineage().Current(), err
 }
 

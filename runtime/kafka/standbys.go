@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"encoding/json"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/runtime/internal/acl"
@@ -19,15 +17,9 @@ type Standbys interface {
 
 // hearStandby answers a request with a notice that counts, and reports whether it was one.
 func (h *clusterHandler) hearStandby(r *request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) bool {
-	var text []byte
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == linkmeta.NoticeTag {
-			text = value
-		}
-	})
-	var n linkmeta.Notice
+	n, found := linkmeta.NoticeIn(&req.UnknownTags)
 	standbys := r.conn.server.o.Standbys
-	if standbys == nil || json.Unmarshal(text, &n) != nil || !n.Concerns(h.image(), resp.ClusterID) {
+	if standbys == nil || !found || !n.Concerns(h.image(), resp.ClusterID) {
 		return false
 	}
 	if !linkmeta.MayFence(h.image(), string(r.client.aclClient().Principal), r.may(acl.Alter, acl.Cluster, acl.ClusterName)) {
@@ -35,6 +27,7 @@ func (h *clusterHandler) hearStandby(r *request, req *kmsg.DescribeClusterReques
 	}
 	r.background(func() {
 		standbys.Hear(n)
+		linkmeta.AnswerNotice(h.image(), &resp.UnknownTags)
 		r.answer(resp)
 	})
 	return true

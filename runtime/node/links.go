@@ -10,7 +10,10 @@ import (
 type linkService struct{ links *link.Service }
 
 func newLinkService(ks *kafkaService) linkService {
-	return linkService{link.New(link.Env{Broker: ks.cluster.Broker, Clients: ks.LocalClients(), Peers: ks.peers, Store: ks.store, Tree: ks.tree, Log: ks.opt.Log})}
+	return linkService{link.New(link.Env{
+		Broker: ks.cluster.Broker, Clients: ks.LocalClients(), Peers: ks.peers, Store: ks.store, Tree: ks.tree, Log: ks.opt.Log,
+		Standbys: ks.standbys, CheckStore: ks.tiering.CheckPrimaryGone,
+	})}
 }
 
 // Links is for the admin API.

@@ -60,7 +60,7 @@ func newTiering(ks *kafkaService) (*tiering.Service, error) {
 	return tiering.New(tiering.Options{
 		Options:  tiered.Options{Store: store, Log: ks.opt.Log, CacheBytes: max(budget/8, 16<<20), Compress: c.Tier.Compress},
 		Interval: max(period.TierUpload.Of(cmp.Or(c.Tier.Interval, period.TierUpload.Default)), time.Second), UploadBytes: max(budget/4, 4<<20),
-		URL: c.Tier.URL, Backup: c.Tier.Backup, Grace: period.BackupGrace.Of(c.Tier.BackupGrace), GraceOmitted: c.Tier.BackupGraceOmitted, Dir: c.Dir, Peers: ks.peers,
+		URL: c.Tier.URL, Backup: c.Tier.Backup, Grace: period.BackupGrace.Of(c.Tier.BackupGrace), GraceOmitted: c.Tier.BackupGraceOmitted, Dir: c.Dir, Mount: mountID(c.Dir), Peers: ks.peers,
 		ScrubInterval: c.Tier.ScrubInterval, ScrubRate: c.Scrub.WithDefaults().Rate,
 		Disk: ks.store, Tree: ks.tree, Broker: ks.cluster.Broker, Client: ks.LocalClients().ForNode, Keys: ks.opt.keys,
 	}), nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -55,7 +56,7 @@ func (h handover) currentAt(topic string, t forkedTopic) int64 {
 	case slices.ContainsFunc(t.partitions, func(f fork) bool { return f.end < f.branch }):
 		return 1 // an old disk, of unknown age
 	case h.superseded:
-		return lastTakeover(h.export.Lineage).Began.UnixMilli()
+		return ownership.LastTakeover(h.export.Lineage).Began.UnixMilli()
 	}
 	return h.export.Mirrors[topic].Created
 }

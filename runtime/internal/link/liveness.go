@@ -85,6 +85,11 @@ func checkPrimaryGone(ctx context.Context, s *session, force bool) error {
 			}
 		})
 	}
+	probes.Start(func() { // the link may be all that is down
+		if err := s.CheckStore(ctx, source.Lineage); err != nil {
+			refuse(primaryRuns(s.link, err))
+		}
+	})
 	probes.Wait()
 	return context.Cause(ctx)
 }

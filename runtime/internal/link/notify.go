@@ -59,20 +59,27 @@ func (s *Service) notifyBroker(ctx context.Context, run *service.Run, l linkmeta
 		if s.view().fenced(l) != nil {
 			continue
 		}
-		if err := source.notify(ctx, s.noticeOf(l)); err != nil {
+		answer, err := source.notify(ctx, s.noticeOf(l))
+		if err == nil && len(answer.Lineage) > 0 {
+			err = s.Standbys.fence(ctx, answer)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *cluster) notify(ctx context.Context, n linkmeta.Notice) error {
+func (c *cluster) notify(ctx context.Context, n linkmeta.Notice) (answer linkmeta.Notice, err error) {
 	ctx, cancel := context.WithTimeout(ctx, noticeTimeout)
 	defer cancel()
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(linkmeta.NoticeTag, linkmeta.JSON(n))
-	_, err := req.RequestWith(ctx, c.SeedBrokers()[0])
-	return err
+	resp, err := req.RequestWith(ctx, c.SeedBrokers()[0])
+	if err == nil {
+		answer, _ = linkmeta.NoticeIn(&resp.UnknownTags)
+	}
+	return answer, err
 }
 
 func (s *Service) noticeOf(l linkmeta.Link) linkmeta.Notice {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -85,8 +86,8 @@ func unusable(e linkmeta.Export) error {
 	return nil
 }
 
-// dormant reports whether a fence keeps a cluster out of all links. A superseded one needs them to fail back.
-func dormant(f lineage.Fence) bool { return f.Kind == lineage.Rehearsal || f.Kind == lineage.Restoring }
+// dormant reports whether a fence keeps a cluster out of all links. An old primary needs them to fail back.
+func dormant(f lineage.Fence) bool { return f.Set() && f.By != ownership.ByLink }
 
 // surplus is what a standby has, and its source lacks or has otherwise.
 type surplus struct {

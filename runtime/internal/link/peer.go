@@ -37,10 +37,11 @@ type PeerRequest struct {
 	// Seal names the Frozen topics whose open transactions are aborted.
 	Seal []string
 	// Deleted are topics of which the node must have nothing left.
-	Deleted  []controller.TopicID
-	Batches  *linkapi.ImportedBatches
-	Disk     bool
-	Releases []release `json:",omitempty"`
+	Deleted   []controller.TopicID
+	Batches   *linkapi.ImportedBatches
+	Disk      bool
+	Releases  []release `json:",omitempty"`
+	Successor bool      `json:",omitempty"`
 	// Hurry asks the coordinator for a sync pass now.
 	Hurry bool `json:",omitempty"`
 }
@@ -49,6 +50,7 @@ type PeerRequest struct {
 type PeerReport struct {
 	Partitions []replicaReport
 	FreeBytes  int64
+	Successor  string       `json:",omitempty"` // see Standbys.successor
 	Sync       *syncSummary `json:",omitempty"`
 }
 
@@ -81,6 +83,8 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (report PeerRepo
 			report.FreeBytes = s.Broker().FreeBytes()
 		}
 		return report, nil
+	case q.Successor:
+		return PeerReport{Successor: s.Standbys.successor()}, nil
 	case q.Hurry:
 		s.syncOf(q.Link).hurry()
 		return report, nil

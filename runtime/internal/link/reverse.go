@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -60,7 +61,7 @@ func reverse(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.
 // survey finds what the source has taken over. It changes nothing.
 func (f *failback) survey(ctx context.Context) error {
 	s := f.s
-	if fence := s.view().Fence(); fence.Set() && fence.By != fencedByLink {
+	if fence := s.view().Fence(); fence.Set() && fence.By != ownership.ByLink {
 		return fmt.Errorf("this cluster is fenced for another reason: %s", fence.Why)
 	}
 	topics, err := s.readSource(ctx)

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
@@ -47,6 +48,9 @@ type Env struct {
 	Store   *persistence.Store
 	Tree    *supervise.Tree
 	Log     *slog.Logger
+	// Only a Service needs these two. CheckStore fails if the tier shows that a primary with a lineage runs.
+	Standbys   *Standbys
+	CheckStore func(context.Context, lineage.Lineage) error
 }
 
 // Service runs a node's share of all links. It is safe for concurrent use.

@@ -2,6 +2,7 @@ package link
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -90,7 +92,7 @@ func (s *Standbys) fence(ctx context.Context, n linkmeta.Notice) error {
 	if !due {
 		return nil
 	}
-	s.env.Log.Warn("a standby has a later generation", "why", fence.Why)
+	s.env.Log.Warn("another site has become the primary", "why", fence.Why)
 	return s.control().SetFence(ctx, fence)
 }
 
@@ -174,6 +176,27 @@ func (s *Standbys) AwaitStart() error {
 		return ErrUnavailable
 	}
 	return nil
+}
+
+// successor returns the address of a standby that has taken over, and was heard within possibleWait.
+func (s *Standbys) successor() string {
+	for _, h := range s.lastHeard() {
+		if h.Promoted && time.Since(h.at) < possibleWait && supersedes(h.Lineage, s.standing().lineage) {
+			return servertext.OneLine(cmp.Or(h.Address, h.Cluster))
+		}
+	}
+	return ""
+}
+
+// CheckSuccessorGone fails if the standby that has fenced this cluster is running.
+func (s *Service) CheckSuccessorGone(ctx context.Context) error {
+	sleep(ctx, possibleWait) // so that only new notices count
+	for _, reply := range peerhttp.AskAll[PeerReport](ctx, s.Peers, reportTimeout, PeerRequest{Successor: true}.encode()) {
+		if reply.Value.Successor != "" {
+			return fmt.Errorf("it is at %.260s", reply.Value.Successor)
+		}
+	}
+	return s.CheckStore(ctx, s.view().Lineage())
 }
 
 // Warnings tells of standbys that are ahead of this cluster.

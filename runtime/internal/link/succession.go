@@ -1,20 +1,16 @@
 package link
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
 // This file decides whether a cluster is still the primary. It does no I/O.
-
-// fencedByLink is lineage.Fence.By.
-const fencedByLink = "link"
 
 const (
 	// contactWait bounds how long a start waits for a standby that the cluster has heard from, and
@@ -23,20 +19,9 @@ const (
 	possibleWait = 2 * time.Second
 )
 
-// lastTakeover returns the last generation that a standby has begun, or the zero one.
-func lastTakeover(l lineage.Lineage) lineage.Generation {
-	for _, g := range slices.Backward(l) {
-		if g.Cause == lineage.Failover || g.Cause == lineage.Promotion {
-			return g
-		}
-	}
-	return lineage.Generation{}
-}
-
-// supersedes reports whether theirs has a later takeover than ours. It never holds both ways.
-// Restores do not count, or an old backup would win over the successor.
+// supersedes reports whether a primary with the lineage ours must yield to theirs.
 func supersedes(theirs, ours lineage.Lineage) bool {
-	return theirs.Compare(ours) != lineage.Unrelated && lastTakeover(theirs).Began.After(lastTakeover(ours).Began)
+	return ownership.Claim{Lineage: theirs}.Supersedes(ownership.Claim{Lineage: ours})
 }
 
 // standing is what a cluster knows of its own role.
@@ -55,22 +40,12 @@ func (st standing) acts() bool {
 	return !st.standby && (!st.fence.Set() || st.fence.Kind == lineage.Restoring)
 }
 
-// fenceFor returns the fence that a notice calls for, if any.
+// fenceFor reports whether a notice calls for a fence, and returns that.
 func (st standing) fenceFor(n linkmeta.Notice) (lineage.Fence, bool) {
-	successor := lastTakeover(n.Lineage)
-	told := st.fence.By == fencedByLink || st.nextFence.Successor == successor.ID
-	if told || st.standby || st.fence.Kind == lineage.Rehearsal || !supersedes(n.Lineage, st.lineage) {
-		return lineage.Fence{}, false
-	}
-	address := cmp.Or(n.Address, "HOST:PORT")
-	steps := fmt.Sprintf("sluice link reverse %.64s --from %.260s here", n.Link, address)
-	if !n.Promoted {
-		steps = fmt.Sprintf("sluice link failover %.64s there, and then %s", n.Link, steps)
-	}
-	why := fmt.Sprintf("the standby at %.260s has %s and all records since, which this cluster lacks; run %s, which saves the records that only this cluster has; "+
-		"to give that standby up, stop it or delete its link, and run sluice cluster unfence --accept-loss",
-		address, successor, steps)
-	return lineage.Fence{Kind: lineage.Superseded, By: fencedByLink, Why: servertext.OneLine(why), Successor: successor.ID}, true
+	fence := ownership.Successor{Lineage: n.Lineage, Link: n.Link, Address: n.Address, Following: !n.Promoted}.Fence()
+	fromStore := st.fence != fence && st.fence == ownership.Successor{Lineage: n.Lineage}.Fence() // that lacks the address
+	told := st.fence.By == ownership.ByLink && !fromStore || st.nextFence.Successor == fence.Successor
+	return fence, !told && !st.standby && st.fence.Kind != lineage.Rehearsal && supersedes(n.Lineage, st.lineage)
 }
 
 // startWait returns how long after its start a node may still wait for a notice, and the contacts

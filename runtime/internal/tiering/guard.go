@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -11,113 +12,116 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
 const (
-	// fenceOwner is lineage.Fence.By.
-	fenceOwner = "tier"
 	// heartbeatMax is the most time between two heartbeats.
 	heartbeatMax = 10 * time.Second
-	// admitTimeout is how long a node's start waits for the store.
-	admitTimeout = 5 * time.Second
-	// admitSilence is how long it waits for one that answers nothing, unless its disk is known to be a copy.
-	admitSilence = time.Second
+	// claimsBeats is after how many heartbeats the claims of other directories are read again.
+	claimsBeats = 3
+	// admitTimeout is how long a node's start waits for a silent store if its disk may be a clone,
+	// and admitSilence how long otherwise. admitMax bounds the wait for a store that answers.
+	admitTimeout, admitSilence, admitMax = 5 * time.Second, time.Second, time.Minute
 )
 
-func fence(kind lineage.FenceKind, format string, args ...any) lineage.Fence {
-	return lineage.Fence{Kind: kind, By: fenceOwner, Why: fmt.Sprintf(format, args...)}
-}
-
-func timestamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
-
-// observation is what the store says about one incarnation.
+// observation is what the store says to the cluster in one incarnation.
 type observation struct {
+	ownership.Store
 	in     tiered.IncarnationID
 	status catalog.Status
-	// successor replaces it, unless its ID is 0.
-	successor catalog.Cluster
 }
 
-// fence returns what a cluster with this state must be held by. The state must be newer than o.
-func (o observation) fence(current tiered.IncarnationID, p progress) lineage.Fence {
-	switch {
-	case o.in != current: // the cluster has moved on by itself
-	case o.successor.ID != 0:
-		return fence(lineage.Superseded, "another copy of this cluster has replaced it: the tier has %s in %s. If that is gone, continue from it with sluice restore --from-tier",
-			o.successor.Generation, o.successor.ID)
-	case o.status.Sequence > p.Sequence:
-		return fence(lineage.Restoring, "the disks are an old copy, and the cluster is catching up with the tier, which has its state of %s; sluice restore --from-tier shows the result",
-			timestamp(time.UnixMilli(o.status.At)))
-	}
-	return lineage.Fence{}
-}
-
-// guard keeps an old copy of the cluster from acting, and from changing the store.
+// guard applies the rule of package ownership to the cluster, and tells the store its claim.
 type guard struct {
 	*env
+	disks *disks
 	// point is the time of the last restore point that this node knows of, in ms; 0: none.
 	point atomic.Int64
 	// beatAt is when this node last began a heartbeat; nil: never.
 	beatAt atomic.Pointer[time.Time]
+	// undecided says that the last look has ended with errUndecided.
+	undecided atomic.Bool
 
 	mu      sync.Mutex // held for a whole look and what follows from it
-	origins map[tiered.IncarnationID]catalog.Origin
+	claims  catalog.ClaimCache
+	watch   ownership.Watch
 	stopped bool // the node has written its catalog.Stop
 }
 
-func newGuard(e *env) *guard {
-	return &guard{env: e, origins: map[tiered.IncarnationID]catalog.Origin{}}
-}
+func newGuard(e *env) *guard { return &guard{env: e, disks: newDisks(e), claims: catalog.ClaimCache{}} }
 
 func (e *env) heartbeatPeriod() time.Duration { return min(e.Interval, heartbeatMax) }
 
-// Admit fences a cluster that may be behind its tier. The node calls it before it serves clients.
-// If the store does not answer, only a cluster that is known to be restored waits for it.
+// Admit fences a cluster that is not the owner. The node calls it before it serves clients.
+// If the store does not answer, only a restored cluster waits for it.
 func (s *Service) Admit(ctx context.Context) error {
 	if s == nil {
 		return nil
 	}
-	switch v := s.view(); {
-	case v.paused() || v.state.current().ID == 0:
+	v, d := s.view(), s.guard.disks
+	d.startedIn, d.startedAt = v.lineage.Current().ID, time.Now()
+	switch {
+	case v.paused():
 		return nil
-	case v.state.Published && v.branched():
+	case v.state.current().ID == 0 && (d.genuine.Load() || !v.inUse() && !d.copied):
+		d.setGenuine()
+		return nil
+	case v.branched() && (v.state.Published || v.usesStore() && len(v.state.Replaces) > 0):
 		return persist(ctx, time.Minute, func() error {
 			return s.controller().SetFence(ctx, fence(lineage.Restoring, "the cluster is catching up with the tier after its %s; sluice restore --from-tier shows the result", v.lineage.Current().Cause))
 		})
 	}
-	silence := admitSilence
-	if s.copied {
-		silence = admitTimeout
+	silence, limit := admitSilence, admitTimeout
+	if !d.genuine.Load() {
+		silence, limit = admitTimeout, admitMax
 	}
-	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_ = s.store.silence.await(ctx, silence, func(ctx context.Context) error { return s.guard.confirm(ctx, nil) }) // the keeper repeats it, and reports errors
+	look := func(ctx context.Context) error { return s.guard.confirm(ctx, nil) } // the keeper repeats it, and reports errors
+	for n := 0; errors.Is(s.store.silence.await(ctx, silence, look), errUndecided); n++ {
+		if n == 2 {
+			s.Log.Info(watchingForOriginal)
+		}
+		_ = sleep(ctx, catalog.LookInterval) // the next look fails then
+	}
 	return nil
 }
 
-var errPaused = errors.New("the cluster is fenced, or being restored")
+const watchingForOriginal = "watching the tier for up to 26 s, in case these disks are a clone of a running cluster"
 
-// confirm fails, and fences the cluster, unless that is the newest copy that the store knows.
+var (
+	errPaused    = errors.New("the cluster is fenced, or being restored")
+	errUndecided = fmt.Errorf("%w, or %s", errPaused, watchingForOriginal)
+)
+
+// confirm fails unless the cluster is the owner, and fences it if another is.
 // Otherwise it calls then, if that is not nil.
-func (g *guard) confirm(ctx context.Context, then func(observation) error) error {
+func (g *guard) confirm(ctx context.Context, then func(observation) error) (err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	v := g.view()
-	seen, err := g.look(ctx, v)
-	if err == nil && seen.fence(v.state.current().ID, v.progress).Set() {
-		v, err = g.freshView(ctx)
-	}
-	switch f := seen.fence(v.state.current().ID, v.progress); {
+	defer func() { g.undecided.Store(errors.Is(err, errUndecided)) }()
+	seen, v, verdict, err := g.judge(ctx)
+	switch {
 	case err != nil:
+		g.watch = ownership.Watch{}
 		return err
 	case g.stopped || v.paused() || seen.in != v.state.current().ID:
+		g.watch = ownership.Watch{}
 		return errPaused
-	case f.Set():
+	case verdict.Action == ownership.Wait:
+		return errUndecided
+	case verdict.Action != ownership.Write:
+		f := fenceFor(verdict, seen.in)
 		g.Log.Error("fencing the cluster", "why", f.Why)
+		g.watch = ownership.Watch{}
 		return cmp.Or(g.controller().SetFence(ctx, f), errPaused)
-	case slices.Contains(seen.status.Stopped, g.Broker().Node()):
+	}
+	g.disks.setGenuine()
+	g.disks.ownedIn = v.lineage.Current().ID
+	if slices.Contains(seen.status.Stopped, g.Broker().Node()) {
 		err = g.catalogs.RetractStop(ctx, seen.in, g.Broker().Node(), seen.status)
 	}
 	if then == nil {
@@ -129,30 +133,47 @@ func (g *guard) confirm(ctx context.Context, then func(observation) error) error
 	return then(seen)
 }
 
+// judge looks at the store. A verdict against the cluster is about metadata that is newer than the look.
+func (g *guard) judge(ctx context.Context) (seen observation, v *view, verdict ownership.Verdict, err error) {
+	mayDecide := g.disks.mayDecide(ctx)
+	v = g.view()
+	if seen, err = g.look(ctx, v); err != nil {
+		return seen, v, verdict, err
+	}
+	decide := func() ownership.Verdict {
+		return ownership.Decide(ownership.Self{Claim: v.claim(), Disks: g.disks.kind(v), Sequence: v.progress.Sequence}, seen.Store)
+	}
+	if verdict = decide(); verdict.Action != ownership.Write && verdict.Action != ownership.Wait && mayDecide {
+		mayDecide = g.disks.mayDecide(ctx) // the heartbeat may be that of a new controller
+		v, err = g.freshView(ctx)
+		verdict = decide()
+	}
+	if !mayDecide && slices.ContainsFunc(seen.Claims, v.claim().SameSite) {
+		g.watch, verdict = ownership.Watch{}, ownership.Verdict{Action: ownership.Wait}
+	}
+	return seen, v, verdict, err
+}
+
 func (g *guard) look(ctx context.Context, v *view) (seen observation, err error) {
-	seen.in = v.state.current().ID
-	all, err := g.catalogs.Incarnations(ctx)
-	if err != nil {
+	own := v.claim()
+	seen.in, seen.Writer = own.Dir, ownership.Gone
+	if own.Dir == 0 && v.progress.Sequence > 0 { // it has left another store, and is newer than all that it has here
+		return seen, nil
+	}
+	if seen.status, err = g.catalogs.Status(ctx, seen.in); err != nil {
 		return seen, err
 	}
-	for _, id := range all {
-		origin, known := g.origins[id]
-		if !known && id != seen.in && !slices.Contains(v.state.Replaces, id) {
-			if origin, known, err = g.catalogs.Origin(ctx, id); err != nil {
-				return seen, err
-			}
-			if known {
-				g.origins[id] = origin
-			}
-		}
-		if slices.Contains(origin.Replaces, seen.in) && origin.Generation.Number >= seen.successor.Generation.Number {
-			seen.successor = catalog.Cluster{ID: id, Origin: origin}
-		}
-	}
-	seen.status, err = g.catalogs.Status(ctx, seen.in)
-	if err == nil && v.state.Published && seen.successor.ID == 0 && seen.status.At == 0 {
+	seen.Sequence = seen.status.Sequence
+	seen.Claims, err = g.claims.Read(ctx, g.catalogs, own, seen.status, claimsBeats*g.heartbeatPeriod())
+	switch {
+	case err != nil:
+	case v.state.Published && seen.status.At == 0 && own.Current(seen.Claims):
 		// Others would delete their copies of records that this node has uploaded elsewhere.
 		err = g.catalogs.Check(ctx, seen.in)
+	case !g.disks.genuine.Load():
+		var beat ownership.Heartbeat
+		beat, err = g.catalogs.LastHeartbeat(ctx, seen.in, v.nodes())
+		seen.Writer = g.watch.Step(beat, time.Now())
 	}
 	return seen, err
 }
@@ -163,10 +184,46 @@ func (g *guard) beatRecently() bool {
 	return at != nil && time.Since(*at) < g.heartbeatPeriod()
 }
 
-// beat tells other copies of the cluster that this one runs, and how far it is.
+// beat tells other copies of the cluster that this one runs, how far it is, and what it claims.
 func (g *guard) beat(ctx context.Context, seen observation) error {
+	v := g.view()
 	g.beatAt.Store(new(time.Now()))
-	return g.catalogs.PutHeartbeat(ctx, seen.in, seen.status, catalog.Heartbeat{
-		At: time.Now().UnixMilli(), Period: g.heartbeatPeriod().Milliseconds(), Sequence: g.view().progress.Sequence, Point: g.point.Load(),
+	err := g.catalogs.PutHeartbeat(ctx, seen.in, seen.status, catalog.Heartbeat{
+		At: time.Now().UnixMilli(), Period: g.heartbeatPeriod().Milliseconds(), Sequence: v.progress.Sequence, Point: g.point.Load(),
 	})
+	if err != nil || v.paused() { // a restore has yet to bring the links, which make a standby
+		return err
+	}
+	return g.putClaim(ctx, v.claim(), seen)
+}
+
+func (g *guard) putClaim(ctx context.Context, c ownership.Claim, seen observation) error {
+	if c.Dir != seen.in || bytes.Equal(encode(c), encode(g.claims[c.Dir].Claim)) {
+		return nil
+	}
+	if err := g.catalogs.PutOrigin(ctx, c); err != nil {
+		return err
+	}
+	return g.catalogs.PutClaim(ctx, seen.status, c)
+}
+
+// reportPaused writes what other copies must know of a cluster that is paused: that its restore is
+// still running, or that another site has taken over.
+func (g *guard) reportPaused(ctx context.Context) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	v := g.view()
+	restoring := v.order != nil && v.order.Whole && !v.order.Rehearse
+	if g.stopped || !g.disks.genuine.Load() || !restoring && (!v.claim().Fence.Set() || !v.state.Published) {
+		return nil
+	}
+	switch seen, err := g.look(ctx, v); {
+	case err != nil || seen.Sequence > v.progress.Sequence:
+		return err
+	case restoring:
+		return g.beat(ctx, seen)
+	case seen.status.At != 0:
+		return g.putClaim(ctx, v.claim(), seen)
+	}
+	return nil
 }

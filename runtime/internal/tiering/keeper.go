@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
@@ -24,9 +25,10 @@ type keeper struct {
 	// publisher is nil unless this node is the controller, and may write.
 	publisher atomic.Pointer[publisher]
 
-	checks      retry
-	checkedAt   time.Time
-	checkedKeys *[]string
+	checks             retry
+	triedAt, checkedAt time.Time
+	checkedFence       lineage.Fence
+	checkedKeys        *[]string
 
 	writes     retry
 	switchedAt time.Time
@@ -59,7 +61,12 @@ func (k *keeper) checkPass(ctx context.Context) {
 		k.writable.Store(0)
 		k.verified.Store(0)
 		k.checks.reset()
-	case k.checks.due():
+		if k.isController() && (v.Fence() != k.checkedFence || time.Since(k.checkedAt) >= k.heartbeatPeriod()) {
+			k.checkedAt, k.checkedFence = time.Now(), v.Fence()
+			_ = k.guard.reportPaused(ctx) // it is repeated, and the fence fails the health already
+		}
+	case k.checks.due() || time.Since(k.triedAt) >= k.heartbeatPeriod(): // after a longer backoff it would seem gone
+		k.triedAt = time.Now()
 		k.checks.note(ctx, errors.Join(k.noteKeys(v), k.check(ctx)), k.Log, "find the cluster in the store")
 	}
 }
@@ -68,8 +75,13 @@ func (k *keeper) checkPass(ctx context.Context) {
 func (k *keeper) check(ctx context.Context) (err error) {
 	v := k.view()
 	id := uint64(v.state.current().ID)
+	if k.guard.undecided.Load() {
+		id = 0
+	}
 	k.writable.Store(id)
 	switch {
+	case !k.guard.disks.genuine.Load(), k.guard.undecided.Load():
+		err = k.guard.confirm(ctx, nil)
 	case !v.state.Published:
 		k.verified.Store(0)
 	case k.verified.Load() != id:
@@ -77,7 +89,7 @@ func (k *keeper) check(ctx context.Context) (err error) {
 			k.verified.Store(id)
 		}
 	case k.draining.Load() && k.guard.beatRecently(): // another would delay the last restore point
-	case k.leads(v) && time.Since(k.checkedAt) >= k.heartbeatPeriod():
+	case k.leads(v) && time.Since(k.checkedAt) >= k.heartbeatPeriod() && k.hasQuorum(ctx):
 		if err = k.guard.confirm(ctx, func(seen observation) error { return k.guard.beat(ctx, seen) }); err == nil {
 			k.checkedAt = time.Now()
 		}
@@ -200,6 +212,8 @@ func (k *keeper) describe(status *TierStatus) {
 	}
 	switch {
 	case v.Fence().Set(): // it speaks for itself
+	case k.guard.undecided.Load():
+		status.warn("uploads wait: the cluster is %s", watchingForOriginal)
 	case v.state.Restoring || v.order != nil:
 		status.warn("a restore from the tier is not complete; sluice restore --from-tier finishes it")
 	case len(v.state.Unused) > 0:

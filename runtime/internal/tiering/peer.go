@@ -34,6 +34,8 @@ type PeerRequest struct {
 	Report, Final bool
 	Demands       []demand
 	Command       *command `json:",omitempty"`
+	// Disks asks only for PeerReport.MayBeClone, which a node answers during its start too.
+	Disks bool `json:",omitempty"`
 	// Point has the controller make a restore point.
 	Point bool
 	// Made is the time of one that it has made.
@@ -60,12 +62,16 @@ type PeerReport struct {
 	Refilled         []refilled
 	Outcome          *outcome `json:",omitempty"`
 	Written          bool     `json:",omitempty"`
+	MayBeClone       bool     `json:",omitempty"` // see disks.genuine
 	// Restoring is set only by an earlier release, in which any node may run a restore.
 	Restoring bool `json:",omitempty"`
 }
 
 // ServePeer answers another node, or this one.
 func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (r PeerReport, err error) {
+	if q.Disks {
+		return PeerReport{MayBeClone: s == nil || !s.guard.disks.genuine.Load()}, nil
+	}
 	if err := s.running(); err != nil {
 		return r, err
 	}

@@ -126,11 +126,7 @@ func (p *publisher) describe(v *view) catalog.Catalog {
 		Cluster: v.ClusterID, Lineage: v.lineage, Incarnations: v.state.Incarnations, Unused: v.state.Unused, Backup: v.BackedUp(),
 		Items: carried(v.Items(), v.BackedUp()), Defaults: p.inherited(v), Deleted: v.tombstones(p.grace(v), time.Now()), Grace: p.grace(v),
 	}
-	for _, b := range v.Brokers {
-		if b.State != controller.Gone {
-			c.Nodes = append(c.Nodes, b.Node)
-		}
-	}
+	c.Nodes = v.nodes()
 	for _, t := range v.Topics() {
 		if !t.Internal {
 			c.Topics = append(c.Topics, t.Spec())
@@ -196,7 +192,7 @@ func (p *publisher) write(ctx context.Context, v *view, c *catalog.Catalog) erro
 		next = progress{Sequence: was.Sequence + 1, Generation: v.lineage.Current().ID, Epoch: v.Epoch, Store: p.storeID()}
 		next.Keys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(was.Keys, keys))))
 		if p.writtenAt.IsZero() || !v.state.Published {
-			if err := p.catalogs.PutOrigin(ctx, p.in, catalog.Origin{Generation: v.lineage.Current(), Replaces: v.state.Replaces}); err != nil {
+			if err := p.catalogs.PutOrigin(ctx, v.claim()); err != nil {
 				return err
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,8 +12,8 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
 const (
@@ -29,17 +28,18 @@ const (
 type restorer struct {
 	*restores
 	order
-	before *view // when the attempt began
-	source source
-	topics []*topicPlan
-	report lastRestore
+	before    *view // when the attempt began
+	automatic bool  // no command has asked for it
+	source    source
+	topics    []*topicPlan
+	report    TierRestored
 }
 
 // errUpToDate ends a restore that has nothing to do.
 var errUpToDate = errors.New("up to date")
 
 func (r *restorer) run(ctx context.Context) error {
-	last, _ := object[lastRestore](r.before.Image, reportName)
+	last, _ := object[TierRestored](r.before.Image, reportName)
 	if r.Finished {
 		r.report = last
 		return r.end(ctx)
@@ -53,15 +53,13 @@ func (r *restorer) run(ctx context.Context) error {
 		return nil
 	}
 	if last, _ := object[lastTopicsRestore](r.before.Image, topicsReportName); r.repeatsTopics(last.Order) {
-		r.report.TierRestored = last.Report
+		r.report = last.Report
 		r.report.Repeated = true
 		return nil
 	}
-	r.report.Heartbeats = map[tiered.IncarnationID]catalog.Heartbeat{}
-	maps.Copy(r.report.Heartbeats, last.Heartbeats)
 	steps := []func(context.Context) error{r.awaitDeleted, r.findSource, r.checkDirection, r.checkOriginal, r.survey}
 	if !r.DryRun {
-		steps = append(steps, r.begin, r.protectTrimmed, r.restoreDefaults, r.dropReplacedTails, r.prepareTopics, r.rewindGroups, r.refillTopics, r.restoreItems, r.releaseTopics, r.restoreGroups, r.finish)
+		steps = append(steps, r.checkUnchanged, r.begin, r.protectTrimmed, r.restoreDefaults, r.dropReplacedTails, r.prepareTopics, r.rewindGroups, r.refillTopics, r.restoreItems, r.releaseTopics, r.restoreGroups, r.finish)
 	}
 	for _, step := range steps {
 		if err := r.confirmController(ctx); err != nil {
@@ -91,25 +89,25 @@ func (r *restorer) repeatsTopics(last order) bool {
 // catchesUp reports whether the cluster may be an old copy of one in the store.
 func (r *restorer) catchesUp() bool {
 	f := r.before.Fence()
-	return f.By == fenceOwner && f.Kind != lineage.Rehearsal || f.Kind == lineage.Rehearsal && r.before.branched()
+	return f.By == ownership.ByTier && f.Kind != lineage.Rehearsal || f.Kind == lineage.Rehearsal && r.before.branched()
 }
 
 // repeats reports whether the request is for a restore that is done.
-func (r *restorer) repeats(last lastRestore) bool {
+func (r *restorer) repeats(last TierRestored) bool {
 	return last.Source != "" && r.before.order == nil && len(r.Topics) == 0 && !r.catchesUp() && cmp.Or(r.Source, last.Source) == last.Source
 }
 
 func (r *restorer) findSource(ctx context.Context) error {
 	r.show("reading the catalog", 0)
 	v := r.before
-	if f := v.Fence(); f.RefusesWrites() && (f.By != fenceOwner || len(r.Topics) > 0) && v.order == nil {
+	if f := v.Fence(); f.RefusesWrites() && (f.By != ownership.ByTier || len(r.Topics) > 0) && v.order == nil {
 		return refusal("the cluster is fenced: %s", f.Why)
 	}
 	all, err := r.catalogs.Clusters(ctx)
 	if err != nil {
 		return err
 	}
-	own := v.state.family(all)
+	own := familyOf(all, v.claim())
 	settled := v.state.Published && !v.state.Restoring && r.occupiedBy(ctx, nil) != ""
 	undeletes := slices.ContainsFunc(v.tombstones(r.grace(v), time.Now()), func(d controller.DeletedTopic) bool { return r.names(d.TopicSpec) })
 	ownOnly := undeletes || (r.catchesUp() || settled) && len(own) > 0 || v.behind()
@@ -144,6 +142,9 @@ func (r *restorer) findSource(ctx context.Context) error {
 }
 
 func (r *restorer) checkDirection(context.Context) error {
+	if f := r.successorFence(); f.Set() {
+		addf(&r.report.Lost, "the source is no longer the primary, and a restore of it is fenced: %s", f.Why)
+	}
 	switch why := r.goesBack(r.before, &r.source); {
 	case why == "":
 	case r.Rehearse || r.DryRun:
@@ -177,31 +178,6 @@ func (r *restorer) occupiedBy(ctx context.Context, except []controller.TopicSpec
 		}
 	}
 	return ""
-}
-
-// checkOriginal makes a restore beside a running cluster a rehearsal. Both would run the same topologies otherwise.
-func (r *restorer) checkOriginal(ctx context.Context) error {
-	rehearsing := r.before.Fence().Kind == lineage.Rehearsal
-	if r.Rehearse && !r.Whole && !rehearsing {
-		return refusal("a rehearsal restores the whole cluster, into empty nodes")
-	}
-	if r.Rehearse = r.Rehearse || rehearsing; r.Rehearse || r.DryRun || !r.Whole || r.before.order != nil {
-		return nil
-	}
-	alive, err := r.findAlive(ctx, r.source.family.ids(), r.report.Heartbeats)
-	switch {
-	case err != nil:
-		return err
-	case alive != 0 && r.before.Fence().Kind == lineage.Superseded:
-		return refusal("the cluster that has replaced this one is running, and writes to %s; stop that first, or use it", alive)
-	case alive != 0:
-		r.Rehearse = true
-		addf(&r.report.Notes, "the original is running, and writes to %s, so this is a rehearsal", alive)
-	}
-	if written, err := r.catalogs.Written(ctx, r.source.In); err == nil && !r.Rehearse && written.After(cmp.Or(r.source.Damaged, r.source.Written)) {
-		return controller.ErrObjectChanged // it has stopped only now
-	}
-	return nil
 }
 
 // begin stores the order, and lets the cluster read the source's files.
@@ -252,8 +228,7 @@ func (r *restorer) begin(ctx context.Context) error {
 	if err := r.controller().SetFence(ctx, held); err != nil || r.Rehearse {
 		return err
 	}
-	v := r.view()
-	return r.catalogs.PutOrigin(ctx, v.state.current().ID, catalog.Origin{Generation: v.lineage.Current(), Replaces: v.state.Replaces})
+	return r.claimStore(ctx)
 }
 
 func (r *restorer) checkWritable(ctx context.Context, in tiered.IncarnationID) error {
@@ -291,7 +266,7 @@ func (r *restorer) finish(ctx context.Context) error {
 		next := v.progress
 		next.Sequence, next.Generation = max(next.Sequence, r.source.Sequence), v.lineage.Current().ID
 		next.Keys = strings.Fields(r.source.KeyID)
-		changes = []controller.ObjectChange{put(orderName, r.order), put(progressName, next), put(reportName, lastRestore{r.report.shortened(), r.report.Heartbeats})}
+		changes = []controller.ObjectChange{put(orderName, r.order), put(progressName, next), put(reportName, r.report.shortened())}
 		if r.source.Backup { // or its first catalog would lack the inventory
 			changes = append(changes, put(controller.TierBackup, true), put(graceName, backupGrace{Period: r.source.Grace}))
 		}
@@ -319,7 +294,7 @@ func (r *restorer) finish(ctx context.Context) error {
 // end lets a restored cluster work.
 func (r *restorer) end(ctx context.Context) error {
 	r.dropStaged(ctx)
-	if r.view().Fence().By == fenceOwner {
+	if r.view().Fence().By == ownership.ByTier {
 		if err := r.controller().SetFence(ctx, r.finalFence()); err != nil {
 			return err
 		}

@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
 // ErrRefused matches the errors of a restore or take-over that the operator has to resolve.
@@ -102,13 +99,6 @@ func (r *TierRestored) Losses() []string {
 
 func addf(list *[]string, format string, args ...any) {
 	*list = append(*list, fmt.Sprintf(format, args...))
-}
-
-// lastRestore is the report that the metadata keeps until the take-over.
-type lastRestore struct {
-	TierRestored
-	// Heartbeats are the last of the clusters that it found gone.
-	Heartbeats map[tiered.IncarnationID]catalog.Heartbeat `json:"heartbeats,omitempty"`
 }
 
 // lastTopicsRestore is the last restore of chosen topics, for a command that has missed its end.

@@ -11,43 +11,38 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
-// family are the incarnations that one cluster has written, over all its generations.
+// family are the incarnations that the copies of one site have written.
 type family []catalog.Cluster
 
-// familyOf returns the clusters that are among ids, replace one of them, or are replaced by one.
-func familyOf(all []catalog.Cluster, ids ...tiered.IncarnationID) (f family) {
-	for _, c := range all {
-		if slices.Contains(ids, c.ID) {
-			ids = slices.Concat(ids, c.Replaces)
-		}
-	}
-	related := func(id tiered.IncarnationID) bool { return slices.Contains(ids, id) }
-	for _, c := range all {
-		if related(c.ID) || slices.ContainsFunc(c.Replaces, related) {
-			f = append(f, c)
-		}
-	}
-	return f
+func familyOf(all []catalog.Cluster, c ownership.Claim) family {
+	return slices.DeleteFunc(slices.Clone(all), func(other catalog.Cluster) bool { return !c.SameSite(other.Claim) })
 }
 
 func (f family) ids() (ids []tiered.IncarnationID) {
 	for _, c := range f {
-		ids = append(append(ids, c.ID), c.Replaces...)
+		ids = append(ids, c.Dirs()...)
 	}
 	return ids
 }
 
-// newest returns the clusters with a catalog that no other with a catalog replaces.
+// clusterIn returns the zero Cluster if none has the directory.
+func clusterIn(all []catalog.Cluster, dir tiered.IncarnationID) catalog.Cluster {
+	if at := slices.IndexFunc(all, func(c catalog.Cluster) bool { return c.Dir == dir }); at >= 0 {
+		return all[at]
+	}
+	return catalog.Cluster{}
+}
+
+// newest returns the clusters with a catalog that no other with a catalog supersedes.
 func newest(all []catalog.Cluster) []catalog.Cluster {
-	return slices.DeleteFunc(slices.Clone(all), func(c catalog.Cluster) bool {
-		return c.Written.IsZero() || slices.ContainsFunc(all, func(other catalog.Cluster) bool {
-			return !other.Written.IsZero() && slices.Contains(other.Replaces, c.ID)
-		})
-	})
+	all = slices.DeleteFunc(slices.Clone(all), func(c catalog.Cluster) bool { return c.Written.IsZero() })
+	claims := claimsOf(all)
+	return slices.DeleteFunc(all, func(c catalog.Cluster) bool { return !c.Current(claims) })
 }
 
 var errNoCatalog = refusal("the store has no catalog")
@@ -58,7 +53,7 @@ func chooseSource(all []catalog.Cluster, own family, ownOnly bool, named string)
 	choices := newest(own)
 	switch {
 	case named != "":
-		choices = slices.DeleteFunc(slices.Clone(all), func(c catalog.Cluster) bool { return c.ID.String() != named || c.Written.IsZero() })
+		choices = slices.DeleteFunc(slices.Clone(all), func(c catalog.Cluster) bool { return c.Dir.String() != named || c.Written.IsZero() })
 	case !ownOnly:
 		choices = own.others(all)
 	}
@@ -66,31 +61,34 @@ func chooseSource(all []catalog.Cluster, own family, ownOnly bool, named string)
 	case 0:
 		return 0, fmt.Errorf("%w of such a cluster; check the node's --tier, and --source", errNoCatalog)
 	case 1:
-		return choices[0].ID, nil
+		return choices[0].Dir, nil
 	}
 	return 0, refusal("the store has several clusters; --dry-run describes the one that --source names: %s", describeClusters(choices))
 }
 
 // others returns the newest of each cluster that is not f.
 func (f family) others(all []catalog.Cluster) []catalog.Cluster {
-	return slices.DeleteFunc(newest(all), func(c catalog.Cluster) bool { return slices.Contains(f.ids(), c.ID) })
+	return slices.DeleteFunc(newest(all), func(c catalog.Cluster) bool { return slices.Contains(f.ids(), c.Dir) })
 }
 
 func describeClusters(list []catalog.Cluster) string {
 	var names []string
 	for _, c := range list {
-		addf(&names, "%s (generation %d, last changed %s)", c.ID, max(c.Generation.Number, 1), timestamp(c.Written))
+		what := fmt.Sprint("generation ", cmp.Or(c.Lineage.Current().Number, c.Generation.Number, 1))
+		if c.Standby {
+			what = "a standby"
+		}
+		addf(&names, "%s (%s, last changed %s)", c.Dir, what, timestamp(c.Written))
 	}
 	return strings.Join(names, ", ")
-}
-
-func (s *state) family(all []catalog.Cluster) family {
-	return familyOf(all, slices.Concat(s.Replaces, []tiered.IncarnationID{s.current().ID})...)
 }
 
 // source is what the store says of the cluster that is restored.
 type source struct {
 	catalog.Stored
+	// claim is its own, and claims are all in the store.
+	claim  ownership.Claim
+	claims []ownership.Claim
 	family family
 	status catalog.Status
 	// stops are those of all its nodes, if they prove that it ended in this state. Otherwise unproven says why not.
@@ -99,7 +97,8 @@ type source struct {
 }
 
 func (e *env) readSource(ctx context.Context, all []catalog.Cluster, id tiered.IncarnationID) (s source, err error) {
-	s.family = familyOf(all, id)
+	s.claim, s.claims = clusterIn(all, id).Claim, claimsOf(all)
+	s.family = familyOf(all, s.claim)
 	if s.Stored, err = e.catalogs.Get(ctx, id); err == nil {
 		s.status, err = e.catalogs.StatusWithStops(ctx, id, s.Nodes)
 	}
@@ -109,7 +108,7 @@ func (e *env) readSource(ctx context.Context, all []catalog.Cluster, id tiered.I
 
 // successors returns the clusters with a catalog that have replaced s.
 func (s *source) successors() []catalog.Cluster {
-	return slices.DeleteFunc(slices.Clone(s.family), func(c catalog.Cluster) bool { return c.Written.IsZero() || !slices.Contains(c.Replaces, s.In) })
+	return slices.DeleteFunc(slices.Clone(s.family), func(c catalog.Cluster) bool { return c.Written.IsZero() || !c.Supersedes(s.claim) })
 }
 
 // lastVersion is the highest version of a topology that s or its successors are known to have had.
@@ -146,7 +145,7 @@ func (s *source) branch() time.Time { return cmp.Or(s.point(), s.Written) }
 // decide fills in the order for a restore of all of s. occupied says that the cluster has work of its own.
 func (o *order) decide(v *view, s *source, occupied bool) {
 	ours := s.In == v.state.current().ID || slices.Contains(v.state.Replaces, s.In)
-	o.Same = s.Cluster == v.ClusterID || slices.Contains(s.family.ids(), v.state.current().ID)
+	o.Same = s.Cluster == v.ClusterID || v.claim().SameSite(s.claim)
 	o.Whole = o.Same || !occupied
 	switch {
 	case !o.Whole:
@@ -163,24 +162,4 @@ func (o *order) decide(v *view, s *source, occupied bool) {
 	if !v.branched() || v.lineage.Compare(s.Lineage) != lineage.Descendant {
 		o.Generation = rand.Text()
 	}
-}
-
-// findAlive returns one of the clusters that runs, or 0. gone has, and gets, the last heartbeats of those that do not.
-func (rs *restores) findAlive(ctx context.Context, ids []tiered.IncarnationID, gone map[tiered.IncarnationID]catalog.Heartbeat) (tiered.IncarnationID, error) {
-	rs.show("watching the store for a sign of life of the original", 0)
-	for _, id := range ids {
-		status, err := rs.catalogs.Status(ctx, id)
-		if err != nil {
-			return 0, err
-		}
-		if status.Heartbeat == gone[id] {
-			continue
-		}
-		c, _ := rs.catalogs.Get(ctx, id) // without its nodes, a clean stop takes as long as a crash
-		if alive, err := rs.catalogs.Alive(ctx, id, c.Nodes); alive || err != nil {
-			return id, err
-		}
-		gone[id] = status.Heartbeat
-	}
-	return 0, nil
 }

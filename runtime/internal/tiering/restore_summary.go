@@ -9,7 +9,7 @@ import (
 
 // summarize completes the report from the plans.
 func (r *restorer) summarize() {
-	report := &r.report.TierRestored
+	report := &r.report
 	report.Rehearsal, report.Stopped = r.Rehearse, catalog.LastStop(r.source.stops)
 	for _, note := range r.Replaced {
 		if !slices.Contains(report.Notes, note) {
@@ -62,7 +62,7 @@ func (r *restorer) unknown(whole bool) (list []string) {
 		addf(&list, "an edge host may repeat, in a tiered topic, the batches that were not acknowledged to it")
 	}
 	for _, c := range s.family {
-		if c.Written.IsZero() && slices.Contains(c.Replaces, s.In) && c.ID != r.before.state.current().ID {
+		if c.Written.IsZero() && slices.Contains(c.Replaces, s.In) && c.Dir != r.before.state.current().ID {
 			addf(&list, "%s was begun from this source and has left no catalog: anything that it acknowledged is lost", c.Generation)
 		}
 	}

@@ -7,33 +7,24 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
-func TestTheGuardFencesOldCopies(t *testing.T) {
-	seen := observation{in: 1, status: catalog.Status{Heartbeat: catalog.Heartbeat{Sequence: 5}}}
-	want(t, "current", seen.fence(1, progress{Sequence: 5}).Kind, "")
-	want(t, "a catalog is on its way", seen.fence(1, progress{Sequence: 6}).Kind, "")
-	want(t, "a snapshot", seen.fence(1, progress{Sequence: 4}).Kind, lineage.Restoring)
-	seen.successor.ID = 2
-	want(t, "restored elsewhere", seen.fence(1, progress{Sequence: 9}).Kind, lineage.Superseded)
-	want(t, "its own successor", seen.fence(2, progress{}).Kind, "")
-}
-
 func TestChooseSource(t *testing.T) {
 	cluster := func(id tiered.IncarnationID, written time.Time, replaces ...tiered.IncarnationID) catalog.Cluster {
-		return catalog.Cluster{ID: id, Written: written, Origin: catalog.Origin{Replaces: replaces}}
+		return catalog.Cluster{Claim: ownership.Claim{Dir: id, Replaces: replaces}, Written: written}
 	}
 	all := []catalog.Cluster{cluster(1, noon), cluster(2, noon.Add(-time.Hour), 1), cluster(3, time.Time{}, 1, 2)}
 	choose := func(own tiered.IncarnationID, ownOnly bool, named string) tiered.IncarnationID {
-		id, _ := chooseSource(all, familyOf(all, own), ownOnly, named)
+		id, _ := chooseSource(all, familyOf(all, ownership.Claim{Dir: own}), ownOnly, named)
 		return id
 	}
 	want(t, "the last generation with a catalog", choose(0, false, ""), 2)
 	want(t, "an earlier one by name", choose(0, false, "0000000000000001"), 1)
-	want(t, "who may be alive then", len(familyOf(all, 1)), 3)
+	want(t, "who may be alive then", len(familyOf(all, all[0].Claim)), 3)
 	all = append(all, cluster(9, noon))
 	want(t, "with a neighbour", choose(0, false, ""), 0)
 	want(t, "an old copy with a neighbour", choose(1, true, ""), 2)
@@ -44,7 +35,7 @@ func TestTheNewerSideDecidesTheMetadata(t *testing.T) {
 	first := lineage.Founded("c")
 	decide := func(l lineage.Lineage, in tiered.IncarnationID, sequence int64, occupied bool) [4]bool {
 		v := &view{Image: &controller.Image{}, lineage: l, progress: progress{Sequence: sequence}, state: state{Incarnations: []catalog.Incarnation{{ID: in}}}}
-		s := source{Stored: catalog.Stored{In: 1, Catalog: catalog.Catalog{Cluster: "c", Lineage: first, Sequence: 5}}, family: family{{ID: 1}}}
+		s := source{Stored: catalog.Stored{In: 1, Catalog: catalog.Catalog{Cluster: "c", Lineage: first, Sequence: 5}}, claim: ownership.Claim{Dir: 1}}
 		var o order
 		o.decide(v, &s, occupied)
 		return [4]bool{o.Whole, o.Same, o.Newer, o.Generation != ""}
@@ -137,7 +128,8 @@ func TestARestoreDoesNotGoBackUnasked(t *testing.T) {
 	}
 	want(t, "an old copy of the source", goesBack("first"), false)
 	want(t, "a generation that the source lacks", goesBack("later"), true)
-	s.family = family{{ID: 2, Origin: catalog.Origin{Replaces: []tiered.IncarnationID{1}, Generation: lineage.Generation{FirstVersion: 500}}}}
+	s.claim.Dir = 1
+	s.family = family{{Claim: ownership.Claim{Dir: 2, Replaces: []tiered.IncarnationID{1}}, Generation: lineage.Generation{FirstVersion: 500}}}
 	want(t, "an interrupted restore", goesBack("first"), false)
 	s.family[0].Written = noon
 	want(t, "a successor", []any{goesBack("first"), s.lastVersion()}, []any{true, 500})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -44,6 +45,7 @@ const refusedPause = 30 * time.Second
 // restores runs the controller's restores, in the goroutine of Service.drive.
 type restores struct {
 	*env
+	guard       *guard
 	step        atomic.Pointer[string]
 	done, total atomic.Int64
 	// relayed is the controller's progress, while a command waits on this node.
@@ -72,7 +74,7 @@ func (rs *restores) show(step string, total int) {
 
 // behind reports that the cluster is fenced until it has caught up with the store.
 func (v *view) behind() bool {
-	return v.Fence().Kind == lineage.Restoring && v.Fence().By == fenceOwner
+	return v.Fence().Kind == lineage.Restoring && v.Fence().By == ownership.ByTier
 }
 
 // pass has the controller restore a cluster that is behind, and finish what was interrupted.
@@ -111,7 +113,7 @@ func (rs *restores) attempt(ctx context.Context, q TierRestore, automatic bool) 
 	if err != nil || automatic && !v.behind() && v.order == nil {
 		return TierRestored{}, err
 	}
-	r := &restorer{restores: rs, order: order{TierRestore: q}, before: v}
+	r := &restorer{restores: rs, order: order{TierRestore: q}, before: v, automatic: automatic}
 	if v.order != nil {
 		if !automatic && !slices.Equal(q.Topics, v.order.Topics) {
 			return TierRestored{}, refusal("another restore is not complete; repeat it first, with --topics=%s", strings.Join(v.order.Topics, ","))
@@ -121,5 +123,5 @@ func (rs *restores) attempt(ctx context.Context, q TierRestore, automatic bool) 
 		r.ReplaceExisting = r.ReplaceExisting || q.ReplaceExisting
 	}
 	err = r.run(ctx)
-	return r.report.TierRestored, err
+	return r.report, err
 }

@@ -34,9 +34,9 @@ type Options struct {
 	Grace  time.Duration
 	// GraceOmitted says that Grace is only the default, which does not shorten the cluster's.
 	GraceOmitted bool
-	// Dir is the node's data directory.
-	Dir   string
-	Peers *peerhttp.Network
+	// Dir is the node's data directory. Mount differs for any clone of that, and may after a reboot.
+	Dir, Mount string
+	Peers      *peerhttp.Network
 	// Interval is how far the store may fall behind records and group offsets.
 	Interval time.Duration
 	// ScrubInterval and ScrubRate are as in scrub.Options; an interval of 0: no scrub.
@@ -83,7 +83,6 @@ type Service struct {
 	keeper   atomic.Pointer[keeper]
 	scrubber atomic.Pointer[scrub.Scrubber]
 	actor    *service.Service
-	copied   bool // the node has started on a copy of its data directory
 	stop     stopState
 }
 
@@ -93,8 +92,12 @@ func New(o Options) *Service {
 	o.Store = store
 	e := &env{Options: o, tier: tiered.New(o.Options)}
 	e.catalogs = catalog.Store{Tier: e.tier, Cipher: o.Disk.Cipher, Keys: o.Keys}
-	store.readOnly = func() bool { return e.controller().Image().Fence().Kind == lineage.Rehearsal }
-	s := &Service{env: e, store: store, guard: newGuard(e), restores: &restores{env: e}, commands: newCommandQueue(), copied: broker.IsCopy(o.Disk)}
+	g := newGuard(e)
+	store.readOnly = func() bool {
+		f := e.controller().Image().Fence()
+		return f.Kind == lineage.Rehearsal || !f.Set() && !g.disks.genuine.Load()
+	}
+	s := &Service{env: e, store: store, guard: g, restores: &restores{env: e, guard: g}, commands: newCommandQueue()}
 	s.actor = service.New("tier", s.run)
 	return s
 }

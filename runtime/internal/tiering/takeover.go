@@ -3,14 +3,14 @@ package tiering
 import (
 	"cmp"
 	"context"
-	"maps"
+	"crypto/rand"
 	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
 // TierTakeOver lets a restored cluster delete the files that it has inherited.
@@ -19,6 +19,8 @@ type TierTakeOver struct {
 	Confirm bool `json:"confirm,omitempty"`
 	// AcceptLoss allows it although the store has something newer, or is lost.
 	AcceptLoss bool `json:"acceptLoss,omitempty"`
+	// Force allows it although another copy of the cluster runs, which is then fenced.
+	Force bool `json:"force,omitempty"`
 }
 
 // TierTakenOver answers TierTakeOver.
@@ -44,32 +46,34 @@ func (s *Service) tryTakeOver(ctx context.Context, q TierTakeOver) (taken TierTa
 		return taken, err
 	case v.state.Restoring || v.order != nil:
 		return taken, refusal("a restore is not complete; sluice restore --from-tier finishes it")
-	case f.Set() && f.By != fenceOwner:
+	case f.Set() && f.By != ownership.ByTier:
 		return taken, refusal("the cluster is fenced: %s", f.Why)
 	}
 	all, err := s.catalogs.Clusters(ctx)
 	if err != nil {
 		return taken, err
 	}
-	family := v.state.family(all)
+	family := familyOf(all, v.claim())
 	if v.state.Published && len(family) == 0 {
 		return s.abandonStore(ctx, v, q)
 	}
 	sources := v.state.withOwnership(false)
 	for _, c := range family {
-		if v.Fence().Set() && !slices.Contains(sources, c.ID) {
-			sources = append(sources, c.ID)
+		if v.Fence().Set() && !slices.Contains(sources, c.Dir) {
+			sources = append(sources, c.Dir)
 		}
 	}
 	for _, in := range sources {
 		taken.Sources = append(taken.Sources, in.String())
 	}
-	last, _ := object[lastRestore](v.Image, reportName)
+	last, _ := object[TierRestored](v.Image, reportName)
 	if q.Confirm {
-		gone := map[tiered.IncarnationID]catalog.Heartbeat{}
-		maps.Copy(gone, last.Heartbeats)
-		if alive, err := s.restores.findAlive(ctx, sources, gone); alive != 0 || err != nil {
-			return taken, cmp.Or(err, refusal("the original is running: it writes to %s. Stop it for good first; a rehearsal needs no take-over", alive))
+		s.restores.show(watchStep, 0)
+		isSource := func(c ownership.Claim) bool { return slices.Contains(sources, c.Dir) }
+		// Only another copy of this cluster yields. One that topics were restored from would just lose its files.
+		force := q.Force && !slices.ContainsFunc(claimsOf(all), func(c ownership.Claim) bool { return isSource(c) && !v.claim().SameSite(c) })
+		if alive, err := s.liveOwner(ctx, claimsOf(all), isSource, force); alive != 0 || err != nil {
+			return taken, cmp.Or(err, refusal("the original is running: it writes to %s. Stop it for good first, or fence it with --force; a rehearsal needs no take-over", alive))
 		}
 	}
 	if taken.Unused, err = s.unused(ctx, v, sources, last); err != nil || !q.Confirm || len(sources) == 0 {
@@ -81,18 +85,26 @@ func (s *Service) tryTakeOver(ctx context.Context, q TierTakeOver) (taken TierTa
 	return taken, s.own(ctx, v, family)
 }
 
-func (e *env) own(ctx context.Context, v *view, replaced family) error {
-	s := stateOf(v.Image)
-	s.setOwned(true)
-	s.Unused = nil
-	if v.Fence().Set() {
-		s.begin(e.Disk.Cipher() != nil, replaced.ids()...)
+func (s *Service) own(ctx context.Context, v *view, replaced family) error {
+	next := stateOf(v.Image)
+	next.setOwned(true)
+	next.Unused = nil
+	if !v.Fence().Set() {
+		return s.controller().AlterObjects(ctx, next.change(), remove(reportName))
 	}
-	if err := e.controller().AlterObjects(ctx, s.change(), remove(reportName)); err != nil || !v.Fence().Set() {
+	next.begin(s.Disk.Cipher() != nil, replaced.ids()...)
+	g := controller.NewGeneration{ID: rand.Text(), Cause: lineage.Recovery, Branch: v.lineage.Current().Branch}
+	compared := v.progress
+	compared.Generation = g.ID // or a restart would catch up with what was given up
+	if err := s.controller().AlterObjects(ctx, next.change(), put(progressName, compared), remove(reportName)); err != nil {
 		return err
 	}
-	g := controller.NewGeneration{Cause: lineage.Recovery, Branch: v.lineage.Current().Branch}
-	return e.controller().BeginGeneration(ctx, g, &lineage.Fence{})
+	s.guard.disks.setGenuine()
+	if err := s.controller().BeginGeneration(ctx, g, &lineage.Fence{}); err != nil {
+		return err
+	}
+	// The publisher may be writing it too.
+	return persist(ctx, stuckMax, func() error { return s.catalogs.PutOrigin(ctx, s.view().claim()) })
 }
 
 // abandonStore is the take-over of a store that has lost the cluster's files.
@@ -111,7 +123,7 @@ func (e *env) abandonStore(ctx context.Context, v *view, q TierTakeOver) (taken 
 }
 
 // unused describes what the sources have and the cluster lacks.
-func (e *env) unused(ctx context.Context, v *view, sources []tiered.IncarnationID, last lastRestore) ([]string, error) {
+func (e *env) unused(ctx context.Context, v *view, sources []tiered.IncarnationID, last TierRestored) ([]string, error) {
 	unused, restoredAt := slices.Clone(v.state.Unused), time.UnixMicro(v.state.current().Since)
 	if v.Fence().Kind == lineage.Rehearsal {
 		unused = append(unused, e.deletedSince(ctx, v, last)...)
@@ -142,7 +154,7 @@ func (e *env) unused(ctx context.Context, v *view, sources []tiered.IncarnationI
 }
 
 // deletedSince describes the restored records that a rehearsal has deleted.
-func (e *env) deletedSince(ctx context.Context, v *view, last lastRestore) (list []string) {
+func (e *env) deletedSince(ctx context.Context, v *view, last TierRestored) (list []string) {
 	leaders := e.askLeaders(ctx, PeerRequest{Report: true})
 	for _, p := range last.Partitions {
 		t, exists := v.Topic(p.Topic)

@@ -83,6 +83,16 @@ func (v *view) usesStore() bool {
 		})
 }
 
+// nodes are those that have to stop before the cluster counts as stopped.
+func (v *view) nodes() (ids []int32) {
+	for _, b := range v.Brokers {
+		if b.State != controller.Gone {
+			ids = append(ids, b.Node)
+		}
+	}
+	return ids
+}
+
 func (v *view) hasTieredTopics() bool {
 	return slices.ContainsFunc(v.Topics(), (*controller.Topic).Tiered)
 }
@@ -105,7 +115,7 @@ func (v *view) tombstones(grace time.Duration, now time.Time) (list []controller
 // branched reports that the nodes have begun a generation which was not compared with the store yet.
 func (v *view) branched() bool {
 	g := v.lineage.Current()
-	return (g.Cause == lineage.Restore || g.Cause == lineage.Recovery) && g.ID != v.progress.Generation
+	return (g.Cause == lineage.Restore || g.Cause == lineage.Recovery) && !g.Takeover && g.ID != v.progress.Generation
 }
 
 // inherited returns the configs of a topic that sets none, where they are not the built-in defaults.

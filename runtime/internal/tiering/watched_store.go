@@ -20,12 +20,12 @@ const requestLimit, slowestUploadBytes = 15 * time.Second, 256 << 10
 type watchedStore struct {
 	tiered.Store
 	run atomic.Pointer[service.Run] // nil before the first
-	// readOnly holds in a rehearsal. Nothing should try a change then, and this makes sure of it.
+	// readOnly holds in a rehearsal, and on disks that may be a clone. Nothing should try a change then, and this makes sure of it.
 	readOnly func() bool
 	silence  silence
 }
 
-var errReadOnly = errors.New("a rehearsal does not change the store")
+var errReadOnly = errors.New("the store is read-only for a rehearsal, and until the node has found its cluster there")
 
 func (s *watchedStore) begin(what string, bytes int) (done func(*error)) {
 	sending := time.Duration(bytes/slowestUploadBytes) * time.Second

@@ -1,11 +1,15 @@
 package linkmeta
 
 import (
+	"encoding/json"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/ownership"
 )
 
 // NoticeTag is the tagged field of DescribeCluster that carries a Notice as JSON.
@@ -25,6 +29,23 @@ type Notice struct {
 	Promoted bool `json:"promoted,omitempty"`
 	// Ahead says that it has what the source has lost.
 	Ahead bool `json:"ahead,omitempty"`
+}
+
+// NoticeIn finds the Notice of a request or a response.
+func NoticeIn(tags *kmsg.Tags) (n Notice, found bool) {
+	tags.Each(func(tag uint32, value []byte) {
+		if tag == NoticeTag {
+			found = json.Unmarshal(value, &n) == nil
+		}
+	})
+	return n, found
+}
+
+// AnswerNotice tells a standby if an unfence has given it up. No link leads to it then.
+func AnswerNotice(image *controller.Image, tags *kmsg.Tags) {
+	if l := image.Lineage(); ownership.LastTakeover(l).Cause == lineage.Recovery && !image.Fence().Set() {
+		tags.Set(NoticeTag, JSON(Notice{Cluster: image.ClusterID, Lineage: l, Promoted: true}))
+	}
 }
 
 // Concerns reports whether n is meant for a cluster that tells its clients id, or for the one that

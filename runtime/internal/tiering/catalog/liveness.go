@@ -4,67 +4,38 @@ import (
 	"context"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/internal/tiered"
 )
 
-// Liveness is what a Watch knows of a cluster.
-type Liveness int
+// LookInterval is how often a heartbeat is watched.
+const LookInterval = 500 * time.Millisecond
 
-// The answers.
-const (
-	Undecided Liveness = iota
-	Alive
-	Gone
-)
-
-const (
-	// electionSlack is how long a cluster may have no controller, which writes the heartbeats.
-	electionSlack = 6 * time.Second
-	// clockSlack is by how much the clocks of two clusters may differ.
-	clockSlack = time.Minute
-)
-
-// Watch decides from successive looks at its Status whether a cluster runs.
-type Watch struct {
-	Nodes []int32 // of its catalog
-
-	first Heartbeat
-	since time.Time
+// LastHeartbeat reads that of a cluster with these nodes.
+func (s Store) LastHeartbeat(ctx context.Context, in tiered.IncarnationID, nodes []int32) (ownership.Heartbeat, error) {
+	status, err := s.StatusWithStops(ctx, in, nodes)
+	if err != nil || status.At == 0 {
+		return ownership.Heartbeat{}, err
+	}
+	return ownership.Heartbeat{At: time.UnixMilli(status.At), Period: time.Duration(status.Period) * time.Millisecond, Stopped: status.AllStopped(nodes)}, nil
 }
 
-// Step takes one look. A cluster is gone when it has missed two heartbeats and an election.
-func (w *Watch) Step(s Status, now time.Time) Liveness {
-	if w.since.IsZero() {
-		w.first, w.since = s.Heartbeat, now
-	}
-	silence := max(now.Sub(w.since), now.Sub(time.UnixMilli(s.At))-clockSlack)
-	switch {
-	case s.AllStopped(w.Nodes):
-		return Gone
-	case s.Heartbeat != w.first:
-		return Alive
-	case silence >= 2*time.Duration(s.Period)*time.Millisecond+electionSlack:
-		return Gone
-	}
-	return Undecided
-}
-
-const lookInterval = 500 * time.Millisecond
-
-// Alive watches the cluster of an incarnation, which has these nodes, until it knows whether that runs.
-func (s Store) Alive(ctx context.Context, in tiered.IncarnationID, nodes []int32) (bool, error) {
-	for watch := (Watch{Nodes: nodes}); ; {
-		status, err := s.StatusWithStops(ctx, in, nodes)
+// Liveness watches the cluster of an incarnation until it knows whether that runs.
+func (s Store) Liveness(ctx context.Context, in tiered.IncarnationID) (ownership.Liveness, error) {
+	c, _ := s.Get(ctx, in) // without its nodes, a clean stop takes as long as a crash
+	var watch ownership.Watch
+	for {
+		beat, err := s.LastHeartbeat(ctx, in, c.Nodes)
 		if err != nil {
-			return false, err
+			return ownership.Undecided, err
 		}
-		if is := watch.Step(status, time.Now()); is != Undecided {
-			return is == Alive, nil
+		if is := watch.Step(beat, time.Now()); is != ownership.Undecided {
+			return is, nil
 		}
 		select {
 		case <-ctx.Done():
-			return false, ctx.Err()
-		case <-time.After(lookInterval):
+			return ownership.Undecided, ctx.Err()
+		case <-time.After(LookInterval):
 		}
 	}
 }

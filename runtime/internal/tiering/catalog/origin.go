@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"time"
 
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/internal/tiered"
 )
 
@@ -20,15 +20,16 @@ type Origin struct {
 
 func originName(in tiered.IncarnationID) string { return in.String() + "/origin" }
 
-// PutOrigin stores the origin of an incarnation, unless it has one.
-func (s Store) PutOrigin(ctx context.Context, in tiered.IncarnationID, o Origin) error {
+// PutOrigin stores the origin of a claim's directory, unless it has one.
+func (s Store) PutOrigin(ctx context.Context, c ownership.Claim) error {
+	in := c.Dir
 	if _, found, err := s.Origin(ctx, in); found || err != nil {
 		return err
 	}
 	if err := s.Tier.Delete(ctx, originName(in)); err != nil { // it may be damaged
 		return err
 	}
-	return s.Tier.PutDocument(ctx, originName(in), nil, o)
+	return s.Tier.PutDocument(ctx, originName(in), nil, Origin{Generation: c.Lineage.Current(), Replaces: c.Replaces})
 }
 
 // Origin reads the origin of an incarnation. Those of earlier releases have none.
@@ -48,29 +49,6 @@ func (s Store) Incarnations(ctx context.Context) (all []tiered.IncarnationID, er
 		if id.UnmarshalText([]byte(dir.Name)) == nil {
 			all = append(all, id)
 		}
-	}
-	return all, err
-}
-
-// Cluster is an incarnation as a restore sees it.
-type Cluster struct {
-	ID tiered.IncarnationID
-	Origin
-	Written time.Time // of its catalog; zero: it has none
-}
-
-// Clusters describes all incarnations.
-func (s Store) Clusters(ctx context.Context) (all []Cluster, err error) {
-	ids, err := s.Incarnations(ctx)
-	for _, id := range ids {
-		c := Cluster{ID: id}
-		if c.Origin, _, err = s.Origin(ctx, id); err == nil {
-			c.Written, err = s.Written(ctx, id)
-		}
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, c)
 	}
 	return all, err
 }

@@ -30,8 +30,9 @@ type Status struct {
 	Heartbeat // the newest; zero for a cluster of an earlier release
 	Stopped   []int32
 
-	heartbeats []string
-	stops      map[int32]Stop // see StatusWithStops
+	heartbeats, claims []string
+	claimed            int64          // when the newest claim was written, in ms; 0: none
+	stops              map[int32]Stop // see StatusWithStops
 }
 
 // PointOf returns the last time at which c was a restore point; zero if it never was.
@@ -49,6 +50,7 @@ func (s Store) Status(ctx context.Context, in tiered.IncarnationID) (status Stat
 		name := statusDir(in) + "/" + file.Name
 		var h Heartbeat
 		var node int32
+		var claimed int64
 		if _, err := fmt.Sscanf(file.Name, heartbeatFormat, &h.At, &h.Period, &h.Sequence, &h.Point); err == nil {
 			status.heartbeats = append(status.heartbeats, name)
 			if cmp.Or(cmp.Compare(h.Sequence, status.Sequence), cmp.Compare(h.At, status.At)) > 0 {
@@ -56,6 +58,11 @@ func (s Store) Status(ctx context.Context, in tiered.IncarnationID) (status Stat
 			}
 		} else if _, err := fmt.Sscanf(file.Name, stopFormat, &node); err == nil && name == stopName(in, node) {
 			status.Stopped = append(status.Stopped, node)
+		} else if _, err := fmt.Sscanf(file.Name, claimFormat, &claimed); err == nil {
+			status.claims = append(status.claims, name)
+			if name == claimName(in, claimed) {
+				status.claimed = max(status.claimed, claimed)
+			}
 		}
 	}
 	return status, err

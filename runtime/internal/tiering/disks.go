@@ -1,0 +1,85 @@
+package tiering
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/internal/ownership"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
+
+// mountKey holds the Options.Mount at which the node last knew that its cluster was no clone.
+var mountKey = persistence.NodeKey("tier-mount")
+
+// disks finds out whether the node's cluster may be a clone. It is none if the data directory of any
+// node is still where the owner had it. The plain fields belong to the guard's lock.
+type disks struct {
+	*env
+	// genuine says that it is no clone. Until then the node changes nothing in the store.
+	genuine atomic.Bool
+	copied  bool // see broker.IsCopy
+
+	// startedIn is the generation in which the node has started, and ownedIn the last in which it could write.
+	startedIn, ownedIn string
+	startedAt          time.Time
+}
+
+func newDisks(e *env) *disks {
+	d := &disks{env: e, copied: broker.IsCopy(e.Disk)}
+	was, _, _ := e.Disk.Get(mountKey) // an error only costs a watch
+	d.genuine.Store(!d.copied && e.Mount != "" && string(was) == e.Mount)
+	return d
+}
+
+func (d *disks) setGenuine() {
+	if d.genuine.Swap(true) {
+		return
+	}
+	if err := d.Disk.Do(&persistence.Write{Sets: []persistence.KV{{Key: mountKey, Value: []byte(d.Mount)}}}); err != nil {
+		d.Log.Warn("cannot record where the data directory is mounted; the next start may take longer", "err", err)
+	}
+}
+
+// kind is ownership.Self.Disks. An operator who begins a generation has accepted a copy as it is.
+func (d *disks) kind(v *view) ownership.Disks {
+	switch generation := v.lineage.Current().ID; {
+	case generation == d.ownedIn:
+		return ownership.Running
+	case d.genuine.Load():
+		return ownership.Restarted
+	case generation == d.startedIn && v.branched():
+		return ownership.Restored
+	case generation == d.startedIn && d.copied:
+		return ownership.Copied
+	}
+	return ownership.Remounted
+}
+
+// mayDecide asks the other nodes, and reports whether this one may act on kind. Only the controller
+// can tell that heartbeats are another cluster's, since it would write its own.
+func (d *disks) mayDecide(ctx context.Context) bool {
+	if d.genuine.Load() {
+		return true
+	}
+	others := slices.DeleteFunc(d.Peers.Members(), func(m peerhttp.Member) bool { return m.Self || !m.Up })
+	allAnswer := true
+	for _, reply := range peerhttp.AskEach[PeerReport](ctx, d.Peers, others, reportTimeout, PeerRequest{Disks: true}.encode()) {
+		if reply.Err == nil && !reply.Value.MayBeClone {
+			d.setGenuine()
+			return true
+		}
+		allAnswer = allAnswer && reply.Err == nil
+	}
+	return d.isController() && (allAnswer || time.Since(d.startedAt) > leadersWait) && d.hasQuorum(ctx)
+}
+
+// hasQuorum reports whether this node is the controller of a majority.
+func (e *env) hasQuorum(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	return e.controller().CatchUp(ctx) == nil && e.isController()
+}

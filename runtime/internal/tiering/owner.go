@@ -1,0 +1,88 @@
+package tiering
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/ownership"
+	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
+)
+
+// claim is what the cluster says of itself.
+func (v *view) claim() ownership.Claim {
+	c := ownership.Claim{Lineage: v.lineage, Standby: linkmeta.IsStandby(v.Image), Dir: v.state.current().ID, Replaces: v.state.Replaces}
+	if v.Fence().By == ownership.ByLink {
+		c.Fence = v.Fence()
+	}
+	return c
+}
+
+func claimsOf(all []catalog.Cluster) (claims []ownership.Claim) {
+	for _, c := range all {
+		claims = append(claims, c.Claim)
+	}
+	return claims
+}
+
+// liveOwner returns the directory of a rival that may not be displaced, or 0.
+func (e *env) liveOwner(ctx context.Context, all []ownership.Claim, rival func(ownership.Claim) bool, force bool) (tiered.IncarnationID, error) {
+	for _, c := range all {
+		if !rival(c) || !c.Current(all) || ownership.MayDisplace(ownership.Undecided, force) {
+			continue
+		}
+		if owner, err := e.catalogs.Liveness(ctx, c.Dir); !ownership.MayDisplace(owner, force) {
+			return c.Dir, err
+		}
+	}
+	return 0, nil
+}
+
+// CheckPrimaryGone fails if the store shows that another primary with the lineage l runs.
+// A store that does not answer shows nothing: it may have been lost with that primary.
+func (s *Service) CheckPrimaryGone(ctx context.Context, l lineage.Lineage) error {
+	if s == nil {
+		return nil
+	}
+	primary, own := ownership.Claim{Lineage: l}, s.view().state.current().ID
+	var alive tiered.IncarnationID
+	err := s.store.silence.await(ctx, admitTimeout, func(ctx context.Context) error {
+		all, err := s.catalogs.Clusters(ctx)
+		if err == nil {
+			alive, err = s.liveOwner(ctx, claimsOf(all), func(c ownership.Claim) bool { return c.Dir != own && c.Competes(primary) }, false)
+		}
+		return err
+	})
+	if err == nil && alive != 0 {
+		return fmt.Errorf("it writes to %s in the tier", alive)
+	}
+	return ctx.Err()
+}
+
+func fence(kind lineage.FenceKind, format string, args ...any) lineage.Fence {
+	return lineage.Fence{Kind: kind, By: ownership.ByTier, Why: fmt.Sprintf(format, args...)}
+}
+
+func timestamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// cloneFence is for a cluster that shares its directory with another copy.
+func cloneFence(in tiered.IncarnationID) lineage.Fence {
+	return fence(lineage.Superseded, "another copy of these disks has written to %s in the tier. For a drill, run sluice restore --from-tier --rehearse here. "+
+		"To go on here instead, stop the other copy, and see docs/operate/recover.md#a-fenced-cluster", in)
+}
+
+// fenceFor returns what a verdict holds the cluster in a directory by, if anything.
+func fenceFor(verdict ownership.Verdict, in tiered.IncarnationID) lineage.Fence {
+	switch verdict.Action {
+	case ownership.CatchUp:
+		return fence(lineage.Restoring, "the disks may be an old copy, and the cluster is catching up with the tier; sluice restore --from-tier shows the result")
+	case ownership.YieldToWriter:
+		return cloneFence(in)
+	case ownership.YieldToCopy:
+		return fence(lineage.Superseded, "another copy of this cluster has replaced it, and has the directory %s in the tier. If that copy is gone, continue from it with sluice restore --from-tier", verdict.Copy.Dir)
+	}
+	return verdict.Fence
+}
