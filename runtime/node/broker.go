@@ -98,7 +98,7 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := ks.tiering.Admit(ctx); err != nil {
+	if err := ks.tiering.Admit(ctx, ks.cluster.gated.Store); err != nil {
 		return err
 	}
 	ks.cluster.caughtUp.Store(true)

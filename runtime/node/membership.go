@@ -24,7 +24,7 @@ type membership struct {
 	rehearsal bool     // see broker.IsRehearsal
 	broker    atomic.Pointer[broker.Broker]
 	waiting   atomic.Pointer[string] // what Serve waits for; nil when it is done
-	gated     atomic.Pointer[string] // what awaitPeers waits for
+	gated     atomic.Pointer[string] // what awaitPeers or the tier waits for
 	gatedFor  atomic.Int64           // how long it has waited, in nanoseconds
 	caughtUp  atomic.Bool            // the metadata is at least as new as this start of the node
 	unled     atomic.Bool            // those who could take the node in know of nobody who leads
@@ -97,7 +97,7 @@ func (m *membership) waitsFor() string {
 		return ""
 	}
 	if m.meeting == nil {
-		return *why
+		return *cmp.Or(m.gated.Load(), why)
 	}
 	if err := m.meeting.transport.Unreachable(); err != nil {
 		return err.Error()

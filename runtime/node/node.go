@@ -138,11 +138,11 @@ func Open(o Options) (*Node, error) {
 	if err == nil {
 		b.tree = supervise.NewTree(system, o.Log)
 		n.kafkaService = newKafkaService(b, cluster, n.nodeSecurity)
-		n.linkService = newLinkService(n.kafkaService)
 		n.schemas = newSchemaService(n.kafkaService, outside)
 		n.agentHost = newAgentHost(b, cluster, n.kafkaService)
 		n.chaosService = newChaosService(b, cluster, n.agentHost, slowDisk)
 		n.tiering, err = newTiering(n.kafkaService)
+		n.linkService = newLinkService(n.kafkaService)
 	}
 	if err == nil {
 		n.audit, err = openAudit(o, b.tree)

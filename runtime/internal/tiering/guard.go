@@ -55,9 +55,9 @@ func newGuard(e *env) *guard { return &guard{env: e, disks: newDisks(e), claims:
 
 func (e *env) heartbeatPeriod() time.Duration { return min(e.Interval, heartbeatMax) }
 
-// Admit fences a cluster that is not the owner. The node calls it before it serves clients.
-// If the store does not answer, only a restored cluster waits for it.
-func (s *Service) Admit(ctx context.Context) error {
+// Admit fences a cluster that is not the owner. The node calls it before it serves clients, and
+// shows what waits is told. If the store does not answer, only a restored cluster waits for it.
+func (s *Service) Admit(ctx context.Context, waits func(why *string)) error {
 	if s == nil {
 		return nil
 	}
@@ -80,10 +80,12 @@ func (s *Service) Admit(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	defer waits(nil)
 	look := func(ctx context.Context) error { return s.guard.confirm(ctx, nil) } // the keeper repeats it, and reports errors
 	for n := 0; errors.Is(s.store.silence.await(ctx, silence, look), errUndecided); n++ {
 		if n == 2 {
 			s.Log.Info(watchingForOriginal)
+			waits(new(watchingForOriginal))
 		}
 		_ = sleep(ctx, catalog.LookInterval) // the next look fails then
 	}

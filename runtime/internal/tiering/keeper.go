@@ -113,7 +113,7 @@ func (k *keeper) changeStore(ctx context.Context, v *view, missing error) error 
 	case !k.allNodes(ctx, func(r PeerReport) bool { return r.Store == k.storeID() }):
 		return missing
 	}
-	return k.forgetStore(ctx, put(formerName(v.progress.Store), v.state))
+	return k.forgetStore(ctx, put(formerName(v.progress.Store), formerState{v.state, v.progress.Sequence}))
 }
 
 // forgetStore has the cluster begin anew in the store that its nodes have now.

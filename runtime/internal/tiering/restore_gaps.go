@@ -37,8 +37,8 @@ type earlierRestores struct {
 func (r *restorer) readEarlierRestores(ctx context.Context) (e earlierRestores) {
 	e.deleted = r.before.tombstones(r.grace(r.before), time.Now())
 	for _, c := range r.source.family {
-		if thisOne := c.Written.IsZero() && c.ID == r.before.state.current().ID; !thisOne && slices.Contains(c.Replaces, r.source.In) {
-			s, _ := r.readSource(ctx, r.source.family, c.ID)
+		if thisOne := c.Written.IsZero() && c.Dir == r.before.state.current().ID; !thisOne && slices.Contains(c.Replaces, r.source.In) {
+			s, _ := r.readSource(ctx, r.source.family, c.Dir)
 			e.clusters, e.deleted = append(e.clusters, s), append(e.deleted, s.Deleted...)
 		}
 	}
