@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
@@ -46,9 +47,9 @@ func TestACloneDisplacesItsOriginalOnlyByForce(t *testing.T) {
 			store := directoryStore(t)
 			n, clone := newOwner(t, store), newBackedUpNode(t, store, "--tier-interval", "1s")
 			clone.Stop()
-			harness.Halt(n.Run.Is())
+			harness.Halt(n.Run)
 			n.cloneTo(clone, blocks)
-			n.Run.Resume()
+			harness.Must(t, n.Run.Cmd.Process.Signal(syscall.SIGCONT))
 			clone.Start()
 			clone.awaitWarning("another copy of these disks")
 			clone.command(1, "", "cluster", "health")

@@ -73,7 +73,6 @@ lose_disks() {
 
 lose_disks_after_backup() {
   local n
-  await_restore_point # east was just restored, and has no catalog of its own to catch up with before that
   for n in $NODES; do sluice backup "east/$n" "$n.backup"; done
   crash east
   rm -r east

@@ -79,8 +79,8 @@ func (r *restorer) claimStore(ctx context.Context) error {
 		}
 	}
 	r.guard.disks.setGenuine()
-	if err := r.guard.reportPaused(ctx); err != nil {
+	if err := r.catalogs.PutOrigin(ctx, r.view().claim()); err != nil {
 		return err
 	}
-	return r.catalogs.PutOrigin(ctx, r.view().claim())
+	return r.guard.reportPaused(ctx)
 }
