@@ -126,7 +126,7 @@ func TestAPrimaryMayDieDuringARehearsal(t *testing.T) {
 	west.drill()
 	west.sluice(1, "is running", "link failover main")
 	last := east.produce(east.client(), "orders", "late", "later")
-	west.until("link status main", "orders-0: offsets 2 to 3")
+	west.until("link status main", "orders 0 promoted 0 2 4 2")
 	east.node.Kill()
 	west.sluice(1, "keep this copy", "link resume main")
 	west.sluice(1, "has not finished ending", "link failover main --rehearse")

@@ -74,7 +74,10 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 				}
 			}
 		}
-		if m.State == linkapi.Mirroring {
+		if m.Rehearsal { // the records of test clients make up for nothing
+			p.End = min(p.End, offsetAt(m.Ends, id.Index))
+		}
+		if m.State == linkapi.Mirroring || m.Rehearsal {
 			p.Lag = lagOf(p, last.gaps)
 		}
 		if status.Lag >= 0 {
