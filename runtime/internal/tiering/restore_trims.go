@@ -16,7 +16,12 @@ import (
 )
 
 // Old disks are often restored to undo a mistake. So their catch-up does not repeat what the source
-// has done to users' records since: a trim, a lower retention, or the deletion of a topic.
+// has done to users' records since: a trim, a lower retention, or the deletion of a topic. Before it
+// replaces a log, it stages the trimmed records in the store. The report names the exceptions:
+//
+//   - A tiered partition keeps only its local records, and only if the tier has no newer ones.
+//   - A deleted topic is dropped if it was created again, or is tiered and past its grace period.
+//   - A rehearsal cannot stage, so it keeps the trimmed records and lacks the newer ones.
 
 // keepsRecords reports whether that holds for a topic. The owners of the others trim what they
 // have processed, and a mirror follows its source.
