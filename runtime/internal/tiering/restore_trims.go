@@ -113,7 +113,7 @@ func (r *restorer) findTrims(ctx context.Context) error {
 			continue
 		}
 		for _, p := range t.parts {
-			if p.standing == absent && r.before.order != nil {             // an earlier attempt may have deleted the log
+			if p.standing == absent && r.before.order != nil { // an earlier attempt may have deleted the log
 				staged, err := r.findStaged(ctx, p.place, t.Name)
 				if err != nil {
 					return err
