@@ -345,9 +345,6 @@ func (c *core) driveFrom(source cleaned) error {
 		c.next = c.tail.end
 	}
 	c.view.end, c.view.alone = max(c.next, c.view.hw), c.member.Alone()
-	if int64(c.blanksTo) != c.skippedTo.Load() {
-		c.skippedTo.Store(int64(c.blanksTo))
-	}
 	c.refillBegins.Store(c.refillProposed())
 	if c.startsOver() {
 		c.startedOver.Store(true)

@@ -28,7 +28,6 @@ type shared struct {
 
 	logStart, highWatermark, lastStable, logEnd atomic.Int64
 	localStart                                  atomic.Int64
-	skippedTo                                   atomic.Int64 // core.blanksTo
 	epoch                                       atomic.Int32
 	leading                                     atomic.Bool
 	alone                                       atomic.Bool // it leads, and nobody else could

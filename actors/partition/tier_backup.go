@@ -76,8 +76,11 @@ func (l TierLog) LastRecords() (tiered.BatchID, error) {
 	return tiered.BatchID{}, nil
 }
 
-// SkippedTo is the end of the replica's last offset gap, or 0.
-func (l TierLog) SkippedTo() record.Offset { return record.Offset(l.ref.p.skippedTo.Load()) }
+// HasGapFrom reports whether the local log skips offsets from one on.
+func (l TierLog) HasGapFrom(from record.Offset) bool {
+	t := l.ref.p.index.Load().Gaps()
+	return len(t.Gaps.Within(int64(from), t.Next)) > 0
+}
 
 // LostDeletes implements tiered.BackupLog.
 func (l TierLog) LostDeletes(ctx context.Context, from record.Offset) (lost bool, err error) {

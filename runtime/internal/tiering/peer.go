@@ -108,7 +108,7 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (r PeerReport, e
 // findGaps keeps a restore from reporting the gap of an earlier one as lost. It may wait for the disk.
 func (e *env) findGaps(reports []leaderReport) {
 	for i, r := range reports {
-		if ref, ok := e.leading(r.place); ok && ref.Tier().SkippedTo() > max(r.Stored, r.Start) {
+		if ref, ok := e.leading(r.place); ok && ref.Tier().HasGapFrom(max(r.Stored, r.Start)) {
 			if last, err := ref.Tier().LastRecords(); err == nil {
 				reports[i].Gap = max(r.End-max(last.End, r.Stored), 0)
 			}
