@@ -101,7 +101,7 @@ func TestRestoreReportsTheCatchUpThatOvertakesIt(t *testing.T) {
 	}
 	awaitWatch(t, c.Others()...)
 	_, _ = c.Admin().CreateTopic(t.Context(), 1, 3, nil, state) // as an agent would; the catch-up may have been first
-	time.Sleep(5 * time.Second) // of 8: a watch that began now would outlast the catch-up, and the write below
+	time.Sleep(5 * time.Second)                                 // of 8: a watch that began now would outlast the catch-up, and the write below
 	var commands []*runningRestore
 	for _, m := range c.Others() {
 		commands = append(commands, startRestore(t, m.HTTP))

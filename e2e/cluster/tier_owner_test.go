@@ -96,6 +96,36 @@ func TestAMovedDiskGoesOnAndAStoppedOriginalCanReturn(t *testing.T) {
 	moved.wantValues("plain", "a b c")
 }
 
+func TestACloneThatWasTriedWithACopyOfTheStoreIsStillAClone(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	store, copied := directoryStore(t), directoryStore(t)
+	n, clone := newOwner(t, store), newBackedUpNode(t, copied, "--tier-interval", "1s")
+	clone.Stop()
+	n.Stop()
+	n.cloneTo(clone, true)
+	harness.CopyDir(t, strings.TrimPrefix(store.url, "file://"), strings.TrimPrefix(copied.url, "file://"))
+	n.Start()
+	for range 3 { // each start raises its sequence
+		clone.Start()
+		clone.put("plain", "trial")
+		clone.Stop()
+	}
+	clone.Args = n.Args
+	clone.Start()
+	clone.awaitWarning("another copy of these disks")
+	n.put("plain", "b")
+}
+
+func TestARehearsingStandbyIsNotReplacedByACopy(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	store := directoryStore(t)
+	west := newStandbyOf(t, newOwner(t, directoryStore(t)), store)
+	west.command(0, "", "link", "failover", "main", "--rehearse")
+	newBackedUpNode(t, store).restore(0, "so this is a rehearsal", "--from-tier")
+}
+
 func newStandbyOf(t *testing.T, primary backedUpNode, store tierStore) backedUpNode {
 	n := newBackedUpNode(t, store, "--tier-interval", "1s")
 	n.command(0, "", "link", "create", "main", "--from", primary.Addr, "--standby")
@@ -118,7 +148,7 @@ func TestASharedStoreKnowsOfAFailover(t *testing.T) {
 	west.command(1, "in the tier", "link", "failover", "main")
 	west.command(0, "", "link", "failover", "main", "--force")
 	elsewhere.awaitWarning("sluice link reverse")
-	elsewhere.command(78, "the new primary is running", "cluster", "unfence", "--accept-loss")
+	elsewhere.command(78, "the new primary may be running", "cluster", "unfence", "--accept-loss")
 	west.put("plain", "b")
 	west.Stop()
 
@@ -135,7 +165,7 @@ func TestAnOldPrimaryTellsItsOwnStoreOfAFailover(t *testing.T) {
 	west := newStandbyOf(t, east, directoryStore(t))
 	west.command(0, "", "link", "failover", "main", "--force")
 	east.awaitWarning("sluice link reverse main")
-	east.command(78, "the new primary is running", "cluster", "unfence", "--accept-loss")
+	east.command(78, "the new primary may be running", "cluster", "unfence", "--accept-loss")
 	west.Stop()
 	east.Stop()
 	harness.Must(t, os.RemoveAll(east.Data()))
@@ -146,6 +176,7 @@ func TestAnOldPrimaryTellsItsOwnStoreOfAFailover(t *testing.T) {
 	east.command(0, "not fenced", "cluster", "unfence", "--accept-loss")
 	west.Start()
 	west.awaitWarning("the other site was unfenced")
+	west.command(78, "hears from", "cluster", "unfence", "--accept-loss")
 	east.put("plain", "b")
 	east.wantValues("plain", "a b")
 }

@@ -75,6 +75,7 @@ func Decide(self Self, store Store) Verdict {
 			successor = other
 		}
 	}
+	fence := self.SuccessorFence(store.Claims)
 	behind := store.Sequence > self.Sequence
 	switch {
 	case self.Disks == Restored && mayHaveMore:
@@ -83,13 +84,12 @@ func Decide(self Self, store Store) Verdict {
 		return Verdict{Action: YieldToCopy, Copy: successor}
 	case self.Disks == Running && behind, self.Disks == Remounted && store.Writer == Alive:
 		return Verdict{Action: YieldToWriter}
-	case behind, mayHaveMore && (self.Disks == Copied || self.Disks == Remounted && self.Dir == 0):
+	case behind, mayHaveMore && self.Disks == Copied:
 		return Verdict{Action: CatchUp}
+	case fence.Set():
+		return Verdict{Action: YieldToSite, Fence: fence}
 	case self.Disks == Remounted && store.Writer == Undecided:
 		return Verdict{Action: Wait}
-	}
-	if fence := self.SuccessorFence(store.Claims); fence.Set() {
-		return Verdict{Action: YieldToSite, Fence: fence}
 	}
 	return Verdict{Action: Write}
 }

@@ -68,7 +68,7 @@ func (s *Server) unfence(ctx context.Context, q Unfence) (Generation, error) {
 	takeover := status.Fence.By == ownership.ByLink
 	if takeover && !q.Force && s.o.Links != nil {
 		if err := s.o.Links.CheckSuccessorGone(ctx); err != nil {
-			return Generation{}, fmt.Errorf("%w: the new primary is running: %w; fail back with sluice link reverse, or fence it with --force", ErrBadConfig, err)
+			return Generation{}, fmt.Errorf("%w: the new primary may be running: %w; fail back with sluice link reverse, or fence it with --force", ErrBadConfig, err)
 		}
 	}
 	err = b.Controller().BeginGeneration(ctx, controller.NewGeneration{Cause: lineage.Recovery, Takeover: takeover}, &Fence{})

@@ -80,8 +80,8 @@ func NewMachines(t *testing.T) *Machines {
 func (m *Machines) Add(n int) (wrap []string) {
 	t := m.t
 	space, port, addr := m.Space(n), fmt.Sprintf("%sv%d", m.name, n), m.Addr(n)
-	t.Cleanup(func() { _, _ = m.ip("netns", "del", space) })
 	m.must("netns", "add", space)
+	t.Cleanup(func() { _, _ = m.ip("netns", "del", space) })
 	m.must("link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", space)
 	t.Cleanup(func() { _, _ = m.ip("link", "del", port) }) // with its namespace it would go too late for the next test
 	m.must("link", "set", port, "master", m.name, "up")

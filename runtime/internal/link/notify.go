@@ -61,7 +61,7 @@ func (s *Service) notifyBroker(ctx context.Context, run *service.Run, l linkmeta
 		}
 		answer, err := source.notify(ctx, s.noticeOf(l))
 		if err == nil && len(answer.Lineage) > 0 {
-			err = s.Standbys.fence(ctx, answer)
+			err = s.Standbys.accept(ctx, answer)
 		}
 		if err != nil {
 			return err

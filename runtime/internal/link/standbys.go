@@ -65,9 +65,19 @@ func (s *Standbys) standing() standing {
 func (s *Standbys) Hear(n linkmeta.Notice) {
 	ctx, cancel := context.WithTimeout(context.Background(), noticeTimeout)
 	defer cancel()
-	if err := s.fence(ctx, n); err != nil {
+	if err := s.accept(ctx, n); err != nil {
 		s.env.Log.Warn("cannot fence this cluster, whose standby has taken over", "err", err)
 		return
+	}
+	if err := s.remember(ctx, n.Cluster, linkmeta.Contact{}); err != nil {
+		s.env.Log.Debug("cannot store a standby's contact", "err", err)
+	}
+}
+
+// accept acts on a notice, or on the answer to one.
+func (s *Standbys) accept(ctx context.Context, n linkmeta.Notice) error {
+	if err := s.fence(ctx, n); err != nil {
+		return err
 	}
 	s.mu.Lock()
 	if _, known := s.heard[n.Cluster]; !known && len(s.heard) >= contactsMax {
@@ -75,9 +85,7 @@ func (s *Standbys) Hear(n linkmeta.Notice) {
 	}
 	s.heard[n.Cluster] = heardNotice{n, time.Now()}
 	s.mu.Unlock()
-	if err := s.remember(ctx, n.Cluster, linkmeta.Contact{}); err != nil {
-		s.env.Log.Debug("cannot store a standby's contact", "err", err)
-	}
+	return nil
 }
 
 // fence sets the fence that n calls for, if any.
@@ -192,8 +200,11 @@ func (s *Standbys) successor() string {
 func (s *Service) CheckSuccessorGone(ctx context.Context) error {
 	sleep(ctx, possibleWait) // so that only new notices count
 	for _, reply := range peerhttp.AskAll[PeerReport](ctx, s.Peers, reportTimeout, PeerRequest{Successor: true}.encode()) {
+		if reply.Err != nil && reply.Node.Up {
+			return fmt.Errorf("node %s may hear from it: %w", reply.Node.Name, reply.Err)
+		}
 		if reply.Value.Successor != "" {
-			return fmt.Errorf("it is at %.260s", reply.Value.Successor)
+			return fmt.Errorf("this cluster hears from %.260s", reply.Value.Successor)
 		}
 	}
 	return s.CheckStore(ctx, s.view().Lineage())

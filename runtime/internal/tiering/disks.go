@@ -3,7 +3,6 @@ package tiering
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
@@ -12,16 +11,14 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
-// mountKey holds the Options.Mount at which the node last knew that its cluster was no clone.
+// mountKey holds the disks.mount at which the node last knew that its cluster was no clone.
 var mountKey = persistence.NodeKey("tier-mount")
 
 // disks finds out whether the node's cluster may be a clone. It is none if the data directory of any
 // node is still where the owner had it. The plain fields belong to the guard's lock.
 type disks struct {
 	*env
-	// genuine says that it is no clone. Until then the node changes nothing in the store.
-	genuine atomic.Bool
-	copied  bool // see broker.IsCopy
+	copied bool // see broker.IsCopy
 
 	// startedIn is the generation in which the node has started, and ownedIn the last in which it could write.
 	startedIn, ownedIn string
@@ -31,15 +28,18 @@ type disks struct {
 func newDisks(e *env) *disks {
 	d := &disks{env: e, copied: broker.IsCopy(e.Disk)}
 	was, _, _ := e.Disk.Get(mountKey) // an error only costs a watch
-	d.genuine.Store(!d.copied && e.Mount != "" && string(was) == e.Mount)
+	d.genuine.Store(!d.copied && e.Mount != "" && string(was) == d.mount())
 	return d
 }
+
+// mount includes the store: a clone may have been tried with a copy of that.
+func (d *disks) mount() string { return d.Mount + " " + d.storeID() }
 
 func (d *disks) setGenuine() {
 	if d.genuine.Swap(true) {
 		return
 	}
-	if err := d.Disk.Do(&persistence.Write{Sets: []persistence.KV{{Key: mountKey, Value: []byte(d.Mount)}}}); err != nil {
+	if err := d.Disk.Do(&persistence.Write{Sets: []persistence.KV{{Key: mountKey, Value: []byte(d.mount())}}}); err != nil {
 		d.Log.Warn("cannot record where the data directory is mounted; the next start may take longer", "err", err)
 	}
 }

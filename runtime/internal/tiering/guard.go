@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
@@ -66,7 +67,7 @@ func (s *Service) Admit(ctx context.Context, waits func(why *string)) error {
 	switch {
 	case v.paused():
 		return nil
-	case v.state.current().ID == 0 && (d.genuine.Load() || !v.inUse() && !d.copied):
+	case v.state.current().ID == 0 && !d.copied:
 		d.setGenuine()
 		return nil
 	case v.branched() && (v.state.Published || v.usesStore() && len(v.state.Replaces) > 0):
@@ -74,22 +75,33 @@ func (s *Service) Admit(ctx context.Context, waits func(why *string)) error {
 			return s.controller().SetFence(ctx, fence(lineage.Restoring, "the cluster is catching up with the tier after its %s; sluice restore --from-tier shows the result", v.lineage.Current().Cause))
 		})
 	}
+	s.awaitVerdict(ctx, waits)
+	return nil
+}
+
+// awaitVerdict gives up on a store that fails. The keeper looks again, and reports errors.
+func (s *Service) awaitVerdict(ctx context.Context, waits func(why *string)) {
 	silence, limit := admitSilence, admitTimeout
-	if !d.genuine.Load() {
+	if !s.genuine.Load() {
 		silence, limit = admitTimeout, admitMax
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	defer waits(nil)
-	look := func(ctx context.Context) error { return s.guard.confirm(ctx, nil) } // the keeper repeats it, and reports errors
-	for n := 0; errors.Is(s.store.silence.await(ctx, silence, look), errUndecided); n++ {
+	look := func(ctx context.Context) error { return s.guard.confirm(ctx, nil) }
+	for n, answered := 0, time.Now(); ctx.Err() == nil; n++ {
+		switch err := s.store.silence.await(ctx, silence, look); {
+		case errors.Is(err, errUndecided):
+			answered = time.Now()
+		case s.genuine.Load(), errors.Is(err, errPaused), errors.Is(err, catalog.ErrOtherStore), time.Since(answered) >= silence:
+			return
+		}
 		if n == 2 {
 			s.Log.Info(watchingForOriginal)
 			waits(new(watchingForOriginal))
 		}
-		_ = sleep(ctx, catalog.LookInterval) // the next look fails then
+		_ = sleep(ctx, catalog.LookInterval) // the loop ends then
 	}
-	return nil
 }
 
 const watchingForOriginal = "watching the tier for up to 26 s, in case these disks are a clone of a running cluster"
@@ -172,7 +184,7 @@ func (g *guard) look(ctx context.Context, v *view) (seen observation, err error)
 	case v.state.Published && seen.status.At == 0 && own.Current(seen.Claims):
 		// Others would delete their copies of records that this node has uploaded elsewhere.
 		err = g.catalogs.Check(ctx, seen.in)
-	case !g.disks.genuine.Load():
+	case !g.genuine.Load():
 		var beat ownership.Heartbeat
 		beat, err = g.catalogs.LastHeartbeat(ctx, seen.in, v.nodes())
 		seen.Writer = g.watch.Step(beat, time.Now())
@@ -209,20 +221,20 @@ func (g *guard) putClaim(ctx context.Context, c ownership.Claim, seen observatio
 	return g.catalogs.PutClaim(ctx, seen.status, c)
 }
 
-// reportPaused writes what other copies must know of a cluster that is paused: that its restore is
-// still running, or that another site has taken over.
+// reportPaused writes what other copies must know of a cluster that is paused: that it still
+// runs during its restore or the rehearsal of a failover, or that another site has taken over.
 func (g *guard) reportPaused(ctx context.Context) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	v := g.view()
-	restoring := v.order != nil && v.order.Whole && !v.order.Rehearse
-	if g.stopped || !g.disks.genuine.Load() || !restoring && (!v.claim().Fence.Set() || !v.state.Published) {
+	runs := v.order != nil && v.order.Whole && !v.order.Rehearse || v.Fence().By == linkapi.RehearsalKind && v.state.Published
+	if g.stopped || !g.genuine.Load() || !runs && (!v.claim().Fence.Set() || !v.state.Published) {
 		return nil
 	}
 	switch seen, err := g.look(ctx, v); {
 	case err != nil || seen.Sequence > v.progress.Sequence:
 		return err
-	case restoring:
+	case runs:
 		return g.beat(ctx, seen)
 	case seen.status.At != 0:
 		return g.putClaim(ctx, v.claim(), seen)

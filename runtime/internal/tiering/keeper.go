@@ -80,7 +80,7 @@ func (k *keeper) check(ctx context.Context) (err error) {
 	}
 	k.writable.Store(id)
 	switch {
-	case !k.guard.disks.genuine.Load(), k.guard.undecided.Load():
+	case !k.genuine.Load(), k.guard.undecided.Load():
 		err = k.guard.confirm(ctx, nil)
 	case !v.state.Published:
 		k.verified.Store(0)

@@ -50,14 +50,18 @@ func (s *Service) CheckPrimaryGone(ctx context.Context, l lineage.Lineage) error
 	primary, own := ownership.Claim{Lineage: l}, s.view().state.current().ID
 	var alive tiered.IncarnationID
 	err := s.store.silence.await(ctx, admitTimeout, func(ctx context.Context) error {
-		all, err := s.catalogs.Clusters(ctx)
+		var all []catalog.Cluster
+		err := persist(ctx, admitSilence, func() (err error) {
+			all, err = s.catalogs.Clusters(ctx)
+			return err
+		})
 		if err == nil {
-			alive, err = s.liveOwner(ctx, claimsOf(all), func(c ownership.Claim) bool { return c.Dir != own && c.Competes(primary) }, false)
+			alive, _ = s.liveOwner(ctx, claimsOf(all), func(c ownership.Claim) bool { return c.Dir != own && c.Competes(primary) }, false)
 		}
 		return err
 	})
-	if err == nil && alive != 0 {
-		return fmt.Errorf("it writes to %s in the tier", alive)
+	if err == nil && alive != 0 { // also if a look at its heartbeat has failed
+		return fmt.Errorf("its heartbeats in the tier, in %s, are not known to have ended", alive)
 	}
 	return ctx.Err()
 }

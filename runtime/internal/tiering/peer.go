@@ -62,7 +62,7 @@ type PeerReport struct {
 	Refilled         []refilled
 	Outcome          *outcome `json:",omitempty"`
 	Written          bool     `json:",omitempty"`
-	MayBeClone       bool     `json:",omitempty"` // see disks.genuine
+	MayBeClone       bool     `json:",omitempty"` // see env.genuine
 	// Restoring is set only by an earlier release, in which any node may run a restore.
 	Restoring bool `json:",omitempty"`
 }
@@ -70,7 +70,7 @@ type PeerReport struct {
 // ServePeer answers another node, or this one.
 func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (r PeerReport, err error) {
 	if q.Disks {
-		return PeerReport{MayBeClone: s == nil || !s.guard.disks.genuine.Load()}, nil
+		return PeerReport{MayBeClone: s == nil || !s.genuine.Load()}, nil
 	}
 	if err := s.running(); err != nil {
 		return r, err

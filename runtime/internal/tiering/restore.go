@@ -185,27 +185,11 @@ func (r *restorer) begin(ctx context.Context) error {
 	if err := r.controller().Enable(ctx, controller.FeatureTiering); err != nil {
 		return err
 	}
-	claim := put(orderName, r.order)
-	_, claim.IfVersion = object[order](r.before.Image, orderName)
-	changes := []controller.ObjectChange{claim}
-	parent := r.source.Lineage
-	if r.before.order == nil {
-		s := stateOf(r.before.Image)
-		if r.Same {
-			s.setOwned(false)
-		}
-		if r.Whole {
-			s.begin(r.Disk.Cipher() != nil, r.source.family.ids()...)
-		} else if s.current().ID == 0 {
-			s.begin(r.Disk.Cipher() != nil)
-		}
-		s.borrow(r.source.Incarnations)
-		changes = append(changes, s.change())
-		if err := r.checkWritable(ctx, s.current().ID); err != nil {
-			return err
-		}
+	err := r.storeOrder(ctx)
+	if errors.Is(err, controller.ErrObjectChanged) { // the keeper begins an incarnation once the feature is on
+		err = r.storeOrder(ctx)
 	}
-	if err := r.controller().AlterObjects(ctx, changes...); err != nil {
+	if err != nil {
 		return err
 	}
 	if !r.Whole {
@@ -214,7 +198,7 @@ func (r *restorer) begin(ctx context.Context) error {
 	// A rehearsal has its fence from the start, so that its store is read-only throughout.
 	held := cmp.Or(r.finalFence(), fence(lineage.Restoring, "the cluster is being restored from the tier; sluice restore --from-tier waits for that"))
 	if r.Generation != "" {
-		g := controller.NewGeneration{ID: r.Generation, Parent: parent, Cause: lineage.Restore, Branch: r.source.branch(), LastVersion: r.source.lastVersion()}
+		g := controller.NewGeneration{ID: r.Generation, Parent: r.source.Lineage, Cause: lineage.Restore, Branch: r.source.branch(), LastVersion: r.source.lastVersion()}
 		if err := r.controller().BeginGeneration(ctx, g, &held); err != nil {
 			return err
 		}
@@ -229,6 +213,29 @@ func (r *restorer) begin(ctx context.Context) error {
 		return err
 	}
 	return r.claimStore(ctx)
+}
+
+func (r *restorer) storeOrder(ctx context.Context) error {
+	claim := put(orderName, r.order)
+	_, claim.IfVersion = object[order](r.before.Image, orderName)
+	changes := []controller.ObjectChange{claim}
+	if r.before.order == nil {
+		s := stateOf(r.view().Image)
+		if r.Same {
+			s.setOwned(false)
+		}
+		if r.Whole {
+			s.begin(r.Disk.Cipher() != nil, r.source.family.ids()...)
+		} else if s.current().ID == 0 {
+			s.begin(r.Disk.Cipher() != nil)
+		}
+		s.borrow(r.source.Incarnations)
+		changes = append(changes, s.change())
+		if err := r.checkWritable(ctx, s.current().ID); err != nil {
+			return err
+		}
+	}
+	return r.controller().AlterObjects(ctx, changes...)
 }
 
 func (r *restorer) checkWritable(ctx context.Context, in tiered.IncarnationID) error {

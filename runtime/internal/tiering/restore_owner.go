@@ -22,26 +22,28 @@ func (r *restorer) checkOriginal(ctx context.Context) error {
 		return nil
 	}
 	r.show(watchStep, 0)
-	switch alive, err := r.liveOwner(ctx, r.source.claims, r.source.claim.SameSite, false); {
+	alive, err := r.liveOwner(ctx, r.source.claims, r.source.claim.SameSite, false)
+	switch {
 	case err != nil:
 		return err
 	case alive == 0:
 		return r.checkUnchanged(ctx)
+	case v.order != nil:
 	case r.automatic && !v.branched():
 		r.Log.Error("fencing the cluster", "why", cloneFence(alive).Why)
 		return cmp.Or(r.controller().SetFence(ctx, cloneFence(alive)), errUpToDate)
-	case v.Fence().Kind == lineage.Superseded && v.Fence() != cloneFence(alive):
+	case v.Fence().Kind == lineage.Superseded && v.Fence() != cloneFence(alive), r.catchesUp() && r.genuine.Load():
 		return refusal("the cluster that has replaced this one is running, and writes to %s; stop that first, use it, or pass --rehearse", alive)
-	default:
-		r.Rehearse = true
-		addf(&r.report.Notes, "the original is running, and writes to %s, so this is a rehearsal", alive)
-		return nil
 	}
+	r.Rehearse = true
+	addf(&r.report.Notes, "the original is running, and writes to %s, so this is a rehearsal", alive)
+	return nil
 }
 
 // displaces reports whether this attempt is about to make a new claim.
 func (r *restorer) displaces() bool {
-	return r.Whole && !r.Rehearse && !r.DryRun && r.before.order == nil
+	claimed := r.before.order != nil && clusterIn(r.source.family, r.before.state.current().ID).Dir != 0
+	return r.Whole && !r.Rehearse && !r.DryRun && !claimed
 }
 
 // checkUnchanged begins the restore again if the source has stopped or started since it was read,

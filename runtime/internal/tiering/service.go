@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -62,6 +63,8 @@ type env struct {
 	views    views
 	// writable is the incarnation that this node may change, and verified the one whose catalog it has seen.
 	writable, verified atomic.Uint64
+	// genuine says that the cluster is no clone; see disks. Until then the node changes nothing in the store.
+	genuine atomic.Bool
 	// storedCatalog is catalog.Stop.Stored.
 	storedCatalog atomic.Int64
 	// From the start of the node's stop, delivering is set until its sinks are done, and draining until its uploads are.
@@ -95,7 +98,7 @@ func New(o Options) *Service {
 	g := newGuard(e)
 	store.readOnly = func() bool {
 		f := e.controller().Image().Fence()
-		return f.Kind == lineage.Rehearsal || !f.Set() && !g.disks.genuine.Load()
+		return f.Kind == lineage.Rehearsal && f.By != linkapi.RehearsalKind || !f.Set() && !g.genuine.Load()
 	}
 	s := &Service{env: e, store: store, guard: g, restores: &restores{env: e, guard: g}, commands: newCommandQueue()}
 	s.actor = service.New("tier", s.run)

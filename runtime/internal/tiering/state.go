@@ -215,6 +215,9 @@ func (e *env) incarnate(ctx context.Context) error {
 
 // fork leaves an incarnation as it is, because it has records that the cluster has lost.
 func (e *env) fork(ctx context.Context, from tiered.IncarnationID, lost string) error {
+	if !e.genuine.Load() { // the new one would replace the original's
+		return errReadOnly
+	}
 	return e.alter(ctx, func(s *state) bool {
 		if s.current().ID == from {
 			s.setOwned(false)

@@ -20,7 +20,7 @@ const requestLimit, slowestUploadBytes = 15 * time.Second, 256 << 10
 type watchedStore struct {
 	tiered.Store
 	run atomic.Pointer[service.Run] // nil before the first
-	// readOnly holds in a rehearsal, and on disks that may be a clone. Nothing should try a change then, and this makes sure of it.
+	// readOnly holds in the rehearsal of a restore, and on disks that may be a clone. Nothing should try a change then, and this makes sure of it.
 	readOnly func() bool
 	silence  silence
 }

@@ -649,6 +649,8 @@ export interface Throttle {
 export interface Unfence {
   /** Gives up what only the newer copy of the cluster had. Without it the request is refused. */
   acceptLoss: boolean;
+  /** Go on although the standby that has taken over runs, which is then fenced. */
+  force?: boolean;
 }
 
 export interface Generation {
@@ -659,6 +661,7 @@ export interface Generation {
   branch?: string;
   caughtUp?: string;
   firstVersion?: number;
+  takeover?: boolean;
 }
 
 export interface ScaleReplicas {
@@ -1168,6 +1171,8 @@ export interface TierTakeOver {
   confirm?: boolean;
   /** Go on although the store has something newer than the cluster, or is lost. */
   acceptLoss?: boolean;
+  /** Go on although another copy of the cluster runs, which is then fenced. */
+  force?: boolean;
 }
 
 export interface TierTakenOver {
