@@ -56,23 +56,29 @@ func (d *disasters) rehearse(end ending) {
 	awaitHealthy(d.cluster)
 }
 
-// startRehearsal starts an empty node with the site's flags, keys and admin. The tier may be read-only.
+// startRehearsal starts an empty node. The tier may be read-only.
 func (d *disasters) startRehearsal() *cluster {
-	c := newCluster(d.journal, d.cluster.machines, rehearsalMachines+d.rehearsals, 1, false)
+	c := d.newCopy(rehearsalMachines+d.rehearsals, 1)
 	d.rehearsals++
 	n, readOnly := c.all()[0], d.rnd.IntN(2) == 0
 	d.note("  the rehearsal is in %s; read-only tier: %v", c.Dir, readOnly)
-	c.Args = append(slices.Clone(d.cluster.Args), "--initial-users", d.cluster.secure("initial-users"))
 	if readOnly {
 		n.enter = append(n.enter, "unshare", "--mount", "sh", "-c", `mount -o bind,ro "$0" "$0" && exec "$@"`, d.path("tier"))
 	}
+	c.start(d.current, n)
+	return c
+}
+
+// newCopy prepares nodes with the site's flags, keys and admin.
+func (d *disasters) newCopy(firstMachine, nodes int) *cluster {
+	c := newCluster(d.journal, d.cluster.machines, firstMachine, nodes, false)
+	c.Args = append(slices.Clone(d.cluster.Args), "--initial-users", d.cluster.secure("initial-users"))
 	properties, err := os.ReadFile(c.secure("client.properties"))
 	d.must("read the client's settings", err)
 	harness.WriteFile(d.t, c.secure("client.properties"), string(bytes.ReplaceAll(properties, []byte(c.password), []byte(d.cluster.password))))
 	c.password = d.cluster.password
 	c.login = harness.AsInitialAdmin(d.t, c.secure())
 	c.reconnect()
-	c.start(d.current, n)
 	return c
 }
 

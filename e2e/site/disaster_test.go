@@ -23,6 +23,7 @@ type disasters struct {
 	changes    int
 	rehearsals int
 	failedBack bool
+	clone      *cluster // nil before the first
 }
 
 // ending is how a cluster goes down.
@@ -75,6 +76,7 @@ func (d *disasters) possible() map[string]func(ending) {
 	if d.layout.tier {
 		all = map[string]func(ending){"files": d.restoreFromFiles, "snapshots": d.startSnapshots, "tier": d.restoreFromTier, "rehearsal": d.rehearse}
 		all["trim"] = d.undoTrim
+		all["clone"] = d.startClone
 	}
 	if d.layout.standby {
 		all["failover"] = d.failOverAndBack
