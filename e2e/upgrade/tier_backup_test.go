@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -49,5 +50,28 @@ func TestABackupOfTheReleaseInTheTierIsRestored(t *testing.T) {
 				awaitOffset(fresh, "billing", "orders", 1)
 			})
 		}
+	})
+}
+
+func TestTheFirstUpgradedNodeUploadsBesideThoseOfTheRelease(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	harness.ForEachReleaseFrom(t, harness.ThirdRelease, func(t *testing.T, from harness.Release) {
+		c := harness.PrepareCluster(t, harness.ClusterSettings{Args: []string{"--tier", "file://" + harness.WorkDir(t), "--tier-interval", "1s"}})
+		for _, m := range c.Others() {
+			m.Wrap = from.Wrap(t)
+		}
+		c.StartAll()
+		m := c.Nodes[1]
+		m.Do("topic", "create", "orders", "--partitions", "3", "--replicas", "1", "--config", "remote.storage.enable=true")
+		awaitUpload := func() {
+			harness.ProduceTo(t, c.Client(), "orders", 3, "a")
+			harness.Until(t, "the node uploads", func() bool { return !strings.Contains(m.Is().Get("/api/v1/tier"), `"uploadedBytes":0`) })
+		}
+		awaitUpload()
+		m.Stop()
+		m.Wrap = nil
+		m.Start()
+		awaitUpload()
 	})
 }

@@ -90,7 +90,7 @@ func (e *env) poll(ctx context.Context, c command) (outcome, error) {
 	defer cancel()
 	report, err := e.askController(ctx, PeerRequest{Command: &c})
 	switch {
-	case err != nil:
+	case err != nil && !fromEarlierRelease(err):
 		return outcome{}, err
 	case report.Outcome == nil:
 		text := fmt.Sprintf("the controller, node %d, runs an earlier release; upgrade it, or name it with --server", e.view().Controller)

@@ -68,7 +68,7 @@ func (d *disks) mayDecide(ctx context.Context) bool {
 	others := slices.DeleteFunc(d.Peers.Members(), func(m peerhttp.Member) bool { return m.Self || !m.Up })
 	allAnswer := true
 	for _, reply := range peerhttp.AskEach[PeerReport](ctx, d.Peers, others, reportTimeout, PeerRequest{Disks: true}.encode()) {
-		if reply.Err == nil && !reply.Value.MayBeClone {
+		if reply.Err == nil && !reply.Value.MayBeClone || fromEarlierRelease(reply.Err) { // that writes regardless
 			d.setGenuine()
 			return true
 		}

@@ -150,6 +150,12 @@ func (q PeerRequest) encode() peerhttp.Request {
 	return peerhttp.Request{Caller: peerhttp.AsNode, Method: http.MethodPost, Path: PeerPath, Body: encode(q)}
 }
 
+// fromEarlierRelease reports that a node does not know a field of the request, or PeerPath.
+func fromEarlierRelease(err error) bool {
+	status, ok := errors.AsType[*peerhttp.StatusError](err)
+	return ok && (status.Status == http.StatusBadRequest || status.Status == http.StatusNotFound)
+}
+
 // askAll returns the answers, and why one node gave none. Nodes that were declared lost need not.
 func (e *env) askAll(ctx context.Context, limit time.Duration, q PeerRequest) (reports map[int32]PeerReport, err error) {
 	reports = map[int32]PeerReport{}
