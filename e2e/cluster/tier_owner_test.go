@@ -96,6 +96,36 @@ func TestAMovedDiskGoesOnAndAStoppedOriginalCanReturn(t *testing.T) {
 	moved.wantValues("plain", "a b c")
 }
 
+func TestARestoreLeavesOutWhatADiscardedCloneWroteToEmptyPartitions(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	store := directoryStore(t)
+	n, clone := newOwner(t, store), newBackedUpNode(t, store, "--tier-interval", "1s")
+	n.topic(0, "", "create", "empty", "--partitions", "1")
+	n.topic(0, "", "create", "tiered", "--partitions", "1", "--config", "remote.storage.enable=true")
+	clone.Stop()
+	n.Stop()
+	n.cloneTo(clone, true)
+	clone.Start()
+	clone.put("empty", "trial")
+	clone.put("tiered", "trial")
+	clone.awaitPoint()
+	n.Start()
+	n.awaitWarning("another copy of these disks")
+	clone.Stop()
+	n.restore(0, "now owns", "--take-over-tier", "--yes", "--accept-loss")
+	n.awaitPoint()
+	n.Stop()
+
+	restored := newBackedUpNode(t, store)
+	restored.restore(0, "complete: ", "--from-tier")
+	restored.wantValues("plain", "a")
+	for _, topic := range []string{"empty", "tiered"} {
+		restored.put(topic, "b")
+		restored.wantValues(topic, "b")
+	}
+}
+
 func TestACloneThatWasTriedWithACopyOfTheStoreIsStillAClone(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

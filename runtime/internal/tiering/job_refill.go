@@ -50,6 +50,7 @@ func (j *job) refillLost(v *view) error {
 		s.Stored, err = j.u.catalogs.Get(j.ctx, in)
 	}
 	if err == nil {
+		sources = s.holders(p.place, sources)
 		err = p.find(j.ctx, j.u.tier, t, sources)
 	}
 	if err != nil {

@@ -86,7 +86,8 @@ func fenceFor(verdict ownership.Verdict, in tiered.IncarnationID) lineage.Fence 
 	case ownership.YieldToWriter:
 		return cloneFence(in)
 	case ownership.YieldToCopy:
-		return fence(lineage.Superseded, "another copy of this cluster has replaced it, and has the directory %s in the tier. If that copy is gone, continue from it with sluice restore --from-tier", verdict.Copy.Dir)
+		return fence(lineage.Superseded, "another copy of this cluster has replaced it, and has the directory %s in the tier. "+
+			"If that copy is gone, continue from it with sluice restore --from-tier; if it was a drill, see docs/operate/recover.md#a-fenced-cluster", verdict.Copy.Dir)
 	}
 	return verdict.Fence
 }

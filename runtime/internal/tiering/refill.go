@@ -207,7 +207,11 @@ func (r *refiller) fill(ctx context.Context) error {
 }
 
 func (r *refiller) continueTier(ctx context.Context) error {
-	found, err := r.env.tier.Find(ctx, r.in(r.log.ID().Topic, false), r.sources)
+	sources := r.sources
+	if r.TierEnd == 0 { // a manifest may be another log's; see source.holders
+		sources = nil
+	}
+	found, err := r.env.tier.Find(ctx, r.in(r.log.ID().Topic, false), sources)
 	if err != nil {
 		return err
 	}

@@ -183,12 +183,22 @@ func (r *restorer) findPartitions(ctx context.Context) error {
 	return task.Each(all, parallelPartitions, func(_ int, p *partitionPlan) (err error) {
 		defer r.done.Add(1)
 		t := topics[p.Topic]
-		err = p.find(ctx, store, t, sources)
+		err = p.find(ctx, store, t, r.source.holders(p.place, sources))
 		r.source.describe(t, p)
 		p.describeDeleted(t.deleted, r.before.lineage.Current().ID)
 		p.hosts = r.source.hosts(p)
 		return err
 	})
+}
+
+// holders returns those of dirs, newest first, that may have a partition's records. One that was empty at
+// a point of the newest has no manifest there, which would hide what a discarded clone has left in the others.
+func (s *source) holders(at place, dirs []tiered.IncarnationID) []tiered.IncarnationID {
+	point, known := s.Point.Range(at.Topic, at.Index)
+	if known && point.End == 0 && len(s.Unused) == 0 && s.Point.At.After(time.UnixMicro(s.Incarnations[0].Since)) {
+		return dirs[:1]
+	}
+	return dirs
 }
 
 // find looks for the store's copies of p.
