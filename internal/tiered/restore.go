@@ -3,6 +3,7 @@ package tiered
 import (
 	"cmp"
 	"context"
+	"path"
 	"slices"
 	"time"
 
@@ -107,6 +108,9 @@ func (r Recoverable) Replay(ctx context.Context, from, to record.Offset, use fun
 
 func (r Recoverable) replayObject(ctx context.Context, o Extent, wanted selection, use func([]record.Batch) error) error {
 	index, err := r.files.getFooter(ctx, o)
+	if err != nil && !lost(err) && r.isTruncated(ctx, o) {
+		return ErrDamaged
+	}
 	if err != nil {
 		return err
 	}
@@ -126,6 +130,13 @@ func (r Recoverable) replayObject(ctx context.Context, o Extent, wanted selectio
 		}
 	}
 	return nil
+}
+
+// isTruncated goes by the listing, because a short read may also be a broken connection.
+func (r Recoverable) isTruncated(ctx context.Context, o Extent) bool {
+	name := r.files.objectName(o)
+	list, err := r.files.tier.List(ctx, path.Dir(name))
+	return err == nil && slices.ContainsFunc(list, func(f File) bool { return f.Name == path.Base(name) && f.Size < o.Size })
 }
 
 // Diverged returns where p ends in an earlier incarnation, if that has records which this cluster,

@@ -119,6 +119,24 @@ func TestDamageNamesItsOffsets(t *testing.T) {
 	})
 }
 
+func TestARestoreGoesOnAfterATruncatedObject(t *testing.T) {
+	f := newFixture(t, 6, 60)
+	f.must(f.upload(6))
+	name := f.names(".2-3.records")[0]
+	f.files[name] = f.files[name][:len(f.files[name])-1]
+	f.restart()
+	found, err := f.tier.Find(t.Context(), orders, []IncarnationID{1})
+	f.must(err)
+	replayed := 0
+	unreadable, err := found.Replay(t.Context(), 0, 6, func(list []record.Batch) error {
+		replayed += len(list)
+		return nil
+	})
+	if err != nil || replayed != 4 || len(unreadable) != 1 || unreadable[0].First != 2 {
+		t.Errorf("replayed %d batches, without %v: %v; want all but offsets 2 and 3", replayed, unreadable, err)
+	}
+}
+
 func TestAMissingObjectIsUploadedAgainWhileItIsLocal(t *testing.T) {
 	f := newFixture(t, 8, 60)
 	f.must(f.upload(8))
