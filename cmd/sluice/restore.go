@@ -26,7 +26,7 @@ its directory, and connects only to nodes that were restored with --rehearse too
 
 Restored records keep their offsets. New records follow a gap, because consumers may remember
 offsets that were assigned after the backup. Each partition's peak rate sizes its gap. There is
-none if the tier proves where the old log ended.
+none if empty nodes restore from a tier that proves where the old log ended.
 
 If a whole cluster is lost, restore every node from its own backup and start them all. A
 single node that is restored into a running cluster catches up with the others.
@@ -59,12 +59,16 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 	yes := cmd.Flags().Bool("yes", false, "confirm --take-over-tier")
 	client := nodeflags.WithServer(cmd)
 	cmd.MarkFlagsMutuallyExclusive("from-tier", "take-over-tier", "check")
+	var o backup.RestoreOptions
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("topics") && (!*fromTier || len(*topics) == 0) {
 			return errors.New("--topics needs --from-tier and at least one topic; for a topic in a backup file, see docs/operate/recover.md#bring-back-a-deleted-topic")
 		}
 		if *force && !*takeOver {
 			return errors.New("--force needs --take-over-tier; to replace a running cluster, restore first, and then take over")
+		}
+		if o.OffsetGap != nil && (o.KeepOffsets || *takeOver || *check) {
+			return errors.New("--offset-gap cannot be combined with --keep-offsets, --take-over-tier or --check")
 		}
 		if *replace && !*fromTier {
 			return errors.New("--replace-existing needs --from-tier")
@@ -74,13 +78,11 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 		}
 		return cobra.MinimumNArgs(1)(cmd, args)
 	}
-	var o backup.RestoreOptions
 	cmd.Flags().BoolVar(&o.Rehearse, "rehearse", false, "restore a copy that runs no topologies and changes nothing outside its disks")
 	cmd.Flags().BoolVar(&o.Encrypt, "encrypt", false, "restore a plain backup into an encrypted data directory")
 	cmd.Flags().BoolVar(&o.Decrypt, "decrypt", false, "restore into a plain data directory although a key file is given")
 	cmd.Flags().BoolVar(&o.KeepOffsets, "keep-offsets", false, "leave no offset gap; only for a standalone node that accepted no writes after the backup, or a tier that has every record")
 	cli.WithOffsetGap(cmd, &o.OffsetGap)
-	cmd.MarkFlagsMutuallyExclusive("offset-gap", "keep-offsets")
 	cmd.MarkFlagsMutuallyExclusive("rehearse", "take-over-tier")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *fromTier || *takeOver {

@@ -59,6 +59,8 @@ func TestGapsAfterRestoresFromTheTier(t *testing.T) {
 
 	n.startEmpty()
 	n.restore(0, "complete: ", "--from-tier")
+	n.restore(0, "--offset-gap is not applied", "--from-tier", "--offset-gap", "500")
+	n.restore(2, "cannot be combined", "--from-tier", "--offset-gap", "500", "--keep-offsets")
 	wantNextOffset(t, n.newClient(), "busy", 50_000, 50_000)
 	n.topic(0, "", "delete", "quiet", "--yes")
 	n.restore(0, "0-9", "--from-tier", "--topics", "quiet")

@@ -198,7 +198,7 @@ func TestRestoreSaysWhichPasswordsItReplaces(t *testing.T) {
 func TestRestoreDropsWhatEarlyClientsWroteOnlyWithItsFlag(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	for name, flags := range map[string][]string{"before": nil, "while watching": nil, "rehearsal": {"--rehearse"}, "undelete": {"--topics", "plain"}} {
+	for name, flags := range map[string][]string{"before": {"--offset-gap", "500"}, "while watching": nil, "rehearsal": {"--rehearse"}, "undelete": {"--topics", "plain"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			store := directoryStore(t)

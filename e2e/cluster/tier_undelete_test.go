@@ -67,6 +67,7 @@ func TestADeletedTopicComesBackWhole(t *testing.T) {
 		n.Stop()
 		harness.Must(t, os.RemoveAll(n.Data()))
 		n.Start()
+		n.awaitWarning("run sluice restore --from-tier")
 		n.restore(0, "", "--from-tier")
 	})
 }
@@ -143,6 +144,32 @@ func TestADeletedTopicFreesAFullDiskAndItsLossIsCounted(t *testing.T) {
 	n.wantValues("plain", "a")
 }
 
+func TestAnUndeleteNamesTheOffsetsOfAGroupWithMembers(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	n := newBackedUpNode(t, directoryStore(t))
+	n.topic(0, "", "create", "plain", "other", "--partitions", "1")
+	n.put("plain", "read")
+	n.put("plain", "unread")
+	n.put("other", "a")
+	harness.Must(t, n.admin.CommitAllOffsets(t.Context(), "readers", kadm.OffsetsFromRecords(kgo.Record{Topic: "plain"})))
+	n.Stop()
+	n.Start()
+	n.restore(78, "#restore-from-backup-files", "--from-tier", "--topics", "plain")
+	n.topic(0, "", "delete", "plain", "--yes")
+	member := n.newClient(kgo.ConsumerGroup("readers"), kgo.ConsumeTopics("other"))
+	harness.Must(t, member.PollFetches(t.Context()).Err())
+
+	report := harness.ExpectExit(t, 0, "has members", "restore", "--from-tier", "--topics", "plain", "--server", n.Data())
+	_, flags, _ := strings.Cut(report, "each of: ")
+	flags, _, _ = strings.Cut(flags, "\n")
+	member.LeaveGroup()
+	harness.ExpectExit(t, 0, "", append([]string{"group", "seek", "readers", "--bootstrap-server", n.Addr}, strings.Fields(flags)...)...)
+	if offsets, err := n.admin.FetchOffsets(t.Context(), "readers"); err != nil || offsets["plain"][0].At != 1 {
+		t.Errorf("the group has %v, %v; want offset 1", offsets, err)
+	}
+}
+
 func TestTierBackupOutlastsStartsWithWrongFlags(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -164,6 +191,7 @@ func TestTierBackupOutlastsStartsWithWrongFlags(t *testing.T) {
 	n.awaitWarning(inACentury)
 	harness.ExpectExit(t, 0, inACentury, "cluster", "health", "--wait", "30s", "--server", n.Data())
 	restart()
+	harness.ExpectExit(t, 0, "restart it with --tier", "cluster", "health", "--wait", "30s", "--server", n.Data())
 	n.put("plain", "b")
 	restart("--tier", mistyped.url, "--tier-backup")
 	harness.Until(t, "the backup moves", func() bool { return len(mistyped.named(".records")) > 0 })

@@ -97,6 +97,7 @@ func (k *keeper) beginBackup(ctx context.Context, v *view) error {
 	if !v.inUse() {
 		// Empty nodes beside another cluster's files may be about to restore it, with read access only.
 		if others, err := k.catalogs.Incarnations(ctx); err != nil || len(others) > 0 {
+			k.besideOthers.Store(len(others) > 0)
 			return err
 		}
 	}

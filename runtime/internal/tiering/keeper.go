@@ -34,7 +34,9 @@ type keeper struct {
 	switchedAt time.Time
 	// backupWaits is why the backup could not begin when this node last tried.
 	backupWaits atomic.Pointer[string]
-	pointWork   *supervise.Work
+	// besideOthers says that the cluster was empty, and has found other clusters in the store.
+	besideOthers atomic.Bool
+	pointWork    *supervise.Work
 
 	purges retry
 	purger *purger
@@ -216,6 +218,8 @@ func (k *keeper) describe(status *TierStatus) {
 		status.warn("uploads wait: the cluster is %s", watchingForOriginal)
 	case v.state.Restoring || v.order != nil:
 		status.warn("a restore from the tier is not complete; sluice restore --from-tier finishes it")
+	case k.besideOthers.Load() && !v.inUse() && !v.BackedUp():
+		status.warn("this cluster is empty, and its tier has another one; to get that back, run sluice restore --from-tier before clients connect")
 	case len(v.state.Unused) > 0:
 		status.warn("the tier keeps records that this cluster lacks: %s; see sluice restore --take-over-tier --dry-run", v.state.Unused[0])
 	case len(v.state.withOwnership(false)) > 0:

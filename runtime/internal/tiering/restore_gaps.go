@@ -114,3 +114,14 @@ func (g gaps) next(p *partitionPlan) record.Offset {
 	}
 	return max(end+g.offsets, p.local.End)
 }
+
+// noteNarrowerGap says that the gaps were made before a command asked for wider ones.
+func (r *restorer) noteNarrowerGap(asked int64) {
+	for _, p := range r.report.Partitions {
+		t, exists := r.view().Topic(p.Topic)
+		if exists && p.Gap < asked && inventory.RoleOf(p.Topic) == inventory.Records && !r.isMirror(t.ID) {
+			addf(&r.report.Notes, "--offset-gap is not applied: %s-%d was restored before, with a gap of %d. Restore again with that flag, into empty directories", p.Topic, p.Partition, p.Gap)
+			return
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -162,7 +163,7 @@ func (r *restorer) restoreGroups(ctx context.Context) error {
 	}
 	for i, err := range failures {
 		if coordinated.HasMembers(err) {
-			addf(missed, "the offsets of group %.250q are not restored, as it has members; stop them, and see sluice group seek", groups[i].Name)
+			addf(missed, "the offsets of group %.250q are not restored, as it has members, which may skip or repeat records; stop them, and %s", groups[i].Name, seekRemedy(groups[i]))
 		} else if err != nil {
 			return fmt.Errorf("group %q: %w", groups[i].Name, err)
 		}
@@ -176,6 +177,19 @@ func (r *restorer) restoreGroups(ctx context.Context) error {
 		return ctx.Err()
 	}
 	return persist(ctx, stallMax, func() error { return coordinated.Register(ctx, client, r.source.Point.TransactionalIDs) })
+}
+
+// seekRemedy names the offsets of g, which the operator can find nowhere else.
+func seekRemedy(g coordinated.Group) string {
+	tool := "sluice group seek"
+	if g.Share {
+		tool = "Kafka's alterShareGroupOffsets"
+	}
+	var seeks []string
+	for _, o := range g.Offsets {
+		addf(&seeks, "--topic %s:%d --to %d", o.Topic, o.Partition, o.Offset)
+	}
+	return "run " + tool + " with each of: " + strings.Join(seeks, ", ")
 }
 
 // deleteGroups deletes those of an old copy that the source no longer had.

@@ -173,7 +173,7 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 			start = min(start, p.local.LocalStart)
 		}
 		if p.isTrimmed() && p.trimmed.End < p.start() { // the source has given out later offsets
-			p.refill = &job
+			p.refill, end = &job, p.trimmed.End
 		}
 		if newer && p.standing == equal && t.stored && start > p.local.Start {
 			job.Start = start
@@ -201,5 +201,7 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 	job.Next = max(job.Next, job.End, job.Start)
 	if p.refill != nil {
 		p.row.Gap = int64(max(job.Next-max(p.lastEnd(), end), 0))
+	} else if g.whole && !t.mirror { // the restore of its backup file has made one
+		p.row.Gap = int64(max(p.local.End-max(p.lastEnd(), end), 0))
 	}
 }

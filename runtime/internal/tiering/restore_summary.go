@@ -46,6 +46,10 @@ func (r *restorer) summarize() {
 // unknown says what the store cannot tell. whole says that no record is known to be lost.
 func (r *restorer) unknown(whole bool) (list []string) {
 	s, point := &r.source, timestamp(r.source.branch())
+	positions := point
+	if r.Same && !r.NewerPoint {
+		positions = "the time of these disks"
+	}
 	unsaved := slices.IndexFunc(s.stops, func(stop catalog.Stop) bool { return stop.Unsaved != "" })
 	switch {
 	case !r.Whole && slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return t.deleted != nil }):
@@ -54,9 +58,9 @@ func (r *restorer) unknown(whole bool) (list []string) {
 		addf(&list, "the store has no restore point: each partition may lack its newest records, and groups may skip input whose results are lost")
 	case s.stops == nil:
 		addf(&list, "%v: what it acknowledged after %s may be lost, and a transaction from then on may be visible in only some partitions", s.unproven, point)
-		addf(&list, "groups and channels continue from %s, and repeat what they had read since", point)
+		addf(&list, "groups and channels continue from %s, and repeat what they had read since", positions)
 	case unsaved >= 0:
-		addf(&list, "groups and channels continue from %s, and repeat what they had read since: a node stopped without a restore point (%s)", point, s.stops[unsaved].Unsaved)
+		addf(&list, "groups and channels continue from %s, and repeat what they had read since: a node stopped without a restore point (%s)", positions, s.stops[unsaved].Unsaved)
 	}
 	if r.Whole && s.hostsMayRepeat(whole) {
 		addf(&list, "an edge host may repeat, in a tiered topic, the batches that were not acknowledged to it")

@@ -103,7 +103,7 @@ func (r *restorer) chooseTopics() error {
 		case len(choices) > 1:
 			return refusal("several topics %s were deleted; name one by its id: %s", name, strings.Join(choices, ", "))
 		case len(choices) == 0 && exists && live == nil:
-			return refusal("topic %s exists already", name)
+			return refusal("topic %s exists already, and no deleted one has that name; to get trimmed or expired records back, see docs/operate/recover.md#restore-from-backup-files", name)
 		case len(choices) == 0:
 			return refusal("the catalog in %s has no topic %.250q; a deleted one is kept for --tier-backup-grace, and --source names another cluster", r.Source, name)
 		}

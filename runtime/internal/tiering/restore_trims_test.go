@@ -35,4 +35,11 @@ func TestAKeptLogSkipsTheOffsetsThatTheSourceHasTrimmed(t *testing.T) {
 	p.findTrim()
 	(&topicPlan{action: keep, stored: true}).plan(p, gaps{}, true, true)
 	want(t, "its start and next offset", []record.Offset{p.refill.Start, p.refill.Next}, []record.Offset{0, 500})
+	want(t, "the end of its records in the report", p.row.End, 10)
+}
+
+func TestTheReportHasTheGapOfABackupFile(t *testing.T) {
+	p := &partitionPlan{standing: equal, backup: storedUpTo(10), local: compared{Last: tiered.BatchID{End: 10}, End: 510}}
+	(&topicPlan{action: keep, stored: true}).plan(p, gaps{whole: true}, true, true)
+	want(t, "the gap", p.row.Gap, 500)
 }

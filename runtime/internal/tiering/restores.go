@@ -122,6 +122,8 @@ func (rs *restores) attempt(ctx context.Context, q TierRestore, automatic bool) 
 		r.DryRun, r.AcceptLoss = q.DryRun, q.AcceptLoss || r.AcceptLoss
 		r.ReplaceExisting = r.ReplaceExisting || q.ReplaceExisting
 	}
-	err = r.run(ctx)
+	if err = r.run(ctx); err == nil && q.OffsetGap != nil {
+		r.noteNarrowerGap(*q.OffsetGap)
+	}
 	return r.report, err
 }

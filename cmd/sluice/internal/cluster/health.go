@@ -59,8 +59,7 @@ func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration
 		defer cancel()
 		hosts, _ := c.Fleet(ctx, admin.FleetQuery{}) // an earlier release has no fleet
 		r.Warnings = append(r.Warnings, hosts.Warnings()...)
-		tier, _ := c.Tier(ctx) // the node may have none
-		for _, w := range tier.Warnings {
+		for _, w := range tierWarnings(ctx, c) {
 			r.Warnings = append(r.Warnings, topologies.Redact(w))
 		}
 		if wait <= 0 { // the node caches its overview, which a script that goes on would find stale

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -23,4 +24,18 @@ func WriteRestorePoint(ctx context.Context, w io.Writer, c *admin.Client) {
 	default:
 		_, _ = fmt.Fprintf(w, "last %s: %s ago\n", what, time.Duration(s.RestorePointAgeSeconds)*time.Second)
 	}
+}
+
+// tierWarnings returns those of the node's tier, or that it lacks the tier which its cluster uses.
+func tierWarnings(ctx context.Context, c *admin.Client) (warnings []string) {
+	if s, err := c.Tier(ctx); err == nil {
+		return s.Warnings
+	}
+	node, _ := c.Ready(ctx) // warnings are optional
+	for _, why := range node.Reasons {
+		if strings.HasSuffix(why.Reason, "with --tier") {
+			warnings = append(warnings, why.Reason)
+		}
+	}
+	return warnings
 }
