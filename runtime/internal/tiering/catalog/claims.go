@@ -95,7 +95,7 @@ func (s Store) Clusters(ctx context.Context) (all []Cluster, err error) {
 type ClaimCache map[tiered.IncarnationID]Cluster
 
 // Read returns the claims that own has not replaced. status is that of own's directory. A new
-// directory shows at once, and a change in another one after maxAge.
+// directory and the first claim of a copy of own's site show at once, and other changes after maxAge.
 func (cache ClaimCache) Read(ctx context.Context, s Store, own ownership.Claim, status Status, maxAge time.Duration) (claims []ownership.Claim, err error) {
 	ids, err := s.Incarnations(ctx)
 	if err != nil {
@@ -108,7 +108,7 @@ func (cache ClaimCache) Read(ctx context.Context, s Store, own ownership.Claim, 
 		c.Dir = id
 		if id == own.Dir {
 			c, err = s.refresh(ctx, c, &status)
-		} else if time.Since(c.readAt) >= maxAge {
+		} else if time.Since(c.readAt) >= maxAge || c.claimed == 0 && own.SameSite(c.Claim) {
 			c, err = s.refresh(ctx, c, nil)
 		}
 		if err != nil {
