@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
@@ -65,7 +66,7 @@ func TestTheFirstUpgradedNodeUploadsBesideThoseOfTheRelease(t *testing.T) {
 		m := c.Nodes[1]
 		m.Do("topic", "create", "orders", "--partitions", "3", "--replicas", "1", "--config", "remote.storage.enable=true")
 		awaitUpload := func() {
-			harness.ProduceTo(t, c.Client(), "orders", 3, "a")
+			harness.ProduceTo(t, c.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner())), "orders", 3, "a")
 			harness.Until(t, "the node uploads", func() bool { return !strings.Contains(m.Is().Get("/api/v1/tier"), `"uploadedBytes":0`) })
 		}
 		awaitUpload()
