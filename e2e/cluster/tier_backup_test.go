@@ -311,3 +311,25 @@ func TestTierBackupHasThePositionsOfHosts(t *testing.T) {
 		t.Errorf("%d lines are in the topic twice", duplicates)
 	}
 }
+
+func TestTierBackupOfDisksFromBeforeTheFirstUploadIsComplete(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	n := newBackedUpNode(t, directoryStore(t))
+	n.topic(0, "", "create", "late", "--partitions", "1")
+	n.put("late", "a")
+	n.Stop()
+	revert := n.snapshot()
+	n.Start()
+	n.topic(0, "", "alter", "late", "-c", "remote.storage.enable=true")
+	n.Stop()
+	revert()
+	n.Start()
+	n.restore(0, "complete: ", "--from-tier")
+	n.put("late", "b")
+	n.Stop()
+	harness.Must(t, os.RemoveAll(n.Data()))
+	n.Start()
+	n.restore(0, "complete: ", "--from-tier")
+	n.wantValues("late", "a b")
+}

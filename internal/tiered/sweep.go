@@ -16,6 +16,7 @@ const parallelDeletes = 8
 type Findings struct {
 	Missing []Span // objects that are gone, or have the wrong size
 	// Abandoned counts the objects of other lineages: the partition has lost its log, and started over.
+	// Earlier incarnations do not count: the restore that has left them has reported what it lacks.
 	Abandoned int
 }
 
@@ -75,7 +76,7 @@ func (w *Writer) Sweep() (found Findings, err error) {
 // compare returns what is wrong with the objects of m, and all other files of the lineage.
 func (r Reader) compare(m *Manifest) (found Findings, others map[string]FileID, err error) {
 	others, sizes := map[string]FileID{}, map[string]int64{}
-	for _, in := range r.tier.Settings().Incarnations {
+	for n, in := range r.tier.Settings().Incarnations {
 		dir := r.dir(in.ID)
 		list, err := r.tier.List(r.ctx, dir)
 		if err != nil {
@@ -87,7 +88,7 @@ func (r Reader) compare(m *Manifest) (found Findings, others map[string]FileID, 
 				others[name], sizes[name] = id, file.Size
 			} else if lineage != 0 && r.Backup { // of an earlier generation, whose terms say nothing
 				others[dir+"/"+file.Name] = FileID{Incarnation: in.ID}
-			} else if lineage != 0 && path.Ext(file.Name) == ".records" {
+			} else if lineage != 0 && n == 0 && path.Ext(file.Name) == ".records" {
 				found.Abandoned++
 			}
 		}
