@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -155,7 +154,9 @@ func nextCatalog(last, next catalog.Catalog, found *sample) (_ catalog.Catalog, 
 	for _, t := range last.Topics {
 		known[t.ID] = last.HighWatermarks[t.Name]
 	}
-	maps.Copy(known, found.highWatermarks)
+	for id, ends := range found.highWatermarks {
+		known[id] = keepKnown(known[id], ends)
+	}
 	next.HighWatermarks = map[string][]record.Offset{}
 	for _, t := range next.Topics {
 		if known[t.ID] != nil {
@@ -173,6 +174,17 @@ func nextCatalog(last, next catalog.Catalog, found *sample) (_ catalog.Catalog, 
 		next.Point.Sequence = 0
 	}
 	return next, changed
+}
+
+// keepKnown returns ends, with the last known value for each partition that had no leader.
+func keepKnown(known, ends []record.Offset) []record.Offset {
+	ends = slices.Clone(ends)
+	for index := range min(len(known), len(ends)) {
+		if ends[index] < 0 {
+			ends[index] = known[index]
+		}
+	}
+	return ends
 }
 
 // write numbers and stores c. The metadata gets the number first, then the heartbeat, then the catalog.

@@ -111,7 +111,15 @@ func (r *restorer) unknownOfDeleted() (list []string) {
 			addf(&list, "topic %s may lack what was written after its last upload: too few replicas have reported where it ended", t.Name)
 		}
 	}
-	return append(list, "groups continue from the last restore point before the deletion; any that began later need sluice group seek")
+	if !r.Whole && slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return t.deleted != nil }) {
+		addf(&list, "groups continue from the last restore point before the deletion; any that began later need sluice group seek")
+	}
+	return list
+}
+
+// onlyUndeletes reports whether the request names deleted topics, and no others.
+func (r *restorer) onlyUndeletes() bool {
+	return len(r.Topics) > 0 && !slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return t.deleted == nil })
 }
 
 // dropReplacedTails deletes what a tiered topic has uploaded at its deletion, if another source's copy

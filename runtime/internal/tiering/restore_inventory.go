@@ -158,7 +158,7 @@ func (r *restorer) restoreGroups(ctx context.Context) error {
 		return ctx.Err()
 	})
 	missed := &r.report.Lost
-	if !slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return t.deleted == nil }) {
+	if r.onlyUndeletes() {
 		missed = &r.report.Notes // the consumers of a deleted topic usually still run
 	}
 	for i, err := range failures {
@@ -192,17 +192,21 @@ func seekRemedy(g coordinated.Group) string {
 	return "run " + tool + " with each of: " + strings.Join(seeks, ", ")
 }
 
-// deleteGroups deletes those of an old copy that the source no longer had.
-func (r *restorer) deleteGroups(ctx context.Context, client *kgo.Client) error {
+// obsoleteGroups returns those of an old copy's groups that the source no longer had, and that are not restored.
+func (r *restorer) obsoleteGroups(here []coordinated.Group) []coordinated.Group {
 	stored := map[string]bool{}
 	for _, g := range r.source.Groups {
 		stored[g.Name] = true
 	}
+	for _, g := range r.groups() {
+		stored[g.Name] = true
+	}
+	return slices.DeleteFunc(here, func(g coordinated.Group) bool { return stored[g.Name] })
+}
+
+func (r *restorer) deleteGroups(ctx context.Context, client *kgo.Client) error {
 	here, err := coordinated.Groups(ctx, client)
-	for _, g := range here {
-		if stored[g.Name] {
-			continue
-		}
+	for _, g := range r.obsoleteGroups(here) {
 		g.RemoveMembers(ctx, client)
 		if _, err := kadm.NewClient(client).DeleteGroup(ctx, g.Name); err != nil {
 			addf(&r.report.Notes, "group %.250q is kept, although the source no longer had it: %v", g.Name, err)

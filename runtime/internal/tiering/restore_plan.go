@@ -44,6 +44,8 @@ type partitionPlan struct {
 	// point is its part of the restore point, and reached how far it is known to have had records.
 	point   catalog.Range
 	reached record.Offset
+	// newerThanPoint says that it was empty at the restore point, or did not exist yet.
+	newerThanPoint bool
 	// highest is the last log end that the source has told of.
 	highest record.Offset
 	// endKnown says that the source gave out no offset from lastEnd on, so that no gap is needed.
@@ -160,7 +162,11 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 			start = job.Start
 		}
 		// Positions that are newer than the point may count work as done whose results are lost.
-		if inventory.RoleOf(t.Name) == inventory.Positions && !exact && p.point.End > 0 && store.First <= p.point.Start {
+		switch {
+		case exact || inventory.RoleOf(t.Name) != inventory.Positions:
+		case p.newerThanPoint && !t.Tiered(): // its channel accepts a gap only if the log starts at 0
+			job.Start, job.End, start, end = 0, 0, 0, 0
+		case p.point.End > 0 && store.First <= p.point.Start:
 			job.End = min(job.End, p.point.End)
 			end = min(end, job.End)
 		}

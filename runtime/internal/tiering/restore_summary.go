@@ -51,9 +51,9 @@ func (r *restorer) unknown(whole bool) (list []string) {
 		positions = "the time of these disks"
 	}
 	unsaved := slices.IndexFunc(s.stops, func(stop catalog.Stop) bool { return stop.Unsaved != "" })
+	list = r.unknownOfDeleted()
 	switch {
-	case !r.Whole && slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return t.deleted != nil }):
-		list = r.unknownOfDeleted()
+	case r.onlyUndeletes(): // those had ended before the source did
 	case s.stops == nil && s.point().IsZero():
 		addf(&list, "the store has no restore point: each partition may lack its newest records, and groups may skip input whose results are lost")
 	case s.stops == nil:

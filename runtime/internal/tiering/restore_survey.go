@@ -218,6 +218,7 @@ func (p *partitionPlan) find(ctx context.Context, store *tiered.Tier, t *topicPl
 // describe adds what the catalog and the stopped nodes say of a partition.
 func (s *source) describe(t *topicPlan, p *partitionPlan) {
 	p.point, _ = s.Point.Range(t.ID, p.Index)
+	p.newerThanPoint = p.point.End == 0 && !s.Point.At.IsZero() && t.deleted == nil
 	if all := s.HighWatermarks[t.Name]; int(p.Index) < len(all) && t.deleted == nil {
 		p.highest = all[p.Index]
 	}

@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
@@ -133,4 +135,44 @@ func TestARestoreDoesNotGoBackUnasked(t *testing.T) {
 	want(t, "an interrupted restore", goesBack("first"), false)
 	s.family[0].Written = noon
 	want(t, "a successor", []any{goesBack("first"), s.lastVersion()}, []any{true, 500})
+}
+
+func TestPositionsThatBeganAfterThePointAreLeftOut(t *testing.T) {
+	restored := func(point time.Time, deleted *controller.DeletedTopic, exact bool) [3]record.Offset {
+		var s source
+		s.Point.At = point
+		topic := &topicPlan{TopicSpec: controller.TopicSpec{Name: "sluice.state.a.c"}, deleted: deleted}
+		p := &partitionPlan{backup: storedUpTo(10)}
+		p.backup.First = 4
+		s.describe(topic, p)
+		topic.plan(p, gaps{offsets: 100}, true, exact)
+		return [3]record.Offset{p.refill.Start, p.refill.End, p.refill.Next}
+	}
+	all := [3]record.Offset{4, 10, 110}
+	want(t, "a crash", restored(noon, nil, false), [3]record.Offset{0, 0, 110})
+	want(t, "a clean stop", restored(noon, nil, true), all)
+	want(t, "no point", restored(time.Time{}, nil, false), all)
+	want(t, "deleted before the point", restored(noon, &controller.DeletedTopic{}, false), all)
+}
+
+func TestAReportHasTheDoubtsOfLiveAndDeletedTopics(t *testing.T) {
+	live, deleted := &topicPlan{}, &topicPlan{deleted: &controller.DeletedTopic{TopicSpec: controller.TopicSpec{Partitions: 1}}}
+	doubts := func(o order, topics ...*topicPlan) [2]bool {
+		r := restorer{order: o, topics: topics}
+		text := strings.Join(r.unknown(true), "\n")
+		return [2]bool{strings.Contains(text, "where it ended"), strings.Contains(text, "may lack its newest records")}
+	}
+	chosen := order{TierRestore: TierRestore{Topics: []string{"a"}}}
+	want(t, "a deleted topic", doubts(chosen, deleted), [2]bool{true, false})
+	want(t, "a live one", doubts(chosen, live), [2]bool{false, true})
+	want(t, "both", doubts(chosen, live, deleted), [2]bool{true, true})
+	want(t, "a catch-up", doubts(order{Whole: true}, deleted), [2]bool{true, true})
+}
+
+func TestACatchUpKeepsTheGroupsOfAnUndeletedTopic(t *testing.T) {
+	r := restorer{topics: []*topicPlan{{deleted: &controller.DeletedTopic{}}}}
+	here := []coordinated.Group{{Name: "live"}, {Name: "undeleted"}, {Name: "gone"}}
+	r.source.Groups = []catalog.Group{{Group: here[0]}}
+	r.source.DeletedGroups = map[controller.TopicID][]catalog.Group{{}: {{Group: here[1]}}}
+	want(t, "to delete", r.obsoleteGroups(here), []coordinated.Group{{Name: "gone"}})
 }

@@ -151,6 +151,8 @@ func TestNextCatalog(t *testing.T) {
 	want(t, "idle", []any{changed, next.Point.At, next.Point.Sequence}, []any{false, noon.Add(time.Hour), int64(3)})
 	next, changed = nextCatalog(last, described, found(noon, 2))
 	want(t, "new records", []any{changed, next.Point.Sequence}, []any{true, int64(0)})
+	next, _ = nextCatalog(last, described, &sample{highWatermarks: map[controller.TopicID][]record.Offset{{}: {-1, -1}}})
+	want(t, "the ends without leaders", next.HighWatermarks["a"], []record.Offset{1, -1})
 	described.Backup, described.Topics = true, []controller.TopicSpec{{Name: "a", ID: controller.TopicID{1}}}
 	next, _ = nextCatalog(last, described, found(noon, 1))
 	want(t, "a point from before the backup", next.Point.At, time.Time{})
