@@ -44,6 +44,8 @@ type compared struct {
 	Start, LocalStart, End record.Offset
 	Epoch                  int32
 	Compacted, Refilling   bool
+	Peak                   lineage.Peak
+	StoredAt               int64 // of Last, in ms; not positive if that is unknown
 	// Retained is where its own retention would begin its local log. WouldExpire says that Lowered would delete more records.
 	Retained       record.Offset
 	RetentionBytes int64
@@ -77,6 +79,7 @@ func (e *env) compare(list []comparison) (answers []compared) {
 		c.Has, errs[0] = ref.Tier().Has(q.Last)
 		c.Reached, errs[1] = ref.Tier().Has(tiered.BatchID{End: q.Reached})
 		c.Last, errs[2] = ref.Tier().LastRecords()
+		c.Peak, c.StoredAt = ref.Peak(), ref.Tier().StoredAt(c.Last.End-1)
 		errs[3] = c.tryRetention(ref, q.Lowered)
 		if err := errors.Join(errs[:]...); err != nil {
 			e.Log.Warn("cannot compare a partition with the store", "partition", ref.ID(), "err", err)

@@ -85,6 +85,9 @@ func (r *restorer) gaps(t *topicPlan, p *partitionPlan, earlier earlierRestores,
 	if t.deleted != nil {
 		unseen = max(unseen, now.Sub(cmp.Or(p.newest().Written, time.UnixMilli(t.deleted.At))))
 	}
+	if t.unlisted && p.local.StoredAt > 0 {
+		unseen = max(unseen, now.Sub(time.UnixMilli(p.local.StoredAt)))
+	}
 	g := gaps{terms: int32(lineage.TermGap(unseen) + int64(len(earlier.clusters))*2*lineage.TermGap(0)), whole: r.Whole, everywhere: r.Generation != ""}
 	if r.KeepOffsets {
 		return g
@@ -122,6 +125,45 @@ func (r *restorer) noteNarrowerGap(asked int64) {
 		if exists && p.Gap < asked && inventory.RoleOf(p.Topic) == inventory.Records && !r.isMirror(t.ID) {
 			addf(&r.report.Notes, "--offset-gap is not applied: %s-%d was restored before, with a gap of %d. Restore again with that flag, into empty directories", p.Topic, p.Partition, p.Gap)
 			return
+		}
+	}
+}
+
+// skipInUnlisted gives a gap to the topics that a snapshot keeps although the catalog lacks them.
+func (r *restorer) skipInUnlisted(ctx context.Context) error {
+	if !r.Same || r.Generation == "" {
+		return nil
+	}
+	rest := *r
+	rest.topics = nil
+	for _, here := range r.view().Topics() {
+		if here.Internal || r.isMirror(here.ID) || slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return t.ID == here.ID }) {
+			continue
+		}
+		t := &topicPlan{TopicSpec: here.Spec(), action: keep, unlisted: true}
+		t.addParts(unled)
+		rest.topics = append(rest.topics, t)
+		if err := r.mark(ctx, t.ID, false); err != nil {
+			return err
+		}
+	}
+	if err := rest.comparePartitions(ctx); err != nil || rest.topics == nil {
+		return err
+	}
+	earlier := r.readEarlierRestores(ctx)
+	for _, t := range rest.topics {
+		r.planUnlisted(t, earlier, time.Now())
+	}
+	return rest.refillTopics(ctx)
+}
+
+func (r *restorer) planUnlisted(t *topicPlan, earlier earlierRestores, now time.Time) {
+	for _, p := range t.parts {
+		if p.standing == unled {
+			addf(&r.report.Notes, "%s-%d has no leader, so it gets no offset gap, and may give out offsets again", t.Name, p.Index)
+		} else if !p.local.Refilling { // that ends with a gap
+			p.point.Peak = p.local.Peak
+			t.plan(p, r.gaps(t, p, earlier, now), false, false)
 		}
 	}
 }

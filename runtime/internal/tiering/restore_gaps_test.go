@@ -60,3 +60,12 @@ func TestACatchUpWidensAGapThatTheSourceHasOutrun(t *testing.T) {
 	topic.plan(p, gaps{offsets: 100, whole: true}, true, false)
 	want(t, "the refill", p.refill, &refill{Next: 600})
 }
+
+func TestATopicThatOnlyASnapshotHasGetsAGapForItsAge(t *testing.T) {
+	var r restorer
+	r.Generation, r.source.Written = "new", noon
+	p := &partitionPlan{standing: ahead, local: compared{Last: tiered.BatchID{End: 20}, End: 20, Peak: 7, StoredAt: noon.Add(-time.Hour).UnixMilli()}}
+	r.planUnlisted(&topicPlan{action: keep, unlisted: true, parts: []*partitionPlan{p, {standing: unled}}}, earlierRestores{}, noon)
+	want(t, "the refill", p.refill, &refill{Epoch: int32(lineage.TermGap(time.Hour)), Next: record.Offset(20 + lineage.Gap{Unseen: time.Hour}.Offsets(7))})
+	want(t, "notes on partitions without a leader", len(r.report.Notes), 1)
+}

@@ -103,12 +103,20 @@ type topicPlan struct {
 	deleted *controller.DeletedTopic // nil unless the source had deleted it
 	// stored says that the source uploaded its records, and mirror that a link goes on copying it.
 	stored, mirror bool
+	// unlisted says that only the cluster has it. The source may have written to it since its last records here.
+	unlisted bool
 	// shrunk says that the source has removed partitions which the cluster still has.
 	shrunk bool
 	// laxer has the cluster's retentionConfigs that keep more than the source's.
 	laxer  map[string]string
 	action topicAction
 	parts  []*partitionPlan
+}
+
+func (t *topicPlan) addParts(is standing) {
+	for index := range t.Partitions {
+		t.parts = append(t.parts, &partitionPlan{place: place{t.ID, index}, standing: is, row: RestoredPartition{Topic: t.Name, Partition: index}})
+	}
 }
 
 // reconcile decides on a topic that both sides have. It returns why neither copy has everything, or "".

@@ -114,9 +114,7 @@ func (r *restorer) chooseTopics() error {
 // meet decides on a topic by what the cluster has under its name. One that is kept is compared later.
 func (r *restorer) meet(ctx context.Context, t *topicPlan) error {
 	t.mirror = r.Whole && r.isMirror(t.ID)
-	for index := range t.Partitions {
-		t.parts = append(t.parts, &partitionPlan{place: place{t.ID, index}, row: RestoredPartition{Topic: t.Name, Partition: index}})
-	}
+	t.addParts(absent)
 	here, exists := r.view().Topic(t.Name) // clients may have created it while the store was watched
 	role := inventory.RoleOf(t.Name)
 	switch {
