@@ -62,7 +62,7 @@ func importTopics(ctx context.Context, s *session, q linkapi.LinkRequest) error 
 			m.Configs = usableConfigs(s, t.Name, t.Configs)
 			plan.create = append(plan.create, m)
 		case s.view().mirrors[t.Name].Link != s.link.Name:
-			s.fail(t.Name, errExists)
+			s.fail(t.Name, existsHere(t.Name))
 		}
 	}
 	if len(s.problems) > 0 {

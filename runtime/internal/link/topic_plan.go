@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/topologies/configs"
@@ -24,6 +25,14 @@ var inherited = []string{
 }
 
 var errExists = errors.New("a topic of this name exists here, and is left alone; delete it, or leave it out with --exclude")
+
+// existsHere does not advise deleting the only copy of this cluster's schemas, positions or events.
+func existsHere(topic string) error {
+	if inventory.RoleOf(topic) == inventory.Records {
+		return errExists
+	}
+	return errors.New("a topic of this name exists here, and is left alone: it holds the state of this cluster's registry or topologies. Copy into empty nodes, unless that state may be deleted")
+}
 
 // topicPlan is what makes this cluster's mirrors match the source's topics.
 type topicPlan struct {
@@ -92,7 +101,7 @@ func (p topicPlanner) missing(topics map[string]sourceTopic) (missing []mirror) 
 		case exists && local.ID == t.id && theirs.Origin == p.cluster:
 			p.fail(name, errors.New("the source took this topic over from here; follow it with sluice link reverse"))
 		case exists:
-			p.fail(name, errExists)
+			p.fail(name, existsHere(name))
 		default:
 			if earlier := p.local.mirrorOf(t.id); earlier.Link != p.link.Name || earlier.State != linkapi.Promoted { // else it was deleted after its promotion
 				missing = append(missing, p.newMirror(name, t.id, len(t.routes)))
