@@ -76,12 +76,6 @@ func (l TierLog) LastRecords() (tiered.BatchID, error) {
 	return tiered.BatchID{}, nil
 }
 
-// HasGapFrom reports whether the local log skips offsets from one on.
-func (l TierLog) HasGapFrom(from record.Offset) bool {
-	t := l.ref.p.index.Load().Gaps()
-	return len(t.Gaps.Within(int64(from), t.Next)) > 0
-}
-
 // LostDeletes implements tiered.BackupLog.
 func (l TierLog) LostDeletes(ctx context.Context, from record.Offset) (lost bool, err error) {
 	index, err := askActor(ctx, l.ref, func(a *Actor, done func(uint64, error)) { done(a.core.cleaned.index, nil) })

@@ -111,6 +111,15 @@ func (g Group) Commit(ctx context.Context, client *kgo.Client) error {
 	return kadm.NewClient(client).CommitAllOffsets(ctx, g.Name, offsets)
 }
 
+// Overwrite is Commit. If members prevent that, it tries to remove them for the next call.
+func (g Group) Overwrite(ctx context.Context, client *kgo.Client) error {
+	err := g.Commit(ctx, client)
+	if HasMembers(err) {
+		g.RemoveMembers(ctx, client)
+	}
+	return err
+}
+
 // HasMembers reports whether Commit has failed because the group has members.
 func HasMembers(err error) bool {
 	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) || errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration)

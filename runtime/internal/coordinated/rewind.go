@@ -8,8 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Rewind takes the offsets of all groups back to limits, where they are beyond. If a group refuses
-// that, it tries to remove its members for the next call.
+// Rewind takes the offsets of all groups back to limits, where they are beyond. See Overwrite.
 func Rewind(ctx context.Context, client *kgo.Client, limits kadm.Offsets) error {
 	if len(limits) == 0 {
 		return nil
@@ -23,8 +22,7 @@ func Rewind(ctx context.Context, client *kgo.Client, limits kadm.Offsets) error 
 				back.Offsets = append(back.Offsets, o)
 			}
 		}
-		if err := back.Commit(ctx, client); err != nil {
-			back.RemoveMembers(ctx, client)
+		if err := back.Overwrite(ctx, client); err != nil {
 			failed = fmt.Errorf("rewind group %q, whose consumers must be stopped: %w", g.Name, err)
 		}
 	}

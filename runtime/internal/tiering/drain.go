@@ -163,7 +163,7 @@ func (s *Service) finalPoint(ctx context.Context) error {
 	if err := p.points.make(ctx, final); err != nil {
 		return err
 	}
-	return s.guard.confirm(ctx, func(seen observation) error { return s.guard.beat(ctx, seen) }) // it has the point's time
+	return s.guard.confirm(ctx, s.guard.beat) // it has the point's time
 }
 
 // committedSincePoint reports whether a group may have offsets on this node that the last point lacks.

@@ -50,7 +50,7 @@ func (s *Service) checkStore(ctx context.Context) {
 func (s *Service) probe() func(context.Context) error {
 	if v := s.view(); v.state.Published && s.keeper.Load().leads(v) && !s.stop.noController {
 		return func(ctx context.Context) error {
-			return s.guard.confirm(ctx, func(seen observation) error { return s.guard.beat(ctx, seen) })
+			return s.guard.confirm(ctx, s.guard.beat)
 		}
 	}
 	return func(ctx context.Context) error {

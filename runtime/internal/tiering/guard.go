@@ -113,7 +113,7 @@ var (
 
 // confirm fails unless the cluster is the owner, and fences it if another is.
 // Otherwise it calls then, if that is not nil.
-func (g *guard) confirm(ctx context.Context, then func(observation) error) (err error) {
+func (g *guard) confirm(ctx context.Context, then func(context.Context, observation) error) (err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	defer func() { g.undecided.Store(errors.Is(err, errUndecided)) }()
@@ -144,7 +144,7 @@ func (g *guard) confirm(ctx context.Context, then func(observation) error) (err 
 	if err != nil || then == nil {
 		return err
 	}
-	return then(seen)
+	return then(ctx, seen)
 }
 
 // judge looks at the store. A verdict against the cluster is about metadata that is newer than the look.

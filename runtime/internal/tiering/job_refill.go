@@ -7,9 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/persistence/record"
 )
 
 var errLogLost = errors.New("it has lost its log, and is offline until it is refilled from the tier")
@@ -22,16 +20,6 @@ func (j *job) tryRefill(v *view) {
 		err = fmt.Errorf("%w: %w. If the store is gone for good, change it or delete the topic (docs/operate/recover.md#replace-a-lost-disk)", errLogLost, err)
 	}
 	j.conclude(&j.upkeep, v.state.current().ID, err)
-}
-
-// lossGaps are those of a lost log. Its terms do not grow with the time, so that each turn asks for the same epoch.
-func lossGaps(t *topicPlan, p *partitionPlan, point, now time.Time) gaps {
-	unseen := now.Sub(cmp.Or(point, p.newest().Written, now))
-	offsets := lineage.WideGap(unseen)
-	if inventory.RoleOf(t.Name) == inventory.Records && max(p.point.Peak, p.newest().Peak) > 0 {
-		offsets = lineage.Gap{Unseen: unseen}.Offsets(p.peak())
-	}
-	return gaps{offsets: record.Offset(offsets), terms: int32(lineage.TermGap(0))}
 }
 
 // refillLost does one turn of the refill of a partition that has lost all its replicas.
@@ -57,7 +45,9 @@ func (j *job) refillLost(v *view) error {
 		return err
 	}
 	s.describe(t, p)
-	t.plan(p, lossGaps(t, p, s.Point.At, time.Now()), true, true)
+	unseen := time.Since(cmp.Or(s.Point.At, p.newest().Written, time.Now()))
+	offsets := offsetGap(t.Name, unseen, p.peak(), max(p.point.Peak, p.newest().Peak) > 0)
+	t.plan(p, gaps{offsets: offsets, terms: int32(lineage.TermGap(0))}, true, true) // each turn must ask for the same epoch
 
 	r := refiller{refill: *p.refill, env: j.u.env, log: partition.MirrorRef{Ref: j.ref, Epoch: j.epoch}, sources: sources, until: time.Now().Add(refillTurn)}
 	err = r.fill(j.ctx)

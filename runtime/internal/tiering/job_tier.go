@@ -73,7 +73,7 @@ func (j *job) catchUp() error {
 	if err := j.log.SetPeak(j.ctx, peak); err != nil {
 		return err
 	}
-	head, next := found.Head(), found.Reached+record.Offset(lineage.Gap{Unseen: time.Since(found.Written)}.Offsets(peak))
+	head, next := found.Head(), found.Reached+offsetGap(j.ref.ID().Topic, time.Since(found.Written), peak, true)
 	head.Term = leader.Term
 	if err := j.log.ContinueFrom(j.ctx, leader.HighWatermark, head, next); err != nil {
 		return err

@@ -92,7 +92,7 @@ func (k *keeper) check(ctx context.Context) (err error) {
 		}
 	case k.draining.Load() && k.guard.beatRecently(): // another would delay the last restore point
 	case k.leads(v) && time.Since(k.checkedAt) >= k.heartbeatPeriod() && k.hasQuorum(ctx):
-		if err = k.guard.confirm(ctx, func(seen observation) error { return k.guard.beat(ctx, seen) }); err == nil {
+		if err = k.guard.confirm(ctx, k.guard.beat); err == nil {
 			k.checkedAt = time.Now()
 		}
 	}

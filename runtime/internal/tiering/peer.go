@@ -97,23 +97,11 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (r PeerReport, e
 	s.uploader.Load().demand(q.Demands)
 	if q.Report {
 		r.Leaders = s.uploader.Load().reports(q.Final)
-		s.findGaps(r.Leaders)
 	}
 	r.Written = q.Written != nil && s.hasWritten(*q.Written)
 	r.Compared = s.compare(q.Comparisons)
 	r.Refilled = s.refill(ctx, q.Refills, q.Sources)
 	return r, nil
-}
-
-// findGaps keeps a restore from reporting the gap of an earlier one as lost. It may wait for the disk.
-func (e *env) findGaps(reports []leaderReport) {
-	for i, r := range reports {
-		if ref, ok := e.leading(r.place); ok && ref.Tier().HasGapFrom(max(r.Stored, r.Start)) {
-			if last, err := ref.Tier().LastRecords(); err == nil {
-				reports[i].Gap = max(r.End-max(last.End, r.Stored), 0)
-			}
-		}
-	}
 }
 
 func (s *Service) running() error {

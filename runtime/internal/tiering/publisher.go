@@ -196,7 +196,7 @@ func (p *publisher) write(ctx context.Context, v *view, c *catalog.Catalog) erro
 		keys = []string{cipher.Wrapped().KeyID}
 	}
 	var next progress
-	err := p.confirm(ctx, func(seen observation) error {
+	err := p.confirm(ctx, func(ctx context.Context, seen observation) error {
 		if err := p.stillLeads(ctx); err != nil {
 			return err
 		}

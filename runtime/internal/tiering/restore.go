@@ -39,21 +39,12 @@ type restorer struct {
 var errUpToDate = errors.New("up to date")
 
 func (r *restorer) run(ctx context.Context) error {
-	last, _ := object[TierRestored](r.before.Image, reportName)
 	if r.Finished {
-		r.report = last
+		r.report, _ = object[TierRestored](r.before.Image, reportName)
 		return r.end(ctx)
 	}
-	if r.repeats(last) {
+	if last, holds := r.lastReport(); holds && r.before.order == nil && cmp.Or(r.Source, last.Source) == last.Source {
 		r.report = last
-		r.report.Repeated = true
-		if len(r.before.state.Unused) > 0 {
-			addf(&r.report.Notes, "to try one of your own topics again, delete it, and pass --topics with --source %s", last.Source)
-		}
-		return nil
-	}
-	if last, _ := object[lastTopicsRestore](r.before.Image, topicsReportName); r.repeatsTopics(last.Order) {
-		r.report = last.Report
 		r.report.Repeated = true
 		return nil
 	}
@@ -75,26 +66,28 @@ func (r *restorer) run(ctx context.Context) error {
 	return nil
 }
 
-// repeatsTopics reports whether the request is that of last, whose topics the cluster still has.
-func (r *restorer) repeatsTopics(last order) bool {
-	for _, id := range last.Created {
+// lastReport returns that of the last restore of what the request names, and whether the cluster still has its result.
+func (r *restorer) lastReport() (_ TierRestored, holds bool) {
+	if len(r.Topics) == 0 {
+		last, _ := object[TierRestored](r.before.Image, reportName)
+		if len(r.before.state.Unused) > 0 {
+			addf(&last.Notes, "to try one of your own topics again, delete it, and pass --topics with --source %s", last.Source)
+		}
+		return last, last.Source != "" && !r.catchesUp()
+	}
+	last, _ := object[lastTopicsRestore](r.before.Image, topicsReportName)
+	for _, id := range last.Order.Created {
 		if _, exists := r.before.TopicByID(id); !exists {
-			return false
+			return last.Report, false
 		}
 	}
-	createdAll := len(last.Created) > 0 && len(last.Created) == len(last.Topics)
-	return createdAll && r.before.order == nil && slices.Equal(r.Topics, last.Topics) && cmp.Or(r.Source, last.Source) == last.Source
+	return last.Report, len(last.Order.Created) == len(r.Topics) && slices.Equal(r.Topics, last.Order.Topics)
 }
 
 // catchesUp reports whether the cluster may be an old copy of one in the store.
 func (r *restorer) catchesUp() bool {
 	f := r.before.Fence()
 	return f.By == ownership.ByTier && f.Kind != lineage.Rehearsal || f.Kind == lineage.Rehearsal && r.before.branched()
-}
-
-// repeats reports whether the request is for a restore that is done.
-func (r *restorer) repeats(last TierRestored) bool {
-	return last.Source != "" && r.before.order == nil && len(r.Topics) == 0 && !r.catchesUp() && cmp.Or(r.Source, last.Source) == last.Source
 }
 
 func (r *restorer) findSource(ctx context.Context) error {

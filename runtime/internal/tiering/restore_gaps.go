@@ -96,17 +96,23 @@ func (r *restorer) gaps(t *topicPlan, p *partitionPlan, earlier earlierRestores,
 	allRead := !slices.ContainsFunc(earlier.clusters, func(s source) bool { return s.Cluster == "" })
 	branches := min(int64(1+len(earlier.clusters)), branchesMax) // each has made a gap of its own
 	wentOn := len(earlier.clusters) > 0 || max(g.beyond, p.local.Last.End) > p.lastEnd() || p.standing == diverged
-	switch ofUsers := inventory.RoleOf(t.Name) == inventory.Records; {
-	case ofUsers && r.OffsetGap != nil:
+	switch {
+	case inventory.RoleOf(t.Name) == inventory.Records && r.OffsetGap != nil:
 		g.offsets = record.Offset(*r.OffsetGap)
 	case p.endKnown && !wentOn:
-	case ofUsers && allRead:
-		peak := max(p.peak(), lineage.PeakOf(int64(g.beyond-p.lastEnd())))
-		g.offsets = record.Offset(branches * lineage.Gap{Unseen: unseen}.Offsets(peak))
 	default:
-		g.offsets = record.Offset(branches * lineage.WideGap(unseen))
+		peak := max(p.peak(), lineage.PeakOf(int64(g.beyond-p.lastEnd())))
+		g.offsets = record.Offset(branches) * offsetGap(t.Name, unseen, peak, allRead)
 	}
 	return g
+}
+
+// offsetGap is how many offsets a partition skips. timed says that its peak can be trusted.
+func offsetGap(topic string, unseen time.Duration, peak lineage.Peak, timed bool) record.Offset {
+	if timed && inventory.RoleOf(topic) == inventory.Records {
+		return record.Offset(lineage.Gap{Unseen: unseen}.Offsets(peak))
+	}
+	return record.Offset(lineage.WideGap(unseen))
 }
 
 // next is the offset at which p continues.

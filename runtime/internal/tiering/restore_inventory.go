@@ -229,8 +229,8 @@ func commit(ctx context.Context, client *kgo.Client, g coordinated.Group, overwr
 		old, exists := has[partition.ID{Topic: o.Topic, Index: o.Partition}]
 		return old == o || exists && !overwrite
 	})
-	if err = g.Commit(ctx, client); overwrite && coordinated.HasMembers(err) {
-		g.RemoveMembers(ctx, client)
+	if overwrite {
+		return g.Overwrite(ctx, client)
 	}
-	return err
+	return g.Commit(ctx, client)
 }

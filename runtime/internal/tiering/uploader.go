@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 const (
@@ -168,7 +169,7 @@ func (u *uploader) reports(final bool) (list []leaderReport) {
 	defer u.mu.Unlock()
 	v := u.view()
 	u.Broker().Partitions(func(ref partition.Ref) {
-		if !ref.Leading() || ref.Tier().Head().Refilling || controller.InternalTopic(ref.ID().Topic) {
+		if !ref.Leading() || ref.Tier().Lost() || controller.InternalTopic(ref.ID().Topic) {
 			return
 		}
 		r := leaderReport{place: place{ref.TopicID(), ref.ID().Index}, Epoch: ref.LeaderEpoch(), Start: ref.LogStart(), Stable: ref.LastStable(), End: ref.HighWatermark()}
@@ -180,6 +181,14 @@ func (u *uploader) reports(final bool) (list []leaderReport) {
 		}
 		if j := u.jobs[ref]; j != nil && j.epoch == r.Epoch {
 			j.report(v, &r)
+		}
+		// A restore must not report the gap of an earlier one as lost.
+		if from := max(r.Stored, ref.LocalStart()); len(ref.Gaps(from, time.Time{})) > 0 {
+			for _, g := range ref.GapsWithLastMarkers(from, time.Time{}) {
+				if g.From < int64(r.End) && int64(r.End) <= g.To {
+					r.Gap = r.End - record.Offset(g.From)
+				}
+			}
 		}
 		list = append(list, r)
 	})
