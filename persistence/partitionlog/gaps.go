@@ -12,9 +12,9 @@ import (
 
 // AddBatch is Add, and also tracks the offset gaps.
 func (x *Index) AddBatch(b record.Batch, now int64) {
-	x.Add(persistence.Entry{Base: b.BaseOffset(), Last: b.LastOffset(), Bytes: len(b), MaxTime: b.MaxTimestamp()}, now)
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	x.add(persistence.Entry{Base: b.BaseOffset(), Last: b.LastOffset(), Bytes: len(b), MaxTime: b.MaxTimestamp()}, now)
 	x.gaps.Batch(b)
 }
 

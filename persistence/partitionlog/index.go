@@ -67,6 +67,10 @@ func NewIndex() *Index { return &Index{} }
 func (x *Index) Add(e persistence.Entry, now int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	x.add(e, now)
+}
+
+func (x *Index) add(e persistence.Entry, now int64) {
 	n := len(x.lines)
 	if n == 0 || !x.fits(&x.lines[n-1], e.Bytes) || x.lineAged(now) {
 		x.lineBegan = now
