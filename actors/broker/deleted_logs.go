@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -16,6 +18,8 @@ type DeletedLog struct {
 	Topic controller.TopicID
 	Index int32
 	Since time.Time // when this run of the node set it aside
+	// Head returns its last one. Only the first call reads the disk.
+	Head func() (tiered.Head, error)
 }
 
 // deletedLogs are the logs that stay on the disk until the tier releases them. No replica runs on
@@ -40,7 +44,8 @@ func (k *deletedLogs) keep(store *persistence.Store, image *controller.Image, na
 		d, _ := image.DeletedTopic(id)
 		for index := range int32(len(d.Logs)) {
 			if name := (place{id, index}).logName(); logs[name] != nil && slices.Contains(names, name) {
-				k.logs[name] = DeletedLog{Log: logs[name], Topic: id, Index: index, Since: time.Now()}
+				head := sync.OnceValues(func() (tiered.Head, error) { return partition.StoredHead(logs[name]) })
+				k.logs[name] = DeletedLog{Log: logs[name], Topic: id, Index: index, Since: time.Now(), Head: head}
 			}
 		}
 	}

@@ -15,7 +15,7 @@ type DeletedPartition struct {
 	Term uint64        `json:"t,omitempty"`
 	End  record.Offset `json:"e,omitempty"`
 	Next record.Offset `json:"n,omitempty"`
-	// Start is the highest local start.
+	// Start is the highest log start.
 	Start record.Offset `json:"s,omitempty"`
 	// Nodes have reported a log with all that they had acknowledged.
 	Nodes []int32 `json:"r,omitempty"`

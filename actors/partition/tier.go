@@ -153,7 +153,7 @@ func (c *core) evict(to record.Offset) {
 // replayHeads applies the entries that came after the snapshot, and returns the local start.
 func (c *core) replayHeads(start record.Offset) (record.Offset, error) {
 	for _, e := range c.member.State().RecordlessEntries() {
-		if e.Index <= c.applied && e.Bytes == tiered.HeadBytes && raftpb.EntryType(e.Type) == raftpb.EntryNormal {
+		if e.Index <= c.applied && mayBeHead(e) {
 			data, err := c.log.Read(e, nil)
 			if err != nil {
 				return start, err
@@ -164,6 +164,10 @@ func (c *core) replayHeads(start record.Offset) (record.Offset, error) {
 		}
 	}
 	return start, nil
+}
+
+func mayBeHead(e persistence.Entry) bool {
+	return e.Bytes == tiered.HeadBytes && raftpb.EntryType(e.Type) == raftpb.EntryNormal
 }
 
 // hasHead reports whether w stores a Head entry.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -30,4 +31,32 @@ func (l StoppedLog) LostDeletes(_ context.Context, from record.Offset) (bool, er
 		return false, err
 	}
 	return l.precedes(from, c.cleaned.index)
+}
+
+// loadStopped is load for a log without a core.
+func loadStopped[T any](log journal, family byte, decode func([]byte) (*T, error), begin func() *T) (*T, error) {
+	return load(&core{log: log, kept: kept{generations: map[byte]uint32{}, chunks: map[byte]uint16{}}}, family, decode, begin)
+}
+
+// StoredHead returns the last Head in the log of a replica that does not run.
+func StoredHead(log *persistence.Log) (tiered.Head, error) {
+	var snapshot shared
+	if _, err := loadStopped(log, persistence.KeySnapshot, snapshot.decodeSnapshot, snapshot.emptyState); err != nil {
+		return tiered.Head{}, err
+	}
+	var last persistence.Entry
+	err := log.Recordless(func(e persistence.Entry) error {
+		if mayBeHead(e) {
+			last = e
+		}
+		return nil
+	})
+	if err != nil || last.Index == 0 {
+		return snapshot.tierHead(), err
+	}
+	data, err := log.Read(last, nil)
+	if head := tiered.ParseHead(data); head.After(snapshot.tierHead()) {
+		return head, err
+	}
+	return snapshot.tierHead(), err
 }

@@ -108,6 +108,17 @@ func (e *env) reportOf(l deletedLog) controller.DeletedPartition {
 	if why, err := l.Log.Unclean(); why == "" && err == nil {
 		own.Nodes = []int32{e.Broker().Node()}
 	}
+	return l.withHead(own)
+}
+
+// withHead corrects what the local log alone says. One that is being refilled had ended further on.
+func (l deletedLog) withHead(own controller.DeletedPartition) controller.DeletedPartition {
+	switch head, err := l.Head(); {
+	case err != nil || head.Refilling:
+		own.Nodes, own.Start = nil, 0
+	case l.topic.Tiered() && !head.Empty():
+		own.Start = head.Start
+	}
 	return own
 }
 
@@ -167,7 +178,7 @@ func (u *uploader) deletedPass(ctx context.Context) {
 		if !ready {
 			return nil
 		}
-		if term > 0 {
+		if head, _ := l.Head(); term > 0 && !head.Refilling { // that has only a part of the backup
 			if err := u.uploadDeleted(ctx, v, l, term); err != nil && !errors.Is(err, tiered.ErrForked) {
 				return fmt.Errorf("%s-%d: %w", l.topic.Name, l.Index, err)
 			}

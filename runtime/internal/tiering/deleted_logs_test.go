@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/tiered"
 )
 
 func TestTheMostUpToDateLogOfADeletedTopicWins(t *testing.T) {
@@ -39,4 +40,21 @@ func TestTheMostUpToDateLogOfADeletedTopicWins(t *testing.T) {
 			t.Errorf("%s: term %d, ready %t, end known %t; want %d, %t, %t", c.name, term, ready, endsKnown(d), c.term, c.ready, c.known)
 		}
 	}
+}
+
+func TestTheHeadOfADeletedLogSaysWhereItBeganAndWhetherItEnded(t *testing.T) {
+	planned := func(head tiered.Head, err error) []any {
+		spec := controller.TopicSpec{Replicas: 1, Configs: map[string]string{"remote.storage.enable": "true"}}
+		l := deletedLog{topic: &controller.DeletedTopic{TopicSpec: spec}}
+		l.Head = func() (tiered.Head, error) { return head, err }
+		l.topic.Logs = append(l.topic.Logs, l.withHead(controller.DeletedPartition{Start: 8, Next: 10, Nodes: []int32{1}}))
+		p := partitionPlan{tier: storedUpTo(9)}
+		p.describeDeleted(l.topic, "")
+		return []any{int(p.start()), p.endKnown}
+	}
+	want(t, "evicted", planned(tiered.Head{End: 9}, nil), []any{0, true})
+	want(t, "trimmed", planned(tiered.Head{Start: 3, End: 9}, nil), []any{3, true})
+	want(t, "trimmed beyond the tier", planned(tiered.Head{Start: 6, End: 5}, nil), []any{8, true})
+	want(t, "being refilled", planned(tiered.Head{Refilling: true}, nil), []any{0, false})
+	want(t, "unreadable", planned(tiered.Head{}, tiered.ErrDamaged), []any{0, false})
 }

@@ -99,9 +99,7 @@ func (p *partitionPlan) describeDeleted(d *controller.DeletedTopic, generation s
 	// An earlier generation may have brought it back, and written to it, after its last catalog.
 	p.endKnown = d.EndKnown(p.Index) && d.UploadIn == generation
 	p.point.Epoch = max(p.point.Epoch, int32(log.Term))
-	if !d.Tiered() {
-		p.point.Start = max(p.point.Start, log.Start)
-	}
+	p.point.Start = max(p.point.Start, log.Start)
 }
 
 // unknownOfDeleted says what the store cannot tell of the deleted topics.
