@@ -88,6 +88,7 @@ func (s *gapSkipper) gapsAhead(ctx context.Context, groups []groupCommits) map[p
 	var q Ends
 	for id, offset := range lowest {
 		q.IDs = append(q.IDs, id)
+		q.From = append(q.From, onlyFinalGaps)
 		q.GapsFrom = append(q.GapsFrom, offset)
 	}
 	all := map[partition.ID]offsetgap.List{}

@@ -89,6 +89,9 @@ func (lr *lagReader) ShareLags(ctx context.Context, ids []partition.ID, from, do
 // Earlier releases take it for an offset beyond the end, like the lag sampler's MaxInt64.
 const onlyIfFinal = math.MaxInt64 - 1
 
+// onlyFinalGaps in Ends.From asks for partition.Ref.FinalGaps.
+const onlyFinalGaps = math.MaxInt64 - 2
+
 // finalEnds is Ends with -1 for each partition that may yet acknowledge a record.
 func (lr *lagReader) finalEnds(ctx context.Context, ids []partition.ID) []record.Offset {
 	return lr.ends(ctx, Ends{IDs: ids, From: slices.Repeat([]int64{onlyIfFinal}, len(ids))}).offsets()
@@ -184,7 +187,11 @@ func (lr *lagReader) endsFor(ctx context.Context, m Ends) EndsAt {
 		at.Offsets[i] = int64(ref.HighWatermark())
 		var gaps offsetgap.List
 		if i < len(m.GapsFrom) {
-			gaps = ref.Gaps(record.Offset(m.GapsFrom[i]), deadline)
+			find := ref.Gaps
+			if i < len(m.From) && m.From[i] == onlyFinalGaps {
+				find = ref.FinalGaps
+			}
+			gaps = find(record.Offset(m.GapsFrom[i]), deadline)
 			at.Gaps[i] = gaps
 		}
 		if i < len(m.From) && m.From[i] < at.Offsets[i] {
