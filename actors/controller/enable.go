@@ -25,10 +25,12 @@ const (
 	FeatureSchemas Feature = "schemas"
 	// FeatureRecovery covers what restores, backups in the tier and failbacks write.
 	FeatureRecovery Feature = "recovery"
+	// FeatureRefill says that no node serves a log while it is refilled from the tier.
+	FeatureRefill Feature = "refill"
 )
 
 // understood are the features of this version.
-var understood = []Feature{FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery}
+var understood = []Feature{FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery, FeatureRefill}
 
 // featureKind is the kind of the objects that record enabled features.
 const featureKind = "feature"

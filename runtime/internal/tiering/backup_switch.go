@@ -111,5 +111,6 @@ func (k *keeper) beginBackup(ctx context.Context, v *view) error {
 			return fmt.Errorf("--tier-backup: %w", err)
 		}
 	}
+	_ = k.controller().Enable(ctx, controller.FeatureRefill) // purgePass repeats it
 	return k.controller().AlterObjects(ctx, put(controller.TierBackup, true), remove(droppedName))
 }

@@ -38,8 +38,9 @@ type keeper struct {
 	besideOthers atomic.Bool
 	pointWork    *supervise.Work
 
-	purges retry
-	purger *purger
+	purges   retry
+	purger   *purger
+	probedAt time.Time
 }
 
 func newKeeper(e *env, g *guard, run *service.Run) *keeper {
@@ -185,6 +186,10 @@ func (k *keeper) purgePass(ctx context.Context) {
 		k.purger = nil
 		k.purges.reset()
 		return
+	}
+	if time.Since(k.probedAt) >= k.heartbeatPeriod() {
+		_ = k.controller().Enable(ctx, controller.FeatureRefill) // refused until all nodes are upgraded
+		k.probedAt = time.Now()
 	}
 	if k.purger == nil {
 		k.purger = newPurger(k.guard)
