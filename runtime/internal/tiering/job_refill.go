@@ -31,7 +31,7 @@ func (j *job) refillLost(v *view) error {
 	if !ok {
 		return partition.ErrInterrupted
 	}
-	t.TopicSpec = here.Spec()
+	t.TopicSpec, p.row = here.Spec(), RestoredPartition{Topic: here.Name, Partition: p.Index}
 	var s source
 	var err error
 	if v.state.Published { // the catalog also tells an empty backup from a volume that is not mounted
@@ -58,6 +58,9 @@ func (j *job) refillLost(v *view) error {
 	if err == nil && j.unrefilled != "" { // the missing files may be put back, so the next upload must not replace the rest
 		err = j.u.fork(j.ctx, in, recordsOf(t.Name, in))
 	}
+	if err == nil && !p.row.whole() {
+		err = j.u.controller().AlterObjects(j.ctx, put(refilledName, TierRestored{Finished: time.Now().UTC(), Partitions: []RestoredPartition{p.row}}))
+	}
 	if err == nil {
 		err = r.log.EndRefill(j.ctx)
 	}
@@ -67,4 +70,13 @@ func (j *job) refillLost(v *view) error {
 	j.u.Log.Error("the partition had lost its log, and is refilled from the tier; any records from end on were not uploaded, and are lost",
 		"partition", j.ref.ID(), "start", p.row.Start, "end", p.row.End, "next", j.ref.HighWatermark(), "lost_at_least", p.row.NotUploaded, "problem", cmp.Or(j.unrefilled, p.row.Problem))
 	return nil
+}
+
+// describeRefill warns of what the last incomplete refill has lost, for the grace period.
+func describeRefill(status *TierStatus, last TierRestored, grace time.Duration, now time.Time) {
+	if until := last.Finished.Add(grace); now.Before(until) {
+		for _, loss := range last.Losses() {
+			status.warn("after a refill from the tier, %s; the nodes' logs name any other partitions, and this warning ends at %s", loss, timestamp(until))
+		}
+	}
 }

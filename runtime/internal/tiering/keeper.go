@@ -214,6 +214,8 @@ func (k *keeper) describe(status *TierStatus) {
 		status.Backup, status.RestorePointAgeSeconds = v.BackedUp(), max(time.Since(since), time.Millisecond).Seconds()
 	}
 	k.describeGrace(v, status)
+	lastRefill, _ := object[TierRestored](v.Image, refilledName)
+	describeRefill(status, lastRefill, k.grace(v), time.Now())
 	if why := k.backupWaits.Load(); why != nil && !v.BackedUp() {
 		status.warn("--tier-backup has not begun: %s", *why)
 	}

@@ -176,3 +176,13 @@ func TestACatchUpKeepsTheGroupsOfAnUndeletedTopic(t *testing.T) {
 	r.source.DeletedGroups = map[controller.TopicID][]catalog.Group{{}: {{Group: here[1]}}}
 	want(t, "to delete", r.obsoleteGroups(here), []coordinated.Group{{Name: "gone"}})
 }
+
+func TestALossInARefillIsAWarningForTheGracePeriod(t *testing.T) {
+	warns := func(after time.Duration) bool {
+		var s TierStatus
+		describeRefill(&s, TierRestored{Finished: noon, Partitions: []RestoredPartition{{Topic: "a", End: 7, NotUploaded: 3}}}, time.Hour, noon.Add(after))
+		return strings.Contains(strings.Join(s.Warnings, ""), "a-0 has lost 3 offsets from 7 on")
+	}
+	want(t, "within it", warns(time.Minute), true)
+	want(t, "after it", warns(time.Hour), false)
+}

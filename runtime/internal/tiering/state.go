@@ -26,6 +26,7 @@ const (
 	orderName        = "restore"
 	reportName       = "restored"
 	topicsReportName = "restored-topics"
+	refilledName     = "refilled"
 	droppedName      = "backup-dropped" // until the files of a backup that was switched off are deleted
 )
 
