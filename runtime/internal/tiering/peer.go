@@ -157,6 +157,14 @@ func (e *env) askAll(ctx context.Context, limit time.Duration, q PeerRequest) (r
 	return reports, err
 }
 
+// awaitAll repeats askAll until every node answers, or wait is over.
+func (e *env) awaitAll(ctx context.Context, wait, limit time.Duration, q PeerRequest) error {
+	return persist(ctx, wait, func() error {
+		_, err := e.askAll(ctx, limit, q)
+		return err
+	})
+}
+
 // askController fails with controller.ErrNoController if there is none for stuckMax.
 func (e *env) askController(ctx context.Context, q PeerRequest) (r PeerReport, err error) {
 	soon, cancel := context.WithTimeout(ctx, stuckMax)

@@ -22,10 +22,7 @@ func (r *restorer) awaitDeleted(ctx context.Context) error {
 		return nil
 	}
 	r.show("waiting for the last uploads of the deleted topics", 0)
-	err := persist(ctx, leadersWait, func() error {
-		_, err := r.askAll(ctx, reportTimeout, q)
-		return err
-	})
+	err := r.awaitAll(ctx, leadersWait, reportTimeout, q)
 	switch {
 	case err == nil, r.DryRun:
 	case r.AcceptLoss:

@@ -292,12 +292,7 @@ func (p *partitionPlan) compare(ctx context.Context, newer bool) (err error) {
 
 func (r *restorer) reconcileTopics(ctx context.Context) error {
 	// A node that has missed the deletion would take its old log for that of the new topic, which has the same id.
-	allAnswer := sync.OnceValue(func() error {
-		return persist(ctx, leadersWait, func() error {
-			_, err := r.askAll(ctx, reportTimeout, PeerRequest{})
-			return err
-		})
-	})
+	allAnswer := sync.OnceValue(func() error { return r.awaitAll(ctx, leadersWait, reportTimeout, PeerRequest{}) })
 	var conflicts []string
 	remedy := "Delete such a topic here"
 	for _, t := range r.topics {

@@ -108,10 +108,7 @@ func (r *restorer) deleteTopics(ctx context.Context) error {
 	if len(q.Deleted) == 0 {
 		return nil
 	}
-	return persist(ctx, stallMax, func() error {
-		_, err := r.askAll(ctx, leadersWait, q)
-		return err
-	})
+	return r.awaitAll(ctx, stallMax, leadersWait, q)
 }
 
 func (r *restorer) deleteTopic(ctx context.Context, t *controller.Topic) error {
