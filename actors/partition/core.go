@@ -321,6 +321,7 @@ func (c *core) driveFrom(source cleaned) error {
 		}
 	}
 	c.host.submit(out.Writes)
+	sendsSnapshot := slices.ContainsFunc(out.Messages, isSnapshot)
 	if c.several {
 		for _, w := range out.Writes {
 			c.tail.note(w, c.applied)
@@ -356,6 +357,9 @@ func (c *core) driveFrom(source cleaned) error {
 	c.answerHeads()
 	c.keepForgotten()
 	c.keep()
+	if changed || sendsSnapshot {
+		c.sharePeak()
+	}
 	if changed {
 		c.changed()
 	} else if c.wish != nil && c.wish.stays && c.member.MembersStored() {

@@ -1,20 +1,26 @@
 package partition
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 const (
 	keyPeak = 'p'
-	// peakEntry is the Raft entry with which a restore gives all replicas the old log's peak; see FORMAT.md.
+	// peakEntry is the Raft entry that gives all replicas the peak of the log that they have copied; see FORMAT.md.
 	peakEntry      = 5
 	peakEntryBytes = 9
+	// peakSlack is by how many offsets a copy may overstate the peak without a peakEntry.
+	peakSlack = 1000
 	// peakMemory is for how long a peak counts, at least.
 	peakMemory = 7 * 24 * time.Hour
 )
@@ -72,7 +78,7 @@ func loadMeter(log journal, end record.Offset) (m peakMeter) {
 	if found {
 		_, err = binary.Decode(value, binary.BigEndian, &m)
 	} else if _, earlierRelease, _ := log.Get(log.StateKey(persistence.KeyTimes)); earlierRelease {
-		return assumedMeter(end)
+		m, err = indexedMeter(log)
 	}
 	if from := max(m.Next, log.Start()); err == nil && from < end {
 		err = log.Entries(from, func(e persistence.Entry) bool {
@@ -86,6 +92,17 @@ func loadMeter(log journal, end record.Offset) (m peakMeter) {
 		return assumedMeter(end)
 	}
 	return m
+}
+
+// indexedMeter estimates a meter from the stored time index.
+func indexedMeter(log journal) (peakMeter, error) {
+	index, err := loadStopped(log, persistence.KeyTimes, partitionlog.DecodeIndex, partitionlog.NewIndex)
+	if err != nil {
+		return peakMeter{}, err
+	}
+	index.LoadGaps(log, nil, index.Next())
+	most := cmp.Or(index.MostWithin(lineage.PeakWindow), int64(index.Next()))
+	return peakMeter{Current: int64(lineage.PeakOf(most)), Next: index.Next()}, nil
 }
 
 // StoredPeak is the peak rate of a replica that does not run.
@@ -111,13 +128,27 @@ func (s *shared) setMeter(m peakMeter) {
 // that copy. The step that ends the restore commits and stores it.
 func (l TierLog) SetPeak(ctx context.Context, peak lineage.Peak) error {
 	_, err := askActor(ctx, l.ref, func(a *Actor, done func(struct{}, error)) {
-		done(struct{}{}, a.core.member.Propose(binary.BigEndian.AppendUint64([]byte{peakEntry}, uint64(peak))))
+		done(struct{}{}, a.core.proposePeak(peak))
 		a.drive()
 	})
 	return err
 }
 
+func (c *core) proposePeak(peak lineage.Peak) error {
+	return c.member.Propose(binary.BigEndian.AppendUint64([]byte{peakEntry}, uint64(peak)))
+}
+
+// sharePeak is for a follower that is about to copy the log, and would take that speed for the peak.
+func (c *core) sharePeak() {
+	if peak := c.meter.peak(); c.view.leading && !c.member.Alone() && int64(c.view.hw) > int64(peak)+peakSlack {
+		_ = c.proposePeak(peak) // without it, the follower errs towards a wider gap
+	}
+}
+
+func isSnapshot(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgSnap }
+
 // applyPeak is called with stateMu held.
 func (c *core) applyPeak(entry []byte) {
 	c.meter = peakMeter{Current: int64(binary.BigEndian.Uint64(entry[1:])), Next: c.view.hw}
+	c.kept.batches++ // so that a stop stores it
 }
