@@ -156,3 +156,25 @@ func TestAnInterruptedCatchUpUndoesATrim(t *testing.T) {
 	harness.ExpectExit(t, 0, "orders-0 has offsets 0 to", "restore", "--from-tier", "--server", n.HTTP)
 	load.check()
 }
+
+func TestATopicThatOnlyASnapshotHasReusesNoOffset(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	n := newBackedUpNode(t, directoryStore(t), "--tier-backup-grace", "0s")
+	n.topic(0, "", "create", "orders", "--partitions", "1")
+	n.put("orders", "a")
+	n.Stop()
+	revert := n.snapshot()
+	n.Start()
+	n.put("orders", "lost")
+	n.topic(0, "", "delete", "orders", "--yes")
+	n.Stop()
+	revert()
+	n.Start()
+	n.restore(0, "topic orders is kept", "--from-tier")
+	if next := n.offset("orders", -1); next < 2 {
+		t.Errorf("offset %d is given out again", next)
+	}
+	n.put("orders", "b")
+	n.wantValues("orders", "a b")
+}
