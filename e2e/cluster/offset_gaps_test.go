@@ -126,7 +126,7 @@ func TestOffsetGapsAreNoRecords(t *testing.T) {
 	harness.Until(t, "the metrics count records", func() bool {
 		var sum float64
 		for _, m := range c.Others() {
-			sum += harness.SumOfMetric(m.Is(), "sluice_group_lag_records{")
+			sum += max(harness.SumOfMetric(m.Is(), "sluice_group_lag_records{"), 0) // a node may coordinate no group
 		}
 		return sum == allLag
 	})
