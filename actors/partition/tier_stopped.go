@@ -17,7 +17,7 @@ type StoppedLog struct{ TierLog }
 func Stopped(log *persistence.Log, id ID, topic [16]byte) StoppedLog {
 	p := &part{Env: Env{ID: id, TopicID: topic, Log: slog.New(slog.DiscardHandler)}}
 	// A replica may have copied a compacted log without ever compacting its own.
-	p.shared.init(id, 0, p.Log, &Config{Compact: true}, nil)
+	p.init(id, 0, p.Log, &Config{Compact: true}, nil)
 	p.log.Store(log)
 	p.serving.Store(true)
 	p.publish(view{start: log.Start(), stable: log.Next(), hw: log.Next(), end: log.Next()})
