@@ -130,6 +130,8 @@ func TestTierBackupWaitsIfBothSidesHaveNewerRecords(t *testing.T) {
 	revert()
 	store.down()
 	n.Start()
+	n.awaitWarning("If the store is gone for good")
+	n.command(0, "not fenced", "cluster", "unfence", "--accept-loss")
 	n.put("ours", "local")
 	n.put("theirs", "local")
 	store.up()

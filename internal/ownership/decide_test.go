@@ -68,7 +68,8 @@ func TestWatch(t *testing.T) {
 		"a new heartbeat":              {beat(0), beat(-10 * time.Second), 10 * time.Second, Alive},
 		"after an outage of the store": {beat(time.Hour), beat(time.Hour), 25 * time.Second, Undecided},
 		"a fast clock, and silence":    {beat(-time.Hour), beat(-time.Hour), 26 * time.Second, Gone},
-		"a clean stop, while watching": {beat(time.Second), Heartbeat{At: noon, Stopped: true}, time.Second, Gone},
+		"a clean stop, while watching": {beat(time.Second), Heartbeat{At: noon, Stopped: true}, time.Second, Alive},
+		"a clean stop":                 {Heartbeat{At: noon, Stopped: true}, Heartbeat{At: noon, Stopped: true}, 0, Gone},
 		"none":                         {Heartbeat{}, Heartbeat{}, 0, Gone},
 	} {
 		var w Watch

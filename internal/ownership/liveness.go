@@ -34,19 +34,19 @@ func (h Heartbeat) Timeout() time.Duration { return 2*h.Period + electionSlack }
 //
 // A heartbeat's age proves nothing: clocks differ, and the store may have been down until now.
 type Watch struct {
-	first time.Time // Heartbeat.At
+	first Heartbeat
 	since time.Time
 }
 
 // Step takes one look.
 func (w *Watch) Step(h Heartbeat, now time.Time) Liveness {
 	if w.since.IsZero() {
-		w.first, w.since = h.At, now
+		w.first, w.since = h, now
 	}
 	switch {
-	case h.Stopped || h.At.IsZero():
+	case w.first.Stopped && h.Stopped || h.At.IsZero():
 		return Gone
-	case !h.At.Equal(w.first):
+	case !h.At.Equal(w.first.At) || h.Stopped: // one that stops only now may be restarting
 		return Alive
 	case now.Sub(w.since) >= h.Timeout():
 		return Gone

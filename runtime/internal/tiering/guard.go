@@ -57,7 +57,7 @@ func newGuard(e *env) *guard { return &guard{env: e, disks: newDisks(e), claims:
 func (e *env) heartbeatPeriod() time.Duration { return min(e.Interval, heartbeatMax) }
 
 // Admit fences a cluster that is not the owner. The node calls it before it serves clients, and
-// shows what waits is told. If the store does not answer, only a restored cluster waits for it.
+// shows what waits is told. If the store does not answer, only a restored or copied cluster waits for it.
 func (s *Service) Admit(ctx context.Context, waits func(why *string)) error {
 	if s == nil {
 		return nil
@@ -75,12 +75,24 @@ func (s *Service) Admit(ctx context.Context, waits func(why *string)) error {
 			return s.controller().SetFence(ctx, fence(lineage.Restoring, "the cluster is catching up with the tier after its %s; sluice restore --from-tier shows the result", v.lineage.Current().Cause))
 		})
 	}
-	s.awaitVerdict(ctx, waits)
-	return nil
+	if s.awaitVerdict(ctx, waits) || !d.copied || !v.state.Published {
+		return nil
+	}
+	// Its topologies would write to the lakes of an original that may be running.
+	return persist(ctx, admitMax, func() error {
+		mayDecide := d.mayDecide(ctx)
+		switch {
+		case s.genuine.Load() || s.view().paused():
+			return nil
+		case !mayDecide:
+			return errors.New("this data directory is a copy, and neither the tier nor the controller says whether its original runs; check --tier on all nodes")
+		}
+		return s.controller().SetFence(ctx, fenceFor(ownership.Verdict{Action: ownership.CatchUp}, 0))
+	})
 }
 
-// awaitVerdict gives up on a store that fails. The keeper looks again, and reports errors.
-func (s *Service) awaitVerdict(ctx context.Context, waits func(why *string)) {
+// awaitVerdict reports false if it has given up on the store. The keeper looks again, and reports errors.
+func (s *Service) awaitVerdict(ctx context.Context, waits func(why *string)) bool {
 	silence, limit := admitSilence, admitTimeout
 	if !s.genuine.Load() {
 		silence, limit = admitTimeout, admitMax
@@ -93,8 +105,10 @@ func (s *Service) awaitVerdict(ctx context.Context, waits func(why *string)) {
 		switch err := s.store.silence.await(ctx, silence, look); {
 		case errors.Is(err, errUndecided):
 			answered = time.Now()
-		case s.genuine.Load(), errors.Is(err, errPaused), errors.Is(err, catalog.ErrOtherStore), time.Since(answered) >= silence:
-			return
+		case s.genuine.Load(), errors.Is(err, errPaused), errors.Is(err, catalog.ErrOtherStore):
+			return true
+		case time.Since(answered) >= silence:
+			return false
 		}
 		if n == 2 {
 			s.Log.Info(watchingForOriginal)
@@ -102,6 +116,7 @@ func (s *Service) awaitVerdict(ctx context.Context, waits func(why *string)) {
 		}
 		_ = sleep(ctx, catalog.LookInterval) // the loop ends then
 	}
+	return false
 }
 
 const watchingForOriginal = "watching the tier for up to 26 s, in case these disks are a clone of a running cluster"

@@ -140,6 +140,8 @@ func (e *env) unused(ctx context.Context, v *view, sources []tiered.IncarnationI
 			seen = last.Changed
 		}
 		switch {
+		case written.After(seen) && !slices.Contains(idsOf(v.state.Incarnations), in):
+			addf(&unused, "what another copy of the cluster has written to %s up to %s (remove that directory yourself to free its space)", in, timestamp(written))
 		case written.After(seen):
 			addf(&unused, "what another copy of the cluster has written to %s up to %s", in, timestamp(written))
 		case !compared && slices.Contains(idsOf(v.state.Incarnations), in):
