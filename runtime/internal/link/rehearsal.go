@@ -21,7 +21,7 @@ import (
 // Invariants: a Rehearsing link has a savepoint, the fence is set only while the link is Rehearsing,
 // and its topics are writable only under the fence. Every step can be repeated.
 
-// rehearsing returns nil unless l is.
+// rehearsing returns an error that describes the rehearsal of l, or nil if it has none.
 func rehearsing(l linkmeta.Link) error {
 	if l.State != linkapi.Rehearsing {
 		return nil

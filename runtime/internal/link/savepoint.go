@@ -168,7 +168,7 @@ func (p savepoint) restoreGroups(ctx context.Context, s *session, now map[string
 	})...)
 }
 
-// groupReset gives a group its offsets. To recreate it deletes all others.
+// groupReset gives a group its offsets. With recreate, the group's other offsets are deleted.
 type groupReset struct {
 	coordinated.Group
 	recreate bool

@@ -56,8 +56,8 @@ func newGuard(e *env) *guard { return &guard{env: e, disks: newDisks(e), claims:
 
 func (e *env) heartbeatPeriod() time.Duration { return min(e.Interval, heartbeatMax) }
 
-// Admit fences a cluster that is not the owner. The node calls it before it serves clients, and
-// shows what waits is told. If the store does not answer, only a restored or copied cluster waits for it.
+// Admit fences a cluster that is not the owner. The node calls it before it serves clients.
+// waits gets the reason for a delay. If the store does not answer, only a restored or copied cluster waits for it.
 func (s *Service) Admit(ctx context.Context, waits func(why *string)) error {
 	if s == nil {
 		return nil

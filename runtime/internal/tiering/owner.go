@@ -78,7 +78,7 @@ func cloneFence(in tiered.IncarnationID) lineage.Fence {
 		"To go on here instead, stop the other copy, and see docs/operate/recover.md#a-fenced-cluster", in)
 }
 
-// fenceFor returns what a verdict holds the cluster in a directory by, if anything.
+// fenceFor returns the fence that a verdict calls for, if any. in is the cluster's directory.
 func fenceFor(verdict ownership.Verdict, in tiered.IncarnationID) lineage.Fence {
 	switch verdict.Action {
 	case ownership.CatchUp:

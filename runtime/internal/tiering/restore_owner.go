@@ -11,7 +11,7 @@ import (
 const watchStep = "watching the store for a sign of life of the original"
 
 // checkOriginal keeps a restore from displacing a live owner. One that the operator has asked for
-// becomes a rehearsal. Disks that were only started may be production's, whose clients must not write to one.
+// becomes a rehearsal. Disks that were only started may be production's, so they are fenced instead.
 func (r *restorer) checkOriginal(ctx context.Context) error {
 	v := r.before
 	rehearsing := v.Fence().Kind == lineage.Rehearsal

@@ -23,13 +23,13 @@ import (
 //   - A deleted topic is dropped if it was created again, or is tiered and past its grace period.
 //   - A rehearsal cannot stage, so it keeps the trimmed records and lacks the newer ones.
 
-// keepsRecords reports whether that holds for a topic. The owners of the others trim what they
-// have processed, and a mirror follows its source.
+// keepsRecords reports whether a catch-up keeps a topic's deleted records. The owners of other topics
+// trim what they have processed, and a mirror follows its source.
 func (r *restorer) keepsRecords(t controller.TopicSpec) bool {
 	return r.Same && inventory.RoleOf(t.Name) == inventory.Records && !consistent.PurgedByOwner(t.Name) && !r.isMirror(t.ID)
 }
 
-// keepDeleted has the cluster's topics catch up that the source has deleted, but still has a backup of.
+// keepDeleted includes in the catch-up the topics that the source has deleted but still has a backup of.
 func (r *restorer) keepDeleted() {
 	for _, d := range r.source.Deleted {
 		_, here := r.before.TopicByID(d.ID)

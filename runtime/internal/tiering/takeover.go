@@ -33,7 +33,7 @@ type TierTakenOver struct {
 }
 
 // TakeOver makes the cluster the owner of all incarnations that it reads. One that the tier has
-// fenced becomes the newest generation. It is refused while another copy of the cluster runs.
+// fenced becomes the newest generation. It is refused while another copy runs, unless q.Force.
 func (s *Service) TakeOver(ctx context.Context, q TierTakeOver) (taken TierTakenOver, err error) {
 	result, err := s.submit(ctx, command{TakeOver: &q})
 	return result.TakenOver, err

@@ -74,7 +74,7 @@ offsets and the metadata. It exits with 1 on a difference.`,
 }, {
 	use: "resume NAME", short: "Resume a paused link, or end a standby's rehearsal",
 	long: `After a rehearsal it undoes all changes of users, ACLs, quotas, configs and group offsets, deletes
-the new topics, and copies those again that were written. Stop the test clients first.`,
+the new topics, and copies each written topic again in full. Stop the test clients first.`,
 	examples: [2]string{"old", "main --accept-source"},
 	flags: []func(*invocation){func(in *invocation) {
 		in.cmd.Flags().BoolVar(&in.q.AcceptSource, "accept-source", false, "let a source that is older than this standby overwrite its users, configs, topologies and offsets")
@@ -92,7 +92,7 @@ If that does not happen within --timeout, it promotes nothing and exits with 1.`
 gap. A standby begins a generation, and starts its source's topologies, hosts and links. It reports
 the time up to which the copy is complete, and what is lost, may repeat or is unknown.
 
-A standby's failover fences the primary, so it is refused while that runs. With --topics it fences
+A standby's failover fences the primary, and needs --force while that runs. With --topics it fences
 nobody. With --rehearse the primary goes on and nothing starts here: test clients can use the topics
 until sluice link resume or a real failover discards what they wrote.`,
 	examples: [2]string{"main", "main --rehearse"},

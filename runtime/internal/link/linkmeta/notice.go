@@ -41,7 +41,7 @@ func NoticeIn(tags *kmsg.Tags) (n Notice, found bool) {
 	return n, found
 }
 
-// AnswerNotice tells a standby if an unfence has given it up. No link leads to it then.
+// AnswerNotice tells a standby if an unfence has superseded it, as no link leads to that standby.
 func AnswerNotice(image *controller.Image, tags *kmsg.Tags) {
 	if l := image.Lineage(); ownership.LastTakeover(l).Cause == lineage.Recovery && !image.Fence().Set() {
 		tags.Set(NoticeTag, JSON(Notice{Cluster: image.ClusterID, Lineage: l, Promoted: true}))

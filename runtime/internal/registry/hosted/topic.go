@@ -140,7 +140,7 @@ func (t topic) askLeader(ctx context.Context, caller httpauth.Caller, path strin
 // position is the next offset to read in one incarnation of the topic.
 type position struct {
 	TopicID [16]byte
-	// Created tells a topic that a link has cut, or copied again under its id; 0 from an earlier release.
+	// Created distinguishes a topic that a link has cut, or copied again under its id; 0 from an earlier release.
 	Created record.Offset
 	Offset  record.Offset
 }

@@ -11,7 +11,7 @@ import (
 // LookInterval is how often a heartbeat is watched.
 const LookInterval = 500 * time.Millisecond
 
-// LastHeartbeat reads that of a cluster with these nodes.
+// LastHeartbeat reads the newest heartbeat of a cluster with these nodes.
 func (s Store) LastHeartbeat(ctx context.Context, in tiered.IncarnationID, nodes []int32) (ownership.Heartbeat, error) {
 	status, err := s.StatusWithStops(ctx, in, nodes)
 	if err != nil || status.At == 0 {

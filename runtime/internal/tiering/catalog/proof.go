@@ -24,7 +24,7 @@ func LastStop(stops []Stop) (last time.Time) {
 	return last
 }
 
-// AllStopped reports whether these nodes, which are some, have stopped cleanly and given no sign of
+// AllStopped reports whether nodes is not empty, and all have stopped cleanly and given no sign of
 // life since. s must come from Store.StatusWithStops.
 func (s Status) AllStopped(nodes []int32) bool {
 	_, err := s.currentStops(nodes)
