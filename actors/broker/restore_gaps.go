@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"strconv"
+
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
@@ -26,4 +28,17 @@ func RestoreGaps(store *persistence.Store, gap lineage.Gap) map[string]int64 {
 		}
 	}
 	return gaps
+}
+
+var chosenGapKey = persistence.NodeKey("chosen-gap")
+
+// ChosenGapMark records in a store that is being restored whether the operator has chosen its gaps.
+func ChosenGapMark(chosen bool) persistence.KV {
+	return persistence.KV{Key: chosenGapKey, Value: []byte(strconv.FormatBool(chosen))}
+}
+
+// HasChosenGap reads that mark.
+func HasChosenGap(store *persistence.Store) bool {
+	value, _, err := store.Get(chosenGapKey)
+	return err != nil || string(value) == "true"
 }

@@ -245,3 +245,24 @@ func TestNothingIsLostWhenABurstHasOutrunAFailoversGap(t *testing.T) {
 	link(east.backedUpNode, "saved 100 records", "reverse", "main", "--from", west.Addr)
 	awaitEqual(east.backedUpNode)
 }
+
+func TestACatchUpDropsTheGapOfABackupFileUnlessItWasChosen(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	for next, flags := range map[[2]int64][]string{{20, 20}: nil, {5010, 5011}: {"--offset-gap", "5000"}} {
+		n := newBackedUpNode(t, directoryStore(t))
+		n.topic(0, "", "create", "quiet", "--partitions", "1")
+		burst(t, n.client, "quiet", "a", 10)
+		n.Stop()
+		backup := filepath.Join(n.Dir, "backup")
+		harness.ExpectExit(t, 0, "", "backup", n.Data(), backup)
+		n.Start()
+		burst(t, n.newClient(), "quiet", "b", 10)
+		n.Stop()
+		harness.Must(t, os.RemoveAll(n.Data()))
+		harness.ExpectExit(t, 0, "", append([]string{"restore", backup, n.Data()}, flags...)...)
+		n.Start()
+		n.restore(0, "complete: ", "--from-tier")
+		wantNextOffset(t, n.newClient(), "quiet", next[0], next[1])
+	}
+}

@@ -210,7 +210,7 @@ func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) 
 	if err := r.copyTo(restoring{to}); err != nil {
 		return Summary{}, errors.Join(err, to.Abort())
 	}
-	if err := to.Set(broker.RestoreMarks(h.Store.Taken, o.Rehearse)); err != nil {
+	if err := to.Set(append(broker.RestoreMarks(h.Store.Taken, o.Rehearse), broker.ChosenGapMark(o.OffsetGap != nil))); err != nil {
 		return Summary{}, errors.Join(err, to.Abort())
 	}
 	s := summaryOf(h, r)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
@@ -24,6 +25,8 @@ type gaps struct {
 	beyond record.Offset
 	// whole says that they apply to the partitions which the cluster keeps, and everywhere that those have none yet.
 	whole, everywhere bool
+	// replacesOwn says that they take the place of the gap which the cluster's log ends in.
+	replacesOwn bool
 }
 
 // earlierRestores are what has continued the source's logs before this restore.
@@ -92,6 +95,7 @@ func (r *restorer) gaps(t *topicPlan, p *partitionPlan, earlier earlierRestores,
 	if r.KeepOffsets {
 		return g
 	}
+	g.replacesOwn = t.action == replace && inventory.RoleOf(t.Name) == inventory.Records && r.mayDropOwnGaps()
 	g.beyond = earlier.lastEnd(t, p.place)
 	allRead := !slices.ContainsFunc(earlier.clusters, func(s source) bool { return s.Cluster == "" })
 	branches := min(int64(1+len(earlier.clusters)), branchesMax) // each has made a gap of its own
@@ -107,6 +111,13 @@ func (r *restorer) gaps(t *topicPlan, p *partitionPlan, earlier earlierRestores,
 	return g
 }
 
+// mayDropOwnGaps reports that the logs end in the gaps of backup files, which allow for the files' whole
+// age, and that no client has seen those: Admit has fenced the cluster.
+func (r *restorer) mayDropOwnGaps() bool {
+	v := r.before
+	return v.branched() && v.lineage.Current().Cause == lineage.Restore && v.state.Published && !broker.HasChosenGap(r.Disk)
+}
+
 // offsetGap is how many offsets a partition skips. timed says that its peak can be trusted.
 func offsetGap(topic string, unseen time.Duration, peak lineage.Peak, timed bool) record.Offset {
 	if timed && inventory.RoleOf(topic) == inventory.Records {
@@ -118,8 +129,11 @@ func offsetGap(topic string, unseen time.Duration, peak lineage.Peak, timed bool
 // next is the offset at which p continues.
 func (g gaps) next(p *partitionPlan) record.Offset {
 	end := max(p.lastEnd(), g.beyond)
-	if g.everywhere {
-		end = max(end, p.local.End)
+	switch {
+	case g.replacesOwn:
+		return max(end, p.local.Last.End) + g.offsets
+	case g.everywhere:
+		return max(end, p.local.End) + g.offsets
 	}
 	return max(end+g.offsets, p.local.End)
 }
