@@ -36,7 +36,7 @@ func TestNoHistoryHasASecondOwnerOrDisplacesALiveOne(t *testing.T) {
 }
 
 func newWorld(seed uint64, seen map[string]int) *world {
-	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1e9, 0), judge: judge{seen: seen, takeover: lineage.Generation{ID: "east"}}}
+	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1e9, 0), oracle: oracle{seen: seen, takeover: lineage.Generation{ID: "east"}}}
 	w.skew[1] = time.Duration(w.IntN(8000)-4000) * time.Millisecond
 	w.buckets = [2]*bucket{{}, {}}
 	w.buckets[1] = w.buckets[w.IntN(2)]

@@ -82,7 +82,7 @@ type world struct {
 	clusters  []*cluster
 	snapshots []disk
 	ids       tiered.IncarnationID
-	judge
+	oracle
 }
 
 func (w *world) clock(c *cluster) time.Time { return w.now.Add(w.skew[c.site]) }

@@ -132,7 +132,7 @@ func (g *guard) confirm(ctx context.Context, then func(context.Context, observat
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	defer func() { g.undecided.Store(errors.Is(err, errUndecided)) }()
-	seen, v, verdict, err := g.judge(ctx)
+	seen, v, verdict, err := g.evaluate(ctx)
 	switch {
 	case err != nil:
 		g.watch = ownership.Watch{}
@@ -162,8 +162,8 @@ func (g *guard) confirm(ctx context.Context, then func(context.Context, observat
 	return then(ctx, seen)
 }
 
-// judge looks at the store. A verdict against the cluster is about metadata that is newer than the look.
-func (g *guard) judge(ctx context.Context) (seen observation, v *view, verdict ownership.Verdict, err error) {
+// evaluate looks at the store. A verdict against the cluster is about metadata that is newer than the look.
+func (g *guard) evaluate(ctx context.Context) (seen observation, v *view, verdict ownership.Verdict, err error) {
 	mayDecide := g.disks.mayDecide(ctx)
 	v = g.view()
 	if seen, err = g.look(ctx, v); err != nil {

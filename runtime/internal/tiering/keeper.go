@@ -112,21 +112,21 @@ func (k *keeper) changeStore(ctx context.Context, v *view, missing error) error 
 	case v.hasTieredTopics():
 		return missing
 	case v.progress.Store == k.storeID():
-		return fmt.Errorf("%w. If its content is lost, begin anew with sluice restore --take-over-tier --accept-loss --yes", missing)
+		return fmt.Errorf("%w. If its content is lost, start over with sluice restore --take-over-tier --accept-loss --yes", missing)
 	case !k.allNodes(ctx, func(r PeerReport) bool { return r.Store == k.storeID() }):
 		return missing
 	}
 	return k.forgetStore(ctx, put(formerName(v.progress.Store), formerState{v.state, v.progress.Sequence}))
 }
 
-// forgetStore has the cluster begin anew in the store that its nodes have now.
+// forgetStore has the cluster start over in the store that its nodes have now.
 func (e *env) forgetStore(ctx context.Context, changes ...controller.ObjectChange) error {
 	changes = append(changes, remove(reportName))
 	for _, o := range e.view().Objects(controller.TierDeletedKind) {
 		changes = append(changes, controller.ObjectChange{Kind: o.Kind, Name: o.Name})
 	}
 	return e.alter(ctx, func(s *state) bool {
-		e.Log.Warn("the cluster begins anew in this store; delete its directories in the old one", "directories", idsOf(s.Incarnations))
+		e.Log.Warn("the cluster starts over in this store; delete its directories in the old one", "directories", idsOf(s.Incarnations))
 		*s = state{version: s.version}
 		return true
 	}, changes...)

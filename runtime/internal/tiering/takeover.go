@@ -68,12 +68,8 @@ func (s *Service) tryTakeOver(ctx context.Context, q TierTakeOver) (taken TierTa
 	}
 	last, _ := object[TierRestored](v.Image, reportName)
 	if q.Confirm {
-		s.restores.show(watchStep, 0)
-		isSource := func(c ownership.Claim) bool { return slices.Contains(sources, c.Dir) }
-		// Only another copy of this cluster yields. One that topics were restored from would just lose its files.
-		force := q.Force && !slices.ContainsFunc(claimsOf(all), func(c ownership.Claim) bool { return isSource(c) && !v.claim().SameSite(c) })
-		if alive, err := s.liveOwner(ctx, claimsOf(all), isSource, force); alive != 0 || err != nil {
-			return taken, cmp.Or(err, refusal("the original is running: it writes to %s. Stop it for good first, or fence it with --force; a rehearsal needs no take-over", alive))
+		if err := s.checkSourcesGone(ctx, v.claim(), claimsOf(all), sources, q.Force); err != nil {
+			return taken, err
 		}
 	}
 	if taken.Unused, err = s.unused(ctx, v, sources, last); err != nil || !q.Confirm || len(sources) == 0 {
@@ -83,6 +79,21 @@ func (s *Service) tryTakeOver(ctx context.Context, q TierTakeOver) (taken TierTa
 		return taken, refusal("this would delete %s (--dry-run lists all). Restore again into empty nodes to get that, or pass --accept-loss", taken.Unused[0])
 	}
 	return taken, s.own(ctx, v, family)
+}
+
+// checkSourcesGone lets force pass only copies of this cluster, which then fence themselves.
+// A cluster that topics were restored from would just lose its files.
+func (s *Service) checkSourcesGone(ctx context.Context, own ownership.Claim, all []ownership.Claim, sources []tiered.IncarnationID, force bool) error {
+	s.restores.show(watchStep, 0)
+	other := func(c ownership.Claim) bool { return slices.Contains(sources, c.Dir) && !own.SameSite(c) }
+	if alive, err := s.liveOwner(ctx, all, other, false); alive != 0 || err != nil {
+		return cmp.Or(err, refusal("the original is running: it writes to %s, from which topics were restored here. Stop it for good first", alive))
+	}
+	copied := func(c ownership.Claim) bool { return slices.Contains(sources, c.Dir) && own.SameSite(c) }
+	if alive, err := s.liveOwner(ctx, all, copied, force); alive != 0 || err != nil {
+		return cmp.Or(err, refusal("the original is running: it writes to %s. Stop it for good first, or fence it with --force; a rehearsal needs no take-over", alive))
+	}
+	return nil
 }
 
 func (s *Service) own(ctx context.Context, v *view, replaced family) error {
@@ -113,7 +124,7 @@ func (e *env) abandonStore(ctx context.Context, v *view, q TierTakeOver) (taken 
 	case v.hasTieredTopics():
 		return taken, refusal("the store has nothing of this cluster; if it is lost, first switch remote.storage.enable off on all topics")
 	case !q.Confirm || !q.AcceptLoss:
-		return taken, refusal("the store has nothing of this cluster; check --tier, or begin anew in it with --accept-loss --yes")
+		return taken, refusal("the store has nothing of this cluster; check --tier, or start over in it with --accept-loss --yes")
 	}
 	taken.Anew = true
 	if err := e.forgetStore(ctx); err != nil {

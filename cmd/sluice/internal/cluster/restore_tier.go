@@ -181,7 +181,7 @@ func TakeOverTier(cmd *cobra.Command, c *admin.Client, form string, q admin.Tier
 	}
 	text := "the cluster already owns all that it uses of the tier"
 	if taken.Anew {
-		text = "the cluster begins anew in the store; health recovers within seconds"
+		text = "the cluster starts over in the store; health recovers within seconds"
 	}
 	if len(taken.Sources) > 0 {
 		text = fmt.Sprintf("the cluster %s %s, which no other cluster may use any more", owns, strings.Join(taken.Sources, ", "))

@@ -104,7 +104,7 @@ func writeRestored(stdout, stderr io.Writer, r restoreJSON, encrypt bool) error 
 			"Before you restore a whole cluster, sluice restore --check FILE... names what its backups lack"
 	}
 	if max(r.OffsetGap, r.OffsetGapMax) > 0 {
-		next += "; new records follow a gap of " + cli.GapRange(r.OffsetGap, r.OffsetGapMax) + ", so that none is used twice (see --offset-gap and --keep-offsets)"
+		next += "; new records follow a gap of " + cli.GapRange(r.OffsetGap, r.OffsetGapMax) + ", to avoid reusing any (see --offset-gap and --keep-offsets)"
 	}
 	_, err := fmt.Fprintln(stderr, next)
 	return err

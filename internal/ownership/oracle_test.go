@@ -8,8 +8,8 @@ import (
 	"github.com/sluicehq/sluice/internal/lineage"
 )
 
-// judge checks a history. It knows all that has happened, and does not use the rule.
-type judge struct {
+// oracle checks a history. It knows all that has happened, and does not use the rule.
+type oracle struct {
 	// holders are the copies that have last taken over each site, and takeover is the generation
 	// that has last made a site the primary.
 	holders  [2]*cluster
@@ -64,7 +64,7 @@ func (w *world) rightful(c *cluster) bool {
 	return w.holders[c.site] == c && (c.Standby || c.Lineage.Has(w.takeover.ID))
 }
 
-// tookOver judges a new claim.
+// tookOver checks a new claim.
 func (w *world) tookOver(c *cluster, how string, force bool) {
 	w.note(c, map[bool]string{true: "forced "}[force]+how)
 	other := w.holders[c.site]
@@ -90,7 +90,7 @@ func (w *world) fenced(c *cluster) {
 	}
 }
 
-// writes judges a change of the store.
+// writes checks a change of the store.
 func (w *world) writes(c *cluster) {
 	if !c.wrote {
 		w.tookOver(c, "first write", false)
