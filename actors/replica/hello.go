@@ -139,7 +139,7 @@ func (m *Member) findOwn() error {
 	last, _ := m.state.LastIndex()
 	_, conf, _ := m.state.InitialState()
 	_, anew, err := m.conf.Log.Get(m.anewKey())
-	m.anew = anew || m.greeting.unclean && last == 0
+	m.recreated = anew || m.greeting.unclean && last == 0
 	m.ownLog = soleVoter(conf, m.conf.ID) && !anew && (last > 0 || !m.greeting.unclean)
 	return err
 }

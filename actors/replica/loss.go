@@ -229,7 +229,7 @@ func (m *Member) borrowed() bool {
 func (m *Member) pass() error {
 	batches := m.state.Skip(m.skip, m.term)
 	m.skip = 0
-	if m.anew && m.state.Next() == 0 && m.conf.Refill != nil {
+	if m.recreated && m.state.Next() == 0 && m.conf.Refill != nil {
 		if entry := m.conf.Refill(m.term); entry != nil {
 			batches = [][]byte{entry}
 		}

@@ -132,7 +132,7 @@ type Member struct {
 	term, lead uint64
 	alone      bool
 	begun      uint64        // index of the first entry of the term, if it is the leader's, or of what it has begun with
-	anew       bool          // the log was lost, and has begun again; see anewKey
+	recreated  bool          // the log was lost, and has begun again; see anewKey
 	marked     uint64        // with this entry applied the mark of an unclean member goes; 0: there is none
 	skip       record.Offset // the term begins with a leap to there; 0: without
 	applied    uint64        // what has come out

@@ -231,8 +231,7 @@ func TestTierBackupRemembersWhatARestoreCouldNotRead(t *testing.T) {
 	n := newBackedUpNode(t, store)
 	wipe := func() {
 		n.Stop()
-		harness.Must(t, os.RemoveAll(n.Data()))
-		n.Start()
+		n.startEmpty()
 	}
 	n.topic(0, "", "create", "plain")
 	n.put("plain", "a")
@@ -330,8 +329,7 @@ func TestTierBackupOfDisksFromBeforeTheFirstUploadIsComplete(t *testing.T) {
 	n.restore(0, "complete: ", "--from-tier")
 	n.put("late", "b")
 	n.Stop()
-	harness.Must(t, os.RemoveAll(n.Data()))
-	n.Start()
+	n.startEmpty()
 	n.restore(0, "complete: ", "--from-tier")
 	n.wantValues("late", "a b")
 }

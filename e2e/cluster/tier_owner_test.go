@@ -198,8 +198,7 @@ func TestAnOldPrimaryTellsItsOwnStoreOfAFailover(t *testing.T) {
 	east.command(78, "the new primary may be running", "cluster", "unfence", "--accept-loss")
 	west.Stop()
 	east.Stop()
-	harness.Must(t, os.RemoveAll(east.Data()))
-	east.Start()
+	east.startEmpty()
 	east.restore(1, "no longer the primary", "--from-tier")
 	east.command(1, "", "cluster", "health")
 

@@ -130,10 +130,7 @@ func TestTierBackupRefillsThePartitionOfARemovedNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			store := directoryStore(t)
-			c := store.cluster(t, 3, "--tier-backup")
-			c.StartAll()
-			c.Create("orders", 1, 1)
-			gone := c.Leader("orders", 0)
+			c, gone := clusterWithOneReplica(t, store)
 			harness.ProduceTo(t, c.Client(), "orders", 1, "uploaded")
 			harness.Until(t, "the record is uploaded", func() bool { return len(store.named(".manifest.copy")) > 0 })
 			store.down()
@@ -158,10 +155,7 @@ func TestTierBackupRefillKeepsADamagedBackup(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
 	store := directoryStore(t)
-	c := store.cluster(t, 3, "--tier-backup")
-	c.StartAll()
-	c.Create("orders", 1, 1)
-	only := c.Leader("orders", 0)
+	c, only := clusterWithOneReplica(t, store)
 	harness.ProduceTo(t, c.Client(), "orders", 1, "missing")
 	harness.Until(t, "the record is uploaded", func() bool { return len(store.named(".0-0.records")) > 0 })
 	harness.ProduceTo(t, c.Client(), "orders", 1, "intact")
@@ -174,4 +168,12 @@ func TestTierBackupRefillKeepsADamagedBackup(t *testing.T) {
 	harness.Until(t, "health names the old backup", func() bool {
 		return strings.Contains(only.Is().Get("/api/v1/status"), "records of orders in "+filepath.Base(filepath.Join(object, "../../..")))
 	})
+}
+
+// clusterWithOneReplica starts three nodes with a backup, and returns the one that has "orders".
+func clusterWithOneReplica(t *testing.T, store tierStore) (*harness.Cluster, *harness.Member) {
+	c := store.cluster(t, 3, "--tier-backup")
+	c.StartAll()
+	c.Create("orders", 1, 1)
+	return c, c.Leader("orders", 0)
 }

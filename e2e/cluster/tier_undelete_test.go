@@ -65,8 +65,7 @@ func TestADeletedTopicComesBackWhole(t *testing.T) {
 	})
 	lose("e", func() {
 		n.Stop()
-		harness.Must(t, os.RemoveAll(n.Data()))
-		n.Start()
+		n.startEmpty()
 		n.awaitWarning("run sluice restore --from-tier")
 		n.restore(0, "", "--from-tier")
 	})

@@ -15,7 +15,8 @@ import (
 var mountKey = persistence.NodeKey("tier-mount")
 
 // disks finds out whether the node's cluster may be a clone. It is none if the data directory of any
-// node is still where the owner had it. The plain fields belong to the guard's lock.
+// node is still where the owner had it. Admit sets startedIn and startedAt before the first look,
+// and ownedIn belongs to the guard's lock.
 type disks struct {
 	*env
 	copied bool // see broker.IsCopy

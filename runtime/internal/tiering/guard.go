@@ -91,7 +91,7 @@ func (s *Service) Admit(ctx context.Context, waits func(why *string)) error {
 	})
 }
 
-// awaitVerdict reports false if it has given up on the store. The keeper looks again, and reports errors.
+// awaitVerdict reports false if the store does not answer in time. The keeper looks again, and reports errors.
 func (s *Service) awaitVerdict(ctx context.Context, waits func(why *string)) bool {
 	silence, limit := admitSilence, admitTimeout
 	if !s.genuine.Load() {

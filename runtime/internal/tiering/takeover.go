@@ -106,7 +106,7 @@ func (s *Service) own(ctx context.Context, v *view, replaced family) error {
 	next.begin(s.Disk.Cipher() != nil, replaced.ids()...)
 	g := controller.NewGeneration{ID: rand.Text(), Cause: lineage.Recovery, Branch: v.lineage.Current().Branch}
 	compared := v.progress
-	compared.Generation = g.ID // or a restart would catch up with what was given up
+	compared.Generation = g.ID // or a restart would catch up with the discarded copy
 	if err := s.controller().AlterObjects(ctx, next.change(), put(progressName, compared), remove(reportName)); err != nil {
 		return err
 	}
