@@ -1,0 +1,5 @@
+//go:build !linux && !darwin
+
+package stall
+
+func movedBySocket(int) uint64 { return 0 }
