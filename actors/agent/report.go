@@ -150,6 +150,7 @@ func sourceStatus(p sourcePart, tree supervise.Part) (SourceStatus, source.Tally
 		Malformed: c.Malformed.Load(), Truncated: c.Truncated.Load(), Lost: c.Lost.Load(),
 	}}
 	st.JavaCounters = p.spec.JavaCounters()
+	st.Files = p.files(0)
 	st.troubled(p.ref.Trouble())
 	if st.DeadLetters = p.ref.DeadLetters(); len(st.DeadLetters) > 0 && st.Reason == "" && holdsLetters(p.spec.DeadLetterQueue) {
 		st.Reason = tree.Remark

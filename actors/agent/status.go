@@ -1,6 +1,10 @@
 package agent
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source/api"
+)
 
 // State is how a part of an agent is doing.
 type State string
@@ -52,6 +56,8 @@ type SourceStatus struct {
 	Counts   SourceCounts `json:"counts"`
 	// BlockedBy is a required channel that is full.
 	BlockedBy string `json:"blockedBy,omitempty"`
+	// Files counts the files of a running source that reads some; Agent.Files lists them.
+	Files *api.FileList `json:"files,omitempty"`
 	// Dropped are records that a rule left out, by the rule: an interceptor's
 	// name, "selector", "optional channel c2".
 	Dropped map[string]int64 `json:"dropped,omitempty"`

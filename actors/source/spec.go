@@ -60,7 +60,8 @@ type Spec struct {
 	runs    runloop.History
 	opened  chan struct{} // closed when the first run listens, or needs not, or has ended
 	opening sync.Once
-	watched atomic.Pointer[watched] // the running source, if it reports its own trouble
+	watched atomic.Pointer[watched]    // the running source, if it reports its own trouble
+	lister  atomic.Pointer[fileLister] // likewise, if it lists its files
 
 	// RecordFields names the fields of Kafka records that sinks must tell from headers. It may be nil.
 	RecordFields func() []string
@@ -177,6 +178,7 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	}
 	s.Tree.System().Root.Send(self, made{src})
 	defer s.watch(src)()
+	defer s.watchFiles(src)()
 	defer s.openWhenUp(ctx, src, self)()
 	e := &emitter{
 		Spec: s, self: self, stored: have, keys: map[string][][]byte{},

@@ -2,7 +2,7 @@
 // and those of a program that embeds sluice use the same contract.
 //
 // A kind is a [Factory] that returns a [Source]. It may also implement
-// [ReadyWaiter], [ProblemReporter] and [Verifier], and defers [Recover] in its goroutines.
+// [ReadyWaiter], [ProblemReporter], [FileLister] and [Verifier], and defers [Recover] in its goroutines.
 package api
 
 import (

@@ -24,6 +24,7 @@ func (s *spooldir) readFile(ctx context.Context, out api.Out, f *spoolFile) erro
 	s.mu.Lock()
 	s.hold(f)
 	s.mu.Unlock()
+	defer s.noteRead(f, f.size)
 	stored := s.stored[f.stream]
 	if len(stored) > 0 {
 		f.last = stored[0]
@@ -141,7 +142,8 @@ func (s *spooldir) readRecords(ctx context.Context, out api.Out, f *spoolFile, s
 		return err
 	}
 	for {
-		pos, _ := d.Place()
+		pos, offset := d.Place()
+		s.noteRead(f, offset)
 		batch, err := d.Next(s.batchSize, ahead.Limit(pos, ^uint64(0)))
 		if err != nil {
 			return err

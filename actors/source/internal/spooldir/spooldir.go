@@ -57,6 +57,7 @@ type spooldir struct {
 	root      *os.Root
 	list      spoolList
 	watch     *writerWatch
+	backlog   backlog
 
 	metaWritten flumeMeta       // the keeper's
 	changed     map[string]bool // directories to be synced; the keeper's
@@ -92,6 +93,8 @@ type spoolFile struct {
 	sum     uint32   // see contentSum; known once it is read
 	unknown bool     // whether it has a writer, when it is done
 	movedTo string   // its name while it is being marked; "" is rel
+
+	readBytes int64 // that Emit has taken; guarded by spooldir.mu
 }
 
 // spoolData is what a checkpoint remembers besides the position.
@@ -195,6 +198,7 @@ func (s *spooldir) Run(ctx context.Context, out api.Out) error {
 	}
 	s.watch = newWriterWatch(s.wanted)
 	defer s.watch.close()
+	defer s.watchBacklog(ctx)()
 	stop, done := make(chan struct{}), make(chan struct{})
 	keeping, cancel := context.WithCancel(ctx)
 	go func() { defer api.Recover(ctx); defer close(done); s.keep(keeping, out, stop) }()
@@ -268,6 +272,7 @@ func (s *spooldir) readFiles(ctx context.Context, out api.Out) error {
 				return err
 			}
 		}
+		s.backlog.empty.Store(f == nil && len(s.list.streams) == 0)
 		if f == nil {
 			select {
 			case err := <-s.fatal:

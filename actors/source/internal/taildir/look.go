@@ -99,6 +99,7 @@ func (t *taildir) list() error {
 			_ = f.open() // an error comes again when the file has its turn
 		}
 	}
+	t.noteListing(all)
 	return nil
 }
 

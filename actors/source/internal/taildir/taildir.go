@@ -77,6 +77,8 @@ type taildir struct {
 	lastWake time.Time // by an event
 	digits   []byte    // of a header
 
+	progress progress
+
 	emits chan emission
 	again *time.Ticker // of send; stopped unless that waits
 }
@@ -214,6 +216,7 @@ func (t *taildir) emitAll(ctx context.Context, out api.Out) {
 			}
 			return
 		}
+		t.progress.took(e.at)
 	}
 }
 
@@ -307,6 +310,7 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 	}
 	defer func() {
 		t.schedule.rested(f)
+		t.noteTurn(f)
 		if !f.dirty {
 			f.gzip.release()
 		}

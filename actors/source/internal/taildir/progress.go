@@ -1,0 +1,116 @@
+package taildir
+
+import (
+	"maps"
+	"sync"
+
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+)
+
+// progress is a copy of how far the files are read, for other goroutines. Each listing
+// renews it, and listings go on while the channel is full.
+type progress struct {
+	mu    sync.Mutex
+	files map[*tailFile]fileProgress // the keys are only compared
+	taken map[string]int64           // by stream: the end of the last batch that Emit has taken
+}
+
+type fileProgress struct {
+	api.File        // without UnreadBytes
+	stream   string // "" until the file is identified
+	start    int64  // what lies before was read in an earlier run, or is skipped
+}
+
+// Files implements api.FileLister.
+func (t *taildir) Files(limit int) api.FileList {
+	p := &t.progress
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	tally := fileio.Tally{Limit: limit}
+	for _, f := range p.files {
+		read := max(f.start, p.taken[f.stream])
+		f.UnreadBytes = max(f.SizeBytes-read, 0)
+		tally.Add(f.File)
+	}
+	return tally.List()
+}
+
+// took notes a batch that Emit has taken.
+func (p *progress) took(at api.Checkpoint) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.taken == nil {
+		p.taken = map[string]int64{}
+	}
+	p.taken[at.Stream] = int64(at.Pos)
+}
+
+// noteListing replaces the progress of all files. matched is what the listing has found.
+func (t *taildir) noteListing(matched []found) {
+	files := make(map[*tailFile]fileProgress, len(t.order))
+	for _, m := range matched {
+		if f := t.files[m.id]; f != nil {
+			files[f] = t.progressOf(f, api.File{SizeBytes: m.size, Modified: m.mtime})
+		}
+	}
+	streams := make(map[string]bool, len(t.order))
+	for _, f := range t.order {
+		streams[f.stream] = true
+		if !f.listed {
+			files[f] = t.progressOf(f, f.statUnlisted())
+		}
+	}
+	p := &t.progress
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.files = files
+	maps.DeleteFunc(p.taken, func(stream string, _ int64) bool { return !streams[stream] })
+}
+
+// statUnlisted has the size and the time of a file that no listing finds. Its writer may still append.
+func (f *tailFile) statUnlisted() api.File {
+	if f.f != nil {
+		if info, err := f.f.Stat(); err == nil {
+			return api.File{SizeBytes: info.Size(), Modified: info.ModTime()}
+		}
+	}
+	return api.File{SizeBytes: f.size, Modified: f.mtime}
+}
+
+// noteTurn renews the progress of a file that has had its turn.
+func (t *taildir) noteTurn(f *tailFile) {
+	p := &t.progress
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.files == nil {
+		return
+	}
+	seen := p.files[f].File
+	if f.looked.After(t.lastLook) {
+		seen = api.File{SizeBytes: f.size, Modified: f.mtime}
+	}
+	p.files[f] = t.progressOf(f, seen)
+}
+
+// progressOf describes f, of which seen has the size and the time.
+func (t *taildir) progressOf(f *tailFile, seen api.File) fileProgress {
+	p := fileProgress{stream: f.stream, start: f.holeEnd}
+	p.File = api.File{Path: f.path, SizeBytes: seen.SizeBytes, Modified: seen.Modified}
+	if f.gzip != nil && f.gzip.size > 0 {
+		p.SizeBytes = f.gzip.size
+	}
+	switch {
+	case f.stream == "":
+		p.start = t.expectedPos(f)
+	case p.SizeBytes < f.pos: // truncated: its next turn begins a new stream
+		p.stream, p.start = "", 0
+	}
+	switch {
+	case f.failing:
+		p.Note = "cannot be read"
+	case !f.listed:
+		p.Note = "renamed or deleted"
+	}
+	return p
+}
