@@ -59,6 +59,7 @@ nfpms:
         file_info: {group: sluice, mode: 0640}
       - {src: dist/files/sluice.service, dst: /usr/lib/systemd/system/sluice.service}
       - {src: packaging/linux/sluice-agent@.service, dst: /usr/lib/systemd/system/sluice-agent@.service, file_info: &mode {mode: 0644}}
+      - {src: packaging/linux/sluice-edge.service, dst: /usr/lib/systemd/system/sluice-edge.service, file_info: *mode}
       - {src: dist/files/completions/sluice.bash, dst: /usr/share/bash-completion/completions/sluice}
       - {src: dist/files/completions/sluice.fish, dst: /usr/share/fish/vendor_completions.d/sluice.fish}
       - {src: dist/files/completions/_sluice, dst: /usr/share/zsh/vendor-completions/_sluice, packager: deb}

@@ -6,5 +6,5 @@ set -e
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
   # A node's start may wait for its cluster, and the package manager must not.
-  systemctl try-restart --no-block sluice.service 'sluice-agent@*.service'
+  systemctl try-restart --no-block sluice.service sluice-edge.service 'sluice-agent@*.service'
 fi

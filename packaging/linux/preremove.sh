@@ -4,10 +4,10 @@ set -e
 case $1 in
 remove | 0) # not an upgrade, as dpkg and rpm say it
   if [ -d /run/systemd/system ]; then
-    systemctl stop sluice.service 'sluice-agent@*.service'
+    systemctl stop sluice.service sluice-edge.service 'sluice-agent@*.service'
   fi
   if command -v systemctl >/dev/null; then
-    systemctl --no-reload disable sluice.service sluice-agent@.service || true # fails for a masked unit
+    systemctl --no-reload disable sluice.service sluice-edge.service sluice-agent@.service || true # fails for a masked unit
   fi
   ;;
 esac
