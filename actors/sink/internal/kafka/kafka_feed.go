@@ -2,10 +2,12 @@ package kafka
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
@@ -57,18 +59,19 @@ type plan struct {
 type planRun struct {
 	From  int64
 	Count int32
+	Shift int32 `json:",omitempty"` // see kafkaHere.shift
 }
 
 // planRunsMax bounds a plan: what lies behind so many changes is settled.
 const planRunsMax = 64
 
-func (p *plan) count(at int64) int32 {
+func (p *plan) run(at int64) planRun {
 	for i := len(p.Runs) - 1; i > 0; i-- {
 		if at >= p.Runs[i].From {
-			return p.Runs[i].Count
+			return p.Runs[i]
 		}
 	}
-	return p.Runs[0].Count
+	return p.Runs[0]
 }
 
 // topic looks a topic up, once in a delivery.
@@ -120,15 +123,18 @@ func (k *kafkaHere) follow(ctx context.Context, t *fedTopic) error {
 		}
 		t.begun = max(t.begun, f.last)
 	}
-	next := plan{ID: t.topic.ID}
-	switch {
-	case t.plan.ID != t.topic.ID || len(t.plan.Runs) == 0:
-		next.Runs = []planRun{{0, t.topic.Partitions}}
-	case t.plan.Runs[len(t.plan.Runs)-1].Count != t.topic.Partitions:
-		next.Runs = append(append(next.Runs, t.plan.Runs...), planRun{t.begun + 1, t.topic.Partitions})
+	next := plan{ID: t.topic.ID, Runs: []planRun{{Count: t.topic.Partitions, Shift: k.shift}}}
+	if t.plan.ID == t.topic.ID && len(t.plan.Runs) > 0 {
+		last := t.plan.Runs[len(t.plan.Runs)-1]
+		run := planRun{From: t.begun + 1, Count: t.topic.Partitions, Shift: cmp.Or(last.Shift, k.shift)}
+		if run.Count == last.Count && run.Shift == last.Shift {
+			return nil
+		}
+		if run.Shift != last.Shift { // after an upgrade, when a node may still hold a batch of the earlier release
+			run.From = max(run.From, k.guard.reachAtStart(k, t.name))
+		}
+		next.Runs = append(slices.Clone(t.plan.Runs), run)
 		next.Runs = next.Runs[max(0, len(next.Runs)-planRunsMax):]
-	default:
-		return nil
 	}
 	if err := k.keep(ctx, name, next); err != nil {
 		return err

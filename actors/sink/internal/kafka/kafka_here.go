@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"sync"
 
@@ -38,10 +39,14 @@ type kafkaHere struct {
 	codec   record.Codec
 	loops   loopWarning
 
-	feeder   int64 // its id; nobody: at least once
-	begun    bool
-	guard    *rewindGuard                      // nil on a node of the cluster
-	count    func(topic string, records int64) // likewise
+	feeder int64 // its id; nobody: at least once
+	begun  bool
+	guard  *rewindGuard                      // nil on a node of the cluster
+	count  func(topic string, records int64) // likewise
+	pace   *pace                             // likewise
+	// shift is added to the partition of an event without a key. It is 0 on a node, and random on an
+	// edge host, since all hosts count from 0. A feeder keeps its first one in its plan.
+	shift    int32
 	topics   map[string]*fedTopic
 	sent     []*feed // in this delivery
 	wait     sync.WaitGroup
@@ -49,6 +54,8 @@ type kafkaHere struct {
 	delivery int
 	event    kafkaEvent
 	headers  []record.RecordHeader
+
+	sentEvents, sentBytes int // in this delivery
 }
 
 // nobody is the producer id of a batch that is not told from a repeat.
@@ -66,6 +73,8 @@ func newKafkaHere(route *kafkaRoute, compression, clientID string, env api.Env, 
 	actor := newProducerActor(topics, clientID, "agent/"+env.Agent+"/sink/"+env.Name)
 	k := &kafkaHere{route: route, env: env, cluster: topics, actor: actor, codec: codec, feeder: nobody, topics: map[string]*fedTopic{}}
 	if host, ok := topics.(hostTopics); ok {
+		k.pace = newPace()
+		k.shift = 1 + rand.Int32N(maxShift)
 		return withCounts(k, host)
 	}
 	return k, nil
@@ -89,15 +98,22 @@ const soleBatch = 2000
 // repeated after a failure. A delivery takes as long as a disk needs to sync.
 func (k *kafkaHere) Most(batch int) int {
 	if k.env.Sole {
-		return max(batch, soleBatch)
+		batch = max(batch, soleBatch)
 	}
-	return batch
+	return k.pace.events(batch)
 }
 
 // Deliver appends batch to the partitions and returns when all of it is
 // committed there. It does not return before it is known of each append whether
 // it is, also when ctx ends: the next delivery may be cut otherwise.
 func (k *kafkaHere) Deliver(ctx context.Context, batch *api.Batch) error {
+	if k.pace != nil {
+		return k.deliverPaced(ctx, batch)
+	}
+	return k.deliver(ctx, batch)
+}
+
+func (k *kafkaHere) deliver(ctx context.Context, batch *api.Batch) error {
 	k.delivery++
 	k.route.sendTime = k.env.Faults.Now().UnixMilli()
 	err := k.begin(ctx, batch)
@@ -110,7 +126,7 @@ func (k *kafkaHere) Deliver(ctx context.Context, batch *api.Batch) error {
 	}
 	if err == nil {
 		for _, f := range k.sent {
-			if err = k.send(f); err != nil {
+			if err = k.send(ctx, f); err != nil {
 				break
 			}
 		}
@@ -255,9 +271,9 @@ func (k *kafkaHere) pack(ctx context.Context, f *feed, e *kafkaEvent, value []by
 			return err
 		}
 	}
-	need, limit := f.packer.Need(e.key, value, k.headers), min(config.MaxMessageBytes, batchBytesMax)
+	need, limit := f.packer.Need(e.key, value, k.headers), min(config.MaxMessageBytes, k.pace.batchBytes())
 	if f.packer.Count() > 0 && f.packer.Size()+need > limit {
-		if err := k.send(f); err != nil {
+		if err := k.send(ctx, f); err != nil {
 			return err
 		}
 		k.wait.Wait()
@@ -301,15 +317,26 @@ const batchBytesMax = 1 << 20
 
 // partitionFor is the partition of the event at position at.
 func (k *kafkaHere) partitionFor(t *fedTopic, e *kafkaEvent, at int64) int32 {
-	n := t.topic.Partitions
+	n, shift := t.topic.Partitions, k.shift
 	if k.exact() {
-		n = t.plan.count(at)
+		run := t.plan.run(at)
+		n, shift = run.Count, run.Shift
 	}
 	switch {
 	case e.partition != anyPartition:
 		return e.partition
 	case e.key != nil && k.route.spread == clientprops.ByKey:
 		return producer.ForKey(e.key, int(n))
+	}
+	return (k.keyless(t, at, n) + shift%n) % n
+}
+
+// maxShift is far above any number of partitions, so that each is as likely.
+const maxShift = 1 << 30
+
+// keyless chooses one of n partitions for the event at position at, whose key does not count.
+func (k *kafkaHere) keyless(t *fedTopic, at int64, n int32) int32 {
+	switch {
 	case k.route.spread == clientprops.RoundRobin && k.exact():
 		return int32(scattered(at) % uint64(n))
 	case k.route.spread == clientprops.RoundRobin:
@@ -338,7 +365,7 @@ func scattered(at int64) uint64 {
 const stickyRun = 256
 
 // send hands over what f has packed. After the wait comes settle.
-func (k *kafkaHere) send(f *feed) error {
+func (k *kafkaHere) send(ctx context.Context, f *feed) error {
 	if f.packer.Count() == 0 {
 		return nil
 	}
@@ -359,7 +386,13 @@ func (k *kafkaHere) send(f *feed) error {
 	if k.exact() && k.acksAll() {
 		f.batch = b
 	}
+	k.sentEvents += f.packer.Count()
+	k.sentBytes += len(b)
 	k.wait.Add(1)
+	if remote, ok := f.ref.(cancellable); ok {
+		remote.AppendContext(ctx, k.appendOf(b, f.done))
+		return nil
+	}
 	k.actor.append(f.id, f.ref, k.appendOf(b, f.done), resendsMax)
 	return nil
 }
