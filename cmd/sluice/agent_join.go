@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -17,7 +18,8 @@ import (
 // joinFlags make an agent a host of a cluster's fleet.
 type joinFlags struct {
 	daemon.Join
-	labels []string
+	labels     []string
+	uplinkRate string
 }
 
 func (f *joinFlags) add(cmd *cobra.Command) {
@@ -28,6 +30,9 @@ func (f *joinFlags) add(cmd *cobra.Command) {
 	l.StringSliceVar(&f.labels, "label", nil, "with --join: KEY=VALUE, by which topologies choose their hosts")
 	l.StringArrayVar(&f.AllowRead, "allow-read", nil, "with --join: a directory or file that deployed topologies may read")
 	l.StringArrayVar(&f.AllowWrite, "allow-write", nil, "with --join: a directory that deployed topologies may read and write")
+	l.StringVar(&f.Proxy, "proxy", "", "with --join: HTTP proxy as http://[USER:PASSWORD@]HOST:PORT, or none ("+proxyVariable+"; default: HTTPS_PROXY if a direct connection fails)")
+	l.BoolVar(&f.Compress, "uplink-compress", false, "with --join: compress what is sent to the cluster")
+	l.StringVar(&f.uplinkRate, "uplink-rate", "", "with --join: the most that is sent to the cluster in a second, such as 128kbit or 2MiB (default: no cap)")
 }
 
 // read returns nil without --join.
@@ -37,6 +42,8 @@ func (f *joinFlags) read(cmd *cobra.Command) (_ *daemon.Join, err error) {
 	switch {
 	case !given("join") && given("token-file", "host-name", "label", "allow-read", "allow-write"):
 		return nil, errors.New("--token-file, --host-name, --label, --allow-read and --allow-write need --join")
+	case !given("join") && given("proxy", "uplink-compress", "uplink-rate"):
+		return nil, errors.New("--proxy, --uplink-compress and --uplink-rate need --join")
 	case !given("join"):
 		return nil, nil
 	case f.Local && given("allow-read", "allow-write"):
@@ -51,6 +58,10 @@ func (f *joinFlags) read(cmd *cobra.Command) (_ *daemon.Join, err error) {
 	if f.Labels, err = fleetcmd.ParseLabels(f.labels); err != nil {
 		return nil, err
 	}
+	if f.UplinkRate, err = parseUplinkRate(cmp.Or(f.uplinkRate, "0")); err != nil {
+		return nil, err
+	}
+	f.Proxy = cmp.Or(f.Proxy, os.Getenv(proxyVariable))
 	return &f.Join, f.Check()
 }
 

@@ -11,7 +11,7 @@ var flagGroups = map[string][]help.Group{
 		{Title: "Common flags", Flags: "name conf-file conf define data http no-reload-conf dryrun settings log-level"},
 		{Title: "Flume's configuration", Flags: `conf-uri conf-user conf-password zkConnString zkBasePath backup-directory poll-interval lenient
 			compat conf-provider auth-provider`},
-		{Title: "Edge agent", Flags: "join token-file label host-name allow-read allow-write"},
+		{Title: "Edge agent", Flags: "join token-file label host-name allow-read allow-write proxy uplink-compress uplink-rate"},
 	}, nodeFlagGroups...),
 	"sluice import flume-channel": {
 		{Title: "Common flags", Flags: "name conf-file conf data channel dry-run accept-loss output"},

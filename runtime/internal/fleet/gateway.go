@@ -63,11 +63,12 @@ func newGateway(ctx context.Context, r *Registry) *gateway {
 	g.sessions.byClient, g.sessions.byHost = map[int32]*session{}, map[string][]*session{}
 	g.port = port{log: r.node.Log, certificate: g.certificate, queue: g.queue, admit: g.admit, receive: g.receive}
 	g.tunnel = tunnel.New(tunnel.Options{
-		Accept: func(int32, []byte) net.Conn { return nil }, // a host opens no streams
-		Note:   func(int32, []byte) {},
+		Accept:   func(int32, []byte) net.Conn { return nil }, // a host opens no streams
+		Note:     func(int32, []byte) {},
+		Reliable: true,
 		Send: func(to int32, segment tunnel.Segment) {
 			if s := g.sessions.get(to); s != nil {
-				g.port.send(s.client, SegmentFrame(segment))
+				g.send(s, SegmentFrame(segment))
 			}
 		},
 	})
@@ -135,6 +136,10 @@ func (g *gateway) receive(client uint64, payload []byte) {
 	if s == nil {
 		return
 	}
+	payload, whole := g.reassemble(s, payload)
+	if !whole {
+		return
+	}
 	var segment tunnel.Segment
 	lease := g.memory.Lease()
 	switch f, ok := DecodeFrame(payload); {
@@ -172,7 +177,7 @@ func (g *gateway) answer(s *session, call uint32, result any, err error) {
 	if err != nil {
 		op, result = OpError, CallError{err.Error(), IsRefusal(err), errors.Is(err, ErrRemoved)}
 	}
-	g.port.send(s.client, Frame{Op: op, Call: call, JSON: encode(result)})
+	g.send(s, Frame{Op: op, Call: call, JSON: encode(result)})
 }
 
 func (g *gateway) serve(s *session, f Frame) (any, error) {
@@ -240,8 +245,11 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting
 		m.warnings = append(m.warnings, fmt.Sprintf("the host runs sluice %s and node %s runs %s; a topology may use only what both know", version, g.node.Name, g.node.Version))
 	}
 	s.claim.CompareAndSwap(nil, new(crand.Text()))
+	if hello.Parts {
+		g.multiplex(s)
+	}
 	s.member.Store(m)
-	return &Greeting{host.Welcome, Membership{Generation: generation, Joined: host.Joined}}, nil
+	return &Greeting{host.Welcome, Membership{Generation: generation, Joined: host.Joined}, hello.Parts}, nil
 }
 
 // claim makes s the only session of its host in the cluster. Two processes that claim at once
@@ -310,7 +318,7 @@ func (g *gateway) report(s *session, m *member, text []byte) (*Orders, error) {
 	}
 	now := time.Now()
 	o := &Orders{Warnings: slices.Clip(m.warnings), Interval: min(max(time.Duration(g.sessions.count())*reportIntervalPerHost, minReportInterval), maxReportInterval)}
-	if skew := r.Time.Sub(now); skew.Abs() > maxClockSkew {
+	if skew := s.clockSkew(r.Time, now); skew.Abs() > maxClockSkew {
 		direction := map[bool]string{true: "ahead of", false: "behind"}[skew > 0]
 		o.Warnings = append(o.Warnings, fmt.Sprintf("the host's clock is %s %s the cluster's, and so are its events' timestamps; set it with NTP", skew.Abs().Round(10*time.Second), direction))
 	}
@@ -381,7 +389,7 @@ func (g *gateway) sweep() {
 			if idle && !known {
 				g.sessions.remove(s)
 			}
-		case !current, now.Sub(heard) > sessionTimeout, !g.port.isOpen(s.client), m != nil && (!known || g.revoked(latest.image, stored)):
+		case !current, now.Sub(heard) > sessionTimeout && !s.moving(now), !g.port.isOpen(s.client), m != nil && (!known || g.revoked(latest.image, stored)):
 			g.drop(s)
 		case m != nil && (latest.passive != nil || latest.generation().ID != m.generation):
 			g.drop(s)

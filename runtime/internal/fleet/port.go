@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/fleet/mux"
 )
 
 const startTimeout = 15 * time.Second
@@ -52,7 +53,8 @@ func (p *port) listen(addr string) (bound string, err error) {
 	p.password = crand.Text()
 	p.server, err = server.NewServer(&server.Options{
 		Host: at.IP.String(), Port: at.Port, NoLog: true, NoSigs: true, NoSystemAccount: true, NoHeaderSupport: true,
-		MaxPayload: MaxBatchBytes + MaxReportBytes, MaxConn: 2 * MaxHosts, MaxSubs: 1, NoSublistCache: true,
+		WriteDeadline: sessionTimeout, // a host of an earlier release gets its topologies in one write
+		MaxPayload:    mux.MaxMessageBytes, MaxConn: 2 * MaxHosts, MaxSubs: 1, NoSublistCache: true,
 		CustomClientAuthentication: p, AuthTimeout: CallTimeout.Seconds(), TLSTimeout: HandshakeTimeout.Seconds(),
 		TLSConfig: &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: p.queue, GetCertificate: p.certificate, SessionTicketsDisabled: true},
 	})
@@ -96,9 +98,11 @@ func (p *port) Check(c server.ClientAuthentication) (ok bool) {
 }
 
 // send may lose the frame; the host then times out and reconnects.
-func (p *port) send(client uint64, f Frame) {
+func (p *port) send(client uint64, f Frame) { p.publish(client, f.Encode()) }
+
+func (p *port) publish(client uint64, payload []byte) {
 	_, down := Subjects(client)
-	_ = p.conn.Load().Publish(down, f.Encode())
+	_ = p.conn.Load().Publish(down, payload)
 }
 
 func (p *port) isOpen(client uint64) bool { return p.server.GetClient(client) != nil }

@@ -27,7 +27,7 @@ const (
 	MaxCalls       = 16 // that a host has in flight
 	// MinReportGap is the least average time between two reports of a host.
 	MinReportGap = 200 * time.Millisecond
-	// CallTimeout is how long a host waits for an answer before it reconnects.
+	// CallTimeout is how long a host waits for an answer, while nothing moves, before it reconnects.
 	CallTimeout = 30 * time.Second
 	// HandshakeTimeout includes the time that a host waits for its turn.
 	HandshakeTimeout = time.Minute
@@ -56,6 +56,7 @@ const (
 	OpPing    Op = 19 // the host echoes it
 	OpSegment Op = 20 // of the tunnel to the host's admin API
 	OpBusy    Op = 21 // the call was not begun, and is to be repeated
+	OpPart    Op = 22 // a part of another frame, or its acknowledgement; see package mux
 )
 
 // Frame is the payload of a NATS message between a host and its node.
@@ -137,6 +138,8 @@ type Hello struct {
 	Local    bool              `json:"local,omitempty"`
 	// JoinedWith is the id of the token that the host has already exchanged.
 	JoinedWith string `json:"joinedWith,omitempty"`
+	// Parts says that the host takes OpPart.
+	Parts bool `json:"parts,omitempty"`
 	Membership
 }
 
@@ -151,6 +154,8 @@ type Membership struct {
 type Greeting struct {
 	Welcome
 	Membership
+	// Parts says that the node takes OpPart.
+	Parts bool `json:"parts,omitempty"`
 }
 
 // Welcome is what a host was granted.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/sluicehq/sluice/runtime/internal/fleet/mux"
 )
 
 // session is one connection of a host.
@@ -18,6 +20,7 @@ type session struct {
 	claim atomic.Pointer[string]
 	// member is set by a successful hello.
 	member  atomic.Pointer[member]
+	mux     atomic.Pointer[mux.Mux] // nil unless the host takes parts
 	greeted atomic.Bool
 	reports *rate.Limiter
 	pong    chan struct{}
@@ -62,6 +65,9 @@ func (s *session) finish() {
 
 // close reports whether the session was open.
 func (s *session) close() bool {
+	if m := s.mux.Load(); m != nil {
+		m.Close()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	was := !s.closed

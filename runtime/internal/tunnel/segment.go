@@ -16,6 +16,7 @@ const (
 	kindAck   Kind = 3 // Seq is the next segment that the receiver wants
 	kindReset Kind = 4 // ends a stream
 	kindNote  Kind = 5 // belongs to no stream
+	kindProbe Kind = 6 // with Seq 0, so that every release answers it as a repeat
 )
 
 // Segment is the one message between the tunnels of two nodes.

@@ -35,7 +35,11 @@ func (s *stream) post(kind Kind, seq uint64, data []byte) {
 // sendAll sends what conn writes. greeting is nil at the accepting end.
 func (s *stream) sendAll(greeting func() []byte) {
 	defer s.end()
-	buffer := make([]byte, segmentBytes)
+	size := segmentBytes
+	if s.tunnel.o.Reliable {
+		size = reliableSegmentBytes
+	}
+	buffer := make([]byte, size)
 	for {
 		n, err := s.conn.Read(buffer)
 		if n > 0 && s.sent == 0 && greeting != nil && !s.send(kindOpen, greeting()) {
@@ -54,6 +58,11 @@ func (s *stream) send(kind Kind, data []byte) bool {
 	s.post(kind, seq, data)
 	resend := time.NewTicker(resendAfter)
 	defer resend.Stop()
+	repeated := seq
+	if s.tunnel.o.Reliable {
+		kind, repeated, data = kindProbe, 0, nil
+		resend.Reset(probeAfter)
+	}
 	for lastHeard := time.Now(); s.acked.Load() <= seq; {
 		select {
 		case <-s.heard:
@@ -62,7 +71,7 @@ func (s *stream) send(kind Kind, data []byte) bool {
 			if time.Since(lastHeard) > silenceMax {
 				return false
 			}
-			s.post(kind, seq, data)
+			s.post(kind, repeated, data)
 		case <-s.done:
 			return false
 		}

@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	segmentBytes = 128 << 10
-	resendAfter  = 250 * time.Millisecond
+	segmentBytes         = 128 << 10
+	reliableSegmentBytes = 32 << 10
+	resendAfter          = 250 * time.Millisecond
+	probeAfter           = time.Second
 	// silenceMax ends a stream whose other end does not answer. A slow reader does.
 	silenceMax = 10 * time.Second
 	streamsMax = 16 << 10 // open at a time, in both directions
@@ -24,6 +26,9 @@ const (
 // Options connect a Tunnel to its node.
 type Options struct {
 	Node int32
+	// Reliable says that Send loses nothing until Drop or Close, but may take any time.
+	// Segments are then small and sent once, and probes tell whether the other end is alive.
+	Reliable bool
 	// Send sends a segment to the Receive of another node. It must not block, nor keep Data.
 	Send func(to int32, s Segment)
 	// Accept returns the connection that a stream from another node leads to, or nil.

@@ -32,7 +32,17 @@ type Config struct {
 	Local bool
 	// AllowRead and AllowWrite are the files and directories that deployed topologies may name.
 	AllowRead, AllowWrite []string
+	// Proxy is the URL of an HTTP proxy for all connections to the cluster, or NoProxy. If it is
+	// empty, the proxy of HTTPS_PROXY and NO_PROXY is used where a direct connection fails.
+	Proxy string
+	// Compress has the host compress what it sends to the cluster.
+	Compress bool
+	// UplinkRate caps what the host sends to the cluster, in bytes a second. 0 is no cap.
+	UplinkRate int64
 }
+
+// The bounds of Config.UplinkRate. Below the first, reports would take most of it.
+const minUplinkRate, maxUplinkRate = 1000, 1 << 40
 
 // Check finds the mistakes that need no cluster.
 func (c *Config) Check() error {
@@ -43,6 +53,14 @@ func (c *Config) Check() error {
 		if host, port, err := net.SplitHostPort(address); err != nil || host == "" || port == "" || strings.ContainsAny(address, "/@ ") {
 			return fmt.Errorf("--join %q: want HOST:PORT of a node's --fleet port, or several with commas", topologies.Redact(address))
 		}
+	}
+	if c.Proxy != "" && c.Proxy != NoProxy {
+		if _, err := parseProxy(c.Proxy); err != nil {
+			return fmt.Errorf("--proxy or SLUICE_PROXY: %w", err)
+		}
+	}
+	if c.UplinkRate != 0 && (c.UplinkRate < minUplinkRate || c.UplinkRate > maxUplinkRate) {
+		return errors.New("--uplink-rate: want from 8kbit to 1TiB a second, or 0 for no cap")
 	}
 	for _, path := range slices.Concat(c.AllowRead, c.AllowWrite) {
 		if !filepath.IsAbs(path) {

@@ -68,7 +68,9 @@ func serve(t *testing.T) func(name string, hello fleet.Hello) (*conn, error) {
 	token, err := fleet.ParseToken(created.Token)
 	must(t, err)
 	return func(name string, hello fleet.Hello) (*conn, error) {
-		c, err := dial(t.Context(), address, credentials{name, crand.Text(), created.Token, token.Pin}, func() {}, nil)
+		socket, err := awaitGreeting(t.Context(), address, dialTCP)
+		must(t, err)
+		c, err := dial(t.Context(), socket, address, credentials{name, crand.Text(), created.Token, token.Pin}, 0, func() {}, nil)
 		must(t, err)
 		t.Cleanup(c.close)
 		return c, c.call(t.Context(), fleet.OpHello, hello, nil, &c.welcome)

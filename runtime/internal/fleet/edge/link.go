@@ -62,6 +62,7 @@ type Link struct {
 
 	store    Store
 	identity identity // belongs to Run
+	dialer   dialer   // likewise
 
 	mu        sync.Mutex
 	conn      *conn         // nil while it is down
@@ -71,7 +72,7 @@ type Link struct {
 
 // NewLink returns a link that is down.
 func NewLink(c Config, version string, log *slog.Logger) *Link {
-	return &Link{config: c, version: version, log: log, changed: make(chan struct{}, 1), joined: make(chan error, 1), attempted: make(chan struct{})}
+	return &Link{config: c, version: version, log: log, changed: make(chan struct{}, 1), joined: make(chan error, 1), attempted: make(chan struct{}), dialer: newDialer(c.Proxy)}
 }
 
 // Open reads or creates the host's identity. It comes before Run.
@@ -206,7 +207,11 @@ func (l *Link) connect(ctx context.Context, address, pin string, token fleet.Tok
 	if token.Pin == pin {
 		login.token = token.Text()
 	}
-	c, err := dial(ctx, address, login, l.Changed, host.Accept)
+	socket, err := l.dialer.open(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	c, err := dial(ctx, socket, address, login, l.config.UplinkRate, l.Changed, host.Accept)
 	switch {
 	case errors.Is(err, nats.ErrAuthorization) && login.token == "":
 		return nil, fleet.ErrUnknownHost
@@ -217,13 +222,16 @@ func (l *Link) connect(ctx context.Context, address, pin string, token fleet.Tok
 	}
 	hello := fleet.Hello{Protocol: fleet.Protocol, Version: l.version, Labels: l.config.Labels, Local: l.config.Local, JoinedWith: id.Token}
 	hello.Membership = id.Membership
+	hello.Parts = true
 	var greeting fleet.Greeting
 	err = c.call(ctx, fleet.OpHello, hello, nil, &greeting)
 	if err = cmp.Or(l.remember(id.after(pin, greeting, err)), err); err != nil {
 		c.close()
 		return nil, err
 	}
-	c.welcome = greeting.Welcome
+	if !c.agree(greeting, l.config.Compress) && l.config.Compress {
+		l.log.Warn("--uplink-compress has no effect until the node is upgraded", "address", address)
+	}
 	return c, nil
 }
 
@@ -275,7 +283,7 @@ func (l *Link) serve(ctx context.Context, c *conn, host Host) error {
 		last = orders
 		sleep(ctx, fleet.MinReportGap)
 		select {
-		case <-time.After(orders.Interval - fleet.MinReportGap):
+		case <-time.After(max(orders.Interval, c.reportGap()) - fleet.MinReportGap):
 		case <-l.changed:
 		case <-c.closed:
 			return errClosed

@@ -138,11 +138,14 @@ func (t target) Fed(ctx context.Context, producer int64) (position int64, err er
 	return position, err
 }
 
-func (t target) Append(a partition.Append) {
+func (t target) Append(a partition.Append) { t.AppendContext(context.Background(), a) }
+
+// AppendContext is Append, which fails if ctx ends before all of the batch has been sent.
+func (t target) AppendContext(ctx context.Context, a partition.Append) {
 	done := func(err error) { a.Done(partition.Appended{Base: -1, LogAppendTime: -1, LogStart: -1, Err: err}) }
 	task.Go(task.Logged(t.topics.link.log, "append", done), func() {
 		var throttle time.Duration
-		err := t.conn.callInTurn(context.Background(), fleet.OpAppend, fleet.Partition{Topic: t.id.Topic, Index: t.id.Index, AcksAll: a.All}, a.Batch, &throttle)
+		err := t.conn.callInTurn(ctx, fleet.OpAppend, fleet.Partition{Topic: t.id.Topic, Index: t.id.Index, AcksAll: a.All}, a.Batch, &throttle)
 		if throttle > 0 {
 			t.topics.throttledUntil.Store(new(time.Now().Add(min(throttle, maxThrottle))))
 		}
@@ -156,7 +159,11 @@ var whileBusy = backoff.Policy{Min: 50 * time.Millisecond, Max: 2 * time.Second}
 
 // callInTurn is call within fleet.MaxCalls.
 func (c *conn) callInTurn(ctx context.Context, op fleet.Op, p fleet.Partition, data []byte, result any) error {
-	c.slots <- struct{}{}
+	select {
+	case c.slots <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	defer func() { <-c.slots }()
 	for attempt := 0; ; attempt++ {
 		if err := c.call(ctx, op, p, data, result); !errors.Is(err, errBusy) || attempt == busyAttempts || whileBusy.Wait(ctx, attempt) != nil {
