@@ -69,7 +69,7 @@ func TestWhatIsDroppedInEachMode(t *testing.T) {
 		{"a batch under its old name that fits", kafka + "a1.sinks.k2.batchSize = 20\na1.channels.c1.transactionCapacity = 50\n", "", "", "", whole + " k2<c1", whole + " k2<c1"},
 		{"a batch under its old name that does not fit", kafka + "a1.sinks.k2.batchSize = 200\n", "note SL0322, error SL0127", "warning SL0127", "warning SL0127", whole, whole},
 		{"a transaction of no event, where Flume takes the default", base + "a1.channels.c1.transactionCapacity = 0\n", "", "", "", whole, whole},
-		{"a transaction that does not fit takes all with it", base + "a1.channels.c1.transactionCapacity = 101\n", "note SL0322, error SL0310", "error SL0116, warning SL0310", "error SL0116, warning SL0310", "", ""},
+		{"a transaction that does not fit takes all with it", base + "a1.channels.c1.transactionCapacity = 101\n", "error SL0310", "error SL0116, warning SL0310", "error SL0116, warning SL0310", "", ""},
 		{"a small file channel works", strings.Replace(base, "type = memory", "type = file", 1) + "a1.channels.c1.capacity = 50\n",
 			"warning SL0310", "warning SL0310", "error SL0116, warning SL0310", whole, ""},
 		{"a number that is none, where Flume takes the default", base + "a1.channels.c1.capacity = 1k\n", "", "", "", whole, whole},

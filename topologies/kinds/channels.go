@@ -12,7 +12,7 @@ var channels = []*Kind{
 		Note:      "A replayable source (docs/start/guarantees.md lists them) advances its position only after the sinks commit, so it loses nothing.",
 		Properties: with(channelCommon,
 			Property{Name: "capacity", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Lenient: true, Meaning: "Maximum events in the channel."},
-			Property{Name: "transactionCapacity", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Lenient: true, Meaning: "Maximum events per put or take.", Support: Noted, Note: oneTransaction},
+			Property{Name: "transactionCapacity", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Lenient: true, Meaning: oneTransaction},
 			Property{Name: "keep-alive", Type: Duration, Unit: "s", Default: "3", Min: 0, Max: maxInt, Lenient: true, Meaning: "How long a put waits for room."},
 			Property{Name: "byteCapacity", Type: Long, Unit: "bytes", Min: 0, Max: maxLong, Lenient: true, Meaning: "Maximum bytes of event bodies in the channel; 0 is no limit.", Support: Noted, Note: "Flume's default is 80 % of the Java heap; sluice's is 80 % of 512 MiB."},
 			Property{Name: "byteCapacityBufferPercentage", Type: Int, Unit: "%", Default: "20", Min: 0, Max: 100, Lenient: true, Meaning: "The share of byteCapacity that is set aside for headers."},
@@ -51,12 +51,12 @@ var channels = []*Kind{
 
 const unspilled = "Events are stored in the store from the start, so there is nothing to spill."
 
-const oneTransaction = "Batch sizes of sources and sinks are compared with it when a file is read. A client's larger batch is accepted, where Flume rejects it."
+const oneTransaction = "The largest batch size that sources and sinks may set; unlike Flume, sluice accepts a larger batch from a client."
 
 // fileStore are the properties of Flume's file channel that its spillable
 // channel has too.
 var fileStore = []Property{
-	{Name: "transactionCapacity", Type: Int, Unit: "events", Default: "10000", Min: 1, Max: maxInt, Meaning: "Maximum events per put or take.", Support: Noted, Note: oneTransaction},
+	{Name: "transactionCapacity", Type: Int, Unit: "events", Default: "10000", Min: 1, Max: maxInt, Meaning: oneTransaction},
 	{Name: "checkpointDir", Type: Path, Default: "~/.flume/file-channel/checkpoint", Meaning: "Flume's directory for checkpoints.", Support: Noted, Note: "sluice agent without --data keeps its store beside it; checkpoints themselves are not needed."},
 	{Name: "dataDirs", Type: String, Default: "~/.flume/file-channel/data", Meaning: "Flume's directories for its log files, separated by commas.", Support: Ignored, Note: "Events are stored in sluice's own store; sluice import flume-channel copies those that Flume left there."},
 	{Name: "checkpointInterval", Type: Duration, Unit: "ms", Default: "30000", Min: 1, Max: maxLong, Meaning: "How often Flume writes a checkpoint.", Support: Ignored, Note: "There are no checkpoints: a position is written with each commit."},
