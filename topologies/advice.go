@@ -46,6 +46,8 @@ func (v *validator) advice(a *Agent) {
 			v.hbase(a, c)
 		case c.Kind.Name == "elasticsearch":
 			v.elasticsearch(c)
+		case c.Kind.Name == "http":
+			v.httpSink(c)
 		case c.Kind.Name == "kafka":
 			v.shared(a, i)
 			v.kafkaLoops(a, c)

@@ -2,6 +2,7 @@ package topologies
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -85,7 +86,22 @@ func (f *Failure) Error() string {
 // NewSettings are values of a component called name ("source a1.r1") of kind.
 // kind may be nil: then there are no defaults.
 func NewSettings(kind *kinds.Kind, name string, values map[string]Value) Settings {
-	return Settings{kind: kind, name: name, values: values, failed: new([]*Failure)}
+	return Settings{kind: kind, name: name, values: markSecrets(kind, values), failed: new([]*Failure)}
+}
+
+// markSecrets returns values with those marked that kind declares secret. It copies them if it must.
+func markSecrets(kind *kinds.Kind, values map[string]Value) map[string]Value {
+	if kind == nil || !slices.ContainsFunc(kind.Properties, func(p kinds.Property) bool { return p.Secret }) {
+		return values
+	}
+	marked := maps.Clone(values)
+	for name, v := range values {
+		if p, ok := kind.Property(name); ok && p.Secret {
+			v.Secret = true
+			marked[name] = v
+		}
+	}
+	return marked
 }
 
 // SettingsOf is NewSettings for tests and for code that has no file: texts

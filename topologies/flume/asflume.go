@@ -78,7 +78,7 @@ func componentLines(a *agent, what string, c *component, instead map[string]stri
 		if v, ok := instead[name]; ok {
 			value = v
 		}
-		if redact.IsSecret(name) {
+		if redact.IsSecret(what + "." + c.name + "." + name) {
 			value = redact.Mask
 		}
 		lines = append(lines, fmt.Sprintf("%s %s.%s %s = %s", what, a.name, c.name, name, redact.Text(value)))

@@ -82,6 +82,8 @@ type Property struct {
 	Needs string
 	// Off is what a value that is none of an Enum's turns off, where Flume goes on then.
 	Off string
+	// Secret is true where no message may show the value, whatever the property's name.
+	Secret bool `json:"-"`
 	// Old are other names, with entries of their own, whose values are taken
 	// where this one is not given.
 	Old     []string

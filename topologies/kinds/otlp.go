@@ -28,7 +28,7 @@ var otlpSink = &Kind{
 		Property{Name: "batchSize", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "Maximum events per request."},
 		Property{Name: "maxRequestBytes", Type: Int, Unit: "bytes", Default: "4194304", Min: 1, Max: maxInt, Meaning: "A batch that is larger before compression is split."},
 		Property{Name: "token", Type: String, Meaning: "A bearer token for the Authorization header."},
-		Property{Name: "headers.*", Type: String, Meaning: "An HTTP header of every request, such as Authorization."},
+		Property{Name: "headers.*", Type: String, Secret: true, Meaning: "An HTTP header of every request, such as Authorization."},
 		Property{Name: "resource.*", Type: String, Meaning: "A resource attribute for events that lack it, such as service.name."},
 		Property{Name: "truststore", Type: Path, Meaning: "The PEM, PKCS12 or JKS file with trusted certificates; the default is the system's."},
 		Property{Name: "truststore-password", Type: String, Meaning: "The password of the truststore; a PEM file has none."},

@@ -29,13 +29,15 @@ type Source struct {
 	lines []string
 	// indirect are the keys that secrets refer to, as in password = ${shared}.
 	indirect map[string]bool
+	// inSinks says of each line whether it is below the YAML key sinks.
+	inSinks []bool
 	// shown caches Line: one long line can have thousands of faults.
 	shown map[int]string
 }
 
 // NewSource takes the lines without their ends.
 func NewSource(lines []string) Source {
-	s := Source{lines, map[string]bool{}, map[int]string{}}
+	s := Source{lines, map[string]bool{}, linesInSinks(lines), map[int]string{}}
 	for n, line := range lines {
 		if !strings.Contains(line, "${") {
 			continue
@@ -82,10 +84,11 @@ func (s Source) secretAt(n int) (int, bool) {
 	if m := firstKey.FindStringSubmatch(line); m != nil && s.indirect[m[1]] {
 		return len(m[0]), true
 	}
-	if m := secretKey.FindStringIndex(line); m != nil {
+	at, found := s.sinkHeaderAt(n)
+	if m := secretKey.FindStringIndex(line); m != nil && (!found || m[1] < at) {
 		return m[1], true
 	}
-	return 0, false
+	return at, found
 }
 
 // continuesSecret reports whether line n is more of an earlier line's secret: after a

@@ -13,9 +13,12 @@ const secretWords = `pas+w(?:or|ro|o|r)?d|pwd|passphrase|secret|token|api[._-]?k
 
 var secretName = regexp.MustCompile(`(?i)` + secretWords + `|credential|jaas`)
 
+// sinkHeader matches the full key of a sink's HTTP header. Credentials travel under any name.
+var sinkHeader = regexp.MustCompile(`(?i)\bsinks?\.[^=:\s]+\.headers?\.[^=:\s]+`)
+
 // IsSecret reports whether the value of a property, variable or header with this name is
 // likely a secret.
-func IsSecret(name string) bool { return secretName.MatchString(name) }
+func IsSecret(name string) bool { return secretName.MatchString(name) || sinkHeader.MatchString(name) }
 
 const (
 	// braced is a value in braces, as in a JDBC or ODBC URL, where }} stands for }.

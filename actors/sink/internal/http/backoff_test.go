@@ -28,7 +28,7 @@ func TestAServerThatIsToRestGetsTheNextEventLater(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.(*httpSink).client.Transport = answering(http.StatusOK)
+		s.(*httpSink).http.Transport = answering(http.StatusOK)
 		began := time.Now()
 		for range 8 {
 			if err := s.Deliver(t.Context(), &api.Batch{Views: []record.View{fixture.OneRecord(t).View()}, First: -1}); err != nil {

@@ -1,13 +1,9 @@
-// Package http is the http sink: it posts each event to a URL.
+// Package http is the http sink: it posts events to a URL, one by one or in batches.
 package http
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
-	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -16,7 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
@@ -25,18 +21,21 @@ import (
 // httpSink posts the body of each event to a URL. The status of the answer says what
 // becomes of the event: see onStatus.
 type httpSink struct {
-	httpSettings
-	env    api.Env
-	client *http.Client
-	pause  time.Duration // before the next request, where an event counts and the server is to rest
+	*client
+	pacer
 }
 
 type httpSettings struct {
 	endpoint            string
+	shown               string // endpoint without credentials and query
 	contentType, accept string
 	connect, request    time.Duration
 	rollback, backoff   statuses
 	tls                 *tls.Config // nil: the system's
+	header              http.Header // of the configuration; its values are secret
+	format              format
+	gzip                bool
+	batchSize, maxBytes int
 }
 
 // The pauses between requests to a server that is to rest, as between Flume's polls.
@@ -45,20 +44,23 @@ const (
 	httpPauseMax  = 5 * time.Second
 )
 
-// answerMax is how much of an answer is read so that its connection can be used again.
-const answerMax = 64 << 10
-
 func readHTTPSettings(s topologies.Settings, env api.Env) (httpSettings, error) {
 	h := httpSettings{
 		endpoint: s.String("endpoint"), contentType: s.String("contentTypeHeader"), accept: s.String("acceptHeader"),
 		connect: s.Duration("connectTimeout"), request: s.Duration("requestTimeout"),
 		rollback: readStatuses(s, "rollback.", "defaultRollback"), backoff: readStatuses(s, "backoff.", "defaultBackoff"),
+		header: httpheader.Read(s), format: readFormat(s), gzip: word(s, "compression") == "gzip",
+		batchSize: s.Int("batchSize"), maxBytes: s.Int("maxRequestBytes"),
+	}
+	if !s.Has("contentTypeHeader") {
+		h.contentType = h.format.mediaType()
 	}
 	u, err := url.Parse(h.endpoint)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		s.Fail("endpoint", "it must be a URL such as http://host:8080/path")
 		return h, s.Err()
 	}
+	h.shown = u.Scheme + "://" + u.Host + u.EscapedPath()
 	if port, err := strconv.Atoi(u.Port()); u.Hostname() == "" || u.Port() != "" && (err != nil || port < 1 || port > 65535) {
 		s.Fail("endpoint", "it needs a host, and a port from 1 to 65535 if it has one")
 	}
@@ -72,7 +74,7 @@ func readHTTPSettings(s topologies.Settings, env api.Env) (httpSettings, error) 
 			return h, err
 		}
 	}
-	if !env.Compat { // with Flume's defaults an event that was taken comes again for ever
+	if !env.Compat || h.format.batch != batchNone { // with Flume's defaults an event that was taken comes again for ever
 		for _, rule := range []statuses{h.rollback, h.backoff} {
 			if _, said := rule.said["2XX"]; !said {
 				rule.said["2XX"] = false
@@ -112,18 +114,20 @@ func (r statuses) is(status int) bool {
 	return r.otherwise
 }
 
+// says is like is, without the default.
+func (r statuses) says(status int) bool { return statuses{said: r.said}.is(status) }
+
 // New makes an http sink.
 func New(s topologies.Settings, env api.Env) (api.Sink, error) {
 	settings, err := readHTTPSettings(s, env)
-	return &httpSink{httpSettings: settings, env: env, client: &http.Client{
-		Transport: trust.Transport(&http.Transport{
-			TLSClientConfig:     settings.tls,
-			DialContext:         (&net.Dialer{Timeout: settings.connect}).DialContext,
-			TLSHandshakeTimeout: settings.connect, MaxIdleConnsPerHost: 1,
-		}),
-		// Following would turn a POST into a GET, which carries nothing.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}, err
+	if err != nil {
+		return nil, err
+	}
+	c := newClient(settings, env)
+	if settings.format.batch != batchNone {
+		return newBatchSink(c), nil
+	}
+	return &httpSink{client: c}, nil
 }
 
 // Most is one: each event is answered for itself, and only the one that was refused is
@@ -133,72 +137,64 @@ func (h *httpSink) Most(int) int { return 1 }
 // Deliver posts the events of batch one after the other.
 func (h *httpSink) Deliver(ctx context.Context, batch *api.Batch) error {
 	return batch.Each(func(s *record.Slab, i int) error {
-		if len(s.Body(i)) == 0 {
-			return nil // there is nothing to post
+		if h.format.skips(s, i) {
+			return nil
+		}
+		body, err := h.format.append(nil, s, i)
+		if err != nil {
+			h.env.DeadLetter(s, i, codeSerialize, err.Error())
+			return nil
 		}
 		if err := h.rest(ctx); err != nil {
 			return err
 		}
-		status, err := h.post(ctx, s.Body(i))
+		answer, err := h.post(ctx, body)
 		if err != nil {
-			h.env.Counters.ConnectionFailed.Add(1)
-			return fmt.Errorf("post to %s: %w", h.endpoint, err)
+			return err
 		}
-		return h.onStatus(status, s, i)
+		return h.onStatus(answer, s, i)
 	})
 }
 
+// pacer spaces out deliveries while the server is to rest.
+type pacer struct {
+	pause time.Duration // before the next one
+}
+
 // rest waits as long as the last answer asked for.
-func (h *httpSink) rest(ctx context.Context) error {
-	if h.pause == 0 {
+func (p *pacer) rest(ctx context.Context) error {
+	if p.pause == 0 {
 		return context.Cause(ctx)
 	}
 	select {
-	case <-time.After(h.pause):
+	case <-time.After(p.pause):
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-func (h *httpSink) post(ctx context.Context, body []byte) (status int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, h.connect+h.request)
-	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, h.endpoint, bytes.NewReader(body))
-	if err != nil {
-		return 0, err
+// paceBy lengthens the pause, or ends it.
+func (p *pacer) paceBy(backOff bool) {
+	if backOff {
+		p.pause = min(p.pause+httpPauseStep, httpPauseMax)
+	} else {
+		p.pause = 0
 	}
-	r.Header.Set("Content-Type", h.contentType)
-	r.Header.Set("Accept", h.accept)
-	answer, err := h.client.Do(r)
-	if err != nil {
-		return 0, err
-	}
-	defer answer.Body.Close()
-	_, _ = io.CopyN(io.Discard, answer.Body, answerMax) // the status is known, whatever comes of the rest
-	return answer.StatusCode, nil
 }
 
 // onStatus does what the configuration says of a status: the event comes again
 // (rollback), or it is done with. One that is done with though the server did not
 // take it goes to the dead letters.
-func (h *httpSink) onStatus(status int, s *record.Slab, i int) error {
+func (h *httpSink) onStatus(answer response, s *record.Slab, i int) error {
+	status := answer.status
 	if h.rollback.is(status) {
 		h.pause = 0 // the channel's
-		return fmt.Errorf("%s returned HTTP status %d", h.endpoint, status)
+		return h.failure(answer)
 	}
-	if h.backoff.is(status) {
-		h.pause = min(h.pause+httpPauseStep, httpPauseMax)
-	} else {
-		h.pause = 0
-	}
+	h.paceBy(h.backoff.is(status))
 	if status/100 != 2 {
 		h.env.DeadLetter(s, i, "http "+strconv.Itoa(status), strings.ToLower(http.StatusText(status)))
 	}
-	return nil
-}
-
-func (h *httpSink) Close() error {
-	h.client.CloseIdleConnections()
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 
 // Verify implements api.Verifier. It only connects: a server may take any request,
 // whatever its method, for an event.
-func (h *httpSink) Verify(ctx context.Context) error {
+func (h *client) Verify(ctx context.Context) error {
 	u, err := url.Parse(h.endpoint)
 	if err != nil {
 		return err
@@ -31,7 +31,7 @@ func (h *httpSink) Verify(ctx context.Context) error {
 }
 
 // Verified implements api.PartialVerifier.
-func (h *httpSink) Verified() (checked, unchecked string) {
+func (h *client) Verified() (checked, unchecked string) {
 	checked = "reachable"
 	if u, err := url.Parse(h.endpoint); err == nil && u.Scheme == "https" {
 		checked += ", certificate trusted"

@@ -144,6 +144,8 @@ var standinCases = []struct {
 	{sink: "type = hdfs; hdfs.path = file://DIR; serializer = parquet; serializer.schemaFile = DIR/s.avsc", want: Arrival{Path: `file://DIR/FlumeData\.\d+\.parquet`}},
 	{sink: "type = hdfs; hdfs.path = DIR; hdfs.fileType = DataStream; serializer = avro_event; serializer.compressionCodec = snappy", want: Arrival{Path: `DIR/FlumeData\.\d+`}},
 	{sink: "type = http; endpoint = http://HOST:PORT/in", want: Arrival{Path: "http://HOST:PORT/in"}},
+	{sink: "type = http; endpoint = http://HOST:PORT/in; batchFormat = array; compression = gzip; headers.X-Key = k", want: Arrival{Path: "http://HOST:PORT/in"}},
+	{sink: "type = http; endpoint = http://HOST:PORT/in; batchFormat = lines; eventFormat = json; token = t", want: Arrival{Path: "http://HOST:PORT/in"}},
 	{sink: "type = elasticsearch; hostNames = HOST:PORT; indexName = logs; username = u; password = p", send: standinHeaders{"timestamp": "1700000000000", "a": "b"},
 		want: Arrival{Index: "logs-2023-11-14", Headers: standinHeaders{"a": "b"}}},
 	{sink: "type = hbase2; zookeeperQuorum = HOST:PORT; table = t; columnFamily = f", want: Arrival{Table: "t"}},

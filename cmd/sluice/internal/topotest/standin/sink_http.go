@@ -58,8 +58,11 @@ func httpSink(c *component) {
 	}
 	box, endpoint := &inbox{}, topologies.Redact(c.Settings.String("endpoint"))
 	c.values["endpoint"] = c.serveHTTP("{}", func(body []byte) (string, error) {
-		box.add(Arrival{Body: string(body), Path: endpoint})
-		return "{}", nil
+		events, err := postedEvents(c.Settings, body)
+		for _, event := range events {
+			box.add(Arrival{Body: event, Path: endpoint})
+		}
+		return "{}", err
 	})
 	c.moved("endpoint", "a server on loopback that answers 200")
 	c.collect(box)

@@ -1,0 +1,135 @@
+package http
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
+)
+
+// batchSink posts many events in a request. A delivery may take several requests; see delivery.
+type batchSink struct {
+	*client
+	pacer
+	limit   sizeLimit
+	settled settledEvents
+	events  []event // of the current delivery; kept for its capacity
+
+	// refusedInARow counts the dead letters since the server last accepted an event.
+	refusedInARow int
+	// restRefusedAt is when the wait of restOfBatchWait began; zero if an event was accepted since.
+	restRefusedAt time.Time
+	// resumeWith, unless 0, is the number of events that a split had come down to when its delivery
+	// failed. Starting over would never end against a server that allows a few requests at a time.
+	resumeWith int
+
+	// The last Retry-After, and the failure that it came with.
+	notBefore time.Time
+	throttled error
+}
+
+func newBatchSink(c *client) *batchSink {
+	return &batchSink{client: c, limit: sizeLimit{max: c.maxBytes, bytes: c.maxBytes}}
+}
+
+// Most implements api.Sized.
+func (b *batchSink) Most(int) int { return b.batchSize }
+
+// Deliver implements api.Sink.
+func (b *batchSink) Deliver(ctx context.Context, batch *api.Batch) error {
+	// An error rather than a sleep, so that a sink group can use another sink meanwhile.
+	if left := time.Until(b.notBefore); left > 0 {
+		return fmt.Errorf("%w (Retry-After: %v left)", b.throttled, left.Round(time.Second))
+	}
+	if err := b.rest(ctx); err != nil {
+		return err
+	}
+	b.events = appendEvents(b.events[:0], batch)
+	defer clear(b.events)
+	b.settled.recall(batch.Origin, b.events)
+
+	d := delivery{batchSink: b}
+	if err := d.run(ctx); err != nil {
+		b.pause = 0 // the channel's
+		b.settled.remember(b.events, b.batchSize)
+		return err
+	}
+	b.settled.forget(b.events)
+	b.paceBy(d.backOff)
+	for i := range b.events {
+		if e := &b.events[i]; e.code != "" {
+			b.env.DeadLetter(e.slab, e.i, e.code, e.reason)
+		}
+	}
+	return nil
+}
+
+// verdict is what a response means for the events of its request.
+type verdict int
+
+const (
+	accepted verdict = iota
+	refused          // perhaps because of one of the events
+	retry            // whatever the events are
+)
+
+// judge applies the rollback properties to a batch. A rule for the exact status always holds.
+// Wider ones do not cover the statuses that say nothing of the events.
+func (h *httpSettings) judge(r response) verdict {
+	again, exact := h.rollback.said[strconv.Itoa(r.status)]
+	group, grouped := h.rollback.said[strconv.Itoa(r.status/100)+"XX"]
+	switch {
+	case exact:
+	case aboutTheRequest(r.status), r.retryAfter > 0:
+		again = true
+	case grouped:
+		again = group
+	default:
+		again = h.rollback.otherwise && !aboutTheContent(r.status)
+	}
+	switch {
+	case again:
+		return retry
+	case r.success():
+		return accepted
+	}
+	return refused
+}
+
+func aboutTheContent(status int) bool {
+	return status == http.StatusBadRequest || status == http.StatusRequestEntityTooLarge || status == http.StatusUnprocessableEntity
+}
+
+func aboutTheRequest(status int) bool {
+	switch status {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed,
+		http.StatusProxyAuthRequired, http.StatusRequestTimeout, http.StatusUnsupportedMediaType, http.StatusTooManyRequests,
+		http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return true
+	}
+	return status/100 == 3
+}
+
+const (
+	// requestBytesMin is the least that a sizeLimit shrinks to: a quarter of a second at 128 kbit/s.
+	requestBytesMin = 4 << 10
+	// slowRequest is how long a request must have taken for its failure to be blamed on its size.
+	slowRequest = time.Second
+)
+
+// sizeLimit adapts the size of requests to a server or proxy that limits their bytes or their time.
+// Invariant: min(requestBytesMin, max) <= bytes <= max.
+type sizeLimit struct{ bytes, max int }
+
+// shrink follows the failure of a request of size bytes.
+func (l *sizeLimit) shrink(size int) {
+	l.bytes = min(l.bytes, max(size/2, requestBytesMin))
+}
+
+// grow follows a success. It takes 23 to undo a shrink, so few requests are wasted on a lasting limit.
+func (l *sizeLimit) grow() {
+	l.bytes += min(l.bytes/32, l.max-l.bytes)
+}

@@ -1,0 +1,137 @@
+package http
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/klauspost/compress/gzip"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
+	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/trust"
+)
+
+// answerMax is how much of an answer is read so that its connection can be used again.
+const answerMax = 64 << 10
+
+// client posts requests, one at a time.
+type client struct {
+	httpSettings
+	env  api.Env
+	http *http.Client
+	zip  *gzip.Writer // nil without compression
+}
+
+func newClient(settings httpSettings, env api.Env) *client {
+	c := &client{httpSettings: settings, env: env, http: &http.Client{
+		Transport: trust.Transport(&http.Transport{
+			TLSClientConfig:     settings.tls,
+			DialContext:         (&net.Dialer{Timeout: settings.connect}).DialContext,
+			TLSHandshakeTimeout: settings.connect, MaxIdleConnsPerHost: 1,
+		}),
+		// Following would carry events and credentials to a host that is not configured.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+	if settings.gzip {
+		c.zip = gzip.NewWriter(nil)
+	}
+	return c
+}
+
+// response is what a server has said to a request.
+type response struct {
+	status     int
+	message    string // one line without secrets; empty after a success
+	retryAfter time.Duration
+}
+
+func (r response) success() bool { return r.status/100 == 2 }
+
+// post sends body, which the transport may still read after post has returned.
+func (c *client) post(ctx context.Context, body []byte) (response, error) {
+	body, err := c.compress(body)
+	if err != nil {
+		return response{}, err
+	}
+	ctx, cancel := stall.WithTimeout(ctx, c.connect+c.request)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.endpoint, bytes.NewReader(body))
+	if err != nil {
+		return response{}, c.unreachable(err)
+	}
+	request.Header.Set("Content-Type", c.contentType)
+	request.Header.Set("Accept", c.accept)
+	if c.zip != nil {
+		request.Header.Set("Content-Encoding", "gzip")
+	}
+	maps.Copy(request.Header, c.header)
+	answer, err := c.http.Do(request)
+	if err != nil {
+		return response{}, c.unreachable(err)
+	}
+	defer func() { _ = answer.Body.Close() }()
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, answerMax)) // the status is known, whatever comes of the rest
+	r := response{status: answer.StatusCode}
+	if r.success() {
+		c.env.Counters.BytesWrote.Add(int64(len(body)))
+		return r, nil
+	}
+	r.message = servertext.OneLine(httpheader.Hide(string(text), c.header))
+	r.retryAfter = httpheader.RetryAfter(answer.Header)
+	return r, nil
+}
+
+func (c *client) compress(body []byte) ([]byte, error) {
+	if c.zip == nil {
+		return body, nil
+	}
+	packed := bytes.NewBuffer(make([]byte, 0, len(body)/4))
+	c.zip.Reset(packed)
+	_, err := c.zip.Write(body)
+	if err := cmp.Or(err, c.zip.Close()); err != nil {
+		return nil, fmt.Errorf("compress a request: %w", err)
+	}
+	return packed.Bytes(), nil
+}
+
+func (c *client) unreachable(err error) error {
+	c.env.Counters.ConnectionFailed.Add(1)
+	if wrapped := (*url.Error)(nil); errors.As(err, &wrapped) {
+		err = wrapped.Err // without the query
+	}
+	return fmt.Errorf("post to %s: %w", c.shown, err)
+}
+
+// failure is the error for a response after which the events come again.
+func (c *client) failure(r response) error {
+	text := fmt.Sprintf("%s returned HTTP status %d", c.shown, r.status)
+	if r.message != "" {
+		text += ": " + r.message
+	}
+	switch {
+	case r.status/100 == 3:
+		text += "; redirects are not followed, so set endpoint to the new URL"
+	case r.status == http.StatusUnauthorized, r.status == http.StatusForbidden:
+		text += "; check token or headers"
+	case r.status == http.StatusUnsupportedMediaType:
+		text += "; check contentTypeHeader and compression"
+	}
+	return errors.New(text)
+}
+
+// Close implements api.Sink.
+func (c *client) Close() error {
+	c.http.CloseIdleConnections()
+	return nil
+}

@@ -1,0 +1,90 @@
+// Package httpheader reads the HTTP headers of sinks: those that a configuration sets on
+// requests, and Retry-After in responses.
+package httpheader
+
+import (
+	"errors"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/topologies"
+)
+
+var (
+	validName  = regexp.MustCompile("^[\\w!#$%&'*+.^`|~-]+$")
+	validValue = regexp.MustCompile(`^[^\x00-\x08\x0a-\x1f\x7f]*$`)
+	reserved   = []string{"Content-Type", "Content-Encoding", "Content-Length", "Transfer-Encoding", "Accept-Encoding", "Host"}
+)
+
+// Read returns the headers of the properties headers.* and token. What is wrong with them
+// is left in s.Err, without their values.
+func Read(s topologies.Settings) http.Header {
+	header := http.Header{}
+	set := func(property, name, value string) {
+		switch {
+		case !validName.MatchString(name) || slices.Contains(reserved, http.CanonicalHeaderKey(name)):
+			s.Fail(property, "it is no HTTP header's name, or one that the sink sets itself")
+		case !validValue.MatchString(value):
+			s.Fail(property, "an HTTP header cannot contain control characters")
+		}
+		header.Set(name, value)
+	}
+	for _, name := range s.Keys("headers.") {
+		set("headers."+name, name, strings.TrimSpace(s.String("headers."+name)))
+	}
+	if token := strings.TrimSpace(s.String("token")); token != "" {
+		if header.Get("Authorization") != "" {
+			s.Fail("token", "set either token or headers.Authorization")
+		}
+		set("token", "Authorization", "Bearer "+token)
+	}
+	return header
+}
+
+// RetryAfterMax bounds the wait that a server can ask for.
+const RetryAfterMax = 10 * time.Minute
+
+// RetryAfter returns the wait that a response asks for, in seconds or as a date; 0 if none.
+// A date counts from the response's own Date, since the two clocks may differ.
+func RetryAfter(response http.Header) time.Duration {
+	text := response.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
+		return min(time.Duration(seconds)*time.Second, RetryAfterMax)
+	}
+	at, err := http.ParseTime(text)
+	if err != nil {
+		return 0
+	}
+	now, err := http.ParseTime(response.Get("Date"))
+	if err != nil {
+		now = time.Now()
+	}
+	return min(max(at.Sub(now), 0), RetryAfterMax)
+}
+
+// hiddenMin keeps short values, which also occur by chance, from garbling a message.
+const hiddenMin = 4
+
+// Hide masks the values of configured in text, for a server that quotes a request's headers.
+// It also finds credentials without their scheme, and each cookie's value.
+func Hide(text string, configured http.Header) string {
+	var secrets []string
+	for _, values := range configured {
+		for _, value := range values {
+			secrets = append(secrets, value)
+			secrets = append(secrets, strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune(" \t;,=\"", r) })...)
+		}
+	}
+	// Longest first, in case one contains another.
+	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) })
+	for _, secret := range secrets {
+		if len(secret) >= hiddenMin {
+			text = strings.ReplaceAll(text, secret, "***")
+		}
+	}
+	return text
+}
