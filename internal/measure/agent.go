@@ -20,16 +20,18 @@ type Workload struct {
 	Input Format
 	Send  string // "syslog", "http", or "" where the agent reads the file
 	Rule
+	Posts bool // the agent posts its output to @PORT@
 }
 
 // Workloads are those of e2e/bench/README.md, by their letter.
 var Workloads = map[string]Workload{
-	"a": {Plain, "", Rule{Form: "equal", Split: 1}},
-	"b": {Plain, "", Rule{Form: "equal", Split: 1}},
-	"c": {Syslog, "syslog", Rule{Form: "ids", Split: Connections}},
-	"d": {Plain, "http", Rule{Form: "ids"}},
-	"e": {Plain, "", Rule{Form: "matching", Split: 1}},
-	"f": {JSON, "", Rule{Form: "json", Split: 1}},
+	"a": {Input: Plain, Rule: Rule{Form: "equal", Split: 1}},
+	"b": {Input: Plain, Rule: Rule{Form: "equal", Split: 1}},
+	"c": {Input: Syslog, Send: "syslog", Rule: Rule{Form: "ids", Split: Connections}},
+	"d": {Input: Plain, Send: "http", Rule: Rule{Form: "ids"}},
+	"e": {Input: Plain, Rule: Rule{Form: "matching", Split: 1}},
+	"f": {Input: JSON, Rule: Rule{Form: "json", Split: 1}},
+	"g": {Input: Plain, Rule: Rule{Form: "equal", Split: 1}, Posts: true},
 }
 
 // Agent is one run of an agent. In Command and Config, @IN@ stands for Input, @DIR@ for Dir, @OUT@
@@ -73,6 +75,13 @@ func (a Agent) Run(ctx context.Context) (r AgentRun, err error) {
 	address, err := a.prepare()
 	if err != nil {
 		return r, err
+	}
+	if a.Posts {
+		receiver, err := startReceiver(address, filepath.Join(a.out(), "posted"))
+		if err != nil {
+			return r, err
+		}
+		defer receiver.stop()
 	}
 	err = withBytes(a.Input, func(input []byte) error {
 		r.Lines, r.Bytes = bytes.Count(input, []byte("\n")), int64(len(input)) // which also warms the page cache

@@ -73,7 +73,11 @@ func (r toolRun) result(round int) result {
 func (c *comparison) agents(ctx context.Context, r row) error {
 	letter := strings.TrimPrefix(r.name, agentPrefix)
 	input, jar := filepath.Join(c.dataDir(), "input.log"), filepath.Join(c.dataDir(), "plugins.jar")
-	errs := []error{c.stopExcept(), os.MkdirAll(c.dataDir(), 0o700), writeInput(input, measure.Workloads[letter].Input, c.lines)}
+	lines := c.lines
+	if measure.Workloads[letter].Posts && lines == "full" {
+		lines = "quarter" // with a request for each line, Flume would outlast agentWait
+	}
+	errs := []error{c.stopExcept(), os.MkdirAll(c.dataDir(), 0o700), writeInput(input, measure.Workloads[letter].Input, lines)}
 	if letter == "f" {
 		errs = append(errs, fromRepository(ctx, "sh", "-c", `javac --release 8 -proc:none -d "$0.d" -cp "$1/flume/lib/*" e2e/testdata/plugins/com/example/flume/*.java && jar cf "$0" -C "$0.d" .`, jar, c.peers))
 	}

@@ -96,6 +96,7 @@ func (s settings) rows() []row {
 		{name: "agent-d", peer: flumeName, work: "HTTP, memory channel"},
 		{name: "agent-e", peer: flumeName, work: "TAILDIR, regex filter and two headers"},
 		{name: "agent-f", peer: flumeName, work: "TAILDIR, JSON interceptor"},
+		{name: "agent-g", peer: flumeName, work: "TAILDIR, HTTP sink"},
 	}
 	for i := range rows {
 		rows[i].peer = cmp.Or(rows[i].peer, kafkaName)

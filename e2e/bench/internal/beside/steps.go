@@ -30,7 +30,7 @@ var steps = map[string]step{
 	"send-syslog": {"[-connections 4] ADDRESS FILE", 2, syslogStep},
 	"send-http":   {"[-connections 4] [-events 100] [-form flume|otlp] URL FILE", 2, httpStep},
 	"check":       {"[-form equal|ids|matching|json] [-split 4] INPUT OUTPUT", 2, checkStep},
-	"run":         {"-tool NAME -workload a..f -config FILE -input FILE -dir DIR [flags] -- COMMAND…", -1, runStep},
+	"run":         {"-tool NAME -workload a..g -config FILE -input FILE -dir DIR [flags] -- COMMAND…", -1, runStep},
 	"compare":     {"FILE…: the report of the results that run wrote", -1, compareStep},
 }
 
@@ -118,7 +118,7 @@ func checkStep(_ context.Context, f *flag.FlagSet) func() error {
 func runStep(ctx context.Context, f *flag.FlagSet) func() error {
 	var t tool
 	f.StringVar(&t.name, "tool", "", "name in the results")
-	letter := f.String("workload", "a", "a to f")
+	letter := f.String("workload", "a", "a to g")
 	f.StringVar(&t.config, "config", "", "configuration with @IN@, @DIR@, @OUT@ and @PORT@ in it")
 	f.StringVar(&t.Input, "input", "", "the lines; for c in their syslog form")
 	f.StringVar(&t.Dir, "dir", "", "where the tool may write; emptied first")

@@ -33,6 +33,11 @@
       <version>1.11.0</version>
     </dependency>
     <dependency>
+      <groupId>org.apache.flume.flume-ng-sinks</groupId>
+      <artifactId>flume-http-sink</artifactId>
+      <version>1.11.0</version>
+    </dependency>
+    <dependency>
       <groupId>org.apache.flume</groupId>
       <artifactId>flume-ng-hadoop-credential-store-config-filter</artifactId>
       <version>1.11.0</version>
