@@ -31,6 +31,8 @@ type Change struct {
 	Why      string         `json:"why,omitempty"`
 	// Warning says which data the change deletes, or what is amiss after it.
 	Warning string `json:"warning,omitempty"`
+	// RenamedFrom is the Part whose state a renamed component, or one of a renamed agent, goes on with.
+	RenamedFrom string `json:"renamedFrom,omitempty"`
 }
 
 // Part is the component's place among the actors: "agent/a1/source/r1".
@@ -87,7 +89,7 @@ func (p Plan) MarshalJSON() ([]byte, error) {
 }
 
 // Diff says which components start, stop, run anew or stay on the way from old
-// to new. Either may be nil.
+// to new. Either may be nil. Two agents or components are the same if their state names are.
 func Diff(old, new *Topology) Plan {
 	if old == nil {
 		old = &Topology{}
@@ -99,14 +101,14 @@ func Diff(old, new *Topology) Plan {
 	p.topics(old, new)
 	p.schemas(old, new)
 	for i := range new.Agents {
-		was, ok := old.Agent(new.Agents[i].Name)
+		was, ok := old.sameAgent(&new.Agents[i])
 		if !ok {
 			was = &Agent{Name: new.Agents[i].Name, Compat: new.Agents[i].Compat}
 		}
 		p.agent(was, &new.Agents[i])
 	}
 	for i := range old.Agents {
-		if _, ok := new.Agent(old.Agents[i].Name); !ok {
+		if _, ok := new.sameAgent(&old.Agents[i]); !ok {
 			p.agent(&old.Agents[i], &Agent{Name: old.Agents[i].Name, Compat: old.Agents[i].Compat})
 		}
 	}
@@ -119,13 +121,13 @@ func (p *Plan) agent(old, new *Agent) {
 	if old.Compat != new.Compat {
 		all = "compat changed"
 	}
-	moved := p.components(new.Name, kinds.Channel, old.Channels, new.Channels, func(a, b *Component) (Action, string) {
+	moved := p.components(old.Name, new.Name, kinds.Channel, old.Channels, new.Channels, func(a, b *Component) (Action, string) {
 		return channelChange(a, b, all)
 	})
-	p.components(new.Name, kinds.Source, old.Sources, new.Sources, func(a, b *Component) (Action, string) {
+	p.components(old.Name, new.Name, kinds.Source, old.Sources, new.Sources, func(a, b *Component) (Action, string) {
 		return endChange(a, b, all, moved)
 	})
-	p.components(new.Name, kinds.Sink, old.Sinks, new.Sinks, func(a, b *Component) (Action, string) {
+	p.components(old.Name, new.Name, kinds.Sink, old.Sinks, new.Sinks, func(a, b *Component) (Action, string) {
 		if action, why := endChange(a, b, all, moved); action != Keep {
 			return action, why
 		}
@@ -143,35 +145,36 @@ func (p *Plan) agent(old, new *Agent) {
 
 // components adds the changes of one category and returns the names of those
 // that do not simply run on.
-func (p *Plan) components(agent string, category kinds.Category, old, new []Component, compare func(a, b *Component) (Action, string)) map[string]bool {
+func (p *Plan) components(oldAgent, agent string, category kinds.Category, old, new []Component, compare func(a, b *Component) (Action, string)) map[string]bool {
 	moved := map[string]bool{}
-	add := func(name string, action Action, why string) {
-		p.Changes = append(p.Changes, Change{Agent: agent, Category: category, Name: name, Action: action, Why: why})
-		if action != Keep && action != Adjust {
-			moved[name] = true
+	add := func(c Change) {
+		p.Changes = append(p.Changes, c)
+		if c.Action != Keep && c.Action != Adjust {
+			moved[c.Name] = true
 		}
 	}
 	was := map[string]*Component{}
 	for i := range old {
-		was[old[i].Name] = &old[i]
+		was[old[i].StateName()] = &old[i]
 	}
 	for i := range new {
 		c := &new[i]
-		if before := was[c.Name]; before != nil {
-			action, why := compare(before, c)
-			add(c.Name, action, why)
-			if change := &p.Changes[len(p.Changes)-1]; action != Keep {
+		change := Change{Agent: agent, Category: category, Name: c.Name, Action: Start}
+		if before := was[c.StateName()]; before != nil {
+			change.Action, change.Why = compare(before, c)
+			if change.Action != Keep {
 				change.Warning, p.Edits = deletes(before, c), append(p.Edits, componentEdits(change.Part(), before, c)...)
 			}
-			delete(was, c.Name)
+			change.Rename(oldAgent, before.Name)
+			delete(was, c.StateName())
 		} else {
-			add(c.Name, Start, "")
-			p.Changes[len(p.Changes)-1].Warning = deletes(nil, c)
+			change.Warning = deletes(nil, c)
 		}
+		add(change)
 	}
 	for i := range old {
-		if was[old[i].Name] != nil {
-			add(old[i].Name, Stop, "")
+		if was[old[i].StateName()] != nil {
+			add(Change{Agent: oldAgent, Category: category, Name: old[i].Name, Action: Stop})
 		}
 	}
 	return moved

@@ -147,6 +147,15 @@ func (s Settings) Afresh() Settings {
 	return s
 }
 
+// With returns a copy of s in which a property has another value.
+func (s Settings) With(name string, v Value) Settings {
+	values := map[string]Value{}
+	maps.Copy(values, s.values)
+	values[s.prefix+name] = v
+	s.values = values
+	return s
+}
+
 // ReadPolicy limits the local files that events can make a component read.
 type ReadPolicy interface {
 	CheckRead(path string) error

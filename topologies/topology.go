@@ -10,6 +10,7 @@ type Topology struct {
 	Agents  []Agent
 	Topics  []Topic
 	Schemas []Schema
+	Origin  Origin
 }
 
 // Agent is one Flume agent. Components stand in the order of its lists.
@@ -24,6 +25,7 @@ type Agent struct {
 	Compat bool
 	// Placement and Instances say where in a cluster it runs; see Placed.
 	Placement, Instances Value
+	Identity             Identity
 }
 
 // Component is a source, a channel or a sink.
@@ -39,6 +41,7 @@ type Component struct {
 	// one is a further instance of, "" for the first.
 	Instances Value
 	Of        string
+	Identity  Identity
 
 	files map[string][32]byte // SHA-256 by property; see DigestFiles
 }

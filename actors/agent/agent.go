@@ -58,20 +58,24 @@ type Env struct {
 	Lost func(error)
 	// Pauses, unless nil, carries pauses to the node that runs the agent next.
 	Pauses SharedPauses
+	// Identities, unless nil, knows the names of removed channels and sinks that were renamed before.
+	Identities *Identities
 }
 
 // Agent builds the parts of one agent, changes them and stops them. Its
 // methods block; they are for goroutines that are not actors.
 type Agent struct {
-	env     Env
-	name    string
-	pid     *actor.PID
-	started time.Time
+	env      Env
+	name     string
+	identity topologies.Identity
+	pid      *actor.PID
+	started  time.Time
 
 	changing sync.Mutex // one change at a time
 	mu       sync.Mutex // what is below
 	now      *topologies.Agent
 	halted   bool
+	renaming bool // see Handover
 	channels map[string]channelPart
 	sinks    map[string]sinkPart // by sink or group
 	sources  map[string]sourcePart
@@ -135,11 +139,12 @@ func Start(ctx context.Context, env Env, a *topologies.Agent) (*Agent, error) {
 		env.DeadLetters = deadletter.NewStore(env.Dir, env.Store.Cipher())
 	}
 	g := &Agent{
-		env: env, name: a.Name, started: time.Now(), now: &topologies.Agent{Name: a.Name, Compat: a.Compat},
+		env: env, name: a.Name, identity: a.Identity, started: time.Now(),
+		now:      &topologies.Agent{Name: a.Name, Compat: a.Compat, Identity: a.Identity},
 		channels: map[string]channelPart{}, sinks: map[string]sinkPart{}, sources: map[string]sourcePart{},
 	}
 	var err error
-	if g.paused, err = loadPauses(env, a.Name); err != nil {
+	if g.paused, err = loadPauses(env, a); err != nil {
 		return nil, fmt.Errorf("start agent %s: read which components are paused: %w", a.Name, err)
 	}
 	g.carried = g.stagedOrWarn().total()
@@ -179,13 +184,10 @@ func (g *Agent) Apply(ctx context.Context, next *topologies.Agent) error {
 		return err
 	}
 	old := g.Definition()
-	fate := map[kinds.Category]map[string]topologies.Action{
-		kinds.Source: {}, kinds.Channel: {}, kinds.Sink: {},
+	if next.StateName() != g.StateName() {
+		return fmt.Errorf("agent %s runs with the state of %s, not of %s", g.name, g.StateName(), next.StateName())
 	}
-	plan := topologies.Diff(&topologies.Topology{Agents: []topologies.Agent{*old}}, &topologies.Topology{Agents: []topologies.Agent{*next}})
-	for _, c := range plan.Changes {
-		fate[c.Category][c.Name] = c.Action
-	}
+	fate := fates(topologies.Diff(&topologies.Topology{Agents: []topologies.Agent{*old}}, &topologies.Topology{Agents: []topologies.Agent{*next}}))
 	for i := range next.Sinks { // one that is alone at its channel may promise more
 		c := &next.Sinks[i]
 		if fate[kinds.Sink][c.Name] == topologies.Keep && sole(old, c) != sole(next, c) {
@@ -197,13 +199,16 @@ func (g *Agent) Apply(ctx context.Context, next *topologies.Agent) error {
 		return err
 	}
 	g.mu.Lock()
-	before := maps.Clone(g.sources)
+	before := map[string]sourcePart{}
+	for name, p := range g.sources {
+		before[p.spec.Identity.StateOr(name)] = p
+	}
 	g.mu.Unlock()
 	if err := g.haltParts(ctx, fate); err != nil {
 		return err
 	}
 	g.mu.Lock()
-	g.now = next
+	g.now, g.paused = next, g.paused.renamedIn(next)
 	g.mu.Unlock()
 	started, err := g.startParts(next, fate, specs, before)
 	if err != nil {

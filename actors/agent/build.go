@@ -59,7 +59,7 @@ func (g *Agent) channelSpecs(next *topologies.Agent, fate map[string]topologies.
 		if !begins(fate[c.Name]) && fate[c.Name] != topologies.Adjust {
 			continue
 		}
-		spec := &channel.Spec{Agent: g.name, Name: c.Name, Store: g.env.Store}
+		spec := g.newChannelSpec(c.Name, c.Identity)
 		spec.RecordFields = func() []string { return g.fields.Load().channels[c.Name] }
 		spec.TapIn, spec.TapOut = g.tapPoint(kinds.Channel, c, tap.In), g.tapPoint(kinds.Channel, c, tap.Out)
 		if err := channelMaker(c.Kind)(g, c, spec); err != nil {
@@ -71,6 +71,10 @@ func (g *Agent) channelSpecs(next *topologies.Agent, fate map[string]topologies.
 		specs[c.Name] = spec
 	}
 	return specs, nil
+}
+
+func (g *Agent) newChannelSpec(name string, identity topologies.Identity) *channel.Spec {
+	return &channel.Spec{Agent: g.name, Name: name, AgentIdentity: g.identity, Identity: identity, Store: g.env.Store}
 }
 
 func (g *Agent) memoryChannel(c *topologies.Component, spec *channel.Spec) error {
@@ -151,7 +155,7 @@ func (g *Agent) logChannel(c *topologies.Component, spec *channel.Spec) (err err
 		return errors.New("a log channel stores events in topics, and this node has no broker: run it with sluice serve")
 	}
 	spec.Capacity, spec.ByteCapacity = channel.RemoteCapacity, heap/8
-	spec.Remote, err = channel.NewLog(g.name, c.Name, g.env.Cluster, c.Settings, g.insideFor("channel", c.Name), g.env.Log.With("agent", g.name, "channel", c.Name))
+	spec.Remote, err = channel.NewLog(g.identity.IDOr(g.name), c.Identity.IDOr(c.Name), g.env.Cluster, c.Settings, g.insideFor("channel", c.Name), g.env.Log.With("agent", g.name, "channel", c.Name))
 	return err
 }
 
@@ -164,22 +168,23 @@ func (g *Agent) topicChannel(c *topologies.Component, spec *channel.Spec) error 
 	return spec.ReadTopic(g.env.Cluster, c.Settings, g.insideFor("channel", c.Name), g.env.Log.With("agent", g.name, "channel", c.Name))
 }
 
-// logName is the name of the log of a durable channel.
-func (g *Agent) logName(channel string) string { return "channel/" + g.name + "/" + channel }
+// logName is the name of the log of the durable channel with this state name.
+func (g *Agent) logName(channel string) string { return "channel/" + g.StateName() + "/" + channel }
 
 func (g *Agent) openLog(spec *channel.Spec, flush persistence.Policy) error {
 	if g.env.Store == nil {
 		return nil // see checkChannels
 	}
-	log, err := g.env.Store.OpenLog(g.logName(spec.Name), persistence.LogOptions{
-		Flush: flush, State: channel.StateKeys(g.name, spec.Name),
+	state := spec.Identity.StateOr(spec.Name)
+	log, err := g.env.Store.OpenLog(g.logName(state), persistence.LogOptions{
+		Flush: flush, State: channel.StateKeys(g.StateName(), state),
 	})
 	spec.Log = log
 	return err
 }
 
 // startParts starts what begins: channels, then sinks, then sources,
-// which it returns. before are the sources until now.
+// which it returns. before are the sources until now, by state name.
 func (g *Agent) startParts(next *topologies.Agent, fate map[kinds.Category]map[string]topologies.Action, specs map[string]*channel.Spec, before map[string]sourcePart) (sources []source.Ref, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -212,7 +217,7 @@ func (g *Agent) startParts(next *topologies.Agent, fate map[kinds.Category]map[s
 			continue
 		}
 		spec := g.sourceSpec(next, c)
-		if p, ok := before[c.Name]; ok && p.kind == c.Kind.Name {
+		if p, ok := before[c.StateName()]; ok && p.kind == c.Kind.Name {
 			spec.Follow(p.spec)
 		}
 		spec.Paused.Store(g.paused.ofSource(c.Name, c.Kind.Name) != nil)
@@ -313,7 +318,7 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 			Topics:      g.topics(),
 			Schemas:     g.env.Schemas,
 			DeadLetters: dead.Path(), DeadLetterQueue: dead,
-			Staging: g.stagingDir(),
+			Staging: g.stagingDir(), AgentIdentity: g.identity,
 		}
 	}
 	batch := batchDefault
@@ -321,11 +326,12 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 		batch = max(1, c.Settings.Int(c.Kind.BatchProperty))
 	}
 	p.kinds = append(p.kinds, c.Kind)
-	lost := g.losses.of(c.Name)
-	p.uploads = append(p.uploads, uploadCount{carried: g.stagedOrWarn()[c.Name], lostBefore: lost.Events()})
+	lost := g.losses.of(c.StateName())
+	p.uploads = append(p.uploads, uploadCount{carried: g.stagedOrWarn()[c.StateName()], lostBefore: lost.Events()})
 	from := g.channels[c.Channels[0]].ref
 	p.spec.Members = append(p.spec.Members, &sink.Member{
 		Name: c.Name, Settings: c.Settings, Channel: from, Batch: batch, DeadLetterAfter: c.Settings.Int("deadLetter.afterFailures"),
+		Identity: c.Identity,
 		Counters: sink.Counters{Lost: lost},
 		Tap:      g.tapPoint(kinds.Sink, c, tap.In),
 		Replays:  g.replays(next, c.Channels[0]),
@@ -346,8 +352,8 @@ func sole(a *topologies.Agent, c *topologies.Component) bool {
 func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *source.Spec {
 	dead := g.deadLetterQueue(c, true)
 	spec := &source.Spec{
-		Agent: g.name, Name: c.Name, Settings: c.Settings, Compat: next.Compat, AllowExec: g.env.AllowExec, Inside: g.insideFor("source", c.Name),
-		Dir: filepath.Join(g.env.Dir, "agents", g.name, c.Name),
+		Agent: g.name, Name: c.Name, Settings: g.sourceSettings(c), Compat: next.Compat, AllowExec: g.env.AllowExec, Inside: g.insideFor("source", c.Name),
+		Dir: filepath.Join(g.env.Dir, "agents", g.StateName(), c.StateName()), AgentIdentity: g.identity, Identity: c.Identity,
 		// A request or call has one answer, and netcat tries a refused batch again line
 		// by line: none may be stored in part. A custom kind is promised the same.
 		Whole: c.Kind.Factory != nil || c.Kind.Has(kinds.AtomicPuts),

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/sluicehq/sluice/actors/channel"
 	deadletterfile "github.com/sluicehq/sluice/actors/internal/deadletter"
@@ -14,7 +15,7 @@ import (
 
 // deadLetterQueue returns the queue of a component that is starting, with its configured bound.
 func (g *Agent) deadLetterQueue(c *topologies.Component, isSource bool) *deadletter.Queue {
-	q := g.env.DeadLetters.Queue(deadletter.Name{Agent: g.name, Component: c.Name, Source: isSource})
+	q := g.env.DeadLetters.InFile(deadletter.Name{Agent: g.StateName(), Component: c.StateName(), Source: isSource})
 	q.SetLimit(deadletterfile.Limit(c.Settings))
 	return q
 }
@@ -64,6 +65,21 @@ func (g *Agent) RedriveChannel(sink string) (channel.Ref, error) {
 		}
 	}
 	return channel.Ref{}, fmt.Errorf("agent %s does not run a sink %s; deploy it again, or redrive into a topic (--topic)", g.name, sink)
+}
+
+// InOneGroup reports whether two running sinks share a dead-letter queue.
+func (g *Agent) InOneGroup(a, b string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, p := range g.sinks {
+		has := func(name string) bool {
+			return slices.ContainsFunc(p.spec.Members, func(m *sink.Member) bool { return m.Name == name })
+		}
+		if has(a) && has(b) {
+			return true
+		}
+	}
+	return false
 }
 
 // RedriveToSink puts letters of one sink into its channel, and returns nil when they are safe

@@ -48,6 +48,9 @@ var ErrFlumeDamaged = errors.New("damaged Flume channel")
 // however often it runs or is killed. Neither Flume nor the agent may run. With an error it
 // returns the results of the channels that are done.
 func ImportFlume(ctx context.Context, a *topologies.Agent, o ImportOptions) (results []ImportResult, err error) {
+	if a, err = OpenIdentities(o.Dir, nil).byName(a); err != nil {
+		return nil, err
+	}
 	channels, err := channelsToImport(a, o.Channel)
 	if err != nil {
 		return nil, err
@@ -55,7 +58,7 @@ func ImportFlume(ctx context.Context, a *topologies.Agent, o ImportOptions) (res
 	if o.Progress == nil {
 		o.Progress = func(string, int64, int64) {}
 	}
-	im := &importer{ImportOptions: o, agent: a.Name}
+	im := &importer{ImportOptions: o, agent: a.Name, identity: a.Identity}
 	if persistence.Exists(o.Dir) {
 		if err := im.openStore(); err != nil {
 			return nil, err
@@ -113,8 +116,9 @@ func channelsToImport(a *topologies.Agent, only string) (channels []*topologies.
 
 type importer struct {
 	ImportOptions
-	agent string
-	store *persistence.Store // nil while there is none
+	agent    string
+	identity topologies.Identity
+	store    *persistence.Store // nil while there is none
 }
 
 func (im *importer) openStore() (err error) {
@@ -129,7 +133,7 @@ func (im *importer) openStore() (err error) {
 
 // positionKey belongs to the agent, so that a renamed channel does not get the events again.
 func (im *importer) positionKey(log string) []byte {
-	return persistence.CheckpointKey(im.agent, "", "", "flume-import/"+log)
+	return persistence.CheckpointKey(im.identity.StateOr(im.agent), "", "", "flume-import/"+log)
 }
 
 func (im *importer) position(log string) (value []byte, err error) {
@@ -205,14 +209,14 @@ func (im *importer) load(ctx context.Context, c *topologies.Component, backlog *
 	if r.Events == 0 {
 		return nil
 	}
-	g := &Agent{name: im.agent, env: Env{Log: slog.New(slog.DiscardHandler)}}
+	g := &Agent{name: im.agent, identity: im.identity, env: Env{Log: slog.New(slog.DiscardHandler)}}
 	if !im.DryRun {
 		if err := im.openStore(); err != nil {
 			return err
 		}
 		g.env.Store = im.store
 	}
-	spec := &channel.Spec{Agent: im.agent, Name: c.Name, Store: g.env.Store}
+	spec := g.newChannelSpec(c.Name, c.Identity)
 	if err := channelMakers()[c.Kind.Name](g, c, spec); err != nil {
 		return err
 	}
@@ -288,7 +292,7 @@ func (im *importer) writeReceipt(fingerprint, channel string) error {
 	if err := im.openStore(); err != nil {
 		return err
 	}
-	path := importReceipt(im.Dir, im.agent, fingerprint)
+	path := importReceipt(im.Dir, im.identity.StateOr(im.agent), fingerprint)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}

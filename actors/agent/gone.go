@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Holds says how many events the channel called name holds, and what becomes of
@@ -83,11 +83,12 @@ func (g *Agent) findLeft() {
 	g.warnOfStrandedFiles()
 	g.gone = slices.DeleteFunc(g.gone, func(c ChannelStatus) bool { return c.Durable })
 	for _, log := range slices.Sorted(slices.Values(g.env.Store.Logs())) {
-		name, ours := strings.CutPrefix(log, g.logName(""))
-		if p, runs := g.channels[name]; !ours || runs && p.spec.Log != nil {
+		state, ours := strings.CutPrefix(log, g.logName(""))
+		name := g.nameOf(kinds.Channel, state)
+		if p, runs := g.channels[name]; !ours || runs && p.spec.Log != nil && p.ref.StateName() == state {
 			continue
 		}
-		held, err := g.left(name)
+		held, err := g.left(name, state)
 		switch {
 		case err != nil:
 			g.env.Log.Warn("cannot count the events of a removed file channel", "agent", g.name, "channel", name, "err", err)
@@ -112,8 +113,8 @@ func (g *Agent) waiting(name string, events int64) ChannelStatus {
 }
 
 // left is how many events lie on disk for a channel that does not run.
-func (g *Agent) left(name string) (int64, error) {
-	spec := &channel.Spec{Agent: g.name, Name: name, Store: g.env.Store}
+func (g *Agent) left(name, state string) (int64, error) {
+	spec := g.newChannelSpec(name, topologies.Identity{State: state})
 	if err := g.openLog(spec, persistence.Always); err != nil {
 		return 0, err
 	}

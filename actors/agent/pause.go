@@ -28,6 +28,8 @@ var pausableSources = []string{"avro", "http", "kafka", "otlp", "seq", "spooldir
 type pause struct {
 	By    string    `json:"by"`
 	Since time.Time `json:"since"`
+	// ID is that of the component, which the pause follows through a rename. Older releases wrote none.
+	ID string `json:"id,omitempty"`
 }
 
 // pauses are those of one agent, by "CATEGORY/NAME". A change replaces the map.
@@ -43,15 +45,15 @@ type SharedPauses interface {
 	Save(agent string, value []byte) error
 }
 
-func loadPauses(env Env, agent string) (pauses, error) {
+func loadPauses(env Env, a *topologies.Agent) (pauses, error) {
 	ps := pauses{}
 	if env.Pauses != nil {
-		if value := env.Pauses.Load(agent); value != nil {
+		if value := env.Pauses.Load(a.Name); value != nil {
 			err := json.Unmarshal(value, &ps)
 			return ps, err
 		}
 	}
-	value, ok, err := env.Store.Get(pausesKey(agent))
+	value, ok, err := env.Store.Get(pausesKey(a.StateName()))
 	if ok {
 		err = json.Unmarshal(value, &ps)
 	}
@@ -115,7 +117,7 @@ func (g *Agent) Pause(component, by string, acceptLoss bool) error {
 		return fmt.Errorf("%w once the channel is full: %s; accept that to pause anyway", ErrPauseMayLose, strings.Join(lossy, ", "))
 	}
 	next := maps.Clone(g.paused)
-	next[component] = pause{by, time.Now()}
+	next[component] = pause{By: by, Since: time.Now(), ID: componentIDs(g.now)[component]}
 	return g.changePauses(next, component, "paused", by)
 }
 
@@ -213,7 +215,7 @@ func (g *Agent) sharePauses(ps pauses) error {
 
 // applyPauses stores ps, and makes the running parts follow it. The caller holds g.changing.
 func (g *Agent) applyPauses(ps pauses) error {
-	if err := ps.save(g.env.Store, g.name); err != nil {
+	if err := ps.save(g.env.Store, g.StateName()); err != nil {
 		return err
 	}
 	g.mu.Lock()

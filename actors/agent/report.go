@@ -21,7 +21,7 @@ const inspectMax = 500 * time.Millisecond
 func (g *Agent) Status() Status {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	s := Status{Name: g.name, Topology: g.env.Topology, State: Running, Started: g.started}
+	s := Status{Name: g.name, Topology: g.env.Topology, State: Running, Started: g.started, StateName: g.StateName(), Renaming: g.renaming}
 	if g.halted {
 		s.State = Stopping
 	}
@@ -169,7 +169,7 @@ func (p channelPart) inspect() (channel.Snapshot, error) {
 
 func channelStatus(p channelPart, tree supervise.Part, s channel.Snapshot) ChannelStatus {
 	st := ChannelStatus{
-		Part: partOf(p.ref.Name(), p.kind, tree), Durable: p.ref.Durable(),
+		Part: partOf(p.ref.Name(), p.kind, tree), Durable: p.ref.Durable(), StateName: p.ref.StateName(),
 		Size: s.Size, Capacity: int64(s.Capacity), Bytes: s.Bytes, ByteCapacity: int64(s.ByteCapacity),
 		PutAttempt: s.PutAttempt, PutSuccess: s.Put, PutError: s.PutError,
 		TakeAttempt: s.TakeAttempt, TakeSuccess: s.Delivered + s.Dead, TakeError: s.TakeErr,

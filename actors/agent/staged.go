@@ -18,9 +18,9 @@ import (
 
 // stagingDir has a directory for each sink with the files that it has committed but not
 // yet uploaded to S3. Their events are in no channel any more.
-func (g *Agent) stagingDir() string { return filepath.Join(g.env.Dir, "staging", g.name) }
+func (g *Agent) stagingDir() string { return filepath.Join(g.env.Dir, "staging", g.StateName()) }
 
-// stagedEvents counts the events in those files, by sink.
+// stagedEvents counts the events in those files, by the state name of the sink.
 type stagedEvents map[string]int64
 
 func (s stagedEvents) total() (events int64) {
@@ -41,7 +41,7 @@ func (g *Agent) staged() (stagedEvents, error) {
 		if !dir.IsDir() {
 			continue
 		}
-		events, readErr := sink.StagedEvents(g.env.Store, g.name, dir.Name(), filepath.Join(g.stagingDir(), dir.Name()))
+		events, readErr := sink.StagedEvents(g.env.Store, g.StateName(), dir.Name(), filepath.Join(g.stagingDir(), dir.Name()))
 		if err = errors.Join(err, readErr); events > 0 {
 			counts[dir.Name()] = events
 		}
@@ -63,7 +63,7 @@ func (g *Agent) stagedOrWarn() stagedEvents {
 func (g *Agent) uploader(name string) *sink.Member {
 	for _, p := range g.sinks {
 		for i, m := range p.spec.Members {
-			if m.Name == name && p.kinds[i].Has(kinds.StagesLocally) && m.Channel.Topic() == nil {
+			if m.StateName() == name && p.kinds[i].Has(kinds.StagesLocally) && m.Channel.Topic() == nil {
 				return m
 			}
 		}
@@ -76,7 +76,7 @@ func (g *Agent) warnOfStrandedFiles() {
 	for name, events := range g.stagedOrWarn() {
 		if g.halted || g.uploader(name) == nil {
 			g.env.Log.Warn("a removed or changed sink left files that are not uploaded to S3; run it again with its name, type and channel to upload them",
-				"agent", g.name, "sink", name, "events", events, "staging", filepath.Join(g.stagingDir(), name))
+				"agent", g.name, "sink", g.nameOf(kinds.Sink, name), "events", events, "staging", filepath.Join(g.stagingDir(), name))
 		}
 	}
 }
@@ -97,15 +97,16 @@ func (g *Agent) holdStaged(s *Status) {
 	for _, p := range g.sinks {
 		for i, m := range p.spec.Members {
 			own := m.Unpublished()
-			if held += own; g.uploader(m.Name) != nil {
-				own = staged[m.Name]
-				delete(staged, m.Name)
+			if held += own; g.uploader(m.StateName()) != nil {
+				own = staged[m.StateName()]
+				delete(staged, m.StateName())
 			}
 			at := slices.IndexFunc(s.Sinks, func(k SinkStatus) bool { return k.Name == m.Name })
 			p.uploads[i].hold(&s.Sinks[at], own, m.Counters.Lost.Events())
 		}
 	}
-	for name, events := range staged {
+	for state, events := range staged {
+		name := g.nameOf(kinds.Sink, state)
 		c := stopped(name+" (staged)", "file")
 		c.Durable, c.Size, c.Ledger = true, events, Ledger{Carried: events, Held: events}
 		c.Reason = fmt.Sprintf("%d events are staged for S3, and wait until there is an hdfs sink %s again", events, name)
@@ -156,7 +157,7 @@ const uploadGrace = 3 * time.Second
 func (g *Agent) drainUploads(ctx, grace context.Context, p sinkPart) (halted bool) {
 	_, bounded := ctx.Deadline()
 	if !bounded || !slices.ContainsFunc(p.spec.Members, func(m *sink.Member) bool {
-		_, err := os.Stat(filepath.Join(g.stagingDir(), m.Name))
+		_, err := os.Stat(filepath.Join(g.stagingDir(), m.StateName()))
 		return err == nil && m.Channel.Topic() == nil // another node can finish a topic's files
 	}) {
 		return false
@@ -175,11 +176,11 @@ func (g *Agent) leftStaged() error {
 	staged, err := g.staged()
 	for _, name := range slices.Sorted(maps.Keys(staged)) {
 		err = errors.Join(err, fmt.Errorf("%d events of sink %s.%s are not in S3; keep %s, and run the sink again to upload them",
-			staged[name], g.name, name, filepath.Join(g.stagingDir(), name)))
+			staged[name], g.name, g.nameOf(kinds.Sink, name), filepath.Join(g.stagingDir(), name)))
 	}
 	lost := g.losses.counts()
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
-		err = errors.Join(err, fmt.Errorf("sink %s.%s: %s", g.name, name, describeLoss(lost[name])))
+		err = errors.Join(err, fmt.Errorf("sink %s.%s: %s", g.name, g.nameOf(kinds.Sink, name), describeLoss(lost[name])))
 	}
 	return err
 }

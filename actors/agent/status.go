@@ -31,6 +31,10 @@ type Status struct {
 	Channels []ChannelStatus `json:"channels"`
 	Sinks    []SinkStatus    `json:"sinks"`
 	Ledger   Ledger          `json:"ledger"`
+
+	// These are for a ledger that outlives the agent; see Env.Account.
+	StateName string `json:"-"` // which a rename does not change
+	Renaming  bool   `json:"-"` // it stops only to go on under another name
 }
 
 // Part is what sources, channels and sinks have in common.
@@ -102,10 +106,11 @@ type ChannelStatus struct {
 	TakeError   int64 `json:"takeError"`   // transactions rolled back
 
 	// These are for a ledger that outlives the agent; see Env.Account.
-	NextOffset int64 `json:"-"` // of the channel's log; 0 without one
-	DeadTotal  int64 `json:"-"` // its dead letters, also those of earlier runs
-	Replayed   bool  `json:"-"` // what it holds is offered again after a crash
-	Stale      bool  `json:"-"` // it has not answered, so its counts mean nothing
+	StateName  string `json:"-"` // which a rename does not change
+	NextOffset int64  `json:"-"` // of the channel's log; 0 without one
+	DeadTotal  int64  `json:"-"` // its dead letters, also those of earlier runs
+	Replayed   bool   `json:"-"` // what it holds is offered again after a crash
+	Stale      bool   `json:"-"` // it has not answered, so its counts mean nothing
 
 	// JavaCounters are what a Java class counts itself, by group and name. The pointer keeps the struct comparable.
 	JavaCounters *map[string]map[string]string `json:"javaCounters,omitempty"`

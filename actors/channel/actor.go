@@ -157,7 +157,7 @@ func (a *Actor) awaitCommits() {
 // last is a change that reaches the disk behind all commits before it, under every
 // policy of the log.
 func (s *Spec) last() []persistence.KV {
-	return []persistence.KV{{Key: persistence.ChannelKey(s.Agent, s.Name, "life"), Value: []byte{1}}}
+	return []persistence.KV{{Key: s.key("life"), Value: []byte{1}}}
 }
 
 // stop keeps what the next life needs. Whoever waits asks again; what is parked

@@ -11,7 +11,7 @@ import (
 // written with the cursor, so after a crash it tells them from delivered records.
 type deadCount int64
 
-func deadKey(s *Spec) []byte { return persistence.ChannelKey(s.Agent, s.Name, "dead") }
+func deadKey(s *Spec) []byte { return s.key("dead") }
 
 func loadDeadCount(s *Spec) (deadCount, error) {
 	value, _, err := s.disk.Get(deadKey(s))

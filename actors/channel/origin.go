@@ -11,5 +11,6 @@ func newOrigin(spec *Spec) string {
 	if spec.Log == nil || spec.Store == nil {
 		return "memory/" + rand.Text()
 	}
-	return "store/" + spec.Store.ID() + "/" + strconv.Quote(spec.Agent) + "/" + strconv.Quote(spec.Name)
+	agent, name := spec.stateNames()
+	return "store/" + spec.Store.ID() + "/" + strconv.Quote(agent) + "/" + strconv.Quote(name)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/channelstate"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
 )
 
 // Spec is what a channel is made of, and what stays when its actor starts
@@ -59,7 +60,23 @@ type Spec struct {
 
 	// RecordFields names the fields of Kafka records that sinks must tell from headers. It may be nil.
 	RecordFields func() []string
+	// AgentIdentity and Identity say where the state of a renamed channel is.
+	AgentIdentity, Identity topologies.Identity
 }
+
+// stateNames are those of the agent and the channel in the store.
+func (spec *Spec) stateNames() (agent, name string) {
+	return spec.AgentIdentity.StateOr(spec.Agent), spec.Identity.StateOr(spec.Name)
+}
+
+// key is that of a part of the channel's state.
+func (spec *Spec) key(what string) []byte {
+	agent, name := spec.stateNames()
+	return persistence.ChannelKey(agent, name, what)
+}
+
+// StateName is the name that stored state knows the channel by. A rename does not change it.
+func (r Ref) StateName() string { return r.spec.Identity.StateOr(r.spec.Name) }
 
 // disk is what a channel needs of its Store, and journal what it reads of its Log.
 // A simulation has its own.
@@ -105,7 +122,7 @@ func Spawn(ctx Spawner, tree *supervise.Tree, spec *Spec) (Ref, error) {
 }
 
 func (spec *Spec) init(tree *supervise.Tree) {
-	spec.cursorKey = persistence.ChannelKey(spec.Agent, spec.Name, "cursor")
+	spec.cursorKey = spec.key("cursor")
 	spec.tree, spec.origin = tree, newOrigin(spec)
 	spec.disk, spec.journal = spec.Store, spec.Log
 	spec.capacity.Store(int64(spec.Capacity))

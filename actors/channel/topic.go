@@ -25,10 +25,11 @@ func (spec *Spec) ReadTopic(servers string, s topologies.Settings, inside client
 	if err != nil {
 		s.Fail("topic", err.Error())
 	}
-	name := ownTopicName("state", spec.Agent, spec.Name)
+	agentID, id := spec.AgentIdentity.IDOr(spec.Agent), spec.Identity.IDOr(spec.Name)
+	name := ownTopicName("state", agentID, id)
 	group, privateGroup := s.String("group"), ""
 	if group == "" {
-		group = "sluice." + spec.Agent + "." + spec.Name
+		group = "sluice." + agentID + "." + id
 		privateGroup = group
 	}
 	inside = withPrivate(inside, name, privateGroup)

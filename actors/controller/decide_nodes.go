@@ -350,6 +350,9 @@ func (m *machine) deployment(q DeployTopology, in Input) (*Deployment, error) {
 		d.Version = first
 	}
 	m.stage(change{Deployment: &d})
+	if there {
+		m.followRenames(is, &d)
+	}
 	m.assign(in)
 	list = m.now().deployed[q.Name]
 	return list[len(list)-1], nil

@@ -75,7 +75,7 @@ func (o *outlet) commit(asker *ask.Asker, p uncommitted) error {
 		}
 	}
 	if o.exact {
-		o.fly(p.message(o.d.keys(o.Name, state)), p)
+		o.fly(p.message(o.d.keys(o.StateName(), state)), p)
 		return nil
 	}
 	if err := o.taker.commit(asker, p, state); err != nil {

@@ -118,7 +118,7 @@ func (d *drain) turn(ctx context.Context, i int) error {
 		return err
 	}
 	o.Counters.EventDrainAttempt.Add(int64(l.Records))
-	o.batch = Batch{Views: l.Views, Channel: o.Channel.Name(), First: l.First, Places: l.Places, Origin: l.Origin}
+	o.batch = Batch{Views: l.Views, Channel: o.Channel.StateName(), First: l.First, Places: l.Places, Origin: l.Origin}
 	if !o.Channel.Placed() {
 		o.batch.First = -1
 	}

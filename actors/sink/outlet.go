@@ -126,13 +126,14 @@ func (o *outlet) make(ctx context.Context) error {
 	o.sink, err = build(o.Settings, api.Env{
 		Log: o.d.Log.With("sink", o.Name), Agent: o.d.Agent, Name: o.Name, Compat: o.d.Compat, State: state, Replays: o.Replays,
 		Counters: &o.Counters, Sole: o.Sole, Portable: portable, Schemas: o.d.Schemas,
-		StagingDir: o.d.stagingDir(o.Name), AdmitStaging: o.d.admitStaging, StagingCipher: o.d.cipher(),
+		StagingDir: o.d.stagingDir(o.StateName()), AdmitStaging: o.d.admitStaging, StagingCipher: o.d.cipher(),
 		OnPanic:     func(value any, stack []byte) { o.d.end(&crash{value, stack}) },
 		Keep:        o.taker.keep,
 		Checkpoints: checkpointsOf(ctx, o.taker),
 		Draining:    o.d.draining,
 		Faults:      o.d.Tree.Faults(),
 		DeadLetter:  o.deadLetter,
+		StateID:     o.d.stateAgent() + "/" + o.StateName(),
 	}, o.d.Topics)
 	if err == nil {
 		err = o.startJava(ctx)

@@ -48,6 +48,8 @@ type Spec struct {
 	Schemas *schema.Decoder
 	// Paused keeps the sinks from taking further batches.
 	Paused atomic.Bool
+	// AgentIdentity says where the state of a renamed agent is.
+	AgentIdentity topologies.Identity
 
 	// ---
 	runs    runloop.History
@@ -70,11 +72,16 @@ type Member struct {
 	Tap      *tap.Point // sees what the sink is given; may be nil
 	// DeadLetterAfter is how many failed deliveries make an event a dead letter; 0: none do.
 	DeadLetterAfter int
+	// Identity says where the state of a renamed sink is.
+	Identity topologies.Identity
 
 	trouble atomic.Pointer[Trouble]
 	watched atomic.Pointer[watched]      // the current sink, if it watches its destination
 	inbox   atomic.Pointer[redriveInbox] // of the latest run behind a topic channel
 }
+
+// StateName is the name under which the sink's state and staged files are stored.
+func (m *Member) StateName() string { return m.Identity.StateOr(m.Name) }
 
 // Trouble is why a sink does not deliver.
 type Trouble struct {
@@ -167,9 +174,11 @@ func (s *Spec) admitStaging(bytes int) error {
 	return s.Store.AdmitAs(persistence.PriorityMaintenance, bytes)
 }
 
-// state reads what the sink called name has kept.
+func (s *Spec) stateAgent() string { return s.AgentIdentity.StateOr(s.Agent) }
+
+// state reads what the sink with this state name has kept.
 func (s *Spec) state(name string) (State, error) {
-	prefix := persistence.SinkKey(s.Agent, name, "")
+	prefix := persistence.SinkKey(s.stateAgent(), name, "")
 	state := State{}
 	err := s.Store.Scan(prefix, func(key, value []byte) error {
 		state[string(key[len(prefix):])] = append([]byte(nil), value...)
@@ -182,7 +191,7 @@ func (s *Spec) state(name string) (State, error) {
 func (s *Spec) keys(name string, state State) []persistence.KV {
 	list := make([]persistence.KV, 0, len(state))
 	for what, value := range state {
-		list = append(list, persistence.KV{Key: persistence.SinkKey(s.Agent, name, what), Value: value})
+		list = append(list, persistence.KV{Key: persistence.SinkKey(s.stateAgent(), name, what), Value: value})
 	}
 	return list
 }

@@ -44,10 +44,12 @@ type queueSupply struct {
 	member *Member
 }
 
-func (q *queueSupply) state(context.Context) (State, error) { return q.spec.state(q.member.Name) }
+func (q *queueSupply) state(context.Context) (State, error) {
+	return q.spec.state(q.member.StateName())
+}
 
 func (q *queueSupply) keep(ctx context.Context, state State) error {
-	return q.member.Channel.Keep(ctx, q.spec.keys(q.member.Name, state))
+	return q.member.Channel.Keep(ctx, q.spec.keys(q.member.StateName(), state))
 }
 
 func (q *queueSupply) delivered(l *channel.Lease, pending *uncommitted) {
@@ -63,5 +65,5 @@ func (q *queueSupply) position() topicreader.Position { return nil }
 func (q *queueSupply) commit(asker *ask.Asker, p uncommitted, state State) error {
 	ctx, cancel := context.WithTimeout(q.Alive(), commitMax)
 	defer cancel()
-	return q.member.Channel.Commit(ctx, asker, p.message(q.spec.keys(q.member.Name, state)))
+	return q.member.Channel.Commit(ctx, asker, p.message(q.spec.keys(q.member.StateName(), state)))
 }

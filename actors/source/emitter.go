@@ -112,7 +112,7 @@ func (e *emitter) emit(ctx context.Context, p *plan, at Checkpoint) error {
 	}
 	rest := p.required[:0]
 	for _, s := range p.required {
-		if e.stored.has(e.Channels[s.channel].Name(), at) {
+		if e.stored.has(e.Channels[s.channel].StateName(), at) {
 			s.batch.Release() // since an earlier run
 			continue
 		}
@@ -146,7 +146,7 @@ func (e *emitter) forget(stream string) {
 	for c, streams := range e.stored {
 		delete(streams, stream)
 		w.Deletes = append(w.Deletes,
-			persistence.CheckpointKey(e.Agent, e.Name, c, keyPut+stream), persistence.CheckpointKey(e.Agent, e.Name, c, keyLag+stream))
+			e.key(c, keyPut+stream), e.key(c, keyLag+stream))
 	}
 	w.Done = func(err error) {
 		if err != nil {

@@ -69,9 +69,9 @@ func (e *emitter) put(ctx context.Context, shares []share, at Checkpoint) error 
 // shares; of a stream that is gone all are.
 func (e *emitter) lagging(shares []share, at Checkpoint) (names []string) {
 	for i, c := range e.Channels {
-		has := slices.ContainsFunc(shares, func(s share) bool { return s.channel == i }) || e.stored.has(c.Name(), at)
+		has := slices.ContainsFunc(shares, func(s share) bool { return s.channel == i }) || e.stored.has(c.StateName(), at)
 		if (!has || at.Gone) && (e.Optional == nil || !e.Optional(i)) {
-			names = append(names, c.Name())
+			names = append(names, c.StateName())
 		}
 	}
 	return names
@@ -89,7 +89,7 @@ func (e *emitter) checkpointKey(i int, stream string) []byte {
 			clear(e.keys)
 		}
 		for _, c := range e.Channels {
-			keys = append(keys, persistence.CheckpointKey(e.Agent, e.Name, c.Name(), keyPut+stream))
+			keys = append(keys, e.key(c.StateName(), keyPut+stream))
 		}
 		e.keys[stream] = keys
 	}

@@ -65,6 +65,19 @@ type Spec struct {
 
 	// RecordFields names the fields of Kafka records that sinks must tell from headers. It may be nil.
 	RecordFields func() []string
+	// AgentIdentity and Identity say where the state of a renamed source is.
+	AgentIdentity, Identity topologies.Identity
+}
+
+// stateNames are those of the agent and the source in the store.
+func (s *Spec) stateNames() (agent, name string) {
+	return s.AgentIdentity.StateOr(s.Agent), s.Identity.StateOr(s.Name)
+}
+
+// key is that of a part of the source's state in the channel with this state name.
+func (s *Spec) key(channel, what string) []byte {
+	agent, name := s.stateNames()
+	return persistence.CheckpointKey(agent, name, channel, what)
 }
 
 // Spawner is what Spawn needs of its caller.
@@ -140,7 +153,8 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	}
 	s.flights.flush()
 	names, required := s.channelNames()
-	have, err := loadCheckpoints(s.Store, s.Agent, s.Name, required)
+	stateAgent, stateName := s.stateNames()
+	have, err := loadCheckpoints(s.Store, stateAgent, stateName, required)
 	if err != nil {
 		return err
 	}
@@ -165,13 +179,13 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	}
 	defer stopSelector()
 	if _, spreads := selector.(*loadBalancing); spreads {
-		if err := have.level(s.Store, s.Agent, s.Name); err != nil {
+		if err := have.level(s.Store, stateAgent, stateName); err != nil {
 			return err
 		}
 	}
 	src, err := New(s.Settings, Env{
 		Log: s.Log, Agent: s.Agent, Name: s.Name, Dir: s.Dir, Compat: s.Compat, AllowExec: s.AllowExec, Inside: s.Inside,
-		Checkpoints: have.perStream(), Counters: &s.Counters, RecordFields: s.RecordFields,
+		Checkpoints: have.perStream(), Counters: &s.Counters, RecordFields: s.RecordFields, StateName: stateName,
 	})
 	if err != nil {
 		return err
@@ -236,11 +250,12 @@ func (s *Spec) awaitSettled(ctx context.Context) error {
 	return s.flights.wait(ctx)
 }
 
+// channelNames returns the names of all channels, and the state names of the required ones.
 func (s *Spec) channelNames() (names, required []string) {
 	for i, c := range s.Channels {
 		names = append(names, c.Name())
 		if s.Optional == nil || !s.Optional(i) {
-			required = append(required, c.Name())
+			required = append(required, c.StateName())
 		}
 	}
 	return names, required
@@ -264,9 +279,9 @@ func (s *Spec) writeLags(lags map[string]flight) {
 			submit()
 		}
 		for _, c := range f.behind {
-			lagKey := persistence.CheckpointKey(s.Agent, s.Name, c, keyLag+stream)
+			lagKey := s.key(c, keyLag+stream)
 			if f.at.Gone {
-				w.Deletes = append(w.Deletes, lagKey, persistence.CheckpointKey(s.Agent, s.Name, c, keyPut+stream))
+				w.Deletes = append(w.Deletes, lagKey, s.key(c, keyPut+stream))
 			} else {
 				w.Sets = append(w.Sets, persistence.KV{Key: lagKey, Value: encodeCheckpoint(f.at)})
 			}

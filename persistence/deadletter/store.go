@@ -1,11 +1,13 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -42,7 +44,9 @@ type Store struct {
 	cipher *encryption.Cipher
 
 	mu     sync.Mutex
-	queues map[Name]*Queue
+	queues map[Name]*Queue // by file
+	// files and names are inverse permutations, without the queues that have the file of their name.
+	files, names map[Name]Name
 }
 
 // NewStore returns the queues of dataDir. cipher may be nil.
@@ -52,6 +56,38 @@ func NewStore(dataDir string, cipher *encryption.Cipher) *Store {
 
 // Queue returns the queue of a component, whether or not it has a file yet.
 func (s *Store) Queue(name Name) *Queue {
+	s.mu.Lock()
+	file := cmp.Or(s.files[name], name)
+	s.mu.Unlock()
+	return s.InFile(file)
+}
+
+// SetFiles says which file each queue of a renamed component has. No two may have the same.
+func (s *Store) SetFiles(files map[Name]Name) {
+	names := map[Name]Name{}
+	for name, file := range files {
+		names[file] = name
+	}
+	// A file that nobody claims may bear the new name of a queue. It gets the name that became free.
+	for name := range files {
+		if _, claimed := names[name]; !claimed {
+			free := name
+			for files[free] != (Name{}) {
+				free = files[free]
+			}
+			names[name] = free
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.files, s.names = map[Name]Name{}, names
+	for file, name := range names {
+		s.files[name] = file
+	}
+}
+
+// InFile is Queue by the name of the file, which a rename does not change.
+func (s *Store) InFile(name Name) *Queue {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.queues[name] == nil {
@@ -64,11 +100,17 @@ func (s *Store) Queue(name Name) *Queue {
 func (s *Store) Names() []Name {
 	files, _ := fs.Glob(os.DirFS(s.dir), "*/*"+extension) // only a bad pattern fails
 	names := make([]Name, len(files))
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for i, file := range files {
 		n := &names[i]
 		n.Agent, n.Component, _ = strings.Cut(strings.TrimSuffix(file, extension), "/")
 		n.Component, n.Source = strings.CutSuffix(n.Component, sourceSuffix)
+		*n = cmp.Or(s.names[*n], *n)
 	}
+	slices.SortFunc(names, func(a, b Name) int {
+		return cmp.Or(cmp.Compare(a.Agent, b.Agent), cmp.Compare(a.String()+extension, b.String()+extension))
+	})
 	return names
 }
 

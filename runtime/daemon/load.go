@@ -114,6 +114,11 @@ func only(name string, t *topologies.Topology, faults []topologies.Fault) (*topo
 	if !ok {
 		return nil, concern
 	}
+	for _, other := range t.Agents {
+		if other.Name != name {
+			t.Origin.OtherAgents = append(t.Origin.OtherAgents, other.Name)
+		}
+	}
 	t.Agents = []topologies.Agent{*a}
 	return t, concern
 }

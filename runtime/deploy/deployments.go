@@ -37,6 +37,8 @@ type Definition struct {
 	// Remote, if set, is where Files came from and where they are read again. Paths then
 	// only name it. Set Name too.
 	Remote Remote `json:"-"`
+	// IDs, unless nil, are those that an edge host has been sent by its cluster.
+	IDs topologies.IDs `json:"-"`
 }
 
 // File is one file of a definition; a later one overrides the properties of
@@ -225,6 +227,9 @@ func (d *Deployments) read(def Definition) (*topologies.Topology, []topologies.F
 	if def.Name != "" {
 		t.Name = def.Name
 	}
+	if def.IDs != nil {
+		t.SetIDs(def.IDs)
+	}
 	if err := d.free(t); err != nil {
 		return nil, faults, err
 	}
@@ -284,6 +289,9 @@ func (d *Deployments) deploy(ctx context.Context, def Definition, how How, o Opt
 	}
 	if how == restored { // they are registered, and the registry may be down
 		t.Schemas = nil
+	}
+	if how == FromFiles {
+		t.Origin.Files = filesOf(def)
 	}
 	plan, err := d.node.Deploy(ctx, t)
 	if err == nil {

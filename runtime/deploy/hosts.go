@@ -17,7 +17,11 @@ func (d *Deployments) Stored(def Definition) (name, text string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	encoded, err := json.Marshal(stored{Definition: def, Selectors: t.Selectors()})
+	ids, err := d.idsOf(t)
+	if err != nil {
+		return "", "", err
+	}
+	encoded, err := json.Marshal(stored{Definition: def, Selectors: t.Selectors(), IDs: ids})
 	return t.Name, string(encoded), err
 }
 

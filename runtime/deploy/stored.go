@@ -27,12 +27,18 @@ type stored struct {
 	Digests map[string]string `json:"fileDigests,omitempty"`
 	// Selectors are those of its edge agents, for runtime/internal/fleet.
 	Selectors map[string]string `json:"selectors,omitempty"`
+	// IDs are those of its renamed agents and components. The controller and runtime/internal/fleet read them too.
+	IDs topologies.IDs `json:"ids,omitempty"`
 }
 
 // encodeStored returns the text of the version that plan leads to. The cluster makes no new
 // version of the text that it has, so that is returned if there is nothing to do.
 func (d *Deployments) encodeStored(def Definition, t *topologies.Topology, plan topologies.Plan) ([]byte, error) {
-	s := stored{Definition: def, CustomKinds: customKinds(t), Replaced: replacedBy(plan), Digests: t.FileDigests(), Selectors: t.Selectors()}
+	ids, err := d.idsOf(t)
+	if err != nil {
+		return nil, err
+	}
+	s := stored{Definition: def, CustomKinds: customKinds(t), Replaced: replacedBy(plan), Digests: t.FileDigests(), Selectors: t.Selectors(), IDs: ids}
 	if t.ReadsFiles() && (!plan.Empty() || d.runsElsewhere(t.Name)) {
 		s.Reread = time.Now().UnixNano()
 	} else if texts, ok := d.registry.(versionedRegistry); ok && len(s.Replaced) == 0 {
@@ -79,6 +85,7 @@ func (d *Deployments) loadStored(text string) (Definition, *topologies.Topology,
 		return Definition{}, nil, &ConfigError{Faults: faults}
 	}
 	d.logReplaced(s.Name, faults)
+	t.SetIDs(s.IDs)
 	return s.Definition, t, nil
 }
 

@@ -27,6 +27,9 @@ type agentHost struct {
 	topics      *topics
 	taps        *tap.Hub
 	deadLetters *dlq.Service
+	identities  *agent.Identities
+	// claimed are the topologies that run, with the agents of other nodes too. Under changing.
+	claimed map[string]*topologies.Topology
 
 	// interrupted ends when a stop waits no longer for the deployment under way.
 	interrupted context.Context
@@ -49,6 +52,7 @@ func newAgentHost(b *base, cluster *membership, ks *kafkaService) *agentHost {
 	h.interrupted, h.interrupt = context.WithCancel(context.Background())
 	h.taps = tap.NewHub(h.tappable)
 	h.deadLetters = dlq.New(b.opt.Config.Name, deadletter.NewStore(b.opt.Config.Dir, b.store.Cipher()), h.agent, b.opt.Log)
+	h.identities, h.claimed = agent.OpenIdentities(b.opt.Config.Dir, h.deadLetters.Store()), map[string]*topologies.Topology{}
 	h.taps.Schemas, h.deadLetters.Schemas = ks.schemas.decoder, ks.schemas.decoder
 	return h
 }
@@ -87,7 +91,7 @@ func (h *agentHost) Deploy(ctx context.Context, t *topologies.Topology) (topolog
 	if h.cluster.fence().Set() {
 		old, _ := h.topology(t.Name)
 		h.suspend(ctx, t)
-		return topologies.Diff(old, t), nil
+		return h.diff(old, t)
 	}
 	return h.deployLocal(ctx, t)
 }
@@ -133,7 +137,7 @@ func (h *agentHost) deploy(ctx context.Context, t *topologies.Topology) (topolog
 	if err := h.kafka.schemas.register(ctx, t); err != nil {
 		return topologies.Plan{}, err
 	}
-	if err := h.changeOrRestore(ctx, old, t); err != nil {
+	if t, err = h.runOrRestore(ctx, old, t, func(string) bool { return true }); err != nil {
 		return topologies.Plan{}, err
 	}
 	h.mu.Lock()
@@ -176,6 +180,7 @@ func (h *agentHost) change(ctx context.Context, name string, old, next *topologi
 	if next == nil {
 		next = &topologies.Topology{}
 	}
+	h.releaseRenamed(ctx, old, next)
 	for i := range next.Agents {
 		a := &next.Agents[i]
 		if running, ok := h.agent(a.Name); ok {
@@ -183,6 +188,9 @@ func (h *agentHost) change(ctx context.Context, name string, old, next *topologi
 				return err
 			}
 			continue
+		}
+		if err := h.checkStateIsFree(a); err != nil {
+			return err
 		}
 		started, err := agent.Start(ctx, h.agentEnv(name), a)
 		if err != nil {
@@ -222,8 +230,8 @@ func (h *agentHost) remove(ctx context.Context, name string) {
 func (h *agentHost) agentEnv(topology string) agent.Env {
 	return agent.Env{
 		Topology: topology, Store: h.store, Tree: h.tree, Log: h.opt.Log, Dir: h.opt.Config.Dir,
-		DeadLetters: h.deadLetters.Store(),
-		AllowExec:   h.opt.Config.AllowExec, Fatal: h.opt.Fatal, Topics: h.sinkTopics(), Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
+		DeadLetters: h.deadLetters.Store(), Identities: h.identities,
+		AllowExec: h.opt.Config.AllowExec, Fatal: h.opt.Fatal, Topics: h.sinkTopics(), Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
 		Taps: h.taps, Schemas: h.kafka.schemas.decoder, Account: h.opt.Account, Lost: h.noteLoss,
 		Pauses:  sharedPauses{h.cluster, topology},
 		Lineage: func() lineage.Lineage { return cmp.Or(h.cluster.metadata(), new(controller.Image)).Lineage() },
@@ -249,7 +257,11 @@ func (h *agentHost) Undeploy(ctx context.Context, name string) error {
 	if old == nil && !h.local[name].suspended {
 		return fmt.Errorf("%w: topology %s", admin.ErrNotFound, name)
 	}
-	if err := h.change(ctx, name, old, nil); err != nil {
+	gone := &topologies.Topology{Name: name}
+	if old != nil {
+		gone.Origin = old.Origin
+	}
+	if _, err := h.runOrRestore(ctx, old, gone, nil); err != nil {
 		return err
 	}
 	h.kafka.schemas.backlog.Remove(name)

@@ -51,7 +51,9 @@ func (d deployments) Plan(old, t *topologies.Topology) (topologies.Plan, error) 
 	if _, err := d.agentsOf(t); err != nil {
 		return topologies.Plan{}, fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 	}
-	return d.host.plan(d.host.interrupted, old, t)
+	p, err := d.host.plan(d.host.interrupted, old, t)
+	d.warnOfNewNodes(p, t)
+	return p, err
 }
 
 func (d deployments) MakeTopics(ctx context.Context, old, t *topologies.Topology) error {
@@ -283,8 +285,6 @@ func (d deployments) watchLease(end <-chan struct{}, fn func()) {
 func (d deployments) Run(ctx context.Context, t *topologies.Topology, agents []string) error {
 	d.host.changing.Lock()
 	defer d.host.changing.Unlock()
-	here := *t
-	here.Agents = slices.DeleteFunc(slices.Clone(t.Agents), func(a topologies.Agent) bool { return !slices.Contains(agents, a.Name) })
 	old, draining := d.host.topology(t.Name)
 	if draining {
 		return admin.ErrDraining
@@ -296,10 +296,11 @@ func (d deployments) Run(ctx context.Context, t *topologies.Topology, agents []s
 	}
 	ctx, cancel := d.cluster.whileLeased(ctx)
 	defer cancel()
-	if err := d.host.changeOrRestore(ctx, old, &here); err != nil {
+	here, err := d.host.runOrRestore(ctx, old, t, func(agent string) bool { return slices.Contains(agents, agent) })
+	if err != nil {
 		return err
 	}
-	d.host.runs(&here)
+	d.host.runs(here)
 	d.opt.Log.Info("topology applied", "topology", t.Name, "agents here", agents)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Details is what the cluster's overview needs of this node besides its Status.
@@ -66,7 +67,7 @@ func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
 		s.Kafka.MissingACLs = n.agentAccess.missingACLs(n.agent)
 	}
 	s.DeadLetterQueues = n.deadLetters.Queues()
-	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), n.heldPartitions(), n.tierWarnings(), n.linkWarnings(), deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents))
+	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), n.heldPartitions(), n.tierWarnings(), n.linkWarnings(), deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents, n.identities))
 	s.Warnings = append(s.Warnings, n.standbyWarnings()...)
 	s.Warnings = append(s.Warnings, n.schemas.warnings()...)
 	s.Warnings = append(s.Warnings, n.notResumed()...)
@@ -108,17 +109,18 @@ func (ks *kafkaService) accessWarnings() (warnings []admin.Reason) {
 }
 
 // stagedWarnings names the agents that do not run, and have left files staged for S3.
-func stagedWarnings(dir string, running []agent.Status) (reasons []admin.Reason) {
+func stagedWarnings(dir string, running []agent.Status, identities *agent.Identities) (reasons []admin.Reason) {
 	staging := os.DirFS(filepath.Join(dir, "staging"))
 	agents, _ := fs.ReadDir(staging, ".") // most nodes have none
 	for _, a := range agents {
-		if slices.ContainsFunc(running, func(s agent.Status) bool { return s.Name == a.Name() }) {
+		if slices.ContainsFunc(running, func(s agent.Status) bool { return s.StateName == a.Name() }) {
 			continue
 		}
 		if files, _ := fs.Glob(os.DirFS(filepath.Join(dir, "staging", a.Name())), "*/*"); len(files) > 0 {
 			sink, _, _ := strings.Cut(files[0], "/")
+			name, sink := identities.NameOf(a.Name(), kinds.Sink, sink)
 			reasons = append(reasons, admin.Reason{Part: "node", State: agent.Running,
-				Reason: fmt.Sprintf("%d files staged for S3 wait until agent %s runs here again, with its sink %s", len(files), a.Name(), sink)})
+				Reason: fmt.Sprintf("%d files staged for S3 wait until agent %s runs here again, with its sink %s", len(files), name, sink)})
 		}
 	}
 	return reasons

@@ -24,7 +24,10 @@ func (h *agentHost) Plan(t *topologies.Topology) (topologies.Plan, error) {
 // and with what is true of the topics that are there already: nobody may have
 // deployed them.
 func (h *agentHost) plan(ctx context.Context, old, t *topologies.Topology) (topologies.Plan, error) {
-	p := topologies.Diff(old, t)
+	p, err := h.diff(old, t)
+	if err != nil {
+		return topologies.Plan{}, err
+	}
 	h.tellHeld(p)
 	if err := h.kafka.schemas.plan(ctx, p, t); err != nil {
 		return topologies.Plan{}, err
@@ -60,11 +63,12 @@ func (h *agentHost) plan(ctx context.Context, old, t *topologies.Topology) (topo
 func (h *agentHost) tellHeld(p topologies.Plan) {
 	for i := range p.Changes {
 		c := &p.Changes[i]
-		a, runs := h.agent(c.Agent)
+		agent, name := c.NameBefore()
+		a, runs := h.agent(agent)
 		if !runs || c.Category != kinds.Channel || c.Action != topologies.Stop && c.Action != topologies.Restart {
 			continue
 		}
-		if held := a.Holds(c.Name); held != "" {
+		if held := a.Holds(name); held != "" {
 			c.Why = strings.TrimPrefix(c.Why+"; "+held, "; ")
 			if strings.HasSuffix(held, " is lost") {
 				c.Warning = "the events in this memory channel are lost unless its sinks deliver them in time"

@@ -111,6 +111,8 @@ type Env struct {
 	Name   string
 	Compat bool  // Flume's defects are wanted too
 	State  State // as last committed
+	// StateID, unless empty, is "AGENT/SINK" by the names from before any rename.
+	StateID string
 	// Keep commits state on its own and returns when it is durable: an intent
 	// before a file's first byte, "renaming" before a rename.
 	Keep func(ctx context.Context, state State) error
@@ -165,6 +167,7 @@ type Batch struct {
 	Views []record.View
 	// Channel and First name the batch's place in its channel, for receivers
 	// that take a key against duplicates. First is -1 for a memory channel.
+	// Channel stays the same when the channel is renamed.
 	Channel string
 	First   record.Offset
 	// Places are the positions of the first records of the views; nil: the views

@@ -79,6 +79,8 @@ type Env struct {
 	Name   string
 	Dir    string // a folder of its own for small files, kept between runs; may not exist yet
 	Compat bool   // Flume's defects are wanted too
+	// StateName, unless empty, is the name that the source had before any rename.
+	StateName string
 	// AllowExec is false where commands of a configuration may not run.
 	AllowExec bool
 	// Inside leads Kafka clients to the node itself, without a socket.

@@ -85,8 +85,8 @@ func (t sinkTarget) close() {}
 
 func (t sinkTarget) send(ctx context.Context, letters []deadletter.Letter) ([]bool, error) {
 	sink := cmp.Or(letters[0].Sink, t.sink)
-	if _, err := t.agent.RedriveChannel(sink); err != nil {
-		sink = t.sink // it has left the group
+	if !t.agent.InOneGroup(sink, t.sink) {
+		sink = t.sink // it has left the group, or was renamed
 	}
 	return nil, t.agent.RedriveToSink(ctx, sink, letters)
 }

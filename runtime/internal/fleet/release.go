@@ -31,6 +31,8 @@ type AgentDefinition struct {
 	Compat   bool                `json:"compat,omitempty"`
 	// Properties are the deployment's -D options that Files refer to.
 	Properties map[string]string `json:"properties,omitempty"`
+	// IDs tell a host of renames, also of those in versions that it has missed.
+	IDs topologies.IDs `json:"ids,omitempty"`
 }
 
 // ReleaseOf cuts the edge agents out of a definition as package deploy stores it.
@@ -38,13 +40,14 @@ func ReleaseOf(stored string) (r Release, err error) {
 	var s struct {
 		deploy.Definition
 		Selectors map[string]string `json:"selectors"`
+		IDs       topologies.IDs    `json:"ids"`
 	}
 	if err := json.Unmarshal([]byte(cmp.Or(stored, "{}")), &s); err != nil {
 		return r, err
 	}
 	files, _ := s.Inputs(false)
 	for _, name := range slices.Sorted(maps.Keys(s.Selectors)) {
-		a := AgentDefinition{Name: name, Compat: s.Compat, Properties: maps.Clone(s.Properties)}
+		a := AgentDefinition{Name: name, Compat: s.Compat, Properties: maps.Clone(s.Properties), IDs: idsOf(name, s.IDs)}
 		if a.Selector, err = topologies.ParseSelector(s.Selectors[name]); err != nil {
 			return r, err
 		}

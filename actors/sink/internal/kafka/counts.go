@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -72,7 +73,8 @@ func (p pendingCounts) Sync() (api.State, error) {
 }
 
 func (p pendingCounts) Committed() {
+	env := &p.sink.env
 	for topic, total := range p.totals {
-		p.sink.host.SetRecords(p.sink.env.Agent+"/"+p.sink.env.Name, topic, total)
+		p.sink.host.SetRecords(cmp.Or(env.StateID, env.Agent+"/"+env.Name), topic, total)
 	}
 }

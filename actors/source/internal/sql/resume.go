@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -90,6 +91,9 @@ func (s *source) streams() (names []string) {
 	return names
 }
 
+// statusName is the source's name in its status file, which a rename must not invalidate.
+func (s *source) statusName() string { return cmp.Or(s.env.StateName, s.env.Name) }
+
 // resume finds where to continue: at the checkpoint, unless somebody else has written the
 // status file. It changes nothing; setAside is why that file does not apply, if so.
 func (s *source) resume() (c cursor, setAside string, err error) {
@@ -109,8 +113,8 @@ func (s *source) resume() (c cursor, setAside string, err error) {
 	case err != nil:
 		return c, "", err
 	case st == nil:
-	case st.differsFrom(&s.config, s.env.Name) != "":
-		setAside = fmt.Sprintf("it has another %s (and the position %q)", st.differsFrom(&s.config, s.env.Name), servertext.OneLine(st.LastIndex))
+	case st.differsFrom(&s.config, s.statusName()) != "":
+		setAside = fmt.Sprintf("it has another %s (and the position %q)", st.differsFrom(&s.config, s.statusName()), servertext.OneLine(st.LastIndex))
 	default:
 		if c.Start, err = s.query.parseIndex(st.LastIndex); err != nil {
 			return c, "", fmt.Errorf("LastIndex in %s: %w", s.statusPath, err)

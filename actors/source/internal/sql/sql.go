@@ -281,7 +281,7 @@ func (s *source) Settled(at api.Checkpoint) {
 func (s *source) copyToStatus(at api.Checkpoint) error {
 	c, err := cursorAt(at)
 	if err == nil {
-		err = writeStatus(&s.config, s.env.Name, c.stream, c.position())
+		err = writeStatus(&s.config, s.statusName(), c.stream, c.position())
 	}
 	if err != nil {
 		err = fmt.Errorf("cannot update the status file, which only the Java plugin needs: %w; correct status.file.path, or remove status.file.name", err)

@@ -71,7 +71,11 @@ func writePlan(w io.Writer, name string, p topologies.Plan) error {
 	var rows [][]string
 	var warnings strings.Builder
 	for _, c := range p.Changes {
-		rows = append(rows, []string{marks[c.Action] + " " + string(c.Action), c.Part(), c.Why})
+		action := string(c.Action)
+		if c.RenamedFrom != "" && c.Action == topologies.Restart {
+			action = "rename"
+		}
+		rows = append(rows, []string{marks[c.Action] + " " + action, c.Part(), c.Why})
 		for _, e := range p.Edits {
 			if e.Part == c.Part() {
 				rows = append(rows, []string{"", "", fmt.Sprintf("  %s: %s -> %s", e.Property, value(e.Old, e.OldIsDefault), value(e.New, e.NewIsDefault))})

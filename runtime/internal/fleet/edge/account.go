@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -12,13 +13,16 @@ const minOffsetGap = 1 << 24
 
 // account is the ledger of all runs of one agent. The exported fields are stored.
 type account struct {
+	// Name is the agent's, if it differs from the state name.
+	Name string `json:"name,omitempty"`
 	// Totals has neither Held nor Unaccounted.
 	Totals agent.Ledger        `json:"totals"`
-	Logs   map[string]logState `json:"logs"` // by channel, also if it no longer runs
+	Logs   map[string]logState `json:"logs"` // by the state name of the channel, also if it no longer runs
 	// Staged events have left their channels, and wait on disk for S3.
 	Staged int64 `json:"staged,omitempty"`
 
 	started time.Time
+	renamed time.Time        // when it stopped to go on under another name; zero once it does
 	shares  map[string]share // by component, as last added to Totals
 }
 
@@ -38,7 +42,13 @@ type share struct {
 
 func (a *account) update(s agent.Status) {
 	if !s.Started.Equal(a.started) {
-		a.started, a.shares = s.Started, nil
+		a.started, a.shares, a.renamed = s.Started, nil, time.Time{}
+	}
+	if s.Renaming {
+		a.renamed = time.Now()
+	}
+	if a.Name = ""; s.Name != stateName(s) {
+		a.Name = s.Name
 	}
 	shares := map[string]share{}
 	a.Staged = 0
@@ -62,10 +72,11 @@ func (a *account) update(s agent.Status) {
 			}
 			continue
 		case c.NextOffset > 0:
+			log := cmp.Or(c.StateName, c.Name)
 			if !seen {
-				a.catchUp(a.Logs[c.Name], logState{c.NextOffset - is.Received, is.Carried, c.DeadTotal - is.DeadLettered})
+				a.catchUp(a.Logs[log], logState{c.NextOffset - is.Received, is.Carried, c.DeadTotal - is.DeadLettered})
 			}
-			a.Logs[c.Name], is.Carried, is.Held = logState{c.NextOffset, is.Held, c.DeadTotal}, 0, 0
+			a.Logs[log], is.Carried, is.Held = logState{c.NextOffset, is.Held, c.DeadTotal}, 0, 0
 		case c.Replayed:
 			is.Received, is.Held, is.replayed = is.Received-is.Held, 0, is.Held
 		}
@@ -80,6 +91,14 @@ func (a *account) update(s agent.Status) {
 	}
 	a.shares = shares
 }
+
+func stateName(s agent.Status) string { return cmp.Or(s.StateName, s.Name) }
+
+// renameGrace is how long the events of a renamed agent wait for it before they count as stranded.
+const renameGrace = 30 * time.Second
+
+// isRenaming reports whether the agent is about to run again.
+func (a *account) isRenaming() bool { return time.Since(a.renamed) < renameGrace }
 
 // catchUp counts what a log took and gave between the last checkpoint and a crash.
 func (a *account) catchUp(was, is logState) {

@@ -2,6 +2,7 @@ package edge
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -28,7 +29,7 @@ type Ledger struct {
 	mu       sync.Mutex // held while a status is taken, so that statuses count in order
 	store    Store      // nil before open
 	running  func() []agent.Status
-	accounts map[string]*account // by agent
+	accounts map[string]*account // by the state name of the agent
 	saved    []byte
 	failing  bool
 }
@@ -83,10 +84,11 @@ func (l *Ledger) Account(status func() agent.Status) {
 // update returns the topics' counts that it has stored.
 func (l *Ledger) update(agents ...agent.Status) recordsBySink {
 	for _, s := range agents {
-		if l.accounts[s.Name] == nil {
-			l.accounts[s.Name] = &account{Logs: map[string]logState{}}
+		name := stateName(s)
+		if l.accounts[name] == nil {
+			l.accounts[name] = &account{Logs: map[string]logState{}}
 		}
-		l.accounts[s.Name].update(s)
+		l.accounts[name].update(s)
 	}
 	topics := l.topics.snapshot()
 	text, err := json.Marshal(checkpoint{l.accounts, topics})
@@ -115,7 +117,7 @@ func (l *Ledger) addTo(r *fleet.Report) {
 	}
 	runs := map[string]bool{}
 	for _, s := range agents {
-		runs[s.Name] = true
+		runs[stateName(s)] = true
 		for _, c := range s.Channels {
 			if c.State == agent.Stopped { // the agent reports that problem itself
 				r.Stranded += c.Size
@@ -123,15 +125,16 @@ func (l *Ledger) addTo(r *fleet.Report) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.accounts)) {
-		ledger := l.accounts[name].ledger(runs[name])
-		if r.Ledger.Add(ledger); !runs[name] && ledger.Held > 0 {
+		a := l.accounts[name]
+		ledger := a.ledger(runs[name])
+		if r.Ledger.Add(ledger); !runs[name] && !a.isRenaming() && ledger.Held > 0 {
 			r.Stranded += ledger.Held
-			r.Problems = append(r.Problems, fleet.HostProblem{Path: "agent/" + name, Reason: fmt.Sprintf("does not run, and its channels hold %d events; deploy it again to deliver them", ledger.Held)})
+			r.Problems = append(r.Problems, fleet.HostProblem{Path: "agent/" + cmp.Or(a.Name, name), Reason: fmt.Sprintf("does not run, and its channels hold %d events; deploy it again to deliver them", ledger.Held)})
 		}
 	}
 }
 
-// recordsBySink counts acknowledged records, by topic and then by AGENT/SINK.
+// recordsBySink counts acknowledged records, by topic and then by the state names AGENT/SINK.
 type recordsBySink map[string]map[string]int64
 
 // otherSinks stands for all sinks that store no totals of their own.

@@ -35,8 +35,9 @@ type revision struct {
 }
 
 func (r revision) definition(host string) deploy.Definition {
-	d := deploy.Definition{Name: r.Topology, Properties: map[string]string{}}
+	d := deploy.Definition{Name: r.Topology, Properties: map[string]string{}, IDs: topologies.IDs{}}
 	for _, a := range r.Agents {
+		maps.Copy(d.IDs, a.IDs)
 		d.Compat = a.Compat
 		maps.Copy(d.Properties, a.Properties)
 		for i, text := range a.Files {

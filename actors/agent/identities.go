@@ -1,0 +1,194 @@
+package agent
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"sync"
+
+	"github.com/sluicehq/sluice/actors/agent/internal/rename"
+	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+// Identities knows which state in a data directory belongs to which agent and component, so that
+// it follows them through renames. persistence/FORMAT.md describes its file.
+type Identities struct {
+	path        string
+	deadLetters *deadletter.Store // may be nil
+
+	mu    sync.Mutex
+	table rename.Table
+	// stored is the table in the file. It gives each name the same state as table does.
+	stored rename.Table
+	err    error // of reading the file; nothing can be identified then
+}
+
+type identitiesFile struct {
+	Version int          `json:"v"`
+	Agents  rename.Table `json:"agents"`
+}
+
+const identitiesVersion = 1
+
+// OpenIdentities reads those of a data directory. deadLetters, unless nil, is told of renames.
+func OpenIdentities(dir string, deadLetters *deadletter.Store) *Identities {
+	s := &Identities{path: filepath.Join(dir, "agents", "identities.json"), deadLetters: deadLetters}
+	s.read()
+	return s
+}
+
+func (s *Identities) read() {
+	var file identitiesFile
+	text, err := os.ReadFile(s.path)
+	if err == nil {
+		err = json.Unmarshal(text, &file)
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		s.err = nil
+	case err == nil && file.Version > identitiesVersion:
+		s.err = fmt.Errorf("%s is from a newer sluice; upgrade this one", s.path)
+	case err != nil || !file.Agents.Valid():
+		s.err = fmt.Errorf("read %s: %w; restore it, or delete it, and then renamed components start without their positions and events",
+			s.path, cmp.Or(err, errors.New("it is damaged")))
+	default:
+		s.stored, s.err = file.Agents, nil
+		s.use(file.Agents)
+	}
+}
+
+// Identified is a topology whose agents and components have their identities.
+type Identified struct {
+	*topologies.Topology
+	// Returning are its agents that were undeployed, or belonged to another topology.
+	Returning []string
+	// Warnings say what is repeated or stays behind where a rename is unclear, by topologies.Change.Part.
+	Warnings map[string]string
+
+	from map[string]rename.Names
+}
+
+// Annotate adds to a plan that leads to the topology what a comparison of two versions cannot know.
+func (t Identified) Annotate(p topologies.Plan) {
+	for i := range p.Changes {
+		c := &p.Changes[i]
+		if from, ok := t.from[c.Part()]; ok && c.Action == topologies.Start {
+			c.Rename(from.Agent, from.Component)
+		}
+		if warning := t.Warnings[c.Part()]; warning != "" {
+			c.Warning = strings.TrimPrefix(c.Warning+"; "+warning, "; ")
+		}
+	}
+}
+
+// Preview says what Claim would return, and changes nothing.
+func (s *Identities) Preview(t *topologies.Topology, busy []string) (Identified, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	identified, _, err := s.resolve(t, busy)
+	return identified, err
+}
+
+// ErrNotRecorded is wrapped by an error of Claim whose result is valid all the same.
+var ErrNotRecorded = errors.New("a rename at the next start may go unnoticed")
+
+// Claim gives the agents and components of t their state, before they start. t replaces the
+// topology of its name. busy are the state names of the agents that run for other topologies.
+func (s *Identities) Claim(t *topologies.Topology, busy []string) (Identified, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	identified, table, err := s.resolve(t, busy)
+	if err != nil {
+		return identified, err
+	}
+	if err = s.write(table); err != nil {
+		if !reflect.DeepEqual(table.Renamed(), s.stored.Renamed()) {
+			return Identified{}, fmt.Errorf("record a rename: %w", err)
+		}
+		err = fmt.Errorf("%w; %w", err, ErrNotRecorded) // sinks must be able to drain a full disk
+	}
+	s.use(table)
+	return identified, err
+}
+
+func (s *Identities) resolve(t *topologies.Topology, busy []string) (Identified, rename.Table, error) {
+	if s.err != nil {
+		s.read() // it may have been restored
+	}
+	if s.err != nil {
+		return Identified{}, nil, s.err
+	}
+	r := s.table.Resolve(t, busy)
+	return Identified{Topology: r.Topology, Returning: r.Returning, Warnings: r.Warnings, from: r.From}, r.Table, nil
+}
+
+func (s *Identities) write(table rename.Table) error {
+	if len(table)+len(s.stored) == 0 || reflect.DeepEqual(table, s.stored) {
+		return nil
+	}
+	text, err := json.Marshal(identitiesFile{identitiesVersion, table})
+	if err != nil {
+		return err
+	}
+	dir := filepath.Dir(s.path)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if err := (durable.File{Path: s.path, Temp: s.path + ".tmp"}).Replace(text); err != nil {
+		return err
+	}
+	s.stored = table
+	return durable.SyncDir(filepath.Dir(dir))
+}
+
+func (s *Identities) use(table rename.Table) {
+	s.table = table
+	if s.deadLetters == nil {
+		return
+	}
+	files := map[deadletter.Name]deadletter.Name{}
+	for _, a := range table {
+		for _, c := range a.Components {
+			if c.Category != kinds.Channel {
+				source := c.Category == kinds.Source
+				files[deadletter.Name{Agent: a.Name, Component: c.Name, Source: source}] = deadletter.Name{Agent: a.State, Component: c.State, Source: source}
+			}
+		}
+	}
+	s.deadLetters.SetFiles(files)
+}
+
+// NameOf returns the last names of the agent and the component with these state names. s may be nil.
+func (s *Identities) NameOf(agent string, category kinds.Category, component string) (agentName, componentName string) {
+	if s == nil {
+		return agent, component
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := s.table.Agent(agent)
+	if a != nil {
+		agent = a.Name
+	}
+	if c := a.Component(category, component); c != nil {
+		component = c.Name
+	}
+	return agent, component
+}
+
+// byName returns a with the identities that its names have, for a command that does not run it.
+func (s *Identities) byName(a *topologies.Agent) (*topologies.Agent, error) {
+	t, err := s.Preview(&topologies.Topology{Agents: []topologies.Agent{*a}, Origin: topologies.Origin{Files: "none"}}, nil)
+	if err != nil {
+		return nil, err
+	}
+	return &t.Agents[0], nil
+}

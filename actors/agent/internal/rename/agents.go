@@ -1,0 +1,69 @@
+package rename
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+// matchAgents finds the predecessors of next. own are the agents of known that their topology has
+// defined last. Of the others, only those in idle may be renamed: nothing runs with their state.
+func matchAgents(known, own, idle, next []*Agent) *pairing[*Agent] {
+	shapes := map[*Agent]string{}
+	for _, a := range slices.Concat(own, next) {
+		shapes[a] = hashWith("", slices.Collect(maps.Values(newGraph(a).shape)))
+	}
+	sameShape := func(old, next *Agent) bool { return shapes[old] == shapes[next] }
+	removed := filter(idle, func(a *Agent) bool { return a.Removed })
+	p := newPairing(next)
+	p.apply(
+		p.among(own, all(sameName, sameShape)),
+		p.among(own, sameShape),
+		p.among(slices.Concat(own, idle), sameID),
+		p.among(own, all(sameName, sharesInput)),
+		p.among(own, all(sameInputs, sameOutputs)),
+		p.among(own, sameName),
+		p.among(own, all(sharesInput, sharesOutput)),
+		p.among(own, all(undecided, sameComponentNames, sharesInput)),
+		p.among(own, all(undecided, sameComponentNames, sharesOutput)),
+		p.among(known, sameName),
+		p.among(removed, hadName),
+		p.among(removed, all(sameInputs, sameOutputs)),
+	)
+	return p
+}
+
+// undecided holds unless the cluster has compared the two. A host whose labels have changed sees
+// one agent go and another come, which is no rename.
+func undecided(_, next *Agent) bool { return next.ID == "" }
+
+// inputs are what the sources of a read, and its channels that are topics.
+func (a *Agent) inputs() []string {
+	return endpointsOf(slices.Concat(a.present(kinds.Source), a.present(kinds.Channel)))
+}
+
+func (a *Agent) outputs() []string { return endpointsOf(a.present(kinds.Sink)) }
+
+func sharesInput(old, next *Agent) bool { return overlap(old.inputs(), next.inputs()) }
+
+func sharesOutput(old, next *Agent) bool { return overlap(old.outputs(), next.outputs()) }
+
+func sameInputs(old, next *Agent) bool {
+	return len(old.inputs()) > 0 && slices.Equal(old.inputs(), next.inputs())
+}
+
+func sameOutputs(old, next *Agent) bool { return slices.Equal(old.outputs(), next.outputs()) }
+
+func sameComponentNames(old, next *Agent) bool {
+	names := func(a *Agent) (all []string) {
+		for _, c := range a.Components {
+			if !c.Removed {
+				all = append(all, string(c.Category)+"/"+c.Name)
+			}
+		}
+		slices.Sort(all)
+		return all
+	}
+	return slices.Equal(names(old), names(next))
+}

@@ -1,0 +1,98 @@
+package rename
+
+import (
+	"slices"
+
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+// componentMatch pairs the components of two versions of one agent.
+type componentMatch struct {
+	*pairing[*Component]
+	before, after graph
+}
+
+// matchComponents finds the predecessors of next's components in old. With byName, only names count.
+func matchComponents(old, next *Agent, byName bool) *pairing[*Component] {
+	m := componentMatch{newPairing(next.Components), newGraph(old), newGraph(next)}
+	step := func(olds []*Component, rules ...rule[*Component]) func() bool {
+		return m.among(olds, all(sameCategory, all(rules...)))
+	}
+	if byName {
+		m.apply(step(old.Components, sameName))
+		return m.pairing
+	}
+	channels, sinks := old.present(kinds.Channel), old.present(kinds.Sink)
+	ends := slices.Concat(old.present(kinds.Source), sinks)
+	present := slices.Concat(ends, channels)
+	removed := filter(old.Components, func(c *Component) bool { return c.Removed })
+	m.apply(
+		// Nothing but names has changed around it.
+		step(present, sameName, m.sameShape),
+		step(present, m.sameShape),
+		// The cluster has seen each version, which this machine may not have.
+		step(old.Components, sameID),
+		// It was edited, and still reads, writes or connects some of the same.
+		step(present, sameName, sharesEndpoint),
+		step(ends, sameEndpoints),
+		step(ends, sameEndpoints, m.sharesNeighbour),
+		step(channels, sameName, m.sharesNeighbour),
+		step(channels, sameTopic, m.sameNeighbours),
+		// From here on, nothing loses its state to another while its name stays.
+		step(ends, sameName),
+		step(ends, sharesEndpoint),
+		step(ends, sharesEndpoint, m.sharesNeighbour),
+		step(channels, sameName),
+		step(channels, sameTopic, m.sharesSink),
+		step(channels, sameTopic, m.sharesNeighbour, m.sameDestination),
+		step(ends, sameSettings),
+		step(removed, sameName),
+		step(removed, hadName),
+		// What a sink keeps is about its channel, wherever it writes.
+		step(sinks, sameKind, m.sharesNeighbour),
+	)
+	return m.pairing
+}
+
+func sameCategory(old, next *Component) bool { return old.Category == next.Category }
+
+func sameKind(old, next *Component) bool { return old.Kind == next.Kind }
+
+func sameSettings(old, next *Component) bool { return old.Settings == next.Settings }
+
+func sharesEndpoint(old, next *Component) bool { return overlap(old.Endpoints, next.Endpoints) }
+
+func sameEndpoints(old, next *Component) bool {
+	return len(old.Endpoints) > 0 && slices.Equal(old.Endpoints, next.Endpoints)
+}
+
+// sameTopic holds for two channels with the same topic, or with none.
+func sameTopic(old, next *Component) bool { return slices.Equal(old.Endpoints, next.Endpoints) }
+
+func (m componentMatch) sameShape(old, next *Component) bool {
+	return m.before.shape[old] == m.after.shape[next]
+}
+
+// followed counts those of olds whose successors are neighbours of next.
+func (m componentMatch) followed(olds []*Component, next *Component) int {
+	return len(filter(olds, func(o *Component) bool { return slices.Contains(m.after.neighbours[next], m.to[o]) }))
+}
+
+func (m componentMatch) sharesNeighbour(old, next *Component) bool {
+	return m.followed(m.before.neighbours[old], next) > 0
+}
+
+func (m componentMatch) sameNeighbours(old, next *Component) bool {
+	n := len(m.before.neighbours[old])
+	return n > 0 && n == len(m.after.neighbours[next]) && n == m.followed(m.before.neighbours[old], next)
+}
+
+func (m componentMatch) sharesSink(old, next *Component) bool {
+	return m.followed(m.before.beside(old, kinds.Sink), next) > 0
+}
+
+// sameDestination keeps the backlog of a channel from a place that it was not meant for.
+func (m componentMatch) sameDestination(old, next *Component) bool {
+	sinks := m.before.beside(old, kinds.Sink)
+	return len(sinks) == 0 || overlap(endpointsOf(sinks), endpointsOf(m.after.beside(next, kinds.Sink)))
+}
