@@ -60,6 +60,8 @@ type SourceStatus struct {
 	Counts   SourceCounts `json:"counts"`
 	// BlockedBy is a required channel that is full.
 	BlockedBy string `json:"blockedBy,omitempty"`
+	// Busy says that it has put events into its channels in most of the last seconds.
+	Busy bool `json:"busy,omitempty"`
 	// Files counts the files of a running source that reads some; Agent.Files lists them.
 	Files *api.FileList `json:"files,omitempty"`
 	// Dropped are records that a rule left out, by the rule: an interceptor's

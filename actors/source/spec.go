@@ -51,17 +51,18 @@ type Spec struct {
 	Paused atomic.Bool
 
 	// ---
-	ledger  ledger
-	flights flights
-	earlier []*flights // see Follow
-	dropped sync.Map   // rule → *atomic.Int64
-	dead    deadCounts
-	java    jvm.Counters
-	runs    runloop.History
-	opened  chan struct{} // closed when the first run listens, or needs not, or has ended
-	opening sync.Once
-	watched atomic.Pointer[watched]    // the running source, if it reports its own trouble
-	lister  atomic.Pointer[fileLister] // likewise, if it lists its files
+	ledger   ledger
+	flights  flights
+	activity activity
+	earlier  []*flights // see Follow
+	dropped  sync.Map   // rule → *atomic.Int64
+	dead     deadCounts
+	java     jvm.Counters
+	runs     runloop.History
+	opened   chan struct{} // closed when the first run listens, or needs not, or has ended
+	opening  sync.Once
+	watched  atomic.Pointer[watched]    // the running source, if it reports its own trouble
+	lister   atomic.Pointer[fileLister] // likewise, if it lists its files
 
 	// RecordFields names the fields of Kafka records that sinks must tell from headers. It may be nil.
 	RecordFields func() []string

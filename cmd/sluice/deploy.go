@@ -28,6 +28,7 @@ restores the previous version and exits non-zero. To preview a deployment, use s
 	wait := withRolloutWait(cmd)
 	stages := cmd.Flags().String("rollout", "", "update edge hosts in stages, such as 1,10%,100%, while the updated ones are healthy (default: all at once)")
 	soak := cmd.Flags().String("soak", "", "how long updated hosts must be healthy in each stage, 2s to 1h (default: 10s with --rollout, else 2s)")
+	budget := cmd.Flags().String("failure-budget", "", "how many hosts or nodes may leave, or fail as they did before, without stopping the deployment: a number or a percentage (default: 25%)")
 	help.SetType(cmd.Flags(), "soak", "duration")
 	cmd.MarkFlagsMutuallyExclusive("rollout", "no-wait")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -39,9 +40,11 @@ restores the previous version and exits non-zero. To preview a deployment, use s
 		if err != nil {
 			return err
 		}
-		outcome, err := c.DeployInStages(cmd.Context(), d, wait(), *stages, *soak)
+		drain := fleetcmd.BeforeChange(cmd.Context(), showProgress(cmd), c, d.Name)
+		outcome, err := c.DeployWithBudget(cmd.Context(), d, wait(), *stages, *soak, *budget)
 		if err == nil && outcome.Hosts != nil {
-			err = followRollout(cmd, c, d.Name, outcome.Hosts.Version, wait())
+			inspect.ShowHostProblems(cmd.ErrOrStderr(), outcome.Hosts)
+			err = followRollout(cmd, c, d.Name, outcome.Hosts.Version, wait(), drain)
 		}
 		if err != nil {
 			return err
@@ -64,10 +67,17 @@ func withRolloutWait(cmd *cobra.Command) func() time.Duration {
 	}
 }
 
-// followRollout waits for a version to reach its edge hosts, unless the user does not wait.
-func followRollout(cmd *cobra.Command, c *admin.Client, topology string, version int, wait time.Duration) error {
-	if wait == 0 {
+// followRollout waits for a version to reach its edge hosts, and for the agents that it removes, unless the user does not wait.
+func followRollout(cmd *cobra.Command, c *admin.Client, topology string, version int, wait time.Duration, drain fleetcmd.Drain) error {
+	if wait == 0 || version == 0 {
 		return nil
 	}
-	return fleetcmd.Follow(cmd.Context(), func(line string) { cmd.PrintErrln(line) }, c, topology, version)
+	if err := fleetcmd.Follow(cmd.Context(), showProgress(cmd), c, topology, version); err != nil {
+		return err
+	}
+	return drain.Await(cmd.Context(), false)
+}
+
+func showProgress(cmd *cobra.Command) func(line string) {
+	return func(line string) { cmd.PrintErrln(line) }
 }

@@ -13,7 +13,9 @@ func newPlan() *cobra.Command {
 		Use:   "plan FILE...",
 		Short: "Show which components a deploy would start, stop, restart or keep",
 		Long: `Shows what sluice deploy would change, with old and new values, and warns where that deletes
-data. A component also restarts when its schema, key or certificate file has changed.`,
+data. A component also restarts when its schema, key or certificate file has changed.
+For edge hosts it checks their ACLs, has up to 100 of them load the topology, and exits with 78 if
+one would refuse it.`,
 		Example: `  sluice plan flume.conf
   sluice plan -n a1 --server http://10.0.0.5:8484 base.conf local.conf`,
 		Args: cobra.MinimumNArgs(1),
@@ -32,7 +34,10 @@ data. A component also restarts when its schema, key or certificate file has cha
 		if err != nil {
 			return err
 		}
-		return inspect.ShowOutcome(cmd, *form, d, outcome)
+		if err := inspect.ShowOutcome(cmd, *form, d, outcome); err != nil || outcome.Hosts == nil {
+			return err
+		}
+		return inspect.ShowPrecheck(cmd.ErrOrStderr(), outcome.Hosts)
 	}
 	return cmd
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/fleetcmd"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -103,11 +104,12 @@ partitions that were added. It waits for the components as sluice deploy does.`,
 		if err != nil {
 			return err
 		}
+		drain := fleetcmd.BeforeChange(cmd.Context(), showProgress(cmd), c, args[0])
 		v, err := c.RollbackAndWait(cmd.Context(), admin.Back{Name: args[0], Version: *to}, wait())
 		if err != nil {
 			return err
 		}
-		if err := followRollout(cmd, c, args[0], v.Rollout, wait()); err != nil {
+		if err := followRollout(cmd, c, args[0], v.Rollout, wait(), drain); err != nil {
 			return err
 		}
 		return inspect.ShowRollback(cmd, *form, args[0], v)

@@ -18,7 +18,8 @@ func newUndeploy() *cobra.Command {
 		Use:   "undeploy NAME",
 		Short: "Stop and remove a deployed topology",
 		Long: `Stops the topology NAME: sources stop first, sinks deliver what they can, then the channels
-close. Events left in a durable channel stay on disk.`,
+close. Events left in a durable channel stay on disk. On edge hosts the sinks run until their
+channels are empty; the command waits for that, and exits with 1 if events stay.`,
 		Example: `  sluice undeploy flume
   sluice undeploy shop --server /var/lib/sluice -o json`,
 		Args: cobra.ExactArgs(1),
@@ -29,12 +30,13 @@ close. Events left in a durable channel stay on disk.`,
 		if err != nil {
 			return err
 		}
+		drain := fleetcmd.BeforeChange(cmd.Context(), showProgress(cmd), c, args[0])
 		err = c.Undeploy(cmd.Context(), args[0])
 		if errors.Is(err, admin.ErrNotFound) {
 			return inspect.NotDeployed(cmd.Context(), c, args[0])
 		}
 		if err == nil {
-			err = fleetcmd.AwaitStop(cmd.Context(), func(line string) { cmd.PrintErrln(line) }, c, args[0])
+			err = drain.Await(cmd.Context(), true)
 		}
 		if err != nil {
 			return err

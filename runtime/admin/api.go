@@ -44,7 +44,7 @@ func (s *Server) plan(w http.ResponseWriter, r *http.Request) {
 	plan, faults, err := s.o.Deployments.Plan(d)
 	out := Outcome{Plan: plan, Faults: faults}
 	if err == nil {
-		out.Hosts, err = s.fleet().plan(d)
+		out.Hosts, err = s.fleet().plan(r.Context(), d)
 	}
 	conclude(w, out, err)
 }

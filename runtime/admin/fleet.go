@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/verdict"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -118,6 +119,9 @@ func withChange(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		query := r.URL.Query()
 		strategy, err := fleet.ParseStrategy(query.Get("rollout"), query.Get("soak"), query.Get("wait"))
+		if err == nil {
+			strategy.Budget, err = verdict.ParseBudget(query.Get("failureBudget"))
+		}
 		if err != nil {
 			refuse(w, http.StatusBadRequest, err)
 			return
@@ -126,7 +130,7 @@ func withChange(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-func (f fleetAPI) plan(d Definition) (*HostPlan, error) {
+func (f fleetAPI) plan(ctx context.Context, d Definition) (*HostPlan, error) {
 	if f.service == nil || !f.service.Enabled() {
 		return nil, nil
 	}
@@ -134,7 +138,11 @@ func (f fleetAPI) plan(d Definition) (*HostPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.service.Plan(name, text)
+	p, err := f.service.Plan(name, text)
+	if p == nil || err != nil {
+		return nil, err
+	}
+	return p, f.service.Precheck(ctx, p, name, text)
 }
 
 func (f fleetAPI) changed(r *http.Request) *HostPlan {
@@ -168,6 +176,8 @@ var hostRoutes = regexp.MustCompile(`^/(metrics|api/v1/(status|overview|history|
 func (f fleetAPI) forPeers(api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch caller, _ := httpauth.ForwardedCaller(r); {
+		case f.host != nil && !f.host.Local && caller.Principal == peerhttp.AsNode.Principal && r.URL.Path == fleet.PrecheckPath:
+			edge.ServePrecheck(w, r, f.host.Name, f.deployments)
 		case f.host != nil && (!hostRoutes.MatchString(r.URL.Path) || f.host.Local && r.Method != http.MethodGet && !strings.HasPrefix(r.URL.Path, "/api/v1/tap/")):
 			refuse(w, http.StatusForbidden, errors.New("an edge host does not serve this to its cluster; run the command on the host"))
 		case f.service != nil && caller.Principal == peerhttp.AsNode.Principal && strings.HasPrefix(r.URL.Path, fleet.PeerPath):
@@ -189,6 +199,9 @@ func (s *Server) HostReport() fleet.Report {
 	return r
 }
 
+// HostSnapshot is what an edge host judges a deployment by.
+func (s *Server) HostSnapshot() verdict.Snapshot { return snapshotOf(s.node.details.BriefStatus()) }
+
 var (
 	fleetHosts   = desc("sluice_fleet_hosts", "Edge hosts of the whole cluster, by state: connected, disconnected, silent.", "state")
 	fleetFailing = desc("sluice_fleet_failing_hosts", "Connected edge hosts on which something fails.")
@@ -206,7 +219,7 @@ func (f fleetAPI) Collect(to chan<- prometheus.Metric) {
 	view, m := f.service.View(f.closing, fleet.Query{}), meter{to: to}
 	t := view.Totals
 	m.gauge(fleetHosts, float64(t.Connected), fleet.Connected)
-	m.gauge(fleetHosts, float64(t.Hosts-t.Connected-t.Silent), fleet.Disconnected)
+	m.gauge(fleetHosts, float64(t.Hosts-t.Connected-t.Silent-t.Stopped-t.Left), fleet.Disconnected)
 	m.gauge(fleetHosts, float64(t.Silent), fleet.Silent)
 	m.gauge(fleetFailing, float64(t.Failing))
 	m.gauge(fleetHeld, float64(view.Ledger.Held))

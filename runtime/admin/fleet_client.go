@@ -75,5 +75,11 @@ func (c *Client) changeFleet(ctx context.Context, path, name string) error {
 // DeployInStages is DeployAndWait with the stages and the soak time of the rollout to edge
 // hosts, which may be empty. Fleet shows how that goes on.
 func (c *Client) DeployInStages(ctx context.Context, d Definition, wait time.Duration, stages, soak string) (Outcome, error) {
-	return post[Outcome](ctx, c.waiting(wait), "/api/v1/deploy?"+url.Values{"wait": {wait.String()}, "rollout": {stages}, "soak": {soak}}.Encode(), d)
+	return c.DeployWithBudget(ctx, d, wait, stages, soak, "")
+}
+
+// DeployWithBudget is DeployInStages with a failure budget, such as 3 or 10%; "" is the default.
+func (c *Client) DeployWithBudget(ctx context.Context, d Definition, wait time.Duration, stages, soak, budget string) (Outcome, error) {
+	query := url.Values{"wait": {wait.String()}, "rollout": {stages}, "soak": {soak}, "failureBudget": {budget}}
+	return post[Outcome](ctx, c.waiting(wait), "/api/v1/deploy?"+query.Encode(), d)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/verdict"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -37,22 +38,26 @@ func deployOptions(w http.ResponseWriter, r *http.Request, peers *peerhttp.Netwo
 	}
 	if o.NoWait = wait == 0; !o.NoWait {
 		q := peerhttp.Request{Caller: callerOf(w), Path: "/api/v1/status"}
-		o.Confirm = rolloutWatch{wait, func(ctx context.Context) (nodes []Status) {
+		ask := func(ctx context.Context) (nodes []Status) {
 			for _, reply := range peerhttp.AskAll[Status](ctx, peers, askNodesMax, q) {
 				if reply.Err == nil {
 					nodes = append(nodes, reply.Value)
 				}
 			}
 			return nodes
-		}}.confirm
+		}
+		budget, _ := verdict.ParseBudget(r.URL.Query().Get("failureBudget")) // withChange has checked it
+		o.Confirm = rolloutWatch{limit: wait, nodes: ask, before: snapshotsOf(ask(r.Context())), budget: budget}.confirm
 	}
 	return o, true
 }
 
 // rolloutWatch waits until the components that a deployment starts run on all their nodes.
 type rolloutWatch struct {
-	limit time.Duration
-	nodes func(context.Context) []Status // of those that answer
+	limit  time.Duration
+	nodes  func(context.Context) []Status // of those that answer
+	before map[string]verdict.Snapshot    // by node
+	budget verdict.Budget
 }
 
 // confirm gives up early on a component that keeps failing: what it replaced is stopped meanwhile.
@@ -60,7 +65,7 @@ func (w rolloutWatch) confirm(ctx context.Context, r deploy.Rollout) error {
 	start := time.Now()
 	lastProblem, lastHope := start, start
 	for {
-		p := progress{Rollout: r, start: start}
+		p := progress{Rollout: r, start: start, before: w.before, budget: w.budget}
 		p.look(w.nodes(ctx))
 		now := time.Now()
 		if len(p.problems) > 0 {
@@ -95,9 +100,12 @@ func (notRunning) Unwrap() error { return ErrBadConfig }
 // progress is how far a rollout is at one moment.
 type progress struct {
 	deploy.Rollout
-	start time.Time
+	start  time.Time
+	before map[string]verdict.Snapshot
+	budget verdict.Budget
 
 	problems []string          // why it is not done
+	asBefore []string          // of the agent in hand, on each node where it fails as it did before
 	held     []string          // the events that undoing it would leave behind
 	warnings map[string]string // by part; they do not hold it up
 	// fresh: some component is new. failing: one waits for a retry. failed: one is not retried.
@@ -109,6 +117,7 @@ func (p *progress) look(nodes []Status) {
 	if p.Version == 0 && len(nodes) == 1 {
 		for _, a := range nodes[0].Agents {
 			p.components(nodes[0], a, false)
+			p.spendBudget(1)
 		}
 		return
 	}
@@ -139,6 +148,7 @@ func (p *progress) look(nodes []Status) {
 		for _, h := range hosts {
 			p.host(name, h, nodes)
 		}
+		p.spendBudget(len(hosts))
 	}
 }
 
@@ -174,29 +184,54 @@ func (p *progress) host(name string, h Host, nodes []Status) {
 	}
 }
 
-// components looks at those of a that the plan starts, or at all if a has moved to n.
+// components judges the change of a on n. If a has moved there, all its components are new.
 func (p *progress) components(n Status, a agent.Status, moved bool) {
-	reasons := n.Reasons()
-	for _, c := range p.Plan.Changes {
-		if c.Agent != a.Name || c.Action == topologies.Stop {
+	plan := topologies.Plan{Changes: slices.Clone(p.Plan.Changes), Edits: p.Plan.Edits}
+	for i, c := range plan.Changes {
+		if moved && c.Agent == a.Name && c.Action != topologies.Stop {
+			plan.Changes[i].Action = topologies.Start
+		}
+	}
+	now := snapshotOf(n)
+	now.Agents = []agent.Status{a}
+	v := verdict.Judge(p.before[n.Node], now, plan, time.Since(p.start))
+	describe := func(f verdict.Finding) string { return fmt.Sprintf("%s on %s: %s", f.Part, n.Node, f.Reason) }
+	for _, f := range slices.Concat(v.Failing, v.Pending) {
+		p.problems = append(p.problems, describe(f))
+		p.failing, p.failed = p.failing || f.State == agent.Backoff, p.failed || f.State == agent.Failed
+	}
+	if len(v.AsBefore) > 0 {
+		p.asBefore = append(p.asBefore, describe(v.AsBefore[0]))
+	}
+	for _, f := range v.AsBefore {
+		p.warnings[f.Part] = fmt.Sprintf("not running on %s, as before: %s", n.Node, f.Reason)
+	}
+	for _, f := range v.Unrelated {
+		p.warnings[f.Part] = fmt.Sprintf("unchanged, and not running on %s: %s", n.Node, f.Reason)
+	}
+	for _, f := range v.Paused {
+		p.warnings[f.Part] = fmt.Sprintf("not checked on %s: %s", n.Node, f.Reason)
+	}
+	p.noteHeld(n, a, plan)
+}
+
+// spendBudget lets an agent pass nodes on which it fails as before, if another of its instances checks the change.
+func (p *progress) spendBudget(instances int) {
+	if len(p.asBefore) > min(p.budget.Of(instances), instances-1) && len(p.asBefore) > 0 {
+		p.problems, p.failing = append(p.problems, p.asBefore...), true
+	}
+	p.asBefore = nil
+}
+
+// noteHeld notes whether a has new components, and what its new channels hold.
+func (p *progress) noteHeld(n Status, a agent.Status, plan topologies.Plan) {
+	for _, c := range plan.Changes {
+		if c.Agent != a.Name || !begins(c) {
 			continue
 		}
-		isNew := moved || begins(c)
-		p.fresh = p.fresh || isNew
-		switch i := slices.IndexFunc(reasons, func(r Reason) bool { return r.Blocks && r.Part == c.Part() }); {
-		case i >= 0 && isNew:
-			p.problems = append(p.problems, fmt.Sprintf("%s on %s: %s", c.Part(), n.Node, reasons[i].Reason))
-			p.failing, p.failed = p.failing || reasons[i].State == agent.Backoff, p.failed || reasons[i].State == agent.Failed
-		case i >= 0:
-			p.warnings[c.Part()] = fmt.Sprintf("unchanged, and not running on %s: %s", n.Node, reasons[i].Reason)
-		}
-		eachPart(a, func(category string, part agent.Part) {
-			if part.Paused && category == string(c.Category) && part.Name == c.Name {
-				p.warnings[c.Part()] = fmt.Sprintf("not checked on %s: %s", n.Node, part.Reason)
-			}
-		})
+		p.fresh = true
 		for _, ch := range a.Channels {
-			if !isNew || c.Category != "channel" || ch.Name != c.Name || ch.Size == 0 {
+			if c.Category != "channel" || ch.Name != c.Name || ch.Size == 0 {
 				continue
 			}
 			fate := "what its sinks do not deliver now is lost, unless the source is replayable"
@@ -214,6 +249,29 @@ func (p *progress) warn() {
 			c.Warning = strings.TrimPrefix(c.Warning+"; "+p.warnings[c.Part()], "; ")
 		}
 	}
+}
+
+func snapshotsOf(nodes []Status) map[string]verdict.Snapshot {
+	all := map[string]verdict.Snapshot{}
+	for _, n := range nodes {
+		all[n.Node] = snapshotOf(n)
+	}
+	return all
+}
+
+func snapshotOf(n Status) verdict.Snapshot {
+	s := verdict.Snapshot{Agents: n.Agents, NotRunning: map[string]verdict.Finding{}, RecentLetters: map[string]bool{}}
+	for _, r := range n.Reasons() {
+		if _, known := s.NotRunning[r.Part]; r.Blocks && !known {
+			s.NotRunning[r.Part] = verdict.Finding{Part: r.Part, Reason: r.Reason, State: r.State}
+		}
+	}
+	for _, q := range n.DeadLetterQueues {
+		if time.Since(q.Modified) < verdict.RecentLetterAge && q.Letters > 0 {
+			s.RecentLetters[q.Agent] = true
+		}
+	}
+	return s
 }
 
 func begins(c topologies.Change) bool {

@@ -38,7 +38,7 @@ func TestARolloutIsConfirmedOnlyWhenItsComponentsRunOnTheirNodes(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			next := c.first
-			w := rolloutWatch{30 * time.Second, func(context.Context) (now []Status) {
+			w := rolloutWatch{limit: 30 * time.Second, nodes: func(context.Context) (now []Status) {
 				now, next = next, c.then
 				return now
 			}}

@@ -119,7 +119,7 @@ func (d *Daemon) Stop(ctx context.Context) error {
 func (d *Daemon) stop(ctx context.Context) error {
 	d.stopWatching()
 	d.keys.stop()
-	errs := []error{d.node.Stop(ctx)}
+	errs := []error{d.stopNode(ctx)}
 	d.deploys.Close()
 	soon, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()

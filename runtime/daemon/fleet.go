@@ -54,7 +54,10 @@ func (d *Daemon) startFleet(ctx context.Context) error {
 	err := d.fleet.edge.Open(d.node.EdgeStore())
 	if err == nil {
 		agents := func() []agent.Status { return d.node.BriefStatus().Agents }
-		err = d.fleet.edge.Start(ctx, edge.Node{Deployments: d.deploys, Describe: d.server.HostReport, Agents: agents, Peers: d.node.Peers()})
+		err = d.fleet.edge.Start(ctx, edge.Node{
+			Deployments: d.deploys, Describe: d.server.HostReport, Observe: d.server.HostSnapshot, Agents: agents, Agent: d.node.Agent, Peers: d.node.Peers(),
+			Drain: d.o.Config.Drain, Policy: fleet.Digest(fmt.Append(nil, d.o.Join.AllowRead, d.o.Join.AllowWrite, d.o.Config.AllowExec))[:8],
+		})
 	}
 	if fleet.IsRefusal(err) {
 		return badConfig{err}
@@ -67,6 +70,23 @@ func (d *Daemon) disconnectHosts() {
 	if d.fleet.service != nil {
 		d.fleet.service.Close()
 	}
+}
+
+// stopNode stops the node, and has an edge host announce that unless a fatal error is the cause.
+func (d *Daemon) stopNode(ctx context.Context) error {
+	if host := d.fleet.edge; host != nil && d.failed.Err() == nil {
+		host.BeginStop(ctx)
+		defer host.EndStop(ctx)
+	}
+	return d.node.Stop(ctx)
+}
+
+// leftBehind says which events a stop has lost, or left on a host that will not start again.
+func (d *Daemon) leftBehind() error {
+	if host := d.fleet.edge; host != nil {
+		return errors.Join(d.node.LeftBehind(), host.LeftBehind())
+	}
+	return d.node.LeftBehind()
 }
 
 // leave comes after the node's stop: the sinks of an edge host drain through its link.

@@ -129,7 +129,7 @@ func (r runner) drain(why os.Signal, asked time.Time) error {
 		select {
 		case <-r.done:
 			r.stopped(asked)
-			left := r.node.LeftBehind()
+			left := r.leftBehind()
 			if giveUp != nil || why == os.Interrupt {
 				if left != nil { // the command prints no error of an interrupted stop
 					r.out.warn("%v", left)

@@ -165,17 +165,47 @@ func (t agentTopics) Topic(ctx context.Context, name string) (sink.Topic, error)
 	return t.topic(ctx, t.id, name)
 }
 
-// authorize checks op on a topic as the Kafka API would. A sink retries after the error.
-func (t *topics) authorize(id inprocess.Identity, op acl.Operation, topic string) error {
-	client, resource := acl.Client{Principal: id.Principal(), Host: cmp.Or(id.Host, inprocess.Host)}, acl.Resource{Type: acl.Topic, Name: topic}
+// missing returns the ACL that id lacks for op on a topic, as the Kafka API would judge it; nil if none.
+func (t *topics) missing(id inprocess.Identity, op acl.Operation, topic string) *denial.Missing {
+	client, resource := aclClient(id), acl.Resource{Type: acl.Topic, Name: topic}
 	if t.security.authorizer.Allowed(client, op, resource) ||
 		op == acl.Create && t.security.authorizer.Allowed(client, op, acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}) {
 		return nil
 	}
+	return &denial.Missing{Principal: client.Principal, Operation: op, Resource: resource}
+}
+
+func aclClient(id inprocess.Identity) acl.Client {
+	return acl.Client{Principal: id.Principal(), Host: cmp.Or(id.Host, inprocess.Host)}
+}
+
+// authorize records a denial. A sink retries after the error.
+func (t *topics) authorize(id inprocess.Identity, op acl.Operation, topic string) error {
+	missing := t.missing(id, op, topic)
+	if missing == nil {
+		return nil
+	}
 	t.kafka.agentAccess.denials.Record(denial.Denial{
-		Client: client, InProcess: &id, Listener: inprocess.Listener, Request: "Produce", Operation: op, Resource: resource,
+		Client: aclClient(id), InProcess: &id, Listener: inprocess.Listener, Request: "Produce", Operation: op, Resource: missing.Resource,
 	})
-	return denial.Missing{Principal: client.Principal, Operation: op, Resource: resource}
+	return *missing
+}
+
+// checkWrite says why topic would fail, and creates and records nothing.
+func (t *topics) checkWrite(id inprocess.Identity, name string, declared bool) error {
+	if missing := t.missing(id, acl.Write, name); missing != nil {
+		return *missing
+	}
+	if _, exists := t.cluster.Broker().Controller().Image().Topic(name); exists || declared {
+		return nil
+	}
+	if !t.kafka.autoCreate.Load() {
+		return fmt.Errorf("topic %s does not exist; declare it in the topology, or run sluice topic create %[1]s", name)
+	}
+	if missing := t.missing(id, acl.Create, name); missing != nil {
+		return fmt.Errorf("topic %s does not exist, and %w", name, *missing)
+	}
+	return nil
 }
 
 // topic finds a topic that id may write to. A sink asks in every delivery, and appends

@@ -13,7 +13,7 @@ import (
 func (h *agentHost) FleetNode() fleet.Node {
 	return fleet.Node{
 		Name: h.opt.Config.Name, Version: h.opt.Version, Log: h.opt.Log, Audit: h.kafka.security.audit, Peers: h.kafka.peers,
-		Broker: h.cluster.clustered, Topic: h.topics.topic, Schema: h.kafka.schemas.registry.Relay,
+		Broker: h.cluster.clustered, Topic: h.topics.topic, CheckWrite: h.topics.checkWrite, Schema: h.kafka.schemas.registry.Relay,
 		Current: func() bool {
 			return h.cluster.currentMetadata() != nil && h.cluster.leased() && !h.cluster.Broker().Isolated()
 		},

@@ -16,12 +16,37 @@ type Fleet struct {
 	Hosts    []FleetHost    `json:"hosts"` // the worst first, then by name
 	Rollouts []FleetRollout `json:"rollouts"`
 	Ledger   agent.Ledger   `json:"ledger"`
+	// Removed are in Ledger and Topics too. A query for some hosts has none.
+	Removed RemovedHosts `json:"removed,omitzero"`
 	// Topics counts the records that each topic has acknowledged to these hosts.
 	Topics      map[string]int64 `json:"topics,omitempty"`
 	Unreachable []string         `json:"unreachable,omitempty"` // nodes
 	Refused     []RefusedHost    `json:"refused,omitempty"`     // by name
 	// Agents are those of all hosts, summed by definition.
 	Agents []Agent `json:"-"`
+}
+
+// RemovedHosts sums the last reports of the hosts that were removed or replaced.
+type RemovedHosts struct {
+	Hosts int `json:"hosts"`
+	// Unreported are those of which no node had a report, so that their counts are missing.
+	Unreported int `json:"unreported,omitempty"`
+	// Stayed are the events that they had not delivered. Ledger has them as unaccounted.
+	Stayed      int64            `json:"stayed"`
+	DeadLetters int64            `json:"deadLetters,omitempty"` // that waited in their queues
+	Ledger      agent.Ledger     `json:"ledger"`
+	Topics      map[string]int64 `json:"topics,omitempty"`
+	// Recent are the last ones that had events or were unreported, the newest first.
+	Recent []RemovedHost `json:"recent,omitempty"`
+}
+
+// RemovedHost is one of RemovedHosts.
+type RemovedHost struct {
+	Name        string    `json:"name"`
+	Removed     time.Time `json:"removed"`
+	Stayed      int64     `json:"stayed,omitempty"`
+	DeadLetters int64     `json:"deadLetters,omitempty"`
+	Unreported  bool      `json:"unreported,omitempty"`
 }
 
 // RefusedHost has tried to connect within the last minute. Its name is what it claims.
@@ -37,13 +62,17 @@ type FleetTotals struct {
 	Connected int `json:"connected"`
 	Silent    int `json:"silent"`
 	Failing   int `json:"failing"` // of the connected ones
+	Stopped   int `json:"stopped"`
+	Left      int `json:"left"`
 }
 
 // The states of a host.
 const (
 	Connected    = "connected"
 	Disconnected = "disconnected"
-	Silent       = "silent" // disconnected for SilentAfter
+	Silent       = "silent"  // disconnected for SilentAfter
+	Stopped      = "stopped" // it has announced its stop
+	Left         = "left"    // the same for an ephemeral host, which has no next start
 )
 
 // The values of FleetHost.Health.
@@ -69,7 +98,8 @@ type FleetHost struct {
 	Address   string            `json:"address,omitempty"`
 	Version   string            `json:"version,omitempty"`
 	LastSeen  time.Time         `json:"lastSeen,omitzero"`
-	Local     bool              `json:"local,omitempty"` // it runs its own files, and takes no deployments
+	Local     bool              `json:"local,omitempty"`     // it runs its own files, and takes no deployments
+	Ephemeral bool              `json:"ephemeral,omitempty"` // as its token is
 	HostSummary
 }
 
@@ -85,6 +115,11 @@ type HostSummary struct {
 	Stranded int64 `json:"stranded,omitempty"`
 	// DeadLetters are those that wait in its queues.
 	DeadLetters int64 `json:"deadLetters,omitempty"`
+	UnreadBytes int64 `json:"unreadBytes,omitempty"`
+	// Stopping announces that the process is about to end.
+	Stopping bool `json:"stopping,omitempty"`
+	// Policy is the same on hosts that allow deployments the same things.
+	Policy string `json:"policy,omitempty"`
 	// The node sets these: the topologies of which the host keeps a newer version than the
 	// cluster has, and those whose rollout leaves it out for that reason.
 	Ahead []string `json:"ahead,omitempty"`
@@ -100,6 +135,10 @@ type HostTopology struct {
 	// During a rollout, Failing is what the version has broken, and Starting a component that does not run yet.
 	Failing  string `json:"failing,omitempty"`
 	Starting string `json:"starting,omitempty"`
+	// Unchecked is why the host cannot tell whether the version works: it failed in the same way before, or is paused.
+	Unchecked string `json:"unchecked,omitempty"`
+	// Draining are the events that agents which were taken from the host are still delivering.
+	Draining int64 `json:"draining,omitempty"`
 }
 
 // HostProblem is something on a host that needs attention.
@@ -140,6 +179,15 @@ type FleetRollout struct {
 	Admitted int       `json:"admitted"` // of them, those told to update
 	Updated  int       `json:"updated"`
 	Offline  int       `json:"offline"`
+	// SkippedHosts were told to update, and have not checked the version. Skipped names the first of them.
+	SkippedHosts int           `json:"skippedHosts,omitempty"`
+	Skipped      []SkippedHost `json:"skipped,omitempty"`
+}
+
+// SkippedHost is a host that a rollout has gone past.
+type SkippedHost struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
 }
 
 // HostPlan names the hosts that a deployment changes.
@@ -150,6 +198,17 @@ type HostPlan struct {
 	Unchanged int      `json:"unchanged"`
 	// Version is that of the rollout to follow; 0 if there is none.
 	Version int `json:"version,omitempty"`
+	// Checked is how many of the hosts that start or change have tried to load the topology, in a plan.
+	Checked  int           `json:"checked,omitempty"`
+	Problems []PlanProblem `json:"problems,omitempty"`
+}
+
+// PlanProblem is why a deployment would not work on some hosts.
+type PlanProblem struct {
+	Host   string `json:"host"`  // the first
+	Hosts  int    `json:"hosts"` // how many have it
+	Reason string `json:"reason"`
+	Error  bool   `json:"error,omitempty"` // they would refuse the version; otherwise it is a warning
 }
 
 // JoinTokenRequest says what a new token allows.
@@ -161,7 +220,7 @@ type JoinTokenRequest struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// Principal is who its hosts are to ACLs; "" is User:host-NAME.
 	Principal string `json:"principal,omitempty"`
-	// Ephemeral lets a new host take the name of one that is away, and has silent hosts removed.
+	// Ephemeral has its hosts deliver all their events when they stop, and removes those that stay away.
 	Ephemeral bool `json:"ephemeral,omitempty"`
 }
 

@@ -2,11 +2,13 @@ package fleet
 
 import (
 	"context"
+	crand "crypto/rand"
 	"net/http"
 	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
@@ -65,4 +67,82 @@ func (b *claimBatcher) sendOpen(ctx context.Context, due time.Time) []peerhttp.R
 	b.open, b.sent = nil, time.Now()
 	b.mu.Unlock()
 	return peerhttp.AskAll[[]string](ctx, b.peers, CallTimeout, peerhttp.Request{Caller: peerhttp.AsNode, Method: http.MethodPost, Path: PeerPath + "claims", Body: encode(claims)})
+}
+
+// claimNames makes sure that no other process runs as the host that s is, was or replaces.
+// displaced is the last of those.
+func (g *gateway) claimNames(ctx context.Context, s *session, known bool, token row[storedToken]) (displaced FleetHost, err error) {
+	if known {
+		return displaced, g.claim(s, s.name)
+	}
+	image := g.image()
+	if former := g.formerName(image, s.login); former.value != nil {
+		if err := g.claim(s, former.name); err != nil {
+			return displaced, err
+		}
+	}
+	if !g.replaces(image, s.name, token) {
+		return displaced, nil
+	}
+	displaced = g.lastKnown(ctx, image, g.hosts.get(image, s.name)) // first, as the claim discards its last report
+	if err = g.claim(s, s.name); IsRefusal(err) {
+		err = nameTaken(s.name)
+	}
+	return displaced, err
+}
+
+// claim makes s the only session of its host in the cluster. Two processes that claim at once
+// find each other, and both try again later.
+func (g *gateway) claim(s *session, host string) error {
+	id := crand.Text()
+	s.claim.Store(&id)
+	holder, err := g.claims.ask(g.ctx, claim{id, host, s.address}) // one call must not time out a batch
+	if holder != "" {
+		return Refuse("host %s is already connected from %s with the same credentials, so one of the two has a cloned disk; "+
+			"give the clone an empty data directory and its own name, but not the original, which may be this one and hold events", host, holder)
+	}
+	return err
+}
+
+func (g *gateway) yieldAll(claims []claim) (holders []string) {
+	holders = make([]string, len(claims))
+	var all task.Group
+	for i, c := range claims {
+		all.Start(func() { holders[i] = g.yield(c.Host, c.ID, c.Address) })
+	}
+	all.Wait()
+	return holders
+}
+
+// yield ends the other sessions of a host and waits for their appends. If one of them still
+// answers, it stays, and its address is returned.
+func (g *gateway) yield(host, claim, address string) (holder string) {
+	for _, s := range g.sessions.list(host) {
+		if id := s.claim.Load(); id == nil || *id == claim {
+			continue
+		}
+		if g.answers(s) {
+			s.mu.Lock()
+			s.cloneAddress, s.cloneSeen = address, time.Now()
+			s.mu.Unlock()
+			return s.address
+		}
+		g.drop(s)
+		s.calls.Wait()
+		g.sessions.remove(s)
+	}
+	return ""
+}
+
+func (g *gateway) answers(s *session) bool {
+	if s.isClosed() || !g.port.isOpen(s.client) {
+		return false
+	}
+	g.port.send(s.client, Frame{Op: OpPing})
+	select {
+	case <-s.pong:
+		return true
+	case <-time.After(pingTimeout):
+		return false
+	}
 }

@@ -10,7 +10,11 @@ import (
 	"github.com/sluicehq/sluice/internal/period"
 )
 
-const coordinateEvery = 500 * time.Millisecond
+const (
+	coordinateEvery = 500 * time.Millisecond
+	// removalsPerWrite keeps a change of the metadata below its limit, if each host has its own token.
+	removalsPerWrite = 20
+)
 
 // coordinator drives the rollouts while its node is the controller. Each step is a conditional
 // write, so a deposed controller does no harm.
@@ -64,7 +68,7 @@ func (c *coordinator) step(ctx context.Context, name string) error {
 		return nil
 	}
 	if t == nil || t.version != old.version {
-		t = &timers{old.version, now, now, now}
+		t = newTimers(old.version, now)
 		c.timers[name] = t
 	}
 	p := r.look(c.View(ctx, Query{}).Hosts)
@@ -157,11 +161,21 @@ func (c *coordinator) forgetEphemeral(ctx context.Context, now time.Time) {
 	if !slices.ContainsFunc(c.tokens.all(c.image()), func(t row[storedToken]) bool { return t.value.Ephemeral }) {
 		return
 	}
+	var gone []string
 	for _, h := range c.View(ctx, Query{}).Hosts {
 		away := min(now.Sub(h.LastSeen), now.Sub(h.Joined), now.Sub(c.firstLook))
-		if t := c.tokens.get(c.image(), h.Token).value; t != nil && t.Ephemeral && h.State != Connected && away > period.EphemeralHosts.Duration() {
-			period.EphemeralHosts.Fired()
-			c.node.Log.Warn("removing a silent ephemeral host", "host", h.Name, "undelivered", h.Ledger.Held, "err", c.Remove(ctx, h.Name))
+		if !h.Ephemeral || h.State == Connected || away <= period.EphemeralHosts.Duration() {
+			continue
+		}
+		period.EphemeralHosts.Fired()
+		gone = append(gone, h.Name)
+		if h.Health != OK {
+			c.node.Log.Warn("removing an ephemeral host that may have events", "host", h.Name, "state", h.State, "undelivered", h.Ledger.Held)
+		}
+	}
+	for names := range slices.Chunk(gone, removalsPerWrite) {
+		if err := c.removeAll(ctx, names...); err != nil {
+			c.node.Log.Warn("cannot remove ephemeral hosts; retrying", "err", err)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func play(t *testing.T, othersAway int, behave func(h *FleetHost, second int)) (
 	}
 	r = newRollout(&controller.Deployment{Name: "t", Version: 2, Rollout: string(encode(strategy))}, release(1), release(2))
 	now := time.Now()
-	clock := &timers{0, now, now, now}
+	clock := newTimers(0, now)
 	for second := 0; r.State == Running && second < 300; second++ {
 		hosts := make([]FleetHost, 20)
 		for i := range hosts {
@@ -39,7 +39,7 @@ func play(t *testing.T, othersAway int, behave func(h *FleetHost, second int)) (
 			}
 		}
 		if now = now.Add(time.Second); r.advance(r.look(hosts), clock, now) && r.State == Running {
-			clock, sizes = &timers{0, now, now, now}, append(sizes, len(r.Trials))
+			clock, sizes = newTimers(0, now), append(sizes, len(r.Trials))
 		}
 	}
 	return r, slices.Compact(sizes)

@@ -206,7 +206,7 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting
 	var hello Hello
 	err := json.Unmarshal(text, &hello)
 	version := fmt.Sprintf("%.64s", servertext.OneLine(hello.Version))
-	if hello.Protocol != Protocol {
+	if hello.Protocol != Protocol && hello.Protocol != ProtocolRenamed {
 		older := map[bool]string{true: "host", false: "cluster"}[hello.Protocol < Protocol]
 		return nil, Refuse("the host's sluice %s has fleet protocol %d, and the cluster's %s has %d; upgrade the %s", version, hello.Protocol, g.node.Version, Protocol, older)
 	}
@@ -223,14 +223,12 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting
 		g.refusals.note(s.login, err.Error(), time.Now())
 		return nil, err
 	}
-	if known || g.replaces(g.image(), s.name, token) {
-		if err := g.claim(s); !known && IsRefusal(err) {
-			return nil, nameTaken(s.name)
-		} else if err != nil {
-			return nil, err
-		}
+	var host *storedHost
+	var warning string
+	displaced, err := g.claimNames(ctx, s, known, token)
+	if err == nil {
+		host, warning, err = g.enroll(ctx, s.login, hello, displaced)
 	}
-	host, warning, err := g.enroll(ctx, s.login, hello)
 	if IsRefusal(err) && !known && hello.JoinedWith != "" && !errors.Is(err, ErrRemoved) {
 		g.refusals.note(s.login, err.Error(), time.Now())
 	}
@@ -249,63 +247,7 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting
 		g.multiplex(s)
 	}
 	s.member.Store(m)
-	return &Greeting{host.Welcome, Membership{Generation: generation, Joined: host.Joined}, hello.Parts}, nil
-}
-
-// claim makes s the only session of its host in the cluster. Two processes that claim at once
-// find each other, and both try again later.
-func (g *gateway) claim(s *session) error {
-	id := crand.Text()
-	s.claim.Store(&id)
-	holder, err := g.claims.ask(g.ctx, claim{id, s.name, s.address}) // one call must not time out a batch
-	if holder != "" {
-		return Refuse("host %s is already connected from %s with the same credentials, so one of the two has a cloned disk; "+
-			"give the clone an empty data directory and its own name, but not the original, which may be this one and hold events", s.name, holder)
-	}
-	return err
-}
-
-func (g *gateway) yieldAll(claims []claim) (holders []string) {
-	holders = make([]string, len(claims))
-	var all task.Group
-	for i, c := range claims {
-		all.Start(func() { holders[i] = g.yield(c.Host, c.ID, c.Address) })
-	}
-	all.Wait()
-	return holders
-}
-
-// yield ends the other sessions of a host and waits for their appends. If one of them still
-// answers, it stays, and its address is returned.
-func (g *gateway) yield(host, claim, address string) (holder string) {
-	for _, s := range g.sessions.list(host) {
-		if id := s.claim.Load(); id == nil || *id == claim {
-			continue
-		}
-		if g.answers(s) {
-			s.mu.Lock()
-			s.cloneAddress, s.cloneSeen = address, time.Now()
-			s.mu.Unlock()
-			return s.address
-		}
-		g.drop(s)
-		s.calls.Wait()
-		g.sessions.remove(s)
-	}
-	return ""
-}
-
-func (g *gateway) answers(s *session) bool {
-	if s.isClosed() || !g.port.isOpen(s.client) {
-		return false
-	}
-	g.port.send(s.client, Frame{Op: OpPing})
-	select {
-	case <-s.pong:
-		return true
-	case <-time.After(pingTimeout):
-		return false
-	}
+	return &Greeting{host.Welcome, Membership{Generation: generation, Joined: host.Joined, Ephemeral: g.ephemeral(g.image(), host)}, hello.Parts}, nil
 }
 
 func (g *gateway) report(s *session, m *member, text []byte) (*Orders, error) {

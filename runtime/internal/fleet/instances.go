@@ -46,7 +46,7 @@ func (s *Service) Instances(ctx context.Context, topology, name string) (instanc
 		}
 	}
 	for _, h := range s.View(ctx, Query{Topology: topology}).Hosts {
-		if h.State != Connected {
+		if h.State != Connected && !h.Stopping {
 			unreachable = append(unreachable, h.Name)
 		}
 	}

@@ -48,7 +48,7 @@ func newService(t *testing.T) (*Service, *broker.Broker) {
 func enroll(t *testing.T, s *Service, name string, q JoinTokenRequest) *storedHost {
 	token, err := s.CreateToken(t.Context(), q, "")
 	must(t, err)
-	h, _, err := s.enroll(t.Context(), login{name: name, token: token.Token}, Hello{})
+	h, _, err := s.enroll(t.Context(), login{name: name, secret: name, token: token.Token}, Hello{}, FleetHost{})
 	must(t, err)
 	return h
 }

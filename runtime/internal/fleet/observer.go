@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -93,12 +94,20 @@ func (h *FleetHost) complete(stored row[storedHost], nodeStarted, now time.Time)
 		}
 		return
 	}
+	if s.Final != nil && s.Final.At.After(h.LastSeen) && !h.Stopping {
+		h.LastSeen, h.HostSummary = s.Final.At, s.Final.HostSummary
+	}
+	h.Node, h.InRate, h.OutRate = "", 0, 0
+	if h.Stopping {
+		h.markStopped()
+		return
+	}
 	away := now.Sub(h.LastSeen)
 	h.Reason = "not heard from for " + away.Round(time.Second).String()
 	if h.LastSeen.IsZero() {
 		away, h.Reason = min(now.Sub(nodeStarted), now.Sub(s.Joined)), "no running node has heard from it"
 	}
-	h.State, h.Health, h.Node, h.InRate, h.OutRate = Disconnected, Warning, "", 0, 0
+	h.State, h.Health = Disconnected, Warning
 	if away >= SilentAfter {
 		h.State, h.Health = Silent, Error
 	}
@@ -106,9 +115,15 @@ func (h *FleetHost) complete(stored row[storedHost], nodeStarted, now time.Time)
 
 func (f *Fleet) sum() {
 	f.Totals.Hosts = len(f.Hosts)
+	f.Ledger = f.Removed.Ledger
+	maps.Copy(f.Topics, f.Removed.Topics)
 	for i := range f.Hosts {
 		h := &f.Hosts[i]
 		switch h.State {
+		case Stopped:
+			f.Totals.Stopped++
+		case Left:
+			f.Totals.Left++
 		case Silent:
 			f.Totals.Silent++
 		case Connected:

@@ -16,6 +16,10 @@ import (
 // Protocol changes only when hosts and nodes of different releases cannot work together.
 const Protocol = 1
 
+// ProtocolRenamed is what a host states whose name has changed. A node of an earlier release must
+// refuse it, as it could not tell it from a clone.
+const ProtocolRenamed = 101
+
 // Limits of the protocol.
 const (
 	MaxHosts       = 5000
@@ -140,6 +144,8 @@ type Hello struct {
 	JoinedWith string `json:"joinedWith,omitempty"`
 	// Parts says that the host takes OpPart.
 	Parts bool `json:"parts,omitempty"`
+	// FormerDigest is that of the secret that the host had under another certificate.
+	FormerDigest string `json:"formerDigest,omitempty"`
 	Membership
 }
 
@@ -148,6 +154,7 @@ type Membership struct {
 	Generation Generation `json:"generation,omitzero"` // the last that has welcomed it
 	Joined     time.Time  `json:"joined,omitzero"`     // by the cluster's clock
 	Removed    bool       `json:"removed,omitempty"`
+	Ephemeral  bool       `json:"ephemeral,omitempty"` // as its token is
 }
 
 // Greeting answers a Hello.

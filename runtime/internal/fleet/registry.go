@@ -1,12 +1,9 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	crand "crypto/rand"
 	"fmt"
-	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,9 +12,6 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/runtime/internal/audit"
-	"github.com/sluicehq/sluice/runtime/internal/security"
-	"github.com/sluicehq/sluice/topologies"
 )
 
 // Registry is the fleet's part of the cluster's metadata.
@@ -28,11 +22,13 @@ type Registry struct {
 	hosts        table[storedHost]
 	rollouts     table[rollout]
 	lastStanding atomic.Pointer[standing]
+	observer     observer
 }
 
 func newRegistry(n Node) *Registry {
 	r := &Registry{node: n}
 	r.certificates.kind, r.tokens.kind, r.hosts.kind, r.rollouts.kind = "fleet-certificate", "fleet-token", "fleet-host", "fleet-rollout"
+	r.observer.peers, r.observer.started = n.Peers, time.Now()
 	return r
 }
 
@@ -44,6 +40,7 @@ type storedHost struct {
 	Principal string            `json:"principal"`
 	Joined    time.Time         `json:"joined"`
 	Local     bool              `json:"local,omitempty"`
+	Final     *finalReport      `json:"final,omitempty"` // while it is stopped
 }
 
 // image is empty while the node has no broker.
@@ -156,6 +153,18 @@ func (r *Registry) revoked(image *controller.Image, h *storedHost) bool {
 	return t == nil || t.State == tokenRevoked
 }
 
+func (r *Registry) ephemeral(image *controller.Image, h *storedHost) bool {
+	t := r.tokens.get(image, h.Token).value
+	return t != nil && t.Ephemeral
+}
+
+// lastKnown describes one host, whose row must have a value.
+func (r *Registry) lastKnown(ctx context.Context, image *controller.Image, stored row[storedHost]) FleetHost {
+	h := r.observer.gather(ctx, r.hosts.all(image)).hosts[stored.name]
+	h.complete(stored, r.observer.started, time.Now())
+	return h
+}
+
 // login is what a connection has presented.
 type login struct{ name, secret, token, address string }
 
@@ -170,102 +179,6 @@ func (r *Registry) verify(image *controller.Image, l login) (member bool, token 
 	}
 	h := r.hosts.get(image, l.name).value
 	return h != nil && matches(l.secret, h.Digest), token
-}
-
-// enroll returns the host that l is, after exchanging its token if the host is new, or has
-// other labels or another token than before. A member whose exchange fails stays as it was.
-func (r *Registry) enroll(ctx context.Context, l login, hello Hello) (_ *storedHost, warning string, err error) {
-	image := r.image()
-	old := r.hosts.get(image, l.name)
-	member, token := r.verify(image, l)
-	if member && hello.Removed && hello.JoinedWith == old.value.Token { // a restore has brought it back
-		if err := r.Remove(ctx, l.name); err != nil {
-			return nil, "", err
-		}
-		member, old = false, row[storedHost]{name: l.name, version: controller.ObjectAbsent}
-	}
-	h := storedHost{Digest: l.digest(), Joined: time.Now()}
-	if member {
-		h = *old.value
-	} else if err := r.checkNew(image, l, old, token, hello); err != nil {
-		return nil, "", err
-	} else if cert := r.certificates.get(image, certificateName).value; cert == nil {
-		return nil, "", errNotServing
-	} else {
-		h.FirstProducer = cert.firstProducer(h.Digest, token.name)
-	}
-	var changes []controller.ObjectChange
-	relabeled, cutOff := !maps.Equal(h.Asked, hello.Labels), member && r.revoked(image, &h)
-	if !member || cutOff || relabeled || token.value != nil && token.name != h.Token {
-		switch changes, err = r.exchange(&h, l.name, token, hello.Labels); {
-		case err == nil:
-		case cutOff && token.value == nil:
-			return nil, "", Refuse("join token %s is revoked; put a new one in this host's --token-file", h.Token)
-		case cutOff || !member:
-			return nil, "", err
-		case relabeled:
-			warning = "the host keeps its old labels, because changing them takes a valid token: " + err.Error()
-		}
-	}
-	if h.Local = hello.Local; member && reflect.DeepEqual(&h, old.value) {
-		return old.value, warning, nil
-	}
-	err = r.alter(ctx, append(changes, r.hosts.replace(old, &h))...)
-	r.node.Audit.Record(audit.Event{Type: audit.Change, OK: err == nil, Principal: security.Principal(h.Principal), Host: l.address, Listener: Listener,
-		Request: "join", Resource: "Host:" + l.name, Detail: "token " + h.Token + " " + topologies.FormatLabels(h.Labels)})
-	return &h, warning, err
-}
-
-// replaces reports whether the token lets a new host take the place of the one with this name.
-func (r *Registry) replaces(image *controller.Image, name string, token row[storedToken]) bool {
-	h := r.hosts.get(image, name).value
-	return h != nil && token.value != nil && token.value.Ephemeral && h.Token == token.name && token.value.state() == tokenValid
-}
-
-func nameTaken(name string) error {
-	return Refuse("another host has joined as %s; choose a name with --host-name, or if this one replaces it, run sluice fleet remove %[1]s", name)
-}
-
-func (r *Registry) checkNew(image *controller.Image, l login, old row[storedHost], token row[storedToken], hello Hello) error {
-	switch {
-	case token.value == nil && l.token != "":
-		return ErrUnknownToken
-	case token.value == nil && (hello.Removed || r.wasRemoved(image, l)):
-		return ErrRemoved
-	case token.value != nil && hello.JoinedWith == token.name:
-		if err := token.value.checkReturn(l.digest(), hello); err != nil {
-			return err
-		}
-	}
-	_, notNode := r.node.Peers.Find(old.name)
-	switch {
-	case r.replaces(image, old.name, token):
-	case old.value != nil:
-		return nameTaken(old.name)
-	case notNode == nil:
-		return Refuse("%s is a node of the cluster; choose another name with --host-name", old.name)
-	case len(image.Objects(r.hosts.kind)) >= MaxHosts:
-		return Refuse("the fleet has its limit of %d hosts; remove some with sluice fleet remove", MaxHosts)
-	}
-	return CheckHostName(old.name)
-}
-
-// exchange gives h what the token grants, and returns the change that counts the use.
-func (r *Registry) exchange(h *storedHost, name string, token row[storedToken], asked map[string]string) ([]controller.ObjectChange, error) {
-	if token.value == nil {
-		return nil, Refuse("--token-file has no token of this cluster")
-	}
-	t := *token.value
-	labels, err := t.grant(asked)
-	if err != nil {
-		return nil, err
-	}
-	h.Token, h.Labels, h.Asked, h.Principal = t.ID, labels, asked, cmp.Or(t.Principal, "User:host-"+name)
-	if t.MaxHosts == 0 {
-		return nil, nil
-	}
-	t.Uses++
-	return []controller.ObjectChange{r.tokens.replace(token, &t)}, nil
 }
 
 // assignments returns what a host should run, and a text that changes when that does.

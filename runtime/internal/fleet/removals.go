@@ -60,10 +60,12 @@ func (r *Registry) wasRemoved(image *controller.Image, l login) bool {
 	return slices.ContainsFunc(r.tokens.all(image), func(t row[storedToken]) bool { return t.value.has(digest) })
 }
 
-// Remove forgets a host and its credentials.
-func (r *Registry) Remove(ctx context.Context, host string) error {
+// Remove forgets a host and its credentials. The ledger keeps its last counts.
+func (r *Registry) Remove(ctx context.Context, host string) error { return r.removeAll(ctx, host) }
+
+func (r *Registry) removeAll(ctx context.Context, hosts ...string) error {
 	for attempt := 0; ; attempt++ {
-		err := r.remove(ctx, host)
+		err := r.remove(ctx, hosts)
 		if !errors.Is(err, controller.ErrObjectChanged) || afterConflict.Wait(ctx, attempt) != nil {
 			return err
 		}
@@ -72,19 +74,20 @@ func (r *Registry) Remove(ctx context.Context, host string) error {
 
 var afterConflict = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Second}
 
-func (r *Registry) remove(ctx context.Context, host string) error {
-	image := r.image()
-	old := r.hosts.get(image, host)
-	if old.value == nil {
-		return noSuchHost(host)
+func (r *Registry) remove(ctx context.Context, hosts []string) error {
+	edit := r.newEdit(r.image())
+	for _, name := range hosts {
+		old := r.hosts.get(edit.image, name)
+		if old.value == nil {
+			return noSuchHost(name)
+		}
+		edit.setHost(old, nil)
+		edit.keepCounts(old.value, r.lastKnown(ctx, edit.image, old))
+		if t := edit.token(old.value.Token); t != nil && !t.Ephemeral {
+			t.removals = t.with(old.value.Digest, time.Now())
+		}
 	}
-	changes := []controller.ObjectChange{r.hosts.replace(old, nil)}
-	if token := r.tokens.get(image, old.value.Token); token.value != nil && !token.value.Ephemeral {
-		t := *token.value
-		t.removals = t.with(old.value.Digest, time.Now())
-		changes = append(changes, r.tokens.replace(token, &t))
-	}
-	return r.alter(ctx, changes...)
+	return edit.commit(ctx)
 }
 
 // allRecordRemovals asks the nodes. One of an earlier release does not know the question.

@@ -77,6 +77,7 @@ func decodeReport(text []byte, host string) (r Report, err error) {
 	r.Agents, r.Topologies, r.Problems = firstOf(r.Agents, MaxComponents), firstOf(r.Topologies, MaxComponents), firstOf(r.Problems, MaxProblems)
 	clampFloats(&r.InRate, &r.OutRate)
 	r.Ahead, r.Skips = nil, nil
+	cleanText(&r.Policy)
 	maps.DeleteFunc(r.LastGood, func(name string, _ LastGood) bool {
 		return len(r.LastGood) > MaxComponents+MaxStopped || name != servertext.OneLine(name)
 	})
@@ -84,7 +85,7 @@ func decodeReport(text []byte, host string) (r Report, err error) {
 		return len(r.Topics) > MaxComponents || controller.CheckName(name) != nil
 	})
 	for i := range r.Topologies {
-		cleanText(&r.Topologies[i].Name, &r.Topologies[i].Error, &r.Topologies[i].Failing, &r.Topologies[i].Starting)
+		cleanText(&r.Topologies[i].Name, &r.Topologies[i].Error, &r.Topologies[i].Failing, &r.Topologies[i].Starting, &r.Topologies[i].Unchecked)
 	}
 	for i := range r.Problems {
 		cleanText(&r.Problems[i].Path, &r.Problems[i].Reason)

@@ -41,6 +41,8 @@ type Node struct {
 	Current func() bool
 	// Topic finds a topic, if the ACLs let the client write to it.
 	Topic func(ctx context.Context, client inprocess.Identity, name string) (sink.Topic, error)
+	// CheckWrite says why Topic would fail, and changes nothing. declared says that the topic is about to be created.
+	CheckWrite func(client inprocess.Identity, topic string, declared bool) error
 	// CheckBatch validates a batch as Produce does, and returns how long quotas delay the answer.
 	CheckBatch func(principal, topic string, b record.Batch, config *partition.Config) (time.Duration, error)
 	// Schema asks the built-in schema registry for a path.
@@ -52,7 +54,7 @@ type Service struct {
 	*Registry
 	deployments *deploy.Deployments
 	gateway     *gateway
-	observer    observer
+	stops       stopRecorder
 	ctx         context.Context
 	cancel      context.CancelFunc
 	loops       task.Group
@@ -63,7 +65,7 @@ func New(n Node, deployments *deploy.Deployments) *Service {
 	s := &Service{Registry: newRegistry(n), deployments: deployments}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.gateway = newGateway(s.ctx, s.Registry)
-	s.observer.peers, s.observer.started = n.Peers, time.Now()
+	s.stops.gateway = s.gateway
 	return s
 }
 
@@ -74,6 +76,7 @@ func (s *Service) Start(addr string) (bound string, err error) {
 			return "", fmt.Errorf("--fleet %s: %w", addr, err)
 		}
 		s.repeat("fleet sessions", sweepEvery, s.gateway.sweep)
+		s.repeat("stopped hosts", recordStopsEvery, func() { s.stops.record(s.ctx) })
 	}
 	c := &coordinator{Service: s, timers: map[string]*timers{}, withoutHosts: map[string]int{}}
 	s.repeat("rollout coordinator", coordinateEvery, func() { c.pass(s.ctx) })
@@ -95,7 +98,12 @@ func (s *Service) Close() {
 	s.cancel()
 	s.loops.Wait()
 	s.gateway.close()
+	ctx, cancel := context.WithTimeout(context.Background(), lastRecordTimeout)
+	defer cancel()
+	s.stops.record(ctx) // hosts are often stopped just before their nodes
 }
+
+const lastRecordTimeout = 300 * time.Millisecond
 
 // Plan says which hosts change if a topology gets this stored definition. It is nil if the
 // topology has nothing to do with hosts.
@@ -126,6 +134,9 @@ func (s *Service) Changed(ctx context.Context) *HostPlan {
 	// An unchanged definition makes no version, and the undo of a failed rollout has no rollout.
 	if r := s.rollouts.get(c.before, d.Name).value; p != nil && (r == nil || r.Seen != d.Version || r.Version == d.Version) {
 		p.Version = d.Version
+	}
+	if p != nil {
+		s.checkACLs(p, s.hostsOf(ctx, p), d.Text)
 	}
 	if begun, err := s.redeploy(ctx, c); err != nil {
 		s.node.Log.Warn("cannot begin a rollout to the hosts that are ahead; deploy again", "topology", d.Name, "err", err)
@@ -158,6 +169,13 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		answer = s.gateway.yieldAll(claims)
+	case "prechecks":
+		var q prechecks
+		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		answer = s.gateway.precheckAll(r.Context(), q)
 	default:
 		http.NotFound(w, r)
 		return
@@ -209,13 +227,14 @@ func (s *Service) View(ctx context.Context, q Query) Fleet {
 	sums.add(seen.agents)
 	for _, stored := range hosts {
 		h := seen.hosts[stored.name]
+		h.Ephemeral = s.ephemeral(image, stored.value)
 		h.complete(stored, s.observer.started, now)
 		if s.revoked(image, stored.value) {
 			h.Health, h.Reason = Error, "its join token is revoked; give it a new one, or remove the host"
 		}
 		if passive != nil { // it is right for the host to be elsewhere
 			h.State, h.Health, h.Reason = Disconnected, OK, passive.Error()
-		} else if h.State != Connected {
+		} else if h.State != Connected && !h.Stopping {
 			assigned, _ := assignments(rollouts, h.Name, stored.value)
 			sums.addAway(&h, assigned)
 		}
@@ -226,7 +245,9 @@ func (s *Service) View(ctx context.Context, q Query) Fleet {
 	for _, r := range rollouts {
 		if shown := r.value.FleetRollout; q.Topology == "" || q.Topology == r.name {
 			if shown.State == Running {
-				shown.count(r.value.look(f.Hosts))
+				p := r.value.look(f.Hosts)
+				p.settle(r.value.Strategy.Budget)
+				shown.count(p)
 			} else if shown.State == Done && r.value.Strategy.Timeout == 0 {
 				p := r.value.lookBack(f.Hosts)
 				shown.count(p)
@@ -240,6 +261,9 @@ func (s *Service) View(ctx context.Context, q Query) Fleet {
 		has := q.Topology == "" || h.topology(q.Topology).Name != "" || wanted != nil && len(wanted.assignment(h.Name, h.stored()).Agents) > 0
 		return q.Name != "" && q.Name != h.Name || !q.Selector.Matches(h.Labels) || !has
 	})
+	if q.Name == "" && q.Topology == "" && len(q.Selector) == 0 {
+		f.Removed = s.removedHosts(image)
+	}
 	f.sum()
 	return f
 }

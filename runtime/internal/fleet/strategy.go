@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/verdict"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -32,6 +33,8 @@ type Strategy struct {
 	Soak time.Duration `json:"soak"`
 	// Timeout is how long they may take to become healthy. With 0 their health is ignored.
 	Timeout time.Duration `json:"timeout"`
+	// Budget is how many hosts it may skip.
+	Budget verdict.Budget `json:"budget,omitempty"`
 }
 
 // ParseStrategy reads the options of a deployment; each may be empty.

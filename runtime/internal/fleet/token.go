@@ -85,6 +85,7 @@ type storedToken struct {
 	Digest string `json:"digest"`
 	Uses   int    `json:"uses,omitempty"` // counted only with MaxHosts
 	removals
+	RemovedCounts removedCounts `json:"removedCounts,omitzero"`
 }
 
 const (

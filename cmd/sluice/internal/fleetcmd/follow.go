@@ -60,6 +60,9 @@ func Follow(ctx context.Context, show func(line string), c *admin.Client, topolo
 			lastRunning = time.Now()
 		case applied(r):
 			showOnce(line)
+			for _, h := range r.Skipped {
+				showOnce("warning: host " + h.Name + " has not checked the version: " + h.Reason)
+			}
 			if unwell := slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return hostFailure(h, topology) == "" }); len(unwell) > 0 {
 				showOnce(fmt.Sprintf("warning: something fails on %s, such as %s", cli.Plural(len(unwell), "host"), hostFailure(unwell[0], topology)))
 			}
@@ -107,36 +110,12 @@ func describeRollout(r admin.FleetRollout) string {
 	default:
 		return text + fmt.Sprintf("%s after %d of %s: %s", strings.ReplaceAll(r.State, "-", " "), r.Admitted, cli.Plural(r.Hosts, "host"), r.Reason)
 	}
-	if text += fmt.Sprintf("%d of %s updated", r.Updated, cli.Plural(r.Hosts, "host")); r.Offline > 0 {
+	text += fmt.Sprintf("%d of %s updated", r.Updated, cli.Plural(r.Hosts, "host"))
+	if r.SkippedHosts > 0 {
+		text += fmt.Sprintf("; %d skipped", r.SkippedHosts)
+	}
+	if r.Offline > 0 {
 		text += fmt.Sprintf("; %d not connected, to follow on their return", r.Offline)
 	}
 	return text
-}
-
-// AwaitStop returns when no connected host runs a topology that was undeployed, and warns of the events that it leaves there.
-func AwaitStop(ctx context.Context, show func(line string), c *admin.Client, topology string) error {
-	for began := time.Now(); ; {
-		f, err := c.Fleet(ctx, admin.FleetQuery{Topology: topology})
-		hosts := slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return h.Local || h.State != connected })
-		switch {
-		case errors.Is(err, admin.ErrNotFound): // an older node
-			return nil
-		case err != nil:
-			return err
-		case len(hosts) == 0:
-			warnOfStranded(ctx, show, c)
-			return nil
-		case time.Since(began) > outageMax:
-			return fmt.Errorf("%s is undeployed, but still runs on %s; see sluice fleet list", topology, cli.Plural(len(hosts), "host"))
-		}
-		_ = poll.Wait(ctx, 0) // the next request fails too
-	}
-}
-
-func warnOfStranded(ctx context.Context, show func(line string), c *admin.Client) {
-	f, _ := c.Fleet(ctx, admin.FleetQuery{}) // the command has succeeded, even if this fails
-	if hosts := slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return h.Stranded == 0 }); len(hosts) > 0 {
-		show(fmt.Sprintf("warning: events stay in channels that do not run on %s, such as %d on %s; deploy their agent again to deliver them",
-			cli.Plural(len(hosts), "host"), hosts[0].Stranded, hosts[0].Name))
-	}
 }

@@ -91,13 +91,18 @@ func newList() *cobra.Command {
 			return err
 		}
 		t := f.Totals
-		text := fmt.Sprintf("\n%s: %d connected, %d failing, %d silent\n", cli.Plural(t.Hosts, "host"), t.Connected, t.Failing, t.Silent)
+		text := fmt.Sprintf("\n%s: %d connected, %d failing, %d silent", cli.Plural(t.Hosts, "host"), t.Connected, t.Failing, t.Silent)
+		if t.Stopped+t.Left > 0 {
+			text += fmt.Sprintf(", %d stopped, %d left", t.Stopped, t.Left)
+		}
+		text += "\n"
 		for _, row := range ledger(f.Ledger, f.Topics) {
 			text += row[0] + ": " + row[1] + "\n"
 		}
-		if away := t.Hosts - t.Connected; away > 0 {
+		if away := t.Hosts - t.Connected - t.Stopped - t.Left; away > 0 {
 			text += fmt.Sprintf("of %s not connected, the ledger has only the last report, if any\n", cli.Plural(away, "host"))
 		}
+		text += describeRemoved(f)
 		for _, h := range f.Refused {
 			text += fmt.Sprintf("host %s at %s is refused: %s\n", h.Name, h.Address, h.Reason)
 		}
@@ -112,6 +117,25 @@ func newList() *cobra.Command {
 	cmd.Flags().StringVarP(&q.Selector, "selector", "l", "", "only hosts whose labels match: role=web,dc!=ams")
 	cmd.Flags().StringVar(&q.Topology, "topology", "", "only hosts with this topology")
 	return cmd
+}
+
+// describeRemoved says what the ledger has of removed hosts.
+func describeRemoved(f admin.Fleet) (text string) {
+	r := f.Removed
+	if r.Hosts == 0 {
+		return ""
+	}
+	text = fmt.Sprintf("the ledger includes %s; %s and %s stayed on them", cli.Plural(r.Hosts, "removed host"), cli.Plural(int(r.Stayed), "event"), cli.Plural(int(r.DeadLetters), "dead letter"))
+	if r.Unreported > 0 {
+		text += fmt.Sprintf(", and the counts of %d are unknown", r.Unreported)
+	}
+	text += "\n"
+	for _, h := range r.Recent {
+		if !h.Unreported {
+			text += fmt.Sprintf("  %s, removed %s ago: %s, %s\n", h.Name, cli.Ago(h.Removed), cli.Plural(int(h.Stayed), "event"), cli.Plural(int(h.DeadLetters), "dead letter"))
+		}
+	}
+	return text
 }
 
 // hostRate is a dash unless h is connected: a host goes on working without the cluster.
@@ -131,6 +155,8 @@ func revisions(h admin.FleetHost) string {
 			all = append(all, t.Name+"@local")
 		case t.Version > 0:
 			all = append(all, fmt.Sprintf("%s@%d", t.Name, t.Version))
+		case t.Draining > 0:
+			all = append(all, t.Name+"@draining")
 		}
 	}
 	return cli.OrDash(strings.Join(all, ","))
@@ -182,13 +208,10 @@ and its events, and can join again with a new token. If it is compromised, expir
 		o := cli.Outcomes(s.Command, s.form)
 		for _, name := range names {
 			h, err := s.host(name)
-			switch {
-			case err != nil:
-			case h.LastSeen.IsZero() && !force:
-				err = fmt.Errorf("no running node has heard from host %s, so it may hold events; start it, or pass --force", name)
-			case h.Ledger.Held > 0 && !force:
-				err = fmt.Errorf("host %s has last reported %s not delivered; let it deliver, or pass --force", name, cli.Plural(int(h.Ledger.Held), "event"))
-			default:
+			if err == nil && !force {
+				err = checkEmpty(h)
+			}
+			if err == nil {
 				err = s.client.RemoveHost(s.Context(), name)
 			}
 			if err != nil {
@@ -199,6 +222,21 @@ and its events, and can join again with a new token. If it is compromised, expir
 		}
 		return o.End()
 	})
-	cmd.Flags().BoolVar(&force, "force", false, "also remove a host that may still hold undelivered events")
+	cmd.Flags().BoolVar(&force, "force", false, "also remove a host that may still hold undelivered events, dead letters or unread files")
 	return cmd
+}
+
+// checkEmpty says why removing h could lose events.
+func checkEmpty(h admin.FleetHost) error {
+	switch {
+	case h.LastSeen.IsZero():
+		return fmt.Errorf("no running node has heard from host %s, so it may hold events; start it, or pass --force", h.Name)
+	case h.Ledger.Held > 0:
+		return fmt.Errorf("host %s has last reported %s not delivered; let it deliver, or pass --force", h.Name, cli.Plural(int(h.Ledger.Held), "event"))
+	case h.DeadLetters > 0:
+		return fmt.Errorf("host %s has last reported %s; redrive or purge them with sluice dlq, or pass --force", h.Name, cli.Plural(int(h.DeadLetters), "dead letter"))
+	case h.UnreadBytes > 0:
+		return fmt.Errorf("host %s has last reported %s of its files not read; let it read them, or pass --force", h.Name, cli.Plural(int(h.UnreadBytes), "byte"))
+	}
+	return nil
 }

@@ -69,7 +69,7 @@ choose their own labels, and so can get any edge agent's definition with its sec
 	help.SetType(l, "ttl", "duration")
 	l.IntVar(&q.MaxHosts, "max-hosts", 0, "how many hosts can join with it (default: any number)")
 	l.StringSliceVar(&labels, "label", nil, "label of the token's hosts, as KEY=VALUE, or KEY=* for a value of their choice; they can have no other labels")
-	l.BoolVar(&q.Ephemeral, "ephemeral", false, "for autoscaled hosts: a new host may take the name of a disconnected one, and hosts are removed after 15 minutes without a report")
+	l.BoolVar(&q.Ephemeral, "ephemeral", false, "for autoscaled hosts: they deliver all their events when they are stopped, and are removed after 15 minutes without a report")
 	l.StringVar(&q.Principal, "principal", "", "principal of the token's hosts, for ACLs and quotas (default: User:host-NAME)")
 	return cmd
 }

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -46,6 +47,34 @@ func writeHosts(w io.Writer, p *admin.HostPlan) error {
 	}
 	_, err := io.WriteString(w, text)
 	return err
+}
+
+// ShowHostProblems writes what would not work on the hosts of a plan.
+func ShowHostProblems(w io.Writer, p *admin.HostPlan) {
+	for _, problem := range p.Problems {
+		severity, hosts := "warning", "host "+problem.Host
+		if problem.Error {
+			severity = "error"
+		}
+		if problem.Hosts > 1 {
+			hosts += fmt.Sprintf(" and %d more", problem.Hosts-1)
+		}
+		_, _ = fmt.Fprintln(w, terminal.Escape(severity+": "+hosts+": "+problem.Reason))
+	}
+}
+
+// ShowPrecheck is ShowHostProblems for sluice plan. It fails if a host would refuse the topology.
+func ShowPrecheck(w io.Writer, p *admin.HostPlan) error {
+	ShowHostProblems(w, p)
+	if all := len(p.Start) + len(p.Change); p.Checked < all {
+		_, _ = fmt.Fprintf(w, "note: %d of %s tried to load the topology\n", p.Checked, cli.Plural(all, "host"))
+	}
+	for _, problem := range p.Problems {
+		if problem.Error {
+			return &cli.ExitError{Code: cli.ExitConfig, Err: errors.New("hosts would refuse this topology")}
+		}
+	}
+	return nil
 }
 
 // ShowRollback writes what a rollback of the topology name has changed, and what it has not.

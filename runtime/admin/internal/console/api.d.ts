@@ -1005,6 +1005,8 @@ export interface Fleet {
   hosts: FleetHost[] | null;
   rollouts: FleetRollout[] | null;
   ledger: Ledger;
+  /** hosts that were removed or replaced; `ledger` and `topics` include them, unless the query chooses hosts */
+  removed?: RemovedHosts;
   /** records that each topic has acknowledged to these hosts */
   topics?: { [key: string]: number };
   /** nodes that did not answer */
@@ -1022,7 +1024,7 @@ export interface JoinToken {
   labels?: { [key: string]: string };
   /** who its hosts are to ACLs; the default is `User:host-NAME` */
   principal?: string;
-  /** a new host may take the name of one that is away, and hosts are removed after 15 silent minutes */
+  /** its hosts deliver all their events when they stop, and are removed after 15 minutes without a report */
   ephemeral?: boolean;
   id: string;
   /** `valid`, `expired`, `used up` or `revoked` */
@@ -1044,7 +1046,7 @@ export interface JoinTokenRequest {
   labels?: { [key: string]: string };
   /** who its hosts are to ACLs; the default is `User:host-NAME` */
   principal?: string;
-  /** a new host may take the name of one that is away, and hosts are removed after 15 silent minutes */
+  /** its hosts deliver all their events when they stop, and are removed after 15 minutes without a report */
   ephemeral?: boolean;
 }
 
@@ -1597,6 +1599,8 @@ export interface FleetTotals {
   silent: number;
   /** of the connected ones */
   failing: number;
+  stopped: number;
+  left: number;
 }
 
 export interface Host {
@@ -1630,6 +1634,9 @@ export interface HostPlan {
   unchanged: number;
   /** of the rollout that a deployment has started */
   version?: number;
+  /** in a plan, how many hosts have tried to load the topology */
+  checked?: number;
+  problems?: PlanProblem[];
 }
 
 export interface NodeTopology {
@@ -2075,6 +2082,11 @@ export interface FleetHost {
   stranded?: number;
   /** that wait in its queues */
   deadLetters?: number;
+  unreadBytes?: number;
+  /** it has announced that it stops */
+  stopping?: boolean;
+  /** the same on hosts that allow deployments the same things */
+  policy?: string;
   /** topologies of which it keeps a newer version than the cluster has */
   ahead?: string[];
   /** topologies whose rollout leaves it out because it is ahead */
@@ -2085,7 +2097,7 @@ export interface FleetHost {
   /** the id of its join token */
   token: string;
   joined: string;
-  /** `connected`, `disconnected`, or `silent` after a minute */
+  /** `connected`, `disconnected`, `silent` after a minute, or after a clean stop `stopped` or, if it is ephemeral, `left` */
   state: string;
   /** `ok`, `warning` or `error` */
   health: string;
@@ -2096,6 +2108,7 @@ export interface FleetHost {
   lastSeen?: string;
   /** it runs its own files, and takes no deployments */
   local?: boolean;
+  ephemeral?: boolean;
 }
 
 export interface FleetRollout {
@@ -2118,6 +2131,22 @@ export interface FleetRollout {
   admitted: number;
   updated: number;
   offline: number;
+  /** hosts that were told to update, and have not checked the version; `skipped` has the first ten */
+  skippedHosts?: number;
+  skipped?: SkippedHost[];
+}
+
+export interface RemovedHosts {
+  hosts: number;
+  /** those of which no node had a report, so that their counts are missing */
+  unreported?: number;
+  /** events that they had not delivered; the ledger has them as unaccounted */
+  stayed: number;
+  deadLetters?: number;
+  ledger: Ledger;
+  topics?: { [key: string]: number };
+  /** the last ones that had events or were unreported, the newest first */
+  recent?: RemovedHost[];
 }
 
 export interface RefusedHost {
@@ -2255,6 +2284,8 @@ export interface SourceStatus {
   counts: SourceCounts;
   /** a required channel that is full */
   blockedBy?: string;
+  busy?: boolean;
+  files?: FileList;
   /** Events dropped by configured rules, by rule. */
   dropped?: { [key: string]: number };
   /** Events that interceptors wrote to the dead-letter file, by interceptor. */
@@ -2416,6 +2447,15 @@ export interface Edit {
   newIsDefault?: boolean;
 }
 
+export interface PlanProblem {
+  /** the first of `hosts` that have it */
+  host: string;
+  hosts: number;
+  reason: string;
+  /** they would refuse the version; otherwise it is a warning */
+  error?: boolean;
+}
+
 export interface PinnedAgent {
   agent: string;
   /** Events left to deliver; reported while the node is being removed. */
@@ -2515,10 +2555,28 @@ export interface HostSummary {
   stranded?: number;
   /** that wait in its queues */
   deadLetters?: number;
+  unreadBytes?: number;
+  /** it has announced that it stops */
+  stopping?: boolean;
+  /** the same on hosts that allow deployments the same things */
+  policy?: string;
   /** topologies of which it keeps a newer version than the cluster has */
   ahead?: string[];
   /** topologies whose rollout leaves it out because it is ahead */
   skips?: string[];
+}
+
+export interface SkippedHost {
+  name: string;
+  reason: string;
+}
+
+export interface RemovedHost {
+  name: string;
+  removed: string;
+  stayed?: number;
+  deadLetters?: number;
+  unreported?: boolean;
 }
 
 export interface ImportedTopic {
@@ -2599,6 +2657,12 @@ export interface SourceCounts {
   lost: number;
 }
 
+export interface FileList {
+  count: number;
+  unreadBytes: number;
+  files?: ApiFile[];
+}
+
 export interface SinkCounts {
   connectionCreated: number;
   connectionClosed: number;
@@ -2647,10 +2711,22 @@ export interface HostTopology {
   error?: string;
   failing?: string;
   starting?: string;
+  /** during a rollout, why the host cannot tell whether the version works */
+  unchecked?: string;
+  /** events that agents which were taken from the host are still delivering */
+  draining?: number;
 }
 
 export interface HostProblem {
   path: string;
   reason: string;
   error?: boolean;
+}
+
+export interface ApiFile {
+  path: string;
+  sizeBytes: number;
+  unreadBytes: number;
+  modified?: string;
+  note?: string;
 }

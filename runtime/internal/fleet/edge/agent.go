@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
@@ -14,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/verdict"
 )
 
 // Node is what an Agent needs of the process that it runs in.
@@ -22,7 +24,14 @@ type Node struct {
 	// Describe returns the node's agents and problems, without rates.
 	Describe func() fleet.Report
 	Agents   func() []agent.Status
-	Peers    *peerhttp.Network
+	Agent    func(name string) (*agent.Agent, bool)
+	// Observe returns what a deployment is judged by.
+	Observe func() verdict.Snapshot
+	Peers   *peerhttp.Network
+	// Drain is how long a removed agent may deliver nothing before it is stopped.
+	Drain time.Duration
+	// Policy is for fleet.HostSummary.
+	Policy string
 }
 
 // Agent is a real host: a Link with the topologies that it brings.
@@ -31,22 +40,27 @@ type Agent struct {
 	Topics *Topics
 	Ledger *Ledger
 	reconciler
-	rates  rates
-	cancel context.CancelFunc
-	loops  task.Group
+	rates     rates
+	cancel    context.CancelFunc
+	loops     task.Group
+	started   atomic.Bool
+	departure atomic.Pointer[departure] // nil until it stops
 }
 
 // NewAgent returns an agent that does nothing until Open and Start.
 func NewAgent(c Config, version string, log *slog.Logger) *Agent {
 	l, ledger := NewLink(c, version, log), newLedger(log)
-	return &Agent{Link: l, Topics: NewTopics(l, ledger), Ledger: ledger, cancel: func() {},
-		reconciler: reconciler{link: l, wake: make(chan struct{}, 1), running: map[string]revision{}, saved: map[string]revision{}}}
+	return &Agent{Link: l, Topics: NewTopics(l, ledger), Ledger: ledger, cancel: func() {}, reconciler: reconciler{
+		link: l, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		running: map[string]revision{}, saved: map[string]revision{}, deployed: map[string]deploy.Definition{}, refusals: map[string]string{},
+		retiring: retiring{link: l, byTopology: map[string]revision{}, drains: map[string]*drain{}},
+	}}
 }
 
 // Start runs the saved topologies and connects in the background. Only a host that has never
-// joined, and so has nothing to run, waits for the cluster.
+// joined under its name waits for the cluster: it has nothing to run, or may be a clone.
 func (a *Agent) Start(ctx context.Context, n Node) error {
-	a.node = n
+	a.node, a.retiring.node = n, n
 	running, cancel := context.WithCancel(context.Background())
 	a.cancel = cancel
 	keep := func(what string, loop func(context.Context)) {
@@ -58,22 +72,34 @@ func (a *Agent) Start(ctx context.Context, n Node) error {
 	keep("fleet ledger", a.Ledger.run)
 	connect := func(ctx context.Context) { a.Run(ctx, a) }
 	if a.config.Local {
+		a.started.Store(true)
 		keep("fleet link", connect)
 		return nil
 	}
-	if err := cmp.Or(restore(a.store, topologiesKey, &a.saved), restore(a.store, stoppedKey, &a.stopped)); err != nil {
+	if err := cmp.Or(restore(a.store, topologiesKey, &a.saved), restore(a.store, stoppedKey, &a.stopped), restore(a.store, retiringKey, &a.retiring.byTopology)); err != nil {
 		return err
 	}
-	a.pass(ctx)
+	renamed := a.renamed()
+	if renamed {
+		a.lastGood = a.onDisk()
+	} else {
+		a.pass(ctx)
+	}
 	keep("fleet link", connect)
-	keep("fleet reconciler", a.run)
-
 	select {
 	case err := <-a.Joined():
-		return err
+		if err != nil {
+			return err
+		}
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	if renamed {
+		a.pass(ctx)
+	}
+	a.started.Store(true)
+	keep("fleet reconciler", a.run)
+	return nil
 }
 
 // Stop disconnects. It comes after the node has stopped, as its sinks drain through the link.
@@ -90,14 +116,24 @@ func (a *Agent) Accept() net.Conn { return a.node.Peers.Accept() }
 
 // Report implements Host.
 func (a *Agent) Report() fleet.Report {
+	d := a.departure.Load()
+	if d != nil && d.final.Load() != nil {
+		r := *d.final.Load()
+		r.Time = time.Now()
+		return r
+	}
+	r := a.describe()
+	r.Stopping = d != nil
+	a.rates.fill(&r)
+	return r
+}
+
+// describe is Report without rates, and is safe for concurrent use.
+func (a *Agent) describe() fleet.Report {
 	versions := a.Topologies() // first, so that the health of an old version never counts for a new one
 	r := a.node.Describe()
-	r.Topologies, r.Time = slices.Clone(versions), time.Now()
-	for i := range r.Topologies {
-		if t, ok := a.trials.Load(r.Topologies[i].Name); ok {
-			t.(*trial).judge(&r.Topologies[i], r.Agents)
-		}
-	}
+	r.Topologies, r.Time, r.Policy = slices.Clone(versions), time.Now(), a.node.Policy
+	a.trials.judge(r.Topologies, a.node.Observe)
 	a.reconciler.mu.Lock()
 	r.LastGood = a.lastGood
 	a.reconciler.mu.Unlock()
@@ -110,7 +146,6 @@ func (a *Agent) Report() fleet.Report {
 			r.Topologies = append(r.Topologies, fleet.HostTopology{Name: d.Name})
 		}
 	}
-	a.rates.fill(&r)
 	return r
 }
 

@@ -28,7 +28,6 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/kafka"
-	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/kinds"
 	"github.com/sluicehq/sluice/topologies/load"
@@ -53,14 +52,16 @@ func serve(t *testing.T) func(name string, hello fleet.Hello) (*conn, error) {
 	b, log := brokertest.Start(t), slog.New(slog.DiscardHandler)
 	_, err := b.Controller().CreateTopics(t.Context(), []controller.NewTopic{{Name: "t", Partitions: 1, Factor: 1}}, false)
 	must(t, errors.Join(err, b.AwaitTopics(t.Context(), "t")))
+	peers := peerhttp.New(peerhttp.Options{Members: func() []peerhttp.Member { return []peerhttp.Member{{Name: "n1", Self: true, Up: true}} }})
 	s := fleet.New(fleet.Node{
 		Name: "n1", Version: "2", Log: log, Broker: func() (*broker.Broker, error) { return b, nil }, Current: func() bool { return true },
-		Peers: peerhttp.New(peerhttp.Options{Members: func() []peerhttp.Member { return nil }}), CheckBatch: kafka.New(kafka.Options{Broker: b, Log: log}).CheckBatch,
+		Peers: peers, CheckBatch: kafka.New(kafka.Options{Broker: b, Log: log}).CheckBatch,
 		Topic: func(context.Context, inprocess.Identity, string) (sink.Topic, error) {
 			return sink.Topic{Partitions: 1}, nil
 		},
 	}, nil)
-	t.Cleanup(s.Close)
+	peers.Serve(s, log)
+	t.Cleanup(func() { s.Close(); must(t, peers.Close()) })
 	address, err := s.Start("127.0.0.1:0")
 	must(t, err)
 	created, err := s.CreateToken(t.Context(), fleet.JoinTokenRequest{}, "")
@@ -229,26 +230,4 @@ func TestAnAccountSurvivesACrash(t *testing.T) {
 			t.Errorf("%s: %+v, want %+v", name, a.ledger(true), c.want)
 		}
 	}
-}
-
-func TestATrialIsJudgedByWhatItHasChanged(t *testing.T) {
-	with := func(health string, state agent.State, dead int64) []fleet.Agent {
-		return []fleet.Agent{{Name: "a", Ledger: agent.Ledger{DeadLettered: dead},
-			Components: []fleet.Component{{Category: "sink", Name: "k", Condition: fleet.Condition{Health: health, State: state, Reason: "down"}}}}}
-	}
-	healthy, down := with(fleet.OK, agent.Running, 0), with(fleet.Error, agent.Backoff, 0)
-	judge := func(before, now []fleet.Agent, action topologies.Action) string {
-		var v fleet.HostTopology
-		newTrial(before, healthy, topologies.Plan{Changes: []topologies.Change{{Agent: "a", Category: "sink", Name: "k", Action: action}}}).judge(&v, now)
-		return fmt.Sprintf("failing(%s) starting(%s)", v.Failing, v.Starting)
-	}
-	says(t, judge(down, down, topologies.Keep), "failing() starting()")
-	says(t, judge(down, down, topologies.Restart), "failing(agent/a/sink/k: down)")
-	says(t, judge(healthy, down, topologies.Keep), "failing(agent/a/sink/k: down)")
-	says(t, judge(healthy, with(fleet.Warning, agent.Starting, 0), topologies.Restart), "starting(agent/a/sink/k)")
-	says(t, judge(healthy, with(fleet.Warning, agent.Running, 9), topologies.Restart), "dead letters")
-	paused := with(fleet.Warning, agent.Stopped, 0)
-	paused[0].Components[0].Paused = true
-	says(t, judge(paused, paused, topologies.Restart), "failing(agent/a/sink/k is paused")
-	says(t, judge(paused, paused, topologies.Keep), "failing() starting()")
 }

@@ -109,12 +109,7 @@ func (l *Ledger) addTo(r *fleet.Report) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	agents := l.running()
-	r.Topics = map[string]int64{}
-	for topic, sinks := range l.update(agents...) {
-		for _, records := range sinks {
-			r.Topics[topic] += records
-		}
-	}
+	r.Topics = l.update(agents...).byTopic()
 	runs := map[string]bool{}
 	for _, s := range agents {
 		runs[stateName(s)] = true
@@ -134,8 +129,28 @@ func (l *Ledger) addTo(r *fleet.Report) {
 	}
 }
 
+// sum is the ledger as the agents left it when they stopped.
+func (l *Ledger) sum() (all agent.Ledger) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, a := range l.accounts {
+		all.Add(a.ledger(true))
+	}
+	return all
+}
+
 // recordsBySink counts acknowledged records, by topic and then by the state names AGENT/SINK.
 type recordsBySink map[string]map[string]int64
+
+func (r recordsBySink) byTopic() map[string]int64 {
+	sums := map[string]int64{}
+	for topic, sinks := range r {
+		for _, records := range sinks {
+			sums[topic] += records
+		}
+	}
+	return sums
+}
 
 // otherSinks stands for all sinks that store no totals of their own.
 const otherSinks = ""

@@ -12,6 +12,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -54,11 +55,13 @@ type Host interface {
 
 // Link keeps a host connected to one node of its cluster.
 type Link struct {
-	config  Config
-	version string
-	log     *slog.Logger
-	changed chan struct{}
-	joined  chan error
+	config    Config
+	version   string
+	log       *slog.Logger
+	changed   chan struct{}
+	joined    chan error
+	flushes   chan chan struct{} // each is closed once a later report was answered
+	ephemeral atomic.Bool        // as identity has it
 
 	store    Store
 	identity identity // belongs to Run
@@ -72,7 +75,10 @@ type Link struct {
 
 // NewLink returns a link that is down.
 func NewLink(c Config, version string, log *slog.Logger) *Link {
-	return &Link{config: c, version: version, log: log, changed: make(chan struct{}, 1), joined: make(chan error, 1), attempted: make(chan struct{}), dialer: newDialer(c.Proxy)}
+	return &Link{
+		config: c, version: version, log: log, dialer: newDialer(c.Proxy),
+		changed: make(chan struct{}, 1), joined: make(chan error, 1), flushes: make(chan chan struct{}), attempted: make(chan struct{}),
+	}
 }
 
 // Open reads or creates the host's identity. It comes before Run.
@@ -81,10 +87,13 @@ func (l *Link) Open(s Store) error {
 	if err := restore(s, identityKey, &l.identity); err != nil {
 		return err
 	}
+	l.ephemeral.Store(l.identity.Ephemeral)
 	switch id := &l.identity; {
-	case id.Pin != "" && id.Name != l.config.Name:
-		return fleet.Refuse("the data directory belongs to host %s, not %s; if the disk was cloned, start with an empty one, "+
-			"and if the host was renamed, pass --host-name %[1]s", id.Name, l.config.Name)
+	case l.renamed():
+		if _, err := l.config.token(); err != nil {
+			return l.cannotRename(errors.New("a new name takes a valid token in --token-file"))
+		}
+		return nil
 	case id.Pin != "":
 		offer(l.joined, nil)
 		return nil
@@ -95,6 +104,32 @@ func (l *Link) Open(s Store) error {
 		return err
 	}
 	return save(s, identityKey, l.identity)
+}
+
+// renamed reports whether the host has joined under another name, and the cluster has not accepted this one yet.
+func (l *Link) renamed() bool { return l.identity.Pin != "" && l.identity.Name != l.config.Name }
+
+func (l *Link) cannotRename(why error) error {
+	return fleet.Refuse("the data directory belongs to host %s, not %s, and cannot be renamed: %v; to keep the old name, pass --host-name %[1]s", l.identity.Name, l.config.Name, why)
+}
+
+// flush returns when the cluster has a report that was made after the call.
+func (l *Link) flush(ctx context.Context) error {
+	if err := l.Failure(); err != nil {
+		return err
+	}
+	done := make(chan struct{})
+	select {
+	case l.flushes <- done:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // Joined yields nil once the host has credentials, or why the cluster gives it none.
@@ -153,6 +188,9 @@ func (l *Link) Run(ctx context.Context, host Host) {
 				attempt = 0
 			}
 		}
+		if fleet.IsRefusal(err) && l.renamed() {
+			err = l.cannotRename(err)
+		}
 		if l.set(nil, err); ctx.Err() != nil {
 			return
 		}
@@ -203,7 +241,7 @@ func (l *Link) connectAny(ctx context.Context, host Host) (_ *conn, failure erro
 
 func (l *Link) connect(ctx context.Context, address, pin string, token fleet.Token, host Host) (*conn, error) {
 	id := l.identity
-	login := credentials{name: id.Name, secret: fleet.Digest([]byte(id.Seed + pin)), pin: pin}
+	login := credentials{name: l.config.Name, secret: id.secret(pin), pin: pin}
 	if token.Pin == pin {
 		login.token = token.Text()
 	}
@@ -223,9 +261,15 @@ func (l *Link) connect(ctx context.Context, address, pin string, token fleet.Tok
 	hello := fleet.Hello{Protocol: fleet.Protocol, Version: l.version, Labels: l.config.Labels, Local: l.config.Local, JoinedWith: id.Token}
 	hello.Membership = id.Membership
 	hello.Parts = true
+	if l.renamed() {
+		hello.Protocol = fleet.ProtocolRenamed
+	}
+	if id.Pin != "" && id.Pin != pin {
+		hello.FormerDigest = fleet.Digest([]byte(id.secret(id.Pin)))
+	}
 	var greeting fleet.Greeting
 	err = c.call(ctx, fleet.OpHello, hello, nil, &greeting)
-	if err = cmp.Or(l.remember(id.after(pin, greeting, err)), err); err != nil {
+	if err = cmp.Or(l.remember(id.after(l.config.Name, pin, greeting, err)), err); err != nil {
 		c.close()
 		return nil, err
 	}
@@ -235,15 +279,17 @@ func (l *Link) connect(ctx context.Context, address, pin string, token fleet.Tok
 	return c, nil
 }
 
-// after returns the identity once the cluster with this pin has answered a hello.
-func (id identity) after(pin string, g fleet.Greeting, err error) identity {
+func (id identity) secret(pin string) string { return fleet.Digest([]byte(id.Seed + pin)) }
+
+// after returns the identity once the cluster with this pin has answered a hello under this name.
+func (id identity) after(name, pin string, g fleet.Greeting, err error) identity {
 	if refusal, ok := errors.AsType[*fleet.CallError](err); ok && refusal.Removed && pin == id.Pin {
 		id.Removed = true
 	}
 	if err != nil {
 		return id
 	}
-	id.Pin, id.Token, id.Removed = pin, g.Token, false
+	id.Name, id.Pin, id.Token, id.Removed = name, pin, g.Token, false
 	if g.Generation.ID != "" { // a node of an earlier release tells none
 		id.Membership = g.Membership
 	}
@@ -258,6 +304,7 @@ func (l *Link) remember(id identity) error {
 		return err
 	}
 	l.identity = id
+	l.ephemeral.Store(id.Ephemeral)
 	return nil
 }
 
@@ -265,11 +312,16 @@ func (l *Link) remember(id identity) error {
 func (l *Link) serve(ctx context.Context, c *conn, host Host) error {
 	defer c.close()
 	l.set(c, nil)
+	var flushed chan struct{}
 	for last := (fleet.Orders{}); ; {
 		report, orders := host.Report(), fleet.Orders{}
 		report.Assigned = last.Assigned
 		if err := c.call(ctx, fleet.OpReport, fit(report), nil, &orders); err != nil {
 			return err
+		}
+		if flushed != nil {
+			close(flushed)
+			flushed = nil
 		}
 		offer(l.joined, nil)
 		if orders.Assigned != last.Assigned && !l.config.Local {
@@ -285,6 +337,7 @@ func (l *Link) serve(ctx context.Context, c *conn, host Host) error {
 		select {
 		case <-time.After(max(orders.Interval, c.reportGap()) - fleet.MinReportGap):
 		case <-l.changed:
+		case flushed = <-l.flushes:
 		case <-c.closed:
 			return errClosed
 		case <-ctx.Done():

@@ -59,10 +59,7 @@ func (p *Policy) Read(files []flume.File, o load.Options) (*topologies.Topology,
 	if err != nil {
 		return nil, nil, err
 	}
-	for n, a := range t.Agents {
-		if slices.Contains(strings.Fields(deployed[retiringProperty]), a.Name) {
-			t.Agents[n].Sources = nil
-		}
+	for _, a := range t.Agents {
 		for _, c := range slices.Concat(a.Sources, a.Channels, a.Sinks) {
 			if err := p.check(c.Kind, c.Settings.Values()); err != nil {
 				return nil, nil, fmt.Errorf("%s: %w", c.Settings.Name(), err)

@@ -21,11 +21,10 @@ import (
 const (
 	topologiesKey = "fleet-topologies"
 	retryEvery    = 10 * time.Second
+	// drainEvery takes its place while a removed agent delivers.
+	drainEvery = 500 * time.Millisecond
 	// hostProperty begins the properties of a definition that hold the values of ${host:…}.
 	hostProperty = "host:"
-	// retiringProperty lists the agents that run without their sources, for at most retireTimeout.
-	retiringProperty = hostProperty + "retiring"
-	retireTimeout    = 5 * time.Second
 )
 
 // revision is a topology with the labels that it was assigned for.
@@ -33,6 +32,14 @@ type revision struct {
 	fleet.Assignment
 	Labels map[string]string `json:"labels,omitempty"`
 }
+
+// has also finds an agent that was renamed.
+func (r revision) has(agent fleet.AgentDefinition) bool {
+	return slices.ContainsFunc(r.Agents, func(a fleet.AgentDefinition) bool { return a.Name == agent.Name || a.ID() == agent.ID() })
+}
+
+// agentSet says whether it has an agent.
+type agentSet func(fleet.AgentDefinition) bool
 
 func (r revision) definition(host string) deploy.Definition {
 	d := deploy.Definition{Name: r.Topology, Properties: map[string]string{}, IDs: topologies.IDs{}}
@@ -55,11 +62,16 @@ func (r revision) definition(host string) deploy.Definition {
 type reconciler struct {
 	link   *Link
 	node   Node
-	trials sync.Map // *trial by topology
+	trials trials
 	wake   chan struct{}
+	// turn holds a value during a pass, and for ever after halt.
+	turn chan struct{}
 	// These belong to pass.
 	running, saved map[string]revision
 	stopped        map[string]fleet.Origin
+	retiring       retiring
+	deployed       map[string]deploy.Definition // of running and retiring together
+	refusals       map[string]string            // why the last version that was not on trial does not run
 
 	mu       sync.Mutex
 	wanted   map[string]revision // nil: what is saved
@@ -94,9 +106,13 @@ func (r *reconciler) Topologies() []fleet.HostTopology {
 
 func (r *reconciler) run(ctx context.Context) {
 	for {
+		every := retryEvery
+		if len(r.retiring.byTopology) > 0 {
+			every = drainEvery
+		}
 		select {
 		case <-r.wake:
-		case <-time.After(retryEvery):
+		case <-time.After(every):
 		case <-ctx.Done():
 			return
 		}
@@ -104,7 +120,21 @@ func (r *reconciler) run(ctx context.Context) {
 	}
 }
 
+// halt waits for the pass in progress, and lets no other begin.
+func (r *reconciler) halt(ctx context.Context) {
+	select {
+	case r.turn <- struct{}{}:
+	case <-ctx.Done():
+	}
+}
+
 func (r *reconciler) pass(ctx context.Context) {
+	select {
+	case r.turn <- struct{}{}:
+		defer func() { <-r.turn }()
+	default:
+		return
+	}
 	r.mu.Lock()
 	wanted, before := maps.Clone(r.wanted), r.status
 	r.mu.Unlock()
@@ -116,37 +146,73 @@ func (r *reconciler) pass(ctx context.Context) {
 			wanted[name] = r.saved[name]
 		}
 	}
+	stays := func(a fleet.AgentDefinition) bool {
+		return slices.ContainsFunc(slices.Collect(maps.Values(wanted)), func(w revision) bool { return w.has(a) })
+	}
+	r.retiring.release(stays, time.Now())
 	failures := map[string]error{}
-	for _, have := range []map[string]revision{r.running, r.saved} { // first, as an agent may move to another topology
-		for name := range have {
-			if len(wanted[name].Agents) == 0 {
-				if err := r.remove(ctx, name, wanted[name]); err != nil {
-					failures[name] = err
-				}
+	for _, name := range r.known() { // first, as an agent may move to another topology
+		if len(wanted[name].Agents) == 0 {
+			if err := r.remove(ctx, name, wanted[name], stays); err != nil || len(r.retiring.byTopology[name].Agents) > 0 {
+				failures[name] = err
 			}
 		}
 	}
-	for name, w := range wanted {
-		if len(w.Agents) > 0 {
-			failures[name] = r.apply(ctx, w)
+	for _, losing := range []bool{true, false} { // for the same reason
+		for name, w := range wanted {
+			if _, done := failures[name]; !done && len(w.Agents) > 0 && (!losing || r.loses(w)) {
+				failures[name] = r.apply(ctx, w, stays)
+			}
 		}
 	}
 	var status []fleet.HostTopology
 	for _, name := range slices.Sorted(maps.Keys(failures)) {
-		t := fleet.HostTopology{Name: name, Version: r.running[name].Version}
-		if err := failures[name]; err != nil && !errors.Is(err, deploy.ErrDraining) {
-			if t.Wanted, t.Error = wanted[name].Version, explain(err); !slices.Contains(before, t) {
-				r.link.log.Warn("cannot run a version of a topology", "topology", name, "version", t.Wanted, "running", t.Version, "err", t.Error)
-			}
+		t := r.describe(name, wanted[name], failures[name])
+		if t.Error != "" && !slices.ContainsFunc(before, func(was fleet.HostTopology) bool { return was.Wanted == t.Wanted && was.Error == t.Error }) {
+			r.link.log.Warn("cannot run a version of a topology", "topology", name, "version", t.Wanted, "running", t.Version, "err", t.Error)
 		}
 		status = append(status, t)
 	}
 	r.mu.Lock()
 	r.status, r.lastGood = status, r.onDisk()
 	r.mu.Unlock()
-	if !slices.Equal(before, status) {
+	sameButProgress := func(a, b fleet.HostTopology) bool {
+		a.Draining, b.Draining = min(a.Draining, 1), min(b.Draining, 1)
+		return a == b
+	}
+	if !slices.EqualFunc(before, status, sameButProgress) {
 		r.link.Changed()
 	}
+}
+
+// loses reports whether the node runs an agent for the topology of w that w lacks.
+func (r *reconciler) loses(w revision) bool {
+	before := slices.Concat(r.running[w.Topology].Agents, r.retiring.byTopology[w.Topology].Agents)
+	return slices.ContainsFunc(before, func(a fleet.AgentDefinition) bool { return !w.has(a) })
+}
+
+// known returns the topologies of which the host has anything.
+func (r *reconciler) known() []string {
+	names := slices.Collect(maps.Keys(r.deployed))
+	for _, have := range []map[string]revision{r.saved, r.retiring.byTopology} {
+		names = slices.AppendSeq(names, maps.Keys(have))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// describe tells how far a topology is from w, which has met err.
+func (r *reconciler) describe(name string, w revision, err error) fleet.HostTopology {
+	t := fleet.HostTopology{Name: name, Version: r.running[name].Version, Draining: r.retiring.events(name)}
+	if err != nil && !errors.Is(err, deploy.ErrDraining) {
+		t.Wanted, t.Error = w.Version, explain(err)
+	}
+	if !w.Trial {
+		r.refusals[name] = t.Error
+	} else if t.Error != "" && t.Error == r.refusals[name] {
+		t.Unchecked = "it refuses this version as it did the last: " + t.Error
+	}
+	return t
 }
 
 // explain leaves out the places of faults: they are in the host's extract, not in the user's file.
@@ -166,12 +232,14 @@ func explain(err error) string {
 	return servertext.OneLine(topologies.Redact(cmp.Or(strings.Join(reasons, "; "), err.Error())))
 }
 
-func (r *reconciler) apply(ctx context.Context, w revision) error {
+func (r *reconciler) apply(ctx context.Context, w revision, stays agentSet) error {
 	name := w.Topology
 	if !reflect.DeepEqual(r.running[name], w) {
-		if err := r.change(ctx, w); err != nil {
-			return err
+		if err := r.change(ctx, w, stays); err != nil {
+			return errors.Join(err, r.deploy(ctx, r.running[name], r.retiring.byTopology[name], name))
 		}
+	} else if err := r.deploy(ctx, w, r.retiring.byTopology[name], name); err != nil { // one may have finished retiring
+		return err
 	}
 	if good, ok := r.saved[name]; ok && !good.Trial && w.Trial || reflect.DeepEqual(good, w) {
 		return nil
@@ -180,59 +248,74 @@ func (r *reconciler) apply(ctx context.Context, w revision) error {
 }
 
 // change makes w run. If it cannot, the previous version runs on.
-func (r *reconciler) change(ctx context.Context, w revision) error {
-	old, def, before := r.running[w.Topology], w.definition(r.link.config.Name), r.node.Describe()
-	if _, _, err := r.node.Deployments.Plan(def); err != nil {
-		return err
-	}
-	r.retire(ctx, old, w)
-	plan, _, err := r.node.Deployments.Deploy(ctx, def, deploy.FromFiles)
+func (r *reconciler) change(ctx context.Context, w revision, stays agentSet) error {
+	plan, _, err := r.node.Deployments.Plan(w.definition(r.link.config.Name))
 	if err != nil {
-		if len(old.Agents) > 0 { // with the sources that retire has stopped
-			_, _, undo := r.node.Deployments.Deploy(ctx, old.definition(r.link.config.Name), deploy.FromFiles)
-			err = errors.Join(err, undo)
-		}
 		return err
 	}
-	if r.running[w.Topology] = w; w.Trial {
-		r.trials.Store(w.Topology, newTrial(before.Agents, r.node.Describe().Agents, plan))
-	} else {
-		r.trials.Delete(w.Topology)
+	renamed := slices.Collect(maps.Values(plan.RenamedAgents())) // also those that only this host takes for one
+	retiring := r.retiring.with(ctx, r.revisionOf(w.Topology), func(a fleet.AgentDefinition) bool { return stays(a) || slices.Contains(renamed, a.Name) })
+	before := r.node.Observe()
+	if err := r.deploy(ctx, w, retiring, w.Topology); err != nil {
+		return err
 	}
-	return nil
+	r.running[w.Topology] = w
+	if w.Trial {
+		r.trials.byTopology.Store(w.Topology, &trial{before, plan, time.Now()})
+	} else {
+		r.trials.byTopology.Delete(w.Topology)
+	}
+	return r.retiring.set(w.Topology, retiring)
 }
 
-// retire lets the agents of old that next lacks deliver what they hold.
-func (r *reconciler) retire(ctx context.Context, old, next revision) {
-	var leaving []string
-	for _, a := range old.Agents {
-		if !slices.ContainsFunc(next.Agents, func(n fleet.AgentDefinition) bool { return n.Name == a.Name }) {
-			leaving = append(leaving, a.Name)
+// revisionOf is what runs of a topology, which may be no agent.
+func (r *reconciler) revisionOf(name string) revision {
+	running := r.running[name]
+	running.Topology = name
+	return running
+}
+
+// deploy makes the node run the agents of w and of retiring as one topology, unless it does already.
+func (r *reconciler) deploy(ctx context.Context, w, retiring revision, name string) error {
+	w.Topology, w.Agents = name, slices.Concat(retiring.Agents, w.Agents)
+	if len(retiring.Agents) > 0 {
+		w.Labels = mergeMaps(retiring.Labels, w.Labels)
+	}
+	if len(w.Agents) == 0 {
+		if err := r.node.Deployments.Undeploy(ctx, name); err != nil && !errors.Is(err, deploy.ErrNotFound) {
+			return err
 		}
+		delete(r.deployed, name)
+		return nil
 	}
-	if len(leaving) == 0 {
-		return
+	def := w.definition(r.link.config.Name)
+	if reflect.DeepEqual(def, r.deployed[name]) {
+		return nil
 	}
-	def := old.definition(r.link.config.Name)
-	def.Properties[retiringProperty] = strings.Join(leaving, " ")
-	if _, _, err := r.node.Deployments.Deploy(ctx, def, deploy.FromFiles); err != nil {
-		r.link.log.Warn("cannot stop the sources of an agent before it is removed", "topology", old.Topology, "err", err)
+	_, _, err := r.node.Deployments.Deploy(ctx, def, deploy.FromFiles)
+	if err == nil {
+		r.deployed[name] = def
 	}
-	holds := func(a fleet.Agent) bool { return slices.Contains(leaving, a.Name) && a.Ledger.Held > 0 }
-	for began := time.Now(); time.Since(began) < retireTimeout && sleep(ctx, fleet.MinReportGap); {
-		if !slices.ContainsFunc(r.node.Describe().Agents, holds) {
-			return
-		}
-	}
+	return err
 }
 
 // remove keeps the last good version on disk during a trial.
-func (r *reconciler) remove(ctx context.Context, name string, next revision) error {
-	r.retire(ctx, r.running[name], revision{})
-	if err := r.node.Deployments.Undeploy(ctx, name); err != nil && !errors.Is(err, deploy.ErrNotFound) {
+func (r *reconciler) remove(ctx context.Context, name string, next revision, stays agentSet) error {
+	retiring := r.retiring.with(ctx, r.revisionOf(name), stays)
+	if err := r.deploy(ctx, revision{}, retiring, name); err != nil {
+		r.link.log.Warn("cannot run the sinks of a removed topology; its events stay", "topology", name, "err", explain(err))
+		retiring = revision{}
+		if err := r.deploy(ctx, revision{}, retiring, name); err != nil {
+			return err
+		}
+	}
+	delete(r.running, name)
+	delete(r.refusals, name)
+	r.trials.byTopology.Delete(name)
+	if err := r.retiring.set(name, retiring); err != nil {
 		return err
 	}
-	if delete(r.running, name); next.Trial {
+	if _, saved := r.saved[name]; !saved || next.Trial {
 		return nil
 	}
 	if next.Origin.Version > 0 {

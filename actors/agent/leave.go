@@ -1,0 +1,110 @@
+package agent
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/backoff"
+)
+
+const (
+	leavePollEvery = 100 * time.Millisecond
+	// noticeTime is how long a source gets to notice what was written last.
+	noticeTime = time.Second
+	// stuckTime is how long unread bytes may not move before they count as unreadable, such as half a line.
+	stuckTime = 2 * time.Second
+)
+
+var leavePoll = backoff.Policy{Min: leavePollEvery, Max: leavePollEvery}
+
+// Leave comes before the Stop of an agent that will not run on this machine again. Its sources
+// finish reading and stop, and its sinks, paused or not, run until its channels are empty or ctx
+// ends. It returns how many bytes of their files the sources have not read.
+func (g *Agent) Leave(ctx context.Context) (unreadBytes int64) {
+	g.changing.Lock()
+	defer g.changing.Unlock()
+	sources, sinks, _ := g.halt()
+	for _, p := range sinks {
+		p.spec.Paused.Store(false)
+	}
+	reading := ctx
+	if end, bounded := ctx.Deadline(); bounded { // the rest is for delivering what they have read
+		var cancel context.CancelFunc
+		reading, cancel = context.WithTimeout(ctx, time.Until(end)*3/4)
+		defer cancel()
+	}
+	unreadBytes = g.FinishReading(reading)
+	g.endSources(ctx, sources)
+	for _, name := range slices.Collect(maps.Keys(sources)) {
+		forget(g, g.sources, name)
+	}
+	for g.Deliverable() > 0 && leavePoll.Wait(ctx, 0) == nil {
+		g.UploadNow()
+	}
+	return unreadBytes
+}
+
+// FinishReading returns when the sources have caught up with their input, or when ctx ends.
+// It returns how many bytes of their files are unread.
+func (g *Agent) FinishReading(ctx context.Context) (unreadBytes int64) {
+	c := catchUp{began: time.Now()}
+	for !c.done(g.Status().Sources, time.Now()) && leavePoll.Wait(ctx, 0) == nil {
+	}
+	return c.unreadBytes
+}
+
+// catchUp decides from successive statuses when sources have read all that there is.
+type catchUp struct {
+	began, lastProgress   time.Time
+	received, unreadBytes int64
+}
+
+func (c *catchUp) done(sources []SourceStatus, now time.Time) bool {
+	var received, unreadBytes int64
+	reading, waiting := false, false
+	for _, s := range sources {
+		if s.Files != nil {
+			unreadBytes += s.Files.UnreadBytes
+		}
+		if s.Paused || s.State != Running {
+			continue
+		}
+		reading = true
+		received += s.Ledger.Received
+		waiting = waiting || s.BlockedBy != ""
+	}
+	moved := waiting || received != c.received
+	c.received, c.unreadBytes = received, unreadBytes
+	if moved || c.lastProgress.IsZero() {
+		c.lastProgress = now
+	}
+	switch {
+	case !reading:
+		return true
+	case moved, now.Sub(c.began) < noticeTime:
+		return false
+	}
+	return unreadBytes == 0 || now.Sub(c.lastProgress) >= stuckTime
+}
+
+// Deliverable is the part of Held that a sink of the agent can still deliver. A channel that does not
+// answer counts as one event.
+func (g *Agent) Deliverable() (events int64) {
+	s := g.Status()
+	for _, c := range s.Channels {
+		hasSink := slices.ContainsFunc(s.Sinks, func(k SinkStatus) bool { return k.Channel == c.Name })
+		switch {
+		case !hasSink, c.Kind == "topic": // nothing of a topic channel is on this machine
+		case c.Stale:
+			events++
+		default:
+			events += c.Ledger.Held
+		}
+	}
+	for _, k := range s.Sinks {
+		events += k.Ledger.Held
+	}
+	return events
+}

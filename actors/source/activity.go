@@ -1,0 +1,37 @@
+package source
+
+import (
+	"math/bits"
+	"sync/atomic"
+)
+
+// A source is busy if it has put events in busySeconds of the last activitySeconds, and in one of
+// the last recentSeconds. So neither one burst nor a flow that has ended counts.
+const (
+	activitySeconds = 10
+	busySeconds     = 5
+	recentSeconds   = 3
+)
+
+// activity remembers in which seconds a source has put events into its channels.
+type activity struct {
+	put     atomic.Int64
+	seconds atomic.Uint32 // bit 0 is the last one
+}
+
+// tick is called each second, with the count so far.
+func (a *activity) tick(put int64) {
+	seconds := a.seconds.Load() << 1
+	if a.put.Swap(put) < put {
+		seconds |= 1
+	}
+	a.seconds.Store(seconds & (1<<activitySeconds - 1))
+}
+
+func (a *activity) busy() bool {
+	seconds := a.seconds.Load()
+	return bits.OnesCount32(seconds) >= busySeconds && bits.TrailingZeros32(seconds) < recentSeconds
+}
+
+// Busy reports whether events come so steadily that more can be expected within seconds.
+func (r Ref) Busy() bool { return r.spec.activity.busy() }

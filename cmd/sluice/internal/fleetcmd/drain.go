@@ -1,0 +1,109 @@
+package fleetcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+// drainShownEvery is how often the progress of a drain is shown.
+const drainShownEvery = 2 * time.Second
+
+// Drain follows the agents that a change takes from their hosts, until they have delivered their events.
+type Drain struct {
+	client   *admin.Client
+	topology string
+	show     func(line string)
+	// stranded is what each connected host had stranded before the change.
+	stranded map[string]int64
+}
+
+// BeforeChange returns the Drain of a change to a topology that is about to be made.
+func BeforeChange(ctx context.Context, show func(line string), c *admin.Client, topology string) Drain {
+	d := Drain{c, topology, show, map[string]int64{}}
+	f, _ := c.Fleet(ctx, admin.FleetQuery{}) // the change itself reports a node that does not answer
+	for _, h := range f.Hosts {
+		if h.State == connected && !h.Local {
+			d.stranded[h.Name] = h.Stranded
+		}
+	}
+	return d
+}
+
+// Await fails if the change has left events on a host. With undeployed it also waits until no connected host runs the topology.
+func (d Drain) Await(ctx context.Context, undeployed bool) error {
+	if len(d.stranded) == 0 {
+		return nil
+	}
+	lastNews, lastShown := time.Now(), time.Now()
+	for polls := 0; ; polls++ {
+		f, err := d.client.Fleet(ctx, admin.FleetQuery{})
+		left := d.look(f, undeployed)
+		switch {
+		case err == nil && left.draining+left.running == 0:
+			return d.conclude(left)
+		case err == nil && left.draining > 0:
+			lastNews = time.Now()
+		case time.Since(lastNews) > outageMax:
+			return errors.Join(err, fmt.Errorf("%s is changed, but not all its hosts have followed; see sluice fleet list", d.topology))
+		}
+		if left.draining > 0 && time.Since(lastShown) >= drainShownEvery {
+			lastShown = time.Now()
+			d.show(fmt.Sprintf("%s: removed agents have %s left to deliver on %s", d.topology, cli.Plural(int(left.events), "event"), cli.Plural(left.draining, "host")))
+		}
+		if err := poll.Wait(ctx, polls/20); err != nil {
+			d.show("the hosts go on delivering; sluice fleet list shows them")
+			return err
+		}
+	}
+}
+
+// remainder is what the hosts have left of a change at one moment.
+type remainder struct {
+	running, draining, away, stranding int // hosts
+	events, stranded                   int64
+	example                            string // of stranding
+}
+
+func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
+	for _, h := range f.Hosts {
+		was, watched := d.stranded[h.Name]
+		if !watched {
+			continue
+		}
+		if h.Stranded > was {
+			left.stranding++
+			left.stranded += h.Stranded - was
+			left.example = fmt.Sprintf("%d on %s", h.Stranded-was, h.Name)
+		}
+		for _, t := range h.Topologies {
+			switch {
+			case t.Name != d.topology, t.Draining == 0 && !undeployed:
+			case h.State != connected:
+				left.away++
+			case t.Draining > 0:
+				left.draining++
+				left.events += t.Draining
+			default:
+				left.running++
+			}
+		}
+	}
+	return left
+}
+
+func (d Drain) conclude(left remainder) error {
+	if left.away > 0 {
+		d.show(fmt.Sprintf("warning: %s disconnected meanwhile, and will deliver the rest on returning", cli.Plural(left.away, "host")))
+	}
+	if left.stranding == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s is changed, but %s stayed in channels that no longer run on %s, such as %s; deploy their agent and channel again to deliver them",
+		d.topology, cli.Plural(int(left.stranded), "event"), cli.Plural(left.stranding, "host"), terminal.Escape(left.example))
+}

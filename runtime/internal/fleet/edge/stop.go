@@ -1,0 +1,107 @@
+package edge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
+)
+
+const (
+	// afterLeaveMax is the most that an ephemeral host keeps of its time to stop, for the steps after delivering.
+	afterLeaveMax = 3 * time.Second
+	// The bounds of how long a host waits for the answer to its final report.
+	finalReportMin, finalReportMax = 500 * time.Millisecond, 3 * time.Second
+)
+
+// departure is a clean stop of the host.
+type departure struct {
+	forGood bool
+	// last is the host before its node stopped, with what its sources left unread.
+	last fleet.Report
+	// final is set once the node has stopped, and is every report from then on.
+	final atomic.Pointer[fleet.Report]
+}
+
+// BeginStop announces a clean stop, and comes before the node's. An ephemeral host has no next start,
+// so its agents deliver all that they have, within the deadline of ctx.
+func (a *Agent) BeginStop(ctx context.Context) {
+	if !a.started.Load() {
+		return
+	}
+	d := &departure{forGood: a.ephemeral.Load()}
+	a.departure.Store(d)
+	a.Changed()
+	if !d.forGood {
+		d.last = a.describe()
+		return
+	}
+	if end, bounded := ctx.Deadline(); bounded {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, end.Add(-min(time.Until(end)/5, afterLeaveMax)))
+		defer cancel()
+	}
+	a.log.Info("this host is ephemeral, so it delivers all its events before it stops")
+	a.reconciler.halt(ctx)
+	var unread atomic.Int64
+	var all task.Group
+	for _, s := range a.node.Agents() {
+		if running, ok := a.node.Agent(s.Name); ok {
+			all.Start(func() { unread.Add(running.Leave(ctx)) })
+		}
+	}
+	all.Wait()
+	d.last = a.describe()
+	d.last.UnreadBytes = unread.Load()
+}
+
+// EndStop comes after the node's stop, whose sinks drain through the link. It tells the cluster the final counts.
+func (a *Agent) EndStop(ctx context.Context) {
+	d := a.departure.Load()
+	if d == nil {
+		return
+	}
+	final := fleet.Report{HostSummary: d.last.HostSummary, LastGood: d.last.LastGood}
+	final.Stopping, final.Problems, final.Ledger = true, nil, a.Ledger.sum()
+	final.DeadLetters += final.Ledger.DeadLettered - d.last.Ledger.DeadLettered
+	final.Topics = a.Ledger.topics.snapshot().byTopic()
+	d.final.Store(&final)
+	wait := finalReportMax
+	if end, bounded := ctx.Deadline(); bounded {
+		wait = min(time.Until(end), wait)
+	}
+	if ctx.Err() != nil {
+		wait = 0
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(wait, finalReportMin))
+	defer cancel()
+	if err := a.flush(ctx); err != nil {
+		a.log.Warn("cannot give the cluster the final counts of this host", "err", err)
+	}
+}
+
+// LeftBehind says what has stayed on an ephemeral host after EndStop.
+func (a *Agent) LeftBehind() error {
+	d := a.departure.Load()
+	if d == nil || !d.forGood || d.final.Load() == nil {
+		return nil
+	}
+	return leftBehind(d.final.Load().HostSummary)
+}
+
+func leftBehind(s fleet.HostSummary) (err error) {
+	if s.Ledger.Held > 0 {
+		err = fmt.Errorf("%d events were not delivered, and stay on this ephemeral host; start it again to deliver them, and raise --drain if it needs more time", s.Ledger.Held)
+	}
+	if s.UnreadBytes > 0 {
+		err = errors.Join(err, fmt.Errorf("%d bytes of its files were not read", s.UnreadBytes))
+	}
+	if s.DeadLetters > 0 {
+		err = errors.Join(err, fmt.Errorf("%d dead letters stay on this ephemeral host; start it again, and see sluice dlq list", s.DeadLetters))
+	}
+	return err
+}

@@ -1,0 +1,149 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// PrecheckPath is where a host says, to its node only, whether it would run a version.
+const PrecheckPath = "/fleet/precheck"
+
+const (
+	// maxPrechecks is how many hosts a plan asks.
+	maxPrechecks    = 100
+	precheckTimeout = 10 * time.Second
+	maxPlanProblems = 20
+)
+
+// Precheck is a request to PrecheckPath. The answer is why the host would refuse it, or "".
+type Precheck struct {
+	Assignment
+	Labels map[string]string `json:"labels,omitempty"`
+}
+
+// prechecks asks a node to precheck a release on those of the hosts that are connected to it.
+type prechecks struct {
+	Topology string   `json:"topology"`
+	Release  Release  `json:"release"`
+	Hosts    []string `json:"hosts"`
+}
+
+// Precheck adds to the plan of a stored definition what would not work on its hosts. It has some of them
+// load it, since only a host knows its policy, its links and its environment.
+func (s *Service) Precheck(ctx context.Context, p *HostPlan, topology, stored string) error {
+	release, err := ReleaseOf(stored)
+	if err != nil {
+		return err
+	}
+	hosts := s.hostsOf(ctx, p)
+	asked := sample(hosts, maxPrechecks)
+	request := prechecks{Topology: topology, Release: release}
+	for _, h := range asked {
+		request.Hosts = append(request.Hosts, h.Name)
+	}
+	refusals := map[string]string{}
+	if len(asked) > 0 {
+		q := peerhttp.Request{Caller: peerhttp.AsNode, Method: http.MethodPost, Path: PeerPath + "prechecks", Body: encode(request)}
+		for _, reply := range peerhttp.AskAll[map[string]string](ctx, s.node.Peers, precheckTimeout+observeTimeout, q) {
+			for name, why := range reply.Value {
+				refusals[name] = why
+			}
+		}
+	}
+	p.Checked = len(refusals)
+	for _, h := range asked {
+		switch why := refusals[h.Name]; why {
+		case "":
+		case h.topology(topology).Error:
+			p.addProblem(h.Name, "refuses this version as it does the last: "+why, false)
+		default:
+			p.addProblem(h.Name, why, true)
+		}
+	}
+	s.checkACLs(p, hosts, stored)
+	return nil
+}
+
+// hostsOf returns the hosts on which a plan starts or changes something.
+func (s *Service) hostsOf(ctx context.Context, p *HostPlan) []FleetHost {
+	return slices.DeleteFunc(s.View(ctx, Query{}).Hosts, func(h FleetHost) bool {
+		_, starts := slices.BinarySearch(p.Start, h.Name)
+		_, changes := slices.BinarySearch(p.Change, h.Name)
+		return !starts && !changes || h.State == Left
+	})
+}
+
+// sample chooses at most limit connected hosts: first one for each policy, then one for each set of labels.
+func sample(hosts []FleetHost, limit int) []FleetHost {
+	connected := slices.DeleteFunc(slices.Clone(hosts), func(h FleetHost) bool { return h.State != Connected })
+	rank, seen := map[string]int{}, map[string]bool{}
+	for _, h := range connected {
+		for _, key := range []string{h.Policy + " " + h.Version, h.Policy + " " + h.Version + " " + topologies.FormatLabels(h.Labels)} {
+			if seen[key] {
+				rank[h.Name]++
+			}
+			seen[key] = true
+		}
+	}
+	slices.SortFunc(connected, func(a, b FleetHost) int { return cmp.Or(rank[a.Name]-rank[b.Name], cmp.Compare(a.Name, b.Name)) })
+	return connected[:min(len(connected), limit)]
+}
+
+// addProblem counts hosts with the same reason together. Beyond maxPlanProblems, those of one severity are.
+func (p *HostPlan) addProblem(host, reason string, isError bool) {
+	at := slices.IndexFunc(p.Problems, func(o PlanProblem) bool { return o.Reason == reason })
+	if at < 0 && len(p.Problems) >= maxPlanProblems {
+		reason = "has a further problem; fix those above, and plan again"
+		at = slices.IndexFunc(p.Problems, func(o PlanProblem) bool { return o.Reason == reason && o.Error == isError })
+	}
+	if at < 0 {
+		at = len(p.Problems)
+		p.Problems = append(p.Problems, PlanProblem{Host: host, Reason: reason, Error: isError})
+	}
+	p.Problems[at].Hosts++
+}
+
+// precheckAll returns the answers by host. One that does not answer, or is of an earlier release, is left out.
+func (g *gateway) precheckAll(ctx context.Context, q prechecks) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, precheckTimeout)
+	defer cancel()
+	answers := make([]*string, len(q.Hosts))
+	var all task.Group
+	for i, name := range q.Hosts {
+		if s := g.sessions.connected(name); s != nil {
+			all.Start(func() { answers[i] = g.precheck(ctx, s, q) })
+		}
+	}
+	all.Wait()
+	byHost := map[string]string{}
+	for i, answer := range answers {
+		if answer != nil {
+			byHost[q.Hosts[i]] = servertext.OneLine(*answer)
+		}
+	}
+	return byHost
+}
+
+func (g *gateway) precheck(ctx context.Context, s *session, q prechecks) (answer *string) {
+	host := s.member.Load().storedHost
+	body := encode(Precheck{Assignment{Topology: q.Topology, Release: q.Release.on(host)}, host.Labels})
+	response, err := g.do(ctx, s, peerhttp.Request{Caller: peerhttp.AsNode, Method: http.MethodPost, Path: PrecheckPath, Body: body})
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = response.Body.Close() }() // it was only read
+	if response.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(response.Body, MaxReportBytes)).Decode(&answer) != nil {
+		return nil
+	}
+	return answer
+}

@@ -1,0 +1,97 @@
+package fleet
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/controller"
+)
+
+const (
+	// maxRecentlyRemoved is for how many removed hosts a token keeps separate counts.
+	maxRecentlyRemoved = 50
+	// maxRemovedShown bounds RemovedHosts.Recent.
+	maxRemovedShown = 20
+)
+
+// removedCounts are the last counts of a token's removed hosts. Each host is in either Recent or Older.
+type removedCounts struct {
+	// Recent, the oldest first, are kept apart because a host that joins again brings its counts back.
+	Recent []removedHost `json:"recent,omitempty"`
+	Older  RemovedHosts  `json:"older,omitzero"`
+}
+
+type removedHost struct {
+	RemovedHost
+	ID     string           `json:"id"` // see removalIDLength
+	Ledger agent.Ledger     `json:"ledger"`
+	Topics map[string]int64 `json:"topics,omitempty"`
+}
+
+// with adds a host. What it held is unaccounted from now on.
+func (c removedCounts) with(digest string, last FleetHost, now time.Time) removedCounts {
+	h := removedHost{
+		RemovedHost: RemovedHost{Name: last.Name, Removed: now, Stayed: last.Ledger.Held, DeadLetters: last.DeadLetters, Unreported: last.LastSeen.IsZero()},
+		ID:          digest[:removalIDLength], Ledger: last.Ledger, Topics: last.counts().Topics,
+	}
+	h.Ledger.Held = 0
+	h.Ledger.Settle()
+	c.Recent = append(slices.Clone(c.Recent), h)
+	if len(c.Recent) > maxRecentlyRemoved {
+		// Hosts with events stay longest: they are the ones that somebody may start again.
+		oldest := max(slices.IndexFunc(c.Recent, func(h removedHost) bool { return h.Stayed+h.DeadLetters == 0 }), 0)
+		c.Older.add(c.Recent[oldest].sum())
+		c.Recent = slices.Delete(c.Recent, oldest, oldest+1)
+	}
+	return c
+}
+
+// without takes out a host that has joined again, and reports whether it was there.
+func (c removedCounts) without(digests []string) (_ removedCounts, found bool) {
+	at := slices.IndexFunc(c.Recent, func(h removedHost) bool {
+		return slices.ContainsFunc(digests, func(digest string) bool { return strings.HasPrefix(digest, h.ID) })
+	})
+	if at >= 0 {
+		c.Recent = slices.Delete(slices.Clone(c.Recent), at, at+1)
+	}
+	return c, at >= 0
+}
+
+func (h removedHost) sum() RemovedHosts {
+	sum := RemovedHosts{Hosts: 1, Stayed: h.Stayed, DeadLetters: h.DeadLetters, Ledger: h.Ledger, Topics: h.Topics}
+	if h.Unreported {
+		sum.Unreported = 1
+	}
+	return sum
+}
+
+// add leaves Recent alone.
+func (r *RemovedHosts) add(o RemovedHosts) {
+	r.Hosts += o.Hosts
+	r.Unreported += o.Unreported
+	r.Stayed += o.Stayed
+	r.DeadLetters += o.DeadLetters
+	r.Ledger.Add(o.Ledger)
+	r.Topics = sumTopics(MaxComponents, r.Topics, o.Topics)
+}
+
+// removedHosts sums the counts of all tokens.
+func (r *Registry) removedHosts(image *controller.Image) (sum RemovedHosts) {
+	for _, token := range r.tokens.all(image) {
+		counts := token.value.RemovedCounts
+		if counts.Older.Hosts > 0 {
+			sum.add(counts.Older)
+		}
+		for _, h := range counts.Recent {
+			sum.add(h.sum())
+			if h.Stayed+h.DeadLetters > 0 || h.Unreported {
+				sum.Recent = append(sum.Recent, h.RemovedHost)
+			}
+		}
+	}
+	slices.SortFunc(sum.Recent, func(a, b RemovedHost) int { return b.Removed.Compare(a.Removed) })
+	sum.Recent = firstOf(sum.Recent, maxRemovedShown)
+	return sum
+}

@@ -1,0 +1,110 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+)
+
+const (
+	recordStopsEvery = time.Second
+	// maxStoredTopics is how many of a host's topics the metadata keeps the counts of.
+	maxStoredTopics = 20
+	// stopsPerWrite keeps a change of the metadata below its limit.
+	stopsPerWrite = 100
+)
+
+// finalReport is the last report of a host that has announced its stop. It is the only report in
+// the metadata, since the host will not repeat it to a node that restarts.
+type finalReport struct {
+	At time.Time `json:"at"`
+	HostSummary
+}
+
+// counts returns s without what describes a running process.
+func (s HostSummary) counts() HostSummary {
+	s.InRate, s.OutRate = 0, 0
+	s.Topologies, s.Problems, s.Ahead, s.Skips = nil, nil, nil, nil
+	s.Topics = sumTopics(maxStoredTopics, s.Topics)
+	return s
+}
+
+// sumTopics adds up counts by topic, for at most limit topics.
+func sumTopics(limit int, all ...map[string]int64) map[string]int64 {
+	sum := map[string]int64{}
+	for _, topics := range all {
+		for _, name := range slices.Sorted(maps.Keys(topics)) {
+			if _, known := sum[name]; known || len(sum) < limit {
+				sum[name] += topics[name]
+			}
+		}
+	}
+	return sum
+}
+
+// markStopped gives a host that has announced its stop its state and health.
+func (h *FleetHost) markStopped() {
+	h.State, h.Health, h.Reason = Stopped, OK, ""
+	if h.Ephemeral {
+		h.State = Left
+	}
+	switch events := h.Ledger.Held + h.DeadLetters; {
+	case events == 0:
+	case h.State == Left:
+		h.Health, h.Reason = Error, fmt.Sprintf("it has left, and %d events stayed on it; start it again to deliver them", events)
+	default:
+		h.Health, h.Reason = Warning, fmt.Sprintf("it is stopped, and %d events wait for its next start", events)
+	}
+}
+
+// stopRecorder stores the final reports that this node has received, and deletes those of hosts that are back.
+type stopRecorder struct {
+	gateway *gateway
+	// stored are the sessions whose final report was written. None is written twice: its host may
+	// be back at another node.
+	stored map[*session]bool
+}
+
+func (r *stopRecorder) record(ctx context.Context) {
+	g := r.gateway
+	cluster := g.standing()
+	if cluster.passive != nil {
+		return
+	}
+	var changes []controller.ObjectChange
+	stored := map[*session]bool{}
+	for _, s := range g.sessions.list("") {
+		if r.stored[s] {
+			stored[s] = true
+			continue
+		}
+		s.mu.Lock()
+		report, heard, closed := s.report, s.heard, s.closed
+		s.mu.Unlock()
+		if report == nil || closed != report.Stopping || len(changes) == stopsPerWrite {
+			continue
+		}
+		old := g.hosts.get(cluster.image, s.name)
+		if old.value == nil || old.value.Digest != s.digest() || !closed && old.value.Final == nil {
+			continue
+		}
+		h := *old.value
+		h.Final = nil
+		if closed {
+			h.Final = &finalReport{heard, report.counts()}
+			stored[s] = true
+		}
+		changes = append(changes, g.hosts.replace(old, &h))
+	}
+	if len(changes) > 0 {
+		if err := g.alter(ctx, changes...); err != nil {
+			g.node.Log.Debug("cannot store which hosts are stopped; retrying", "err", err)
+			return
+		}
+	}
+	r.stored = stored
+}

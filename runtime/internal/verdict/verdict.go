@@ -1,0 +1,189 @@
+// Package verdict judges whether a deployment works where it was applied. Nodes and edge hosts
+// both use it, so that a version passes or fails alike on either.
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// Snapshot is a node or a host at one moment.
+type Snapshot struct {
+	Agents []agent.Status
+	// NotRunning are the agents and components that keep it from being ready, by part.
+	NotRunning map[string]Finding
+	// RecentLetters are the agents that have made a dead letter within RecentLetterAge.
+	RecentLetters map[string]bool
+}
+
+// Finding is something about one agent or component.
+type Finding struct {
+	Part   string // as topologies.Change.Part, or agent/NAME
+	Reason string
+	State  agent.State
+}
+
+func (f Finding) String() string { return f.Part + ": " + f.Reason }
+
+// Verdict is what can be said of a change so far. It works if the first four are empty.
+type Verdict struct {
+	// Failing is what the change has broken, and Pending what has yet to show that it works.
+	Failing, Pending []Finding
+	// AsBefore are changed components that fail as they did before, and so tell nothing.
+	AsBefore []Finding
+	// Paused are components of changed agents through which no events pass.
+	Paused []Finding
+	// Unrelated are failures and pauses of components that the change has left alone.
+	Unrelated []Finding
+}
+
+// Judge compares the agents of now that plan names with what they were before it was applied,
+// elapsed ago.
+func Judge(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) (v Verdict) {
+	for _, a := range now.Agents {
+		changes := slices.DeleteFunc(slices.Clone(plan.Changes), func(c topologies.Change) bool { return c.Agent != a.Name })
+		changed := slices.ContainsFunc(changes, func(c topologies.Change) bool { return c.Action != topologies.Keep })
+		for _, c := range changes {
+			if c.Action != topologies.Stop {
+				v.judgeComponent(before, now, c, changed)
+			}
+		}
+		if len(changes) > 0 {
+			v.notePaused(a, changed)
+		}
+		if !changed {
+			continue
+		}
+		if f, down := now.NotRunning["agent/"+a.Name]; down {
+			v.notRunning(f)
+		}
+		v.judgeLetters(before, a, cmp.Or(plan.RenamedAgents()[a.Name], a.Name))
+	}
+	v.judgeInput(before, now, plan, elapsed)
+	return v
+}
+
+func (v *Verdict) judgeComponent(before, now Snapshot, c topologies.Change, agentChanged bool) {
+	is, down := now.NotRunning[c.Part()]
+	was, wasDown := before.NotRunning[c.Before()]
+	switch {
+	case !down:
+	case !begins(c) && (wasDown || !agentChanged):
+		v.Unrelated = append(v.Unrelated, is)
+	case wasDown && fails(is) && sameReason(was.Reason, is.Reason):
+		v.AsBefore = append(v.AsBefore, is)
+	default:
+		v.notRunning(is)
+	}
+}
+
+func (v *Verdict) notRunning(f Finding) {
+	if fails(f) {
+		v.Failing = append(v.Failing, f)
+	} else {
+		v.Pending = append(v.Pending, f)
+	}
+}
+
+func (v *Verdict) notePaused(a agent.Status, changed bool) {
+	note := func(category string, p agent.Part) {
+		f := Finding{"agent/" + a.Name + "/" + category + "/" + p.Name, p.Reason, p.State}
+		if p.Paused && changed {
+			v.Paused = append(v.Paused, f)
+		} else if p.Paused {
+			v.Unrelated = append(v.Unrelated, f)
+		}
+	}
+	for _, s := range a.Sources {
+		note("source", s.Part)
+	}
+	for _, k := range a.Sinks {
+		note("sink", k.Part)
+	}
+}
+
+const (
+	// RecentLetterAge is for how long a dead letter shows that an agent makes some anyway.
+	RecentLetterAge = 10 * time.Minute
+	// minLetters are needed for "most events" to mean anything.
+	minLetters = 10
+)
+
+// judgeLetters finds that dead letters begin. Of an agent that is new, or made some before, it
+// finds only that most events become dead letters.
+func (v *Verdict) judgeLetters(before Snapshot, a agent.Status, formerName string) {
+	was, ran := findAgent(before, formerName)
+	dead, delivered := a.Ledger.DeadLettered, a.Ledger.Delivered
+	if ran && was.Started.Equal(a.Started) { // else its counts have begun again
+		dead, delivered = lettersSince(was, a), delivered-min(was.Ledger.Delivered, delivered)
+	}
+	var reason string
+	switch mostBefore := was.Ledger.DeadLettered > was.Ledger.Delivered; {
+	case dead <= 0:
+		return
+	case was.Ledger.Delivered > 0 && !before.RecentLetters[formerName]:
+		reason = fmt.Sprintf("dead letters have begun (%d)", dead)
+	case dead >= minLetters && dead > delivered && !mostBefore:
+		reason = fmt.Sprintf("most events become dead letters (%d)", dead)
+	default:
+		return
+	}
+	v.Failing = append(v.Failing, Finding{"agent/" + a.Name, reason + "; see sluice dlq list, " + ifIntended, agent.Backoff})
+}
+
+const ifIntended = "and if that is intended, deploy with --no-wait"
+
+// lettersSince goes by component, since one that has restarted counts from 0.
+func lettersSince(was, is agent.Status) (letters int64) {
+	type component struct {
+		isSink bool
+		name   string
+	}
+	earlier := map[component]agent.Part{}
+	for _, s := range was.Sources {
+		earlier[component{false, s.Name}] = s.Part
+	}
+	for _, k := range was.Sinks {
+		earlier[component{true, k.Name}] = k.Part
+	}
+	add := func(isSink bool, p agent.Part) {
+		letters += p.Ledger.DeadLettered
+		if old := earlier[component{isSink, p.Name}]; old.Ledger.Received <= p.Ledger.Received && old.Ledger.DeadLettered <= p.Ledger.DeadLettered {
+			letters -= old.Ledger.DeadLettered
+		}
+	}
+	for _, s := range is.Sources {
+		add(false, s.Part)
+	}
+	for _, k := range is.Sinks {
+		add(true, k.Part)
+	}
+	return letters
+}
+
+func findAgent(s Snapshot, name string) (agent.Status, bool) {
+	at := slices.IndexFunc(s.Agents, func(a agent.Status) bool { return a.Name == name })
+	if at < 0 {
+		return agent.Status{}, false
+	}
+	return s.Agents[at], true
+}
+
+func begins(c topologies.Change) bool {
+	return c.Action == topologies.Start || c.Action == topologies.Restart
+}
+
+func fails(f Finding) bool { return f.State == agent.Backoff || f.State == agent.Failed }
+
+var numbers = regexp.MustCompile(`\d+`)
+
+// sameReason ignores counts, times and ephemeral ports.
+func sameReason(a, b string) bool {
+	return numbers.ReplaceAllString(a, "") == numbers.ReplaceAllString(b, "")
+}

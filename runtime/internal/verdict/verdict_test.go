@@ -1,0 +1,124 @@
+package verdict
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+const sourcePart, sinkPart = "agent/a/source/r", "agent/a/sink/k"
+
+// flowing is an agent whose busy source has read a file.
+func flowing() Snapshot {
+	source := agent.SourceStatus{Part: agent.Part{Name: "r", Kind: "taildir", State: agent.Running, Ledger: agent.Ledger{Received: 100, Delivered: 100}}, Busy: true, Files: &api.FileList{Count: 1}}
+	sink := agent.SinkStatus{Part: agent.Part{Name: "k", State: agent.Running, Ledger: agent.Ledger{Received: 100, Delivered: 100}}}
+	return Snapshot{
+		Agents:     []agent.Status{{Name: "a", Sources: []agent.SourceStatus{source}, Sinks: []agent.SinkStatus{sink}, Ledger: agent.Ledger{Received: 100, Delivered: 100}}},
+		NotRunning: map[string]Finding{}, RecentLetters: map[string]bool{},
+	}
+}
+
+func changing(source, sink topologies.Action, property string) topologies.Plan {
+	return topologies.Plan{
+		Changes: []topologies.Change{{Agent: "a", Category: kinds.Source, Name: "r", Action: source}, {Agent: "a", Category: kinds.Sink, Name: "k", Action: sink}},
+		Edits:   []topologies.Edit{{Part: sourcePart, Property: property}},
+	}
+}
+
+func summary(v Verdict) string {
+	for i, findings := range [][]Finding{v.Failing, v.Pending, v.AsBefore, v.Paused, v.Unrelated} {
+		if len(findings) > 0 {
+			return []string{"failing", "pending", "as before", "paused", "unrelated"}[i] + ": " + findings[0].Reason
+		}
+	}
+	return "works"
+}
+
+func TestAChangeIsJudgedByWhatItHasChanged(t *testing.T) {
+	type state = func(*Snapshot)
+	same := func(*Snapshot) {}
+	sinkIs := func(s agent.State, reason string) state {
+		return func(now *Snapshot) { now.NotRunning[sinkPart] = Finding{sinkPart, reason, s} }
+	}
+	refused, refusedAgain := sinkIs(agent.Backoff, "from port 4001: refused"), sinkIs(agent.Backoff, "from port 57002: refused")
+	nothingRead := func(s *Snapshot) { s.Agents[0].Sources[0].Ledger = agent.Ledger{} }
+	quiet := func(s *Snapshot) { s.Agents[0].Sources[0].Busy = false }
+	letters := func(dead, delivered int64) state {
+		return func(s *Snapshot) {
+			a := &s.Agents[0]
+			more := agent.Ledger{Received: dead + delivered, Delivered: delivered, DeadLettered: dead}
+			a.Ledger.Add(more)
+			a.Sinks[0].Ledger.Add(more)
+		}
+	}
+	recentLetter := func(s *Snapshot) { letters(1, 0)(s); s.RecentLetters["a"] = true }
+	newPath, newBatch, newSink := changing("restart", "keep", "filegroups.f"), changing("restart", "keep", "batchSize"), changing("keep", "restart", "")
+	for name, c := range map[string]struct {
+		before, now state
+		plan        topologies.Plan
+		want        string
+	}{
+		"events flow on":             {same, same, newPath, "works"},
+		"a new sink starts":          {same, sinkIs(agent.Starting, "connecting"), newSink, "pending"},
+		"a new sink fails":           {same, refused, newSink, "failing: from port"},
+		"it fails as before":         {refused, refusedAgain, newSink, "as before"},
+		"it fails in another way":    {refused, sinkIs(agent.Backoff, "no ACL"), newSink, "failing: no ACL"},
+		"a new source breaks a sink": {same, refused, newPath, "failing"},
+		"a kept sink still fails":    {refused, refused, newPath, "unrelated"},
+		"an unchanged agent fails":   {same, refused, changing("keep", "keep", ""), "unrelated"},
+		"a sink is paused":           {same, func(s *Snapshot) { s.Agents[0].Sinks[0].Paused = true }, newPath, "paused"},
+
+		"a busy source finds nothing": {same, nothingRead, newPath, "failing: it was busy, and now finds no events"},
+		"only its tuning has changed": {same, nothingRead, newBatch, "works"},
+		"it was quiet before":         {quiet, nothingRead, newPath, "works"},
+		"its channel is full":         {same, func(s *Snapshot) { nothingRead(s); s.Agents[0].Sources[0].BlockedBy = "c" }, newPath, "works"},
+		"a filter drops all":          {same, func(s *Snapshot) { s.Agents[0].Sources[0].Ledger = agent.Ledger{Dropped: 9} }, newPath, "failing: it was busy, and now drops"},
+		"a quiet one loses its files": {quiet, func(s *Snapshot) { nothingRead(s); s.Agents[0].Sources[0].Files.Count = 0 }, newPath, "failing: it was reading files"},
+
+		"dead letters begin":    {same, letters(1, 500), newSink, "failing: dead letters have begun (1)"},
+		"one is from last year": {letters(1, 0), letters(3, 500), newSink, "failing: dead letters have begun (2)"},
+		"they go on as before":  {recentLetter, letters(6, 500), newSink, "works"},
+		"they become the rule":  {recentLetter, letters(50, 3), newSink, "failing: most events"},
+	} {
+		before, now := flowing(), flowing()
+		c.before(&before)
+		c.now(&now)
+		if got := summary(Judge(before, now, c.plan, time.Minute)); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestASourceThatReplacesABusyOneMustFindEventsInTime(t *testing.T) {
+	plan := changing("stop", "keep", "")
+	plan.Changes = append(plan.Changes, topologies.Change{Agent: "a", Category: kinds.Source, Name: "new", Action: topologies.Start})
+	now := flowing()
+	now.Agents[0].Sources[0].Name, now.Agents[0].Sources[0].Ledger = "new", agent.Ledger{}
+	for elapsed, want := range map[time.Duration]string{time.Second: "pending", firstEventTime: "failing"} {
+		if got := summary(Judge(flowing(), now, plan, elapsed)); !strings.HasPrefix(got, want) {
+			t.Errorf("after %s: %s, want %s", elapsed, got, want)
+		}
+	}
+	now.Agents[0].Sources = nil
+	if got := summary(Judge(flowing(), now, plan, time.Minute)); got != "works" {
+		t.Errorf("a source that is only removed: %s", got)
+	}
+}
+
+func TestABudgetIsANumberOrAPercentage(t *testing.T) {
+	for text, want := range map[string]string{"": "3", "0": "0", "7": "7", "1%": "1", "100%": "10", "101%": "error", "-1": "error", "1.5": "error", "%": "error"} {
+		got := "error"
+		if b, err := ParseBudget(text); err == nil {
+			got = fmt.Sprint(b.Of(10))
+		}
+		if got != want {
+			t.Errorf("%q of 10 is %s, want %s", text, got, want)
+		}
+	}
+}
