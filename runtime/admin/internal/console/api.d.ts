@@ -2436,6 +2436,7 @@ export interface Change {
   action: string;
   why?: string;
   warning?: string;
+  renamedFrom?: string;
 }
 
 export interface Edit {
