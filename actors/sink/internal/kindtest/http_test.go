@@ -143,6 +143,9 @@ func TestAnHTTPSinkSaysWhatIsWrongWithItsSettings(t *testing.T) {
 		{"endpoint", "host:8080", "endpoint"},
 		{"rollback.20", "true", "rollback.20"},
 		{"backoff.5xx", "true", "5XX"},
+		{"headers.content-type", "text/csv", "set contentTypeHeader instead"},
+		{"headers.Content-Length", "1", "sets itself"},
+		{"headers.X-Key", "a\r\nX-Other: b", "control characters"},
 	} {
 		texts := map[string]string{"endpoint": "http://127.0.0.1:1/", c.name: c.value}
 		if _, err := kindtest.Maker("http", texts)(sink.Env{}); err == nil || !strings.Contains(err.Error(), c.want) {
