@@ -14,7 +14,7 @@ func TestCommandsTellWhatAHostRefusesOrHolds(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	f := newEdgeFleet(t, 1, "127.0.0.1")
-	h := f.host("web-1", "--label", "role=web").start()
+	h := f.host("web-1", "--label", "role=web", "--drain", "3s").start()
 
 	f.run(0, "", "deploy", f.topology("LOGS", f.secure), "--no-wait")
 	f.run(78, "--allow-read", "deploy", f.topology("LOGS", f.secure))
@@ -30,7 +30,7 @@ func TestCommandsTellWhatAHostRefusesOrHolds(t *testing.T) {
 	f.run(1, "add --node HOST", "tap", "web.out")
 	f.run(1, "web/sink/out", "tap", "web.typo", "--node", "web-1")
 
-	h.Stop()
+	h.Kill()
 	f.Nodes[1].Stop()
 	f.Nodes[1].Start()
 	f.eventually("unknown", "fleet", "list", "--topology", "web")
@@ -42,7 +42,7 @@ func TestCommandsTellWhatAHostRefusesOrHolds(t *testing.T) {
 	h.args = append(h.args, "--allow-read", h.logs)
 	h.start()
 	f.await("the host is back", func(v admin.Fleet) bool { return v.Totals.Failing == 1 && v.Hosts[0].Stranded == 0 })
-	f.run(0, "such as 20 on web-1", "undeploy", "web")
+	f.run(1, "such as 20 on web-1", "undeploy", "web")
 }
 
 func TestTheClusterListsAndPurgesTheDeadLettersOfItsHosts(t *testing.T) {

@@ -54,7 +54,7 @@ func hostsDeliverEveryLineOnce(f *edgeFleet, count int, outage time.Duration, ma
 
 	f.run(0, fmt.Sprintf("done, %d of %[1]d hosts updated", count), "deploy", f.topology(), "--rollout", "1,10%,100%", "--soak", "2s", "--timeout", "2m")
 	bad := f.topology("topic: lines", "topic: '${host:label.none}'")
-	f.run(0, fmt.Sprintf("hosts: +0 ~%d -0 =0", count), "plan", bad)
+	harness.MustContain(t, f.run(78, fmt.Sprintf("hosts: +0 ~%d -0 =0", count), "plan", bad), "the host has no label none")
 	f.run(78, fmt.Sprintf("rolled back after 1 of %d hosts: host web-01", count), "deploy", bad, "--rollout", "1,10%,100%", "--timeout", "2m")
 	harness.MustContain(t, f.run(0, "", "topology", "history", "web"), "rolled back to 1", "User:admin")
 	if outage > 0 { // this one starts, and fails with its first events
@@ -167,9 +167,9 @@ func TestAHostThatIsClonedRestoredOrCutOffLosesNothing(t *testing.T) {
 	clone, renamed := f.host("web-1", "--label", "role=web"), f.host("web-2")
 	harness.CopyDir(t, h.data, clone.data)
 	harness.CopyDir(t, h.data, renamed.data)
-	harness.ExpectExit(t, 78, "belongs to host web-1, not web-2", renamed.args...)
 	h.start()
 	harness.Until(t, "the original is connected", func() bool { return h.Said(`msg="connected to`) >= 2 })
+	harness.ExpectExit(t, 78, "belongs to host web-1, not web-2", renamed.args...)
 	clone.start().UntilSaid("has a cloned disk")
 	f.await("the host counts as failing", func(v admin.Fleet) bool { return v.Totals.Failing == 1 })
 	clone.Stop()
@@ -214,7 +214,7 @@ func TestARollbackStrandsAndDeletesNothingSilently(t *testing.T) {
 	f := newEdgeFleet(t, 1, "127.0.0.1")
 	h := f.host("web-1", "--label", "role=web").start()
 	h.write(50)
-	f.run(78, "host web-1 holds 50 events in channels that do not run", "deploy", f.topology("topic: lines", "topic: secret"), "--soak", "1m")
+	f.run(78, "host web-1 holds 50 events of agents or channels that it no longer has", "deploy", f.topology("topic: lines", "topic: secret"), "--soak", "1m")
 	f.run(1, "--force", "fleet", "remove", "web-1")
 	f.run(78, "changes its partitions", "deploy", f.topology("agents:", "topics: {lines: {partitions: 4}}\nagents:"))
 	f.run(78, "deletes records", "deploy", f.topology("agents:", "topics: {lines: {configs: {retention.ms: 1000}}}\nagents:"))

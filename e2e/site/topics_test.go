@@ -52,6 +52,7 @@ var topics = map[string]struct {
 	"archive":    {partitions, forever + " " + tiered},
 	"typed":      {1, forever + " confluent.value.schema.validation=true"},
 	"lines":      {partitions, forever},
+	"elastic":    {partitions, forever},
 	"events":     {1, forever},
 	"bulk":       {1, forever + " segment.ms=" + oneWeek},
 	"visits":     {1, tiered},

@@ -71,6 +71,7 @@ func startClients(s *site, chosen selection) []workload {
 		{chosen.has("bulk"), startBulk},
 		{chosen.has("visitors"), startVisitors},
 		{chosen.has("topics"), topicChanges},
+		{s.layout.hosts, startElastic},
 		{chosen.has("archive") && s.layout.tier, startArchive},
 	})...)
 }

@@ -138,6 +138,18 @@ func (m *Machines) Accept(n int) {
 	m.nft(n, "flush ruleset")
 }
 
+// Throttle limits what machine n sends to a rate of tc, such as 128kbit; "" ends that.
+func (m *Machines) Throttle(n int, rate string) error {
+	args := []string{"-n", m.Space(n), "qdisc", "replace", "dev", "eth0", "root", "tbf", "rate", rate, "burst", "8k", "latency", "1s"}
+	if rate == "" {
+		args = append(args[:7], "pfifo")
+	}
+	if out, err := exec.Command("tc", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("tc %s: %w: %s", strings.Join(args, " "), err, out)
+	}
+	return nil
+}
+
 func (m *Machines) nft(n int, rules string) {
 	m.t.Helper()
 	c := exec.Command("nsenter", "--net=/var/run/netns/"+m.Space(n), "nft", "-f", "-")
