@@ -88,9 +88,13 @@ export function planView({ changes: plan, edits }) {
 }
 
 /** @param {API.HostPlan} plan */
-export function hostPlanView({ start, change, stop, unchanged }) {
+export function hostPlanView({ start, change, stop, unchanged, problems }) {
   const lines = Object.entries({ Starts: start, Changes: change, Stops: stop }).flatMap(([verb, names]) =>
     (names?.length ? `${verb} on ${plural(names.length, 'host')}: ${clip(names.join(', '), 300)}` : []));
   if (unchanged) lines.push(`Unchanged on ${plural(unchanged, 'host')}.`);
-  return (lines.length ? lines : ['No host matches yet.']).map((line) => h('p', { class: 'break' }, line));
+  const trouble = (problems ?? []).map((p) => {
+    const hosts = p.hosts > 1 ? `${p.host} and ${p.hosts - 1} more` : p.host;
+    return `${p.error ? 'Would be refused on' : 'Warning for'} ${hosts}: ${p.reason}`;
+  });
+  return [...(lines.length ? lines : ['No host matches yet.']), ...trouble].map((line) => h('p', { class: 'break' }, line));
 }
