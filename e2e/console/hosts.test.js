@@ -49,6 +49,9 @@ async function followFirstStage(page, rollout) {
 
 async function applyBadRevision(page, rollout, logs) {
   await page.go('#/deploy/weblogs/edit');
+  await page.getByRole('textbox').fill(topology(logs, 'type: file_roll, sink.directory: /srv/not-allowed'));
+  await page.getByRole('button', { name: 'Plan' }).click();
+  await page.getByText(/^Would be refused on web-1 and 1 more: .*--allow-write/).waitFor();
   await page.getByRole('textbox').fill(topology(logs, `type: avro, hostname: 127.0.0.1, port: ${await freePort()}`));
   await page.getByRole('button', { name: 'Plan' }).click();
   await page.getByText('Changes on 2 hosts: web-1, web-2').waitFor();
