@@ -127,6 +127,7 @@ func Open(o Options) (*Node, error) {
 		actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(quiet{o.Log.Handler()}) }),
 		actor.WithDeadLetterRequestLogging(false),
 	)
+	shrinkRegistry(system)
 	started := time.Now()
 	b := &base{opt: o, store: store, started: started, incarnation: nextIncarnation(store, started, o.Log)}
 	cluster := &membership{base: b, rehearsal: broker.IsRehearsal(store)}

@@ -25,10 +25,10 @@ func readUsage() usage {
 	return usage{live: value(0), scanned: value(1), allocated: value(2), resident: value(3) - value(4)}
 }
 
-// pace sets GOGC after every collection, to most at most, for the life of the process.
-func pace(most int) {
-	p := &pacer{most: most, percent: most}
-	debug.SetGCPercent(most)
+// pace sets GOGC after every collection, to p.most at most, for the life of the process.
+func pace(p *pacer) {
+	p.percent = p.most
+	debug.SetGCPercent(p.most)
 	p.arm()
 }
 

@@ -29,6 +29,8 @@ const (
 // grants headroom by all live bytes. Under load most of those are buffers of records.
 type pacer struct {
 	most, percent int
+	// frugal grants only percentMin without load, when collections are seconds apart even so.
+	frugal bool
 	// at the last collection
 	allocated int64
 	at        time.Time
@@ -40,6 +42,9 @@ func (p *pacer) next(u usage, now time.Time) (percent int, changed bool) {
 	p.allocated, p.at = u.allocated, now
 	headroom := max(headroomMin, u.scanned*int64(p.most)/100, garbage)
 	percent = int(min(max(100*headroom/max(u.live, 1), percentMin), int64(p.most)))
+	if p.frugal && garbage < quietBytes*int64(collectEvery)/int64(idleAfter) {
+		percent = percentMin
+	}
 	if 4*percent > 3*p.percent && 3*percent < 4*p.percent {
 		return p.percent, false
 	}

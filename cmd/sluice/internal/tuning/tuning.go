@@ -22,21 +22,23 @@ func Broker() {
 		runtime.GOMAXPROCS(procsMin)
 	}
 	coarsenTimers()
-	manageHeap(200)
+	manageHeap(&pacer{most: 200}, func() {})
 }
 
 // Agent tunes a process that runs one Flume agent. Most of its heap is buffers without
 // pointers: to collect early costs next to nothing and saves a third of the memory.
 func Agent() {
 	coarsenTimers()
-	manageHeap(50)
+	manageHeap(&pacer{most: 50, frugal: true}, executablePages())
 }
 
-func manageHeap(gogc int) {
+// manageHeap also calls unmap at each look at the load.
+func manageHeap(p *pacer, unmap func()) {
 	if os.Getenv("GOGC") == "" {
-		pace(gogc)
+		pace(p)
 	}
 	go release(func() int64 {
+		unmap()
 		segment.ReleaseIdleStages()
 		return record.SweepIdleBuffers()
 	})
