@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
@@ -21,6 +22,8 @@ const (
 	repeatWindow = 500 * time.Millisecond
 	// forcedStopTimeout is how long an immediate stop may take to be orderly.
 	forcedStopTimeout = time.Second
+	// closeAllowance is how long systemd waits after the drain, for the store to close.
+	closeAllowance = 30 * time.Second
 )
 
 // Run starts a daemon, runs it until ctx ends or a fatal error occurs, and stops it
@@ -119,6 +122,8 @@ func (r runner) awaitStop(ctx context.Context, reload func()) os.Signal {
 // drain stops the daemon, which was asked to at the given time, and reports progress.
 func (r runner) drain(why os.Signal, asked time.Time) error {
 	r.notify("STOPPING=1")
+	// The unit's own timeout need not know --drain.
+	r.notify(fmt.Sprint("EXTEND_TIMEOUT_USEC=", (r.o.Config.Drain + closeAllowance).Microseconds()))
 	ctx, force := context.WithDeadline(context.Background(), asked.Add(r.o.Config.Drain))
 	defer force()
 	task.Go(task.Logged(r.o.Log, "shutdown"), func() { _ = r.Stop(ctx) }) // kept in stopErr
