@@ -248,7 +248,7 @@ func (g *Agent) replays(next *topologies.Agent, name string) bool {
 // readsAgain says whether a source reads again what was not settled.
 func readsAgain(s topologies.Settings, compat bool) bool {
 	switch s.Kind().Name {
-	case "spooldir", "taildir":
+	case "journald", "spooldir", "taildir":
 		return true
 	case "sql":
 		query := s.String("custom.query")

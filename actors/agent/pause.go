@@ -22,7 +22,7 @@ var (
 )
 
 // pausableSources lose nothing while paused: they read on later, or their senders retry.
-var pausableSources = []string{"avro", "http", "kafka", "otlp", "seq", "spooldir", "sql", "stress", "taildir", "thrift"}
+var pausableSources = []string{"avro", "http", "journald", "kafka", "otlp", "seq", "spooldir", "sql", "stress", "taildir", "thrift"}
 
 // pause is an operator's order to hold a component. It is stored; see FORMAT.md.
 type pause struct {

@@ -142,14 +142,14 @@ func boundaryValues(p *kinds.Property) []string {
 var placeholder = regexp.MustCompile(`<[a-z]+>|\*`)
 
 // What validation lets pass has to start, and to deliver. Kafka's kinds and the log
-// channel need a broker, sql a database; they are tried where there is one. file_roll takes no Parquet.
+// channel need a broker, sql a database, journald a journal; they are tried where there is one. file_roll takes no Parquet.
 func TestWhatValidatesStartsForEveryKindAndProperty(t *testing.T) {
 	tier.Long(t)
 	w := newWalk(t)
 	tried := 0
 	for _, category := range slices.Sorted(maps.Keys(walkPlaces)) {
 		for _, kind := range kinds.All(category) {
-			if kind.Support == kinds.Missing || kind.Name == "kafka" || kind.Name == "sql" || kind.Name == "log" || kind.Name == "topic" || kind.Name == "parquet" {
+			if kind.Support == kinds.Missing || kind.Name == "kafka" || kind.Name == "sql" || kind.Name == "journald" || kind.Name == "log" || kind.Name == "topic" || kind.Name == "parquet" {
 				continue
 			}
 			place, name := walkPlaces[category], string(category)+" "+kind.Name

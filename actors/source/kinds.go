@@ -8,6 +8,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/generate"
 	"github.com/sluicehq/sluice/actors/source/internal/http"
 	"github.com/sluicehq/sluice/actors/source/internal/java"
+	"github.com/sluicehq/sluice/actors/source/internal/journald"
 	"github.com/sluicehq/sluice/actors/source/internal/kafka"
 	"github.com/sluicehq/sluice/actors/source/internal/netcat"
 	"github.com/sluicehq/sluice/actors/source/internal/otlp"
@@ -27,6 +28,7 @@ var makers = map[string]api.Factory{
 	"avro":                rpc.NewAvro,
 	"exec":                exec.New,
 	"http":                http.New,
+	"journald":            journald.New,
 	"kafka":               kafka.New,
 	"multiport_syslogtcp": syslog.NewMultiportTCP,
 	"netcat":              netcat.New,

@@ -66,6 +66,7 @@ var runs = map[string]example{
 	"http.yaml":            {agent: "in", send: post},
 	"httpsink.conf":        {agent: "push", alone: true, quiet: true},
 	"interceptors.conf":    {agent: "app"},
+	"journald.conf":        {agent: "host", alone: true, quiet: true},
 	"kafka.conf":           {agent: "a1", kafka: true},
 	"kafkachannel.conf":    {agent: "a1", kafka: true},
 	"lake.yaml":            {agent: "lake", alone: true, quiet: true},

@@ -34,6 +34,9 @@ var exemptions = map[string][]string{
 	"the memory of a statistic, which a unit test ages": {
 		"actors/partition peakMemory",
 	},
+	"how long a past loss is shown, which changes nothing else": {
+		"actors/source/internal/journald gapReportTime",
+	},
 	"an upper limit of input": {
 		"actors/group Defaults",
 		"actors/sink/internal/otlp retryAfterMax",

@@ -193,7 +193,7 @@ func Categories() []Category {
 // part (a selector, a serializer), the part's properties are in the part's own
 // table, named without the prefix that PartPrefix tells.
 var all = map[Category][]*Kind{
-	Source:       refused(append(sources, kafkaSource, sqlSource, otlpSource), missingSources),
+	Source:       refused(append(sources, kafkaSource, sqlSource, otlpSource, journaldSource), missingSources),
 	Channel:      append(channels, legacyChannels...),
 	Sink:         refused(append(append(sinks, kafkaSink, elasticsearchSink, otlpSink), hbaseSinks...), missingSinks),
 	Selector:     selectors,

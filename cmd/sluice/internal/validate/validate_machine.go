@@ -57,6 +57,9 @@ func needsOf(c topologies.Component) (needs []requirement) {
 		if dir := s.String("spoolDir"); !strings.Contains(dir, "://") {
 			return []requirement{{"spoolDir", isDirectory(dir)}}
 		}
+	case "journald":
+		_, err := exec.LookPath("journalctl")
+		return []requirement{{"type", err}, {"directory", isDirectory(s.Path("directory"))}}
 	case "file_roll":
 		return []requirement{{"sink.directory", isDirectory(s.String("sink.directory"))}}
 	case "taildir":

@@ -119,6 +119,13 @@ func (p *Policy) check(kind *kinds.Kind, values map[string]topologies.Value) err
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
+	if _, named := values["directory"]; kind.Name == "journald" && !named {
+		for _, dir := range kinds.JournalDirectories() {
+			if err := p.CheckRead(dir); err != nil {
+				return fmt.Errorf("the journal is in %s: %w", strings.Join(kinds.JournalDirectories(), " and "), err)
+			}
+		}
+	}
 	for _, part := range topologies.Parts(kind, values) {
 		if part.Kind != nil {
 			if err := p.check(part.Kind, part.Values); err != nil {

@@ -181,6 +181,8 @@ func withSourceHeaders(c component, given map[string]string) map[string]string {
 	case c.Kind.Name == "kafka":
 		topic, _, _ := strings.Cut(c.setting("kafka.topics"), ",")
 		headers = map[string]string{"timestamp": now, c.setting("topicHeader"): topic}
+	case c.Kind.Name == "journald":
+		headers["timestamp"] = now
 	case c.Kind.Name == "taildir":
 		group, _, _ := strings.Cut(c.setting("filegroups"), " ")
 		for name, v := range c.Settings.Values() {

@@ -125,6 +125,8 @@ var standinCases = []struct {
 	{source: `type = spooldir; spoolDir = hdfs://HOST:PORT/in; includePattern = .*\\.csv; fileHeader = true; pollDelay = 20`,
 		want: Arrival{Headers: standinHeaders{"file": "hdfs://HOST:PORT/in/00000001.csv"}}},
 	{source: "type = spooldir; spoolDir = DIR; deserializer = blob; pollDelay = 20"},
+	{source: "type = journald; units = web; fields = TAG", send: standinHeaders{"TAG": "t", "_SYSTEMD_UNIT": "web.service", "timestamp": "5"},
+		want: Arrival{Headers: standinHeaders{"TAG": "t", "timestamp": "5"}}},
 	{source: "type = exec; command = touch DIR/ran"},
 	{source: "type = sql; hibernate.connection.url = jdbc:postgresql://HOST:PORT/db; table = t; status.file.path = DIR; status.file.name = s"},
 	{source: "type = jms; providerURL = tcp://HOST:PORT; interceptors = i; interceptors.i.type = static", sink: "type = com.example.Sink; url = HOST:PORT",

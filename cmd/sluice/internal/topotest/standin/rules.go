@@ -88,6 +88,7 @@ var standIns = map[string]rule{
 	"producer":                {apply: kafkaSource},
 	"netcat source":           {swapped: true, apply: swapForNetcat},
 	"taildir source":          {swapped: true, apply: swapForTaildir},
+	"journal file":            {swapped: true, apply: swapForJournalFile},
 	"scratch store":           {apply: fileChannel},
 	"fewer replicas":          {apply: logChannel},
 	"local topic":             {apply: topicChannel},

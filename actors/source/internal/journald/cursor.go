@@ -1,0 +1,129 @@
+package journald
+
+import (
+	"bytes"
+	"encoding/hex"
+	"fmt"
+	"os"
+	"strconv"
+)
+
+// id is a 128-bit identifier of systemd.
+type id [16]byte
+
+func parseID(text []byte) (parsed id, ok bool) {
+	if len(text) != hex.EncodedLen(len(parsed)) {
+		return parsed, false
+	}
+	_, err := hex.Decode(parsed[:], text)
+	return parsed, err == nil
+}
+
+// currentBoot is zero where the kernel does not tell it.
+func currentBoot() id {
+	text, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	boot, _ := parseID(bytes.ReplaceAll(bytes.TrimSpace(text), []byte("-"), nil))
+	return boot
+}
+
+// cursor names an entry. The zero cursor is before all entries.
+//
+// No one of its parts orders all entries. Sequence numbers compare only within one seqnumID, of
+// which a journal has several, and are used again after a power cut. Monotonic time compares only
+// within one boot, and lines that journald read together share it. The wall clock can go back.
+type cursor struct {
+	seqnumID  id
+	seqnum    uint64
+	boot      id
+	monotonic uint64 // µs
+	realtime  uint64 // µs
+	hash      uint64 // of the entry's fields
+}
+
+func parseCursor(text []byte) (cursor, error) {
+	var c cursor
+	const parts = 6
+	found := 0
+	for part := range bytes.SplitSeq(text, []byte(";")) {
+		key, value, _ := bytes.Cut(part, []byte("="))
+		ok := false
+		switch string(key) {
+		case "s":
+			c.seqnumID, ok = parseID(value)
+		case "i":
+			c.seqnum, ok = parseHex(value)
+		case "b":
+			c.boot, ok = parseID(value)
+		case "m":
+			c.monotonic, ok = parseHex(value)
+		case "t":
+			c.realtime, ok = parseHex(value)
+		case "x":
+			c.hash, ok = parseHex(value)
+		}
+		if ok {
+			found++
+		}
+	}
+	if found != parts {
+		return cursor{}, fmt.Errorf("%.200q is not a journal cursor", string(text))
+	}
+	return c, nil
+}
+
+func parseHex(text []byte) (uint64, bool) {
+	n, err := strconv.ParseUint(string(text), 16, 64)
+	return n, err == nil
+}
+
+func (c cursor) String() string {
+	return fmt.Sprintf("s=%x;i=%x;b=%x;m=%x;t=%x;x=%x", c.seqnumID, c.seqnum, c.boot, c.monotonic, c.realtime, c.hash)
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (c cursor) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (c *cursor) UnmarshalText(text []byte) (err error) {
+	*c, err = parseCursor(text)
+	return err
+}
+
+// IsZero reports whether c names no entry.
+func (c cursor) IsZero() bool { return c == cursor{} }
+
+// same reports whether both name one entry. An entry gets a new seqnumID and
+// sequence number when journald moves it from /run to /var.
+func (c cursor) same(other cursor) bool {
+	if c.seqnumID != other.seqnumID {
+		other.seqnumID, other.seqnum = c.seqnumID, c.seqnum
+	}
+	return c == other
+}
+
+// after reports whether c was written after other. Where the parts disagree it
+// says yes, since a repeated entry is better than a lost one.
+func (c cursor) after(other cursor, currentBoot id) bool {
+	numbered := c.seqnumID == other.seqnumID
+	switch {
+	case other.IsZero():
+		return true
+	case c.boot == other.boot && numbered:
+		return c.seqnum > other.seqnum
+	case c.boot == other.boot:
+		return c.monotonic > other.monotonic
+	case c.boot == currentBoot:
+		return true
+	default:
+		return c.realtime > other.realtime || numbered && c.seqnum > other.seqnum
+	}
+}
+
+// distance is by how much c's sequence number exceeds that of previous: 1 if no entry lies between
+// them, and 0 if the numbers say nothing. The files of one boot share a counter, whatever their seqnumID.
+func (c cursor) distance(previous cursor) uint64 {
+	if c.seqnum <= previous.seqnum || c.seqnumID != previous.seqnumID && c.boot != previous.boot {
+		return 0
+	}
+	return c.seqnum - previous.seqnum
+}

@@ -1,0 +1,149 @@
+package journald
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// stderrBytesMax is how much of journalctl's standard error is kept.
+const stderrBytesMax = 2 << 10
+
+// refillTime is the pause after a read has emptied the pipe. journalctl writes 4 KiB at a time,
+// and waking the reader for each write would cost both more than the entries do.
+const refillTime = 2 * time.Millisecond
+
+// journal is the journal that a source reads.
+type journal struct {
+	dir  string // absolute; empty for this machine's journal
+	boot id     // the current one
+	// byBoot is set if all new entries belong to the current boot. A directory may hold those of other machines.
+	byBoot bool
+	log    *slog.Logger
+}
+
+// query is what journalctl is asked for.
+type query struct {
+	from        cursor // the first entry; zero is the oldest
+	newest      bool   // only the newest entry
+	currentBoot bool
+	follow      bool
+}
+
+// arguments has no text of the configuration but the directory, which is an absolute path inside one flag.
+func (j *journal) arguments(q query) []string {
+	args := []string{"--output=export", "--no-pager", "--quiet"}
+	if j.dir != "" {
+		args = append(args, "--directory="+j.dir, "--merge") // without --merge, --follow keeps to one boot
+	}
+	if q.follow {
+		args = append(args, "--follow", "--no-tail")
+	}
+	if q.newest {
+		args = append(args, "--lines=1")
+	}
+	if !q.from.IsZero() {
+		// Not --after-cursor: before systemd 255, it skips a new entry if that of the cursor is gone.
+		args = append(args, "--cursor="+q.from.String())
+	}
+	if q.currentBoot {
+		args = append(args, fmt.Sprintf("_BOOT_ID=%x", j.boot))
+	}
+	return args
+}
+
+// ticker is called before each read, and at the latest at the time that it last returned.
+type ticker func(context.Context) (time.Time, error)
+
+// scan runs journalctl and calls visit for each entry, until that wants no more or there is none.
+func (j *journal) scan(ctx context.Context, q query, fields *fieldSet, tick ticker, visit func(*entry) (more bool, err error)) error {
+	output, childOutput, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = output.Close() }()
+	enlarge(output)
+	running, kill := context.WithCancel(ctx)
+	defer kill()
+	stderr := &stderrLog{log: j.log}
+	cmd := exec.CommandContext(running, "journalctl", j.arguments(q)...)
+	cmd.Stdout, cmd.Stderr = childOutput, stderr
+	cmd.Env = []string{"LC_ALL=C", "PATH=" + os.Getenv("PATH")} // no SYSTEMD_* or NOTIFY_SOCKET
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}       // Ctrl-C is for the agent
+	cmd.WaitDelay = time.Second
+	err = cmd.Start()
+	_ = childOutput.Close()
+	if errors.Is(err, exec.ErrNotFound) {
+		return errors.New("journalctl is not in the PATH; install systemd's package, which has it")
+	}
+	if err != nil {
+		return fmt.Errorf("start journalctl: %w", err)
+	}
+
+	entries := newDecoder(&tickingReader{ctx: ctx, pipe: output, tick: tick}, fields)
+	for more := true; more && err == nil; {
+		var e *entry
+		if e, err = entries.next(); err == nil {
+			more, err = visit(e)
+		}
+	}
+	if !errors.Is(err, io.EOF) {
+		kill()
+		_ = cmd.Wait() // it was killed
+		return err
+	}
+	if err := cmd.Wait(); err != nil {
+		return fmt.Errorf("journalctl failed (%w): %q", err, bytes.TrimSpace(stderr.text))
+	}
+	return nil
+}
+
+// tickingReader reads a pipe, and calls tick while it waits.
+type tickingReader struct {
+	ctx  context.Context
+	pipe *os.File
+	tick ticker
+	// drained is true if the last read emptied the pipe.
+	drained bool
+}
+
+func (r *tickingReader) Read(p []byte) (int, error) {
+	if r.drained {
+		time.Sleep(refillTime)
+	}
+	for {
+		deadline, err := r.tick(r.ctx)
+		if err == nil {
+			err = r.pipe.SetReadDeadline(deadline)
+		}
+		if err != nil {
+			return 0, err
+		}
+		if n, err := r.pipe.Read(p); !errors.Is(err, os.ErrDeadlineExceeded) {
+			r.drained = n < len(p)
+			return n, err
+		}
+	}
+}
+
+// stderrLog logs and keeps the start of what journalctl complains about, such as a damaged file.
+type stderrLog struct {
+	log  *slog.Logger
+	text []byte
+}
+
+func (s *stderrLog) Write(p []byte) (int, error) {
+	if kept := p[:min(len(p), stderrBytesMax-len(s.text))]; len(kept) > 0 {
+		s.text = append(s.text, kept...)
+		s.log.Warn("journalctl complains", "text", strings.TrimSpace(string(kept)))
+	}
+	return len(p), nil
+}
