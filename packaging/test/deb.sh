@@ -1,34 +1,16 @@
 #!/usr/bin/env bash
 # Installs, upgrades and removes the deb in a clean Debian that runs systemd.
-# DEBIAN_ROOT names such a root, to save the debootstrap; it stays unchanged.
 # shellcheck source=packaging/test/lib.sh
 . "$(dirname "$0")/lib.sh"
-need debootstrap dpkg-deb
-need_containers
-need_release
-
-step "boot Debian"
-[ -n "${DEBIAN_ROOT:-}" ] || debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus bookworm "${DEBIAN_ROOT:=$work/root}" >/dev/null
-mkdir -m 755 "$work/files"
-cp "$(one "*_$(go env GOARCH).deb")" "$work/files/first.deb"
+# shellcheck source=packaging/test/debian.sh
+. packaging/test/debian.sh
 grep '^a1\.' README.md >"$work/files/flume.conf"
-# The next release, with other default settings.
-dpkg-deb --raw-extract "$work/files/first.deb" "$work/next"
-sed -i 's/^Version: .*/&+1/' "$work/next/DEBIAN/control"
-echo '# more' >>"$work/next/etc/sluice/sluice.yaml"
-dpkg-deb -Znone --build "$work/next" "$work/files/next.deb"
-# systemd needs these capabilities to set up the broker's sandbox.
-podman run --detach --name debian --network none --systemd always --cap-add SYS_ADMIN,SYS_PTRACE \
-  --volume "$work/files:/files:ro" --rootfs "$DEBIAN_ROOT:O" /sbin/init
-inside() { podman exec debian timeout 120 bash -ec "$1"; }
-trap 'podman exec debian journalctl --no-pager --lines 30 --unit "sluice*" >&2; echo "$0:$LINENO: failed" >&2' ERR
-eventually inside 'systemctl is-system-running | grep -E "running|degraded"'
 
 step "install; nothing starts by itself"
 inside 'dpkg --install /files/first.deb'
 says '^inactive$' inside 'systemctl show --value --property ActiveState sluice'
 inside 'ls /usr/share/man/man1/sluice-serve.1.gz /usr/share/bash-completion/completions/sluice'
-says '^$' inside 'systemd-analyze verify --man=no sluice.service sluice-agent@a1.service'
+says '^$' inside 'systemd-analyze verify --man=no sluice.service sluice-edge.service sluice-agent@a1.service'
 
 step "the README's broker"
 inside 'echo "num-partitions: 7" >>/etc/sluice/sluice.yaml; systemctl enable --now sluice'

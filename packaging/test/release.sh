@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds this machine's part of a release twice, from clones of HEAD in two places, and
-# checks it. The second build is left in DIST, if that is set, for deb.sh.
+# checks it. The second build is left in DIST, if that is set, for deb.sh and edge.sh.
 # shellcheck source=packaging/test/lib.sh
 . "$(dirname "$0")/lib.sh"
 need goreleaser actionlint rpm dpkg-deb
