@@ -1,6 +1,7 @@
 package stall
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
@@ -23,6 +24,29 @@ func NewConn(conn net.Conn) *Conn {
 	c.read.arm = conn.SetReadDeadline
 	c.write.arm = conn.SetWriteDeadline
 	return c
+}
+
+// Dialer returns a function that dials a Conn within timeout, or without one if that is 0.
+func Dialer(timeout time.Duration) func(ctx context.Context, network, address string) (net.Conn, error) {
+	dialer := &net.Dialer{Timeout: timeout}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dialer.DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return NewConn(conn), nil
+	}
+}
+
+// LastMoved is when a waiting Read of the Conn in conn last saw progress, or the zero time.
+func LastMoved(conn net.Conn) time.Time {
+	c, ok := unwrap[*Conn](conn)
+	if !ok {
+		return time.Time{}
+	}
+	c.read.mu.Lock()
+	defer c.read.mu.Unlock()
+	return c.read.timer.movedAt
 }
 
 // NetConn returns the wrapped connection.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http/httptrace"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
@@ -26,45 +27,36 @@ func (Error) Unwrap() error { return context.DeadlineExceeded }
 // its cause, once the request's connection has moved no bytes for timeout. Connecting counts
 // as no progress. It works with any http.Transport, and covers reading the response.
 func WithTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	var conn atomic.Pointer[net.Conn] // the latest
+	conn.Store(new(net.Conn))
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { conn.Store(&info.Conn) }})
+	return WithProgress(ctx, timeout, Error{timeout}, func() uint64 { return Moved(*conn.Load()) })
+}
+
+// WithProgress returns a context that ends with cause once moved has returned the same count for timeout.
+func WithProgress(ctx context.Context, timeout time.Duration, cause error, moved func() uint64) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	w := &watch{ctx: ctx, cancel: cancel}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	now := time.Now()
-	w.timer.start(now, timeout)
-	w.wake = time.AfterFunc(w.timer.next(now).Sub(now), task.Guard(task.Logged(nil, "request timeout", cancel), w.check))
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: w.gotConn}), func() {
-		cancel(nil)
-		w.wake.Stop()
+	t := timer{moved: moved()}
+	t.start(time.Now(), timeout)
+	var mu sync.Mutex // guards wake until it is set
+	var wake *time.Timer
+	check := func() {
+		mu.Lock()
+		defer mu.Unlock()
+		now := time.Now()
+		switch {
+		case ctx.Err() != nil:
+		case t.check(now, moved()):
+			wake.Reset(t.next(now).Sub(now))
+		default:
+			cancel(cause)
+		}
 	}
-}
-
-// watch ends a context when its connection stalls.
-type watch struct {
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	wake   *time.Timer
-
-	mu    sync.Mutex
-	conn  net.Conn // the latest; nil before the first
-	timer timer
-}
-
-func (w *watch) gotConn(info httptrace.GotConnInfo) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.conn = info.Conn
-}
-
-func (w *watch) check() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	now := time.Now()
-	switch {
-	case w.ctx.Err() != nil:
-	case w.timer.check(now, Moved(w.conn)):
-		w.wake.Reset(w.timer.next(now).Sub(now))
-	default:
-		w.cancel(Error{w.timer.timeout})
+	mu.Lock()
+	defer mu.Unlock()
+	wake = time.AfterFunc(time.Until(t.next(time.Now())), task.Guard(task.Logged(nil, "timeout", cancel), check))
+	return ctx, func() {
+		cancel(nil)
+		wake.Stop()
 	}
 }

@@ -2,11 +2,11 @@ package stall
 
 import "golang.org/x/sys/unix"
 
-// movedBySocket counts new bytes sent, which stop within one window of the last acknowledgement.
-func movedBySocket(fd int) uint64 {
+// readCounts takes new bytes sent for acknowledged ones: they stop within a window of each other.
+func readCounts(fd int) counts {
 	info, err := unix.GetsockoptTCPConnectionInfo(fd, unix.IPPROTO_TCP, unix.TCP_CONNECTION_INFO)
 	if err != nil {
-		return 0
+		return counts{}
 	}
-	return info.Txbytes - info.Txretransmitbytes + info.Rxbytes
+	return counts{acked: info.Txbytes - info.Txretransmitbytes, received: info.Rxbytes, backlog: info.Snd_sbbytes > info.Maxseg}
 }

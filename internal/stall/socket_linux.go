@@ -2,10 +2,10 @@ package stall
 
 import "golang.org/x/sys/unix"
 
-func movedBySocket(fd int) uint64 {
+func readCounts(fd int) counts {
 	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 	if err != nil {
-		return 0
+		return counts{}
 	}
-	return info.Bytes_acked + info.Bytes_received
+	return counts{acked: info.Bytes_acked, received: info.Bytes_received, backlog: info.Notsent_bytes > 0 || info.Unacked > 1}
 }

@@ -2,4 +2,4 @@
 
 package stall
 
-func movedBySocket(int) uint64 { return 0 }
+func readCounts(int) counts { return counts{} }

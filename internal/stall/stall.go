@@ -12,14 +12,19 @@ import (
 	"time"
 )
 
-// checksPerTimeout is how often progress is read, so a stall is noticed at most an eighth late.
-const checksPerTimeout = 8
+// Progress is read checksPerTimeout times in a timeout, and at least every maxCheckGap.
+// A stall is noticed at most one check late.
+const (
+	checksPerTimeout = 8
+	maxCheckGap      = 2 * time.Second
+)
 
 // timer is a timeout that starts again whenever a count of bytes has changed.
 type timer struct {
 	timeout time.Duration
 	expires time.Time
-	moved   uint64 // at the last check
+	moved   uint64    // at the last check
+	movedAt time.Time // the check that last saw it change
 }
 
 func (t *timer) start(now time.Time, timeout time.Duration) {
@@ -31,6 +36,7 @@ func (t *timer) start(now time.Time, timeout time.Duration) {
 func (t *timer) check(now time.Time, moved uint64) bool {
 	if moved != t.moved && t.timeout > 0 {
 		t.moved = moved
+		t.movedAt = now
 		t.expires = now.Add(t.timeout)
 	}
 	return now.Before(t.expires)
@@ -38,7 +44,7 @@ func (t *timer) check(now time.Time, moved uint64) bool {
 
 // next is when to check again.
 func (t *timer) next(now time.Time) time.Time {
-	if soon := now.Add(t.timeout / checksPerTimeout); soon.Before(t.expires) {
+	if soon := now.Add(min(t.timeout/checksPerTimeout, maxCheckGap)); soon.Before(t.expires) {
 		return soon
 	}
 	return t.expires
@@ -47,20 +53,38 @@ func (t *timer) next(now time.Time) time.Time {
 // Moved returns a count that changes whenever conn receives bytes or its peer acknowledges some.
 // It looks through wrappers that have a NetConn method, as tls.Conn does. It is 0 if unknown.
 func Moved(conn net.Conn) uint64 {
+	if counting, ok := unwrap[interface{ Moved() uint64 }](conn); ok {
+		return counting.Moved()
+	}
+	socket, ok := unwrap[syscall.Conn](conn)
+	if !ok {
+		return 0
+	}
+	c := countsOf(socket)
+	return c.acked + c.received
+}
+
+// counts are what the kernel knows of a TCP socket.
+type counts struct {
+	acked, received uint64 // bytes
+	backlog         bool   // more than a segment is not acknowledged
+}
+
+func countsOf(socket syscall.Conn) (c counts) {
+	if raw, err := socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { c = readCounts(int(fd)) }) // fails once it is closed
+	}
+	return c
+}
+
+// unwrap returns the outermost layer of conn that is a T.
+func unwrap[T any](conn net.Conn) (T, bool) {
 	for {
-		switch c := conn.(type) {
-		case interface{ Moved() uint64 }:
-			return c.Moved()
-		case interface{ NetConn() net.Conn }:
-			conn = c.NetConn()
-		case syscall.Conn:
-			var moved uint64
-			if raw, err := c.SyscallConn(); err == nil {
-				_ = raw.Control(func(fd uintptr) { moved = movedBySocket(int(fd)) }) // fails once it is closed
-			}
-			return moved
-		default:
-			return 0
+		found, ok := conn.(T)
+		wrapper, wraps := conn.(interface{ NetConn() net.Conn })
+		if ok || !wraps {
+			return found, ok
 		}
+		conn = wrapper.NetConn()
 	}
 }

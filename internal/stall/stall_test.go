@@ -84,14 +84,14 @@ func TestADeadlineInThePastInterruptsABusyConnection(t *testing.T) {
 
 // The body fits in the socket's buffer, so only the kernel knows that it moves.
 func TestARequestOutlastsItsTimeoutOnASlowLinkButNotOnADeadOne(t *testing.T) {
-	tier.Medium(t)
+	tier.Slow(t)
 	server := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }))
 	t.Cleanup(server.Close)
 	link := stalltest.NewProxy(t, server.Listener.Addr().String(), 200<<10)
 	post := func() error {
-		ctx, cancel := stall.WithTimeout(t.Context(), 500*time.Millisecond)
+		ctx, cancel := stall.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+link.Addr, bytes.NewReader(make([]byte, 250<<10)))
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+link.Addr, bytes.NewReader(make([]byte, 400<<10)))
 		if err != nil {
 			return err
 		}

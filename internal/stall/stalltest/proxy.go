@@ -108,3 +108,21 @@ func (p *Proxy) pass(ctx context.Context, to, from net.Conn, rate, count *atomic
 		}
 	}
 }
+
+// Behind puts a Proxy in front of a server that tells clients its own address. The result is
+// listener, with the address of the proxy.
+func Behind(t testing.TB, listener net.Listener, up int64) net.Listener {
+	t.Helper()
+	addr, err := net.ResolveTCPAddr("tcp", NewProxy(t, listener.Addr().String(), up).Addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return proxied{listener, addr}
+}
+
+type proxied struct {
+	net.Listener
+	addr net.Addr
+}
+
+func (p proxied) Addr() net.Addr { return p.addr }
