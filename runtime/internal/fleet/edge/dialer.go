@@ -71,11 +71,7 @@ func (d *dialer) openByEnvironment(ctx context.Context, address string) (dialed,
 type connectFunc func(ctx context.Context, address string) (net.Conn, error)
 
 func dialTCP(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return nil, err
-	}
-	return stall.NewConn(conn), nil // NATS gives each write a fixed time
+	return stall.Dialer(dialTimeout)(ctx, "tcp", address) // NATS gives each write a fixed time
 }
 
 // awaitGreeting connects. A live node greets at once, however long its queue for handshakes is.
