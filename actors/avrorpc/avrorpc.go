@@ -142,8 +142,5 @@ func seal(message []byte) []byte {
 	return message
 }
 
-// aMoment is how long a peer may take for each aPart of a message, or to take an answer.
-const (
-	aMoment = time.Minute
-	aPart   = 1 << 20
-)
+// aMoment is how long a peer may take to take an answer.
+const aMoment = time.Minute

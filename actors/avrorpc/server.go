@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/calls"
+	"github.com/sluicehq/sluice/internal/stall"
 )
 
 // Server knows the protocols of its clients. They name theirs by a hash, and give
@@ -40,7 +41,6 @@ type Session struct {
 	server *Server
 	conn   net.Conn
 	in     io.Reader
-	read   int  // of the message, since the last deadline
 	agreed bool // no handshake comes any more
 	out    []byte
 	serial uint32
@@ -57,26 +57,15 @@ func (s *Session) Wait() (Head, error) {
 	if err != nil {
 		return h, err
 	}
-	s.serial, s.read = h.Serial, 0
-	return h, s.conn.SetReadDeadline(time.Now().Add(aMoment))
-}
-
-// paced reads a message, and gives its client more time with each part.
-type paced struct{ *Session }
-
-func (p paced) Read(b []byte) (int, error) {
-	n, err := p.in.Read(b)
-	if p.read += n; p.read >= aPart && err == nil {
-		p.read, err = 0, p.conn.SetReadDeadline(time.Now().Add(aMoment))
-	}
-	return n, err
+	s.serial = h.Serial
+	return h, nil
 }
 
 // Read reads the message behind h, of at most limit bytes, and answers what is called
 // and where in the memory its arguments begin. Where nothing is called (name ""), the
 // session has answered already.
 func (s *Session) Read(h Head, into calls.Memory, limit int) (name string, args int, err error) {
-	size, err := ReadMessage(paced{s}, h, into, limit)
+	size, err := ReadMessage(stall.NewReader(s.in, s.conn.SetReadDeadline), h, into, limit)
 	if err != nil {
 		return "", 0, err
 	}

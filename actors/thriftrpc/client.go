@@ -96,7 +96,7 @@ const answerMax = 1 << 20
 func (c *Client) answer() (Status, error) {
 	frame := record.NewSlab(256)
 	defer frame.Release()
-	if _, err := readFrame(c.in, frame, answerMax, func() error { return nil }); err != nil {
+	if _, err := readFrame(c.in, frame, answerMax, nil); err != nil {
 		return Unknown, fmt.Errorf("no response: %w", err)
 	}
 	s := &Session{frame: bytes.NewBuffer(frame.Buffer())}

@@ -45,7 +45,7 @@ func (s *Session) Read(into calls.Memory, limit int) (name string, err error) {
 	if err := s.conn.SetReadDeadline(time.Time{}); err != nil {
 		return "", err
 	}
-	size, err := readFrame(s.in, into, limit, func() error { return s.conn.SetReadDeadline(time.Now().Add(aMoment)) })
+	size, err := readFrame(s.in, into, limit, s.conn.SetReadDeadline)
 	if err != nil {
 		return "", err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/apache/thrift/lib/go/thrift"
 
 	"github.com/sluicehq/sluice/actors/calls"
+	"github.com/sluicehq/sluice/internal/stall"
 )
 
 // Status is what a source answers.
@@ -46,15 +47,15 @@ const (
 // lengthSize is how many bytes the length of a frame has.
 const lengthSize = 4
 
-// aMoment is how long a client may take for each aPart of a frame, or to take an answer.
-const (
-	aMoment = time.Minute
-	aPart   = 256 << 10
-)
+// aMoment is how long a client may take to take an answer.
+const aMoment = time.Minute
+
+// aPart is how much of a frame is read before more memory is taken.
+const aPart = 256 << 10
 
 // readFrame appends the next frame, of at most limit bytes, to into and returns its
-// length. It calls before ahead of each aPart.
-func readFrame(in io.Reader, into calls.Memory, limit int, before func() error) (int, error) {
+// length. A server passes setDeadline, which then follows the frame's progress.
+func readFrame(in io.Reader, into calls.Memory, limit int, setDeadline func(time.Time) error) (int, error) {
 	var head [lengthSize]byte
 	if _, err := io.ReadFull(in, head[:]); err != nil {
 		return 0, err
@@ -63,11 +64,11 @@ func readFrame(in io.Reader, into calls.Memory, limit int, before func() error) 
 	if size > limit {
 		return 0, fmt.Errorf("%w: frame of %d bytes exceeds the limit of %d; does the peer use Thrift's framed transport?", calls.ErrTooLarge, size, limit)
 	}
+	if setDeadline != nil {
+		in = stall.NewReader(in, setDeadline)
+	}
 	for left := size; left > 0; {
 		part := min(left, aPart)
-		if err := before(); err != nil {
-			return 0, err
-		}
 		if err := calls.Read(in, into, part); err != nil {
 			return 0, fmt.Errorf("incomplete frame: %w", err)
 		}

@@ -216,7 +216,7 @@ func (c *conn) next() (*request, error) {
 	r := &request{conn: c, api: a, key: h.key, version: version, correlation: h.correlation}
 	s.memory.attach(r)
 	c.session.attach(r)
-	c.body = frameReader{newTransfer(s.limits.allowance(left)), r, int64(left)}
+	c.body = frameReader{s.limits.transferOf(left), r, int64(left)}
 	if left > c.in.Buffered() {
 		c.body.arm()
 	}

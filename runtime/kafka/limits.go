@@ -32,7 +32,7 @@ type Limits struct {
 }
 
 const (
-	bytesPerSecondMin = 64 << 10 // slower than that is a client that holds memory on purpose
+	bytesPerSecondMin = 64 << 10 // a slower frame is overdue, and must keep moving
 	stepMin           = 64 << 10 // of a frame is read before more memory is taken
 )
 

@@ -92,7 +92,7 @@ func (c *conn) readRawToken() (*request, []byte, error) {
 	r := &request{conn: c, api: a, key: a.key, client: c.client}
 	c.server.memory.attach(r)
 	c.session.attach(r)
-	body := frameReader{newTransfer(c.server.limits.allowance(size)), r, int64(size)}
+	body := frameReader{c.server.limits.transferOf(size), r, int64(size)}
 	body.arm()
 	token, err := readBody(&body, size, 0, false, body.charge)
 	if err != nil {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/sluicehq/sluice/internal/stall"
 )
 
 // A client that moves less than stallBytes in stallWindow is stalled. That costs
@@ -23,11 +25,15 @@ type transfer struct {
 	deadline time.Time // of the whole frame
 	window   time.Time // when the current stallWindow ends
 	moved    int64     // bytes in it
+	// A frame that is overdue goes on while each stall.StepBytes of it take less than step.
+	step    time.Duration
+	stepped int64 // plus moved: the bytes of the current step
 }
 
-func newTransfer(allowed time.Duration) transfer {
+// transferOf begins a frame of n bytes.
+func (l Limits) transferOf(n int) transfer {
 	now := time.Now()
-	return transfer{deadline: now.Add(allowed), window: now.Add(stallWindow)}
+	return transfer{deadline: now.Add(l.allowance(n)), window: now.Add(stallWindow), step: l.Frame}
 }
 
 // excuse does not count a wait for memory against the client.
@@ -46,6 +52,12 @@ func (t *transfer) due() time.Time {
 // check returns why the transfer must end, if it must.
 func (t *transfer) check(starves func() bool) error {
 	now := time.Now()
+	if t.stepped+t.moved >= stall.StepBytes {
+		t.stepped = -t.moved
+		if next := now.Add(t.step); next.After(t.deadline) {
+			t.deadline = next
+		}
+	}
 	switch {
 	case !now.Before(t.deadline):
 		return os.ErrDeadlineExceeded
@@ -54,6 +66,7 @@ func (t *transfer) check(starves func() bool) error {
 	case t.moved < stallBytes && starves():
 		return errStalled
 	}
+	t.stepped += t.moved
 	t.window, t.moved = now.Add(stallWindow), 0
 	return nil
 }

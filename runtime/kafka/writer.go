@@ -183,7 +183,7 @@ func (c *conn) send(out *output, r *request) error {
 		c.unsent.Resize(int64(cap(out.small)))
 		defer c.unsent.Release()
 	}
-	t := newTransfer(c.server.limits.allowance(size))
+	t := c.server.limits.transferOf(size)
 	out.gather()
 	if err := c.pushOutput(out, &t); !errors.Is(err, errBlocked) {
 		return err

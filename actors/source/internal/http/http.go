@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
+	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
@@ -30,10 +31,7 @@ import (
 
 const (
 	httpHeaderTime = 5 * time.Second
-	// httpBodyTime is how long a client may take for each httpBodyStep.
-	httpBodyTime  = time.Minute
-	httpBodyStep  = 1 << 20
-	httpHeaderMax = 64 << 10
+	httpHeaderMax  = 64 << 10
 	// httpMemoryMax bounds the buffers of all requests that are being read.
 	httpMemoryMax = 256 << 20
 	// httpFirstBuffer bounds what is allocated because a client says so.
@@ -195,7 +193,7 @@ func (h *httpSource) read(w http.ResponseWriter, r *http.Request, batch *netio.C
 	if r.ContentLength > limit {
 		return refused(http.StatusRequestEntityTooLarge, "request exceeds the limit of %d bytes; send smaller requests", limit)
 	}
-	var body io.Reader = http.MaxBytesReader(w, r.Body, limit)
+	body := stall.NewReader(http.MaxBytesReader(w, r.Body, limit), http.NewResponseController(w).SetReadDeadline)
 	encoding := strings.ToLower(r.Header.Get("Content-Encoding"))
 	if h.java != nil {
 		encoding = "" // as under Flume, the handler unpacks the body
@@ -217,12 +215,7 @@ func (h *httpSource) read(w http.ResponseWriter, r *http.Request, batch *netio.C
 	default:
 		return refused(http.StatusUnsupportedMediaType, "unsupported content encoding %q; use gzip, deflate or none", encoding)
 	}
-	deadlines := http.NewResponseController(w)
-	for extended := -httpBodyStep; ; {
-		if have := len(batch.Buffer()); have >= extended+httpBodyStep {
-			_ = deadlines.SetReadDeadline(time.Now().Add(httpBodyTime)) // a closed connection fails the read
-			extended = have
-		}
+	for {
 		tail := batch.Tail(512)
 		if tail == nil {
 			return refused(http.StatusServiceUnavailable, "too many large requests at once; retry later")

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -20,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/otlp"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
+	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
@@ -134,6 +136,7 @@ func (s *source) serve(ctx context.Context, out api.Out, w http.ResponseWriter, 
 		case badType != nil:
 			err = refusal{http.StatusUnsupportedMediaType, badType}
 		default:
+			r.Body = io.NopCloser(stall.NewReader(r.Body, http.NewResponseController(w).SetReadDeadline))
 			partial, err = s.receive(ctx, out, encoding, r)
 		}
 	}()
