@@ -10,11 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
-// putMax is how long the topic may take to acknowledge a batch.
+// putMax is how long the topic may take to acknowledge a batch, once it no longer moves.
 const putMax = 30 * time.Second
 
 // put returns when the topic has every record of s. After an error it may have
@@ -31,10 +32,10 @@ func (k *Remote) put(ctx context.Context, s *record.Slab) error {
 			return err
 		}
 	}
-	limited, cancel := context.WithTimeout(ctx, putMax)
+	limited, cancel := stall.WithProgress(ctx, putMax, context.DeadlineExceeded, writer.Progress)
 	defer cancel()
 	if monitor := k.health.producer.Load(); monitor != nil {
-		defer monitor.Writing()()
+		defer monitor.Writing(writer.Progress)()
 	}
 	if err := k.make(limited, writer.Client); err != nil {
 		return err

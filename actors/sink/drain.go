@@ -125,7 +125,9 @@ func (d *drain) turn(ctx context.Context, i int) error {
 	o.letters = o.letters[:0]
 	err := o.injectedError()
 	if err == nil {
+		began := time.Now()
 		err = o.sink.Deliver(ctx, &o.batch)
+		o.shrink.note(l.Records, time.Since(began), err)
 	}
 	o.batch = Batch{}
 	l.Release()

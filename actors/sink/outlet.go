@@ -30,6 +30,7 @@ type outlet struct {
 	letters []deadletter.Letter // of that batch
 
 	isolation   isolation
+	shrink      shrink
 	deliveredAt time.Time // see linger
 
 	commits chan uncommitted
@@ -169,9 +170,9 @@ func (o *outlet) make(ctx context.Context) error {
 // most is how many records o takes at once.
 func (o *outlet) most() int {
 	if sized, ok := o.sink.(Sized); ok {
-		return o.isolation.most(sized.Most(o.Batch))
+		return o.isolation.most(o.shrink.most(sized.Most(o.Batch)))
 	}
-	return o.isolation.most(o.Batch)
+	return o.isolation.most(o.shrink.most(o.Batch))
 }
 
 // before makes o ready to deliver l. The lengths of files move together with

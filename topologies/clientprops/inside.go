@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/stall"
 )
 
 // Inside opens a connection without a socket to the broker that clients reach at
@@ -19,22 +21,26 @@ const dialTimeout = 10 * time.Second
 // client is told the addresses of all brokers and sees no difference; so whoever
 // starts at another node of the cluster comes to its own node this way, too.
 func (inside Inside) Option(timeout time.Duration) kgo.Opt {
-	outside := &net.Dialer{Timeout: timeout}
+	outside := stall.Dialer(timeout)
 	return kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 		if inside != nil {
 			if conn := inside(address); conn != nil {
 				return conn, nil
 			}
 		}
-		return outside.DialContext(ctx, network, address)
+		return outside(ctx, network, address)
 	})
 }
 
 // Through has the client connect by inside where it can. One that is
-// [Client.Secured] always uses a socket.
+// [Client.Secured] always uses a socket. Either way its timeouts then count
+// only the time in which no bytes move; inside may be nil for that alone.
 func (c *Client) Through(inside Inside) {
-	if inside == nil || c.Secured() {
+	if c.tls != nil {
 		return
+	}
+	if c.Secured() {
+		inside = nil
 	}
 	c.Options = append(c.Options, inside.Option(c.setupTimeout()))
 }

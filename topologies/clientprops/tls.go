@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/tls"
 	"fmt"
-	"net"
 	"os"
 	"regexp"
 	"slices"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/jaas"
 	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/internal/trust"
 )
 
@@ -26,7 +26,7 @@ func (c *Client) encrypt() []mistake {
 	c.limitVersions(config)
 	wrong := slices.Concat(c.checkRevocation(config), c.trust(config), c.identify(config), c.limitCiphers(config))
 	timeout := c.setupTimeout()
-	c.tls, c.Options = config, append(c.Options, kgo.Dialer(trust.Dialer((&net.Dialer{Timeout: timeout}).DialContext, config, timeout)))
+	c.tls, c.Options = config, append(c.Options, kgo.Dialer(trust.Dialer(stall.Dialer(timeout), config, timeout)))
 	return wrong
 }
 

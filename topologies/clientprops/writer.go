@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/stall"
 )
 
 const (
@@ -38,6 +40,7 @@ type Writer struct {
 	limit         time.Duration // for an acknowledgement; 0: none
 	block         time.Duration // for the first answer of the cluster; 0: none
 	reached       atomic.Bool   // the cluster has answered
+	progress      progress
 
 	mu       sync.Mutex
 	narrowed map[string]int      // by topic that refused a batch: what batch is there
@@ -55,7 +58,7 @@ func (c *Client) Writer() (*Writer, error) {
 	w.limit, _ = c.Span("delivery.timeout.ms")
 	w.block, _ = c.Span("max.block.ms")
 	// franz-go counts from the time that a record carries, which may be long ago.
-	w.options = append(append(w.options, c.Options...), kgo.RecordDeliveryTimeout(0))
+	w.options = append(append(w.options, c.Options...), kgo.RecordDeliveryTimeout(0), kgo.WithHooks(&w.progress))
 	if c.values["acks"] == "0" {
 		w.options = append(w.options, produceByName())
 	}
@@ -118,6 +121,7 @@ func (w *Writer) Close() {
 func (w *Writer) Write(ctx context.Context, records []*kgo.Record) map[*kgo.Record]error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+	defer w.progress.begin(records)()
 	d := &delivery{Writer: w, ctx: ctx, stop: stop, failed: map[*kgo.Record]error{}}
 	if err := w.awaitCluster(ctx); err != nil {
 		stop(err)
@@ -126,7 +130,13 @@ func (w *Writer) Write(ctx context.Context, records []*kgo.Record) map[*kgo.Reco
 	return d.failed
 }
 
-var errUnacknowledged = errors.New("not acknowledged in time (delivery.timeout.ms): a broker may be down or out of disk space, or the partition short of in-sync replicas")
+// timeoutError is an error that says that it is a timeout, as those of package net do.
+type timeoutError string
+
+func (e timeoutError) Error() string { return string(e) }
+func (timeoutError) Timeout() bool   { return true }
+
+var errUnacknowledged error = timeoutError("not acknowledged in time (delivery.timeout.ms): a broker may be down or out of disk space, or the partition short of in-sync replicas")
 
 // Refusal is what a cluster has against a record that it will never take, in a
 // word; "" where err is not the fault of the record.
@@ -226,17 +236,16 @@ func (d *delivery) produce(client *kgo.Client, records []*kgo.Record) bool {
 	// Not Flush alone says when they are settled: it waits for those of others, too.
 	settled, settle := context.WithCancel(context.Background())
 	defer settle()
-	ctx, stop := context.WithCancelCause(d.ctx)
-	defer stop(nil)
-	limit := time.AfterFunc(cmp.Or(d.limit, math.MaxInt64), func() { stop(errUnacknowledged) })
-	defer limit.Stop()
+	var acknowledged atomic.Uint64
+	ctx, stop := stall.WithProgress(d.ctx, cmp.Or(d.limit, math.MaxInt64), errUnacknowledged, func() uint64 { return acknowledged.Load() + d.Progress() })
+	defer stop()
 	left, all := len(records), true
 	answered := func(r *kgo.Record, err error) { // called for one at a time
 		if err != nil {
 			d.failed[r], all = err, false
 		} else {
 			delete(d.failed, r)
-			limit.Reset(cmp.Or(d.limit, math.MaxInt64))
+			acknowledged.Add(1)
 		}
 		if left--; left == 0 {
 			settle()

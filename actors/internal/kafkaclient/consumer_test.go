@@ -299,7 +299,7 @@ func TestAMonitorReportsOutagesAndStalledWrites(t *testing.T) {
 		c.start()
 		advance(quiet)
 		wantProblem(t, m.Problem(), "")
-		done := m.Writing()
+		done := m.Writing(func() uint64 { return 0 })
 		advance(time.Minute)
 		wantProblem(t, m.Problem(), "has not acknowledged a write for 1m0s")
 		done()

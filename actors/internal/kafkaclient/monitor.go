@@ -61,7 +61,14 @@ type Monitor struct {
 
 	mu      sync.Mutex
 	problem *Problem
-	writes  map[*time.Time]bool // when the writes in progress began
+	writes  map[*write]bool // in progress
+}
+
+// write is a write in progress.
+type write struct {
+	progress func() uint64
+	count    uint64    // of progress, at the last probe
+	movedAt  time.Time // when count last changed, or the write began
 }
 
 // Watch starts a Monitor for a producer with these client options.
@@ -93,7 +100,7 @@ func newMonitor(options []kgo.Opt, log *slog.Logger) (*Monitor, error) {
 	seeds, _ := client.OptValue(kgo.SeedBrokers).([]string)
 	m := &Monitor{
 		client: client, servers: strings.Join(seeds, ","), log: log, started: time.Now(),
-		probed: make(chan struct{}), done: make(chan struct{}), writes: map[*time.Time]bool{},
+		probed: make(chan struct{}), done: make(chan struct{}), writes: map[*write]bool{},
 	}
 	m.problem = &Problem{"connecting to Kafka at " + m.servers, m.started}
 	return m, nil
@@ -113,6 +120,9 @@ func (m *Monitor) start(probe func(context.Context) error) {
 			err := owner.Try(func() error { return probe(ctx) })
 			if ctx.Err() != nil {
 				return
+			}
+			if m.writesMoved() && errors.Is(err, errNoAnswer) {
+				err = nil // the probe waits behind them on a slow link
 			}
 			pause := probeEvery
 			if failures++; err == nil {
@@ -167,17 +177,32 @@ func (m *Monitor) Close() {
 	<-m.done
 }
 
-// Writing notes that a write is in progress until done is called.
-func (m *Monitor) Writing() (done func()) {
-	began := time.Now()
+// Writing notes that a write is in progress until done is called. While the count of progress
+// changes, the write is on its way over a slow link.
+func (m *Monitor) Writing(progress func() uint64) (done func()) {
+	w := &write{progress: progress, count: progress(), movedAt: time.Now()}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.writes[&began] = true
+	m.writes[w] = true
 	return func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		delete(m.writes, &began)
+		delete(m.writes, w)
 	}
+}
+
+// writesMoved reports whether a write has made progress since the last call.
+func (m *Monitor) writesMoved() (moved bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for w := range m.writes {
+		if count := w.progress(); count != w.count {
+			w.count = count
+			w.movedAt = time.Now()
+			moved = true
+		}
+	}
+	return moved
 }
 
 // Problem is nil while the cluster answers and acknowledges writes.
@@ -193,10 +218,10 @@ func (m *Monitor) Problem() *Problem {
 	if m.problem != nil {
 		return m.problem
 	}
-	for began := range m.writes {
-		if waited := time.Since(*began); waited > stallAfter {
+	for w := range m.writes {
+		if waited := time.Since(w.movedAt); waited > stallAfter {
 			return &Problem{fmt.Sprintf("Kafka at %s has not acknowledged a write for %v; check the topic's leaders and in-sync replicas",
-				m.servers, waited.Round(time.Second)), *began}
+				m.servers, waited.Round(time.Second)), w.movedAt}
 		}
 	}
 	return nil
@@ -302,10 +327,12 @@ func (m *Monitor) findCoordinator(ctx context.Context, group string) error {
 	return nil
 }
 
+var errNoAnswer = fmt.Errorf("no answer within %v", probeTimeout)
+
 // explain rewords timeouts and security errors.
 func explain(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("no answer within %v", probeTimeout)
+		return errNoAnswer
 	}
 	return clientprops.Explain(err)
 }

@@ -105,3 +105,6 @@ func (c *wrappedConn) Write(p []byte) (written int, err error) {
 	}
 	return written, nil
 }
+
+// NetConn returns the connection below.
+func (c *wrappedConn) NetConn() net.Conn { return c.Conn }

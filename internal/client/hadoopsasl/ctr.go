@@ -66,3 +66,6 @@ func (c *ctrConn) Write(p []byte) (written int, err error) {
 	}
 	return written, nil
 }
+
+// NetConn returns the connection below.
+func (c *ctrConn) NetConn() net.Conn { return c.Conn }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/stall"
 )
 
 const (
@@ -34,8 +35,7 @@ type conn struct {
 }
 
 func dial(ctx context.Context, address string, config *Config) (*conn, error) {
-	dialer := net.Dialer{Timeout: min(config.Timeout, maxDialTime)}
-	socket, err := dialer.DialContext(ctx, "tcp", address)
+	socket, err := stall.Dialer(min(config.Timeout, maxDialTime))(ctx, "tcp", address)
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		err = op.Err // without the address
 	}
@@ -144,7 +144,7 @@ func parseResponse(frame []byte, callID uint32) (response pb.Message, thrown *ex
 	return response, nil, err
 }
 
-// io runs step until it returns, the timeout passes or ctx ends.
+// io runs step until it returns, nothing has moved for the timeout, or ctx ends.
 func (c *conn) io(ctx context.Context, step func() error) error {
 	socket := c.socket
 	err := socket.SetDeadline(time.Now().Add(c.timeout))
@@ -158,7 +158,7 @@ func (c *conn) io(ctx context.Context, step func() error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		err = lasting("no response within %v", c.timeout)
+		err = lastingError{stall.Error{After: c.timeout}}
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		err = errors.New("it closed the connection")
 	}

@@ -163,20 +163,29 @@ func (c *Client) findDead(ctx context.Context, b *block) *nodeError {
 }
 
 // watch calls fail if a DataNode of the block turns out dead, or Config.Timeout passes,
-// before stop is called. It costs a timer unless the wait is long.
-func (c *Client) watch(b *block, fail func(error)) (stop func()) {
+// before stop is called. It costs a timer unless the wait is long. While sent grows the time does
+// not count, and a probe may only be late behind the packets on a slow link.
+func (c *Client) watch(b *block, sent func() uint64, fail func(error)) (stop func()) {
 	ctx, cancel := context.WithCancel(c.alive)
 	deadline := time.Now().Add(c.cfg.Timeout)
+	atStart := sent()
 	first := suspectAfter
 	if c.excluded.firstDead(b.nodes) >= 0 {
 		first = 0
 	}
 	timer := time.AfterFunc(first, task.Guard(task.Logged(c.cfg.Log, "DataNode watch", fail), func() {
+		before := sent()
+		if before != atStart {
+			deadline = time.Now().Add(c.cfg.Timeout)
+		}
 		for ctx.Err() == nil {
 			dead := c.findDead(ctx, b)
-			switch {
+			switch now := sent(); {
 			case ctx.Err() != nil:
 				return
+			case now != before && c.excluded.firstDead(b.nodes) < 0:
+				before = now
+				deadline = time.Now().Add(c.cfg.Timeout)
 			case dead != nil:
 				fail(dead)
 				return

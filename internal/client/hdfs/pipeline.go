@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -29,6 +30,7 @@ type pipeline struct {
 	client *Client
 	block  *block // not changed any more
 	conn   *transfer
+	upload stall.Uploads // of conn
 
 	mu       sync.Mutex
 	unacked  []packet
@@ -57,7 +59,7 @@ func (c *Client) openPipeline(ctx context.Context, b block, s setup) (*pipeline,
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer c.watch(&b, cancel)()
+	defer c.watch(&b, func() uint64 { return 0 }, cancel)()
 	conn, err := c.startTransfer(ctx, b.nodes[0], &b, opWriteBlock, request)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -70,7 +72,9 @@ func (c *Client) openPipeline(ctx context.Context, b block, s setup) (*pipeline,
 		firstBadLink := slices.IndexFunc(b.nodes, func(node datanode) bool { return node.String() == conn.response.String(2) })
 		return nil, &nodeError{node: b.nodes[max(firstBadLink, 0)], err: err}
 	}
-	return &pipeline{client: c, block: &b, conn: conn, acked: s.acked}, nil
+	p := &pipeline{client: c, block: &b, conn: conn, acked: s.acked}
+	p.upload.Add(conn.Conn)
+	return p, nil
 }
 
 // heads are scratch space for packet headers.
@@ -106,7 +110,7 @@ func (p *pipeline) send(ctx context.Context, pk packet) {
 
 func (p *pipeline) readAcks() {
 	for more := true; more; {
-		stop := p.client.watch(p.block, p.fail)
+		stop := p.client.watch(p.block, p.upload.Sent, p.fail)
 		ack, err := readDelimited(p.conn.in)
 		stop()
 		if err == nil {

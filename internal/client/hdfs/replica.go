@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/stall"
 )
 
 // maxPacket is Hadoop's limit for a packet.
@@ -47,7 +48,7 @@ func (c *Client) openReplica(caller context.Context, node datanode, b *block, of
 
 func (r *replicaReader) read(ctx context.Context, p []byte) (int, error) {
 	for len(r.unread) == 0 {
-		ctx, cancel := context.WithTimeoutCause(ctx, r.client.cfg.Timeout, errSilent)
+		ctx, cancel := stall.WithProgress(ctx, r.client.cfg.Timeout, errSilent, func() uint64 { return stall.Moved(r.conn.Conn) })
 		err := during(ctx, r.conn, func() (err error) {
 			r.unread, err = r.next(r.conn.in)
 			return err

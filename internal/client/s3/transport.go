@@ -13,6 +13,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/internal/trust"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -35,7 +36,7 @@ func newTransport(c Config) (*http.Transport, error) {
 			return http.ProxyFromEnvironment(r)
 		},
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := (&net.Dialer{Timeout: c.Timeout}).DialContext(ctx, network, address)
+			conn, err := stall.Dialer(c.Timeout)(ctx, network, address)
 			if err != nil {
 				return nil, err
 			}
@@ -66,6 +67,9 @@ type stallConn struct {
 	net.Conn
 	timeout time.Duration
 }
+
+// NetConn returns the connection whose deadlines move.
+func (c stallConn) NetConn() net.Conn { return c.Conn }
 
 func (c stallConn) Read(p []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(c.timeout)) // fails only if Read does

@@ -151,8 +151,8 @@ func (c *Client) roundTrip(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	resp, err := c.Transport.RoundTrip(req)
 	switch {
-	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return nil, fmt.Errorf("no reply in time: %w", ctx.Err())
+	case err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded):
+		return nil, fmt.Errorf("no reply in time: %w", context.DeadlineExceeded)
 	case err != nil:
 		return nil, withoutURL(err)
 	case resp.StatusCode >= http.StatusBadRequest:

@@ -8,9 +8,11 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/stall"
 )
 
-// minUploadRate, in bytes a second, extends the timeout of a large write.
+// minUploadRate, in bytes a second, extends the timeout of a large write, which the DataNodes have to sync.
 const minUploadRate = 1 << 20
 
 // Create writes a new file, and the directories above it. It fails with fs.ErrExist
@@ -36,7 +38,7 @@ func (c *Client) Append(ctx context.Context, path string, data []byte) error {
 }
 
 func (c *Client) upload(ctx context.Context, r request, data []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout+time.Duration(len(data)/minUploadRate)*time.Second)
+	ctx, cancel := stall.WithTimeout(ctx, c.timeout+time.Duration(len(data)/minUploadRate)*time.Second)
 	defer cancel()
 	resp, err := c.transfer(ctx, r, data)
 	if err == nil {

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/internal/trust"
 )
 
@@ -133,7 +134,7 @@ func get(path string) request { return request{method: http.MethodGet, path: pat
 
 // call makes one request and decodes a 200 response into answer.
 func (c *client) call(ctx context.Context, host string, r request, answer any) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, c.requestTimeout, fmt.Errorf("no response within %v", c.requestTimeout))
+	ctx, cancel := stall.WithTimeout(ctx, c.requestTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, host+r.path, bytes.NewReader(r.body))
 	if err != nil {

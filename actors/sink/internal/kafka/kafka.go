@@ -52,6 +52,7 @@ func New(s topologies.Settings, env api.Env, topics Topics) (api.Sink, error) {
 	if topics != nil && !c.Secured() && topics.Here(strings.Join(c.Servers, ",")) {
 		return newKafkaHere(route, s.String("kafka.producer.compression.type"), s.String("kafka.producer.client.id"), env, topics)
 	}
+	c.Through(nil)
 	c.Options = append(c.Options, kgo.RecordPartitioner(c.Partitioner()), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(kafkaclient.UnknownTopicRetries))
 	writer, err := c.Writer()
 	if err != nil {
@@ -96,7 +97,7 @@ func (k *kafka) Deliver(ctx context.Context, batch *api.Batch) error {
 	if err != nil {
 		return err
 	}
-	written := k.monitor.Writing()
+	written := k.monitor.Writing(k.writer.Progress)
 	failed := k.writer.Write(ctx, records)
 	written()
 	for r, err := range failed {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/otlp"
 	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/internal/trust"
 )
 
@@ -54,7 +55,7 @@ func (c *client) post(ctx context.Context, body []byte) (otlp.Partial, error) {
 		}
 		body = packed.Bytes()
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, c.requestTimeout, fmt.Errorf("no response within %v", c.requestTimeout))
+	ctx, cancel := stall.WithTimeout(ctx, c.requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/probe"
+	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
@@ -66,7 +67,7 @@ type peer interface {
 	// Add puts record i of s into the next call, Pending is how many bytes that has.
 	Add(s *record.Slab, i int)
 	Pending() int
-	// Send makes the call and waits until deadline for OK.
+	// Send makes the call and waits until deadline for OK. The deadline moves while bytes do.
 	Send(deadline time.Time) error
 	Close() error
 }
@@ -170,7 +171,7 @@ func (r *rpcSink) Close() error {
 func dialTCP(ctx context.Context, address string, within time.Duration, wrap func(context.Context, net.Conn) (net.Conn, error)) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := stall.Dialer(0)(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

@@ -56,7 +56,7 @@ func open(at file.Location, config s3.Config, limit backlog) (file.Backend, erro
 	if at.Portable {
 		opened, attempt = portableBackend{b}, portableBackend{b}.complete
 	}
-	b.uploads = newUploadQueue(at.Background, at.Log, limit, config.Timeout, func(ctx context.Context, u *upload) error {
+	b.uploads = newUploadQueue(at.Background, at.Log, limit, config.Timeout, client.Uploading, func(ctx context.Context, u *upload) error {
 		err := attempt(ctx, u)
 		b.screen.observe(objectKey(u.rec), err)
 		return err

@@ -99,7 +99,7 @@ func (h *storeHealth) problem(ctx context.Context) error {
 		return nil
 	case h.lastErr != nil:
 		return h.lastErr
-	case !h.asked.IsZero() && time.Since(h.asked) >= pingSilence, h.client.Silence() >= requestSilence:
+	case !h.asked.IsZero() && time.Since(h.asked) >= pingSilence && !h.client.Uploading(), h.client.Silence() >= requestSilence:
 		return fmt.Errorf("s3://%s at %s does not answer; check the store and the network", h.client.Bucket, h.client.Endpoint.Host)
 	case !h.writable.Load():
 		return h.noAccess

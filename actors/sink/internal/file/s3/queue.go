@@ -49,7 +49,8 @@ type uploadQueue struct {
 	limit      backlog
 	patience   time.Duration // of awaitRoom, without any progress
 	attempt    func(context.Context, *upload) error
-	keysVary   bool // so a refused key is no outage
+	uploading  func() bool // a part is on its way over a slow link
+	keysVary   bool        // so a refused key is no outage
 	ctx        context.Context
 	cancel     context.CancelFunc
 	running    sync.WaitGroup
@@ -66,8 +67,8 @@ type uploadQueue struct {
 	changed   chan struct{}
 }
 
-func newUploadQueue(background *file.Background, log *slog.Logger, limit backlog, patience time.Duration, attempt func(context.Context, *upload) error) *uploadQueue {
-	q := &uploadQueue{background: background, log: log, limit: limit, patience: patience, attempt: attempt,
+func newUploadQueue(background *file.Background, log *slog.Logger, limit backlog, patience time.Duration, uploading func() bool, attempt func(context.Context, *upload) error) *uploadQueue {
+	q := &uploadQueue{background: background, log: log, limit: limit, patience: patience, uploading: uploading, attempt: attempt,
 		jobs: map[string]*job{}, recovered: map[string]bool{}, changed: make(chan struct{})}
 	q.ctx, q.cancel = context.WithCancel(background.Context())
 	return q
@@ -260,6 +261,9 @@ func (q *uploadQueue) awaitRoom(ctx context.Context) error {
 		case <-time.After(q.patience):
 			if err := q.problem(); err != nil {
 				return err
+			}
+			if q.uploading() {
+				continue
 			}
 			return fmt.Errorf("S3 is too slow: %d closed files (%d MiB) wait for their upload, and no part finished within %v; check the store and the network",
 				now.files, now.bytes>>20, q.patience)
