@@ -15,13 +15,13 @@ type FileLister interface {
 // FileList is what a source reads or has yet to read.
 type FileList struct {
 	// Count and UnreadBytes are of all files, also those that Files leaves out.
-	Count       int    `json:"count"`
-	UnreadBytes int64  `json:"unreadBytes"`
-	Files       []File `json:"files,omitempty"` // the most unread first, then the last modified
+	Count       int            `json:"count"`
+	UnreadBytes int64          `json:"unreadBytes"`
+	Files       []FileProgress `json:"files,omitempty"` // the most unread first, then the last modified
 }
 
-// File is one of them. The sizes of a compressed file are those of its content, once that is known.
-type File struct {
+// FileProgress is one of them. The sizes of a compressed file are those of its content, once that is known.
+type FileProgress struct {
 	Path      string `json:"path"`
 	SizeBytes int64  `json:"sizeBytes"`
 	// UnreadBytes are at its end. The events before them are in the agent's ledger, or were skipped.

@@ -14,7 +14,7 @@ type Tally struct {
 }
 
 // Add counts a file.
-func (t *Tally) Add(f api.File) {
+func (t *Tally) Add(f api.FileProgress) {
 	t.list.Count++
 	t.list.UnreadBytes += f.UnreadBytes
 	if t.Limit <= 0 {
@@ -34,7 +34,7 @@ func (t *Tally) List() api.FileList {
 
 func (t *Tally) trim() {
 	files := t.list.Files
-	slices.SortFunc(files, func(a, b api.File) int {
+	slices.SortFunc(files, func(a, b api.FileProgress) int {
 		return cmp.Or(cmp.Compare(b.UnreadBytes, a.UnreadBytes), b.Modified.Compare(a.Modified), cmp.Compare(a.Path, b.Path))
 	})
 	t.list.Files = files[:min(len(files), max(t.Limit, 0))]

@@ -10,7 +10,7 @@ import (
 func TestATallyCountsAllFilesAndKeepsTheMostUnread(t *testing.T) {
 	tally := Tally{Limit: 3}
 	for i := range 100 {
-		tally.Add(api.File{UnreadBytes: int64(i * 37 % 100)})
+		tally.Add(api.FileProgress{UnreadBytes: int64(i * 37 % 100)})
 	}
 	list := tally.List()
 	got := fmt.Sprint(list.Count, list.UnreadBytes)

@@ -32,7 +32,7 @@ func (s *spooldir) Files(limit int) api.FileList {
 		return api.FileList{}
 	}
 	list := *last
-	list.Files = append([]api.File(nil), list.Files[:min(len(list.Files), max(limit, 0))]...)
+	list.Files = append([]api.FileProgress(nil), list.Files[:min(len(list.Files), max(limit, 0))]...)
 	return list
 }
 
@@ -43,7 +43,7 @@ func (s *spooldir) watchBacklog(ctx context.Context) (stop func()) {
 	go func() {
 		defer api.Recover(ctx)
 		defer close(done)
-		for rest := backlogInterval; wait.Sleep(ctx, rest); {
+		for rest := time.Duration(0); wait.Sleep(ctx, rest); {
 			begun := time.Now()
 			tally := fileio.Tally{Limit: api.MaxFiles}
 			if !s.backlog.empty.Load() {
@@ -81,7 +81,7 @@ func (s *spooldir) countDir(ctx context.Context, dir string, tally *fileio.Tally
 }
 
 // waitingFile is false for a file that is done with, or that the source would skip.
-func (s *spooldir) waitingFile(rel string) (f api.File, waits bool) {
+func (s *spooldir) waitingFile(rel string) (f api.FileProgress, waits bool) {
 	read, held := s.readOf(rel) // first: the keeper marks a file before it lets go of it
 	info, _, err := s.links.stat(s.root, rel)
 	if err != nil || !info.Mode().IsRegular() {
@@ -93,7 +93,7 @@ func (s *spooldir) waitingFile(rel string) (f api.File, waits bool) {
 			return f, false
 		}
 	}
-	return api.File{
+	return api.FileProgress{
 		Path:        filepath.Join(s.dir, rel),
 		SizeBytes:   info.Size(),
 		UnreadBytes: max(info.Size()-read, 0),

@@ -12,14 +12,14 @@ import (
 // renews it, and listings go on while the channel is full.
 type progress struct {
 	mu    sync.Mutex
-	files map[*tailFile]fileProgress // the keys are only compared
-	taken map[string]int64           // by stream: the end of the last batch that Emit has taken
+	files map[*tailFile]followed // the keys are only compared
+	taken map[string]int64       // by stream: the end of the last batch that Emit has taken
 }
 
-type fileProgress struct {
-	api.File        // without UnreadBytes
-	stream   string // "" until the file is identified
-	start    int64  // what lies before was read in an earlier run, or is skipped
+type followed struct {
+	api.FileProgress        // without UnreadBytes
+	stream           string // "" until the file is identified
+	start            int64  // what lies before was read in an earlier run, or is skipped
 }
 
 // Files implements api.FileLister.
@@ -31,7 +31,7 @@ func (t *taildir) Files(limit int) api.FileList {
 	for _, f := range p.files {
 		read := max(f.start, p.taken[f.stream])
 		f.UnreadBytes = max(f.SizeBytes-read, 0)
-		tally.Add(f.File)
+		tally.Add(f.FileProgress)
 	}
 	return tally.List()
 }
@@ -48,10 +48,10 @@ func (p *progress) took(at api.Checkpoint) {
 
 // noteListing replaces the progress of all files. matched is what the listing has found.
 func (t *taildir) noteListing(matched []found) {
-	files := make(map[*tailFile]fileProgress, len(t.order))
+	files := make(map[*tailFile]followed, len(t.order))
 	for _, m := range matched {
 		if f := t.files[m.id]; f != nil {
-			files[f] = t.progressOf(f, api.File{SizeBytes: m.size, Modified: m.mtime})
+			files[f] = t.progressOf(f, api.FileProgress{SizeBytes: m.size, Modified: m.mtime})
 		}
 	}
 	streams := make(map[string]bool, len(t.order))
@@ -69,13 +69,13 @@ func (t *taildir) noteListing(matched []found) {
 }
 
 // statUnlisted has the size and the time of a file that no listing finds. Its writer may still append.
-func (f *tailFile) statUnlisted() api.File {
+func (f *tailFile) statUnlisted() api.FileProgress {
 	if f.f != nil {
 		if info, err := f.f.Stat(); err == nil {
-			return api.File{SizeBytes: info.Size(), Modified: info.ModTime()}
+			return api.FileProgress{SizeBytes: info.Size(), Modified: info.ModTime()}
 		}
 	}
-	return api.File{SizeBytes: f.size, Modified: f.mtime}
+	return api.FileProgress{SizeBytes: f.size, Modified: f.mtime}
 }
 
 // noteTurn renews the progress of a file that has had its turn.
@@ -86,17 +86,17 @@ func (t *taildir) noteTurn(f *tailFile) {
 	if p.files == nil {
 		return
 	}
-	seen := p.files[f].File
+	seen := p.files[f].FileProgress
 	if f.looked.After(t.lastLook) {
-		seen = api.File{SizeBytes: f.size, Modified: f.mtime}
+		seen = api.FileProgress{SizeBytes: f.size, Modified: f.mtime}
 	}
 	p.files[f] = t.progressOf(f, seen)
 }
 
 // progressOf describes f, of which seen has the size and the time.
-func (t *taildir) progressOf(f *tailFile, seen api.File) fileProgress {
-	p := fileProgress{stream: f.stream, start: f.holeEnd}
-	p.File = api.File{Path: f.path, SizeBytes: seen.SizeBytes, Modified: seen.Modified}
+func (t *taildir) progressOf(f *tailFile, seen api.FileProgress) followed {
+	p := followed{stream: f.stream, start: f.holeEnd}
+	p.FileProgress = api.FileProgress{Path: f.path, SizeBytes: seen.SizeBytes, Modified: seen.Modified}
 	if f.gzip != nil && f.gzip.size > 0 {
 		p.SizeBytes = f.gzip.size
 	}
