@@ -1,8 +1,11 @@
 package main
 
 import (
+	"fmt"
+
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/fleetcmd"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
@@ -18,7 +21,7 @@ func newTopology() *cobra.Command {
 		Example: `  sluice topology list
   sluice topology describe flume`,
 	}
-	cmd.AddCommand(newTopologyList(), newTopologyDescribe(), newTopologyHistory(), newTopologyRollback())
+	cmd.AddCommand(newTopologyList(), newTopologyDescribe(), newTopologyFiles(), newTopologyHistory(), newTopologyRollback())
 	return cmd
 }
 
@@ -48,7 +51,8 @@ func newTopologyDescribe() *cobra.Command {
 		Use:   "describe [NAME]",
 		Short: "Show a topology's components, channel backlog and event counts",
 		Long: `Shows the state of each source, channel and sink, and the ledger, which accounts for every
-event received: delivered, held in a channel, dropped or dead-lettered.`,
+event received: delivered, held in a channel, dropped or dead-lettered. Without --node it begins
+with what fails on any node or edge host, grouped by reason.`,
 		Example: `  sluice topology describe
   sluice topology describe flume --server /var/lib/sluice -o json`,
 		Args: cobra.MaximumNArgs(1),
@@ -59,7 +63,32 @@ event received: delivered, held in a channel, dropped or dead-lettered.`,
 		if err != nil {
 			return err
 		}
-		return inspect.PrintTopologies(cmd, c, *form, args)
+		return inspect.PrintTopologies(cmd, c, *form, args, !cmd.Flags().Changed("node"))
+	}
+	return cmd
+}
+
+func newTopologyFiles() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "files [NAME]",
+		Short: "List the files that sources read, and what is unread",
+		Long: `Lists the files of the taildir and spooldir sources on one node or edge host, those with the
+most unread bytes first. The figures may be a few seconds old.`,
+		Example: `  sluice topology files
+  sluice topology files web --node web-17 -o json`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
+	limit := cmd.Flags().Int("limit", 100, fmt.Sprintf("files to list for each source, at most %d", api.MaxFiles))
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *limit < 0 || *limit > api.MaxFiles {
+			return &cli.UsageError{Err: fmt.Errorf("--limit %d: want 0 to %d", *limit, api.MaxFiles)}
+		}
+		c, err := client()
+		if err != nil {
+			return err
+		}
+		return inspect.PrintFiles(cmd, c, *form, args, *limit)
 	}
 	return cmd
 }

@@ -30,6 +30,7 @@ func (a componentAPI) routes() []route {
 	return []route{
 		{"GET " + clusterstate.HistoryPath, httpauth.Reader, historyAPI(a).serve},
 		{"GET /api/v1/component", httpauth.Reader, a.describe},
+		{"GET " + sourceFilesPath, httpauth.Reader, a.files},
 		// Not for readers, like a definition: a secret under an unusual name would get through.
 		{"GET /api/v1/component/details", httpauth.Admin, a.details},
 		{"POST /api/v1/component/pause", httpauth.Admin, a.pause},

@@ -8,8 +8,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
@@ -192,7 +190,9 @@ func (f fleetAPI) forPeers(api http.Handler) http.Handler {
 func (s *Server) HostReport() fleet.Report {
 	status := s.node.details.BriefStatus()
 	status.Deployed = s.o.Deployments.List()
-	r := clusterstate.HostReport(localState(status, s.node.details.Details()))
+	local := localState(status, s.node.details.Details())
+	r := clusterstate.HostReport(local)
+	addHostStats(&r, status, local.Node)
 	for _, q := range status.DeadLetterQueues {
 		r.DeadLetters += q.Letters
 	}
@@ -201,26 +201,3 @@ func (s *Server) HostReport() fleet.Report {
 
 // HostSnapshot is what an edge host judges a deployment by.
 func (s *Server) HostSnapshot() verdict.Snapshot { return snapshotOf(s.node.details.BriefStatus()) }
-
-var (
-	fleetHosts   = desc("sluice_fleet_hosts", "Edge hosts of the whole cluster, by state: connected, disconnected, silent.", "state")
-	fleetFailing = desc("sluice_fleet_failing_hosts", "Connected edge hosts on which something fails.")
-	fleetHeld    = desc("sluice_fleet_held_events", "Events in the channels of all edge hosts, as last reported.")
-)
-
-// Describe leaves the collector unchecked: it has no series without hosts.
-func (fleetAPI) Describe(chan<- *prometheus.Desc) {}
-
-// Collect counts the hosts of all nodes.
-func (f fleetAPI) Collect(to chan<- prometheus.Metric) {
-	if f.service == nil || !f.service.Enabled() {
-		return
-	}
-	view, m := f.service.View(f.closing, fleet.Query{}), meter{to: to}
-	t := view.Totals
-	m.gauge(fleetHosts, float64(t.Connected), fleet.Connected)
-	m.gauge(fleetHosts, float64(t.Hosts-t.Connected-t.Silent-t.Stopped-t.Left), fleet.Disconnected)
-	m.gauge(fleetHosts, float64(t.Silent), fleet.Silent)
-	m.gauge(fleetFailing, float64(t.Failing))
-	m.gauge(fleetHeld, float64(view.Ledger.Held))
-}

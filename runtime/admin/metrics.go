@@ -75,6 +75,8 @@ var (
 	sourceTruncated = desc("sluice_source_truncated_total", "Input that was truncated to a limit.", onPart...)
 	sourceLost      = desc("sluice_source_unacked_lost_total", "Events known to be lost by a source that cannot replay its input.", onPart...)
 	sourceConns     = desc("sluice_source_connections", "Open client connections of the source.", onPart...)
+	sourceFiles     = desc("sluice_source_files", "Files that a taildir source follows, or that wait in the directory of a spooldir source.", onPart...)
+	sourceUnread    = desc("sluice_source_unread_bytes", "Bytes of those files that the source has yet to read.", onPart...)
 	sourceFailed    = desc("sluice_source_failed_total", "Source failures, by reason: read, channel, processing.", onReason...)
 	dropped         = desc("sluice_events_dropped_total", "Events dropped by a configured interceptor or selector.", onReason...)
 
@@ -301,6 +303,10 @@ func (m meter) source(on []string, s agent.SourceStatus) {
 	m.counter(sourceTruncated, n.Truncated, on...)
 	m.counter(sourceLost, n.Lost, on...)
 	m.gauge(sourceConns, float64(n.OpenConnections), on...)
+	if s.Files != nil {
+		m.gauge(sourceFiles, float64(s.Files.Count), on...)
+		m.gauge(sourceUnread, float64(s.Files.UnreadBytes), on...)
+	}
 	m.byReason(sourceFailed, map[string]int64{
 		"read": n.EventReadFail, "channel": n.ChannelWriteFail, "processing": n.GenericProcessingFail,
 	}, on)

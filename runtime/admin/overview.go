@@ -53,7 +53,9 @@ func newCollector(s *Server) *clusterstate.Collector {
 	return clusterstate.NewCollector(clusterstate.Options{Peers: s.peers, Broker: n.Broker, Fleet: s.o.Fleet, Local: func() clusterstate.Local {
 		status := n.BriefStatus()
 		status.Deployed = s.o.Deployments.List()
-		return localState(status, n.Details())
+		local := localState(status, n.Details())
+		local.Node.Fleet = s.fleetAddress(n.Broker())
+		return local
 	}})
 }
 

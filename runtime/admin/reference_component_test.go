@@ -16,6 +16,15 @@ var _ = describe(map[string]routeDoc{
 		query:    "`topology`: its name; `path`: such as `agent/a1/sink/k1`",
 		response: clusterstate.ComponentView{}, errors: "404 it runs nowhere",
 	},
+	"GET /api/v1/component/files": {
+		summary:  "The files of a `taildir` or `spooldir` source on one node or host, and what is unread.",
+		query:    "`path`: such as `agent/a1/source/r1`; `limit`: how many files, 100 by default and at most 1,000",
+		response: SourceFiles{}, errors: "404 the node does not run it",
+	},
+	"GET /api/v1/topology/failures": {
+		summary: "What fails in each topology on any node or host, grouped by reason. It lists at most 200 topologies, the worst first.",
+		query:   "`name`: only this topology", response: []TopologyFailures{},
+	},
 	"GET /api/v1/component/details": {
 		summary:  "A component's settings on one node, secrets masked, and its recent log lines.",
 		query:    "`path`: such as `agent/a1/sink/k1`",

@@ -38,6 +38,7 @@ func (s *Server) table() []route {
 		{"POST /api/v1/topology/rollback", httpauth.Admin, toItsEnd(withChange(s.rollback))},
 		{"POST /api/v1/topology/rollback/plan", httpauth.Admin, s.editing().planRollback},
 		{"GET /api/v1/topology/history", httpauth.Reader, s.history},
+		{"GET " + topologyFailuresPath, httpauth.Reader, s.topologyFailures},
 		{"GET /api/v1/topology/list", httpauth.Reader, s.editing().list},
 		// Not for readers, even masked: a secret under an unusual name would get through.
 		{"GET /api/v1/topology/definition", httpauth.Admin, s.editing().definition},

@@ -43,6 +43,8 @@ tests:
       - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="billing", topic="t", partition="0"}', values: 0+60x60}
       - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="catching-up", topic="t", partition="0"}', values: 9000-60x60}
       - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="close", topic="t", partition="0"}', values: 0+1x60}
+      - {series: 'sluice_source_unread_bytes{component="r1"}', values: 20000000x60}
+      - {series: 'sluice_source_unread_bytes{component="burst"}', values: 0x55 20000000x4}
       - {series: 'sluice_channel_fill_ratio{component="c1"}', values: 0.9x60}
       - {series: 'sluice_channel_fill_ratio{component="ok"}', values: 0.7x60}
       - {series: 'sluice_dead_letter_queue_events{component="k1"}', values: 0x55 3x4}
@@ -100,6 +102,7 @@ tests:
           - {value: 1, labels: '{alertname="SluicePartitionUnderReplicated", topic="t"}'}
           - {value: 1, labels: '{alertname="SluicePartitionUnderReplicated", topic="large"}'}
           - {value: 1, labels: '{alertname="SluiceGroupFallingBehind", group="billing", topic="t"}'}
+          - {value: 1, labels: '{alertname="SluiceSourceBehind", component="r1"}'}
           - {value: 1, labels: '{alertname="SluiceChannelFillingUp", component="c1"}'}
           - {value: 1, labels: '{alertname="SluiceDeadLetters", component="k1"}'}
           - {value: 1, labels: '{alertname="SluiceDeadLetterQueueFull", component="k1"}'}
@@ -119,3 +122,69 @@ tests:
             exp_annotations:
               summary: Group billing is over 5 minutes behind on t, and the lag grows.
               runbook: '`sluice group describe billing` shows its members. Start or add consumers before retention overtakes them (docs/operate/troubleshooting.md#lag-grows).'
+  - name: edge hosts, of which every node tells
+    interval: 1m
+    input_series:
+      - {series: 'sluice_fleet_hosts{job="ok", state="stopped"}', values: 3x180}
+      - {series: 'sluice_fleet_hosts{job="ok", state="left"}', values: 3x180}
+      - {series: 'sluice_fleet_refused_hosts{job="s"}', values: 1x180}
+      - {series: 'sluice_fleet_refused_hosts{job="ok"}', values: 0x177 1x2}
+      - {series: 'sluice_fleet_dead_letter_queue_events{job="s", instance="n1"}', values: 0x179 9}
+      - {series: 'sluice_fleet_dead_letter_queue_events{job="s", instance="n2"}', values: 0x179 9}
+      - {series: 'sluice_fleet_dead_letter_queue_events{job="ok"}', values: 9x170 0x9}
+      - {series: 'sluice_fleet_problem_hosts{job="s", cause="store_not_writable"}', values: 0x179 1}
+      - {series: 'sluice_fleet_problem_hosts{job="s", cause="dead_letter_queue_full"}', values: 0x179 1}
+      - {series: 'sluice_fleet_problem_hosts{job="s", cause="restarted"}', values: 0x174 1 0x4}
+      - {series: 'sluice_fleet_problem_hosts{job="ok", cause="restarted"}', values: 1x100 0x79}
+      - {series: 'sluice_fleet_stranded_events{job="s", cause="undeployed"}', values: 5x180}
+      - {series: 'sluice_fleet_stranded_events{job="s", cause="stopped"}', values: 5x180}
+      - {series: 'sluice_fleet_stranded_events{job="s", cause="left"}', values: 0x179 5}
+      - {series: 'sluice_fleet_stranded_events{job="reboot", cause="stopped"}', values: 0x175 5x4}
+      - {series: 'sluice_fleet_left_unread_bytes{job="unread"}', values: 0x179 70}
+      - {series: 'sluice_fleet_removed_events{job="removed"}', values: 5x150 8x29}
+      - {series: 'sluice_fleet_removed_events{job="first-scrape"}', values: _x170 8x10}
+      - {series: 'sluice_fleet_removed_events{job="long-ago"}', values: 0x10 5x169}
+      - {series: 'sluice_fleet_removed_events{job="scrapes-failed"}', values: 5x100 _x40 5x39}
+      - {series: 'sluice_fleet_max_unread_bytes{job="s"}', values: 20000000x180}
+      - {series: 'sluice_fleet_max_unread_bytes{job="ok"}', values: 4000x180}
+      - {series: 'sluice_fleet_max_channel_fill_ratio{job="s"}', values: 0.9x180}
+      - {series: 'sluice_fleet_max_channel_fill_ratio{job="ok"}', values: 0.7x180}
+      - {series: 'sluice_fleet_max_event_age_seconds{job="s"}', values: 0+60x180}
+      - {series: 'sluice_fleet_max_event_age_seconds{job="ok"}', values: 60x180}
+      - {series: 'sluice_fleet_max_disk_used_ratio{job="s"}', values: 0.95x180}
+      - {series: 'sluice_fleet_max_disk_used_ratio{job="ok"}', values: 0.8x180}
+      - {series: 'sluice_fleet_unaccounted_events{job="s"}', values: 5x150 8x29}
+      - {series: 'sluice_fleet_unaccounted_events{job="long-ago"}', values: 5x180}
+      - {series: 'sluice_fleet_unaccounted_events{job="nodes-restarted"}', values: 5x117 0x4 5x57}
+      - {series: 'sluice_fleet_rollout_skipped_hosts{job="s", topology="web", version="1"}', values: 1x150 stale}
+      - {series: 'sluice_fleet_rollout_skipped_hosts{job="s", topology="web", version="2"}', values: _x151 1x29}
+      - {series: 'sluice_fleet_rollout_skipped_hosts{job="s", topology="long-ago", version="1"}', values: 1x180}
+    promql_expr_test:
+      - expr: sum without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 180m
+        exp_samples:
+          - {value: 1, labels: '{alertname="SluiceHostRefused", job="s"}'}
+          - {value: 1, labels: '{alertname="SluiceHostDeadLetters", job="s"}'}
+          - {value: 1, labels: '{alertname="SluiceHostBlocked", job="s", cause="store_not_writable"}'}
+          - {value: 1, labels: '{alertname="SluiceHostBlocked", job="s", cause="dead_letter_queue_full"}'}
+          - {value: 1, labels: '{alertname="SluiceHostProblem", job="s", cause="restarted"}'}
+          - {value: 1, labels: '{alertname="SluiceHostEventsStranded", job="s", cause="undeployed"}'}
+          - {value: 1, labels: '{alertname="SluiceHostEventsStranded", job="s", cause="stopped"}'}
+          - {value: 1, labels: '{alertname="SluiceHostLeftEvents", job="s"}'}
+          - {value: 1, labels: '{alertname="SluiceHostLeftEvents", job="removed"}'}
+          - {value: 1, labels: '{alertname="SluiceHostLeftEvents", job="first-scrape"}'}
+          - {value: 1, labels: '{alertname="SluiceHostLeftEvents", job="unread"}'}
+          - {value: 1, labels: '{alertname="SluiceHostBehind", job="s"}'}
+          - {value: 1, labels: '{alertname="SluiceHostChannelFillingUp", job="s"}'}
+          - {value: 1, labels: '{alertname="SluiceHostEventsOld", job="s"}'}
+          - {value: 1, labels: '{alertname="SluiceHostDiskFillingUp", job="s"}'}
+          - {value: 1, labels: '{alertname="SluiceHostEventsUnaccounted", job="s"}'}
+          - {value: 1, labels: '{alertname="SluiceRolloutSkippedHosts", job="s", topology="web", version="2"}'}
+    alert_rule_test:
+      - alertname: SluiceHostDeadLetters
+        eval_time: 180m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: s}
+            exp_annotations:
+              summary: Edge hosts have dead letters.
+              runbook: '`sluice fleet list --sort dead` names the hosts, and `sluice dlq list --node HOST` shows why (docs/pipelines/dead-letters.md).'

@@ -124,6 +124,7 @@ type HostSummary struct {
 	// cluster has, and those whose rollout leaves it out for that reason.
 	Ahead []string `json:"ahead,omitempty"`
 	Skips []string `json:"skips,omitempty"`
+	HostStats
 }
 
 // HostTopology is a topology on one host.

@@ -63,6 +63,7 @@ type Component struct {
 	OutRate       float64  `json:"outRate,omitempty"`
 	Fill          float64  `json:"fill,omitempty"`
 	OldestSeconds float64  `json:"oldestSeconds,omitempty"`
+	UnreadBytes   int64    `json:"unreadBytes,omitempty"`
 	Errors        int64    `json:"errors,omitempty"`
 	Paused        bool     `json:"paused,omitempty"`
 	Blocked       bool     `json:"blocked,omitempty"`
@@ -107,6 +108,7 @@ func decodeReport(text []byte, host string) (r Report, err error) {
 			c := &a.Components[k]
 			c.clean(host)
 			c.Unhealthy = min(rank(c.Health), 1)
+			c.UnreadBytes = clampCount(c.UnreadBytes)
 			cleanText(&c.Name, &c.Kind)
 			clampFloats(&c.InRate, &c.OutRate, &c.Fill, &c.OldestSeconds)
 			for _, names := range [][]string{c.Channels, c.Topics} {
@@ -116,6 +118,8 @@ func decodeReport(text []byte, host string) (r Report, err error) {
 			}
 		}
 	}
+	r.AddComponents(r.Agents) // a host of an earlier release has not
+	r.cleanStats()
 	return r, nil
 }
 
@@ -207,6 +211,7 @@ func (c *Component) add(o Component) {
 	c.In, c.Out, c.InRate, c.OutRate = c.In+o.In, c.Out+o.Out, c.InRate+o.InRate, c.OutRate+o.OutRate
 	c.Restarts, c.Dropped, c.DeadLetters = c.Restarts+o.Restarts, c.Dropped+o.Dropped, c.DeadLetters+o.DeadLetters
 	c.Size, c.Capacity = c.Size+o.Size, c.Capacity+o.Capacity
+	c.UnreadBytes += o.UnreadBytes
 	c.Fill, c.OldestSeconds = max(c.Fill, o.Fill), max(c.OldestSeconds, o.OldestSeconds)
 	for _, topic := range o.Topics {
 		if len(c.Topics) < MaxComponents && !slices.Contains(c.Topics, topic) {

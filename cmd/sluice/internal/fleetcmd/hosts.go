@@ -67,27 +67,30 @@ func (s session) host(name string) (admin.FleetHost, error) {
 
 func newList() *cobra.Command {
 	var q admin.FleetQuery
+	var sort string
 	cmd := withSession(&cobra.Command{
 		Use: "list", Short: "List the hosts, failing ones first, with their ledger and rollouts", Args: cobra.NoArgs,
-		Example: "  sluice fleet list\n  sluice fleet list -l role=web,dc=ams -o json",
+		Example: "  sluice fleet list --sort unread\n  sluice fleet list -l role=web,dc=ams -o json",
 	}, func(s session, _ []string) error {
+		columns, err := newStatColumns(sort)
+		if err != nil {
+			return &cli.UsageError{Err: err}
+		}
 		f, err := s.client.Fleet(s.Context(), q)
 		if err != nil {
 			return err
 		}
+		columns.sort(f.Hosts)
 		for _, node := range f.Unreachable {
 			s.PrintErrf("warning: node %s does not answer, so its hosts show as disconnected\n", node)
 		}
 		var rows [][]string
 		for _, h := range f.Hosts {
-			backlog := fmt.Sprint(h.Ledger.Held)
-			if h.LastSeen.IsZero() {
-				backlog = "unknown"
-			}
-			rows = append(rows, []string{h.Name, h.State, cli.OrDash(topologies.FormatLabels(h.Labels)), cli.OrDash(h.Version), revisions(h), cli.Ago(h.LastSeen),
-				hostRate(h, h.InRate), hostRate(h, h.OutRate), backlog, h.Reason})
+			row := []string{h.Name, h.State, cli.OrDash(topologies.FormatLabels(h.Labels)), cli.OrDash(h.Version), revisions(h), cli.Ago(h.LastSeen),
+				hostRate(h, h.InRate), hostRate(h, h.OutRate)}
+			rows = append(rows, slices.Concat(row, columns.cells(&h), []string{h.Reason}))
 		}
-		if err := s.show(f, "HOST STATE LABELS VERSION TOPOLOGIES SEEN IN/S OUT/S BACKLOG PROBLEM", rows); err != nil || s.form == "json" {
+		if err := s.show(f, "HOST STATE LABELS VERSION TOPOLOGIES SEEN IN/S OUT/S "+columns.titles()+" PROBLEM", rows); err != nil || s.form == "json" {
 			return err
 		}
 		t := f.Totals
@@ -116,6 +119,7 @@ func newList() *cobra.Command {
 	})
 	cmd.Flags().StringVarP(&q.Selector, "selector", "l", "", "only hosts whose labels match: role=web,dc!=ams")
 	cmd.Flags().StringVar(&q.Topology, "topology", "", "only hosts with this topology")
+	cmd.Flags().StringVar(&sort, "sort", "", "show this column, and its highest values first: "+statNames())
 	return cmd
 }
 
@@ -188,7 +192,7 @@ func newDescribe() *cobra.Command {
 			{"topologies", revisions(h)}, {"events/s", fmt.Sprintf("%s in, %s out", hostRate(h, h.InRate), hostRate(h, h.OutRate))},
 		}
 		if !h.LastSeen.IsZero() {
-			rows = append(rows, ledger(h.Ledger, h.Topics)...)
+			rows = slices.Concat(rows, statRows(&h), ledger(h.Ledger, h.Topics))
 		}
 		for _, p := range h.Problems {
 			rows = append(rows, []string{"problem", p.Path + ": " + p.Reason})

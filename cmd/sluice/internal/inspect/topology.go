@@ -24,10 +24,15 @@ type description struct {
 	asked       string         // the node that tells this
 	AgentStatus []agent.Status `json:"agentStatus"`
 	Ledger      agent.Ledger   `json:"ledger"`
+
+	// Failures are those of all nodes and hosts, unless one was asked for.
+	Failures        []admin.FailureGroup `json:"failures,omitempty"`
+	OmittedFailures int                  `json:"omittedFailures,omitempty"`
 }
 
 // PrintTopologies prints the components and the ledger of the named topologies, or of all.
-func PrintTopologies(cmd *cobra.Command, c *admin.Client, form string, names []string) error {
+// With everywhere it adds what fails on other nodes and on hosts.
+func PrintTopologies(cmd *cobra.Command, c *admin.Client, form string, names []string, everywhere bool) error {
 	st, err := c.Status(cmd.Context())
 	if err != nil {
 		return err
@@ -38,6 +43,9 @@ func PrintTopologies(cmd *cobra.Command, c *admin.Client, form string, names []s
 		}
 	}
 	found := describe(st, names)
+	if everywhere && st.Kafka != nil { // an agent without a broker is alone
+		addFailures(cmd, c, found, names)
+	}
 	if len(names) == 1 && len(found) == 0 {
 		return NotDeployed(cmd.Context(), c, names[0])
 	}
@@ -103,6 +111,9 @@ func writeDescription(w io.Writer, d description) error {
 		_, _ = fmt.Fprintf(w, "an update was rejected %s ago; the previous version is still running:\n  %s\n",
 			cli.Ago(d.ReloadFailed), reloadError)
 	}
+	if err := writeFailures(w, d); err != nil {
+		return err
+	}
 	for _, a := range d.AgentStatus {
 		_, _ = fmt.Fprintf(w, "\nagent %s %s on %s\n", terminal.Escape(a.Name), a.State, d.asked)
 		if err := writeComponents(w, a); err != nil {
@@ -139,7 +150,11 @@ func writeComponents(w io.Writer, a agent.Status) error {
 		rows = append(rows, []string{category, p.Name, p.Kind, string(p.State), fmt.Sprint(p.Restarts), detail, why})
 	}
 	for _, s := range a.Sources {
-		row("source", s.Part, fmt.Sprintf("received %d -> %s", s.Counts.EventReceived, strings.Join(s.Channels, ",")))
+		detail := fmt.Sprintf("received %d -> %s", s.Counts.EventReceived, strings.Join(s.Channels, ","))
+		if s.Files != nil {
+			detail += ", " + unreadIn(s.Files.Count, s.Files.UnreadBytes)
+		}
+		row("source", s.Part, detail)
 	}
 	for _, c := range a.Channels {
 		bound := "(unbounded)"

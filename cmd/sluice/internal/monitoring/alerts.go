@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -21,9 +22,11 @@ type alert struct {
 	name, severity, expr, pending, summary, runbook string
 }
 
+var alerts = slices.Concat(nodeAlerts, hostAlerts)
+
 // Every node reports every partition, so those rules aggregate over the nodes. They fall
 // back on the series by topic where there are none by partition.
-var alerts = []alert{
+var nodeAlerts = []alert{
 	{"SluiceNodeDown", critical, "up == 0 and on (job, instance) last_over_time(sluice_build_info[1d])", "2m",
 		"Prometheus cannot scrape {instance}.", "Start the node (docs/operate/troubleshooting.md#a-node-will-not-start). If it runs, see the error on Prometheus' targets page."},
 	{"SluiceNodeNotReady", warning, "sluice_ready == 0", "5m",
@@ -60,6 +63,8 @@ var alerts = []alert{
 		"Share group {group} has archived records of {topic} that no member could process.", "The log of the partition's leader has their offsets, and so has the group's dead-letter topic (docs/kafka/share-groups.md#poison-records)."},
 	{"SluiceShareDeadLettersStuck", critical, "sluice_share_dead_letters_pending > 0 and increase(sluice_share_dead_letters_total[2m]) == 0", "2m",
 		"Share group {group} cannot write the dead letters of {topic} on {node}, and will stall.", "The node's log says why. Fix the dead-letter topic or its configs (docs/kafka/share-groups.md#when-a-dead-letter-cannot-be-written)."},
+	{"SluiceSourceBehind", warning, "sluice_source_unread_bytes > 1e7", "15m",
+		"Source {agent}/{component} on {node} has over 10 MB of its files to read.", "`sluice topology files --node {node}` lists them. Resume the source, or make room in its channel, before they are rotated away."},
 	{"SluiceChannelFillingUp", warning, "sluice_channel_fill_ratio > 0.8", "5m",
 		"Channel {agent}/{component} on {node} is over 80 % full; its sources will block.", "`sluice topology describe` shows which sink is slow or down (docs/operate/troubleshooting.md#a-sink-is-stuck)."},
 	{"SluiceDeadLetters", warning, "sluice_dead_letter_queue_events > 0", "",
@@ -72,10 +77,6 @@ var alerts = []alert{
 		"An actor of kind {kind} crashed on {node}.", "`sluice actor tree` shows which, and `sluice actor inspect PATH` its stack. For the kind `goroutine`, search the log for `goroutine panicked` (docs/operate/troubleshooting.md#an-actor-keeps-crashing)."},
 	{"SluiceLinkFailing", warning, "sluice_link_problems > 0", "5m",
 		"Link {link} does not copy everything.", "`sluice link status {link}` has the reason (docs/operate/links.md#when-a-partition-stops)."},
-	{"SluiceHostSilent", warning, `min by (job) (sluice_fleet_hosts{state="silent"}) > 0`, "2m",
-		"Edge hosts have stopped reporting.", "`sluice fleet list` names them. Start their agents, or remove hosts that are gone (docs/operate/fleet.md#when-something-is-wrong)."},
-	{"SluiceHostFailing", warning, "max by (job) (sluice_fleet_failing_hosts) > 0", "5m",
-		"A component or a topology fails on edge hosts.", "`sluice fleet list` has the reasons (docs/operate/fleet.md#watch-the-hosts)."},
 	{"SluiceReloadRejected", warning, "sluice_config_reload_success == 0", "5m",
 		"Node {node} refused a change to topology {topology}.", "`sluice topology list` shows the error. Fix the file."},
 	{"SluiceCertificateExpiring", warning, `sluice_tls_certificate_expiry_timestamp_seconds{store!="crl"} - time() < 14 * 86400 or sluice_tls_certificate_expiry_timestamp_seconds < time()`, "",

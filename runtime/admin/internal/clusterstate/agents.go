@@ -34,14 +34,15 @@ func describeAgents(local Local, now time.Time) (agents []AgentState, failures [
 			a.Components = append(a.Components, c)
 			restarted := p.State == agent.Running && p.Restarts > 0 && p.Failure != ""
 			if restarted && !period.RestartNotice.FiredOnceIf(now.Sub(p.Since) >= period.RestartNotice.Duration(), p.Since) {
-				reason := fmt.Sprintf("restarted %s; last failure: %s", counted(int(p.Restarts), "time", "times"), p.Failure)
+				reason := restartNotice + fmt.Sprintf("%s; last failure: %s", counted(int(p.Restarts), "time", "times"), p.Failure)
 				failures = append(failures, Failure{Condition: Condition{Warning, reason}, Path: c.Path, Since: p.Since})
 			}
 		}
 		for _, s := range status.Sources {
 			add(Source, s.Part, ComponentState{
 				In: s.Counts.EventReceived, Out: s.Counts.EventAccepted, Channels: s.Channels, Blocked: s.BlockedBy != "",
-				Errors: s.Counts.EventReadFail + s.Counts.ChannelWriteFail + s.Counts.GenericProcessingFail,
+				Errors:      s.Counts.EventReadFail + s.Counts.ChannelWriteFail + s.Counts.GenericProcessingFail,
+				UnreadBytes: unreadBytes(s),
 			})
 			if s.BlockedBy != "" { // no failure of its own: the channel has one
 				a.Components[len(a.Components)-1].worsen(Warning, "blocked: channel "+s.BlockedBy+" is full")
@@ -66,6 +67,16 @@ func describeAgents(local Local, now time.Time) (agents []AgentState, failures [
 		attach(&failures[i], node, agents)
 	}
 	return agents, failures
+}
+
+// restartNotice begins the warning about a component that has restarted lately.
+const restartNotice = "restarted "
+
+func unreadBytes(s agent.SourceStatus) int64 {
+	if s.Files == nil {
+		return 0
+	}
+	return s.Files.UnreadBytes
 }
 
 // sinksPaused reports whether a channel has sinks, and all are paused.

@@ -29,9 +29,14 @@ func HostReport(local Local) (r fleet.Report) {
 				Category: c.Category, Name: c.Name, Kind: c.Kind, Condition: condition(c.State, c.Condition), Channels: c.Channels, Topics: c.Topics,
 				Restarts: c.Restarts, In: c.In, Out: c.Out, Dropped: c.Dropped, DeadLetters: c.DeadLetters,
 				Size: c.Size, Capacity: c.Capacity, Fill: c.Fill, OldestSeconds: c.OldestSeconds, Errors: c.Errors, Paused: c.Paused, Blocked: c.Blocked,
+				UnreadBytes: c.UnreadBytes,
 			})
 		}
 		r.Agents = append(r.Agents, reported)
+	}
+	r.AddComponents(r.Agents)
+	if slices.ContainsFunc(failures, func(f Failure) bool { return strings.HasPrefix(f.Reason, restartNotice) }) {
+		r.Causes = append(r.Causes, fleet.CauseRestarted)
 	}
 	return r
 }
@@ -49,7 +54,7 @@ func edgeAgent(sum fleet.Agent) AgentState {
 			Condition: Condition{Health(c.Health), c.Reason}, ID: prefix + path, Path: path, Category: c.Category, Name: c.Name, Kind: c.Kind, State: c.State,
 			Restarts: c.Restarts, In: c.In, Out: c.Out, InRate: c.InRate, OutRate: c.OutRate, Dropped: c.Dropped, DeadLetters: c.DeadLetters,
 			Size: c.Size, Capacity: c.Capacity, Fill: c.Fill, OldestSeconds: c.OldestSeconds, Channels: c.Channels, Topics: c.Topics,
-			Errors: c.Errors, Paused: c.Paused, Blocked: c.Blocked, Unhealthy: c.Unhealthy,
+			Errors: c.Errors, Paused: c.Paused, Blocked: c.Blocked, Unhealthy: c.Unhealthy, UnreadBytes: c.UnreadBytes,
 		})
 	}
 	return a

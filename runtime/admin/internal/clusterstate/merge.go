@@ -72,6 +72,7 @@ func (sum *ComponentState) add(c *ComponentState) {
 	sum.Restarts, sum.Errors = sum.Restarts+c.Restarts, sum.Errors+c.Errors
 	sum.Dropped, sum.DeadLetters = sum.Dropped+c.Dropped, sum.DeadLetters+c.DeadLetters
 	sum.Size, sum.Capacity = sum.Size+c.Size, sum.Capacity+c.Capacity
+	sum.UnreadBytes += c.UnreadBytes
 	sum.Fill, sum.OldestSeconds = max(sum.Fill, c.Fill), max(sum.OldestSeconds, c.OldestSeconds)
 	for _, topic := range c.Topics {
 		if len(sum.Topics) < listMax && !slices.Contains(sum.Topics, topic) {

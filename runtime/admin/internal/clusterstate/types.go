@@ -79,6 +79,7 @@ type NodeState struct {
 	AllowChaos   bool      `json:"allowChaos"`
 	Agents       int       `json:"agents"`
 	Connections  int       `json:"connections"`
+	Fleet        string    `json:"fleet,omitempty"` // for --join
 	DiskFree     int64     `json:"diskFree"`
 	DiskTotal    int64     `json:"diskTotal"`
 	ReplicaBytes int64     `json:"replicaBytes"`
@@ -139,6 +140,8 @@ type ComponentState struct {
 	Capacity      int64   `json:"capacity"`
 	Fill          float64 `json:"fill"` // 0 to 1, by events or bytes, whichever is fuller
 	OldestSeconds float64 `json:"oldestSeconds"`
+
+	UnreadBytes int64 `json:"unreadBytes,omitempty"` // in the files of a source
 
 	Channels []string `json:"channels,omitempty"` // that a source writes or a sink reads
 	// Topics and Group are those of this cluster that it writes or reads.

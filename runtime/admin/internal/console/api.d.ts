@@ -14,6 +14,7 @@ export interface Get {
   '/api/v1/overview': Overview;
   '/api/v1/topologies': Deployed[] | null;
   '/api/v1/topology/history': Version[] | null;
+  '/api/v1/topology/failures': TopologyFailures[] | null;
   '/api/v1/topology/list': TopologyList;
   '/api/v1/topology/definition': TopologySource;
   '/api/v1/topology/examples': File[] | null;
@@ -45,6 +46,7 @@ export interface Get {
   '/api/v1/group/reset/preview': ResetPreview;
   '/api/v1/history': History;
   '/api/v1/component': ComponentView;
+  '/api/v1/component/files': SourceFiles;
   '/api/v1/component/details': ComponentDetails;
   '/api/v1/users': UserList;
   '/api/v1/acls': ACLList;
@@ -326,6 +328,14 @@ export interface Version {
   /** This entry is an undeploy. */
   gone?: boolean;
   agents?: string[];
+}
+
+export interface TopologyFailures {
+  topology: string;
+  /** at most 20: errors first, then the most widespread */
+  failures: FailureGroup[] | null;
+  /** further groups */
+  omitted?: number;
 }
 
 export interface TopologyList {
@@ -909,6 +919,16 @@ export interface ComponentView {
   unreachable?: string[];
 }
 
+export interface SourceFiles {
+  /** all files, also those that are not listed */
+  count: number;
+  unreadBytes: number;
+  /** the most unread first */
+  files?: FileProgress[];
+  /** false if the source reads no files, or is not running */
+  listed: boolean;
+}
+
 export interface ComponentDetails {
   /** file and line */
   definedAt: string;
@@ -1484,6 +1504,8 @@ export interface NodeState {
   allowChaos: boolean;
   agents: number;
   connections: number;
+  /** the address of its `--fleet` port for `--join` */
+  fleet?: string;
   /** bytes, like `diskTotal` and `replicaBytes` */
   diskFree: number;
   diskTotal: number;
@@ -1637,6 +1659,18 @@ export interface HostPlan {
   /** in a plan, how many hosts have tried to load the topology */
   checked?: number;
   problems?: PlanProblem[];
+}
+
+export interface FailureGroup {
+  /** `ok`, `warning` or `error` */
+  health: string;
+  /** why it is not `ok` */
+  reason?: string;
+  path: string;
+  /** nodes and hosts whose reasons differ only in numbers, file names and their own name */
+  count: number;
+  /** the first five; the reason is that of the first */
+  on: string[] | null;
 }
 
 export interface NodeTopology {
@@ -2012,6 +2046,8 @@ export interface ComponentInstance {
   /** 0 to 1, by events or bytes, whichever is fuller */
   fill: number;
   oldestSeconds: number;
+  /** in the files of a source */
+  unreadBytes?: number;
   /** that a source writes or a sink reads */
   channels?: string[];
   /** of this cluster that it writes or reads, as configured */
@@ -2021,6 +2057,14 @@ export interface ComponentInstance {
   node: string;
   /** events in this channel, or in those that it writes or reads */
   backlog: number;
+}
+
+export interface FileList {
+  /** all files, also those that are not listed */
+  count: number;
+  unreadBytes: number;
+  /** the most unread first */
+  files?: FileProgress[];
 }
 
 export interface ComponentSetting {
@@ -2073,6 +2117,14 @@ export interface Report {
 }
 
 export interface FleetHost {
+  /** of its fullest channel, from 0 to 1 */
+  fill?: number;
+  /** the age of the oldest event in its channels */
+  oldestSeconds?: number;
+  /** of its data volume, from 0 to 1 */
+  diskUsed?: number;
+  /** as in the metric `sluice_fleet_problem_hosts` */
+  causes?: string[];
   inRate: number;
   outRate: number;
   ledger: Ledger;
@@ -2082,6 +2134,7 @@ export interface FleetHost {
   stranded?: number;
   /** that wait in its queues */
   deadLetters?: number;
+  /** in the files of its sources */
   unreadBytes?: number;
   /** it has announced that it stops */
   stopping?: boolean;
@@ -2285,6 +2338,7 @@ export interface SourceStatus {
   /** a required channel that is full */
   blockedBy?: string;
   busy?: boolean;
+  /** of a running `taildir` or `spooldir` source; only the totals */
   files?: FileList;
   /** Events dropped by configured rules, by rule. */
   dropped?: { [key: string]: number };
@@ -2414,6 +2468,8 @@ export interface ComponentState {
   /** 0 to 1, by events or bytes, whichever is fuller */
   fill: number;
   oldestSeconds: number;
+  /** in the files of a source */
+  unreadBytes?: number;
   /** that a source writes or a sink reads */
   channels?: string[];
   /** of this cluster that it writes or reads, as configured */
@@ -2524,6 +2580,16 @@ export interface Figures {
   bytes: number;
 }
 
+export interface FileProgress {
+  path: string;
+  sizeBytes: number;
+  /** at its end; the events before are in the ledger */
+  unreadBytes: number;
+  modified?: string;
+  /** `cannot be read`, or `renamed or deleted` */
+  note?: string;
+}
+
 export interface User {
   name: string;
   /** Empty for a principal with a role and no stored credentials. */
@@ -2547,6 +2613,14 @@ export interface Event {
 }
 
 export interface HostSummary {
+  /** of its fullest channel, from 0 to 1 */
+  fill?: number;
+  /** the age of the oldest event in its channels */
+  oldestSeconds?: number;
+  /** of its data volume, from 0 to 1 */
+  diskUsed?: number;
+  /** as in the metric `sluice_fleet_problem_hosts` */
+  causes?: string[];
   inRate: number;
   outRate: number;
   ledger: Ledger;
@@ -2556,6 +2630,7 @@ export interface HostSummary {
   stranded?: number;
   /** that wait in its queues */
   deadLetters?: number;
+  /** in the files of its sources */
   unreadBytes?: number;
   /** it has announced that it stops */
   stopping?: boolean;
@@ -2658,12 +2733,6 @@ export interface SourceCounts {
   lost: number;
 }
 
-export interface FileList {
-  count: number;
-  unreadBytes: number;
-  files?: ApiFile[];
-}
-
 export interface SinkCounts {
   connectionCreated: number;
   connectionClosed: number;
@@ -2724,10 +2793,13 @@ export interface HostProblem {
   error?: boolean;
 }
 
-export interface ApiFile {
-  path: string;
-  sizeBytes: number;
-  unreadBytes: number;
-  modified?: string;
-  note?: string;
+export interface HostStats {
+  /** of its fullest channel, from 0 to 1 */
+  fill?: number;
+  /** the age of the oldest event in its channels */
+  oldestSeconds?: number;
+  /** of its data volume, from 0 to 1 */
+  diskUsed?: number;
+  /** as in the metric `sluice_fleet_problem_hosts` */
+  causes?: string[];
 }
