@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
-import { launch, openTab } from './browser.js';
+import { launch, openTab, shoot } from './browser.js';
 import { Cluster, passwords, stopAll } from './cluster.js';
 
 export { checkAccessibility, loaded, shoot } from './browser.js';
@@ -12,6 +12,11 @@ export { eventually, passwords } from './cluster.js';
 
 /** Whether to run the steps that wait for long, as .ci/full does. */
 export const full = Boolean(process.env.SLUICE_FULL);
+
+/** Takes the screenshots of a state that only a scenario reaches, if SLUICE_PICTURES names a directory. @param {string} name */
+export async function keepPicture(page, name) {
+  if (process.env.SLUICE_PICTURES) await shoot(page, path.join(process.env.SLUICE_PICTURES, name));
+}
 
 let shared;
 

@@ -92,9 +92,14 @@ export function hostPlanView({ start, change, stop, unchanged, problems }) {
   const lines = Object.entries({ Starts: start, Changes: change, Stops: stop }).flatMap(([verb, names]) =>
     (names?.length ? `${verb} on ${plural(names.length, 'host')}: ${clip(names.join(', '), 300)}` : []));
   if (unchanged) lines.push(`Unchanged on ${plural(unchanged, 'host')}.`);
-  const trouble = (problems ?? []).map((p) => {
-    const hosts = p.hosts > 1 ? `${p.host} and ${p.hosts - 1} more` : p.host;
-    return `${p.error ? 'Would be refused on' : 'Warning for'} ${hosts}: ${p.reason}`;
-  });
-  return [...(lines.length ? lines : ['No host matches yet.']), ...trouble].map((line) => h('p', { class: 'break' }, line));
+  return [
+    (lines.length ? lines : ['No host matches yet.']).map((line) => h('p', { class: 'break' }, line)),
+    problems?.map(hostProblem),
+  ];
+}
+
+/** @param {API.PlanProblem} problem */
+function hostProblem({ host, hosts, reason, error }) {
+  const where = hosts > 1 ? `${host} and ${count(hosts - 1)} more` : host;
+  return notice(error ? 'bad' : 'warn', h('p', { class: 'break' }, `${error ? 'Would be refused on' : 'Warning for'} ${where}: ${reason}`));
 }

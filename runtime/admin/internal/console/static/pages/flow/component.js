@@ -2,7 +2,7 @@
 import { ApiError, get } from '../../lib/api.js';
 import { h, render } from '../../lib/dom.js';
 import { searchBox } from '../../lib/form.js';
-import { clip, compact, count, duration, percent, plural, rate } from '../../lib/format.js';
+import { bytes, clip, compact, count, duration, percent, plural, rate } from '../../lib/format.js';
 import { componentBadge, componentHref, severity, toneOf } from '../../lib/health.js';
 import { errorChart, watchHistory } from '../../lib/history.js';
 import { watch } from '../../lib/poll.js';
@@ -11,6 +11,7 @@ import { paged, table } from '../../lib/table.js';
 import { openTap } from '../../lib/tap.js';
 import { button, emptyState, errorState, loading, notice, pageHeader, panel, stats } from '../../lib/ui.js';
 import { componentDetails } from './details.js';
+import { readsFiles, sourceFiles } from './files.js';
 import { pauseButtons } from './pause.js';
 
 /** @typedef {import('../../lib/router.js').Page} Page */
@@ -24,6 +25,7 @@ export function mountComponent(page, target) {
   if (node) crumbs.push({ label: title, href: componentHref(topology, path) });
   const poller = watch((signal) => get('/api/v1/component', { topology, path, node }, { signal }), { signal: page.signal, draw });
   const details = componentDetails(path, page.signal, draw);
+  const files = sourceFiles(path, page.signal, draw);
   const history = watchHistory({ of: `topology:${topology}:${path}`, node }, [
     { title: 'Rate', format: rate, lines: category === 'channel' ? { Put: (s) => s.in, Taken: (s) => s.out } : { [category === 'sink' ? 'Delivered' : 'Accepted']: (s) => s.out } },
     { title: 'Backlog', lines: { Events: (s) => s.backlog } }, errorChart,
@@ -51,7 +53,7 @@ export function mountComponent(page, target) {
       errorState(error, poller.refresh),
       worst.reason && notice(toneOf(worst), many && h('strong', null, `${worst.node}: `), clip(worst.reason, 2000)),
       missing && notice('warn', `No answer from ${missing}. Any instances there are left out.`),
-      figures(sum), neighbours(target, sum), history(),
+      figures(sum), neighbours(target, sum), readsFiles(sum) && files.draw(instances), history(),
       many && instanceTable(page, target, instances),
       details.draw(instances.map((i) => i.node)));
   }
@@ -85,6 +87,7 @@ function figures(c) {
     c.category !== 'source' && { label: channel ? 'Taken' : 'Delivered', value: rate(c.outRate) },
     { label: 'Events', value: compact(c.out), hint: 'Since it started' },
     { label: 'Backlog', value: compact(c.backlog), hint: channel ? undefined : 'Events in its channels' },
+    readsFiles(c) && { label: 'Unread', value: bytes(c.unreadBytes ?? 0), hint: 'In its files' },
     channel && { label: 'Fill', value: percent(c.fill), tone: c.fill >= 0.75 ? 'warn' : undefined, hint: 'Of the fullest instance' },
     channel && { label: 'Oldest event', value: duration(c.oldestSeconds) },
     { label: 'Errors', value: compact(c.errors), hint: 'Failed attempts and restarts since it started' },
@@ -110,6 +113,7 @@ function instanceTable(page, target, instances) {
   return panel('Instances', { actions: searchBox('Filter by node or host', q, (text) => page.setQuery({ q: text, offset: '' })) }, table({
     ...paged(page, instances.filter((i) => i.node.includes(q)), 10, {
       node: (i) => i.node, state: (i) => -severity(i), rate: (i) => i.outRate, backlog: (i) => i.backlog, errors: (i) => i.errors, dead: (i) => i.deadLetters,
+      unread: (i) => i.unreadBytes ?? 0,
     }),
     label: 'Instances', key: (i) => i.node, empty: 'None matches.',
     columns: [
@@ -117,6 +121,7 @@ function instanceTable(page, target, instances) {
       { label: 'State', sort: 'state', cell: (i) => [componentBadge(i), h('span', { class: 'muted break wide' }, ` ${clip(i.reason ?? '', 100)}`)] },
       { label: 'Rate', sort: 'rate', numeric: true, cell: (i) => rate(i.outRate) },
       { label: 'Backlog', sort: 'backlog', numeric: true, cell: (i) => count(i.backlog) },
+      readsFiles(instances[0]) && { label: 'Unread', sort: 'unread', numeric: true, cell: (i) => bytes(i.unreadBytes ?? 0) },
       { label: 'Errors', sort: 'errors', numeric: true, wide: true, cell: (i) => count(i.errors) },
       target.category !== 'channel' && {
         label: 'Dead letters', sort: 'dead', numeric: true, wide: true, cell: (i) => (i.deadLetters ? h('a', { href: lettersHref(target, i.node) }, count(i.deadLetters)) : '0'),

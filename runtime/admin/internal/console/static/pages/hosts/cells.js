@@ -6,7 +6,13 @@ import { href } from '../../lib/router.js';
 import { badge, facts, panel } from '../../lib/ui.js';
 
 /** @param {API.FleetHost} host */
-export const hostBadge = (host) => badge(host.state === 'connected' ? ['healthy', 'warning', 'failing'][severity(host)] : host.state, toneOf(host));
+export function hostBadge(host) {
+  if (host.state === 'connected') return badge(['healthy', 'warning', 'failing'][severity(host)], toneOf(host));
+  return badge(host.state, severity(host) ? toneOf(host) : 'neutral');
+}
+
+/** The events on a host that no sink is working on. @param {API.FleetHost} host */
+export const strandedOn = (host) => (['stopped', 'left'].includes(host.state) ? host.ledger.held : host.stranded ?? 0);
 
 /** @param {API.FleetHost} host */
 export const labelsOf = (host) => Object.entries(host.labels ?? {}).map(([key, value]) => `${key}=${value}`);
@@ -26,7 +32,13 @@ export function labelLinks(host, most = Infinity) {
 export function revisions(host, most = Infinity) {
   return some((host.topologies ?? []).map((t) => h('span', { class: 'nowrap', title: t.error },
     h('a', { href: href(['deploy', t.name], { node: host.name }) }, clip(t.name, 40)), ' ',
-    isBehind(t) ? badge(`${t.version ? `v${t.version} ` : ''}→ v${t.wanted}`, t.error ? 'bad' : 'info') : h('span', { class: 'muted' }, t.version ? `v${t.version}` : 'local'))), most);
+    isBehind(t) ? badge(`${t.version ? `v${t.version} ` : ''}→ v${t.wanted}`, t.error ? 'bad' : 'info') : h('span', { class: 'muted' }, versionOf(t)))), most);
+}
+
+/** @param {API.HostTopology} t */
+function versionOf({ version, draining }) {
+  if (draining) return `${version ? `v${version}, ` : ''}draining ${count(draining)}`;
+  return version ? `v${version}` : 'local';
 }
 
 /** @param {API.Fleet | API.FleetHost} of */

@@ -2,14 +2,14 @@
 import { get, post } from '../../lib/api.js';
 import { confirmDialog } from '../../lib/dialog.js';
 import { h, render } from '../../lib/dom.js';
-import { ago, compact, count, dateTime, plural, rate } from '../../lib/format.js';
+import { ago, bytes, compact, count, dateTime, percent, plural, rate } from '../../lib/format.js';
 import { componentBadge, componentHref, severity, toneOf } from '../../lib/health.js';
 import { watch } from '../../lib/poll.js';
 import { href, navigate } from '../../lib/router.js';
 import { needsAdmin } from '../../lib/session.js';
 import { table } from '../../lib/table.js';
 import { button, emptyState, errorState, facts, loading, notice, pageHeader, panel, stats } from '../../lib/ui.js';
-import { hostBadge, labelLinks, ledgerPanel, revisions } from './cells.js';
+import { hostBadge, labelLinks, ledgerPanel, revisions, strandedOn } from './cells.js';
 
 /** @param {import('../../lib/router.js').Page} page @param {string} name */
 export function mountHost(page, name) {
@@ -36,10 +36,10 @@ export function mountHost(page, name) {
 }
 
 /** @param {API.FleetHost} host */
-function actions({ name, state, ledger, lastSeen }) {
+function actions({ name, state, ledger, lastSeen, deadLetters }) {
   async function remove() {
     const holds = lastSeen ? ledger.held > 0 && ` It holds ${plural(ledger.held, 'undelivered event')}.` : ' No running node has heard from it, so it may hold events.';
-    const message = ['Its credentials stop working, and it needs a token to join again.', holds];
+    const message = ['Its credentials stop working, and it needs a token to join again.', holds, deadLetters ? ` It has ${plural(deadLetters, 'dead letter')}.` : ''];
     if (await confirmDialog({ title: `Remove ${name}`, confirm: 'Remove', typed: name, message, action: () => post('/api/v1/fleet/remove', { name }) })) navigate('hosts');
   }
   return [
@@ -55,12 +55,17 @@ function problems(host) {
 }
 
 /** @param {API.FleetHost} host */
-function figures({ state, inRate, outRate, ledger, lastSeen }) {
+function figures(host) {
+  const { state, inRate, outRate, ledger, lastSeen, deadLetters = 0, unreadBytes = 0, diskUsed } = host;
+  const stranded = strandedOn(host);
   const known = state === 'connected'; // it goes on without the cluster
   return stats([
     { label: 'Received', value: rate(known ? inRate : undefined) }, { label: 'Delivered', value: rate(known ? outRate : undefined) },
+    { label: 'Unread', value: bytes(unreadBytes), hint: 'In the files of its sources' },
     { label: 'Backlog', value: compact(ledger.held) },
-    { label: 'Dead-lettered', value: compact(ledger.deadLettered), tone: ledger.deadLettered ? 'warn' : undefined },
+    { label: 'Dead letters', value: compact(deadLetters), tone: deadLetters ? 'warn' : undefined, hint: 'That wait in its queues' },
+    stranded > 0 && { label: 'Stranded', value: compact(stranded), tone: 'warn', hint: 'Events that no sink is working on' },
+    { label: 'Disk used', value: percent(diskUsed), tone: (diskUsed ?? 0) > 0.9 ? 'warn' : undefined },
     { label: 'Unaccounted', value: count(ledger.unaccounted), tone: ledger.unaccounted ? 'bad' : undefined }, { label: 'Last seen', value: ago(lastSeen) },
   ]);
 }
@@ -75,6 +80,7 @@ function components(name, { agents }) {
       { label: 'Type', wide: true, cell: (c) => [c.category, h('span', { class: 'muted' }, ` ${c.kind}`)] },
       { label: 'State', cell: (c) => componentBadge(c) },
       { label: 'Rate', numeric: true, cell: (c) => rate(c.outRate) },
+      { label: 'Unread', numeric: true, wide: true, cell: (c) => bytes(c.unreadBytes) },
       { label: 'Backlog', numeric: true, cell: (c) => count(c.category === 'channel' ? c.size : undefined) },
       { label: 'Errors', numeric: true, wide: true, cell: (c) => count(c.errors) },
     ],

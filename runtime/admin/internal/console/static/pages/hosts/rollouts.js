@@ -10,7 +10,7 @@ const tones = { running: 'info', done: 'ok', 'rolling-back': 'bad', 'rolled-back
 /** Those that have succeeded are folded away, except the newest of all. @param {API.FleetRollout[]} rollouts */
 export function rolloutPanel(rollouts) {
   const all = rollouts.toSorted((a, b) => Date.parse(b.started) - Date.parse(a.started));
-  const older = all.filter((r, i) => i > 0 && r.state === 'done' && !r.reason);
+  const older = all.filter((r, i) => i > 0 && r.state === 'done' && !r.reason && !r.skippedHosts);
   /** @param {API.FleetRollout[]} some */
   const list = (some) => h('ul', { class: 'hosts-rollouts' }, some.map(rollout));
   return all.length > 0 && panel('Rollouts', null, list(all.filter((r) => !older.includes(r))),
@@ -29,5 +29,15 @@ function rollout(r) {
     h('span', { class: 'hosts-list' }, h('span', { class: 'muted' }, 'stages'), (r.stages ?? []).map((stage, i) =>
       (i < r.stage || r.state === 'done' ? badge(`✓ ${stage}`, 'ok') : badge(stage, i === r.stage ? tone : 'neutral')))),
     h('span', { class: 'muted break' }, `${r.author}, ${ago(r.started)}`),
-    r.reason && h('p', { class: ['break', failed ? 'text-bad' : 'muted'] }, clip(r.reason, 600)));
+    r.reason && h('p', { class: ['break', failed ? 'text-bad' : 'muted'] }, clip(r.reason, 600)),
+    skipped(r));
+}
+
+/** @param {API.FleetRollout} r */
+function skipped({ skippedHosts = 0, skipped: named }) {
+  const more = skippedHosts - (named?.length ?? 0);
+  return skippedHosts > 0 && h('details', null,
+    h('summary', { class: 'text-warn' }, `Went past ${plural(skippedHosts, 'host')}`),
+    (named ?? []).map(({ name, reason }) => h('p', { class: 'break' }, h('a', { href: href(['hosts', name]) }, name), `: ${clip(reason, 300)}`)),
+    more > 0 && h('p', { class: 'muted' }, `and ${count(more)} more`));
 }
