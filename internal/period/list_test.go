@@ -39,7 +39,7 @@ var exemptions = map[string][]string{
 	},
 	"an upper limit of input": {
 		"actors/group Defaults",
-		"actors/sink/internal/otlp retryAfterMax",
+		"actors/sink/internal/httpheader RetryAfterMax",
 		"actors/txn DefaultConfig",
 		"runtime/admin DeployWaitMax",
 		"runtime/chaos/fault.go",

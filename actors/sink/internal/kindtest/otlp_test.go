@@ -106,6 +106,15 @@ func TestOTLPKeepsThePromisesOfASink(t *testing.T) {
 	})
 }
 
+func TestOTLPDoesNotQuoteAHeaderThatTheReceiverRepeats(t *testing.T) {
+	r, url := serve(t)
+	r.set(answer{status: http.StatusUnauthorized, contentType: "text/plain", body: "who is s3cret?"})
+	err := kindtest.DeliverTo(t, open(t, map[string]string{"endpoint": url, "headers.X-Key": "s3cret"}), "x")
+	if err == nil || !strings.Contains(err.Error(), "who is ***?") {
+		t.Errorf("got %v, want the receiver's message without the key", err)
+	}
+}
+
 // trial is a sink and its dead letters.
 type trial struct {
 	sink.Sink

@@ -11,22 +11,19 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/klauspost/compress/gzip"
 
 	"github.com/sluicehq/sluice/actors/internal/otlp"
+	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/internal/trust"
 )
 
-const (
-	responseBytesMax = 64 << 10
-	retryAfterMax    = 10 * time.Minute
-)
+const responseBytesMax = 64 << 10
 
 type client struct {
 	settings
@@ -70,29 +67,18 @@ func (c *client) post(ctx context.Context, body []byte) (otlp.Partial, error) {
 	text, _ := io.ReadAll(io.LimitReader(response.Body, responseBytesMax)) // the status counts, whatever follows
 	contentType := response.Header.Get("Content-Type")
 	encoding, notOTLP := otlp.EncodingOf(contentType)
-	failure := &statusError{url: c.shown, code: response.StatusCode, retryAfter: retryAfter(response.Header.Get("Retry-After"))}
+	failure := &statusError{url: c.shown, code: response.StatusCode, retryAfter: httpheader.RetryAfter(response.Header)}
 	switch {
 	case strings.HasPrefix(contentType, "text/html"): // a login page or a proxy, also with 200 or 400
 		failure.page = true
 	case response.StatusCode/100 == 2:
 		return encoding.DecodeResponse(text), nil
 	case notOTLP != nil:
-		failure.message = servertext.OneLine(string(text))
+		failure.message = servertext.OneLine(httpheader.Hide(string(text), c.secrets))
 	default:
-		failure.message = servertext.OneLine(encoding.DecodeStatus(text))
+		failure.message = servertext.OneLine(httpheader.Hide(encoding.DecodeStatus(text), c.secrets))
 	}
 	return otlp.Partial{}, failure
-}
-
-// retryAfter reads seconds or a date.
-func retryAfter(text string) time.Duration {
-	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
-		return min(time.Duration(seconds)*time.Second, retryAfterMax)
-	}
-	if at, err := http.ParseTime(text); err == nil {
-		return min(time.Until(at), retryAfterMax)
-	}
-	return 0
 }
 
 func (c *client) unreachable(err error) error {

@@ -3,15 +3,15 @@ package otlp
 import (
 	"cmp"
 	"crypto/tls"
+	"maps"
 	"net/http"
 	"net/url"
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/otlp"
+	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
@@ -22,6 +22,7 @@ type settings struct {
 	encoding otlp.Encoding
 	gzip     bool
 	header   http.Header
+	secrets  http.Header // those of the configuration
 	resource map[string]string
 	maxBytes int
 	tls      *tls.Config
@@ -34,9 +35,10 @@ func readSettings(s topologies.Settings) (c settings, err error) {
 		return strings.EqualFold(strings.TrimSpace(s.String(property)), word)
 	}
 	c = settings{
-		encoding: otlp.Protobuf, gzip: is("compression", "gzip"), header: readHeader(s), resource: map[string]string{}, maxBytes: s.Int("maxRequestBytes"),
+		encoding: otlp.Protobuf, gzip: is("compression", "gzip"), header: http.Header{"User-Agent": {"sluice"}}, secrets: httpheader.Read(s), resource: map[string]string{}, maxBytes: s.Int("maxRequestBytes"),
 		connectTimeout: s.Duration("connectTimeout"), requestTimeout: s.Duration("requestTimeout"),
 	}
+	maps.Copy(c.header, c.secrets)
 	if is("encoding", "json") {
 		c.encoding = otlp.JSON
 	}
@@ -76,33 +78,4 @@ func readEndpoint(s topologies.Settings) *url.URL {
 		u = u.JoinPath(otlp.Path)
 	}
 	return u
-}
-
-var (
-	headerName  = regexp.MustCompile("^[\\w!#$%&'*+.^`|~-]+$")
-	headerValue = regexp.MustCompile(`^[^\x00-\x08\x0a-\x1f\x7f]*$`)
-	ownHeaders  = []string{"Content-Type", "Content-Encoding", "Content-Length", "Transfer-Encoding", "Accept-Encoding", "Host"}
-)
-
-func readHeader(s topologies.Settings) http.Header {
-	header := http.Header{"User-Agent": {"sluice"}}
-	set := func(property, name, value string) {
-		switch {
-		case !headerName.MatchString(name) || slices.Contains(ownHeaders, http.CanonicalHeaderKey(name)):
-			s.Fail(property, "it is no HTTP header's name, or one that the sink sets itself")
-		case !headerValue.MatchString(value):
-			s.Fail(property, "an HTTP header cannot contain control characters")
-		}
-		header.Set(name, value)
-	}
-	for _, name := range s.Keys("headers.") {
-		set("headers."+name, name, strings.TrimSpace(s.String("headers."+name)))
-	}
-	if token := strings.TrimSpace(s.String("token")); token != "" {
-		if header.Get("Authorization") != "" {
-			s.Fail("token", "set either token or headers.Authorization")
-		}
-		set("token", "Authorization", "Bearer "+token)
-	}
-	return header
 }
