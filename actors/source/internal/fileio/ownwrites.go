@@ -28,6 +28,7 @@ type OwnWrites struct {
 	Restored bool
 	// Shared: sources of other agents may write the file too, so each version names its writer.
 	Shared bool
+	places places
 }
 
 func OpenOwnWrites(dir, name string) *OwnWrites {
@@ -37,7 +38,8 @@ func OpenOwnWrites(dir, name string) *OwnWrites {
 		return w
 	}
 	if lines := strings.Fields(string(text)); len(lines) > 1 && sealed(lines[:len(lines)-1]) == string(text) {
-		w.hashes, w.Known = lines[:len(lines)-1], true
+		w.hashes, w.places = splitPlaces(lines[:len(lines)-1])
+		w.Known = true
 	}
 	w.damaged, w.Restored = !w.Known, string(text) == "restored\n"
 	return w
@@ -59,8 +61,8 @@ const versionsMax = 100
 
 // Write replaces the file at path by text.
 func (w *OwnWrites) Write(path string, text []byte) error {
-	hash := hashOf(text)
-	if !slices.Contains(w.hashes, hash) {
+	hash, places := hashOf(text), w.places.movedTo(path, w.hashes)
+	if !slices.Contains(w.hashes, hash) || places.now != w.places.now {
 		next := slices.Clone(w.hashes)
 		if w.last != "" {
 			next = []string{w.last}
@@ -68,10 +70,10 @@ func (w *OwnWrites) Write(path string, text []byte) error {
 		if next = append(next, hash); len(next) > versionsMax {
 			next = slices.Delete(next, 1, 2)
 		}
-		if err := ReplaceFile(w.path, []byte(sealed(next))); err != nil {
+		if err := ReplaceFile(w.path, []byte(sealed(append(places.lines(), next...)))); err != nil {
 			return err
 		}
-		w.hashes = next
+		w.hashes, w.places = next, places
 	}
 	w.last = ""
 	if err := w.replace(path, text); err != nil {

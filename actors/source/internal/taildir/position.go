@@ -85,6 +85,9 @@ func loadPositions(path string, wrote *fileio.OwnWrites, log *slog.Logger) (all 
 	case err != nil:
 		log.Warn("cannot read position file; resuming at sluice's checkpoints", "err", err)
 		return nil, false
+	case wrote.LeftBehind(path, text):
+		log.Info("position file is from before positionFile changed; resuming at sluice's checkpoints", "file", path)
+		return nil, false
 	case byOtherSource && wrote.Known && !wrote.Has(text):
 		log.Warn("another source writes this position file too; resuming at sluice's checkpoints; give each its own positionFile", "file", path)
 		return nil, false
