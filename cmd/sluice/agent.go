@@ -167,7 +167,7 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 		return &deploy.ConfigError{Faults: faults}
 	}
 	flumeng.WarnLocale(t, properties, cmd.ErrOrStderr())
-	store, err := f.findStore(cmd, cfg, def, &t.Agents[0])
+	store, err := f.findStore(cmd, cfg, def, t)
 	if err != nil {
 		return err
 	}

@@ -13,14 +13,14 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// findStore finds the store of a, or takes that of --data. The caller releases it.
-func (f *agentFlags) findStore(cmd *cobra.Command, cfg config.Node, def deploy.Definition, a *topologies.Agent) (*agentstore.Store, error) {
+// findStore finds the store of t's agent, or takes that of --data. The caller releases it.
+func (f *agentFlags) findStore(cmd *cobra.Command, cfg config.Node, def deploy.Definition, t *topologies.Topology) (*agentstore.Store, error) {
 	home, err := os.UserHomeDir()
 	if err != nil && cfg.Dir == "" {
 		return nil, fmt.Errorf("no --data, and no home directory: %w", err)
 	}
 	store, err := agentstore.Find(cmd.Context(), agentstore.Request{
-		Agent: a, Definition: def, URIs: f.conf.URIs, HostName: f.join.Name,
+		Agent: &t.Agents[0], OtherAgents: t.Origin.OtherAgents, Definition: def, URIs: f.conf.URIs, HostName: f.join.Name,
 		Home: home, Data: cfg.Dir, KeyFile: cfg.EncryptionKeyFile, DryRun: f.dryRun,
 		Log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel),
 	})

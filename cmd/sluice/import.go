@@ -69,7 +69,7 @@ func runImport(cmd *cobra.Command, f *agentFlags, o agent.ImportOptions, form st
 		return err
 	}
 	f.dryRun, cfg.LogLevel = o.DryRun, "warn"
-	store, err := f.findStore(cmd, cfg, def, &t.Agents[0])
+	store, err := f.findStore(cmd, cfg, def, t)
 	if err != nil {
 		return err
 	}

@@ -73,7 +73,8 @@ func (c *choice) readState(dir string) (_ *persistence.AgentState, err error) {
 	return persistence.ReadAgentState(dir, c.Agent.Name, o)
 }
 
-// choose returns the agent's store, or the place for a new one. It changes nothing.
+// choose returns the agent's store, or the place for a new one. It changes nothing, unless
+// the agent was renamed.
 func (c *choice) choose(ctx context.Context) (e storeplace.Entry, err error) {
 	if c.own != nil {
 		e.Dir, e.Why, err = c.own.Find()
@@ -88,6 +89,12 @@ func (c *choice) choose(ctx context.Context) (e storeplace.Entry, err error) {
 		if !s.owned && c.inherits(ctx, s) {
 			return s.Entry, nil
 		}
+	}
+	if former, ok := c.renamedFrom(); ok {
+		if !c.DryRun {
+			err = c.takeOver(former)
+		}
+		return storeplace.Entry{Dir: former.dir, Why: "renamed from " + former.name}, err
 	}
 	if err := c.shared.Missing(c.me.tag(0)); err != nil {
 		return e, fmt.Errorf("agent %s: %w", c.Agent.Name, err)

@@ -25,15 +25,17 @@ import (
 
 // Request describes the agent that wants its store.
 type Request struct {
-	Agent      *topologies.Agent
-	Definition deploy.Definition
-	URIs       []string // of the configuration, with their queries
-	HostName   string   // in a fleet, with --join
-	Home       string   // may be empty if Data is set
-	Data       string   // --data, which overrides the choice
-	KeyFile    string
-	DryRun     bool // nothing is changed
-	Log        *slog.Logger
+	Agent *topologies.Agent
+	// OtherAgents are the rest of those in the configuration.
+	OtherAgents []string
+	Definition  deploy.Definition
+	URIs        []string // of the configuration, with their queries
+	HostName    string   // in a fleet, with --join
+	Home        string   // may be empty if Data is set
+	Data        string   // --data, which overrides the choice
+	KeyFile     string
+	DryRun      bool // nothing is changed
+	Log         *slog.Logger
 }
 
 // Store is the data directory of an agent.

@@ -1,0 +1,45 @@
+package agentstore
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// formerSelf is the store of an agent under an earlier name.
+type formerSelf struct{ dir, name string }
+
+// renamedFrom finds the one stopped agent that was in the same files, is there no more, and had
+// the same sources and sinks. Anything less could be another agent.
+func (c *choice) renamedFrom() (former formerSelf, ok bool) {
+	if isGenerated(c.me.Config) || len(c.me.Sources.IDs) == 0 {
+		return formerSelf{}, false
+	}
+	var found []formerSelf
+	for _, dir := range c.shared.OfAnyAgent() {
+		agents, _ := os.ReadDir(filepath.Join(dir, "agents")) // what is no store has none
+		for _, a := range agents {
+			o, owned := readOwner(dir, a.Name())
+			if !owned || slices.Contains(c.OtherAgents, a.Name()) || locate(o.Config, c.me.Config) != sameConfig {
+				continue
+			}
+			if c.me.Sources.equal(o.Sources) && c.me.Sinks.equal(o.Sinks) && c.me.sameText(o) && !inUse(dir) {
+				found = append(found, formerSelf{dir, a.Name()})
+			}
+		}
+	}
+	if len(found) != 1 {
+		return formerSelf{}, false
+	}
+	return found[0], true
+}
+
+// takeOver lets the agent find the store by its new name, and then keeps it from a new agent of the old one.
+func (c *choice) takeOver(former formerSelf) error {
+	if err := errors.Join(c.me.write(former.dir, c.Agent.Name), c.shared.Point(former.dir, c.me.tag(0))); err != nil {
+		return err
+	}
+	none := endpoints{IDs: []string{"renamed"}}
+	return owner{Config: []string{"agent " + c.Agent.Name}, Sources: none, Sinks: none}.write(former.dir, former.name)
+}
