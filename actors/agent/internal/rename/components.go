@@ -33,11 +33,15 @@ func matchComponents(old, next *Agent, byName bool) *pairing[*Component] {
 		// The cluster has seen each version, which this machine may not have.
 		step(old.Components, sameID),
 		// It was edited, and still reads, writes or connects some of the same.
-		step(present, sameName, sharesEndpoint),
-		step(ends, sameEndpoints),
+		step(distinct(present), sameName, sharesEndpoint),
+		step(distinct(ends), sameEndpoints),
+		step(present, sameName, sharesEndpoint, m.sharesNeighbour),
 		step(ends, sameEndpoints, m.sharesNeighbour),
 		step(channels, sameName, m.sharesNeighbour),
 		step(channels, sameTopic, m.sameNeighbours),
+		step(channels, sameTopic, m.sharesNeighbour, m.sameEndpointsAround),
+		step(present, sameName, sharesEndpoint),
+		step(ends, sameEndpoints),
 		// From here on, nothing loses its state to another while its name stays.
 		step(ends, sameName),
 		step(ends, sharesEndpoint),
@@ -52,6 +56,17 @@ func matchComponents(old, next *Agent, byName bool) *pairing[*Component] {
 		step(sinks, sameKind, m.sharesNeighbour),
 	)
 	return m.pairing
+}
+
+// distinct returns those that their endpoints tell from all others.
+func distinct(components []*Component) []*Component {
+	users := map[string]int{}
+	for _, endpoint := range endpointsOf(components) {
+		users[endpoint]++
+	}
+	return filter(components, func(c *Component) bool {
+		return !slices.ContainsFunc(c.Endpoints, func(endpoint string) bool { return users[endpoint] > 1 })
+	})
 }
 
 func sameCategory(old, next *Component) bool { return old.Category == next.Category }
@@ -85,6 +100,12 @@ func (m componentMatch) sharesNeighbour(old, next *Component) bool {
 func (m componentMatch) sameNeighbours(old, next *Component) bool {
 	n := len(m.before.neighbours[old])
 	return n > 0 && n == len(m.after.neighbours[next]) && n == m.followed(m.before.neighbours[old], next)
+}
+
+func (m componentMatch) sameEndpointsAround(old, next *Component) bool {
+	before, after := m.before.neighbours[old], m.after.neighbours[next]
+	known := !slices.ContainsFunc(slices.Concat(before, after), func(c *Component) bool { return len(c.Endpoints) == 0 })
+	return known && slices.Equal(endpointsOf(before), endpointsOf(after))
 }
 
 func (m componentMatch) sharesSink(old, next *Component) bool {

@@ -38,7 +38,7 @@ func describe(a *topologies.Agent, t *topologies.Topology) *Agent {
 			if c.Kind != nil {
 				d.Kind = c.Kind.Name
 			}
-			d.Settings, d.Endpoints = settingsHash(d.Kind, c.Settings), endpoints(d.Kind, c.Settings.Afresh())
+			d.Settings, d.Endpoints = settingsHash(d.Kind, c.Settings), endpoints(category, d.Kind, c.Settings.Afresh())
 			out.Components = append(out.Components, d)
 		}
 	}
@@ -67,8 +67,8 @@ func PlacedByHost(property string, v topologies.Value) bool {
 	return (property == "positionFile" || property == "status.file.path") && v.Text != "" && v.Pos == topologies.Pos{}
 }
 
-func endpoints(kind string, s topologies.Settings) (all []string) {
-	address := []string{kind}
+func endpoints(category kinds.Category, kind string, s topologies.Settings) (all []string) {
+	address := []string{string(category), kind}
 	for _, name := range addressProperties {
 		if s.Written(name) != "" {
 			address = append(address, name, topologies.Redact(strings.TrimSpace(s.String(name))))
@@ -85,7 +85,7 @@ func endpoints(kind string, s topologies.Settings) (all []string) {
 			items = append(items, strings.TrimSpace(s.String("filegroups."+group)))
 		}
 	}
-	if len(items) == 0 && (len(address) > 1 || kind == "journald") { // which reads the machine's journal by default
+	if len(items) == 0 && (len(address) > 2 || kind == "journald") { // which reads the machine's journal by default
 		items = []string{""}
 	}
 	for _, item := range items {

@@ -59,6 +59,7 @@ func (table Table) Resolve(t *topologies.Topology, busy []string) Result {
 		}
 	}
 	review.warn(own, next)
+	review.warnOfOthers(filter(known, func(a *Agent) bool { return !slices.Contains(own, a) && mayFollow(a, origin) }))
 
 	for _, a := range next {
 		a.inherit(agents.from[a], review.from)

@@ -69,6 +69,25 @@ func (r review) warn(old, next []*Agent) {
 	}
 }
 
+// warnOfOthers compares the new agents with others, which are removed or in other topologies.
+func (r review) warnOfOthers(others []*Agent) {
+	for _, a := range r.agents.unpaired() {
+		other := find(r.agents.unfollowed(others), func(o *Agent) bool { return sharesInput(o, a) && sharesOutput(o, a) })
+		if other == nil {
+			continue
+		}
+		remedy := "give it the same sources and sinks first"
+		if !other.Removed {
+			remedy = "remove that from its topology first"
+		}
+		for _, c := range a.Components {
+			if r.warnings[a.part(c)] == "" && keepsPosition(c) && overlap(c.Endpoints, other.inputs()) {
+				r.warnings[a.part(c)] = fmt.Sprintf("where agent %s of topology %s has run, it sends again what that has sent; to rename that agent, %s", other.Name, other.Topology, remedy)
+			}
+		}
+	}
+}
+
 // isNew also holds for a component that returns, since its state is out of date.
 func (r review) isNew(n placed) bool {
 	return r.from[n.Component] == nil || r.from[n.Component].Removed

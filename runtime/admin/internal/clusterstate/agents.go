@@ -125,7 +125,7 @@ func linkToTopics(c *ComponentState, local Local, agentName string) {
 		return
 	}
 	if c.Kind == "topic" && topicpattern.Is(s.String("topic")) { // its group knows the topics
-		c.Group = cmp.Or(s.String("group"), "sluice."+agentName+"."+c.Name)
+		c.Group = cmp.Or(s.String("group"), defaultGroup(local.Definitions, agentName, c.Name))
 		return
 	}
 	if c.Kind == "topic" {
@@ -144,6 +144,16 @@ func linkToTopics(c *ComponentState, local Local, agentName string) {
 	case s.String("kafka.topics.regex") == "": // otherwise its group knows them
 		c.Topics = strings.Fields(strings.ReplaceAll(s.String("kafka.topics"), ",", " "))
 	}
+}
+
+// defaultGroup is that of a topic channel, which keeps it when it is renamed.
+func defaultGroup(agents []topologies.Agent, agentName, channel string) string {
+	for _, a := range agents {
+		if c, ok := a.Channel(channel); ok && a.Name == agentName {
+			return "sluice." + a.Identity.IDOr(agentName) + "." + c.Identity.IDOr(channel)
+		}
+	}
+	return ""
 }
 
 func settingsOf(c *ComponentState, agents []topologies.Agent, agentName string) (topologies.Settings, bool) {
