@@ -11,7 +11,16 @@ import (
 type shrink struct {
 	limit   int           // events; 0: none
 	timeout time.Duration // how long the last delivery that timed out took
+	worked  time.Duration // how long full batches have taken since limit last changed
 }
+
+const (
+	// A delivery that fails sooner than shortestTimeout only repeats an earlier error.
+	shortestTimeout = time.Second
+	// Batches double if they are quick, and else after working for probeAfter timeouts:
+	// the server may take long whatever their size.
+	probeAfter = 20
+)
 
 // timeoutError is what the errors of package net, and others like them, have.
 type timeoutError interface {
@@ -31,10 +40,13 @@ func (s *shrink) most(batch int) int {
 func (s *shrink) note(events int, took time.Duration, err error) {
 	failure, ok := errors.AsType[timeoutError](err)
 	switch {
-	case ok && failure.Timeout():
-		s.limit = (events + 1) / 2
-		s.timeout = took
-	case err == nil && s.limit > 0 && events >= s.limit && took < s.timeout/4:
-		s.limit = 2 * events
+	case ok && failure.Timeout() && took >= shortestTimeout:
+		*s = shrink{limit: (events + 1) / 2, timeout: took}
+	case err == nil && s.limit > 0 && events >= s.limit:
+		s.worked += took
+		if took < s.timeout/4 || s.worked >= probeAfter*s.timeout {
+			s.limit = 2 * events
+			s.worked = 0
+		}
 	}
 }

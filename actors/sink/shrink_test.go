@@ -31,7 +31,22 @@ func TestBatchesShrinkToWhatABufferedLinkCarriesInTime(t *testing.T) {
 		t.Errorf("once it is fast they are %v, want %v", got, want)
 	}
 	s.note(1000, timeout, errors.New("refused"))
+	s.note(1000, time.Millisecond, os.ErrDeadlineExceeded)
 	if got := s.most(1000); got != 1000 {
-		t.Errorf("after a refusal the batch is %d, want 1000", got)
+		t.Errorf("after a refusal and a remembered timeout the batch is %d, want 1000", got)
+	}
+}
+
+func TestBatchesGrowBackForAServerThatIsAlwaysSlow(t *testing.T) {
+	var s shrink
+	for range 20 {
+		s.note(s.most(1000), time.Second, os.ErrDeadlineExceeded)
+	}
+	deliveries := 0
+	for ; s.most(1000) < 1000 && deliveries < 1000; deliveries++ {
+		s.note(s.most(1000), time.Second/2, nil)
+	}
+	if deliveries != 400 {
+		t.Errorf("batches are whole again after %d deliveries, want 400", deliveries)
 	}
 }
