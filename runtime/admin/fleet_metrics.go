@@ -2,7 +2,6 @@ package admin
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -32,7 +31,8 @@ var (
 
 	fleetRemoved       = desc("sluice_fleet_removed_hosts", "Edge hosts that were removed or replaced, and have not joined again.")
 	fleetRemovedEvents = desc("sluice_fleet_removed_events", "Undelivered events and dead letters that stayed on removed edge hosts.")
-	fleetSkipped       = desc("sluice_fleet_rollout_skipped_hosts", "Edge hosts that the newest rollout of a topology went past without their check.", "topology", "version")
+	fleetSkipped       = desc("sluice_fleet_rollout_skipped_hosts", "Edge hosts that the newest rollout of a topology went past without their check.", "topology")
+	fleetRolloutEnd    = desc("sluice_fleet_rollout_end_timestamp_seconds", "Unix time at which that rollout ended; absent while it runs.", "topology")
 )
 
 // Describe leaves the collector unchecked: it has no series without hosts.
@@ -75,7 +75,10 @@ func (m meter) fleet(f *Fleet) {
 	m.gauge(fleetRemoved, float64(f.Removed.Hosts))
 	m.gauge(fleetRemovedEvents, float64(f.Removed.Stayed+f.Removed.DeadLetters))
 	for _, r := range f.Rollouts {
-		m.gauge(fleetSkipped, float64(r.SkippedHosts), r.Topology, strconv.Itoa(r.Version))
+		m.gauge(fleetSkipped, float64(r.SkippedHosts), r.Topology)
+		if !r.Ended.IsZero() {
+			m.gauge(fleetRolloutEnd, float64(r.Ended.Unix()), r.Topology)
+		}
 	}
 }
 

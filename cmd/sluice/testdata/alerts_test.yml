@@ -156,9 +156,11 @@ tests:
       - {series: 'sluice_fleet_unaccounted_events{job="s"}', values: 5x150 8x29}
       - {series: 'sluice_fleet_unaccounted_events{job="long-ago"}', values: 5x180}
       - {series: 'sluice_fleet_unaccounted_events{job="nodes-restarted"}', values: 5x117 0x4 5x57}
-      - {series: 'sluice_fleet_rollout_skipped_hosts{job="s", topology="web", version="1"}', values: 1x150 stale}
-      - {series: 'sluice_fleet_rollout_skipped_hosts{job="s", topology="web", version="2"}', values: _x151 1x29}
-      - {series: 'sluice_fleet_rollout_skipped_hosts{job="s", topology="long-ago", version="1"}', values: 1x180}
+      - {series: 'sluice_fleet_rollout_skipped_hosts{job="s", topology="web"}', values: 1x180}
+      - {series: 'sluice_fleet_rollout_end_timestamp_seconds{job="s", topology="web"}', values: 60x150 9000x29}
+      - {series: 'sluice_fleet_rollout_skipped_hosts{job="s", topology="running"}', values: 0x179 1}
+      - {series: 'sluice_fleet_rollout_skipped_hosts{job="s", topology="long-ago"}', values: 0x179 1}
+      - {series: 'sluice_fleet_rollout_end_timestamp_seconds{job="s", topology="long-ago"}', values: 60x180}
     promql_expr_test:
       - expr: sum without (alertstate, severity) (ALERTS{alertstate="firing"})
         eval_time: 180m
@@ -179,7 +181,8 @@ tests:
           - {value: 1, labels: '{alertname="SluiceHostEventsOld", job="s"}'}
           - {value: 1, labels: '{alertname="SluiceHostDiskFillingUp", job="s"}'}
           - {value: 1, labels: '{alertname="SluiceHostEventsUnaccounted", job="s"}'}
-          - {value: 1, labels: '{alertname="SluiceRolloutSkippedHosts", job="s", topology="web", version="2"}'}
+          - {value: 1, labels: '{alertname="SluiceRolloutSkippedHosts", job="s", topology="web"}'}
+          - {value: 1, labels: '{alertname="SluiceRolloutSkippedHosts", job="s", topology="running"}'}
     alert_rule_test:
       - alertname: SluiceHostDeadLetters
         eval_time: 180m

@@ -33,9 +33,9 @@ var hostAlerts = []alert{
 	// After a node's restart the count is low until the hosts report, so it is compared with its peak.
 	{"SluiceHostEventsUnaccounted", critical, risen("sluice_fleet_unaccounted_events", "max_over_time"), "1m",
 		"More events are unaccounted for on edge hosts than an hour ago; they may be lost.", "`sluice fleet list --sort unaccounted` names the hosts (docs/operate/monitoring.md#unaccounted-events)."},
-	{"SluiceRolloutSkippedHosts", warning, "max by (job, topology, version) (sluice_fleet_rollout_skipped_hosts) > 0 " +
-		"unless max by (job, topology, version) (last_over_time(sluice_fleet_rollout_skipped_hosts[1d] offset 1h)) > 0", "",
-		"Within the hour, the rollout of {topology} went past hosts that did not check version {version}.", "`sluice fleet list --topology {topology}` names them, with the reason (docs/operate/fleet.md#rollouts)."},
+	{"SluiceRolloutSkippedHosts", warning, "max by (job, topology) (sluice_fleet_rollout_skipped_hosts) > 0 " +
+		"unless time() - max by (job, topology) (sluice_fleet_rollout_end_timestamp_seconds) > 3600", "",
+		"Within the hour, the rollout of {topology} went past hosts that did not check the new version.", "`sluice fleet list --topology {topology}` names them, with the reason (docs/operate/fleet.md#rollouts)."},
 }
 
 // risen holds for an hour after a count has grown that no operator can reset. It also holds
