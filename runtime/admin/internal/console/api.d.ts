@@ -2492,6 +2492,7 @@ export interface Change {
   action: string;
   why?: string;
   warning?: string;
+  /** The earlier path of a component that is renamed, or whose agent is, such as `agent/a1/source/r1`. It keeps its state. */
   renamedFrom?: string;
 }
 
