@@ -71,6 +71,9 @@ func (s *Service) Precheck(ctx context.Context, p *HostPlan, topology, stored st
 		}
 	}
 	s.checkACLs(p, hosts, stored)
+	if r := s.rollouts.get(s.image(), topology).value; r != nil {
+		checkRenames(p, hosts, r.Stable, release)
+	}
 	return nil
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-const advice = "; to keep that from happening, deploy one rename at a time, apart from other changes"
+const advice = "; if you mean a rename, deploy that alone first"
 
 // review finds what a decision repeats or leaves behind, where the user may have meant a rename.
 type review struct {
@@ -51,7 +51,8 @@ func (r review) warn(old, next []*Agent) {
 		case len(rivals) > 0 && n.Category == kinds.Sink:
 			r.warnings[n.String()] = fmt.Sprintf("it is not clearly a rename of %s, so events under way may arrive twice, and unfinished files stay behind", list(rivals)) + advice
 		case len(rivals) > 0:
-			r.warnings[n.String()] = fmt.Sprintf("it does not get the position of %s, so it sends again whatever both read", list(rivals)) + advice
+			r.warnings[n.String()] = fmt.Sprintf("it does not get the position of %s, so it sends again whatever both read", list(rivals)) + advice +
+				" (a position cannot be split, merged or moved to another agent)"
 		case len(same) > 0 && n.Category == kinds.Source && !r.sharesChannel(same[0], n):
 			r.warnings[n.String()] = "all its channels are new to it, so it sends again all that it can still read" + advice
 		}
@@ -64,7 +65,8 @@ func (r review) warn(old, next []*Agent) {
 			return n.Category == kinds.Channel && r.isNew(n) && (r.agents.to[o.agent] == n.agent || r.agents.from[n.agent] == nil)
 		})
 		if len(rivals) > 0 {
-			r.warnings[o.String()] = fmt.Sprintf("it is not clearly renamed to %s, so its events stay undelivered until it returns", list(rivals)) + advice
+			r.warnings[o.String()] = fmt.Sprintf("it is not clearly renamed to %s, so its events stay undelivered until it returns", list(rivals)) + advice +
+				", or else let it empty"
 		}
 	}
 }
