@@ -151,7 +151,7 @@ func sourceStatus(p sourcePart, tree supervise.Part) (SourceStatus, source.Tally
 	}}
 	st.JavaCounters = p.spec.JavaCounters()
 	st.Files = p.files(0)
-	st.Busy = p.ref.Busy()
+	st.Busy, st.LastEvent = p.ref.Busy(), p.ref.LastEvent()
 	st.troubled(p.ref.Trouble())
 	if st.DeadLetters = p.ref.DeadLetters(); len(st.DeadLetters) > 0 && st.Reason == "" && holdsLetters(p.spec.DeadLetterQueue) {
 		st.Reason = tree.Remark

@@ -62,6 +62,8 @@ type SourceStatus struct {
 	BlockedBy string `json:"blockedBy,omitempty"`
 	// Busy says that it has put events into its channels in most of the last seconds.
 	Busy bool `json:"busy,omitempty"`
+	// LastEvent is when it last did, to the second.
+	LastEvent time.Time `json:"lastEvent,omitzero"`
 	// Files counts the files of a running source that reads some; Agent.Files lists them.
 	Files *api.FileList `json:"files,omitempty"`
 	// Dropped are records that a rule left out, by the rule: an interceptor's

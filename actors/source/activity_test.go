@@ -1,6 +1,9 @@
 package source
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestOnlyASteadyFlowMakesASourceBusy(t *testing.T) {
 	for seconds, want := range map[string]bool{
@@ -17,7 +20,7 @@ func TestOnlyASteadyFlowMakesASourceBusy(t *testing.T) {
 			if second == 'x' {
 				put += 1000
 			}
-			a.tick(put)
+			a.tick(put, time.Time{})
 		}
 		if a.busy() != want {
 			t.Errorf("events in the seconds %s: busy is %t, want %t", seconds, !want, want)

@@ -42,7 +42,7 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.settle()
 	case flush:
 		a.flights.flush()
-		a.activity.tick(a.ledger.now().Put)
+		a.activity.tick(a.ledger.now().Put, time.Now())
 		a.arm(ctx)
 	case poisoned:
 		panic(&supervise.Failure{Reason: m.reason, Stack: m.stack})

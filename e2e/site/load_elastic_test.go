@@ -46,6 +46,8 @@ type elastic struct {
 	live     []*elasticHost   // the oldest first
 	all      []*elasticHost
 	rounds   int
+	// renames counts those of the sinks, agents, channels and sources.
+	renames [4]int
 	// overlaps counts the rounds in which a rollout was running when the hosts began to change.
 	overlaps int
 }
@@ -84,11 +86,11 @@ func startElastic(s *site) workload {
 	}
 }
 
-// deploy renames the sources, channels, agents and sinks in turn.
+// deploy gives the agents, sources, channels and sinks the names of e.renames.
 func (e *elastic) deploy(version int, flags ...string) error {
 	text := "version: 1\nagents:\n"
 	for _, role := range []string{"blue", "green"} {
-		name := func(what string, turn int) string { return fmt.Sprint(what, "-", (version+turn)/4) }
+		name := func(what string, kind int) string { return fmt.Sprint(what, "-", e.renames[kind]) }
 		text += strings.NewReplacer("ROLE", role, "LOGS", e.site.path("logs"), "BATCH", fmt.Sprint(100+version),
 			"SOURCE", name("log", 3), "CHANNEL", name("disk", 2), "AGENT", name(role, 1), "SINK", name("out", 0)).Replace(elasticAgent)
 	}
@@ -112,6 +114,9 @@ func (e *elastic) round(rnd *rand.Rand) error {
 		}
 	}
 	e.rounds++
+	for kind := range e.renames {
+		e.renames[kind] += rnd.IntN(2)
+	}
 	if err := eventually(e.site.ctx, e.allRead); err != nil {
 		return err
 	}

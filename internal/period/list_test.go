@@ -33,6 +33,7 @@ var exemptions = map[string][]string{
 	},
 	"the memory of a statistic, which a unit test ages": {
 		"actors/partition peakMemory",
+		"runtime/internal/verdict Recent",
 	},
 	"how long a past loss is shown, which changes nothing else": {
 		"actors/source/internal/journald gapReportTime",

@@ -30,7 +30,7 @@ func (v *Verdict) judgeInput(before, now Snapshot, plan topologies.Plan, elapsed
 		}
 		var lost string
 		for _, part := range parts {
-			if lost = lostInput(was, has[part]); lost == "" {
+			if lost = lostInput(was, has[part], before.At); lost == "" {
 				break
 			}
 		}
@@ -65,12 +65,12 @@ func successors(c topologies.Change, kind string, plan topologies.Plan, has map[
 }
 
 // lostInput says what is lacks of the input that was had; "" if nothing, or if it cannot be told.
-func lostInput(was, is agent.SourceStatus) string {
+func lostInput(was, is agent.SourceStatus, changed time.Time) string {
 	switch {
 	case is.State != agent.Running, is.BlockedBy != "", is.Ledger.Delivered > 0:
 	case was.Busy && is.Ledger.Dropped > 0:
 		return "it was busy, and now drops every event"
-	case was.Ledger.Delivered > 0 && was.Files != nil && was.Files.Count > 0 && is.Files != nil && is.Files.Count == 0 && is.Kind == "taildir":
+	case is.Kind == "taildir" && changed.Sub(was.LastEvent) < Recent && was.Files != nil && was.Files.Count > 0 && is.Files != nil && is.Files.Count == 0:
 		return "it was reading files, and now finds none"
 	case was.Busy:
 		return "it was busy, and now finds no events"

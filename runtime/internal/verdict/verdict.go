@@ -15,10 +15,11 @@ import (
 
 // Snapshot is a node or a host at one moment.
 type Snapshot struct {
+	At     time.Time
 	Agents []agent.Status
 	// NotRunning are the agents and components that keep it from being ready, by part.
 	NotRunning map[string]Finding
-	// RecentLetters are the agents that have made a dead letter within RecentLetterAge.
+	// RecentLetters are the agents that have made a dead letter within Recent.
 	RecentLetters map[string]bool
 }
 
@@ -109,8 +110,8 @@ func (v *Verdict) notePaused(a agent.Status, changed bool) {
 }
 
 const (
-	// RecentLetterAge is for how long a dead letter shows that an agent makes some anyway.
-	RecentLetterAge = 10 * time.Minute
+	// Recent is for how long an event or a dead letter says what is normal for an agent.
+	Recent = 10 * time.Minute
 	// minLetters are needed for "most events" to mean anything.
 	minLetters = 10
 )

@@ -80,6 +80,7 @@ func TestAChangeIsJudgedByWhatItHasChanged(t *testing.T) {
 		"its channel is full":         {same, func(s *Snapshot) { nothingRead(s); s.Agents[0].Sources[0].BlockedBy = "c" }, newPath, "works"},
 		"a filter drops all":          {same, func(s *Snapshot) { s.Agents[0].Sources[0].Ledger = agent.Ledger{Dropped: 9} }, newPath, "failing: it was busy, and now drops"},
 		"a quiet one loses its files": {quiet, func(s *Snapshot) { nothingRead(s); s.Agents[0].Sources[0].Files.Count = 0 }, newPath, "failing: it was reading files"},
+		"it has long been idle":       {func(s *Snapshot) { quiet(s); s.At = s.At.Add(Recent) }, func(s *Snapshot) { nothingRead(s); s.Agents[0].Sources[0].Files.Count = 0 }, newPath, "works"},
 
 		"dead letters begin":    {same, letters(1, 500), newSink, "failing: dead letters have begun (1)"},
 		"one is from last year": {letters(1, 0), letters(3, 500), newSink, "failing: dead letters have begun (2)"},

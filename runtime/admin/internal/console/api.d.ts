@@ -2338,6 +2338,7 @@ export interface SourceStatus {
   /** a required channel that is full */
   blockedBy?: string;
   busy?: boolean;
+  lastEvent?: string;
   /** of a running `taildir` or `spooldir` source; only the totals */
   files?: FileList;
   /** Events dropped by configured rules, by rule. */
