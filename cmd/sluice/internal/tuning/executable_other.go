@@ -2,4 +2,4 @@
 
 package tuning
 
-func executablePages() (unmap func()) { return func() {} }
+func unmapExecutable() {}

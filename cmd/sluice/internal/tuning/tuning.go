@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -22,23 +23,22 @@ func Broker() {
 		runtime.GOMAXPROCS(procsMin)
 	}
 	coarsenTimers()
-	manageHeap(&pacer{most: 200}, func() {})
+	manageHeap(&pacer{most: 200})
 }
 
 // Agent tunes a process that runs one Flume agent. Most of its heap is buffers without
 // pointers: to collect early costs next to nothing and saves a third of the memory.
 func Agent() {
 	coarsenTimers()
-	manageHeap(&pacer{most: 50, frugal: true}, executablePages())
+	manageHeap(&pacer{most: 50, frugal: true})
+	task.Go(task.Logged(nil, "unmapping of the executable"), unmapExecutable)
 }
 
-// manageHeap also calls unmap at each look at the load.
-func manageHeap(p *pacer, unmap func()) {
+func manageHeap(p *pacer) {
 	if os.Getenv("GOGC") == "" {
 		pace(p)
 	}
 	go release(func() int64 {
-		unmap()
 		segment.ReleaseIdleStages()
 		return record.SweepIdleBuffers()
 	})
