@@ -119,11 +119,19 @@ start_writer later
 eventually health 'vacuumed away'
 arrived_once later
 
-step "a host that leaves for good may drain for longer than the unit's timeout, and fails if events stay"
+step "a host that leaves for good delivers the journal to its end"
 inside 'systemctl stop sluice-edge; rm -r /var/lib/sluice-edge; sluice fleet token create --ephemeral >/etc/sluice/token
   printf "JOIN=127.0.0.1:7422\nARGS=--host-name web-2 --label role=web --drain 6s\n" >/etc/sluice/edge.env
   printf "[Service]\nTimeoutStopSec=2\n" >/run/systemd/system/sluice-edge.service.d/timeout.conf
   systemctl daemon-reload; systemctl start sluice-edge'
+start_writer first
+eventually has '^first 1$'
+inside 'touch /run/first.stop; until journalctl --unit writer-first | grep -q total; do sleep 0.1; done; systemctl stop sluice-edge'
+says '^success$' edge Result
+has '^total of first: '
+
+step "it may drain for longer than the unit's timeout, and fails if events stay"
+inside 'systemctl start sluice-edge'
 start_writer leaving
 eventually has '^leaving 1$'
 inside 'systemctl stop sluice; sleep 1; systemctl stop sluice-edge'

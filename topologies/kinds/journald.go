@@ -2,11 +2,10 @@ package kinds
 
 var journaldSource = &Kind{
 	Category: Source, Name: "journald",
-	Abilities:     SetsTimestamp,
-	StandIn:       StandIn{Name: "journal file"},
-	Meaning:       "Follows the systemd journal through journalctl and makes an event of each entry.",
-	Note:          "sluice only",
-	BatchProperty: "batchSize",
+	Abilities: SetsTimestamp,
+	StandIn:   StandIn{Name: "journal file"},
+	Meaning:   "Follows the systemd journal through journalctl and makes an event of each entry.",
+	Note:      "sluice only",
 	Properties: with(sourceCommon,
 		Property{Name: "directory", Type: Path, Meaning: "A directory of journal files; the default is this machine's journal, in /var/log/journal and /run/log/journal."},
 		Property{Name: "units", Type: List, Meaning: "Only entries of these units are read, such as nginx or getty@*; the default is all entries."},
@@ -18,7 +17,7 @@ var journaldSource = &Kind{
 		},
 		Property{Name: "fields", Type: List, Default: "_HOSTNAME _SYSTEMD_UNIT SYSLOG_IDENTIFIER _PID PRIORITY", Meaning: "The fields that become headers of the same name; * is all but MESSAGE and those that begin with two underscores."},
 		Property{Name: "skipToEnd", Type: Bool, Default: "false", Meaning: "Whether a source without a saved cursor starts at the end of the journal."},
-		Property{Name: "batchSize", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "Maximum entries per batch."},
+		Property{Name: "batchSize", Type: Int, Unit: "events", Default: "1000", Min: 1, Max: maxInt, Meaning: "Maximum entries per batch; a channel's capacity lowers it."},
 	),
 }
 

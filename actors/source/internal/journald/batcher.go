@@ -24,7 +24,7 @@ type batcher struct {
 
 	// slab is nil if at has been emitted. It has no events if the filter accepted no entry.
 	slab *record.Slab
-	due  time.Time // when slab is to be emitted
+	due  time.Time // when slab is to be emitted; zero without one
 }
 
 // add moves past e, and makes an event of it if accepted. The only error is ctx's.
@@ -43,7 +43,7 @@ func (b *batcher) add(ctx context.Context, e *entry, accepted bool, boot id) err
 	switch {
 	case len(b.at.ahead) > 0 && e.cursor.same(b.at.ahead[0].cursor):
 		return b.flushAtMark(ctx)
-	case b.slab.Len() >= b.size || len(b.slab.Buffer()) >= batching.BlockMax:
+	case b.slab.Len() >= b.size || b.bytes() >= batching.BlockMax:
 		return b.flush(ctx)
 	}
 	return nil
@@ -55,6 +55,14 @@ func (b *batcher) skipTo(ctx context.Context, c cursor) error {
 	b.at.Start = c
 	b.at.advance(c)
 	return b.flush(ctx)
+}
+
+// bytes is the size of the events that are waiting.
+func (b *batcher) bytes() int {
+	if b.slab == nil {
+		return 0
+	}
+	return len(b.slab.Buffer())
 }
 
 func (b *batcher) open() {
@@ -78,7 +86,7 @@ func (b *batcher) flush(ctx context.Context) error {
 		return nil
 	}
 	slab := b.slab
-	b.slab = nil
+	b.slab, b.due = nil, time.Time{}
 	return b.out.Emit(ctx, slab, b.at.checkpoint())
 }
 

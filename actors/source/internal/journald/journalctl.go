@@ -19,7 +19,7 @@ const stderrBytesMax = 2 << 10
 
 // refillTime is the pause after a read has emptied the pipe. journalctl writes 4 KiB at a time,
 // and waking the reader for each write would cost both more than the entries do.
-const refillTime = 2 * time.Millisecond
+const refillTime = 4 * time.Millisecond
 
 // journal is the journal that a source reads.
 type journal struct {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/wait"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/topologies"
@@ -37,6 +38,8 @@ type source struct {
 	fields    *fieldSet
 	skipToEnd bool
 	batchSize int
+
+	backlog backlog
 }
 
 // New checks the settings of a journald source.
@@ -47,7 +50,7 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 		filter:    newFilter(settings),
 		fields:    newFieldSet(settings),
 		skipToEnd: settings.Bool("skipToEnd"),
-		batchSize: max(1, settings.Int("batchSize")),
+		batchSize: settings.Int("batchSize"),
 	}
 	if settings.String("directory") != "" {
 		dir, err := filepath.Abs(settings.Path("directory"))
@@ -70,7 +73,7 @@ func (s *source) Run(ctx context.Context, out api.Out) error {
 	if err != nil {
 		return fmt.Errorf("read the saved cursor: %w", err)
 	}
-	r := &reader{source: s, batch: batcher{out: out, at: at, size: s.batchSize}}
+	r := &reader{source: s, batch: batcher{out: out, at: at, size: batching.Fit(out, s.batchSize)}}
 	defer r.batch.discard()
 	defer s.Report(problemGap, nil) // a problem that outlasts Run would mark the source as failed
 	var logged string

@@ -272,6 +272,9 @@ func TestEntriesThatAreVacuumedWhileTheChannelIsFullAreReported(t *testing.T) {
 	r := prepare(t, j, nil, nil)
 	r.out.SetFull(true)
 	r.start().out.WaitBlocked(t)
+	if r.src.(api.FileLister).Files(0).UnreadBytes == 0 {
+		t.Error("a blocked source says that nothing is unread")
+	}
 	must(t, os.Remove(j.Rotate()))
 	j.Log("last")
 	r.out.SetFull(false)
@@ -370,6 +373,23 @@ func TestAJournalThatCannotBeReadIsAProblemUntilItCan(t *testing.T) {
 				t.Errorf("after the repair the problem is %q", got)
 			}
 		})
+	}
+}
+
+// smallChannel holds two events.
+type smallChannel struct{ *sourcetest.Out }
+
+func (smallChannel) BatchLimit() int { return 2 }
+
+func TestABatchFitsItsChannel(t *testing.T) {
+	j := newJournal(t)
+	j.Log("a", "b", "c", "d", "e")
+	r := prepare(t, j, nil, nil)
+	sourcetest.Start(t, r.src, smallChannel{r.out})
+	for _, b := range r.expect("a", "b", "c", "d", "e").out.Batches() {
+		if len(b.Records) > 2 {
+			t.Errorf("a batch has %d events", len(b.Records))
+		}
 	}
 }
 

@@ -161,6 +161,7 @@ func (r *reader) add(ctx context.Context, e *entry) error {
 		r.vanished = false
 		r.reportGap(r.batch.at.Cursor, e.cursor)
 	}
+	r.backlog.read(e)
 	accepted := r.filter.accepts(e)
 	if accepted && e.truncated {
 		r.env.Counters.Truncated.Add(1)
@@ -191,6 +192,9 @@ func (r *reader) reportGap(last, next cursor) {
 // setFailure reports why the journal cannot be read; nil clears that.
 func (r *reader) setFailure(err error) {
 	r.failing = err != nil
+	if r.failing {
+		r.backlog.unreadBytes.CompareAndSwap(0, 1) // a host must not leave as if all were read
+	}
 	r.Report(problemRead, err)
 }
 
@@ -213,8 +217,16 @@ func (r *reader) tick(ctx context.Context) (time.Time, error) {
 			r.setFailure(nil)
 		}
 	}
-	if r.batch.slab != nil && now.Before(r.batch.due) {
-		return r.batch.due, nil
+	if !now.Before(r.batch.due) {
+		if err := r.batch.flush(ctx); err != nil {
+			return now, err
+		}
 	}
-	return r.nextCheck, r.batch.flush(ctx)
+	next := r.nextCheck
+	for _, due := range []time.Time{r.batch.due, r.backlog.update(now, r.batch.bytes())} {
+		if !due.IsZero() && due.Before(next) {
+			next = due
+		}
+	}
+	return next, nil
 }
