@@ -3,6 +3,7 @@ package fleet
 import (
 	"time"
 
+	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/fleet/mux"
 )
 
@@ -27,11 +28,17 @@ func (f Frame) Urgent() bool {
 }
 
 // NewMux returns a mux that sends with publish, at most rate bytes a second unless that is 0.
+// publish must not keep the payload.
 func NewMux(publish func(payload []byte), rate int64) *mux.Mux {
 	return mux.New(mux.Options{
 		SendWhole: publish,
-		SendPart:  func(part []byte) { publish(Frame{Op: OpPart, Data: part}.Encode()) },
-		Rate:      rate,
+		SendPart: func(header, data []byte) {
+			payload := record.GetBuffer(frameHeaderBytes + len(header) + len(data))
+			payload = append(Frame{Op: OpPart, Data: header}.appendTo(payload), data...)
+			publish(payload)
+			record.PutBuffer(payload)
+		},
+		Rate: rate,
 	})
 }
 

@@ -74,7 +74,10 @@ const frameHeaderBytes = 9
 
 // Encode returns the wire form of f.
 func (f Frame) Encode() []byte {
-	b := make([]byte, 0, frameHeaderBytes+len(f.JSON)+len(f.Data))
+	return f.appendTo(make([]byte, 0, frameHeaderBytes+len(f.JSON)+len(f.Data)))
+}
+
+func (f Frame) appendTo(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(append(b, byte(f.Op)), f.Call)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(f.JSON)))
 	return append(append(b, f.JSON...), f.Data...)

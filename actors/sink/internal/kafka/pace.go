@@ -15,11 +15,11 @@ const (
 	// stopGrace is how long a sink that is stopped goes on sending its delivery.
 	stopGrace = 2 * deliveryTime
 
-	minDeliveryBytes, firstDeliveryBytes = 8 << 10, 32 << 10
+	minDeliveryBytes, firstDeliveryBytes = 8 << 10, 16 << 10
 	// A delivery is at most maxGrowth times as large as one that has succeeded.
 	maxGrowth = 4
 	// firstEvents is the size of a delivery while the size of events is unknown.
-	firstEvents = 100
+	firstEvents = 16
 )
 
 // pace sizes the deliveries of an edge host to its link. Only a whole delivery frees the channel

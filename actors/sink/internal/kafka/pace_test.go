@@ -24,12 +24,12 @@ func TestDeliveriesFollowTheSpeedOfTheLink(t *testing.T) {
 			t.Errorf("%s: deliveries of %v events, want %v", link, got, want)
 		}
 	}
-	expect("fast", sizes(5, 100e6), 100, 400, 1600, 2000, 2000)
+	expect("fast", sizes(5, 100e6), 16, 64, 256, 1024, 2000)
 	expect("128 kbit/s", sizes(3, 16_000), 2000, 48, 48)
 	expect("8 kbit/s", sizes(3, 1000), 48, 8, 8)
 	expect("fast again", sizes(5, 100e6), 8, 32, 128, 512, 2000)
 	p.delivered(0, 0, time.Second, errors.New("not connected"))
-	expect("after a failure", sizes(1, 100e6), 32)
+	expect("after a failure", sizes(1, 100e6), 16)
 	p.delivered(1, 8<<20, time.Hour, nil)
 	expect("after a huge event", sizes(1, 100e6), 1)
 }

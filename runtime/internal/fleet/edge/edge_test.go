@@ -49,6 +49,11 @@ func says(t *testing.T, got any, want string) {
 
 // serve starts a node with the topic t, and returns how a host connects to it and says hello.
 func serve(t *testing.T) func(name string, hello fleet.Hello) (*conn, error) {
+	return serveBehind(t, func(address string) string { return address })
+}
+
+// serveBehind is serve for hosts that dial what link makes of the node's address.
+func serveBehind(t *testing.T, link func(address string) string) func(name string, hello fleet.Hello) (*conn, error) {
 	b, log := brokertest.Start(t), slog.New(slog.DiscardHandler)
 	_, err := b.Controller().CreateTopics(t.Context(), []controller.NewTopic{{Name: "t", Partitions: 1, Factor: 1}}, false)
 	must(t, errors.Join(err, b.AwaitTopics(t.Context(), "t")))
@@ -64,6 +69,7 @@ func serve(t *testing.T) func(name string, hello fleet.Hello) (*conn, error) {
 	t.Cleanup(func() { s.Close(); must(t, peers.Close()) })
 	address, err := s.Start("127.0.0.1:0")
 	must(t, err)
+	address = link(address)
 	created, err := s.CreateToken(t.Context(), fleet.JoinTokenRequest{}, "")
 	must(t, err)
 	token, err := fleet.ParseToken(created.Token)

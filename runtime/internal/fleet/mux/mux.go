@@ -33,8 +33,8 @@ const (
 type Options struct {
 	// SendWhole sends a message as it is.
 	SendWhole func(message []byte)
-	// SendPart sends something for the peer's Receive.
-	SendPart func(part []byte)
+	// SendPart sends header and data as one, for the peer's Receive.
+	SendPart func(header, data []byte)
 	// Rate caps what is sent, in bytes a second. 0 is no cap.
 	Rate int64
 }
@@ -53,7 +53,7 @@ type Mux struct {
 	window   window
 	limiter  limiter
 	wake     *time.Timer // for the limiter; nil until it is needed
-	scratch  []byte
+	scratch  [headerBytes]byte
 	incoming assembler
 	// When the last acknowledgement and the last part have come.
 	ackedAt, receivedAt time.Time
@@ -197,8 +197,7 @@ func (m *Mux) sendPart(h header, data []byte) {
 	h.Kind = kindPart
 	h.Number = uint32(m.window.sent)
 	m.window.send(time.Now(), len(data))
-	m.scratch = append(h.append(m.scratch[:0]), data...)
-	m.o.SendPart(m.scratch)
+	m.o.SendPart(h.append(m.scratch[:0]), data)
 }
 
 // Receive takes what the peer has given to SendPart, and returns the message that it completes,
@@ -226,7 +225,7 @@ func (m *Mux) receive(h header, data []byte) ([]byte, error) {
 		message, err := m.incoming.add(h, data)
 		if err == nil {
 			m.receivedAt = now
-			m.o.SendPart(header{Kind: kindAck, Number: h.Number}.append(nil))
+			m.o.SendPart(header{Kind: kindAck, Number: h.Number}.append(m.scratch[:0]), nil)
 		}
 		return message, err
 	case m.window.acked == m.window.sent || h.Number != uint32(m.window.acked):
@@ -235,9 +234,6 @@ func (m *Mux) receive(h header, data []byte) ([]byte, error) {
 	m.ackedAt = now
 	m.window.ack(now)
 	m.pump()
-	if len(m.queue) == 0 {
-		m.scratch = nil // a node has thousands of idle connections
-	}
 	return nil, nil
 }
 
@@ -265,7 +261,6 @@ func (m *Mux) Close() {
 	defer m.mu.Unlock()
 	m.closed = true
 	m.queue = nil
-	m.scratch = nil
 	m.incoming = assembler{}
 	if m.wake != nil {
 		m.wake.Stop()

@@ -91,11 +91,11 @@ func connect(t *testing.T, up *wire, rate int64, compress bool) *pair {
 		}
 	}
 	down := newWire(t, 1<<30, up.delay)
-	p.peer = New(Options{SendPart: func(b []byte) { down.send(b, func(b []byte) { receive(p.Mux, b) }) }})
+	p.peer = New(Options{SendPart: func(h, data []byte) { down.send(slices.Concat(h, data), func(b []byte) { receive(p.Mux, b) }) }})
 	p.Mux = New(Options{
 		Rate:      rate,
 		SendWhole: func(b []byte) { up.send(b, arrive) },
-		SendPart:  func(b []byte) { up.send(b, func(b []byte) { receive(p.peer, b) }) },
+		SendPart:  func(h, data []byte) { up.send(slices.Concat(h, data), func(b []byte) { receive(p.peer, b) }) },
 	})
 	p.Split(compress)
 	t.Cleanup(p.Close)
@@ -299,7 +299,7 @@ func TestBadPartsAreRefused(t *testing.T) {
 		"expand to 1048576":           {part(header{Size: uint32(len(bomb)), Expanded: 1 << 20}, bomb)},
 		"decompress":                  {part(header{Size: uint32(len(bomb)), Expanded: 1000}, bomb)},
 	} {
-		m := New(Options{SendPart: func([]byte) {}})
+		m := New(Options{SendPart: func(_, _ []byte) {}})
 		var err error
 		for _, p := range parts {
 			_, err = m.Receive(p)
@@ -314,7 +314,7 @@ func FuzzReceive(f *testing.F) {
 	packed, expanded := pack(make([]byte, 1000))
 	f.Add(part(header{Size: uint32(len(packed)), Expanded: expanded}, packed[:5]), part(header{Number: 1, Size: uint32(len(packed)), Offset: 5, Expanded: expanded}, packed[5:]))
 	f.Fuzz(func(t *testing.T, first, second []byte) {
-		m := New(Options{SendPart: func([]byte) {}})
+		m := New(Options{SendPart: func(_, _ []byte) {}})
 		for _, p := range [][]byte{first, second} {
 			if message, _ := m.Receive(p); len(message) > (len(first)+len(second))*maxRatio {
 				t.Errorf("%d bytes became %d", len(first)+len(second), len(message))

@@ -52,7 +52,7 @@ func parse(b []byte) (h header, data []byte, err error) {
 	return h, nil, errors.New("malformed part")
 }
 
-// assembler joins parts. Its memory grows with what has come, not with what is announced.
+// assembler joins parts. It takes the memory for a message with its first part.
 type assembler struct {
 	next       uint32 // the number of the part that is due
 	incomplete map[uint32][]byte
@@ -67,18 +67,18 @@ func (a *assembler) add(h header, data []byte) ([]byte, error) {
 	a.next++
 	message := a.incomplete[h.ID]
 	delete(a.incomplete, h.ID)
-	a.bytes -= len(message)
+	a.bytes -= cap(message)
 	switch end := len(message) + len(data); {
 	case h.Size == 0:
 		return nil, nil
 	case h.Size > MaxMessageBytes:
 		return nil, fmt.Errorf("a message has %d bytes, and the limit is %d", h.Size, MaxMessageBytes)
-	case int(h.Offset) != len(message) || end > int(h.Size):
+	case int(h.Offset) != len(message) || end > int(h.Size) || message != nil && int(h.Size) != cap(message):
 		return nil, fmt.Errorf("part %d does not fit its message", h.Number)
 	case end == int(h.Size) && h.Offset == 0:
 		return data, nil
-	case end > cap(message):
-		message = append(make([]byte, 0, min(4*end, int(h.Size))), message...)
+	case message == nil:
+		message = make([]byte, 0, h.Size)
 	}
 	message = append(message, data...)
 	if len(message) == int(h.Size) {
@@ -88,7 +88,7 @@ func (a *assembler) add(h header, data []byte) ([]byte, error) {
 		a.incomplete = map[uint32][]byte{}
 	}
 	a.incomplete[h.ID] = message
-	a.bytes += len(message)
+	a.bytes += cap(message)
 	if len(a.incomplete) > maxIncomplete || a.bytes > maxIncompleteBytes {
 		return nil, fmt.Errorf("%d messages with %d bytes are incomplete, and the limits are %d and %d", len(a.incomplete), a.bytes, maxIncomplete, maxIncompleteBytes)
 	}
