@@ -190,7 +190,7 @@ func TestThePolicyKnowsEveryPropertyThatNamesAPath(t *testing.T) {
 	noPaths := strings.Fields(`filegroups fileHeaderKey basenameHeaderKey encryption.keyProvider hostNames endpoint headers.* time.field driver.url
 		schema hdfs.timeZone hdfs.kerberosPrincipal hdfs.proxyUser kerberosPrincipal proxyUser start.from hibernate.connection.user
 		keystore-password keystorePassword truststore-password hibernate.connection.url connection.url hibernate.connection.<parameter>`) // the test above has the last three
-	onlyRead := regexp.MustCompile(`(?i)(keystore|truststore|keytab|keyFile|schemaFile|schemaURL|checkpointDir|dataDirs|properties\.file)$|^(filegroups|encryption\.keyProvider)\.`)
+	onlyRead := regexp.MustCompile(`(?i)(keystore|truststore|keytab|keyFile|schemaFile|schemaURL|checkpointDir|dataDirs|properties\.file)$|^directory$|^(filegroups|encryption\.keyProvider)\.`)
 	p := &Policy{Config: Config{AllowRead: []string{"/r"}, AllowWrite: []string{"/w"}}}
 	for _, category := range kinds.Categories() {
 		for _, kind := range kinds.All(category) {

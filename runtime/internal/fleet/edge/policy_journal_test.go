@@ -18,7 +18,7 @@ func TestAJournaldSourceNeedsTheDirectoriesThatItReads(t *testing.T) {
 		{"/var/log /run/log/journal", "", "<nil>"},
 		{"/var/log", ", directory: /var/log/journal", "<nil>"},
 		{"/var/log", ", directory: /srv/journal", "read /srv/journal; its owner"},
-		{"/var/log", ", directory: ''", "must be absolute"},
+		{"/var/log", ", directory: ''", "read /run/log/journal; its owner"},
 		{"/var/log", ", directory: --root=/", "must be absolute"},
 	} {
 		p := &Policy{Config: Config{AllowRead: strings.Fields(c.allowed)}}
