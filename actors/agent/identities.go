@@ -1,19 +1,13 @@
 package agent
 
 import (
-	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"reflect"
+	"maps"
 	"strings"
 	"sync"
 
 	"github.com/sluicehq/sluice/actors/agent/internal/rename"
-	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -22,48 +16,25 @@ import (
 // Identities knows which state in a data directory belongs to which agent and component, so that
 // it follows them through renames. persistence/FORMAT.md describes its file.
 type Identities struct {
-	path        string
 	deadLetters *deadletter.Store // may be nil
 
 	mu    sync.Mutex
-	table rename.Table
-	// stored is the table in the file. It gives each name the same state as table does.
-	stored rename.Table
-	err    error // of reading the file; nothing can be identified then
+	file  *rename.File
+	table rename.Table // it gives each name the same state as that in file does
+	err   error        // of reading file; nothing can be identified then
 }
-
-type identitiesFile struct {
-	Version int          `json:"v"`
-	Agents  rename.Table `json:"agents"`
-}
-
-const identitiesVersion = 1
 
 // OpenIdentities reads those of a data directory. deadLetters, unless nil, is told of renames.
 func OpenIdentities(dir string, deadLetters *deadletter.Store) *Identities {
-	s := &Identities{path: filepath.Join(dir, "agents", "identities.json"), deadLetters: deadLetters}
+	s := &Identities{file: rename.FileIn(dir), deadLetters: deadLetters}
 	s.read()
 	return s
 }
 
 func (s *Identities) read() {
-	var file identitiesFile
-	text, err := os.ReadFile(s.path)
-	if err == nil {
-		err = json.Unmarshal(text, &file)
-	}
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		s.err = nil
-	case err == nil && file.Version > identitiesVersion:
-		s.err = fmt.Errorf("%s is from a newer sluice; upgrade this one", s.path)
-	case err != nil || !file.Agents.Valid():
-		s.err = fmt.Errorf("read %s: %w; restore it, or delete it, and then renamed components start without their positions and events",
-			s.path, cmp.Or(err, errors.New("it is damaged")))
-	default:
-		s.stored, s.err = file.Agents, nil
-		s.use(file.Agents)
-	}
+	table, err := s.file.Read()
+	s.use(table)
+	s.err = err
 }
 
 // Identified is a topology whose agents and components have their identities.
@@ -110,8 +81,8 @@ func (s *Identities) Claim(t *topologies.Topology, busy []string) (Identified, e
 	if err != nil {
 		return identified, err
 	}
-	if err = s.write(table); err != nil {
-		if !reflect.DeepEqual(table.Renamed(), s.stored.Renamed()) {
+	if err = s.file.Write(table); err != nil {
+		if !maps.Equal(table.Renamed(), s.table.Renamed()) {
 			return Identified{}, fmt.Errorf("record a rename: %w", err)
 		}
 		err = fmt.Errorf("%w; %w", err, ErrNotRecorded) // sinks must be able to drain a full disk
@@ -129,25 +100,6 @@ func (s *Identities) resolve(t *topologies.Topology, busy []string) (Identified,
 	}
 	r := s.table.Resolve(t, busy)
 	return Identified{Topology: r.Topology, Returning: r.Returning, Warnings: r.Warnings, from: r.From}, r.Table, nil
-}
-
-func (s *Identities) write(table rename.Table) error {
-	if len(table)+len(s.stored) == 0 || reflect.DeepEqual(table, s.stored) {
-		return nil
-	}
-	text, err := json.Marshal(identitiesFile{identitiesVersion, table})
-	if err != nil {
-		return err
-	}
-	dir := filepath.Dir(s.path)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	if err := (durable.File{Path: s.path, Temp: s.path + ".tmp"}).Replace(text); err != nil {
-		return err
-	}
-	s.stored = table
-	return durable.SyncDir(filepath.Dir(dir))
 }
 
 func (s *Identities) use(table rename.Table) {

@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -164,12 +165,10 @@ func TestNoAgentRunsWithoutItsIdentities(t *testing.T) {
 	if got, err := claim(s, "r1", "log"); got.Topology != nil || err == nil {
 		t.Errorf("a rename that cannot be recorded: %v, want it refused", err)
 	}
-	for text, want := range map[string]string{`{"v":1,"agents":[`: "restore it", `{"v":1,"agents":[null]}`: "damaged", `{"v":2}`: "upgrade"} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := claim(agent.OpenIdentities(dir, nil)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, want %q", text, err, want)
-		}
+	if err := errors.Join(os.Truncate(path, 9), os.Truncate(filepath.Join(dir, "agents", "identities.copy"), 9)); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := claim(agent.OpenIdentities(dir, nil)); got.Topology != nil || err == nil {
+		t.Errorf("with both copies damaged: %v, want it refused", err)
 	}
 }

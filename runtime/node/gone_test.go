@@ -15,14 +15,22 @@ func TestAPlanSaysWhatAChannelThatStopsHolds(t *testing.T) {
 	defer stop(t, n)
 	deploy(t, n, tailToSinks(dir, "c1", []string{"k1 c1"}, "")) // k1 has no directory
 	until(t, "all lines in the channel", func() bool { return n.Status().Agents[0].Channels[0].Size == 1000 })
-	next := topology(t, tailToSinks(dir, "c2", []string{"k1 c2"}, ""))
-	plan, err := n.Plan(next)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range plan.Changes {
-		if c.Name == "c1" && c.Why != "holds 1000 events, which are kept" || c.Name == "c2" && c.Why != "" {
-			t.Errorf("%s %s: %q, want that c1 alone holds 1000 events", c.Action, c.Name, c.Why)
+	for sink, want := range map[string]string{
+		"k1 c2": "restart c2: renamed from c1; holds 1000 events, which are kept|",
+		"k2 c2": "start c2: |stop c1: holds 1000 events, which are kept|", // with another directory
+	} {
+		plan, err := n.Plan(topology(t, tailToSinks(dir, "c2", []string{sink}, "")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, c := range plan.Changes {
+			if c.Category == "channel" {
+				got += string(c.Action) + " " + c.Name + ": " + c.Why + "|"
+			}
+		}
+		if got != want {
+			t.Errorf("with the sink %s: %q, want %q", sink, got, want)
 		}
 	}
 }

@@ -4,7 +4,7 @@
 // state is stored under, and with hashes of what it reads or writes. A rename changes only the
 // table, so it is atomic, and undoing it is one more rename.
 //
-// The package does no I/O. persistence/FORMAT.md describes the stored table.
+// Table.Resolve is a pure function; only File does I/O. persistence/FORMAT.md describes the stored table.
 package rename
 
 import (
