@@ -30,6 +30,7 @@ restores the previous version and exits non-zero. To preview a deployment, use s
 	soak := cmd.Flags().String("soak", "", "how long updated hosts must be healthy in each stage, 2s to 1h (default: 10s with --rollout, else 2s)")
 	budget := cmd.Flags().String("failure-budget", "", "how many hosts or nodes may leave, or fail as they did before, without stopping the deployment: a number or a percentage (default: 25%)")
 	help.SetType(cmd.Flags(), "soak", "duration")
+	help.SetType(cmd.Flags(), "failure-budget", "count")
 	cmd.MarkFlagsMutuallyExclusive("rollout", "no-wait")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()

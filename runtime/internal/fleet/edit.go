@@ -2,9 +2,11 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // edit is one atomic change of hosts and their tokens. It fails if one of them has changed since image.
@@ -54,4 +56,16 @@ func (e *edit) commit(ctx context.Context) error {
 		changes = append(changes, e.registry.tokens.replace(e.registry.tokens.get(e.image, id), t))
 	}
 	return e.registry.alter(ctx, changes...)
+}
+
+var afterConflict = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Second}
+
+// retryConflicts repeats a change that has lost against a concurrent one.
+func retryConflicts(ctx context.Context, change func() error) error {
+	for attempt := 0; ; attempt++ {
+		err := change()
+		if !errors.Is(err, controller.ErrObjectChanged) || afterConflict.Wait(ctx, attempt) != nil {
+			return err
+		}
+	}
 }

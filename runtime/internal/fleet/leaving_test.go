@@ -4,7 +4,9 @@ package fleet
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,6 +27,7 @@ func TestAnAnnouncedStopIsNotSilence(t *testing.T) {
 		"with a backlog":        {FleetHost{LastSeen: long, HostSummary: stopped(5)}, nil, "stopped warning"},
 		"it has left":           {FleetHost{LastSeen: long, Ephemeral: true, HostSummary: stopped(0)}, nil, "left ok"},
 		"events stayed":         {FleetHost{LastSeen: long, Ephemeral: true, HostSummary: stopped(5)}, nil, "left error"},
+		"lines were not read":   {FleetHost{LastSeen: long, Ephemeral: true, HostSummary: HostSummary{Stopping: true, UnreadBytes: 9}}, nil, "left error"},
 		"the nodes restarted":   {FleetHost{}, &finalReport{long, stopped(5)}, "stopped warning"},
 		"it returned, and died": {FleetHost{LastSeen: long.Add(time.Minute)}, &finalReport{long, stopped(0)}, "silent error"},
 	} {
@@ -100,6 +103,25 @@ func TestNoTwoHostsShareASecret(t *testing.T) {
 	must(t, err)
 	if s.Has("old") || h.FirstProducer != first.FirstProducer || h.Principal != "User:host-new" || s.removedHosts(s.image()).Hosts != 0 {
 		t.Errorf("the renamed host is %+v, and the old name is there: %t; want one host with its producer ids", h, s.Has("old"))
+	}
+}
+
+func TestTheFirstTokensMayBeCreatedAtOnce(t *testing.T) {
+	s, _ := newService(t)
+	pins := make([]string, 4)
+	var all sync.WaitGroup
+	for i := range pins {
+		all.Go(func() {
+			created, err := s.CreateToken(t.Context(), JoinTokenRequest{}, "")
+			token, _ := ParseToken(created.Token)
+			if pins[i] = token.Pin; err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	all.Wait()
+	if len(slices.Compact(pins)) != 1 {
+		t.Errorf("the tokens are for different certificates: %q", pins)
 	}
 }
 

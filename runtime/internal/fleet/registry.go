@@ -74,7 +74,15 @@ func (r *Registry) alter(ctx context.Context, changes ...controller.ObjectChange
 }
 
 // CreateToken returns a new token with its secret, which is not stored.
-func (r *Registry) CreateToken(ctx context.Context, q JoinTokenRequest, author string) (JoinToken, error) {
+func (r *Registry) CreateToken(ctx context.Context, q JoinTokenRequest, author string) (t JoinToken, err error) {
+	err = retryConflicts(ctx, func() (err error) {
+		t, err = r.createToken(ctx, q, author)
+		return err
+	})
+	return t, err
+}
+
+func (r *Registry) createToken(ctx context.Context, q JoinTokenRequest, author string) (JoinToken, error) {
 	ttl, err := q.check()
 	if err != nil {
 		return JoinToken{}, fmt.Errorf("%w: %w", deploy.ErrBadConfig, err)
@@ -121,12 +129,12 @@ func (r *Registry) Tokens() []JoinToken {
 
 // ExpireToken lets no further host join with a token.
 func (r *Registry) ExpireToken(ctx context.Context, id string) error {
-	return r.endToken(ctx, id, tokenExpired)
+	return retryConflicts(ctx, func() error { return r.endToken(ctx, id, tokenExpired) })
 }
 
 // RevokeToken also cuts off the hosts that have joined with it.
 func (r *Registry) RevokeToken(ctx context.Context, id string) error {
-	return r.endToken(ctx, id, tokenRevoked)
+	return retryConflicts(ctx, func() error { return r.endToken(ctx, id, tokenRevoked) })
 }
 
 func (r *Registry) endToken(ctx context.Context, id, state string) error {

@@ -2,12 +2,10 @@ package fleet
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
@@ -64,15 +62,8 @@ func (r *Registry) wasRemoved(image *controller.Image, l login) bool {
 func (r *Registry) Remove(ctx context.Context, host string) error { return r.removeAll(ctx, host) }
 
 func (r *Registry) removeAll(ctx context.Context, hosts ...string) error {
-	for attempt := 0; ; attempt++ {
-		err := r.remove(ctx, hosts)
-		if !errors.Is(err, controller.ErrObjectChanged) || afterConflict.Wait(ctx, attempt) != nil {
-			return err
-		}
-	}
+	return retryConflicts(ctx, func() error { return r.remove(ctx, hosts) })
 }
-
-var afterConflict = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Second}
 
 func (r *Registry) remove(ctx context.Context, hosts []string) error {
 	edit := r.newEdit(r.image())

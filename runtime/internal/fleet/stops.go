@@ -53,6 +53,8 @@ func (h *FleetHost) markStopped() {
 		h.State = Left
 	}
 	switch events := h.Ledger.Held + h.DeadLetters; {
+	case events == 0 && h.State == Left && h.UnreadBytes > 0:
+		h.Health, h.Reason = Error, fmt.Sprintf("it has left, and %d bytes of its files were not read; start it again to read them", h.UnreadBytes)
 	case events == 0:
 	case h.State == Left:
 		h.Health, h.Reason = Error, fmt.Sprintf("it has left, and %d events stayed on it; start it again to deliver them", events)
