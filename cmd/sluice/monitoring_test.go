@@ -13,7 +13,7 @@ import (
 )
 
 func TestTheAlertReferenceIsUpToDate(t *testing.T) {
-	const page = "../../docs/operate/monitoring.md"
+	const page = "../../docs/reference/alerts.md"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

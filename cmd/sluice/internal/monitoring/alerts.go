@@ -17,7 +17,7 @@ const (
 	warning  = "warning"
 )
 
-// alert is a rule, and a row of the table in docs/operate/monitoring.md. In its texts, {label} stands for a label's value.
+// alert is a rule, and a row of the table in docs/reference/alerts.md. In its texts, {label} stands for a label's value.
 type alert struct {
 	name, severity, expr, pending, summary, runbook string
 }
