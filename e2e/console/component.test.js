@@ -79,7 +79,7 @@ agents:
     await press(page, 'Pause');
     await page.getByRole('list', { name: /^Log/ }).getByText('source paused').waitFor();
     assert.equal(await send(), 503);
-    assert.match(await cluster.sluice('deploy', 'inbox.yaml', '-o', 'json'), /not checked on n2: paused/);
+    assert.match(await cluster.sluice('deploy', 'inbox.yaml', '-o', 'json'), /unchanged, and not running on n2: paused/);
     await press(page, 'Resume');
     await page.getByRole('button', { name: 'Tap' }).click();
     await page.getByRole('dialog').getByText('live').waitFor();
