@@ -52,11 +52,11 @@ func TestAHostWaitsOutALongQuotaDelayAndSaysSo(t *testing.T) {
 	setQuota(1)
 	f.run(0, "", "deploy", f.topology())
 	h := f.host("web-1", "--label", "role=web").start()
-	h.write(50)
+	h.write(15) // one delivery
 	f.awaitLedger()
 	h.write(50)
 	f.await("the host holds the next lines, and says why", func(v admin.Fleet) bool {
-		return v.Ledger == agent.Ledger{Received: 100, Delivered: 50, Held: 50} && strings.Contains(v.Hosts[0].Reason, "produce quota")
+		return v.Ledger == agent.Ledger{Received: 65, Delivered: 15, Held: 50} && strings.Contains(v.Hosts[0].Reason, "produce quota")
 	})
 	if h.Stop(); h.Said(`msg="connected to`) != 1 {
 		t.Errorf("the delay has cost the host its connection:\n%s", h.Messages())
