@@ -237,6 +237,9 @@ func (g *Agent) replays(next *topologies.Agent, name string) bool {
 	if ref := g.channels[name].ref; ref.Durable() {
 		return !ref.Volatile()
 	}
+	if len(next.Sources) == 0 { // it is being emptied, and what its sources have read may be gone
+		return false
+	}
 	for i := range next.Sources {
 		if s := &next.Sources[i]; slices.Contains(s.Channels, name) && !readsAgain(s.Settings, next.Compat) {
 			return false

@@ -35,7 +35,7 @@ func (g *Agent) Leave(ctx context.Context) (unreadBytes int64) {
 		reading, cancel = context.WithTimeout(ctx, time.Until(end)*3/4)
 		defer cancel()
 	}
-	unreadBytes = g.FinishReading(reading)
+	unreadBytes, _ = g.FinishReading(reading)
 	g.endSources(ctx, sources)
 	for _, name := range slices.Collect(maps.Keys(sources)) {
 		forget(g, g.sources, name)
@@ -47,18 +47,21 @@ func (g *Agent) Leave(ctx context.Context) (unreadBytes int64) {
 }
 
 // FinishReading returns when the sources have caught up with their input, or when ctx ends.
-// It returns how many bytes of their files are unread.
-func (g *Agent) FinishReading(ctx context.Context) (unreadBytes int64) {
+// It returns how many bytes of their files are unread, and whether they include whole lines
+// from before the call.
+func (g *Agent) FinishReading(ctx context.Context) (unreadBytes int64, behind bool) {
 	c := catchUp{began: time.Now()}
 	for !c.done(g.Status().Sources, time.Now()) && leavePoll.Wait(ctx, 0) == nil {
 	}
-	return c.unreadBytes
+	return c.unreadBytes, c.unreadBytes > 0 && !c.reachedEnd
 }
 
 // catchUp decides from successive statuses when sources have read all that there is.
 type catchUp struct {
 	began, lastProgress   time.Time
 	received, unreadBytes int64
+	// reachedEnd says that at some moment the files had nothing more to read.
+	reachedEnd bool
 }
 
 func (c *catchUp) done(sources []SourceStatus, now time.Time) bool {
@@ -80,13 +83,12 @@ func (c *catchUp) done(sources []SourceStatus, now time.Time) bool {
 	if moved || c.lastProgress.IsZero() {
 		c.lastProgress = now
 	}
-	switch {
-	case !reading:
+	if !reading {
 		return true
-	case moved, now.Sub(c.began) < noticeTime:
-		return false
 	}
-	return unreadBytes == 0 || now.Sub(c.lastProgress) >= stuckTime
+	atEnd := now.Sub(c.began) >= noticeTime && (unreadBytes == 0 || now.Sub(c.lastProgress) >= stuckTime)
+	c.reachedEnd = c.reachedEnd || atEnd
+	return atEnd && !moved
 }
 
 // Deliverable is the part of Held that a sink of the agent can still deliver. A channel that does not

@@ -13,10 +13,11 @@ func TestALeavingAgentReadsUntilItHasCaughtUp(t *testing.T) {
 		source func(s *SourceStatus, at time.Duration)
 		want   time.Duration
 	}{
-		"quiet":       {func(*SourceStatus, time.Duration) {}, noticeTime},
-		"failing":     {func(s *SourceStatus, _ time.Duration) { s.State = Backoff }, 0},
-		"half a line": {func(s *SourceStatus, _ time.Duration) { s.Files.UnreadBytes = 7 }, stuckTime},
-		"endless":     {func(s *SourceStatus, at time.Duration) { s.Ledger.Received = int64(at) }, never},
+		"quiet":            {func(*SourceStatus, time.Duration) {}, noticeTime},
+		"failing":          {func(s *SourceStatus, _ time.Duration) { s.State = Backoff }, 0},
+		"half a line":      {func(s *SourceStatus, _ time.Duration) { s.Files.UnreadBytes = 7 }, stuckTime},
+		"endless":          {func(s *SourceStatus, at time.Duration) { s.Ledger.Received = int64(at) }, never},
+		"never catches up": {func(s *SourceStatus, _ time.Duration) { s.BlockedBy, s.Files.UnreadBytes = "c", 100 }, never},
 		"a backlog": {func(s *SourceStatus, at time.Duration) {
 			s.Ledger.Received = int64(min(at, 5*time.Second))
 		}, 5*time.Second + leavePollEvery},
@@ -35,6 +36,9 @@ func TestALeavingAgentReadsUntilItHasCaughtUp(t *testing.T) {
 			if wait.done([]SourceStatus{s}, began.Add(at)) {
 				break
 			}
+		}
+		if behind := wait.unreadBytes > 0 && !wait.reachedEnd; behind != (name == "never catches up") {
+			t.Errorf("%s: behind is %t", name, behind)
 		}
 		if at != c.want {
 			t.Errorf("%s: it stops reading after %s, want %s", name, at, c.want)

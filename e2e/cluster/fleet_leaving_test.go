@@ -76,6 +76,18 @@ func TestARemovedAgentDeliversItsBacklogAcrossAKill(t *testing.T) {
 	}
 }
 
+func TestAnUndeployFailsIfItLosesEventsOrLeavesLinesUnread(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	f := newEdgeFleet(t, 1, "127.0.0.1")
+	h := f.host("web-1", "--label", "role=web", "--drain", "2s").start()
+	f.awaitConnected(1)
+	f.run(0, "", "deploy", f.topology("topic: lines", "topic: secret", "{type: file}", "{type: memory, capacity: 100}"))
+	h.write(5000)
+	f.await("it is behind", func(v admin.Fleet) bool { return v.Hosts[0].UnreadBytes > 0 && v.Ledger.Held >= 100 })
+	harness.MustContain(t, f.run(1, "", "undeploy", "web"), "events became unaccounted", "of files stayed unread")
+}
+
 func TestARenamedOrReimagedHostJoins(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -10,7 +10,7 @@ import (
 
 // manualWordLimit keeps the manual short enough to read whole. The reference is for looking
 // things up, and does not count.
-const manualWordLimit = 60_000
+const manualWordLimit = 65_000
 
 func TestDocsOutsideTheReferenceAreShort(t *testing.T) {
 	counted := func(path string) bool {

@@ -18,6 +18,8 @@ type FileList struct {
 	Count       int            `json:"count"`
 	UnreadBytes int64          `json:"unreadBytes"`
 	Files       []FileProgress `json:"files,omitempty"` // the most unread first, then the last modified
+	// EmptyGroups names the file patterns that match nothing, if the source has named ones.
+	EmptyGroups []string `json:"emptyGroups,omitempty"`
 }
 
 // FileProgress is one of them. The sizes of a compressed file are those of its content, once that is known.

@@ -116,6 +116,8 @@ type HostSummary struct {
 	// DeadLetters are those that wait in its queues.
 	DeadLetters int64 `json:"deadLetters,omitempty"`
 	UnreadBytes int64 `json:"unreadBytes,omitempty"`
+	// AbandonedBytes are what the sources of removed agents had not read when they stopped, since the process started.
+	AbandonedBytes int64 `json:"abandonedBytes,omitempty"`
 	// Stopping announces that the process is about to end.
 	Stopping bool `json:"stopping,omitempty"`
 	// Policy is the same on hosts that allow deployments the same things.

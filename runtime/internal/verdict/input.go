@@ -13,8 +13,12 @@ import (
 // firstEventTime is how long a changed source may take to find events again before it counts as failing.
 const firstEventTime = 5 * time.Second
 
-// tuning matches the properties that do not decide what a source finds.
-var tuning = regexp.MustCompile(`(?i)^(channels|headers?\..*|.*(batch|backoff|timeout|interval|threads|delay).*)$`)
+var (
+	// tuning matches the properties of a source that decide neither what it finds nor what it passes on.
+	tuning = regexp.MustCompile(`(?i)^(channels|headers?\..*|[^.]*(batch|backoff|timeout|interval|threads|delay)[^.]*)$`)
+	// filtering matches those that decide only the latter.
+	filtering = regexp.MustCompile(`^(interceptors|selector)\b`)
+)
 
 // judgeInput finds the sources that had input before the change, and have none now.
 func (v *Verdict) judgeInput(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) {
@@ -25,12 +29,10 @@ func (v *Verdict) judgeInput(before, now Snapshot, plan topologies.Plan, elapsed
 			continue
 		}
 		parts := successors(c, was.Kind, plan, has)
-		if len(parts) == 0 {
-			continue
-		}
+		change := sourceChange{was: was, at: before.At, newInput: c.Action == topologies.Stop || edits(plan, c, decidesInput)}
 		var lost string
 		for _, part := range parts {
-			if lost = lostInput(was, has[part], before.At); lost == "" {
+			if lost = change.lost(has[part]); lost == "" {
 				break
 			}
 		}
@@ -45,13 +47,19 @@ func (v *Verdict) judgeInput(before, now Snapshot, plan topologies.Plan, elapsed
 	}
 }
 
-// successors are the sources that now read in the place of the one that c changes, if they may
-// find something else than it did.
+func decidesInput(property string) bool {
+	return !tuning.MatchString(property) && !filtering.MatchString(property)
+}
+
+func edits(plan topologies.Plan, c topologies.Change, such func(property string) bool) bool {
+	return slices.ContainsFunc(plan.Edits, func(e topologies.Edit) bool { return e.Part == c.Part() && such(e.Property) })
+}
+
+// successors are the sources that now run in the place of the one that c changes, unless only its tuning differs.
 func successors(c topologies.Change, kind string, plan topologies.Plan, has map[string]agent.SourceStatus) (parts []string) {
 	if c.Action != topologies.Stop {
 		_, runs := has[c.Part()]
-		edited := slices.ContainsFunc(plan.Edits, func(e topologies.Edit) bool { return e.Part == c.Part() && !tuning.MatchString(e.Property) })
-		if runs && edited {
+		if runs && edits(plan, c, func(property string) bool { return !tuning.MatchString(property) }) {
 			return []string{c.Part()}
 		}
 		return nil
@@ -64,16 +72,39 @@ func successors(c topologies.Change, kind string, plan topologies.Plan, has map[
 	return parts
 }
 
-// lostInput says what is lacks of the input that was had; "" if nothing, or if it cannot be told.
-func lostInput(was, is agent.SourceStatus, changed time.Time) string {
+// sourceChange is a source as it was when it was changed.
+type sourceChange struct {
+	was agent.SourceStatus
+	at  time.Time
+	// newInput says that it may now read something else. Otherwise silence is its application's.
+	newInput bool
+}
+
+// lost says what is lacks of the input from before; "" if nothing, or if it cannot be told.
+func (c sourceChange) lost(is agent.SourceStatus) string {
+	if group := c.lostGroup(is); group != "" {
+		return "it was reading files, and now finds none for file group " + group
+	}
 	switch {
-	case is.State != agent.Running, is.BlockedBy != "", is.Ledger.Delivered > 0:
-	case was.Busy && is.Ledger.Dropped > 0:
+	case !c.was.Busy, is.State != agent.Running, is.BlockedBy != "", is.Ledger.Delivered > 0:
+	case is.Ledger.Dropped > 0:
 		return "it was busy, and now drops every event"
-	case is.Kind == "taildir" && changed.Sub(was.LastEvent) < Recent && was.Files != nil && was.Files.Count > 0 && is.Files != nil && is.Files.Count == 0:
-		return "it was reading files, and now finds none"
-	case was.Busy:
+	case c.newInput:
 		return "it was busy, and now finds no events"
+	}
+	return ""
+}
+
+// lostGroup names a file pattern that has begun to match nothing, if the source has lost files by that.
+func (c sourceChange) lostGroup(is agent.SourceStatus) string {
+	was := c.was.Files
+	if !c.newInput || c.at.Sub(c.was.LastEvent) >= Recent || was == nil || is.Files == nil || is.Files.Count >= was.Count {
+		return ""
+	}
+	for _, group := range is.Files.EmptyGroups {
+		if !slices.Contains(was.EmptyGroups, group) {
+			return group
+		}
 	}
 	return ""
 }

@@ -57,6 +57,11 @@ func TestAChangeIsJudgedByWhatItHasChanged(t *testing.T) {
 			a.Sinks[0].Ledger.Add(more)
 		}
 	}
+	files := func(count int, emptyGroups ...string) state {
+		return func(s *Snapshot) {
+			s.Agents[0].Sources[0].Files = &api.FileList{Count: count, EmptyGroups: emptyGroups}
+		}
+	}
 	recentLetter := func(s *Snapshot) { letters(1, 0)(s); s.RecentLetters["a"] = true }
 	newPath, newBatch, newSink := changing("restart", "keep", "filegroups.f"), changing("restart", "keep", "batchSize"), changing("keep", "restart", "")
 	for name, c := range map[string]struct {
@@ -76,11 +81,21 @@ func TestAChangeIsJudgedByWhatItHasChanged(t *testing.T) {
 
 		"a busy source finds nothing": {same, nothingRead, newPath, "failing: it was busy, and now finds no events"},
 		"only its tuning has changed": {same, nothingRead, newBatch, "works"},
+		"only its filter has changed": {same, nothingRead, changing("restart", "keep", "interceptors.i.type"), "works"},
+		"one of two groups is lost":   {files(2), files(1, "f"), newPath, "failing: it was reading files, and now finds none for file group f"},
+		"a group is added early":      {files(1), files(1, "f"), newPath, "works"},
+		"a group is removed":          {files(2, "old"), files(1, "old"), newPath, "works"},
 		"it was quiet before":         {quiet, nothingRead, newPath, "works"},
 		"its channel is full":         {same, func(s *Snapshot) { nothingRead(s); s.Agents[0].Sources[0].BlockedBy = "c" }, newPath, "works"},
 		"a filter drops all":          {same, func(s *Snapshot) { s.Agents[0].Sources[0].Ledger = agent.Ledger{Dropped: 9} }, newPath, "failing: it was busy, and now drops"},
-		"a quiet one loses its files": {quiet, func(s *Snapshot) { nothingRead(s); s.Agents[0].Sources[0].Files.Count = 0 }, newPath, "failing: it was reading files"},
-		"it has long been idle":       {func(s *Snapshot) { quiet(s); s.At = s.At.Add(Recent) }, func(s *Snapshot) { nothingRead(s); s.Agents[0].Sources[0].Files.Count = 0 }, newPath, "works"},
+		"a quiet one loses its files": {quiet, func(s *Snapshot) {
+			nothingRead(s)
+			*s.Agents[0].Sources[0].Files = api.FileList{EmptyGroups: []string{"f"}}
+		}, newPath, "failing: it was reading files"},
+		"it has long been idle": {func(s *Snapshot) { quiet(s); s.At = s.At.Add(Recent) }, func(s *Snapshot) {
+			nothingRead(s)
+			*s.Agents[0].Sources[0].Files = api.FileList{EmptyGroups: []string{"f"}}
+		}, newPath, "works"},
 
 		"dead letters begin":    {same, letters(1, 500), newSink, "failing: dead letters have begun (1)"},
 		"one is from last year": {letters(1, 0), letters(3, 500), newSink, "failing: dead letters have begun (2)"},

@@ -11,9 +11,10 @@ import (
 // progress is a copy of how far the files are read, for other goroutines. Each listing
 // renews it, and listings go on while the channel is full.
 type progress struct {
-	mu    sync.Mutex
-	files map[*tailFile]followed // the keys are only compared
-	taken map[string]int64       // by stream: the end of the last batch that Emit has taken
+	mu          sync.Mutex
+	files       map[*tailFile]followed // the keys are only compared
+	taken       map[string]int64       // by stream: the end of the last batch that Emit has taken
+	emptyGroups []string               // replaced, never changed
 }
 
 type followed struct {
@@ -33,7 +34,9 @@ func (t *taildir) Files(limit int) api.FileList {
 		f.UnreadBytes = max(f.SizeBytes-read, 0)
 		tally.Add(f.FileProgress)
 	}
-	return tally.List()
+	list := tally.List()
+	list.EmptyGroups = p.emptyGroups
+	return list
 }
 
 // took notes a batch that Emit has taken.
@@ -49,9 +52,17 @@ func (p *progress) took(at api.Checkpoint) {
 // noteListing replaces the progress of all files. matched is what the listing has found.
 func (t *taildir) noteListing(matched []found) {
 	files := make(map[*tailFile]followed, len(t.order))
+	matches := map[*tailGroup]bool{}
 	for _, m := range matched {
+		matches[m.group] = true
 		if f := t.files[m.id]; f != nil {
 			files[f] = t.progressOf(f, api.FileProgress{SizeBytes: m.size, Modified: m.mtime})
+		}
+	}
+	var emptyGroups []string
+	for _, g := range t.groups {
+		if !matches[g] {
+			emptyGroups = append(emptyGroups, g.name)
 		}
 	}
 	streams := make(map[string]bool, len(t.order))
@@ -64,7 +75,7 @@ func (t *taildir) noteListing(matched []found) {
 	p := &t.progress
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.files = files
+	p.files, p.emptyGroups = files, emptyGroups
 	maps.DeleteFunc(p.taken, func(stream string, _ int64) bool { return !streams[stream] })
 }
 

@@ -19,17 +19,17 @@ type Drain struct {
 	client   *admin.Client
 	topology string
 	show     func(line string)
-	// stranded is what each connected host had stranded before the change.
-	stranded map[string]int64
+	// before are the hosts that were connected before the change, by name.
+	before map[string]admin.FleetHost
 }
 
 // BeforeChange returns the Drain of a change to a topology that is about to be made.
 func BeforeChange(ctx context.Context, show func(line string), c *admin.Client, topology string) Drain {
-	d := Drain{c, topology, show, map[string]int64{}}
+	d := Drain{c, topology, show, map[string]admin.FleetHost{}}
 	f, _ := c.Fleet(ctx, admin.FleetQuery{}) // the change itself reports a node that does not answer
 	for _, h := range f.Hosts {
 		if h.State == connected && !h.Local {
-			d.stranded[h.Name] = h.Stranded
+			d.before[h.Name] = h
 		}
 	}
 	return d
@@ -37,7 +37,7 @@ func BeforeChange(ctx context.Context, show func(line string), c *admin.Client, 
 
 // Await fails if the change has left events on a host. With undeployed it also waits until no connected host runs the topology.
 func (d Drain) Await(ctx context.Context, undeployed bool) error {
-	if len(d.stranded) == 0 {
+	if len(d.before) == 0 {
 		return nil
 	}
 	lastNews, lastShown := time.Now(), time.Now()
@@ -52,7 +52,7 @@ func (d Drain) Await(ctx context.Context, undeployed bool) error {
 		case time.Since(lastNews) > outageMax:
 			return errors.Join(err, fmt.Errorf("%s is changed, but not all its hosts have followed; see sluice fleet list", d.topology))
 		}
-		if left.draining > 0 && time.Since(lastShown) >= drainShownEvery {
+		if left.events > int64(left.draining) && time.Since(lastShown) >= drainShownEvery {
 			lastShown = time.Now()
 			d.show(fmt.Sprintf("%s: removed agents have %s left to deliver on %s", d.topology, cli.Plural(int(left.events), "event"), cli.Plural(left.draining, "host")))
 		}
@@ -65,22 +65,43 @@ func (d Drain) Await(ctx context.Context, undeployed bool) error {
 
 // remainder is what the hosts have left of a change at one moment.
 type remainder struct {
-	running, draining, away, stranding int // hosts
-	events, stranded                   int64
-	example                            string // of stranding
+	running, draining, away int   // hosts
+	events                  int64 // on the draining ones, each of which has at least one
+	stranded, lost, unread  loss
+}
+
+// loss sums one kind of what a change has left behind.
+type loss struct {
+	hosts   int
+	sum     int64
+	example string
+}
+
+func (l *loss) add(host string, n int64) {
+	if n > 0 {
+		l.hosts++
+		l.sum += n
+		l.example = fmt.Sprintf("%d on %s", n, terminal.Escape(host))
+	}
+}
+
+// describe returns nil if there is none.
+func (l loss) describe(unit, fate, remedy string) error {
+	if l.hosts == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s %s on %s, such as %s; %s", cli.Plural(int(l.sum), unit), fate, cli.Plural(l.hosts, "host"), l.example, remedy)
 }
 
 func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
 	for _, h := range f.Hosts {
-		was, watched := d.stranded[h.Name]
+		was, watched := d.before[h.Name]
 		if !watched {
 			continue
 		}
-		if h.Stranded > was {
-			left.stranding++
-			left.stranded += h.Stranded - was
-			left.example = fmt.Sprintf("%d on %s", h.Stranded-was, h.Name)
-		}
+		left.stranded.add(h.Name, h.Stranded-was.Stranded)
+		left.lost.add(h.Name, h.Ledger.Unaccounted-max(was.Ledger.Unaccounted, 0))
+		left.unread.add(h.Name, h.AbandonedBytes-was.AbandonedBytes)
 		for _, t := range h.Topologies {
 			switch {
 			case t.Name != d.topology, t.Draining == 0 && !undeployed:
@@ -101,9 +122,12 @@ func (d Drain) conclude(left remainder) error {
 	if left.away > 0 {
 		d.show(fmt.Sprintf("warning: %s disconnected meanwhile, and will deliver the rest on returning", cli.Plural(left.away, "host")))
 	}
-	if left.stranding == 0 {
-		return nil
+	err := errors.Join(
+		left.stranded.describe("event", "stayed in channels that no longer run", "deploy their agent and channel again to deliver them"),
+		left.lost.describe("event", "became unaccounted, as when a memory channel stops,", "use a file channel"),
+		left.unread.describe("byte", "of files stayed unread", "deploy their agent again to read them"))
+	if err != nil {
+		return fmt.Errorf("%s is changed, but %w", d.topology, err)
 	}
-	return fmt.Errorf("%s is changed, but %s stayed in channels that no longer run on %s, such as %s; deploy their agent and channel again to deliver them",
-		d.topology, cli.Plural(int(left.stranded), "event"), cli.Plural(left.stranding, "host"), terminal.Escape(left.example))
+	return nil
 }

@@ -925,6 +925,7 @@ export interface SourceFiles {
   unreadBytes: number;
   /** the most unread first */
   files?: FileProgress[];
+  emptyGroups?: string[];
   /** false if the source reads no files, or is not running */
   listed: boolean;
 }
@@ -2065,6 +2066,7 @@ export interface FileList {
   unreadBytes: number;
   /** the most unread first */
   files?: FileProgress[];
+  emptyGroups?: string[];
 }
 
 export interface ComponentSetting {
@@ -2136,6 +2138,8 @@ export interface FleetHost {
   deadLetters?: number;
   /** in the files of its sources */
   unreadBytes?: number;
+  /** what the sources of removed agents had not read when they stopped, since the process started */
+  abandonedBytes?: number;
   /** it has announced that it stops */
   stopping?: boolean;
   /** the same on hosts that allow deployments the same things */
@@ -2634,6 +2638,8 @@ export interface HostSummary {
   deadLetters?: number;
   /** in the files of its sources */
   unreadBytes?: number;
+  /** what the sources of removed agents had not read when they stopped, since the process started */
+  abandonedBytes?: number;
   /** it has announced that it stops */
   stopping?: boolean;
   /** the same on hosts that allow deployments the same things */

@@ -133,6 +133,7 @@ func (a *Agent) describe() fleet.Report {
 	versions := a.Topologies() // first, so that the health of an old version never counts for a new one
 	r := a.node.Describe()
 	r.Topologies, r.Time, r.Policy = slices.Clone(versions), time.Now(), a.node.Policy
+	r.AbandonedBytes = a.retiring.abandonedBytes.Load()
 	a.trials.judge(r.Topologies, a.node.Observe)
 	a.reconciler.mu.Lock()
 	r.LastGood = a.lastGood

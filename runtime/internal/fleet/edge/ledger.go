@@ -129,12 +129,15 @@ func (l *Ledger) addTo(r *fleet.Report) {
 	}
 }
 
-// sum is the ledger as the agents left it when they stopped.
+// sum is the ledger as the agents left it when they stopped. Memory channels hold only what is read again.
 func (l *Ledger) sum() (all agent.Ledger) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, a := range l.accounts {
-		all.Add(a.ledger(true))
+		all.Add(a.ledger(false))
+		for _, s := range a.shares {
+			all.Add(agent.Ledger{Received: s.replayed, Held: s.replayed})
+		}
 	}
 	return all
 }

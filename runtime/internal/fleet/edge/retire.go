@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -26,6 +27,8 @@ type retiring struct {
 	// byTopology is stored, so that a restart goes on delivering.
 	byTopology map[string]revision
 	drains     map[string]*drain // by agent
+	// abandonedBytes is for fleet.HostSummary.
+	abandonedBytes atomic.Int64
 }
 
 // with returns the retiring agents of old's topology once those of old that stay lacks have joined them.
@@ -40,7 +43,8 @@ func (r *retiring) with(ctx context.Context, old revision, stays agentSet) revis
 		if !ok || stays(a) {
 			continue
 		}
-		if unread := running.FinishReading(ctx); unread > 0 {
+		if unread, behind := running.FinishReading(ctx); behind {
+			r.abandonedBytes.Add(unread)
 			r.link.log.Warn("the sources of a removed agent leave a part of their files unread", "agent", a.Name, "bytes", unread)
 		}
 		next.Topology, next.Labels = old.Topology, mergeMaps(next.Labels, old.Labels)
