@@ -7,7 +7,6 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -31,7 +30,6 @@ func Broker() {
 func Agent() {
 	coarsenTimers()
 	manageHeap(&pacer{most: 50, frugal: true})
-	task.Go(task.Logged(nil, "unmapping of the executable"), unmapExecutable)
 }
 
 func manageHeap(p *pacer) {
