@@ -21,8 +21,9 @@ func matchAgents(known, own, idle, next []*Agent) *pairing[*Agent] {
 		p.among(own, all(sameName, sameShape)),
 		p.among(own, sameShape),
 		p.among(slices.Concat(own, idle), sameID),
-		p.among(own, all(sameName, sharesInput)),
+		p.among(own, all(sameName, sharesInput, sharesOutput)),
 		p.among(own, all(sameInputs, sameOutputs)),
+		p.among(own, all(sameName, sharesInput)),
 		p.among(own, sameName),
 		p.among(own, all(sharesInput, sharesOutput)),
 		p.among(own, all(undecided, sameComponentNames, sharesInput)),
@@ -43,7 +44,16 @@ func (a *Agent) inputs() []string {
 	return endpointsOf(slices.Concat(a.present(kinds.Source), a.present(kinds.Channel)))
 }
 
-func (a *Agent) outputs() []string { return endpointsOf(a.present(kinds.Sink)) }
+// outputs are where the sinks of a write. Where that is unknown, as for a plugin, any property may say it.
+func (a *Agent) outputs() (all []string) {
+	for _, sink := range a.present(kinds.Sink) {
+		if all = append(all, sink.Endpoints...); len(sink.Endpoints) == 0 {
+			all = append(all, sink.Settings)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
 
 func sharesInput(old, next *Agent) bool { return overlap(old.inputs(), next.inputs()) }
 

@@ -22,8 +22,8 @@ func matchComponents(old, next *Agent, byName bool) *pairing[*Component] {
 		m.apply(step(old.Components, sameName))
 		return m.pairing
 	}
-	channels, sinks := old.present(kinds.Channel), old.present(kinds.Sink)
-	ends := slices.Concat(old.present(kinds.Source), sinks)
+	sources, channels, sinks := old.present(kinds.Source), old.present(kinds.Channel), old.present(kinds.Sink)
+	ends := slices.Concat(sources, sinks)
 	present := slices.Concat(ends, channels)
 	removed := filter(old.Components, func(c *Component) bool { return c.Removed })
 	m.apply(
@@ -34,12 +34,18 @@ func matchComponents(old, next *Agent, byName bool) *pairing[*Component] {
 		step(old.Components, sameID),
 		// It was edited, and still reads, writes or connects some of the same.
 		step(distinct(present), sameName, sharesEndpoint),
-		step(distinct(ends), sameEndpoints),
+		step(distinct(sources), sameEndpoints),
+		step(channels, sameName, m.soleChannelOfSource),
 		step(present, sameName, sharesEndpoint, m.sharesNeighbour),
 		step(ends, sameEndpoints, m.sharesNeighbour),
-		step(channels, sameName, m.sharesNeighbour),
+		step(sinks, sameName, m.sharesNeighbour),
+		step(distinct(sinks), sameEndpoints),
+		// Only their sinks tell the channels of one source apart.
+		step(channels, sameName, m.sharesSink),
+		step(channels, sameTopic, m.sharesSource, m.sharesSink),
 		step(channels, sameTopic, m.sameNeighbours),
 		step(channels, sameTopic, m.sharesNeighbour, m.sameEndpointsAround),
+		step(channels, sameName, m.sharesSource),
 		step(present, sameName, sharesEndpoint),
 		step(ends, sameEndpoints),
 		// From here on, nothing loses its state to another while its name stays.
@@ -106,6 +112,18 @@ func (m componentMatch) sameEndpointsAround(old, next *Component) bool {
 	before, after := m.before.neighbours[old], m.after.neighbours[next]
 	known := !slices.ContainsFunc(slices.Concat(before, after), func(c *Component) bool { return len(c.Endpoints) == 0 })
 	return known && slices.Equal(endpointsOf(before), endpointsOf(after))
+}
+
+// soleChannelOfSource holds if some source had only old, and now has only next.
+func (m componentMatch) soleChannelOfSource(old, next *Component) bool {
+	sole := filter(m.before.beside(old, kinds.Source), func(source *Component) bool {
+		return len(m.before.neighbours[source]) == 1 && len(m.after.neighbours[m.to[source]]) == 1
+	})
+	return m.followed(sole, next) > 0
+}
+
+func (m componentMatch) sharesSource(old, next *Component) bool {
+	return m.followed(m.before.beside(old, kinds.Source), next) > 0
 }
 
 func (m componentMatch) sharesSink(old, next *Component) bool {

@@ -64,6 +64,7 @@ func component(category kinds.Category, kind, name, edit string, values map[stri
 	if edit != "" {
 		values["batchSize"] = "7"
 	}
+	maps.DeleteFunc(values, func(_, value string) bool { return value == "" })
 	s := topologies.SettingsOf(category, kind, values)
 	return topologies.Component{Name: name, Kind: s.Kind(), Settings: s, Channels: channels}
 }
@@ -115,6 +116,8 @@ func encode(t *testing.T, table Table) string {
 const (
 	web = "web: log(a)>disk disk>out(t)"
 	two = "web: r1(a)>c1 c1>k1(t) r2(b)>c2 c2>k2(u)"
+
+	fanOut = "web: r(a)>c1,c2 c1>k1(t) c2>k2(u)"
 )
 
 func TestStateFollowsARenameAndNothingElse(t *testing.T) {
@@ -148,10 +151,19 @@ func TestStateFollowsARenameAndNothingElse(t *testing.T) {
 		"a swap with an edit":       {[]string{two, "web: r2(a)*>c2 c2>k1(t) r1(b)*>c1 c1>k2(u)"}, "web/r2=r1 web/r1=r2 web/c2=c1 web/c1=c2", ""},
 		"a swap of agents":          {[]string{"a: r(a)>c c>k(t); b: r(b)>c c>k(t)", "b: r(a)*>c c>k(t); a: r(b)>c c>k(t)*"}, "b=a a=b", ""},
 		"sinks that swap channels":  {[]string{two, "web: r1(a)>c1 c2>k1(t) r2(b)>c2 c1>k2(u)"}, "", ""},
-		"the old name is used anew": {[]string{web, "web: nginx(a)>disk log(b)>disk disk>out(t)"}, "web/nginx=log web/log=log_2", ""},
+		"the old name is reused":    {[]string{web, "web: nginx(a)>disk log(b)>disk disk>out(t)"}, "web/nginx=log web/log=log_2", ""},
 		"later":                     {[]string{web, "x: log(a)>disk disk>out(t)", "x: log(a)>disk disk>out(t); web: r(b)>c c>k(u)"}, "x=web web=web_2", ""},
 		"the name of a removed one": {[]string{two, "web: r1(b)>c1 c1>k1(u)"}, "web/r1=r2 web/c1=c2 web/k1=k2", ""},
 		"which then returns":        {[]string{two, "web: r1(b)>c1 c1>k1(u)", two}, "", ""},
+
+		"sinks get each other's topics":              {[]string{two, "web: r1(a)>c1 c1>k1(u) r2(b)>c2 c2>k2(t)"}, "", ""},
+		"a sink gets another's topic":                {[]string{two, "web: r1(a)>c1 c1>k1(u) r2(b)>c2 c2>k2(v)"}, "", ""},
+		"a swap of one source's channels":            {[]string{fanOut, "web: r(a)*>c1,c2 c2>k1(t) c1>k2(u)"}, "web/c1=c2 web/c2=c1", ""},
+		"one of them takes the other's name":         {[]string{fanOut, "web: r(a,b)>c1 c1>k1(u)"}, "web/c1=c2 web/k1=k2", ""},
+		"the second reader takes the first's name":   {[]string{"a: in[t]>k(u); b: in[t]>k(v)", "a: in[t]>k(v)*"}, "a=b", ""},
+		"a channel's name goes to a new destination": {[]string{web, "web: log(a)*>disk,c c>out(t) disk>k(u)"}, "web/disk=disk_2 web/c=disk", ""},
+		"sinks without a known destination":          {[]string{"try: r(a)>c c>k()", "", "web: r(a)>c c>k()*"}, "", ""},
+		"a source returns under another name":        {[]string{two, "web: r1(a)>c1 c1>k1(t) c2>k2(u)", "web: r1(a)>c1 c1>k1(t) s(b)>c2 c2>k2(u)"}, "", "web/source/s"},
 
 		"a second reader":           {[]string{web, web + " copy(a)>c c>k(u)"}, "", ""},
 		"a removed source returns":  {[]string{two, "web: r1(a)>c1 c1>k1(t)", two}, "", ""},

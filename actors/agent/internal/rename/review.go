@@ -55,6 +55,8 @@ func (r review) warn(old, next []*Agent) {
 				" (a position cannot be split, merged or moved to another agent)"
 		case len(same) > 0 && n.Category == kinds.Source && !r.sharesChannel(same[0], n):
 			r.warnings[n.String()] = "all its channels are new to it, so it sends again all that it can still read" + advice
+		case n.Category != kinds.Sink && r.from[n.Component] == nil:
+			r.warnOfRemoved(n)
 		}
 	}
 	for _, o := range before {
@@ -68,6 +70,17 @@ func (r review) warn(old, next []*Agent) {
 			r.warnings[o.String()] = fmt.Sprintf("it is not clearly renamed to %s, so its events stay undelivered until it returns", list(rivals)) + advice +
 				", or else let it empty"
 		}
+	}
+}
+
+// warnOfRemoved compares a new source or topic channel with those that its agent has had earlier.
+func (r review) warnOfRemoved(n placed) {
+	old := r.agents.from[n.agent]
+	if old == nil {
+		return
+	}
+	if o := find(old.Components, func(o *Component) bool { return o.Removed && r.to[o] == nil && sharesEndpoint(o, n.Component) }); o != nil {
+		r.warnings[n.String()] = fmt.Sprintf("it sends again what the removed %s %s has read; to continue from there, give it that name first", o.Category, o.Name)
 	}
 }
 
