@@ -199,5 +199,5 @@ func (s *Server) HostReport() fleet.Report {
 	return r
 }
 
-// HostSnapshot is what an edge host judges a deployment by.
+// HostSnapshot is what an edge host checks a deployment against.
 func (s *Server) HostSnapshot() verdict.Snapshot { return snapshotOf(s.node.details.BriefStatus()) }

@@ -184,7 +184,7 @@ func (p *progress) host(name string, h Host, nodes []Status) {
 	}
 }
 
-// components judges the change of a on n. If a has moved there, all its components are new.
+// components checks the change of a on n. If a has moved there, all its components are new.
 func (p *progress) components(n Status, a agent.Status, moved bool) {
 	plan := topologies.Plan{Changes: slices.Clone(p.Plan.Changes), Edits: p.Plan.Edits}
 	for i, c := range plan.Changes {
@@ -194,7 +194,7 @@ func (p *progress) components(n Status, a agent.Status, moved bool) {
 	}
 	now := snapshotOf(n)
 	now.Agents = []agent.Status{a}
-	v := verdict.Judge(p.before[n.Node], now, plan, time.Since(p.start))
+	v := verdict.Check(p.before[n.Node], now, plan, time.Since(p.start))
 	describe := func(f verdict.Finding) string { return fmt.Sprintf("%s on %s: %s", f.Part, n.Node, f.Reason) }
 	for _, f := range slices.Concat(v.Failing, v.Pending) {
 		p.problems = append(p.problems, describe(f))

@@ -26,7 +26,7 @@ type progress struct {
 	oldestReport               time.Time // of the hosts that are checking
 }
 
-// look judges hosts, which are in the order of Fleet.Hosts.
+// look classifies hosts, which are in the order of Fleet.Hosts.
 func (r *rollout) look(hosts []FleetHost) (p progress) {
 	var unhealthy []string
 	for i := range hosts {
@@ -52,7 +52,7 @@ func (r *rollout) look(hosts []FleetHost) (p progress) {
 		}
 		switch {
 		case onTrial:
-			p.judge(h, r.assignment(h.Name, stored))
+			p.classify(h, r.assignment(h.Name, stored))
 		case !available:
 			p.returning = p.returning || h.State == Disconnected
 		case h.Health != OK:
@@ -66,7 +66,7 @@ func (r *rollout) look(hosts []FleetHost) (p progress) {
 	return p
 }
 
-// lookBack judges the hosts of a rollout that has ended without waiting for them.
+// lookBack classifies the hosts of a rollout that has ended without waiting for them.
 func (r *rollout) lookBack(hosts []FleetHost) (p progress) {
 	for i := range hosts {
 		h := &hosts[i]
@@ -74,7 +74,7 @@ func (r *rollout) lookBack(hosts []FleetHost) (p progress) {
 			if p.hosts++; h.State != Connected || h.Stopping {
 				p.offline++
 			}
-			p.judge(h, want)
+			p.classify(h, want)
 		}
 	}
 	return p
@@ -85,7 +85,7 @@ func (h *FleetHost) stored() *storedHost {
 	return &storedHost{Local: h.Local, Joined: h.Joined, Welcome: Welcome{Labels: h.Labels}}
 }
 
-func (p *progress) judge(h *FleetHost, want Assignment) {
+func (p *progress) classify(h *FleetHost, want Assignment) {
 	p.admitted++
 	t := h.topology(want.Topology)
 	if events := h.Stranded + t.Draining; events > 0 {

@@ -20,8 +20,8 @@ var (
 	filtering = regexp.MustCompile(`^(interceptors|selector)\b`)
 )
 
-// judgeInput finds the sources that had input before the change, and have none now.
-func (v *Verdict) judgeInput(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) {
+// checkInput finds the sources that had input before the change, and have none now.
+func (v *Verdict) checkInput(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) {
 	had, has := sourcesByPart(before), sourcesByPart(now)
 	for _, c := range plan.Changes {
 		was, ran := had[c.Before()]

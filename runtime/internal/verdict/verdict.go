@@ -1,4 +1,4 @@
-// Package verdict judges whether a deployment works where it was applied. Nodes and edge hosts
+// Package verdict checks whether a deployment works where it was applied. Nodes and edge hosts
 // both use it, so that a version passes or fails alike on either.
 package verdict
 
@@ -44,15 +44,15 @@ type Verdict struct {
 	Unrelated []Finding
 }
 
-// Judge compares the agents of now that plan names with what they were before it was applied,
+// Check compares the agents of now that plan names with what they were before it was applied,
 // elapsed ago.
-func Judge(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) (v Verdict) {
+func Check(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) (v Verdict) {
 	for _, a := range now.Agents {
 		changes := slices.DeleteFunc(slices.Clone(plan.Changes), func(c topologies.Change) bool { return c.Agent != a.Name })
 		changed := slices.ContainsFunc(changes, func(c topologies.Change) bool { return c.Action != topologies.Keep })
 		for _, c := range changes {
 			if c.Action != topologies.Stop {
-				v.judgeComponent(before, now, c, changed)
+				v.checkComponent(before, now, c, changed)
 			}
 		}
 		if len(changes) > 0 {
@@ -64,13 +64,13 @@ func Judge(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) (v
 		if f, down := now.NotRunning["agent/"+a.Name]; down {
 			v.notRunning(f)
 		}
-		v.judgeLetters(before, a, cmp.Or(plan.RenamedAgents()[a.Name], a.Name))
+		v.checkLetters(before, a, cmp.Or(plan.RenamedAgents()[a.Name], a.Name))
 	}
-	v.judgeInput(before, now, plan, elapsed)
+	v.checkInput(before, now, plan, elapsed)
 	return v
 }
 
-func (v *Verdict) judgeComponent(before, now Snapshot, c topologies.Change, agentChanged bool) {
+func (v *Verdict) checkComponent(before, now Snapshot, c topologies.Change, agentChanged bool) {
 	is, down := now.NotRunning[c.Part()]
 	was, wasDown := before.NotRunning[c.Before()]
 	switch {
@@ -116,9 +116,9 @@ const (
 	minLetters = 10
 )
 
-// judgeLetters finds that dead letters begin. Of an agent that is new, or made some before, it
+// checkLetters finds that dead letters begin. Of an agent that is new, or made some before, it
 // finds only that most events become dead letters.
-func (v *Verdict) judgeLetters(before Snapshot, a agent.Status, formerName string) {
+func (v *Verdict) checkLetters(before Snapshot, a agent.Status, formerName string) {
 	was, ran := findAgent(before, formerName)
 	dead, delivered := a.Ledger.DeadLettered, a.Ledger.Delivered
 	if ran && was.Started.Equal(a.Started) { // else its counts have begun again

@@ -40,7 +40,7 @@ func summary(v Verdict) string {
 	return "works"
 }
 
-func TestAChangeIsJudgedByWhatItHasChanged(t *testing.T) {
+func TestAChangeIsCheckedByWhatItHasChanged(t *testing.T) {
 	type state = func(*Snapshot)
 	same := func(*Snapshot) {}
 	sinkIs := func(s agent.State, reason string) state {
@@ -105,7 +105,7 @@ func TestAChangeIsJudgedByWhatItHasChanged(t *testing.T) {
 		before, now := flowing(), flowing()
 		c.before(&before)
 		c.now(&now)
-		if got := summary(Judge(before, now, c.plan, time.Minute)); !strings.HasPrefix(got, c.want) {
+		if got := summary(Check(before, now, c.plan, time.Minute)); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}
@@ -117,12 +117,12 @@ func TestASourceThatReplacesABusyOneMustFindEventsInTime(t *testing.T) {
 	now := flowing()
 	now.Agents[0].Sources[0].Name, now.Agents[0].Sources[0].Ledger = "new", agent.Ledger{}
 	for elapsed, want := range map[time.Duration]string{time.Second: "pending", firstEventTime: "failing"} {
-		if got := summary(Judge(flowing(), now, plan, elapsed)); !strings.HasPrefix(got, want) {
+		if got := summary(Check(flowing(), now, plan, elapsed)); !strings.HasPrefix(got, want) {
 			t.Errorf("after %s: %s, want %s", elapsed, got, want)
 		}
 	}
 	now.Agents[0].Sources = nil
-	if got := summary(Judge(flowing(), now, plan, time.Minute)); got != "works" {
+	if got := summary(Check(flowing(), now, plan, time.Minute)); got != "works" {
 		t.Errorf("a source that is only removed: %s", got)
 	}
 }

@@ -25,7 +25,7 @@ type Node struct {
 	Describe func() fleet.Report
 	Agents   func() []agent.Status
 	Agent    func(name string) (*agent.Agent, bool)
-	// Observe returns what a deployment is judged by.
+	// Observe returns what a deployment is checked against.
 	Observe func() verdict.Snapshot
 	Peers   *peerhttp.Network
 	// Drain is how long a removed agent may deliver nothing before it is stopped.
@@ -134,7 +134,7 @@ func (a *Agent) describe() fleet.Report {
 	r := a.node.Describe()
 	r.Topologies, r.Time, r.Policy = slices.Clone(versions), time.Now(), a.node.Policy
 	r.AbandonedBytes = a.retiring.abandonedBytes.Load()
-	a.trials.judge(r.Topologies, a.node.Observe)
+	a.trials.check(r.Topologies, a.node.Observe)
 	a.reconciler.mu.Lock()
 	r.LastGood = a.lastGood
 	a.reconciler.mu.Unlock()

@@ -112,7 +112,7 @@ func (r *retiring) release(wanted agentSet, now time.Time) {
 func (r *retiring) done(name string, now time.Time) bool {
 	d, seen := r.drains[name]
 	if !seen { // after a restart it has yet to be deployed
-		r.drains[name] = &drain{lastHope: now}
+		r.drains[name] = &drain{lastProgress: now}
 		return false
 	}
 	running, ok := r.node.Agent(name)
@@ -143,15 +143,15 @@ func (r *retiring) events(topology string) (events int64) {
 // drain decides when a retiring agent stops. A backlog may take any time while it moves.
 type drain struct {
 	events   int64
-	lastHope time.Time
+	lastProgress time.Time
 }
 
 // step reports whether the agent is empty or has been stuck for limit. It is not stuck while
-// hopeful: a sink works, however slowly, or the host has lost the cluster.
-func (d *drain) step(events int64, hopeful bool, limit time.Duration, now time.Time) (done bool) {
-	if hopeful || events < d.events {
-		d.lastHope = now
+// waiting: a sink works, however slowly, or the host has lost the cluster.
+func (d *drain) step(events int64, waiting bool, limit time.Duration, now time.Time) (done bool) {
+	if waiting || events < d.events {
+		d.lastProgress = now
 	}
 	d.events = events
-	return events == 0 || now.Sub(d.lastHope) > limit
+	return events == 0 || now.Sub(d.lastProgress) > limit
 }

@@ -14,7 +14,7 @@ import (
 
 func TestARemovedAgentRunsUntilItIsEmptyOrStuck(t *testing.T) {
 	for name, c := range map[string]struct {
-		at   func(second int) (events int64, hopeful bool)
+		at   func(second int) (events int64, waiting bool)
 		want int // the second in which it stops
 	}{
 		"empty":          {func(int) (int64, bool) { return 0, true }, 0},
@@ -24,10 +24,10 @@ func TestARemovedAgentRunsUntilItIsEmptyOrStuck(t *testing.T) {
 		"stuck later":    {func(s int) (int64, bool) { return 7, s <= 100 }, 131},
 	} {
 		began := time.Unix(1e9, 0)
-		d, second := drain{lastHope: began}, 0
+		d, second := drain{lastProgress: began}, 0
 		for ; second < 1000; second++ {
-			events, hopeful := c.at(second)
-			if d.step(events, hopeful, 30*time.Second, began.Add(time.Duration(second)*time.Second)) {
+			events, waiting := c.at(second)
+			if d.step(events, waiting, 30*time.Second, began.Add(time.Duration(second)*time.Second)) {
 				break
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// trial is what a version is judged against during its rollout.
+// trial is what a version is compared with during its rollout.
 type trial struct {
 	before  verdict.Snapshot
 	plan    topologies.Plan
@@ -19,18 +19,18 @@ type trial struct {
 // trials are those that run, by topology. They are safe for concurrent use.
 type trials struct{ byTopology sync.Map }
 
-// judge adds the verdicts to a report's topologies. observe is called only if there is a trial.
-func (all *trials) judge(topologies []fleet.HostTopology, observe func() verdict.Snapshot) {
+// check adds the verdicts to a report's topologies. observe is called only if there is a trial.
+func (all *trials) check(topologies []fleet.HostTopology, observe func() verdict.Snapshot) {
 	observe = sync.OnceValue(observe)
 	for i := range topologies {
 		if t, ok := all.byTopology.Load(topologies[i].Name); ok {
-			t.(*trial).judge(&topologies[i], observe(), time.Now())
+			t.(*trial).check(&topologies[i], observe(), time.Now())
 		}
 	}
 }
 
-func (t *trial) judge(report *fleet.HostTopology, is verdict.Snapshot, now time.Time) {
-	v := verdict.Judge(t.before, is, t.plan, now.Sub(t.applied))
+func (t *trial) check(report *fleet.HostTopology, is verdict.Snapshot, now time.Time) {
+	v := verdict.Check(t.before, is, t.plan, now.Sub(t.applied))
 	switch {
 	case len(v.Failing) > 0:
 		report.Failing = v.Failing[0].String()
