@@ -53,6 +53,8 @@ type feed struct {
 type plan struct {
 	ID   [16]byte // of the topic
 	Runs []planRun
+	// ShiftedBy is the producer id for which the shifts of Runs hold.
+	ShiftedBy int64 `json:",omitempty"`
 }
 
 // planRun holds from position From on.
@@ -116,6 +118,11 @@ func (k *kafkaHere) follow(ctx context.Context, t *fedTopic) error {
 			return fmt.Errorf("decode the stored state of sink %s: %w", k.env.Name, err)
 		}
 	}
+	if t.plan.ShiftedBy != k.feeder { // an earlier release may have used this id, and ignored them
+		for i := range t.plan.Runs {
+			t.plan.Runs[i].Shift = 0
+		}
+	}
 	for i := range t.topic.Partitions { // how far an earlier life has come
 		f, err := k.feed(ctx, t, i)
 		if err != nil {
@@ -124,6 +131,9 @@ func (k *kafkaHere) follow(ctx context.Context, t *fedTopic) error {
 		t.begun = max(t.begun, f.last)
 	}
 	next := plan{ID: t.topic.ID, Runs: []planRun{{Count: t.topic.Partitions, Shift: k.shift}}}
+	if k.shift != 0 {
+		next.ShiftedBy = k.feeder
+	}
 	if t.plan.ID == t.topic.ID && len(t.plan.Runs) > 0 {
 		last := t.plan.Runs[len(t.plan.Runs)-1]
 		run := planRun{From: t.begun + 1, Count: t.topic.Partitions, Shift: cmp.Or(last.Shift, k.shift)}

@@ -154,6 +154,10 @@ type fedAs struct {
 
 const fedAsName = "feeder" // in the sink's state
 
+// shiftedRoute ends the stored Route of an edge host. A release that knows no shift then takes
+// a new producer id. With this one it would look for events in the wrong partitions, and skip some.
+const shiftedRoute = " shifted"
+
 // begin makes the sink a feeder, where it may be one.
 func (k *kafkaHere) begin(ctx context.Context, batch *api.Batch) error {
 	if k.begun {
@@ -172,17 +176,24 @@ func (k *kafkaHere) begin(ctx context.Context, batch *api.Batch) error {
 			return fmt.Errorf("decode the stored state of sink %s: %w", k.env.Name, err)
 		}
 	}
-	if route := k.route.String(); was.Channel != batch.Channel || was.Route != route {
+	now := fedAs{Number: was.Number, Channel: batch.Channel, Route: k.route.String()}
+	if k.shift != 0 {
+		now.Route += shiftedRoute
+	}
+	upgraded := was.Route+shiftedRoute == now.Route
+	if was.Channel != now.Channel || was.Route != now.Route && !upgraded {
 		number, err := k.cluster.Feeder(ctx)
 		if err != nil {
 			return fmt.Errorf("allocate a producer id for sink %s: %w", k.env.Name, err)
 		}
-		was = fedAs{Number: number, Channel: batch.Channel, Route: route}
-		if err := k.keep(ctx, fedAsName, was); err != nil {
+		now.Number = number
+	}
+	if now != was {
+		if err := k.keep(ctx, fedAsName, now); err != nil {
 			return err
 		}
 	}
-	k.feeder, k.begun = partitionlog.FeederID(was.Number), true
+	k.feeder, k.begun = partitionlog.FeederID(now.Number), true
 	if _, remote := k.cluster.(hostTopics); remote {
 		k.guard = &rewindGuard{atStart: map[string]int64{}, stored: map[string]int64{}}
 	}

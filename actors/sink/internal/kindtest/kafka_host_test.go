@@ -86,3 +86,35 @@ func TestEventsInFlightAcrossAnUpgradeAndRestartsArriveOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestADowngradeRepeatsEventsInFlightOnceAndSkipsNone(t *testing.T) {
+	tier.Medium(t)
+	b := newBroker(t)
+	b.grow("t", 16, partition.Defaults())
+	w := &feeding{t: t, rnd: rand.New(rand.NewPCG(1, 1)), state: sink.State{}}
+	run := func(release func(sink.Env) (sink.Sink, error), end int) {
+		w.make = release
+		for w.open(); w.taken < end; {
+			if !w.deliver(end) {
+				t.Fatal("a delivery has failed")
+			}
+		}
+	}
+	run(b.hostMaker("t", true), 300) // and nothing is settled
+	run(b.maker(map[string]string{"kafka.topic": "t"}), 900)
+	w.state["reach/t"] = fmt.Appendf(nil, `{"Producer":%d,"End":900}`, b.number|1<<62)
+	run(b.hostMaker("t", true), 1200)
+	seen := make([]int, 1200)
+	for _, r := range b.read("t") {
+		var n int
+		if _, err := fmt.Sscan(r.value, &n); err != nil {
+			t.Fatal(err)
+		}
+		seen[n]++
+	}
+	for n, want := range slices.Concat(slices.Repeat([]int{2}, 300), slices.Repeat([]int{1}, 900)) {
+		if seen[n] != want {
+			t.Fatalf("event %d is %d times in the topic, want %d", n, seen[n], want)
+		}
+	}
+}
