@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// deliveryTime is how long a delivery from an edge host should take.
+	// deliveryTime is how long a delivery from an edge host should take, beyond the latency.
 	deliveryTime = 3 * time.Second
 	// stopGrace is how long a sink that is stopped goes on sending its delivery.
 	stopGrace = 2 * deliveryTime
@@ -28,6 +28,8 @@ const (
 type pace struct {
 	bytes      int // of the next delivery; at least minDeliveryBytes
 	eventBytes int // the average of the last one; 0 before the first
+	// latency is what even the smallest delivery takes. Smaller ones are no help against a slow cluster.
+	latency time.Duration
 }
 
 func newPace() *pace { return &pace{bytes: firstDeliveryBytes} }
@@ -53,18 +55,19 @@ func (p *pace) batchBytes() int {
 
 // delivered takes the outcome of a delivery that has sent so many events and bytes.
 func (p *pace) delivered(events, bytes int, took time.Duration, err error) {
-	if p == nil {
-		return
-	}
 	if events > 0 {
 		p.eventBytes = max(bytes/events, 1)
 	}
-	fits := float64(bytes) * deliveryTime.Seconds() / max(took, time.Millisecond).Seconds()
+	if err == nil && events > 0 && (took < p.latency || p.bytes == minDeliveryBytes && bytes <= 2*minDeliveryBytes) {
+		p.latency = took
+	}
+	allowed := p.latency + deliveryTime
+	fits := float64(bytes) * allowed.Seconds() / max(took, time.Millisecond).Seconds()
 	switch {
 	case err != nil:
 		p.bytes = min(p.bytes, firstDeliveryBytes) // the next connection may be another link
 	case events == 0:
-	case took > deliveryTime:
+	case took > allowed:
 		p.bytes = max(min(p.bytes, int(fits)), minDeliveryBytes)
 	default:
 		p.bytes = max(p.bytes, int(min(fits, float64(maxGrowth*bytes))))
