@@ -2,6 +2,7 @@ package sink
 
 import (
 	"errors"
+	"net"
 	"time"
 )
 
@@ -38,6 +39,9 @@ func (s *shrink) most(batch int) int {
 
 // note takes the outcome of a delivery of so many events.
 func (s *shrink) note(events int, took time.Duration, err error) {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return // nothing was sent
+	}
 	failure, ok := errors.AsType[timeoutError](err)
 	switch {
 	case ok && failure.Timeout() && took >= shortestTimeout:

@@ -3,6 +3,7 @@ package sink
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"testing"
@@ -32,8 +33,9 @@ func TestBatchesShrinkToWhatABufferedLinkCarriesInTime(t *testing.T) {
 	}
 	s.note(1000, timeout, errors.New("refused"))
 	s.note(1000, time.Millisecond, os.ErrDeadlineExceeded)
+	s.note(1000, timeout, &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded})
 	if got := s.most(1000); got != 1000 {
-		t.Errorf("after a refusal and a remembered timeout the batch is %d, want 1000", got)
+		t.Errorf("after a refusal, a remembered timeout and one of a dial the batch is %d, want 1000", got)
 	}
 }
 
