@@ -50,7 +50,11 @@ func (t *timer) next(now time.Time) time.Time {
 	return t.expires
 }
 
-// Moved returns a count that changes whenever conn receives bytes or its peer acknowledges some.
+// receivedStep is less than a full TCP segment, which is the least that a slow link delivers at once.
+// A server that hangs and keeps its response alive with a few bytes stays below it.
+const receivedStep = 512
+
+// Moved returns a count that changes whenever conn receives receivedStep bytes or its peer acknowledges any.
 // It looks through wrappers that have a NetConn method, as tls.Conn does. It is 0 if unknown.
 func Moved(conn net.Conn) uint64 {
 	if counting, ok := unwrap[interface{ Moved() uint64 }](conn); ok {
@@ -61,7 +65,7 @@ func Moved(conn net.Conn) uint64 {
 		return 0
 	}
 	c := countsOf(socket)
-	return c.acked + c.received
+	return c.acked + c.received/receivedStep
 }
 
 // counts are what the kernel knows of a TCP socket.

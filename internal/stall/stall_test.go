@@ -109,3 +109,29 @@ func TestARequestOutlastsItsTimeoutOnASlowLinkButNotOnADeadOne(t *testing.T) {
 		t.Fatalf("dead link: got %v, want a stall", err)
 	}
 }
+
+func TestAResponseThatIsOnlyKeptAliveTimesOut(t *testing.T) {
+	tier.Medium(t)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		for i := 0; i < 200 && r.Context().Err() == nil; i++ {
+			_, _ = io.WriteString(w, " ")
+			_ = http.NewResponseController(w).Flush()
+			time.Sleep(50 * time.Millisecond)
+		}
+	}))
+	t.Cleanup(server.Close)
+	ctx, cancel := stall.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, server.URL, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response, err := server.Client().Do(request)
+	if err == nil {
+		_, err = io.Copy(io.Discard, response.Body)
+		_ = response.Body.Close()
+	}
+	if !errors.As(err, new(stall.Error)) {
+		t.Fatalf("got %v, want a stall", err)
+	}
+}
