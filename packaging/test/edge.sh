@@ -92,6 +92,8 @@ for fault in \
   "journalctl --rotate; $kill_agent" \
   'systemctl restart systemd-journald' \
   'journalctl --relinquish-var' \
+  'journalctl --flush' \
+  'journalctl --relinquish-var' \
   'systemctl stop sluice-edge; journalctl --flush; systemctl start sluice-edge' \
   'dpkg --force-confold --install /files/next.deb'; do
   echo "$fault"

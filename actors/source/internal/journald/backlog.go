@@ -2,67 +2,134 @@ package journald
 
 import (
 	"cmp"
-	"sync/atomic"
+	"context"
+	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/wait"
 )
 
 const (
 	// staleAge is the age at which an entry, when it is read, suggests that more are waiting.
 	staleAge = time.Second
-	// silenceTime is how long journalctl must print nothing to show that none are.
-	silenceTime = 500 * time.Millisecond
+	// probeInterval is how often a source that is behind looks up the journal's newest entry.
+	// probeIntervalMin applies once it has reached that entry.
+	probeInterval, probeIntervalMin = 5 * time.Second, 250 * time.Millisecond
+	// entryBytesDefault is the assumed size of an entry until one has been read.
+	entryBytesDefault = 100
 )
 
-// backlog tells whether the source has caught up, which a host that leaves waits for.
-// journalctl does not say how much is left, so the bytes are a lower bound.
+// backlog estimates what is unread, for alerts and for a host that leaves. journalctl tells no
+// sizes, so it multiplies the distance to the newest entry by the mean size of those read.
+// The estimate is 0 only if the source has caught up. It is safe for concurrent use.
 type backlog struct {
-	unreadBytes atomic.Int64 // the only field that other goroutines read
+	boot id // the current one
 
-	// lastBytes is the size of the last entry; fresh is true if update has not seen it yet.
-	lastBytes int
-	written   time.Time
-	fresh     bool
-	// behindUntil is when the source counts as caught up, unless it reads another stale entry.
-	behindUntil time.Time
+	mu             sync.Mutex
+	last           cursor // the last entry read, accepted or not
+	entries, bytes int64  // read so far
+	waitingBytes   int    // read, and not yet emitted
+	// reading is false until the source has started, and while it fails or waits in Emit.
+	reading bool
+	// caughtUp says that last was new when it was read, or was the newest at a later probe.
+	caughtUp bool
+
+	// The last probe: when it began, last at that time, and its result.
+	probed           time.Time
+	probedAt, newest cursor
 }
 
-// read notes an entry, whether or not the filter accepts it.
-func (b *backlog) read(e *entry) {
-	b.lastBytes = max(len(e.data), 1)
-	b.written = time.UnixMicro(int64(e.cursor.realtime))
-	if !b.fresh {
-		b.fresh = true
-		b.unreadBytes.Add(int64(b.lastBytes)) // the next update waits if the channel is full
+// start says that reading continues after last.
+func (b *backlog) start(last cursor) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.last, b.reading, b.caughtUp, b.probed = last, true, false, time.Time{}
+}
+
+// read notes an entry, and the size of the batch after it.
+func (b *backlog) read(e *entry, now time.Time, waitingBytes int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.last, b.waitingBytes = e.cursor, waitingBytes
+	b.entries++
+	b.bytes += int64(len(e.data))
+	b.caughtUp = now.Sub(time.UnixMicro(int64(e.cursor.realtime))).Abs() <= staleAge
+}
+
+// stop says that the source does not read, and returns whether it did.
+func (b *backlog) stop() (wasReading bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	wasReading, b.reading = b.reading, false
+	return wasReading
+}
+
+// emitted says that the batch was taken.
+func (b *backlog) emitted(reading bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.waitingBytes, b.reading = 0, reading
+}
+
+// beginProbe reports whether a probe is due.
+func (b *backlog) beginProbe(now time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	reached := b.reading && b.last != b.probedAt && !b.behind()
+	if b.reading && b.caughtUp || !reached && now.Sub(b.probed) < probeInterval {
+		return false
 	}
+	b.probed, b.probedAt = now, b.last
+	return true
 }
 
-// update takes the bytes that wait to be emitted. It returns when it is due again; zero is never.
-func (b *backlog) update(now time.Time, waitingBytes int) time.Time {
-	if b.fresh {
-		b.fresh = false
-		b.behindUntil = time.Time{}
-		if now.Sub(b.written) > staleAge {
-			b.behindUntil = now.Add(silenceTime)
+func (b *backlog) endProbe(newest cursor) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.newest = newest
+	b.caughtUp = !b.behind()
+}
+
+// behind reports whether the last probe found an entry that is still unread.
+func (b *backlog) behind() bool { return !b.newest.IsZero() && b.newest.after(b.last, b.boot) }
+
+func (b *backlog) unreadBytes() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.reading && b.caughtUp {
+		return int64(b.waitingBytes)
+	}
+	entryBytes := int64(entryBytesDefault)
+	if b.entries > 0 {
+		entryBytes = max(b.bytes/b.entries, 1)
+	}
+	const entriesMax = 1 << 32 // keeps the product from overflowing
+	return max(int64(b.waitingBytes)+int64(min(b.newest.distance(b.last), entriesMax))*entryBytes, 1)
+}
+
+// watchBacklog probes until ctx ends. The reader cannot: it is blocked while the source is paused
+// or its channel is full.
+func (s *source) watchBacklog(ctx context.Context) {
+	for wait.Sleep(ctx, probeIntervalMin) {
+		if !s.backlog.beginProbe(time.Now()) {
+			continue
+		}
+		if newest, err := s.journal.newest(ctx); err == nil { // the reader reports errors
+			s.backlog.endProbe(newest)
 		}
 	}
-	if now.Before(b.behindUntil) {
-		b.unreadBytes.Store(int64(waitingBytes + b.lastBytes))
-		return b.behindUntil
-	}
-	b.unreadBytes.Store(int64(waitingBytes))
-	return time.Time{}
 }
 
 // Files implements api.FileLister, with the journal as one file.
 func (s *source) Files(limit int) api.FileList {
-	list := api.FileList{Count: 1, UnreadBytes: s.backlog.unreadBytes.Load()}
+	list := api.FileList{Count: 1, UnreadBytes: s.backlog.unreadBytes()}
 	if limit > 0 {
 		list.Files = []api.FileProgress{{
 			Path:        cmp.Or(s.journal.dir, "the system journal"),
+			SizeBytes:   list.UnreadBytes,
 			UnreadBytes: list.UnreadBytes,
-			Note:        "journalctl tells no sizes, so more may be unread",
+			Note:        "estimate of the unread part",
 		}}
 	}
 	return list

@@ -18,9 +18,10 @@ const slabBytes = 32 << 10
 
 // batcher makes events of entries, and emits them with the position that they reach.
 type batcher struct {
-	out  api.Out
-	size int
-	at   position
+	out     api.Out
+	size    int
+	at      position
+	backlog *backlog
 
 	// slab is nil if at has been emitted. It has no events if the filter accepted no entry.
 	slab *record.Slab
@@ -40,6 +41,7 @@ func (b *batcher) add(ctx context.Context, e *entry, accepted bool, boot id) err
 	if accepted {
 		appendEvent(b.slab, e)
 	}
+	b.backlog.read(e, b.due.Add(-linger), b.bytes()) // close enough to now, and cheaper
 	switch {
 	case len(b.at.ahead) > 0 && e.cursor.same(b.at.ahead[0].cursor):
 		return b.flushAtMark(ctx)
@@ -87,6 +89,8 @@ func (b *batcher) flush(ctx context.Context) error {
 	}
 	slab := b.slab
 	b.slab, b.due = nil, time.Time{}
+	wasReading := b.backlog.stop()
+	defer b.backlog.emitted(wasReading)
 	return b.out.Emit(ctx, slab, b.at.checkpoint())
 }
 

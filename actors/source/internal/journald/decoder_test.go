@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -123,30 +122,6 @@ func TestCursorsAreOrderedByWhatCanBeTrusted(t *testing.T) {
 	if !moved.same(last) || twin.same(last) {
 		t.Errorf("same entry: moved to /var %t, want true; its twin in the same file %t, want false", moved.same(last), twin.same(last))
 	}
-}
-
-func TestTheSourceIsBehindWhileStaleEntriesCome(t *testing.T) {
-	now := time.Unix(1000, 0)
-	var b backlog
-	step := func(what string, after time.Duration, waitingBytes int, want int64) {
-		t.Helper()
-		now = now.Add(after)
-		b.update(now, waitingBytes)
-		if got := b.unreadBytes.Load(); got != want {
-			t.Errorf("%s: %d bytes are unread, want %d", what, got, want)
-		}
-	}
-	read := func(age time.Duration) {
-		b.read(&entry{cursor: cursor{realtime: uint64(now.Add(-age).UnixMicro())}, data: make([]byte, 7)})
-	}
-	read(time.Hour)
-	step("after a stale entry", 0, 0, 7)
-	step("in a short pause", silenceTime/2, 0, 7)
-	step("after a silence", silenceTime/2, 0, 0)
-	read(time.Hour)
-	read(0)
-	step("with a new entry in the batch", 0, 30, 30)
-	step("once that is emitted", linger, 0, 0)
 }
 
 func BenchmarkDecode(b *testing.B) {

@@ -106,6 +106,18 @@ func (j *journal) scan(ctx context.Context, q query, fields *fieldSet, tick tick
 	return nil
 }
 
+// newest returns the cursor of the newest entry; zero if there is none.
+func (j *journal) newest(ctx context.Context) (newest cursor, err error) {
+	quiet := *j
+	quiet.log = slog.New(slog.DiscardHandler) // the reader logs the same warnings
+	noTicks := func(context.Context) (time.Time, error) { return time.Time{}, nil }
+	err = quiet.scan(ctx, query{newest: true, currentBoot: j.byBoot}, &fieldSet{}, noTicks, func(e *entry) (bool, error) {
+		newest = e.cursor
+		return true, nil
+	})
+	return newest, err
+}
+
 // tickingReader reads a pipe, and calls tick while it waits.
 type tickingReader struct {
 	ctx  context.Context
@@ -134,7 +146,7 @@ func (r *tickingReader) Read(p []byte) (int, error) {
 	}
 }
 
-// stderrLog logs and keeps the start of what journalctl complains about, such as a damaged file.
+// stderrLog logs and keeps the start of journalctl's warnings, such as that of a damaged file.
 type stderrLog struct {
 	log  *slog.Logger
 	text []byte
@@ -143,7 +155,7 @@ type stderrLog struct {
 func (s *stderrLog) Write(p []byte) (int, error) {
 	if kept := p[:min(len(p), stderrBytesMax-len(s.text))]; len(kept) > 0 {
 		s.text = append(s.text, kept...)
-		s.log.Warn("journalctl complains", "text", strings.TrimSpace(string(kept)))
+		s.log.Warn("journalctl printed a warning", "text", strings.TrimSpace(string(kept)))
 	}
 	return len(p), nil
 }

@@ -24,8 +24,9 @@ var retry = backoff.Policy{Min: 100 * time.Millisecond, Max: 10 * time.Second}
 
 // The subjects of the source's problems.
 const (
-	problemRead = "read"
-	problemGap  = "gap"
+	problemRead     = "read"
+	problemGap      = "gap"
+	problemMachines = "machines"
 )
 
 type source struct {
@@ -61,6 +62,7 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 	}
 	s.journal.boot = currentBoot()
 	s.journal.byBoot = s.journal.dir == "" && s.journal.boot != id{}
+	s.backlog.boot = s.journal.boot
 	return s, settings.Err()
 }
 
@@ -73,9 +75,11 @@ func (s *source) Run(ctx context.Context, out api.Out) error {
 	if err != nil {
 		return fmt.Errorf("read the saved cursor: %w", err)
 	}
-	r := &reader{source: s, batch: batcher{out: out, at: at, size: batching.Fit(out, s.batchSize)}}
+	r := &reader{source: s, began: time.Now(), batch: batcher{out: out, at: at, backlog: &s.backlog, size: batching.Fit(out, s.batchSize)}}
 	defer r.batch.discard()
 	defer s.Report(problemGap, nil) // a problem that outlasts Run would mark the source as failed
+	defer s.Report(problemMachines, nil)
+	defer wait.Background(ctx, s.watchBacklog)()
 	var logged string
 	for failures := 0; ; failures++ {
 		began := time.Now()

@@ -209,7 +209,7 @@ func TestSkipToEndSkipsOnlyAtTheFirstStart(t *testing.T) {
 
 func TestReadingContinuesAcrossRotationsAndBoots(t *testing.T) {
 	for name, clockStep := range map[string]time.Duration{"a steady clock": 0, "a clock that goes back": -24 * time.Hour} {
-		for how, next := range map[string]func(*journaltest.Journal) string{"rotated": (*journaltest.Journal).Rotate, "numbered anew": (*journaltest.Journal).Restart} {
+		for how, next := range map[string]func(*journaltest.Journal) string{"rotated": (*journaltest.Journal).Rotate, "renumbered": (*journaltest.Journal).Restart} {
 			t.Run(name+", "+how, func(t *testing.T) {
 				j := newJournal(t)
 				j.Log("a")
@@ -281,6 +281,74 @@ func TestEntriesThatAreVacuumedWhileTheChannelIsFullAreReported(t *testing.T) {
 	r.out.Wait(t, "the last entry", func() bool { return slices.Contains(r.out.Bodies(), "last") })
 	read := r.out.Len() - 1
 	r.expect(append(messages[:read], "last")...).expectLoss(int64(entries - read))
+}
+
+func TestAFileThatIsMissingAfterTheCursorIsReported(t *testing.T) {
+	for name, spoil := range map[string]func(string) error{
+		"deleted":   os.Remove,
+		"truncated": func(path string) error { return os.Truncate(path, 4096) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			j := newJournal(t)
+			j.Log("a")
+			saved := start(t, j, nil, nil).expect("a").stop()
+			j.Rotate()
+			j.Log(slices.Repeat([]string{"x"}, 300)...)
+			must(t, spoil(j.Rotate()))
+			j.Log("b")
+			start(t, j, saved, nil).expect("b").expectLoss(300)
+		})
+	}
+}
+
+func TestABlockedSourceEstimatesWhatIsUnread(t *testing.T) {
+	j := newJournal(t)
+	j.Log(slices.Repeat([]string{strings.Repeat("x", 100)}, 500)...)
+	r := prepare(t, j, nil, settings{"batchSize": "1"})
+	unread := func() int64 { return r.src.(api.FileLister).Files(0).UnreadBytes }
+	await := func(least, most int64) {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); unread() < least || unread() > most; time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("%d bytes are unread, want %d to %d", unread(), least, most)
+			}
+		}
+	}
+	r.out.SetFull(true)
+	r.start().out.WaitBlocked(t)
+	await(500*100, 501*100)
+	r.out.SetFull(false)
+	await(0, 0)
+	if got := r.out.Len(); got != 500 {
+		t.Errorf("nothing is unread after %d of 500 entries", got)
+	}
+}
+
+func TestAJournalThatSeveralMachinesWriteIsAProblem(t *testing.T) {
+	one, two := journaltest.BootID(1), journaltest.BootID(2)
+	for _, c := range []struct {
+		written, idle []string
+		problem       bool
+	}{
+		{written: []string{"remote-a.journal", "remote-b.journal"}, problem: true},
+		{written: []string{one + "/system.journal", two + "/system.journal"}, problem: true},
+		{written: []string{"remote-a.journal", "remote-a@1.journal"}, idle: []string{"remote-b.journal"}},
+		{written: []string{one + "/system.journal", one + "/user-1000.journal"}, idle: []string{two + "/system.journal"}},
+	} {
+		j := newJournal(t)
+		for age, names := range map[time.Duration][]string{-time.Hour: c.written, time.Hour: c.idle} {
+			for _, name := range names {
+				path := filepath.Join(j.Dir, name)
+				must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+				must(t, os.Rename(j.Restart(), path))
+				must(t, os.Chtimes(path, time.Time{}, time.Now().Add(-age)))
+			}
+		}
+		j.Log("a")
+		if got := start(t, j, nil, nil).expect("a").problem(); strings.Contains(got, "several machines") != c.problem {
+			t.Errorf("%+v: the problem is %q", c, got)
+		}
+	}
 }
 
 // The journal is not fsynced for each entry, so a power cut can take its end, and the numbers are used again.

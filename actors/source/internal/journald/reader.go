@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/source/internal/wait"
 )
 
 const (
@@ -12,21 +14,23 @@ const (
 	checkInterval = 10 * time.Second
 	// probation is how long journalctl must run without an entry before a failure counts as over.
 	probation = time.Second
-	// jumpInterval is the least time between two restarts for a jump, since some journals have many.
-	jumpInterval = time.Second
+	// flushTime is how long journald gets to finish moving the journal from /run to /var.
+	flushTime = time.Second
+	// gapEntriesMin is the least gap within a journal that counts as a loss. journald itself
+	// leaves small ones, such as when it retries a write in a new file.
+	gapEntriesMin = 100
 	// gapReportTime is how long missing entries are a problem: long enough for an alert to fire.
 	gapReportTime = 10 * time.Minute
 )
 
-// errJump says that journalctl has skipped sequence numbers. It does so without a word when unread
-// files are vacuumed, and when it misses an entry of one file while it looks at another. A restart
-// at the last cursor reports the first case and repairs the second.
-var errJump = errors.New("sequence numbers were skipped")
+// errRestart has journalctl started again at the last cursor.
+var errRestart = errors.New("journalctl has lost its place")
 
 // reader decides what journalctl is asked for, and which of its entries are new.
 type reader struct {
 	*source
-	batch batcher
+	batch    batcher
+	sequence sequence
 
 	// located is true once this attempt has found where to continue.
 	located bool
@@ -35,13 +39,13 @@ type reader struct {
 	// vanished is true from when the last entry read is found to be gone, until the next one is read.
 	vanished bool
 
-	lastJump, nextCheck, gapReportEnd time.Time
+	began, nextCheck, gapReportEnd time.Time
 }
 
 // read follows the journal until something fails or ctx ends. It never returns nil.
 func (r *reader) read(ctx context.Context) error {
 	for {
-		if err := r.readOnce(ctx); !errors.Is(err, errJump) {
+		if err := r.readOnce(ctx); !errors.Is(err, errRestart) {
 			return err
 		}
 	}
@@ -50,13 +54,14 @@ func (r *reader) read(ctx context.Context) error {
 func (r *reader) readOnce(ctx context.Context) error {
 	r.located = false
 	r.nextCheck = time.Now().Add(checkInterval)
-	if err := r.journal.checkAccess(); err != nil {
+	if err := r.checkFiles(); err != nil {
 		return err
 	}
 	if err := r.locate(ctx); err != nil {
 		return err
 	}
 	r.located = true
+	r.backlog.start(r.batch.at.Cursor)
 	r.nextCheck = time.Now().Add(probation)
 	r.SetReady()
 
@@ -105,7 +110,7 @@ func (r *reader) locate(ctx context.Context) error {
 		return err
 	}
 	if !found && at.Directory != r.journal.dir {
-		r.env.Log.Info("the saved cursor is of another journal; starting anew", "before", at.Directory, "directory", r.journal.dir)
+		r.env.Log.Info("the saved cursor is of another journal; starting as a new source", "before", at.Directory, "directory", r.journal.dir)
 		if len(at.ahead) > 0 {
 			at.count = at.ahead[len(at.ahead)-1].count
 		}
@@ -121,11 +126,7 @@ func (r *reader) locate(ctx context.Context) error {
 
 // skip moves to the newest entry.
 func (r *reader) skip(ctx context.Context) error {
-	var newest cursor
-	err := r.scan(ctx, query{newest: true, currentBoot: r.journal.byBoot}, func(e *entry) (bool, error) {
-		newest = e.cursor
-		return true, nil
-	})
+	newest, err := r.journal.newest(ctx)
 	if err != nil {
 		return err
 	}
@@ -145,23 +146,39 @@ func (r *reader) copyEntries(ctx context.Context, q query, earlierBoots bool) er
 		if !c.after(start, r.journal.boot) {
 			return true, nil
 		}
-		if at.Cursor != start && c.distance(at.Cursor) > 1 && time.Since(r.lastJump) >= jumpInterval {
-			r.lastJump = time.Now()
-			return false, errJump
+		if err := r.checkSequence(ctx, at.Cursor, c); err != nil {
+			return false, err
 		}
 		return true, r.add(ctx, e)
 	})
+}
+
+// checkSequence reports the entries that are missing between last and next, or returns errRestart.
+func (r *reader) checkSequence(ctx context.Context, last, next cursor) error {
+	if r.vanished {
+		r.vanished = false
+		r.reportGap("the saved cursor was vacuumed away", last, next)
+		return nil
+	}
+	switch r.sequence.classify(last, next) {
+	case stepMoved:
+		wait.Sleep(ctx, flushTime)
+		return errRestart
+	case stepJump:
+		return errRestart
+	case stepGap:
+		if next.boot == last.boot && next.seqnumID == last.seqnumID && next.distance(last) > gapEntriesMin {
+			r.reportGap("a journal file is damaged or was vacuumed away", last, next)
+		}
+	case stepNext:
+	}
+	return nil
 }
 
 func (r *reader) add(ctx context.Context, e *entry) error {
 	if r.failing {
 		r.setFailure(nil)
 	}
-	if r.vanished {
-		r.vanished = false
-		r.reportGap(r.batch.at.Cursor, e.cursor)
-	}
-	r.backlog.read(e)
 	accepted := r.filter.accepts(e)
 	if accepted && e.truncated {
 		r.env.Counters.Truncated.Add(1)
@@ -170,8 +187,8 @@ func (r *reader) add(ctx context.Context, e *entry) error {
 	return r.batch.add(ctx, e, accepted, r.journal.boot)
 }
 
-// reportGap tells of the entries between last, which is gone, and next. There may be none.
-func (r *reader) reportGap(last, next cursor) {
+// reportGap tells of the entries between last and next. There may be none.
+func (r *reader) reportGap(cause string, last, next cursor) {
 	missing, count := "entries", uint64(1)
 	switch distance := next.distance(last); {
 	case distance == 1:
@@ -181,10 +198,10 @@ func (r *reader) reportGap(last, next cursor) {
 		missing = fmt.Sprintf("up to %d entries", count)
 	}
 	stamp := func(c cursor) string { return time.UnixMicro(int64(c.realtime)).UTC().Format(time.RFC3339) }
-	err := fmt.Errorf("the saved cursor was vacuumed away: %s between %s and %s may be lost; keep more of the journal with SystemMaxUse= and Storage=persistent in journald.conf",
-		missing, stamp(last), stamp(next))
+	err := fmt.Errorf("%s: %s between %s and %s may be lost; keep more of the journal with SystemMaxUse= and Storage=persistent in journald.conf",
+		cause, missing, stamp(last), stamp(next))
 	r.env.Counters.Lost.Add(int64(count))
-	r.env.Log.Error("journal entries were deleted before they were read; continuing with the oldest that is left", "err", err, "cursor", last)
+	r.env.Log.Error("journal entries are missing; continuing after them", "err", err, "cursor", last)
 	r.Report(problemGap, err)
 	r.gapReportEnd = time.Now().Add(gapReportTime)
 }
@@ -193,9 +210,18 @@ func (r *reader) reportGap(last, next cursor) {
 func (r *reader) setFailure(err error) {
 	r.failing = err != nil
 	if r.failing {
-		r.backlog.unreadBytes.CompareAndSwap(0, 1) // a host must not leave as if all were read
+		r.backlog.stop()
 	}
 	r.Report(problemRead, err)
+}
+
+// checkFiles fails if the journal cannot be read, and reports one that several machines write.
+func (r *reader) checkFiles() error {
+	files, err := r.journal.readableFiles()
+	if err == nil {
+		r.Report(problemMachines, checkOneMachine(files, r.began))
+	}
+	return err
 }
 
 func (r *reader) scan(ctx context.Context, q query, visit func(*entry) (more bool, err error)) error {
@@ -210,7 +236,7 @@ func (r *reader) tick(ctx context.Context) (time.Time, error) {
 		if now.After(r.gapReportEnd) {
 			r.Report(problemGap, nil)
 		}
-		if err := r.journal.checkAccess(); err != nil {
+		if err := r.checkFiles(); err != nil {
 			return now, err
 		}
 		if r.located {
@@ -222,11 +248,8 @@ func (r *reader) tick(ctx context.Context) (time.Time, error) {
 			return now, err
 		}
 	}
-	next := r.nextCheck
-	for _, due := range []time.Time{r.batch.due, r.backlog.update(now, r.batch.bytes())} {
-		if !due.IsZero() && due.Before(next) {
-			next = due
-		}
+	if due := r.batch.due; !due.IsZero() && due.Before(r.nextCheck) {
+		return due, nil
 	}
-	return next, nil
+	return r.nextCheck, nil
 }

@@ -36,26 +36,16 @@ func (s *spooldir) Files(limit int) api.FileList {
 	return list
 }
 
-// watchBacklog counts the waiting files until the returned function is called.
-func (s *spooldir) watchBacklog(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer api.Recover(ctx)
-		defer close(done)
-		for rest := time.Duration(0); wait.Sleep(ctx, rest); {
-			begun := time.Now()
-			tally := fileio.Tally{Limit: api.MaxFiles}
-			if !s.backlog.empty.Load() {
-				s.countDir(ctx, ".", &tally)
-			}
-			s.backlog.last.Store(new(tally.List()))
-			rest = max(backlogInterval, fileio.RestAfter(time.Since(begun)))
+// watchBacklog counts the waiting files until ctx ends.
+func (s *spooldir) watchBacklog(ctx context.Context) {
+	for rest := time.Duration(0); wait.Sleep(ctx, rest); {
+		begun := time.Now()
+		tally := fileio.Tally{Limit: api.MaxFiles}
+		if !s.backlog.empty.Load() {
+			s.countDir(ctx, ".", &tally)
 		}
-	}()
-	return func() {
-		cancel()
-		<-done
+		s.backlog.last.Store(new(tally.List()))
+		rest = max(backlogInterval, fileio.RestAfter(time.Since(begun)))
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/actors/source/internal/wait"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -198,7 +199,7 @@ func (s *spooldir) Run(ctx context.Context, out api.Out) error {
 	}
 	s.watch = newWriterWatch(s.wanted)
 	defer s.watch.close()
-	defer s.watchBacklog(ctx)()
+	defer wait.Background(ctx, s.watchBacklog)()
 	stop, done := make(chan struct{}), make(chan struct{})
 	keeping, cancel := context.WithCancel(ctx)
 	go func() { defer api.Recover(ctx); defer close(done); s.keep(keeping, out, stop) }()

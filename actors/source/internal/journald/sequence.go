@@ -1,0 +1,45 @@
+package journald
+
+import "time"
+
+// jumpInterval is how long jumps are accepted after one that a restart did not repair: some journals have many.
+const jumpInterval = time.Second
+
+// step is how an entry follows the one that was read before it.
+type step int
+
+const (
+	stepNext step = iota
+	// stepJump skips sequence numbers. journalctl does that silently when it misses an entry of one
+	// file while it looks at another, which a restart at the last cursor repairs.
+	stepJump
+	// stepGap is a jump that a restart does not repair: the journal lacks those numbers.
+	stepGap
+	// stepMoved is into the copy that journald makes when it flushes /run to /var. journalctl loses
+	// its place among the entries of one instant, and a restart finds it again.
+	stepMoved
+)
+
+// sequence checks that journalctl neither skips nor repeats entries.
+type sequence struct {
+	restartedAt cursor    // the entry before the last jump
+	acceptUntil time.Time // see jumpInterval
+}
+
+func (s *sequence) classify(last, next cursor) step {
+	switch {
+	case last.IsZero():
+		return stepNext
+	case next.boot == last.boot && next.monotonic == last.monotonic && next.seqnumID != last.seqnumID:
+		return stepMoved
+	case next.distance(last) <= 1:
+		return stepNext
+	case last == s.restartedAt:
+		s.acceptUntil = time.Now().Add(jumpInterval)
+		return stepGap
+	case time.Now().Before(s.acceptUntil):
+		return stepGap
+	}
+	s.restartedAt = last
+	return stepJump
+}
