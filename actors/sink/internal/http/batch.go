@@ -76,9 +76,9 @@ const (
 	retry            // whatever the events are
 )
 
-// judge applies the rollback properties to a batch. A rule for the exact status always holds.
+// classify applies the rollback properties to a batch. A rule for the exact status always holds.
 // Wider ones do not cover the statuses that say nothing of the events.
-func (h *httpSettings) judge(r response) verdict {
+func (h *httpSettings) classify(r response) verdict {
 	again, exact := h.rollback.said[strconv.Itoa(r.status)]
 	group, grouped := h.rollback.said[strconv.Itoa(r.status/100)+"XX"]
 	switch {
@@ -88,7 +88,7 @@ func (h *httpSettings) judge(r response) verdict {
 	case grouped:
 		again = group
 	default:
-		again = h.rollback.otherwise && !aboutTheContent(r.status)
+		again = h.rollback.otherwise && !aboutTheContent(r.status) && !r.badRow
 	}
 	switch {
 	case again:
@@ -116,7 +116,7 @@ func aboutTheRequest(status int) bool {
 const (
 	// requestBytesMin is the least that a sizeLimit shrinks to: a quarter of a second at 128 kbit/s.
 	requestBytesMin = 4 << 10
-	// slowRequest is how long a request must have taken for its failure to be blamed on its size.
+	// slowRequest is how long a request must have taken for its failure to be attributed to its size.
 	slowRequest = time.Second
 )
 

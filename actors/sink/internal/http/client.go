@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"time"
 
 	"github.com/klauspost/compress/gzip"
@@ -54,7 +55,11 @@ type response struct {
 	status     int
 	message    string // one line without secrets; empty after a success
 	retryAfter time.Duration
+	badRow     bool // the body matches clickHouseBadRow
 }
+
+// clickHouseBadRow matches ClickHouse's parse errors. Some have status 500, as overload has.
+var clickHouseBadRow = regexp.MustCompile(`(?s)^Code: \d+.*DB::.*\(at row \d+\)`)
 
 func (r response) success() bool { return r.status/100 == 2 }
 
@@ -88,6 +93,7 @@ func (c *client) post(ctx context.Context, body []byte) (response, error) {
 		return r, nil
 	}
 	r.message = servertext.OneLine(httpheader.Hide(string(text), c.header))
+	r.badRow = r.status == http.StatusInternalServerError && clickHouseBadRow.Match(text)
 	r.retryAfter = httpheader.RetryAfter(answer.Header)
 	return r, nil
 }

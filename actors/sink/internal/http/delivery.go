@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// refusedInARowMax is how many events in a row become dead letters on the word of an empty request.
+	// refusedInARowMax is how many events in a row become dead letters because an empty request is accepted.
 	// A server that accepts only those more likely wants another format or schema.
 	refusedInARowMax = 16
 	// samplesMax is how many events from further on in a batch are tried after as many have been refused.
@@ -144,7 +144,7 @@ func (d *delivery) offer(ctx context.Context, body []byte, events []event) (r re
 		return r, false, err
 	}
 	d.backOff = d.backOff || d.backoff.says(r.status)
-	switch d.judge(r) {
+	switch d.classify(r) {
 	case refused:
 		return r, false, nil
 	case retry:

@@ -278,3 +278,16 @@ func TestRequestsShrinkUntilTheyPassAServersOwnTimeout(t *testing.T) {
 		}
 	})
 }
+
+func TestClickHousesBadRowIsADeadLetterAndItsOverloadIsRetried(t *testing.T) {
+	for text, letters := range map[string]int{
+		"Code: 27, e.displayText() = DB::Exception: Cannot parse input: expected { before: bad\n: (at row 1)\n": 1,
+		"Code: 252, e.displayText() = DB::Exception: Too many parts (300).":                                     0,
+	} {
+		r := newRig(t)
+		r.status, r.text = refusing(500), text
+		if err := r.deliver("good", "bad"); len(r.letters) != letters || (err == nil) != (letters > 0) {
+			t.Errorf("%q: %v and letters %q, want %d", text, err, r.letters, letters)
+		}
+	}
+}
