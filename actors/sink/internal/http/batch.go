@@ -20,8 +20,8 @@ type batchSink struct {
 
 	// refusedInARow counts the dead letters since the server last accepted an event.
 	refusedInARow int
-	// restRefusedAt is when the wait of restOfBatchWait began; zero if an event was accepted since.
-	restRefusedAt time.Time
+	// refusedSince is when outageWait began; zero if an event was accepted since.
+	refusedSince time.Time
 	// resumeWith, unless 0, is the number of events that a split had come down to when its delivery
 	// failed. Starting over would never end against a server that allows a few requests at a time.
 	resumeWith int

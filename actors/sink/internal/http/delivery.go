@@ -17,9 +17,12 @@ const (
 	refusedInARowMax = 16
 	// samplesMax is how many events from further on in a batch are tried after as many have been refused.
 	samplesMax = 8
-	// restOfBatchWait is how long the refused rest of a partly accepted batch is taken for an outage.
-	// It cannot wait for ever, since a full batch or channel admits no event that would tell.
-	restOfBatchWait = time.Minute
+	// outageWait is how long the refusal of all open events of a batch is taken for an outage.
+	// It cannot last for ever: a channel retries the same batch, without the later events that would tell.
+	outageWait = time.Minute
+	// misconfiguredAfter refused events in a row stay in the channel even after outageWait,
+	// unless a part of their batch was accepted.
+	misconfiguredAfter = 1000
 	// eventOverhead is a guess at what a format adds to a body.
 	eventOverhead = 8
 )
@@ -29,7 +32,7 @@ const (
 //
 // A status does not tell a bad event from a bad query or a missing table. So an event becomes
 // a dead letter only if the server refuses it, then accepts something else, and refuses it again.
-// The one exception is restOfBatchWait.
+// The one exception is outageWait.
 type delivery struct {
 	*batchSink
 	serverWorks bool // it has accepted a request since the refusal that is being split
@@ -128,7 +131,7 @@ func (d *delivery) settle(ctx context.Context, body []byte, events []event) erro
 		d.serverWorks = true
 	}
 	if !d.serverWorks {
-		return fmt.Errorf("%w; it refuses every event, so they stay in the channel: check endpoint and the format", d.failure(r))
+		return fmt.Errorf("%w; it refuses every event: check endpoint and the format", d.failure(r))
 	}
 	return d.settle(ctx, body, events) // the server may have recovered meanwhile
 }
@@ -156,7 +159,7 @@ func (d *delivery) offer(ctx context.Context, body []byte, events []event) (r re
 	if len(events) > 0 {
 		d.limit.grow()
 		d.refusedInARow = 0
-		d.restRefusedAt = time.Time{}
+		d.refusedSince = time.Time{}
 	}
 	for i := range events {
 		events[i].done = true
@@ -198,15 +201,15 @@ func (d *delivery) partlyAccepted() bool {
 	})
 }
 
-// waitedEnough is called when nothing is accepted, and reports whether restOfBatchWait has passed.
+// waitedEnough is called when nothing is accepted, and reports whether outageWait has passed.
 func (d *delivery) waitedEnough() bool {
-	if !d.partlyAccepted() {
+	if !d.partlyAccepted() && d.refusedInARow+len(trimDone(d.events)) >= misconfiguredAfter {
 		return false
 	}
-	if d.restRefusedAt.IsZero() {
-		d.restRefusedAt = time.Now()
+	if d.refusedSince.IsZero() {
+		d.refusedSince = time.Now()
 	}
-	return time.Since(d.restRefusedAt) >= restOfBatchWait
+	return time.Since(d.refusedSince) >= outageWait
 }
 
 // sample picks the first of list, which keeps the order of events, and then the last and some at

@@ -133,7 +133,7 @@ func TestALoneRefusedEventWaitsForAnotherIfEmptyRequestsAreRefused(t *testing.T)
 }
 
 func TestTheRefusedRestOfABatchDoesNotBlockTheChannel(t *testing.T) {
-	for emptyStatus, want := range map[int]time.Duration{200: 0, 400: restOfBatchWait} {
+	for emptyStatus, want := range map[int]time.Duration{200: 0, 400: outageWait} {
 		synctest.Test(t, func(t *testing.T) {
 			r, began := newRig(t, "maxRequestBytes", "5"), time.Now()
 			r.status = func(body string) int {
@@ -289,5 +289,25 @@ func TestClickHousesBadRowIsADeadLetterAndItsOverloadIsRetried(t *testing.T) {
 		if err := r.deliver("good", "bad"); len(r.letters) != letters || (err == nil) != (letters > 0) {
 			t.Errorf("%q: %v and letters %q, want %d", text, err, r.letters, letters)
 		}
+	}
+}
+
+// A channel retries a batch as it was, so no good event joins a stack trace.
+func TestABatchOfOnlyBadEventsDoesNotBlockTheChannel(t *testing.T) {
+	for size, want := range map[int]int{1: 999, 40: 960, 1000: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			r, began := newRig(t), time.Now()
+			r.status = always(400)
+			for time.Since(began) < 3*outageWait && len(r.letters) <= want {
+				if r.deliver(numbered("bad", size)...) != nil {
+					time.Sleep(5 * time.Second)
+				} else if waited := time.Since(began); waited != outageWait {
+					t.Fatalf("batches of %d: dead letters after %v, want %v", size, waited, outageWait)
+				}
+			}
+			if len(r.letters) != want {
+				t.Errorf("batches of %d: %d dead letters, want %d", size, len(r.letters), want)
+			}
+		})
 	}
 }
