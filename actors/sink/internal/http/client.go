@@ -92,7 +92,7 @@ func (c *client) post(ctx context.Context, body []byte) (response, error) {
 		c.env.Counters.BytesWrote.Add(int64(len(body)))
 		return r, nil
 	}
-	r.message = servertext.OneLine(httpheader.Hide(string(text), c.header))
+	r.message = servertext.OneLine(httpheader.Hide(string(text), c.header, request.URL))
 	r.badRow = r.status == http.StatusInternalServerError && clickHouseBadRow.Match(text)
 	r.retryAfter = httpheader.RetryAfter(answer.Header)
 	return r, nil

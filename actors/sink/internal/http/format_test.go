@@ -68,6 +68,14 @@ func TestHeadersAreSentAndNeverQuoted(t *testing.T) {
 	}
 }
 
+func TestTheSecretsOfTheEndpointAreNeverQuoted(t *testing.T) {
+	r := newRig(t, "endpoint", "http://me:hunter2@service/in?u=me&p=s3%2fcret")
+	r.status, r.text = always(http.StatusNotFound), "Cannot POST /in?u=me&p=s3%2fcret s3/cret hunter2 Basic bWU6aHVudGVyMg=="
+	if err, want := r.deliver("a"), "Cannot POST /in?*** *** *** Basic ***"; err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
 func TestARedirectIsNotFollowed(t *testing.T) {
 	for _, status := range []int{301, 302, 307, 308} {
 		r := newRig(t, "token", "t0ps3cret", "defaultRollback", "false")

@@ -3,8 +3,10 @@
 package httpheader
 
 import (
+	"encoding/base64"
 	"errors"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -72,10 +74,10 @@ func RetryAfter(response http.Header) time.Duration {
 // hiddenMin keeps short values, which also occur by chance, from garbling a message.
 const hiddenMin = 4
 
-// Hide masks the values of configured in text, for a server that quotes a request's headers.
+// Hide masks the configured headers and the endpoint's secrets in text, for a server that quotes a request.
 // It also finds credentials without their scheme, and each cookie's value.
-func Hide(text string, configured http.Header) string {
-	var secrets []string
+func Hide(text string, configured http.Header, endpoint *url.URL) string {
+	secrets := urlSecrets(endpoint)
 	for _, values := range configured {
 		for _, value := range values {
 			secrets = append(secrets, value)
@@ -90,4 +92,19 @@ func Hide(text string, configured http.Header) string {
 		}
 	}
 	return text
+}
+
+// urlSecrets returns the query and the credentials of u, both as sent and decoded.
+func urlSecrets(u *url.URL) []string {
+	secrets := []string{u.RawQuery}
+	for _, values := range u.Query() {
+		for _, value := range values {
+			secrets = append(secrets, value, url.QueryEscape(value))
+		}
+	}
+	if u.User != nil {
+		password, _ := u.User.Password()
+		secrets = append(secrets, u.User.Username(), password, base64.StdEncoding.EncodeToString([]byte(u.User.Username()+":"+password)))
+	}
+	return secrets
 }

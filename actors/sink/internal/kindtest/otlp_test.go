@@ -151,6 +151,7 @@ func TestTheResponseSaysWhatBecomesOfABatch(t *testing.T) {
 		holdsOff     bool
 	}{
 		{answer: answer{status: 202}},
+		{answer: answer{status: 200, body: `{"partialSuccess":{"rejectedLogRecords":2,"errorMessage":"hunter2"}}`}, letters: "a: rejected: ***, b: rejected: ***"},
 		{answer: answer{status: 200, body: `{"partialSuccess":{"rejectedLogRecords":1,"errorMessage":"old"}}`},
 			letters: "a: partly_rejected: 1 of the 2 records of its request were rejected: old, b: partly_rejected: 1 of the 2 records of its request were rejected: old"},
 		{answer: answer{status: 200, body: `{"partialSuccess":{"rejectedLogRecords":"2","errorMessage":"old"}}`}, letters: "a: rejected: old, b: rejected: old"},

@@ -68,15 +68,20 @@ func (c *client) post(ctx context.Context, body []byte) (otlp.Partial, error) {
 	contentType := response.Header.Get("Content-Type")
 	encoding, notOTLP := otlp.EncodingOf(contentType)
 	failure := &statusError{url: c.shown, code: response.StatusCode, retryAfter: httpheader.RetryAfter(response.Header)}
+	quote := func(message string) string {
+		return servertext.OneLine(httpheader.Hide(message, c.secrets, request.URL))
+	}
 	switch {
 	case strings.HasPrefix(contentType, "text/html"): // a login page or a proxy, also with 200 or 400
 		failure.page = true
 	case response.StatusCode/100 == 2:
-		return encoding.DecodeResponse(text), nil
+		partial := encoding.DecodeResponse(text)
+		partial.Message = quote(partial.Message)
+		return partial, nil
 	case notOTLP != nil:
-		failure.message = servertext.OneLine(httpheader.Hide(string(text), c.secrets))
+		failure.message = quote(string(text))
 	default:
-		failure.message = servertext.OneLine(httpheader.Hide(encoding.DecodeStatus(text), c.secrets))
+		failure.message = quote(encoding.DecodeStatus(text))
 	}
 	return otlp.Partial{}, failure
 }

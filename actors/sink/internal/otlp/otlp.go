@@ -11,7 +11,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/otlp"
 	"github.com/sluicehq/sluice/actors/sink/api"
-	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -94,7 +93,7 @@ func (s *sink) sendHalves(ctx context.Context, events []event) error {
 // notePartial handles a partial success, which must not be retried, and does not say
 // which records were rejected. Only keeping them all loses none.
 func (s *sink) notePartial(events []event, p otlp.Partial) {
-	reason := servertext.OneLine(p.Message)
+	reason := p.Message
 	switch {
 	case p.Rejected >= int64(len(events)):
 		s.deadLetters(events, "rejected", reason)
