@@ -225,3 +225,35 @@ func TestBadSettingsAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestOTLPPassesARateLimitThatIsBelowOneBatch(t *testing.T) {
+	r := new(receiver)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		r.ServeHTTP(w, request)
+		r.set(answer{status: http.StatusTooManyRequests})
+	}))
+	defer server.Close()
+	tr := open(t, map[string]string{"endpoint": server.URL, "maxRequestBytes": "2500"})
+	var sizes []int
+	for _, bytes := range []int{1000, 1000, 1000, 1, 1, 1} {
+		r.set(answer{})
+		size := tr.Sink.(api.Sized).Most(8)
+		sizes = append(sizes, size)
+		if err := tr.deliver(t, slices.Repeat([]string{strings.Repeat("x", bytes)}, size)...); (err != nil) != (len(sizes) == 1) {
+			t.Fatalf("batches of %v: %v, want only the first to fail", sizes, err)
+		}
+	}
+	if want := []int{8, 2, 2, 2, 4, 8}; !slices.Equal(sizes, want) {
+		t.Errorf("batches of %v, want %v", sizes, want)
+	}
+}
+
+func TestOTLPVerifiesAReceiverThatWantsAtLeastOneRecord(t *testing.T) {
+	r, url := serve(t)
+	for status, want := range map[int]bool{422: true, 401: false, 404: false} {
+		r.set(answer{status: status})
+		if err := open(t, map[string]string{"endpoint": url}).Sink.(api.Verifier).Verify(t.Context()); (err == nil) != want {
+			t.Errorf("status %d: %v, want success %v", status, err, want)
+		}
+	}
+}

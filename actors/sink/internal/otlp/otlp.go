@@ -19,6 +19,10 @@ type sink struct {
 	*client
 	env api.Env
 
+	// limit, unless 0, bounds the events of a batch after a split one has failed halfway. A receiver
+	// with a rate limit would otherwise get the same first half for ever.
+	limit int
+
 	// The last Retry-After, and the failure that it came with.
 	notBefore time.Time
 	throttled error
@@ -38,6 +42,9 @@ func New(s topologies.Settings, env api.Env) (api.Sink, error) {
 	}
 	return &sink{client: newClient(c), env: env}, nil
 }
+
+// Most implements api.Sized.
+func (s *sink) Most(batch int) int { return min(batch, cmp.Or(s.limit, batch)) }
 
 func (s *sink) Deliver(ctx context.Context, batch *api.Batch) error {
 	// An error rather than a sleep, so that a sink group can use another sink meanwhile.
@@ -67,6 +74,9 @@ func (s *sink) send(ctx context.Context, events []event) error {
 	case err == nil:
 		s.env.Counters.BytesWrote.Add(int64(len(body)))
 		s.notePartial(events, partial)
+		if len(events) == s.limit && len(body) <= s.maxBytes/2 {
+			s.limit *= 2
+		}
 	case !errors.As(err, &status):
 		s.env.Counters.ConnectionFailed.Add(1)
 		return err
@@ -87,7 +97,11 @@ func (s *sink) sendHalves(ctx context.Context, events []event) error {
 	if err := s.send(ctx, events[:len(events)/2]); err != nil {
 		return err
 	}
-	return s.send(ctx, events[len(events)/2:])
+	err := s.send(ctx, events[len(events)/2:])
+	if err != nil {
+		s.limit = s.Most(len(events) / 2)
+	}
+	return err
 }
 
 // notePartial handles a partial success, which must not be retried, and does not say
@@ -114,6 +128,9 @@ func (s *sink) deadLetters(events []event, code, reason string) {
 // Verify implements api.Verifier with a request that has no log records.
 func (s *sink) Verify(ctx context.Context) error {
 	_, err := s.post(ctx, s.encoding.Encode(new(otlp.Request)))
+	if status, ok := errors.AsType[*statusError](err); ok && status.code == http.StatusUnprocessableEntity && !status.page {
+		return nil // Loki's answer to an empty request
+	}
 	return err
 }
 
