@@ -76,6 +76,14 @@ func TestTheSecretsOfTheEndpointAreNeverQuoted(t *testing.T) {
 	}
 }
 
+func TestPropertiesThatFlumeIgnoresDoNotStopTheSink(t *testing.T) {
+	r := newRig(t, "batchFormat", "none", "batchSize", "100 # events", "compression", "true", "headers.content-type", "text/csv")
+	r.mustDeliver("a", "b")
+	r.want("requests", r.requests, "a", "b")
+	r.want("Content-Type", r.last["Content-Type"], "text/csv")
+	r.want("Content-Encoding", r.last["Content-Encoding"])
+}
+
 func TestARedirectIsNotFollowed(t *testing.T) {
 	for _, status := range []int{301, 302, 307, 308} {
 		r := newRig(t, "token", "t0ps3cret", "defaultRollback", "false")

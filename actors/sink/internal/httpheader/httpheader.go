@@ -28,10 +28,9 @@ func Read(s topologies.Settings) http.Header {
 	header := http.Header{}
 	set := func(property, name, value string) {
 		_, hasOwnType := s.Kind().Property("contentTypeHeader")
+		overridesType := hasOwnType && strings.EqualFold(name, "Content-Type")
 		switch {
-		case hasOwnType && strings.EqualFold(name, "Content-Type"):
-			s.Fail(property, "set contentTypeHeader instead")
-		case !validName.MatchString(name) || slices.Contains(reserved, http.CanonicalHeaderKey(name)):
+		case !validName.MatchString(name) || slices.Contains(reserved, http.CanonicalHeaderKey(name)) && !overridesType:
 			s.Fail(property, "it is no HTTP header's name, or one that the sink sets itself")
 		case !validValue.MatchString(value):
 			s.Fail(property, "an HTTP header cannot contain control characters")

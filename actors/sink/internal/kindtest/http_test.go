@@ -143,7 +143,7 @@ func TestAnHTTPSinkSaysWhatIsWrongWithItsSettings(t *testing.T) {
 		{"endpoint", "host:8080", "endpoint"},
 		{"rollback.20", "true", "rollback.20"},
 		{"backoff.5xx", "true", "5XX"},
-		{"headers.content-type", "text/csv", "set contentTypeHeader instead"},
+		{"headers.content-encoding", "br", "sets itself"},
 		{"headers.Content-Length", "1", "sets itself"},
 		{"headers.X-Key", "a\r\nX-Other: b", "control characters"},
 	} {
