@@ -136,7 +136,7 @@ func (s *sink) Verify(ctx context.Context) error {
 
 // Verified implements api.PartialVerifier.
 func (s *sink) Verified() (checked, unchecked string) {
-	return "reachable, accepts an empty request", "whether it accepts the log records"
+	return "reachable, answers an empty request", "whether it accepts the log records"
 }
 
 func (s *sink) Close() error {
