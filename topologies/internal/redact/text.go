@@ -29,7 +29,7 @@ const (
 	value = enclosed + `|[^\s"'&;,)]+`
 	// parameter is the name of a secret in a URL's query.
 	parameter = `[\w.%\[\]-]*(?:(?:` + secretWords + `|credential)[\w.%\[\]-]*|key|sig|signature|auth|pass|jwt|assertion|hmac|ticket|session_?(?:id)?)` +
-		`|code|pw|otp|sas|bearer|delegation`
+		`|code|pw?|otp|sas|bearer|delegation`
 )
 
 // inText match the forms of secrets in a message. Group 1 is the secret.
