@@ -65,7 +65,7 @@ scenario('dead letters, and the events of hosts that stop, leave and are removed
   }
 });
 
-scenario('a rollout names the hosts that it went past, and the page those that are refused', async ({ open }) => {
+scenario('a rollout names the hosts that it skipped, and the page those that are refused', async ({ open }) => {
   const page = await open('#/topics');
   await page.route('**/api/v1/fleet*', async (route) => { // for real, this takes more hosts than a rollout names
     const json = await (await route.fetch()).json(), now = new Date().toISOString();
@@ -80,7 +80,7 @@ scenario('a rollout names the hosts that it went past, and the page those that a
   await page.go('#/hosts');
   await page.getByText('web-9 at 10.0.0.9 is refused: join token <b>t</b> is expired').waitFor();
   const rollout = page.getByRole('listitem', { name: 'Rollout of web' });
-  await rollout.getByText('Went past 3 hosts').click();
+  await rollout.getByText('Skipped 3 hosts').click();
   await rollout.getByText('web-1: it has <b>stopped</b>').waitFor();
   await rollout.getByText('and 2 more').waitFor();
   await checkAccessibility(page);

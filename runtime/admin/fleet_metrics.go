@@ -15,7 +15,7 @@ var (
 	fleetHosts    = desc("sluice_fleet_hosts", "Edge hosts of the whole cluster, by state: connected, disconnected, silent, stopped, left.", "state")
 	fleetFailing  = desc("sluice_fleet_failing_hosts", "Connected edge hosts on which something fails.")
 	fleetProblems = desc("sluice_fleet_problem_hosts", "Connected edge hosts with a problem, by cause: store_not_writable, dead_letter_queue_full, restarted, reload_rejected, audit_log_failing.", "cause")
-	fleetRefused  = desc("sluice_fleet_refused_hosts", "Edge hosts that were turned away within the last minute.")
+	fleetRefused  = desc("sluice_fleet_refused_hosts", "Edge hosts that were refused within the last minute.")
 
 	fleetHeld        = desc("sluice_fleet_held_events", "Events in the channels of all edge hosts, as last reported.")
 	fleetLetters     = desc("sluice_fleet_dead_letter_queue_events", "Dead letters that wait on all edge hosts, as last reported.")
@@ -31,7 +31,7 @@ var (
 
 	fleetRemoved       = desc("sluice_fleet_removed_hosts", "Edge hosts that were removed or replaced, and have not joined again.")
 	fleetRemovedEvents = desc("sluice_fleet_removed_events", "Undelivered events and dead letters that stayed on removed edge hosts.")
-	fleetSkipped       = desc("sluice_fleet_rollout_skipped_hosts", "Edge hosts that the newest rollout of a topology went past without their check.", "topology")
+	fleetSkipped       = desc("sluice_fleet_rollout_skipped_hosts", "Edge hosts that the newest rollout of a topology has skipped.", "topology")
 	fleetRolloutEnd    = desc("sluice_fleet_rollout_end_timestamp_seconds", "Unix time at which that rollout ended; absent while it runs.", "topology")
 )
 

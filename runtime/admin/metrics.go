@@ -76,7 +76,7 @@ var (
 	sourceLost      = desc("sluice_source_unacked_lost_total", "Events known to be lost by a source that cannot replay its input.", onPart...)
 	sourceConns     = desc("sluice_source_connections", "Open client connections of the source.", onPart...)
 	sourceFiles     = desc("sluice_source_files", "Files that a taildir source follows, or that wait in the directory of a spooldir source.", onPart...)
-	sourceUnread    = desc("sluice_source_unread_bytes", "Bytes of those files that the source has yet to read.", onPart...)
+	sourceUnread    = desc("sluice_source_unread_bytes", "Bytes that the source has yet to read of its files; an estimate for journald.", onPart...)
 	sourceFailed    = desc("sluice_source_failed_total", "Source failures, by reason: read, channel, processing.", onReason...)
 	dropped         = desc("sluice_events_dropped_total", "Events dropped by a configured interceptor or selector.", onReason...)
 

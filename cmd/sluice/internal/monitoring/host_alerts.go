@@ -10,7 +10,7 @@ var hostAlerts = []alert{
 	{"SluiceHostFailing", warning, "max by (job) (sluice_fleet_failing_hosts) > 0", "5m",
 		"A component or a topology fails on edge hosts.", "`sluice fleet list` has the reasons (docs/operate/fleet.md#watch-the-hosts)."},
 	{"SluiceHostRefused", warning, "max by (job) (sluice_fleet_refused_hosts) > 0", "10m",
-		"The cluster turns edge hosts away.", "`sluice fleet list` names them, with the reason (docs/operate/fleet.md#when-something-is-wrong)."},
+		"The cluster refuses edge hosts.", "`sluice fleet list` names them, with the reason (docs/operate/fleet.md#when-something-is-wrong)."},
 	{"SluiceHostDeadLetters", warning, "max by (job) (sluice_fleet_dead_letter_queue_events) > 0", "",
 		"Edge hosts have dead letters.", "`sluice fleet list --sort dead` names the hosts, and `sluice dlq list --node HOST` shows why (docs/pipelines/dead-letters.md)."},
 	{"SluiceHostBlocked", critical, `max by (job, cause) (sluice_fleet_problem_hosts{cause=~"store_not_writable|dead_letter_queue_full"}) > 0`, "",
@@ -35,7 +35,7 @@ var hostAlerts = []alert{
 		"More events are unaccounted for on edge hosts than an hour ago; they may be lost.", "`sluice fleet list --sort unaccounted` names the hosts (docs/operate/monitoring.md#unaccounted-events)."},
 	{"SluiceRolloutSkippedHosts", warning, "max by (job, topology) (sluice_fleet_rollout_skipped_hosts) > 0 " +
 		"unless time() - max by (job, topology) (sluice_fleet_rollout_end_timestamp_seconds) > 3600", "",
-		"Within the hour, the rollout of {topology} went past hosts that did not check the new version.", "`sluice fleet list --topology {topology}` names them, with the reason (docs/operate/fleet.md#rollouts)."},
+		"Within the hour, the rollout of {topology} skipped hosts that could not check the new version.", "`sluice fleet list --topology {topology}` names them, with the reason (docs/operate/fleet.md#rollouts)."},
 }
 
 // risen holds for an hour after a count has grown that no operator can reset. It also holds

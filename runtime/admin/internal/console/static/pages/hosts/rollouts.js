@@ -37,7 +37,7 @@ function rollout(r) {
 function skipped({ skippedHosts = 0, skipped: named }) {
   const more = skippedHosts - (named?.length ?? 0);
   return skippedHosts > 0 && h('details', null,
-    h('summary', { class: 'text-warn' }, `Went past ${plural(skippedHosts, 'host')}`),
+    h('summary', { class: 'text-warn' }, `Skipped ${plural(skippedHosts, 'host')}`),
     (named ?? []).map(({ name, reason }) => h('p', { class: 'break' }, h('a', { href: href(['hosts', name]) }, name), `: ${clip(reason, 300)}`)),
     more > 0 && h('p', { class: 'muted' }, `and ${count(more)} more`));
 }
