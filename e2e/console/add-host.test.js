@@ -77,7 +77,7 @@ function commandOfUnit(dir) {
 scenario("the commands for the packages give the unit what it needs to join", async ({ cluster, open }) => {
   const page = await open('#/hosts');
   await page.getByRole('button', { name: 'Add a host' }).click();
-  await page.getByText('Expiry and principal').click();
+  await page.getByRole('dialog').getByText('Access').click();
   const dialog = await createToken(page, { Labels: 'role=db', 'Host name': 'pasted-2', Principal: 'User:db' });
   const host = machine({ sudo: 'exec "$@"', systemctl: 'echo "$@" >> systemctl.log' });
   const commands = await dialog.locator('pre').innerText();

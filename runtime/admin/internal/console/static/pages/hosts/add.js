@@ -64,8 +64,8 @@ function fields(addresses) {
     textArea('Paths that topologies may read', { name: 'readable', rows: 2, value: '/var/log\n/run/log/journal' }, 'One on each line.'),
     textField('Addresses of the nodes', { name: 'addresses', value: addresses.join(', '), required: true }, addressHint),
     selectField('The token is for', uses, { name: 'use' }),
-    h('details', null, h('summary', { class: 'muted' }, 'Expiry and principal'), h('div', { class: 'stack' },
-      textField('Valid for', { name: 'ttl', value: '24h' }, 'Hosts that have joined stay. 0 never expires.'),
+    textField('Valid for', { name: 'ttl', value: '24h' }, 'After that no new host can join, so autoscaling needs longer. 0 never expires.'),
+    h('details', null, h('summary', { class: 'muted' }, 'Access'), h('div', { class: 'stack' },
       textField('Principal', { name: 'principal', placeholder: 'User:host-NAME' }, 'Whose ACLs and quotas apply to the host.'))),
   ];
 }
