@@ -54,7 +54,7 @@ scenario('a taildir source on hosts shows the files of the host that is behind',
     await hosts.join('tail-1');
     await hosts.join('tail-2');
     hosts.append('tail-1', 'access.log', 'read\n');
-    const source = `type: taildir, filegroups: {all: "${hosts.logs}/\${host:name}/.*log"}`;
+    const source = `type: taildir, filegroups: {all: "${hosts.logs}/\${host:name}/.*log", typo: "${hosts.logs}/\${host:name}/eror.txt"}`;
     await cluster.sluice('deploy', cluster.file('tails.yaml', topology('tails', 'hosts', source)), '--soak', '2s');
     await cluster.api('/api/v1/component/pause?node=tail-2', { path: 'agent/tails/source/log' });
     hosts.append('tail-2', 'access.log', 'line\n'.repeat(100));
@@ -65,12 +65,13 @@ scenario('a taildir source on hosts shows the files of the host that is behind',
     fs.renameSync(path.join(hosts.logs, 'tail-2/access.log'), path.join(hosts.logs, 'tail-2/access.1'));
     hosts.append('tail-2', 'access.log', 'after the rotation\n');
     await page.getByRole('row', { name: /access\.log renamed or deleted 500 B 500 B/ }).waitFor();
+    await page.getByText('File groups that match no file: typo').waitFor();
     const instances = page.getByRole('table', { name: 'Instances' });
     await instances.getByRole('row', { name: /^tail-2 .* 519 B/ }).waitFor();
     await checkAccessibility(page);
     await keepPicture(page, 'files-on-hosts');
     await eventually('the command lists the same', async () =>
-      /access\.log +500 +500 .*renamed or deleted[^]*519 bytes unread in 2 files/.test(await cluster.sluice('topology', 'files', '--node', 'tail-2')));
+      /access\.log +500 +500 .*renamed or deleted[^]*519 bytes unread in 2 files; .* no file: typo/.test(await cluster.sluice('topology', 'files', '--node', 'tail-2')));
 
     await instances.getByRole('link', { name: 'tail-1' }).click();
     await page.getByRole('row', { name: /tail-1\/access\.log 5 B 0 B/ }).waitFor();

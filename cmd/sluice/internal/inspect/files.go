@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -88,6 +89,9 @@ func writeFiles(cmd *cobra.Command, all []sourceFiles) error {
 		totals += terminal.Escape(name) + ": " + unreadIn(s.Count, s.UnreadBytes)
 		if len(s.Files) < s.Count {
 			totals += fmt.Sprintf("; --limit shows %d of them", len(s.Files))
+		}
+		if len(s.EmptyGroups) > 0 {
+			totals += "; file groups that match no file: " + terminal.Escape(strings.Join(s.EmptyGroups, ", "))
 		}
 		totals += "\n"
 	}

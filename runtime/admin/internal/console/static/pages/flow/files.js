@@ -4,7 +4,7 @@ import { h } from '../../lib/dom.js';
 import { ago, bytes, count, dateTime, plural } from '../../lib/format.js';
 import { watch } from '../../lib/poll.js';
 import { table } from '../../lib/table.js';
-import { badge, errorState, loading, panel } from '../../lib/ui.js';
+import { badge, errorState, loading, notice, panel } from '../../lib/ui.js';
 
 const limit = 200;
 const pageSize = 10;
@@ -12,7 +12,7 @@ const pageSize = 10;
 const passingBytes = 1 << 20;
 
 /** Whether a component is a source with a list of files. @param {API.ComponentState} c */
-export const readsFiles = (c) => c.category === 'source' && (['taildir', 'spooldir'].includes(c.kind) || Boolean(c.unreadBytes));
+export const readsFiles = (c) => c.category === 'source' && (['taildir', 'spooldir', 'journald'].includes(c.kind) || Boolean(c.unreadBytes));
 
 /** @param {string} path @param {AbortSignal} signal @param {() => void} redraw */
 export function sourceFiles(path, signal, redraw) {
@@ -50,6 +50,7 @@ export function sourceFiles(path, signal, redraw) {
     const tooOld = error instanceof ApiError && error.message.startsWith('GET /api/v1/component/files');
     return panel(`Files on ${node}`, { key: 'files', actions: totals },
       tooOld ? h('p', { class: 'empty' }, `Upgrade sluice on ${node} to see its files.`) : errorState(error, refresh),
+      data?.emptyGroups && notice('info', `File groups that match no file: ${data.emptyGroups.join(', ')}`),
       data ? fileTable(data, offset, turnTo) : !error && loading());
   }
 
