@@ -84,7 +84,8 @@ func (ps pauses) renamedIn(a *topologies.Agent) pauses {
 	for component, p := range ps {
 		category, name, _ := strings.Cut(component, "/")
 		p.ID = cmp.Or(p.ID, name)
-		next[cmp.Or(names[category+"/"+p.ID], component)] = p
+		// That of a removed component must not pass to another with its name. prunePauses drops it.
+		next[cmp.Or(names[category+"/"+p.ID], "removed "+component)] = p
 	}
 	return next
 }

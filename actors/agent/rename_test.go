@@ -108,6 +108,21 @@ func TestPositionsEventsAndPausesFollowARename(t *testing.T) {
 	}
 }
 
+func TestASinkDoesNotGetThePauseOfOneWhoseNameItTakes(t *testing.T) {
+	tier.Long(t)
+	dir := t.TempDir()
+	r := newRenamer(t)
+	r.run(tailing(t, dir, "DIR/out", dir, "a1.sinks = k1", "a1.sinks = k1 k2\na1.sinks.k2.type = null\na1.sinks.k2.channel = c1"))
+	defer r.close()
+	if err := r.Pause("sink/k2", "test", false); err != nil {
+		t.Fatal(err)
+	}
+	r.run(tailing(t, dir, "DIR/out", dir, "k1", "k2"))
+	if sinks := r.Status().Sinks; len(sinks) != 1 || sinks[0].Paused {
+		t.Errorf("sinks %+v, want one that runs", sinks)
+	}
+}
+
 func TestARemovedChannelWaitsUnderItsLastName(t *testing.T) {
 	tier.Long(t)
 	dir := t.TempDir()
