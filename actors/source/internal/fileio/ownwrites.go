@@ -26,7 +26,7 @@ type OwnWrites struct {
 	damaged bool
 	// Restored: sluice restore has replaced the hashes. The file is ahead of the store.
 	Restored bool
-	// Shared: sources of other agents may write the file too, so each version names its writer.
+	// Shared: sources of other agents may write the file too, so Read tells who has.
 	Shared bool
 	places places
 }

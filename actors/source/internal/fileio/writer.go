@@ -10,15 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// writerAttribute holds the hash of a shared file's text, then that of its writer. It is an
+// writerAttribute holds the hash of a file's text, then that of its writer. It is an
 // extended attribute since Flume must read the text, and since one rename must replace both.
 const writerAttribute = "user.sluice.writer"
 
 func (w *OwnWrites) replace(path string, text []byte) error {
 	return replaceFile(path, 0o644, func(temp string) []byte {
-		if w.Shared { // without extended attributes, others take the text for an edit
-			_ = unix.Setxattr(temp, writerAttribute, []byte(hashOf(text)+hashOf([]byte(w.path))), 0)
-		}
+		// Without extended attributes, others take the text for an edit.
+		_ = unix.Setxattr(temp, writerAttribute, []byte(hashOf(text)+hashOf([]byte(w.path))), 0)
 		return text
 	})
 }
@@ -38,4 +37,12 @@ func (w *OwnWrites) Read(path string) (text []byte, byOtherSource bool, err erro
 	_, _ = unix.Fgetxattr(int(f.Fd()), writerAttribute, value) // zeros match no hash
 	writer, unchanged := strings.CutPrefix(string(value), hashOf(text))
 	return text, unchanged && writer != hashOf([]byte(w.path)), nil
+}
+
+// Inherited reports whether we last wrote another file than path, and text is as some source left
+// it there. That is no edit: sources have swapped their names, or one has returned to its old name.
+func (w *OwnWrites) Inherited(path string, text []byte) bool {
+	value := make([]byte, 2*hex.EncodedLen(sha256.Size))
+	_, _ = unix.Getxattr(path, writerAttribute, value) // zeros match no hash
+	return w.places.now != "" && w.places.now != placeOf(path) && strings.HasPrefix(string(value), hashOf(text))
 }

@@ -101,7 +101,7 @@ func loadPositions(path string, wrote *fileio.OwnWrites, log *slog.Logger) (all 
 		log.Error("position file is corrupt; resuming at sluice's checkpoints", "file", path, "err", err, "kept as", aside)
 		return nil, false
 	}
-	foreign = !wrote.Has(text)
+	foreign = !wrote.Has(text) && !wrote.Inherited(path, text)
 	if foreign && len(all) > 0 {
 		log.Info("position file was written by another program; resuming at its positions", "file", path, "entries", len(all))
 	}
