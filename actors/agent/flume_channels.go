@@ -74,16 +74,6 @@ func importReceipt(dir, agent, fingerprint string) string {
 	return filepath.Join(dir, "agents", agent, "flume-import."+fingerprint)
 }
 
-// stateNameIn returns the state name of a in the store in dir.
-func stateNameIn(dir string, a *topologies.Agent) string {
-	if dir != "" && a.Identity.State == "" {
-		if identified, err := OpenIdentities(dir, nil).byName(a); err == nil {
-			a = identified
-		}
-	}
-	return a.StateName()
-}
-
 // FlumeBacklogs warns of each channel of a in whose directories Flume may have left events
 // that are not imported into the store in dir. dir is empty if it is unknown.
 func FlumeBacklogs(a *topologies.Agent, dir string) (faults []topologies.Fault) {
@@ -97,7 +87,7 @@ func FlumeBacklogs(a *topologies.Agent, dir string) (faults []topologies.Fault) 
 		if err == nil && (fingerprint == "" || files.Drained()) {
 			continue
 		}
-		if _, missing := os.Stat(importReceipt(dir, stateNameIn(dir, a), fingerprint)); dir != "" && missing == nil {
+		if _, missing := os.Stat(importReceipt(dir, StateNameIn(dir, a), fingerprint)); dir != "" && missing == nil {
 			continue
 		}
 		where, _ := c.Settings.Value("dataDirs")

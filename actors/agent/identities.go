@@ -17,6 +17,7 @@ import (
 // it follows them through renames. persistence/FORMAT.md describes its file.
 type Identities struct {
 	deadLetters *deadletter.Store // may be nil
+	channels    []rename.Names    // those that had a log at startup
 
 	mu    sync.Mutex
 	file  *rename.File
@@ -25,10 +26,37 @@ type Identities struct {
 }
 
 // OpenIdentities reads those of a data directory. deadLetters, unless nil, is told of renames.
-func OpenIdentities(dir string, deadLetters *deadletter.Store) *Identities {
+// logs are the names of all logs in its store; a caller that runs no agent may omit them.
+func OpenIdentities(dir string, deadLetters *deadletter.Store, logs ...string) *Identities {
 	s := &Identities{file: rename.FileIn(dir), deadLetters: deadLetters}
+	for _, log := range logs {
+		if names, ok := strings.CutPrefix(log, "channel/"); ok {
+			agent, channel, _ := strings.Cut(names, "/")
+			s.channels = append(s.channels, rename.Names{Agent: agent, Component: channel})
+		}
+	}
 	s.read()
 	return s
+}
+
+// RenameIn gives the state of an agent in a data directory to another name. No agent may run there.
+func RenameIn(dir, from, to string) error {
+	file := rename.FileIn(dir)
+	table, err := file.Read()
+	if err != nil {
+		return err
+	}
+	return file.Write(table.WithAgentRenamed(from, to))
+}
+
+// StateNameIn returns the state name of an agent in a data directory. dir is empty if it is unknown.
+func StateNameIn(dir string, a *topologies.Agent) string {
+	if dir != "" && a.Identity.State == "" {
+		if identified, err := OpenIdentities(dir, nil).byName(a); err == nil {
+			a = identified
+		}
+	}
+	return a.StateName()
 }
 
 func (s *Identities) read() {
@@ -98,7 +126,7 @@ func (s *Identities) resolve(t *topologies.Topology, busy []string) (Identified,
 	if s.err != nil {
 		return Identified{}, nil, s.err
 	}
-	r := s.table.Resolve(t, busy)
+	r := s.table.Resolve(t, busy, s.channels...)
 	return Identified{Topology: r.Topology, Returning: r.Returning, Warnings: r.Warnings, from: r.From}, r.Table, nil
 }
 
@@ -109,7 +137,7 @@ func (s *Identities) use(table rename.Table) {
 	}
 	files := map[deadletter.Name]deadletter.Name{}
 	for _, a := range table {
-		for _, c := range a.Components {
+		for _, c := range a.WithInstances() {
 			if c.Category != kinds.Channel {
 				source := c.Category == kinds.Source
 				files[deadletter.Name{Agent: a.Name, Component: c.Name, Source: source}] = deadletter.Name{Agent: a.State, Component: c.State, Source: source}
@@ -136,7 +164,7 @@ func (s *Identities) NameOf(agent string, category kinds.Category, component str
 	return agent, component
 }
 
-// byName returns a with the identities that its names have, for a command that does not run it.
+// byName returns a with the identities of the agent of its name, for a command that does not run it.
 func (s *Identities) byName(a *topologies.Agent) (*topologies.Agent, error) {
 	t, err := s.Preview(&topologies.Topology{Agents: []topologies.Agent{*a}, Origin: topologies.Origin{Files: "none"}}, nil)
 	if err != nil {

@@ -52,7 +52,7 @@ func newAgentHost(b *base, cluster *membership, ks *kafkaService) *agentHost {
 	h.interrupted, h.interrupt = context.WithCancel(context.Background())
 	h.taps = tap.NewHub(h.tappable)
 	h.deadLetters = dlq.New(b.opt.Config.Name, deadletter.NewStore(b.opt.Config.Dir, b.store.Cipher()), h.agent, b.opt.Log)
-	h.identities, h.claimed = agent.OpenIdentities(b.opt.Config.Dir, h.deadLetters.Store()), map[string]*topologies.Topology{}
+	h.identities, h.claimed = agent.OpenIdentities(b.opt.Config.Dir, h.deadLetters.Store(), b.store.Logs()...), map[string]*topologies.Topology{}
 	h.taps.Schemas, h.deadLetters.Schemas = ks.schemas.decoder, ks.schemas.decoder
 	return h
 }

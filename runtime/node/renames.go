@@ -123,7 +123,7 @@ func (d deployments) IDs(t *topologies.Topology) (topologies.IDs, error) {
 	return identified.IDs(), nil
 }
 
-// warnOfNewNodes tells of agents that have state on some node, and that the controller places anew.
+// warnOfNewNodes tells of agents that have state on some node, and that the controller may place on another.
 func (d deployments) warnOfNewNodes(p topologies.Plan, t *topologies.Topology) {
 	identified, err := d.host.identities.Preview(t, d.host.busy(t.Name))
 	if err != nil || len(d.control().Image().Brokers) < 2 {

@@ -12,9 +12,9 @@ type componentMatch struct {
 	before, after graph
 }
 
-// matchComponents finds the predecessors of next's components in old. With byName, only names count.
-func matchComponents(old, next *Agent, byName bool) *pairing[*Component] {
-	m := componentMatch{newPairing(next.Components), newGraph(old), newGraph(next)}
+// matchComponents finds the predecessors in old of some components of next. With byName, only names count.
+func matchComponents(old, next *Agent, components []*Component, byName bool) *pairing[*Component] {
+	m := componentMatch{newPairing(components), newGraph(old), newGraph(next)}
 	step := func(olds []*Component, rules ...rule[*Component]) func() bool {
 		return m.among(olds, all(sameCategory, all(rules...)))
 	}

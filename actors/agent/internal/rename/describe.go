@@ -39,6 +39,11 @@ func describe(a *topologies.Agent, t *topologies.Topology) *Agent {
 				d.Kind = c.Kind.Name
 			}
 			d.Settings, d.Endpoints = settingsHash(d.Kind, c.Settings), endpoints(category, d.Kind, c.Settings.Afresh())
+			for _, instance := range a.Sinks {
+				if category == kinds.Sink && instance.Of == c.Name {
+					d.Instances = append(d.Instances, strings.TrimPrefix(instance.Name, c.Name))
+				}
+			}
 			out.Components = append(out.Components, d)
 		}
 	}

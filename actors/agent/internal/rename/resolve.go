@@ -28,7 +28,10 @@ type Names struct{ Agent, Component string }
 // Resolve finds the state of each agent and component of t, which replaces the topology of its
 // name; without agents it undeploys that. IDs that t has are the cluster's decision, and are kept.
 // busy are the state names of the agents that run for other topologies.
-func (table Table) Resolve(t *topologies.Topology, busy []string) Result {
+//
+// stored are the state names of the channels in the store. Those that the table lacks are from an
+// earlier release or an import. Only their names lead to them, so such a name is never a rename.
+func (table Table) Resolve(t *topologies.Topology, busy []string, stored ...Names) Result {
 	var next []*Agent
 	for i := range t.Agents {
 		next = append(next, describe(&t.Agents[i], t))
@@ -40,7 +43,13 @@ func (table Table) Resolve(t *topologies.Topology, busy []string) Result {
 	})
 	own := filter(available, func(a *Agent) bool { return !a.Removed && sameTopology(a, origin) })
 	idle := filter(available, func(a *Agent) bool { return !slices.Contains(own, a) && mayFollow(a, origin) })
-	agents := matchAgents(known, own, idle, next)
+	var unlisted []string
+	for _, s := range stored {
+		if table.Agent(s.Agent) == nil && table.Named(s.Agent) == nil {
+			unlisted = append(unlisted, s.Agent)
+		}
+	}
+	agents := matchAgents(known, own, idle, filter(next, func(a *Agent) bool { return !slices.Contains(unlisted, a.Name) }))
 
 	r := Result{From: map[string]Names{}, Warnings: map[string]string{}}
 	review := review{warnings: r.Warnings, agents: agents, to: map[*Component]*Component{}, from: map[*Component]*Component{}}
@@ -52,13 +61,19 @@ func (table Table) Resolve(t *topologies.Topology, busy []string) Result {
 			r.Returning = append(r.Returning, a.Name)
 		}
 		old.Components = copies(old.Components)
-		components := matchComponents(old, a, !mayFollow(old, origin))
+		related := mayFollow(old, origin) || sameInputs(old, a) && sameOutputs(old, a) // as when each release has its own file
+		components := matchComponents(old, a, renamable(old, a, stored), !related)
 		for c, before := range components.from {
 			r.From[a.part(c)] = Names{old.Name, before.Name}
 			review.from[c], review.to[before] = before, c
 		}
 	}
-	review.warn(own, next)
+	review.warn(filter(known, func(a *Agent) bool { return slices.Contains(own, a) || agents.to[a] != nil }), next)
+	if origin.Files != "" { // a deployment runs after an upgrade before it can change
+		review.warnOfUnlisted(filter(unlisted, func(name string) bool {
+			return Table(next).Named(name) == nil && !slices.Contains(t.Origin.OtherAgents, name)
+		}))
+	}
 	review.warnOfOthers(filter(known, func(a *Agent) bool { return !slices.Contains(own, a) && mayFollow(a, origin) }))
 
 	for _, a := range next {
@@ -74,6 +89,16 @@ func (table Table) Resolve(t *topologies.Topology, busy []string) Result {
 	slices.SortStableFunc(r.Table, byPresenceAndName)
 	r.Topology = identified(t, next)
 	return r
+}
+
+// renamable returns the components of next, without the channels that return to a log that old does not list.
+func renamable(old, next *Agent, stored []Names) []*Component {
+	return filter(next.Components, func(c *Component) bool {
+		listed := slices.ContainsFunc(old.Components, func(o *Component) bool {
+			return o.Category == kinds.Channel && (o.Name == c.Name || o.State == c.Name)
+		})
+		return c.Category != kinds.Channel || listed || !slices.Contains(stored, Names{old.State, c.Name})
+	})
 }
 
 // byPresenceAndName keeps a table the same when each of its topologies is resolved again.
@@ -145,16 +170,13 @@ func identified(t *topologies.Topology, entries []*Agent) *topologies.Topology {
 		a.Sources, a.Channels, a.Sinks = slices.Clone(a.Sources), slices.Clone(a.Channels), slices.Clone(a.Sinks)
 		for category, components := range a.ByCategory() {
 			identities := map[string]topologies.Identity{}
-			for _, c := range entry.present(category) {
-				identities[c.Name] = c.Identity
+			for _, c := range entry.WithInstances() {
+				if c.Category == category {
+					identities[c.Name] = c.Identity
+				}
 			}
 			for j := range components {
-				c := &components[j]
-				c.Identity = identities[c.Name]
-				if c.Of != "" {
-					first, number := identities[c.Of], strings.TrimPrefix(c.Name, c.Of)
-					c.Identity = topologies.Identity{ID: first.ID + number, State: first.State + number}
-				}
+				components[j].Identity = identities[components[j].Name]
 			}
 		}
 	}

@@ -50,6 +50,8 @@ type Component struct {
 	Endpoints []string `json:"endpoints,omitempty"`
 	// Channels are the state names of the channels of a source or sink.
 	Channels []string `json:"channels,omitempty"`
+	// Instances are what the further instances of a sink have after its name, such as "-2".
+	Instances []string `json:"instances,omitempty"`
 }
 
 func (e *Entry) entry() *Entry { return e }
@@ -103,7 +105,45 @@ func (a *Agent) Component(category kinds.Category, state string) *Component {
 	if a == nil {
 		return nil
 	}
-	return find(a.Components, func(c *Component) bool { return c.Category == category && c.State == state })
+	return find(a.WithInstances(), func(c *Component) bool { return c.Category == category && c.State == state })
+}
+
+// WithInstances returns the components of a, and then the further instances of its present sinks.
+func (a *Agent) WithInstances() []*Component {
+	all := slices.Clone(a.Components)
+	for _, sink := range a.present(kinds.Sink) {
+		for _, suffix := range sink.Instances {
+			instance := &Component{Entry: Entry{Name: sink.Name + suffix}, Category: kinds.Sink}
+			states, ids := map[string]bool{}, map[string]bool{} // a renamed sink may have had the instance's name
+			for _, c := range a.Components {
+				if c.Category == kinds.Sink && c.Name != instance.Name {
+					states[c.State], ids[c.ID] = true, true
+				}
+			}
+			instance.State, instance.ID = takeFree(sink.State+suffix, states), takeFree(sink.ID+suffix, ids)
+			all = append(all, instance)
+		}
+	}
+	return all
+}
+
+// Named returns the agent with this name, or nil.
+func (t Table) Named(name string) *Agent {
+	return find(t, func(a *Agent) bool { return a.Name == name })
+}
+
+// WithAgentRenamed returns t after a rename that is known from elsewhere. It leaves a rename to
+// Resolve that would displace another agent.
+func (t Table) WithAgentRenamed(from, to string) Table {
+	next := Table(copies(t))
+	switch a := next.Named(from); {
+	case t.Named(to) != nil:
+	case a != nil:
+		a.Name = to
+	case t.Agent(from) == nil: // an earlier release has run it
+		next = append(next, &Agent{Entry: Entry{Name: to, Identity: topologies.Identity{ID: from, State: from}, Removed: true}})
+	}
+	return next
 }
 
 // present returns the components of a category that are not removed.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/persistence/deadletter"
@@ -25,6 +26,7 @@ func checkDeadLetters(cmd *cobra.Command, dir string) ([]queueJSON, error) {
 		return nil, err
 	}
 	store := deadletter.NewStore(dir, cipher)
+	agent.OpenIdentities(dir, store) // for the present names of renamed components
 	var queues []queueJSON
 	for _, name := range store.Names() {
 		snapshot, err := store.Queue(name).Snapshot()
