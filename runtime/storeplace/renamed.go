@@ -7,11 +7,14 @@ import (
 	"strings"
 )
 
-// OfAnyAgent lists the directories that the shared places would be under other agents' names.
+// OfAnyAgent lists the directories that the places with the agent's name would be under other agents' names.
 func (s Shared) OfAnyAgent() (dirs []string) {
-	for _, p := range s.all.shared {
+	for _, p := range slices.Concat(s.all.shared, s.all.own) {
 		parent, name := filepath.Split(p.dir)
-		prefix := strings.TrimSuffix(name, s.all.agent.Name)
+		prefix, named := strings.CutSuffix(name, s.all.agent.Name)
+		if !named {
+			continue
+		}
 		entries, _ := os.ReadDir(parent) // a missing directory has none
 		for _, e := range entries {
 			dir := Follow(filepath.Join(parent, e.Name()))

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/storeplace"
 )
@@ -70,7 +71,7 @@ func (c *choice) readState(dir string) (_ *persistence.AgentState, err error) {
 			return nil, err
 		}
 	}
-	return persistence.ReadAgentState(dir, c.Agent.Name, o)
+	return persistence.ReadAgentState(dir, agent.StateNameIn(dir, c.Agent), o)
 }
 
 // choose returns the agent's store, or the place for a new one. It changes nothing, unless
@@ -78,17 +79,12 @@ func (c *choice) readState(dir string) (_ *persistence.AgentState, err error) {
 func (c *choice) choose(ctx context.Context) (e storeplace.Entry, err error) {
 	if c.own != nil {
 		e.Dir, e.Why, err = c.own.Find()
-		if err != nil || persistence.Exists(e.Dir) || !c.shared.Usable() {
+		if err != nil || persistence.Exists(e.Dir) {
 			return e, err
 		}
 	}
-	if s := c.bestOwned(); s != nil {
+	if s := c.bestShared(ctx); s != nil {
 		return s.Entry, nil
-	}
-	for _, s := range c.candidates {
-		if !s.owned && c.inherits(ctx, s) {
-			return s.Entry, nil
-		}
 	}
 	if former, ok := c.renamedFrom(); ok {
 		if !c.DryRun {
@@ -103,6 +99,22 @@ func (c *choice) choose(ctx context.Context) (e storeplace.Entry, err error) {
 		return e, nil
 	}
 	return c.freePlace(), nil
+}
+
+// bestShared returns the agent's store among those in shared places, or nil.
+func (c *choice) bestShared(ctx context.Context) *candidate {
+	if !c.shared.Usable() {
+		return nil
+	}
+	if s := c.bestOwned(); s != nil {
+		return s
+	}
+	for _, s := range c.candidates {
+		if !s.owned && c.inherits(ctx, s) {
+			return s
+		}
+	}
+	return nil
 }
 
 // bestOwned prefers, of equal stores, the last used: so one start with --data corrects a choice.

@@ -1,10 +1,11 @@
 package agentstore
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/sluicehq/sluice/actors/agent"
 )
 
 // formerSelf is the store of an agent under an earlier name.
@@ -21,7 +22,8 @@ func (c *choice) renamedFrom() (former formerSelf, ok bool) {
 		agents, _ := os.ReadDir(filepath.Join(dir, "agents")) // what is no store has none
 		for _, a := range agents {
 			o, owned := readOwner(dir, a.Name())
-			if !owned || slices.Contains(c.OtherAgents, a.Name()) || locate(o.Config, c.me.Config) != sameConfig {
+			present := a.Name() == c.Agent.Name || slices.Contains(c.OtherAgents, a.Name()) // a crash in takeOver leaves both names
+			if !owned || present || locate(o.Config, c.me.Config) != sameConfig {
 				continue
 			}
 			if c.me.Sources.equal(o.Sources) && c.me.Sinks.equal(o.Sinks) && c.me.sameText(o) && !inUse(dir) {
@@ -37,7 +39,16 @@ func (c *choice) renamedFrom() (former formerSelf, ok bool) {
 
 // takeOver lets the agent find the store by its new name, and then keeps it from a new agent of the old one.
 func (c *choice) takeOver(former formerSelf) error {
-	if err := errors.Join(c.me.write(former.dir, c.Agent.Name), c.shared.Point(former.dir, c.me.tag(0))); err != nil {
+	if err := agent.RenameIn(former.dir, former.name, c.Agent.Name); err != nil {
+		return err
+	}
+	err := c.me.write(former.dir, c.Agent.Name)
+	if err == nil && c.shared.Usable() {
+		err = c.shared.Point(former.dir, c.me.tag(0))
+	} else if err == nil {
+		err = c.own.Link(former.dir)
+	}
+	if err != nil {
 		return err
 	}
 	none := endpoints{IDs: []string{"renamed"}}

@@ -2,7 +2,15 @@
 
 package agentstore
 
-import "testing"
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/topologies"
+)
 
 func TestARenamedAgentFindsItsStore(t *testing.T) {
 	named := func(t *testing.T, home, name, words string, others ...string) Request {
@@ -29,6 +37,31 @@ func TestARenamedAgentFindsItsStore(t *testing.T) {
 			}
 		})
 	}
+	t.Run("and its state, after a crash", func(t *testing.T) {
+		home := enterHome(t)
+		first := run(t, named(t, home, "a1", "a/f /in h"))
+		r := named(t, home, "web", "a/f /in h")
+		must(t, ownerOf(r).write(first, "web"))
+		if got := run(t, r); got != first || agent.StateNameIn(got, r.Agent) != "a1" {
+			t.Errorf("web has the state %s in %s, want a1 in %s", agent.StateNameIn(got, r.Agent), got, first)
+		}
+	})
+	t.Run("in dataDirs", func(t *testing.T) {
+		home := enterHome(t)
+		want := filepath.Join(home, "data", "sluice-a1")
+		must(t, os.MkdirAll(want, 0o700))
+		store, err := persistence.Open(want, persistence.Options{Fatal: func(err error) { t.Error(err) }})
+		must(t, err)
+		must(t, store.Close())
+		for _, name := range []string{"a1", "web", "web", "a1", "web"} {
+			r := named(t, home, name, "a/f /in h")
+			c := &r.Agent.Channels[0]
+			c.Settings = c.Settings.With("checkpointDir", topologies.Value{Text: "checkpoint"}).With("dataDirs", topologies.Value{Text: "data"})
+			if got := run(t, r); got != want {
+				t.Fatalf("%s has %s, want %s", name, got, want)
+			}
+		}
+	})
 	t.Run("and keeps it", func(t *testing.T) {
 		home := enterHome(t)
 		first := run(t, named(t, home, "a1", "a/f /in h"))

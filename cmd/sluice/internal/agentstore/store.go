@@ -154,7 +154,7 @@ func (s *Store) Record(a *topologies.Agent) {
 	own, shared := places.Split()
 	me := ownerOf(r)
 	var err error
-	if s.listed || r.Data == "" && shared.Usable() { // a reload may have made it so
+	if s.listed || r.Data == "" && (shared.Usable() || persistence.Exists(s.Dir)) { // a reload may have made it usable
 		err = me.write(s.Dir, a.Name)
 	}
 	switch {
