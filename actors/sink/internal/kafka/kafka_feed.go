@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/internal/faultpoint"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -40,6 +41,8 @@ type feed struct {
 	flying bool
 	answer partition.Appended
 	done   func(partition.Appended)
+
+	prefetched producer.Target // which has told last, until feed has checked that
 
 	records int64 // of this delivery, with those that the partition had already
 
@@ -123,6 +126,9 @@ func (k *kafkaHere) follow(ctx context.Context, t *fedTopic) error {
 			t.plan.Runs[i].Shift = 0
 		}
 	}
+	if err := k.prefetch(ctx, t); err != nil {
+		return err
+	}
 	for i := range t.topic.Partitions { // how far an earlier life has come
 		f, err := k.feed(ctx, t, i)
 		if err != nil {
@@ -153,8 +159,44 @@ func (k *kafkaHere) follow(ctx context.Context, t *fedTopic) error {
 	return nil
 }
 
-// feed is a partition of t, with how far this feeder is there.
-func (k *kafkaHere) feed(ctx context.Context, t *fedTopic, index int32) (*feed, error) {
+// prefetchAtOnce is as many calls as an edge host may have in flight.
+const prefetchAtOnce = 16
+
+// prefetch has an edge host ask the partitions that are new to it for their positions together.
+// A round trip for each takes minutes on a congested link, and begins again if the link breaks.
+func (k *kafkaHere) prefetch(ctx context.Context, t *fedTopic) error {
+	if k.guard == nil {
+		return nil
+	}
+	known := len(t.feeds)
+	k.addFeeds(t)
+	for feeds := range slices.Chunk(t.feeds[known:], prefetchAtOnce) {
+		failures := make([]error, len(feeds))
+		var all task.Group
+		for i, f := range feeds {
+			all.Start(func() {
+				ref, err := k.cluster.Target(f.id)
+				if err == nil {
+					f.last, err = ref.Fed(ctx, k.feeder)
+				}
+				if err != nil {
+					failures[i] = fmt.Errorf("produce to %s: %w", f.id, err)
+					return
+				}
+				f.prefetched = ref
+			})
+		}
+		all.Wait()
+		if err := cmp.Or(failures...); err != nil {
+			t.feeds = t.feeds[:known]
+			return err
+		}
+	}
+	return nil
+}
+
+// addFeeds gives t a feed for each partition.
+func (k *kafkaHere) addFeeds(t *fedTopic) {
 	for len(t.feeds) < int(t.topic.Partitions) {
 		f := &feed{of: t, id: partition.ID{Topic: t.name, Index: int32(len(t.feeds))}, last: -1}
 		f.done = func(a partition.Appended) {
@@ -163,6 +205,11 @@ func (k *kafkaHere) feed(ctx context.Context, t *fedTopic, index int32) (*feed, 
 		}
 		t.feeds = append(t.feeds, f)
 	}
+}
+
+// feed is a partition of t, with how far this feeder is there.
+func (k *kafkaHere) feed(ctx context.Context, t *fedTopic, index int32) (*feed, error) {
+	k.addFeeds(t)
 	if int(index) >= len(t.feeds) {
 		return nil, fmt.Errorf("topic %s has %d partitions, but an event is for partition %d; add partitions, or fix partitionIdHeader or defaultPartitionId", t.name, t.topic.Partitions, index)
 	}
@@ -178,7 +225,11 @@ func (k *kafkaHere) feed(ctx context.Context, t *fedTopic, index int32) (*feed, 
 		f.ref, f.known = ref, false
 	}
 	if k.exact() && !f.known {
-		if f.last, err = ref.Fed(ctx, k.feeder); err != nil {
+		if f.prefetched != ref {
+			f.last, err = ref.Fed(ctx, k.feeder)
+		}
+		f.prefetched = nil
+		if err != nil {
 			return nil, fmt.Errorf("produce to %s: %w", f.id, err)
 		}
 		if err := k.guard.check(ctx, k, f); err != nil {

@@ -110,7 +110,7 @@ type dialed struct {
 func (d dialed) Dial(string, string) (net.Conn, error) { return d, nil }
 func (d dialed) Read(p []byte) (int, error)            { return d.reader.Read(p) }
 
-// abort closes the socket and discards what it has buffered, which would else go on to fill a thin link.
+// abort closes the socket and discards what it has buffered, which would otherwise go on to fill a thin link.
 func (d dialed) abort() {
 	for conn := d.Conn; ; {
 		switch c := conn.(type) {
