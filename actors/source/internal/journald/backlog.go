@@ -34,6 +34,9 @@ type backlog struct {
 	reading bool
 	// caughtUp says that last was new when it was read, or was the newest at a later probe.
 	caughtUp bool
+	// caughtUpBytes is bytes when that last held. It stands for the read part of a file, whose
+	// growth tells an agent that leaves that only new entries are unread.
+	caughtUpBytes int64
 
 	// The last probe: when it began, last at that time, and its result.
 	probed           time.Time
@@ -54,7 +57,13 @@ func (b *backlog) read(e *entry, now time.Time, waitingBytes int) {
 	b.last, b.waitingBytes = e.cursor, waitingBytes
 	b.entries++
 	b.bytes += int64(len(e.data))
-	b.caughtUp = now.Sub(time.UnixMicro(int64(e.cursor.realtime))).Abs() <= staleAge
+	b.setCaughtUp(now.Sub(time.UnixMicro(int64(e.cursor.realtime))).Abs() <= staleAge)
+}
+
+func (b *backlog) setCaughtUp(is bool) {
+	if b.caughtUp = is; is {
+		b.caughtUpBytes = b.bytes
+	}
 }
 
 // stop says that the source does not read, and returns whether it did.
@@ -88,7 +97,7 @@ func (b *backlog) endProbe(newest cursor) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.newest = newest
-	b.caughtUp = !b.behind()
+	b.setCaughtUp(!b.behind())
 }
 
 // behind reports whether the last probe found an entry that is still unread.
@@ -125,11 +134,13 @@ func (s *source) watchBacklog(ctx context.Context) {
 func (s *source) Files(limit int) api.FileList {
 	list := api.FileList{Count: 1, UnreadBytes: s.backlog.unreadBytes()}
 	if limit > 0 {
+		s.backlog.mu.Lock()
+		defer s.backlog.mu.Unlock()
 		list.Files = []api.FileProgress{{
 			Path:        cmp.Or(s.journal.dir, "the system journal"),
-			SizeBytes:   list.UnreadBytes,
+			SizeBytes:   s.backlog.caughtUpBytes + list.UnreadBytes,
 			UnreadBytes: list.UnreadBytes,
-			Note:        "estimate of the unread part",
+			Note:        "estimated, since the source started",
 		}}
 	}
 	return list

@@ -306,6 +306,12 @@ func TestABlockedSourceEstimatesWhatIsUnread(t *testing.T) {
 	j.Log(slices.Repeat([]string{strings.Repeat("x", 100)}, 500)...)
 	r := prepare(t, j, nil, settings{"batchSize": "1"})
 	unread := func() int64 { return r.src.(api.FileLister).Files(0).UnreadBytes }
+	expectRead := func(want int64) {
+		t.Helper()
+		if f := r.src.(api.FileLister).Files(1).Files[0]; f.SizeBytes-f.UnreadBytes != want {
+			t.Errorf("got %+v, want %d bytes read", f, want)
+		}
+	}
 	await := func(least, most int64) {
 		t.Helper()
 		for end := time.Now().Add(time.Minute); unread() < least || unread() > most; time.Sleep(10 * time.Millisecond) {
@@ -317,8 +323,10 @@ func TestABlockedSourceEstimatesWhatIsUnread(t *testing.T) {
 	r.out.SetFull(true)
 	r.start().out.WaitBlocked(t)
 	await(500*100, 501*100)
+	expectRead(0)
 	r.out.SetFull(false)
 	await(0, 0)
+	expectRead(500 * 100)
 	if got := r.out.Len(); got != 500 {
 		t.Errorf("nothing is unread after %d of 500 entries", got)
 	}
