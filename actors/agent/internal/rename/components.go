@@ -58,8 +58,8 @@ func matchComponents(old, next *Agent, components []*Component, byName bool) *pa
 		step(ends, sameSettings),
 		step(removed, sameName),
 		step(removed, hadName),
-		// What a sink keeps is about its channel, wherever it writes.
-		step(sinks, sameKind, m.sharesNeighbour),
+		// What most sinks keep is about their channel, wherever they write.
+		step(sinks, sameKind, keepsNoTables, m.sharesNeighbour),
 	)
 	return m.pairing
 }
@@ -78,6 +78,10 @@ func distinct(components []*Component) []*Component {
 func sameCategory(old, next *Component) bool { return old.Category == next.Category }
 
 func sameKind(old, next *Component) bool { return old.Kind == next.Kind }
+
+// keepsNoTables excludes the hdfs sink, whose state has the columns of its lake: a new name
+// with a new directory is how a user begins another lake.
+func keepsNoTables(old, _ *Component) bool { return old.Kind != "hdfs" }
 
 func sameSettings(old, next *Component) bool { return old.Settings == next.Settings }
 

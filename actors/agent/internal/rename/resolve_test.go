@@ -363,3 +363,17 @@ func TestATableForgetsItsOldestRemovedAgents(t *testing.T) {
 		t.Errorf("%d agents are left, the first is %s and the last %s", len(table), table[0].Name, table[len(table)-1].Name)
 	}
 }
+
+func TestASinkWithANewNameAndDirectoryBeginsANewLake(t *testing.T) {
+	lake := func(sink, path string) *topologies.Topology {
+		topology := parse("shop", "web: log(a)>disk")
+		topology.Agents[0].Sinks = []topologies.Component{component(kinds.Sink, "hdfs", sink, "", map[string]string{"hdfs.path": path}, "disk")}
+		return topology
+	}
+	first := resolve(t, nil, lake("out", "file:///lake/orders"))
+	for path, want := range map[string]string{"file:///lake/orders": "web/next=out", "file:///lake/sales": ""} {
+		if got := states(resolve(t, first.Table, lake("next", path)).Topology); got != want {
+			t.Errorf("a renamed sink that writes to %s has the states %q, want %q", path, got, want)
+		}
+	}
+}
