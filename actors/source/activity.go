@@ -19,6 +19,15 @@ type activity struct {
 	put     atomic.Int64
 	seconds atomic.Uint32 // bit 0 is the last one
 	lastMs  atomic.Int64  // of the last such second; 0 if there was none
+	// wasBusy is set from a restart of a busy source until its next event.
+	wasBusy atomic.Bool
+}
+
+// follow continues the activity of a source that a deployment restarts. Otherwise a change that
+// was rolled back for ending the flow would pass when it is deployed again.
+func (a *activity) follow(before *activity) {
+	a.lastMs.Store(before.lastMs.Load())
+	a.wasBusy.Store(before.busy() || before.wasBusy.Load())
 }
 
 // tick is called each second, with the count so far.
@@ -26,6 +35,9 @@ func (a *activity) tick(put int64, now time.Time) {
 	seconds := a.seconds.Load() << 1
 	if a.put.Swap(put) < put {
 		seconds |= 1
+		if a.wasBusy.Swap(false) {
+			seconds = 1<<busySeconds - 1
+		}
 		a.lastMs.Store(now.UnixMilli())
 	}
 	a.seconds.Store(seconds & (1<<activitySeconds - 1))

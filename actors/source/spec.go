@@ -116,6 +116,7 @@ func (s *Spec) AwaitRun() { s.runs.Await() }
 // one has read is settled, as after a failure: else what memory channels hold would be
 // read again. What was in a channel that is gone, or not its own any more, is.
 func (s *Spec) Follow(before *Spec) {
+	s.activity.follow(&before.activity)
 	again := slices.ContainsFunc(before.Channels, func(c channel.Ref) bool {
 		return !c.Durable() && !slices.Contains(s.Channels, c)
 	})

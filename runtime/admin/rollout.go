@@ -260,15 +260,15 @@ func snapshotsOf(nodes []Status) map[string]verdict.Snapshot {
 }
 
 func snapshotOf(n Status) verdict.Snapshot {
-	s := verdict.Snapshot{At: time.Now(), Agents: n.Agents, NotRunning: map[string]verdict.Finding{}, RecentLetters: map[string]bool{}}
+	s := verdict.Snapshot{At: time.Now(), Agents: n.Agents, NotRunning: map[string]verdict.Finding{}, LastLetter: map[string]time.Time{}}
 	for _, r := range n.Reasons() {
 		if _, known := s.NotRunning[r.Part]; r.Blocks && !known {
 			s.NotRunning[r.Part] = verdict.Finding{Part: r.Part, Reason: r.Reason, State: r.State}
 		}
 	}
 	for _, q := range n.DeadLetterQueues {
-		if time.Since(q.Modified) < verdict.Recent && q.Letters > 0 {
-			s.RecentLetters[q.Agent] = true
+		if q.Letters > 0 && q.Modified.After(s.LastLetter[q.Agent]) {
+			s.LastLetter[q.Agent] = q.Modified
 		}
 	}
 	return s

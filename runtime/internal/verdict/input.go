@@ -3,6 +3,7 @@ package verdict
 import (
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
@@ -17,7 +18,7 @@ var (
 	// tuning matches the properties of a source that decide neither what it finds nor what it passes on.
 	tuning = regexp.MustCompile(`(?i)^(channels|headers?\..*|[^.]*(batch|backoff|timeout|interval|threads|delay)[^.]*)$`)
 	// filtering matches those that decide only the latter.
-	filtering = regexp.MustCompile(`^(interceptors|selector)\b`)
+	filtering = regexp.MustCompile(`^(interceptors|selector|[a-zA-Z]+Header(Key)?)\b`)
 )
 
 // checkInput finds the sources that had input before the change, and have none now.
@@ -30,6 +31,11 @@ func (v *Verdict) checkInput(before, now Snapshot, plan topologies.Plan, elapsed
 		}
 		parts := successors(c, was.Kind, plan, has)
 		change := sourceChange{was: was, at: before.At, newInput: c.Action == topologies.Stop || edits(plan, c, decidesInput)}
+		for _, e := range plan.Edits {
+			if group, ok := strings.CutPrefix(e.Property, "filegroups."); ok && e.Part == c.Part() && e.Old != "" {
+				change.editedGroups = append(change.editedGroups, group)
+			}
+		}
 		var lost string
 		for _, part := range parts {
 			if lost = change.lost(has[part]); lost == "" {
@@ -65,12 +71,15 @@ func successors(c topologies.Change, kind string, plan topologies.Plan, has map[
 		return nil
 	}
 	for _, other := range plan.Changes {
-		if s, runs := has[other.Part()]; runs && other.Action == topologies.Start && s.Kind == kind {
+		if s, runs := has[other.Part()]; runs && other.Action == topologies.Start && (s.Kind == kind || other.Agent == c.Agent && readsAtOnce(s)) {
 			parts = append(parts, other.Part())
 		}
 	}
 	return parts
 }
+
+// readsAtOnce is false for a source that waits for senders, which may be moved to it later.
+func readsAtOnce(s agent.SourceStatus) bool { return s.Files != nil }
 
 // sourceChange is a source as it was when it was changed.
 type sourceChange struct {
@@ -78,6 +87,8 @@ type sourceChange struct {
 	at  time.Time
 	// newInput says that it may now read something else. Otherwise silence is its application's.
 	newInput bool
+	// editedGroups are the file groups that had another pattern.
+	editedGroups []string
 }
 
 // lost says what is lacks of the input from before; "" if nothing, or if it cannot be told.
@@ -98,11 +109,11 @@ func (c sourceChange) lost(is agent.SourceStatus) string {
 // lostGroup names a file pattern that has begun to match nothing, if the source has lost files by that.
 func (c sourceChange) lostGroup(is agent.SourceStatus) string {
 	was := c.was.Files
-	if !c.newInput || c.at.Sub(c.was.LastEvent) >= Recent || was == nil || is.Files == nil || is.Files.Count >= was.Count {
+	if !c.newInput || c.at.Sub(c.was.LastEvent) >= Recent || was == nil || is.Files == nil {
 		return ""
 	}
 	for _, group := range is.Files.EmptyGroups {
-		if !slices.Contains(was.EmptyGroups, group) {
+		if !slices.Contains(was.EmptyGroups, group) && (is.Files.Count < was.Count || slices.Contains(c.editedGroups, group)) {
 			return group
 		}
 	}

@@ -4,7 +4,6 @@ package verdict
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"slices"
 	"time"
@@ -19,8 +18,8 @@ type Snapshot struct {
 	Agents []agent.Status
 	// NotRunning are the agents and components that keep it from being ready, by part.
 	NotRunning map[string]Finding
-	// RecentLetters are the agents that have made a dead letter within Recent.
-	RecentLetters map[string]bool
+	// LastLetter is when each agent that has dead letters made the last one.
+	LastLetter map[string]time.Time
 }
 
 // Finding is something about one agent or component.
@@ -64,7 +63,7 @@ func Check(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) (v
 		if f, down := now.NotRunning["agent/"+a.Name]; down {
 			v.notRunning(f)
 		}
-		v.checkLetters(before, a, cmp.Or(plan.RenamedAgents()[a.Name], a.Name))
+		v.checkLetters(before, a, cmp.Or(plan.RenamedAgents()[a.Name], a.Name), elapsed)
 	}
 	v.checkInput(before, now, plan, elapsed)
 	return v
@@ -109,72 +108,10 @@ func (v *Verdict) notePaused(a agent.Status, changed bool) {
 	}
 }
 
-const (
-	// Recent is for how long an event or a dead letter says what is normal for an agent.
-	Recent = 10 * time.Minute
-	// minLetters are needed for "most events" to mean anything.
-	minLetters = 10
-)
-
-// checkLetters finds that dead letters begin. Of an agent that is new, or made some before, it
-// finds only that most events become dead letters.
-func (v *Verdict) checkLetters(before Snapshot, a agent.Status, formerName string) {
-	was, ran := findAgent(before, formerName)
-	dead, delivered := a.Ledger.DeadLettered, a.Ledger.Delivered
-	if ran && was.Started.Equal(a.Started) { // else its counts have begun again
-		dead, delivered = lettersSince(was, a), delivered-min(was.Ledger.Delivered, delivered)
-	}
-	var reason string
-	switch mostBefore := was.Ledger.DeadLettered > was.Ledger.Delivered; {
-	case dead <= 0:
-		return
-	case was.Ledger.Delivered > 0 && !before.RecentLetters[formerName]:
-		reason = fmt.Sprintf("dead letters have begun (%d)", dead)
-	case dead >= minLetters && dead > delivered && !mostBefore:
-		reason = fmt.Sprintf("most events become dead letters (%d)", dead)
-	default:
-		return
-	}
-	v.Failing = append(v.Failing, Finding{"agent/" + a.Name, reason + "; see sluice dlq list, " + ifIntended, agent.Backoff})
-}
+// Recent is for how long an event or a dead letter says what is normal for an agent.
+const Recent = 10 * time.Minute
 
 const ifIntended = "and if that is intended, deploy with --no-wait"
-
-// lettersSince goes by component, since one that has restarted counts from 0.
-func lettersSince(was, is agent.Status) (letters int64) {
-	type component struct {
-		isSink bool
-		name   string
-	}
-	earlier := map[component]agent.Part{}
-	for _, s := range was.Sources {
-		earlier[component{false, s.Name}] = s.Part
-	}
-	for _, k := range was.Sinks {
-		earlier[component{true, k.Name}] = k.Part
-	}
-	add := func(isSink bool, p agent.Part) {
-		letters += p.Ledger.DeadLettered
-		if old := earlier[component{isSink, p.Name}]; old.Ledger.Received <= p.Ledger.Received && old.Ledger.DeadLettered <= p.Ledger.DeadLettered {
-			letters -= old.Ledger.DeadLettered
-		}
-	}
-	for _, s := range is.Sources {
-		add(false, s.Part)
-	}
-	for _, k := range is.Sinks {
-		add(true, k.Part)
-	}
-	return letters
-}
-
-func findAgent(s Snapshot, name string) (agent.Status, bool) {
-	at := slices.IndexFunc(s.Agents, func(a agent.Status) bool { return a.Name == name })
-	if at < 0 {
-		return agent.Status{}, false
-	}
-	return s.Agents[at], true
-}
 
 func begins(c topologies.Change) bool {
 	return c.Action == topologies.Start || c.Action == topologies.Restart

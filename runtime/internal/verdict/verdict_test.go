@@ -20,7 +20,7 @@ func flowing() Snapshot {
 	sink := agent.SinkStatus{Part: agent.Part{Name: "k", State: agent.Running, Ledger: agent.Ledger{Received: 100, Delivered: 100}}}
 	return Snapshot{
 		Agents:     []agent.Status{{Name: "a", Sources: []agent.SourceStatus{source}, Sinks: []agent.SinkStatus{sink}, Ledger: agent.Ledger{Received: 100, Delivered: 100}}},
-		NotRunning: map[string]Finding{}, RecentLetters: map[string]bool{},
+		NotRunning: map[string]Finding{}, LastLetter: map[string]time.Time{},
 	}
 }
 
@@ -62,7 +62,17 @@ func TestAChangeIsCheckedByWhatItHasChanged(t *testing.T) {
 			s.Agents[0].Sources[0].Files = &api.FileList{Count: count, EmptyGroups: emptyGroups}
 		}
 	}
-	recentLetter := func(s *Snapshot) { letters(1, 0)(s); s.RecentLetters["a"] = true }
+	earlier := func(dead int64, ago, restartedAgo time.Duration) state {
+		return func(s *Snapshot) {
+			letters(dead, 0)(s)
+			s.LastLetter["a"] = s.At.Add(-ago)
+			s.Agents[0].Sources[0].Started = s.At.Add(-restartedAgo)
+			s.Agents[0].Sinks[0].Started = s.At.Add(-time.Hour)
+		}
+	}
+	recentLetter := earlier(1, time.Minute, time.Hour)
+	editedPath := changing("restart", "keep", "filegroups.f")
+	editedPath.Edits[0].Old = "/var/log/a"
 	newPath, newBatch, newSink := changing("restart", "keep", "filegroups.f"), changing("restart", "keep", "batchSize"), changing("keep", "restart", "")
 	for name, c := range map[string]struct {
 		before, now state
@@ -84,6 +94,8 @@ func TestAChangeIsCheckedByWhatItHasChanged(t *testing.T) {
 		"only its filter has changed": {same, nothingRead, changing("restart", "keep", "interceptors.i.type"), "works"},
 		"one of two groups is lost":   {files(2), files(1, "f"), newPath, "failing: it was reading files, and now finds none for file group f"},
 		"a group is added early":      {files(1), files(1, "f"), newPath, "works"},
+		"a new group hides a typo":    {files(1), files(3, "f"), editedPath, "failing: it was reading files"},
+		"only a header is added":      {same, nothingRead, changing("restart", "keep", "fileHeader"), "works"},
 		"a group is removed":          {files(2, "old"), files(1, "old"), newPath, "works"},
 		"it was quiet before":         {quiet, nothingRead, newPath, "works"},
 		"its channel is full":         {same, func(s *Snapshot) { nothingRead(s); s.Agents[0].Sources[0].BlockedBy = "c" }, newPath, "works"},
@@ -97,10 +109,15 @@ func TestAChangeIsCheckedByWhatItHasChanged(t *testing.T) {
 			*s.Agents[0].Sources[0].Files = api.FileList{EmptyGroups: []string{"f"}}
 		}, newPath, "works"},
 
-		"dead letters begin":    {same, letters(1, 500), newSink, "failing: dead letters have begun (1)"},
-		"one is from last year": {letters(1, 0), letters(3, 500), newSink, "failing: dead letters have begun (2)"},
-		"they go on as before":  {recentLetter, letters(6, 500), newSink, "works"},
-		"they become the rule":  {recentLetter, letters(50, 3), newSink, "failing: most events"},
+		"dead letters begin":      {same, letters(1, 500), newSink, "failing: dead letters have begun (1)"},
+		"one is from last year":   {earlier(1, 9000*time.Hour, time.Hour), letters(3, 500), newSink, "failing: dead letters have begun (2)"},
+		"they go on as before":    {recentLetter, letters(6, 500), newSink, "works"},
+		"a rare one recurs":       {earlier(1, time.Hour, time.Hour), letters(2, 500), newSink, "works"},
+		"one becomes many":        {recentLetter, letters(200, 500), newSink, "failing: dead letters have become more"},
+		"they began just before":  {earlier(1, time.Second/4, time.Hour), letters(200, 500), newSink, "works"},
+		"they come in bursts":     {earlier(30, time.Minute, time.Hour), letters(200, 500), newSink, "works"},
+		"a failed one is retried": {earlier(30, time.Minute, time.Minute), letters(200, 500), newSink, "failing: dead letters have become more"},
+		"they become the rule":    {recentLetter, letters(50, 3), newSink, "failing: most events"},
 	} {
 		before, now := flowing(), flowing()
 		c.before(&before)
@@ -121,6 +138,10 @@ func TestASourceThatReplacesABusyOneMustFindEventsInTime(t *testing.T) {
 			t.Errorf("after %s: %s, want %s", elapsed, got, want)
 		}
 	}
+	now.Agents[0].Sources[0].Kind = "journald"
+	if got := summary(Check(flowing(), now, plan, time.Minute)); !strings.HasPrefix(got, "failing") {
+		t.Errorf("a source of another kind: %s, want failing", got)
+	}
 	now.Agents[0].Sources = nil
 	if got := summary(Check(flowing(), now, plan, time.Minute)); got != "works" {
 		t.Errorf("a source that is only removed: %s", got)
@@ -135,6 +156,17 @@ func TestABudgetIsANumberOrAPercentage(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%q of 10 is %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestAFewUnusualDeadLettersProlongTheCheck(t *testing.T) {
+	before, now := flowing(), flowing()
+	before.LastLetter["a"] = before.At.Add(-time.Minute)
+	now.Agents[0].Sinks[0].Ledger.DeadLettered = 3
+	for elapsed, want := range map[time.Duration]string{time.Second: "pending", firstEventTime: "works"} {
+		if got := summary(Check(before, now, changing("keep", "restart", ""), elapsed)); !strings.HasPrefix(got, want) {
+			t.Errorf("after %s: %s, want %s", elapsed, got, want)
 		}
 	}
 }
