@@ -142,10 +142,14 @@ func (p *progress) skip(host, reason string) {
 
 // settle decides what only all hosts together tell.
 func (p *progress) settle(budget verdict.Budget) {
+	// The version may be what ends its hosts, so until one runs it well, only one is replaced.
+	// Beyond the budget they get the time of any host to return: their node may have restarted.
+	harmless := p.healthy > 0 || len(p.vanished) == 1 && p.checking+len(p.candidates) > 0
+	inBudget := len(p.skipped)+len(p.vanished) <= budget.Of(max(p.hosts, p.admitted))
 	for _, name := range p.vanished {
-		if p.healthy > 0 {
+		if harmless && inBudget {
 			p.skip(name, "it is ephemeral, and has disconnected")
-		} else { // the version may be what ends its hosts
+		} else {
 			p.checking++
 			p.pending = "host " + name + " is not connected"
 		}

@@ -68,7 +68,10 @@ func TestARolloutGoesPastHostsThatCannotCheckItWithinItsBudget(t *testing.T) {
 		"the only host fails as before": {1, "100%", "0", failsAsBefore, "rolling-back, 1 skipped: no host can check it"},
 		"the only host refuses":         {1, "100%", "0", refusesAsBefore, "rolling-back, 1 skipped: no host can check it"},
 		"a spot instance vanishes":      {8, "", "5", vanishes, "done, 1 skipped"},
-		"the version may have ended it": {8, "", "0", vanishes, "rolling-back, 0 skipped: host h000 is not connected"},
+		"the version may have ended it": {8, "", "01234567", vanishes, "rolling-back, 0 skipped: host h001 is not connected"},
+		"the first host vanishes":       {8, "", "0", vanishes, "done, 1 skipped"},
+		"it does so without a budget":   {8, "0", "0", vanishes, "rolling-back, 0 skipped: host h000 is not connected"},
+		"too many vanish":               {8, "", "357", vanishes, "rolling-back"},
 	} {
 		r := playFleet(c.budget, func(int) int { return c.hosts }, func(h *FleetHost, onTrial bool) {
 			if onTrial && strings.Contains(c.odd, h.Name[3:]) {
@@ -106,5 +109,17 @@ func TestARolloutEndsWhileHostsKeepComingAndGoing(t *testing.T) {
 	})
 	if r.State != Done || withoutIt > 0 {
 		t.Errorf("%s, and latecomers had the old version %d times; want it done, and never", r.State, withoutIt)
+	}
+}
+
+func TestEphemeralHostsGetTimeToReturnAfterTheirNodeRestarts(t *testing.T) {
+	now := 0
+	r := playFleet("", func(second int) int { now = second; return 8 }, func(h *FleetHost, onTrial bool) {
+		if onTrial && h.Name >= "h004" && now < 30 {
+			h.State, h.Ephemeral = Disconnected, true
+		}
+	})
+	if r.State != Done || r.SkippedHosts != 0 {
+		t.Errorf("%s with %d skipped: %s; want it done with none", r.State, r.SkippedHosts, r.Reason)
 	}
 }
