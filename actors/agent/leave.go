@@ -2,10 +2,12 @@ package agent
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/backoff"
 )
 
@@ -15,14 +17,17 @@ const (
 	noticeTime = time.Second
 	// stuckTime is how long unread bytes may not move before they count as unreadable, such as half a line.
 	stuckTime = 2 * time.Second
+	// partialEventMax is the most unread bytes that count as an event still being written.
+	partialEventMax = 64 << 10
 )
 
 var leavePoll = backoff.Policy{Min: leavePollEvery, Max: leavePollEvery}
 
 // Leave comes before the Stop of an agent that will not run on this machine again. Its sources
 // finish reading and stop, and its sinks, paused or not, run until its channels are empty or ctx
-// ends. It returns how many bytes of their files the sources have not read.
-func (g *Agent) Leave(ctx context.Context) (unreadBytes int64) {
+// ends. It returns how many bytes of their files the sources have not read, and an error if
+// one of them cannot tell.
+func (g *Agent) Leave(ctx context.Context) (unreadBytes int64, err error) {
 	g.changing.Lock()
 	defer g.changing.Unlock()
 	sources, sinks, _ := g.halt()
@@ -36,6 +41,11 @@ func (g *Agent) Leave(ctx context.Context) (unreadBytes int64) {
 		defer cancel()
 	}
 	unreadBytes, _ = g.FinishReading(reading)
+	for _, s := range g.Status().Sources {
+		if s.cannotListFiles() {
+			err = fmt.Errorf("source %s fails, so its files may be unread: %s", s.Name, s.Reason)
+		}
+	}
 	g.endSources(ctx, sources)
 	for _, name := range slices.Collect(maps.Keys(sources)) {
 		forget(g, g.sources, name)
@@ -43,17 +53,60 @@ func (g *Agent) Leave(ctx context.Context) (unreadBytes int64) {
 	for g.Deliverable() > 0 && leavePoll.Wait(ctx, 0) == nil {
 		g.UploadNow()
 	}
-	return unreadBytes
+	return unreadBytes, err
 }
 
 // FinishReading returns when the sources have caught up with their input, or when ctx ends.
-// It returns how many bytes of their files are unread, and whether they include whole lines
+// It returns how many bytes of their files are unread, and whether some of them are
 // from before the call.
 func (g *Agent) FinishReading(ctx context.Context) (unreadBytes int64, behind bool) {
+	g.mu.Lock()
+	sources := maps.Clone(g.sources)
+	g.mu.Unlock()
+	for _, s := range g.Status().Sources {
+		if p, ok := sources[s.Name]; ok && s.cannotListFiles() {
+			p.ref.RetryNow() // its directory may exist by now
+		}
+	}
+	before := listFiles(sources)
 	c := catchUp{began: time.Now()}
 	for !c.done(g.Status().Sources, time.Now()) && leavePoll.Wait(ctx, 0) == nil {
+		for _, p := range sources {
+			p.ref.PollNow()
+		}
 	}
-	return c.unreadBytes, c.unreadBytes > 0 && !c.reachedEnd
+	return c.unreadBytes, c.unreadBytes > 0 && !c.reachedEnd && !readPast(before, listFiles(sources))
+}
+
+// cannotListFiles reports whether s reads files of this machine, and does not know how much is unread.
+func (s SourceStatus) cannotListFiles() bool {
+	return s.Files == nil && s.State == Backoff && slices.Contains([]string{"journald", "spooldir", "taildir"}, s.Kind)
+}
+
+type sourceFile struct{ source, path string }
+
+// listFiles returns the files that the sources are most behind in.
+func listFiles(sources map[string]sourcePart) map[sourceFile]api.FileProgress {
+	files := map[sourceFile]api.FileProgress{}
+	for name, p := range sources {
+		list, _ := p.ref.Files(api.MaxFiles)
+		for _, f := range slices.Backward(list.Files) { // a rotated file may share its path
+			files[sourceFile{name, f.Path}] = f
+		}
+	}
+	return files
+}
+
+// readPast reports whether all that is unread now was appended since before. An application
+// that goes on writing may always have half an event at the end of its file.
+func readPast(before, now map[sourceFile]api.FileProgress) bool {
+	for key, f := range now {
+		was, known := before[key]
+		if f.UnreadBytes > 0 && (!known || f.UnreadBytes > partialEventMax || f.SizeBytes-f.UnreadBytes <= was.SizeBytes) {
+			return false
+		}
+	}
+	return true
 }
 
 // catchUp decides from successive statuses when sources have read all that there is.
@@ -66,12 +119,13 @@ type catchUp struct {
 
 func (c *catchUp) done(sources []SourceStatus, now time.Time) bool {
 	var received, unreadBytes int64
-	reading, waiting := false, false
+	var reading, waiting bool
 	for _, s := range sources {
 		if s.Files != nil {
 			unreadBytes += s.Files.UnreadBytes
 		}
-		if s.Paused || s.State != Running {
+		// A source with one unreadable file is in Backoff, and reads the others.
+		if s.Paused || s.State != Running && s.Files == nil && !s.cannotListFiles() {
 			continue
 		}
 		reading = true
@@ -87,7 +141,7 @@ func (c *catchUp) done(sources []SourceStatus, now time.Time) bool {
 		return true
 	}
 	atEnd := now.Sub(c.began) >= noticeTime && (unreadBytes == 0 || now.Sub(c.lastProgress) >= stuckTime)
-	c.reachedEnd = c.reachedEnd || atEnd
+	c.reachedEnd = c.reachedEnd || atEnd && unreadBytes == 0
 	return atEnd && !moved
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -86,6 +87,49 @@ func TestAnUndeployFailsIfItLosesEventsOrLeavesLinesUnread(t *testing.T) {
 	h.write(5000)
 	f.await("it is behind", func(v admin.Fleet) bool { return v.Hosts[0].UnreadBytes > 0 && v.Ledger.Held >= 100 })
 	harness.MustContain(t, f.run(1, "", "undeploy", "web"), "events became unaccounted", "of files stayed unread")
+	f.run(0, "bytes of its files unread", "fleet", "describe", "web-1")
+}
+
+func TestALeavingHostReadsWhatItsSourcesWereWaitingFor(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	const taildir = `type: taildir, filegroups: {app: "LOGS/${host:name}/app.log"}`
+	f := newEdgeFleet(t, 1, "127.0.0.1")
+	token := f.newToken("--ephemeral", "--principal", "User:edge")
+	logs := filepath.Join(f.Dir, "logs")
+	start := func(name string, replacements ...string) *edgeHost {
+		f.run(0, "", "deploy", f.topology(replacements...), "--no-wait")
+		h := f.host(name, "--label", "role=web", "--token-file", token, "--allow-write", logs).start()
+		f.eventually(fmt.Sprint("web@", len(f.hosts)), "fleet", "describe", name)
+		return h
+	}
+	h := start("multiline", "batchSize: 100", "multiline: true, multilinePattern: '^ ', multilinePatternBelong: previous, multilineEventTimeoutSeconds: 0")
+	h.write(3)
+	h.Stop()
+	h = start("spool", taildir, `type: spooldir, pollDelay: 600000, spoolDir: "`+logs+`/${host:name}"`)
+	h.write(3)
+	h.Stop()
+	h = start("missing", "/app.log", "/none/app.log")
+	if h.Terminate(); h.ExitCode() != 1 {
+		t.Errorf("exit code %d, want 1 for a source that fails:\n%s", h.ExitCode(), h.Messages())
+	}
+	f.eventually("it has left, and source log fails", "fleet", "list")
+	f.awaitLines()
+}
+
+func TestAnUndeployFailsIfAHostLeavesWithItsBacklog(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	f := newEdgeFleet(t, 1, "127.0.0.1")
+	f.run(0, "", "deploy", f.topology("topic: lines", "topic: secret"))
+	h := f.host("spot", "--label", "role=web", "--token-file", f.newToken("--ephemeral"), "--drain", "8s").start()
+	h.write(30)
+	f.await("it holds the lines", func(v admin.Fleet) bool { return v.Ledger.Held == 30 })
+	undeploy := harness.Start(t, filepath.Join(f.Dir, "undeploy"), harness.Command(nil, "undeploy", "web", "--server", f.Nodes[1].Data))
+	undeploy.UntilSaid("30 events left to deliver")
+	if h.Terminate(); undeploy.ExitCode() != 1 || undeploy.Said("such as 30 on spot") == 0 {
+		t.Errorf("want exit code 1 for 30 events:\n%s", undeploy.Messages())
+	}
 }
 
 func TestARenamedOrReimagedHostJoins(t *testing.T) {

@@ -34,6 +34,7 @@ type RemovedHosts struct {
 	// Stayed are the events that they had not delivered. Ledger has them as unaccounted.
 	Stayed      int64            `json:"stayed"`
 	DeadLetters int64            `json:"deadLetters,omitempty"` // that waited in their queues
+	UnreadBytes int64            `json:"unreadBytes,omitempty"` // of their files
 	Ledger      agent.Ledger     `json:"ledger"`
 	Topics      map[string]int64 `json:"topics,omitempty"`
 	// Recent are the last ones that had events or were unreported, the newest first.
@@ -46,6 +47,7 @@ type RemovedHost struct {
 	Removed     time.Time `json:"removed"`
 	Stayed      int64     `json:"stayed,omitempty"`
 	DeadLetters int64     `json:"deadLetters,omitempty"`
+	UnreadBytes int64     `json:"unreadBytes,omitempty"`
 	Unreported  bool      `json:"unreported,omitempty"`
 }
 
@@ -118,6 +120,8 @@ type HostSummary struct {
 	UnreadBytes int64 `json:"unreadBytes,omitempty"`
 	// AbandonedBytes are what the sources of removed agents had not read when they stopped, since the process started.
 	AbandonedBytes int64 `json:"abandonedBytes,omitempty"`
+	// ReadFailure is why a host that has left may have more unread than UnreadBytes.
+	ReadFailure string `json:"readFailure,omitempty"`
 	// Stopping announces that the process is about to end.
 	Stopping bool `json:"stopping,omitempty"`
 	// Policy is the same on hosts that allow deployments the same things.

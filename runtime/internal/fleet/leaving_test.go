@@ -47,6 +47,7 @@ func TestTheCountsOfRemovedHostsAreBoundedAndComplete(t *testing.T) {
 		last := FleetHost{LastSeen: time.Unix(1e9, 0), HostSummary: HostSummary{Ledger: agent.Ledger{Received: 10, Delivered: 10}, Topics: map[string]int64{"t": 10}}}
 		if i == 0 {
 			last.Ledger = agent.Ledger{Received: 17, Delivered: 10, Held: 7}
+			last.UnreadBytes = 9
 		}
 		counts = counts.with(digest(i), last, time.Unix(1e9, 0))
 	}
@@ -58,7 +59,7 @@ func TestTheCountsOfRemovedHostsAreBoundedAndComplete(t *testing.T) {
 		return all
 	}
 	want := agent.Ledger{Received: 10*hosts + 7, Delivered: 10 * hosts, Unaccounted: 7}
-	if all := sum(); len(counts.Recent) != maxRecentlyRemoved || all.Hosts != hosts || all.Stayed != 7 || all.Ledger != want || all.Topics["t"] != 10*hosts {
+	if all := sum(); len(counts.Recent) != maxRecentlyRemoved || all.Hosts != hosts || all.Stayed != 7 || all.UnreadBytes != 9 || all.Ledger != want || all.Topics["t"] != 10*hosts {
 		t.Errorf("%d are kept apart, and the sum is %+v; want the ledger %+v", len(counts.Recent), all, want)
 	}
 	counts, found := counts.without([]string{"", digest(0)})

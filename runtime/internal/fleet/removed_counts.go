@@ -33,7 +33,7 @@ type removedHost struct {
 // with adds a host. What it held is unaccounted from now on.
 func (c removedCounts) with(digest string, last FleetHost, now time.Time) removedCounts {
 	h := removedHost{
-		RemovedHost: RemovedHost{Name: last.Name, Removed: now, Stayed: last.Ledger.Held, DeadLetters: last.DeadLetters, Unreported: last.LastSeen.IsZero()},
+		RemovedHost: RemovedHost{Name: last.Name, Removed: now, Stayed: last.Ledger.Held, DeadLetters: last.DeadLetters, UnreadBytes: last.UnreadBytes, Unreported: last.LastSeen.IsZero()},
 		ID:          digest[:removalIDLength], Ledger: last.Ledger, Topics: last.counts().Topics,
 	}
 	h.Ledger.Held = 0
@@ -41,7 +41,7 @@ func (c removedCounts) with(digest string, last FleetHost, now time.Time) remove
 	c.Recent = append(slices.Clone(c.Recent), h)
 	if len(c.Recent) > maxRecentlyRemoved {
 		// Hosts with events stay longest: they are the ones that somebody may start again.
-		oldest := max(slices.IndexFunc(c.Recent, func(h removedHost) bool { return h.Stayed+h.DeadLetters == 0 }), 0)
+		oldest := max(slices.IndexFunc(c.Recent, removedHost.isEmpty), 0)
 		c.Older.add(c.Recent[oldest].sum())
 		c.Recent = slices.Delete(c.Recent, oldest, oldest+1)
 	}
@@ -59,8 +59,10 @@ func (c removedCounts) without(digests []string) (_ removedCounts, found bool) {
 	return c, at >= 0
 }
 
+func (h removedHost) isEmpty() bool { return h.Stayed+h.DeadLetters+h.UnreadBytes == 0 }
+
 func (h removedHost) sum() RemovedHosts {
-	sum := RemovedHosts{Hosts: 1, Stayed: h.Stayed, DeadLetters: h.DeadLetters, Ledger: h.Ledger, Topics: h.Topics}
+	sum := RemovedHosts{Hosts: 1, Stayed: h.Stayed, DeadLetters: h.DeadLetters, UnreadBytes: h.UnreadBytes, Ledger: h.Ledger, Topics: h.Topics}
 	if h.Unreported {
 		sum.Unreported = 1
 	}
@@ -73,6 +75,7 @@ func (r *RemovedHosts) add(o RemovedHosts) {
 	r.Unreported += o.Unreported
 	r.Stayed += o.Stayed
 	r.DeadLetters += o.DeadLetters
+	r.UnreadBytes += o.UnreadBytes
 	r.Ledger.Add(o.Ledger)
 	r.Topics = sumTopics(MaxComponents, r.Topics, o.Topics)
 }
@@ -86,7 +89,7 @@ func (r *Registry) removedHosts(image *controller.Image) (sum RemovedHosts) {
 		}
 		for _, h := range counts.Recent {
 			sum.add(h.sum())
-			if h.Stayed+h.DeadLetters > 0 || h.Unreported {
+			if !h.isEmpty() || h.Unreported {
 				sum.Recent = append(sum.Recent, h.RemovedHost)
 			}
 		}

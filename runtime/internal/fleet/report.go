@@ -78,7 +78,7 @@ func decodeReport(text []byte, host string) (r Report, err error) {
 	r.Agents, r.Topologies, r.Problems = firstOf(r.Agents, MaxComponents), firstOf(r.Topologies, MaxComponents), firstOf(r.Problems, MaxProblems)
 	clampFloats(&r.InRate, &r.OutRate)
 	r.Ahead, r.Skips = nil, nil
-	cleanText(&r.Policy)
+	cleanText(&r.Policy, &r.ReadFailure)
 	maps.DeleteFunc(r.LastGood, func(name string, _ LastGood) bool {
 		return len(r.LastGood) > MaxComponents+MaxStopped || name != servertext.OneLine(name)
 	})

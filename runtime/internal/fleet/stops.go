@@ -57,6 +57,8 @@ func (h *FleetHost) markStopped() {
 		h.Health, h.Reason = Error, fmt.Sprintf("it has left, and %d bytes of its files were not read; start it again to read them", h.UnreadBytes)
 	case events == 0 && h.State == Left && h.Ledger.Unaccounted > 0:
 		h.Health, h.Reason = Error, fmt.Sprintf("it has left, and %d of its events are unaccounted, as when a memory channel stops", h.Ledger.Unaccounted)
+	case events == 0 && h.ReadFailure != "":
+		h.Health, h.Reason = Error, "it has left, and "+h.ReadFailure
 	case events == 0:
 	case h.State == Left:
 		h.Health, h.Reason = Error, fmt.Sprintf("it has left, and %d events stayed on it; start it again to deliver them", events)

@@ -43,6 +43,7 @@ type spooldir struct {
 	links      linkPolicy
 	order      string
 	pollDelay  time.Duration
+	pollNow    chan struct{}
 	quiet      time.Duration // see awaitWriters
 	batchSize  int
 	fileHeader string // "" for none
@@ -117,6 +118,7 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 		links:       readLinkPolicy(settings, env.Compat),
 		order:       strings.ToLower(settings.String("consumeOrder")),
 		pollDelay:   settings.Duration("pollDelay"),
+		pollNow:     make(chan struct{}, 1),
 		quiet:       settings.Duration("quietPeriod"),
 		named:       map[string][]*spoolFile{},
 		unconfirmed: map[string]*receipt{},
@@ -253,6 +255,14 @@ func (s *spooldir) canary() error {
 	return errors.Join(err, f.Close(), os.Remove(f.Name()))
 }
 
+// PollNow ends the current or the next pollDelay; see source.Ref.
+func (s *spooldir) PollNow() {
+	select {
+	case s.pollNow <- struct{}{}:
+	default:
+	}
+}
+
 // readFiles reads one file after the other until ctx ends.
 func (s *spooldir) readFiles(ctx context.Context, out api.Out) error {
 	for first := true; ; first = false {
@@ -280,6 +290,7 @@ func (s *spooldir) readFiles(ctx context.Context, out api.Out) error {
 				return err
 			case <-ctx.Done():
 				return nil
+			case <-s.pollNow:
 			case <-time.After(max(s.pollDelay, time.Millisecond, s.list.rest)):
 			}
 			continue

@@ -20,6 +20,7 @@ type waitingEvent struct {
 	body     []byte // kept in case the file is truncated
 	end      int64
 	deadline time.Time
+	expired  bool      // before its deadline; see expireQuiet
 	from     *tailFile // the rotated log in which it began, if any
 }
 
@@ -38,7 +39,7 @@ func (w *waitingEvents) note(f *tailFile, body []byte, end int64) {
 // is read first: the source may have been blocked while the rest of the event came.
 func (w *waitingEvents) timedOut(f *tailFile) bool {
 	e, ok := w.events[f]
-	if !ok || w.timeout == 0 || time.Now().Before(e.deadline) {
+	if !ok || !e.expired && (w.timeout == 0 || time.Now().Before(e.deadline)) {
 		return false
 	}
 	if f.size != f.scanned {
@@ -60,6 +61,20 @@ func (w *waitingEvents) wakeDue(s *tailSchedule) {
 			s.wake(f)
 		} else if w.next.IsZero() || e.deadline.Before(w.next) {
 			w.next = e.deadline
+		}
+	}
+}
+
+// finalTimeout replaces the timeout when the source is about to stop for good.
+const finalTimeout = 500 * time.Millisecond
+
+// expireQuiet times out the events that have not grown for finalTimeout.
+func (w *waitingEvents) expireQuiet(s *tailSchedule) {
+	for f, e := range w.events {
+		if grew := e.deadline.Add(-w.timeout); time.Since(grew) >= finalTimeout {
+			e.expired = true
+			w.events[f] = e
+			s.wake(f)
 		}
 	}
 }

@@ -106,6 +106,9 @@ func (t *taildir) wait(ctx context.Context) error {
 			return nil
 		}
 		return t.look(ctx, false)
+	case <-t.pollNow:
+		t.text.waiting.expireQuiet(s)
+		t.relist = true
 	case err := <-t.watch.errors():
 		t.log.Debug("file change notifications were lost; rescanning directories", "err", err)
 		t.relist = true
@@ -130,6 +133,14 @@ func (t *taildir) wait(ctx context.Context) error {
 	}
 	s.listWanted = t.relist
 	return nil
+}
+
+// PollNow ends the current or the next wait; see source.Ref.
+func (t *taildir) PollNow() {
+	select {
+	case t.pollNow <- struct{}{}:
+	default:
+	}
 }
 
 // heard notes what an event may mean.

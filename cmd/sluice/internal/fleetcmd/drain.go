@@ -19,16 +19,16 @@ type Drain struct {
 	client   *admin.Client
 	topology string
 	show     func(line string)
-	// before are the hosts that were connected before the change, by name.
+	// before are the hosts of the topology before the change, by name.
 	before map[string]admin.FleetHost
 }
 
 // BeforeChange returns the Drain of a change to a topology that is about to be made.
 func BeforeChange(ctx context.Context, show func(line string), c *admin.Client, topology string) Drain {
 	d := Drain{c, topology, show, map[string]admin.FleetHost{}}
-	f, _ := c.Fleet(ctx, admin.FleetQuery{}) // the change itself reports a node that does not answer
+	f, _ := c.Fleet(ctx, admin.FleetQuery{Topology: topology}) // the change itself reports a node that does not answer
 	for _, h := range f.Hosts {
-		if h.State == connected && !h.Local {
+		if h.State != hasLeft && !h.Local {
 			d.before[h.Name] = h
 		}
 	}
@@ -65,9 +65,10 @@ func (d Drain) Await(ctx context.Context, undeployed bool) error {
 
 // remainder is what the hosts have left of a change at one moment.
 type remainder struct {
-	running, draining, away int   // hosts
-	events                  int64 // on the draining ones, each of which has at least one
-	stranded, lost, unread  loss
+	running, draining, away          int   // hosts
+	events                           int64 // on the draining ones, each of which has at least one
+	awayEvents                       int64 // as last reported
+	stranded, lost, unread, departed loss
 }
 
 // loss sums one kind of what a change has left behind.
@@ -99,20 +100,30 @@ func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
 		if !watched {
 			continue
 		}
-		left.stranded.add(h.Name, h.Stranded-was.Stranded)
-		left.lost.add(h.Name, h.Ledger.Unaccounted-max(was.Ledger.Unaccounted, 0))
-		left.unread.add(h.Name, h.AbandonedBytes-was.AbandonedBytes)
+		if was.State == connected {
+			left.stranded.add(h.Name, h.Stranded-was.Stranded)
+			left.lost.add(h.Name, h.Ledger.Unaccounted-max(was.Ledger.Unaccounted, 0))
+			left.unread.add(h.Name, h.AbandonedBytes-was.AbandonedBytes)
+		}
+		var draining int64
+		listed := false
 		for _, t := range h.Topologies {
-			switch {
-			case t.Name != d.topology, t.Draining == 0 && !undeployed:
-			case h.State != connected:
-				left.away++
-			case t.Draining > 0:
-				left.draining++
-				left.events += t.Draining
-			default:
-				left.running++
+			if t.Name == d.topology {
+				listed, draining = true, t.Draining
 			}
+		}
+		switch {
+		case draining == 0 && !undeployed:
+		case h.State == hasLeft:
+			left.departed.add(h.Name, h.Ledger.Held)
+		case h.State != connected:
+			left.away++
+			left.awayEvents += h.Ledger.Held
+		case draining > 0:
+			left.draining++
+			left.events += draining
+		case listed:
+			left.running++
 		}
 	}
 	return left
@@ -120,10 +131,12 @@ func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
 
 func (d Drain) conclude(left remainder) error {
 	if left.away > 0 {
-		d.show(fmt.Sprintf("warning: %s disconnected meanwhile, and will deliver the rest on returning", cli.Plural(left.away, "host")))
+		d.show(fmt.Sprintf("warning: %s not connected, with %s at the last report; they deliver the rest on returning",
+			cli.Plural(left.away, "host"), cli.Plural(int(left.awayEvents), "event")))
 	}
 	err := errors.Join(
 		left.stranded.describe("event", "stayed in channels that no longer run", "deploy their agent and channel again to deliver them"),
+		left.departed.describe("event", "stayed when the process stopped,", "start the host again to deliver them"),
 		left.lost.describe("event", "became unaccounted, as when a memory channel stops,", "use a file channel"),
 		left.unread.describe("byte", "of files stayed unread", "deploy their agent again to read them"))
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 // The states of a rollout, as the API names them.
 const running, done, rolledBack = "running", "done", "rolled-back"
 
-const connected = "connected" // a state of a host
+const connected, hasLeft = "connected", "left" // states of a host
 
 // outageMax is how long a command follows a rollout that it cannot see.
 const outageMax = time.Minute

@@ -130,13 +130,17 @@ func describeRemoved(f admin.Fleet) (text string) {
 		return ""
 	}
 	text = fmt.Sprintf("the ledger includes %s; %s and %s stayed on them", cli.Plural(r.Hosts, "removed host"), cli.Plural(int(r.Stayed), "event"), cli.Plural(int(r.DeadLetters), "dead letter"))
+	if r.UnreadBytes > 0 {
+		text += ", with " + cli.Plural(int(r.UnreadBytes), "unread byte")
+	}
 	if r.Unreported > 0 {
 		text += fmt.Sprintf(", and the counts of %d are unknown", r.Unreported)
 	}
 	text += "\n"
 	for _, h := range r.Recent {
 		if !h.Unreported {
-			text += fmt.Sprintf("  %s, removed %s ago: %s, %s\n", h.Name, cli.Ago(h.Removed), cli.Plural(int(h.Stayed), "event"), cli.Plural(int(h.DeadLetters), "dead letter"))
+			text += fmt.Sprintf("  %s, removed %s ago: %s, %s, %s\n", h.Name, cli.Ago(h.Removed),
+				cli.Plural(int(h.Stayed), "event"), cli.Plural(int(h.DeadLetters), "dead letter"), cli.Plural(int(h.UnreadBytes), "unread byte"))
 		}
 	}
 	return text

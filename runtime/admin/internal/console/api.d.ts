@@ -2140,6 +2140,8 @@ export interface FleetHost {
   unreadBytes?: number;
   /** what the sources of removed agents had not read when they stopped, since the process started */
   abandonedBytes?: number;
+  /** why a host that has left may have more unread than `unreadBytes` */
+  readFailure?: string;
   /** it has announced that it stops */
   stopping?: boolean;
   /** the same on hosts that allow deployments the same things */
@@ -2200,6 +2202,7 @@ export interface RemovedHosts {
   /** events that they had not delivered; the ledger has them as unaccounted */
   stayed: number;
   deadLetters?: number;
+  unreadBytes?: number;
   ledger: Ledger;
   topics?: { [key: string]: number };
   /** the last ones that had events or were unreported, the newest first */
@@ -2640,6 +2643,8 @@ export interface HostSummary {
   unreadBytes?: number;
   /** what the sources of removed agents had not read when they stopped, since the process started */
   abandonedBytes?: number;
+  /** why a host that has left may have more unread than `unreadBytes` */
+  readFailure?: string;
   /** it has announced that it stops */
   stopping?: boolean;
   /** the same on hosts that allow deployments the same things */
@@ -2660,6 +2665,7 @@ export interface RemovedHost {
   removed: string;
   stayed?: number;
   deadLetters?: number;
+  unreadBytes?: number;
   unreported?: boolean;
 }
 

@@ -53,7 +53,7 @@ func NewAgent(c Config, version string, log *slog.Logger) *Agent {
 	return &Agent{Link: l, Topics: NewTopics(l, ledger), Ledger: ledger, cancel: func() {}, reconciler: reconciler{
 		link: l, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 		running: map[string]revision{}, saved: map[string]revision{}, deployed: map[string]deploy.Definition{}, refusals: map[string]string{},
-		retiring: retiring{link: l, byTopology: map[string]revision{}, drains: map[string]*drain{}},
+		retiring: retiring{link: l, byTopology: map[string]revision{}, drains: map[string]*drain{}, abandoned: map[string]abandonedInput{}},
 	}}
 }
 
@@ -133,7 +133,7 @@ func (a *Agent) describe() fleet.Report {
 	versions := a.Topologies() // first, so that the health of an old version never counts for a new one
 	r := a.node.Describe()
 	r.Topologies, r.Time, r.Policy = slices.Clone(versions), time.Now(), a.node.Policy
-	r.AbandonedBytes = a.retiring.abandonedBytes.Load()
+	a.retiring.addTo(&r)
 	a.trials.check(r.Topologies, a.node.Observe)
 	a.reconciler.mu.Lock()
 	r.LastGood = a.lastGood

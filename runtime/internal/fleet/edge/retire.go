@@ -2,9 +2,10 @@ package edge
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -27,8 +28,28 @@ type retiring struct {
 	// byTopology is stored, so that a restart goes on delivering.
 	byTopology map[string]revision
 	drains     map[string]*drain // by agent
-	// abandonedBytes is for fleet.HostSummary.
-	abandonedBytes atomic.Int64
+
+	mu sync.Mutex
+	// abandoned is by agent, until that is wanted again.
+	abandoned map[string]abandonedInput
+}
+
+// abandonedInput is what the sources of a removed agent have not read.
+type abandonedInput struct {
+	agent fleet.AgentDefinition
+	bytes int64
+}
+
+// addTo reports the abandoned input. After a change of labels no command waits to hear of it.
+func (r *retiring) addTo(report *fleet.Report) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(r.abandoned)) {
+		bytes := r.abandoned[name].bytes
+		report.AbandonedBytes += bytes
+		reason := fmt.Sprintf("was removed with %d bytes of its files unread; deploy it again to read them", bytes)
+		report.Problems = append(report.Problems, fleet.HostProblem{Path: "agent/" + name, Reason: reason})
+	}
 }
 
 // with returns the retiring agents of old's topology once those of old that stay lacks have joined them.
@@ -44,7 +65,9 @@ func (r *retiring) with(ctx context.Context, old revision, stays agentSet) revis
 			continue
 		}
 		if unread, behind := running.FinishReading(ctx); behind {
-			r.abandonedBytes.Add(unread)
+			r.mu.Lock()
+			r.abandoned[a.Name] = abandonedInput{a, unread}
+			r.mu.Unlock()
 			r.link.log.Warn("the sources of a removed agent leave a part of their files unread", "agent", a.Name, "bytes", unread)
 		}
 		next.Topology, next.Labels = old.Topology, mergeMaps(next.Labels, old.Labels)
@@ -101,6 +124,9 @@ func (r *retiring) set(topology string, agents revision) error {
 // release forgets the agents that are empty or out of time, and those that are wanted again.
 // The next deployment of their topology stops them.
 func (r *retiring) release(wanted agentSet, now time.Time) {
+	r.mu.Lock()
+	maps.DeleteFunc(r.abandoned, func(_ string, input abandonedInput) bool { return wanted(input.agent) })
+	r.mu.Unlock()
 	for topology, next := range r.byTopology {
 		next.Agents = slices.DeleteFunc(slices.Clone(next.Agents), func(a fleet.AgentDefinition) bool { return wanted(a) || r.done(a.Name, now) })
 		if err := r.set(topology, next); err != nil {
@@ -120,12 +146,19 @@ func (r *retiring) done(name string, now time.Time) bool {
 		return true
 	}
 	running.UploadNow()
-	works := slices.ContainsFunc(running.Status().Sinks, func(k agent.SinkStatus) bool { return k.State == agent.Running && k.Reason == "" })
-	done := d.step(running.Deliverable(), works || r.link.Failure() != nil, r.node.Drain, now)
+	done := d.step(running.Deliverable(), isDelivering(running.Status()) || r.link.Failure() != nil, r.node.Drain, now)
 	if done && d.events > 0 {
 		r.link.log.Warn("a removed agent has delivered nothing for --drain, and stops; deploy it again to deliver its events", "agent", name, "events", d.events)
 	}
 	return done
+}
+
+// isDelivering reports whether a sink that has events to deliver works.
+func isDelivering(s agent.Status) bool {
+	return slices.ContainsFunc(s.Sinks, func(k agent.SinkStatus) bool {
+		hasEvents := k.Ledger.Held > 0 || slices.ContainsFunc(s.Channels, func(c agent.ChannelStatus) bool { return c.Name == k.Channel && c.Ledger.Held > 0 })
+		return hasEvents && k.State == agent.Running && k.Reason == ""
+	})
 }
 
 // events is how many the retiring agents of a topology have yet to deliver. It is at least 1 while there is such an agent.
@@ -142,7 +175,7 @@ func (r *retiring) events(topology string) (events int64) {
 
 // drain decides when a retiring agent stops. A backlog may take any time while it moves.
 type drain struct {
-	events   int64
+	events       int64
 	lastProgress time.Time
 }
 

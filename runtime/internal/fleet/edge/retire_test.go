@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/load"
@@ -52,5 +53,17 @@ agents:
 	must(t, err)
 	if a := parsed.Agents[0]; len(a.Sources) != 0 || len(a.Channels) != 1 || len(a.Sinks) != 1 || !strings.Contains(text, "${sys:n:-010}") {
 		t.Errorf("it has become\n%s\n%v", text, faults)
+	}
+}
+
+func TestAnIdleSinkDoesNotKeepARemovedAgentRunning(t *testing.T) {
+	for state, want := range map[agent.State]bool{agent.Running: true, agent.Backoff: false} {
+		s := agent.Status{
+			Channels: []agent.ChannelStatus{{Part: agent.Part{Name: "empty"}}, {Part: agent.Part{Name: "full", Ledger: agent.Ledger{Held: 7}}}},
+			Sinks:    []agent.SinkStatus{{Part: agent.Part{State: agent.Running}, Channel: "empty"}, {Part: agent.Part{State: state}, Channel: "full"}},
+		}
+		if got := isDelivering(s); got != want {
+			t.Errorf("the sink with events is %s: delivering is %t", state, got)
+		}
 	}
 }

@@ -1,12 +1,14 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
@@ -47,16 +49,30 @@ func (a *Agent) BeginStop(ctx context.Context) {
 	}
 	a.log.Info("this host is ephemeral, so it delivers all its events before it stops")
 	a.reconciler.halt(ctx)
+	agents := a.node.Agents()
+	failures := make([]error, len(agents))
 	var unread atomic.Int64
 	var all task.Group
-	for _, s := range a.node.Agents() {
+	for i, s := range agents {
 		if running, ok := a.node.Agent(s.Name); ok {
-			all.Start(func() { unread.Add(running.Leave(ctx)) })
+			all.Start(func() {
+				bytes, err := running.Leave(ctx)
+				unread.Add(bytes)
+				failures[i] = err
+			})
 		}
 	}
 	all.Wait()
 	d.last = a.describe()
-	d.last.UnreadBytes = unread.Load()
+	d.last.UnreadBytes = unread.Load() + d.last.AbandonedBytes
+	for _, t := range d.last.Topologies {
+		if t.Version == 0 && t.Error != "" {
+			failures = append(failures, fmt.Errorf("topology %s does not run, so its input is unread: %s", t.Name, t.Error))
+		}
+	}
+	if err := cmp.Or(failures...); err != nil {
+		d.last.ReadFailure = servertext.OneLine(err.Error())
+	}
 }
 
 // EndStop comes after the node's stop, whose sinks drain through the link. It tells the cluster the final counts.
@@ -99,6 +115,9 @@ func leftBehind(s fleet.HostSummary) (err error) {
 	}
 	if s.UnreadBytes > 0 {
 		err = errors.Join(err, fmt.Errorf("%d bytes of its files were not read", s.UnreadBytes))
+	}
+	if s.ReadFailure != "" {
+		err = errors.Join(err, errors.New(s.ReadFailure))
 	}
 	if s.DeadLetters > 0 {
 		err = errors.Join(err, fmt.Errorf("%d dead letters stay on this ephemeral host; start it again, and see sluice dlq list", s.DeadLetters))
