@@ -44,6 +44,9 @@ func (h *storeHealth) watch(ctx context.Context) {
 			return
 		}
 		h.mu.Lock()
+		if time.Since(h.asked) >= h.client.Timeout && h.client.Uploading() { // it waited behind the upload
+			noAccess, err = h.noAccess, nil
+		}
 		h.asked, h.lastErr, h.noAccess = time.Time{}, err, noAccess
 		h.mu.Unlock()
 		if first {
@@ -99,7 +102,9 @@ func (h *storeHealth) problem(ctx context.Context) error {
 		return nil
 	case h.lastErr != nil:
 		return h.lastErr
-	case !h.asked.IsZero() && time.Since(h.asked) >= pingSilence && !h.client.Uploading(), h.client.Silence() >= requestSilence:
+	case h.client.Uploading(): // other requests wait behind it
+		return nil
+	case !h.asked.IsZero() && time.Since(h.asked) >= pingSilence, h.client.Silence() >= requestSilence:
 		return fmt.Errorf("s3://%s at %s does not answer; check the store and the network", h.client.Bucket, h.client.Endpoint.Host)
 	case !h.writable.Load():
 		return h.noAccess
