@@ -47,17 +47,19 @@ func deployOptions(w http.ResponseWriter, r *http.Request, peers *peerhttp.Netwo
 			return nodes
 		}
 		budget, _ := verdict.ParseBudget(r.URL.Query().Get("failureBudget")) // withChange has checked it
-		o.Confirm = rolloutWatch{limit: wait, nodes: ask, before: snapshotsOf(ask(r.Context())), budget: budget}.confirm
+		rollback := strings.HasSuffix(r.URL.Path, "/topology/rollback")
+		o.Confirm = rolloutWatch{limit: wait, nodes: ask, before: snapshotsOf(ask(r.Context())), budget: budget, rollback: rollback}.confirm
 	}
 	return o, true
 }
 
 // rolloutWatch waits until the components that a deployment starts run on all their nodes.
 type rolloutWatch struct {
-	limit  time.Duration
-	nodes  func(context.Context) []Status // of those that answer
-	before map[string]verdict.Snapshot    // by node
-	budget verdict.Budget
+	limit    time.Duration
+	nodes    func(context.Context) []Status // of those that answer
+	before   map[string]verdict.Snapshot    // by node
+	budget   verdict.Budget
+	rollback bool
 }
 
 // confirm gives up early on a component that keeps failing: what it replaced is stopped meanwhile.
@@ -65,7 +67,7 @@ func (w rolloutWatch) confirm(ctx context.Context, r deploy.Rollout) error {
 	start := time.Now()
 	lastProblem, lastHope := start, start
 	for {
-		p := progress{Rollout: r, start: start, before: w.before, budget: w.budget}
+		p := progress{Rollout: r, start: start, before: w.before, budget: w.budget, rollback: w.rollback}
 		p.look(w.nodes(ctx))
 		now := time.Now()
 		if len(p.problems) > 0 {
@@ -100,9 +102,10 @@ func (notRunning) Unwrap() error { return ErrBadConfig }
 // progress is how far a rollout is at one moment.
 type progress struct {
 	deploy.Rollout
-	start  time.Time
-	before map[string]verdict.Snapshot
-	budget verdict.Budget
+	start    time.Time
+	before   map[string]verdict.Snapshot
+	budget   verdict.Budget
+	rollback bool
 
 	problems []string          // why it is not done
 	asBefore []string          // of the agent in hand, on each node where it fails as it did before
@@ -194,7 +197,12 @@ func (p *progress) components(n Status, a agent.Status, moved bool) {
 	}
 	now := snapshotOf(n)
 	now.Agents = []agent.Status{a}
-	v := verdict.Check(p.before[n.Node], now, plan, time.Since(p.start))
+	var v verdict.Verdict
+	if p.rollback {
+		v = verdict.CheckComponents(p.before[n.Node], now, plan)
+	} else {
+		v = verdict.Check(p.before[n.Node], now, plan, time.Since(p.start))
+	}
 	describe := func(f verdict.Finding) string { return fmt.Sprintf("%s on %s: %s", f.Part, n.Node, f.Reason) }
 	for _, f := range slices.Concat(v.Failing, v.Pending) {
 		p.problems = append(p.problems, describe(f))

@@ -45,10 +45,26 @@ type Verdict struct {
 
 // Check compares the agents of now that plan names with what they were before it was applied,
 // elapsed ago.
-func Check(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) (v Verdict) {
+func Check(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) Verdict {
+	v := CheckComponents(before, now, plan)
+	for _, a := range now.Agents {
+		if changesAgent(plan, a.Name) {
+			v.checkLetters(before, a, cmp.Or(plan.RenamedAgents()[a.Name], a.Name), elapsed)
+		}
+	}
+	v.checkInput(before, now, plan, elapsed)
+	return v
+}
+
+func changesAgent(plan topologies.Plan, name string) bool {
+	return slices.ContainsFunc(plan.Changes, func(c topologies.Change) bool { return c.Agent == name && c.Action != topologies.Keep })
+}
+
+// CheckComponents is Check without the flow of events, which a rollback is meant to change back.
+func CheckComponents(before, now Snapshot, plan topologies.Plan) (v Verdict) {
 	for _, a := range now.Agents {
 		changes := slices.DeleteFunc(slices.Clone(plan.Changes), func(c topologies.Change) bool { return c.Agent != a.Name })
-		changed := slices.ContainsFunc(changes, func(c topologies.Change) bool { return c.Action != topologies.Keep })
+		changed := changesAgent(plan, a.Name)
 		for _, c := range changes {
 			if c.Action != topologies.Stop {
 				v.checkComponent(before, now, c, changed)
@@ -57,15 +73,10 @@ func Check(before, now Snapshot, plan topologies.Plan, elapsed time.Duration) (v
 		if len(changes) > 0 {
 			v.notePaused(a, changed)
 		}
-		if !changed {
-			continue
-		}
-		if f, down := now.NotRunning["agent/"+a.Name]; down {
+		if f, down := now.NotRunning["agent/"+a.Name]; down && changed {
 			v.notRunning(f)
 		}
-		v.checkLetters(before, a, cmp.Or(plan.RenamedAgents()[a.Name], a.Name), elapsed)
 	}
-	v.checkInput(before, now, plan, elapsed)
 	return v
 }
 

@@ -138,6 +138,9 @@ func TestASourceThatReplacesABusyOneMustFindEventsInTime(t *testing.T) {
 			t.Errorf("after %s: %s, want %s", elapsed, got, want)
 		}
 	}
+	if got := summary(CheckComponents(flowing(), now, plan)); got != "works" {
+		t.Errorf("as a rollback: %s, want works", got)
+	}
 	now.Agents[0].Sources[0].Kind = "journald"
 	if got := summary(Check(flowing(), now, plan, time.Minute)); !strings.HasPrefix(got, "failing") {
 		t.Errorf("a source of another kind: %s, want failing", got)
