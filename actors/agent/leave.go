@@ -132,7 +132,7 @@ func (c *catchUp) done(sources []SourceStatus, now time.Time) bool {
 		received += s.Ledger.Received
 		waiting = waiting || s.BlockedBy != ""
 	}
-	moved := waiting || received != c.received
+	moved := waiting || received != c.received || unreadBytes < c.unreadBytes // a filter may pass none of a backlog
 	c.received, c.unreadBytes = received, unreadBytes
 	if moved || c.lastProgress.IsZero() {
 		c.lastProgress = now

@@ -25,11 +25,14 @@ func TestALeavingAgentReadsUntilItHasCaughtUp(t *testing.T) {
 		"a backlog": {func(s *SourceStatus, at time.Duration) {
 			s.Ledger.Received = int64(min(at, 5*time.Second))
 		}, 5*time.Second + leavePollEvery},
+		"a backlog that is filtered out": {func(s *SourceStatus, at time.Duration) {
+			s.Files.UnreadBytes = int64(max(5*time.Second-at, 0))
+		}, 5*time.Second + leavePollEvery},
 		"its channel is full": {func(s *SourceStatus, at time.Duration) {
 			if at < 9*time.Second {
 				s.BlockedBy, s.Files.UnreadBytes = "c", 100
 			}
-		}, 9 * time.Second},
+		}, 9*time.Second + leavePollEvery},
 	} {
 		began := time.Unix(1e9, 0)
 		wait := catchUp{began: began}
