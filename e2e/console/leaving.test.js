@@ -56,7 +56,7 @@ scenario('dead letters, and the events of hosts that stop, leave and are removed
     await page.getByRole('button', { name: 'Remove' }).click();
     await page.getByLabel('Type scaled-in to confirm').fill('scaled-in');
     await page.keyboard.press('Enter');
-    await page.getByRole('table', { name: 'Removed hosts' }).getByRole('row', { name: /^scaled-in 100 0/ }).waitFor();
+    await page.getByRole('table', { name: 'Removed hosts' }).getByRole('row', { name: /^scaled-in 100 0 0\sB/ }).waitFor();
     await checkAccessibility(page);
     await keepPicture(page, 'hosts-removed');
   } finally {
