@@ -137,7 +137,7 @@ func TestAHostIsToldWhyItCannotJoin(t *testing.T) {
 		"is not a join token":              {"--token-file", altered(0)},
 		"does not know this join token":    {"--token-file", altered(2)},
 		"belongs to another cluster":       {"--token-file", altered(3)},
-		"is expired":                       {"--token-file", f.newToken("--ttl", "1ms")},
+		"is expired":                       {"--token-file", f.newToken("--ttl", "1ms"), "--host-name", "late"},
 		"is used up":                       {"--token-file", once},
 		"is revoked":                       {"--token-file", revoked},
 		"does not allow the label role=db": {"--token-file", f.newToken("--label", "role=web"), "--label", "role=db"},
@@ -152,6 +152,9 @@ func TestAHostIsToldWhyItCannotJoin(t *testing.T) {
 			t.Errorf("want exit code 78 and %q:\n%s", want, n.Messages())
 		}
 	}
+	f.await("the host with the expired token is shown", func(v admin.Fleet) bool {
+		return strings.Contains(fmt.Sprint(v.Refused), "{late ")
+	})
 }
 
 func TestAHostThatIsClonedRestoredOrCutOffLosesNothing(t *testing.T) {

@@ -128,6 +128,7 @@ tests:
       - {series: 'sluice_fleet_hosts{job="ok", state="stopped"}', values: 3x180}
       - {series: 'sluice_fleet_hosts{job="ok", state="left"}', values: 3x180}
       - {series: 'sluice_fleet_refused_hosts{job="s"}', values: 1x180}
+      - {series: 'sluice_fleet_refused_hosts{job="new-host"}', values: 0x164 1 0x14}
       - {series: 'sluice_fleet_refused_hosts{job="ok"}', values: 0x177 1x2}
       - {series: 'sluice_fleet_dead_letter_queue_events{job="s", instance="n1"}', values: 0x179 9}
       - {series: 'sluice_fleet_dead_letter_queue_events{job="s", instance="n2"}', values: 0x179 9}
@@ -166,6 +167,7 @@ tests:
         eval_time: 180m
         exp_samples:
           - {value: 1, labels: '{alertname="SluiceHostRefused", job="s"}'}
+          - {value: 1, labels: '{alertname="SluiceHostRefused", job="new-host"}'}
           - {value: 1, labels: '{alertname="SluiceHostDeadLetters", job="s"}'}
           - {value: 1, labels: '{alertname="SluiceHostBlocked", job="s", cause="store_not_writable"}'}
           - {value: 1, labels: '{alertname="SluiceHostBlocked", job="s", cause="dead_letter_queue_full"}'}

@@ -229,7 +229,8 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting
 	if err == nil {
 		host, warning, err = g.enroll(ctx, s.login, hello, displaced)
 	}
-	if IsRefusal(err) && !known && hello.JoinedWith != "" && !errors.Is(err, ErrRemoved) {
+	badToken := token.value != nil && token.value.state() != tokenValid // an autoscaler may go on using it
+	if IsRefusal(err) && !known && (hello.JoinedWith != "" || badToken) && !errors.Is(err, ErrRemoved) {
 		g.refusals.note(s.login, err.Error(), time.Now())
 	}
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 const maxRefusals = 100 // that a node remembers
 
 // refusals are the hosts that a node has lately turned away, although they may belong to the
-// fleet. Hosts retry several times within SilentAfter.
+// fleet. Those that have joined before retry several times within SilentAfter.
 type refusals struct {
 	mu     sync.Mutex
 	byName map[string]refusal

@@ -9,8 +9,9 @@ var hostAlerts = []alert{
 		"Edge hosts have stopped reporting.", "`sluice fleet list` names them. Start their agents, or remove hosts that are gone (docs/operate/fleet.md#when-something-is-wrong)."},
 	{"SluiceHostFailing", warning, "max by (job) (sluice_fleet_failing_hosts) > 0", "5m",
 		"A component or a topology fails on edge hosts.", "`sluice fleet list` has the reasons (docs/operate/fleet.md#watch-the-hosts)."},
-	{"SluiceHostRefused", warning, "max by (job) (sluice_fleet_refused_hosts) > 0", "10m",
-		"The cluster refuses edge hosts.", "`sluice fleet list` names them, with the reason (docs/operate/fleet.md#when-something-is-wrong)."},
+	// A new host that is refused exits, and so is counted for only a minute.
+	{"SluiceHostRefused", warning, "max by (job) (max_over_time(sluice_fleet_refused_hosts[20m])) > 0", "10m",
+		"The cluster has refused edge hosts within 20 minutes.", "`sluice fleet list` names those that still try, and `sluice fleet token list` shows expired tokens (docs/operate/fleet.md#when-something-is-wrong)."},
 	{"SluiceHostDeadLetters", warning, "max by (job) (sluice_fleet_dead_letter_queue_events) > 0", "",
 		"Edge hosts have dead letters.", "`sluice fleet list --sort dead` names the hosts, and `sluice dlq list --node HOST` shows why (docs/pipelines/dead-letters.md)."},
 	{"SluiceHostBlocked", critical, `max by (job, cause) (sluice_fleet_problem_hosts{cause=~"store_not_writable|dead_letter_queue_full"}) > 0`, "",
