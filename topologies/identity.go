@@ -61,7 +61,7 @@ func (a *Agent) ByCategory() map[kinds.Category][]Component {
 	return map[kinds.Category][]Component{kinds.Source: a.Sources, kinds.Channel: a.Channels, kinds.Sink: a.Sinks}
 }
 
-// IDs returns those of t.
+// IDs returns the IDs of t's agents and components.
 func (t *Topology) IDs() IDs {
 	ids := IDs{}
 	t.eachIdentity(func(key, name string, identity *Identity) {

@@ -237,7 +237,7 @@ func (g *Agent) replays(next *topologies.Agent, name string) bool {
 	if ref := g.channels[name].ref; ref.Durable() {
 		return !ref.Volatile()
 	}
-	if len(next.Sources) == 0 { // it is being emptied, and what its sources have read may be gone
+	if len(next.Sources) == 0 { // it is draining, and its sources' input may be gone
 		return false
 	}
 	for i := range next.Sources {

@@ -21,11 +21,11 @@ type Identities struct {
 
 	mu    sync.Mutex
 	file  *rename.File
-	table rename.Table // it gives each name the same state as that in file does
+	table rename.Table // maps names to state as the stored table does
 	err   error        // of reading file; nothing can be identified then
 }
 
-// OpenIdentities reads those of a data directory. deadLetters, unless nil, is told of renames.
+// OpenIdentities reads the identities of a data directory. deadLetters, unless nil, is told of renames.
 // logs are the names of all logs in its store; a caller that runs no agent may omit them.
 func OpenIdentities(dir string, deadLetters *deadletter.Store, logs ...string) *Identities {
 	s := &Identities{file: rename.FileIn(dir), deadLetters: deadLetters}

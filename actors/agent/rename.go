@@ -11,7 +11,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// StateName is the name under which the agent's state is stored. It is the same for all its life.
+// StateName is the name under which the agent's state is stored. It never changes.
 func (g *Agent) StateName() string { return g.identity.StateOr(g.name) }
 
 // Handover is Stop for an agent that starts again under another name, with its state.
@@ -84,7 +84,7 @@ func (ps pauses) renamedIn(a *topologies.Agent) pauses {
 	for component, p := range ps {
 		category, name, _ := strings.Cut(component, "/")
 		p.ID = cmp.Or(p.ID, name)
-		// That of a removed component must not pass to another with its name. prunePauses drops it.
+		// A removed component's pause must not pass to another with its name. prunePauses drops it.
 		next[cmp.Or(names[category+"/"+p.ID], "removed "+component)] = p
 	}
 	return next

@@ -142,5 +142,5 @@ func seal(message []byte) []byte {
 	return message
 }
 
-// aMoment is how long a peer may take to take an answer.
+// aMoment is the timeout for writing a response.
 const aMoment = time.Minute

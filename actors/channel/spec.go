@@ -64,12 +64,12 @@ type Spec struct {
 	AgentIdentity, Identity topologies.Identity
 }
 
-// stateNames are those of the agent and the channel in the store.
+// stateNames returns the names of the agent and the channel in the store.
 func (spec *Spec) stateNames() (agent, name string) {
 	return spec.AgentIdentity.StateOr(spec.Agent), spec.Identity.StateOr(spec.Name)
 }
 
-// key is that of a part of the channel's state.
+// key returns the store key for a part of the channel's state.
 func (spec *Spec) key(what string) []byte {
 	agent, name := spec.stateNames()
 	return persistence.ChannelKey(agent, name, what)

@@ -23,7 +23,7 @@ const (
 	probeAfter = 20
 )
 
-// timeoutError is what the errors of package net, and others like them, have.
+// timeoutError is the Timeout method of net.Error.
 type timeoutError interface {
 	error
 	Timeout() bool
@@ -37,7 +37,7 @@ func (s *shrink) most(batch int) int {
 	return batch
 }
 
-// note takes the outcome of a delivery of so many events.
+// note records the outcome of a delivery.
 func (s *shrink) note(events int, took time.Duration, err error) {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return // nothing was sent

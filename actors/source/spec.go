@@ -70,12 +70,12 @@ type Spec struct {
 	AgentIdentity, Identity topologies.Identity
 }
 
-// stateNames are those of the agent and the source in the store.
+// stateNames returns the names of the agent and the source in the store.
 func (s *Spec) stateNames() (agent, name string) {
 	return s.AgentIdentity.StateOr(s.Agent), s.Identity.StateOr(s.Name)
 }
 
-// key is that of a part of the source's state in the channel with this state name.
+// key returns the store key for a part of the source's state in the channel with this state name.
 func (s *Spec) key(channel, what string) []byte {
 	agent, name := s.stateNames()
 	return persistence.CheckpointKey(agent, name, channel, what)

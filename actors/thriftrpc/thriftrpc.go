@@ -47,7 +47,7 @@ const (
 // lengthSize is how many bytes the length of a frame has.
 const lengthSize = 4
 
-// aMoment is how long a client may take to take an answer.
+// aMoment is the timeout for writing a response.
 const aMoment = time.Minute
 
 // aPart is how much of a frame is read before more memory is taken.

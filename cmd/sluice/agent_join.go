@@ -32,7 +32,7 @@ func (f *joinFlags) add(cmd *cobra.Command) {
 	l.StringArrayVar(&f.AllowWrite, "allow-write", nil, "with --join: a directory that deployed topologies may read and write")
 	l.StringVar(&f.Proxy, "proxy", "", "with --join: HTTP proxy as http://[USER:PASSWORD@]HOST:PORT, or none ("+proxyVariable+"; default: HTTPS_PROXY if a direct connection fails)")
 	l.BoolVar(&f.Compress, "uplink-compress", false, "with --join: compress what is sent to the cluster")
-	l.StringVar(&f.uplinkRate, "uplink-rate", "", "with --join: the most that is sent to the cluster in a second, such as 128kbit or 2MiB (default: no cap)")
+	l.StringVar(&f.uplinkRate, "uplink-rate", "", "with --join: upload limit per second, such as 128kbit or 2MiB (default: none)")
 }
 
 // read returns nil without --join.

@@ -72,7 +72,7 @@ func newTopologyFiles() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "files [NAME]",
 		Short: "List the files that sources read, and what is unread",
-		Long: `Lists the files of the taildir and spooldir sources on one node or edge host, those with the
+		Long: `Lists the files of taildir, spooldir and journald sources on one node or edge host, those with the
 most unread bytes first. The figures may be a few seconds old.`,
 		Example: `  sluice topology files
   sluice topology files web --node web-17 -o json`,

@@ -2,7 +2,7 @@ package stall
 
 import "golang.org/x/sys/unix"
 
-// readCounts takes new bytes sent for acknowledged ones: they stop within a window of each other.
+// readCounts approximates acknowledged bytes by sent bytes, which are at most a TCP window ahead.
 func readCounts(fd int) counts {
 	info, err := unix.GetsockoptTCPConnectionInfo(fd, unix.IPPROTO_TCP, unix.TCP_CONNECTION_INFO)
 	if err != nil {

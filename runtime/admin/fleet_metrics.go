@@ -21,7 +21,7 @@ var (
 	fleetLetters     = desc("sluice_fleet_dead_letter_queue_events", "Dead letters that wait on all edge hosts, as last reported.")
 	fleetStranded    = desc("sluice_fleet_stranded_events", "Events on edge hosts that no sink is working on, by cause: their channel is undeployed, or their host has stopped or left.", "cause")
 	fleetUnread      = desc("sluice_fleet_unread_bytes", "Bytes of files that the sources of all edge hosts have yet to read, as last reported.")
-	fleetLeftUnread  = desc("sluice_fleet_left_unread_bytes", "Of those, the bytes on edge hosts that have left.")
+	fleetLeftUnread  = desc("sluice_fleet_left_unread_bytes", "Unread bytes of files on edge hosts that have left.")
 	fleetUnaccounted = desc("sluice_fleet_unaccounted_events", "Events that the ledgers of edge hosts cannot explain. Hosts keep the count through restarts.")
 
 	fleetMaxUnread = desc("sluice_fleet_max_unread_bytes", "The most unread bytes on one connected edge host.")

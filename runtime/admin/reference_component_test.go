@@ -17,7 +17,7 @@ var _ = describe(map[string]routeDoc{
 		response: clusterstate.ComponentView{}, errors: "404 it runs nowhere",
 	},
 	"GET /api/v1/component/files": {
-		summary:  "The files of a `taildir` or `spooldir` source on one node or host, and what is unread.",
+		summary:  "The files of a `taildir`, `spooldir` or `journald` source on one node or host, and what is unread.",
 		query:    "`path`: such as `agent/a1/source/r1`; `limit`: how many files, 100 by default and at most 1,000",
 		response: SourceFiles{}, errors: "404 the node does not run it",
 	},

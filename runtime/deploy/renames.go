@@ -11,7 +11,7 @@ import (
 
 // identifier is a Registry that recognizes renamed agents and components.
 type identifier interface {
-	// IDs returns those that t gets as the next version of its topology.
+	// IDs returns the component IDs that t gets as the next version of its topology.
 	IDs(t *topologies.Topology) (topologies.IDs, error)
 }
 

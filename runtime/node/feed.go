@@ -165,7 +165,7 @@ func (t agentTopics) Topic(ctx context.Context, name string) (sink.Topic, error)
 	return t.topic(ctx, t.id, name)
 }
 
-// missing returns the ACL that id lacks for op on a topic, as the Kafka API would judge it; nil if none.
+// missing returns the ACL that id lacks for op on a topic, by the Kafka API's rules; nil if none.
 func (t *topics) missing(id inprocess.Identity, op acl.Operation, topic string) *denial.Missing {
 	client, resource := aclClient(id), acl.Resource{Type: acl.Topic, Name: topic}
 	if t.security.authorizer.Allowed(client, op, resource) ||

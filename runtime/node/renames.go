@@ -114,7 +114,7 @@ func (h *agentHost) diff(old, t *topologies.Topology) (topologies.Plan, error) {
 	return p, nil
 }
 
-// IDs returns those that t gets as the next version of its topology.
+// IDs returns the component IDs that t gets as the next version of its topology.
 func (d deployments) IDs(t *topologies.Topology) (topologies.IDs, error) {
 	identified, err := d.host.identities.Preview(t, d.host.busy(t.Name))
 	if err != nil {

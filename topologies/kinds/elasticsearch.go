@@ -39,6 +39,6 @@ var elasticsearchSink = &Kind{
 		Property{Name: "keystore", Type: Path, Meaning: "The PEM, PKCS12 or JKS file with a client certificate and its key.", Support: Noted, Note: "sluice only"},
 		Property{Name: "keystore-password", Type: String, Meaning: "The password of the keystore; a PEM file has none.", Support: Noted, Note: "sluice only"},
 		Property{Name: "connectTimeout", Type: Duration, Unit: "ms", Default: "5000", Min: 1, Max: maxInt, Meaning: "How long connecting to one host may take.", Support: Noted, Note: "sluice only"},
-		Property{Name: "requestTimeout", Type: Duration, Unit: "ms", Default: "30000", Min: 1, Max: maxInt, Meaning: "How long a request to one host may move no bytes.", Support: Noted, Note: "sluice only"},
+		Property{Name: "requestTimeout", Type: Duration, Unit: "ms", Default: "30000", Min: 1, Max: maxInt, Meaning: "Idle timeout of a request to one host.", Support: Noted, Note: "sluice only"},
 	),
 }

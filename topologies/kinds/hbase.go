@@ -11,7 +11,7 @@ var hbaseCommon = with(sinkCommon,
 	Property{Name: "serializer", Type: Class, Category: HBaseSerializer, Default: "simple", Meaning: "How an event becomes a row."},
 	Property{Name: "coalesceIncrements", Type: Bool, Default: "false", Meaning: "Whether the counter gets one increment per batch instead of one per event."},
 	Property{Name: "enableWal", Type: Bool, Default: "true", Meaning: "Whether writes go to HBase's write-ahead log; without it, a crash of a region server loses rows."},
-	Property{Name: "timeout", Type: Duration, Unit: "ms", Min: -maxInt, Max: maxInt, Meaning: "How long a call to HBase may move no bytes; the default is hbase.rpc.timeout of hbase-site.xml, or else 60000."},
+	Property{Name: "timeout", Type: Duration, Unit: "ms", Min: -maxInt, Max: maxInt, Meaning: "Idle timeout of a call to HBase; the default is hbase.rpc.timeout of hbase-site.xml, or else 60000."},
 	Property{Name: "kerberosPrincipal", Type: String, Meaning: "The Kerberos principal for HBase; _HOST stands for this machine's name."},
 	Property{Name: "kerberosKeytab", Type: Path, Meaning: "The keytab of that principal; without it, the ticket cache of kinit is used."},
 )

@@ -36,6 +36,6 @@ var otlpSink = &Kind{
 		Property{Name: "keystore", Type: Path, Meaning: "The PEM, PKCS12 or JKS file with a client certificate and its key."},
 		Property{Name: "keystore-password", Type: String, Meaning: "The password of the keystore; a PEM file has none."},
 		Property{Name: "connectTimeout", Type: Duration, Unit: "ms", Default: "5000", Min: 1, Max: maxInt, Meaning: "How long connecting may take."},
-		Property{Name: "requestTimeout", Type: Duration, Unit: "ms", Default: "30000", Min: 1, Max: maxInt, Meaning: "How long a request may move no bytes."},
+		Property{Name: "requestTimeout", Type: Duration, Unit: "ms", Default: "30000", Min: 1, Max: maxInt, Meaning: "Idle timeout of a request."},
 	),
 }

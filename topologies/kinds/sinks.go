@@ -18,7 +18,7 @@ func callLimits(lenient bool) []Property {
 	return []Property{
 		{Name: "batch-size", Type: Int, Unit: "events", Default: "100", Min: 1, Lenient: lenient, Max: maxInt, Meaning: "Maximum events per call."},
 		{Name: "connect-timeout", Type: Duration, Unit: "ms", Default: "20000", Min: 0, Lenient: lenient, Max: maxLong, Meaning: "How long a connection and its first call may take; a value below 1000 means 20000."},
-		{Name: "request-timeout", Type: Duration, Unit: "ms", Default: "20000", Min: 0, Lenient: lenient, Max: maxLong, Meaning: "How long a call may move no bytes; a value below 1000 means 20000."},
+		{Name: "request-timeout", Type: Duration, Unit: "ms", Default: "20000", Min: 0, Lenient: lenient, Max: maxLong, Meaning: "Idle timeout of a call; a value below 1000 means 20000."},
 	}
 }
 
@@ -147,7 +147,7 @@ var sinks = []*Kind{
 			Property{Name: "hdfs.minBlockReplicas", Type: Int, Default: "1", Min: 0, Max: maxInt, Lenient: true, Meaning: "The fewest DataNodes that a block in HDFS is written to.", Support: Noted, Note: "With fewer the sink waits, where Flume starts new files and then writes anyway. Flume's default is dfs.replication."},
 			Property{Name: "hdfs.threadsPoolSize", Type: Int, Default: "10", Min: 1, Max: maxInt, Meaning: "Flume's threads for calls to HDFS.", Support: Ignored, Note: "Calls need no thread of their own to time out, and files are synced concurrently without a pool."},
 			Property{Name: "hdfs.rollTimerPoolSize", Type: Int, Default: "1", Min: 1, Max: maxInt, Meaning: "Flume's threads for timers.", Support: Ignored, Note: "Goroutines need no pool."},
-			Property{Name: "hdfs.callTimeout", Type: Duration, Unit: "ms", Default: "30000", Min: 0, Max: maxLong, Lenient: true, Meaning: "How long a call to a remote store may take, or an upload may move no bytes; 0 is 5 minutes. Calls to a local file system have no limit."},
+			Property{Name: "hdfs.callTimeout", Type: Duration, Unit: "ms", Default: "30000", Min: 0, Max: maxLong, Lenient: true, Meaning: "How long a call to a remote store may take, or an upload may be idle; 0 is 5 minutes. Calls to a local file system have no limit."},
 			Property{Name: "hdfs.round", Type: Bool, Default: "false", Meaning: "Whether times in the path are rounded down."},
 			Property{Name: "hdfs.roundValue", Needs: "hdfs.round", Type: Int, Default: "1", Min: 1, Max: 60, Meaning: "To a multiple of how many units times are rounded."},
 			Property{Name: "hdfs.roundUnit", Needs: "hdfs.round", Off: "rounding", Type: Enum, Values: []string{"second", "minute", "hour"}, Default: "second", Meaning: "The unit of roundValue."},

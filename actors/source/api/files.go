@@ -22,7 +22,7 @@ type FileList struct {
 	EmptyGroups []string `json:"emptyGroups,omitempty"`
 }
 
-// FileProgress is one of them. The sizes of a compressed file are those of its content, once that is known.
+// FileProgress is one file of a FileList. The sizes of a compressed file are those of its content, once that is known.
 type FileProgress struct {
 	Path      string `json:"path"`
 	SizeBytes int64  `json:"sizeBytes"`

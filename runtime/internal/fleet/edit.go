@@ -60,7 +60,7 @@ func (e *edit) commit(ctx context.Context) error {
 
 var afterConflict = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Second}
 
-// retryConflicts repeats a change that has lost against a concurrent one.
+// retryConflicts repeats a change that conflicted with a concurrent one.
 func retryConflicts(ctx context.Context, change func() error) error {
 	for attempt := 0; ; attempt++ {
 		err := change()

@@ -65,7 +65,7 @@ func (s *Service) Precheck(ctx context.Context, p *HostPlan, topology, stored st
 		switch why := refusals[h.Name]; why {
 		case "":
 		case h.topology(topology).Error:
-			p.addProblem(h.Name, "refuses this version as it does the last: "+why, false)
+			p.addProblem(h.Name, "refuses this version and the previous one: "+why, false)
 		default:
 			p.addProblem(h.Name, why, true)
 		}
@@ -102,7 +102,7 @@ func sample(hosts []FleetHost, limit int) []FleetHost {
 	return connected[:min(len(connected), limit)]
 }
 
-// addProblem counts hosts with the same reason together. Beyond maxPlanProblems, those of one severity are.
+// addProblem counts hosts with the same reason together. Beyond maxPlanProblems, it groups by severity.
 func (p *HostPlan) addProblem(host, reason string, isError bool) {
 	at := slices.IndexFunc(p.Problems, func(o PlanProblem) bool { return o.Reason == reason })
 	if at < 0 && len(p.Problems) >= maxPlanProblems {

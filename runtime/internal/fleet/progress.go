@@ -140,10 +140,10 @@ func (p *progress) skip(host, reason string) {
 	p.skipped = append(p.skipped, SkippedHost{host, reason})
 }
 
-// settle decides what only all hosts together tell.
+// settle applies the rules that depend on all hosts, such as the failure budget.
 func (p *progress) settle(budget verdict.Budget) {
-	// The version may be what ends its hosts, so until one runs it well, only one is replaced.
-	// Beyond the budget they get the time of any host to return: their node may have restarted.
+	// The version may be crashing its hosts, so only one is replaced until another is healthy.
+	// Beyond the budget they get the usual timeout to reconnect: their node may have restarted.
 	harmless := p.healthy > 0 || len(p.vanished) == 1 && p.checking+len(p.candidates) > 0
 	inBudget := len(p.skipped)+len(p.vanished) <= budget.Of(max(p.hosts, p.admitted))
 	for _, name := range p.vanished {

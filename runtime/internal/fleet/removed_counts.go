@@ -69,7 +69,7 @@ func (h removedHost) sum() RemovedHosts {
 	return sum
 }
 
-// add leaves Recent alone.
+// add adds the counts of o to r, except Recent.
 func (r *RemovedHosts) add(o RemovedHosts) {
 	r.Hosts += o.Hosts
 	r.Unreported += o.Unreported

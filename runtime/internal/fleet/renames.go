@@ -14,7 +14,7 @@ func (a AgentDefinition) ID() string { return cmp.Or(a.IDs["agent/"+a.Name], a.N
 // checkRenames warns of the hosts that would not follow the renames between two releases.
 func checkRenames(p *HostPlan, hosts []FleetHost, from, to Release) {
 	for _, h := range hosts {
-		older := len(h.Topologies) > 0 && h.Policy == "" // it has reported, and without what came with renames
+		older := len(h.Topologies) > 0 && h.Policy == "" // releases that follow renames also report a Policy
 		labels := &storedHost{Welcome: Welcome{Labels: h.Labels}}
 		if older && !maps.Equal(from.on(labels).ids(), to.on(labels).ids()) {
 			p.addProblem(h.Name, "runs an older sluice, in which a renamed source sends its files again and a renamed channel leaves its events behind; upgrade it first", false)

@@ -118,7 +118,7 @@ func decodeReport(text []byte, host string) (r Report, err error) {
 			}
 		}
 	}
-	r.AddComponents(r.Agents) // a host of an earlier release has not
+	r.AddComponents(r.Agents) // a host of an earlier release reports no stats
 	r.cleanStats()
 	return r, nil
 }

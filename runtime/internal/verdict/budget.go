@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Budget is how many of its hosts or nodes a deployment may go past without their having checked it:
+// Budget is how many of its hosts or nodes a deployment may skip:
 // a number, or a percentage that is rounded up. The zero value is DefaultBudget.
 type Budget string
 
@@ -23,7 +23,7 @@ func ParseBudget(text string) (Budget, error) {
 	return Budget(text), nil
 }
 
-// Of returns the budget as a number, for so many in all.
+// Of returns the budget as a count, given the total of hosts or nodes.
 func (b Budget) Of(all int) int {
 	digits, percent := strings.CutSuffix(string(cmp.Or(b, DefaultBudget)), "%")
 	n, _ := strconv.Atoi(digits) // ParseBudget has checked it

@@ -85,13 +85,13 @@ func readsAtOnce(s agent.SourceStatus) bool { return s.Files != nil }
 type sourceChange struct {
 	was agent.SourceStatus
 	at  time.Time
-	// newInput says that it may now read something else. Otherwise silence is its application's.
+	// newInput says that it may now read something else. Otherwise a lack of events means an idle application.
 	newInput bool
 	// editedGroups are the file groups that had another pattern.
 	editedGroups []string
 }
 
-// lost says what is lacks of the input from before; "" if nothing, or if it cannot be told.
+// lost describes the input that the source no longer has; "" if none, or if that is unknown.
 func (c sourceChange) lost(is agent.SourceStatus) string {
 	if group := c.lostGroup(is); group != "" {
 		return "it was reading files, and now finds none for file group " + group

@@ -28,11 +28,11 @@ func (v *Verdict) checkLetters(before Snapshot, a agent.Status, formerName strin
 	flowed := was.Ledger.Delivered > 0
 	// At the new rate, the gap before the change would have had many.
 	faster := float64(dead)*gap.Seconds() >= minLetters*elapsed.Seconds()
-	// Letters that come in bursts keep their share. Those of a version that was rolled back excuse nothing.
+	// Letters that come in bursts keep their share. Those of a rolled-back version are no baseline.
 	unusual := share(dead, delivered) > riseFactor*share(was.Ledger.DeadLettered, was.Ledger.Delivered) || restartedSince(was, last)
 	var reason string
 	switch mostBefore := was.Ledger.DeadLettered > was.Ledger.Delivered; {
-	case dead <= 0, dead == 1 && hadLetters: // in a large fleet, some host always has its rare one
+	case dead <= 0, dead == 1 && hadLetters: // in a large fleet, some host always has an occasional dead letter
 		return
 	case flowed && (!hadLetters || gap >= Recent):
 		reason = "dead letters have begun"

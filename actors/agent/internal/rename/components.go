@@ -40,7 +40,7 @@ func matchComponents(old, next *Agent, components []*Component, byName bool) *pa
 		step(ends, sameEndpoints, m.sharesNeighbour),
 		step(sinks, sameName, m.sharesNeighbour),
 		step(distinct(sinks), sameEndpoints),
-		// Only their sinks tell the channels of one source apart.
+		// The channels of one source differ only in their sinks.
 		step(channels, sameName, m.sharesSink),
 		step(channels, sameTopic, m.sharesSource, m.sharesSink),
 		step(channels, sameTopic, m.sameNeighbours),
@@ -48,7 +48,7 @@ func matchComponents(old, next *Agent, components []*Component, byName bool) *pa
 		step(channels, sameName, m.sharesSource),
 		step(present, sameName, sharesEndpoint),
 		step(ends, sameEndpoints),
-		// From here on, nothing loses its state to another while its name stays.
+		// From here on, a component that keeps its name keeps its state.
 		step(ends, sameName),
 		step(ends, sharesEndpoint),
 		step(ends, sharesEndpoint, m.sharesNeighbour),
@@ -58,13 +58,13 @@ func matchComponents(old, next *Agent, components []*Component, byName bool) *pa
 		step(ends, sameSettings),
 		step(removed, sameName),
 		step(removed, hadName),
-		// What most sinks keep is about their channel, wherever they write.
+		// Most sinks' state depends on their channel, not on their destination.
 		step(sinks, sameKind, keepsNoTables, m.sharesNeighbour),
 	)
 	return m.pairing
 }
 
-// distinct returns those that their endpoints tell from all others.
+// distinct returns the components whose endpoints are unique.
 func distinct(components []*Component) []*Component {
 	users := map[string]int{}
 	for _, endpoint := range endpointsOf(components) {
@@ -134,7 +134,7 @@ func (m componentMatch) sharesSink(old, next *Component) bool {
 	return m.followed(m.before.beside(old, kinds.Sink), next) > 0
 }
 
-// sameDestination keeps the backlog of a channel from a place that it was not meant for.
+// sameDestination prevents a channel's backlog from going to another destination.
 func (m componentMatch) sameDestination(old, next *Component) bool {
 	sinks := m.before.beside(old, kinds.Sink)
 	return len(sinks) == 0 || overlap(endpointsOf(sinks), endpointsOf(m.after.beside(next, kinds.Sink)))

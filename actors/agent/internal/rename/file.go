@@ -30,13 +30,13 @@ type storedTable struct {
 	Agents  json.RawMessage `json:"agents"`
 }
 
-// FileIn returns that of a data directory.
+// FileIn returns the File of a data directory.
 func FileIn(dir string) *File {
 	base := filepath.Join(dir, "agents", "identities")
 	return &File{paths: [2]string{base + ".json", base + ".copy"}}
 }
 
-// Read returns the first copy that is whole, or an empty table if there is no file.
+// Read returns the first intact copy, or an empty table if there is no file.
 func (f *File) Read() (Table, error) {
 	var errs [2]error
 	for i, path := range f.paths {
@@ -54,7 +54,7 @@ func (f *File) Read() (Table, error) {
 	if errors.Is(errs[0], errNewer) {
 		return nil, fmt.Errorf("read %s: %w; upgrade this one", f.paths[0], errs[0])
 	}
-	return nil, fmt.Errorf("read %s: %w; restore it, or delete it and %s, and then renamed components start without their positions and events",
+	return nil, fmt.Errorf("read %s: %w; restore it, or delete it and %s to start renamed components without their positions and events",
 		f.paths[0], errs[0], filepath.Base(f.paths[1]))
 }
 

@@ -30,7 +30,7 @@ func TestATableSurvivesDamageToOneCopy(t *testing.T) {
 		if err := f.Write(table); err != nil {
 			t.Fatal(err)
 		}
-		for _, path := range f.paths { // each Write mends the other
+		for _, path := range f.paths { // each Write repairs the other
 			harmed := c.harm(path)
 			f = FileIn(dir)
 			got, err := f.Read()

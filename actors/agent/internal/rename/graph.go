@@ -49,7 +49,7 @@ func (g graph) beside(c *Component, category kinds.Category) []*Component {
 	return filter(g.neighbours[c], func(n *Component) bool { return n.Category == category })
 }
 
-// endpointsOf returns those of all components, sorted.
+// endpointsOf returns the endpoints of all components, sorted.
 func endpointsOf(components []*Component) (all []string) {
 	for _, c := range components {
 		all = append(all, c.Endpoints...)

@@ -2,7 +2,7 @@ package rename
 
 import "strings"
 
-// rule says whether next may be what old has become.
+// rule reports whether next may be the successor of old.
 type rule[E entry] func(old, next E) bool
 
 // pairing finds the predecessors of next. Each entry is in at most one pair.

@@ -14,7 +14,7 @@ type Result struct {
 	Table Table
 	// Topology is a copy with all identities set.
 	Topology *topologies.Topology
-	// From has the earlier names of what goes on with stored state, by topologies.Change.Part.
+	// From has the earlier names of components that inherit stored state, by topologies.Change.Part.
 	From map[string]Names
 	// Warnings say what is repeated or stays behind where a rename is unclear, likewise by part.
 	Warnings map[string]string
@@ -22,7 +22,7 @@ type Result struct {
 	Returning []string
 }
 
-// Names are those of a component and its agent.
+// Names identifies a component by its own name and its agent's.
 type Names struct{ Agent, Component string }
 
 // Resolve finds the state of each agent and component of t, which replaces the topology of its

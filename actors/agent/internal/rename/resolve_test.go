@@ -236,8 +236,8 @@ func TestAnAgentThatRepeatsOneOfAnotherTopologyIsWarnedOf(t *testing.T) {
 	running := resolve(t, nil, parse("t", web)).Table
 	removed := resolve(t, running, parse("t", "")).Table
 	for want, r := range map[string]Result{
-		"remove that from its topology first": resolve(t, running, parse("u", "x: r(a)>c c>k(t)"), "web"),
-		"the same sources and sinks first":    resolve(t, removed, parse("u", "x: r(a,b)>c c>k(t)")),
+		"remove it from its topology first": resolve(t, running, parse("u", "x: r(a)>c c>k(t)"), "web"),
+		"the same sources and sinks first":  resolve(t, removed, parse("u", "x: r(a,b)>c c>k(t)")),
 	} {
 		if got := r.Warnings["agent/x/source/r"]; len(r.Warnings) != 1 || !strings.Contains(got, want) {
 			t.Errorf("warnings %v, want one with %q", r.Warnings, want)

@@ -8,7 +8,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-const advice = "; if you mean a rename, deploy that alone first"
+const advice = "; if this is a rename, deploy it without other changes first"
 
 // review finds what a decision repeats or leaves behind, where the user may have meant a rename.
 type review struct {
@@ -49,12 +49,12 @@ func (r review) warn(old, next []*Agent) {
 		same := filter(before, func(o placed) bool { return o.Component == r.from[n.Component] })
 		switch {
 		case len(rivals) > 0 && n.Category == kinds.Sink:
-			r.warnings[n.String()] = fmt.Sprintf("it is not clearly a rename of %s, so events under way may arrive twice, and unfinished files stay behind", list(rivals)) + advice
+			r.warnings[n.String()] = fmt.Sprintf("it is not recognized as a rename of %s, so events in flight may arrive twice, and open files stay unfinished", list(rivals)) + advice
 		case len(rivals) > 0:
-			r.warnings[n.String()] = fmt.Sprintf("it does not get the position of %s, so it sends again whatever both read", list(rivals)) + advice +
+			r.warnings[n.String()] = fmt.Sprintf("it does not get the position of %s, so it resends the input that they share", list(rivals)) + advice +
 				" (a position cannot be split, merged or moved to another agent)"
 		case len(same) > 0 && n.Category == kinds.Source && !r.sharesChannel(same[0], n):
-			r.warnings[n.String()] = "all its channels are new to it, so it sends again all that it can still read" + advice
+			r.warnings[n.String()] = "all its channels have changed, so it resends everything that it can still read" + advice
 		case n.Category != kinds.Sink && r.from[n.Component] == nil:
 			r.warnOfRemoved(n)
 		}
@@ -67,8 +67,8 @@ func (r review) warn(old, next []*Agent) {
 			return n.Category == kinds.Channel && r.isNew(n) && (r.agents.to[o.agent] == n.agent || r.agents.from[n.agent] == nil)
 		})
 		if len(rivals) > 0 {
-			r.warnings[o.String()] = fmt.Sprintf("it is not clearly renamed to %s, so its events stay undelivered until it returns", list(rivals)) + advice +
-				", or else let it empty"
+			r.warnings[o.String()] = fmt.Sprintf("it is not recognized as renamed to %s, so its events stay undelivered until it is deployed again", list(rivals)) + advice +
+				", or let the channel drain"
 		}
 	}
 }
@@ -80,7 +80,7 @@ func (r review) warnOfRemoved(n placed) {
 		return
 	}
 	if o := find(old.Components, func(o *Component) bool { return o.Removed && r.to[o] == nil && sharesEndpoint(o, n.Component) }); o != nil {
-		r.warnings[n.String()] = fmt.Sprintf("it sends again what the removed %s %s has read; to continue from there, give it that name first", o.Category, o.Name)
+		r.warnings[n.String()] = fmt.Sprintf("it resends what the removed %s %s has read; to continue from there, give it that name first", o.Category, o.Name)
 	}
 }
 
@@ -93,11 +93,11 @@ func (r review) warnOfOthers(others []*Agent) {
 		}
 		remedy := "give it the same sources and sinks first"
 		if !other.Removed {
-			remedy = "remove that from its topology first"
+			remedy = "remove it from its topology first"
 		}
 		for _, c := range a.Components {
 			if r.warnings[a.part(c)] == "" && keepsPosition(c) && overlap(c.Endpoints, other.inputs()) {
-				r.warnings[a.part(c)] = fmt.Sprintf("where agent %s of topology %s has run, it sends again what that has sent; to rename that agent, %s", other.Name, other.Topology, remedy)
+				r.warnings[a.part(c)] = fmt.Sprintf("it resends what agent %s of topology %s has already sent from the same machine; to rename that agent, %s", other.Name, other.Topology, remedy)
 			}
 		}
 	}
@@ -108,7 +108,7 @@ func (r review) warnOfUnlisted(agents []string) {
 	for _, n := range presentIn(r.agents.unpaired()) {
 		if len(agents) > 0 && keepsEvents(n.Component) {
 			r.warnings[n.String()] = fmt.Sprintf("it does not get the events that an earlier release has stored for agent %s; "+
-				"if you mean a rename, run that agent under its old name first", slices.Min(agents))
+				"if this is a rename, run that agent under its old name first", slices.Min(agents))
 		}
 	}
 }

@@ -124,12 +124,12 @@ const (
 // Invariant: min(requestBytesMin, max) <= bytes <= max.
 type sizeLimit struct{ bytes, max int }
 
-// shrink follows the failure of a request of size bytes.
+// shrink lowers the limit after a request of size bytes has failed.
 func (l *sizeLimit) shrink(size int) {
 	l.bytes = min(l.bytes, max(size/2, requestBytesMin))
 }
 
-// grow follows a success. It takes 23 to undo a shrink, so few requests are wasted on a lasting limit.
+// grow raises the limit after a success. It takes 23 calls to undo a shrink, so few requests are wasted on a lasting limit.
 func (l *sizeLimit) grow() {
 	l.bytes += min(l.bytes/32, l.max-l.bytes)
 }

@@ -119,7 +119,7 @@ func (c *client) unreachable(err error) error {
 	return fmt.Errorf("post to %s: %w", c.shown, err)
 }
 
-// failure is the error for a response after which the events come again.
+// failure is the error for a response whose events are retried.
 func (c *client) failure(r response) error {
 	text := fmt.Sprintf("%s returned HTTP status %d", c.shown, r.status)
 	if r.message != "" {

@@ -81,7 +81,7 @@ func (s *settledEvents) recall(origin string, events []event) {
 	}
 }
 
-// remember follows a failed delivery of events.
+// remember stores the outcomes of events after a failed delivery.
 func (s *settledEvents) remember(events []event, batchSize int) {
 	if s.outcomes == nil || len(s.outcomes) > settledBatchesMax*batchSize {
 		s.outcomes = map[eventID]outcome{}
@@ -93,7 +93,7 @@ func (s *settledEvents) remember(events []event, batchSize int) {
 	}
 }
 
-// forget follows a successful one.
+// forget drops them after a successful delivery.
 func (s *settledEvents) forget(events []event) {
 	for i := 0; i < len(events) && len(s.outcomes) > 0; i++ {
 		delete(s.outcomes, events[i].id())

@@ -28,7 +28,7 @@ var (
 )
 
 // format is how events are written into a request. One event is always one line or one element,
-// whatever it holds, and loses nothing but line breaks that mean nothing.
+// whatever it holds, and loses only insignificant line breaks.
 type format struct {
 	batch       string
 	withHeaders bool // eventFormat = json

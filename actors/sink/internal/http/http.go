@@ -114,7 +114,7 @@ func (r statuses) is(status int) bool {
 	return r.otherwise
 }
 
-// says is like is, without the default.
+// says looks up a status as the method "is" does, but ignores the default.
 func (r statuses) says(status int) bool { return statuses{said: r.said}.is(status) }
 
 // New makes an http sink.
@@ -156,7 +156,7 @@ func (h *httpSink) Deliver(ctx context.Context, batch *api.Batch) error {
 	})
 }
 
-// pacer spaces out deliveries while the server is to rest.
+// pacer applies backoff between deliveries.
 type pacer struct {
 	pause time.Duration // before the next one
 }

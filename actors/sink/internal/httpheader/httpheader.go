@@ -31,7 +31,7 @@ func Read(s topologies.Settings) http.Header {
 		overridesType := hasOwnType && strings.EqualFold(name, "Content-Type")
 		switch {
 		case !validName.MatchString(name) || slices.Contains(reserved, http.CanonicalHeaderKey(name)) && !overridesType:
-			s.Fail(property, "it is no HTTP header's name, or one that the sink sets itself")
+			s.Fail(property, "it is not a valid HTTP header name, or the sink sets that header itself")
 		case !validValue.MatchString(value):
 			s.Fail(property, "an HTTP header cannot contain control characters")
 		}

@@ -42,7 +42,7 @@ type feed struct {
 	answer partition.Appended
 	done   func(partition.Appended)
 
-	prefetched producer.Target // which has told last, until feed has checked that
+	prefetched producer.Target // the target whose position was prefetched; nil once feed has used it
 
 	records int64 // of this delivery, with those that the partition had already
 
@@ -207,7 +207,7 @@ func (k *kafkaHere) addFeeds(t *fedTopic) {
 	}
 }
 
-// feed is a partition of t, with how far this feeder is there.
+// feed returns a partition of t, with this producer's position in it.
 func (k *kafkaHere) feed(ctx context.Context, t *fedTopic, index int32) (*feed, error) {
 	k.addFeeds(t)
 	if int(index) >= len(t.feeds) {

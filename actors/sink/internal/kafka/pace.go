@@ -53,7 +53,7 @@ func (p *pace) batchBytes() int {
 	return min(2*p.bytes, batchBytesMax)
 }
 
-// delivered takes the outcome of a delivery that has sent so many events and bytes.
+// delivered records the outcome and the size of a delivery.
 func (p *pace) delivered(events, bytes int, took time.Duration, err error) {
 	if events > 0 {
 		p.eventBytes = max(bytes/events, 1)

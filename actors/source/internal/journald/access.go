@@ -73,7 +73,7 @@ func machineOf(path string) string {
 	return ""
 }
 
-// localDirectories are those of this machine's journal.
+// localDirectories returns the directories of this machine's journal.
 func localDirectories() (dirs []string) {
 	machine, _ := os.ReadFile("/etc/machine-id") // without it, those of all machines are checked
 	for _, dir := range kinds.JournalDirectories() {

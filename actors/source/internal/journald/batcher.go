@@ -30,7 +30,7 @@ type batcher struct {
 
 // add moves past e, and makes an event of it if accepted. The only error is ctx's.
 func (b *batcher) add(ctx context.Context, e *entry, accepted bool, boot id) error {
-	// The entries of these marks are gone. No batch may cross a mark all the same.
+	// The entries of these marks are gone, but a batch must still not cross a mark.
 	for len(b.at.ahead) > 0 && e.cursor.after(b.at.ahead[0].cursor, boot) {
 		if err := b.flushAtMark(ctx); err != nil {
 			return err

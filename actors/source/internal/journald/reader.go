@@ -187,7 +187,7 @@ func (r *reader) add(ctx context.Context, e *entry) error {
 	return r.batch.add(ctx, e, accepted, r.journal.boot)
 }
 
-// reportGap tells of the entries between last and next. There may be none.
+// reportGap reports the entries between last and next. There may be none.
 func (r *reader) reportGap(cause string, last, next cursor) {
 	missing, count := "entries", uint64(1)
 	switch distance := next.distance(last); {

@@ -49,7 +49,7 @@ func (s *spooldir) watchBacklog(ctx context.Context) {
 	}
 }
 
-// countDir chooses files as listDir does, and leaves it to that to report errors.
+// countDir selects the same files as listDir, which reports the errors.
 func (s *spooldir) countDir(ctx context.Context, dir string, tally *fileio.Tally) {
 	entries, _ := fs.ReadDir(s.root.FS(), dir)
 	for _, e := range entries {

@@ -19,7 +19,7 @@ func (c *choice) renamedFrom() (former formerSelf, ok bool) {
 	}
 	var found []formerSelf
 	for _, dir := range c.shared.OfAnyAgent() {
-		agents, _ := os.ReadDir(filepath.Join(dir, "agents")) // what is no store has none
+		agents, _ := os.ReadDir(filepath.Join(dir, "agents")) // fails if dir is not a store
 		for _, a := range agents {
 			o, owned := readOwner(dir, a.Name())
 			present := a.Name() == c.Agent.Name || slices.Contains(c.OtherAgents, a.Name()) // a crash in takeOver leaves both names
@@ -37,7 +37,7 @@ func (c *choice) renamedFrom() (former formerSelf, ok bool) {
 	return found[0], true
 }
 
-// takeOver lets the agent find the store by its new name, and then keeps it from a new agent of the old one.
+// takeOver registers the store under the agent's new name, then unregisters the old name.
 func (c *choice) takeOver(former formerSelf) error {
 	if err := agent.RenameIn(former.dir, former.name, c.Agent.Name); err != nil {
 		return err

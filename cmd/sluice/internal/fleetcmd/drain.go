@@ -50,14 +50,14 @@ func (d Drain) Await(ctx context.Context, undeployed bool) error {
 		case err == nil && left.draining > 0:
 			lastNews = time.Now()
 		case time.Since(lastNews) > outageMax:
-			return errors.Join(err, fmt.Errorf("%s is changed, but not all its hosts have followed; see sluice fleet list", d.topology))
+			return errors.Join(err, fmt.Errorf("%s is changed, but not all its hosts have applied the change; see sluice fleet list", d.topology))
 		}
 		if left.events > int64(left.draining) && time.Since(lastShown) >= drainShownEvery {
 			lastShown = time.Now()
 			d.show(fmt.Sprintf("%s: removed agents have %s left to deliver on %s", d.topology, cli.Plural(int(left.events), "event"), cli.Plural(left.draining, "host")))
 		}
 		if err := poll.Wait(ctx, polls/20); err != nil {
-			d.show("the hosts go on delivering; sluice fleet list shows them")
+			d.show("the hosts are still delivering; sluice fleet list shows them")
 			return err
 		}
 	}
@@ -131,7 +131,7 @@ func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
 
 func (d Drain) conclude(left remainder) error {
 	if left.away > 0 {
-		d.show(fmt.Sprintf("warning: %s not connected, with %s at the last report; they deliver the rest on returning",
+		d.show(fmt.Sprintf("warning: %s not connected, with %s at the last report; they deliver the rest when they reconnect",
 			cli.Plural(left.away, "host"), cli.Plural(int(left.awayEvents), "event")))
 	}
 	err := errors.Join(

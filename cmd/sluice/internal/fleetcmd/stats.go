@@ -43,7 +43,7 @@ func whole(n float64) string   { return fmt.Sprintf("%.0f", n) }
 func percent(n float64) string { return fmt.Sprintf("%.0f%%", 100*n) }
 func seconds(n float64) string { return (time.Duration(min(n, 1e9)) * time.Second).String() }
 
-// knownPercent is for what is 0 only if the host does not report it.
+// knownPercent formats a ratio for which 0 means not reported.
 func knownPercent(n float64) string {
 	if n == 0 {
 		return "unknown"

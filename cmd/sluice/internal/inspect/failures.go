@@ -15,7 +15,7 @@ import (
 )
 
 // addFailures gives each description what fails on any node or host, and warns of failing
-// topologies that the asked node does not know. The descriptions are of use without, so
+// topologies that the asked node does not know. The descriptions are useful anyway, so
 // it only warns of an error.
 func addFailures(cmd *cobra.Command, c *admin.Client, found []description, names []string) {
 	var name string

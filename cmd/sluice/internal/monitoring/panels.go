@@ -76,7 +76,7 @@ var sections = []section{
 			query{`max(sluice_fleet_max_disk_used_ratio{job="$job"})`, "disk"}),
 		graph("Oldest event on a host", "s", "sluice fleet list --sort age names the host.",
 			query{`max(sluice_fleet_max_event_age_seconds{job="$job"})`, "age"}),
-		graph("Events that may be lost", "short", "These counts last, so watch for steps.",
+		graph("Events that may be lost", "short", "These counts never reset, so watch for increases.",
 			query{`max(sluice_fleet_removed_events{job="$job"})`, "on removed hosts"},
 			query{`max(sluice_fleet_unaccounted_events{job="$job"})`, "unaccounted"}),
 	}},

@@ -29,7 +29,7 @@ const (
 // grants headroom by all live bytes. Under load most of those are buffers of records.
 type pacer struct {
 	most, percent int
-	// frugal grants only percentMin without load, when collections are seconds apart even so.
+	// frugal lowers GOGC to percentMin while idle, when collections are still seconds apart.
 	frugal bool
 	// at the last collection
 	allocated int64

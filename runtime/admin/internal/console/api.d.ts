@@ -2346,7 +2346,7 @@ export interface SourceStatus {
   blockedBy?: string;
   busy?: boolean;
   lastEvent?: string;
-  /** of a running `taildir` or `spooldir` source; only the totals */
+  /** of a running `taildir`, `spooldir` or `journald` source; only the totals */
   files?: FileList;
   /** Events dropped by configured rules, by rule. */
   dropped?: { [key: string]: number };

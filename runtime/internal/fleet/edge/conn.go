@@ -109,7 +109,7 @@ func (c *conn) abort() {
 	c.close()
 }
 
-// agree takes what the node has answered to a hello, and reports whether it takes compressed parts.
+// agree applies the node's handshake response, and reports whether it accepts compressed parts.
 func (c *conn) agree(g fleet.Greeting, compress bool) bool {
 	c.welcome = g.Welcome
 	if g.Parts {

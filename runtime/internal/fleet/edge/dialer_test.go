@@ -65,11 +65,11 @@ func TestAProxysAnswerIsExplainedWithoutItsPassword(t *testing.T) {
 	for proxy, want := range map[string]string{
 		login + proxyAnswering(t, established+"INFO"):        "INFO",
 		login + proxyAnswering(t, established):               "is this the --fleet port",
-		login + proxyAnswering(t, "HTTP/1.1 403 No\r\n\r\n"): "403 Forbidden; have it allow CONNECT to " + silent,
+		login + proxyAnswering(t, "HTTP/1.1 403 No\r\n\r\n"): "403 Forbidden; configure it to allow CONNECT to " + silent,
 		login + proxyAnswering(t, "HTTP/1.1 503 No\r\n\r\n"): "check that it can reach " + silent,
 		login + proxyAnswering(t, "s3cret\r\n\r\n"):          "its answer is not HTTP",
 		"http://me:s3cret@" + proxyAnswering(t, ""):          "407 Proxy Authentication Required; check the user and password",
-		proxyAnswering(t, ""):                                "it wants credentials",
+		proxyAnswering(t, ""):                                "it requires credentials",
 		login + "127.0.0.1:0":                                "cannot reach proxy 127.0.0.1:0",
 		"http://me:s3cret/@127.0.0.1:0":                      "special characters",
 		"socks5://me:s3cret@127.0.0.1:0":                     "want http://",

@@ -91,7 +91,7 @@ func (l *Link) Open(s Store) error {
 	switch id := &l.identity; {
 	case l.renamed():
 		if _, err := l.config.token(); err != nil {
-			return l.cannotRename(errors.New("a new name takes a valid token in --token-file"))
+			return l.cannotRename(errors.New("a new name requires a valid token in --token-file"))
 		}
 		return nil
 	case id.Pin != "":

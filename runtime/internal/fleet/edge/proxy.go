@@ -114,11 +114,11 @@ func (r *byteReader) Read(p []byte) (n int, _ error) {
 func (p proxy) advice(status int, target string) string {
 	switch {
 	case status == http.StatusProxyAuthRequired && p.user == nil:
-		return "it wants credentials, so put USER:PASSWORD@ in its URL"
+		return "it requires credentials, so put USER:PASSWORD@ in its URL"
 	case status == http.StatusProxyAuthRequired, status == http.StatusUnauthorized:
 		return "check the user and password in its URL, and that it takes Basic authentication"
 	case status >= http.StatusInternalServerError:
 		return "check that it can reach " + target + ", and that the node is running"
 	}
-	return "have it allow CONNECT to " + target + "; many proxies allow only port 443"
+	return "configure it to allow CONNECT to " + target + "; many proxies allow only port 443"
 }

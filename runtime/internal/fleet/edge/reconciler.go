@@ -201,7 +201,7 @@ func (r *reconciler) known() []string {
 	return slices.Compact(names)
 }
 
-// describe tells how far a topology is from w, which has met err.
+// describe reports a topology's progress toward w; err is from applying w.
 func (r *reconciler) describe(name string, w revision, err error) fleet.HostTopology {
 	t := fleet.HostTopology{Name: name, Version: r.running[name].Version, Draining: r.retiring.events(name)}
 	if err != nil && !errors.Is(err, deploy.ErrDraining) {
@@ -210,7 +210,7 @@ func (r *reconciler) describe(name string, w revision, err error) fleet.HostTopo
 	if !w.Trial {
 		r.refusals[name] = t.Error
 	} else if t.Error != "" && t.Error == r.refusals[name] {
-		t.Unchecked = "it refuses this version as it did the last: " + t.Error
+		t.Unchecked = "it refused the previous version for the same reason: " + t.Error
 	}
 	return t
 }
@@ -253,7 +253,7 @@ func (r *reconciler) change(ctx context.Context, w revision, stays agentSet) err
 	if err != nil {
 		return err
 	}
-	renamed := slices.Collect(maps.Values(plan.RenamedAgents())) // also those that only this host takes for one
+	renamed := slices.Collect(maps.Values(plan.RenamedAgents())) // including renames that only this host detects
 	retiring := r.retiring.with(ctx, r.revisionOf(w.Topology), func(a fleet.AgentDefinition) bool { return stays(a) || slices.Contains(renamed, a.Name) })
 	before := r.node.Observe()
 	if err := r.deploy(ctx, w, retiring, w.Topology); err != nil {

@@ -52,7 +52,7 @@ func (r *retiring) addTo(report *fleet.Report) {
 	}
 }
 
-// with returns the retiring agents of old's topology once those of old that stay lacks have joined them.
+// with returns the retiring agents of old's topology, plus the agents of old that are not in stay.
 // It lets their sources finish reading first.
 func (r *retiring) with(ctx context.Context, old revision, stays agentSet) revision {
 	ctx, cancel := context.WithTimeout(ctx, finishReadingMax)
@@ -130,7 +130,7 @@ func (r *retiring) release(wanted agentSet, now time.Time) {
 	for topology, next := range r.byTopology {
 		next.Agents = slices.DeleteFunc(slices.Clone(next.Agents), func(a fleet.AgentDefinition) bool { return wanted(a) || r.done(a.Name, now) })
 		if err := r.set(topology, next); err != nil {
-			r.link.log.Warn("cannot store which removed agents still deliver", "topology", topology, "err", err)
+			r.link.log.Warn("cannot store the list of draining agents", "topology", topology, "err", err)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// afterLeaveMax is the most that an ephemeral host keeps of its time to stop, for the steps after delivering.
+	// afterLeaveMax bounds the part of --drain that an ephemeral host reserves for the steps after delivery.
 	afterLeaveMax = 3 * time.Second
 	// The bounds of how long a host waits for the answer to its final report.
 	finalReportMin, finalReportMax = 500 * time.Millisecond, 3 * time.Second
@@ -96,7 +96,7 @@ func (a *Agent) EndStop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(wait, finalReportMin))
 	defer cancel()
 	if err := a.flush(ctx); err != nil {
-		a.log.Warn("cannot give the cluster the final counts of this host", "err", err)
+		a.log.Warn("cannot send this host's final report", "err", err)
 	}
 }
 

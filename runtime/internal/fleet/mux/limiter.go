@@ -27,7 +27,7 @@ func (l *limiter) owe(bytes int) {
 	l.owed = min(l.owed+int64(bytes)+overheadBytes, maxOwed*l.rate)
 }
 
-// pay counts any other.
+// pay counts a message that is not urgent.
 func (l *limiter) pay(now time.Time, bytes int) {
 	if l.rate == 0 {
 		return

@@ -229,7 +229,7 @@ func (m *Mux) receive(h header, data []byte) ([]byte, error) {
 		}
 		return message, err
 	case m.window.acked == m.window.sent || h.Number != uint32(m.window.acked):
-		return nil, fmt.Errorf("part %d is acknowledged out of turn", h.Number)
+		return nil, fmt.Errorf("part %d is acknowledged out of order", h.Number)
 	}
 	m.ackedAt = now
 	m.window.ack(now)

@@ -290,14 +290,14 @@ func TestBadPartsAreRefused(t *testing.T) {
 		many = append(many, part(header{Number: i, ID: i, Size: 2}, []byte{1}))
 	}
 	for want, parts := range map[string][][]byte{
-		"malformed":                   {{kindPart, 0}},
-		"acknowledged out of turn":    {header{Kind: kindAck}.append(nil)},
-		"part 1 came in the place of": {part(header{Number: 1, Size: 1}, []byte{1})},
-		"the limit is 8454144":        {part(header{Size: MaxMessageBytes + 1}, []byte{1})},
-		"does not fit":                {part(header{Size: 1}, []byte{1, 2})},
-		"are incomplete":              many,
-		"expand to 1048576":           {part(header{Size: uint32(len(bomb)), Expanded: 1 << 20}, bomb)},
-		"decompress":                  {part(header{Size: uint32(len(bomb)), Expanded: 1000}, bomb)},
+		"malformed":                 {{kindPart, 0}},
+		"acknowledged out of order": {header{Kind: kindAck}.append(nil)},
+		"got part 1, want part 0":   {part(header{Number: 1, Size: 1}, []byte{1})},
+		"the limit is 8454144":      {part(header{Size: MaxMessageBytes + 1}, []byte{1})},
+		"does not fit":              {part(header{Size: 1}, []byte{1, 2})},
+		"are incomplete":            many,
+		"expand to 1048576":         {part(header{Size: uint32(len(bomb)), Expanded: 1 << 20}, bomb)},
+		"decompress":                {part(header{Size: uint32(len(bomb)), Expanded: 1000}, bomb)},
 	} {
 		m := New(Options{SendPart: func(_, _ []byte) {}})
 		var err error

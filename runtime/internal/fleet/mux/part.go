@@ -62,7 +62,7 @@ type assembler struct {
 // add returns the message that a part completes, or nil. It may keep data, or return it.
 func (a *assembler) add(h header, data []byte) ([]byte, error) {
 	if h.Number != a.next {
-		return nil, fmt.Errorf("part %d came in the place of part %d", h.Number, a.next)
+		return nil, fmt.Errorf("got part %d, want part %d", h.Number, a.next)
 	}
 	a.next++
 	message := a.incomplete[h.ID]
