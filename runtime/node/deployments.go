@@ -53,6 +53,7 @@ func (d deployments) Plan(old, t *topologies.Topology) (topologies.Plan, error) 
 	}
 	p, err := d.host.plan(d.host.interrupted, old, t)
 	d.warnOfNewNodes(p, t)
+	d.host.topics.warnOfMissingACLs(p, t)
 	return p, err
 }
 

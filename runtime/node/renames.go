@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/topologies"
@@ -136,11 +135,7 @@ func (d deployments) warnOfNewNodes(p topologies.Plan, t *topologies.Topology) {
 		if placed := a.Placed(); !pinned || edge || placed.Every || placed.Node != "" {
 			continue
 		}
-		for i := range p.Changes {
-			if c := &p.Changes[i]; c.Part() == "agent/"+name+"/channel/"+channel {
-				c.Warning = strings.TrimPrefix(c.Warning+"; its agent may start on another node than the one that has its events and positions; "+
-					"to keep it there, set placement: node=NAME", "; ")
-			}
-		}
+		addWarning(p, "agent/"+name+"/channel/"+channel, "its agent may start on another node than the one that has its events and positions; "+
+			"to keep it there, set placement: node=NAME")
 	}
 }
