@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,7 +27,7 @@ var leavePoll = backoff.Policy{Min: leavePollEvery, Max: leavePollEvery}
 // Leave comes before the Stop of an agent that will not run on this machine again. Its sources
 // finish reading and stop, and its sinks, paused or not, run until its channels are empty or ctx
 // ends. It returns how many bytes of their files the sources have not read, and an error if
-// one of them cannot tell.
+// one of them cannot tell or has lost input.
 func (g *Agent) Leave(ctx context.Context) (unreadBytes int64, err error) {
 	g.changing.Lock()
 	defer g.changing.Unlock()
@@ -46,14 +47,42 @@ func (g *Agent) Leave(ctx context.Context) (unreadBytes int64, err error) {
 			err = fmt.Errorf("source %s fails, so its files may be unread: %s", s.Name, s.Reason)
 		}
 	}
+	lost := g.WatchLostInput()
 	g.endSources(ctx, sources)
+	var events int64
+	for _, p := range sources {
+		if p.kind == "exec" { // its command's time to exit may outlast ctx
+			events += p.ref.Tally().Held
+		}
+	}
+	events = max(events, lost())
 	for _, name := range slices.Collect(maps.Keys(sources)) {
 		forget(g, g.sources, name)
 	}
 	for g.Deliverable() > 0 && leavePoll.Wait(ctx, 0) == nil {
 		g.UploadNow()
 	}
+	if events > 0 {
+		err = errors.Join(err, fmt.Errorf("the sources of agent %s lost at least %d events that waited for a channel; raise its capacity or --drain", g.name, events))
+	}
 	return unreadBytes, err
+}
+
+// WatchLostInput returns a function that counts the events that the current sources lose from
+// now on, also after they have stopped. What is still in a socket or a pipe is not counted.
+func (g *Agent) WatchLostInput() func() int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	before := map[*api.Counters]int64{}
+	for _, p := range g.sources {
+		before[p.ref.Counters()] = p.ref.Counters().Lost.Load()
+	}
+	return func() (events int64) {
+		for counters, was := range before {
+			events += counters.Lost.Load() - was
+		}
+		return events
+	}
 }
 
 // FinishReading returns when the sources have caught up with their input, or when ctx ends.
@@ -130,7 +159,8 @@ func (c *catchUp) done(sources []SourceStatus, now time.Time) bool {
 		}
 		reading = true
 		received += s.Ledger.Received
-		waiting = waiting || s.BlockedBy != ""
+		// A batch also waits at a channel that is not full but lacks room for all of it.
+		waiting = waiting || s.BlockedBy != "" || s.Ledger.Held > 0
 	}
 	moved := waiting || received != c.received || unreadBytes < c.unreadBytes // a filter may pass none of a backlog
 	c.received, c.unreadBytes = received, unreadBytes

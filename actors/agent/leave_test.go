@@ -28,6 +28,11 @@ func TestALeavingAgentReadsUntilItHasCaughtUp(t *testing.T) {
 		"a backlog that is filtered out": {func(s *SourceStatus, at time.Duration) {
 			s.Files.UnreadBytes = int64(max(5*time.Second-at, 0))
 		}, 5*time.Second + leavePollEvery},
+		"a batch from a socket waits for room": {func(s *SourceStatus, at time.Duration) {
+			if s.Files = nil; at < 9*time.Second {
+				s.Ledger.Held = 500
+			}
+		}, 9 * time.Second},
 		"its channel is full": {func(s *SourceStatus, at time.Duration) {
 			if at < 9*time.Second {
 				s.BlockedBy, s.Files.UnreadBytes = "c", 100

@@ -174,3 +174,23 @@ func TestAPlanFindsWhatHostsWouldRefuse(t *testing.T) {
 	f.run(78, "error: host web-2 and 1 more: ", "plan", f.topology("LOGS/${host:name}", "/srv/sluice-test"))
 	f.run(0, "acl allow User:edge write --topic for-web-3", "plan", f.topology("topic: lines", "topic: 'for-${host:name}'"))
 }
+
+func TestUndeployReportsInputThatFoundNoRoom(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	f := newEdgeFleet(t, 1, "127.0.0.1")
+	f.host("web-1", "--label", "role=web", "--allow-exec", "--drain", "2s").start()
+	f.awaitConnected(1)
+	f.run(0, "", "deploy", "--no-wait", f.topology("topic: lines", "topic: forbidden", "{type: file}", "{type: memory, capacity: 100}",
+		`taildir, filegroups: {app: "LOGS/${host:name}/app.log"}`, "exec, command: seq 130"))
+	f.await("the command's output is read", func(v admin.Fleet) bool { return v.Ledger.Received >= 100 })
+	f.run(1, "30 events or more were lost by sources", "undeploy", "web")
+}
+
+func TestPlanChecksTheACLsOfAgentsOnNodes(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	f := newEdgeFleet(t, 1, "127.0.0.1")
+	f.run(0, "User:agent-central has no ACL to write Topic:lines", "plan",
+		f.topology("type: logger", `type: kafka, kafka: {bootstrap.servers: "this-node:9092", topic: lines}`))
+}

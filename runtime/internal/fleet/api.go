@@ -120,6 +120,8 @@ type HostSummary struct {
 	UnreadBytes int64 `json:"unreadBytes,omitempty"`
 	// AbandonedBytes are what the sources of removed agents had not read when they stopped, since the process started.
 	AbandonedBytes int64 `json:"abandonedBytes,omitempty"`
+	// AbandonedEvents are the least that those sources have lost of input that cannot be read again.
+	AbandonedEvents int64 `json:"abandonedEvents,omitempty"`
 	// ReadFailure is why a host that has left may have more unread than UnreadBytes.
 	ReadFailure string `json:"readFailure,omitempty"`
 	// Stopping announces that the process is about to end.

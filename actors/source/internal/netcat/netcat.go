@@ -158,15 +158,15 @@ func (c *netcatConn) store(ctx context.Context) {
 	}
 	err := c.storeLines(ctx, c.lines)
 	if err == nil || len(c.lines) == 1 {
-		c.answerLines(len(c.lines), err)
+		c.answerLines(ctx, len(c.lines), err)
 		return
 	}
 	for i, line := range c.lines {
 		if err = c.storeLines(ctx, [][]byte{line}); err != nil {
-			c.answerLines(len(c.lines)-i, err)
+			c.answerLines(ctx, len(c.lines)-i, err)
 			return
 		}
-		c.answerLines(1, nil)
+		c.answerLines(ctx, 1, nil)
 	}
 }
 
@@ -183,7 +183,10 @@ func (c *netcatConn) storeLines(ctx context.Context, lines [][]byte) error {
 	return c.out.Store(ctx, batch)
 }
 
-func (c *netcatConn) answerLines(n int, err error) {
+func (c *netcatConn) answerLines(ctx context.Context, n int, err error) {
+	if err != nil && !c.ack && ctx.Err() != nil { // the connection is closed, and silence means success
+		c.Counters.Lost.Add(int64(n))
+	}
 	for range n {
 		if err != nil {
 			c.answer = fmt.Appendf(c.answer, "FAILED: %s\n", oneLine(err))

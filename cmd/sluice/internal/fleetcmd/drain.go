@@ -68,7 +68,7 @@ type remainder struct {
 	running, draining, away          int   // hosts
 	events                           int64 // on the draining ones, each of which has at least one
 	awayEvents                       int64 // as last reported
-	stranded, lost, unread, departed loss
+	stranded, lost, lostInput, unread, departed loss
 }
 
 // loss sums one kind of what a change has left behind.
@@ -103,6 +103,7 @@ func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
 		if was.State == connected {
 			left.stranded.add(h.Name, h.Stranded-was.Stranded)
 			left.lost.add(h.Name, h.Ledger.Unaccounted-max(was.Ledger.Unaccounted, 0))
+			left.lostInput.add(h.Name, h.AbandonedEvents-was.AbandonedEvents)
 			left.unread.add(h.Name, h.AbandonedBytes-was.AbandonedBytes)
 		}
 		var draining int64
@@ -138,6 +139,7 @@ func (d Drain) conclude(left remainder) error {
 		left.stranded.describe("event", "stayed in channels that no longer run", "deploy their agent and channel again to deliver them"),
 		left.departed.describe("event", "stayed when the process stopped,", "start the host again to deliver them"),
 		left.lost.describe("event", "became unaccounted, as when a memory channel stops,", "use a file channel"),
+		left.lostInput.describe("event", "or more were lost by sources that waited for a channel", "next time, stop their senders first"),
 		left.unread.describe("byte", "of files stayed unread", "deploy their agent again to read them"))
 	if err != nil {
 		return fmt.Errorf("%s is changed, but %w", d.topology, err)

@@ -2140,6 +2140,8 @@ export interface FleetHost {
   unreadBytes?: number;
   /** what the sources of removed agents had not read when they stopped, since the process started */
   abandonedBytes?: number;
+  /** the least that those sources have lost of input that cannot be read again */
+  abandonedEvents?: number;
   /** why a host that has left may have more unread than `unreadBytes` */
   readFailure?: string;
   /** it has announced that it stops */
@@ -2643,6 +2645,8 @@ export interface HostSummary {
   unreadBytes?: number;
   /** what the sources of removed agents had not read when they stopped, since the process started */
   abandonedBytes?: number;
+  /** the least that those sources have lost of input that cannot be read again */
+  abandonedEvents?: number;
   /** why a host that has left may have more unread than `unreadBytes` */
   readFailure?: string;
   /** it has announced that it stops */

@@ -38,6 +38,8 @@ type retiring struct {
 type abandonedInput struct {
 	agent fleet.AgentDefinition
 	bytes int64
+	// lostEvents counts input that cannot be read again.
+	lostEvents func() int64
 }
 
 // addTo reports the abandoned input. After a change of labels no command waits to hear of it.
@@ -45,7 +47,15 @@ func (r *retiring) addTo(report *fleet.Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(r.abandoned)) {
-		bytes := r.abandoned[name].bytes
+		bytes, events := r.abandoned[name].bytes, r.abandoned[name].lostEvents()
+		if events > 0 {
+			report.AbandonedEvents += events
+			reason := fmt.Sprintf("was removed, and its sources lost at least %d events that waited for a channel", events)
+			report.Problems = append(report.Problems, fleet.HostProblem{Path: "agent/" + name, Reason: reason})
+		}
+		if bytes == 0 {
+			continue
+		}
 		report.AbandonedBytes += bytes
 		reason := fmt.Sprintf("was removed with %d bytes of its files unread; deploy it again to read them", bytes)
 		report.Problems = append(report.Problems, fleet.HostProblem{Path: "agent/" + name, Reason: reason})
@@ -64,12 +74,15 @@ func (r *retiring) with(ctx context.Context, old revision, stays agentSet) revis
 		if !ok || stays(a) {
 			continue
 		}
-		if unread, behind := running.FinishReading(ctx); behind {
-			r.mu.Lock()
-			r.abandoned[a.Name] = abandonedInput{a, unread}
-			r.mu.Unlock()
+		unread, behind := running.FinishReading(ctx)
+		input := abandonedInput{agent: a, lostEvents: running.WatchLostInput()}
+		if behind {
+			input.bytes = unread
 			r.link.log.Warn("the sources of a removed agent leave a part of their files unread", "agent", a.Name, "bytes", unread)
 		}
+		r.mu.Lock()
+		r.abandoned[a.Name] = input
+		r.mu.Unlock()
 		next.Topology, next.Labels = old.Topology, mergeMaps(next.Labels, old.Labels)
 		next.Agents = append(next.Agents, withoutSources(a))
 	}
@@ -125,7 +138,9 @@ func (r *retiring) set(topology string, agents revision) error {
 // The next deployment of their topology stops them.
 func (r *retiring) release(wanted agentSet, now time.Time) {
 	r.mu.Lock()
-	maps.DeleteFunc(r.abandoned, func(_ string, input abandonedInput) bool { return wanted(input.agent) })
+	maps.DeleteFunc(r.abandoned, func(_ string, input abandonedInput) bool {
+		return wanted(input.agent) || len(r.byTopology) == 0 && input.bytes == 0 && input.lostEvents() == 0
+	})
 	r.mu.Unlock()
 	for topology, next := range r.byTopology {
 		next.Agents = slices.DeleteFunc(slices.Clone(next.Agents), func(a fleet.AgentDefinition) bool { return wanted(a) || r.done(a.Name, now) })

@@ -1,10 +1,10 @@
 package edge
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -70,8 +70,8 @@ func (a *Agent) BeginStop(ctx context.Context) {
 			failures = append(failures, fmt.Errorf("topology %s does not run, so its input is unread: %s", t.Name, t.Error))
 		}
 	}
-	if err := cmp.Or(failures...); err != nil {
-		d.last.ReadFailure = servertext.OneLine(err.Error())
+	if err := errors.Join(failures...); err != nil {
+		d.last.ReadFailure = servertext.OneLine(strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 }
 
