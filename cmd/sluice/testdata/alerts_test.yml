@@ -139,9 +139,10 @@ tests:
       - {series: 'sluice_fleet_problem_hosts{job="ok", cause="restarted"}', values: 1x100 0x79}
       - {series: 'sluice_fleet_stranded_events{job="s", cause="undeployed"}', values: 5x180}
       - {series: 'sluice_fleet_stranded_events{job="s", cause="stopped"}', values: 5x180}
-      - {series: 'sluice_fleet_stranded_events{job="s", cause="left"}', values: 0x179 5}
+      - {series: 'sluice_fleet_stranded_events{job="s", cause="left"}', values: 0x177 5x2}
+      - {series: 'sluice_fleet_stranded_events{job="pod-restarts", cause="left"}', values: 0x179 5}
       - {series: 'sluice_fleet_stranded_events{job="reboot", cause="stopped"}', values: 0x175 5x4}
-      - {series: 'sluice_fleet_left_unread_bytes{job="unread"}', values: 0x179 70}
+      - {series: 'sluice_fleet_left_unread_bytes{job="unread"}', values: 0x177 70x2}
       - {series: 'sluice_fleet_removed_events{job="removed"}', values: 5x150 8x29}
       - {series: 'sluice_fleet_removed_events{job="first-scrape"}', values: _x170 8x10}
       - {series: 'sluice_fleet_removed_events{job="long-ago"}', values: 0x10 5x169}

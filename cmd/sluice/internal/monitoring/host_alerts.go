@@ -21,7 +21,7 @@ var hostAlerts = []alert{
 	{"SluiceHostEventsStranded", warning, `max by (job, cause) (sluice_fleet_stranded_events{cause!="left"}) > 0`, "15m",
 		"Events wait on edge hosts whose channel or agent is {cause}.", "`sluice fleet list --sort stranded` names the hosts. Deploy the channel again, or start the agent."},
 	{"SluiceHostLeftEvents", critical, `max by (job) (sluice_fleet_stranded_events{cause="left"}) > 0 or max by (job) (sluice_fleet_left_unread_bytes) > 0 or ` +
-		risen("sluice_fleet_removed_events", "last_over_time"), "",
+		risen("sluice_fleet_removed_events", "last_over_time"), "2m", // a pod that restarts has left until it is back
 		"Events or unread lines stayed on edge hosts that have left, or were removed within the hour.", "`sluice fleet list --sort stranded`, or `--sort unread`, names the hosts; removed ones are below the table. Start their agents again while their disks exist."},
 	{"SluiceHostBehind", warning, "max by (job) (sluice_fleet_max_unread_bytes) > 1e7", "15m",
 		"An edge host has over 10 MB of its files to read.", "`sluice fleet list --sort unread` names it, and `sluice topology files --node HOST` the files."},
