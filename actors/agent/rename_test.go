@@ -39,7 +39,7 @@ func (r *renamer) run(a *topologies.Agent) {
 	claimed, err := r.identities.Claim(&topologies.Topology{Name: "test", Agents: []topologies.Agent{*a}}, nil)
 	switch {
 	case err != nil:
-	case r.Agent != nil && r.Agent.Name() == a.Name:
+	case r.Agent != nil && r.Name() == a.Name:
 		err = r.Apply(r.t.Context(), &claimed.Agents[0])
 	default:
 		if r.Agent != nil {

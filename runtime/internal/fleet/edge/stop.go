@@ -48,7 +48,7 @@ func (a *Agent) BeginStop(ctx context.Context) {
 		defer cancel()
 	}
 	a.log.Info("this host is ephemeral, so it delivers all its events before it stops")
-	a.reconciler.halt(ctx)
+	a.halt(ctx)
 	agents := a.node.Agents()
 	failures := make([]error, len(agents))
 	var unread atomic.Int64
