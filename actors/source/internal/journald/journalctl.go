@@ -17,10 +17,6 @@ import (
 // stderrBytesMax is how much of journalctl's standard error is kept.
 const stderrBytesMax = 2 << 10
 
-// refillTime is the pause after a read has emptied the pipe. journalctl writes 4 KiB at a time,
-// and waking the reader for each write would cost both more than the entries do.
-const refillTime = 4 * time.Millisecond
-
 // journal is the journal that a source reads.
 type journal struct {
 	dir  string // absolute; empty for this machine's journal
@@ -65,12 +61,11 @@ type ticker func(context.Context) (time.Time, error)
 
 // scan runs journalctl and calls visit for each entry, until that wants no more or there is none.
 func (j *journal) scan(ctx context.Context, q query, fields *fieldSet, tick ticker, visit func(*entry) (more bool, err error)) error {
-	output, childOutput, err := os.Pipe()
+	output, childOutput, err := newPipe()
 	if err != nil {
 		return err
 	}
 	defer func() { _ = output.Close() }()
-	enlarge(output)
 	running, kill := context.WithCancel(ctx)
 	defer kill()
 	stderr := &stderrLog{log: j.log}
@@ -116,34 +111,6 @@ func (j *journal) newest(ctx context.Context) (newest cursor, err error) {
 		return true, nil
 	})
 	return newest, err
-}
-
-// tickingReader reads a pipe, and calls tick while it waits.
-type tickingReader struct {
-	ctx  context.Context
-	pipe *os.File
-	tick ticker
-	// drained is true if the last read emptied the pipe.
-	drained bool
-}
-
-func (r *tickingReader) Read(p []byte) (int, error) {
-	if r.drained {
-		time.Sleep(refillTime)
-	}
-	for {
-		deadline, err := r.tick(r.ctx)
-		if err == nil {
-			err = r.pipe.SetReadDeadline(deadline)
-		}
-		if err != nil {
-			return 0, err
-		}
-		if n, err := r.pipe.Read(p); !errors.Is(err, os.ErrDeadlineExceeded) {
-			r.drained = n < len(p)
-			return n, err
-		}
-	}
 }
 
 // stderrLog logs and keeps the start of journalctl's warnings, such as that of a damaged file.
