@@ -34,7 +34,7 @@ func TestAnEphemeralHostSaysWhatStaysAndTheLedgerKeepsIt(t *testing.T) {
 		t.Fatalf("exit code %d, want 1 for 42 events:\n%s", h.ExitCode(), h.Messages())
 	}
 	f.eventually("it has left, and 42 events stayed", "fleet", "list")
-	f.Nodes[1].Stop()
+	f.Nodes[1].Kill() // the report was stored before the host exited
 	f.Nodes[1].Start()
 	f.eventually("it has left, and 42 events stayed", "fleet", "list")
 	f.run(1, "42 events not delivered", "fleet", "remove", "spot")

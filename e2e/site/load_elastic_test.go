@@ -258,15 +258,18 @@ func (e *elastic) verify(ctx context.Context) error {
 		number, _ := strconv.ParseInt(fields[1], 10, 64)
 		numbers[fields[0]] = append(numbers[fields[0]], number)
 	}
+	var reported int64 // a host that leaves during an outage says that the ledger lacks its lines
 	for _, h := range e.all {
+		if h.process.Said("cannot send this host's final report") == 0 {
+			reported += h.written
+		}
 		slices.Sort(numbers[h.name]) // records without keys have no order
 		err = errors.Join(err, sameSequence("lines of "+h.name, numbers[h.name], upTo(h.written)))
 	}
-	// A node that is killed may lose a host's last report, so the ledger may have less.
 	view, viewErr := e.site.cluster.anyNode().api.Fleet(ctx, admin.FleetQuery{})
 	e.site.note("  the topic has %d lines of the pool, and the ledger %d", len(records), view.Topics["elastic"])
-	if counted := view.Topics["elastic"]; counted == 0 || counted > int64(len(records)) {
-		err = errors.Join(err, viewErr, fmt.Errorf("the ledger has %d records of hosts that have left, and the topic %d", counted, len(records)))
+	if counted := view.Topics["elastic"]; counted < max(reported, 1) || counted > int64(len(records)) {
+		err = errors.Join(err, viewErr, fmt.Errorf("the ledger has %d records of hosts that have left; they reported %d, and the topic has %d", counted, reported, len(records)))
 	}
 	return err
 }

@@ -197,6 +197,8 @@ func (g *gateway) serve(s *session, f Frame) (any, error) {
 		return welcome, err
 	case f.Op == OpReport:
 		return g.report(s, m, f.JSON)
+	case f.Op == OpStop:
+		return nil, g.storeFinalReport(ctx, s)
 	default:
 		return g.writer.serve(ctx, m.storedHost, s.address, f)
 	}

@@ -50,6 +50,7 @@ const (
 	OpPosition Op = 4 // Partition, int64
 	OpAppend   Op = 5 // Partition and a batch, the time.Duration that a quota still has the host wait
 	OpSchema   Op = 8 // a path of the schema registry as data, schema.Relayed
+	OpStop     Op = 9 // neither; it returns once the last report is stored
 )
 
 // Frames that are not calls.

@@ -54,7 +54,6 @@ type Service struct {
 	*Registry
 	deployments *deploy.Deployments
 	gateway     *gateway
-	stops       stopRecorder
 	ctx         context.Context
 	cancel      context.CancelFunc
 	loops       task.Group
@@ -65,7 +64,6 @@ func New(n Node, deployments *deploy.Deployments) *Service {
 	s := &Service{Registry: newRegistry(n), deployments: deployments}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.gateway = newGateway(s.ctx, s.Registry)
-	s.stops.gateway = s.gateway
 	return s
 }
 
@@ -76,7 +74,7 @@ func (s *Service) Start(addr string) (bound string, err error) {
 			return "", fmt.Errorf("--fleet %s: %w", addr, err)
 		}
 		s.repeat("fleet sessions", sweepEvery, s.gateway.sweep)
-		s.repeat("stopped hosts", recordStopsEvery, func() { s.stops.record(s.ctx) })
+		s.repeat("stopped hosts", recordStopsEvery, s.gateway.recordStops)
 	}
 	c := &coordinator{Service: s, timers: map[string]*timers{}, withoutHosts: map[string]int{}}
 	s.repeat("rollout coordinator", coordinateEvery, func() { c.pass(s.ctx) })
@@ -98,12 +96,7 @@ func (s *Service) Close() {
 	s.cancel()
 	s.loops.Wait()
 	s.gateway.close()
-	ctx, cancel := context.WithTimeout(context.Background(), lastRecordTimeout)
-	defer cancel()
-	s.stops.record(ctx) // hosts are often stopped just before their nodes
 }
-
-const lastRecordTimeout = 300 * time.Millisecond
 
 // Plan says which hosts change if a topology gets this stored definition. It is nil if the
 // topology has nothing to do with hosts.

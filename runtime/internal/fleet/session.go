@@ -25,6 +25,8 @@ type session struct {
 	reports *rate.Limiter
 	pong    chan struct{}
 	calls   sync.WaitGroup
+	// finalStored keeps the final report from being written twice: its host may be back at another node.
+	finalStored atomic.Bool
 
 	mu           sync.Mutex
 	closed       bool

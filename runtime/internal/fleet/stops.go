@@ -67,31 +67,31 @@ func (h *FleetHost) markStopped() {
 	}
 }
 
-// stopRecorder stores the final reports that this node has received, and deletes those of hosts that are back.
-type stopRecorder struct {
-	gateway *gateway
-	// stored are the sessions whose final report was written. None is written twice: its host may
-	// be back at another node.
-	stored map[*session]bool
+// storeFinalReport serves a host that exits once it has the answer.
+func (g *gateway) storeFinalReport(ctx context.Context, s *session) error {
+	return retryConflicts(ctx, func() error { return g.updateFinalReports(ctx, []*session{s}, true) })
 }
 
-func (r *stopRecorder) record(ctx context.Context) {
-	g := r.gateway
+// recordStops stores the last reports of hosts that went in the middle of a clean stop, and deletes those of hosts that are back.
+func (g *gateway) recordStops() {
+	if err := g.updateFinalReports(g.ctx, g.sessions.list(""), false); err != nil {
+		g.node.Log.Debug("cannot store which hosts are stopped; retrying", "err", err)
+	}
+}
+
+// updateFinalReports makes the metadata agree with sessions. If exiting, they count as closed.
+func (g *gateway) updateFinalReports(ctx context.Context, sessions []*session, exiting bool) error {
 	cluster := g.standing()
 	if cluster.passive != nil {
-		return
+		return nil
 	}
 	var changes []controller.ObjectChange
-	stored := map[*session]bool{}
-	for _, s := range g.sessions.list("") {
-		if r.stored[s] {
-			stored[s] = true
-			continue
-		}
+	var stopped []*session
+	for _, s := range sessions {
 		s.mu.Lock()
-		report, heard, closed := s.report, s.heard, s.closed
+		report, heard, closed := s.report, s.heard, s.closed || exiting
 		s.mu.Unlock()
-		if report == nil || closed != report.Stopping || len(changes) == stopsPerWrite {
+		if s.finalStored.Load() || report == nil || closed != report.Stopping || len(changes) == stopsPerWrite {
 			continue
 		}
 		old := g.hosts.get(cluster.image, s.name)
@@ -102,15 +102,18 @@ func (r *stopRecorder) record(ctx context.Context) {
 		h.Final = nil
 		if closed {
 			h.Final = &finalReport{heard, report.counts()}
-			stored[s] = true
+			stopped = append(stopped, s)
 		}
 		changes = append(changes, g.hosts.replace(old, &h))
 	}
-	if len(changes) > 0 {
-		if err := g.alter(ctx, changes...); err != nil {
-			g.node.Log.Debug("cannot store which hosts are stopped; retrying", "err", err)
-			return
-		}
+	if len(changes) == 0 {
+		return nil
 	}
-	r.stored = stored
+	if err := g.alter(ctx, changes...); err != nil {
+		return err
+	}
+	for _, s := range stopped {
+		s.finalStored.Store(true)
+	}
+	return nil
 }

@@ -95,9 +95,21 @@ func (a *Agent) EndStop(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(wait, finalReportMin))
 	defer cancel()
-	if err := a.flush(ctx); err != nil {
+	if err := a.sendFinalReport(ctx); err != nil {
 		a.log.Warn("cannot send this host's final report", "err", err)
 	}
+}
+
+// sendFinalReport returns once the cluster has stored it.
+func (a *Agent) sendFinalReport(ctx context.Context) error {
+	if err := a.flush(ctx); err != nil {
+		return err
+	}
+	c, err := a.current(ctx)
+	if err != nil {
+		return err
+	}
+	return c.call(ctx, fleet.OpStop, nil, nil, new(struct{}))
 }
 
 // LeftBehind says what has stayed on an ephemeral host after EndStop.
