@@ -144,11 +144,13 @@ func TestARenamedSinkUploadsWhatItHasStaged(t *testing.T) {
 	server.Use(t)
 	server.SetFault(refusingPuts)
 	r := newRenamer(t)
-	r.run(stagingAgent(t, "k1", "lake"))
+	first := stagingAgent(t, "k1", "lake")
+	r.run(first)
 	defer r.close()
 	r.Until("all is staged", func() bool { return r.Status().Channels[0].Ledger.Delivered == 30 })
 	renamed := stagingAgent(t, "s3", "lake")
 	renamed.Sources = nil
+	renamed.Sinks[0].Settings = first.Sinks[0].Settings // each has another temporary sink.directory
 	r.run(renamed)
 	if s := r.Status(); len(s.Channels) != 1 || s.Sinks[0].Ledger.Held != 30 {
 		t.Errorf("the renamed sink does not hold the events: %+v", s)

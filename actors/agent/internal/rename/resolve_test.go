@@ -372,7 +372,11 @@ func TestASinkWithANewNameAndDirectoryBeginsANewLake(t *testing.T) {
 	}
 	first := resolve(t, nil, lake("out", "file:///lake/orders"))
 	for path, want := range map[string]string{"file:///lake/orders": "web/next=out", "file:///lake/sales": ""} {
-		if got := states(resolve(t, first.Table, lake("next", path)).Topology); got != want {
+		r := resolve(t, first.Table, lake("next", path))
+		if warned := len(r.Warnings) > 0; warned != (want == "") {
+			t.Errorf("a renamed sink that writes to %s gets the warnings %v", path, r.Warnings)
+		}
+		if got := states(r.Topology); got != want {
 			t.Errorf("a renamed sink that writes to %s has the states %q, want %q", path, got, want)
 		}
 	}

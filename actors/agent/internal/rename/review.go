@@ -129,7 +129,7 @@ func (r review) takesOver(o, n placed) bool {
 	}
 	replaced := successor == nil && r.isNew(n)
 	if n.Category == kinds.Sink { // many write to one place
-		return replaced && sharesEndpoint(o.Component, n.Component)
+		return replaced && (sharesEndpoint(o.Component, n.Component) || sameKind(o.Component, n.Component) && r.sharesChannel(o, n))
 	}
 	return slices.ContainsFunc(o.Endpoints, moves) || replaced && sameKind(o.Component, n.Component) && r.sharesChannel(o, n)
 }
