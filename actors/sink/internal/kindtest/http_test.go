@@ -143,8 +143,8 @@ func TestAnHTTPSinkSaysWhatIsWrongWithItsSettings(t *testing.T) {
 		{"endpoint", "host:8080", "endpoint"},
 		{"rollback.20", "true", "rollback.20"},
 		{"backoff.5xx", "true", "5XX"},
-		{"headers.content-encoding", "br", "sets itself"},
-		{"headers.Content-Length", "1", "sets itself"},
+		{"headers.content-encoding", "br", "sets that header itself"},
+		{"headers.Content-Length", "1", "sets that header itself"},
 		{"headers.X-Key", "a\r\nX-Other: b", "control characters"},
 	} {
 		texts := map[string]string{"endpoint": "http://127.0.0.1:1/", c.name: c.value}

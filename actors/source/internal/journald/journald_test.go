@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/filetest"
 	"github.com/sluicehq/sluice/actors/source/internal/journald"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/e2e/tier"
@@ -305,7 +306,6 @@ func TestABlockedSourceEstimatesWhatIsUnread(t *testing.T) {
 	j := newJournal(t)
 	j.Log(slices.Repeat([]string{strings.Repeat("x", 100)}, 500)...)
 	r := prepare(t, j, nil, settings{"batchSize": "1"})
-	unread := func() int64 { return r.src.(api.FileLister).Files(0).UnreadBytes }
 	expectRead := func(want int64) {
 		t.Helper()
 		if f := r.src.(api.FileLister).Files(1).Files[0]; f.SizeBytes-f.UnreadBytes != want {
@@ -314,11 +314,9 @@ func TestABlockedSourceEstimatesWhatIsUnread(t *testing.T) {
 	}
 	await := func(least, most int64) {
 		t.Helper()
-		for end := time.Now().Add(time.Minute); unread() < least || unread() > most; time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("%d bytes are unread, want %d to %d", unread(), least, most)
-			}
-		}
+		filetest.Await(t, r.src, fmt.Sprint(least, " to ", most, " unread bytes"), func(list api.FileList) bool {
+			return least <= list.UnreadBytes && list.UnreadBytes <= most
+		})
 	}
 	r.out.SetFull(true)
 	r.start().out.WaitBlocked(t)

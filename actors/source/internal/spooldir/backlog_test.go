@@ -5,27 +5,22 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/filetest"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // lists waits until the source lists these files, each as "NAME UNREAD/SIZE".
 func (sp *spool) lists(want ...string) {
 	sp.t.Helper()
-	var got []string
-	for range 2000 {
-		got = nil
-		for _, f := range sp.src.(api.FileLister).Files(10).Files {
+	filetest.Await(sp.t, sp.src, want, func(list api.FileList) bool {
+		var got []string
+		for _, f := range list.Files {
 			got = append(got, fmt.Sprintf("%s %d/%d", strings.TrimPrefix(f.Path, sp.dir+"/"), f.UnreadBytes, f.SizeBytes))
 		}
-		if slices.Equal(got, want) {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	sp.t.Fatalf("the source lists %q, want %q", got, want)
+		return slices.Equal(got, want)
+	})
 }
 
 func TestFilesThatArriveWhileTheChannelIsFullAreUnread(t *testing.T) {

@@ -7,27 +7,23 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/filetest"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // lists waits until the source lists these files, here by name, each as "NAME UNREAD/SIZE NOTE".
 func (tl *tail) lists(want ...string) {
 	tl.t.Helper()
-	var got []string
-	for range 2000 {
-		got = nil
-		for _, f := range tl.src.(api.FileLister).Files(10).Files {
+	filetest.Await(tl.t, tl.src, want, func(list api.FileList) bool {
+		var got []string
+		for _, f := range list.Files {
 			got = append(got, strings.TrimSpace(fmt.Sprintf("%s %d/%d %s", filepath.Base(f.Path), f.UnreadBytes, f.SizeBytes, f.Note)))
 		}
-		if slices.Sort(got); slices.Equal(got, want) {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	tl.t.Fatalf("the source lists %q, want %q", got, want)
+		slices.Sort(got)
+		return slices.Equal(got, want)
+	})
 }
 
 func TestWhatWasReadBeforeARestartIsNotUnread(t *testing.T) {

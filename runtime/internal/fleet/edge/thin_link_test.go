@@ -46,8 +46,12 @@ func TestAReportOvertakesABatchWhichCanStillBeCancelled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	written, before := make(chan error, 1), link.Sent.Load()
 	go func() { written <- write(ctx) }()
-	for link.Sent.Load() == before {
-		time.Sleep(time.Millisecond)
+	for poll := time.Tick(time.Millisecond); link.Sent.Load() == before; {
+		select {
+		case <-poll:
+		case err := <-written:
+			t.Fatalf("the batch ends with %v before any of it is sent", err)
+		}
 	}
 	must(t, c.call(t.Context(), fleet.OpReport, fleet.Report{}, nil, new(fleet.Orders)))
 	cancel()

@@ -19,7 +19,7 @@ import (
 
 func TestAStoreIsHealthyWhilePingsWaitBehindAnUpload(t *testing.T) {
 	tier.Slow(t)
-	const rate, size, timeout = 50 << 10, 4 << 20, requestSilence + time.Second
+	const rate, size, timeout = 50 << 10, 4 << 20, requestSilence + pingSilence // problem answers every pingSilence
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		<-r.Context().Done()
@@ -47,9 +47,15 @@ func TestAStoreIsHealthyWhilePingsWaitBehindAnUpload(t *testing.T) {
 		_ = client.Put(ctx, "k", "", io.NewSectionReader(bytes.NewReader(make([]byte, size)), 0, size))
 	})
 
-	time.Sleep(requestSilence - pingSilence + time.Second/2) // problem waits pingSilence for the first ping
-	if err := h.problem(ctx); err != nil {
-		t.Errorf("with a ping that is late: %v, want no problem", err)
+	for pinged := false; !pinged; {
+		if err := h.problem(ctx); err != nil {
+			t.Fatalf("with a ping that is late: %v, want no problem", err)
+		}
+		select {
+		case <-h.pinged:
+			pinged = true
+		case <-time.After(10 * time.Millisecond):
+		}
 	}
 	if err := h.ready(ctx); err != nil {
 		t.Errorf("after the ping has timed out: %v, want no problem", err)
