@@ -160,6 +160,15 @@ a.sinks.k.type = null
 a.sinks.k.channel = c
 `
 
+const monitoringEdgeAgent = `version: 1
+agents:
+  edge:
+    placement: hosts
+    sources: {s: {type: seq, channels: [c]}}
+    channels: {c: {type: memory}}
+    sinks: {k: {type: "null", channel: c}}
+`
+
 // monitoringTargets starts the demo's three brokers and its agent, and a node with the TLS listener, audit log and dead letters that they lack.
 func monitoringTargets(t *testing.T, dir string) []string {
 	output := monitoringProcess(t, dir, harness.Command(nil, "demo", "--nodes", "3", "--rate", "200", "--http", "127.0.0.1:0"))
@@ -185,18 +194,21 @@ func monitoringTargets(t *testing.T, dir string) []string {
 	return []string{secured.HTTP, nodes[0][1], nodes[1][1], nodes[2][1], nodes[3][1], startWithOptionalMetrics(t, dir, kafka)}
 }
 
-// startWithOptionalMetrics starts a node with a tiered topic, a link to source and a fleet, and returns its HTTP address.
+// startWithOptionalMetrics starts a node with a tiered topic, a link to source and a fleet with a rollout, and returns its HTTP address.
 func startWithOptionalMetrics(t *testing.T, dir, source string) string {
 	kafka, store := harness.FreeAddr(t), filepath.Join(dir, "tier")
 	harness.Must(t, os.Mkdir(store, 0o700))
 	n := harness.Start(t, filepath.Join(dir, "optional.log"), harness.Command(nil, "serve", "--node", "optional", "--data", filepath.Join(dir, "optional"), "--ready-json",
 		"--http", "127.0.0.1:0", "--kafka", kafka, "--fleet", "127.0.0.1:0", "--tier", "file://"+store))
 	n.MustBeReady()
+	edge := filepath.Join(dir, "edge.yaml")
+	harness.WriteFile(t, edge, monitoringEdgeAgent)
 	for _, args := range [][]string{
 		{"topic", "create", "tiered", "-c", "remote.storage.enable=true", "--bootstrap-server", kafka},
 		{"topic", "produce", "tiered", "--bootstrap-server", kafka},
 		{"link", "create", "demo", "--from", source, "--topics", "clients", "--server", n.HTTP},
 		{"fleet", "token", "create", "--server", n.HTTP},
+		{"deploy", edge, "--server", n.HTTP},
 	} {
 		if _, stderr, code := harness.CallWith(t, "record\n", args...); code != 0 {
 			t.Fatalf("%s: %s", args, stderr)

@@ -34,8 +34,10 @@ var hostAlerts = []alert{
 	// After a node's restart the count is low until the hosts report, so it is compared with its peak.
 	{"SluiceHostEventsUnaccounted", critical, risen("sluice_fleet_unaccounted_events", "max_over_time"), "1m",
 		"More events are unaccounted for on edge hosts than an hour ago; they may be lost.", "`sluice fleet list --sort unaccounted` names the hosts (docs/operate/monitoring.md#unaccounted-events)."},
+	// A rollout that has no end yet has the age 0.
 	{"SluiceRolloutSkippedHosts", warning, "max by (job, topology) (sluice_fleet_rollout_skipped_hosts) > 0 " +
-		"unless time() - max by (job, topology) (sluice_fleet_rollout_end_timestamp_seconds) > 3600", "",
+		"and (time() - max by (job, topology) (sluice_fleet_rollout_end_timestamp_seconds) or " +
+		"0 * max by (job, topology) (sluice_fleet_rollout_skipped_hosts)) < 3600", "",
 		"Within the hour, the rollout of {topology} skipped hosts that could not check the new version.", "`sluice fleet list --topology {topology}` names them, with the reason (docs/operate/fleet.md#rollouts)."},
 }
 

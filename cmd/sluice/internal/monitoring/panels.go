@@ -63,7 +63,7 @@ var sections = []section{
 		alarm("Skipped in rollouts", "Hosts that did not check the newest version.", `sum(max by (topology) (sluice_fleet_rollout_skipped_hosts{job="$job"}))`),
 		graph("Hosts", "short", "A stopped host has announced its stop; a silent one has not.",
 			query{`max by (state) (sluice_fleet_hosts{job="$job"})`, "{{state}}"},
-			query{`max by (cause) (sluice_fleet_problem_hosts{job="$job"}) > 0`, "{{cause}}"}),
+			query{`max by (cause) (sluice_fleet_problem_hosts{job="$job"})`, "{{cause}}"}),
 		graph("Events on hosts", "short", "As each host has last reported.",
 			query{`max(sluice_fleet_held_events{job="$job"})`, "in channels"},
 			query{`max(sluice_fleet_dead_letter_queue_events{job="$job"})`, "dead letters"},
