@@ -65,9 +65,9 @@ func (d Drain) Await(ctx context.Context, undeployed bool) error {
 
 // remainder is what the hosts have left of a change at one moment.
 type remainder struct {
-	running, draining, away          int   // hosts
-	events                           int64 // on the draining ones, each of which has at least one
-	awayEvents                       int64 // as last reported
+	running, draining, away                     int   // hosts
+	events                                      int64 // on the draining ones, each of which has at least one
+	awayEvents                                  int64 // as last reported
 	stranded, lost, lostInput, unread, departed loss
 }
 
