@@ -78,7 +78,7 @@ func TestARemovedAgentDeliversItsBacklogAcrossAKill(t *testing.T) {
 }
 
 func TestAnUndeployFailsIfItLosesEventsOrLeavesLinesUnread(t *testing.T) {
-	tier.Long(t)
+	tier.Full(t)
 	t.Parallel()
 	f := newEdgeFleet(t, 1, "127.0.0.1")
 	h := f.host("web-1", "--label", "role=web", "--drain", "2s").start()
@@ -176,7 +176,7 @@ func TestAPlanFindsWhatHostsWouldRefuse(t *testing.T) {
 }
 
 func TestUndeployReportsInputThatFoundNoRoom(t *testing.T) {
-	tier.Long(t)
+	tier.Full(t)
 	t.Parallel()
 	f := newEdgeFleet(t, 1, "127.0.0.1")
 	f.host("web-1", "--label", "role=web", "--allow-exec", "--drain", "2s").start()

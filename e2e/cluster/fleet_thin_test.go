@@ -8,7 +8,7 @@ import (
 )
 
 func TestHostsOnThinLinksTakeARolloutAndDeliverEveryLineOnce(t *testing.T) {
-	tier.Long(t)
+	tier.Full(t)
 	t.Parallel()
 	const bytesPerSecond = 16_000
 	f := newEdgeFleet(t, 1, "127.0.0.1")

@@ -17,7 +17,7 @@ import (
 )
 
 func TestRenamesOnHostsSendNothingAgain(t *testing.T) {
-	tier.Long(t)
+	tier.Full(t)
 	t.Parallel()
 	f, random := newEdgeFleet(t, 1, "127.0.0.1"), harness.Choices(t, 0)
 	killed, away := f.host("killed", "--label", "role=web").start(), f.host("away", "--label", "role=web").start()

@@ -18,7 +18,7 @@ import (
 )
 
 func TestAStoreIsHealthyWhilePingsWaitBehindAnUpload(t *testing.T) {
-	tier.Slow(t)
+	tier.Full(t)
 	const rate, size, timeout = 50 << 10, 4 << 20, requestSilence + pingSilence // problem answers every pingSilence
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
