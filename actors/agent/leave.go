@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 const (
@@ -107,9 +108,10 @@ func (g *Agent) FinishReading(ctx context.Context) (unreadBytes int64, behind bo
 	return c.unreadBytes, c.unreadBytes > 0 && !c.reachedEnd && !readPast(before, listFiles(sources))
 }
 
-// cannotListFiles reports whether s reads files of this machine, and does not know how much is unread.
+// cannotListFiles reports whether s reads files, and does not know how much is unread.
 func (s SourceStatus) cannotListFiles() bool {
-	return s.Files == nil && s.State == Backoff && slices.Contains([]string{"journald", "spooldir", "taildir"}, s.Kind)
+	kind, _ := kinds.Lookup(kinds.Source, s.Kind)
+	return s.Files == nil && s.State == Backoff && kind.Has(kinds.ListsFiles)
 }
 
 type sourceFile struct{ source, path string }

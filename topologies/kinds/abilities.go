@@ -40,6 +40,8 @@ const (
 
 	// Listens sources have a port for senders, which stays open while a stopping node drains its sinks.
 	Listens
+	// ListsFiles sources report the files that they read, and how much of them is unread.
+	ListsFiles
 )
 
 // Has reports whether k has any of the abilities. k may be nil.

@@ -2,7 +2,7 @@ package kinds
 
 var journaldSource = &Kind{
 	Category: Source, Name: "journald",
-	Abilities: SetsTimestamp,
+	Abilities: SetsTimestamp | ListsFiles,
 	StandIn:   StandIn{Name: "journal file"},
 	Meaning:   "Follows the systemd journal through journalctl and makes an event of each entry.",
 	Note:      "sluice only",

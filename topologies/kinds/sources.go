@@ -45,6 +45,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "taildir", Class: "org.apache.flume.source.taildir.TaildirSource",
+		Abilities:     ListsFiles,
 		StandIn:       StandIn{Name: "log files", Set: "filegroups.* positionFile skipToEnd", Keep: "filegroups headers.* fileHeaderKey"},
 		Meaning:       "Follows the files of directories and makes an event of each line that is appended.",
 		BatchProperty: "batchSize",
@@ -70,6 +71,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "spooldir", Class: "org.apache.flume.source.SpoolDirectorySource",
+		Abilities: ListsFiles,
 		StandIn: StandIn{
 			Name: "spool directory",
 			Set:  "spoolDir trackerDir quietPeriod",

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // sourceFiles are the files of one source.
@@ -63,7 +64,7 @@ func (d description) runsElsewhere(name string) bool {
 func filesOf(cmd *cobra.Command, c *admin.Client, a agent.Status, limit int) (all []sourceFiles, err error) {
 	for _, s := range a.Sources {
 		if s.Files == nil {
-			if s.Kind == "taildir" || s.Kind == "spooldir" || s.Kind == "journald" {
+			if kind, _ := kinds.Lookup(kinds.Source, s.Kind); kind.Has(kinds.ListsFiles) {
 				why := cmp.Or(s.Reason, "it is not running, or its sluice is of an earlier release")
 				cmd.PrintErrln(terminal.Escape(fmt.Sprintf("warning: source %s/%s lists no files: %s", a.Name, s.Name, why)))
 			}
