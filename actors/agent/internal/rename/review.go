@@ -128,10 +128,13 @@ func (r review) takesOver(o, n placed) bool {
 		return has(n.Component, endpoint) && !has(predecessor, endpoint) && !has(successor, endpoint)
 	}
 	replaced := successor == nil && r.isNew(n)
-	if n.Category == kinds.Sink { // many write to one place
-		return replaced && (sharesEndpoint(o.Component, n.Component) || sameKind(o.Component, n.Component) && r.sharesChannel(o, n))
+	if replaced && sameKind(o.Component, n.Component) && r.sharesChannel(o, n) {
+		return true
 	}
-	return slices.ContainsFunc(o.Endpoints, moves) || replaced && sameKind(o.Component, n.Component) && r.sharesChannel(o, n)
+	if n.Category == kinds.Sink { // many write to one place
+		return replaced && sharesEndpoint(o.Component, n.Component)
+	}
+	return slices.ContainsFunc(o.Endpoints, moves)
 }
 
 func (r review) sharesChannel(o, n placed) bool {
