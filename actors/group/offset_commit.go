@@ -17,6 +17,15 @@ type committer struct {
 	partitions iter.Seq2[TopicID, int32] // those of the request that could be committed
 }
 
+// knowsMemberEpochs reports whether the request's version has the errors of KIP-848,
+// GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH.
+func (c committer) knowsMemberEpochs() bool {
+	if c.txn {
+		return c.version >= 6
+	}
+	return c.version >= 9
+}
+
 // forCommit is the group to commit to. One that is not there is made for a
 // client that manages its partitions itself and only keeps its offsets here. Clients
 // of old that name no group keep them in the group "".
@@ -27,7 +36,7 @@ func (s *State) forCommit(id string, from committer) (*Group, int16) {
 		return nil, kerr.InvalidGroupID.Code
 	case g == nil && from.generation < 0:
 		return s.create(id), 0
-	case g == nil && (from.txn || from.version < 9):
+	case g == nil && !from.knowsMemberEpochs():
 		return nil, kerr.IllegalGeneration.Code
 	case g == nil:
 		return nil, kerr.GroupIDNotFound.Code
@@ -153,7 +162,7 @@ func (s *State) txnOffsetCommit(r *Request, b *kmsg.TxnOffsetCommitRequest) {
 		from.generation = -1
 	}
 	g, refused := s.forCommit(b.Group, from)
-	if refused == kerr.StaleMemberEpoch.Code {
+	if refused == kerr.StaleMemberEpoch.Code && !from.knowsMemberEpochs() {
 		refused = kerr.IllegalGeneration.Code
 	}
 	resp := response[*kmsg.TxnOffsetCommitResponse](r)
@@ -166,6 +175,8 @@ func (s *State) txnOffsetCommit(r *Request, b *kmsg.TxnOffsetCommitRequest) {
 			tp, id, code := s.target(t.Topic, t.TopicID, p.Partition, p.Metadata)
 			switch {
 			case refused != 0:
+			case b.Version >= 6 && t.TopicID == (TopicID{}):
+				rp.ErrorCode = kerr.UnknownTopicID.Code
 			case code != 0:
 				rp.ErrorCode = code
 			default:

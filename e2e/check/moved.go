@@ -43,6 +43,9 @@ func (s *scribe) move(ctx context.Context, m *Moved) error {
 	part.Partition, part.Offset = m.Partition, m.Offset
 	topic := kmsg.NewTxnOffsetCommitRequestTopic()
 	topic.Topic, topic.Partitions = s.w.Topic, append(topic.Partitions, part)
+	if topic.TopicID, err = s.topicID(ctx); err != nil {
+		return err
+	}
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = s.id(), id, epoch, s.group()
 	req.Topics = append(req.Topics, topic)
@@ -53,6 +56,19 @@ func (s *scribe) move(ctx context.Context, m *Moved) error {
 		}
 		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 	})
+}
+
+// topicID returns the id of the workload's topic, by which TxnOffsetCommit v6 names it.
+func (s *scribe) topicID(ctx context.Context) (id [16]byte, err error) {
+	err = insist(ctx, func() error {
+		topics, err := kadm.NewClient(s.client).ListTopics(ctx, s.w.Topic)
+		if err != nil {
+			return err
+		}
+		id = topics[s.w.Topic].ID
+		return topics.Error()
+	})
+	return id, err
 }
 
 // latest says whether the client may use the newest versions.

@@ -67,9 +67,12 @@ func commitInTransaction(t *testing.T, client *kgo.Client, offset int64) {
 		return err == nil && added.ErrorCode == 0
 	})
 
+	topics, err := kadm.NewClient(client).ListTopics(t.Context(), "in")
+	harness.Must(t, err)
 	commit := &kmsg.TxnOffsetCommitRequest{TransactionalID: "app", ProducerID: id, ProducerEpoch: epoch, Group: "app", Generation: -1}
 	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{
 		Topic:      "in",
+		TopicID:    topics["in"].ID,
 		Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
 	}}
 	committed, err := commit.RequestWith(t.Context(), client)

@@ -261,7 +261,7 @@ func transactionCases() []aclCase {
 			request: func(s *scene) kmsg.Request {
 				return &kmsg.TxnOffsetCommitRequest{
 					TransactionalID: s.txn, ProducerID: s.producer.ProducerID, ProducerEpoch: s.producer.ProducerEpoch, Group: s.group, Generation: -1,
-					Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: s.topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 3, LeaderEpoch: -1}}}},
+					Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: s.topic, TopicID: s.id, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 3, LeaderEpoch: -1}}}},
 				}
 			}},
 		{key: kmsg.EndTxn, needs: all(write), setup: withTransaction, effect: state,

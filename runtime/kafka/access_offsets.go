@@ -25,9 +25,9 @@ func (r *request) checkGroupTopics(op acl.Operation) kmsg.Response {
 	case *kmsg.TxnOffsetCommitRequest:
 		type result = kmsg.TxnOffsetCommitResponseTopic
 		return partial(r, &b.Topics,
-			func(q *kmsg.TxnOffsetCommitRequestTopic) int16 { return r.require(op, acl.Topic, q.Topic) },
+			func(q *kmsg.TxnOffsetCommitRequestTopic) int16 { return r.requireTopic(op, q.Topic, q.TopicID) },
 			func(q *kmsg.TxnOffsetCommitRequestTopic, code int16) result {
-				return result{Topic: q.Topic, Partitions: mapped(q.Partitions, func(p kmsg.TxnOffsetCommitRequestTopicPartition) kmsg.TxnOffsetCommitResponseTopicPartition {
+				return result{Topic: q.Topic, TopicID: q.TopicID, Partitions: mapped(q.Partitions, func(p kmsg.TxnOffsetCommitRequestTopicPartition) kmsg.TxnOffsetCommitResponseTopicPartition {
 					return kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
 				})}
 			},

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 )
 
-// ApiVersions (18), versions 0 to 4: what this server speaks. Clients send it
+// ApiVersions (18), versions 0 to 5: what this server speaks. Clients send it
 // first.
 //
 //   - The header of the answer is version 0 always: who asks does not know yet
@@ -19,6 +19,8 @@ import (
 //     and this API's own range, and the client asks again.
 //   - From version 3 on clients say what they are (KIP-511). The names end up in
 //     metrics and in descriptions of groups, so they must be harmless.
+//   - From version 5 on they may say which node of which cluster they meant to
+//     reach (KIP-1242). Any other node sends them back to their bootstrap servers.
 //   - The finalized features make clients use transactions as KIP-890 has them
 //     and the newer groups. From metadata.version tools read the release of Kafka.
 func apiVersions(r *request) {
@@ -31,6 +33,10 @@ func apiVersions(r *request) {
 		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: own.key, MinVersion: own.min, MaxVersion: own.max}}
 	case r.version >= 3 && !(harmless(req.ClientSoftwareName) && harmless(req.ClientSoftwareVersion)):
 		resp.ErrorCode = kerr.InvalidRequest.Code
+	case r.version >= 5 && incompleteTarget(req):
+		resp.ErrorCode = kerr.InvalidRequest.Code
+	case r.misrouted(req):
+		resp.ErrorCode = kerr.RebootstrapRequired.Code
 	default:
 		if r.version >= 3 {
 			// The handler runs where the connection reads.
@@ -39,6 +45,29 @@ func apiVersions(r *request) {
 		s.apis.fillVersions(resp, r.version, s.cluster)
 	}
 	r.answer(resp)
+}
+
+// incompleteTarget reports whether req names a cluster without a node, or the reverse. Node 0
+// without a cluster passes, unlike in Kafka: the links and commands of earlier releases send it.
+func incompleteTarget(req *kmsg.ApiVersionsRequest) bool {
+	if req.ClusterID == nil {
+		return req.NodeID > 0
+	}
+	return req.NodeID == -1
+}
+
+// misrouted reports whether the client meant to reach another node or cluster. As in Kafka,
+// that is not checked before a SASL login.
+func (r *request) misrouted(req *kmsg.ApiVersionsRequest) bool {
+	cluster, session := r.conn.server.cluster, r.conn.session
+	if req.ClusterID == nil || cluster.broker == nil || session != nil && session.state != authenticated {
+		return false
+	}
+	if r.client.inProcess != nil { // it is routed by node id, not by address
+		return false
+	}
+	sameCluster := *req.ClusterID == cluster.image().ClusterID || cluster.clusterID != "" && *req.ClusterID == cluster.clusterID
+	return !sameCluster || req.NodeID != cluster.broker.Node()
 }
 
 // toldMin is the first version of a that clients are told. Versions 0 to 2 of

@@ -105,7 +105,7 @@ func versions(version int16) *kmsg.ApiVersionsRequest {
 func TestApiVersionsIsAnsweredInEveryVersionWithAnOldHeader(t *testing.T) {
 	s, addr := start(t, Options{})
 	p := dial(t, addr)
-	for v := int16(0); v <= 4; v++ {
+	for v := int16(0); v <= 5; v++ {
 		p.ask(int32(v)+7, versions(v))
 		correlation, body := p.answer()
 		resp := kmsg.NewPtrApiVersionsResponse()
@@ -141,7 +141,7 @@ func TestAnUnknownVersionOfApiVersionsLearnsTheRange(t *testing.T) {
 		t.Fatal(err)
 	}
 	if correlation != 5 || resp.ErrorCode != kerr.UnsupportedVersion.Code || len(resp.ApiKeys) != 1 ||
-		resp.ApiKeys[0].ApiKey != 18 || resp.ApiKeys[0].MaxVersion != 4 {
+		resp.ApiKeys[0].ApiKey != 18 || resp.ApiKeys[0].MaxVersion != 5 {
 		t.Fatalf("got %d: %+v", correlation, resp)
 	}
 	p.ask(6, versions(4))

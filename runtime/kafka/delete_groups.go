@@ -2,7 +2,7 @@ package kafka
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// DeleteGroups (42), versions 0 to 2: forget groups that have no members, of any
+// DeleteGroups (42), versions 0 to 3: forget groups that have no members, of any
 // type, with their offsets.
 func (h *groupHandler) deleteGroups(r *request) {
 	b := r.body.(*kmsg.DeleteGroupsRequest)

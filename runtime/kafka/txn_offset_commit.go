@@ -9,9 +9,10 @@ import (
 	"github.com/sluicehq/sluice/actors/txn"
 )
 
-// TxnOffsetCommit (28), versions 0 to 5: offsets that count when their
+// TxnOffsetCommit (28), versions 0 to 6: offsets that count when their
 // transaction is committed. The partition that keeps them must be part of the
 // transaction; from version 5 on it becomes so by this request (KIP-890).
+// Version 6 names topics by id (KIP-1319).
 func (h *txnHandler) txnOffsetCommit(r *request) {
 	req := r.body.(*kmsg.TxnOffsetCommitRequest)
 	refuse := func(code int16) { r.answer(group.Refuse(req, code)) }

@@ -123,7 +123,7 @@ func (v standbyView) probe(ctx context.Context, l linkmeta.Link) (ownership.Live
 func askPrimary(ctx context.Context, to kmsg.Requestor) (a primaryAnswer) {
 	first, cancel := context.WithTimeout(ctx, silenceWait)
 	defer cancel()
-	versions := kmsg.ApiVersionsRequest{ClientSoftwareName: "sluice", ClientSoftwareVersion: "link"}
+	versions := kmsg.ApiVersionsRequest{ClientSoftwareName: "sluice", ClientSoftwareVersion: "link", NodeID: -1}
 	if _, a.err = to.Request(first, &versions); a.err != nil {
 		return a
 	}

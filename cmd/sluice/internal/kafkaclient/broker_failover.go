@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // franz-go moves on quickly from a broker that refuses connections, but waits 20 s or more
@@ -38,7 +40,11 @@ func withFailover(options []kgo.Opt) ([]kgo.Opt, error) {
 	}
 	defer cl.Close()
 	f := &failover{next: cl.OptValue(kgo.Dialer).(dialFunc), failures: map[string]failure{}}
-	return slices.Concat(options, []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(f.dial)}), nil
+	// From ApiVersions v5 on, a broker refuses a connection that was meant for another
+	// (KIP-1242), as those of ViaAnyBroker are.
+	versions := cl.OptValue(kgo.MaxVersions).(*kversion.Versions)
+	versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 4)
+	return slices.Concat(options, []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(f.dial), kgo.MaxVersions(versions)}), nil
 }
 
 // failover tracks which broker addresses answer.
@@ -63,8 +69,7 @@ type (
 )
 
 // ViaAnyBroker marks requests for the controller. If it hangs they go to a broker that
-// answers, which forwards them. A Kafka that checks whom a client meant to reach (KIP-1242)
-// refuses that, but names a random broker as the controller in each metadata response.
+// answers, which forwards them.
 func ViaAnyBroker(ctx context.Context) context.Context {
 	return context.WithValue(ctx, anyBrokerKey{}, true)
 }

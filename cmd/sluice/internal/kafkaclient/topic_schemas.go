@@ -50,7 +50,7 @@ func askRegistry(ctx context.Context, cl *kgo.Client, path string) (answer schem
 	req.UnknownTags.Set(schema.RelayTag, []byte(path))
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		versions, failed := (&kmsg.ApiVersionsRequest{ClientSoftwareName: "sluice", ClientSoftwareVersion: "1"}).RequestWith(ctx, cl)
+		versions, failed := (&kmsg.ApiVersionsRequest{ClientSoftwareName: "sluice", ClientSoftwareVersion: "1", NodeID: -1}).RequestWith(ctx, cl)
 		if failed == nil && !kversion.FromApiVersionsResponse(versions).HasKey(req.Key()) {
 			return answer, nil
 		}
