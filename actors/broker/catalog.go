@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/topicstats"
 )
 
 // catalog is what this node has: its copy of the metadata, and the replicas that run.
@@ -17,6 +18,7 @@ type catalog struct {
 	metadata atomic.Pointer[partition.Ref]
 	// topics are the partitions that run, by topic; never changed in place.
 	topics atomic.Pointer[map[string]*running]
+	stats  topicstats.Registry
 }
 
 // running is a topic with its partitions on this node.
@@ -27,6 +29,7 @@ type running struct {
 	// configs are those that the partitions go by.
 	configs map[string]string
 	mirror  int64 // the version of its mirror object; 0: it has none
+	stats   *topicstats.Topic
 }
 
 // image is the metadata as it is known here now; nothing before there is any.

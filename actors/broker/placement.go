@@ -44,6 +44,8 @@ type placement struct {
 	in     *incarnation
 	last   *controller.Image // applied by the last full pass; nil before the first
 	starts startPacer
+
+	uncleanElections atomic.Int64
 }
 
 // retryAfter is after what time a partition is tried again that did not start.
@@ -163,6 +165,7 @@ func (pl *placement) become(ctx context.Context, image *controller.Image, sweep 
 	failed = cmp.Or(failed, pl.end(ctx, gone), pl.leave(ctx, leaving))
 	if len(gone)+len(leaving) > 0 || sweep {
 		pl.leaders.forget(image)
+		pl.pruneStats(image)
 	}
 	if sweep {
 		pl.sweep(ctx, image)
@@ -186,7 +189,7 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 		return was, nil, fmt.Errorf("configs of topic %s: %w", t.Name, err)
 	}
 	asMirror(&config, mirror)
-	is = &running{topic: t, whole: true, mirror: mirror.Version, refs: make([]partition.Ref, len(t.Partitions)), configs: values}
+	is = &running{topic: t, whole: true, mirror: mirror.Version, refs: make([]partition.Ref, len(t.Partitions)), configs: values, stats: pl.stats.Topic(t.ID)}
 	if was != nil {
 		copy(is.refs, was.refs)
 		for n, r := range is.refs {
@@ -236,6 +239,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 		Exchange: pl.env.Exchange, Founders: raftIDs(p.Founders), Leads: pl.leaders.leads, ISRChanged: pl.leaders.touch,
 		Disks: pl.disks, Throttle: pl.throttle, Cleaners: pl.cleaners, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
 		Tier: pl.env.Tier, Restored: restoredHead(image, t, index),
+		Stats: pl.stats.Topic(t.ID), ElectedUnclean: func() { pl.uncleanElections.Add(1) },
 	}
 	// What this node has promised in another directory is lost with that one, and
 	// what it promised before the partition moved away with the log. Two that came

@@ -3,6 +3,7 @@ package partition
 import (
 	"fmt"
 
+	"github.com/sluicehq/sluice/internal/topicstats"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -29,6 +30,10 @@ func (c *core) minISR() int {
 // acknowledge answers an append whose batch is committed at base, or holds the
 // answer until enough replicas have it.
 func (c *core) acknowledge(p *pending, base record.Offset) {
+	if p.end > p.base { // a producer's duplicate has no offsets of its own
+		c.stats.Add(topicstats.BytesIn, len(p.Batch))
+		c.stats.Add(topicstats.RecordsIn, record.Batch(p.Batch).Count())
+	}
 	switch {
 	case !p.All || c.minISR() <= len(c.status.Load().Voters)/2+1:
 		c.answer(p, base)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/topicstats"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -21,6 +22,7 @@ type shared struct {
 	tell func(leadership)
 	// isrChanged is told of each change of a leader's ISR; it may be nil, too.
 	isrChanged func()
+	stats      *topicstats.Topic // may be nil
 
 	config atomic.Pointer[Config]
 	index  atomic.Pointer[partitionlog.Index]

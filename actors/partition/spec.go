@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/topicstats"
 	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -68,6 +69,8 @@ type Env struct {
 	ElectedUnclean func()
 	// Restored is the tier that a new log continues; zero: it starts empty.
 	Restored tiered.Head
+	// Stats counts the batches that are committed through this replica; it may be nil.
+	Stats *topicstats.Topic
 
 	ID      ID
 	TopicID [16]byte
@@ -163,6 +166,7 @@ func Start(ctx Spawner, env Env) (Ref, error) {
 	}
 	p := &part{Env: env, system: ctx.ActorSystem(), clock: clock.New(env.Wall), leave: func() {}}
 	p.shared.init(env.ID, env.Node, env.Log, &env.Config, env.Founders)
+	p.stats = env.Stats
 	if env.Leads != nil {
 		p.shared.tell = func(at leadership) { env.Leads(Ref{p}, at.node, at.epoch) }
 	}
