@@ -36,7 +36,7 @@ var flagGroups = map[string][]help.Group{
 	"sluice kafka-console-producer": {
 		{Title: "Common flags", Flags: `bootstrap-server command-config topic property reader-config command-property
 			request-required-acks compression-codec batch-size timeout`},
-		{Title: "Accepted for compatibility", Flags: `line-reader max-block-ms max-memory-bytes max-partition-memory-bytes message-send-max-retries
+		{Title: "Accepted for compatibility", Flags: `line-reader max-memory-bytes max-partition-memory-bytes message-send-max-retries
 			metadata-expiry-ms request-timeout-ms retry-backoff-ms socket-buffer-size sync`},
 	},
 	"sluice kafka-consumer-groups": {

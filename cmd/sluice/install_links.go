@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -29,7 +30,10 @@ func newInstallLinks() *cobra.Command {
 		}
 		names := []string{"flume-ng"}
 		for _, n := range kafkatools.Names {
-			names = append(names, n, n+".sh")
+			names = append(names, n)
+			if strings.HasPrefix(n, "kafka-") {
+				names = append(names, n+".sh")
+			}
 		}
 		for _, n := range names {
 			if err := kafkatools.Link(self, filepath.Join(args[0], n), *force); err != nil {

@@ -35,6 +35,8 @@ type BrokerFlags struct {
 	Extra    []string // name=value, from flags
 	defaults []clientprops.Setting
 	asking   bool // for administration: settings of other clients are no news
+	// Waits makes the command wait for a broker that is starting, as long as Kafka's tools do.
+	Waits bool
 }
 
 // WithBroker gives cmd the flags --bootstrap-server and --command-config.
@@ -60,8 +62,13 @@ func (f *BrokerFlags) SetFromFlag(cmd *cobra.Command, flag, property string) {
 	if given.Changed {
 		f.Extra = append([]string{property + "=" + given.Value.String()}, f.Extra...)
 	} else {
-		f.defaults = append(f.defaults, clientprops.Setting{Name: property, Value: given.Value.String()})
+		f.SetDefault(property, given.Value.String())
 	}
+}
+
+// SetDefault sets a property unless a file or a flag does.
+func (f *BrokerFlags) SetDefault(property, value string) {
+	f.defaults = append(f.defaults, clientprops.Setting{Name: property, Value: value})
 }
 
 // settings collects the properties. Later ones win: defaults, the environment, files, flags.
@@ -133,24 +140,28 @@ func Dial(ctx context.Context, servers []string, options ...kgo.Opt) (*kgo.Clien
 func reach(ctx context.Context, servers []string, cl *kgo.Client) error {
 	limited, cancel := context.WithTimeout(ctx, reachMax)
 	defer cancel()
-	err := pingSeeds(limited, servers, cl)
+	return connectError(ctx, servers, reachMax, pingSeeds(limited, servers, cl))
+}
+
+// connectError adds the next step to err, the result of trying servers for up to limit.
+func connectError(ctx context.Context, servers []string, limit time.Duration, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case ctx.Err() != nil:
+	case errors.Is(ctx.Err(), context.Canceled):
 		return ctx.Err()
 	case clientprops.Explained(err):
 		return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("cannot connect to Kafka at %s: %w\nclient properties come from --command-config FILE",
 			strings.Join(servers, ","), clientprops.Explain(err))}
 	}
 	return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("no Kafka broker answers at %s (%w); check --bootstrap-server, or start one: sluice serve",
-		strings.Join(servers, ","), lastOf(err))}
+		strings.Join(servers, ","), lastOf(err, limit))}
 }
 
 // lastOf is the innermost reason, which is what a person needs.
-func lastOf(err error) error {
+func lastOf(err error, limit time.Duration) error {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return errors.New("no answer within " + reachMax.String())
+		return errors.New("no answer within " + limit.String())
 	}
 	for {
 		inner := errors.Unwrap(err)
@@ -161,11 +172,16 @@ func lastOf(err error) error {
 	}
 }
 
-// raw connects for administration.
-func (f *BrokerFlags) raw(cmd *cobra.Command) (*kgo.Client, error) {
+// readAdmin is Read for administration.
+func (f *BrokerFlags) readAdmin(cmd *cobra.Command) (*clientprops.Client, error) {
 	quiet := *f
 	quiet.asking = true
-	c, err := quiet.Read(cmd, clientprops.Consumer)
+	return quiet.Read(cmd, clientprops.Consumer)
+}
+
+// raw connects for administration.
+func (f *BrokerFlags) raw(cmd *cobra.Command) (*kgo.Client, error) {
+	c, err := f.readAdmin(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -178,12 +194,20 @@ func (f *BrokerFlags) Asked(cmd *cobra.Command, ask func(ctx context.Context, c 
 }
 
 // Requested is asked for what franz-go has no administrative call for.
+// With Waits it may call ask again, which must therefore get its writer from cmd.
 func (f *BrokerFlags) Requested(cmd *cobra.Command, ask func(ctx context.Context, cl *kgo.Client) error) error {
-	cl, err := f.raw(cmd)
+	c, err := f.readAdmin(cmd)
+	if err != nil {
+		return err
+	}
+	cl, err := f.dial(cmd, c.Servers, apiTimeout(c), c.Options)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
+	if f.Waits {
+		return askUntilReady(cmd, apiTimeout(c), func(ctx context.Context) error { return ask(ctx, cl) })
+	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), adminMax)
 	defer cancel()
 	return ask(ctx, cl)
@@ -207,8 +231,14 @@ func Refusal(what string, err error, more string) error {
 	if more == "" {
 		more = ke.Description
 	}
-	return fmt.Errorf("%s: %s: %s", what, ke.Message, terminal.Escape(strings.TrimSuffix(strings.TrimPrefix(more, ke.Message+": "), ".")))
+	return fmt.Errorf("%s: %w: %s", what, errorName{ke}, terminal.Escape(strings.TrimSuffix(strings.TrimPrefix(more, ke.Message+": "), ".")))
 }
+
+// errorName is one of Kafka's errors without its description.
+type errorName struct{ code *kerr.Error }
+
+func (e errorName) Error() string { return e.code.Message }
+func (e errorName) Unwrap() error { return e.code }
 
 // Pairs reads k=v pairs. A value may be in brackets: [a,b].
 func Pairs(flag string, given []string) (map[string]*string, error) {

@@ -3,6 +3,7 @@ package kafkaclient
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -40,7 +41,8 @@ func pingSeeds(ctx context.Context, servers []string, cl *kgo.Client) error {
 		}
 	}
 	if len(good) == 0 {
-		return errs[0]
+		// A refused login says more than a server that is down.
+		return errs[max(0, slices.IndexFunc(errs, func(err error) bool { return !mayBeStarting(err) }))]
 	}
 	if len(good) < len(servers) {
 		if err := cl.UpdateSeedBrokers(good...); err != nil {

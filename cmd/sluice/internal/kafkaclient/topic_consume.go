@@ -157,7 +157,11 @@ func (r Reading) Run(cmd *cobra.Command) (n int64, err error) {
 		}
 		r.Idle = LullMax
 	}
-	cl, err := Dial(cmd.Context(), c.Servers, options...)
+	var limit time.Duration // Kafka's consumer waits for a broker as long as for a record
+	if r.Idle > 0 {
+		limit = max(r.Idle, reachMax)
+	}
+	cl, err := r.Broker.dial(cmd, c.Servers, limit, options)
 	if err != nil {
 		return 0, err
 	}

@@ -128,7 +128,7 @@ func ProduceLines(cmd *cobra.Command, broker *BrokerFlags, topic string, partiti
 	}
 	defer w.Close()
 	cl := w.Client
-	if err := reach(cmd.Context(), c.Servers, cl); err != nil {
+	if err := broker.awaitBroker(cmd, c.Servers, blockTimeout(c), cl); err != nil {
 		return 0, err
 	}
 	if c.TransactionalID != "" {
@@ -136,7 +136,11 @@ func ProduceLines(cmd *cobra.Command, broker *BrokerFlags, topic string, partiti
 			return 0, Refusal("begin transaction "+c.TransactionalID, err, "")
 		}
 	}
-	n, err := sendLines(cmd.Context(), stallReporter{w, cmd.ErrOrStderr()}, in, prompt, func(line []byte, number int) (*kgo.Record, error) {
+	var out recordWriter = stallReporter{w, cmd.ErrOrStderr()}
+	if broker.Waits {
+		out = &topicWaiter{recordWriter: out, client: cl, topic: topic, limit: blockTimeout(c), notes: cmd.ErrOrStderr()}
+	}
+	n, err := sendLines(cmd.Context(), out, in, prompt, func(line []byte, number int) (*kgo.Record, error) {
 		if f.skips(line) {
 			return nil, nil
 		}

@@ -50,9 +50,11 @@ func newKafkaACLs() *cobra.Command {
 }
 
 func addACLs(ctx context.Context, cl *kgo.Client, w io.Writer, rules []acls.Rule) error {
-	printByResource(w, "Adding", rules)
 	var errs []error
 	err := acls.Create(ctx, cl, rules, func(_ acls.Rule, refused error) { errs = append(errs, refused) })
+	if len(errs) > 0 { // until the broker has answered, the request may be repeated
+		printByResource(w, "Adding", rules)
+	}
 	return errors.Join(append(errs, err)...)
 }
 

@@ -22,33 +22,37 @@ func newKafkaBrokerAPIVersions() *cobra.Command {
   sluice kafka-broker-api-versions --bootstrap-server n1:9093 --command-config client.properties`)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-			brokers, err := c.ListBrokers(ctx)
-			if err != nil {
-				return err
-			}
-			versions, err := c.ApiVersions(ctx)
-			if err != nil {
-				return err
-			}
-			// Health checks call this, and one broker that is down must not fail them on the others.
-			answered := false
-			for _, b := range brokers {
-				v, asked := versions[b.NodeID]
-				if !asked {
-					continue
-				}
-				answered = answered || v.Err == nil
-				if _, err := io.WriteString(cmd.OutOrStdout(), formatAPIVersions(b, v)); err != nil {
-					return err
-				}
-			}
-			if !answered {
-				return errors.New("no broker answers at its advertised address; check advertised.listeners")
-			}
-			return nil
+			return printAPIVersions(ctx, c, cmd.OutOrStdout())
 		})
 	}
 	return cmd
+}
+
+func printAPIVersions(ctx context.Context, c *kadm.Client, w io.Writer) error {
+	brokers, err := c.ListBrokers(ctx)
+	if err != nil {
+		return err
+	}
+	versions, err := c.ApiVersions(ctx)
+	if err != nil {
+		return err
+	}
+	// Health checks call this, and one broker that is down must not fail them on the others.
+	answered := false
+	for _, b := range brokers {
+		v, asked := versions[b.NodeID]
+		if !asked {
+			continue
+		}
+		answered = answered || v.Err == nil
+		if _, err := io.WriteString(w, formatAPIVersions(b, v)); err != nil {
+			return err
+		}
+	}
+	if !answered {
+		return errors.New("no broker answers at its advertised address; check advertised.listeners")
+	}
+	return nil
 }
 
 func formatAPIVersions(b kadm.BrokerDetail, v kadm.BrokerApiVersions) string {

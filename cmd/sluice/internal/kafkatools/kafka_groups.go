@@ -14,11 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
+
+// noFilter is the value of --state and --type when they are given without one.
+const noFilter = "all"
 
 func newKafkaConsumerGroups() *cobra.Command {
 	cmd, broker := kafkaCommand("kafka-consumer-groups", "Manage consumer groups, like kafka-consumer-groups.sh", `  sluice kafka-consumer-groups --bootstrap-server localhost:9092 --describe --group billing
@@ -34,10 +36,9 @@ func newKafkaConsumerGroups() *cobra.Command {
 	only := f.StringArray("topic", nil, "TOPIC or TOPIC:0,1; repeatable")
 	f.Bool("all-topics", false, "all topics for which the group has committed offsets")
 	f.Bool("members", false, "with --describe: show the members")
-	optional := &optionalFlags{set: f, after: map[int]*optionalValue{}}
-	cmd.Args = optional.args
-	states := optional.add("state", "show the group state; with --list, optionally filter by it: Empty,Stable")
-	types := optional.add("type", "with --list: show the group type, and optionally filter by it: classic,consumer")
+	states := f.String("state", "", "show the group state; with --list, optionally filter by it: Empty,Stable")
+	types := f.String("type", "", "with --list: show the group type, and optionally filter by it: classic,consumer")
+	f.Lookup("state").NoOptDefVal, f.Lookup("type").NoOptDefVal = noFilter, noFilter
 	f.Bool("offsets", false, "with --describe: show offsets and lag (the default)")
 	f.Bool("verbose", false, "with --members: show each member's assignment")
 	execute := f.Bool("execute", false, "with --reset-offsets: commit the new offsets")
@@ -51,8 +52,7 @@ func newKafkaConsumerGroups() *cobra.Command {
 	f.Int64("shift-by", 0, "shift by this many records; negative moves back")
 	f.String("to-datetime", "", "reset to the first record at or after YYYY-MM-DDTHH:mm:SS.sss")
 	f.String("by-duration", "", "reset to this long ago, such as P1DT2H3M4S")
-	f.String("timeout", "", "ignored")
-	help.SetType(f, "timeout", "int")
+	f.Int("timeout", 30000, "milliseconds to wait for a broker, and then for its answers (default.api.timeout.ms)")
 	f.StringArrayVar(&broker.Extra, "command-property", nil, "Kafka client property as name=value; repeatable")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		action, err := oneAction(cmd, "list", "describe", "delete", "delete-offsets", "reset-offsets")
@@ -62,14 +62,14 @@ func newKafkaConsumerGroups() *cobra.Command {
 		if action != "list" && len(*names) == 0 && !*every {
 			return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --%s: want --group or --all-groups", action)}
 		}
-		if action == "describe" && states.text != "" {
-			return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --describe: --state takes no value (%s)", states.text)}
+		if action == "describe" && *states != "" && *states != noFilter {
+			return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --describe: --state takes no value (%s)", *states)}
 		}
-		out := cmd.OutOrStdout()
+		broker.SetFromFlag(cmd, "timeout", "default.api.timeout.ms")
 		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			c := kadm.NewClient(cl)
 			if action == "list" {
-				return kafkaListGroups(ctx, cmd, c, states.text, types.text)
+				return kafkaListGroups(ctx, cmd, c, *states, *types)
 			}
 			var unlisted error // what one broker does not tell
 			if *every {
@@ -93,7 +93,7 @@ func newKafkaConsumerGroups() *cobra.Command {
 				if err != nil {
 					return kafkaclient.Refusal("delete groups", err, "")
 				}
-				fmt.Fprintf(out, "Deletion of requested consumer groups ('%s') was successful.\n", terminal.Escape(strings.Join(*names, "', '")))
+				fmt.Fprintf(cmd.OutOrStdout(), "Deletion of requested consumer groups ('%s') was successful.\n", terminal.Escape(strings.Join(*names, "', '")))
 				return nil
 			case "delete-offsets":
 				for _, t := range *only {
@@ -128,6 +128,9 @@ func kafkaListGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client, st
 		return err
 	}
 	found, failed := consumerGroups(ctx, c, states...)
+	if failed != nil && len(found) == 0 {
+		return failed
+	}
 	head, withType, withState := "GROUP", cmd.Flags().Changed("type"), cmd.Flags().Changed("state")
 	if withType {
 		head += " TYPE"
@@ -160,7 +163,7 @@ func kafkaListGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client, st
 
 // oneOf reads a list of known words, in whatever case they are written.
 func oneOf(flag, list string, known ...string) (found []string, err error) {
-	if list == "" {
+	if list == "" || list == noFilter {
 		return nil, nil
 	}
 	for _, word := range strings.Split(list, ",") {

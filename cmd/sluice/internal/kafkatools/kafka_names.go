@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
@@ -21,13 +20,14 @@ import (
 var Names = []string{
 	"kafka-topics", "kafka-console-producer", "kafka-console-consumer", "kafka-consumer-groups", "kafka-configs", "kafka-get-offsets",
 	"kafka-acls", "kafka-broker-api-versions",
+	"kafka-cluster", "kafka-metadata-quorum", "cub", "dub", "ub",
 }
 
 // CalledAs turns the name under which the binary was called into its first
 // argument: kafka-topics.sh --list is sluice kafka-topics --list, and flume-ng
 // agent … is sluice agent ….
 func CalledAs(name string, args []string) []string {
-	name = strings.TrimSuffix(strings.TrimSuffix(filepath.Base(name), ".exe"), ".sh")
+	name = toolName(name)
 	if slices.Contains(Names, name) {
 		return append([]string{name}, args...)
 	}
@@ -40,11 +40,25 @@ func CalledAs(name string, args []string) []string {
 	return args
 }
 
-// Commands are Kafka's tools, one for each of Names. --version prints version.
+func toolName(path string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(filepath.Base(path), ".exe"), ".sh")
+}
+
+// ExitCode turns sluice's exit code into that of the program called name: Kafka's tools
+// have 1 for every failure but a signal.
+func ExitCode(name string, code int) int {
+	if code > cli.ExitFailed && code < cli.ExitInterrupted && slices.Contains(Names, toolName(name)) {
+		return cli.ExitFailed
+	}
+	return code
+}
+
+// Commands are Kafka's client tools. --version prints version.
 func Commands(version string) []*cobra.Command {
 	all := []*cobra.Command{
 		newKafkaTopics(), newKafkaConsoleProducer(), newKafkaConsoleConsumer(),
 		newKafkaConsumerGroups(), newKafkaConfigs(), newKafkaGetOffsets(), newKafkaACLs(), newKafkaBrokerAPIVersions(),
+		newKafkaCluster(), newKafkaMetadataQuorum(), newCub(),
 	}
 	for _, cmd := range all {
 		cmd.Version = version
@@ -58,22 +72,7 @@ func Commands(version string) []*cobra.Command {
 func kafkaCommand(use, short, example string) (*cobra.Command, *kafkaclient.BrokerFlags) {
 	cmd := &cobra.Command{Use: use, Short: short, Example: example, Args: cobra.NoArgs}
 	broker := kafkaclient.WithBroker(cmd)
-	// Kafka spells some flags in two ways.
-	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		switch name {
-		case "broker-list":
-			name = "bootstrap-server"
-		case "consumer.config", "producer.config":
-			name = "command-config"
-		case "whitelist":
-			name = "include"
-		case "consumer-property", "producer-property":
-			name = "command-property"
-		case "formatter-property", "reader-property":
-			name = "property"
-		}
-		return pflag.NormalizedName(name)
-	})
+	broker.Waits = true
 	return cmd, broker
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 )
 
 func newKafkaTopics() *cobra.Command {
@@ -52,12 +54,15 @@ func newKafkaTopics() *cobra.Command {
 		if *topic == "" && (action == "create" || action == "alter" || action == "delete") {
 			return &cli.UsageError{Err: fmt.Errorf("kafka-topics --%s: want --topic", action)}
 		}
+		if action == "alter" && len(*config) > 0 {
+			return &cli.UsageError{Err: errors.New("kafka-topics --alter takes no --config; use kafka-configs --alter --topic NAME --add-config")}
+		}
 		placed, err := parseAssignment(*assignment)
 		if err != nil {
 			return err
 		}
-		out := cmd.OutOrStdout()
 		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+			out := cmd.OutOrStdout()
 			if action == "create" {
 				return kafkaCreate(ctx, cl, out, cmd.ErrOrStderr(), newTopicRequest(*topic, *partitions, *replicas, placed), *config, *notExists)
 			}
@@ -70,10 +75,14 @@ func newKafkaTopics() *cobra.Command {
 				if *exists {
 					return nil
 				}
+				printTopicError(out, *topic+*id, "does not exist as expected")
 				return fmt.Errorf("topic '%s' does not exist as expected", *topic+*id)
 			}
 			switch action {
 			case "list":
+				if len(found) == 0 {
+					fmt.Fprintln(out) // as Kafka does
+				}
 				for _, t := range found {
 					fmt.Fprintln(out, t.Name)
 				}
@@ -139,6 +148,32 @@ func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topi
 		c.Name, c.Value = name, value
 		topic.Configs = append(topic.Configs, c)
 	}
+	err = createTopic(ctx, cl, topic)
+	tooFewBrokers := func(err error) bool { return errors.Is(err, kerr.InvalidReplicationFactor) }
+	if tooFewBrokers(err) {
+		wait := cli.Wait{For: "more brokers", Limit: joinGrace, Retriable: tooFewBrokers, Notes: remarks}
+		// A request that is under way may outlast the grace period.
+		err = wait.Until(ctx, func(context.Context) error { return createTopic(ctx, cl, topic) })
+	}
+	switch exists := errors.Is(err, kerr.TopicAlreadyExists); {
+	case exists && fine:
+		return nil
+	case exists:
+		printTopicError(w, topic.Topic, "already exists.")
+		return fmt.Errorf("%w (TopicExistsException)", err)
+	case err != nil:
+		return err
+	}
+	fmt.Fprintf(w, "Created topic %s.\n", topic.Topic)
+	kafkaclient.RemarkNoEffect(remarks, "topics", configs)
+	return nil
+}
+
+// joinGrace is how long a new topic waits for enough brokers. Kafka's tool does not wait,
+// but the start of its JVM gives them some seconds to join.
+const joinGrace = 10 * time.Second
+
+func createTopic(ctx context.Context, cl *kgo.Client, topic kmsg.CreateTopicsRequestTopic) error {
 	q := kmsg.NewPtrCreateTopicsRequest()
 	q.Topics = append(q.Topics, topic)
 	answer, err := q.RequestWith(kafkaclient.ViaAnyBroker(ctx), cl)
@@ -146,17 +181,16 @@ func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topi
 		return kafkaclient.Refusal("create topic "+topic.Topic, err, "")
 	}
 	for _, t := range answer.Topics {
-		err := kerr.ErrorForCode(t.ErrorCode)
-		if errors.Is(err, kerr.TopicAlreadyExists) && fine {
-			return nil
-		}
-		if err != nil {
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 			return kafkaclient.Refusal("create topic "+topic.Topic, err, deref(t.ErrorMessage))
 		}
 	}
-	fmt.Fprintf(w, "Created topic %s.\n", topic.Topic)
-	kafkaclient.RemarkNoEffect(remarks, "topics", configs)
 	return nil
+}
+
+// printTopicError prints the line that scripts look for in the standard output of Kafka's tool.
+func printTopicError(w io.Writer, topic, problem string) {
+	fmt.Fprintf(w, "Error while executing topic command : Topic '%s' %s\n", terminal.Escape(topic), problem)
 }
 
 // kafkaGrow gives t more partitions. placed says where all are, those that there
@@ -195,7 +229,7 @@ func matching(ctx context.Context, c *kadm.Client, expression, id string, noInte
 	if err != nil {
 		return nil, err
 	}
-	name, err := regexp.Compile("^(?:" + strings.ReplaceAll(expression, ",", "|") + ")$")
+	name, err := regexp.Compile("^(?:" + strings.NewReplacer(",", "|", " ", "").Replace(strings.Trim(expression, `"' `)) + ")$")
 	if err != nil {
 		return nil, &cli.UsageError{Err: fmt.Errorf("--topic %s: %w", expression, err)}
 	}
@@ -249,8 +283,12 @@ func kafkaDescribe(ctx context.Context, cmd *cobra.Command, c *kadm.Client, foun
 			if len(reports) > 0 && !slices.ContainsFunc(reports, func(report func(kafkaclient.PartitionRow, int) bool) bool { return report(p, least) }) {
 				continue
 			}
-			fmt.Fprintf(w, "\tTopic: %s\tPartition: %d\tLeader: %d\tReplicas: %s\tIsr: %s\tElr: \tLastKnownElr: \n",
-				t.Name, p.Partition, p.Leader, kafkaclient.Numbers(p.Replicas), kafkaclient.Numbers(p.InSync))
+			leader := "none"
+			if p.Leader >= 0 {
+				leader = fmt.Sprint(p.Leader)
+			}
+			fmt.Fprintf(w, "\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s\tElr: \tLastKnownElr: \n",
+				t.Name, p.Partition, leader, kafkaclient.Numbers(p.Replicas), kafkaclient.Numbers(p.InSync))
 		}
 	}
 	return nil

@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/backoff"
+)
+
+// slowAttempt is how long an attempt may take before the user is told of the wait.
+const slowAttempt = 5 * time.Second
+
+var waitBackoff = backoff.Policy{Min: 50 * time.Millisecond, Max: 500 * time.Millisecond}
+
+// Wait describes how to wait for a service that is starting.
+type Wait struct {
+	For       string           // such as "Kafka at kafka:9092"
+	Limit     time.Duration    // 0 is none
+	Retriable func(error) bool // nil means every error
+	Notes     io.Writer        // gets one line if there is a wait
+}
+
+// Until calls try until it succeeds, fails with an error that is not retriable, or the limit is
+// reached. The error is that of the last attempt that the limit did not cut short, if there is one.
+func (w Wait) Until(ctx context.Context, try func(context.Context) error) error {
+	limited, upTo := ctx, ""
+	if w.Limit > 0 {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, w.Limit)
+		defer cancel()
+		upTo = " up to " + w.Limit.String()
+	}
+	var noted sync.Once
+	note := func(reason string) {
+		noted.Do(func() {
+			_, _ = fmt.Fprintln(w.Notes, terminal.Escape(fmt.Sprintf("waiting%s for %s: %s", upTo, w.For, reason)))
+		})
+	}
+	defer noted.Do(func() {}) // the timer must not write after the return
+	defer time.AfterFunc(slowAttempt, func() { note("no answer yet") }).Stop()
+
+	var last error
+	for attempt := 0; limited.Err() == nil; attempt++ {
+		err := try(limited)
+		if last != nil && errors.Is(err, context.DeadlineExceeded) {
+			if deadline, ok := limited.Deadline(); ok && !time.Now().Before(deadline) {
+				break
+			}
+		}
+		if err == nil || w.Retriable != nil && !w.Retriable(err) {
+			return err
+		}
+		if last = err; limited.Err() == nil {
+			note(err.Error())
+		}
+		_ = waitBackoff.Wait(limited, attempt) // the loop checks the context
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return ctx.Err()
+	}
+	return cmp.Or(last, limited.Err())
+}

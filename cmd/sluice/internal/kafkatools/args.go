@@ -1,0 +1,166 @@
+package kafkatools
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// synonyms are other names of flags, most of them from older releases of Kafka.
+var synonyms = map[string]string{
+	"broker-list":           "bootstrap-server",
+	"bootstrap-servers":     "bootstrap-server",
+	"bootstrap-broker-list": "bootstrap-server",
+	"zookeeper-connect":     "zookeeper",
+	"config":                "command-config",
+	"consumer.config":       "command-config",
+	"producer.config":       "command-config",
+	"whitelist":             "include",
+	"consumer-property":     "command-property",
+	"producer-property":     "command-property",
+	"formatter-property":    "property",
+	"reader-property":       "property",
+}
+
+// obsolete are flags of older releases that select what is now the only behavior.
+var obsolete = []string{"new-consumer", "new-producer", "force"}
+
+// remedies are for the flags of Kafka's tools that these lack.
+var remedies = map[string]string{
+	"bootstrap-controller": "controllers have no endpoint for Kafka's tools; pass --bootstrap-server with a broker's address, or check a controller with sluice health",
+	"zookeeper":            "pass --bootstrap-server with a broker's address",
+	"delete-config":        "use kafka-configs --alter --topic NAME --delete-config",
+	"blacklist":            "name the topics to read with --include",
+	"disable-rack-aware":   "remove it, or place the replicas with --replica-assignment",
+}
+
+// Rewrite turns the arguments of one of Kafka's tools into a form that pflag reads. As in
+// jopt-simple and argparse4j, a flag has one dash or two, and may be abbreviated. args starts
+// with the name of a command of root; those of other commands stay as they are.
+func Rewrite(root *cobra.Command, args []string, notes io.Writer) ([]string, error) {
+	if len(args) == 0 || !slices.Contains(Names, args[0]) {
+		return args, nil
+	}
+	cmd, _, err := root.Find(args[:1])
+	if err != nil {
+		return nil, err
+	}
+	cmd.InitDefaultHelpFlag()
+	cmd.InitDefaultVersionFlag()
+	takesOperands := cmd.Use != cmd.Name()
+	out := []string{args[0]}
+	for i := 1; i < len(args); i++ {
+		switch word := args[i]; {
+		case word == "--":
+			return append(out, args[i:]...), nil
+		case isFlag(word):
+			flag, usedNext, err := rewriteFlag(cmd.Flags(), word, args[i+1:])
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", args[0], err)
+			}
+			if out = append(out, flag...); usedNext {
+				i++
+			}
+		case takesOperands:
+			out = append(out, word)
+		case strings.TrimSpace(word) != "":
+			// It is not quoted: it may be the rest of a password with a space in it.
+			_, _ = fmt.Fprintf(notes, "warning: argument %d belongs to no flag and is ignored, as in Kafka\n", i)
+		}
+	}
+	return out, checkOneTopic(cmd, out)
+}
+
+func isFlag(word string) bool { return len(word) > 1 && word[0] == '-' }
+
+// rewriteFlag returns word as --name or --name=value, and whether the value is the first of rest.
+func rewriteFlag(flags *pflag.FlagSet, word string, rest []string) (rewritten []string, usedNext bool, err error) {
+	name, value, hasValue := strings.Cut(strings.TrimPrefix(word[1:], "-"), "=")
+	if slices.Contains(obsolete, name) && flags.Lookup(name) == nil {
+		return nil, false, nil
+	}
+	flag, err := findFlag(flags, strings.ReplaceAll(name, "_", "-"))
+	if err != nil {
+		return nil, false, err
+	}
+	if flag == nil {
+		if short := flags.ShorthandLookup(word[1:2]); short != nil && short.NoOptDefVal == "" {
+			return []string{word}, false, nil // such as -bkafka:9092
+		}
+		return []string{"--" + name}, false, nil // pflag reports it
+	}
+	switch {
+	case hasValue:
+	case len(rest) == 0, flag.NoOptDefVal == "true", flag.NoOptDefVal != "" && isFlag(rest[0]):
+		return []string{"--" + flag.Name}, false, nil
+	default:
+		value, usedNext = rest[0], true
+	}
+	return []string{"--" + flag.Name + "=" + value}, usedNext, nil
+}
+
+// findFlag returns the flag that name stands for, or nil.
+func findFlag(flags *pflag.FlagSet, name string) (*pflag.Flag, error) {
+	flag := cmp.Or(flags.Lookup(name), flags.Lookup(synonyms[name]))
+	if len(name) == 1 {
+		flag = flags.ShorthandLookup(name)
+	}
+	if flag != nil {
+		return flag, nil
+	}
+	if remedy, ok := remedies[name]; ok {
+		return nil, fmt.Errorf("--%s is not supported: %s", name, remedy)
+	}
+	switch matches := abbreviated(flags, name); len(matches) {
+	case 0:
+		return nil, nil
+	case 1:
+		return flags.Lookup(matches[0]), nil
+	default:
+		return nil, fmt.Errorf("--%s is ambiguous: write one of --%s", name, strings.Join(matches, ", --"))
+	}
+}
+
+// abbreviated returns the flags that begin with prefix. Ignored flags do not count, so
+// --partition still means --partitions, as it did before Kafka added a longer one.
+func abbreviated(flags *pflag.FlagSet, prefix string) []string {
+	matches := map[string]bool{}
+	flags.VisitAll(func(flag *pflag.Flag) {
+		if strings.HasPrefix(flag.Name, prefix) && flag.Usage != "ignored" {
+			matches[flag.Name] = true
+		}
+	})
+	if len(matches) == 0 {
+		for synonym, name := range synonyms {
+			if strings.HasPrefix(synonym, prefix) && flags.Lookup(name) != nil {
+				matches[name] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(matches))
+}
+
+// checkOneTopic refuses a second --topic where pflag would silently drop the first.
+func checkOneTopic(cmd *cobra.Command, args []string) error {
+	topics := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !strings.HasPrefix(arg, "--topic=") })
+	if len(topics) > 1 && cmd.Flags().Lookup("topic").Value.Type() == "string" {
+		return fmt.Errorf("%s takes one --topic; run it once for each", cmd.Name())
+	}
+	return nil
+}
+
+// withShorthands gives flags of cmd one-letter names. pflag indexes those only when a flag is added.
+func withShorthands(cmd *cobra.Command, shorthands map[string]string) {
+	flags := cmd.Flags()
+	cmd.ResetFlags()
+	flags.VisitAll(func(flag *pflag.Flag) {
+		flag.Shorthand = shorthands[flag.Name]
+		cmd.Flags().AddFlag(flag)
+	})
+}
