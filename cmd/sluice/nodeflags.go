@@ -20,6 +20,8 @@ type nodeFlags struct {
 	file     string
 	// properties are those given with -D.
 	properties map[string]string
+	// container is config.Input.Container.
+	container bool
 	// origins are those of the last read.
 	origins []config.Origin
 }
@@ -68,7 +70,7 @@ func (f *nodeFlags) given(name string) bool {
 }
 
 func (f *nodeFlags) read() (config.Node, error) {
-	in := config.Input{Standard: f.standard, File: f.file, Environ: os.Environ(), Flags: map[string]string{}, Properties: f.properties}
+	in := config.Input{Standard: f.standard, File: f.file, Environ: os.Environ(), Flags: map[string]string{}, Properties: f.properties, Container: f.container}
 	f.cmd.Flags().Visit(func(l *pflag.Flag) {
 		if meaning, _ := config.Meaning(l.Name); meaning != "" {
 			in.Flags[l.Name] = l.Value.String()

@@ -68,6 +68,7 @@ if that file exists and --settings is not given.`,
 			fmt.Fprintf(cmd.ErrOrStderr(), "settings: %s\n", flags.file)
 		}
 		flags.properties = d
+		flags.container = inContainer && len(args) == 0
 		cfg, err := flags.read()
 		if err == nil && cfg.ServerProperties != nil && d["java.security.krb5.conf"] == "" {
 			err = cli.ExportKrb5Conf(jaas.FromEnvironment(os.Getenv))

@@ -33,6 +33,9 @@ type Input struct {
 	Flags    map[string]string // only those given
 	// Properties are Java system properties. They override the -D options in KAFKA_OPTS.
 	Properties map[string]string
+	// Container means the image's default command without topology files. With kafka-env and no
+	// other setting, such a node has the defaults of Kafka's image.
+	Container bool
 }
 
 // Read is the settings that in amounts to. Every error names its place.

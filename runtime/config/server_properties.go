@@ -28,6 +28,8 @@ func readServerProperties(in Input, given map[string][]Origin, environ map[strin
 		Path: cmp.Or(values["server-properties"], in.Standard["server-properties"]), Environ: environ, Given: values, HTTP: in.Standard["http"], Properties: in.Properties,
 	}
 	kafkas.Variables, _ = strconv.ParseBool(cmp.Or(values["kafka-env"], in.Standard["kafka-env"])) // its own setting reports an error
+	kafkas.Unprefixed = in.Container || in.Flags["kafka-env"] != ""
+	kafkas.Unconfigured = in.Container && onlyImageSettings(given)
 	switch data := given["data"]; {
 	case !kafkas.ReadsVariables():
 		if kafkas.Path == "" {
@@ -39,6 +41,16 @@ func readServerProperties(in Input, given map[string][]Origin, environ map[strin
 		delete(values, "data")
 	}
 	return serverprops.Read(kafkas)
+}
+
+// onlyImageSettings reports whether nothing is given but the two variables that the image sets.
+func onlyImageSettings(given map[string][]Origin) bool {
+	for name, places := range given {
+		if name != "kafka-env" && places[0].From != Variable("data") {
+			return false
+		}
+	}
+	return true
 }
 
 // adopt takes what the file says and no setting can. Configs that are set already win.
@@ -69,7 +81,15 @@ func (n *Node) fillJAAS(kafkas *serverprops.Result) error {
 			logins = append(logins, serverprops.Login{Listener: p.Listener, Mechanism: mechanism})
 		}
 	}
-	return serverprops.FillJAAS(n.Kafka.Configs, logins, kafkas.System)
+	if err := serverprops.FillJAAS(n.Kafka.Configs, logins, kafkas.System); err != nil {
+		return err
+	}
+	for _, l := range listeners {
+		if l.Protocol.SASL() {
+			kafkas.DropUnusableMechanisms(security.Props{Configs: n.Kafka.Configs, Listener: security.ListenerName(l.Name)})
+		}
+	}
+	return nil
 }
 
 // ConvertedProperties is one node's file, as ConvertServerProperties has rewritten it.

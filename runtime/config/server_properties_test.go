@@ -118,29 +118,27 @@ func TestAServerPropertiesYieldsToOtherConfigsAndNamesItsLines(t *testing.T) {
 func TestAServerPropertiesThatWouldMisleadIsRefusedAtItsLine(t *testing.T) {
 	const entry = "listener.name.sasl_ssl.plain.sasl.jaas.config=M required"
 	for text, want := range map[string]string{
-		"":                                                                          "sets nothing",
-		"node.id=1\nnum.partitions=x":                                               ":2:1: error[SL0401]: num.partitions is a whole number",
-		"node.id=-5":                                                                ":1:1: error[SL0401]: node.id is a number from 0",
-		"authorizer.class.name=a.Ranger":                                            ":1:1: error[SL0402]",
-		"principal.builder.class=a.B":                                               "plug-ins cannot be loaded",
-		"create.topic.policy.class.name=a.B":                                        "plug-ins cannot be loaded",
-		"delegation.token.secret.key=hunter2":                                       "no delegation tokens",
-		"delegation.token.master.key=hunter2":                                       "unknown security config",
-		"autorizer.class.name=x":                                                    `did you mean "authorizer.class.name"`,
-		"ssl.client.authh=required":                                                 "unknown security config",
-		"listener.name.ext.ssl.client.auth=none":                                    "there is no listener EXT",
-		"listeners=EXT://:1":                                                        "EXT has no security protocol",
-		"listeners=localhost:9092":                                                  "NAME://HOST:PORT",
-		"advertised.listeners=SSL://a:1":                                            "not in listeners",
-		"advertised.listeners=PLAINTEXT://0.0.0.0:1":                                "not an address that clients can connect to",
-		entry + "\n user_hunter2=\"hunter2\";":                                      ":2:2: error[SL0403]: this line is no broker config",
-		"ssl.keystore.key=-----BEGIN\nhunter2+/x":                                   "this line is no broker config",
-		"ssl.key.password=${file:/x:y}":                                             "not declared",
-		"config.providers=v\nconfig.providers.v.class=a.Vault":                      ":2:1: error[SL0402]",
-		combined + plain + "node.id=9\ncontroller.quorum.voters=1@a:1":              "does not fit node.id",
-		combined + plain + "node.id=1\ncontroller.quorum.voters=1@a:1,1@b:1":        "twice",
-		combined + voters + "listener.security.protocol.map=B:SASL_SSL":             "listener C has no security protocol",
-		combined + voters + "listener.security.protocol.map=B:SASL_SSL,C:PLAINTEXT": "with \"GSSAPI\" (sasl.mechanism.inter.broker.protocol); pass --cluster-key",
+		"":                                   "sets nothing",
+		"node.id=1\nnum.partitions=x":        ":2:1: error[SL0401]: num.partitions is a whole number",
+		"node.id=-5":                         ":1:1: error[SL0401]: node.id is a number from 0",
+		"authorizer.class.name=a.Ranger":     ":1:1: error[SL0402]",
+		"principal.builder.class=a.B":        "plug-ins cannot be loaded",
+		"create.topic.policy.class.name=a.B": "plug-ins cannot be loaded",
+		"autorizer.class.name=x":             `did you mean "authorizer.class.name"`,
+		"listeners=SSL://:1\nssl.client.authh=required":                  "unknown security config",
+		"listeners=SSL://:1\nlistener.name.ext.ssl.client.auth=required": "there is no listener EXT",
+		"listeners=EXT://:1":                                                                       "EXT has no security protocol",
+		"listeners=localhost:9092":                                                                 "NAME://HOST:PORT",
+		"advertised.listeners=SSL://a:1":                                                           "not in listeners",
+		"advertised.listeners=PLAINTEXT://0.0.0.0:1":                                               "not an address that clients can connect to",
+		entry + "\n user_hunter2=\"hunter2\";":                                                     ":2:2: error[SL0403]: this line is no broker config",
+		"ssl.keystore.key=-----BEGIN\nhunter2+/x":                                                  "this line is no broker config",
+		"ssl.key.password=${file:/x:y}":                                                            "not declared",
+		"config.providers=v\nconfig.providers.v.class=a.Vault\nssl.key.password=${v:a}":            ":3:1: error[SL0401]",
+		combined + plain + "node.id=9\ncontroller.quorum.voters=1@a:1":                             "does not fit node.id",
+		combined + plain + "node.id=1\ncontroller.quorum.voters=1@a:1,1@b:1":                       "twice",
+		combined + voters + "listener.security.protocol.map=B:SASL_SSL":                            "listener C has no security protocol",
+		combined + voters + "listener.security.protocol.map=B:SASL_SSL,C:PLAINTEXT":                "with \"GSSAPI\" (sasl.mechanism.inter.broker.protocol); pass --cluster-key",
 		onlyB + "controller.quorum.voters=1@a:1\nlistener.security.protocol.map=B:SSL,C:PLAINTEXT": "weaker than the inter-broker one",
 	} {
 		if _, _, err := readProperties(t, text, nil); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
@@ -219,6 +217,39 @@ func TestTopologiesAreNotTakenForServerProperties(t *testing.T) {
 		if got := config.IsServerProperties(writeFile(t, "file", text)); got != want {
 			t.Errorf("%q: %v, want %v", text, got, want)
 		}
+	}
+}
+
+func TestOnlyAnUnconfiguredImageHasKafkasDefaults(t *testing.T) {
+	for _, c := range []struct {
+		container bool
+		variable  string
+		flags     words
+		want      bool
+	}{
+		{container: true, want: true},
+		{container: false},
+		{container: true, variable: "SLUICE_KAFKA_ENV=false"},
+		{container: true, variable: "SLUICE_KAFKA_ADVERTISE=k:9092"},
+		{container: true, flags: words{"data": "/d"}},
+		{container: false, variable: "ZOOKEEPER_CONNECT=zk"},
+		{container: true, variable: "ZOOKEEPER_CONNECT=zk", flags: words{"data": "/d"}, want: true},
+	} {
+		n, _, err := config.Read(config.Input{Container: c.container, Flags: c.flags, Environ: []string{"SLUICE_DATA=/d", "SLUICE_KAFKA_ENV=true", c.variable}})
+		if k := n.Kafka; err != nil || k.AutoCreateTopics != c.want || k.AllowPublic != c.want || (k.NumPartitions == 1) != c.want {
+			t.Errorf("%+v: got %+v, %v", c, k, err)
+		}
+		if len(n.Kafka.Configs) > 0 {
+			t.Errorf("%+v: got the configs %v; want none, so that an existing store keeps its retention", c, n.Kafka.Configs)
+		}
+	}
+}
+
+func TestAListenerStartsWithoutTheMechanismsThatVerifyNobody(t *testing.T) {
+	n, _, err := readProperties(t, "listeners=SASL_SSL://:1\nsasl.enabled.mechanisms=GSSAPI,PLAIN,OAUTHBEARER", nil)
+	offered, said := n.Kafka.Configs["listener.name.sasl_ssl.sasl.enabled.mechanisms"], fmt.Sprint(n.ServerProperties.Remarks())
+	if err != nil || offered != "PLAIN" || !strings.Contains(said, "does not offer OAUTHBEARER") {
+		t.Errorf("it offers %q and says %s, %v; want PLAIN and a warning", offered, said, err)
 	}
 }
 

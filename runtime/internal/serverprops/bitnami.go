@@ -3,7 +3,6 @@ package serverprops
 import (
 	"cmp"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,7 +16,6 @@ import (
 
 const (
 	bitnamiOwnConfigDir = "/opt/bitnami/kafka/config"
-	bitnamiScriptsDir   = "/docker-entrypoint-initdb.d"
 	bitnamiPassword     = "bitnami" // of every user who is given none
 
 	bitnamiLogins = `KAFKA_(CLIENT_(USERS|PASSWORDS)|(BROKER|INTER_BROKER|CONTROLLER)_(USER|PASSWORD))`
@@ -35,7 +33,10 @@ var (
 	bitnamiAlias = regexp.MustCompile(`^KAFKA_((ADVERTISED_)?LISTENERS|(BROKER|NODE)_ID|CONTROLLER_QUORUM_VOTERS|PROCESS_ROLES|INTER_BROKER_LISTENER_NAME|` +
 		`LISTENER_SECURITY_PROTOCOL_MAP|.*_REPLICATION_FACTOR|(DELETE_TOPIC|AUTO_CREATE_TOPICS)_ENABLE|LOGS?_(DIRS|RETENTION_(BYTES|HOURS)|SEGMENT_BYTES)|` +
 		`MESSAGE_MAX_BYTES|NUM_PARTITIONS|SOCKET_.*_BYTES|SSL_ENDPOINT_IDENTIFICATION_ALGORITHM|TRANSACTION_STATE_LOG_MIN_ISR|ZOOKEEPER_CONNECT)$`)
-	bitnamiRenamed = map[string]string{"LOGS_DIRS": "LOG_DIRS", "SEGMENT_BYTES": "LOG_SEGMENT_BYTES", "MAX_MESSAGE_BYTES": "MESSAGE_MAX_BYTES"}
+	bitnamiRenamed = map[string]string{
+		"LOGS_DIRS": "LOG_DIRS", "SEGMENT_BYTES": "LOG_SEGMENT_BYTES", "MAX_MESSAGE_BYTES": "MESSAGE_MAX_BYTES",
+		"PORT_NUMBER": "PORT", "LOG_RETENTION_CHECK_INTERVALS_MS": "LOG_RETENTION_CHECK_INTERVAL_MS",
+	}
 )
 
 func bitnamiConfigDir(environ map[string]string) string {
@@ -62,20 +63,37 @@ func newBitnami(v *variables) *bitnami {
 		case isFile && (bitnamiOwn.MatchString(plain) || strings.HasSuffix(plain, "_CLUSTER_ID") || plain == "KAFKA_CFG_SASL_ENABLED_MECHANISMS"):
 			v.unread[plain] = v.read(name, filepath.Join(v.root, v.take(name)))
 		case name == "KAFKA_OPTS_FILE":
-			v.refuse(name, "Java's options are not read from a file", "set KAFKA_OPTS")
+			v.cannotApplySecret(name, "Java's options are not read from a file", "set KAFKA_OPTS")
 		case bitnamiCommand.MatchString(name):
-			v.refuse(name, "commands are not run", "set KAFKA_CFG_"+bitnamiCommand.FindStringSubmatch(name)[2]+" to its result")
+			b.checkCommand(name)
 		}
 	}
-	v.takeAll(bitnamiCommand)
 	b.own = v.takeAll(bitnamiOwn)
 	if b.jaasFile = b.mounted("kafka_jaas.conf"); b.jaasFile != "" && v.System[jaas.FileProperty] == "" {
 		v.System[jaas.FileProperty] = b.jaasFile
 	}
-	if scripts, _ := os.ReadDir(filepath.Join(v.root, bitnamiScriptsDir)); len(scripts) > 0 {
-		v.warn(bitnamiScriptsDir, "these scripts are not run", "run them from another container")
-	}
 	return b
+}
+
+// checkCommand reports a command whose result the image's start script has not exported.
+func (b *bitnami) checkCommand(name string) {
+	const message = "only the image's start script runs commands"
+	target := bitnamiCommand.FindStringSubmatch(name)[2]
+	hint := "set KAFKA_CFG_" + target + " to its result"
+	switch {
+	case b.unread["KAFKA_"+target]+b.unread["KAFKA_CFG_"+target] != "":
+	case strings.HasSuffix(target, "_VOTERS"): // each node would be a cluster of its own
+		b.refuse(name, message, hint)
+	default:
+		b.warn(name, message, hint)
+	}
+}
+
+// defaultListener keeps the node on port 9092 when another is advertised, as in ports: ["29092:9092"].
+func (b *bitnami) defaultListener() {
+	if told := b.property("advertised.listeners"); told.Pos.File == "KAFKA_CFG_ADVERTISED_LISTENERS" && onlyPlaintext(told.Value) {
+		b.fill("listeners", "PLAINTEXT://:"+cmp.Or(b.get("port"), "9092"), told.Pos.File)
+	}
 }
 
 // mounted is the path of a file in one of the two configuration folders, or "".
@@ -86,11 +104,6 @@ func (b *bitnami) mounted(name string) string {
 func (b *bitnami) apply() {
 	if !b.active {
 		return
-	}
-	// Up to Kafka 3.4, the image had defaults for KRaft.
-	if voters := b.property(votersKey); voters.Value != "" && b.get(zooKeeperKey)+b.get("process.roles") == "" {
-		b.put("process.roles", "broker,controller", voters.Pos.File)
-		b.fill("listeners", "PLAINTEXT://:9092,CONTROLLER://:9093", voters.Pos.File)
 	}
 	if _, listens := b.protocols()["CONTROLLER"]; listens {
 		b.fill("controller.listener.names", "CONTROLLER", b.property("listeners").Pos.File)

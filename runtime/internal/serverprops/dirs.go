@@ -1,6 +1,7 @@
 package serverprops
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -63,7 +64,7 @@ func (t *translation) dataDirectory() {
 	named := configs.Members(t.values[key])
 	dirs := named
 	if t.Variables {
-		dirs = containerDirectories(t.in, named)
+		dirs = containerDirectories(t.in, named, cmp.Or(t.values["node.id"], t.values["broker.id"]))
 	}
 	stores := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !persistence.Exists(dir) })
 	if t.given("data") || len(stores) > 0 { // otherwise CheckDirectories refuses them
@@ -93,7 +94,7 @@ func (t *translation) dataDirectory() {
 }
 
 // containerDirectories are the places for data, the best first: those on a volume outlast the container.
-func containerDirectories(in Input, named []string) (dirs []string) {
+func containerDirectories(in Input, named []string, id string) (dirs []string) {
 	var mounts []string
 	table, _ := os.ReadFile(filepath.Join(in.Root, "/proc/self/mountinfo")) // only Linux has it
 	for line := range strings.Lines(string(table)) {
@@ -115,6 +116,19 @@ func containerDirectories(in Input, named []string) (dirs []string) {
 	for _, v := range volumes {
 		if slices.Contains(mounts, filepath.Join(in.Root, v.mount)) {
 			add(filepath.Join(in.Root, v.dir))
+		}
+	}
+	if slices.Contains(mounts, filepath.Join(in.Root, "/kafka")) || slices.Contains(mounts, filepath.Join(in.Root, debeziumData)) {
+		if _, ok := parseID(id); !ok {
+			id = "1"
+		}
+		add(filepath.Join(in.Root, debeziumData, id)) // brokers may share the volume
+		// Those of wurstmeister's image are listed so that Kafka's data in them is noticed.
+		others, _ := filepath.Glob(filepath.Join(in.Root, "/kafka/kafka-logs*"))
+		for _, dir := range others {
+			if kafkaFile(dir) != "" {
+				add(dir)
+			}
 		}
 	}
 	if in.Environ["SLUICE_DATA"] == ImageData {

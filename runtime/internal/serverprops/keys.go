@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/textfile"
@@ -31,12 +30,7 @@ var removed = regexp.MustCompile(`^(zookeeper\..*|password\.encoder\..*|broker\.
 
 // foreign matches security keys that are common in brokers' files, and that no broker reads:
 // a client's, and those from which container images make the real ones.
-var foreign = regexp.MustCompile(`^(listener\.name\.[^.]+\.)?(security\.protocol|sasl\.mechanism|ssl\.(keystore|truststore|key)\.(filename|credentials))$`)
-
-// enforcing matches the keys that restrict clients. One that is not understood stops the
-// start: to ignore it would leave the node more open than the file says.
-var enforcing = regexp.MustCompile(`(?i)^(listener|advertised\.listener|ssl|tls|sasl|security|authori[sz]|super\.user|allow\.every|principal|delegation|connections\.max\.reauth)|` +
-	`\.policy\.class\.name$|^client\.quota\.callback`)
+var foreign = regexp.MustCompile(`^(listener\.name\.[^.]+\.)?(security\.protocol|sasl\.mechanisms?|ssl\.(ca|key|certificate)\.location|ssl\.(keystore|truststore|key)\.(filename|credentials))$`)
 
 // What keys look like, unlike a piece of a JAAS entry or of a PEM block.
 var (
@@ -53,6 +47,7 @@ func (t *translation) judge(properties []flume.Property) {
 	}
 	providers := t.providers(last)
 	afterSecret := false
+	unknown := map[*Line]string{}
 	for i, p := range properties {
 		l, text := t.Lines[i], strings.TrimSpace(p.Value)
 		c, known := configs.Broker.Find(p.Key)
@@ -61,7 +56,9 @@ func (t *translation) judge(properties []flume.Property) {
 			if p.Key == zooKeeperKey {
 				t.values[p.Key] = text
 			}
-			t.judgeUnknown(l, afterSecret)
+			if !t.judgeForeign(l, afterSecret) {
+				unknown[l] = text
+			}
 			afterSecret = afterSecret && l.Key == masked || topologies.IsSecret(l.Key) && l.Key != masked
 			continue
 		}
@@ -81,6 +78,8 @@ func (t *translation) judge(properties []flume.Property) {
 		}
 		value, err := providers.resolve(text)
 		switch {
+		case err != nil && !own && l.Pos.Line == 0:
+			t.cannotApply(l, p.Key, codeInvalid, p.Key+": "+err.Error(), "")
 		case err != nil:
 			t.fail(p.Key, p.Key+": "+err.Error(), "")
 		case own:
@@ -91,22 +90,22 @@ func (t *translation) judge(properties []flume.Property) {
 			t.judgeConfig(l, &config, value)
 		}
 	}
+	for _, l := range t.Lines {
+		if value, ok := unknown[l]; ok {
+			t.judgeUnknown(l, value)
+		}
+	}
 }
 
-func (t *translation) judgeUnknown(l *Line, afterSecret bool) {
-	near := configs.Broker.Nearest(l.Key)
-	misspelt := len(l.Key)-len(near) < 3 // rather than a plug-in's key that ends like it
-	// A container's environment also serves its scripts and clients, as with KAFKA_SASL_USERNAME.
-	stray := l.Pos.Line == 0 && !strings.HasPrefix(l.Key, "listener.name.")
-	hint := "remove the line"
-	if near != "" {
-		hint = fmt.Sprintf("did you mean %q?", near)
-	}
+// judgeForeign reports whether it recognizes a line that is no broker config of today's Kafka.
+func (t *translation) judgeForeign(l *Line, afterSecret bool) bool {
 	switch {
 	case l.Key == zooKeeperKey: // quorum says more
 		l.Verdict = NoEffect
 	case strings.HasPrefix(l.Key, "rsm.config."), strings.HasPrefix(l.Key, "rlmm.config."):
 		t.noEffect(l, "tiered storage needs no plug-in: name the store in --tier")
+	case strings.HasPrefix(l.Key, "confluent."):
+		t.noEffect(l, "it belongs to Confluent's broker")
 	case removed.MatchString(l.Key):
 		t.noEffect(l, "it belongs to ZooKeeper or to a Kafka before 4.0")
 	case foreign.MatchString(l.Key):
@@ -114,40 +113,57 @@ func (t *translation) judgeUnknown(l *Line, afterSecret bool) {
 	case l.Pos.Line > 0 && !keyForm.MatchString(l.Key) && (afterSecret || !wordForm.MatchString(l.Key)):
 		l.Key = masked
 		t.add(l, Unsupported, codeUnknown, topologies.Error, "this line is no broker config", `if it continues the line above, end that one with \; if it is a comment, begin it with #`)
-	case enforcing.MatchString(l.Key) && !stray || misspelt && enforcing.MatchString(near):
-		t.add(l, Unsupported, codeUnknown, topologies.Error, fmt.Sprintf("unknown security config %q", l.Key), hint)
 	default:
-		t.add(l, Unknown, codeUnknown, topologies.Warning, fmt.Sprintf("unknown config %q; Apache Kafka ignores it too", l.Key), hint)
+		return false
 	}
+	return true
 }
 
-// judgeConfig is more lenient than --broker-configs: a value that only tunes Kafka
-// differently does not stop the start.
+// judgeUnknown needs the values of all known keys.
+func (t *translation) judgeUnknown(l *Line, value string) {
+	_, _, config := splitKey(l.Key)
+	kind, meant, hint := "config", "", "remove the line"
+	if near := configs.Broker.Nearest(strings.ToLower(config)); near != "" {
+		near = strings.TrimSuffix(l.Key, config) + near
+		hint = fmt.Sprintf("did you mean %q?", near)
+		if len(l.Key)-len(near) < 3 { // misspelt, rather than a plug-in's key that ends like it
+			meant = t.lostRestriction(near, value)
+		}
+	}
+	if meant != "" {
+		kind = "security config"
+	}
+	t.cannotApply(l, meant, codeUnknown, fmt.Sprintf("unknown %s %q", kind, l.Key), hint)
+}
+
+// judgeConfig is more lenient than --broker-configs: see unapplied. An image may drop a
+// variable, but a file with a malformed value starts no Kafka.
 func (t *translation) judgeConfig(l *Line, c *configs.Config, value string) {
-	err, strict := c.Check(value), enforcing.MatchString(c.Name)
+	value = t.adapt(l, c, value)
+	err := c.Check(value)
 	switch {
 	case c.Name == "remote.log.storage.system.enable" && strings.EqualFold(value, "true") && t.in.Given["tier"] == "":
 		t.add(l, NoEffect, codeDiffers, topologies.Warning, "tiered storage stays off until the store is named",
 			"add --tier s3://BUCKET/PREFIX or hdfs://NAMENODE/DIR with a new prefix, and keep the topics' configs; Kafka's own objects are not read (docs/kafka/tiered-storage.md#coming-from-kafka)")
 		return
 	case err == nil:
-	case strict && (c.Refused || c.Form != nil && strings.Contains(c.Name, ".class")):
-		t.add(l, Unsupported, codeUnsupported, topologies.Error, err.Error(), "remove the line only if the node may run without what it enforces")
-		return
-	case strict:
-		t.fail(l.Key, err.Error(), "")
-		return
 	case c.Only != "":
 		t.add(l, NoEffect, codeDiffers, topologies.Warning, fmt.Sprintf("%s is always %s here: %s", l.Key, c.Only, c.Why), "")
 		return
-	case c.Refused, c.Passive && c.Form != nil:
+	case c.Refused && (value == "" || !mayProtect(l.Key)):
 		t.noEffect(l, c.Why)
 		return
-	case c.Name == "socket.request.max.bytes" && above(value, c.Max):
-		t.note(l.Key, "socket.request.max.bytes is capped at %d", int64(c.Max))
+	case c.Refused, c.Form != nil && strings.Contains(c.Name, ".class"):
+		t.cannotApply(l, l.Key, codeUnsupported, err.Error(), "remove the line only if the node may run without what it enforces")
+		return
+	case l.Key == protocolMapKey, l.Pos.Line > 0 && malformed(c, value):
+		t.fail(l.Key, err.Error(), "")
+		return
+	case value == "" && !configs.IsSecurity(l.Key):
+		t.cannotApply(l, "", codeInvalid, l.Key+" is empty", "")
 		return
 	default:
-		t.fail(l.Key, err.Error(), "")
+		t.cannotApply(l, l.Key, codeInvalid, err.Error(), "")
 		return
 	}
 	if c.Passive {
@@ -157,9 +173,4 @@ func (t *translation) judgeConfig(l *Line, c *configs.Config, value string) {
 	if c.Flag == "" {
 		t.Configs[l.Key] = c.Plain(value)
 	}
-}
-
-func above(value string, limit float64) bool {
-	n, err := strconv.ParseInt(value, 10, 32)
-	return err == nil && float64(n) > limit
 }

@@ -111,7 +111,11 @@ func (t *translation) listeners() (e endpoints, ok bool) {
 func (t *translation) legacyAddresses() {
 	v := t.values
 	if v["listeners"] != "" {
-		for _, key := range []string{"host.name", "port", "advertised.host.name", "advertised.port"} {
+		unused := []string{"host.name", "port"}
+		if !t.legacyAdvertised() {
+			unused = append(unused, "advertised.host.name", "advertised.port")
+		}
+		for _, key := range unused {
 			t.noEffect(t.Line(key), "listeners overrides it")
 		}
 		return
@@ -121,6 +125,18 @@ func (t *translation) legacyAddresses() {
 	if v["advertised.listeners"] == "" && v["advertised.host.name"]+v["advertised.port"] != "" {
 		v["advertised.listeners"] = "PLAINTEXT://" + net.JoinHostPort(cmp.Or(v["advertised.host.name"], v["host.name"]), cmp.Or(v["advertised.port"], port))
 	}
+}
+
+// legacyAdvertised applies advertised.host.name to a listener on all interfaces, as Kafka did
+// before 3.0, and reports whether it did.
+func (t *translation) legacyAdvertised() bool {
+	v := t.values
+	own, ok := parseAddress(strings.TrimPrefix(v["listeners"], "PLAINTEXT://"))
+	if !ok || !own.wildcard() || v["advertised.host.name"] == "" || v["advertised.listeners"]+v["process.roles"] != "" {
+		return false
+	}
+	v["advertised.listeners"] = "PLAINTEXT://" + net.JoinHostPort(v["advertised.host.name"], cmp.Or(v["advertised.port"], own.port))
+	return true
 }
 
 func (t *translation) listenerList(key string) (list []listener, ok bool) {
@@ -208,7 +224,7 @@ func (t *translation) clientListeners(clients, advertised []listener) {
 	}
 }
 
-// unusedOverrides refuses listener.name.NAME.* for a name that the file does not know: the
+// unusedOverrides reports listener.name.NAME.* for a name that the file does not know: the
 // listener that was meant would run without it.
 func (t *translation) unusedOverrides(e endpoints) {
 	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
@@ -218,7 +234,8 @@ func (t *translation) unusedOverrides(e endpoints) {
 			continue
 		}
 		if e.protocols[name] == "" {
-			t.fail(key, "there is no listener "+name, "correct the name, or remove the line")
+			_, _, config := splitKey(key)
+			t.cannotApply(t.Line(key), t.lostRestriction(config, t.Configs[key]), codeInvalid, "there is no listener "+name, "correct the name, or remove the line")
 		} else {
 			t.noEffect(t.Line(key), name+" is not in listeners")
 		}

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/textfile"
-	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 	"github.com/sluicehq/sluice/topologies/flume"
 )
@@ -22,6 +21,8 @@ const (
 
 // reference is Kafka's ${PROVIDER:[PATH:]KEY}.
 var reference = regexp.MustCompile(`\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}`)
+
+var errProviderClass = errors.New("a provider's class must be Kafka's FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider: Java plug-ins cannot be loaded")
 
 // provider looks up one reference.
 type provider func(path, key string) (string, error)
@@ -51,11 +52,9 @@ func (t *translation) providers(properties map[string]flume.Property) providers 
 				continue
 			}
 			all[name] = t.fromEnvironment(pattern)
-		case "":
-			t.fail("config.providers", fmt.Sprintf("the provider %q has no class", name), "set "+prefix+"class")
-		default:
-			t.add(t.Line(prefix+"class"), Unsupported, codeUnsupported, topologies.Error, "Java plug-ins cannot be loaded",
-				"use Kafka's FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider")
+		default: // an error only for a line that refers to it
+			t.cannotApply(t.Line(t.firstSet(prefix+"class", "config.providers")), "", codeUnsupported, errProviderClass.Error(), "")
+			all[name] = func(string, string) (string, error) { return "", errProviderClass }
 		}
 	}
 	return all

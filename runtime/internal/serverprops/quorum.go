@@ -133,7 +133,7 @@ func (t *translation) member(id int32, e endpoints) (member, bool) {
 		t.noEffect(t.Line(serversKey), votersKey+" overrides it")
 	}
 	if len(roles) == 0 && t.values[m.key] == "" {
-		if l := t.Line(zooKeeperKey); l != nil && !t.given("cluster") && !t.given("nats-url") {
+		if l := t.Line(zooKeeperKey); t.values[zooKeeperKey] != "" && !t.given("cluster") && !t.given("nats-url") {
 			t.withoutZooKeeper(l)
 		}
 		return m, false

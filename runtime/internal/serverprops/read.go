@@ -36,6 +36,11 @@ type Input struct {
 	HTTP string
 	// Variables allows the variables and the mounted files of Kafka's images. Path may then be empty.
 	Variables bool
+	// Unprefixed lets Debezium's variables alone configure the node. Their names are so general
+	// that a node with topology files may have them for another purpose.
+	Unprefixed bool
+	// Unconfigured means that the node runs as Kafka's image even without any variable.
+	Unconfigured bool
 	// Properties are the Java system properties given as flags.
 	Properties map[string]string
 	// Root is where the paths of images and pods begin; "" is /.
@@ -63,6 +68,8 @@ type Result struct {
 	System jaas.Properties
 	// Users are the passwords of the SCRAM users that a new cluster begins with, by name.
 	Users map[string]string
+
+	unapplied []unapplied
 }
 
 // translation is a Result in the making.
@@ -92,7 +99,9 @@ func Read(in Input) (*Result, error) {
 	t.dataDirectory()
 	id := t.nodeID()
 	t.Consent.Clients, t.Consent.Nodes = t.consents() && !t.given("kafka"), t.consents() && !t.given("cluster")
-	if all, ok := t.listeners(); ok {
+	all, ok := t.listeners()
+	t.reportUnapplied(all)
+	if ok {
 		t.quorum(id, all)
 		t.unusedOptions(options, t.uses(all)["sasl"])
 	}

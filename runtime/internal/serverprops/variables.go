@@ -29,9 +29,9 @@ const (
 	imageDefault = "the image's default"
 )
 
-// notKeys matches the variables that configure Java, its logging, or Confluent's REST proxy,
+// notKeys matches the variables that configure Java, its logging, the start script or Confluent's REST proxy,
 // and those that Kubernetes and Docker's links make for a service whose name begins with kafka.
-var notKeys = regexp.MustCompile(`^KAFKA_((.*_)?OPTS|VERSION|HOME|DEBUG|DATA_DIRS|(TOOLS_)?LOG4J_.*|JMX_.*|REST_.*|` +
+var notKeys = regexp.MustCompile(`^KAFKA_((.*_)?OPTS|VERSION|HOME|DEBUG|DATA(_DIRS)?|CREATE_TOPICS(_SEPARATOR)?|.*_COMMAND|([0-9]+_)?(NAME|ENV_.*)|(TOOLS_)?LOG4J_.*|JMX_.*|REST_.*|` +
 	`(.*_)?(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT_[0-9]+_(TCP|UDP).*))$`)
 
 // noEffectHere matches those of notKeys, and of Bitnami's own, whose owner may expect an effect.
@@ -72,12 +72,16 @@ type variables struct {
 
 // ReadsVariables reports whether Read takes the variables of Kafka's images.
 func (in Input) ReadsVariables() bool {
-	return in.Variables && (len(BrokerVariables(in.Environ)) > 0 || in.mountedFile() != "")
+	return in.Variables && (in.Unconfigured || in.Unprefixed && isDebezium(in.Environ) || len(BrokerVariables(in.Environ)) > 0 || in.mountedFile() != "")
 }
 
 // mountedFile is the server.properties that one of the images would start from, or "".
 func (in Input) mountedFile() string {
-	return existing(in.Root, apacheFile, filepath.Join(bitnamiConfigDir(in.Environ), "server.properties"))
+	paths := []string{apacheFile, filepath.Join(bitnamiConfigDir(in.Environ), "server.properties")}
+	if isDebezium(in.Environ) {
+		paths = append(paths, debeziumFile)
+	}
+	return existing(in.Root, paths...)
 }
 
 // existing is the first of paths that exists below root, or "".
@@ -89,6 +93,9 @@ func existing(root string, paths ...string) string {
 	}
 	return ""
 }
+
+// placeKeys say where the node is, or that other containers belong to it.
+var placeKeys = []string{"listeners", "advertised.listeners", "advertised.host.name", zooKeeperKey, "process.roles", votersKey, serversKey}
 
 // addVariables returns the properties of the file, overridden by those of the variables.
 func addVariables(r *Result, in Input, file []flume.Property) []flume.Property {
@@ -103,10 +110,17 @@ func addVariables(r *Result, in Input, file []flume.Property) []flume.Property {
 	}
 	files := v.takeAll(secretFile)
 	v.mapNames(b.active)
-	if !b.active && r.File == environment && v.get("listeners")+v.get("advertised.listeners")+v.get("advertised.host.name")+v.get(zooKeeperKey)+v.get("process.roles") == "" {
-		v.put("advertised.listeners", "PLAINTEXT://localhost:9092", imageDefault) // as without any variable
+	declared := v.get("listeners") != ""
+	switch {
+	case b.active:
+		b.defaultListener()
+	case isDebezium(in.Environ):
+		v.applyDebezium(in.Environ)
+	case r.File == environment && !slices.ContainsFunc(placeKeys, v.hasVariable):
+		v.put("advertised.listeners", "PLAINTEXT://localhost:9092", imageDefault) // as in Apache's image
 	}
 	v.deriveListeners()
+	v.fillKRaft(declared)
 	v.restoreListenerNames()
 	v.secretFiles(files)
 	b.apply()
@@ -147,8 +161,12 @@ func (v *variables) get(key string) string { return strings.TrimSpace(v.property
 
 // put replaces the value of key by one that follows from a variable.
 func (v *variables) put(key, value, variable string) {
-	v.properties = slices.DeleteFunc(v.properties, func(p flume.Property) bool { return p.Key == key })
+	v.remove(key)
 	v.properties = append(v.properties, flume.Property{Key: key, Value: value, Pos: topologies.Pos{File: variable}})
+}
+
+func (v *variables) remove(keys ...string) {
+	v.properties = slices.DeleteFunc(v.properties, func(p flume.Property) bool { return slices.Contains(keys, p.Key) })
 }
 
 // fill is put for a key that has no value.
@@ -166,11 +184,16 @@ func (v *variables) refuse(place, message, hint string) {
 	v.add(&Line{Pos: topologies.Pos{File: place}}, Unsupported, codeInvalid, topologies.Error, message, hint)
 }
 
+// cannotApplySecret is for a variable that matters only with TLS or SASL.
+func (v *variables) cannotApplySecret(variable, message, hint string) {
+	v.cannotApply(&Line{Pos: topologies.Pos{File: variable}}, anySecurityKey, codeInvalid, message, hint)
+}
+
 // read returns the text of the file that a variable names, without its final line breaks.
 func (v *variables) read(variable, path string) string {
 	text, err := textfile.ReadRegular(path, fileBytesMax)
 	if err != nil {
-		v.refuse(variable, err.Error(), fmt.Sprintf("mount the file there, readable by user %d", os.Getuid()))
+		v.cannotApplySecret(variable, err.Error(), fmt.Sprintf("mount the file there, readable by user %d", os.Getuid()))
 	}
 	return strings.TrimRight(string(text), "\r\n")
 }
@@ -263,6 +286,8 @@ func (v *variables) secretFiles(files map[string]string) {
 			v.warn(name, "it has no effect: no listener uses TLS", "")
 		case !wins && v.get(key) != "":
 			v.warn(name, "it has no effect: "+v.property(key).Pos.File+" sets "+key, "")
+		case !wins && existing("", path) == "":
+			v.warn(name, "it has no effect: there is no file "+path, "")
 		case strings.HasSuffix(key, ".location"):
 			v.put(key, path, name)
 		default:
@@ -299,12 +324,13 @@ func (t *translation) unusedVariables() {
 }
 
 // consents reports whether the user has chosen the listeners as Kafka's images are told
-// to, or has asked for no protection at all. They may then be public, whatever their protocol.
+// to, or has asked for no protection by sluice's own settings. They may then be public, whatever their protocol.
 func (t *translation) consents() bool {
 	if l := t.Line("listeners"); l != nil && l.Pos.File != imageDefault {
 		return t.Variables && l.Pos.File != t.in.Path
 	}
-	return t.Variables && t.in.Path == "" && !slices.ContainsFunc(slices.Collect(maps.Keys(t.values)), func(key string) bool {
+	overrides, _ := configs.AtStart(t.in.Given["broker-configs"]) // its own setting reports an error
+	return t.Variables && t.in.Path == "" && !slices.ContainsFunc(slices.Collect(maps.Keys(overrides)), func(key string) bool {
 		return configs.IsSecurity(key) && key != protocolMapKey && t.values[key] != ""
 	}) && !slices.ContainsFunc([]string{"acls", "sasl-mechanisms", "initial-users", "tls-cert"}, t.given)
 }

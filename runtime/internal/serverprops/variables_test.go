@@ -30,7 +30,7 @@ func put(t *testing.T, root string, files words) {
 // the configs, and what the node would print.
 func container(t *testing.T, variables string, files words) (r *Result, got words, said string) {
 	t.Helper()
-	in := Input{Variables: true, Root: t.TempDir(), Environ: words{}}
+	in := Input{Variables: true, Unprefixed: true, Root: t.TempDir(), Environ: words{}}
 	put(t, in.Root, files)
 	for line := range strings.Lines(variables) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
@@ -92,7 +92,7 @@ func TestVariablesAreReadAsKafkasImagesReadThem(t *testing.T) {
 			want:      words{"kafka": "PLAINTEXT://0.0.0.0:1,SSL://0.0.0.0:2", "kafka-advertise": "PLAINTEXT://k:1,SSL://[::1]:2", "consent": "true"},
 		},
 		"no listeners":                      {variables: "KAFKA_NUM_PARTITIONS=3", want: words{"kafka-advertise": "PLAINTEXT://localhost:9092", "num-partitions": "3", "consent": "true"}},
-		"no listeners, but logins":          {variables: "KAFKA_SASL_ENABLED_MECHANISMS=PLAIN", want: words{"consent": "false"}},
+		"no listeners, but logins":          {variables: "KAFKA_SASL_ENABLED_MECHANISMS=PLAIN", want: words{"consent": "true"}, says: "no effect here: KAFKA_SASL_ENABLED_MECHANISMS"},
 		"only a client's":                   {variables: "KAFKA_BOOTSTRAP_SERVERS=k:1\nKAFKA_OPTS=-Da=b\nKAFKA_PORT=tcp://k:1\nKAFKA_ADVERTISED_LISTENERS=", says: "no variables"},
 		"an unknown one":                    {variables: "KAFKA_NODE_ID=1\nKAFKA_X9=1", says: `KAFKA_X9: warning[SL0403]: unknown config "x9"`},
 		"a client's, and Java's":            {variables: "KAFKA_NODE_ID=1\nKAFKA_SASL_USERNAME=a\nKAFKA_JMX_PORT=1", says: "no effect here: KAFKA_JMX_PORT"},
@@ -154,6 +154,40 @@ func TestVariablesAreReadAsKafkasImagesReadThem(t *testing.T) {
 			variables: zk + "KAFKA_DEFAULT_REPLICATION_FACTOR=2\nKAFKA_CONTROLLER_QUORUM_VOTERS=1@k1:9099,2@k2:9099",
 			want:      words{"kafka": "PLAINTEXT://0.0.0.0:9092", "cluster": "0.0.0.0:9099", "bootstrap": "n1,n2", "routes": "nats://k1:9099"},
 		},
+		"Debezium with ZooKeeper": {
+			variables: "ZOOKEEPER_CONNECT=zk:2181\nBROKER_ID=3",
+			want:      words{"node": "n3", "kafka": "PLAINTEXT://:9092", "kafka-advertise": "PLAINTEXT://" + containerIP() + ":9092", "consent": "true"},
+		},
+		"Debezium's addresses": {
+			variables: "HOST_NAME=k\nPORT=1\nADVERTISED_HOST_NAME=out\nADVERTISED_PORT=2",
+			want:      words{"kafka": "PLAINTEXT://k:1", "kafka-advertise": "PLAINTEXT://out:2"},
+		},
+		"Debezium's published port": {variables: "ZOOKEEPER_CONNECT=zk\nKAFKA_ADVERTISED_LISTENERS=PLAINTEXT://out:2", want: words{"kafka": "PLAINTEXT://:9092"}},
+		"Debezium's link":           {variables: "ZK_NAME=/k/zk\nZK_PORT_2181_TCP=tcp://zk:2181", want: words{"kafka": "PLAINTEXT://:9092"}},
+		"a pod's variables":         {variables: "ZK_PORT_2181_TCP=tcp://zk:2181\nNODE_ID=worker-1\nHOST_NAME=a\nPORT=80", says: "no variables"},
+		"Debezium's leftovers":      {variables: zk + "BROKER_ID=7\nHOST_NAME=a", want: words{"node": "n2", "kafka": "PLAINTEXT://0.0.0.0:9092"}},
+		"Debezium's voter": {
+			variables: "CLUSTER_ID=abc\nNODE_ID=2\nKAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093",
+			want:      words{"kafka": "PLAINTEXT://:9092", "cluster": ":9093", "bootstrap": "n1,n2"},
+		},
+		"Debezium's controller": {variables: "NODE_ROLE=controller\nCONTROLLER_PORT=7\nKAFKA_CONTROLLER_QUORUM_VOTERS=1@a:7", want: words{"kafka": "", "cluster": ":7"}},
+		"Debezium's broker":     {variables: "NODE_ROLE=broker\nNODE_ID=2\nKAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093", want: words{"routes": "nats://a:9093", "bootstrap": ""}},
+		"Debezium's volumes": {
+			variables: "BROKER_ID=4", files: words{mounts: mounted("/kafka/data"), debeziumFile: "broker.id=0\nnum.partitions=2"},
+			want: words{"data": "/kafka/data/4", "node": "n4", "num-partitions": "2"},
+		},
+		"wurstmeister's": {
+			variables: "KAFKA_BROKER_ID=-1\nKAFKA_LISTENERS=PLAINTEXT://:9092\nKAFKA_ADVERTISED_HOST_NAME=out\nKAFKA_CREATE_TOPICS=a:1:1", files: words{mounts: mounted("/kafka")},
+			want: words{"kafka-advertise": "PLAINTEXT://out:9092", "data": "/kafka/data/1"},
+		},
+		"Bitnami's published port": {variables: "KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://out:2", want: words{"kafka": "PLAINTEXT://:9092"}},
+		"Bitnami's old port":       {variables: "ALLOW_PLAINTEXT_LISTENER=yes\nKAFKA_PORT_NUMBER=7", want: words{"kafka": "PLAINTEXT://:7"}},
+		"values that only Kafka takes": {
+			variables: "KAFKA_LISTENERS=A://:1\nKAFKA_LISTENER_SECURITY_PROTOCOL_MAP=A:PLAINTEXT,A:SASL_SSL\nKAFKA_SASL_ENABLED_MECHANISMS=PLAIN,X,PLAIN\n" +
+				"KAFKA_SUPER_USERS=a;User:b\nKAFKA_LOG_RETENTION_MS=-2\nKAFKA_OFFSETS_TOPIC_NUM_PARTITIONS=2000\nKAFKA_SOCKET_REQUEST_MAX_BYTES=2000000000",
+			want: words{protocolMapKey: "A:SASL_SSL", "sasl.enabled.mechanisms": "PLAIN", "super.users": "User:b", "log.retention.ms": "-1", "offsets-topic-num-partitions": "1000"},
+			says: "socket.request.max.bytes is capped at 104857600",
+		},
 		"no volume":          {variables: image + "KAFKA_LOG_DIRS=/tmp/logs", files: words{mounts: mounted()}, want: words{"data": "/var/lib/sluice"}, says: "/tmp/logs is on no volume"},
 		"Confluent's volume": {variables: image, files: words{mounts: mounted("/var/lib/sluice", "/var/lib/kafka")}, want: words{"data": "/var/lib/kafka/data"}},
 		"Bitnami's volume":   {variables: image, files: words{mounts: mounted("/bitnami")}, want: words{"data": "/bitnami/kafka/data"}},
@@ -182,16 +216,16 @@ func TestVariablesAreReadAsKafkasImagesReadThem(t *testing.T) {
 
 func TestAnErrorNamesItsVariable(t *testing.T) {
 	for variables, want := range (words{
-		"KAFKA_NUM_PARTITIONS=x":                                                   "KAFKA_NUM_PARTITIONS: error",
-		"KAFKA_ADVERTISED_LISTENERS=EXT://k:1":                                     "KAFKA_ADVERTISED_LISTENERS: error[SL0401]: listener EXT has no security protocol",
-		"KAFKA_NODE_ID=1\nKAFKA_SSL_CLIENT_AUTHH=required":                         "KAFKA_SSL_CLIENT_AUTHH: error",
-		"KAFKA_CFG_AUTHORIZER_CLASS_NAME=a.B":                                      "remove the variable only if",
-		"KAFKA_ADVERTISED_LISTENERS=SSL://k:1\nKAFKA_SSL_KEY_CREDENTIALS=x":        "KAFKA_SSL_KEY_CREDENTIALS: error",
-		saslCFG + "KAFKA_CLIENT_USERS=a,b\nKAFKA_CLIENT_PASSWORDS=hunter2":         "one password for each",
-		saslCFG + "KAFKA_NODE_ID_COMMAND=hostname":                                 "set KAFKA_CFG_NODE_ID to its result",
-		zk + "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3":                            "the same KAFKA_CONTROLLER_QUORUM_VOTERS",
-		"KAFKA_CFG_LISTENERS=SSL://:1\nKAFKA_TLS_EXTERNAL_CLIENT_AUTH=required":    "there is no listener EXTERNAL",
-		"KAFKA_CFG_LISTENERS=SSL://:1\nKAFKA_TLS_TYPE=PEM\nKAFKA_CFG_NODE_ID=1000": "kafka.keystore.key",
+		"KAFKA_LOG_RETENTION_HOURS=x":                                                                       "KAFKA_LOG_RETENTION_HOURS: error",
+		"KAFKA_ADVERTISED_LISTENERS=EXT://k:1":                                                              "KAFKA_ADVERTISED_LISTENERS: error[SL0401]: listener EXT has no security protocol",
+		"KAFKA_LISTENERS=SSL://:1\nKAFKA_SSL_CLIENT_AUTHH=required":                                         "KAFKA_SSL_CLIENT_AUTHH: error",
+		"KAFKA_CFG_AUTHORIZER_CLASS_NAME=a.B":                                                               "remove the variable only if",
+		"KAFKA_ADVERTISED_LISTENERS=SSL://k:1\nKAFKA_SSL_KEY_CREDENTIALS=x":                                 "KAFKA_SSL_KEY_CREDENTIALS: error",
+		saslCFG + "KAFKA_CLIENT_USERS=a,b\nKAFKA_CLIENT_PASSWORDS=hunter2":                                  "one password for each",
+		saslCFG + "KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND=x":                                                "set KAFKA_CFG_CONTROLLER_QUORUM_VOTERS to its result",
+		zk + "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3":                                                     "the same KAFKA_CONTROLLER_QUORUM_VOTERS",
+		"KAFKA_CFG_LISTENERS=SSL://:1\nKAFKA_TLS_CLIENT_AUTH=none\nKAFKA_TLS_EXTERNAL_CLIENT_AUTH=required": "there is no listener EXTERNAL",
+		"KAFKA_CFG_LISTENERS=SSL://:1\nKAFKA_TLS_TYPE=PEM\nKAFKA_CFG_NODE_ID=1000":                          "kafka.keystore.key",
 	}) {
 		if r, _, said := container(t, variables, nil); r.Err() == nil || !strings.Contains(r.Err().Error(), want) || strings.Contains(said, "hunter2") {
 			t.Errorf("%q: %v; want %q and no secret", variables, r.Err(), want)
