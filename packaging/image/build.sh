@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # build.sh BINARY [default|jre]: builds one of the Dockerfile's images from a static
 # binary, as localhost/sluice:latest or localhost/sluice:jre. It needs root, Go and buildah,
-# but no daemon and no registry: debootstrap makes the base of jre, unless buildah has it.
+# but no daemon and no registry: debootstrap makes the base image, unless buildah has it.
 set -euo pipefail
 binary=$(realpath "${1:?usage: build.sh BINARY [default|jre]}")
 cd "$(dirname "$0")/../.."
@@ -19,22 +19,22 @@ import() {
 
 case ${2:-default} in
 default) options=(--tag localhost/sluice:latest) ;;
-jre)
-  options=(--tag localhost/sluice:jre --target jre)
-  base=docker.io/library/$(sed -n 's/^FROM \(.*\) AS jre$/\1/p' Dockerfile)
-  if ! buildah inspect --type image "$base" >/dev/null 2>&1; then
-    suite=${base##*:}
-    debootstrap --variant=minbase "${suite%-slim}" "$work/base" >/dev/null
-    rm -f "$work"/base/var/cache/apt/archives/*.deb
-    import "$work/base" "$base"
-  fi
-  ;;
+jre) options=(--tag localhost/sluice:jre --target jre) ;;
 *) echo "build.sh: no image $2; there are default and jre" >&2 && exit 2 ;;
 esac
 
+base=docker.io/library/$(sed -n 's/^FROM \(.*\) AS base$/\1/p' Dockerfile)
+if ! buildah inspect --type image "$base" >/dev/null 2>&1; then
+  suite=${base##*:}
+  debootstrap --variant=minbase "${suite%-slim}" "$work/base" >/dev/null
+  # What the slim image leaves out.
+  rm -rf "$work"/base/var/{cache/apt,lib/apt/lists}/* "$work"/base/usr/share/{info,locale,man}/*
+  find "$work/base/usr/share/doc" -type f ! -name copyright -delete
+  import "$work/base" "$base"
+fi
+
 # What the Dockerfile's first stage would leave.
 install -D -m 755 "$binary" "$work/build/out/sluice"
-install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$work/build/etc/ssl/certs/ca-certificates.crt"
 packaging/image/layout.sh "$work/build/out"
 import "$work/build" localhost/sluice-build
 

@@ -6,7 +6,7 @@
 sluice=${SLUICE_BINARY:-}
 if [ -z "${TEST_WORK:-}" ]; then
   need helm kubectl etcd kube-{apiserver,controller-manager,scheduler,proxy} kubelet containerd /usr/lib/cni/ptp
-  need dnsmasq busybox jq curl openssl ip iptables unshare
+  need debootstrap dnsmasq busybox jq curl openssl ip iptables unshare
   need_containers
   [ -x "$sluice" ] || skip "needs a static binary's absolute path in SLUICE_BINARY"
   packaging/image/build.sh "$sluice"

@@ -49,7 +49,7 @@ need_containers() {
 # a network namespace of its own, where every port is free.
 with_images() {
   local name
-  need ip iptables unshare
+  need debootstrap ip iptables unshare
   need_containers
   sluice=${SLUICE_BINARY:-}
   [ -x "$sluice" ] || skip "needs a static binary's absolute path in SLUICE_BINARY"
