@@ -58,7 +58,7 @@ func served(h handlers) []api {
 			needs: checks{eachRecordTopic(acl.Write), transactionalBatches(acl.Write)}},
 		{key: 1, min: 4, max: 18, name: "Fetch", maxBytes: sizeClient, copies: true, handle: h.fetches.fetch,
 			needs: checks{eachRecordTopic(acl.Read), followerFetch(acl.ClusterAction)}},
-		{key: 2, min: 1, max: 11, name: "ListOffsets", maxBytes: sizeClient, handle: h.partitions.listOffsets,
+		{key: 2, min: 0, max: 11, name: "ListOffsets", maxBytes: sizeClient, handle: h.partitions.listOffsets,
 			needs: checks{eachTopic(acl.Describe)}},
 		{key: 3, min: 0, max: 13, name: "Metadata", maxBytes: sizeClient, handle: h.topics.metadata,
 			needs: checks{eachTopic(acl.Describe), autoCreation(acl.Create).orCluster(acl.Create), clusterOperationsField(acl.Describe)}},

@@ -14,7 +14,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// ListOffsets (2), versions 1 to 11: offsets by time.
+// ListOffsets (2), versions 0 to 11: offsets by time. For version 0 see offsetsBefore.
 //
 //   - A time is answered with the first record that is as late, which is looked
 //     for inside of its batch; without one with -1 and no error.
@@ -118,6 +118,11 @@ func addGaps(ref partition.Ref, want *kmsg.ListOffsetsRequestTopicPartition, dea
 
 func offsetAt(ref partition.Ref, c *confirmation, want *kmsg.ListOffsetsRequestTopicPartition, committed bool, version int16, p *kmsg.ListOffsetsResponseTopicPartition) error {
 	p.Offset, p.Timestamp, p.LeaderEpoch = offsetUnknown, offsetUnknown, -1
+	if version == 0 {
+		var err error
+		p.OldStyleOffsets, err = offsetsBefore(ref, c, want)
+		return err
+	}
 	if since, special := offsetSince[want.Timestamp]; want.Timestamp < 0 && (!special || version < since) {
 		return kerr.UnsupportedVersion
 	}
