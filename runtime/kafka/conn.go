@@ -197,10 +197,21 @@ func (c *conn) next() (*request, error) {
 	if err != nil {
 		return nil, err
 	}
+	r, err := c.readRequest(h, left)
+	if err != nil {
+		s.countUnanswered(h, err)
+	}
+	return r, err
+}
+
+// readRequest reads the left bytes that follow h, and puts the request into the queue.
+func (c *conn) readRequest(h header, left int) (*request, error) {
+	s := c.server
 	a, version, err := s.apis.find(h)
 	if err != nil {
 		return nil, err
 	}
+	s.statsOf(a).CountRequest(version)
 	if err := c.session.admit(a, left+prefixSize); err != nil {
 		return nil, err
 	}

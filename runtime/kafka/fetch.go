@@ -148,6 +148,7 @@ func (f *fetch) write(out *output) {
 		b = binary.BigEndian.AppendUint32(b, uint32(f.reply.SessionID))
 	}
 	out.small = b
+	f.count(results)
 	f.topics(out, results, flexible)
 	if flexible {
 		out.small = f.handler.appendEndpoints(out.small, f.moved)

@@ -58,6 +58,9 @@ func (r *request) reserveShare(bytes int) bool {
 // it can be spilled.
 func (h *fetchHandler) answerShare(r *request, resp kmsg.Response) {
 	fetched, ok := resp.(*kmsg.ShareFetchResponse)
+	if ok {
+		h.countShareFetch(fetched)
+	}
 	size := int(used(resp).bytes)
 	if !ok || size < takeBelow {
 		r.answer(resp)

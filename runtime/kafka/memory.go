@@ -30,7 +30,7 @@ type Memory struct {
 	connections atomic.Int64
 	spills      atomic.Int64
 	evicted     events
-	invalid     events
+	invalid     atomic.Int64
 
 	sockets, deepSockets        *sendfile.Limiter
 	allRemote                   bool // for tests, whose clients are all local
@@ -92,7 +92,7 @@ func (m *Memory) Stats() MemoryStats {
 			"decoding": schema.WorkPool().Stats(), "schemas": m.state.Schemas.Stats(),
 			"producers": m.state.Producers.Stats(), "groups": m.state.Groups.Stats(), "transactions": m.state.Transactions.Stats(),
 		},
-		Spills: m.spills.Load(), Evictions: m.evicted.count.Load(), InvalidBatches: m.invalid.count.Load(),
+		Spills: m.spills.Load(), Evictions: m.evicted.count.Load(), InvalidBatches: m.invalid.Load(),
 		FetchedBytes: m.fetchedBytes.Load(), ZeroCopyBytes: m.zeroCopyBytes.Load(),
 	}
 }

@@ -52,6 +52,9 @@ func (h *produceHandler) produce(r *request) {
 		err = p.walk()
 	}
 	if err != nil {
+		if !plain(err) {
+			r.stats().CountCode(closingCode(err), 1)
+		}
 		p.discard()
 		r.refuse(err)
 		return
@@ -136,6 +139,8 @@ type producedPart struct {
 	index  int32
 	answer partition.Appended
 	done   func(partition.Appended) // its own method, bound once
+
+	batchBytes int
 }
 
 func (p *producedPart) settle(a partition.Appended) {
@@ -210,6 +215,7 @@ func (p *produce) topic(w *walker) {
 		part := p.part()
 		part.index = w.int32()
 		batch, null := w.bytes()
+		part.batchBytes = len(batch)
 		w.tags()
 		t.count++
 		p.inTxn = p.inTxn || len(batch) >= record.HeaderSize && record.Batch(batch).Transactional()
@@ -302,6 +308,7 @@ func (p *produce) settle() {
 	if r.charged > connAllowance {
 		r.held.Resize(p.bookkeeping())
 	}
+	p.count()
 	if p.acks != 0 {
 		r.answerLate(p)
 		return
@@ -365,12 +372,18 @@ func (p *produce) write(out *output) {
 	out.endFrame(at, size)
 }
 
+// code is the partition's error code in a response of this version.
+func (p *producedPart) code(version int16) int16 {
+	code := codeOf(p.answer.Err)
+	if code == kerr.TransactionAbortable.Code && version < producedAbortable {
+		return kerr.InvalidTxnState.Code
+	}
+	return code
+}
+
 func (p *producedPart) append(b []byte, r *request, t *producedTopic) []byte {
 	a := &p.answer
-	flexible, code := r.version >= 9, codeOf(a.Err)
-	if code == kerr.TransactionAbortable.Code && r.version < producedAbortable {
-		code = kerr.InvalidTxnState.Code
-	}
+	flexible, code := r.version >= 9, p.code(r.version)
 	b = binary.BigEndian.AppendUint32(b, uint32(p.index))
 	b = binary.BigEndian.AppendUint16(b, uint16(code))
 	b = binary.BigEndian.AppendUint64(b, uint64(a.Base))

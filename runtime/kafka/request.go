@@ -92,6 +92,7 @@ func (r *request) encode(resp kmsg.Response, size int) []byte {
 		r.amend(resp)
 	}
 	resp.SetVersion(r.version)
+	r.countResponse(resp)
 	if told, ok := resp.(kmsg.SetThrottleResponse); ok {
 		told.SetThrottle(r.conn.server.throttler.throttle(r, used(resp)))
 	}

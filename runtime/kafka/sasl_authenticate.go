@@ -65,6 +65,7 @@ func (c *conn) rawToken() error {
 	c.guard(r, func() {
 		s := c.session
 		reply, ok := s.step(token, r.came)
+		r.countRawToken(ok)
 		if !ok || s.state == authenticated && s.offer.Name() == "GSSAPI" { // whose last message has no reply
 			r.silence()
 			return

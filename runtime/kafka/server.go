@@ -22,6 +22,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/denial"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
+	"github.com/sluicehq/sluice/runtime/internal/requeststats"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
@@ -53,6 +54,8 @@ type Options struct {
 	Memory *Memory
 	// Denials records what the Authorizer denies; nil: a recorder for this server alone.
 	Denials *denial.Recorder
+	// Requests counts requests and limits the log of refusals; nil: for this server alone.
+	Requests *requeststats.Recorder
 	// SkipValidation stores produced batches without reading their records.
 	SkipValidation bool
 	// Schemas is for the topics that validate schemas; with nil they refuse all records.
@@ -134,6 +137,9 @@ func New(o Options) *Server {
 	}
 	if o.Denials == nil {
 		o.Denials = &denial.Recorder{Audit: o.Audit}
+	}
+	if o.Requests == nil {
+		o.Requests = new(requeststats.Recorder)
 	}
 	l := o.Limits.withDefaults()
 	if o.Memory == nil {
@@ -326,10 +332,10 @@ func (s *Server) count(c *conn, reason error) {
 		}
 	case errors.Is(reason, errFrame):
 		s.bad.Add(1)
-		s.log.Info("closed a client connection after a malformed or unsupported request", "host", host, "why", reason)
+		s.logClosed("closed a client connection after a malformed or unsupported request", host, reason)
 	default:
 		s.dropped.Add(1)
-		s.log.Info("closed a client connection", "host", host, "why", reason)
+		s.logClosed("closed a client connection", host, reason)
 	}
 }
 

@@ -43,7 +43,7 @@ func (p *produce) prepare(w *producer.Write, flush func()) error {
 	}
 	sum, err := validateFor(w.ID.Topic, b, &config, h.schemas)
 	if err != nil {
-		h.noteInvalid(p.request, w.ID, err)
+		h.memory.invalid.Add(1)
 		return err
 	}
 	// Retention, time lookups and the timestamp limits trust the header.
@@ -83,13 +83,6 @@ func validate(b record.Batch, config *partition.Config, ids schemaCheck) (record
 		return sum, &refusedBatch{kerr.InvalidRecord, why}
 	}
 	return sum, nil
-}
-
-// noteInvalid counts a refused batch, and logs one now and then.
-func (h *produceHandler) noteInvalid(r *request, id partition.ID, err error) {
-	if h.memory.invalid.note() {
-		r.log().Warn("refused an invalid batch", "partition", id.String(), "err", err)
-	}
 }
 
 // recompress replaces the batch of w, whose records are plain bytes long. The

@@ -79,7 +79,9 @@ func (c *conn) write() {
 		out.reset()
 		now := time.Now()
 		for _, r := range turn {
-			r.api.times.add(now.Sub(r.came))
+			took := now.Sub(r.came)
+			r.api.times.add(took)
+			r.stats().ObserveLatency(took)
 			c.release(r)
 		}
 		if err != nil {
