@@ -71,6 +71,6 @@ var nodeFlagGroups = []help.Group{
 		insecure-public`},
 	{Title: "Security between nodes", Flags: `cluster-key cluster-cert cluster-cert-key cluster-ca cluster-crl cluster-previous
 		cluster-previous-routes cluster-previous-key`},
-	{Title: "Admin API, metrics and audit log", Flags: `http-hosts http-tls http-admins http-readers http-trust-owner partition-metrics audit-log
+	{Title: "Admin API, metrics and audit log", Flags: `http-hosts http-tls http-admins http-readers http-trust-owner partition-metrics jmx-exporter-metrics audit-log
 		audit-log-size`},
 }

@@ -52,7 +52,7 @@ if that file exists and --settings is not given.`,
 		"group-initial-rebalance-delay", "offsets-topic-num-partitions", "transaction-state-log-num-partitions", "broker-configs", "sasl-mechanisms", "initial-users", "acls", "super-users", "flush", "drain",
 		"tier", "tier-backup", "tier-backup-grace", "tier-interval", "tier-scrub-interval", "tier-compression", "tier-principal", "tier-keytab",
 		"registry", "schema-registry", "schema-registry-ca",
-		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "zero-copy-fetch", "partition-metrics", "scrub-interval", "scrub-rate", "allow-exec", "allow-chaos", "insecure-public", "log-level")
+		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "zero-copy-fetch", "partition-metrics", "jmx-exporter-metrics", "scrub-interval", "scrub-rate", "allow-exec", "allow-chaos", "insecure-public", "log-level")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d, err := cli.ParseProperties(properties)
 		if err == nil {

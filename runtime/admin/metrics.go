@@ -23,7 +23,7 @@ import (
 // metrics serves the node's status in Prometheus' format, with the process' own.
 func (s *Server) metrics() http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(collector{s.snapshot, s.o.Node.ActorTree, s.o.Node.Traffic, s.o.Access, s.o.PartitionMetrics},
+	r.MustRegister(collector{s.snapshot, s.o.Node.ActorTree, s.o.Node.Traffic, s.o.Access, s.o.PartitionMetrics, newBrokerCollector(s.o.JMXExporterMetrics)},
 		s.chaos, s.fleet(), linkAPI{s},
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -41,6 +41,7 @@ type collector struct {
 	access  *httpauth.Guard
 
 	partitions string // see Options.PartitionMetrics
+	broker     *brokerCollector
 }
 
 const (
@@ -180,6 +181,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	traffic := c.traffic(ctx)
 	m.traffic(st.Node, traffic)
 	m.lags(st.Node, traffic.Lags, labels)
+	if traffic.Broker != nil {
+		c.broker.collect(m, &st, traffic.Broker, labels)
+	}
 }
 
 // groupLabel quotes a name that is not printable: clients choose it.

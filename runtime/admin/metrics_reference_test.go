@@ -21,6 +21,7 @@ A node serves these at ` + "`/metrics`" + ` in Prometheus' text format, with the
 A series appears once its subject exists: a node without agents has no source metrics. On an agent's metrics,
 ` + "`component`" + ` is the name from the configuration and ` + "`kind`" + ` its type. [Monitoring](../operate/monitoring.md) has alerts and a dashboard.
 Series with a partition label depend on [the size of the cluster](../operate/monitoring.md#many-partitions).
+A broker can also serve metrics [under Kafka's names](jmx-metrics.md).
 An agent started with ` + "`-Dflume.monitoring.type=http` or `prometheus`" + ` also serves Flume's own counters under Flume's names.
 
 | metric | type | labels | meaning |

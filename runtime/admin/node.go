@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/share"
 	"github.com/sluicehq/sluice/internal/logcleaner"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/brokermetrics"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -140,9 +141,10 @@ type Traffic struct {
 	Logins  *Logins           `json:"logins,omitempty"`
 	Denials *int64            `json:"acl_denials,omitempty"` // nil without ACLs
 	TLS     []TLSStatus       `json:"tls,omitempty"`
-	// Compaction and Shares are for the metrics only.
-	Compaction *logcleaner.Stats    `json:"-"`
-	Shares     []share.ArchiveStats `json:"-"`
+	// Broker, Compaction and Shares are for the metrics only.
+	Broker     *brokermetrics.Snapshot `json:"-"`
+	Compaction *logcleaner.Stats       `json:"-"`
+	Shares     []share.ArchiveStats    `json:"-"`
 }
 
 // RequestTimes are how long Kafka's requests of one kind took.

@@ -73,6 +73,8 @@ type Options struct {
 	Schemas Schemas
 	// PartitionMetrics says whether /metrics has series for each partition: on, off, or else in small clusters.
 	PartitionMetrics string
+	// JMXExporterMetrics adds series under the names of a Kafka broker's.
+	JMXExporterMetrics bool
 	// Fleet has the cluster's edge hosts; nil on an agent.
 	Fleet *fleet.Service
 	// EdgeHost limits what a cluster that Node has joined may ask of it.

@@ -42,6 +42,8 @@ type Node struct {
 	EncryptionKeyFile string
 	// PartitionMetrics is on, off or auto; "" is auto.
 	PartitionMetrics string
+	// JMXExporterMetrics adds series under the names of a Kafka broker's.
+	JMXExporterMetrics bool
 	// Fleet is the address that edge agents join; "" opens no port.
 	Fleet string
 	// Registry is where the built-in schema registry listens; "": nowhere.
@@ -157,6 +159,7 @@ var settings = []setting{
 	{"validate-batches", "true", "read the records of each produced batch and refuse a broken one, as Kafka does", validateBatches},
 	{"zero-copy-fetch", "true", "send large batches to plaintext consumers straight from the page cache, by sendfile (Linux)", zeroCopyFetch},
 	{"partition-metrics", "auto", "whether /metrics has series for each partition: on, off, or auto (on up to 1000 partitions in the cluster)", partitionMetrics},
+	{"jmx-exporter-metrics", "false", "also serve broker metrics under the kafka_* names that Strimzi's JMX exporter rules give", truth(func(n *Node) *bool { return &n.JMXExporterMetrics })},
 	{"tier", "", "where topics with remote.storage.enable keep their older records, the same on every node: s3://BUCKET/PREFIX, hdfs://NAMENODE/DIR or file:///DIR", text(func(n *Node) *string { return &n.Tier.URL })},
 	{"tier-backup", "false", "back up the whole cluster to --tier: every topic, and all metadata, secrets included", truth(func(n *Node) *bool { return &n.Tier.Backup })},
 	{"tier-backup-grace", "24h", "how long --tier-backup keeps a deleted topic, and goes on once no node has that flag", duration(func(n *Node) *time.Duration { return &n.Tier.BackupGrace })},

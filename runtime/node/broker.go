@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/link"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/requeststats"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/tiering"
 	"github.com/sluicehq/sluice/runtime/kafka"
@@ -42,6 +43,7 @@ type kafkaService struct {
 	security *nodeSecurity
 	quotas   *kafka.Quotas
 	memory   *kafka.Memory
+	requests requeststats.Recorder
 	tiering  *tiering.Service // nil without a tier
 	schemas  *schemaService
 	standbys *link.Standbys
@@ -248,7 +250,7 @@ func (ks *kafkaService) serverOptions(b *broker.Broker, o kafka.Options) kafka.O
 	o.Quotas, o.Authorizer, o.Audit = ks.quotas, ks.security.authorizer, ks.security.audit
 	o.Certificates = ks.security.certs
 	o.Schemas, o.Registry = ks.schemas.decoder, ks.schemas.registry
-	o.Denials = &ks.agentAccess.denials
+	o.Denials, o.Requests = &ks.agentAccess.denials, &ks.requests
 	o.Memory, o.SkipValidation = ks.memory, ks.opt.Config.Kafka.SkipValidation
 	users, _ := newPrivileged(ks.opt.Config) // secureAdminAPI has reported the error
 	o.Credentials = &users

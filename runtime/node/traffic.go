@@ -17,6 +17,7 @@ func (n *Node) Traffic(ctx context.Context) (t admin.Traffic) {
 	t.Memory, t.TLS = n.memoryUse(), n.tlsStatus()
 	if s := n.served.Load(); s != nil {
 		t.Requests = requestTimes(s.kafka)
+		t.Broker = brokerSnapshot(s, &n.requests)
 		if n.authorizer != nil {
 			t.Denials = new(n.agentAccess.denials.Count())
 		}
