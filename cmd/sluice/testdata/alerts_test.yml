@@ -40,6 +40,10 @@ tests:
       - {series: 'sluice_topic_offline_partitions{job="s", node="cut-off", topic="ok"}', values: 1x60}
       - {series: 'sluice_topic_offline_partitions{job="s", node="n2", topic="ok"}', values: 0x60}
       - {series: 'sluice_topic_under_replicated_partitions{job="s", node="n1", topic="large"}', values: 4x60}
+      - {series: 'sluice_topic_under_min_isr_partitions{job="s", node="n1", topic="t"}', values: 1x60}
+      - {series: 'sluice_topic_under_min_isr_partitions{job="s", node="n1", topic="ok"}', values: 0x60}
+      - {series: 'sluice_topic_refused_batches_total{job="s", node="n1", topic="t"}', values: 0+1x60}
+      - {series: 'sluice_topic_refused_batches_total{job="s", node="n1", topic="once"}', values: 0x56 9x3}
       - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="billing", topic="t", partition="0"}', values: 0+60x60}
       - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="catching-up", topic="t", partition="0"}', values: 9000-60x60}
       - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="close", topic="t", partition="0"}', values: 0+1x60}
@@ -101,6 +105,8 @@ tests:
           - {value: 1, labels: '{alertname="SluicePartitionOffline", topic="large"}'}
           - {value: 1, labels: '{alertname="SluicePartitionUnderReplicated", topic="t"}'}
           - {value: 1, labels: '{alertname="SluicePartitionUnderReplicated", topic="large"}'}
+          - {value: 1, labels: '{alertname="SluicePartitionUnderMinISR", topic="t"}'}
+          - {value: 1, labels: '{alertname="SluiceRecordsRefused", topic="t"}'}
           - {value: 1, labels: '{alertname="SluiceGroupFallingBehind", group="billing", topic="t"}'}
           - {value: 1, labels: '{alertname="SluiceSourceBehind", component="r1"}'}
           - {value: 1, labels: '{alertname="SluiceChannelFillingUp", component="c1"}'}
