@@ -14,7 +14,7 @@ literal text could become a password.`,
 A server.properties asks for protection that sluice cannot give.
 
 It names a Java class of its own (an authorizer, a callback handler, a principal
-builder, a policy), delegation tokens, or a way for nodes to log in to each other
+builder, a policy), or a way for nodes to log in to each other
 that they lack. Running without it would leave the node more open than the file
 says, so the node does not start. The message names the replacement.`,
 

@@ -27,10 +27,12 @@ const (
 	FeatureRecovery Feature = "recovery"
 	// FeatureRefill says that no node serves a log while it is refilled from the tier.
 	FeatureRefill Feature = "refill"
+	// FeatureDelegationTokens says that every node can check a login with a delegation token.
+	FeatureDelegationTokens Feature = "delegation-tokens"
 )
 
 // understood are the features of this version.
-var understood = []Feature{FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery, FeatureRefill}
+var understood = []Feature{FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery, FeatureRefill, FeatureDelegationTokens}
 
 // featureKind is the kind of the objects that record enabled features.
 const featureKind = "feature"

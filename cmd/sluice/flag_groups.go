@@ -68,7 +68,7 @@ var nodeFlagGroups = []help.Group{
 		tier-principal tier-keytab`},
 	{Title: "Schema registry", Flags: "registry schema-registry schema-registry-ca"},
 	{Title: "Client security", Flags: `tls-cert tls-key tls-client-auth tls-ca tls-crl sasl-mechanisms initial-users acls super-users
-		insecure-public`},
+		delegation-token-key-file insecure-public`},
 	{Title: "Security between nodes", Flags: `cluster-key cluster-cert cluster-cert-key cluster-ca cluster-crl cluster-previous
 		cluster-previous-routes cluster-previous-key`},
 	{Title: "Admin API, metrics and audit log", Flags: `http-hosts http-tls http-admins http-readers http-trust-owner partition-metrics jmx-exporter-metrics audit-log

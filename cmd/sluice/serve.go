@@ -49,7 +49,7 @@ if that file exists and --settings is not given.`,
 		"kafka", "kafka-advertise", "cluster", "cluster-advertise", "cluster-direct", "cluster-lost-after", "routes", "bootstrap", "bootstrap-expect", "nats-url", "nats-credentials", "cluster-key", "cluster-cert", "cluster-cert-key", "cluster-ca", "cluster-crl",
 		"cluster-previous", "cluster-previous-routes", "cluster-previous-key", "tls-cert", "tls-key", "tls-client-auth", "tls-ca", "tls-crl",
 		"fleet", "broker-id", "rack", "auto-create-topics", "num-partitions", "default-replication-factor", "replication-factor-clamp",
-		"group-initial-rebalance-delay", "offsets-topic-num-partitions", "transaction-state-log-num-partitions", "broker-configs", "sasl-mechanisms", "initial-users", "acls", "super-users", "flush", "drain",
+		"group-initial-rebalance-delay", "offsets-topic-num-partitions", "transaction-state-log-num-partitions", "broker-configs", "sasl-mechanisms", "initial-users", "delegation-token-key-file", "acls", "super-users", "flush", "drain",
 		"tier", "tier-backup", "tier-backup-grace", "tier-interval", "tier-scrub-interval", "tier-compression", "tier-principal", "tier-keytab",
 		"registry", "schema-registry", "schema-registry-ca",
 		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "zero-copy-fetch", "partition-metrics", "jmx-exporter-metrics", "scrub-interval", "scrub-rate", "allow-exec", "allow-chaos", "insecure-public", "log-level")

@@ -67,6 +67,7 @@ var kinds = []Kind{
 	{Name: Quota},
 	{Name: User, Secret: true},
 	{Name: ACL},
+	{Name: "delegation-token", Secret: true, Feature: "delegation-tokens"},
 	{Name: Scaling, Feature: "recovery"},
 
 	{Name: "fleet-certificate", Scope: AtFailover, Secret: true, Feature: "fleet"},

@@ -169,6 +169,21 @@ var (
 		Setting: "--ttl",
 		Effect:  "a join token expires",
 	})
+	DelegationTokenExpiry = add(&Period{
+		Name: "DelegationTokenExpiry", Default: day, Floor: 20 * time.Second,
+		Setting: "delegation.token.expiry.time.ms",
+		Effect:  "a delegation token that nobody renews expires",
+	})
+	DelegationTokenLifetime = add(&Period{
+		Name: "DelegationTokenLifetime", Default: week, Floor: 30 * time.Second,
+		Setting: "delegation.token.max.lifetime.ms",
+		Effect:  "a delegation token expires despite renewals",
+	})
+	DelegationTokenSweep = add(&Period{
+		Name: "DelegationTokenSweep", Default: time.Hour, Floor: 10 * time.Second,
+		Setting: "delegation.token.expiry.check.interval.ms",
+		Effect:  "expired delegation tokens are removed",
+	})
 	CertificateWarning = add(&Period{
 		Name: "CertificateWarning", Default: 30 * day, Floor: 30 * time.Second,
 		Effect: "a certificate with no more time left is logged as expiring",

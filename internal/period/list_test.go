@@ -69,9 +69,6 @@ var exemptions = map[string][]string{
 		"internal/schema/datum Day",
 	},
 	"a Kafka config whose default has no effect": {
-		"topologies/configs delegation.token.expiry.check.interval.ms",
-		"topologies/configs delegation.token.expiry.time.ms",
-		"topologies/configs delegation.token.max.lifetime.ms",
 		"topologies/configs log.retention.check.interval.ms",
 		"topologies/configs sasl.login.refresh.buffer.seconds",
 		"topologies/configs sasl.oauthbearer.assertion.claim.exp.seconds",

@@ -38,6 +38,8 @@ type Node struct {
 	// InitialPasswords are further initial users, by name.
 	InitialPasswords map[string]string
 
+	// DelegationTokenKeyFile has the secret key of delegation tokens; "": the broker configs may.
+	DelegationTokenKeyFile string
 	// EncryptionKeyFile has the keys that encrypt Dir; "": it is not encrypted.
 	EncryptionKeyFile string
 	// PartitionMetrics is on, off or auto; "" is auto.
@@ -141,6 +143,7 @@ var settings = []setting{
 	{"broker-configs", "", "broker configs by their Kafka names: \"log.retention.hours=24 super.users='User:CN=a b'\"; secrets only from the environment or the settings file", brokerConfigs},
 	{"sasl-mechanisms", "", "comma-separated mechanisms of the SASL listeners, as in sasl.enabled.mechanisms: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, GSSAPI or OAUTHBEARER", saslMechanisms},
 	{"initial-users", "", "file of users that the cluster imports once; sluice user create --initial-users writes it", text(func(n *Node) *string { return &n.InitialUsers })},
+	{"delegation-token-key-file", "", "file with a secret that turns delegation tokens on, the same on every node; as delegation.token.secret.key", text(func(n *Node) *string { return &n.DelegationTokenKeyFile })},
 	{"acls", "false", "check every Kafka request against the ACLs, and deny it unless one allows it", enableACLs},
 	{"super-users", "", "principals that ACLs do not restrict: \"User:admin;User:ops\"", superUsers},
 	{"tls-cert", "", "PEM file with the node's certificate chain for TLS listeners, or a PKCS12 or JKS keystore; reloaded when it changes", tlsCert},

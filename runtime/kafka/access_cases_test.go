@@ -391,6 +391,8 @@ func securityCases() []aclCase {
 		return &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: s.group}}}
 	}
 	notNow := []*kerr.Error{kerr.IllegalSaslState}
+	// Tokens need logins and a key, so e2e/secure/tokens_test.go has their ACLs.
+	noTokens := []*kerr.Error{kerr.DelegationTokenRequestNotAllowed, kerr.DelegationTokenAuthDisabled}
 	return []aclCase{
 		{key: kmsg.CreateACLs, needs: alter, request: createACL, effect: acls},
 		{key: kmsg.DescribeACLs, needs: describe, setup: withACL, request: acls, shows: other},
@@ -399,6 +401,10 @@ func securityCases() []aclCase {
 		{key: kmsg.AlterUserSCRAMCredentials, needs: alter, request: setPassword, effect: users},
 		{key: kmsg.DescribeUserSCRAMCredentials, needs: describe, request: users, shows: `"Iterations":4096`,
 			setup: func(s *scene) { must[kmsg.Response](s, 0, setPassword(s)) }},
+		{key: kmsg.CreateDelegationToken, fails: noTokens, request: fixed(&kmsg.CreateDelegationTokenRequest{})},
+		{key: kmsg.RenewDelegationToken, fails: noTokens, request: fixed(&kmsg.RenewDelegationTokenRequest{})},
+		{key: kmsg.ExpireDelegationToken, fails: noTokens, request: fixed(&kmsg.ExpireDelegationTokenRequest{})},
+		{key: kmsg.DescribeDelegationToken, fails: noTokens, request: fixed(&kmsg.DescribeDelegationTokenRequest{})},
 		{key: kmsg.SASLHandshake, fails: notNow, request: fixed(&kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"})},
 		{key: kmsg.SASLAuthenticate, fails: notNow, request: fixed(&kmsg.SASLAuthenticateRequest{})},
 	}

@@ -44,7 +44,13 @@ var auditors = map[kmsg.Key]auditor{
 	kmsg.CreateACLs:                auditorOf(auditCreateACLs),
 	kmsg.DeleteACLs:                auditorOf(auditDeleteACLs),
 	kmsg.AlterUserSCRAMCredentials: auditorOf(auditAlterCredentials),
+	kmsg.CreateDelegationToken:     auditedByHandler,
+	kmsg.RenewDelegationToken:      auditedByHandler,
+	kmsg.ExpireDelegationToken:     auditedByHandler,
 }
+
+// auditedByHandler is for APIs whose messages do not say what was changed, or why not.
+func auditedByHandler(kmsg.Request, kmsg.Response, recordChange) {}
 
 // auditChanges notes what the handler has done, for answer to record. What ACLs denied is
 // not in resp yet.

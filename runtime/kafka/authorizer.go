@@ -66,6 +66,8 @@ func (a *authorizer) deny(c *client, request string, op acl.Operation, on acl.Re
 		return kerr.GroupAuthorizationFailed.Code
 	case acl.TransactionalID:
 		return kerr.TransactionalIDAuthorizationFailed.Code
+	case acl.User:
+		return kerr.DelegationTokenAuthorizationFailed.Code
 	}
 	return kerr.ClusterAuthorizationFailed.Code
 }

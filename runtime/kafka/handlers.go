@@ -19,6 +19,7 @@ type handlers struct {
 	partitions *partitionHandler
 	configs    *configHandler
 	security   *securityHandler
+	tokens     *tokenHandler
 	cluster    *clusterHandler
 }
 
@@ -32,6 +33,7 @@ func newHandlers(o Options, l Limits, v *clusterView, t *throttler) handlers {
 		partitions: &partitionHandler{v},
 		configs:    &configHandler{v, o.Log, o.Certificates},
 		security:   &securityHandler{v, o.Authorizer != nil, o.Credentials},
+		tokens:     &tokenHandler{tokens: o.Tokens, log: o.Log},
 		cluster:    &clusterHandler{v},
 	}
 }

@@ -21,6 +21,7 @@ type client struct {
 	host                      string              // its address, without the port
 	software, softwareVersion string              // from ApiVersions
 	principal                 string              // User:ANONYMOUS unless it has authenticated
+	token                     string              // the id of the delegation token that it logged in with, if any
 	inProcess                 *inprocess.Identity // nil for the client of a listener
 }
 

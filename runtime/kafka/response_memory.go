@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/runtime/internal/delegation"
 )
 
 // What building and encoding a response takes, roughly.
@@ -13,6 +15,8 @@ const (
 	configsResponseBytes   = 32 << 10
 	// unknownResponseBytes stands for a listing whose size only its maker knows.
 	unknownResponseBytes = 1 << 20
+	// tokenResponseBytes is the memory that describing one delegation token takes.
+	tokenResponseBytes = 1 << 10
 	// smallResponse is built without a reservation.
 	smallResponse = 64 << 10
 )
@@ -49,6 +53,10 @@ func (v *clusterView) expectedResponse(body kmsg.Request) int {
 		return v.partitionsDescribed(b) * partitionResponseBytes
 	case *kmsg.DescribeConfigsRequest:
 		return len(b.Resources) * configsResponseBytes
+	case *kmsg.DescribeDelegationTokenRequest:
+		if v.broker != nil {
+			return delegation.Stored(v.image()) * tokenResponseBytes
+		}
 	case *kmsg.OffsetFetchRequest:
 		all := func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil }
 		if b.Version < 8 && b.Topics == nil || slices.ContainsFunc(b.Groups, all) {

@@ -54,6 +54,10 @@ var schemas = map[int16]string{
 	35: "{s [4]}",                                                                                           // DescribeLogDirs
 	36: "y",                                                                                                 // SASLAuthenticate
 	37: "{s 4 {[4]}} 4 1",                                                                                   // CreatePartitions
+	38: "3+:s 3+:s {s s} 8",                                                                                 // CreateDelegationToken
+	39: "y 8",                                                                                               // RenewDelegationToken
+	40: "y 8",                                                                                               // ExpireDelegationToken
+	41: "{s s}",                                                                                             // DescribeDelegationToken
 	42: "[s]",                                                                                               // DeleteGroups
 	43: "1+:1 {s [4]} 4",                                                                                    // ElectLeaders
 	44: "{1 s {s 1 s}} 1",                                                                                   // IncrementalAlterConfigs

@@ -62,7 +62,7 @@ func (h *securityHandler) alterSCRAMCredentials(r *request) {
 	q := controller.AlterUsers{DecoyKey: rand.Text()}
 	for _, name := range names {
 		c := changes[name]
-		if guard := h.credentials; guard != nil && !owner && !guard.MayAlter(r.client.aclClient().Principal, security.User(name)) {
+		if guard := h.credentials; guard != nil && !owner && !guard.MayAlter(r.client.adminPrincipal(), security.User(name)) {
 			c.err = errPrivilegedUser
 		}
 		if c.err == nil {
@@ -88,7 +88,7 @@ func (h *securityHandler) alterSCRAMCredentials(r *request) {
 // errPrivilegedUser is no authorization error: clients take that for a missing ACL, and drop its message.
 var errPrivilegedUser = &controller.Refusal{
 	Code: kerr.PolicyViolation,
-	Why: "This user is a super user or has a role in the admin API. Log in as that user, a super user or one of --http-admins; " +
+	Why: "This user is a super user or has a role in the admin API. Log in as that user, a super user or one of --http-admins, and not with a delegation token; " +
 		"a first administrator comes from --initial-users, or is created before the node's settings name it",
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
+	"github.com/sluicehq/sluice/runtime/internal/delegation"
 	"github.com/sluicehq/sluice/runtime/internal/denial"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/requeststats"
@@ -72,6 +73,8 @@ type Options struct {
 	Certificates *certs.Watcher
 	// SASL makes clients log in; nil: they are anonymous, or who their certificate says.
 	SASL *sasl.Listener
+	// Tokens are the delegation tokens, the same that SASL was built with; nil disables them.
+	Tokens *delegation.Tokens
 	// Authorizer checks each request against the ACLs; nil allows everything.
 	Authorizer *acl.Authorizer
 	// Credentials says whose SCRAM credentials a client may alter, beyond its ACLs; nil: anyone's.

@@ -139,17 +139,34 @@ func (s *session) admit(a *api, size int) error {
 // checkExpiry ends an expired session at its next request, as Kafka does: clients
 // re-authenticate only when they have something to send.
 func (s *session) checkExpiry(a *api) error {
-	if s.expires.IsZero() || a.key == saslHandshakeKey || time.Now().Before(s.expires) {
+	if s.expires.IsZero() || a.key == saslHandshakeKey {
+		return nil
+	}
+	why := s.whyExpired()
+	if why == "" {
 		return nil
 	}
 	s.listener.Stats.Expired.Add(1)
 	e := s.event()
-	e.Type, e.Request, e.Detail = audit.Denial, a.name, "the session has expired and the client did not re-authenticate"
+	e.Type, e.Request, e.Detail = audit.Denial, a.name, why
 	s.conn.server.o.Audit.Record(e)
 	if s.conn.server.pending.expired.note() {
 		s.conn.server.log.Warn("closed a connection: "+e.Detail, "listener", e.Listener, "host", e.Host, "principal", shortened(string(e.Principal)))
 	}
 	return errSessionOver
+}
+
+// whyExpired is "" while the session lasts. It also ends with a token that is expired early.
+func (s *session) whyExpired() string {
+	if !time.Now().Before(s.expires) {
+		return "the session has expired and the client did not re-authenticate"
+	}
+	if s.identity.Token != "" {
+		if _, err := s.conn.server.o.Tokens.Check(s.identity.Token); err != nil {
+			return "the session's delegation token has expired"
+		}
+	}
+	return ""
 }
 
 // attach keeps the requests of clients that have not logged in out of the others' memory.
@@ -202,7 +219,7 @@ func (s *session) complete(id sasl.Identity) error {
 		s.reauthAfter = now.Add(min(minReauthInterval, s.expires.Sub(now)/2))
 	}
 	s.state, s.identity, s.exchange, s.requests, s.tokens = authenticated, id, nil, 0, 0
-	s.conn.client.principal = string(id.Principal)
+	s.conn.client.principal, s.conn.client.token = string(id.Principal), id.Token
 	return nil
 }
 
@@ -254,8 +271,12 @@ func (s *session) event() audit.Event {
 	if s.offer != nil {
 		e.Mechanism = s.offer.Name()
 	}
+	token := s.identity.Token
 	if s.exchange != nil && s.exchange.Identity().Principal != "" {
-		e.Principal = s.exchange.Identity().Principal
+		e.Principal, token = s.exchange.Identity().Principal, s.exchange.Identity().Token
+	}
+	if token != "" {
+		e.Resource = tokenResource(token)
 	}
 	if s.exchange != nil && s.reauthenticating() {
 		e.Detail = "re-authentication"

@@ -22,7 +22,7 @@ func (h *clusterHandler) hearStandby(r *request, req *kmsg.DescribeClusterReques
 	if standbys == nil || !found || !n.Concerns(h.image(), resp.ClusterID) {
 		return false
 	}
-	if !linkmeta.MayFence(h.image(), string(r.client.aclClient().Principal), r.may(acl.Alter, acl.Cluster, acl.ClusterName)) {
+	if !linkmeta.MayFence(h.image(), string(r.client.standbyPrincipal()), r.may(acl.Alter, acl.Cluster, acl.ClusterName)) {
 		return false
 	}
 	r.background(func() {

@@ -56,6 +56,7 @@ type kafkaService struct {
 	led atomic.Bool
 	// autoCreate says whether topics come into being when they are asked for.
 	autoCreate atomic.Bool
+	tokens     tokenService
 }
 
 func newKafkaService(b *base, cluster *membership, sec *nodeSecurity) *kafkaService {
@@ -105,6 +106,9 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 	}
 	ks.cluster.caughtUp.Store(true)
 	if err := ks.security.storeInitialUsers(ctx, b.Controller()); err != nil {
+		return err
+	}
+	if err := ks.tokens.start(ks.base, b.Controller()); err != nil {
 		return err
 	}
 	if ks.opt.Config.Kafka.Listen != "" {
@@ -204,7 +208,7 @@ func (ks *kafkaService) listen(ctx context.Context, s *serving) (*serving, error
 	var first string
 	var places, needUsers []string
 	for i, l := range listeners {
-		o, err := ks.security.listenerOptions(l, ks.serverOptions(s.broker, kafka.Options{Listener: l.Name, Standbys: ks.standbys}))
+		o, err := ks.security.listenerOptions(l, ks.serverOptions(s.broker, kafka.Options{Listener: l.Name, Standbys: ks.standbys, Tokens: ks.tokens.current.Load()}))
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", security.ListenerName(l.Name), err)
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
+	"github.com/sluicehq/sluice/runtime/internal/delegation"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
@@ -23,6 +24,9 @@ func Check(c config.Node) error {
 		}
 	}
 	if _, err := initialUsers(c); err != nil {
+		return err
+	}
+	if _, err := delegation.ReadConfig(c.Kafka.Configs, c.DelegationTokenKeyFile); err != nil {
 		return err
 	}
 	if err := checkTier(c); err != nil {
@@ -66,7 +70,9 @@ func (sec *nodeSecurity) listenerOptions(l config.Listener, o kafka.Options) (ka
 	}
 
 	if l.Protocol.SASL() {
-		if o.SASL, err = sec.sasl.Listener(listenerProps(sec.opt.Config.Kafka, l)); err != nil {
+		logins := sec.sasl
+		logins.Tokens = o.Tokens
+		if o.SASL, err = logins.Listener(listenerProps(sec.opt.Config.Kafka, l)); err != nil {
 			return o, err
 		}
 	}

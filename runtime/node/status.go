@@ -92,10 +92,19 @@ func (ks *kafkaService) accessWarnings() (warnings []admin.Reason) {
 	if s.addr != "" && ks.security.authorizer == nil && image.ACLs().Len() > 0 {
 		warn("ACLs are stored, but this node has no authorizer, so every Kafka client may do everything; restart it with its security settings, or with --acls")
 	}
+	tokens := ks.tokens.current.Load()
+	if s.addr != "" && tokens != nil {
+		if warning := tokens.Warning(); warning != "" {
+			warn("%s", warning)
+		}
+	}
 	if image.HasUsers() {
 		if !hasUsers(ks.opt.Config) {
 			warn("users are stored, but this node asks nobody to log in; restart it with its security settings or a SASL listener, or remove the users with sluice user delete")
 		}
+		return warnings
+	}
+	if tokens.Enabled() && len(s.needUsers) < len(s.kafka) { // clients get tokens on another listener
 		return warnings
 	}
 	next := "run sluice user create NAME --initial-users FILE, and restart with --initial-users FILE"

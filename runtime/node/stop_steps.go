@@ -92,6 +92,7 @@ func (s *stopSteps) CloseServices(ctx context.Context) {
 	if served.unwatch != nil {
 		served.unwatch()
 	}
+	s.node.tokens.stop()
 	s.node.agentAccess.close(ctx)
 	_ = served.inside.Close(ctx) // as above
 }

@@ -9,7 +9,6 @@ import (
 const (
 	kafkaSecurity = "org.apache.kafka.common.security."
 	noLogins      = "it configures how a Kafka broker logs in to another; nodes authenticate each other with a key or certificates"
-	noTokens      = "there are no delegation tokens"
 )
 
 // brokerSecurity are the configs of TLS, SASL and ACLs. All are read at start. A class
@@ -66,6 +65,12 @@ var brokerSecurity = atStart(join(
 			kafkaSecurity+"plain.internals.PlainServerCallbackHandler", kafkaSecurity+"scram.internals.ScramServerCallbackHandler")},
 		{Name: "sasl.server.max.receive.size", Type: Int, Default: "524288", Doc: "The largest request before a client has logged in."},
 
+		{Name: "delegation.token.expiry.check.interval.ms", Type: Long, Default: "3600000", Min: 1, Max: math.MaxInt64, Doc: "How often expired delegation tokens are removed, at most once a second. They are refused from their expiry on."},
+		{Name: "delegation.token.expiry.time.ms", Type: Long, Default: "86400000", Min: 1, Max: math.MaxInt64, Doc: "How long a delegation token lasts after its creation or renewal."},
+		{Name: "delegation.token.master.key", Type: Password, Doc: "The name of delegation.token.secret.key before Kafka 2.8."},
+		{Name: "delegation.token.max.lifetime.ms", Type: Long, Default: "604800000", Min: 1, Max: math.MaxInt64, Doc: "How long a delegation token lasts with all its renewals, up to about 35 years."},
+		{Name: "delegation.token.secret.key", Type: Password, Doc: "Turns delegation tokens on. It must be the same on every node. --delegation-token-key-file overrides it."},
+
 		{Name: "allow.everyone.if.no.acl.found", Type: Boolean, Default: "false", Doc: "Whether a resource without any ACL is open to everyone."},
 		{Name: "authorizer.class.name", Type: String, Doc: "Turns ACLs on. Only Kafka's own authorizers.", Form: builtIn(
 			"org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer")},
@@ -107,14 +112,6 @@ var brokerSecurity = atStart(join(
 		{Name: "sasl.oauthbearer.jwt.retriever.class", Type: Class, Default: kafkaSecurity + "oauthbearer.DefaultJwtRetriever", Form: kafkasClass},
 		{Name: "sasl.oauthbearer.scope", Type: String},
 		{Name: "sasl.oauthbearer.token.endpoint.url", Type: String, Sensitive: true}, // it may hold a password
-	}),
-	noEffect(noTokens, Table{
-		{Name: "delegation.token.expiry.check.interval.ms", Type: Long, Default: "3600000"},
-		{Name: "delegation.token.expiry.time.ms", Type: Long, Default: "86400000"},
-		{Name: "delegation.token.max.lifetime.ms", Type: Long, Default: "604800000"},
-	}),
-	refused(noTokens+"; give those clients SCRAM users", Table{
-		{Name: "delegation.token.secret.key", Type: Password},
 	}),
 	refused("Java plug-ins cannot be loaded", Table{
 		{Name: "security.providers", Type: String},

@@ -102,7 +102,6 @@ func TestWhatTheReleaseAcceptedIsStillAccepted(t *testing.T) {
 
 func TestConfigsThatWouldMisleadAreRefusedWithAReason(t *testing.T) {
 	for text, want := range map[string]string{
-		"delegation.token.secret.key=hunter2":                                             "no delegation tokens",
 		"listener.name.outside.ssl.client.auth=yes":                                       "required",
 		"listener.name.outside.plian.sasl.jaas.config=hunter2":                            "unknown config",
 		"listener.name.outside.plain.sasl.jaas.config=Module hunter2":                     "in quotes",

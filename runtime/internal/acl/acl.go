@@ -30,6 +30,8 @@ const (
 	DescribeConfigs = kmsg.ACLOperationDescribeConfigs
 	AlterConfigs    = kmsg.ACLOperationAlterConfigs
 	IdempotentWrite = kmsg.ACLOperationIdempotentWrite
+	CreateTokens    = kmsg.ACLOperationCreateTokens
+	DescribeTokens  = kmsg.ACLOperationDescribeTokens
 )
 
 // The resource types that requests name.
@@ -38,6 +40,8 @@ const (
 	Group           = kmsg.ACLResourceTypeGroup
 	Cluster         = kmsg.ACLResourceTypeCluster
 	TransactionalID = kmsg.ACLResourceTypeTransactionalId
+	DelegationToken = kmsg.ACLResourceTypeDelegationToken
+	User            = kmsg.ACLResourceTypeUser
 )
 
 // ClusterName is the name of the one Cluster resource.

@@ -72,6 +72,7 @@ func planAccess(ctx context.Context, s *session, mirrors []mirror) (counted stri
 		s.note("quotas are not copied; Kafka tells them from version 2.6 on")
 	}
 	counted = fmt.Sprintf(", %s, %s", plural(counts[linkapi.ACL], "ACL"), plural(counts[linkapi.Quota], "quota"))
+	noteDelegationTokens(ctx, s)
 	if s.link.Standby {
 		return fmt.Sprintf("%s, %s, topologies: %d", counted, plural(counts[linkapi.User], "user"), counts[linkapi.Topology])
 	}

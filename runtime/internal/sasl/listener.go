@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/jaas"
+	"github.com/sluicehq/sluice/runtime/internal/delegation"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
@@ -42,12 +43,14 @@ type setup struct {
 	entry  jaas.Entry // of the mechanism's login module; zero if there is none
 	system jaas.Properties
 	users  *Users
+	tokens *delegation.Tokens
 	log    *slog.Logger
 }
 
 // Node is what the SASL listeners of a node share.
 type Node struct {
 	Users  *Users
+	Tokens *delegation.Tokens // nil refuses them
 	Stats  *Stats
 	System jaas.Properties // Java's -D options
 	Log    *slog.Logger
@@ -171,7 +174,7 @@ func (n Node) offer(p security.Props, name string) (Offer, error) {
 	if err != nil {
 		return Offer{}, fmt.Errorf("%s: %w", name, err)
 	}
-	m, err := builders[name].build(setup{name: name, props: p, entry: entry, system: n.System, users: n.Users, log: n.Log})
+	m, err := builders[name].build(setup{name: name, props: p, entry: entry, system: n.System, users: n.Users, tokens: n.Tokens, log: n.Log})
 	if err != nil {
 		return Offer{}, fmt.Errorf("%s: %w", name, err)
 	}

@@ -30,4 +30,5 @@ type Exchange interface {
 type Identity struct {
 	Principal security.Principal
 	Expires   time.Time // of the credential; zero if it has no end
+	Token     string    // the id of the delegation token that stands for Principal, if any
 }

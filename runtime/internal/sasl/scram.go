@@ -17,12 +17,17 @@ var errReplayed = errors.New("replayed SCRAM message: its nonce is not that of t
 
 type scram struct {
 	SCRAM
-	users *Users
+	users  *Users
+	tokens *tokenLogins // nil refuses them
 }
 
 func newSCRAM(s setup) (Mechanism, error) {
 	kind, _ := FindSCRAM(s.name) // the table has no other name for this builder
-	return scram{kind, s.users}, nil
+	m := scram{SCRAM: kind, users: s.users}
+	if s.tokens.Enabled() {
+		m.tokens = &tokenLogins{kind: kind, tokens: s.tokens, hashes: s.users.hashes}
+	}
+	return m, nil
 }
 
 func (m scram) Name() string    { return m.SCRAM.Name }
@@ -36,9 +41,15 @@ type scramExchange struct {
 	serverFirst string // "" until it is sent
 	verifier    controller.Credential
 	known       bool
+	owner       Identity // of a delegation token, once that is found
 }
 
-func (e *scramExchange) Identity() Identity { return identityOf(e.first.user) }
+func (e *scramExchange) Identity() Identity {
+	if e.first.token {
+		return e.owner
+	}
+	return identityOf(e.first.user)
+}
 
 func identityOf(user string) Identity {
 	if user == "" {
@@ -47,12 +58,12 @@ func identityOf(user string) Identity {
 	return Identity{Principal: security.User(user)}
 }
 
-func (e *scramExchange) Step(_ context.Context, message []byte) (reply []byte, done bool, err error) {
+func (e *scramExchange) Step(ctx context.Context, message []byte) (reply []byte, done bool, err error) {
 	if e.serverFirst == "" {
 		reply, err = e.challenge(string(message))
 		return reply, false, err
 	}
-	reply, err = e.verify(string(message))
+	reply, err = e.verify(ctx, string(message))
 	return reply, err == nil, err
 }
 
@@ -60,7 +71,12 @@ func (e *scramExchange) challenge(message string) (reply []byte, err error) {
 	if e.first, err = parseClientFirst(message); err != nil {
 		return nil, err
 	}
-	if e.verifier, e.known, err = e.users.verifier(e.SCRAM, e.first.user); err != nil {
+	if e.first.token {
+		e.verifier, err = e.tokens.challenge(e.first.user)
+	} else {
+		e.verifier, e.known, err = e.users.verifier(e.SCRAM, e.first.user)
+	}
+	if err != nil {
 		return nil, err
 	}
 	e.nonce = e.first.nonce + rand.Text()
@@ -68,7 +84,7 @@ func (e *scramExchange) challenge(message string) (reply []byte, err error) {
 	return []byte(e.serverFirst), nil
 }
 
-func (e *scramExchange) verify(message string) ([]byte, error) {
+func (e *scramExchange) verify(ctx context.Context, message string) ([]byte, error) {
 	final, err := parseClientFinal(message)
 	switch {
 	case err != nil:
@@ -81,16 +97,31 @@ func (e *scramExchange) verify(message string) ([]byte, error) {
 		return nil, errMalformedFinal
 	}
 	signed := e.first.bare + "," + e.serverFirst + "," + final.withoutProof
-	clientKey := e.mac(e.verifier.StoredKey, signed)
-	subtle.XORBytes(clientKey, clientKey, final.proof)
-	switch right := subtle.ConstantTimeCompare(e.sum(clientKey), e.verifier.StoredKey) == 1; {
-	case !e.known:
-		return nil, errUnknownUser
-	case !right:
-		return nil, errWrongPassword
+	proves := func(verifier controller.Credential) bool {
+		clientKey := e.mac(verifier.StoredKey, signed)
+		subtle.XORBytes(clientKey, clientKey, final.proof)
+		return subtle.ConstantTimeCompare(e.sum(clientKey), verifier.StoredKey) == 1
 	}
-	if now, _, err := e.users.verifier(e.SCRAM, e.first.user); err != nil || subtle.ConstantTimeCompare(now.StoredKey, e.verifier.StoredKey) != 1 {
-		return nil, errors.New("the credential was changed or deleted during the login")
+	if e.first.token {
+		e.verifier, e.owner, err = e.tokens.login(ctx, e.first.user, proves)
+	} else {
+		err = e.checkUser(proves(e.verifier))
+	}
+	if err != nil {
+		return nil, err
 	}
 	return []byte("v=" + base64.StdEncoding.EncodeToString(e.mac(e.verifier.ServerKey, signed))), nil
+}
+
+func (e *scramExchange) checkUser(proven bool) error {
+	switch {
+	case !e.known:
+		return errUnknownUser
+	case !proven:
+		return errWrongPassword
+	}
+	if now, _, err := e.users.verifier(e.SCRAM, e.first.user); err != nil || subtle.ConstantTimeCompare(now.StoredKey, e.verifier.StoredKey) != 1 {
+		return errors.New("the credential was changed or deleted during the login")
+	}
+	return nil
 }

@@ -18,6 +18,7 @@ var (
 type clientFirst struct {
 	header, bare string // the message, split behind its second comma
 	user, nonce  string
+	token        bool // user is the id of a delegation token
 }
 
 func parseClientFirst(message string) (m clientFirst, err error) {
@@ -40,7 +41,7 @@ func parseClientFirst(message string) (m clientFirst, err error) {
 	}
 	for _, extension := range fields[4:] { // the others are ignored, as by Kafka
 		if strings.EqualFold(extension, "tokenauth=true") {
-			return m, errors.New("delegation tokens are not supported")
+			m.token = true
 		}
 	}
 	return m, nil

@@ -26,7 +26,7 @@ func TestSCRAMLogins(t *testing.T) {
 	const unprepared = "I\u00adX" // SASLprep would make it "IX"
 	store.setPassword("user", "pencil", string(salt), kind)
 	store.setPassword("é,=", unprepared, string(salt), kind)
-	m := scram{kind, NewUsers(store.Image)}
+	m := scram{SCRAM: kind, users: NewUsers(store.Image)}
 	start := func(first string) (*scramExchange, error) {
 		e := m.Start().(*scramExchange)
 		_, done, err := e.Step(t.Context(), []byte(first))
@@ -98,7 +98,7 @@ func TestSCRAMLogins(t *testing.T) {
 func FuzzSCRAM(f *testing.F) {
 	f.Add(rfcFirst, rfcFinal)
 	f.Add("y,a=a=2Cb,n=a=2Cb,r=x,tokenauth=false", "c=biws,r=NONCE,x=y,p="+strings.Repeat("A", 43)+"=")
-	m := scram{SCRAMs[0], NewUsers(func() *controller.Image { return &controller.Image{} })}
+	m := scram{SCRAM: SCRAMs[0], users: NewUsers(func() *controller.Image { return &controller.Image{} })}
 	f.Fuzz(func(t *testing.T, first, final string) {
 		e := m.Start().(*scramExchange)
 		reply, done, err := e.Step(t.Context(), []byte(first))

@@ -26,8 +26,8 @@ type aclSubjects struct{ principals, hosts []string }
 func withACLFlags(cmd *cobra.Command) *aclFlags {
 	f := cmd.Flags()
 	a := &aclFlags{resources: acls.WithResources(f)}
-	a.resources.Add(f, "delegation-token", kmsg.ACLResourceTypeDelegationToken, "delegation token id; stored, but sluice issues no tokens")
-	a.resources.Add(f, "user-principal", kmsg.ACLResourceTypeUser, "user as a resource; stored, but sluice issues no tokens")
+	a.resources.Add(f, "delegation-token", kmsg.ACLResourceTypeDelegationToken, "delegation token id")
+	a.resources.Add(f, "user-principal", kmsg.ACLResourceTypeUser, "owner of delegation tokens, as User:NAME")
 	f.Bool("add", false, "add ACLs")
 	f.Bool("remove", false, "remove ACLs")
 	f.Bool("list", false, "list ACLs")

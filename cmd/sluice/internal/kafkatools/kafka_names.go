@@ -19,7 +19,7 @@ import (
 // as names under which its binary is called.
 var Names = []string{
 	"kafka-topics", "kafka-console-producer", "kafka-console-consumer", "kafka-consumer-groups", "kafka-configs", "kafka-get-offsets",
-	"kafka-acls", "kafka-broker-api-versions",
+	"kafka-acls", "kafka-broker-api-versions", "kafka-delegation-tokens",
 	"kafka-cluster", "kafka-metadata-quorum", "cub", "dub", "ub",
 }
 
@@ -58,6 +58,7 @@ func Commands(version string) []*cobra.Command {
 	all := []*cobra.Command{
 		newKafkaTopics(), newKafkaConsoleProducer(), newKafkaConsoleConsumer(),
 		newKafkaConsumerGroups(), newKafkaConfigs(), newKafkaGetOffsets(), newKafkaACLs(), newKafkaBrokerAPIVersions(),
+		newKafkaDelegationTokens(),
 		newKafkaCluster(), newKafkaMetadataQuorum(), newCub(),
 	}
 	for _, cmd := range all {
