@@ -88,15 +88,17 @@ func (n *ticketNode) clientFile(properties []string) string {
 }
 
 // run fails the test unless the program succeeds exactly if ok, and prints want.
-func (n *ticketNode) run(t *testing.T, ok bool, want, input, program string, args ...string) {
+func (n *ticketNode) run(t *testing.T, ok bool, want, input, program string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), harness.JavaMax)
 	defer cancel()
 	c := exec.CommandContext(ctx, program, args...)
 	c.Env, c.Stdin, c.SysProcAttr = n.env, strings.NewReader(input), harness.WithTheTest()
-	if out, err := c.CombinedOutput(); (err == nil) != ok || !strings.Contains(string(out), want) || strings.Contains(string(out), idp.Secret) {
+	out, err := c.CombinedOutput()
+	if (err == nil) != ok || !strings.Contains(string(out), want) || strings.Contains(string(out), idp.Secret) {
 		t.Fatalf("%s %q: %v; want success: %v, with %q and no secret\n%s", program, args, err, ok, want, out)
 	}
+	return string(out)
 }
 
 func (n *ticketNode) sluice(t *testing.T, ok bool, want string, properties []string, args ...string) {
@@ -105,11 +107,11 @@ func (n *ticketNode) sluice(t *testing.T, ok bool, want string, properties []str
 }
 
 // java runs one of Apache Kafka's tools.
-func (n *ticketNode) java(t *testing.T, ok bool, want string, properties []string, tool string, args ...string) {
+func (n *ticketNode) java(t *testing.T, ok bool, want string, properties []string, tool string, args ...string) string {
 	t.Helper()
 	all := append([]string{"-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}, n.jvm...)
 	all = append(all, "-cp", peers.Home(t, "kafka")+"/lib/*", "org.apache.kafka.tools."+tool, "--bootstrap-server", n.addr, "--command-config", n.clientFile(properties))
-	n.run(t, ok, want, "", "java", append(all, args...)...)
+	return n.run(t, ok, want, "", "java", append(all, args...)...)
 }
 
 // audited waits for a line of the audit log with all the texts.

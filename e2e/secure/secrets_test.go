@@ -171,7 +171,8 @@ mistake=1
 ssl.key.pasword=CNRYserverMisspelt
 confluent.license.secret=CNRYserverUnknown
 sasl.oauthbearer.jwks.endpoint.url=ftp://user:CNRYserverURL@127.0.0.1:1/
-delegation.token.secret.key=CNRYserverRefused
+delegation.token.secret.key=CNRYserverTokenKey
+delegation.token.master.key=CNRYserverMasterKey
 ssl.keystore.key=CNRYserverKey
 log.retention.hours=x
 `
