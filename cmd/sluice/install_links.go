@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,10 +12,17 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkatools"
 )
 
+// requiredLinks are those of the first release. A later name that is taken is skipped: the command
+// must go on working where it did, and dub is also the name of an unrelated program.
+var requiredLinks = []string{
+	"flume-ng", "kafka-topics", "kafka-console-producer", "kafka-console-consumer", "kafka-consumer-groups", "kafka-configs",
+	"kafka-get-offsets", "kafka-acls", "kafka-broker-api-versions",
+}
+
 func newInstallLinks() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "install-links DIR",
-		Short: "Create flume-ng and kafka-*.sh symlinks to sluice, for existing scripts",
+		Short: "Create flume-ng, kafka-*.sh and cub symlinks to sluice, for existing scripts",
 		Example: `  sluice install-links ~/bin
   sluice install-links /usr/local/bin --force`,
 		Args: cobra.ExactArgs(1),
@@ -37,7 +45,11 @@ func newInstallLinks() *cobra.Command {
 		}
 		for _, n := range names {
 			if err := kafkatools.Link(self, filepath.Join(args[0], n), *force); err != nil {
-				return err
+				if _, absent := os.Lstat(filepath.Join(args[0], n)); absent != nil || slices.Contains(requiredLinks, strings.TrimSuffix(n, ".sh")) {
+					return err
+				}
+				cmd.PrintErrln("warning: skipped:", err)
+				continue
 			}
 			_, _ = fmt.Fprintln(cmd.OutOrStdout(), filepath.Join(args[0], n))
 		}

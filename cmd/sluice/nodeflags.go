@@ -22,6 +22,9 @@ type nodeFlags struct {
 	properties map[string]string
 	// container is config.Input.Container.
 	container bool
+	// startScript and overrides are those of config.Input.
+	startScript bool
+	overrides   []string
 	// origins are those of the last read.
 	origins []config.Origin
 }
@@ -71,6 +74,7 @@ func (f *nodeFlags) given(name string) bool {
 
 func (f *nodeFlags) read() (config.Node, error) {
 	in := config.Input{Standard: f.standard, File: f.file, Environ: os.Environ(), Flags: map[string]string{}, Properties: f.properties, Container: f.container}
+	in.StartScript, in.Overrides = f.startScript, f.overrides
 	f.cmd.Flags().Visit(func(l *pflag.Flag) {
 		if meaning, _ := config.Meaning(l.Name); meaning != "" {
 			in.Flags[l.Name] = l.Value.String()

@@ -17,6 +17,11 @@ import (
 )
 
 func newServe() *cobra.Command {
+	cmd, _ := newServeWithFlags()
+	return cmd
+}
+
+func newServeWithFlags() (*cobra.Command, *nodeFlags) {
 	cmd := &cobra.Command{
 		Use:   "serve [FILE...]",
 		Short: "Run a node; deploy the topology files given",
@@ -104,5 +109,5 @@ if that file exists and --settings is not given.`,
 		fmt.Fprintf(cmd.ErrOrStderr(), "store: %s\n", cfg.Dir)
 		return runDaemon(cmd, o, readyJSON)
 	}
-	return cmd
+	return cmd, flags
 }

@@ -93,6 +93,9 @@ var routeDocs = map[string]routeDoc{
 		summary: "The cluster as this node sees it.", response: ClusterStatus{}, errors: clusterErrors,
 		query: "`confirm`: if all nodes seem up and in sync, ask each of them, for 6 s at most",
 	},
+	"GET /api/v1/cluster/quorum": {
+		summary: "The metadata quorum as its leader sees it.", response: Quorum{}, errors: "404 the node has no broker; 503 the quorum has no leader",
+	},
 	"POST /api/v1/cluster/drain": {
 		summary: "Starts to move leadership off a node, or to remove the node, or cancels that. `GET /api/v1/cluster` shows the progress.",
 		request: DrainNode{}, response: struct{}{}, errors: changeErrors,

@@ -64,6 +64,7 @@ func (s *Server) table() []route {
 		{"GET /api/v1/acl/check", httpauth.Reader, s.checkACL},
 		{"GET /api/v1/cluster", httpauth.Reader, s.cluster},
 		// Not for readers: a digest confirms a guess at a secret.
+		{"GET " + quorumPath, httpauth.Reader, s.clusterQuorum},
 		{"GET " + inventoryPath, httpauth.Admin, s.clusterInventory},
 		{"POST /api/v1/cluster/drain", httpauth.Admin, s.clusterDrain},
 		{"POST /api/v1/cluster/move", httpauth.Admin, s.clusterMove},

@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/admin/internal/groups"
+	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
@@ -79,6 +80,9 @@ type Options struct {
 	Fleet *fleet.Service
 	// EdgeHost limits what a cluster that Node has joined may ask of it.
 	EdgeHost *edge.Config
+
+	// ServerProperties is nil unless the node has Kafka's file or variables.
+	ServerProperties *config.ServerProperties
 }
 
 // Server answers the admin API.

@@ -36,6 +36,10 @@ type Input struct {
 	// Container means the image's default command without topology files. With kafka-env and no
 	// other setting, such a node has the defaults of Kafka's image.
 	Container bool
+	// StartScript means that kafka-server-start names the file. In the image it then counts as a mounted one.
+	StartScript bool
+	// Overrides are broker configs as name=value. They win over that file and the KAFKA_* variables.
+	Overrides []string
 }
 
 // Read is the settings that in amounts to. Every error names its place.

@@ -29,7 +29,8 @@ func readServerProperties(in Input, given map[string][]Origin, environ map[strin
 	}
 	kafkas.Variables, _ = strconv.ParseBool(cmp.Or(values["kafka-env"], in.Standard["kafka-env"])) // its own setting reports an error
 	kafkas.Unprefixed = in.Container || in.Flags["kafka-env"] != ""
-	kafkas.Unconfigured = in.Container && onlyImageSettings(given)
+	kafkas.StartScript, kafkas.Overrides = in.StartScript, in.Overrides
+	kafkas.Unconfigured = in.StartScript || in.Container && onlyImageSettings(given)
 	switch data := given["data"]; {
 	case !kafkas.ReadsVariables():
 		if kafkas.Path == "" {

@@ -184,7 +184,8 @@ func open(ctx context.Context, o Options) (_ *Daemon, err error) {
 		d.fleet.service = fleet.New(d.node.FleetNode(), d.deploys)
 	}
 	d.server = admin.New(admin.Options{
-		Node: keyedNode{d.node, d.keys, d.fleet}, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup, Problems: d.node.Problems,
+		ServerProperties: d.o.Config.ServerProperties,
+		Node:             keyedNode{d.node, d.keys, d.fleet}, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup, Problems: d.node.Problems,
 		Diagnostics: debug, Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(), Kafka: d.node.LocalClients(), Taps: d.node.Taps(), Agent: d.node.Agent,
 		PartitionMetrics: c.PartitionMetrics, JMXExporterMetrics: c.JMXExporterMetrics,
 		Tier: d.node.Tiering(), Links: d.node.Links(), Fleet: d.fleet.service, EdgeHost: d.o.Join, Schemas: d.node.Schemas(),

@@ -59,7 +59,7 @@ func (d *Daemon) unreadVariables() []string {
 
 // sayStarted prints the words that Testcontainers and similar tools wait for in Kafka's log.
 func (d *Daemon) sayStarted() {
-	if readsVariables(d.o.Config) {
+	if kafkas := d.o.Config.ServerProperties; kafkas != nil && (kafkas.Variables || kafkas.StartScript) {
 		d.out.say("[KafkaServer id=%d] started (Kafka Server started; Transitioning from RECOVERY to RUNNING)", d.o.Config.BrokerID())
 	}
 }

@@ -41,6 +41,10 @@ type Input struct {
 	Unprefixed bool
 	// Unconfigured means that the node runs as Kafka's image even without any variable.
 	Unconfigured bool
+	// StartScript means that kafka-server-start names the file. In the image it then counts as a mounted one.
+	StartScript bool
+	// Overrides are broker configs as name=value. They win over that file and the KAFKA_* variables.
+	Overrides []string
 	// Properties are the Java system properties given as flags.
 	Properties map[string]string
 	// Root is where the paths of images and pods begin; "" is /.
@@ -83,7 +87,7 @@ type translation struct {
 func Read(in Input) (*Result, error) {
 	t := &translation{in: in, values: map[string]string{}}
 	t.Result = Result{
-		Report: &Report{File: in.Path, Variables: in.ReadsVariables()}, Settings: map[string]Setting{}, Configs: map[string]string{},
+		Report: &Report{File: in.Path, Variables: in.ReadsVariables(), StartScript: in.StartScript}, Settings: map[string]Setting{}, Configs: map[string]string{},
 		System: SystemProperties(in.Environ, in.Properties), Users: map[string]string{},
 	}
 	properties, err := t.properties()
@@ -118,9 +122,14 @@ func (t *translation) properties() (properties []flume.Property, err error) {
 	} else if properties, t.Faults, err = readProperties(t.File); err != nil {
 		return nil, err
 	}
+	overrides, err := parseOverrides(t.in.Overrides)
 	switch {
+	case err != nil:
+		return nil, err
 	case t.Variables:
-		properties = addVariables(&t.Result, t.in, properties)
+		properties = addVariables(&t.Result, t.in, properties, overrides)
+	case len(overrides) > 0:
+		properties = append(properties, overrides...)
 	case len(properties) == 0 && len(t.Faults) == 0:
 		t.fail("", "the file sets nothing", "give a Kafka node's server.properties")
 	}

@@ -52,6 +52,8 @@ type Report struct {
 	Directories []string
 	// Variables means that the node is configured as one of Kafka's images would be.
 	Variables bool
+	// StartScript means that kafka-server-start runs the node.
+	StartScript bool
 	// Consent says which listeners the variables allow to be public without protection.
 	Consent struct{ Clients, Nodes bool }
 	// ClusterID is what Kafka clients are told; "" is the cluster's own id.

@@ -97,8 +97,8 @@ func existing(root string, paths ...string) string {
 // placeKeys say where the node is, or that other containers belong to it.
 var placeKeys = []string{"listeners", "advertised.listeners", "advertised.host.name", zooKeeperKey, "process.roles", votersKey, serversKey}
 
-// addVariables returns the properties of the file, overridden by those of the variables.
-func addVariables(r *Result, in Input, file []flume.Property) []flume.Property {
+// addVariables returns the properties of the file, overridden by those of the variables and then by overrides.
+func addVariables(r *Result, in Input, file, overrides []flume.Property) []flume.Property {
 	v := &variables{Result: r, root: in.Root, unread: maps.Clone(in.Environ), properties: file}
 	b := newBitnami(v)
 	v.ClusterID = cmp.Or(v.take("CLUSTER_ID"), v.take("KAFKA_CLUSTER_ID"), v.take("KAFKA_KRAFT_CLUSTER_ID"))
@@ -106,10 +106,11 @@ func addVariables(r *Result, in Input, file []flume.Property) []flume.Property {
 		if len(names) > 0 {
 			v.warn(r.File, "as in Bitnami's image, this file replaces "+strings.Join(names, ", "), "")
 		}
-		return file
+		return append(file, overrides...)
 	}
 	files := v.takeAll(secretFile)
 	v.mapNames(b.active)
+	v.properties = append(v.properties, overrides...)
 	declared := v.get("listeners") != ""
 	switch {
 	case b.active:
@@ -327,10 +328,10 @@ func (t *translation) unusedVariables() {
 // to, or has asked for no protection by sluice's own settings. They may then be public, whatever their protocol.
 func (t *translation) consents() bool {
 	if l := t.Line("listeners"); l != nil && l.Pos.File != imageDefault {
-		return t.Variables && l.Pos.File != t.in.Path
+		return t.Variables && (t.StartScript || l.Pos.File != t.in.Path)
 	}
 	overrides, _ := configs.AtStart(t.in.Given["broker-configs"]) // its own setting reports an error
-	return t.Variables && t.in.Path == "" && !slices.ContainsFunc(slices.Collect(maps.Keys(overrides)), func(key string) bool {
+	return t.Variables && (t.StartScript || t.in.Path == "") && !slices.ContainsFunc(slices.Collect(maps.Keys(overrides)), func(key string) bool {
 		return configs.IsSecurity(key) && key != protocolMapKey && t.values[key] != ""
 	}) && !slices.ContainsFunc([]string{"acls", "sasl-mechanisms", "initial-users", "tls-cert"}, t.given)
 }

@@ -36,7 +36,8 @@ type BrokerFlags struct {
 	defaults []clientprops.Setting
 	asking   bool // for administration: settings of other clients are no news
 	// Waits makes the command wait for a broker that is starting, as long as Kafka's tools do.
-	Waits bool
+	Waits     bool
+	zooKeeper string // where to look up servers
 }
 
 // WithBroker gives cmd the flags --bootstrap-server and --command-config.
@@ -109,6 +110,13 @@ func (f *BrokerFlags) Read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 		return nil, err
 	}
 	c, err := clientprops.Read(side, settings)
+	if err == nil && f.zooKeeper != "" && !cmd.Flags().Changed("bootstrap-server") {
+		server, failed := f.findInZooKeeper(cmd, c)
+		if failed != nil {
+			return nil, failed
+		}
+		c, err = clientprops.Read(side, append(settings, clientprops.Setting{Name: "bootstrap.servers", Value: server}))
+	}
 	if err == nil {
 		c.Options, err = withFailover(c.Options)
 	}

@@ -33,11 +33,13 @@ var obsolete = []string{"new-consumer", "new-producer", "force"}
 
 // remedies are for the flags of Kafka's tools that these lack.
 var remedies = map[string]string{
-	"bootstrap-controller": "controllers have no endpoint for Kafka's tools; pass --bootstrap-server with a broker's address, or check a controller with sluice health",
-	"zookeeper":            "pass --bootstrap-server with a broker's address",
-	"delete-config":        "use kafka-configs --alter --topic NAME --delete-config",
-	"blacklist":            "name the topics to read with --include",
-	"disable-rack-aware":   "remove it, or place the replicas with --replica-assignment",
+	"bootstrap-controller":  "controllers have no endpoint for Kafka's tools; pass --bootstrap-server with a broker's address, or check a controller with sluice health",
+	"zookeeper":             "pass --bootstrap-server with a broker's address",
+	"authorizer-properties": "ACLs are not in ZooKeeper; pass --bootstrap-server with a broker's address",
+	"authorizer":            "pass --bootstrap-server with a broker's address",
+	"delete-config":         "use kafka-configs --alter --topic NAME --delete-config",
+	"blacklist":             "name the topics to read with --include",
+	"disable-rack-aware":    "remove it, or place the replicas with --replica-assignment",
 }
 
 // Rewrite turns the arguments of one of Kafka's tools into a form that pflag reads. As in

@@ -62,6 +62,7 @@ func newCub() *cobra.Command {
 	for _, check := range cubChecks {
 		cmd.Long += fmt.Sprintf("\n  %-40s%s", check.usage(), check.meaning)
 	}
+	broker.WithZooKeeper(cmd)
 	c := &cub{cmd: cmd, broker: broker}
 	c.http.flags(cmd.Flags())
 	cmd.Flags().String("security-protocol", "PLAINTEXT", "with kafka-ready: security.protocol, unless the file of client properties sets it")

@@ -23,9 +23,20 @@ func newKafkaCluster() *cobra.Command {
 		`  sluice kafka-cluster cluster-id --bootstrap-server localhost:9092
   sluice kafka-cluster list-endpoints -b localhost:9092 --include-fenced-brokers`)
 	fenced := cmd.Flags().Bool("include-fenced-brokers", false, "with list-endpoints: also the brokers that are down")
-	withShorthands(cmd, map[string]string{"bootstrap-server": "b", "command-config": "c"})
+	controller := withController(cmd)
+	withShorthands(cmd, map[string]string{"bootstrap-server": "b", "bootstrap-controller": "C", "command-config": "c"})
 	withActions(cmd, "cluster-id", "list-endpoints", "api-versions")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *controller != "" {
+			if args[0] != "cluster-id" {
+				return &cli.UsageError{Err: fmt.Errorf("kafka-cluster %s: pass --bootstrap-server with a broker's address", args[0])}
+			}
+			state, err := askController(cmd, broker, *controller)
+			if err == nil {
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), "Cluster ID:", state.ClusterID)
+			}
+			return err
+		}
 		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			switch args[0] {
 			case "list-endpoints":

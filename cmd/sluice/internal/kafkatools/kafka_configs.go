@@ -24,6 +24,7 @@ import (
 func newKafkaConfigs() *cobra.Command {
 	cmd, broker := kafkaCommand("kafka-configs", "Describe and alter configs, quotas and SCRAM credentials, like kafka-configs.sh", `  sluice kafka-configs --bootstrap-server localhost:9092 --entity-type topics --describe
   sluice kafka-configs --topic orders --alter --add-config cleanup.policy=[compact,delete]`)
+	broker.WithZooKeeper(cmd)
 	f := cmd.Flags()
 	f.Bool("describe", false, "show configs or quotas")
 	f.Bool("alter", false, "change configs or quotas")
@@ -53,7 +54,12 @@ func newKafkaConfigs() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		// Start scripts store users this way before the broker runs, so a long wait would only delay it.
+		beforeStart := credentials != nil && f.Changed("zookeeper")
+		if beforeStart {
+			broker.SetDefault("default.api.timeout.ms", "5000")
+		}
+		err = broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			k := configs{cl: cl, kind: of.types[0], out: cmd.OutOrStdout()}
 			_, quotas := quotaTypes[k.kind]
 			switch {
@@ -77,6 +83,10 @@ func newKafkaConfigs() *cobra.Command {
 			}
 			return err
 		})
+		if err != nil && beforeStart {
+			return fmt.Errorf("%w\nto store users before the first start, run sluice user create --initial-users FILE and set SLUICE_INITIAL_USERS=FILE", err)
+		}
+		return err
 	}
 	return cmd
 }

@@ -105,6 +105,7 @@ func newKafkaConsoleConsumer() *cobra.Command {
   sluice kafka-console-consumer --topic orders --max-messages 10 --property print.key=true`)
 	f := cmd.Flags()
 	topic := f.String("topic", "", "topic name")
+	broker.WithZooKeeper(cmd)
 	include := f.String("include", "", "regular expression of topics to consume")
 	group := f.String("group", "", "consumer group id")
 	beginning := f.Bool("from-beginning", false, "start at the earliest offset if the group has no committed offset")

@@ -20,7 +20,7 @@ import (
 var Names = []string{
 	"kafka-topics", "kafka-console-producer", "kafka-console-consumer", "kafka-consumer-groups", "kafka-configs", "kafka-get-offsets",
 	"kafka-acls", "kafka-broker-api-versions", "kafka-delegation-tokens",
-	"kafka-cluster", "kafka-metadata-quorum", "cub", "dub", "ub",
+	"kafka-cluster", "kafka-metadata-quorum", serverStart, "kafka-server-stop", "cub", "dub", "ub",
 }
 
 // CalledAs turns the name under which the binary was called into its first
@@ -53,13 +53,12 @@ func ExitCode(name string, code int) int {
 	return code
 }
 
-// Commands are Kafka's client tools. --version prints version.
+// Commands are the tools of Names, except kafka-server-start, which runs a node. --version prints version.
 func Commands(version string) []*cobra.Command {
 	all := []*cobra.Command{
 		newKafkaTopics(), newKafkaConsoleProducer(), newKafkaConsoleConsumer(),
 		newKafkaConsumerGroups(), newKafkaConfigs(), newKafkaGetOffsets(), newKafkaACLs(), newKafkaBrokerAPIVersions(),
-		newKafkaDelegationTokens(),
-		newKafkaCluster(), newKafkaMetadataQuorum(), newCub(),
+		newKafkaDelegationTokens(), newKafkaCluster(), newKafkaMetadataQuorum(), newKafkaServerStop(), newCub(),
 	}
 	for _, cmd := range all {
 		cmd.Version = version

@@ -28,6 +28,7 @@ func newKafkaMetadataQuorum() *cobra.Command {
 	cmd.Flags().Bool("status", false, "show the leader, the voters and the observers")
 	cmd.Flags().Bool("replication", false, "show the offset and lag of each node")
 	relative := cmd.Flags().Bool("human-readable", false, "with --replication: show ages instead of timestamps")
+	controller := withController(cmd)
 	withActions(cmd, "describe")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		report, err := oneAction(cmd, "status", "replication")
@@ -37,20 +38,31 @@ func newKafkaMetadataQuorum() *cobra.Command {
 		if report == "status" && *relative {
 			return &cli.UsageError{Err: errors.New("kafka-metadata-quorum: --human-readable needs --replication")}
 		}
+		show := func(q quorum, clusterID string) error {
+			text := q.status(clusterID)
+			if report == "replication" {
+				text = q.replication(*relative)
+			}
+			_, err := io.WriteString(cmd.OutOrStdout(), text)
+			return err
+		}
+		if *controller != "" {
+			state, err := askController(cmd, broker, *controller)
+			if err != nil {
+				return err
+			}
+			return show(quorumFromAdmin(state), state.ClusterID)
+		}
 		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			q, err := describeQuorum(ctx, cl)
 			if err != nil {
 				return err
 			}
-			if report == "replication" {
-				_, err = io.WriteString(cmd.OutOrStdout(), q.replication(*relative))
+			id, err := clusterID(ctx, cl)
+			if err != nil {
 				return err
 			}
-			id, err := clusterID(ctx, cl)
-			if err == nil {
-				_, err = io.WriteString(cmd.OutOrStdout(), q.status(id))
-			}
-			return err
+			return show(q, id)
 		})
 	}
 	return cmd

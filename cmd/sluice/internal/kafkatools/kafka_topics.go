@@ -25,6 +25,7 @@ import (
 func newKafkaTopics() *cobra.Command {
 	cmd, broker := kafkaCommand("kafka-topics", "Manage topics, like kafka-topics.sh", `  sluice kafka-topics --bootstrap-server localhost:9092 --create --topic orders --partitions 3
   sluice kafka-topics --bootstrap-server localhost:9092 --describe`)
+	broker.WithZooKeeper(cmd)
 	f := cmd.Flags()
 	f.Bool("create", false, "create a topic")
 	f.Bool("list", false, "list topics")
