@@ -53,7 +53,7 @@ func TestJavaStreamsCountEachWordOnce(t *testing.T) {
 		j.CreateTopic(topic, 3)
 	}
 	run := func(n int) *exec.Cmd {
-		return j.App("apps", filepath.Join("java", "Words.java"), j.Addr, filepath.Join(j.Dir, fmt.Sprint("state", n)))
+		return j.App("apps", filepath.Join(harness.Root, "e2e", "java", "Words.java"), j.Addr, filepath.Join(j.Dir, fmt.Sprint("state", n)))
 	}
 	first := run(1)
 	run(2)

@@ -203,7 +203,7 @@ func TestJavaApplicationsRun(t *testing.T) {
 		t.Skip("skipped: there is no javac, and java cannot run a source file")
 	}
 	for _, set := range []string{"old", "tools"} {
-		out, errs, err := j.Try(set, "", filepath.Join("java", "Client.java"), j.Addr, set+"-", fmt.Sprint(j.Nodes))
+		out, errs, err := j.Try(set, "", filepath.Join(harness.Root, "e2e", "java", "Client.java"), j.Addr, set+"-", fmt.Sprint(j.Nodes))
 		if want := "administration\nrecords\ngroups\ntransactions\nfencing\n"; err != nil || out != want {
 			t.Errorf("%s: %v\n%s%s", set, err, out, errs)
 		}
