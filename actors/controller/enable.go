@@ -32,7 +32,7 @@ const (
 )
 
 // understood are the features of this version.
-var understood = []Feature{FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery, FeatureRefill, FeatureDelegationTokens}
+var understood = []Feature{FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery, FeatureRefill, FeatureDelegationTokens, featureStreams}
 
 // featureKind is the kind of the objects that record enabled features.
 const featureKind = "feature"
@@ -55,6 +55,14 @@ func (r Ref) Enable(ctx context.Context, f Feature) error {
 	if err := r.CatchUp(ctx); err != nil || r.Image().Enabled(f) {
 		return err
 	}
+	if err := r.confirmSupport(ctx, f); err != nil {
+		return err
+	}
+	return r.AlterObjects(ctx, ObjectChange{Kind: featureKind, Name: string(f), Value: json.RawMessage("true")})
+}
+
+// confirmSupport returns a *Refusal unless every node confirms that it understands f.
+func (r Ref) confirmSupport(ctx context.Context, f Feature) error {
 	brokers := r.Image().Brokers
 	obstacles := make([]string, len(brokers))
 	var all task.Group
@@ -67,7 +75,7 @@ func (r Ref) Enable(ctx context.Context, f Feature) error {
 	if obstacles = slices.DeleteFunc(obstacles, func(s string) bool { return s == "" }); len(obstacles) > 0 {
 		return refuse(kerr.PolicyViolation, "every node must support %s before its first use: %s", f, strings.Join(obstacles, "; "))
 	}
-	return r.AlterObjects(ctx, ObjectChange{Kind: featureKind, Name: string(f), Value: json.RawMessage("true")})
+	return nil
 }
 
 // obstacleTo says why b keeps f from being enabled, or "".

@@ -195,7 +195,7 @@ func (m *machine) allocateProducers(q AllocateProducers) []Result {
 }
 
 // featureLevels are the features and the highest level of each that is served.
-var featureLevels = map[string]int16{"group.version": 1, "share.version": 1, "transaction.version": 2}
+var featureLevels = map[string]int16{"group.version": 1, "share.version": 1, streamsVersion: 1, "transaction.version": 2}
 
 // SupportedFeatures are the features with the highest level that is served; all
 // begin at 0.

@@ -279,6 +279,9 @@ func (r Ref) AlterUsers(ctx context.Context, q AlterUsers) ([]Result, error) { r
 
 // UpdateFeatures finalizes features at other levels, all of them or none.
 func (r Ref) UpdateFeatures(ctx context.Context, features []FeatureLevel, validateOnly bool) ([]Result, error) {
+	if err := r.pinStreamsVersion(ctx, features, validateOnly); err != nil {
+		return nil, err
+	}
 	return r.ask(ctx, UpdateFeatures{features, validateOnly})
 }
 

@@ -28,7 +28,9 @@ func (s *State) listGroups(r *Request, b *kmsg.ListGroupsRequest) {
 
 // wanted says whether a filter lets a name through; none lets all.
 func wanted(filter []string, name string) bool {
-	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, name) })
+	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool {
+		return strings.EqualFold(strings.ReplaceAll(f, "_", ""), name) // Kafka takes not_ready for NotReady
+	})
 }
 
 func (s *State) describeGroups(r *Request, b *kmsg.DescribeGroupsRequest) {

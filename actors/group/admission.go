@@ -63,6 +63,8 @@ func refuseForMemory(body kmsg.Request) kmsg.Response {
 		r.ErrorMessage = ptr(errNoMemory.Error())
 	case *kmsg.ShareGroupHeartbeatResponse:
 		r.ErrorMessage = ptr(errNoMemory.Error())
+	case *kmsg.StreamsGroupHeartbeatResponse:
+		r.ErrorMessage = ptr(errNoMemory.Error())
 	case *kmsg.AlterShareGroupOffsetsResponse:
 		r.ErrorMessage = ptr(errNoMemory.Error())
 	}
@@ -85,6 +87,8 @@ func (s *State) growthOf(r *Request) growth {
 		return s.heartbeatGrowth(b.Group, b.MemberID, b.MemberEpoch, names, subscriptionBytes(b.SubscribedTopicNames, value(b.SubscribedTopicRegex)))
 	case *kmsg.ShareGroupHeartbeatRequest:
 		return s.heartbeatGrowth(b.GroupID, b.MemberID, b.MemberEpoch, len(r.Client.ID)+len(value(b.RackID)), subscriptionBytes(b.SubscribedTopicNames, ""))
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		return s.streamsGrowth(r, b)
 	case *kmsg.OffsetCommitRequest:
 		need := growth{group: b.Group}
 		for _, t := range b.Topics {

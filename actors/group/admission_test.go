@@ -69,6 +69,12 @@ func TestMembersOfEveryProtocolAreBounded(t *testing.T) {
 				Version: 1, Group: "g", MemberID: member, SubscribedTopicNames: []string{"orders"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 			}).ErrorCode
 		},
+		"streams": func(n *node, member string) int16 {
+			none := []kmsg.TaskIDs{}
+			return ask[*kmsg.StreamsGroupHeartbeatResponse](n, &kmsg.StreamsGroupHeartbeatRequest{
+				Group: "g", MemberID: member, Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{}, ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
+			}).ErrorCode
+		},
 		"share": func(n *node, member string) int16 {
 			return ask[*kmsg.ShareGroupHeartbeatResponse](n, &kmsg.ShareGroupHeartbeatRequest{
 				Version: 1, GroupID: "g", MemberID: member, SubscribedTopicNames: []string{"orders"},

@@ -32,7 +32,7 @@ func (s *State) joinGroup(r *Request, b *kmsg.JoinGroupRequest) {
 	case g.consumer != nil && len(g.consumer.members) > 0:
 		g.consumer.joinClassic(r, b)
 		return
-	case g.share != nil:
+	case g.share != nil, g.streams != nil && g.size() > 0:
 		s.joinError(r, b.MemberID, kerr.InconsistentGroupProtocol.Code)
 		return
 	}

@@ -131,7 +131,7 @@ func (s *State) leaveGroup(r *Request, b *kmsg.LeaveGroupRequest) {
 		resp.ErrorCode = kerr.InvalidGroupID.Code
 		s.answer(r, resp)
 		return
-	case g != nil && g.share != nil:
+	case g != nil && (g.share != nil || g.streams != nil):
 		g = nil
 	}
 	stayed := 0

@@ -34,6 +34,16 @@ type Config struct {
 	ShareRecordLock           time.Duration // group.share.record.lock.duration.ms
 	ShareDeliveryCountLimit   int           // group.share.delivery.count.limit
 	SharePartitionRecordLocks int           // group.share.partition.max.record.locks
+
+	StreamsSessionTimeout     time.Duration // group.streams.session.timeout.ms
+	StreamsHeartbeatInterval  time.Duration // group.streams.heartbeat.interval.ms
+	StreamsInitialDelay       time.Duration // group.streams.initial.rebalance.delay.ms
+	StreamsAssignmentInterval time.Duration // group.streams.assignment.interval.ms
+	StreamsTaskOffsetInterval time.Duration // group.streams.task.offset.interval.ms
+	StreamsMaxSize            int           // group.streams.max.size
+	StreamsStandbyReplicas    int           // group.streams.num.standby.replicas
+	StreamsRecoveryLag        int           // group.streams.acceptable.recovery.lag
+	StreamsClientTags         string        // group.streams.rack.aware.assignment.tags
 }
 
 // Defaults are Kafka's own.
@@ -45,6 +55,8 @@ func Defaults() Config {
 		ConsumerSessionTimeout: 45 * time.Second, ConsumerHeartbeatInterval: 5 * time.Second, ConsumerMaxSize: 1<<31 - 1,
 		ShareSessionTimeout: 45 * time.Second, ShareHeartbeatInterval: 5 * time.Second, ShareMaxSize: 200,
 		ShareRecordLock: 30 * time.Second, ShareDeliveryCountLimit: 5, SharePartitionRecordLocks: 2000,
+		StreamsSessionTimeout: 45 * time.Second, StreamsHeartbeatInterval: 5 * time.Second, StreamsInitialDelay: 3 * time.Second,
+		StreamsAssignmentInterval: time.Second, StreamsTaskOffsetInterval: time.Minute, StreamsMaxSize: 1<<31 - 1, StreamsRecoveryLag: 10_000,
 	}
 }
 
@@ -63,6 +75,12 @@ func (c Config) With(values map[string]string) Config {
 		"group.share.session.timeout.ms":       {time.Millisecond, &c.ShareSessionTimeout},
 		"group.share.heartbeat.interval.ms":    {time.Millisecond, &c.ShareHeartbeatInterval},
 		"group.share.record.lock.duration.ms":  {time.Millisecond, &c.ShareRecordLock},
+
+		"group.streams.session.timeout.ms":         {time.Millisecond, &c.StreamsSessionTimeout},
+		"group.streams.heartbeat.interval.ms":      {time.Millisecond, &c.StreamsHeartbeatInterval},
+		"group.streams.initial.rebalance.delay.ms": {time.Millisecond, &c.StreamsInitialDelay},
+		"group.streams.assignment.interval.ms":     {time.Millisecond, &c.StreamsAssignmentInterval},
+		"group.streams.task.offset.interval.ms":    {time.Millisecond, &c.StreamsTaskOffsetInterval},
 	} {
 		if n, err := strconv.ParseInt(values[name], 10, 64); err == nil {
 			*unit.set = time.Duration(min(n, math.MaxInt64/2/int64(unit.of))) * unit.of
@@ -76,11 +94,15 @@ func (c Config) With(values map[string]string) Config {
 		"offset.metadata.max.bytes":              &c.OffsetMetadataMaxBytes,
 		"group.share.delivery.count.limit":       &c.ShareDeliveryCountLimit,
 		"group.share.partition.max.record.locks": &c.SharePartitionRecordLocks,
+		"group.streams.max.size":                 &c.StreamsMaxSize,
+		"group.streams.num.standby.replicas":     &c.StreamsStandbyReplicas,
+		"group.streams.acceptable.recovery.lag":  &c.StreamsRecoveryLag,
 	} {
 		if n, err := strconv.Atoi(values[name]); err == nil {
 			*set = n
 		}
 	}
+	c.StreamsClientTags = cmp.Or(values["group.streams.rack.aware.assignment.tags"], c.StreamsClientTags)
 	c.ConsumerAssignors = cmp.Or(values["group.consumer.assignors"], c.ConsumerAssignors)
 	return c
 }

@@ -297,15 +297,19 @@ func (c *consumer) tombstone() {
 
 // toClassic makes a group without members a classic one.
 func (g *Group) toClassic() {
-	if g.consumer == nil {
+	switch {
+	case g.consumer != nil:
+		g.consumer.tombstone()
+	case g.streams != nil:
+		g.streams.tombstone()
+	default:
 		return
 	}
-	g.consumer.tombstone()
 	g.becomeClassic()
 }
 
 func (g *Group) becomeClassic() {
-	g.consumer, g.share = nil, nil
+	g.consumer, g.share, g.streams = nil, nil, nil
 	g.classic = &classic{s: g.s, g: g, since: g.s.now}
 	g.classic.clear()
 }
@@ -315,6 +319,12 @@ func (g *Group) toConsumer() {
 	if g.classic == nil {
 		return
 	}
+	g.endClassic()
+	g.consumer = newConsumer(g.s, g)
+}
+
+// endClassic removes all of a classic group but its offsets. The caller gives it another type.
+func (g *Group) endClassic() {
 	if !g.classic.pristine() {
 		g.s.write(Record{Key: groupKey(g.id)})
 	}
@@ -324,7 +334,6 @@ func (g *Group) toConsumer() {
 	g.s.cancel(joinTimer, g, "")
 	g.s.cancel(syncTimer, g, "")
 	g.classic = nil
-	g.consumer = newConsumer(g.s, g)
 }
 
 func (s *State) replayConsumer(key, value []byte) error {
@@ -350,7 +359,7 @@ func (s *State) replayConsumer(key, value []byte) error {
 
 func (g *Group) replayAsConsumer() {
 	if g.consumer == nil {
-		g.classic, g.share = nil, nil
+		g.classic, g.share, g.streams = nil, nil, nil
 		g.consumer = newConsumer(g.s, g)
 	}
 }

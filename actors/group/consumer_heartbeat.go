@@ -92,7 +92,7 @@ func (s *State) beat(h beat, resp *kmsg.ConsumerGroupHeartbeatResponse) *refusal
 	switch {
 	case g == nil:
 		return refused(kerr.GroupIDNotFound, "Group %s not found.", h.b.Group)
-	case g.share != nil:
+	case g.share != nil, g.streams != nil:
 		return refused(kerr.GroupIDNotFound, "Group %s is not a consumer group.", h.b.Group)
 	case g.classic != nil && h.b.MemberEpoch != joining:
 		return refused(kerr.GroupIDNotFound, "Group %s is not a consumer group.", h.b.Group)

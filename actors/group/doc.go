@@ -8,6 +8,7 @@
 //
 // What is decided is decided in State, a step function without clock, goroutine
 // and I/O: classic groups in classic*.go, those of the newer protocol (KIP-848)
-// in consumer*.go and migrate.go, share groups in share*.go, offsets in
-// offset*.go. The actor only carries inputs in and outputs out.
+// in consumer*.go and migrate.go, share groups in share*.go, streams groups in
+// streams*.go and internal/streams, offsets in offset*.go.
+// The actor only carries inputs in and outputs out.
 package group

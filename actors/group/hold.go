@@ -62,6 +62,9 @@ func (g *Group) hold(t Topic, all bool) {
 
 // has says whether a member of the group is assigned a partition.
 func (g *Group) has(t Topic, p int32) bool {
+	if g.streams != nil {
+		return g.streams.targets(t.Name, p)
+	}
 	if g.consumer != nil {
 		for _, m := range g.consumer.members {
 			if m.Target.has(t.ID, p) {
@@ -118,6 +121,8 @@ func (g *Group) release() {
 	case c != nil:
 		c.epoch++
 		c.write()
+	case g.streams != nil:
+		g.streams.bumpEpoch()
 	case g.classic != nil && g.classic.state == stable:
 		g.classic.rebalance()
 	}

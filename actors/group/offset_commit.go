@@ -44,6 +44,8 @@ func (s *State) forCommit(id string, from committer) (*Group, int16) {
 		return nil, kerr.GroupIDNotFound.Code
 	case g.consumer != nil:
 		return g, g.consumer.mayCommit(from)
+	case g.streams != nil:
+		return g, g.streams.mayCommit(from)
 	}
 	return g, g.classic.mayCommit(from)
 }

@@ -65,6 +65,11 @@ func (s *State) fetchGroup(q kmsg.OffsetFetchRequestGroup, requireStable bool) k
 			return resp
 		}
 	}
+	if g != nil && g.streams != nil {
+		if resp.ErrorCode = g.streams.mayFetch(value(q.MemberID), q.MemberEpoch); resp.ErrorCode != 0 {
+			return resp
+		}
+	}
 	if q.Topics == nil {
 		resp.Topics = g.fetchAll(requireStable)
 		return resp

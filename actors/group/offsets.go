@@ -153,6 +153,9 @@ func (g *Group) expiry(tp topicPartition, c *commit) (at int64, may bool) {
 	keep := g.s.config.OffsetsRetention.Milliseconds()
 	from := c.at
 	switch k := g.classic; {
+	case g.streams != nil && g.size() == 0:
+		// Kafka Streams commits nothing for an idle partition, so a restart must not expire its offset.
+		from = max(from, g.s.since(g.streams.EmptySince))
 	case k == nil:
 		if g.size() > 0 && g.subscribed(tp.topic) {
 			return 0, false
@@ -185,6 +188,8 @@ func (s *State) remove(g *Group) {
 		g.consumer.tombstone()
 	case g.share != nil:
 		g.share.tombstone()
+	case g.streams != nil:
+		g.streams.tombstone()
 	default:
 		s.write(Record{Key: groupKey(g.id)})
 	}
@@ -229,7 +234,7 @@ func (s *State) offsetDelete(r *Request, b *kmsg.OffsetDeleteRequest) {
 		resp.ErrorCode = kerr.InvalidGroupID.Code
 	case g == nil || g.share != nil:
 		resp.ErrorCode = kerr.GroupIDNotFound.Code
-	case g.size() > 0 && g.protocolType() != "consumer":
+	case g.size() > 0 && g.protocolType() != "consumer" && g.streams == nil:
 		resp.ErrorCode = kerr.NonEmptyGroup.Code
 	}
 	if resp.ErrorCode != 0 {

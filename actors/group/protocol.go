@@ -29,6 +29,9 @@ type Request struct {
 	// ConsumerGroupHeartbeat's member matches. It must not block. Its answers
 	// are kept until the World, or the Client's principal or host, changes.
 	Matchable func(topic string) bool
+	// MissingTopics, if not nil, is told before Done which internal topics the group of a
+	// StreamsGroupHeartbeat waits for. It must neither block nor change them.
+	MissingTopics func([]kmsg.TopicInfo)
 }
 
 // Arrived says that there is something in the coordinator's inbox. It carries

@@ -14,13 +14,16 @@ import (
 // Kafka has further ones for the new protocols, whose values it splits up
 // differently; ours have numbers that Kafka has not.
 const (
-	offsetKeyVersion         = 1
-	groupKeyVersion          = 2
-	consumerKeyVersion       = 20100 // a consumer group
-	consumerMemberKeyVersion = 20101 // one of its members
-	shareKeyVersion          = 20110 // a share group
-	shareMemberKeyVersion    = 20111
-	shareStateKeyVersion     = 20112 // what a share group has done with a partition
+	offsetKeyVersion          = 1
+	groupKeyVersion           = 2
+	consumerKeyVersion        = 20100 // a consumer group
+	consumerMemberKeyVersion  = 20101 // one of its members
+	shareKeyVersion           = 20110 // a share group
+	shareMemberKeyVersion     = 20111
+	shareStateKeyVersion      = 20112 // what a share group has done with a partition
+	streamsKeyVersion         = 20120 // a streams group
+	streamsMemberKeyVersion   = 20121
+	streamsTopologyKeyVersion = 20122
 )
 
 // valueVersion begins the values of our own records; JSON follows.
@@ -133,6 +136,12 @@ func (s *State) Replay(key, value []byte, producer int64) error {
 		return s.replayShareMember(key, value)
 	case shareStateKeyVersion:
 		return s.replayShareState(key, value)
+	case streamsKeyVersion:
+		return s.replayStreams(key, value)
+	case streamsMemberKeyVersion:
+		return s.replayStreamsMember(key, value)
+	case streamsTopologyKeyVersion:
+		return s.replayStreamsTopology(key, value)
 	default:
 		return fmt.Errorf("key version %d is not known", version)
 	}
@@ -189,7 +198,7 @@ func (s *State) replayGroup(key, value []byte) error {
 		return fmt.Errorf("group key: %w", err)
 	}
 	g := s.existing(k.Group)
-	g.consumer, g.share = nil, nil
+	g.consumer, g.share, g.streams = nil, nil, nil
 	c := &classic{s: s, g: g}
 	c.clear()
 	g.classic = c
@@ -250,6 +259,8 @@ func (s *State) Loaded(now int64) {
 			g.consumer.loaded()
 		case g.share != nil:
 			g.share.loaded()
+		case g.streams != nil:
+			g.streams.loaded()
 		}
 		g.retention(now + s.config.RetentionCheck.Milliseconds())
 		s.settle(g)

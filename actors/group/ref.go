@@ -98,7 +98,7 @@ func (r Ref) Handle(q Request) {
 // node holds, and clients ask all of them.
 func readsAGroup(body kmsg.Request) bool {
 	switch body.(type) {
-	case *kmsg.OffsetFetchRequest, *kmsg.DescribeGroupsRequest, *kmsg.ConsumerGroupDescribeRequest,
+	case *kmsg.OffsetFetchRequest, *kmsg.DescribeGroupsRequest, *kmsg.ConsumerGroupDescribeRequest, *kmsg.StreamsGroupDescribeRequest,
 		*kmsg.ShareGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest, *kmsg.ReadShareGroupStateRequest:
 		return true
 	}

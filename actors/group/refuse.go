@@ -3,6 +3,8 @@ package group
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/group/internal/streams"
 )
 
 // refuse is the answer to body that says code wherever such an answer can: for
@@ -110,6 +112,16 @@ func refusePlain(body kmsg.Request, code int16) kmsg.Response {
 		r.ErrorCode, r.ErrorMessage = code, text
 	case *kmsg.ShareGroupHeartbeatResponse:
 		r.ErrorCode, r.ErrorMessage = code, text
+	case *kmsg.StreamsGroupHeartbeatResponse:
+		r.ErrorCode, r.ErrorMessage, r.Status = code, text, []streams.Status{}
+	case *kmsg.StreamsGroupTopologyDescriptionUpdateResponse:
+		r.ErrorCode, r.ErrorMessage = code, text
+	case *kmsg.StreamsGroupDescribeResponse:
+		for _, id := range body.(*kmsg.StreamsGroupDescribeRequest).Groups {
+			e := kmsg.NewStreamsGroupDescribeResponseGroup()
+			e.Group, e.ErrorCode, e.ErrorMessage = id, code, text
+			r.Groups = append(r.Groups, e)
+		}
 	case *kmsg.AlterShareGroupOffsetsResponse:
 		r.ErrorCode, r.ErrorMessage = code, text
 	case *kmsg.DeleteShareGroupOffsetsResponse:

@@ -131,7 +131,7 @@ func (s *State) replayShareMember(key, value []byte) error {
 
 func (g *Group) toShare() {
 	if g.share == nil {
-		g.classic, g.consumer = nil, nil
+		g.classic, g.consumer, g.streams = nil, nil, nil
 		g.share = newShare(g.s, g)
 	}
 }

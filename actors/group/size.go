@@ -33,6 +33,8 @@ func (g *Group) bytes() int {
 		for _, m := range g.consumer.members {
 			n += m.bytes()
 		}
+	case g.streams != nil:
+		n += g.streams.bytes()
 	case g.share != nil:
 		for _, m := range g.share.members {
 			n += m.bytes()

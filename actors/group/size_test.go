@@ -62,6 +62,8 @@ func BenchmarkStateMemory(b *testing.B) {
 		{"10 classic members", 10, func(group, _ string) kmsg.Request {
 			return &kmsg.JoinGroupRequest{Group: group, SessionTimeoutMillis: 60_000, ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range"}}}
 		}},
+		{"1 streams member", 1, func(group, member string) kmsg.Request { return streamsJoin(group, member, "t") }},
+		{"10 streams members", 10, func(group, member string) kmsg.Request { return streamsJoin(group, member, "t") }},
 		{"10 share members", 10, func(group, member string) kmsg.Request {
 			return &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: group, MemberID: member, SubscribedTopicNames: []string{"t"}}
 		}},
@@ -70,6 +72,7 @@ func BenchmarkStateMemory(b *testing.B) {
 			const groups = 1000
 			for b.Loop() {
 				s, before := stateWithOneTopic(), heap()
+				s.config.StreamsInitialDelay, s.config.StreamsAssignmentInterval = 0, 0
 				for i := range groups * shape.requests {
 					s.Step(0, &Request{Body: shape.request(fmt.Sprint(i%groups), freshID())})
 				}

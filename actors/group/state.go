@@ -86,14 +86,15 @@ type Answer struct {
 	Response kmsg.Response
 }
 
-// Group is one group. It is of exactly one type: one of classic, consumer and
-// share is set.
+// Group is one group. It is of exactly one type: one of classic, consumer,
+// share and streams is set.
 type Group struct {
 	s        *State
 	id       string
 	classic  *classic
 	consumer *consumer
 	share    *share
+	streams  *streamsGroup
 
 	offsets map[topicPartition]*commit
 	// pending are offsets of transactions that are not decided, by producer.
@@ -181,6 +182,10 @@ func (s *State) handle(r *Request) {
 		s.consumerHeartbeat(r, b)
 	case *kmsg.ConsumerGroupDescribeRequest:
 		s.consumerDescribe(r, b)
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		s.streamsHeartbeat(r, b)
+	case *kmsg.StreamsGroupDescribeRequest:
+		s.streamsDescribe(r, b)
 	case *kmsg.ShareGroupHeartbeatRequest:
 		s.shareHeartbeat(r, b)
 	case *kmsg.ShareGroupDescribeRequest:
@@ -214,6 +219,8 @@ func (s *State) fire(key timerKey) {
 		g.consumer.fire(key)
 	case g.share != nil:
 		g.share.fire(key)
+	case g.streams != nil:
+		g.streams.fire(key)
 	}
 }
 
@@ -288,6 +295,8 @@ func (g *Group) typeName() string {
 		return "consumer"
 	case g.share != nil:
 		return "share"
+	case g.streams != nil:
+		return "streams"
 	}
 	return "classic"
 }
@@ -298,6 +307,8 @@ func (g *Group) stateName() string {
 		return g.consumer.stateName()
 	case g.share != nil:
 		return g.share.stateName()
+	case g.streams != nil:
+		return g.streams.stateName()
 	}
 	return string(g.classic.state)
 }
@@ -308,6 +319,8 @@ func (g *Group) protocolType() string {
 		return "consumer"
 	case g.share != nil:
 		return "share"
+	case g.streams != nil:
+		return "streams"
 	}
 	return g.classic.protocolType
 }
@@ -318,6 +331,8 @@ func (g *Group) size() int {
 		return len(g.consumer.members)
 	case g.share != nil:
 		return len(g.share.members)
+	case g.streams != nil:
+		return len(g.streams.members)
 	}
 	return len(g.classic.members)
 }
@@ -330,6 +345,8 @@ func (g *Group) subscribed(topic string) bool {
 		return g.consumer.subscribed(topic)
 	case g.share != nil:
 		return g.share.subscribed(topic)
+	case g.streams != nil:
+		return g.streams.subscribed(topic)
 	}
 	return g.classic.subscribed(topic)
 }

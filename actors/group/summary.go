@@ -10,7 +10,7 @@ import (
 // Summary is a group as monitoring shows it.
 type Summary struct {
 	ID       string
-	Type     string // classic, consumer or share
+	Type     string // classic, consumer, share or streams
 	Protocol string // consumer, connect, ...
 	State    string
 	Members  int
@@ -103,6 +103,8 @@ func (g *Group) namedTopics() (names []string) {
 		for _, m := range g.share.members {
 			names = append(names, m.Topics...)
 		}
+	case g.streams != nil && g.size() > 0:
+		names = g.streams.topology.Inputs()
 	case g.size() > 0:
 		names = slices.Collect(maps.Keys(g.classic.topics))
 	}

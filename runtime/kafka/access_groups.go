@@ -36,6 +36,10 @@ func groupOf(body kmsg.Request) string {
 		return b.Group
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		return b.Group
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		return b.Group
+	case *kmsg.StreamsGroupTopologyDescriptionUpdateRequest:
+		return b.Group
 	case *kmsg.ShareGroupHeartbeatRequest:
 		return b.GroupID
 	case *kmsg.AlterShareGroupOffsetsRequest:
@@ -99,6 +103,13 @@ func eachGroup(op acl.Operation) check {
 				func(resp *kmsg.ShareGroupDescribeResponse) *[]kmsg.ShareGroupDescribeResponseGroup {
 					return &resp.Groups
 				})
+		case *kmsg.StreamsGroupDescribeRequest:
+			amend(r, func(resp *kmsg.StreamsGroupDescribeResponse) {
+				for i := range resp.Groups {
+					r.restrictOperations(&resp.Groups[i].AuthorizedOperations, acl.Group, resp.Groups[i].Group)
+				}
+			})
+			return partial(r, &b.Groups, code, refusedStreamsGroup, describedStreamsGroups)
 		case *kmsg.OffsetFetchRequest:
 			if r.version < offsetFetchBatched {
 				return r.refuseIf(code(&b.Group))

@@ -22,7 +22,7 @@ import (
 )
 
 func aclCases() []aclCase {
-	return slices.Concat(topicCases(), groupCases(), shareCases(), transactionCases(), configCases(), clusterCases(), securityCases())
+	return slices.Concat(topicCases(), groupCases(), shareCases(), streamsCases(), transactionCases(), configCases(), clusterCases(), securityCases())
 }
 
 func TestEveryAPIDeclaresItsCheckAndHasACase(t *testing.T) {

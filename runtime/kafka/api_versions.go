@@ -136,8 +136,9 @@ func (a apis) serves(feature string) bool {
 
 // featureKeys are the features that need a request of their own.
 var featureKeys = map[string]int{
-	"group.version": 68, // ConsumerGroupHeartbeat
-	"share.version": 76, // ShareGroupHeartbeat
+	"group.version":   68, // ConsumerGroupHeartbeat
+	"share.version":   76, // ShareGroupHeartbeat
+	"streams.version": 88, // StreamsGroupHeartbeat
 }
 
 const softwareMax = 249 // bytes of a client's name or version

@@ -189,12 +189,18 @@ func served(h handlers) []api {
 			needs: checks{onGroup(acl.Read), eachRecordTopic(acl.Read)}},
 		{key: 79, min: 1, max: 2, name: "ShareAcknowledge", maxBytes: sizeClient, handle: h.fetches.shareAcknowledge,
 			needs: checks{onGroup(acl.Read), eachRecordTopic(acl.Read)}},
+		{key: 88, min: 0, max: 1, name: "StreamsGroupHeartbeat", maxBytes: sizeClient, handle: h.streams.heartbeat,
+			needs: checks{onGroup(acl.Read), topologyTopics(acl.Describe), internalTopicCreation}},
+		{key: 89, min: 0, max: 1, name: "StreamsGroupDescribe", maxBytes: sizeAdmin, handle: h.groups.streamsGroupDescribe,
+			needs: checks{eachGroup(acl.Describe), describedTopologyTopics(acl.Describe)}},
 		{key: 90, min: 0, max: 1, name: "DescribeShareGroupOffsets", maxBytes: sizeAdmin, handle: h.groups.describeShareGroupOffsets,
 			needs: checks{eachGroup(acl.Describe), eachTopic(acl.Describe)}},
 		{key: 91, min: 0, max: 0, name: "AlterShareGroupOffsets", maxBytes: sizeAdmin, changes: true, handle: h.groups.alterShareGroupOffsets,
 			needs: checks{onGroup(acl.Read), eachTopic(acl.Read)}},
 		{key: 92, min: 0, max: 0, name: "DeleteShareGroupOffsets", maxBytes: sizeAdmin, changes: true, handle: h.groups.deleteShareGroupOffsets,
 			needs: checks{onGroup(acl.Delete), eachTopic(acl.Read)}},
+		{key: 93, min: 0, max: 0, name: "StreamsGroupTopologyDescriptionUpdate", maxBytes: sizeClient, handle: updateTopologyDescription,
+			needs: checks{onGroup(acl.Read)}},
 	}
 }
 

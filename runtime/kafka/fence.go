@@ -49,7 +49,7 @@ func (r *request) fenceRefusal() kmsg.Response {
 			return refusal(body, kerr.CoordinatorLoadInProgress.Code)
 		}
 	case *kmsg.JoinGroupRequest, *kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatRequest,
-		*kmsg.OffsetFetchRequest, *kmsg.InitProducerIDRequest:
+		*kmsg.StreamsGroupHeartbeatRequest, *kmsg.OffsetFetchRequest, *kmsg.InitProducerIDRequest:
 		if r.restoring() {
 			return refusal(body, kerr.CoordinatorLoadInProgress.Code)
 		}

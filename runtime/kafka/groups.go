@@ -15,7 +15,7 @@ import (
 // request about several groups is cut up by coordinator and its answers are put
 // together again.
 
-// groupHandler serves the APIs of classic, consumer and share groups.
+// groupHandler serves the APIs of classic, consumer, share and streams groups.
 type groupHandler struct{ broker *broker.Broker }
 
 // toGroup hands a request about one group to its coordinator.

@@ -14,6 +14,7 @@ type handlers struct {
 	produces   *produceHandler
 	fetches    *fetchHandler
 	groups     *groupHandler
+	streams    *streamsHandler
 	txns       *txnHandler
 	topics     *topicHandler
 	partitions *partitionHandler
@@ -28,6 +29,7 @@ func newHandlers(o Options, l Limits, v *clusterView, t *throttler) handlers {
 		produces:   &produceHandler{v, t, o.Memory, o.SkipValidation, o.Schemas},
 		fetches:    &fetchHandler{v, t, o.Memory, consumer.NewSessionBudget(l.Sessions, o.Memory.sessions), l.FetchMax},
 		groups:     &groupHandler{o.Broker},
+		streams:    &streamsHandler{v, t},
 		txns:       &txnHandler{clusterView: v},
 		topics:     &topicHandler{clusterView: v, throttler: t, log: o.Log},
 		partitions: &partitionHandler{v},

@@ -63,7 +63,7 @@ func (v *clusterView) expectedResponse(body kmsg.Request) int {
 			return unknownResponseBytes
 		}
 	case *kmsg.DescribeGroupsRequest, *kmsg.ListGroupsRequest, *kmsg.ConsumerGroupDescribeRequest,
-		*kmsg.ShareGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest,
+		*kmsg.ShareGroupDescribeRequest, *kmsg.StreamsGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest,
 		*kmsg.DescribeTransactionsRequest, *kmsg.ListTransactionsRequest, *kmsg.DescribeProducersRequest,
 		*kmsg.DescribeLogDirsRequest, *kmsg.DescribeTopicPartitionsRequest, *kmsg.ListPartitionReassignmentsRequest,
 		*kmsg.ListConfigResourcesRequest, *kmsg.DescribeClientQuotasRequest, *kmsg.DescribeUserSCRAMCredentialsRequest:
@@ -118,6 +118,8 @@ func dropRepeats(body kmsg.Request) {
 	case *kmsg.DescribeGroupsRequest:
 		b.Groups = distinct(b.Groups, itself)
 	case *kmsg.ConsumerGroupDescribeRequest:
+		b.Groups = distinct(b.Groups, itself)
+	case *kmsg.StreamsGroupDescribeRequest:
 		b.Groups = distinct(b.Groups, itself)
 	case *kmsg.ShareGroupDescribeRequest:
 		b.GroupIDs = distinct(b.GroupIDs, itself)

@@ -15,7 +15,7 @@ import (
 //	1 2 4 8   a number of so many bytes     s   a string, may be null
 //	u         a uuid                        y   bytes, may be null
 //	[x]       an array of x                 {…} an array of structs
-//	<…>       a struct that may be null
+//	<…>       a struct that may be null     (…) a struct
 //	3+: 0-3:  only in these versions
 //
 // Where a version is flexible, every struct ends with tagged fields.
@@ -85,12 +85,17 @@ var schemas = map[int16]string{
 	90: "{s {s [4]}}",                                                                                       // DescribeShareGroupOffsets
 	91: "s {s {4 8}}",                                                                                       // AlterShareGroupOffsets
 	92: "s {s}",                                                                                             // DeleteShareGroupOffsets
+
+	// StreamsGroupHeartbeat, StreamsGroupDescribe and StreamsGroupTopologyDescriptionUpdate
+	88: "s s 4 4 s s 4 <4 {s [s] [s] {s 4 2 {s s}} [s] {s 4 2 {s s}} {[2] [2] [2]}}> {s [4]} {s [4]} {s [4]} s <s 2> {s s} {s 4 8} {s 4 8} 1",
+	89: "[s] 1 1+:1",
+	93: "s s 4 ({s {s 1 [s] s [s] [s]}} {(s 1 [s] s [s] [s]) (s 1 [s] s [s] [s])})",
 }
 
 // field is one field of a schema.
 type field struct {
 	min, max int16 // versions
-	kind     byte  // n, s, y, [, { or <
+	kind     byte  // n, s, y, [, {, < or (
 	size     int   // of a number
 	of       []field
 }
@@ -129,7 +134,7 @@ func (p *schemaParser) fields(end byte) (list []field, err error) {
 
 func (p *schemaParser) field() (f field, err error) {
 	f.max = math.MaxInt16
-	if at := strings.IndexByte(p.left, ':'); at > 0 && !strings.ContainsAny(p.left[:at], " [{<syu") {
+	if at := strings.IndexByte(p.left, ':'); at > 0 && !strings.ContainsAny(p.left[:at], " [{<(syu") {
 		if f.min, f.max, err = parseRange(p.left[:at]); err != nil {
 			return f, err
 		}
@@ -144,9 +149,9 @@ func (p *schemaParser) field() (f field, err error) {
 		f.kind, f.size = 'n', 16
 	case 's', 'y':
 		f.kind = kind
-	case '[', '{', '<':
+	case '[', '{', '<', '(':
 		f.kind = kind
-		f.of, err = p.fields(map[byte]byte{'[': ']', '{': '}', '<': '>'}[kind])
+		f.of, err = p.fields(map[byte]byte{'[': ']', '{': '}', '<': '>', '(': ')'}[kind])
 	default:
 		err = fmt.Errorf("unknown kind %q", kind)
 	}
@@ -218,6 +223,9 @@ func (w *walker) field(f *field, version int16) {
 			w.fields(f.of, version)
 			w.tags()
 		}
+	case '(':
+		w.fields(f.of, version)
+		w.tags()
 	case '<':
 		if b := w.take(1); b != nil && b[0] != 0xff {
 			w.fields(f.of, version)

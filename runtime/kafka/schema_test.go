@@ -43,7 +43,7 @@ func fill(v reflect.Value, rnd *rand.Rand) {
 		v.SetBool(rnd.IntN(2) == 0)
 	case reflect.Float64:
 		v.SetFloat(rnd.Float64())
-	case reflect.Uint8:
+	case reflect.Uint8, reflect.Uint16:
 		v.SetUint(rnd.Uint64() & 0xff)
 	default:
 		v.SetInt(int64(rnd.IntN(100)))

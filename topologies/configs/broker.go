@@ -4,7 +4,7 @@ import "math"
 
 // Broker is the table of the configs of brokers. Those which are not ReadOnly
 // can be set while the node runs, for one node or for all.
-var Broker = join(brokerHonoured, brokerThrottles, brokerTiering, brokerSecurity, brokerNoEffect, brokerRefused)
+var Broker = join(brokerStreams, brokerHonoured, brokerThrottles, brokerTiering, brokerSecurity, brokerNoEffect, brokerRefused)
 
 var brokerHonoured = Table{
 	{Name: "advertised.listeners", Type: String, ReadOnly: true, Flag: "--kafka-advertise", Doc: "How clients reach the node."},

@@ -27,29 +27,6 @@ var brokerNoEffect = join(
 		{Name: "remote.log.reader.threads", Type: Int, Default: "10", Min: 1, Max: math.MaxInt32},
 		{Name: "remote.log.storage.manager.impl.prefix", Type: String, Default: "rsm.config.", ReadOnly: true, AtStart: true},
 	}),
-	noEffect(noStreamsGroups, Table{
-		{Name: "group.streams.acceptable.recovery.lag", Type: Long, Default: "10000", Max: math.MaxInt64, ReadOnly: true, AtStart: true, Hidden: true},
-		{Name: "group.streams.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32},
-		{Name: "group.streams.assignor.offload.enable", Type: Boolean, Default: "true", Hidden: true},
-		{Name: "group.streams.assignors", Type: List, Default: "sticky", Empty: true, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.initial.rebalance.delay.ms", Type: Int, Default: "3000", Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.max.assignment.interval.ms", Type: Int, Default: "15000", Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.max.heartbeat.interval.ms", Type: Int, Default: "15000", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.max.session.timeout.ms", Type: Int, Default: "60000", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.max.size", Type: Int, Default: "2147483647", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.max.standby.replicas", Type: Int, Default: "2", Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.max.warmup.replicas", Type: Int, Default: "20", Max: math.MaxInt32, ReadOnly: true, AtStart: true, Hidden: true},
-		{Name: "group.streams.min.assignment.interval.ms", Type: Int, Default: "0", Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.min.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.min.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.min.task.offset.interval.ms", Type: Int, Default: "15000", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true, Hidden: true},
-		{Name: "group.streams.num.standby.replicas", Type: Int, Default: "0", Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.num.warmup.replicas", Type: Int, Default: "2", Max: math.MaxInt32, ReadOnly: true, AtStart: true, Hidden: true},
-		{Name: "group.streams.rack.aware.assignment.tags", Type: List, Empty: true, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "group.streams.task.offset.interval.ms", Type: Int, Default: "60000", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true, Hidden: true},
-	}),
 	noEffect(noAssignmentInterval, Table{
 		{Name: "group.consumer.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32},
 		{Name: "group.consumer.assignor.offload.enable", Type: Boolean, Default: "true", Hidden: true},
@@ -214,7 +191,7 @@ var brokerNoEffect = join(
 	noEffect(noLogins, Table{
 		{Name: "sasl.kerberos.min.time.before.relogin", Type: Long, Default: "60000"},
 	}),
-	noEffect("classic, consumer and share groups are always served, streams groups never", Table{
-		{Name: "group.coordinator.rebalance.protocols", Type: List, Default: "classic,consumer,share", Empty: true, ReadOnly: true, AtStart: true, Values: []string{"classic", "consumer", "share", "streams"}, Form: bothProtocols},
+	noEffect("classic, consumer, share and streams groups are always served", Table{
+		{Name: "group.coordinator.rebalance.protocols", Type: List, Default: "classic,consumer,share,streams", Empty: true, ReadOnly: true, AtStart: true, Values: []string{"classic", "consumer", "share", "streams"}, Form: bothProtocols},
 	}),
 )

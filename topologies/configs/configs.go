@@ -169,6 +169,7 @@ var fitting = []struct{ low, high string }{
 	{"min.compaction.lag.ms", "max.compaction.lag.ms"},
 	{"consumer.heartbeat.interval.ms", "consumer.session.timeout.ms"},
 	{"share.heartbeat.interval.ms", "share.session.timeout.ms"},
+	{"streams.heartbeat.interval.ms", "streams.session.timeout.ms"},
 }
 
 func text(values map[string]string, c *Config) string {

@@ -23,8 +23,8 @@ func deadLetterTopic(value string) bool {
 	return topicNameOrEmpty.MatchString(value) && !strings.HasPrefix(value, "__")
 }
 
-// Group is the table of the configs of consumer and share groups.
-var Group = join(groupHonoured, groupNoEffect)
+// Group is the table of the configs of consumer, share and streams groups.
+var Group = join(groupHonoured, groupStreams, groupNoEffect)
 
 var groupHonoured = Table{
 	{Name: "consumer.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: math.MaxInt32,
@@ -59,18 +59,5 @@ var groupNoEffect = join(
 		{Name: "consumer.assignor.offload.enable", Type: Boolean, Default: "true", Hidden: true},
 		{Name: "share.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32},
 		{Name: "share.assignor.offload.enable", Type: Boolean, Default: "true", Hidden: true},
-	}),
-	noEffect(noStreamsGroups, Table{
-		{Name: "streams.acceptable.recovery.lag", Type: Long, Default: "10000", Max: math.MaxInt64, Hidden: true},
-		{Name: "streams.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32},
-		{Name: "streams.assignor.name", Type: String},
-		{Name: "streams.assignor.offload.enable", Type: Boolean, Default: "true", Hidden: true},
-		{Name: "streams.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: math.MaxInt32},
-		{Name: "streams.initial.rebalance.delay.ms", Type: Int, Default: "3000", Max: math.MaxInt32},
-		{Name: "streams.num.standby.replicas", Type: Int, Default: "0", Max: math.MaxInt32},
-		{Name: "streams.num.warmup.replicas", Type: Int, Default: "2", Max: math.MaxInt32, Hidden: true},
-		{Name: "streams.rack.aware.assignment.tags", Type: List, Empty: true},
-		{Name: "streams.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32},
-		{Name: "streams.task.offset.interval.ms", Type: Int, Default: "60000", Min: 1, Max: math.MaxInt32, Hidden: true},
 	}),
 )

@@ -47,6 +47,7 @@ func TestEveryHonouredConfigIsReadSomewhere(t *testing.T) {
 	}
 	for _, c := range tables["group"] { // see CheckGroupBounds
 		if kind, rest, _ := strings.Cut(c.Name, "."); !c.Passive {
+			rest = strings.TrimPrefix(rest, "num.")
 			read["group."+kind+".min."+rest], read["group."+kind+".max."+rest] = true, true
 		}
 	}

@@ -16,7 +16,6 @@ const (
 	noIndexFiles         = "there are no index files; the store indexes every batch"
 	noDeleteDelay        = "files are unlinked at once; a read that is under way keeps its file open"
 	noPreallocation      = "the store decides how its files are allocated"
-	noStreamsGroups      = "the streams group protocol is not served; Kafka Streams works with group.protocol=classic"
 	onlyInFile           = "it counts only together with --server-properties"
 )
 
@@ -91,7 +90,7 @@ func CheckGroupBounds(name, value string, given map[string]string) error {
 		return nil
 	}
 	for _, side := range []string{"min", "max"} {
-		bound := "group." + kind + "." + side + "." + rest
+		bound := "group." + kind + "." + side + "." + strings.TrimPrefix(rest, "num.")
 		text, ok := given[bound]
 		if !ok {
 			text = Broker.Default(bound)
@@ -108,7 +107,7 @@ func CheckGroupBounds(name, value string, given map[string]string) error {
 // the broker's, from given.
 func CheckGroupTiming(own, given map[string]string) error {
 	values := map[string]string{}
-	for _, kind := range []string{"consumer", "share"} {
+	for _, kind := range []string{"consumer", "share", "streams"} {
 		heartbeat, session := kind+".heartbeat.interval.ms", kind+".session.timeout.ms"
 		if own[heartbeat] == "" && own[session] == "" {
 			continue

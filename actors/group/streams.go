@@ -1,0 +1,169 @@
+package group
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/actors/group/internal/streams"
+)
+
+// streamsGroup is a Kafka Streams application (KIP-1071). It is a consumer group whose members
+// are assigned the tasks of a topology instead of partitions.
+//
+//   - The topology is that of the first member, until the group is deleted.
+//   - TargetEpoch <= Epoch. While they are equal, the members' targets are up to date.
+//   - A new Epoch is written before its cause, and a new TargetEpoch after the targets. So a
+//     coordinator that finds only the first records of a step assigns again.
+//   - holders counts the Progress of exactly the members in members.
+type streamsGroup struct {
+	s *State
+	g *Group
+	streamsValue
+
+	topology      streams.Topology
+	topologyBytes int // as stored; 0: there is none
+	members       map[string]*streamsMember
+	holders       streams.Holders
+
+	layout     streams.Layout
+	settings   streamsSettings
+	seen       int   // the world of layout and settings
+	waiting    bool  // for more members, during the initial rebalance delay
+	assignedAt int64 // ms; -1: not since the group was loaded or empty
+}
+
+func newStreamsGroup(g *Group) *streamsGroup {
+	return &streamsGroup{
+		s: g.s, g: g, streamsValue: streamsValue{Epoch: 1, TargetEpoch: 1}, // a member epoch of 0 means joining
+		members: map[string]*streamsMember{}, holders: streams.NewHolders(), seen: -1, assignedAt: -1,
+	}
+}
+
+// refresh brings layout and settings up to date with the world.
+func (c *streamsGroup) refresh() {
+	if c.seen != c.s.worlds {
+		c.seen = c.s.worlds
+		c.layout = c.topology.Configure(c.s.partitionCount)
+		c.settings = c.s.streamsSettings(c.g.id)
+	}
+}
+
+func (s *State) partitionCount(topic string) int32 {
+	t, _ := s.world.Topic(topic)
+	return t.Partitions
+}
+
+func (c *streamsGroup) stateName() string {
+	switch {
+	case len(c.members) == 0:
+		return "Empty"
+	case !c.Ready:
+		return "NotReady"
+	case c.Epoch > c.TargetEpoch:
+		return "Assigning"
+	}
+	for _, m := range c.members {
+		if !m.Reached(m.Target, c.TargetEpoch) {
+			return "Reconciling"
+		}
+	}
+	return "Stable"
+}
+
+func (c *streamsGroup) subscribed(topic string) bool {
+	_, reads := c.topology.TaskOf(topic, 0)
+	return reads
+}
+
+func (c *streamsGroup) sortedMembers() []*streamsMember {
+	list := make([]*streamsMember, 0, len(c.members))
+	for _, id := range slices.Sorted(maps.Keys(c.members)) {
+		list = append(list, c.members[id])
+	}
+	return list
+}
+
+func (c *streamsGroup) fire(key timerKey) {
+	if key.kind == joinTimer {
+		c.waiting = false
+		c.retarget()
+	} else if m := c.members[key.member]; m != nil { // its session or rebalance timeout
+		c.fence(m)
+	}
+}
+
+// bumpEpoch makes the targets out of date.
+func (c *streamsGroup) bumpEpoch() {
+	c.Epoch++
+	c.write()
+}
+
+// fence removes a member, and has its tasks assigned to the others.
+func (c *streamsGroup) fence(m *streamsMember) {
+	if m.Endpoint != nil {
+		c.EndpointEpoch++
+	}
+	c.bumpEpoch()
+	c.drop(m)
+	if len(c.members) > 0 {
+		return
+	}
+	c.TargetEpoch = c.Epoch
+	c.ShutdownBy = ""
+	c.EmptySince = c.s.wall()
+	c.write()
+	c.holders = streams.NewHolders() // maps do not shrink
+	c.waiting = false
+	c.assignedAt = -1
+	c.s.cancel(joinTimer, c.g, "")
+	c.g.retention(c.s.now + c.s.config.RetentionCheck.Milliseconds())
+}
+
+func (c *streamsGroup) put(m *streamsMember) {
+	c.members[m.id] = m
+	c.holders.Add(m.Process, m.Progress)
+}
+
+func (c *streamsGroup) drop(m *streamsMember) {
+	delete(c.members, m.id)
+	c.holders.Remove(m.Process, m.Progress)
+	c.s.cancel(sessionTimer, c.g, m.id)
+	c.s.cancel(revokeTimer, c.g, m.id)
+	c.s.write(Record{Key: ownKey(streamsMemberKeyVersion, c.g.id, m.id)})
+}
+
+// mayCommit says why a member may not commit offsets. As in a consumer group, an earlier epoch
+// is good for the tasks that it has had ever since.
+func (c *streamsGroup) mayCommit(from committer) int16 {
+	switch m := c.members[from.member]; {
+	case from.generation < 0 && (len(c.members) == 0 || from.txn && from.member == "" && from.instance == nil):
+	case m == nil:
+		return kerr.UnknownMemberID.Code
+	case !from.txn && from.version < 9:
+		return kerr.UnsupportedVersion.Code
+	case from.generation > m.Epoch:
+		return kerr.StaleMemberEpoch.Code
+	case from.generation < m.Epoch:
+		for id, partition := range from.partitions {
+			topic, _ := c.s.world.TopicByID(id)
+			if task, reads := c.topology.TaskOf(topic.Name, partition); !reads || !m.ActiveSince(task, from.generation) {
+				return kerr.StaleMemberEpoch.Code
+			}
+		}
+	}
+	return 0
+}
+
+// mayFetch says why a member may not fetch offsets. Whoever is no member may.
+func (c *streamsGroup) mayFetch(member string, epoch int32) int16 {
+	switch m := c.members[member]; {
+	case member == "" && epoch < 0:
+	case m == nil:
+		return kerr.UnknownMemberID.Code
+	case epoch != m.Epoch:
+		return kerr.StaleMemberEpoch.Code
+	}
+	return 0
+}

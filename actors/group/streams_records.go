@@ -1,0 +1,135 @@
+package group
+
+import (
+	"github.com/sluicehq/sluice/actors/group/internal/streams"
+)
+
+// streamsValue is the record of a streams group.
+type streamsValue struct {
+	Epoch       int32 `json:"epoch"`
+	TargetEpoch int32 `json:"target"`
+
+	// What Epoch stands for beside the members.
+	Ready    bool    `json:"ready,omitempty"`
+	Tasks    []int32 `json:"tasks,omitempty"` // by subtopology
+	Standbys int     `json:"standbys,omitempty"`
+
+	// EndpointEpoch grows when the partitions behind an endpoint change.
+	EndpointEpoch int32 `json:"endpoints,omitempty"`
+	// ShutdownBy is the member that has asked all to stop. It holds until the group is empty.
+	ShutdownBy string `json:"shutdown,omitempty"`
+	EmptySince int64  `json:"empty,omitempty"` // the wall time in ms when it last became empty
+}
+
+func (c *streamsGroup) write() {
+	c.s.write(Record{ownKey(streamsKeyVersion, c.g.id), ownValue(c.streamsValue)})
+}
+
+func (c *streamsGroup) writeMember(m *streamsMember) {
+	c.s.write(Record{ownKey(streamsMemberKeyVersion, c.g.id, m.id), ownValue(m)})
+}
+
+func (c *streamsGroup) setTopology(t streams.Topology) {
+	encoded := ownValue(t)
+	c.topology, c.topologyBytes = t, len(encoded)
+	c.seen = -1
+	c.s.write(Record{ownKey(streamsTopologyKeyVersion, c.g.id), encoded})
+}
+
+// tombstone deletes the records of a group without members.
+func (c *streamsGroup) tombstone() {
+	c.s.write(Record{Key: ownKey(streamsTopologyKeyVersion, c.g.id)}, Record{Key: ownKey(streamsKeyVersion, c.g.id)})
+}
+
+// asStreams makes g a streams group. After a compaction, any of its records may come first.
+func (g *Group) asStreams() *streamsGroup {
+	if g.streams == nil {
+		g.classic, g.consumer, g.share = nil, nil, nil
+		g.streams = newStreamsGroup(g)
+	}
+	return g.streams
+}
+
+func (s *State) replayStreams(key, value []byte) error {
+	var id string
+	if err := readOwnKey(key, &id); err != nil {
+		return err
+	}
+	switch g := s.existing(id); {
+	case value != nil:
+		var v streamsValue
+		if err := readOwnValue(value, &v); err != nil {
+			return err
+		}
+		g.asStreams().streamsValue = v
+	case g.streams != nil:
+		g.becomeClassic()
+	}
+	return nil
+}
+
+func (s *State) replayStreamsTopology(key, value []byte) error {
+	var id string
+	if err := readOwnKey(key, &id); err != nil || value == nil { // the group's tombstone follows
+		return err
+	}
+	var t streams.Topology
+	if err := readOwnValue(value, &t); err != nil {
+		return err
+	}
+	c := s.existing(id).asStreams()
+	c.topology, c.topologyBytes = t, len(value)
+	c.seen = -1
+	return nil
+}
+
+func (s *State) replayStreamsMember(key, value []byte) error {
+	var id, name string
+	if err := readOwnKey(key, &id, &name); err != nil {
+		return err
+	}
+	g := s.existing(id)
+	if c := g.streams; c != nil && c.members[name] != nil {
+		c.holders.Remove(c.members[name].Process, c.members[name].Progress)
+		delete(c.members, name)
+	}
+	if value == nil {
+		return nil
+	}
+	m := &streamsMember{id: name}
+	if err := readOwnValue(value, m); err != nil {
+		return err
+	}
+	g.asStreams().put(m)
+	return nil
+}
+
+// loaded starts the timers of all members.
+func (c *streamsGroup) loaded() {
+	c.refresh()
+	for _, m := range c.members {
+		session := c.settings.session
+		switch {
+		case !c.fitsTopology(m):
+			// A repair of the log has dropped the topology. The member brings it when it rejoins.
+			c.holders.Remove(m.Process, m.Progress)
+			m.Progress, m.Target = streams.Progress{}, nil
+			session = 0
+		case m.Epoch == leavingAWhile:
+			session -= max(c.s.now-c.s.since(m.Left), 0)
+		}
+		c.s.after(max(session, 0), sessionTimer, c.g, m.id)
+		c.awaitRevocation(m)
+	}
+}
+
+func (c *streamsGroup) fitsTopology(m *streamsMember) bool {
+	for _, tasks := range []streams.Assignment{m.Assigned, m.Target} {
+		for task := range tasks {
+			if int(task.Subtopology) >= len(c.topology.Subtopologies) {
+				return false
+			}
+		}
+	}
+	return c.topologyBytes > 0
+}
