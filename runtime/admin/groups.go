@@ -30,7 +30,7 @@ func (s *Server) groupRoutes() []route {
 		{"GET " + groupLagPath, httpauth.Reader, a.lag},
 		{"GET /api/v1/group/reset/preview", httpauth.Reader, withQuery(groups.ParsePreviewQuery, a.preview)},
 		{"POST /api/v1/group/reset", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, r groups.GroupReset) error {
-			return r.Apply(ctx, kadm.NewClient(c))
+			return r.Apply(ctx, c)
 		})},
 		{"POST /api/v1/group/delete", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, n named) error {
 			return groups.Delete(ctx, kadm.NewClient(c), n.Name)
@@ -91,7 +91,7 @@ func (a groupAPI) describe(w http.ResponseWriter, r *http.Request, q groups.Deta
 		concludeKafka(w, nil, err)
 		return
 	}
-	detail, err := groups.Describe(r.Context(), kadm.NewClient(client), snapshot, b.TimesAt, q)
+	detail, err := groups.Describe(r.Context(), client, snapshot, b.TimesAt, q)
 	concludeKafka(w, detail, err)
 }
 

@@ -17,7 +17,7 @@ import (
 // Group is a described group. FetchOffsets and Measure fill in Lag and Total.
 type Group struct {
 	Name        string         `json:"name"`
-	Type        string         `json:"type"` // classic, consumer or share
+	Type        string         `json:"type"` // classic, consumer, share or streams
 	State       string         `json:"state"`
 	Protocol    string         `json:"protocol"`
 	Coordinator int32          `json:"coordinator"`

@@ -147,7 +147,7 @@ type SeekRow struct {
 // Seek moves a group's offsets, within what the partitions hold.
 func Seek(ctx context.Context, cl *kgo.Client, group string, only []string, to Target, dry bool) ([]SeekRow, error) {
 	c := kadm.NewClient(cl)
-	committed, err := unused(ctx, c, group)
+	committed, err := unused(ctx, cl, group)
 	if err != nil {
 		return nil, err
 	}
@@ -164,8 +164,7 @@ func Seek(ctx context.Context, cl *kgo.Client, group string, only []string, to T
 // SeekPlanned moves a group's offsets to where the rows say, within what the
 // partitions hold.
 func SeekPlanned(ctx context.Context, cl *kgo.Client, group string, rows []SeekRow, dry bool) error {
-	c := kadm.NewClient(cl)
-	committed, err := unused(ctx, c, group)
+	committed, err := unused(ctx, cl, group)
 	if err != nil {
 		return err
 	}
@@ -177,8 +176,8 @@ func SeekPlanned(ctx context.Context, cl *kgo.Client, group string, rows []SeekR
 
 // unused answers what a group has committed, and refuses one with members: they
 // would commit their own offsets over ours.
-func unused(ctx context.Context, c *kadm.Client, group string) (kadm.OffsetResponses, error) {
-	described, failed := kafkaadmin.DescribeGroups(ctx, c, []string{group}, true)
+func unused(ctx context.Context, cl *kgo.Client, group string) (kadm.OffsetResponses, error) {
+	described, failed := kafkaadmin.DescribeGroupsOfAnyType(ctx, cl, []string{group})
 	if err := failed[group]; err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, Refusal("describe group "+group, err, "")
 	}
@@ -190,7 +189,7 @@ func unused(ctx context.Context, c *kadm.Client, group string) (kadm.OffsetRespo
 			return nil, fmt.Errorf("seek group %s: it has %s; stop the consumers first", group, cli.Plural(len(g.Members), "member"))
 		}
 	}
-	committed, err := c.FetchOffsets(ctx, group)
+	committed, err := kadm.NewClient(cl).FetchOffsets(ctx, group)
 	return committed, Refusal("fetch offsets of group "+group, err, "")
 }
 

@@ -42,9 +42,9 @@ func Assignment(set kadm.TopicsSet) string {
 
 // Groups describes the groups named with where they stand. What cannot be told is
 // in the error and hides nothing else; warn is told of partitions without a leader.
-func Groups(ctx context.Context, cl *kgo.Client, warn io.Writer, names []string, share bool) ([]GroupRow, error) {
+func Groups(ctx context.Context, cl *kgo.Client, warn io.Writer, names []string, anyType bool) ([]GroupRow, error) {
 	c := kadm.NewClient(cl)
-	described, failed := kafkaadmin.DescribeGroups(ctx, c, names, share)
+	described, failed := describeGroups(ctx, cl, names, anyType)
 	rows, topics := kafkaadmin.FetchOffsets(ctx, c, described, failed)
 	errs := Refusals(failed)
 	if len(topics) > 0 {
@@ -67,6 +67,14 @@ func Groups(ctx context.Context, cl *kgo.Client, warn io.Writer, names []string,
 		}
 	}
 	return rows, cli.Together(errs)
+}
+
+// describeGroups leaves out share and streams groups unless anyType is set, as kafka-consumer-groups does.
+func describeGroups(ctx context.Context, cl *kgo.Client, names []string, anyType bool) ([]GroupRow, map[string]error) {
+	if anyType {
+		return kafkaadmin.DescribeGroupsOfAnyType(ctx, cl, names)
+	}
+	return kafkaadmin.DescribeGroups(ctx, kadm.NewClient(cl), names, false)
 }
 
 // withLeaderless adds the partitions to a list of ends that are not in it for want of

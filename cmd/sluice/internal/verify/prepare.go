@@ -148,7 +148,7 @@ func consumers(ctx context.Context, t *topic) (why string) {
 			active = append(active, name)
 		}
 	}
-	groups, _ := kafkaadmin.DescribeGroups(ctx, admin, active, true)
+	groups, _ := kafkaadmin.DescribeGroupsOfAnyType(ctx, t.client, active)
 	for _, g := range groups {
 		if slices.ContainsFunc(g.Members, func(m kafkaadmin.Member) bool { return len(m.Assigned[t.name]) > 0 }) {
 			return fmt.Sprintf("is being read by group %q, which would get the stamped records too", g.Name)

@@ -213,7 +213,7 @@ type GroupState struct {
 	Condition
 	ID          string   `json:"id"` // group:NAME
 	Name        string   `json:"name"`
-	Type        string   `json:"type"`     // classic, consumer or share
+	Type        string   `json:"type"`     // classic, consumer, share or streams
 	Protocol    string   `json:"protocol"` // consumer, connect, ...
 	State       string   `json:"state"`
 	Coordinator string   `json:"coordinator"`

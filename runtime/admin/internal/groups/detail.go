@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
@@ -94,7 +94,7 @@ type TimesAt func(ctx context.Context, ids []partition.ID, from []int64) []int64
 
 // Describe joins a group's offsets in s with the members that its coordinator names. If that
 // does not answer, the rest is still returned, with a warning.
-func Describe(ctx context.Context, c *kadm.Client, s *clusterstate.Snapshot, timesAt TimesAt, q DetailQuery) (GroupDetail, error) {
+func Describe(ctx context.Context, c *kgo.Client, s *clusterstate.Snapshot, timesAt TimesAt, q DetailQuery) (GroupDetail, error) {
 	limited, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	live, err := describe(limited, c, q.Name)
@@ -140,11 +140,11 @@ func Describe(ctx context.Context, c *kadm.Client, s *clusterstate.Snapshot, tim
 	return d, nil
 }
 
-func describe(ctx context.Context, c *kadm.Client, name string) (kafkaadmin.Group, error) {
+func describe(ctx context.Context, c *kgo.Client, name string) (kafkaadmin.Group, error) {
 	if len(name) > math.MaxInt16 { // a request cannot hold it
 		return kafkaadmin.Group{}, kerr.GroupIDNotFound
 	}
-	described, failed := kafkaadmin.DescribeGroups(ctx, c, []string{name}, true)
+	described, failed := kafkaadmin.DescribeGroupsOfAnyType(ctx, c, []string{name})
 	if len(described) == 0 {
 		return kafkaadmin.Group{}, failed[name]
 	}

@@ -78,7 +78,7 @@ func ParsePreviewQuery(v url.Values) (q PreviewQuery, err error) {
 // Preview resolves the target for each partition. It changes nothing.
 func (q PreviewQuery) Preview(ctx context.Context, cl *kgo.Client) (ResetPreview, error) {
 	c := kadm.NewClient(cl)
-	committed, err := resettable(ctx, c, q.name)
+	committed, err := resettable(ctx, cl, q.name)
 	if err != nil {
 		return ResetPreview{}, err
 	}
@@ -133,7 +133,8 @@ type GroupReset struct {
 }
 
 // Apply commits exactly these offsets, or none if the preview is out of date.
-func (r GroupReset) Apply(ctx context.Context, c *kadm.Client) error {
+func (r GroupReset) Apply(ctx context.Context, cl *kgo.Client) error {
+	c := kadm.NewClient(cl)
 	if err := checkSize(len(r.Partitions)); err != nil {
 		return err
 	}
@@ -148,7 +149,7 @@ func (r GroupReset) Apply(ctx context.Context, c *kadm.Client) error {
 	if err != nil {
 		return err
 	}
-	committed, err := resettable(ctx, c, r.Name)
+	committed, err := resettable(ctx, cl, r.Name)
 	if err != nil {
 		return err
 	}
@@ -194,7 +195,7 @@ func checkSize(partitions int) error {
 
 // resettable returns a group's committed offsets. It refuses a group with members, which
 // would commit their own offsets over the new ones.
-func resettable(ctx context.Context, c *kadm.Client, name string) (kadm.OffsetResponses, error) {
+func resettable(ctx context.Context, c *kgo.Client, name string) (kadm.OffsetResponses, error) {
 	g, err := describe(ctx, c, name)
 	switch {
 	case err != nil:
@@ -205,7 +206,7 @@ func resettable(ctx context.Context, c *kadm.Client, name string) (kadm.OffsetRe
 		m := g.Members[0]
 		return nil, localclient.Reword(kerr.NonEmptyGroup, "group %q has members (%d, among them client %q on %s); stop its consumers first", name, len(g.Members), m.Client, strings.TrimPrefix(m.Host, "/"))
 	}
-	committed, err := c.FetchOffsets(ctx, name)
+	committed, err := kadm.NewClient(c).FetchOffsets(ctx, name)
 	return committed, explain(name, err, "Describe")
 }
 
