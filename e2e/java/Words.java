@@ -8,7 +8,7 @@ import org.apache.kafka.streams.kstream.*;
  * An application of Kafka Streams: it counts the words of the topic "lines", each exactly once, into
  * "counts". It runs until it is killed, and goes on with what other instances had.
  *
- *   java -cp 'DIR/*' Words.java HOST:PORT STATE-DIRECTORY
+ *   java -cp 'DIR/*' Words.java HOST:PORT STATE-DIRECTORY [GROUP-PROTOCOL APPLICATION-SERVER]
  */
 public class Words {
     public static void main(String[] args) throws Exception {
@@ -22,6 +22,13 @@ public class Words {
         p.putAll(Map.of("bootstrap.servers", args[0], "state.dir", args[1], "application.id", "words",
             "processing.guarantee", "exactly_once_v2", "num.standby.replicas", 1, "num.stream.threads", 2, "session.timeout.ms", 6000,
             "default.key.serde", Serdes.StringSerde.class, "default.value.serde", Serdes.StringSerde.class));
+        if (args.length > 2) {
+            p.putAll(Map.of("group.protocol", args[2], "application.server", args[3]));
+        }
+        if ("streams".equals(p.get("group.protocol"))) { // these are configs of the group then
+            p.remove("num.standby.replicas");
+            p.remove("session.timeout.ms");
+        }
         KafkaStreams words = new KafkaStreams(b.build(), p);
         words.setUncaughtExceptionHandler(e -> {
             e.printStackTrace();

@@ -29,6 +29,7 @@ const (
 // would, and soon notice group members that have gone.
 const brokerConfigs = "log.roll.ms=" + oneDay + " log.cleaner.min.cleanable.ratio=0.1 max.incremental.fetch.session.cache.slots=16" +
 	" group.consumer.session.timeout.ms=10000 group.consumer.heartbeat.interval.ms=1000" +
+	" group.streams.session.timeout.ms=10000 group.streams.initial.rebalance.delay.ms=0" +
 	" group.share.session.timeout.ms=10000 group.share.heartbeat.interval.ms=1000 group.share.record.lock.duration.ms=10000"
 
 // Configs that several topics have.

@@ -70,6 +70,7 @@ func startClients(s *site, chosen selection) []workload {
 		{chosen.has("ordered"), startOrdered},
 		{chosen.has("bulk"), startBulk},
 		{chosen.has("visitors"), startVisitors},
+		{chosen.has("visitors"), startStreamsVisitors},
 		{chosen.has("topics"), topicChanges},
 		{s.layout.hosts, startElastic},
 		{chosen.has("archive") && s.layout.tier, startArchive},
