@@ -217,11 +217,25 @@ func startWithOptionalMetrics(t *testing.T, dir, source string) string {
 	return n.HTTP
 }
 
-func TestMonitoringQueriesFindTheirSeriesInPrometheus(t *testing.T) {
-	tier.Long(t)
+func needPrometheus(t *testing.T) {
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Skip("prometheus is not installed; Debian has it in the package of that name")
 	}
+}
+
+// startPrometheus returns the server, and the file with its output.
+func startPrometheus(t *testing.T, dir, config string) (prometheusAt, string) {
+	addr, err := freeport.Addr()
+	if err := errors.Join(err, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	log := monitoringProcess(t, dir, exec.Command("prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", "--web.listen-address="+addr))
+	return prometheusAt(addr), log
+}
+
+func TestMonitoringQueriesFindTheirSeriesInPrometheus(t *testing.T) {
+	tier.Long(t)
+	needPrometheus(t)
 	t.Parallel()
 	dir := harness.WorkDir(t)
 	rules, _, _ := harness.Call(t, "generate", "alerts")
@@ -231,13 +245,9 @@ func TestMonitoringQueriesFindTheirSeriesInPrometheus(t *testing.T) {
 		t.Fatalf("found only %d queries", len(queries))
 	}
 	config := fmt.Sprintf("scrape_configs:\n- {job_name: sluice, scrape_interval: 1s, static_configs: [{targets: ['%s']}]}\n", strings.Join(monitoringTargets(t, dir), "', '"))
-	addr, err := freeport.Addr()
-	if err := errors.Join(err, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	log := monitoringProcess(t, dir, exec.Command("prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", "--web.listen-address="+addr))
+	p, log := startPrometheus(t, dir, config)
 
-	p, deadline := prometheusAt(addr), time.Now().Add(harness.StillMax)
+	deadline := time.Now().Add(harness.StillMax)
 	for _, q := range queries {
 		err := p.check(q)
 		for ; err != nil && time.Now().Before(deadline); err = p.check(q) { // a rate needs two scrapes

@@ -88,6 +88,7 @@ func (u *usage) sampleProcess(ctx context.Context) {
 	}
 	value := func(name string) float64 { return harness.SumOfSamples(string(metrics), name+" ") }
 	u.add("goroutines", 100, value("go_goroutines"))
+	u.add("metric series", 100, float64(strings.Count(string(metrics), "\nsluice_")))
 	u.add("open files", 50, value("process_open_fds"))
 	u.add("heap MiB", 16, value("go_memstats_heap_alloc_bytes")/mebibyte)
 	// Badger must not grow with the batches, also those that are kept for ever. A memtable is noise.
@@ -136,7 +137,7 @@ func allocated(dir string) (bytes int64) {
 // verdict ends the sampling.
 func (u *usage) verdict() (err error) {
 	u.stop()
-	for _, name := range []string{"goroutines", "open files", "heap MiB", "disk MiB", "Badger MiB", "shared segments MiB"} {
+	for _, name := range []string{"goroutines", "metric series", "open files", "heap MiB", "disk MiB", "Badger MiB", "shared segments MiB"} {
 		if s := u.series[name]; s == nil || slices.Max(s.samples) <= 0 {
 			return fmt.Errorf("%s was never measured", name)
 		}
