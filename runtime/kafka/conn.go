@@ -193,6 +193,9 @@ func (c *conn) next() (*request, error) {
 	if c.in.Buffered() < lengthSize+prefixSize {
 		c.deadline(s.limits.Frame)
 	}
+	if c.session.startBareGSSAPI() {
+		return nil, nil
+	}
 	h, left, err := readPrefix(c.in)
 	if err != nil {
 		return nil, err

@@ -182,6 +182,36 @@ func TestTokensComeBareAfterHandshakeV0(t *testing.T) {
 	})
 }
 
+func TestAGSSAPITokenNeedsNoHandshake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const token = "\x60sarama-user"
+		s := startSASL(t, 0)
+		for _, versionsFirst := range []bool{false, true} {
+			c := s.connect()
+			if versionsFirst {
+				on[*kmsg.ApiVersionsResponse](c, 4, versions(4))
+			}
+			c.send(rawTokenOf(token))
+			if got := s.principal(c); got != "User:"+token {
+				t.Errorf("requests are those of %s", got)
+			}
+			s.wantRefused(c, rawTokenOf(token)) // no second login
+		}
+		s.audited.await(t, `"mechanism":"GSSAPI"`)
+		s.wantRefused(s.connect(), rawTokenOf(token+strings.Repeat("x", 100_000)))
+		s.wantRefused(s.connect(), rawTokenOf("not a GSS-API token"))
+
+		stalled := s.connect()
+		stalled.send(rawTokenOf(token)[:6])
+		<-time.After(s.o.SASL.Timeout)
+		stalled.wantClosed()
+
+		without := startSASL(t, 0)
+		without.o.SASL.Offers = without.o.SASL.Offers[:1]
+		without.wantRefused(without.connect(), rawTokenOf(token))
+	})
+}
+
 func TestOnlyApiVersionsAndSASLAreServedBeforeTheLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startSASL(t, 0)
