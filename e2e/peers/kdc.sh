@@ -3,7 +3,7 @@
 # SLUICE.TEST and OTHER.TEST, whose users may use the services of the first.
 #
 # Values: address, realm, krb5conf, keytabs (NAME.keytab for the principals below), and
-# bin (kinit, klist, ktutil and kadmin.local, set up for this KDC).
+# bin (kinit, klist, ktutil, kvno and kadmin.local, set up for this KDC).
 
 get() {
   (
@@ -28,7 +28,7 @@ kdc_configure() {
   local root=$SLUICE_PEERS/kdc/root libraries program realm
   libraries=$(printf '%s:' "$root"/usr/lib/*-linux-* "$root"/lib/*-linux-*)
   mkdir -p bin keytabs
-  for program in "$root"/usr/sbin/{krb5kdc,kdb5_util,kadmin.local} "$root"/usr/bin/{kinit,klist,ktutil}; do
+  for program in "$root"/usr/sbin/{krb5kdc,kdb5_util,kadmin.local} "$root"/usr/bin/{kinit,klist,ktutil,kvno}; do
     printf '#!/usr/bin/env bash\nLD_LIBRARY_PATH=%q KRB5_CONFIG=%q KRB5_KDC_PROFILE=%q exec %q "$@"\n' \
       "${libraries%:}" "$dir/krb5.conf" "$dir/kdc.conf" "$program" >"bin/${program##*/}"
   done

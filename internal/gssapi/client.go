@@ -9,13 +9,9 @@ import (
 	"github.com/sluicehq/sluice/internal/client/kerberos"
 )
 
-const (
-	// kdcTimeout bounds getting a ticket, over all KDCs of a realm.
-	kdcTimeout = 30 * time.Second
-	// rejectedAfter is how long exchanges with a service may stay unfinished before its ticket is
-	// taken for rejected. Servers just close the connection, as after a change of their key.
-	rejectedAfter = 2 * time.Second
-)
+// rejectedAfter is how long exchanges with a service may stay unfinished before its ticket is
+// taken for rejected. Servers just close the connection, as after a change of their key.
+const rejectedAfter = 2 * time.Second
 
 // clients maps a Login to its *Client. Connections share tickets, and a ticket from the
 // cache is renewed once for all of them.
@@ -45,6 +41,9 @@ func ClientFor(login Login) (*Client, error) {
 	return c.(*Client), nil
 }
 
+// Waiting returns an error that says so while an exchange waits for a KDC, and else nil.
+func (c *Client) Waiting() error { return c.tickets.Waiting() }
+
 // ClientExchange is one login to a service, which must prove its identity too.
 type ClientExchange struct {
 	sasl     *kerberos.SASL
@@ -54,8 +53,6 @@ type ClientExchange struct {
 // Start returns the initial response for a service's principal, in which _HOST stands for
 // host or, if the KDC does not know that, for a canonical name of it.
 func (c *Client) Start(ctx context.Context, service, host string) (*ClientExchange, []byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, kdcTimeout)
-	defer cancel()
 	principal, err := kerberos.ParsePrincipal(service)
 	if err == nil {
 		principal, err = c.tickets.ServiceOn(ctx, principal, host)
@@ -64,7 +61,7 @@ func (c *Client) Start(ctx context.Context, service, host string) (*ClientExchan
 		return nil, nil, err
 	}
 	if since, ok := c.unfinished.LoadOrStore(principal, time.Now()); ok && time.Since(since.(time.Time)) > rejectedAfter {
-		c.tickets.Forget(ctx, principal)
+		c.tickets.Forget(principal)
 		c.unfinished.Store(principal, time.Now())
 	}
 	sasl, token, err := c.tickets.SASL(ctx, principal, []kerberos.QOP{kerberos.Authentication})

@@ -51,3 +51,6 @@ func (e *ServerExchange) Step(response []byte) (challenge []byte, done bool, err
 // Client is the principal in the client's ticket, or empty if that could not be decrypted.
 // It is authenticated only once Step has reported done.
 func (e *ServerExchange) Client() string { return e.sasl.Client().String() }
+
+// CheckAuthorizationID fails if the authenticated client has asked to act as somebody else.
+func (e *ServerExchange) CheckAuthorizationID() error { return e.sasl.CheckAuthorizationID() }

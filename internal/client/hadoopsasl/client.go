@@ -9,7 +9,6 @@
 package hadoopsasl
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -108,9 +107,9 @@ func namingKey(err error, key string) error {
 
 // authError explains a failed exchange. A ticket that the server has refused is dropped,
 // since the server's key may have changed.
-func authError(ctx context.Context, login *kerberos.Client, client, service kerberos.Principal, err error) error {
+func authError(login *kerberos.Client, client, service kerberos.Principal, err error) error {
 	if _, refused := errors.AsType[*RemoteError](err); refused {
-		login.Forget(ctx, service)
+		login.Forget(service)
 		err = fmt.Errorf("%w; check that the clocks agree and that the server's keytab for %s is current", err, service)
 	}
 	return fmt.Errorf("authenticating as %s: %w", client, err)

@@ -78,7 +78,7 @@ func (h *HBase) RPC(ctx context.Context, conn net.Conn, host string) (Session, e
 	case errors.Is(err, errSwitchToSimple):
 		return Session{Conn: conn}, fallBack(h.conf, keyHBaseFallback)
 	case err != nil:
-		return Session{}, authError(ctx, h.login, principal, service, namingKey(err, keyHBaseProtection))
+		return Session{}, authError(h.login, principal, service, namingKey(err, keyHBaseProtection))
 	case sasl.QOP() != kerberos.Authentication:
 		conn = &wrappedConn{Conn: conn, layer: sasl, framing: lengthPrefixed()}
 	}

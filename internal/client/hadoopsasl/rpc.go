@@ -75,7 +75,7 @@ func (c *Client) RPC(ctx context.Context, conn net.Conn, host string) (Session, 
 		return Session{}, err
 	}
 	if err := exchange(conn, sasl, initiation(method).Bytes(3, token)); err != nil {
-		return Session{}, authError(ctx, c.login, principal, service, namingKey(err, keyRPCProtection))
+		return Session{}, authError(c.login, principal, service, namingKey(err, keyRPCProtection))
 	}
 	c.insecure.Store(false)
 	if sasl.QOP() != kerberos.Authentication {

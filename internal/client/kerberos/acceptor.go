@@ -25,6 +25,7 @@ import (
 type Acceptor struct {
 	service      Principal
 	keytab       string
+	getenv       func(string) string
 	defaultRealm string
 	enctypes     []int32
 	skew         time.Duration
@@ -43,8 +44,8 @@ func NewAcceptor(ctx context.Context, cfg Config) (*Acceptor, error) {
 	if cfg.Getenv == nil {
 		cfg.Getenv = os.Getenv
 	}
-	conf, err := loadKrb5Conf(cfg.Getenv)
-	if err != nil && (conf.named || !errors.Is(err, errNoConf)) {
+	conf, err := loadOptionalConf(cfg.Getenv)
+	if err != nil {
 		return nil, err
 	}
 	conf.source = cmp.Or(conf.source, "krb5.conf")
@@ -53,12 +54,21 @@ func NewAcceptor(ctx context.Context, cfg Config) (*Acceptor, error) {
 		return nil, fmt.Errorf("cannot serve as %s: %w", service, err)
 	}
 	a := &Acceptor{
-		service: service, keytab: cfg.Keytab, defaultRealm: cmp.Or(conf.defaultRealm(), service.Realm),
+		service: service, keytab: cfg.Keytab, getenv: cfg.Getenv, defaultRealm: cmp.Or(conf.defaultRealm(), service.Realm),
 		skew: conf.duration("clockskew", 5*time.Minute), now: time.Now, replays: &processReplays,
 	}
 	a.lastKeys.Store(&keys)
 	a.enctypes, err = conf.enctypes("permitted_enctypes")
 	return a, err
+}
+
+// loadOptionalConf does not miss a krb5.conf that nobody has named.
+func loadOptionalConf(getenv func(string) string) (krb5Conf, error) {
+	conf, err := loadKrb5Conf(getenv)
+	if errors.Is(err, errNoConf) && !conf.named {
+		return conf, nil
+	}
+	return conf, err
 }
 
 // Service is the complete principal that clients must ask for.
@@ -146,7 +156,20 @@ func (a *Acceptor) checkTicket(t messages.EncTicketPart, now time.Time) error {
 	case now.Add(-a.skew).After(t.EndTime):
 		return fmt.Errorf("the ticket expired at %s", t.EndTime.UTC().Format(time.RFC3339))
 	case len(t.Transited.Contents) > 0 && t.Flags.At(flags.TransitedPolicyChecked) == 0:
-		return errors.New("the ticket came through other realms, and the KDC has not approved that path")
+		return a.checkPath(t)
+	}
+	return nil
+}
+
+// checkPath checks the transited realms, which Active Directory leaves to the service. It
+// reads krb5.conf again, so that a change of [capaths] needs no restart.
+func (a *Acceptor) checkPath(t messages.EncTicketPart) error {
+	conf, err := loadOptionalConf(a.getenv)
+	if err == nil {
+		err = conf.checkTransited(t.Transited, t.CRealm, a.service.Realm)
+	}
+	if err != nil {
+		return fmt.Errorf("the ticket came through other realms: %w", err)
 	}
 	return nil
 }

@@ -43,6 +43,7 @@ func cachePath(getenv func(string) string, conf krb5Conf) (string, error) {
 // it panics on a short file, which is what a reader sees while kinit writes.
 type cacheReader struct {
 	rest    cryptobyte.String
+	size    int // of the file
 	version uint32
 	short   bool
 }
@@ -74,33 +75,51 @@ func (r *cacheReader) principal() Principal {
 	return principalOf(components, realm)
 }
 
+// cacheEntry is a ticket in a cache, with what it takes to replace it.
+type cacheEntry struct {
+	*ticket
+	version      uint32
+	from, to     int    // offsets in the file
+	names        []byte // the client and the server, encoded
+	restrictions []byte // the addresses and the authorization data, encoded
+}
+
+// since returns what was read after r.rest was mark.
+func (r *cacheReader) since(mark []byte) []byte { return mark[:len(mark)-len(r.rest)] }
+
 // credential returns an entry and its ticket, still encoded.
-func (r *cacheReader) credential() (*ticket, []byte) {
+func (r *cacheReader) credential() (cacheEntry, []byte) {
+	mark := r.rest
 	t := &ticket{client: r.principal(), server: r.principal()}
+	entry := cacheEntry{ticket: t, version: r.version, from: r.size - len(mark), names: r.since(mark)}
 	if r.version == 3 {
 		r.take(2) // the key type is written twice
 	}
 	t.key.KeyType, t.key.KeyValue = int32(r.number(2)), r.data()
-	authTime := r.time()
+	t.authTime = r.time()
 	t.start, t.end, t.renewUntil = r.time(), r.time(), r.time()
 	if t.start.Unix() == 0 {
-		t.start = authTime
+		t.start = t.authTime
 	}
-	r.take(5)     // is_skey and flags
+	r.take(1) // is_skey
+	copy(t.flags[:], r.take(4))
+	mark = r.rest
 	for range 2 { // addresses, then authorization data
 		for count := r.number(4); count > 0 && !r.short; count-- {
 			r.take(2)
 			r.data()
 		}
 	}
+	entry.restrictions = r.since(mark)
 	encoded := r.data()
 	r.data() // second ticket
-	return t, encoded
+	entry.to = r.size - len(r.rest)
+	return entry, encoded
 }
 
 // parseCache returns the ticket-granting ticket of the cache's principal that ends last.
-func parseCache(b []byte) (*ticket, error) {
-	r := cacheReader{rest: b}
+func parseCache(b []byte) (*cacheEntry, error) {
+	r := cacheReader{rest: b, size: len(b)}
 	magic := r.number(1)
 	if r.version = r.number(1); magic != 5 || r.version != 3 && r.version != 4 {
 		return nil, errors.New("not a ticket cache of version 3 or 4")
@@ -109,14 +128,14 @@ func parseCache(b []byte) (*ticket, error) {
 		r.take(r.number(2))
 	}
 	owner := r.principal()
-	var best *ticket
+	var best *cacheEntry
 	for !r.rest.Empty() {
 		t, encoded := r.credential()
 		if r.short || t.client != owner || t.server != tgsOf(owner.Realm, owner.Realm) || t.wire.Unmarshal(encoded) != nil || t.check() != nil {
 			continue
 		}
 		if best == nil || t.end.After(best.end) {
-			best = t
+			best = &t
 		}
 	}
 	if best == nil {
@@ -126,6 +145,8 @@ func parseCache(b []byte) (*ticket, error) {
 }
 
 func readCache(path string) (*ticket, error) {
+	cacheAccess.Lock()
+	defer cacheAccess.Unlock()
 	b, err := readFile(path)
 	if os.IsNotExist(err) {
 		return nil, fmt.Errorf("no keytab is configured and there is no ticket cache at %s; configure a keytab or run kinit", path)
@@ -137,5 +158,5 @@ func readCache(path string) (*ticket, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ticket cache %s: %w; run kinit", path, err)
 	}
-	return t, nil
+	return t.ticket, nil
 }

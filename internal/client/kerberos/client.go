@@ -8,18 +8,16 @@
 package kerberos
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
 )
-
-// refreshRetry is the pause after a failed refresh while the old ticket is still valid.
-const refreshRetry = 10 * time.Second
 
 // Config says who logs in.
 type Config struct {
@@ -38,7 +36,8 @@ type credentials interface {
 	tgt(ctx context.Context, k kdc, current *ticket) (*ticket, error)
 }
 
-// Client holds the tickets of one principal. It is safe for concurrent use.
+// Client holds the tickets of one principal. It is safe for concurrent use. All Clients
+// with the same keys share one login.
 type Client struct {
 	getenv      func(string) string
 	now         func() time.Time
@@ -46,15 +45,15 @@ type Client struct {
 	aliases     sync.Map // Principal to Principal: see ServiceOn
 	closed      context.Context
 	close       context.CancelFunc
+	transport   transport
+	tgt         ticketHolder
+	pending     atomic.Int32 // running fetches of tickets that have no valid predecessor
+	asked       atomic.Value // the realm of the last request
 
-	// lock is held during exchanges with the KDC, and guards the rest. It is a channel so
-	// that a caller can stop waiting.
-	lock      chan struct{}
-	transport transport
-	tgt       *ticket
-	services  map[Principal]*ticket
-	retryAt   time.Time   // until then, valid tickets are used without a refresh
-	renewal   *time.Timer // only for a ticket from the cache
+	mu       sync.Mutex // guards the rest
+	services map[Principal]*ticketHolder
+	owner    Principal   // the client of the tickets in services
+	renewal  *time.Timer // only for a ticket from the cache
 }
 
 // New checks cfg. It reads no file and opens no connection.
@@ -68,7 +67,7 @@ func New(cfg Config) (*Client, error) {
 	} else if cfg.Keytab != "" {
 		return nil, errors.New("a Kerberos keytab needs a principal")
 	}
-	c := &Client{getenv: cfg.Getenv, now: time.Now, lock: make(chan struct{}, 1), services: map[Principal]*ticket{}}
+	c := &Client{getenv: cfg.Getenv, now: time.Now, transport: transport{roundTrip: roundTrip}, services: map[Principal]*ticketHolder{}}
 	if c.getenv == nil {
 		c.getenv = os.Getenv
 	}
@@ -83,79 +82,76 @@ func New(cfg Config) (*Client, error) {
 // Close ends renewal in the background.
 func (c *Client) Close() { c.close() }
 
-func (c *Client) acquire(ctx context.Context) error {
-	select {
-	case c.lock <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("waiting for the KDC: %w", context.Cause(ctx))
-	}
-}
-
-func (c *Client) release() { <-c.lock }
-
 func (c *Client) kdc() (kdc, error) {
 	conf, err := loadKrb5Conf(c.getenv)
-	return kdc{conf: conf, transport: &c.transport, now: c.now}, err
+	return kdc{conf: conf, transport: &c.transport, now: c.now, asked: &c.asked}, err
 }
 
-// usable reports whether t can be used without asking the KDC first.
-func (c *Client) usable(t *ticket) bool {
-	now := c.now()
-	return t.fresh(now) || t.valid(now) && now.Before(c.retryAt)
+// Waiting returns an error that says so while a needed ticket waits for a KDC, and else nil.
+func (c *Client) Waiting() error {
+	if c.pending.Load() == 0 {
+		return nil
+	}
+	return c.noAnswerYet()
+}
+
+func (c *Client) noAnswerYet() error {
+	realm, ok := c.asked.Load().(string)
+	if !ok {
+		return errors.New("the Kerberos login is still reading its files or resolving this host's name")
+	}
+	return &unreachableError{realm: realm, why: errStillFetching.Error()}
+}
+
+func (c *Client) get(ctx context.Context, holder *ticketHolder, fetch fetchFunc) (*ticket, error) {
+	t, err := holder.get(ctx, c.now, func(ctx context.Context, current *ticket) (*ticket, error) {
+		if !current.valid(c.now()) {
+			c.pending.Add(1)
+			defer c.pending.Add(-1)
+		}
+		return fetch(ctx, current)
+	})
+	if errors.Is(err, errStillFetching) {
+		err = c.noAnswerYet()
+	}
+	return t, err
 }
 
 // Login makes sure that the client has a valid ticket-granting ticket, and returns its principal.
 func (c *Client) Login(ctx context.Context) (Principal, error) {
-	if err := c.acquire(ctx); err != nil {
+	tgt, err := c.get(ctx, &c.tgt, c.fetchTGT)
+	if err != nil {
 		return Principal{}, err
 	}
-	defer c.release()
-	if err := c.refresh(ctx); err != nil {
-		return Principal{}, err
-	}
-	return c.tgt.client, nil
+	return tgt.client, nil
 }
 
-// refresh replaces a ticket-granting ticket that is near its end. It fails only if no
-// valid one remains, so that a short outage of the KDC goes unnoticed.
-func (c *Client) refresh(ctx context.Context) error {
-	if c.usable(c.tgt) {
-		return nil
-	}
+func (c *Client) fetchTGT(ctx context.Context, current *ticket) (*ticket, error) {
 	k, err := c.kdc()
-	var tgt *ticket
-	if err == nil {
-		tgt, err = c.credentials.tgt(ctx, k, c.tgt)
+	if err != nil {
+		c.scheduleRenewal(current)
+		return nil, err
 	}
-	switch {
-	case err == nil:
-		if c.tgt != nil && c.tgt.client != tgt.client {
-			clear(c.services)
-		}
-		c.tgt = tgt
-	case !c.tgt.valid(c.now()):
-		return err
-	}
-	if !c.tgt.fresh(c.now()) {
-		c.retryAt = c.now().Add(min(refreshRetry, c.tgt.end.Sub(c.now())/2))
-	}
-	c.scheduleRenewal()
-	return nil
+	tgt, err := c.credentials.tgt(ctx, k, current)
+	c.scheduleRenewal(cmp.Or(tgt, current))
+	return tgt, err
 }
 
 // scheduleRenewal keeps a ticket from the cache alive while no caller asks for it: once
 // it has expired it cannot be renewed. A keytab needs none of this.
-func (c *Client) scheduleRenewal() {
-	if _, cached := c.credentials.(*cacheLogin); !cached || !c.tgt.renewable() {
+func (c *Client) scheduleRenewal(tgt *ticket) {
+	if _, cached := c.credentials.(*cacheLogin); !cached || !tgt.valid(c.now()) || !tgt.renewable() {
 		return
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if c.renewal != nil {
 		c.renewal.Stop()
 	}
-	wait := max(c.tgt.refreshAt().Sub(c.now()), c.retryAt.Sub(c.now())) + 10*time.Millisecond
+	wait := tgt.nextRefresh(c.now()).Sub(c.now()) + 10*time.Millisecond
 	c.renewal = time.AfterFunc(wait, task.Guard(task.Logged(nil, "Kerberos ticket renewal"), func() {
 		if c.closed.Err() == nil {
+			c.scheduleRenewal(tgt)   // in case no refresh is due yet; a refresh replaces this timer
 			_, _ = c.Login(c.closed) // the next caller gets the error
 		}
 	}))

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/iana/etypeID"
@@ -72,9 +73,13 @@ func TestLoginSaysWhatIsWrongWithItsFiles(t *testing.T) {
 }
 
 func TestASilentKDCDoesNotOutlastTheContext(t *testing.T) {
-	c := newClient(t, "flume", write(t, t.TempDir()+"/keytab", keytabOf(t, "flume", "R")), "KRB5_CONFIG", confWithKDCs(t, "R", silentKDC(t)))
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	_, err := c.Login(ctx)
-	wantError(t, err, "no KDC of realm R is reachable")
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeKDC(t)
+		f.delay = time.Hour
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		_, err := f.client(t, "kafka/localhost", keytabFile(t, 1)).Login(ctx)
+		wantError(t, err, "no KDC of realm R is reachable: no answer so far")
+		<-time.After(time.Minute) // the login goes on until its own timeout
+	})
 }

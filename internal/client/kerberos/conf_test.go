@@ -96,9 +96,8 @@ func TestKrb5ConfOfAnEnterpriseIsUnderstood(t *testing.T) {
 		{conf.realmOfHost("NN1.rack.data.example."), "DATA.EXAMPLE"},
 		{conf.realmOfHost("odd.data.example"), "CORP.EXAMPLE"},
 		{conf.realmOfHost("elsewhere.example"), ""},
-		{conf.nextRealm("CORP.EXAMPLE", "CORP.EXAMPLE", "DATA.EXAMPLE"), "HUB.EXAMPLE"},
-		{conf.nextRealm("CORP.EXAMPLE", "HUB.EXAMPLE", "DATA.EXAMPLE"), "DATA.EXAMPLE"},
-		{conf.nextRealm("CORP.EXAMPLE", "CORP.EXAMPLE", "HUB.EXAMPLE"), "HUB.EXAMPLE"},
+		{strings.Join(conf.realmPath("CORP.EXAMPLE", "DATA.EXAMPLE"), " "), "CORP.EXAMPLE HUB.EXAMPLE DATA.EXAMPLE"},
+		{strings.Join(conf.realmPath("CORP.EXAMPLE", "HUB.EXAMPLE"), " "), "CORP.EXAMPLE HUB.EXAMPLE"},
 	} {
 		if c[0] != c[1] {
 			t.Errorf("got %q, want %q", c[0], c[1])
@@ -109,14 +108,16 @@ func TestKrb5ConfOfAnEnterpriseIsUnderstood(t *testing.T) {
 			t.Errorf("%s: got %v, %v, want %v", name, got, err, want)
 		}
 	}
-	got, err := endpoints(t.Context(), conf, "CORP.EXAMPLE")
+	hosts, err := conf.kdcs(t.Context(), "CORP.EXAMPLE")
+	got := conf.endpoints(hosts, defaultUDPLimit+1)
 	if want := []endpoint{
 		{"tcp", "kdc1.corp.example:88"}, {"tcp", "kdc2.corp.example:750"}, {"tcp", "[::1]:88"}, {"tcp", "kdc3.corp.example:88"},
+		{"https", "https://proxy.corp.example/KdcProxy"},
 		{"udp", "kdc1.corp.example:88"}, {"udp", "kdc2.corp.example:750"}, {"udp", "[::1]:88"},
 	}; !slices.Equal(got, want) {
 		t.Errorf("got the KDCs %v, %v, want %v", got, err, want)
 	}
-	_, err = endpoints(t.Context(), conf, "corp.example")
+	_, err = conf.kdcs(t.Context(), "corp.example")
 	wantError(t, err, `no KDC is known for realm "corp.example"`)
 	if path, err := cachePath(env(), conf); !strings.HasPrefix(path, "/tmp/krb5cc_") {
 		t.Errorf("with a keyring as the default the cache is %q, %v, want Java's default", path, err)
@@ -192,6 +193,7 @@ func FuzzFilesAndTokens(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_ = profile{}.parse("krb5.conf", string(b), func(string, string) error { return nil })
 		_, _ = parseCache(b)
+		_, _ = expandTransited(string(b), "A.B", "/C/D")
 		w := testWrapper(t)
 		if _, err := w.unwrap(b, false); err == nil {
 			t.Error("a token made without the key was accepted")

@@ -3,6 +3,7 @@ package kerberos
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,12 +16,46 @@ var ErrUnknownService = errors.New("the KDC does not know this service principal
 
 var errWrongKey = errors.New("the keytab's key is wrong or out of date; export the keytab again")
 
+// errKeyRejected matches the refusals of a login that count towards a lockout.
+var errKeyRejected = errors.New("the KDC has rejected the key")
+
+// errRejectedTwice marks a login that has cost two failures, if the KDCs share their database.
+var errRejectedTwice = errors.New("the primary KDC rejects it too")
+
+var errOtherServer = errors.New("the KDC's reply is for another service")
+
+// unreachableError says that no KDC has answered. It does not wrap the cause: callers would
+// take a network error for one of their own connection.
+type unreachableError struct{ realm, why string }
+
+func (e *unreachableError) Error() string {
+	return fmt.Sprintf("no KDC of realm %s is reachable: %s; check the realm's kdc lines in krb5.conf, and that a KDC is running", e.realm, e.why)
+}
+
+// Unreachable reports whether err says that no KDC has answered, which may pass by itself.
+func Unreachable(err error) bool {
+	_, ok := errors.AsType[*unreachableError](err)
+	return ok
+}
+
+// refused reports whether err is a KRB-ERROR.
+func refused(err error) bool {
+	_, ok := errors.AsType[*kdcError](err)
+	return ok
+}
+
+// hasCode reports whether err is a KRB-ERROR with one of codes.
+func hasCode(err error, codes ...int32) bool {
+	refusal, ok := errors.AsType[*kdcError](err)
+	return ok && slices.Contains(codes, refusal.ErrorCode)
+}
+
 // kdcError is a KRB-ERROR message, from a KDC or from a service.
 type kdcError struct{ messages.KRBError }
 
 func (e *kdcError) Is(target error) bool {
 	return target == ErrUnknownService && e.ErrorCode == errorcode.KDC_ERR_S_PRINCIPAL_UNKNOWN ||
-		target == errWrongKey && e.ErrorCode == errorcode.KDC_ERR_PREAUTH_FAILED
+		target == errKeyRejected && (e.ErrorCode == errorcode.KDC_ERR_PREAUTH_FAILED || e.ErrorCode == errorcode.KRB_AP_ERR_BAD_INTEGRITY)
 }
 
 // rejectsTicket reports that the ticket-granting ticket is revoked, or that the KDC no

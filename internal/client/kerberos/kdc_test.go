@@ -69,7 +69,7 @@ func TestLoginWithEachKindOfKeyAndPrincipal(t *testing.T) {
 	for _, kdcs := range [][]string{{"udp/" + k.Values["address"]}, {silentKDC(t), k.Values["address"]}} {
 		c := newClient(t, "flume", k.Keytab("flume"), "KRB5_CONFIG", confWithKDCs(t, "SLUICE.TEST", kdcs...))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		_, _ = c.Login(ctx) // a silent KDC uses up this deadline, and is then tried last
+		_, _ = c.Login(ctx) // a silent KDC uses up this deadline, and the login goes on
 		cancel()
 		mustGetTicket(t, c)
 	}

@@ -41,6 +41,14 @@ func readKeytab(path string) (keyring, error) {
 	return ring, nil
 }
 
+// newestVersion returns the leading keys, which have the highest version.
+func newestVersion(keys []longTermKey) []longTermKey {
+	if older := slices.IndexFunc(keys, func(k longTermKey) bool { return k.version != keys[0].version }); older >= 0 {
+		return keys[:older]
+	}
+	return keys
+}
+
 // resolve replaces _HOST with this host's name, or with a canonical name of it if the
 // keytab has keys only for that.
 func (r keyring) resolve(ctx context.Context, p Principal) (Principal, error) {

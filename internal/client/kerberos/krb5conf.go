@@ -129,15 +129,6 @@ func (c krb5Conf) realmOfHost(host string) string {
 	return ""
 }
 
-// nextRealm is the realm to ask current for, on the way from home to target.
-func (c krb5Conf) nextRealm(home, current, target string) string {
-	path := strings.Fields(strings.Join(c.all("capaths", home, target), " "))
-	if next := slices.Index(path, current) + 1; next < len(path) && path[next] != "." {
-		return path[next]
-	}
-	return target
-}
-
 // enctypes returns the supported encryption types that the relation allows, best first.
 func (c krb5Conf) enctypes(name string) ([]int32, error) {
 	list := cmp.Or(c.first("libdefaults", name), c.first("libdefaults", "permitted_enctypes"), "DEFAULT")

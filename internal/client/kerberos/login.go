@@ -1,26 +1,16 @@
 package kerberos
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
+	"log/slog"
 	"time"
 )
 
-// wrongKeyPause is how long keys that the KDC has rejected are not tried again. Each try
-// counts towards the lockout of the account.
-const wrongKeyPause = time.Minute
-
-// keytabLogin logs in again whenever a new ticket is needed.
+// keytabLogin logs in again whenever a new ticket is needed, once for all users of the keys.
 type keytabLogin struct {
 	principal Principal
 	path      string
-
-	rejected   []longTermKey
-	rejectedAt time.Time
-	rejection  error
 }
 
 func (l *keytabLogin) tgt(ctx context.Context, k kdc, _ *ticket) (*ticket, error) {
@@ -28,18 +18,12 @@ func (l *keytabLogin) tgt(ctx context.Context, k kdc, _ *ticket) (*ticket, error
 	if err != nil {
 		return nil, fmt.Errorf("no Kerberos login as %s: %w", p, err)
 	}
-	same := func(a, b longTermKey) bool { return bytes.Equal(a.KeyValue, b.KeyValue) }
-	if k.now().Sub(l.rejectedAt) < wrongKeyPause && slices.EqualFunc(keys, l.rejected, same) {
-		return nil, l.rejection
-	}
-	t, err := k.login(ctx, p, keys)
+	k.asked.Store(p.Realm) // another Client may send the request
+	t, err := accountOf(k.conf, p, keys).login(ctx, k, p, keys)
 	if err != nil {
-		err = fmt.Errorf("no Kerberos login as %s with %s: %w", p, l.path, err)
+		return nil, fmt.Errorf("no Kerberos login as %s with %s: %w", p, l.path, err)
 	}
-	if errors.Is(err, errWrongKey) {
-		l.rejected, l.rejectedAt, l.rejection = keys, k.now(), err
-	}
-	return t, err
+	return t, nil
 }
 
 // keys returns the complete principal and its keys.
@@ -63,7 +47,7 @@ func (l *keytabLogin) keys(ctx context.Context, conf krb5Conf) (Principal, []lon
 	return p, ring[p], nil
 }
 
-// cacheLogin takes the ticket that kinit got, and renews it in memory. It never writes the cache.
+// cacheLogin takes the ticket that kinit got, and renews it in the cache, as kinit -R does.
 type cacheLogin struct {
 	principal Principal // optional
 	getenv    func(string) string
@@ -78,7 +62,7 @@ func (l *cacheLogin) tgt(ctx context.Context, k kdc, current *ticket) (*ticket, 
 	if err == nil && !l.accepts(t.client) {
 		err = fmt.Errorf("the ticket cache %s belongs to %q, not to %s; run kinit or configure a keytab", path, t.client, l.principal)
 	}
-	if current.valid(k.now()) && (err != nil || current.end.After(t.end)) {
+	if current.valid(k.now()) && (err != nil || !t.valid(k.now()) || current.extends(t)) {
 		t, err = current, nil
 	}
 	if err != nil {
@@ -89,6 +73,9 @@ func (l *cacheLogin) tgt(ctx context.Context, k kdc, current *ticket) (*ticket, 
 	}
 	if !t.fresh(k.now()) && t.renewable() {
 		if renewed, err := k.renew(ctx, t); err == nil { // otherwise t serves until it expires
+			if err := storeRenewal(path, renewed); err != nil {
+				slog.Warn("cannot write the renewed Kerberos ticket to its cache, so a restart may need kinit; make the cache writable, or use a keytab", "cache", path, "err", err)
+			}
 			return renewed, nil
 		}
 	}

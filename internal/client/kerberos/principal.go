@@ -69,6 +69,15 @@ func (p Principal) wire() types.PrincipalName {
 	return name
 }
 
+// wireAsServer marks name/host as a host-based service: MIT's KDC gives referrals only for those.
+func (p Principal) wireAsServer() types.PrincipalName {
+	name := p.wire()
+	if p.Name != tgsName && len(name.NameString) == 2 {
+		name.NameType = nametype.KRB_NT_SRV_HST
+	}
+	return name
+}
+
 func principalOf(components []string, realm string) Principal {
 	if len(components) == 0 {
 		return Principal{Realm: realm}

@@ -27,6 +27,11 @@ func profileKey(path ...string) string { return strings.Join(path, "\n") }
 
 func (p profile) all(path ...string) []string { return p[profileKey(path...)] }
 
+// list returns the values of a relation, of which a line may have several.
+func (p profile) list(path ...string) []string {
+	return strings.Fields(strings.ReplaceAll(strings.Join(p.all(path...), " "), ",", " "))
+}
+
 // first returns the value that counts when a relation is given more than once.
 func (p profile) first(path ...string) string {
 	if values := p.all(path...); len(values) > 0 {

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/jcmturner/gofork/encoding/asn1"
 	"github.com/jcmturner/gokrb5/v8/asn1tools"
@@ -26,13 +28,14 @@ const MaxTokenBytes = 128 << 10
 var errMalformedToken = errors.New("the client's token is not a Kerberos AP-REQ")
 
 // ServerSASL is the service's side of one exchange of the GSSAPI mechanism (RFC 4752). It
-// offers no security layer, like Kafka and Flume. The identity is always the ticket's: an
-// authorization identity that the client asks for is ignored.
+// offers no security layer, like Kafka and Flume. The identity is always the ticket's: nobody
+// may act as another. See [ServerSASL.CheckAuthorizationID].
 type ServerSASL struct {
 	acceptor *Acceptor
 	next     func(response []byte) ([]byte, error) // nil once the exchange has ended
 	wrapper  *wrapper
 	client   Principal
+	authzID  string
 	done     bool
 }
 
@@ -70,6 +73,16 @@ func (s *ServerSASL) Done() bool { return s.done }
 // Client is the principal in the ticket, once that is decrypted. It is authenticated only
 // when Done is true.
 func (s *ServerSASL) Client() Principal { return s.client }
+
+// CheckAuthorizationID fails if the client has asked to act as somebody else (RFC 4752,
+// section 3.2). The protocol decides whether it is then refused, or goes on as itself.
+func (s *ServerSASL) CheckAuthorizationID() error {
+	own := s.client.String()
+	if s.authzID == "" || s.authzID == own || s.authzID+"@"+s.client.Realm == own {
+		return nil
+	}
+	return fmt.Errorf("the authorization id %.100q is not granted: the ticket is that of %s", s.authzID, own)
+}
 
 // accept takes the first context token (RFC 4121, section 4.1).
 func (s *ServerSASL) accept(token []byte) ([]byte, error) {
@@ -150,6 +163,10 @@ func (s *ServerSASL) choice(token []byte) ([]byte, error) {
 	}
 	if len(choice) < 4 || QOP(choice[0]) != Authentication {
 		return nil, errors.New("the client chose a GSSAPI security layer, but none is offered; use TLS")
+	}
+	s.authzID = strings.TrimRight(string(choice[4:]), "\x00") // clients in C may send the terminator
+	if !utf8.ValidString(s.authzID) || strings.Contains(s.authzID, "\x00") {
+		return nil, errors.New("the client's authorization id is not UTF-8 text")
 	}
 	s.done = true
 	return nil, nil

@@ -12,58 +12,42 @@ const maxServiceTickets = 4096
 
 // serviceTicket returns a valid ticket for service.
 func (c *Client) serviceTicket(ctx context.Context, service Principal) (*ticket, error) {
-	if err := c.acquire(ctx); err != nil {
+	tgt, err := c.get(ctx, &c.tgt, c.fetchTGT)
+	if err != nil {
 		return nil, err
 	}
-	defer c.release()
-	if err := c.refresh(ctx); err != nil {
-		return nil, err
-	}
-	old := c.services[service]
-	if c.usable(old) {
-		return old, nil
-	}
-	t, err := c.fetch(ctx, service)
-	if err != nil && old.valid(c.now()) {
-		c.retryAt = c.now().Add(refreshRetry)
-		return old, nil
-	}
+	t, err := c.get(ctx, c.holderFor(tgt.client, service), func(ctx context.Context, _ *ticket) (*ticket, error) {
+		k, err := c.kdc()
+		if err != nil {
+			return nil, err
+		}
+		return k.serviceTicket(ctx, tgt, service)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("no Kerberos ticket for %s: %w", service, err)
 	}
-	if len(c.services) >= maxServiceTickets {
-		clear(c.services)
-	}
-	c.services[service] = t
 	return t, nil
 }
 
-func (c *Client) fetch(ctx context.Context, service Principal) (*ticket, error) {
-	k, err := c.kdc()
-	if err != nil {
-		return nil, err
+func (c *Client) holderFor(client, service Principal) *ticketHolder {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if client != c.owner || len(c.services) >= maxServiceTickets { // kinit may have changed the user
+		clear(c.services)
+		c.owner = client
 	}
-	if service.Realm == "" {
-		service.Realm = k.conf.realmOfHost(service.Instance)
+	if c.services[service] == nil {
+		c.services[service] = new(ticketHolder)
 	}
-	t, err := k.serviceTicket(ctx, c.tgt, service)
-	if home := k.conf.defaultRealm(); errors.Is(err, ErrUnknownService) && service.Realm == "" && home != "" && home != c.tgt.client.Realm {
-		service.Realm = home // the client's KDC had no referral
-		t, err = k.serviceTicket(ctx, c.tgt, service)
-	}
-	if refusal, ok := errors.AsType[*kdcError](err); ok && refusal.rejectsTicket() {
-		c.tgt = nil // the next call logs in again
-	}
-	return t, err
+	return c.services[service]
 }
 
 // Forget drops the ticket for a service. Call it when the service has rejected the
 // ticket: its key may have changed.
-func (c *Client) Forget(ctx context.Context, service Principal) {
-	if c.acquire(ctx) == nil {
-		delete(c.services, service)
-		c.release()
-	}
+func (c *Client) Forget(service Principal) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.services, service)
 }
 
 // RealmOf returns the realm of a host's services: the one in [domain_realm], the default, or the client's.

@@ -2,6 +2,7 @@ package kerberos
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/crypto"
@@ -9,20 +10,38 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
-// ticket is a ticket with its session key. It does not change once made.
+// ticket is a ticket with its session key. Only revoked changes once it is made.
 type ticket struct {
 	client, server         Principal
 	wire                   messages.Ticket
 	key                    types.EncryptionKey
 	start, end, renewUntil time.Time
+	authTime               time.Time // of the login; a renewal keeps it
+	flags                  [4]byte
+	revoked                atomic.Bool // the KDC no longer accepts it
 }
 
 // refreshAt is when 80 % of the lifetime has passed, as in Hadoop and Kafka.
 func (t *ticket) refreshAt() time.Time { return t.end.Add(-t.end.Sub(t.start) / 5) }
 
 // fresh and valid are false for nil.
-func (t *ticket) fresh(now time.Time) bool { return t != nil && now.Before(t.refreshAt()) }
-func (t *ticket) valid(now time.Time) bool { return t != nil && now.Before(t.end) }
+func (t *ticket) fresh(now time.Time) bool { return t.valid(now) && now.Before(t.refreshAt()) }
+func (t *ticket) valid(now time.Time) bool { return t != nil && now.Before(t.end) && !t.revoked.Load() }
+
+// nextRefresh is when to ask the KDC again, if t is the best that it had to give by now.
+func (t *ticket) nextRefresh(now time.Time) time.Time {
+	if t.fresh(now) {
+		return t.refreshAt()
+	}
+	return now.Add(min(refreshRetry, t.end.Sub(now)/2))
+}
+
+// extends reports whether t comes from the same login as old, and lasts longer.
+func (t *ticket) extends(old *ticket) bool {
+	return t.client == old.client && t.authTime.Equal(old.authTime) && t.end.After(old.end)
+}
+
+func (t *ticket) hasFlag(bit int) bool { return t.flags[bit/8]&(0x80>>(bit%8)) != 0 }
 
 func (t *ticket) renewable() bool { return t.renewUntil.After(t.end) }
 

@@ -1,136 +1,175 @@
 package kerberos
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/iana/errorcode"
 	"github.com/jcmturner/gokrb5/v8/messages"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
-	kdcTimeout    = 3 * time.Second // for one KDC over one protocol
-	maxReplyBytes = 1 << 20
+	// nextKDCAfter is how long a KDC may be silent before the next is asked too, as in MIT's client.
+	nextKDCAfter = time.Second
+	// defaultRequestTimeout bounds one request over all KDCs. MIT's client waits about as long.
+	defaultRequestTimeout = 25 * time.Second
+	// preferFor is how long the KDC that ended a wait is asked first. Then krb5.conf's order applies again.
+	preferFor = 30 * time.Second
+
+	asReplyTag, tgsReplyTag = 0x6b, 0x6d
 )
 
-// endpoint is one way to reach a KDC.
-type endpoint struct{ network, address string }
-
-// transport sends requests to the KDCs of a realm. It is not safe for concurrent use.
+// transport chooses among the KDCs of a realm. It is safe for concurrent use.
 type transport struct {
-	// failedAt orders the endpoints: one that has failed is tried after the others,
-	// so that a dead KDC does not use up the deadline of every call.
-	failedAt map[endpoint]time.Time
+	roundTrip func(context.Context, attempt, kdcRequest) ([]byte, error)
+	preferred sync.Map // realm to preference
 }
 
-// endpoints lists a realm's KDCs, TCP first: tickets often exceed a datagram.
-func endpoints(ctx context.Context, conf krb5Conf, realm string) ([]endpoint, error) {
-	hosts := strings.Fields(strings.Join(conf.all("realms", realm, "kdc"), " "))
-	if len(hosts) == 0 && conf.flag("dns_lookup_kdc", conf.flag("dns_fallback", true)) {
-		for _, network := range []string{"tcp", "udp"} {
-			_, records, _ := net.DefaultResolver.LookupSRV(ctx, "kerberos", network, realm+".")
-			for _, r := range records {
-				hosts = append(hosts, network+"/"+net.JoinHostPort(r.Target, strconv.Itoa(int(r.Port))))
-			}
-		}
-	}
-	networks := []string{"tcp", "udp"}
-	if limit := conf.first("libdefaults", "udp_preference_limit"); limit == "0" || limit == "1" {
-		networks = networks[:1]
-	}
-	var list []endpoint
-	for _, network := range networks {
-		for _, host := range hosts {
-			host = strings.TrimPrefix(host, network+"/")
-			if strings.Contains(host, "/") { // for the other protocol, or an HTTPS proxy
-				continue
-			}
-			if _, _, err := net.SplitHostPort(host); err != nil {
-				host = net.JoinHostPort(strings.Trim(host, "[]"), "88")
-			}
-			list = append(list, endpoint{network, host})
-		}
-	}
-	if len(list) == 0 {
-		return nil, fmt.Errorf("no KDC is known for realm %q; add kdc = HOST to it under [realms] in %s (realm names are case-sensitive)", realm, conf.source)
-	}
-	return list, nil
+// kdcRequest is an encoded message for any of some KDCs.
+type kdcRequest struct {
+	conf    krb5Conf
+	realm   string
+	hosts   []string
+	message []byte
 }
 
-// send returns the first reply. A KRB-ERROR is returned as a *kdcError.
-func (t *transport) send(ctx context.Context, conf krb5Conf, realm string, request []byte) ([]byte, error) {
-	list, err := endpoints(ctx, conf, realm)
-	if err != nil {
-		return nil, err
-	}
-	slices.SortStableFunc(list, func(a, b endpoint) int { return t.failedAt[a].Compare(t.failedAt[b]) })
-	var first error
-	for _, e := range list {
-		reply, err := e.roundTrip(ctx, request)
-		if err == nil {
-			var refusal messages.KRBError
-			if refusal.Unmarshal(reply) != nil {
-				return reply, nil
-			}
-			err = &kdcError{refusal}
-			if code := refusal.ErrorCode; code != errorcode.KRB_ERR_RESPONSE_TOO_BIG && code != errorcode.KDC_ERR_SVC_UNAVAILABLE {
-				return nil, err
-			}
-		}
-		if t.failedAt == nil {
-			t.failedAt = map[endpoint]time.Time{}
-		}
-		t.failedAt[e] = time.Now()
-		if first == nil {
-			first = err
-		}
-		if ctx.Err() != nil {
-			break
-		}
-	}
-	// Not wrapped: callers would take a network error for one of their own connection.
-	return nil, fmt.Errorf("no KDC of realm %s is reachable: %v", realm, first)
+// attempt is one try of a request.
+type attempt struct {
+	endpoint
+	listed   endpoint      // as configured, before its name was resolved
+	patience time.Duration // until the next attempt starts
 }
 
-func (e endpoint) roundTrip(ctx context.Context, request []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, kdcTimeout)
+type preference struct {
+	attempt
+	until time.Time
+}
+
+// outcome ends an attempt. It has a reply, an error, or the addresses of a name.
+type outcome struct {
+	attempt
+	took      time.Duration
+	reply     []byte
+	err       error
+	addresses []endpoint
+}
+
+// send returns the first answer and who gave it. A KRB-ERROR is returned as a *kdcError.
+func (t *transport) send(ctx context.Context, r kdcRequest) ([]byte, endpoint, error) {
+	timeout := r.conf.duration("request_timeout", defaultRequestTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer from %s within %v", strings.Join(r.hosts, ", "), timeout))
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, e.network, e.address)
+	began := time.Now()
+	answer, err := t.firstAnswer(ctx, r)
 	if err != nil {
-		return nil, err
+		return nil, endpoint{}, &unreachableError{realm: r.realm, why: err.Error()}
 	}
-	defer func() { _ = conn.Close() }()
-	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
+	if time.Since(began) >= nextKDCAfter {
+		// A slow KDC gets more time: each copy of a request with a stale key may count towards a lockout.
+		answer.patience = nextKDCAfter + min(2*answer.took, timeout/2)
+		t.preferred.Store(r.realm, preference{answer.attempt, time.Now().Add(preferFor)})
+	}
+	return answer.reply, answer.endpoint, answer.err
+}
 
-	if e.network == "udp" {
-		if _, err := conn.Write(request); err != nil {
-			return nil, err
+// attempts lists what to try, in order.
+func (t *transport) attempts(r kdcRequest) (queue []attempt) {
+	endpoints := r.conf.endpoints(r.hosts, len(r.message))
+	stored, _ := t.preferred.Load(r.realm)
+	if p, ok := stored.(preference); ok && time.Now().Before(p.until) && slices.Contains(endpoints, p.listed) {
+		queue = append(queue, p.attempt)
+	}
+	for _, e := range endpoints {
+		if len(queue) == 0 || queue[0].endpoint != e {
+			queue = append(queue, attempt{e, e, nextKDCAfter})
 		}
-		reply := make([]byte, 64<<10)
-		n, err := conn.Read(reply)
-		return reply[:n], err
 	}
-	if _, err := conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(request))), request...)); err != nil {
-		return nil, err
+	return queue
+}
+
+// firstAnswer starts the next attempt whenever one fails or stays silent. Earlier ones go on,
+// so a slow KDC can still answer.
+func (t *transport) firstAnswer(ctx context.Context, r kdcRequest) (outcome, error) {
+	queue, outcomes := t.attempts(r), make(chan outcome)
+	var failure error
+	for running := 0; running > 0 || len(queue) > 0; {
+		var silence <-chan time.Time
+		if len(queue) > 0 {
+			t.start(ctx, queue[0], r, outcomes)
+			silence = time.After(queue[0].patience)
+			queue = queue[1:]
+			running++
+		}
+		select {
+		case <-silence:
+		case <-ctx.Done():
+			return outcome{}, context.Cause(ctx)
+		case o := <-outcomes:
+			if o.final() {
+				return o, nil
+			}
+			running--
+			failure = cmp.Or(failure, o.err)
+			queue = o.reorder(queue)
+		}
 	}
-	var size uint32
-	if err := binary.Read(conn, binary.BigEndian, &size); errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s closed the connection", e.address)
-	} else if err != nil {
-		return nil, err
+	return outcome{}, cmp.Or(context.Cause(ctx), failure, errors.New("their names have no address"))
+}
+
+func (t *transport) start(ctx context.Context, a attempt, r kdcRequest, outcomes chan<- outcome) {
+	task.Go(task.Logged(nil, "request to a KDC"), func() {
+		o, began := outcome{attempt: a}, time.Now()
+		if !a.resolved() {
+			o.addresses, o.err = a.resolve(ctx)
+		} else if o.reply, o.err = t.roundTrip(ctx, a, r); o.err == nil {
+			o.err = errorIn(o.reply, a.endpoint)
+		}
+		o.took = time.Since(began)
+		select {
+		case outcomes <- o:
+		case <-ctx.Done():
+		}
+	})
+}
+
+// errorIn returns nil for a reply with a ticket.
+func errorIn(reply []byte, from endpoint) error {
+	if len(reply) > 0 && (reply[0] == asReplyTag || reply[0] == tgsReplyTag) {
+		return nil
 	}
-	if size > maxReplyBytes {
-		return nil, fmt.Errorf("%s does not answer as a KDC", e.address)
+	var refusal messages.KRBError
+	if refusal.Unmarshal(reply) != nil {
+		return from.notAKDC()
 	}
-	reply := make([]byte, size)
-	_, err = io.ReadFull(conn, reply)
-	return reply, err
+	return &kdcError{refusal}
+}
+
+// final reports whether a KDC has decided on the request.
+func (o outcome) final() bool {
+	if refused(o.err) {
+		return !hasCode(o.err, errorcode.KRB_ERR_RESPONSE_TOO_BIG, errorcode.KDC_ERR_SVC_UNAVAILABLE)
+	}
+	return o.err == nil && o.reply != nil
+}
+
+// reorder returns what remains to be tried after o.
+func (o outcome) reorder(queue []attempt) []attempt {
+	next := o.addresses
+	if o.network == "udp" && hasCode(o.err, errorcode.KRB_ERR_RESPONSE_TOO_BIG) {
+		tcp := endpoint{"tcp", o.address}
+		next = []endpoint{tcp}
+		queue = slices.DeleteFunc(queue, func(a attempt) bool { return a.network == "udp" || a.endpoint == tcp })
+	}
+	for i, e := range next {
+		queue = slices.Insert(queue, i, attempt{e, o.listed, o.patience})
+	}
+	return queue
 }

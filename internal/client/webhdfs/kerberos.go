@@ -107,7 +107,7 @@ func (c *Client) getWithSPNEGO(ctx context.Context, login *kerberos.Client, u *u
 	req.Header.Set("Authorization", authorization)
 	resp, err := c.roundTrip(req)
 	if remote, ok := errors.AsType[*RemoteError](err); ok && remote.Exception == "" && (remote.Status == http.StatusUnauthorized || remote.Status == http.StatusForbidden) {
-		login.Forget(ctx, service)
+		login.Forget(service)
 		return nil, fmt.Errorf("HTTP %d: the server refused the Kerberos ticket for %s; check that the clocks agree and that its keytab is current", remote.Status, service)
 	}
 	return resp, err
