@@ -18,6 +18,7 @@ func (s *session) startBareGSSAPI() bool {
 	}
 	for i := range s.listener.Offers {
 		if offer := &s.listener.Offers[i]; offer.Name() == "GSSAPI" && s.gssTokenIsNext() {
+			s.conn.identify() // later, it would replace the principal of the login
 			s.offer, s.exchange, s.state = offer, offer.Start(), wantRawToken
 			return true
 		}

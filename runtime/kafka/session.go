@@ -19,7 +19,7 @@ type sessionState int
 const (
 	wantHandshake sessionState = iota // or ApiVersions
 	wantAuthenticate
-	wantRawToken // after SaslHandshake v0
+	wantRawToken // after SaslHandshake v0, or GSSAPI without a handshake
 	authenticated
 	loginFailed // nothing more is read
 )
@@ -212,6 +212,7 @@ func (s *session) complete(id sasl.Identity) error {
 	}
 	e := s.event()
 	e.OK = true
+	e.Detail = cmp.Or(e.Detail, id.Remark)
 	s.conn.server.o.Audit.Record(e)
 	s.listener.Stats.Succeeded.Add(1)
 	if again {

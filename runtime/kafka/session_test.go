@@ -186,6 +186,7 @@ func TestAGSSAPITokenNeedsNoHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const token = "\x60sarama-user"
 		s := startSASL(t, 0)
+		s.o.SASL.Offers[1].Mechanism = saidMechanism{name: "GSSAPI", id: sasl.Identity{Remark: "an id is not granted"}}
 		for _, versionsFirst := range []bool{false, true} {
 			c := s.connect()
 			if versionsFirst {
@@ -197,7 +198,7 @@ func TestAGSSAPITokenNeedsNoHandshake(t *testing.T) {
 			}
 			s.wantRefused(c, rawTokenOf(token)) // no second login
 		}
-		s.audited.await(t, `"mechanism":"GSSAPI"`)
+		s.audited.await(t, `"mechanism":"GSSAPI","detail":"an id is not granted"`)
 		s.wantRefused(s.connect(), rawTokenOf(token+strings.Repeat("x", 100_000)))
 		s.wantRefused(s.connect(), rawTokenOf("not a GSS-API token"))
 

@@ -71,7 +71,12 @@ func (e *kerberosExchange) Step(_ context.Context, message []byte) ([]byte, bool
 func (e *kerberosExchange) Identity() Identity {
 	switch {
 	case e.user != "":
-		return Identity{Principal: security.User(e.user)}
+		id := Identity{Principal: security.User(e.user)}
+		// As in Kafka the client goes on as itself: kafka-python, for one, sends the service's name.
+		if err := e.gss.CheckAuthorizationID(); err != nil {
+			id.Remark = err.Error()
+		}
+		return id
 	case e.gss.Client() != "":
 		return Identity{Principal: security.User(e.gss.Client())}
 	}

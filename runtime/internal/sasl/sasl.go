@@ -28,6 +28,7 @@ type Exchange interface {
 
 // Identity is the result of a login.
 type Identity struct {
+	Remark    string // for the audit log
 	Principal security.Principal
 	Expires   time.Time // of the credential; zero if it has no end
 	Token     string    // the id of the delegation token that stands for Principal, if any

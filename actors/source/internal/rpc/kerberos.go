@@ -48,7 +48,7 @@ func (t *thriftSource) authenticator() (func(net.Conn) error, error) {
 			return err
 		}
 		exchange := server.Start()
-		if err := thriftsasl.Accept(conn, exchange, failureDelay); err != nil {
+		if err := thriftsasl.Accept(conn, ownIdentityOnly{exchange}, failureDelay); err != nil {
 			if !errors.Is(err, io.EOF) { // as from a probe of the port
 				t.Counters.GenericProcessingFail.Add(1)
 			}
@@ -57,4 +57,14 @@ func (t *thriftSource) authenticator() (func(net.Conn) error, error) {
 		t.Log.Info("client logged in", "peer", conn.RemoteAddr().String(), "principal", exchange.Client())
 		return conn.SetDeadline(time.Time{})
 	}, nil
+}
+
+// ownIdentityOnly refuses a client that asks to act as somebody else, as Flume does.
+type ownIdentityOnly struct{ *gssapi.ServerExchange }
+
+func (e ownIdentityOnly) Step(response []byte) (challenge []byte, done bool, err error) {
+	if challenge, done, err = e.ServerExchange.Step(response); done {
+		err = e.CheckAuthorizationID()
+	}
+	return challenge, done && err == nil, err
 }
