@@ -39,7 +39,7 @@ type diagnosis struct {
 	err         error
 }
 
-func (d *diagnosis) Error() string { return d.cause + "; " + d.step }
+func (d *diagnosis) Error() string { return strings.TrimSuffix(d.cause+"; "+d.step, "; ") }
 func (d *diagnosis) Unwrap() error { return d.err }
 
 func diagnose(err error) *diagnosis {

@@ -3,14 +3,15 @@ package clientprops
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"github.com/sluicehq/sluice/internal/client/kerberos"
 	"github.com/sluicehq/sluice/internal/gssapi"
 	"github.com/sluicehq/sluice/internal/jaas"
+	"github.com/sluicehq/sluice/internal/kdcwait"
 )
 
 // kerberosMechanism logs in to each broker as the service NAME/HOST.
@@ -42,7 +43,22 @@ func (m kerberosMechanism) Authenticate(ctx context.Context, address string) (sa
 		return nil, nil, err
 	}
 	exchange, token, err := m.tickets.Start(ctx, m.service, host)
-	return &kerberosSession{exchange: exchange}, token, err
+	if err != nil {
+		return nil, nil, diagnoseTicket(err)
+	}
+	return &kerberosSession{exchange: exchange}, token, nil
+}
+
+// WaitingForKDC is for package kdcwait.
+func (m kerberosMechanism) WaitingForKDC() error { return diagnoseTicket(m.tickets.Waiting()) }
+
+// diagnoseTicket marks the failure to get a ticket as explained: it names its own next step. It
+// does not wrap err, since franz-go would retry the error of a file as that of a connection.
+func diagnoseTicket(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &diagnosis{cause: err.Error(), guess: kerberos.Unreachable(err), err: kdcwait.ErrNoTicket}
 }
 
 type kerberosSession struct {
@@ -57,7 +73,7 @@ func (s *kerberosSession) Challenge(challenge []byte) (done bool, response []byt
 		return true, nil, nil
 	}
 	if response, s.sentLast, err = s.exchange.Step(challenge); err != nil {
-		return false, nil, fmt.Errorf("failed Kerberos login: %w", err)
+		return false, nil, &diagnosis{cause: "failed Kerberos login: " + err.Error(), step: "check the broker's keytab and clock", err: err}
 	}
 	return false, response, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/kdcwait"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -268,7 +269,7 @@ func (m *Monitor) metadata(ctx context.Context, topics []string, autoCreate bool
 	defer cancel()
 	response, err := request.RequestWith(ctx, m.client)
 	if err != nil {
-		return clusterInfo{}, fmt.Errorf("cannot reach Kafka at %s: %w", m.servers, explain(err))
+		return clusterInfo{}, fmt.Errorf("cannot reach Kafka at %s: %w", m.servers, explain(kdcwait.Explain(m.client, err)))
 	}
 	cluster := clusterInfo{topics: map[string]topicInfo{}, errs: map[string]error{}}
 	if response.ClusterID != nil {
@@ -309,7 +310,9 @@ func (m *Monitor) reachAny(ctx context.Context, brokers []int32) error {
 		if err == nil {
 			return nil
 		}
-		err = fmt.Errorf("broker %d does not answer at its advertised address: %w", id, explain(err))
+		if err = kdcwait.Explain(m.client, err); !errors.Is(err, kdcwait.ErrNoTicket) {
+			err = fmt.Errorf("broker %d does not answer at its advertised address: %w", id, explain(err))
+		}
 	}
 	return fmt.Errorf("cannot use Kafka at %s: %w", m.servers, err)
 }

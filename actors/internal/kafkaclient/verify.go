@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/kdcwait"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -58,6 +59,9 @@ func (a Access) Verify(ctx context.Context) (checked, unchecked string, err erro
 		request.Topics[i].Topic = &a.Topics[i]
 	}
 	response, err := request.RequestWith(ctx, m.client)
+	if err != nil && ctx.Err() != nil {
+		err = cmp.Or(kdcwait.Pending(m.client), err)
+	}
 	if clientprops.Explained(err) {
 		return "", "", fmt.Errorf("cannot reach Kafka at %s: %w", m.servers, explain(err))
 	}

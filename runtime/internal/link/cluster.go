@@ -21,6 +21,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/kdcwait"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/servertext"
@@ -134,7 +135,7 @@ func (c *cluster) topics(ctx context.Context) (all map[string]sourceTopic, clust
 		return err
 	})
 	if err != nil {
-		return nil, "", err
+		return nil, "", kdcwait.Explain(c.Client, err)
 	}
 	if resp.ClusterID != nil {
 		clusterID = *resp.ClusterID

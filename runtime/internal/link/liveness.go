@@ -2,6 +2,7 @@ package link
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/internal/kdcwait"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/internal/task"
@@ -49,7 +51,7 @@ func (v standbyView) liveness(a primaryAnswer, waited time.Duration) ownership.L
 	followsUs := e.Role == linkmeta.Following && e.Lineage.Compare(v.own) == lineage.Same
 	starting := e.Fence.Kind == lineage.Restoring || len(e.Lineage) > 0 && e.Progress.Epoch == 0
 	switch {
-	case clientprops.Denied(a.err):
+	case clientprops.Denied(a.err), errors.Is(a.err, kdcwait.ErrNoTicket):
 		return ownership.Alive
 	case a.err != nil && a.reached:
 		return ownership.Undecided
@@ -113,6 +115,7 @@ func (v standbyView) probe(ctx context.Context, l linkmeta.Link) (ownership.Live
 	defer c.close()
 	for began := time.Now(); ; sleep(ctx, noticeEvery) {
 		a := askPrimary(ctx, c.SeedBrokers()[0])
+		a.err = kdcwait.Explain(c.Client, a.err)
 		waited := time.Since(began)
 		if owner := v.liveness(a, waited); owner != ownership.Undecided || waited >= electionWait {
 			return owner, a.err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicehq/sluice/internal/kdcwait"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -40,6 +41,7 @@ func TestOnlyAPrimaryThatActsAsTheOwnerIsAlive(t *testing.T) {
 		"restored under another id":  {says("new", export{Lineage: restored, Progress: led}), alive, alive},
 		"an earlier release":         {says("east", export{}), alive, alive},
 		"refuses the login":          {primaryAnswer{err: kerr.SaslAuthenticationFailed}, alive, alive},
+		"runs while the KDC is down": {primaryAnswer{err: kdcwait.ErrNoTicket}, alive, alive},
 		"hangs up after an answer":   {primaryAnswer{err: io.EOF, reached: true}, undecided, undecided},
 		"a closed port":              {primaryAnswer{err: syscall.ECONNREFUSED}, gone, gone},
 		"silent":                     {primaryAnswer{err: context.DeadlineExceeded}, gone, gone},

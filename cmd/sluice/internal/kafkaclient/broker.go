@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/kdcwait"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -146,9 +147,8 @@ func Dial(ctx context.Context, servers []string, options ...kgo.Opt) (*kgo.Clien
 
 // reach waits until a broker answers cl.
 func reach(ctx context.Context, servers []string, cl *kgo.Client) error {
-	limited, cancel := context.WithTimeout(ctx, reachMax)
-	defer cancel()
-	return connectError(ctx, servers, reachMax, pingSeeds(limited, servers, cl))
+	err := kdcwait.Within(ctx, reachMax, cl, func(ctx context.Context) error { return pingSeeds(ctx, servers, cl) })
+	return connectError(ctx, servers, reachMax, err)
 }
 
 // connectError adds the next step to err, the result of trying servers for up to limit.

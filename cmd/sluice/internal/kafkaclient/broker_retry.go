@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/kdcwait"
 )
 
 // pingSeeds asks all bootstrap servers at once, and leaves cl with those that answer.
@@ -18,7 +20,7 @@ import (
 func pingSeeds(ctx context.Context, servers []string, cl *kgo.Client) error {
 	seeds := cl.SeedBrokers()
 	if len(seeds) < 2 || len(seeds) != len(servers) {
-		return cl.Ping(ctx)
+		return kdcwait.Explain(cl, cl.Ping(ctx))
 	}
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -36,7 +38,7 @@ func pingSeeds(ctx context.Context, servers []string, cl *kgo.Client) error {
 	all.Wait()
 	var good []string
 	for i, err := range errs {
-		if err == nil {
+		if errs[i] = kdcwait.Explain(cl, err); err == nil {
 			good = append(good, servers[i])
 		}
 	}
