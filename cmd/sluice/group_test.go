@@ -215,12 +215,13 @@ func TestKafkasToolListsStatesAndTypes(t *testing.T) {
 		"--state --type consumer":        "GROUP TYPE STATE\n",
 		"--type":                         "GROUP TYPE\nbusy Classic\nidle Classic\n",
 		"--command-property client.id=x": "busy\nidle\n",
+		"stray":                          "busy\nidle\n", // Kafka ignores it too
 	} {
 		if got := g.sees("kafka-consumer-groups --list " + flags); got != want {
 			t.Errorf("--list %s: got\n%swant\n%s", flags, got, want)
 		}
 	}
-	for _, flags := range []string{"--list --state none", "--list --type none", "--list none", "--describe --group idle --state Empty"} {
+	for _, flags := range []string{"--list --state none", "--list --type none", "--describe --group idle --state Empty"} {
 		g.types(cli.ExitUsage, "kafka-consumer-groups "+flags)
 	}
 }

@@ -29,6 +29,7 @@ export interface Get {
   '/api/v1/dlq/job': DeadLetterJob;
   '/api/v1/acl/check': ACLDecision;
   '/api/v1/cluster': ClusterStatus;
+  '/api/v1/cluster/quorum': Quorum;
   '/api/v1/cluster/inventory': Inventory;
   '/api/v1/debug/settings': NodeSettings;
   '/api/v1/debug/definitions': Definition[] | null;
@@ -613,6 +614,15 @@ export interface ClusterStatus {
   stopping?: boolean;
   noLease?: boolean;
   unconfirmed?: string[];
+}
+
+export interface Quorum {
+  clusterId: string;
+  listeners?: string;
+  leader: number;
+  leaderEpoch: number;
+  highWatermark: number;
+  members: QuorumMember[] | null;
 }
 
 export interface Inventory {
@@ -1837,6 +1847,14 @@ export interface Fence {
   by?: string;
   why?: string;
   successor?: string;
+}
+
+export interface QuorumMember {
+  id: number;
+  voter: boolean;
+  logEndOffset: number;
+  lastFetchMs: number;
+  lastCaughtUpMs: number;
 }
 
 export interface InventoryItem {
