@@ -16,7 +16,8 @@ import (
 // ended. Each disaster begins and ends with a healthy site whose shop is closed.
 type disasters struct {
 	*site
-	shop *shop
+	shop   *shop
+	tokens *tokenJobs
 	// known is the state at the last check. The shop has the writes since then.
 	known state
 	// changes counts the rounds of changes to the metadata.
@@ -100,6 +101,7 @@ func (d *disasters) prepare() {
 	awaitHealthy(d.cluster)
 	d.cluster.must("topic", "alter", "table", "--config", "delete.retention.ms="+oneYear)
 	d.shop = newShop(d.site)
+	d.tokens = tokensBeforeDisasters(d.site)
 	d.known = d.observe(d.cluster)
 	d.work(d.backUp, d.takeSnapshots)
 }
@@ -204,6 +206,7 @@ func (d *disasters) checkRecovery(r report, last items) {
 	got := d.readInventory(d.active)
 	d.must("the inventory is the original's", r.checkItems(got, d.known.items, last))
 	d.must("a recovery begins a generation", got.succeeds(last))
+	d.must("delegation tokens are as before", eventually(d.ctx, func(ctx context.Context) error { return d.tokens.checkLogins(ctx, d.active) }))
 	d.shop.allowRepeats(r)
 	d.checkRecords(r)
 	d.must("no record and no group is in an offset gap", eventually(d.ctx, d.checkGaps))

@@ -223,7 +223,7 @@ func newSite(t *testing.T, overrides ...func(*layout)) *site {
 	s.cluster, s.active, s.logDirs = c, c, []string{c.Dir}
 	s.note("seed %d in %s: %+v", harness.Seed(), c.Dir, s.layout)
 
-	c.Args = append(c.Args, "--broker-configs", brokerConfigs+" "+trustIssuer(s), "--sasl-mechanisms", "SCRAM-SHA-512,OAUTHBEARER",
+	c.Args = append(c.Args, "--broker-configs", brokerConfigs+" "+trustIssuer(s)+" "+enableTokens(s), "--sasl-mechanisms", "SCRAM-SHA-512,OAUTHBEARER",
 		"--offsets-topic-num-partitions", fmt.Sprint(coordinators), "--transaction-state-log-num-partitions", fmt.Sprint(coordinators))
 	if !s.layout.directConnections {
 		c.Args = append(c.Args, "--cluster-lines", "off")
