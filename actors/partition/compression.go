@@ -38,7 +38,8 @@ func (c *Compression) set(name, text string) (err error) {
 func (c Compression) Rewrites(b record.Batch) bool { return c.forced && b.Codec() != c.codec }
 
 // Rewrite appends b to dst in the topic's codec. A result of more than limit
-// bytes is ErrTooLarge.
+// bytes is ErrTooLarge. A batch that exceeds the limits of compressed batches stays
+// uncompressed: readers would skip it as broken.
 func (c Compression) Rewrite(dst []byte, b record.Batch, limit int) ([]byte, error) {
 	level := 0
 	switch c.codec {
@@ -53,8 +54,16 @@ func (c Compression) Rewrite(dst []byte, b record.Batch, limit int) ([]byte, err
 	if errors.Is(err, record.ErrTooLarge) {
 		err = fmt.Errorf("%w: more than %d bytes with the topic's compression.type (%s)", ErrTooLarge, limit, c.codec)
 	}
+	if err == nil && b.Codec() == record.None && len(b) > alwaysCompressibleBytes {
+		if _, err := record.Batch(out[len(dst):]).Scan(nil); errors.Is(err, record.ErrTooLarge) {
+			return append(dst, b...), nil
+		}
+	}
 	return out, err
 }
+
+// alwaysCompressibleBytes cannot hold more records or headers than a compressed batch may have.
+const alwaysCompressibleBytes = 7 << 20
 
 // compressForSink applies compression.type to a batch of this cluster's own
 // sinks; the Kafka server does so for clients. A sink has sized the batch by its
