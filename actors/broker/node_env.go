@@ -18,6 +18,9 @@ func (e *nodeEnv) Node() int32 { return e.env.Settings.Node }
 // Settings are what the broker was started with.
 func (e *nodeEnv) Settings() Settings { return e.env.Settings }
 
+// Clustered reports whether other nodes may replicate this node's partitions.
+func (e *nodeEnv) Clustered() bool { return e.env.Exchange != nil }
+
 // FreeBytes is what the volume of the node's directory has left; 0 where that is
 // not known.
 func (e *nodeEnv) FreeBytes() int64 {

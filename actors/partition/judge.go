@@ -13,6 +13,9 @@ import (
 // with it still fits into one frame between nodes.
 const replicatedMax = 31 << 20
 
+// ReplicatedBatchMax is the largest batch that a node of a cluster takes, in bytes.
+const ReplicatedBatchMax = replicatedMax
+
 // judge checks what can be told from a batch alone, where the caller is: many
 // do so at a time. Coordinators know what they write.
 func (p *part) judge(a *Append) error {

@@ -153,8 +153,10 @@ func usesReservedDescriptor(socket net.Conn) bool {
 	}
 	reserved := false
 	_ = raw.Control(func(fd uintptr) { // a closed socket fails at its first read
-		most := uint64(limit.Cur)
-		reserved = uint64(fd) >= most-min(most/4, 6144)
+		reserved = uint64(fd) >= clientDescriptors(uint64(limit.Cur))
 	})
 	return reserved
 }
+
+// clientDescriptors is how many of a process's file descriptors are not reserved.
+func clientDescriptors(all uint64) uint64 { return all - min(all/4, 6144) }

@@ -69,6 +69,7 @@ func (h *configHandler) alter(ctx context.Context, list []alteration, validateOn
 		for _, op := range a.Ops {
 			if failed[i] == nil && !validateOnly && op.Op != controller.Delete {
 				logNoEffect(h.log, a.Resource, op.Name)
+				h.ceilings.warn(h.log, a.Resource, op.Name, op.Value)
 			}
 		}
 	}

@@ -48,9 +48,11 @@ func (h *topicHandler) newTopics(r *request) {
 		}
 		if failed == nil {
 			made = append(made, t.Topic)
-			for name := range topics[i].Configs {
+			for name, value := range topics[i].Configs {
 				if !req.ValidateOnly {
-					logNoEffect(h.log, controller.Resource{Kind: controller.TopicResource, Name: t.Topic}, name)
+					topic := controller.Resource{Kind: controller.TopicResource, Name: t.Topic}
+					logNoEffect(h.log, topic, name)
+					h.ceilings.warn(h.log, topic, name, value)
 				}
 			}
 			h.describeNew(&t, results[i].Topic, req.ValidateOnly)

@@ -25,15 +25,16 @@ type handlers struct {
 }
 
 func newHandlers(o Options, l Limits, v *clusterView, t *throttler) handlers {
+	ceilings := ceilingsOf(o.Broker, o.Memory)
 	return handlers{
 		produces:   &produceHandler{v, t, o.Memory, o.SkipValidation, o.Schemas},
 		fetches:    &fetchHandler{v, t, o.Memory, consumer.NewSessionBudget(l.Sessions, o.Memory.sessions), l.FetchMax},
 		groups:     &groupHandler{o.Broker},
 		streams:    &streamsHandler{v, t},
 		txns:       &txnHandler{clusterView: v},
-		topics:     &topicHandler{clusterView: v, throttler: t, log: o.Log},
+		topics:     &topicHandler{clusterView: v, throttler: t, log: o.Log, ceilings: ceilings},
 		partitions: &partitionHandler{v},
-		configs:    &configHandler{v, o.Log, o.Certificates},
+		configs:    &configHandler{v, o.Log, o.Certificates, ceilings},
 		security:   &securityHandler{v, o.Authorizer != nil, o.Credentials},
 		tokens:     &tokenHandler{tokens: o.Tokens, log: o.Log},
 		cluster:    &clusterHandler{v},
@@ -45,6 +46,7 @@ type topicHandler struct {
 	*clusterView
 	throttler  *throttler
 	log        *slog.Logger
+	ceilings   ceilings
 	autoCreate atomic.Bool
 	deleted    deleted
 }
@@ -55,8 +57,9 @@ type partitionHandler struct{ *clusterView }
 // configHandler describes and alters configs and client quotas.
 type configHandler struct {
 	*clusterView
-	log   *slog.Logger
-	certs *certs.Watcher
+	log      *slog.Logger
+	certs    *certs.Watcher
+	ceilings ceilings
 }
 
 // securityHandler describes and alters ACLs and SCRAM credentials.

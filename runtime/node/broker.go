@@ -105,6 +105,7 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 		return err
 	}
 	ks.cluster.caughtUp.Store(true)
+	kafka.LogLowerLimits(ks.opt.Log, b, ks.memory)
 	if err := ks.security.storeInitialUsers(ctx, b.Controller()); err != nil {
 		return err
 	}
