@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
+	"github.com/sluicehq/sluice/runtime/internal/discovery"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/ganglia"
 	"github.com/sluicehq/sluice/runtime/internal/registry/declared"
@@ -52,7 +53,7 @@ type Daemon struct {
 	monitor *admin.FlumeMonitor // nil unless flume.monitoring.type needs a port
 	ganglia *ganglia.Reporter   // nil unless it is ganglia
 
-	leaveZooKeeper func()
+	zooKeeper *discovery.Registration // nil without KAFKA_ZOOKEEPER_CONNECT
 
 	// failed ends with the first fatal error as its cause.
 	failed context.Context
@@ -124,7 +125,7 @@ func (d *Daemon) stop(ctx context.Context) error {
 	soon, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	defer shutdown.Start(d.o.Log, "leave the fleet", d.fleet.leave).Wait(soon)
-	defer shutdown.Start(d.o.Log, "leave ZooKeeper", d.leaveZooKeeper).Wait(soon)
+	defer shutdown.Start(d.o.Log, "leave ZooKeeper", d.zooKeeper.Close).Wait(soon)
 	if d.watcherDone != nil {
 		defer shutdown.Start(d.o.Log, "stop watching the configuration", func() { <-d.watcherDone }).Wait(soon)
 	}
@@ -142,20 +143,23 @@ func open(ctx context.Context, o Options) (_ *Daemon, err error) {
 	if err := d.configure(); err != nil {
 		return nil, badConfig{err}
 	}
+	defer func() {
+		if err != nil {
+			d.zooKeeper.Close()
+		}
+	}()
+	if err := d.findBrokers(ctx); err != nil {
+		return nil, badConfig{d.o.Config.ServerProperties.Locate(err, "zookeeper.connect")}
+	}
+	if d.o.Standalone {
+		d.o.Config.Memory = limitMemory(d.o.Config.Memory, d.o.Config.Cluster.On())
+	}
 	d.announce()
 	keys, err := d.keysFor(d.defs)
 	if err != nil {
 		return nil, badConfig{err}
 	}
 	c := d.o.Config
-	if d.leaveZooKeeper, err = c.ServerProperties.ClaimZooKeeper(ctx, c.BrokerID(), d.out.warn); err != nil {
-		return nil, badConfig{err}
-	}
-	defer func() {
-		if err != nil {
-			d.leaveZooKeeper()
-		}
-	}()
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("--data: %w", err)
 	}
@@ -170,6 +174,9 @@ func open(ctx context.Context, o Options) (_ *Daemon, err error) {
 	}
 	if d.node, err = node.Open(options); err != nil {
 		return nil, portTaken(err, "--cluster")
+	}
+	if d.zooKeeper != nil {
+		d.zooKeeper.Keep(d.fatal)
 	}
 	d.allowNodeFaults()
 	dir := ""
@@ -224,13 +231,8 @@ func (d *Daemon) configure() (err error) {
 		return err
 	}
 	d.load = l.load
-	if d.defs, err = d.o.definitions(); err != nil {
-		return err
-	}
-	if d.o.Standalone {
-		c.Memory = limitMemory(c.Memory, c.Cluster.On())
-	}
-	return nil
+	d.defs, err = d.o.definitions()
+	return err
 }
 
 func (d *Daemon) fatal(err error) {

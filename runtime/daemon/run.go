@@ -46,6 +46,9 @@ func Run(ctx context.Context, o Options) error {
 	}
 	var err error
 	if r.Daemon, err = open(starting, o); err != nil {
+		if errors.Is(err, context.Canceled) { // stopped while it waited for ZooKeeper
+			return nil
+		}
 		return err
 	}
 	err = r.start(starting)

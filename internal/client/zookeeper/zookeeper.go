@@ -1,4 +1,4 @@
-// Package zookeeper reads znodes over a session that lasts for one read, watch or claim. It
+// Package zookeeper reads znodes over a session that lasts for one read, watch or Conn. It
 // gives go-zookeeper what that lacks: a context, and errors that say why a server failed.
 package zookeeper
 

@@ -53,7 +53,7 @@ func (t *translation) judge(properties []flume.Property) {
 		c, known := configs.Broker.Find(p.Key)
 		own := slices.Contains(structural, p.Key) || strings.HasPrefix(p.Key, "config.providers.")
 		if !known && !own {
-			if p.Key == zooKeeperKey {
+			if p.Key == zooKeeperKey || p.Key == zooKeeperACLKey {
 				t.values[p.Key] = text
 			}
 			if !t.judgeForeign(l, afterSecret) {

@@ -134,7 +134,7 @@ func (t *translation) member(id int32, e endpoints) (member, bool) {
 	}
 	if len(roles) == 0 && t.values[m.key] == "" {
 		if l := t.Line(zooKeeperKey); t.values[zooKeeperKey] != "" && !t.given("cluster") && !t.given("nats-url") {
-			t.withoutZooKeeper(l)
+			t.zooKeeperBroker(l, m)
 		}
 		return m, false
 	}

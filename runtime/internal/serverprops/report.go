@@ -58,8 +58,9 @@ type Report struct {
 	Consent struct{ Clients, Nodes bool }
 	// ClusterID is what Kafka clients are told; "" is the cluster's own id.
 	ClusterID string
-	// ZooKeeper is the connect string of a broker that runs alone in spite of it.
+	// ZooKeeper is the connect string of a broker that looks for others there.
 	ZooKeeper string
+	Discovery Discovery
 
 	referred []string // the variables that config providers have read
 }

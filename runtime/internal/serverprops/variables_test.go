@@ -223,7 +223,6 @@ func TestAnErrorNamesItsVariable(t *testing.T) {
 		"KAFKA_ADVERTISED_LISTENERS=SSL://k:1\nKAFKA_SSL_KEY_CREDENTIALS=x":                                 "KAFKA_SSL_KEY_CREDENTIALS: error",
 		saslCFG + "KAFKA_CLIENT_USERS=a,b\nKAFKA_CLIENT_PASSWORDS=hunter2":                                  "one password for each",
 		saslCFG + "KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND=x":                                                "set KAFKA_CFG_CONTROLLER_QUORUM_VOTERS to its result",
-		zk + "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3":                                                     "the same KAFKA_CONTROLLER_QUORUM_VOTERS",
 		"KAFKA_CFG_LISTENERS=SSL://:1\nKAFKA_TLS_CLIENT_AUTH=none\nKAFKA_TLS_EXTERNAL_CLIENT_AUTH=required": "there is no listener EXTERNAL",
 		"KAFKA_CFG_LISTENERS=SSL://:1\nKAFKA_TLS_TYPE=PEM\nKAFKA_CFG_NODE_ID=1000":                          "kafka.keystore.key",
 	}) {

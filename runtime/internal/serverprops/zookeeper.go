@@ -2,17 +2,17 @@ package serverprops
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"net"
+	"os"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
 
-	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/client/zookeeper"
+	"github.com/sluicehq/sluice/runtime/internal/discovery"
+	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 	"github.com/sluicehq/sluice/topologies/flume"
@@ -21,10 +21,10 @@ import (
 const (
 	zooKeeperKey = "zookeeper.connect"
 	// addedListener is the controller listener that a broker of the ZooKeeper era gets.
-	addedListener = "CONTROLLER"
-
-	setVoters = "give every broker an id, an empty volume and the same KAFKA_CONTROLLER_QUORUM_VOTERS, such as 1@kafka1:9099,2@kafka2:9099,3@kafka3:9099 " +
-		"(each broker's id and host name, and a free port)"
+	addedListener   = "CONTROLLER"
+	zooKeeperACLKey = "zookeeper.set.acl"
+	// nodePortOffset is added to the inter-broker port, so that brokers on one host differ in their node ports too.
+	nodePortOffset = 1000
 )
 
 // kraftProperties are what a broker that was written for ZooKeeper lacks in a quorum of
@@ -75,86 +75,100 @@ func quiet(values map[string]string) *translation {
 	return &translation{Result: Result{Report: &Report{}, Settings: map[string]Setting{}}, values: maps.Clone(values)}
 }
 
-// withoutZooKeeper says what becomes of a broker that would find its cluster in ZooKeeper.
-func (t *translation) withoutZooKeeper(l *Line) {
-	const alone = "ZooKeeper is not used, so this node runs alone"
-	if !t.Variables {
-		t.add(l, NoEffect, codeDiffers, topologies.Warning, alone, "to form a cluster, rewrite the brokers' files with sluice convert, or pass --cluster, --routes and --bootstrap")
-		return
-	}
-	if sign := t.replicates(); sign != nil {
-		t.add(l, Unsupported, codeUnsupported, topologies.Error, sign.origin()+" asks for several brokers, and they do not find each other through ZooKeeper", setVoters)
-		return
-	}
-	t.add(l, NoEffect, codeDiffers, topologies.Warning, alone, "for a cluster, set KAFKA_CONTROLLER_QUORUM_VOTERS")
-	t.ZooKeeper = t.values[zooKeeperKey]
+// Discovery is how a broker forms a cluster with those that it finds in ZooKeeper.
+type Discovery struct {
+	discovery.Broker // without its id and directory, which other settings may override
+	// Keystore and Login are as in Result, and those of the inter-broker listener.
+	Keystore string
+	Login    Login
+	// NeedsACLs means that Kafka would keep others from changing the brokers' addresses in ZooKeeper.
+	NeedsACLs bool
 }
 
-// How long a start waits for ZooKeeper.
-const (
-	// zooKeeperWait outlasts its start, and the session of a Kafka broker that was killed (18 s).
-	zooKeeperWait = 20 * time.Second
-	// absentWait is for one whose name is unknown or that would be on this host: it is probably gone.
-	absentWait = 2 * time.Second
-)
-
-var (
-	errOtherBroker = errors.New("another broker uses this ZooKeeper")
-	claimBackoff   = backoff.Policy{Min: 200 * time.Millisecond, Max: time.Second}
-)
-
-// ClaimZooKeeper makes sure that a node which runs alone is the only broker of the ZooKeeper
-// that its variables name: several would be separate clusters. It holds an ephemeral znode until
-// release is called. r may be nil.
-func (r *Report) ClaimZooKeeper(ctx context.Context, id int32, warn func(format string, args ...any)) (release func(), err error) {
-	if r == nil || r.ZooKeeper == "" {
-		return func() {}, nil
+// zooKeeperBroker says what becomes of a broker that would find its cluster in ZooKeeper.
+func (t *translation) zooKeeperBroker(l *Line, m member) {
+	if !t.Variables || m.interBroker == "" {
+		t.add(l, NoEffect, codeDiffers, topologies.Warning, "ZooKeeper is not used, so this node runs alone",
+			"to form a cluster, rewrite the brokers' files with sluice convert, or pass --cluster, --routes and --bootstrap")
+		return
 	}
-	place := r.Line(zooKeeperKey).Place()
-	ensemble, err := zookeeper.ParseAddress(r.ZooKeeper)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", place, err)
+	if _, err := zookeeper.ParseAddress(t.values[zooKeeperKey]); err != nil {
+		t.fail(zooKeeperKey, err.Error(), "")
+		return
 	}
-	first, _ := parseAddress(ensemble.Servers[0])
-	began := time.Now()
-	for attempt := 0; ; attempt++ {
-		if release, err = claim(ctx, ensemble); err == nil {
-			return release, nil
-		}
-		wait := zooKeeperWait
-		if _, unknown := errors.AsType[*net.DNSError](err); unknown || first.loopback() && !errors.Is(err, errOtherBroker) {
-			wait = absentWait
-		}
-		if time.Since(began) > wait {
+	t.note(zooKeeperKey, "ZooKeeper is used only to find other brokers")
+	t.ZooKeeper = t.values[zooKeeperKey]
+	d, protocol := &t.Discovery, m.protocols[m.interBroker]
+	d.Listen = m.discoveredPort().String()
+	d.Host = m.told(m.interBroker).host
+	d.Listeners = m.publishedListeners()
+	d.NeedsACLs = strings.EqualFold(t.values[zooKeeperACLKey], "true")
+	d.Peers, d.OpensPort = t.expectedPeers(m)
+	if protocol.TLS() {
+		d.TLS, d.Keystore = true, m.interBroker
+	}
+	if protocol.SASL() {
+		d.Login = Login{m.interBroker, cmp.Or(t.values["sasl.mechanism.inter.broker.protocol"], "GSSAPI")}
+	}
+}
+
+// numberedHost matches names such as kafka1 and broker-0.example.com.
+var numberedHost = regexp.MustCompile(`^[a-zA-Z_-]+[0-9]+(\.|$)`)
+
+// expectedPeers reads the signs of other brokers. They decide only how long a new broker waits,
+// and whether it opens its node port for later ones.
+func (t *translation) expectedPeers(m member) (peers discovery.Peers, opensPort bool) {
+	switch {
+	case t.replicates() != nil:
+		return discovery.PeersLikely, true
+	case m.id >= 2 && m.id <= 9: // a lone broker is 0, 1 or something like 1001
+		peers = discovery.PeersLikely
+	case numberedHost.MatchString(m.told(m.interBroker).host):
+		peers = discovery.PeersPossible
+	default:
+		return discovery.PeersUnlikely, false
+	}
+	// Kafka's default is 3, so a lone broker sets it.
+	return peers, t.values["offsets.topic.replication.factor"] == "" && m.protocols[m.interBroker] == security.Plaintext
+}
+
+// discoveredPort is the address for other nodes, on the interface of the inter-broker listener.
+func (e endpoints) discoveredPort() address {
+	own, _ := find(e.listen, e.interBroker)
+	if own.wildcard() {
+		own.host = ""
+	}
+	const firstPort, ports = 1024, 1<<16 - 1024
+	port, _ := strconv.Atoi(own.port)
+	for range e.listen { // each listener takes at most one candidate, and the inter-broker one none
+		port = firstPort + (max(port, firstPort)-firstPort+nodePortOffset)%ports
+		own.port = strconv.Itoa(port)
+		if !slices.ContainsFunc(e.listen, func(l listener) bool { return l.port == own.port }) {
 			break
 		}
-		if attempt == 1 {
-			warn("waiting: %s: %v", place, err)
-		}
-		if err := claimBackoff.Wait(ctx, attempt); err != nil {
-			return nil, err
-		}
 	}
-	switch {
-	case errors.Is(err, errOtherBroker):
-		return nil, fmt.Errorf("%s: %w, and brokers do not find each other through it; %s", place, err, setVoters)
-	case id >= 2 && id <= 9: // a lone broker is 0, 1 or something like 1001
-		return nil, fmt.Errorf("%s: broker %d is probably one of several, and ZooKeeper cannot be asked (%w); if it is alone, remove this variable; otherwise %s", place, id, err, setVoters)
-	}
-	warn("%s: warning: cannot ask ZooKeeper for other brokers (%v); if there are any, each is a separate cluster: %s", place, err, setVoters)
-	return func() {}, nil
+	return own.address
 }
 
-func claim(ctx context.Context, ensemble zookeeper.Address) (release func(), err error) {
-	release, err = ensemble.Claim(ctx, "sluice-broker", func(s zookeeper.Session) error {
-		kafkas, err := s.Children("brokers/ids")
-		if len(kafkas) > 0 {
-			return zookeeper.ErrClaimed
-		}
-		return err
-	})
-	if errors.Is(err, zookeeper.ErrClaimed) {
-		err = errOtherBroker
+// told is what a listener advertises. An empty host is the machine's name.
+func (e endpoints) told(name string) address {
+	l, _ := find(slices.Concat(e.advertised, e.listen), name)
+	if l.wildcard() {
+		l.host = ""
 	}
-	return release, err
+	return l.address
+}
+
+// publishedListeners lists the advertised addresses by protocol, the inter-broker one first.
+func (e endpoints) publishedListeners() string {
+	machine, _ := os.Hostname()
+	var list []string
+	for _, l := range e.listen {
+		told, at := e.told(l.name), len(list)
+		if l.name == e.interBroker {
+			at = 0
+		}
+		list = slices.Insert(list, at, string(e.protocols[l.name])+"://"+net.JoinHostPort(cmp.Or(told.host, machine), told.port))
+	}
+	return strings.Join(list, ",")
 }

@@ -1,40 +1,38 @@
 package serverprops
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/client/zookeeper"
-	"github.com/sluicehq/sluice/internal/client/zookeeper/zktest"
+	"github.com/sluicehq/sluice/runtime/internal/discovery"
 )
 
-func TestOnlyOneBrokerClaimsAZooKeeper(t *testing.T) {
-	server := zktest.Start(t)
-	at := func(root string) zookeeper.Address {
-		return zookeeper.Address{Servers: zookeeper.Ensemble{server.Addr}, Root: root}
+func TestTheNodePortFollowsTheInterBrokerListener(t *testing.T) {
+	r, _, said := container(t, "KAFKA_ZOOKEEPER_CONNECT=zk\nKAFKA_ADVERTISED_LISTENERS=PLAINTEXT://out:10092,SASL_SSL://k:9092\nKAFKA_ZOOKEEPER_SET_ACL=true\n"+
+		"KAFKA_SECURITY_INTER_BROKER_PROTOCOL=SASL_SSL\nKAFKA_SASL_MECHANISM_INTER_BROKER_PROTOCOL=PLAIN", nil)
+	want := Discovery{
+		Broker:   discovery.Broker{Listen: ":11092", Host: "k", TLS: true, Listeners: "SASL_SSL://k:9092,PLAINTEXT://out:10092"},
+		Keystore: "SASL_SSL", Login: Login{"SASL_SSL", "PLAIN"}, NeedsACLs: true,
 	}
-	r, _, _ := container(t, "KAFKA_ZOOKEEPER_CONNECT="+server.Addr, nil)
-	release, err := r.ClaimZooKeeper(t.Context(), 1, t.Errorf)
-	if err != nil {
-		t.Fatal(err)
+	if r.Err() != nil || r.Discovery != want {
+		t.Errorf("got %+v, want %+v\n%s", r.Discovery, want, said)
 	}
-	server.Set("/kafka/brokers/ids/3", "{}")
-	for root, want := range map[string]error{"/": errOtherBroker, "/kafka": errOtherBroker, "/other": nil} {
-		release, err := claim(t.Context(), at(root))
-		if !errors.Is(err, want) {
-			t.Errorf("a second broker at %s: %v, want %v", root, err, want)
-		} else if err == nil {
-			release()
+}
+
+func TestALoneBrokerOpensNoNodePortWithoutASignOfOthers(t *testing.T) {
+	const numbered = "KAFKA_ADVERTISED_HOST_NAME=kafka1\n"
+	for variables, want := range map[string]bool{
+		"KAFKA_ADVERTISED_HOST_NAME=10.0.0.1": false,
+		numbered:                              true,
+		numbered + "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1": false,
+		"KAFKA_DEFAULT_REPLICATION_FACTOR=2":                  true,
+	} {
+		if r, _, _ := container(t, "KAFKA_ZOOKEEPER_CONNECT=zk\n"+variables, nil); r.Err() != nil || r.Discovery.OpensPort != want {
+			t.Errorf("%q: opens it: %t, %v; want %t", variables, r.Discovery.OpensPort, r.Err(), want)
 		}
 	}
-	release()
-	if release, err = claim(t.Context(), at("/")); err != nil {
-		t.Fatalf("after the first broker has stopped: %v", err)
-	}
-	release()
 }
 
 func TestConvertedFilesFormOneCluster(t *testing.T) {

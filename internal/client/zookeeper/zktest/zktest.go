@@ -1,5 +1,5 @@
 // Package zktest is a ZooKeeper server for tests. It knows the requests that read and watch,
-// and creates ephemeral znodes.
+// and those that create and set znodes.
 package zktest
 
 import (
@@ -14,10 +14,12 @@ import (
 
 // ZooKeeper's numbers.
 const (
-	opCreate, opExists, opGetData, opSync, opGetChildren2, opClose = 1, 3, 4, 9, 12, -11
+	opCreate, opExists, opGetData, opSetData, opSync, opGetChildren2, opClose = 1, 3, 4, 5, 9, 12, -11
 
 	errNoNode   = -101
 	errExists   = -110
+	errVersion  = -103
+	versionAt   = 32 // in a stat
 	statBytes   = 68
 	dataChanged = 3
 	connected   = 3
@@ -27,11 +29,12 @@ const (
 type Server struct {
 	Addr string
 
-	mu      sync.Mutex
-	znodes  map[string]string
-	watches map[net.Conn]string
-	owned   map[net.Conn]string // ephemeral znodes
-	conns   []net.Conn
+	mu       sync.Mutex
+	znodes   map[string]string
+	watches  map[net.Conn]string
+	owned    map[net.Conn][]string // ephemeral znodes
+	versions map[string]uint32
+	conns    []net.Conn
 }
 
 // Start serves on loopback until the test ends.
@@ -41,7 +44,7 @@ func Start(t testing.TB) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{Addr: listener.Addr().String(), znodes: map[string]string{}, watches: map[net.Conn]string{}, owned: map[net.Conn]string{}}
+	s := &Server{Addr: listener.Addr().String(), znodes: map[string]string{}, watches: map[net.Conn]string{}, owned: map[net.Conn][]string{}, versions: map[string]uint32{}}
 	t.Cleanup(func() {
 		_ = listener.Close()
 		s.Disconnect()
@@ -62,6 +65,7 @@ func (s *Server) Set(path, data string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.znodes[path] = data
+	s.versions[path]++
 	for conn, watched := range s.watches {
 		if watched == path {
 			delete(s.watches, conn)
@@ -97,28 +101,42 @@ func (s *Server) serve(conn net.Conn) {
 			path = string(request[12:][:binary.BigEndian.Uint32(request[8:])])
 		}
 		s.mu.Lock()
-		code, body := s.answer(conn, op, path)
+		code, body := s.answer(conn, op, path, request)
 		send(conn, int32(binary.BigEndian.Uint32(request)), code, body)
 		s.mu.Unlock()
 	}
 }
 
-func (s *Server) answer(conn net.Conn, op int32, path string) (code int32, body []byte) {
+func (s *Server) answer(conn net.Conn, op int32, path string, request []byte) (code int32, body []byte) {
 	data, exists := s.znodes[path]
+	last := binary.BigEndian.Uint32(request[len(request)-4:]) // a create's flags, or a set's version
 	switch op {
 	case opCreate:
 		if exists {
 			return errExists, nil
 		}
-		s.znodes[path], s.owned[conn] = "", path
+		s.znodes[path] = dataIn(request, path)
+		if last != 0 {
+			s.owned[conn] = append(s.owned[conn], path)
+		}
 		return 0, appendString(nil, path)
+	case opSetData:
+		if !exists || last != s.versions[path] {
+			return errVersion, nil
+		}
+		s.znodes[path] = dataIn(request, path)
+		s.versions[path]++
 	case opClose:
-		delete(s.znodes, s.owned[conn])
+		for _, owned := range s.owned[conn] {
+			delete(s.znodes, owned)
+		}
 		return 0, nil
 	case opSync:
 		return 0, appendString(nil, path)
 	case opExists:
-		s.watches[conn] = path
+		if request[len(request)-1] != 0 {
+			s.watches[conn] = path
+		}
 	case opGetData:
 		body = appendString(nil, data)
 	case opGetChildren2:
@@ -136,7 +154,15 @@ func (s *Server) answer(conn net.Conn, op int32, path string) (code int32, body 
 	if !exists {
 		return errNoNode, nil
 	}
-	return 0, append(body, make([]byte, statBytes)...)
+	stat := make([]byte, statBytes)
+	binary.BigEndian.PutUint32(stat[versionAt:], s.versions[path])
+	return 0, append(body, stat...)
+}
+
+// dataIn returns the data that follows the path of a request.
+func dataIn(request []byte, path string) string {
+	rest := request[12+len(path):]
+	return string(rest[4:][:max(int32(binary.BigEndian.Uint32(rest)), 0)])
 }
 
 func send(conn net.Conn, xid, code int32, body []byte) {
