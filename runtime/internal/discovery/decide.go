@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"syscall"
 	"time"
 )
 
@@ -19,6 +20,8 @@ const (
 	peersWait = 8 * time.Second
 	// zooKeeperWait outlasts its start.
 	zooKeeperWait = 20 * time.Second
+	// zooKeeperWaitWithPeers is for a new broker that may be one of several.
+	zooKeeperWaitWithPeers = time.Minute
 	// conflictWait outlasts the session of a broker that was killed (Kafka's: 18 s), and then a gathering.
 	conflictWait = 30 * time.Second
 )
@@ -108,21 +111,28 @@ func (v view) conclude(r record) (record, error) {
 // withoutZooKeeper says whether a starting broker runs standalone although ZooKeeper fails with
 // cause. Otherwise it tries again, unless there is an error.
 func (v view) withoutZooKeeper(cause error, onLoopback bool) (standalone bool, err error) {
-	_, unknownHost := errors.AsType[*net.DNSError](cause)
-	probablyGone := unknownHost || onLoopback
 	switch {
-	case v.own.isCluster() || v.dialed:
+	case v.own.isCluster() || v.dialed || v.waited < v.patience(cause, onLoopback):
 		return false, nil
 	case v.Peers == PeersLikely && !v.HasData:
-		if v.waited < conflictWait {
-			return false, nil
-		}
 		return false, fmt.Errorf("broker %d is probably one of several, and ZooKeeper cannot be asked (%w); if it is alone, remove this variable; "+
 			"otherwise start ZooKeeper, or %s", v.ID, cause, SetVoters)
-	case !probablyGone:
-		return v.waited >= zooKeeperWait, nil
-	case v.Peers == PeersPossible && !v.HasData:
-		return v.waited >= peersWait, nil
 	}
-	return v.waited >= settleTime, nil
+	return true, nil
+}
+
+// patience is how long a broker that is no member tries to reach ZooKeeper.
+func (v view) patience(cause error, onLoopback bool) time.Duration {
+	_, unknownHost := errors.AsType[*net.DNSError](cause)
+	probablyGone := unknownHost || onLoopback && errors.Is(cause, syscall.ECONNREFUSED)
+	expectsPeers := v.Peers >= PeersPossible && !v.HasData
+	switch {
+	case probablyGone && expectsPeers:
+		return peersWait
+	case probablyGone:
+		return settleTime
+	case expectsPeers:
+		return zooKeeperWaitWithPeers
+	}
+	return zooKeeperWait
 }

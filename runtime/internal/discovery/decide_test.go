@@ -69,7 +69,7 @@ func TestBrokersNeverDecideOnASecondCluster(t *testing.T) {
 }
 
 func TestOnlyALoneBrokerStartsWithoutZooKeeper(t *testing.T) {
-	gone, down := &net.DNSError{}, errors.New("refused")
+	gone, down := &net.DNSError{}, errors.New("it has no quorum yet")
 	for _, c := range []struct {
 		view
 		cause           error
@@ -82,7 +82,7 @@ func TestOnlyALoneBrokerStartsWithoutZooKeeper(t *testing.T) {
 		{view: view{waited: time.Hour, own: cluster("x", 1)}, cause: gone},
 		{view: view{waited: time.Hour, Broker: Broker{Peers: PeersLikely}}, cause: gone, refuses: true},
 	} {
-		if starts, err := c.withoutZooKeeper(c.cause, false); starts != c.starts || (err != nil) != c.refuses {
+		if starts, err := c.withoutZooKeeper(c.cause, true); starts != c.starts || (err != nil) != c.refuses {
 			t.Errorf("%+v: starts %t, %v", c, starts, err)
 		}
 	}
