@@ -11,8 +11,9 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 )
@@ -26,9 +27,12 @@ const (
 	retryDelay  = time.Second
 )
 
-var errNotFound = errors.New("not found")
+var (
+	errNotFound = errors.New("not found")
+	errConflict = errors.New("the object was created or changed in the meantime")
+)
 
-// api reads and patches objects on the API server as the pod's service account.
+// api reads and changes objects on the API server as the pod's service account.
 type api struct {
 	url, namespace string
 	token          func() ([]byte, error) // the kubelet rotates it
@@ -51,77 +55,89 @@ func inCluster() (*api, error) {
 	}, nil
 }
 
-// object has the fields of a Node, a StatefulSet and a Secret that the commands read.
-type object struct {
-	Data     map[string][]byte
-	Metadata struct {
-		Labels, Annotations map[string]string
-		Generation          int64
+// path is where a resource of the core group is in the pod's namespace, such as "pods/sluice-0".
+func (a *api) path(resource string) string {
+	return "/api/v1/namespaces/" + a.namespace + "/" + resource
+}
+
+func (a *api) statefulSetsPath() string {
+	return "/apis/apps/v1/namespaces/" + a.namespace + "/statefulsets"
+}
+
+func (a *api) statefulSet(ctx context.Context, name string) (set statefulSet, err error) {
+	err = a.get(ctx, a.statefulSetsPath()+"/"+name, &set)
+	return set, err
+}
+
+func (a *api) patchStatefulSet(ctx context.Context, name, patch string) error {
+	return a.do(ctx, http.MethodPatch, a.statefulSetsPath()+"/"+name, []byte(patch), nil)
+}
+
+func (a *api) get(ctx context.Context, path string, into any) error {
+	return a.do(ctx, http.MethodGet, path, nil, into)
+}
+
+// list reads the objects at path that have all of the labels.
+func list[T any](ctx context.Context, a *api, path string, labels map[string]string) ([]T, error) {
+	var terms []string
+	for name, value := range labels {
+		terms = append(terms, name+"="+value)
 	}
-	Spec   struct{ Replicas int32 }
-	Status struct {
-		ObservedGeneration             int64
-		UpdatedReplicas, ReadyReplicas int32
-	}
+	slices.Sort(terms)
+	var found struct{ Items []T }
+	err := a.get(ctx, path+"?labelSelector="+url.QueryEscape(strings.Join(terms, ",")), &found)
+	return found.Items, err
 }
 
-func (a *api) node(ctx context.Context, name string) (object, error) {
-	return a.get(ctx, "/api/v1/nodes/"+name)
-}
-
-func (a *api) statefulSet(ctx context.Context, name string) (object, error) {
-	return a.get(ctx, "/apis/apps/v1/namespaces/"+a.namespace+"/statefulsets/"+name)
-}
-
-// size is how many nodes a StatefulSet's cluster has. The chart's annotation still counts
-// those that kubectl scale has stopped.
-func (o object) size() int32 {
-	released, _ := strconv.ParseInt(o.Metadata.Annotations["sluice/replicas"], 10, 32)
-	return max(o.Spec.Replicas, int32(released))
-}
-
-func (a *api) get(ctx context.Context, path string) (object, error) {
-	return a.do(ctx, http.MethodGet, path, nil)
-}
-
-func (a *api) do(ctx context.Context, method, path string, patch []byte) (o object, err error) {
+// do is doOnce with retries.
+func (a *api) do(ctx context.Context, method, path string, body []byte, into any) error {
 	for attempt := 1; ; attempt++ {
-		if o, err = a.doOnce(ctx, method, path, patch); err == nil {
-			return o, nil
+		err := a.doOnce(ctx, method, path, body, into)
+		if err == nil {
+			return nil
 		}
-		if errors.Is(err, errNotFound) || attempt == maxAttempts || pause(ctx, retryDelay) != nil {
-			return o, fmt.Errorf("%s %s in Kubernetes: %w", strings.ToLower(method), path, err)
+		final := errors.Is(err, errNotFound) || errors.Is(err, errConflict) || attempt == maxAttempts
+		if final || pause(ctx, retryDelay) != nil {
+			return fmt.Errorf("%s %s in Kubernetes: %w", strings.ToLower(method), path, err)
 		}
 	}
 }
 
-func (a *api) doOnce(ctx context.Context, method, path string, patch []byte) (o object, err error) {
+// doOnce sends a request, and decodes the response unless into is nil.
+func (a *api) doOnce(ctx context.Context, method, path string, body []byte, into any) error {
 	token, err := a.token()
 	if err != nil {
-		return o, err
+		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, method, a.url+path, bytes.NewReader(patch))
+	request, err := http.NewRequestWithContext(ctx, method, a.url+path, bytes.NewReader(body))
 	if err != nil {
-		return o, err
+		return err
 	}
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-	request.Header.Set("Content-Type", "application/merge-patch+json")
+	request.Header.Set("Content-Type", "application/json")
+	if method == http.MethodPatch {
+		request.Header.Set("Content-Type", "application/merge-patch+json")
+	}
 	response, err := a.client.Do(request)
 	if err != nil {
-		return o, err
+		return err
 	}
 	defer func() { _ = response.Body.Close() }()
-	body := json.NewDecoder(io.LimitReader(response.Body, maxResponseBytes))
+	decoder := json.NewDecoder(io.LimitReader(response.Body, maxResponseBytes))
 	switch response.StatusCode {
-	case http.StatusOK:
-		err = body.Decode(&o)
-		return o, err
+	case http.StatusOK, http.StatusCreated, http.StatusAccepted:
+		if into == nil {
+			return nil
+		}
+		return decoder.Decode(into)
 	case http.StatusNotFound:
-		return o, errNotFound
+		return errNotFound
+	case http.StatusConflict:
+		return errConflict
 	}
 	var refusal struct{ Message string }
-	_ = body.Decode(&refusal) // the status says enough without it
-	return o, fmt.Errorf("%s: %s", response.Status, refusal.Message)
+	_ = decoder.Decode(&refusal) // the status says enough without it
+	return fmt.Errorf("%s: %s", response.Status, refusal.Message)
 }
 
 func pause(ctx context.Context, d time.Duration) error {

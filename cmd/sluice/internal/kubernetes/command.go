@@ -1,5 +1,5 @@
-// Package kubernetes is sluice kubernetes: what the Helm chart's init containers and hooks
-// need beyond the other commands, in an image without a shell.
+// Package kubernetes is sluice kubernetes: what the Helm chart's init containers, hooks
+// and rollout controller need beyond the other commands.
 package kubernetes
 
 import (
@@ -26,7 +26,7 @@ func Command() *cobra.Command {
 		Example: `  sluice kubernetes drain sluice --replicas 3
   sluice kubernetes settle sluice --replicas 4`,
 	}
-	cmd.AddCommand(newPrepare(), newDrain(), newSettle(), newUsers(), newToken())
+	cmd.AddCommand(newPrepare(), newTrust(), newSecrets(), newPreflight(), newDrain(), newRollout(), newSettle(), newUsers(), newToken())
 	return cmd
 }
 
@@ -50,8 +50,11 @@ The node has the pod's name, and its broker id is the pod's ordinal plus 1.`,
 	flags.StringVar(&p.caDir, "ca", "", "directory with the ca.crt and ca.key that sign the node's certificate")
 	flags.StringSliceVar(&p.hosts, "hosts", nil, "names for the certificate, besides the advertised ones")
 	flags.StringVar(&p.usersDir, "users", "", "directory with a password file for each initial user")
+	flags.StringVar(&p.tls.dir, "tls", "", "directory with your own tls.crt; see sluice kubernetes trust")
+	flags.StringVar(&p.tls.service, "service", "", "the Service's host name, which --tls needs for the listener internal")
 	node := flags.String("kubernetes-node", "", "the Kubernetes node that runs the pod")
 	label := flags.String("rack-label", "", "the label of --kubernetes-node whose value is the rack")
+	cmd.MarkFlagsRequiredTogether("tls", "service")
 	cmd.MarkFlagsRequiredTogether("ca", "users")
 	cmd.MarkFlagsRequiredTogether("kubernetes-node", "rack-label")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -60,8 +63,8 @@ The node has the pod's name, and its broker id is the pod's ordinal plus 1.`,
 			if err != nil {
 				return err
 			}
-			machine, err := a.node(cmd.Context(), *node)
-			if err != nil {
+			var machine struct{ Metadata metadata }
+			if err := a.get(cmd.Context(), "/api/v1/nodes/"+*node, &machine); err != nil {
 				return err
 			}
 			if p.rack = machine.Metadata.Labels[*label]; p.rack == "" {
@@ -96,6 +99,7 @@ If the StatefulSet does not shrink, it contacts no node, so a broken cluster can
 		Args: cobra.ExactArgs(1),
 	}
 	client, replicas := nodeflags.WithServer(cmd), withReplicas(cmd)
+	record := cmd.Flags().Bool("record", false, "then annotate the StatefulSet, so that the chart's scale guard lets it shrink")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		a, err := inCluster()
 		if err != nil {
@@ -112,7 +116,11 @@ If the StatefulSet does not shrink, it contacts no node, so a broken cluster can
 		if err != nil {
 			return err
 		}
-		return (&scaler{cluster: c, replicas: *replicas, progress: cmd.ErrOrStderr()}).shrink(cmd.Context())
+		s := &scaler{cluster: c, replicas: *replicas, progress: cmd.ErrOrStderr()}
+		if err := s.shrink(cmd.Context()); err != nil || !*record {
+			return err
+		}
+		return recordDrain(cmd.Context(), a, args[0], *replicas)
 	}
 	return cmd
 }

@@ -22,8 +22,9 @@ type pod struct {
 	bootstrapNodes     int
 	internal, external string // advertised HOST:PORT
 	portPerPod         bool
-	hosts              []string // further names for the certificate
-	caDir, usersDir    string   // empty in an unsecured cluster
+	hosts              []string       // further names for the certificate
+	caDir, usersDir    string         // empty in an unsecured cluster
+	tls                ownCertificate // zero without one
 }
 
 // settings returns the pod's settings file. Ordinals start at 0 and broker ids at 1.
@@ -61,6 +62,11 @@ func hostOf(address string) string {
 // write fills dir, which may hold the files of an earlier start of the pod.
 func (p pod) write(dir string) error {
 	settings, err := p.settings()
+	if err == nil && p.tls.dir != "" {
+		var serving string
+		serving, err = p.tls.prepareNode(dir, p.external != "")
+		settings = append(settings, serving...)
+	}
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, "sluice.yaml"), settings, 0o600)
 	}

@@ -14,8 +14,8 @@ import (
 
 const (
 	pollInterval = time.Second
-	// readyWait is how long pods may take to become ready after the last one was updated. Then
-	// the rest of a release is applied without them: one lost machine must not hold it up.
+	// readyWait is how long pods may take to become ready if a release updates none of them. Then
+	// the rest of it is applied without them: one lost machine must not hold it up.
 	readyWait = 2 * time.Minute
 )
 
@@ -70,13 +70,18 @@ func (s *scaler) pollCluster(ctx context.Context, step func(admin.ClusterStatus)
 // awaitRollout waits until all pods have the StatefulSet's current template.
 func (s *scaler) awaitRollout(ctx context.Context, a *api, name string) error {
 	var updated time.Time
+	rolled := false
 	return s.poll(ctx, func() (string, error) {
 		set, err := a.statefulSet(ctx, name)
 		if err != nil {
 			return "", err
 		}
-		if set.Status.ObservedGeneration < set.Metadata.Generation || set.Status.UpdatedReplicas < s.replicas {
-			return fmt.Sprintf("%d of %d pods are updated", set.Status.UpdatedReplicas, s.replicas), nil
+		if !set.observed() || set.Spec.Replicas != s.replicas {
+			return "Kubernetes has not applied the release to the StatefulSet", nil
+		}
+		if set.Status.UpdatedReplicas < s.replicas {
+			rolled = true
+			return fmt.Sprintf("%d of %d pods are updated; see kubectl logs deployment/%s-rollout", set.Status.UpdatedReplicas, s.replicas, name), nil
 		}
 		if updated.IsZero() {
 			updated = time.Now()
@@ -85,7 +90,7 @@ func (s *scaler) awaitRollout(ctx context.Context, a *api, name string) error {
 			return "", nil
 		}
 		ready := fmt.Sprintf("%d of %d pods are ready", set.Status.ReadyReplicas, s.replicas)
-		if time.Since(updated) < readyWait {
+		if rolled || time.Since(updated) < readyWait {
 			return ready, nil
 		}
 		_, _ = fmt.Fprintln(s.progress, "warning: going on although only", ready)
@@ -118,6 +123,16 @@ func (s *scaler) shrink(ctx context.Context) error {
 	})
 }
 
+// recordDrain tells the chart's scale guard that this generation of a StatefulSet may shrink.
+func recordDrain(ctx context.Context, a *api, name string, replicas int32) error {
+	set, err := a.statefulSet(ctx, name)
+	if err != nil {
+		return err
+	}
+	const patch = `{"metadata": {"annotations": {%q: "%d@%d"}}}`
+	return a.patchStatefulSet(ctx, name, fmt.Sprintf(patch, drainedAnnotation, replicas, set.Metadata.Generation))
+}
+
 // remove starts a node's removal, unless a topic would not fit once all surplus nodes have left.
 // The controller checks that for one node at a time, and an empty one is gone at once.
 func (s *scaler) remove(ctx context.Context, node string) error {
@@ -148,11 +163,11 @@ func (tooManyReplicas) Unwrap() error { return admin.ErrBadConfig }
 
 // grow returns when the nodes up to replicas are members. It cancels the removals that an
 // abandoned scale-down has left behind.
-func (s *scaler) grow(ctx context.Context, statefulSet string) (last admin.ClusterStatus, err error) {
+func (s *scaler) grow(ctx context.Context, setName string) (last admin.ClusterStatus, err error) {
 	err = s.pollCluster(ctx, func(status admin.ClusterStatus) (string, error) {
 		last = status
 		for id := int32(1); id <= s.replicas; id++ {
-			pod := fmt.Sprintf("%s-%d", statefulSet, id-1)
+			pod := fmt.Sprintf("%s-%d", setName, id-1)
 			switch n, known := status.Named(pod); {
 			case !known:
 				return pod + " has not joined", nil

@@ -40,9 +40,9 @@ ephemeral, have the label role=ROLE, and write as User:ROLE.`,
 }
 
 func keepToken(ctx context.Context, a *api, c *admin.Client, name, role string) error {
-	path := "/api/v1/namespaces/" + a.namespace + "/secrets/" + name
-	secret, err := a.get(ctx, path)
-	if err != nil {
+	path := a.path("secrets/" + name)
+	var secret struct{ Data map[string][]byte }
+	if err := a.get(ctx, path, &secret); err != nil {
 		return err
 	}
 	tokens, err := c.JoinTokens(ctx)
@@ -63,7 +63,7 @@ func keepToken(ctx context.Context, a *api, c *admin.Client, name, role string) 
 	}
 	token, err := c.CreateJoinToken(ctx, wanted)
 	if err == nil {
-		_, err = a.do(ctx, http.MethodPatch, path, fmt.Appendf(nil, `{"stringData": {"token": %q}}`, token.Token))
+		err = a.do(ctx, http.MethodPatch, path, fmt.Appendf(nil, `{"stringData": {"token": %q}}`, token.Token), nil)
 	}
 	return err
 }

@@ -24,8 +24,8 @@ const (
 // authority signs the nodes' certificates.
 type authority struct{ tls.Certificate }
 
-// newAuthority returns the certificate and the key of a new CA, in PEM.
-func newAuthority() (certificate, key []byte, err error) {
+// NewAuthority returns the certificate and the key of a new CA, in PEM.
+func NewAuthority() (certificate, key []byte, err error) {
 	return sign(&x509.Certificate{
 		Subject:  pkix.Name{CommonName: "sluice CA " + rand.Text()[:8]}, // tells clusters apart in a truststore
 		NotAfter: time.Now().AddDate(0, 0, authorityDays),

@@ -46,7 +46,7 @@ func create(path string, l layout, days int) (*directory, error) {
 	if err != nil {
 		return nil, err
 	}
-	certificate, key, err := newAuthority()
+	certificate, key, err := NewAuthority()
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,150 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+const (
+	rolloutInterval = 2 * time.Second
+	probeTimeout    = 5 * time.Second
+	httpPort        = "8484"
+	rolloutDone     = "all pods are updated"
+)
+
+func newRollout() *cobra.Command {
+	return &cobra.Command{
+		Use:   "rollout STATEFULSET",
+		Short: "Replace a StatefulSet's outdated pods, and never a ready one while another is down",
+		Long: `Runs until it is stopped. The StatefulSet must have the update strategy OnDelete. A ready pod is
+evicted when all others are ready and answer. An outdated pod that is down goes first, after 30s.`,
+		Example: `  sluice kubernetes rollout sluice
+  sluice kubernetes rollout shop-sluice`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			a, err := inCluster()
+			if err != nil {
+				return err
+			}
+			r := rollout{api: a, name: args[0], probe: probeBroker}
+			r.run(cmd.Context(), slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
+			return nil
+		},
+	}
+}
+
+// rollout updates the pods of a StatefulSet in place of Kubernetes. The nodes need the pod
+// management policy Parallel to form a quorum, and under it a RollingUpdate waits only for
+// higher ordinals: it deletes the last pod although the first is down.
+//
+// A rollout keeps no state, so it may restart at any time. Two that overlap choose the same pod.
+type rollout struct {
+	api   *api
+	name  string
+	probe func(ctx context.Context, podIP string) error
+}
+
+// run takes steps until ctx ends, and logs each change of their outcome.
+func (r rollout) run(ctx context.Context, log *slog.Logger) {
+	logged := ""
+	for ctx.Err() == nil {
+		level := slog.LevelInfo
+		status, err := r.step(ctx, time.Now())
+		if err != nil {
+			level, status = slog.LevelWarn, err.Error()
+		}
+		if status != logged {
+			logged = status
+			log.Log(ctx, level, "rollout", "statefulset", r.name, "status", status)
+		}
+		_ = pause(ctx, rolloutInterval) // the loop checks ctx
+	}
+}
+
+// step replaces at most one pod, and says what it did or waits for.
+func (r rollout) step(ctx context.Context, now time.Time) (status string, err error) {
+	set, err := r.api.statefulSet(ctx, r.name)
+	switch {
+	case err != nil:
+		return "", err
+	case set.Spec.UpdateStrategy.Type != "OnDelete":
+		return "", errors.New("the update strategy is not OnDelete, so Kubernetes updates the pods")
+	case !set.observed():
+		return "waiting: Kubernetes has not seen the latest change", nil
+	case set.Status.UpdatedReplicas >= set.Spec.Replicas:
+		return rolloutDone, nil
+	}
+	pods, err := list[podObject](ctx, r.api, r.api.path("pods"), set.Spec.Selector.MatchLabels)
+	if err != nil {
+		return "", err
+	}
+	replicas := replicasOf(set, pods, now)
+	next, waitsFor := nextToReplace(replicas)
+	switch {
+	case waitsFor != "":
+		return "waiting: " + waitsFor, nil
+	case next == nil:
+		return rolloutDone, nil
+	case next.state != stopped:
+		err = r.probeOthers(ctx, replicas, next.name)
+	}
+	if err == nil {
+		err = r.remove(ctx, *next)
+	}
+	if err != nil {
+		return "", fmt.Errorf("cannot replace %s yet: %w", next.name, err)
+	}
+	return fmt.Sprintf("replacing %s, which is %s", next.name, next.state), nil
+}
+
+// probeOthers asks the available pods themselves: one whose machine has died stays Ready
+// for most of a minute.
+func (r rollout) probeOthers(ctx context.Context, replicas []replica, except string) error {
+	for _, other := range replicas {
+		if other.name == except || other.state != available {
+			continue
+		}
+		if err := r.probe(ctx, other.pod.Status.PodIP); err != nil {
+			return fmt.Errorf("probe %s: %w", other.name, err)
+		}
+	}
+	return nil
+}
+
+// remove is not retried, since the decision may not hold any more.
+func (r rollout) remove(ctx context.Context, target replica) error {
+	path, meta := r.api.path("pods/"+target.name), target.pod.Metadata
+	if target.state == available {
+		// An eviction shares the disruption budget with a drain of a machine at the same moment.
+		const eviction = `{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": %q}, "deleteOptions": {"preconditions": {"uid": %q}}}`
+		return r.api.doOnce(ctx, http.MethodPost, path+"/eviction", fmt.Appendf(nil, eviction, meta.Name, meta.UID), nil)
+	}
+	// The budget would refuse this while two pods are down. The precondition spares a pod that has recovered.
+	const options = `{"preconditions": {"resourceVersion": %q}}`
+	return r.api.doOnce(ctx, http.MethodDelete, path, fmt.Appendf(nil, options, meta.ResourceVersion), nil)
+}
+
+// probeBroker does what the pod's readiness probe does.
+func probeBroker(ctx context.Context, podIP string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(podIP, httpPort)+"/readyz/broker", nil)
+	if err != nil {
+		return err
+	}
+	client := http.Client{Timeout: probeTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	_ = response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return errors.New(response.Status)
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package kubernetes
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/securityinit"
+)
+
+func newSecrets() *cobra.Command {
+	return &cobra.Command{
+		Use:   "secrets SECRET PROPERTIES",
+		Short: "Generate a cluster's CA, key and passwords, unless their Secret exists",
+		Long:  `PROPERTIES is the text of the Secret's client.properties, with {password} for the admin's password.`,
+		Example: `  sluice kubernetes secrets sluice-secrets "$(cat client.properties)"
+  sluice kubernetes secrets sluice-secrets 'sasl.password={password}'`,
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			a, err := inCluster()
+			if err != nil {
+				return err
+			}
+			return createSecrets(cmd.Context(), a, args[0], args[1])
+		},
+	}
+}
+
+// createSecrets makes what the chart's secret.yaml does. The Secret has no labels, so that
+// no tool takes it for a part of the release that it may prune.
+func createSecrets(ctx context.Context, a *api, name, properties string) error {
+	certificate, key, err := securityinit.NewAuthority()
+	if err != nil {
+		return err
+	}
+	password := rand.Text()
+	secret, err := json.Marshal(map[string]any{
+		"metadata":  map[string]string{"name": name},
+		"immutable": true,
+		"stringData": map[string]string{
+			"ca.crt":              string(certificate),
+			"ca.key":              string(key),
+			"cluster.key":         rand.Text() + rand.Text(),
+			"admin.password":      password,
+			"prometheus.username": "prometheus",
+			"prometheus.password": rand.Text(),
+			"client.properties":   strings.ReplaceAll(properties, "{password}", password),
+		},
+	})
+	if err != nil {
+		return err
+	}
+	if err := a.do(ctx, http.MethodPost, a.path("secrets"), secret, nil); !errors.Is(err, errConflict) {
+		return err
+	}
+	return nil
+}
