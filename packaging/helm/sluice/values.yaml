@@ -1,4 +1,8 @@
-# The manual's page is docs/operate/kubernetes.md.
+# The manual's pages are docs/operate/kubernetes.md and docs/reference/chart.md.
+
+# NAME, the prefix of all objects, is RELEASE-CHART, or RELEASE if that contains CHART. Both are fixed at the install.
+nameOverride: "" # replaces CHART, which is sluice or its alias in a parent chart
+fullnameOverride: "" # replaces NAME
 
 image:
   # No image is published. This is the name of a local build; push it to your registry and name it here.
@@ -10,7 +14,13 @@ image:
 # Change it with helm upgrade, which drains nodes before it deletes them, and rebalances onto new ones.
 replicas: 3
 
-# Refuses a kubectl scale to anything but `replicas` or 0. It installs a ValidatingAdmissionPolicy.
+# How many pods start the cluster, 1 or 3. It never changes, and is the lowest number of replicas.
+# 0: 3, or 1 if the install has fewer replicas. Helm remembers that, but helm template and Argo CD
+# cannot: set 1 for them before such a cluster grows.
+bootstrapNodes: 0
+
+# Refuses a kubectl scale to anything but `replicas` or 0, and any scale-down before the drain.
+# It installs ValidatingAdmissionPolicies.
 scaleGuard: true
 
 # The label of a Kubernetes node that becomes the rack. It installs a ClusterRole that reads
@@ -18,24 +28,24 @@ scaleGuard: true
 rackLabel: topology.kubernetes.io/zone
 
 storage:
-  size: 20Gi
+  size: 20Gi # docs/reference/chart.md says how to grow it
   className: "" # "": the default class
 
 # true turns off TLS, logins and ACLs: whoever reaches a pod may do anything. It is fixed at the install.
 insecure: false
 
 secrets:
-  # Generates the Secret NAME-secrets once: a CA, the cluster key, and the passwords of the users
-  # admin and prometheus. Tools that render with helm template would generate it anew
-  # each time, so set false for them, and create it first:
+  # Who generates the Secret NAME-secrets: a CA, the cluster key, and the passwords of the users
+  # admin and prometheus. true: Helm, once; but helm template would on every run. hook: a Job, unless
+  # the Secret exists, which suits helm template and Argo CD. false: you, before the install:
   #   helm template RELEASE CHART -n NAMESPACE -s templates/secret.yaml | kubectl create -f -
   create: true
 
 tls:
-  # A Secret with tls.crt, tls.key and ca.crt for Kafka clients and HTTPS, reloaded when it changes.
-  # It must name NAME.NAMESPACE.svc.cluster.local, *.NAME-nodes.NAMESPACE.svc.cluster.local and the
-  # external hosts. "": the generated CA signs a certificate for each pod, as it always does for
-  # traffic between nodes.
+  # A Secret with tls.crt, tls.key and perhaps ca.crt, reloaded when it changes. The external listener
+  # serves it. So do the internal listener and HTTPS if it names NAME.NAMESPACE.svc.cluster.local; it must
+  # then name *.NAME-nodes.NAMESPACE.svc.cluster.local too. Everything else, and always the traffic
+  # between nodes, uses certificates of the generated CA.
   secretName: ""
 
 users:
@@ -56,12 +66,30 @@ external:
   host: ""
   port: 9094 # of each load balancer
   firstNodePort: 31090 # of the first pod; the others follow
+  loadBalancerSourceRanges: [] # who may connect, such as 192.0.2.0/24; empty: everyone
   annotations: {}
+
+metrics:
+  # Also serves the metric names of Strimzi's Kafka dashboard and alerts. The ServiceMonitor adds their labels.
+  strimzi: false
 
 serviceMonitor:
   enabled: false
   interval: 30s
   labels: {}
+  # What verifies the nodes, if that is not ca.crt of tls.secretName: {name: NAME-secrets, key: ca.crt}
+  # with a public certificate, and {key: tls.crt} with a private one that has no ca.crt.
+  caSecret: {}
+
+# The pods of the hook Jobs. A sidecar that never exits keeps a Job from completing.
+hooks:
+  podAnnotations: {}
+  podLabels: {}
+
+# The pod that replaces outdated nodes. It must reach the API server, and port 8484 of the nodes.
+rollout:
+  podAnnotations: {}
+  podLabels: {}
 
 # A DaemonSet of edge agents that send the container logs of every Kubernetes node to a topic. It runs as root
 # with host paths, so its namespace must allow privileged pods.

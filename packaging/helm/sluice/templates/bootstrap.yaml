@@ -3,7 +3,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "sluice.metadata" (list . "-bootstrap") | nindent 2 }}
-  annotations: {helm.sh/resource-policy: keep}
+  {{- include "sluice.keep" . | nindent 2 }}
 immutable: true
 data:
   nodes: {{ include "sluice.bootstrapNodes" . | quote }}

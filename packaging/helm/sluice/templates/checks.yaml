@@ -1,9 +1,15 @@
 {{- /* What values.schema.json cannot say. */}}
-{{- $name := include "sluice.name" . }}
+{{- $name := include "sluice.clusterName" . }}
 {{- if or (gt (len $name) 45) (not (regexMatch "^[a-z]" $name)) }}
-{{- fail (printf "the name %s must start with a letter and have at most 45 characters; choose another release name" $name) }}
+{{- fail (printf "the name %s must start with a letter and have at most 45 characters; set fullnameOverride, or choose another release name" $name) }}
+{{- end }}
+{{- if and .Chart.IsRoot (eq (toString .Values.enabled) "false") }}
+{{- fail "enabled: false is for the condition of a parent chart's dependency; to remove this release, use helm uninstall" }}
 {{- end }}
 {{- $bootstrap := include "sluice.bootstrapNodes" . }}
+{{- if and .Values.bootstrapNodes (ne (int .Values.bootstrapNodes) (int $bootstrap)) }}
+{{- fail (printf "bootstrapNodes: this cluster was started with %s, and its volumes depend on that" $bootstrap) }}
+{{- end }}
 {{- if lt (int .Values.replicas) (int $bootstrap) }}
 {{- fail (printf "replicas: this cluster was started with %s nodes and cannot have fewer" $bootstrap) }}
 {{- end }}
@@ -17,6 +23,16 @@
 {{- end }}
 {{- if and .Values.external.enabled (eq .Values.external.type "LoadBalancer") (not (contains "$(POD)" .Values.external.host)) }}
 {{- fail "external.host: each pod's load balancer needs a name, as in $(POD).kafka.example.com" }}
+{{- end }}
+{{- if and .Values.external.enabled .Values.external.loadBalancerSourceRanges (ne .Values.external.type "LoadBalancer") }}
+{{- fail "external.loadBalancerSourceRanges: Kubernetes does not apply them to a NodePort; remove them, or set external.type to LoadBalancer" }}
+{{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- /* Kubernetes rewrites 1.5Gi as 1536Mi; the annotation has the size as it was given. */}}
+{{- $size := (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
+{{- if not (has $.Values.storage.size (list $size (dig "metadata" "annotations" "sluice/storage" $.Values.storage.size .))) }}
+{{- fail (printf "storage.size: Kubernetes cannot change a StatefulSet's %s. Resize its claims, run kubectl delete statefulset %s --cascade=orphan, and upgrade again: see docs/reference/chart.md" $size $name) }}
+{{- end }}
 {{- end }}
 {{- range splitList " " "node broker-id rack bootstrap routes data kafka kafka-advertise http http-tls cluster cluster-advertise cluster-key cluster-cert cluster-cert-key cluster-ca nats-url tls-cert tls-key initial-users acls insecure-public broker-configs settings server-properties" }}
 {{- if hasKey $.Values.settings . }}

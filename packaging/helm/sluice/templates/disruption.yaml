@@ -17,19 +17,37 @@ metadata:
 spec:
   matchConstraints:
     resourceRules:
-      - {apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [statefulsets/scale], resourceNames: [{{ include "sluice.name" . }}]}
+      - {apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [statefulsets/scale], resourceNames: [{{ include "sluice.clusterName" . }}]}
   validations:
     - expression: "!has(object.spec.replicas) || object.spec.replicas in [0, {{ .Values.replicas }}]"
       message: change the replicas of sluice with helm upgrade, which moves their data; kubectl may only stop and start all {{ .Values.replicas }}
 ---
+# Nor do kubectl apply and helm --no-hooks wait for the drain. Diff tools use dry runs, which pass.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ include "sluice.globalName" . }}.drain
+spec:
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [statefulsets], resourceNames: [{{ include "sluice.clusterName" . }}]}
+  validations:
+    - expression: >-
+        request.dryRun || object.spec.replicas == 0 || object.spec.replicas == oldObject.spec.replicas ||
+        object.spec.replicas >= int(oldObject.metadata.?annotations["sluice/replicas"].orValue("0")) ||
+        oldObject.metadata.?annotations["sluice/drained-to"].orValue("") == string(object.spec.replicas) + "@" + string(oldObject.metadata.generation)
+      message: the surplus nodes of sluice are not drained; use helm upgrade with its hooks, or apply again when the Job {{ include "sluice.clusterName" . }}-drain has completed
+{{- range $suffix := list "" ".drain" }}
+---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: {{ include "sluice.globalName" . }}
+  name: {{ include "sluice.globalName" $ }}{{ $suffix }}
 spec:
-  policyName: {{ include "sluice.globalName" . }}
+  policyName: {{ include "sluice.globalName" $ }}{{ $suffix }}
   validationActions: [Deny]
   matchResources:
     namespaceSelector:
-      matchLabels: {kubernetes.io/metadata.name: {{ quote .Release.Namespace }}}
+      matchLabels: {kubernetes.io/metadata.name: {{ quote $.Release.Namespace }}}
+{{- end }}
 {{- end }}

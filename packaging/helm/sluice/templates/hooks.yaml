@@ -1,4 +1,4 @@
-{{- $name := include "sluice.name" . }}
+{{- $name := include "sluice.clusterName" . }}
 {{- $before := "pre-upgrade,pre-rollback" }}
 {{- $after := "post-install,post-upgrade,post-rollback" }}
 {{- $replicas := printf "--replicas=%d" (int .Values.replicas) }}
@@ -26,7 +26,11 @@
 {{- $steps = append $steps (dict "name" (printf "topology-%d" $i) "args" (list "deploy" (printf "--as=%s" $topology) "--timeout=3m" "/mnt") "volume" (dict "configMap" (dict "name" $topology))) }}
 {{- end }}
 
-{{- $events := list (printf "%s,%s" $before $after) 0 }}
+{{- $preflight := list "kubernetes" "preflight" $name $replicas (printf "--release=%s" .Release.Name) (printf "--chart=%s" .Chart.Name)
+  (printf "--app=%s" (include "sluice.appName" .)) (printf "--bootstrap-nodes=%s" (include "sluice.bootstrapNodes" .)) (printf "--insecure=%t" (not (empty .Values.insecure))) }}
+{{- $secretsByHook := and (eq (toString .Values.secrets.create) "hook") (not .Values.insecure) }}
+
+{{- $events := list (printf "%s%s,%s" (ternary "pre-install," "" $secretsByHook) $before $after) 0 }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -39,7 +43,13 @@ metadata:
   {{- include "sluice.metadata" (list . "-hooks") | nindent 2 }}
   {{- include "sluice.hook" $events | nindent 2 }}
 rules:
-  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get, patch]}
+  - {apiGroups: [apps], resources: [statefulsets], verbs: [list]}
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-bootstrap], verbs: [get]}
+  - {apiGroups: [""], resources: [pods], resourceNames: [{{ $name }}-{{ .Values.replicas }}], verbs: [get]}
+  {{- if $secretsByHook }}
+  - {apiGroups: [""], resources: [secrets], verbs: [create]} # Kubernetes cannot limit this verb to a name
+  {{- end }}
   - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}-pod-logs], verbs: [get, patch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -50,9 +60,14 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-hooks}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}-hooks, namespace: {{ .Release.Namespace }}}
+{{- if $secretsByHook }}
+{{- $args := list "kubernetes" "secrets" (printf "%s-secrets" $name) (include "sluice.clientProperties" .) }}
+---
+{{- include "sluice.job" (dict "root" . "name" "secrets" "events" "pre-install" "steps" (list (dict "name" "secrets" "args" $args))) }}
+{{- end }}
 ---
 # It asks the first pod: a node that leaves stops following the metadata.
 {{- include "sluice.job" (dict "root" . "name" "drain" "events" $before "host" (printf "%s-0.%s" $name (include "sluice.domain" .))
-  "steps" (list (dict "name" "drain" "args" (list "kubernetes" "drain" $name $replicas)))) }}
+  "steps" (list (dict "name" "preflight" "args" $preflight) (dict "name" "drain" "args" (list "kubernetes" "drain" $name $replicas "--record")))) }}
 ---
 {{- include "sluice.job" (dict "root" . "name" "apply" "events" $after "host" (include "sluice.service" .) "steps" $steps) }}

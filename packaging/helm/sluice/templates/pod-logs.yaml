@@ -1,5 +1,5 @@
 {{- if .Values.podLogs.enabled }}
-{{- $name := include "sluice.name" . }}
+{{- $name := include "sluice.clusterName" . }}
 {{- $logs := .Values.podLogs }}
 apiVersion: v1
 kind: ConfigMap
@@ -60,12 +60,12 @@ metadata:
 spec:
   selector:
     matchLabels:
-      {{- include "sluice.labels" . | nindent 6 }}
+      {{- include "sluice.releaseLabels" . | nindent 6 }}
       app.kubernetes.io/component: pod-logs
   template:
     metadata:
       labels:
-        {{- include "sluice.labels" . | nindent 8 }}
+        {{- include "sluice.releaseLabels" . | nindent 8 }}
         app.kubernetes.io/component: pod-logs
     spec:
       {{- include "sluice.pod" . | nindent 6 }}

@@ -19,5 +19,5 @@ metadata:
   name: {{ include "sluice.globalName" . }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ include "sluice.globalName" . }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ include "sluice.name" . }}, namespace: {{ .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ include "sluice.clusterName" . }}, namespace: {{ .Release.Namespace }}}
 {{- end }}

@@ -30,7 +30,7 @@ spec:
     - {name: cluster, port: 6222}
 {{- $external := .Values.external }}
 {{- range $ordinal := until (ternary (int .Values.replicas) 0 $external.enabled) }}
-{{- $pod := printf "%s-%d" (include "sluice.name" $) $ordinal }}
+{{- $pod := printf "%s-%d" (include "sluice.clusterName" $) $ordinal }}
 ---
 apiVersion: v1
 kind: Service
@@ -43,6 +43,9 @@ metadata:
   annotations: {{ toJson $annotations | replace "$(POD)" $pod }}
 spec:
   type: {{ $external.type }}
+  {{- with $external.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   publishNotReadyAddresses: true # a node leads partitions before it is ready, and while it stops
   selector:
     {{- include "sluice.nodeLabels" $ | nindent 4 }}

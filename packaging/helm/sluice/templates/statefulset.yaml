@@ -1,4 +1,4 @@
-{{- $name := include "sluice.name" . }}
+{{- $name := include "sluice.clusterName" . }}
 {{- $domain := include "sluice.domain" . }}
 {{- $secure := not .Values.insecure }}
 {{- $external := .Values.external }}
@@ -33,6 +33,9 @@
 {{- else }}
 {{- $_ = set $settings "insecure-public" "true" }}
 {{- end }}
+{{- if (.Values.metrics).strimzi }}
+{{- $_ = set $settings "jmx-exporter-metrics" "true" }}
+{{- end }}
 {{- range $key, $value := .Values.settings }}
 {{- $_ = set $settings $key (include "sluice.text" $value) }}
 {{- end }}
@@ -53,10 +56,15 @@ metadata:
   {{- include "sluice.metadata" (list . "") | nindent 2 }}
   annotations:
     sluice/replicas: {{ quote .Values.replicas }}
+    sluice/chart: {{ quote .Chart.Name }}
+    sluice/storage: {{ quote .Values.storage.size }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
-  podManagementPolicy: Parallel # no node is ready before a quorum runs; updates still take one at a time
+  podManagementPolicy: Parallel # no node is ready before a quorum runs
+  updateStrategy:
+    type: OnDelete # see rollout.yaml
+    rollingUpdate: null # removes the default that an earlier chart's StatefulSet got
   minReadySeconds: {{ .Values.minReadySeconds }}
   selector:
     matchLabels:
@@ -114,6 +122,10 @@ spec:
             - --hosts={{ $hosts }}
             - --users=/etc/sluice/users
             {{- end }}
+            {{- if .Values.tls.secretName }}
+            - --tls=/etc/sluice
+            - --service={{ include "sluice.service" . }}
+            {{- end }}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
@@ -146,8 +158,8 @@ spec:
             - {name: SLUICE_SERVER, value: /var/lib/sluice/data}
             - {name: SLUICE_BOOTSTRAP_SERVER, value: "$(POD).{{ $domain }}:9092"}
             {{- if $secure }}
-            - {name: SLUICE_COMMAND_CONFIG, value: /etc/sluice/client.properties}
-          workingDir: /etc/sluice
+            - {name: SLUICE_COMMAND_CONFIG, value: {{ include "sluice.clientDir" . }}/client.properties}
+          workingDir: {{ include "sluice.clientDir" . }}
             {{- end }}
           ports:
             - {name: kafka, containerPort: 9092}
@@ -192,14 +204,17 @@ spec:
               - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
         {{- if $secure }}
         - name: setup
-          secret:
-            secretName: {{ $name }}-secrets
+          projected:
             defaultMode: 288 # 0440
-            items:
-              - {key: ca.crt, path: ca/ca.crt}
-              - {key: ca.key, path: ca/ca.key}
-              - {key: admin.password, path: users/admin}
-              - {key: prometheus.password, path: users/prometheus}
+            sources:
+              - secret:
+                  name: {{ $name }}-secrets
+                  items:
+                    - {key: ca.crt, path: ca/ca.crt}
+                    - {key: ca.key, path: ca/ca.key}
+                    - {key: admin.password, path: users/admin}
+                    - {key: prometheus.password, path: users/prometheus}
+              {{- include "sluice.trustSources" (list . false) | nindent 14 }}
         - name: secrets
           projected:
             defaultMode: 288
@@ -210,14 +225,10 @@ spec:
                     - {key: ca.crt, path: cluster-ca.crt}
                     - {key: cluster.key, path: cluster.key}
                     - {key: client.properties, path: client.properties}
-              - secret:
-                  name: {{ include "sluice.trustSecret" . }}
-                  items:
-                    - {key: ca.crt, path: ca.crt}
-                    {{- if .Values.tls.secretName }}
-                    - {key: tls.crt, path: tls.crt}
-                    - {key: tls.key, path: tls.key}
-                    {{- end }}
+              {{- include "sluice.trustSources" (list . false) | nindent 14 }}
+              {{- with .Values.tls.secretName }}
+              - secret: {name: {{ quote . }}, items: [{key: tls.key, path: tls.key}]}
+              {{- end }}
         {{- end }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}

@@ -1,0 +1,56 @@
+{{- $name := include "sluice.clusterName" . }}
+{{- $labels := set (include "sluice.releaseLabels" . | fromYaml) "app.kubernetes.io/component" "rollout" }}
+{{- $pods := list }}
+{{- range until (int .Values.replicas) }}
+{{- $pods = append $pods (printf "%s-%d" $name .) }}
+{{- end }}
+# Replaces outdated pods. The StatefulSet's own RollingUpdate would take one while another is down.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  {{- include "sluice.metadata" (list . "-rollout") | nindent 2 }}
+spec:
+  replicas: 1
+  selector:
+    matchLabels: {{ toJson $labels }}
+  template:
+    metadata:
+      labels: {{ merge dict $labels ((.Values.rollout).podLabels | default dict) | toJson }}
+      annotations: {{ (.Values.rollout).podAnnotations | default dict | toJson }}
+    spec:
+      {{- include "sluice.placement" . | nindent 6 }}
+      serviceAccountName: {{ $name }}-rollout
+      terminationGracePeriodSeconds: 1
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      containers:
+        - name: rollout
+          {{- include "sluice.container" . | nindent 10 }}
+          args: [kubernetes, rollout, {{ quote $name }}]
+          resources:
+            requests: {cpu: 10m, memory: 64Mi}
+            limits: {memory: 256Mi}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "sluice.metadata" (list . "-rollout") | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- include "sluice.metadata" (list . "-rollout") | nindent 2 }}
+rules:
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
+  - {apiGroups: [""], resources: [pods], verbs: [list]}
+  - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [delete]}
+  - {apiGroups: [""], resources: [pods/eviction], resourceNames: {{ toJson $pods }}, verbs: [create]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  {{- include "sluice.metadata" (list . "-rollout") | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-rollout}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}-rollout, namespace: {{ .Release.Namespace }}}
