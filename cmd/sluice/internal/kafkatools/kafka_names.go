@@ -44,15 +44,6 @@ func toolName(path string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(filepath.Base(path), ".exe"), ".sh")
 }
 
-// ExitCode turns sluice's exit code into that of the program called name: Kafka's tools
-// have 1 for every failure but a signal.
-func ExitCode(name string, code int) int {
-	if code > cli.ExitFailed && code < cli.ExitInterrupted && slices.Contains(Names, toolName(name)) {
-		return cli.ExitFailed
-	}
-	return code
-}
-
 // Commands are the tools of Names, except kafka-server-start, which runs a node. --version prints version.
 func Commands(version string) []*cobra.Command {
 	all := []*cobra.Command{

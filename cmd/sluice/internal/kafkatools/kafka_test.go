@@ -32,17 +32,6 @@ func TestTheNameOfALinkIsItsCommand(t *testing.T) {
 	}
 }
 
-func TestALinkHasKafkasExitCodes(t *testing.T) {
-	for _, c := range []struct {
-		name       string
-		code, want int
-	}{{"./bin/kafka-topics.sh", 69, 1}, {"cub", 2, 1}, {"cub", 0, 0}, {"kafka-console-producer", 143, 143}, {"sluice", 69, 69}, {"flume-ng", 78, 78}} {
-		if got := ExitCode(c.name, c.code); got != c.want {
-			t.Errorf("%s with %d: got %d, want %d", c.name, c.code, got, c.want)
-		}
-	}
-}
-
 func TestConfigsAreSplitOutsideOfBrackets(t *testing.T) {
 	got := splitConfigs("retention.ms= 1, cleanup.policy = [compact,delete],x=")
 	want := []string{"retention.ms= 1", "cleanup.policy = [compact,delete]", "x="}
