@@ -106,7 +106,7 @@ func (w *wordCount) feedDuring(fn func()) {
 			select {
 			case <-stop:
 				return
-			case <-time.After(50 * time.Millisecond):
+			case <-time.After(250 * time.Millisecond):
 			}
 		}
 	}()
@@ -130,7 +130,7 @@ func (w *wordCount) feed() {
 func (w *wordCount) awaitStable(instances int) {
 	want, last := fmt.Sprint("Stable ", 2*instances, 2*wordPartitions, (instances-1)*wordPartitions), ""
 	harness.UntilStill(w.T, "the group's state, threads, active and standby tasks are "+want, func() (done, moved bool) {
-		time.Sleep(200 * time.Millisecond)
+		time.Sleep(500 * time.Millisecond)
 		req := &kmsg.StreamsGroupDescribeRequest{Groups: []string{"words"}}
 		resp, err := harness.AskCoordinator[*kmsg.StreamsGroupDescribeResponse](w.T.Context(), w.cluster.Client(), "words", req)
 		if err != nil {
@@ -160,7 +160,7 @@ func countTasks(list []kmsg.TaskIDs) (n int) {
 
 func (w *wordCount) awaitEmpty() {
 	harness.Until(w.T, "the group is empty", func() bool {
-		time.Sleep(200 * time.Millisecond)
+		time.Sleep(500 * time.Millisecond)
 		listed, _ := w.cluster.Admin().ListGroups(w.T.Context())
 		return listed["words"].State == "Empty"
 	})
