@@ -18,7 +18,7 @@ func newSecrets() *cobra.Command {
 		Use:   "secrets SECRET PROPERTIES",
 		Short: "Generate a cluster's CA, key and passwords, unless their Secret exists",
 		Long:  `PROPERTIES is the text of the Secret's client.properties, with {password} for the admin's password.`,
-		Example: `  sluice kubernetes secrets sluice-secrets "$(cat client.properties)"
+		Example: `  sluice kubernetes secrets shop-secrets "$properties"
   sluice kubernetes secrets sluice-secrets 'sasl.password={password}'`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
