@@ -19,6 +19,8 @@ import (
 const (
 	// nextKDCAfter is how long a KDC may be silent before the next is asked too, as in MIT's client.
 	nextKDCAfter = time.Second
+	// tcpHeadStart is how long TCP is tried after an unanswered datagram, before the next KDC is asked.
+	tcpHeadStart = 250 * time.Millisecond
 	// defaultRequestTimeout bounds one request over all KDCs. MIT's client waits about as long.
 	defaultRequestTimeout = 25 * time.Second
 	// preferFor is how long the KDC that ended a wait is asked first. Then krb5.conf's order applies again.
@@ -101,15 +103,19 @@ func (t *transport) firstAnswer(ctx context.Context, r kdcRequest) (outcome, err
 	queue, outcomes := t.attempts(r), make(chan outcome)
 	var failure error
 	for running := 0; running > 0 || len(queue) > 0; {
+		var latest attempt
 		var silence <-chan time.Time
 		if len(queue) > 0 {
-			t.start(ctx, queue[0], r, outcomes)
-			silence = time.After(queue[0].patience)
-			queue = queue[1:]
+			latest, queue = queue[0], queue[1:]
+			t.start(ctx, latest, r, outcomes)
+			silence = time.After(latest.patience)
 			running++
 		}
 		select {
 		case <-silence:
+			if latest.network == "udp" {
+				queue = tcpNext(queue)
+			}
 		case <-ctx.Done():
 			return outcome{}, context.Cause(ctx)
 		case o := <-outcomes:
@@ -122,6 +128,18 @@ func (t *transport) firstAnswer(ctx context.Context, r kdcRequest) (outcome, err
 		}
 	}
 	return outcome{}, cmp.Or(context.Cause(ctx), failure, errors.New("their names have no address"))
+}
+
+// tcpNext moves the first attempt by TCP to the front. Otherwise a firewall that drops UDP would
+// cost a second for each KDC, and an Active Directory domain may have dozens.
+func tcpNext(queue []attempt) []attempt {
+	i := slices.IndexFunc(queue, func(a attempt) bool { return a.network == "tcp" })
+	if i <= 0 {
+		return queue
+	}
+	tcp := queue[i]
+	tcp.patience = tcpHeadStart
+	return slices.Concat([]attempt{tcp}, queue[:i], queue[i+1:])
 }
 
 func (t *transport) start(ctx context.Context, a attempt, r kdcRequest, outcomes chan<- outcome) {

@@ -67,7 +67,7 @@ func behave(ctx context.Context, behaviour string) ([]byte, error) {
 	return []byte{asReplyTag}, nil
 }
 
-func TestKDCsAreAskedInMITsOrder(t *testing.T) {
+func TestKDCsAreAskedInOrderByBothProtocols(t *testing.T) {
 	type kdcs = map[string]string
 	all := func(b string) kdcs { return kdcs{"udp1": b, "udp2": b, "tcp1": b, "tcp2": b} }
 	for _, c := range []struct {
@@ -77,13 +77,14 @@ func TestKDCsAreAskedInMITsOrder(t *testing.T) {
 	}{
 		{"", nil, "udp1@0s: udp1@0s"},
 		{"", kdcs{"udp1": "refuses"}, "udp1@0s: udp1@0s"},
-		{"", kdcs{"udp1": "silent"}, "udp1@0s udp2@1s: udp2@1s"},
+		{"", kdcs{"udp1": "silent", "tcp1": "silent"}, "udp1@0s tcp1@1s udp2@1.25s: udp2@1.25s"},
+		{"", kdcs{"udp1": "silent", "udp2": "silent"}, "udp1@0s tcp1@1s: tcp1@1s"},
 		{"", kdcs{"udp1": "too big"}, "udp1@0s tcp1@0s: tcp1@0s"},
 		{"", kdcs{"udp1": "dead", "udp2": "garbage", "tcp1": "unavailable"}, "udp1@0s udp2@0s tcp1@0s tcp2@0s: tcp2@0s"},
-		{"", all("slow"), "udp1@0s udp2@1s tcp1@2s tcp2@3s: udp1@8s"},
+		{"", all("slow"), "udp1@0s tcp1@1s udp2@1.25s tcp2@2.25s: udp1@8s"},
 		{"", all("dead"), "udp1@0s udp2@0s tcp1@0s tcp2@0s: none@0s"},
-		{"", all("silent"), "udp1@0s udp2@1s tcp1@2s tcp2@3s: none@25s"},
-		{"request_timeout = 5s", all("slow"), "udp1@0s udp2@1s tcp1@2s tcp2@3s: none@5s"},
+		{"", all("silent"), "udp1@0s tcp1@1s udp2@1.25s tcp2@2.25s: none@25s"},
+		{"request_timeout = 5s", all("slow"), "udp1@0s tcp1@1s udp2@1.25s tcp2@2.25s: none@5s"},
 		{"udp_preference_limit = 1", kdcs{"tcp1": "dead", "tcp2": "dead"}, "tcp1@0s tcp2@0s udp1@0s: udp1@0s"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -97,7 +98,7 @@ func TestKDCsAreAskedInMITsOrder(t *testing.T) {
 
 func TestASilentKDCIsSkippedOnlyForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := scriptedKDCs{behaviour: map[string]string{"udp1": "silent"}}
+		s := scriptedKDCs{behaviour: map[string]string{"udp1": "silent", "tcp1": "silent"}}
 		s.ask(t.Context())
 		clear(s.behaviour)
 		for _, want := range []string{"udp2@0s: udp2@0s", "udp1@0s: udp1@0s"} {
