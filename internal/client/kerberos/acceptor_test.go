@@ -237,15 +237,13 @@ func TestAnAuthorizationIDGrantsNoOtherIdentity(t *testing.T) {
 	for id, want := range map[string]string{
 		"": "", "alice@R": "", "alice": "", "alice@R\x00": "",
 		"admin@R": "not granted", "alice@OTHER": "not granted", "kafka@localhost": "not granted",
-		"\xff": "not UTF-8", "alice\x00admin": "not UTF-8",
+		"\xff": "not granted", "alice\x00admin": "not granted",
 	} {
 		server := testAcceptor(t).SASL()
 		client, token := firstToken(issue(aesKey(1), nil), time.Now())
 		must(server.Step(must(client.Step(must(server.Step(token))))))
-		_, err := server.Step(must(client.wrapper.wrap([]byte("\x01\x00\x00\x00"+id), false)))
-		if err == nil {
-			err = server.CheckAuthorizationID()
-		}
+		must(server.Step(must(client.wrapper.wrap([]byte("\x01\x00\x00\x00"+id), false))))
+		err := server.CheckAuthorizationID()
 		if server.Client() != alice || want == "" && err != nil {
 			t.Errorf("%q: logged in as %v, %v", id, server.Client(), err)
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/jcmturner/gofork/encoding/asn1"
 	"github.com/jcmturner/gokrb5/v8/asn1tools"
@@ -165,9 +164,6 @@ func (s *ServerSASL) choice(token []byte) ([]byte, error) {
 		return nil, errors.New("the client chose a GSSAPI security layer, but none is offered; use TLS")
 	}
 	s.authzID = strings.TrimRight(string(choice[4:]), "\x00") // clients in C may send the terminator
-	if !utf8.ValidString(s.authzID) || strings.Contains(s.authzID, "\x00") {
-		return nil, errors.New("the client's authorization id is not UTF-8 text")
-	}
 	s.done = true
 	return nil, nil
 }
