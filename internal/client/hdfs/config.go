@@ -58,6 +58,9 @@ func Configure(conf hadoopconf.Conf, authority string) (Config, error) {
 	cfg.Umask, errs[3] = umask(conf)
 	cfg.DataNodeIdleTimeout, errs[4] = conf.Duration("dfs.client.socket-timeout", time.Minute, time.Millisecond)
 	cfg.Security, errs[5] = hadoopsasl.New(conf, kerberos.Config{}) // with the ticket cache; a caller with a keytab replaces it
+	if cfg.Security != nil {
+		cfg.Security.Close() // it still logs in, but does not renew a cache that the caller may not use
+	}
 	return cfg, errors.Join(errs[:]...)
 }
 

@@ -10,15 +10,13 @@ import (
 	"time"
 )
 
-const (
-	// maxRejections is how often a process presents keys that the KDC rejects. No backoff would
-	// do instead: by default MIT's KDC never forgets a failure, and policies allow as few as three.
-	maxRejections = 2
-	// rejectionPause lets a new key reach all KDCs before the second try.
-	rejectionPause = 5 * time.Minute
-	// undecryptablePause follows a wrong key without preauthentication, which the KDC cannot count.
-	undecryptablePause = time.Minute
-)
+// rejectionPauses follow the first, second and third rejection of a key: it may still reach a
+// replica, or be set back. The fourth is final, since by default MIT's KDC never forgets a
+// failure. So a process causes two failures in an hour, and fewer than the usual five in all.
+var rejectionPauses = []time.Duration{5 * time.Minute, time.Hour, 12 * time.Hour}
+
+// undecryptablePause follows a wrong key without preauthentication, which the KDC cannot count.
+const undecryptablePause = time.Minute
 
 // accounts maps an accountID to its *account. It is global so that it outlives every sink,
 // source and link. It grows by one entry for each change of a key.
@@ -29,7 +27,8 @@ var accounts sync.Map
 type accountID struct {
 	conf      string
 	principal Principal
-	keys      [sha256.Size]byte // of the newest version
+	version   uint32            // the newest; a password that is set back gives the same keys a new one
+	keys      [sha256.Size]byte // of that version
 }
 
 // account is the one login of a process with a principal's keys.
@@ -44,7 +43,7 @@ func accountOf(conf krb5Conf, p Principal, keys []longTermKey) *account {
 		values = append(values, key.KeyValue)
 	}
 	slices.SortFunc(values, slices.Compare)
-	a, _ := accounts.LoadOrStore(accountID{conf.source, p, sha256.Sum256(slices.Concat(values...))}, new(account))
+	a, _ := accounts.LoadOrStore(accountID{conf.source, p, keys[0].version, sha256.Sum256(slices.Concat(values...))}, new(account))
 	return a.(*account)
 }
 
@@ -67,7 +66,7 @@ type lockoutGuard struct {
 
 // check returns nil if the keys may be tried.
 func (g *lockoutGuard) check(now time.Time) error {
-	if g.rejections >= maxRejections || now.Before(g.retryAt) {
+	if g.rejections > len(rejectionPauses) || now.Before(g.retryAt) {
 		return g.err
 	}
 	return nil
@@ -79,16 +78,23 @@ func (g *lockoutGuard) record(err error, now time.Time) error {
 	case err == nil:
 		*g = lockoutGuard{}
 	case errors.Is(err, errKeyRejected):
-		g.rejections++
-		if errors.Is(err, errRejectedTwice) {
-			g.rejections++
-		}
-		if g.rejections >= maxRejections {
-			err = fmt.Errorf("%w; to avoid a lockout, this key is not tried again until sluice restarts", err)
-		}
-		g.err, g.retryAt = err, now.Add(rejectionPause)
+		g.reject(err, now)
+		return g.err
 	case errors.Is(err, errWrongKey):
 		g.err, g.retryAt = err, now.Add(undecryptablePause)
 	}
 	return err
+}
+
+func (g *lockoutGuard) reject(err error, now time.Time) {
+	g.rejections++
+	if errors.Is(err, errRejectedTwice) {
+		g.rejections++
+	}
+	until := "it restarts"
+	if g.rejections <= len(rejectionPauses) {
+		g.retryAt = now.Add(rejectionPauses[g.rejections-1])
+		until = g.retryAt.UTC().Format(time.RFC3339)
+	}
+	g.err = fmt.Errorf("%w; to avoid a lockout, this process does not try the key again until %s", err, until)
 }

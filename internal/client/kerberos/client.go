@@ -15,9 +15,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/sluicehq/sluice/internal/task"
 )
+
+// cachePoll is how often a ticket cache is read until it has a valid ticket.
+const cachePoll = 5 * time.Second
 
 // Config says who logs in.
 type Config struct {
@@ -56,7 +60,8 @@ type Client struct {
 	renewal  *time.Timer // only for a ticket from the cache
 }
 
-// New checks cfg. It reads no file and opens no connection.
+// New checks cfg. It reads no file and opens no connection. Without a keytab, the Client
+// soon starts to renew the ticket cache, even if it is never used.
 func New(cfg Config) (*Client, error) {
 	var principal Principal
 	if cfg.Principal != "" {
@@ -76,6 +81,7 @@ func New(cfg Config) (*Client, error) {
 		c.credentials = &keytabLogin{principal: principal, path: cfg.Keytab}
 	}
 	c.closed, c.close = context.WithCancel(context.Background())
+	c.scheduleRenewal(nil)
 	return c, nil
 }
 
@@ -140,7 +146,7 @@ func (c *Client) fetchTGT(ctx context.Context, current *ticket) (*ticket, error)
 // scheduleRenewal keeps a ticket from the cache alive while no caller asks for it: once
 // it has expired it cannot be renewed. A keytab needs none of this.
 func (c *Client) scheduleRenewal(tgt *ticket) {
-	if _, cached := c.credentials.(*cacheLogin); !cached || !tgt.valid(c.now()) || !tgt.renewable() {
+	if _, cached := c.credentials.(*cacheLogin); !cached {
 		return
 	}
 	c.mu.Lock()
@@ -148,9 +154,13 @@ func (c *Client) scheduleRenewal(tgt *ticket) {
 	if c.renewal != nil {
 		c.renewal.Stop()
 	}
-	wait := tgt.nextRefresh(c.now()).Sub(c.now()) + 10*time.Millisecond
+	wait := cachePoll
+	if tgt.valid(c.now()) {
+		wait = tgt.nextRefresh(c.now()).Sub(c.now()) + 10*time.Millisecond
+	}
+	client := weak.Make(c) // one that was made only to check settings may never be closed
 	c.renewal = time.AfterFunc(wait, task.Guard(task.Logged(nil, "Kerberos ticket renewal"), func() {
-		if c.closed.Err() == nil {
+		if c := client.Value(); c != nil && c.closed.Err() == nil {
 			c.scheduleRenewal(tgt)   // in case no refresh is due yet; a refresh replaces this timer
 			_, _ = c.Login(c.closed) // the next caller gets the error
 		}

@@ -187,6 +187,8 @@ func TestPrincipals(t *testing.T) {
 
 func FuzzFilesAndTokens(f *testing.F) {
 	f.Add([]byte(enterpriseConf))
+	f.Add([]byte(cacheWith(4, cachedTicket(10, 20))))
+	f.Add([]byte(`,B,A.,, /C,/D\,`))
 	f.Add([]byte("\x05\x04\x00\x00\x00\x00\x00\x01\xff\xff\xff\xff"))
 	f.Add([]byte("\x05\x04\x03\xff\x00\x00\x00\x1c\x00\x00\x00\x00\x00\x00\x00\x00short"))
 	f.Add(der(gssTokenTag, []byte(krb5OID+tokenAPRep)))

@@ -49,6 +49,10 @@ func (e endpoint) askProxy(ctx context.Context, r kdcRequest) ([]byte, error) {
 	if body, err = io.ReadAll(io.LimitReader(response.Body, maxReplyBytes)); err != nil {
 		return nil, fmt.Errorf("%s: %w", e.address, err)
 	}
+	return e.parseProxyReply(body)
+}
+
+func (e endpoint) parseProxyReply(body []byte) ([]byte, error) {
 	var reply proxyMessage
 	if _, err := asn1.Unmarshal(body, &reply); err != nil {
 		return nil, e.notAKDC()
