@@ -32,7 +32,7 @@ func (s *State) streamsSettings(group string) streamsSettings {
 	if !set {
 		tags = s.config.StreamsClientTags
 	}
-	return streamsSettings{
+	settings := streamsSettings{
 		session:            number("streams.session.timeout.ms", s.config.StreamsSessionTimeout.Milliseconds()),
 		heartbeat:          number("streams.heartbeat.interval.ms", s.config.StreamsHeartbeatInterval.Milliseconds()),
 		initialDelay:       number("streams.initial.rebalance.delay.ms", s.config.StreamsInitialDelay.Milliseconds()),
@@ -42,4 +42,8 @@ func (s *State) streamsSettings(group string) streamsSettings {
 		standbys:           int(number("streams.num.standby.replicas", int64(s.config.StreamsStandbyReplicas))),
 		clientTags:         configs.Members(tags),
 	}
+	if settings.heartbeat >= settings.session { // earlier releases stored these configs unchecked
+		settings.heartbeat = max(settings.session/3, 1)
+	}
+	return settings
 }

@@ -9,8 +9,8 @@ const (
 	streamsMemberBytes = 1200
 	taskBytes          = 25  // in a map of a member
 	heldTaskBytes      = 110 // also in streams.Holders
-	// topologyFactor times a topology's encoded size covers it and its layout.
-	topologyFactor = 6
+	// topologyFactor times a topology's encoded size covers it and its layout, with short names too.
+	topologyFactor = 12
 )
 
 func (c *streamsGroup) bytes() int {

@@ -160,6 +160,14 @@ func TestStreamsGroupsKeepTheirDelaysAndTimeouts(t *testing.T) {
 	other.wantTasks("after the rebalance timeout", 4)
 }
 
+func TestMembersAreToldToHeartbeatWithinTheirSession(t *testing.T) {
+	s := streamsScenario(t)
+	s.command("set g streams.session.timeout.ms 3000")
+	if got := (&streamThread{s: s, id: "1"}).send().HeartbeatIntervalMillis; got != 1000 {
+		t.Errorf("the heartbeat interval is %d ms, want 1000", got)
+	}
+}
+
 func TestAnAbandonedStreamsGroupExpiresAWeekAfterItsLastMember(t *testing.T) {
 	s := streamsScenario(t)
 	th := &streamThread{s: s, id: "1"}

@@ -88,11 +88,14 @@ func newAssignor(members []Member) *assignor {
 }
 
 // quota lets each thread have base tasks, and spare more threads have one above that.
-type quota struct{ base, spare int }
+type quota struct {
+	base, spare int
+	full        map[*process]bool // known to have no thread with room
+}
 
 func (a *assignor) quotaWith(more int) *quota {
 	total := a.assigned + more
-	q := &quota{base: total / len(a.threads), spare: total % len(a.threads)}
+	q := &quota{base: total / len(a.threads), spare: total % len(a.threads), full: map[*process]bool{}}
 	for _, th := range a.threads {
 		if len(th.target) > q.base {
 			q.spare--
@@ -156,7 +159,7 @@ func (a *assignor) previousOwner(task Task, role Role, q *quota) *thread {
 // nearState returns a thread with room in a process that has the task's state.
 func (a *assignor) nearState(task Task, q *quota) *thread {
 	for _, th := range a.withState[task] {
-		if th.process.tasks[task] {
+		if q.full[th.process] || th.process.tasks[task] {
 			continue
 		}
 		if q.take(th) {
@@ -165,6 +168,7 @@ func (a *assignor) nearState(task Task, q *quota) *thread {
 		if sibling := leastLoaded(th.process.threads, task); q.take(sibling) {
 			return sibling
 		}
+		q.full[th.process] = true
 	}
 	return nil
 }

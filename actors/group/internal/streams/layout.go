@@ -97,6 +97,7 @@ func (t Topology) derive(existing PartitionCount) (l Layout, err error) {
 	if l.partitions, err = t.repartitionCounts(existing); err != nil {
 		return l, err
 	}
+	t.keepExistingSizes(existing, l.partitions)
 	count := func(topic string) int32 { return cmp.Or(existing(topic), l.partitions[topic]) }
 	total := 0
 	for _, s := range t.Subtopologies {
@@ -124,11 +125,7 @@ func (t Topology) repartitionCounts(existing PartitionCount) (map[string]int32, 
 			counts[topic.Name] = topic.Partitions
 		}
 	}
-	pending := slices.Clone(t.Subtopologies)
-	for before := -1; len(pending) != before; {
-		before = len(pending)
-		pending = slices.DeleteFunc(pending, func(s Subtopology) bool { return s.sizeSinks(existing, counts) })
-	}
+	t.propagateSizes(existing, counts)
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		if counts[name] == 0 {
 			return nil, fmt.Errorf("no source topic leads to repartition topic %s, so its partitions cannot be derived", name)
@@ -137,16 +134,57 @@ func (t Topology) repartitionCounts(existing PartitionCount) (map[string]int32, 
 	return counts, nil
 }
 
-// sizeSinks adds the repartition topics that s writes to counts. It reports whether an input had a size.
-func (s Subtopology) sizeSinks(existing PartitionCount, counts map[string]int32) bool {
+// propagateSizes completes counts. It visits the subtopologies in order, and one again only when
+// an input has got its size, so that a long chain does not stall the coordinator.
+func (t Topology) propagateSizes(existing PartitionCount, counts map[string]int32) {
+	visited, done := make([]bool, len(t.Subtopologies)), make([]bool, len(t.Subtopologies))
+	for slices.Contains(visited, false) {
+		for i := range visited {
+			if visited[i] {
+				continue
+			}
+			visited[i] = true
+			s := t.Subtopologies[i]
+			size := s.inputSize(existing, counts)
+			if size == 0 {
+				continue
+			}
+			done[i] = true
+			for _, name := range s.RepartitionSinks {
+				counts[name] = cmp.Or(counts[name], size)
+				if reader, read := t.readers[name]; read && !done[reader] {
+					visited[reader] = false
+				}
+			}
+		}
+	}
+}
+
+// inputSize is that of the largest input with a known size, or 0.
+func (s Subtopology) inputSize(existing PartitionCount, counts map[string]int32) int32 {
 	size := largest(s.Sources, existing)
 	for _, topic := range s.RepartitionSources {
 		size = max(size, counts[topic.Name])
 	}
-	for _, name := range s.RepartitionSinks {
-		counts[name] = cmp.Or(counts[name], size)
+	return size
+}
+
+// keepExistingSizes accepts the size that a repartition topic has, if it is derived from another
+// one. Kafka's result for those depends on the order of a hash map, and Kafka may have created them.
+func (t Topology) keepExistingSizes(existing PartitionCount, counts map[string]int32) {
+	indirect := map[string]bool{}
+	for _, s := range t.Subtopologies {
+		for _, name := range s.RepartitionSinks {
+			indirect[name] = len(s.RepartitionSources) > 0
+		}
 	}
-	return size > 0
+	for _, s := range t.Subtopologies {
+		for _, topic := range s.RepartitionSources {
+			if indirect[topic.Name] && topic.Partitions == 0 {
+				counts[topic.Name] = cmp.Or(existing(topic.Name), counts[topic.Name])
+			}
+		}
+	}
 }
 
 // copartition resizes in derived the repartition topics that s joins with other topics.

@@ -42,6 +42,7 @@ func TestAnInvalidTopologyIsRefusedWithItsReason(t *testing.T) {
 	for want, spoil := range map[string]func(*wireTopology){
 		"is negative":         func(w *wireTopology) { w.Epoch = -1 },
 		"named twice":         func(w *wireTopology) { w.Subtopologies[1].SubtopologyID = "0" },
+		"read twice":          func(w *wireTopology) { w.Subtopologies[0].SourceTopics[0] = "users" },
 		"reads no topic":      func(w *wireTopology) { w.Subtopologies[0].SourceTopics = nil },
 		"cannot be derived":   func(w *wireTopology) { w.Subtopologies[0].RepartitionSinkTopics = nil },
 		"source topic 7 of 1": func(w *wireTopology) { w.Subtopologies[1].CopartitionGroups[0].SourceTopics[0] = 7 },
@@ -84,6 +85,53 @@ func TestALayoutFollowsFromTheExistingTopics(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("with %v: got %s, want %s", topics, got, want)
 		}
+	}
+}
+
+// chain leads from topic "in" through the repartition topics r1, r2 and so on, against the order
+// of the subtopologies.
+func chain(length int) *wireTopology {
+	wire := &wireTopology{Subtopologies: make([]wireSubtopology, length)}
+	wire.Subtopologies[0] = wireSubtopology{SubtopologyID: fmt.Sprint(length), SourceTopics: []string{"in"}}
+	for i := 1; i < length; i++ {
+		name := fmt.Sprint("r", i)
+		wire.Subtopologies[i-1].RepartitionSinkTopics = []string{name}
+		wire.Subtopologies[i] = wireSubtopology{SubtopologyID: fmt.Sprint(length - i), RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: name}}}
+	}
+	return wire
+}
+
+func TestSizesPassThroughTheLongestChainAndACycle(t *testing.T) {
+	wire := chain(MaxSubtopologies)
+	last := &wire.Subtopologies[MaxSubtopologies-1]
+	last.RepartitionSinkTopics = []string{"r1"}
+	l := parsed(t, wire).Configure(func(topic string) int32 { return map[string]int32{"in": 3}[topic] })
+	if len(l.Missing) != MaxSubtopologies-1 || slices.ContainsFunc(l.Missing, func(m kmsg.TopicInfo) bool { return m.NumPartitions != 3 }) {
+		t.Errorf("got %v, want all repartition topics with 3 partitions", l.Missing)
+	}
+	wire.Subtopologies = wire.Subtopologies[1:]
+	if _, err := ParseTopology(wire); err == nil {
+		t.Error("a cycle without a source topic was accepted")
+	}
+}
+
+func TestARepartitionTopicBehindAnotherKeepsItsSize(t *testing.T) {
+	for want, topics := range map[string]map[string]int32{
+		"tasks [2 3 3]":                   {"in": 3, "r1": 3, "r2": 2},
+		"r1 has 3 partitions and needs 4": {"in": 4, "r1": 3, "r2": 3},
+	} {
+		l := parsed(t, chain(3)).Configure(func(topic string) int32 { return topics[topic] })
+		if got := fmt.Sprint("tasks ", l.Tasks, l.Problem); !strings.Contains(got, want) {
+			t.Errorf("with %v: got %s, want %s", topics, got, want)
+		}
+	}
+}
+
+func TestTasksHaveOnlyThePartitionsThatExist(t *testing.T) {
+	topics := map[string]int32{"clicks": 1, "users": 2, "by-user": 3}
+	got := parsed(t, joinTopology()).Partitions([]Task{{0, 1}, {1, 0}, {1, 2}}, func(topic string) int32 { return topics[topic] })
+	if want := map[string][]int32{"users": {0}, "by-user": {0, 2}}; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 

@@ -104,13 +104,14 @@ func (t Topology) taskIDs(sorted []Task) []kmsg.TaskIDs {
 	return list
 }
 
-// Partitions returns the existing input partitions of tasks, by topic.
+// Partitions returns the existing input partitions of sorted tasks, by topic.
 func (t Topology) Partitions(tasks []Task, existing PartitionCount) map[string][]int32 {
 	partitions := map[string][]int32{}
-	for _, task := range tasks {
-		for _, topic := range t.Subtopologies[task.Subtopology].Inputs() {
-			if task.Partition < existing(topic) {
-				partitions[topic] = append(partitions[topic], task.Partition)
+	for _, ids := range t.taskIDs(tasks) {
+		at, _ := t.index(ids.SubtopologyID)
+		for _, topic := range t.Subtopologies[at].Inputs() {
+			if n, _ := slices.BinarySearch(ids.Partitions, existing(topic)); n > 0 {
+				partitions[topic] = ids.Partitions[:n]
 			}
 		}
 	}

@@ -28,6 +28,27 @@ const (
 type Topology struct {
 	Epoch         int32         `json:"epoch"`
 	Subtopologies []Subtopology `json:"subtopologies,omitempty"`
+
+	readers map[string]int32 // the one subtopology that reads each input
+}
+
+// UnmarshalJSON also indexes the inputs. It refuses a topic that is read twice, as Kafka Streams
+// does: two tasks would commit the offset of one partition.
+func (t *Topology) UnmarshalJSON(data []byte) error {
+	type fields Topology
+	if err := json.Unmarshal(data, (*fields)(t)); err != nil {
+		return err
+	}
+	t.readers = map[string]int32{}
+	for i, s := range t.Subtopologies {
+		for _, name := range s.Inputs() {
+			if _, twice := t.readers[name]; twice {
+				return fmt.Errorf("topic %s is read twice; read it once, and branch the stream", name)
+			}
+			t.readers[name] = int32(i)
+		}
+	}
+	return nil
 }
 
 // Subtopology is a part of a topology that runs as one task for each partition of its inputs.
@@ -76,10 +97,11 @@ func ParseTopology(wire *kmsg.StreamsGroupHeartbeatRequestTopology) (Topology, e
 		}
 		t.Subtopologies = slices.Insert(t.Subtopologies, at, s)
 	}
-	if _, err := t.repartitionCounts(func(string) int32 { return 1 }); err != nil {
-		return t, err
+	t, err := t.asStored()
+	if err == nil {
+		_, err = t.repartitionCounts(func(string) int32 { return 1 })
 	}
-	return t.asStored()
+	return t, err
 }
 
 // asStored returns t as a later coordinator will read it from the log.
@@ -181,13 +203,8 @@ func (t Topology) Inputs() (names []string) {
 
 // TaskOf returns the task that reads a partition, if t reads the topic.
 func (t Topology) TaskOf(topic string, partition int32) (Task, bool) {
-	named := func(internal InternalTopic) bool { return internal.Name == topic }
-	for i, s := range t.Subtopologies {
-		if slices.Contains(s.Sources, topic) || slices.ContainsFunc(s.RepartitionSources, named) {
-			return Task{int32(i), partition}, true
-		}
-	}
-	return Task{}, false
+	subtopology, reads := t.readers[topic]
+	return Task{subtopology, partition}, reads
 }
 
 // Describe returns t for a response. Internal topics have their derived sizes once l is ready.
