@@ -53,10 +53,11 @@ rm -r "$parent"/templates/{*.yaml,tests}
 cp -r "$chart" "$parent/charts/"
 echo 'dependencies: [{name: sluice, version: "*", alias: bus, condition: bus.enabled}, {name: sluice, version: "*", alias: Audit_Log}]' >>"$parent/Chart.yaml"
 sets='map(select(.kind == "StatefulSet") | [.metadata.name, .spec.selector.matchLabels["app.kubernetes.io/name"]]) | sort'
-render bus.enabled=true,global.team=shop "$parent"
-holds "$sets"' == [["shop-audit-log", "audit-log"], ["shop-bus", "bus"]]'
+says 'own nameOverride' bash -c '! "$@"' - helm template shop "$parent"
+render bus.enabled=true,global.team=shop,bus.nameOverride=bus,Audit_Log.fullnameOverride=audit "$parent"
+holds "$sets"' == [["audit", "audit-log"], ["shop-bus", "bus"]]'
 holds 'length == (unique_by([.kind, .metadata.name]) | length)'
-render bus.enabled=false,Audit_Log.nameOverride=sluice "$parent"
+render bus.enabled=false "$parent"
 holds "$sets"' == [["shop-sluice", "sluice"]]'
 
 step "fullnameOverride names every object"
@@ -70,6 +71,11 @@ render "$everything,secrets.create=hook,replicas=1"
 cmp "$work/once" "$work/objects"
 render "$everything,secrets.create=hook,replicas=3,bootstrapNodes=1"
 holds "$immutable == $(jq -c "$immutable" "$work/once")"
+
+step "the preflight hook knows the CA that was generated"
+render secrets.create=true
+checksum=$(jq -j '.[] | select(.kind == "Secret").data["ca.crt"] | @base64d' "$work/objects" | sha256sum)
+holds "any(..; . == \"--ca-checksum=${checksum%% *}\")"
 
 step "no pod needs ca.crt of the TLS Secret, no hook sees its key, and it verifies no peer"
 render "$everything,tls.secretName=acme,serviceMonitor.caSecret.key=tls.crt"

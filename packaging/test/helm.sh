@@ -37,7 +37,7 @@ uids() { kubectl get pod "$@" -o jsonpath='{..metadata.uid}{..metadata.deletionT
 
 # log_in: sluice's commands run as the admin from now on.
 log_in() {
-  secret ca.crt >ca.crt
+  secret ca.crt >./ca.crt
   secret client.properties >admin.properties
   export SLUICE_COMMAND_CONFIG=admin.properties
 }
@@ -70,7 +70,7 @@ END
 }
 
 ctr images import "$work/image.tar"
-[ $# -gt 0 ] || set -- lifecycle open rollout tls template storage
+[ $# -gt 0 ] || set -- lifecycle open subchart rollout tls template storage
 for part; do
   mkdir "$work/$part" && cd "$work/$part"
   kubectl create namespace "$part"

@@ -1,7 +1,7 @@
 # The manual's pages are docs/operate/kubernetes.md and docs/reference/chart.md.
 
-# NAME, the prefix of all objects, is RELEASE-CHART, or RELEASE if that contains CHART. Both are fixed at the install.
-nameOverride: "" # replaces CHART, which is sluice or its alias in a parent chart
+# NAME, the prefix of all objects, is RELEASE-sluice, or RELEASE if that contains sluice. Both are fixed at the install.
+nameOverride: "" # replaces sluice in NAME and in the labels
 fullnameOverride: "" # replaces NAME
 
 image:

@@ -7,7 +7,3 @@ for replicas in 1 3; do
   helm upgrade --install test "$chart" --timeout 10m --set insecure=true,resources=null,replicas=$replicas >/dev/null
   says "healthy: $replicas node" "$sluice" cluster health --wait 2m --server test-sluice.open.svc.cluster.local:8484
 done
-
-step "it is not renamed, which would leave its volumes behind"
-refused other-drain helm upgrade test "$chart" --reuse-values --set fullnameOverride=other
-says 'set fullnameOverride: test-sluice' kubectl logs job/other-drain --container preflight

@@ -50,10 +50,10 @@ has_status '.updatedReplicas == 3 and .readyReplicas == 3'
 
 step "a broken update stops at its first pod, and the next repairs it"
 others=$(uids sluice-0 sluice-1)
-upgrade --no-hooks --set settings.log-level=wrong
+refused 'deadline|timed out' upgrade --no-hooks --wait --timeout 30s --set settings.log-level=wrong
 eventually says 'log-level' kubectl logs sluice-2
 spares "$others" sluice-0 sluice-1
-upgrade
+upgrade --no-hooks --wait
 has_status '.updatedReplicas == 3 and .readyReplicas == 3'
 
 step "it also repairs a cluster whose pods are all broken"

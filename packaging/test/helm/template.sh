@@ -18,6 +18,10 @@ log_in
 seq 100 | "$sluice" topic produce orders
 id=$(cluster_id 0)
 
+step "a rendering with new passwords is refused, with the remedy"
+refused immutable apply --set replicas=1,secrets.create=true
+eventually says 'set secrets.create: hook' kubectl logs job/sluice-drain --container preflight
+
 step "without bootstrapNodes the hook that Argo CD runs first fails; applied anyway, the new pods join"
 refused immutable apply --set replicas=3
 eventually says 'set bootstrapNodes: 1' kubectl logs job/sluice-drain --container preflight

@@ -8,7 +8,7 @@ import (
 // The annotations of the chart's StatefulSet.
 const (
 	replicasAnnotation = "sluice/replicas"
-	chartAnnotation    = "sluice/chart"      // the chart's name, or its alias in a parent chart
+	siblingAnnotation  = "sluice/sibling"    // set by the operator: a cluster that the release may add
 	drainedAnnotation  = "sluice/drained-to" // REPLICAS@GENERATION
 )
 

@@ -2,8 +2,11 @@ package kubernetes
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"strconv"
 
@@ -19,13 +22,13 @@ func newPreflight() *cobra.Command {
 		Long: `Compares the flags with what is installed, which helm template cannot do. If they fit, it removes
 from the StatefulSet the record of an earlier drain, and the options of a RollingUpdate.`,
 		Example: `  sluice kubernetes preflight sluice --release sluice --replicas 3
-  sluice kubernetes preflight shop-bus --release shop --chart bus --replicas 3 --bootstrap-nodes 1`,
+  sluice kubernetes preflight shop-bus --release shop --app bus --replicas 3 --bootstrap-nodes 1`,
 		Args: cobra.ExactArgs(1),
 	}
-	var u upgrade
+	u := upgrade{installedCA: "/etc/sluice/cluster-ca.crt"}
 	replicas, flags := withReplicas(cmd), cmd.Flags()
 	flags.StringVar(&u.release, "release", "", "the Helm release's name")
-	flags.StringVar(&u.chart, "chart", "sluice", "the chart's name or alias")
+	flags.StringVar(&u.caChecksum, "ca-checksum", "", "SHA-256 of the CA certificate that the chart has just generated")
 	flags.StringVar(&u.app, "app", "sluice", "the pods' label "+nameLabel)
 	flags.IntVar(&u.bootstrapNodes, "bootstrap-nodes", 3, "how many pods started the cluster")
 	flags.BoolVar(&u.insecure, "insecure", false, "the cluster has no TLS and no logins")
@@ -42,13 +45,15 @@ from the StatefulSet the record of an earlier drain, and the options of a Rollin
 
 // upgrade is what a release is about to apply. Under Argo CD it may also be the install.
 type upgrade struct {
-	name, release, chart, app string
-	replicas, bootstrapNodes  int
-	insecure                  bool
+	name, release, app       string
+	caChecksum               string // empty unless the release has a newly generated Secret
+	installedCA              string // a file, which is missing before the install
+	replicas, bootstrapNodes int
+	insecure                 bool
 }
 
 func (u upgrade) preflight(ctx context.Context, a *api) error {
-	if err := u.checkBootstrap(ctx, a); err != nil {
+	if err := errors.Join(u.checkSecret(), u.checkBootstrap(ctx, a)); err != nil {
 		return err
 	}
 	sets, err := list[statefulSet](ctx, a, a.statefulSetsPath(), map[string]string{"app.kubernetes.io/instance": u.release})
@@ -57,7 +62,7 @@ func (u upgrade) preflight(ctx context.Context, a *api) error {
 	}
 	at := slices.IndexFunc(sets, func(s statefulSet) bool { return s.Metadata.Name == u.name })
 	if at < 0 {
-		return errors.Join(u.checkName(sets), u.checkOrphans(ctx, a))
+		return errors.Join(u.checkName(ctx, a, sets), u.checkOrphans(ctx, a))
 	}
 	if app := sets[at].Metadata.Labels[nameLabel]; app != u.app {
 		return fmt.Errorf("after this upgrade the Services would select no pod; set fullnameOverride: %s and nameOverride: %s", u.name, app)
@@ -91,17 +96,33 @@ func (u upgrade) checkBootstrap(ctx context.Context, a *api) error {
 	return nil
 }
 
-// checkName refuses to rename a cluster: the new StatefulSet would get new, empty volumes.
-func (u upgrade) checkName(others []statefulSet) error {
-	for _, set := range others {
-		meta := set.Metadata
-		chart, recorded := meta.Annotations[chartAnnotation] // earlier charts ignored their alias
-		if meta.Annotations[replicasAnnotation] != "" && (chart == u.chart || !recorded) {
-			return fmt.Errorf("this upgrade would replace the cluster %s with an empty one called %s; set fullnameOverride: %[1]s and nameOverride: %[3]s",
-				meta.Name, u.name, meta.Labels[nameLabel])
-		}
+// checkSecret refuses to replace the CA, the cluster key and the passwords.
+func (u upgrade) checkSecret() error {
+	switch ca, err := os.ReadFile(u.installedCA); {
+	case u.caChecksum == "" || errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case fmt.Sprintf("%x", sha256.Sum256(ca)) != u.caChecksum:
+		return fmt.Errorf("the chart was rendered without access to the Secret %s-secrets, and would replace its keys and passwords; set secrets.create: hook", u.name)
 	}
 	return nil
+}
+
+// checkName refuses to rename a cluster: the new StatefulSet would get new, empty volumes.
+// Only the operator can tell that from adding a second cluster to the release.
+func (u upgrade) checkName(ctx context.Context, a *api, others []statefulSet) error {
+	at := slices.IndexFunc(others, func(s statefulSet) bool { return s.Metadata.Annotations[replicasAnnotation] != "" })
+	allowed := slices.ContainsFunc(others, func(s statefulSet) bool { return s.Metadata.Annotations[siblingAnnotation] == u.name })
+	if at < 0 || allowed {
+		return nil
+	}
+	if err := a.get(ctx, a.path("pods/"+u.name+"-0"), nil); !errors.Is(err, errNotFound) {
+		return err // nil if only the StatefulSet was deleted, to grow its volumes
+	}
+	installed := others[at].Metadata
+	return fmt.Errorf("this upgrade would start an empty cluster called %s; to keep the installed one, set fullnameOverride: %s and nameOverride: %s; "+
+		"to add one, run kubectl annotate --overwrite statefulset %[2]s %[4]s=%[1]s", u.name, installed.Name, installed.Labels[nameLabel], siblingAnnotation)
 }
 
 // checkOrphans refuses a scale-down while the StatefulSet is deleted to grow its volumes.

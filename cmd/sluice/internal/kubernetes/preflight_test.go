@@ -1,7 +1,10 @@
 package kubernetes
 
 import (
+	"crypto/sha256"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -14,17 +17,32 @@ func TestPreflightRefusesWhatWouldLeaveDataBehind(t *testing.T) {
 		{"configmaps/s-bootstrap", `{"data": {"nodes": "5", "insecure": "false"}}`, "cannot have fewer"},
 		{"configmaps/s-bootstrap", `{"data": {"nodes": "3", "insecure": "true"}}`, "installed with true"},
 		{"statefulsets", fmt.Sprintf(other, `"sluice/replicas": "3"`), "fullnameOverride: other"},
-		{"statefulsets", fmt.Sprintf(other, `"sluice/replicas": "3", "sluice/chart": "bus"`), "fullnameOverride: other"},
-		{"statefulsets", fmt.Sprintf(other, `"sluice/replicas": "3", "sluice/chart": "audit"`), "<nil>"},
+		{"statefulsets", fmt.Sprintf(other, `"sluice/replicas": "3", "sluice/sibling": "audit"`), "fullnameOverride: other"},
+		{"statefulsets", fmt.Sprintf(other, `"sluice/replicas": "3", "sluice/sibling": "s"`), "<nil>"},
 		{"statefulsets", fmt.Sprintf(other, ""), "<nil>"},
 		{"statefulsets", `{"items": [{"metadata": {"name": "s", "labels": {"app.kubernetes.io/name": "sluice"}}}]}`, "nameOverride: sluice"},
 		{"pods/s-3", "{}", "s-3 runs without its StatefulSet"},
 	} {
 		server := &fakeAPI{objects: map[string]string{"statefulsets": "{}"}}
 		server.objects[c.path] = c.object
-		err := upgrade{name: "s", chart: "bus", app: "bus", replicas: 3, bootstrapNodes: 3}.preflight(t.Context(), server.client())
+		err := upgrade{name: "s", app: "bus", replicas: 3, bootstrapNodes: 3}.preflight(t.Context(), server.client())
 		if !strings.Contains(fmt.Sprint(err), c.want) || len(server.writes) > 0 {
 			t.Errorf("with %s %s: got %v and the requests %q, want %s and none", c.path, c.object, err, server.writes, c.want)
+		}
+	}
+}
+
+func TestPreflightRefusesAnotherGeneratedSecret(t *testing.T) {
+	u := upgrade{installedCA: filepath.Join(t.TempDir(), "ca.crt"), caChecksum: fmt.Sprintf("%x", sha256.Sum256([]byte("same")))}
+	if err := u.checkSecret(); err != nil {
+		t.Errorf("before the install: %v", err)
+	}
+	for installed, want := range map[string]string{"same": "<nil>", "other": "set secrets.create: hook"} {
+		if err := os.WriteFile(u.installedCA, []byte(installed), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := u.checkSecret(); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("with the %s CA: got %v, want %s", installed, err, want)
 		}
 	}
 }

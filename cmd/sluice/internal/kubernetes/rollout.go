@@ -7,16 +7,19 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
 	rolloutInterval = 2 * time.Second
 	probeTimeout    = 5 * time.Second
 	httpPort        = "8484"
-	rolloutDone     = "all pods are updated"
+	rolloutDone     = "all pods are updated and ready"
 )
 
 func newRollout() *cobra.Command {
@@ -24,7 +27,8 @@ func newRollout() *cobra.Command {
 		Use:   "rollout STATEFULSET",
 		Short: "Replace a StatefulSet's outdated pods, and never a ready one while another is down",
 		Long: `Runs until it is stopped. The StatefulSet must have the update strategy OnDelete. A ready pod is
-evicted when all others are ready and answer. An outdated pod that is down goes first, after 30s.`,
+evicted when all others are ready and answer. An outdated pod that is down goes first, after 30s.
+Port 8484 answers a readiness probe with 200 while all pods are updated and ready.`,
 		Example: `  sluice kubernetes rollout sluice
   sluice kubernetes rollout shop-sluice`,
 		Args: cobra.ExactArgs(1),
@@ -33,9 +37,8 @@ evicted when all others are ready and answer. An outdated pod that is down goes 
 			if err != nil {
 				return err
 			}
-			r := rollout{api: a, name: args[0], probe: probeBroker}
-			r.run(cmd.Context(), slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
-			return nil
+			r := &rollout{api: a, name: args[0], probe: probeBroker}
+			return r.serve(cmd.Context(), slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
 		},
 	}
 }
@@ -49,14 +52,37 @@ type rollout struct {
 	api   *api
 	name  string
 	probe func(ctx context.Context, podIP string) error
+	done  atomic.Bool // the last step found all pods updated and ready
+}
+
+// serve runs the rollout and answers its readiness probe until ctx ends.
+func (r *rollout) serve(ctx context.Context, log *slog.Logger) error {
+	server := &http.Server{Addr: ":" + httpPort, Handler: r, ReadTimeout: probeTimeout}
+	task.Go(task.Logged(log, "rollout"), func() {
+		defer func() { _ = server.Close() }()
+		r.run(ctx, log)
+	})
+	if err := server.ListenAndServe(); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// ServeHTTP is the readiness probe. Helm and Argo CD do not wait for a StatefulSet with OnDelete,
+// but they do for the Deployment that runs the rollout.
+func (r *rollout) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+	if !r.done.Load() {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
 }
 
 // run takes steps until ctx ends, and logs each change of their outcome.
-func (r rollout) run(ctx context.Context, log *slog.Logger) {
+func (r *rollout) run(ctx context.Context, log *slog.Logger) {
 	logged := ""
 	for ctx.Err() == nil {
 		level := slog.LevelInfo
 		status, err := r.step(ctx, time.Now())
+		r.done.Store(status == rolloutDone)
 		if err != nil {
 			level, status = slog.LevelWarn, err.Error()
 		}
@@ -69,7 +95,7 @@ func (r rollout) run(ctx context.Context, log *slog.Logger) {
 }
 
 // step replaces at most one pod, and says what it did or waits for.
-func (r rollout) step(ctx context.Context, now time.Time) (status string, err error) {
+func (r *rollout) step(ctx context.Context, now time.Time) (status string, err error) {
 	set, err := r.api.statefulSet(ctx, r.name)
 	switch {
 	case err != nil:
@@ -78,7 +104,7 @@ func (r rollout) step(ctx context.Context, now time.Time) (status string, err er
 		return "", errors.New("the update strategy is not OnDelete, so Kubernetes updates the pods")
 	case !set.observed():
 		return "waiting: Kubernetes has not seen the latest change", nil
-	case set.Status.UpdatedReplicas >= set.Spec.Replicas:
+	case min(set.Status.UpdatedReplicas, set.Status.ReadyReplicas) >= set.Spec.Replicas:
 		return rolloutDone, nil
 	}
 	pods, err := list[podObject](ctx, r.api, r.api.path("pods"), set.Spec.Selector.MatchLabels)
@@ -106,7 +132,7 @@ func (r rollout) step(ctx context.Context, now time.Time) (status string, err er
 
 // probeOthers asks the available pods themselves: one whose machine has died stays Ready
 // for most of a minute.
-func (r rollout) probeOthers(ctx context.Context, replicas []replica, except string) error {
+func (r *rollout) probeOthers(ctx context.Context, replicas []replica, except string) error {
 	for _, other := range replicas {
 		if other.name == except || other.state != available {
 			continue
@@ -119,7 +145,7 @@ func (r rollout) probeOthers(ctx context.Context, replicas []replica, except str
 }
 
 // remove is not retried, since the decision may not hold any more.
-func (r rollout) remove(ctx context.Context, target replica) error {
+func (r *rollout) remove(ctx context.Context, target replica) error {
 	path, meta := r.api.path("pods/"+target.name), target.pod.Metadata
 	if target.state == available {
 		// An eviction shares the disruption budget with a drain of a machine at the same moment.

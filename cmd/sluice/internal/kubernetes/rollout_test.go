@@ -4,15 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // rolloutOf describes each pod by its revision and its condition, as in "old ready, new crashed".
 // With "just", the condition began a second before now. A dead pod is Ready, but does not answer.
-func rolloutOf(pods string, now time.Time) (rollout, *fakeAPI) {
+func rolloutOf(pods string, now time.Time) (*rollout, *fakeAPI) {
 	var items []string
 	for ordinal, words := range strings.Split(pods, ", ") {
 		fields := strings.Fields(words)
@@ -48,7 +51,7 @@ func rolloutOf(pods string, now time.Time) (rollout, *fakeAPI) {
 		}
 		return nil
 	}
-	return rollout{api: server.client(), name: "s", probe: probe}, server
+	return &rollout{api: server.client(), name: "s", probe: probe}, server
 }
 
 func TestARolloutTakesNoSecondPodWhileOneIsDown(t *testing.T) {
@@ -96,5 +99,25 @@ func TestARefusedEvictionIsNotRepeatedWithoutANewDecision(t *testing.T) {
 	server.writeStatus = http.StatusTooManyRequests
 	if _, err := r.step(t.Context(), time.Now()); err == nil || len(server.writes) != 1 {
 		t.Errorf("got %v and the requests %q, want an error after one", err, server.writes)
+	}
+}
+
+func TestARolloutIsReadyOnlyWhenAllPodsAreUpdatedAndReady(t *testing.T) {
+	for pods, want := range map[string]int{
+		"new ready, new ready":   http.StatusOK,
+		"old ready, new ready":   http.StatusServiceUnavailable,
+		"new crashed, new ready": http.StatusServiceUnavailable,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, _ := rolloutOf(pods, time.Now())
+			ctx, cancel := context.WithTimeout(t.Context(), rolloutInterval/2)
+			defer cancel()
+			r.run(ctx, slog.New(slog.DiscardHandler))
+			response := httptest.NewRecorder()
+			r.ServeHTTP(response, nil)
+			if response.Code != want {
+				t.Errorf("%s: got %d, want %d", pods, response.Code, want)
+			}
+		})
 	}
 }

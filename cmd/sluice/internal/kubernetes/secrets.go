@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -26,9 +27,26 @@ func newSecrets() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return createSecrets(cmd.Context(), a, args[0], args[1])
+			return ensureSecrets(cmd.Context(), a, args[0], args[1])
 		},
 	}
+}
+
+// ensureSecrets keeps the Secret that exists, and creates one unless a running cluster has lost it.
+func ensureSecrets(ctx context.Context, a *api, name, properties string) error {
+	// Argo CD would prune a Secret that the chart rendered earlier.
+	const keep = `{"metadata": {"annotations": {"argocd.argoproj.io/sync-options": "Prune=false,Delete=false"}}}`
+	if err := a.do(ctx, http.MethodPatch, a.path("secrets/"+name), []byte(keep), nil); !errors.Is(err, errNotFound) {
+		return err
+	}
+	set, err := a.statefulSet(ctx, strings.TrimSuffix(name, "-secrets"))
+	if err != nil && !errors.Is(err, errNotFound) {
+		return err
+	}
+	if set.Status.ReadyReplicas > 0 {
+		return fmt.Errorf("the Secret %s is missing, and new keys and passwords would not fit the running cluster; restore it", name)
+	}
+	return createSecrets(ctx, a, name, properties)
 }
 
 // createSecrets makes what the chart's secret.yaml does. The Secret has no labels, so that

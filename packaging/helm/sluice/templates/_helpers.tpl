@@ -4,9 +4,13 @@ gives to a parent called sluice. An upgrade with --reuse-values lacks the values
 since the install: read those as (.Values.hooks).podLabels.
 */}}
 
-{{/* .Chart.Name is the alias, if a parent chart gives one. */}}
+{{/*
+.Chart.Name is the alias, if a parent chart gives one. It is in no name, so that changing it leaves no volume
+behind. It only separates the selectors of clusters that differ in fullnameOverride alone.
+*/}}
 {{- define "sluice.appName" -}}
-{{ .Values.nameOverride | default (.Chart.Name | lower | replace "_" "-") }}
+{{- $alias := .Chart.Name | lower | replace "_" "-" -}}
+{{ .Values.nameOverride | default (ternary "sluice" $alias (empty .Values.fullnameOverride)) }}
 {{- end }}
 
 {{/* The StatefulSet's name, and the prefix of all others. */}}
@@ -53,6 +57,15 @@ labels:
 {{- define "sluice.bootstrapNodes" -}}
 {{- $kept := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-bootstrap" (include "sluice.clusterName" .)) -}}
 {{ dig "data" "nodes" (.Values.bootstrapNodes | default (ternary 3 1 (ge (int .Values.replicas) 3))) $kept }}
+{{- end }}
+
+{{/* Sets .newCA if this rendering generates the Secret. All templates get the same one. */}}
+{{- define "sluice.generateCA" -}}
+{{- if and (eq (toString .Values.secrets.create) "true") (not .Values.insecure) (not .newCA) }}
+{{- if not (lookup "v1" "Secret" .Release.Namespace (printf "%s-secrets" (include "sluice.clusterName" .))) }}
+{{- $_ := set . "newCA" (genCA (printf "sluice CA %s" (randAlphaNum 8)) 3650) }}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{/* A value as text; Helm would print a large number as 1e+06. */}}

@@ -6,6 +6,25 @@
 {{- if and .Chart.IsRoot (eq (toString .Values.enabled) "false") }}
 {{- fail "enabled: false is for the condition of a parent chart's dependency; to remove this release, use helm uninstall" }}
 {{- end }}
+{{- /* .Release is the only map that the subcharts of a parent share. */}}
+{{- range list (printf "name %s" $name) (printf "label %s" (include "sluice.appName" .)) }}
+{{- if hasKey $.Release . }}
+{{- fail (printf "the subcharts %s and %s have the same %s; give the new one its own nameOverride" $.Chart.Name (get $.Release .) .) }}
+{{- end }}
+{{- $_ := set $.Release . $.Chart.Name }}
+{{- end }}
+{{- /* The preflight hook checks this too, for Argo CD. */}}
+{{- $installed := dict }}
+{{- $known := lookup "v1" "Pod" .Release.Namespace (printf "%s-0" $name) }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- if and (dig "annotations" "sluice/replicas" "" .metadata) (eq (dig "labels" "app.kubernetes.io/instance" "" .metadata) $.Release.Name) }}
+{{- $installed = .metadata }}
+{{- $known = or $known (eq $name .metadata.name (get .metadata.annotations "sluice/sibling")) }}
+{{- end }}
+{{- end }}
+{{- if and $installed (not $known) }}
+{{- fail (printf "this upgrade would start an empty cluster called %s; to keep the installed one, set fullnameOverride: %s and nameOverride: %s; to add one, run kubectl annotate --overwrite statefulset %[2]s sluice/sibling=%[1]s" $name $installed.name (get $installed.labels "app.kubernetes.io/name")) }}
+{{- end }}
 {{- $bootstrap := include "sluice.bootstrapNodes" . }}
 {{- if and .Values.bootstrapNodes (ne (int .Values.bootstrapNodes) (int $bootstrap)) }}
 {{- fail (printf "bootstrapNodes: this cluster was started with %s, and its volumes depend on that" $bootstrap) }}

@@ -26,8 +26,12 @@
 {{- $steps = append $steps (dict "name" (printf "topology-%d" $i) "args" (list "deploy" (printf "--as=%s" $topology) "--timeout=3m" "/mnt") "volume" (dict "configMap" (dict "name" $topology))) }}
 {{- end }}
 
-{{- $preflight := list "kubernetes" "preflight" $name $replicas (printf "--release=%s" .Release.Name) (printf "--chart=%s" .Chart.Name)
+{{- $preflight := list "kubernetes" "preflight" $name $replicas (printf "--release=%s" .Release.Name)
   (printf "--app=%s" (include "sluice.appName" .)) (printf "--bootstrap-nodes=%s" (include "sluice.bootstrapNodes" .)) (printf "--insecure=%t" (not (empty .Values.insecure))) }}
+{{- include "sluice.generateCA" . }}
+{{- with .newCA }}
+{{- $preflight = append $preflight (printf "--ca-checksum=%s" (sha256sum .Cert)) }}
+{{- end }}
 {{- $secretsByHook := and (eq (toString .Values.secrets.create) "hook") (not .Values.insecure) }}
 
 {{- $events := list (printf "%s%s,%s" (ternary "pre-install," "" $secretsByHook) $before $after) 0 }}
@@ -46,9 +50,10 @@ rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get, patch]}
   - {apiGroups: [apps], resources: [statefulsets], verbs: [list]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-bootstrap], verbs: [get]}
-  - {apiGroups: [""], resources: [pods], resourceNames: [{{ $name }}-{{ .Values.replicas }}], verbs: [get]}
+  - {apiGroups: [""], resources: [pods], resourceNames: [{{ $name }}-0, {{ $name }}-{{ .Values.replicas }}], verbs: [get]}
   {{- if $secretsByHook }}
   - {apiGroups: [""], resources: [secrets], verbs: [create]} # Kubernetes cannot limit this verb to a name
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}-secrets], verbs: [patch]}
   {{- end }}
   - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}-pod-logs], verbs: [get, patch]}
 ---

@@ -10,10 +10,15 @@ data:
   {{- with lookup "v1" "Secret" .Release.Namespace (printf "%s-secrets" (include "sluice.clusterName" .)) }}
   {{- toYaml .data | nindent 2 }}
   {{- else }}
-  {{- $ca := genCA (printf "sluice CA %s" (randAlphaNum 8)) 3650 }}
+  {{- $name := include "sluice.clusterName" . }}
+  {{- if eq "false" (dig "data" "insecure" "" (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-bootstrap" $name))) }}
+  {{- fail (printf "the Secret %s-secrets is missing, and new keys and passwords would not fit the volumes; restore it, or to start empty, delete the volumes and the ConfigMap %[1]s-bootstrap" $name) }}
+  {{- end }}
+  {{- include "sluice.generateCA" . }}
   {{- $admin := randAlphaNum 32 }}
-  ca.crt: {{ b64enc $ca.Cert }}
-  ca.key: {{ b64enc $ca.Key }}
+  # New in each rendering. To apply the output of helm template more than once, set secrets.create: hook.
+  ca.crt: {{ b64enc .newCA.Cert }}
+  ca.key: {{ b64enc .newCA.Key }}
   cluster.key: {{ randAlphaNum 48 | b64enc }}
   admin.password: {{ b64enc $admin }}
   prometheus.password: {{ randAlphaNum 32 | b64enc }}

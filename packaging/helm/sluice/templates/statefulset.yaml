@@ -56,7 +56,6 @@ metadata:
   {{- include "sluice.metadata" (list . "") | nindent 2 }}
   annotations:
     sluice/replicas: {{ quote .Values.replicas }}
-    sluice/chart: {{ quote .Chart.Name }}
     sluice/storage: {{ quote .Values.storage.size }}
 spec:
   replicas: {{ .Values.replicas }}
