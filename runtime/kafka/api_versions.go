@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -8,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/internal/requeststats"
 )
 
 // ApiVersions (18), versions 0 to 5: what this server speaks. Clients send it
@@ -37,6 +40,7 @@ func apiVersions(r *request) {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 	case r.misrouted(req):
 		resp.ErrorCode = kerr.RebootstrapRequired.Code
+		r.logRefusal(requeststats.Outcome{Code: resp.ErrorCode, Message: s.cluster.misroutedReason(req)}, nil)
 	default:
 		if r.version >= 3 {
 			// The handler runs where the connection reads.
@@ -66,8 +70,22 @@ func (r *request) misrouted(req *kmsg.ApiVersionsRequest) bool {
 	if r.client.inProcess != nil { // it is routed by node id, not by address
 		return false
 	}
-	sameCluster := *req.ClusterID == cluster.image().ClusterID || cluster.clusterID != "" && *req.ClusterID == cluster.clusterID
-	return !sameCluster || req.NodeID != cluster.broker.Node()
+	return !cluster.hasID(*req.ClusterID) || req.NodeID != cluster.broker.Node()
+}
+
+// hasID reports whether id is the cluster's own or this node's CLUSTER_ID.
+func (v *clusterView) hasID(id string) bool {
+	return id == v.image().ClusterID || v.clusterID != "" && id == v.clusterID
+}
+
+// misroutedReason is for the log, since the response has no message and clients retry without end.
+func (v *clusterView) misroutedReason(req *kmsg.ApiVersionsRequest) string {
+	if v.hasID(*req.ClusterID) {
+		return fmt.Sprintf("the client expected node %d, but this is node %d; if this repeats, give each node an advertised address that reaches only it",
+			req.NodeID, v.broker.Node())
+	}
+	return fmt.Sprintf("the client expected cluster %.40s, but this is %.40s; if this repeats, check the advertised addresses, and that all nodes have the same CLUSTER_ID",
+		*req.ClusterID, cmp.Or(v.clusterID, v.image().ClusterID))
 }
 
 // toldMin is the first version of a that clients are told. Versions 0 to 2 of

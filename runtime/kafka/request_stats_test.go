@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/internal/topicstats"
+	"github.com/sluicehq/sluice/runtime/internal/requeststats"
 )
 
 func wantErrorCount(t *testing.T, s *Server, api, name string, want int64) {
@@ -68,6 +69,39 @@ func TestEveryRefusalIsCountedAndFewAreLogged(t *testing.T) {
 	log.await(t, "api=ListOffsets error=TOPIC_AUTHORIZATION_FAILED topic=denied")
 	if text := log.text.String(); strings.Count(text, "\n") != 5 {
 		t.Errorf("want three refusals and two closed connections in the log:\n%s", text)
+	}
+}
+
+func TestAMisroutedClientIsLoggedWithTheRemedy(t *testing.T) {
+	for cluster, want := range map[string]string{
+		"ours":  "expected node 7, but this is node 1; if this repeats, give each node an advertised address",
+		"other": "expected cluster other, but this is ours; if this repeats, check the advertised addresses, and that all nodes have the same CLUSTER_ID",
+	} {
+		var log transcript
+		w := startWhole(t, func(o *Options) { o.Log, o.ClusterID = slog.New(slog.NewTextHandler(&log, nil)), "ours" })
+		req := versions(5)
+		req.ClusterID, req.NodeID = &cluster, 7
+		ask[*kmsg.ApiVersionsResponse](w, 5, req)
+		wantErrorCount(t, w.Server, "ApiVersions", "REBOOTSTRAP_REQUIRED", 1)
+		log.await(t, want)
+	}
+}
+
+func TestTokenAndStreamsRefusalsAreCountedAndLogNoSecret(t *testing.T) {
+	var log transcript
+	w := startWhole(t, func(o *Options) { o.Log = slog.New(slog.NewTextHandler(&log, nil)) })
+	renewed := ask[*kmsg.RenewDelegationTokenResponse](w, 2, &kmsg.RenewDelegationTokenRequest{HMAC: []byte("hunter2")})
+	wantErrorCount(t, w.Server, "RenewDelegationToken", requeststats.ErrorName(renewed.ErrorCode), 1)
+	log.await(t, "api=RenewDelegationToken error=DELEGATION_TOKEN_")
+
+	topology := &kmsg.StreamsGroupHeartbeatRequestTopology{
+		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SourceTopics: []string{groupTopic}}},
+	}
+	ask[*kmsg.StreamsGroupHeartbeatResponse](w, 0, &kmsg.StreamsGroupHeartbeatRequest{Group: "g", Topology: topology})
+	wantErrorCount(t, w.Server, "StreamsGroupHeartbeat", "STREAMS_INVALID_TOPOLOGY", 1)
+	log.await(t, "api=StreamsGroupHeartbeat error=STREAMS_INVALID_TOPOLOGY")
+	if text := log.text.String(); strings.Contains(text, "hunter2") {
+		t.Errorf("the log has the token's HMAC:\n%s", text)
 	}
 }
 
