@@ -29,10 +29,14 @@ const (
 	FeatureRefill Feature = "refill"
 	// FeatureDelegationTokens says that every node can check a login with a delegation token.
 	FeatureDelegationTokens Feature = "delegation-tokens"
+	// FeatureOffsetsV3 says that every node reads the topic id that follows a committed offset of version 3.
+	FeatureOffsetsV3 Feature = "offsets-v3"
 )
 
 // understood are the features of this version.
-var understood = []Feature{FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery, FeatureRefill, FeatureDelegationTokens, featureStreams}
+var understood = []Feature{
+	FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery, FeatureRefill, FeatureDelegationTokens, FeatureOffsetsV3, featureStreams,
+}
 
 // featureKind is the kind of the objects that record enabled features.
 const featureKind = "feature"
@@ -42,6 +46,10 @@ func (i *Image) Enabled(f Feature) bool {
 	_, ok := i.Object(featureKind, string(f))
 	return ok
 }
+
+// WritesOffsetsV3 reports whether FeatureOffsetsV3 holds. It came in the same release as streams
+// groups, so a new cluster has it from its first commit.
+func (i *Image) WritesOffsetsV3() bool { return i.ServesStreamsGroups() || i.Enabled(FeatureOffsetsV3) }
 
 // AnyEnabled reports whether the metadata has objects, which older releases cannot read.
 func (i *Image) AnyEnabled() bool { return len(i.Objects(featureKind)) > 0 }

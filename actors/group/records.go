@@ -29,21 +29,43 @@ const (
 // valueVersion begins the values of our own records; JSON follows.
 const valueVersion = 1
 
+// offsetValueV3Bytes is the size of an offset's value in version 3, with empty metadata.
+const offsetValueV3Bytes = 24
+
 func offsetKey(group string, tp topicPartition) []byte {
 	k := kmsg.OffsetCommitKey{Version: offsetKeyVersion, Group: group, Topic: tp.topic, Partition: tp.partition}
 	return k.AppendTo(nil)
 }
 
-func offsetRecord(group string, tp topicPartition, c *commit) Record {
+// offsetRecord puts the topic's id after a value of version 3, where Kafka's tools ignore it.
+// Version 4 has a field for it, but Burrow before 1.9.5 skips such values. Earlier releases
+// need that field to notice a recreated topic, so it is used while one may be a coordinator.
+func offsetRecord(world World, group string, tp topicPartition, c *commit) Record {
 	v := kmsg.NewOffsetCommitValue()
 	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp = 3, c.offset, c.epoch, c.metadata, c.stamp
 	switch {
 	case c.expires >= 0:
 		v.Version, v.ExpireTimestamp = 1, c.expires+c.stamp-c.at
-	case c.topicID != TopicID{}:
+	case c.topicID == TopicID{}:
+	case writesOffsetsV3(world):
+		return Record{offsetKey(group, tp), append(v.AppendTo(nil), c.topicID[:]...)}
+	default:
 		v.Version, v.TopicID = 4, c.topicID
 	}
 	return Record{offsetKey(group, tp), v.AppendTo(nil)}
+}
+
+func writesOffsetsV3(world World) bool {
+	image, ok := world.(interface{ WritesOffsetsV3() bool })
+	return ok && image.WritesOffsetsV3()
+}
+
+func readOffsetValue(v *kmsg.OffsetCommitValue, value []byte) error {
+	err := v.ReadFrom(value)
+	if v.Version == 3 && len(value) == offsetValueV3Bytes+len(v.Metadata)+len(v.TopicID) {
+		copy(v.TopicID[:], value[len(value)-len(v.TopicID):])
+	}
+	return err
 }
 
 func groupKey(group string) []byte {
@@ -172,7 +194,7 @@ func (s *State) replayOffset(key, value []byte, producer int64) error {
 		return nil
 	}
 	var v kmsg.OffsetCommitValue
-	if err := v.ReadFrom(value); err != nil {
+	if err := readOffsetValue(&v, value); err != nil {
 		return fmt.Errorf("offset of %s in %s-%d: %w", k.Group, k.Topic, k.Partition, err)
 	}
 	c := &commit{offset: v.Offset, epoch: -1, metadata: v.Metadata, at: s.since(v.CommitTimestamp), stamp: v.CommitTimestamp, expires: -1, topicID: v.TopicID}

@@ -33,7 +33,7 @@ func newHandlers(o Options, l Limits, v *clusterView, t *throttler) handlers {
 		streams:    &streamsHandler{v, t},
 		txns:       &txnHandler{clusterView: v},
 		topics:     &topicHandler{clusterView: v, throttler: t, log: o.Log, ceilings: ceilings},
-		partitions: &partitionHandler{v},
+		partitions: &partitionHandler{clusterView: v},
 		configs:    &configHandler{v, o.Log, o.Certificates, ceilings},
 		security:   &securityHandler{v, o.Authorizer != nil, o.Credentials},
 		tokens:     &tokenHandler{tokens: o.Tokens, log: o.Log},
@@ -52,7 +52,10 @@ type topicHandler struct {
 }
 
 // partitionHandler serves the APIs about partitions' offsets, leaders and replicas.
-type partitionHandler struct{ *clusterView }
+type partitionHandler struct {
+	*clusterView
+	enablingOffsetsV3 atomic.Bool
+}
 
 // configHandler describes and alters configs and client quotas.
 type configHandler struct {

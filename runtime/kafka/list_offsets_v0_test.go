@@ -2,10 +2,14 @@ package kafka
 
 import (
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/controller"
 )
 
 func TestListOffsetsV0ListsOffsetsNewestFirst(t *testing.T) {
@@ -38,4 +42,40 @@ func TestListOffsetsV0ListsOffsetsNewestFirst(t *testing.T) {
 		}
 	}
 	wantCode(t, "a missing partition", listOffsets(w, 0, "orders", missing, offsetLatest).ErrorCode, kerr.UnknownTopicOrPartition)
+}
+
+func TestAnOldReaderOfCommitsGetsThemInVersion3(t *testing.T) {
+	w := startWhole(t)
+	w.topic("orders", 1)
+	committedVersion := func() byte {
+		w.commit(w.client(), "g", 1)
+		id, err := w.o.Broker.GroupPartition("g")
+		if err != nil {
+			t.Fatal(err)
+		}
+		last := listOffsets(w, 1, groupTopic, id.Index, offsetLatest).Offset - 1
+		fetched := ask[*kmsg.FetchResponse](w, 12, fetchRequest(groupTopic, [16]byte{}, id.Index, last))
+		records := texts(t, fetched.Topics[0].Partitions[0].RecordBatches)
+		_, value, _ := strings.Cut(records[len(records)-1], " ")
+		return value[1]
+	}
+	if got := committedVersion(); got != 3 {
+		t.Fatalf("a new cluster writes version %d", got)
+	}
+
+	asUpgraded := []controller.FeatureLevel{{Name: "streams.version", Down: true}}
+	if results, err := w.o.Broker.Controller().UpdateFeatures(t.Context(), asUpgraded, false); err != nil || results[0].Err != nil {
+		t.Fatal(results, err)
+	}
+	listOffsets(w, 0, "orders", 0, offsetLatest)
+	if got := committedVersion(); got != 4 {
+		t.Fatalf("an upgraded cluster writes version %d", got)
+	}
+
+	listOffsets(w, 0, groupTopic, 0, offsetLatest)
+	for began := time.Now(); committedVersion() != 3; {
+		if time.Since(began) > enableOffsetsV3Timeout {
+			t.Fatal("commits are still written in version 4")
+		}
+	}
 }
