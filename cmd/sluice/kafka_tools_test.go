@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -121,12 +122,19 @@ func TestKafkaToolsWaitWhileConnectionsAreClosed(t *testing.T) {
 func TestKafkaToolsGiveUpAtTheirTimeout(t *testing.T) {
 	tier.Medium(t)
 	listener, _ := silentBroker(t)
-	useClientProperties(t, "default.api.timeout.ms=100\nmax.block.ms=120\n")
-	expectToolFailure(t, "kafka-topics --list", "no answer within 100ms")
-	expectToolFailure(t, "kafka-consumer-groups --list --timeout 110", "no answer within 110ms")
-	expectToolFailure(t, "kafka-console-producer --topic t", "no answer within 120ms")
+	expectToolFailure(t, "cub kafka-ready 1 1", "no answer within 1s")
 	_ = listener.Close()
-	expectToolFailure(t, "kafka-topics --list", "no Kafka broker answers")
+	useClientProperties(t, "default.api.timeout.ms=100\nmax.block.ms=120\n")
+	for _, line := range []string{
+		"kafka-topics --list", "kafka-consumer-groups --list --timeout 110",
+		"kafka-console-producer --topic t", "kafka-console-producer --topic t --max-block-ms 0",
+	} {
+		began := time.Now()
+		expectToolFailure(t, line, "no Kafka broker answers")
+		if waited := time.Since(began); waited > 20*time.Second {
+			t.Errorf("%s waited for %s, want its own timeout", line, waited)
+		}
+	}
 	if stderr := expectToolFailure(t, "topic list", "connection refused"); strings.Contains(stderr, "waiting") {
 		t.Errorf("sluice's own command waited: %s", stderr)
 	}
@@ -227,7 +235,7 @@ func TestKafkaToolsTakeFlagsAsKafkaDoes(t *testing.T) {
 		"kafka-console-producer --broker k:1 --compression-codec lz4": "--bootstrap-server=k:1 --compression-codec=lz4",
 		"kafka-console-consumer --new-consumer --consumer.config f":   "--command-config=f",
 		"kafka-consumer-groups --state --type classic --shift-by -1":  "--state --type=classic --shift-by=-1",
-		"kafka-acls --cluster kafka-cluster --force":                  "--cluster --force",
+		"kafka-acls --remove --cluster kafka-cluster --force":         "--remove --cluster --force",
 		"kafka-cluster cluster-id -bk:1 --config f":                   "cluster-id -bk:1 --command-config=f",
 		"kafka-metadata-quorum describe --re --hu":                    "describe --replication --human-readable",
 		"kafka-server-start -daemon f --override a=b":                 "--daemon f --override=a=b",
@@ -245,8 +253,6 @@ func TestKafkaToolsNameTheRemedyForWhatTheyRefuse(t *testing.T) {
 	silentBroker(t)
 	for line, want := range map[string]string{
 		"kafka-topics --de":                              "one of --delete, --describe",
-		"kafka-topics --create --topic a --topic b":      "run it once for each",
-		"kafka-topics --alter --topic a --config x=1":    "use kafka-configs",
 		"kafka-topics --list -nonsense":                  "unknown flag: --nonsense",
 		"kafka-acls --authorizer-properties zk=z --list": "pass --bootstrap-server",
 		"kafka-cluster unregister --id 3":                "sluice cluster",
@@ -255,5 +261,39 @@ func TestKafkaToolsNameTheRemedyForWhatTheyRefuse(t *testing.T) {
 		"dub template a b":                               "dub --help",
 	} {
 		expectToolFailure(t, line, want)
+	}
+}
+
+func TestAStrayWordDoesNotWidenAChange(t *testing.T) {
+	root := newRoot()
+	for _, line := range []string{
+		"kafka-acls --remove --force --topic t allow-principal User:a",
+		"kafka-acls --add --topic t --allow-principal User:a –operation Read",
+		"kafka-topics -del --topic .* tmp --",
+		"kafka-consumer-groups --delete=true --all-groups false",
+		"kafka-consumer-groups --reset-offsets --group g --topic t :0 --to-latest --execute",
+		"kafka-configs --alter --user u client c --delete-config producer_byte_rate",
+		"kafka-delegation-tokens --create --max-life-time-period -1 User:a",
+	} {
+		if _, err := kafkatools.Rewrite(root, strings.Fields(line), io.Discard); err == nil || !strings.Contains(err.Error(), "belongs to no flag") {
+			t.Errorf("%s: got %v, want a refusal of the stray word", line, err)
+		}
+	}
+}
+
+func TestKafkaToolsAcceptWhatEarlierReleasesDid(t *testing.T) {
+	tier.Medium(t)
+	address := fakeKafkaForTools(t).ListenAddrs()[0]
+	for line, warning := range map[string]string{
+		"kafka-topics --create --topic a --topic b":                       "only the last --topic",
+		"kafka-topics --alter --topic orders --partitions 2 --config x=1": "use kafka-configs",
+		"kafka-consumer-groups --list --timeout 5s":                       "want milliseconds",
+		"kafka-consumer-groups --list --timeout 0":                        "",
+		"--broker-list " + address + " kafka-get-offsets --topic orders":  "",
+	} {
+		var stderr bytes.Buffer
+		if code := run(strings.Fields(line), io.Discard, &stderr); code != 0 || !strings.Contains(stderr.String(), warning) {
+			t.Errorf("%s: got exit code %d and %q, want 0 and %q", line, code, &stderr, warning)
+		}
 	}
 }

@@ -210,6 +210,7 @@ func TestNoCommandShowsASecretOfFaultySettings(t *testing.T) {
 		"sasl.jaas.config="+scramModule+" username=u password=\"CNRYclientJAAS\n")
 	h.write("oauth.properties", "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=ftp://u:CNRYtokenURL@127.0.0.1:1\n"+
 		"sasl.jaas.config=x.OAuthBearerLoginModule required clientId=a clientSecret=CNRYclientSecret;\n")
+	h.write("no-wait.properties", "default.api.timeout.ms=1\n")
 	h.write("jaas.conf", "KafkaClient { "+scramModule+" username=u password=CNRY@jaasFile; };")
 	h.write("settings.yaml", "broker-configs: ssl.keystore.password=CNRYsettings CNRYsettingsRest\n")
 	const serve = "serve --data d --http= --kafka 127.0.0.1:0 "
@@ -223,8 +224,8 @@ func TestNoCommandShowsASecretOfFaultySettings(t *testing.T) {
 		serve + "--nats-url nats://user:CNRYnats@127.0.0.1:x --routes 127.0.0.1:1",
 		"SLUICE_BROKER_CONFIGS=sasl.oauthbearer.jwks.endpoint.url=https://user:CNRYjwks@127.0.0.1:x/?key=CNRYjwksQuery serve --data d --http= --kafka SASL_PLAINTEXT://127.0.0.1:0 --sasl-mechanisms OAUTHBEARER",
 		"topic list --bootstrap-server 127.0.0.1:1 --command-config oauth.properties",
-		"kafka-configs --bootstrap-server 127.0.0.1:1 --alter --user u --add-config SCRAM-SHA-256=[password=CNRYscram,CNRYscramRest",
-		"kafka-configs --bootstrap-server 127.0.0.1:1 --alter --user u --add-config SCRAM-SHA-1=[iterations=x,password=CNRYscramKind]",
+		"kafka-configs --bootstrap-server 127.0.0.1:1 --command-config no-wait.properties --alter --user u --add-config SCRAM-SHA-256=[password=CNRYscram,CNRYscramRest",
+		"kafka-configs --bootstrap-server 127.0.0.1:1 --command-config no-wait.properties --alter --user u --add-config SCRAM-SHA-1=[iterations=x,password=CNRYscramKind]",
 		serve + "--initial-users secret.txt",
 		serve + "--cluster 127.0.0.1:0 --cluster-key secret.txt",
 		serve + "--http-tls --tls-cert secret.txt --tls-key secret.txt",

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +23,18 @@ type Wait struct {
 	Limit     time.Duration    // 0 is none
 	Retriable func(error) bool // nil means every error
 	Notes     io.Writer        // gets one line if there is a wait
+	// FirstAttempt is how long that attempt may take even if Limit is shorter. A low limit
+	// then does not fail what needs no wait.
+	FirstAttempt time.Duration
+}
+
+func (w Wait) tryFirst(ctx context.Context, try func(context.Context) error) error {
+	if w.Limit <= 0 {
+		return try(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(w.Limit, w.FirstAttempt))
+	defer cancel()
+	return try(ctx)
 }
 
 // Until calls try until it succeeds, fails with an error that is not retriable, or the limit is
@@ -46,8 +57,13 @@ func (w Wait) Until(ctx context.Context, try func(context.Context) error) error 
 	defer time.AfterFunc(slowAttempt, func() { note("no answer yet") }).Stop()
 
 	var last error
-	for attempt := 0; limited.Err() == nil; attempt++ {
-		err := try(limited)
+	for attempt := 0; attempt == 0 || limited.Err() == nil; attempt++ {
+		var err error
+		if attempt == 0 {
+			err = w.tryFirst(ctx, try)
+		} else {
+			err = try(limited)
+		}
 		if last != nil && errors.Is(err, context.DeadlineExceeded) {
 			if deadline, ok := limited.Deadline(); ok && !time.Now().Before(deadline) {
 				break
@@ -64,5 +80,5 @@ func (w Wait) Until(ctx context.Context, try func(context.Context) error) error 
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()
 	}
-	return cmp.Or(last, limited.Err())
+	return last
 }

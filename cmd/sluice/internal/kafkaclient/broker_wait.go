@@ -1,6 +1,7 @@
 package kafkaclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,7 +48,7 @@ func (f *BrokerFlags) APITimeout(cmd *cobra.Command) (time.Duration, error) {
 // blockTimeout is how long Kafka's producer waits for metadata.
 func blockTimeout(c *clientprops.Client) time.Duration {
 	if limit, ok := c.Span("max.block.ms"); ok {
-		return limit
+		return cmp.Or(limit, time.Millisecond)
 	}
 	return kafkaTimeout
 }
@@ -69,7 +70,7 @@ func (f *BrokerFlags) awaitBroker(cmd *cobra.Command, servers []string, limit ti
 	if !f.Waits {
 		return reach(cmd.Context(), servers, cl)
 	}
-	wait := cli.Wait{For: "Kafka at " + strings.Join(servers, ","), Limit: limit, Retriable: mayBeStarting, Notes: cmd.ErrOrStderr()}
+	wait := cli.Wait{For: "Kafka at " + strings.Join(servers, ","), Limit: limit, FirstAttempt: reachMax, Retriable: mayBeStarting, Notes: cmd.ErrOrStderr()}
 	err := wait.Until(cmd.Context(), func(ctx context.Context) error {
 		if err := pingSeeds(ctx, servers, cl); err != nil {
 			return clientprops.Explain(err)
@@ -112,7 +113,7 @@ func askUntilReady(cmd *cobra.Command, limit time.Duration, ask func(context.Con
 	cmd.SetOut(out)
 	defer cmd.SetOut(out.Writer)
 	retriable := func(err error) bool { return !out.written && notExecuted(err) }
-	return cli.Wait{For: "Kafka", Limit: limit, Retriable: retriable, Notes: cmd.ErrOrStderr()}.Until(cmd.Context(), ask)
+	return cli.Wait{For: "Kafka", Limit: limit, FirstAttempt: adminMax, Retriable: retriable, Notes: cmd.ErrOrStderr()}.Until(cmd.Context(), ask)
 }
 
 type trackedWriter struct {

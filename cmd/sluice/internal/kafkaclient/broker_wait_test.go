@@ -56,3 +56,20 @@ func TestWorkThatMayHaveHadAnEffectIsNotRepeated(t *testing.T) {
 		})
 	}
 }
+
+func TestALowTimeoutDoesNotShortenTheFirstAttempt(t *testing.T) {
+	for limit, want := range map[time.Duration]time.Duration{time.Millisecond: adminMax, time.Minute: time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			cmd, began := &cobra.Command{}, time.Now()
+			cmd.SetContext(t.Context())
+			cmd.SetErr(io.Discard)
+			err := askUntilReady(cmd, limit, func(ctx context.Context) error {
+				<-ctx.Done()
+				return ctx.Err()
+			})
+			if waited := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || waited != want {
+				t.Errorf("a limit of %s: got %v after %s, want a timeout after %s", limit, err, waited, want)
+			}
+		})
+	}
+}

@@ -6,10 +6,13 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 )
 
 // synonyms are other names of flags, most of them from older releases of Kafka.
@@ -43,24 +46,25 @@ var remedies = map[string]string{
 }
 
 // Rewrite turns the arguments of one of Kafka's tools into a form that pflag reads. As in
-// jopt-simple and argparse4j, a flag has one dash or two, and may be abbreviated. args starts
-// with the name of a command of root; those of other commands stay as they are.
+// jopt-simple and argparse4j, a flag has one dash or two, and may be abbreviated. The arguments
+// of root's other commands stay as they are.
 func Rewrite(root *cobra.Command, args []string, notes io.Writer) ([]string, error) {
-	if len(args) == 0 || !slices.Contains(Names, args[0]) {
+	cmd, rest, _ := root.Find(args) // cobra reports an unknown command
+	if !slices.Contains(Names, cmd.Name()) {
 		return args, nil
 	}
-	cmd, _, err := root.Find(args[:1])
-	if err != nil {
-		return nil, err
+	if isFlag(args[0]) {
+		args = append([]string{cmd.Name()}, rest...)
 	}
 	cmd.InitDefaultHelpFlag()
 	cmd.InitDefaultVersionFlag()
 	takesOperands := cmd.Use != cmd.Name()
 	out := []string{args[0]}
+	var strays []int
 	for i := 1; i < len(args); i++ {
 		switch word := args[i]; {
 		case word == "--":
-			return append(out, args[i:]...), nil
+			return append(out, args[i:]...), checkStrays(out, strays, notes)
 		case isFlag(word):
 			flag, usedNext, err := rewriteFlag(cmd.Flags(), word, args[i+1:])
 			if err != nil {
@@ -71,12 +75,32 @@ func Rewrite(root *cobra.Command, args []string, notes io.Writer) ([]string, err
 			}
 		case takesOperands:
 			out = append(out, word)
+		case word == "kafka-cluster" && out[len(out)-1] == "--cluster": // the only name of that resource
 		case strings.TrimSpace(word) != "":
-			// It is not quoted: it may be the rest of a password with a space in it.
-			_, _ = fmt.Fprintf(notes, "warning: argument %d belongs to no flag and is ignored, as in Kafka\n", i)
+			strays = append(strays, i)
 		}
 	}
-	return out, checkOneTopic(cmd, out)
+	warnOfRepeatedTopic(cmd, out, notes)
+	return out, checkStrays(out, strays, notes)
+}
+
+// checkStrays handles the words at positions, which belong to no flag. Kafka ignores them, and health
+// checks rely on that. But one may be a mistyped flag that was to limit a deletion or a grant.
+// The words are not quoted: one may be the rest of a password with a space in it.
+func checkStrays(args []string, positions []int, notes io.Writer) error {
+	if len(positions) > 0 && (args[0] == "kafka-delegation-tokens" || slices.ContainsFunc(args, isChangingAction)) {
+		return fmt.Errorf("%s: argument %d belongs to no flag, so nothing was changed; check the dashes and quotes, and repeat a flag for each value",
+			args[0], positions[0])
+	}
+	for _, position := range positions {
+		_, _ = fmt.Fprintf(notes, "warning: argument %d belongs to no flag and is ignored, as in Kafka\n", position)
+	}
+	return nil
+}
+
+func isChangingAction(arg string) bool {
+	name, _, _ := strings.Cut(arg, "=")
+	return slices.Contains([]string{"--add", "--alter", "--delete", "--delete-offsets", "--remove", "--reset-offsets"}, name)
 }
 
 func isFlag(word string) bool { return len(word) > 1 && word[0] == '-' }
@@ -148,13 +172,22 @@ func abbreviated(flags *pflag.FlagSet, prefix string) []string {
 	return slices.Sorted(maps.Keys(matches))
 }
 
-// checkOneTopic refuses a second --topic where pflag would silently drop the first.
-func checkOneTopic(cmd *cobra.Command, args []string) error {
+// warnOfRepeatedTopic does not refuse as Kafka does, because earlier releases took the last one.
+func warnOfRepeatedTopic(cmd *cobra.Command, args []string, notes io.Writer) {
 	topics := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !strings.HasPrefix(arg, "--topic=") })
 	if len(topics) > 1 && cmd.Flags().Lookup("topic").Value.Type() == "string" {
-		return fmt.Errorf("%s takes one --topic; run it once for each", cmd.Name())
+		_, _ = fmt.Fprintf(notes, "warning: %s uses only the last --topic; run it once for each\n", cmd.Name())
 	}
-	return nil
+}
+
+// setTimeout sets property from a flag in milliseconds. Earlier releases accepted any value.
+func setTimeout(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, flag, property string) {
+	value := cmd.Flags().Lookup(flag).Value.String()
+	if _, err := strconv.ParseUint(value, 10, 63); err != nil {
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "warning: --%s %q is ignored: want milliseconds\n", flag, value)
+		return
+	}
+	broker.SetFromFlag(cmd, flag, property)
 }
 
 // withShorthands gives flags of cmd one-letter names. pflag indexes those only when a flag is added.

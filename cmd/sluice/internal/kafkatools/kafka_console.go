@@ -33,7 +33,8 @@ func newKafkaConsoleProducer() *cobra.Command {
 	f.String("request-required-acks", "all", "required acknowledgements: all, -1, 0 or 1")
 	f.Int("batch-size", 16384, "maximum batch size in bytes (batch.size)")
 	f.Int("timeout", 1000, "milliseconds to wait for a batch to fill (linger.ms)")
-	f.Int("max-block-ms", 60000, "milliseconds to wait for a broker, and then for the topic (max.block.ms)")
+	f.String("max-block-ms", "60000", "milliseconds to wait for a broker, and then for the topic (max.block.ms)")
+	help.SetType(f, "max-block-ms", "int")
 	for _, inert := range []string{"message-send-max-retries", "max-memory-bytes", "max-partition-memory-bytes",
 		"metadata-expiry-ms", "request-timeout-ms", "retry-backoff-ms", "socket-buffer-size"} {
 		f.String(inert, "", "ignored")
@@ -59,7 +60,7 @@ func newKafkaConsoleProducer() *cobra.Command {
 		broker.SetFromFlag(cmd, "request-required-acks", "acks")
 		broker.SetFromFlag(cmd, "batch-size", "batch.size")
 		broker.SetFromFlag(cmd, "timeout", "linger.ms")
-		broker.SetFromFlag(cmd, "max-block-ms", "max.block.ms")
+		setTimeout(cmd, broker, "max-block-ms", "max.block.ms")
 		var prompt func()
 		if in, ok := cmd.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
 			prompt = func() { fmt.Fprint(cmd.OutOrStdout(), ">") }

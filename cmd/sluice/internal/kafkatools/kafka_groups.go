@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
@@ -52,7 +53,8 @@ func newKafkaConsumerGroups() *cobra.Command {
 	f.Int64("shift-by", 0, "shift by this many records; negative moves back")
 	f.String("to-datetime", "", "reset to the first record at or after YYYY-MM-DDTHH:mm:SS.sss")
 	f.String("by-duration", "", "reset to this long ago, such as P1DT2H3M4S")
-	f.Int("timeout", 30000, "milliseconds to wait for a broker, and then for its answers (default.api.timeout.ms)")
+	f.String("timeout", "30000", "milliseconds to wait for a broker, and then for its answers (default.api.timeout.ms)")
+	help.SetType(f, "timeout", "int")
 	f.StringArrayVar(&broker.Extra, "command-property", nil, "Kafka client property as name=value; repeatable")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		action, err := oneAction(cmd, "list", "describe", "delete", "delete-offsets", "reset-offsets")
@@ -65,7 +67,7 @@ func newKafkaConsumerGroups() *cobra.Command {
 		if action == "describe" && *states != "" && *states != noFilter {
 			return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --describe: --state takes no value (%s)", *states)}
 		}
-		broker.SetFromFlag(cmd, "timeout", "default.api.timeout.ms")
+		setTimeout(cmd, broker, "timeout", "default.api.timeout.ms")
 		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			c := kadm.NewClient(cl)
 			if action == "list" {

@@ -78,13 +78,14 @@ func openServerLog() (*os.File, error) {
 
 func newKafkaServerStop() *cobra.Command {
 	return &cobra.Command{
-		Use:   "kafka-server-stop",
+		Use:   "kafka-server-stop [FILE]",
 		Short: "Stop the nodes that kafka-server-start runs, like kafka-server-stop.sh",
-		Long:  "Sends SIGTERM, or the signal in $SIGNAL, to all of them, and does not wait. It needs Linux.",
+		Long: "Sends SIGTERM, or the signal in $SIGNAL, to all of them, and does not wait. It needs Linux.\n" +
+			"FILE selects nothing, as in Kafka, so it is refused if several nodes run.",
 		Example: `  sluice kafka-server-stop
   sluice kafka-server-stop >/dev/null`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
 			name := cmp.Or(os.Getenv("SIGNAL"), "TERM")
 			signal := unix.SignalNum("SIG" + strings.TrimPrefix(name, "SIG"))
 			if signal == 0 {
@@ -97,6 +98,9 @@ func newKafkaServerStop() *cobra.Command {
 			if len(pids) == 0 {
 				_, _ = fmt.Fprintln(cmd.OutOrStdout(), "No kafka server to stop")
 				return &cli.ExitError{Code: cli.ExitFailed}
+			}
+			if len(args) > 0 && len(pids) > 1 {
+				return &cli.UsageError{Err: fmt.Errorf("%q selects none of the processes %v; leave it out to stop all, or stop one with kill", args[0], pids)}
 			}
 			var errs []error
 			for _, pid := range pids {

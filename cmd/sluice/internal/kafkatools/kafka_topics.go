@@ -56,7 +56,7 @@ func newKafkaTopics() *cobra.Command {
 			return &cli.UsageError{Err: fmt.Errorf("kafka-topics --%s: want --topic", action)}
 		}
 		if action == "alter" && len(*config) > 0 {
-			return &cli.UsageError{Err: errors.New("kafka-topics --alter takes no --config; use kafka-configs --alter --topic NAME --add-config")}
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning: --alter ignores --config; use kafka-configs --alter --topic NAME --add-config")
 		}
 		placed, err := parseAssignment(*assignment)
 		if err != nil {
