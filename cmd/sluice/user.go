@@ -81,8 +81,8 @@ func newUserDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete NAME...",
 		Short: "Delete users",
-		Long: `Deletes users. Their ACLs and quotas stay, and so do their open connections until they
-must re-authenticate (connections.max.reauth.ms).`,
+		Long: `Deletes users and their delegation tokens. Their ACLs and quotas stay, and so do their open
+connections until they must re-authenticate (connections.max.reauth.ms).`,
 		Example: `  sluice user delete alice --yes
   sluice user delete alice bob --yes -o json`,
 		Args: cobra.MinimumNArgs(1),

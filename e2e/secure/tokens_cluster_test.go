@@ -1,6 +1,8 @@
 package secure
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -65,6 +67,7 @@ func TestDelegationTokensInACluster(t *testing.T) {
 	token, revoked := create(), create()
 	c.wantNoEscalation(token)
 	c.wantSecretsHidden(token)
+	c.wantTokensDeletedWithTheirOwner()
 
 	session := c.logIn(harness.TokenAuth(revoked))
 	c.Must(session.Ping(ctx))
@@ -78,13 +81,53 @@ func TestDelegationTokensInACluster(t *testing.T) {
 	out, errs, _ := harness.Call(t, "health", "--server", odd.Data)
 	harness.MustContain(t, out+errs, "which another secret key issued")
 	harness.MustContain(t, odd.Is().Messages(), "the token was issued with another secret key")
+	c.awaitKeyProblem()
+	odd.Stop()
+	odd.Wrap = nil // no key
+	odd.Start()
+	c.awaitKeyProblem()
 	c.restartWithKey(odd, tokenKey)
+	harness.ExpectExit(t, 0, "", "cluster", "health", "--wait", "60s", "--server", c.nodes[0].Data)
 	c.wantLogins("with the key in a file", token, nil, odd)
 	c.wantListed(false, "admin", revoked) // a node sweeps when it starts
 
 	c.nodes[0].Kill()
 	c.nodes[1].Kill()
 	c.wantLogins("without a quorum", token, nil, odd)
+}
+
+// awaitKeyProblem wants a cluster that is unhealthy, and that can be restarted with the right key.
+func (c tokenCluster) awaitKeyProblem() {
+	harness.Until(c.T, "cluster health names the key", func() bool {
+		out, _, code := harness.Call(c.T, "cluster", "health", "-o", "json", "--server", c.nodes[0].Data)
+		var report struct{ NextMayStop bool }
+		return code == 1 && strings.Contains(out, "--delegation-token-key-file") && json.Unmarshal([]byte(out), &report) == nil && report.NextMayStop
+	})
+}
+
+func (c tokenCluster) wantTokensDeletedWithTheirOwner() {
+	ctx, admin := c.T.Context(), c.as("admin")
+	alter := func(deletions []kadm.DeleteSCRAM, upserts ...kadm.UpsertSCRAM) {
+		altered, err := admin.AlterUserSCRAMs(ctx, deletions, upserts)
+		c.Must(errors.Join(err, altered.Error()))
+	}
+	for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
+		alter(nil, kadm.UpsertSCRAM{User: "leaver", Mechanism: mechanism, Iterations: 4096, Password: "leaver-secret"})
+	}
+	token := c.create(admin, kadm.CreateDelegationToken{Owner: new(userPrincipal("leaver"))})
+	connection := c.logIn(passwordOf("leaver")).SeedBrokers()[0]
+	createOwn := func() error {
+		response, err := kmsg.NewPtrCreateDelegationTokenRequest().RequestWith(ctx, connection)
+		c.Must(err)
+		return kerr.ErrorForCode(response.ErrorCode)
+	}
+	c.Must(createOwn())
+
+	alter([]kadm.DeleteSCRAM{{User: "leaver", Mechanism: kadm.ScramSha512}})
+	c.wantListed(true, "admin", token)
+	alter([]kadm.DeleteSCRAM{{User: "leaver", Mechanism: kadm.ScramSha256}})
+	c.awaitLogin(token, kerr.SaslAuthenticationFailed)
+	harness.Until(c.T, "a deleted user gets no token", func() bool { return errors.Is(createOwn(), kerr.DelegationTokenRequestNotAllowed) })
 }
 
 // wantNoEscalation checks that a super user's token opens nothing but Kafka's protocol.

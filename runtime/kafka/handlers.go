@@ -36,7 +36,7 @@ func newHandlers(o Options, l Limits, v *clusterView, t *throttler) handlers {
 		partitions: &partitionHandler{clusterView: v},
 		configs:    &configHandler{v, o.Log, o.Certificates, ceilings},
 		security:   &securityHandler{v, o.Authorizer != nil, o.Credentials},
-		tokens:     &tokenHandler{tokens: o.Tokens, log: o.Log},
+		tokens:     &tokenHandler{cluster: v, tokens: o.Tokens, log: o.Log},
 		cluster:    &clusterHandler{v},
 	}
 }

@@ -22,6 +22,7 @@ type client struct {
 	software, softwareVersion string              // from ApiVersions
 	principal                 string              // User:ANONYMOUS unless it has authenticated
 	token                     string              // the id of the delegation token that it logged in with, if any
+	storedUser                bool                // its principal was a stored user at its login; set only if tokens are enabled
 	inProcess                 *inprocess.Identity // nil for the client of a listener
 }
 

@@ -3,12 +3,14 @@ package kafka
 import (
 	"context"
 	"crypto/rand"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/internal/delegation"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
@@ -72,7 +74,7 @@ func (h *securityHandler) alterSCRAMCredentials(r *request) {
 	if len(valid) > 0 {
 		ctx, cancel := context.WithTimeout(r.whileConnected(), changeMax)
 		defer cancel()
-		results, err := h.broker.Controller().AlterUsers(ctx, q)
+		results, err := alterUsers(ctx, h.broker.Controller(), q)
 		for i, c := range valid {
 			c.err = resultOf(results, err, i)
 		}
@@ -83,6 +85,36 @@ func (h *securityHandler) alterSCRAMCredentials(r *request) {
 		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: codeOf(err), ErrorMessage: explain(err)})
 	}
 	r.answer(resp)
+}
+
+// alterUsers removes the delegation tokens of the users that q deletes, who could no longer
+// expire them. That comes first, so that a request that fails can be repeated.
+func alterUsers(ctx context.Context, metadata controller.Ref, q controller.AlterUsers) ([]controller.Result, error) {
+	if delegation.Stored(metadata.Image()) > 0 {
+		if err := metadata.CatchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
+	deleted := map[security.Principal]bool{}
+	for _, u := range q.Users {
+		if len(u.Delete) > 0 && slices.Equal(u.Delete, storedMechanisms(metadata.Image(), u.Name)) {
+			deleted[security.User(u.Name)] = true
+		}
+	}
+	if err := delegation.Revoke(ctx, metadata, deleted); err != nil {
+		return nil, err
+	}
+	return metadata.AlterUsers(ctx, q)
+}
+
+// storedMechanisms returns those for which the user has a credential.
+func storedMechanisms(image *controller.Image, user string) (names []string) {
+	for _, kind := range sasl.SCRAMs {
+		if _, ok := image.Credential(user, kind.Name); ok {
+			names = append(names, kind.Name)
+		}
+	}
+	return names
 }
 
 // errPrivilegedUser is no authorization error: clients take that for a missing ACL, and drop its message.

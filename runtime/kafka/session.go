@@ -221,6 +221,9 @@ func (s *session) complete(id sasl.Identity) error {
 	}
 	s.state, s.identity, s.exchange, s.requests, s.tokens = authenticated, id, nil, 0, 0
 	s.conn.client.principal, s.conn.client.token = string(id.Principal), id.Token
+	if o := &s.conn.server.o; o.Tokens.Enabled() {
+		s.conn.client.storedUser = isStoredUser(o.Broker.Controller().Image(), id.Principal)
+	}
 	return nil
 }
 

@@ -1,17 +1,17 @@
 package node
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/runtime/internal/delegation"
 )
 
 // tokenService is the node's part in delegation tokens.
 type tokenService struct {
 	current atomic.Pointer[delegation.Tokens] // nil until the node's metadata is current
-	sweeper atomic.Pointer[service.Service]   // nil also without a key
+	cancel  atomic.Pointer[func()]            // nil until then too
 }
 
 func (s *tokenService) start(b *base, metadata controller.Ref) error {
@@ -21,16 +21,27 @@ func (s *tokenService) start(b *base, metadata controller.Ref) error {
 	}
 	tokens := delegation.New(config, metadata)
 	s.current.Store(tokens)
-	if !tokens.Enabled() {
-		return nil
-	}
-	sweeper := tokens.Sweeper(b.opt.Log)
-	s.sweeper.Store(sweeper)
-	return sweeper.Start(b.tree, nil)
+	sweeper := tokens.Sweeper(b.opt.Log, b.opt.Config.Kafka.Listen != "")
+	startSweeper := sync.OnceFunc(func() {
+		if err := sweeper.Start(b.tree, nil); err != nil {
+			b.opt.Log.Error("cannot start removing expired delegation tokens; restart the node", "err", err)
+		}
+	})
+	// A node without a key needs the sweeper only once its cluster has tokens.
+	unwatch := metadata.Watch(func(image *controller.Image) {
+		if tokens.Enabled() || delegation.Stored(image) > 0 {
+			startSweeper()
+		}
+	})
+	s.cancel.Store(new(func() {
+		unwatch()
+		sweeper.Stop()
+	}))
+	return nil
 }
 
 func (s *tokenService) stop() {
-	if sweeper := s.sweeper.Load(); sweeper != nil {
-		sweeper.Stop()
+	if cancel := s.cancel.Load(); cancel != nil {
+		(*cancel)()
 	}
 }

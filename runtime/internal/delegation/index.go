@@ -3,14 +3,16 @@ package delegation
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
 )
 
-// objectKind is the kind of the tokens among the metadata's objects.
-const objectKind = "delegation-token"
+// ObjectKind is the kind of the tokens among the metadata's objects.
+const ObjectKind = "delegation-token"
 
 // index is the decoded tokens of one image of the metadata. It never changes.
 type index struct {
@@ -56,7 +58,7 @@ func decode(o controller.Object, c Config) *entry {
 
 func put(t Token, ifVersion int64) controller.ObjectChange {
 	value, _ := json.Marshal(t) // strings and numbers always encode
-	return controller.ObjectChange{Kind: objectKind, Name: t.ID, Value: value, IfVersion: ifVersion}
+	return controller.ObjectChange{Kind: ObjectKind, Name: t.ID, Value: value, IfVersion: ifVersion}
 }
 
 // byID returns nil if there is no such token.
@@ -83,4 +85,19 @@ func (x *index) count(matches func(*entry) bool) (n int) {
 		}
 	}
 	return n
+}
+
+// checkKey fails unless this node's key issued the newest unexpired token. While the nodes' keys
+// differ, it fails on some of them. After a change of the key it passes from the next token on.
+func (x *index) checkKey(now time.Time) error {
+	var newest *entry
+	for _, e := range x.entries {
+		if !e.Expired(now) && (newest == nil || e.IssuedMs > newest.IssuedMs) {
+			newest = e
+		}
+	}
+	if newest == nil || newest.ownKey {
+		return nil
+	}
+	return errors.New("this node lacks the key of the newest one; give all nodes the same --delegation-token-key-file, or create a token if you changed it")
 }

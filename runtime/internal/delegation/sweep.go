@@ -11,13 +11,20 @@ import (
 	"github.com/sluicehq/sluice/internal/period"
 )
 
-// sweepBatch bounds the removals in one change of the metadata.
-const sweepBatch = 200
+const (
+	// sweepBatch bounds the removals in one change of the metadata.
+	sweepBatch = 200
+	// keyCheckInterval is how often the node's key is compared with the tokens.
+	keyCheckInterval = time.Second
+)
 
 // Sweeper returns the service that removes expired tokens, at its start and then periodically.
-// Every node with a key runs one, since the controller may have none.
-func (ts *Tokens) Sweeper(log *slog.Logger) *service.Service {
+// If the node serves clients, the service also reports a wrong key as a problem of the node.
+func (ts *Tokens) Sweeper(log *slog.Logger, servesClients bool) *service.Service {
 	return service.New("token-sweeper", func(run *service.Run) {
+		if servesClients {
+			run.Start(func() { ts.monitorKey(run) })
+		}
 		for run.Proceed() {
 			if !ts.metadata.Image().Fence().Set() {
 				ts.maintain(run.Ctx, log)
@@ -29,6 +36,17 @@ func (ts *Tokens) Sweeper(log *slog.Logger) *service.Service {
 			}
 		}
 	})
+}
+
+func (ts *Tokens) monitorKey(run *service.Run) {
+	work := run.Work("verifying delegation tokens")
+	for run.Proceed() {
+		work.Blocked(ts.current().checkKey(time.Now()))
+		select {
+		case <-time.After(keyCheckInterval):
+		case <-run.Ctx.Done():
+		}
+	}
 }
 
 func (ts *Tokens) maintain(ctx context.Context, log *slog.Logger) {
@@ -62,7 +80,7 @@ func (ts *Tokens) sweep(ctx context.Context) error {
 func expiredRemovals(x *index, now time.Time) (removals []controller.ObjectChange) {
 	for _, e := range x.entries {
 		if e.Expired(now) && len(removals) < sweepBatch {
-			removals = append(removals, controller.ObjectChange{Kind: objectKind, Name: e.ID, IfVersion: e.version})
+			removals = append(removals, controller.ObjectChange{Kind: ObjectKind, Name: e.ID, IfVersion: e.version})
 			period.DelegationTokenExpiry.FiredOnceIf(e.ExpiryMs < e.MaxMs, time.UnixMilli(e.ExpiryMs))
 			period.DelegationTokenLifetime.FiredOnceIf(e.ExpiryMs == e.MaxMs, time.UnixMilli(e.ExpiryMs))
 		}

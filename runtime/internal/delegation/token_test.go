@@ -116,3 +116,16 @@ func must(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
+
+func TestANodeNeedsTheKeyOfTheNewestUnexpiredToken(t *testing.T) {
+	x := &index{entries: []*entry{
+		{Token: Token{IssuedMs: 2, ExpiryMs: 20}, ownKey: true},
+		{Token: Token{IssuedMs: 3, ExpiryMs: 10}},
+		{Token: Token{IssuedMs: 1, ExpiryMs: 20}},
+	}}
+	for at, fails := range map[int64]bool{9: true, 10: false, 20: false} {
+		if err := x.checkKey(time.UnixMilli(at)); (err != nil) != fails {
+			t.Errorf("at %d: %v, want a failure: %t", at, err, fails)
+		}
+	}
+}

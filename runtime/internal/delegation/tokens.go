@@ -41,7 +41,7 @@ type Metadata interface {
 }
 
 // Tokens is a node's access to the cluster's tokens. It is safe for concurrent use. All
-// methods but Enabled and Warning require that tokens are enabled.
+// methods but Enabled, Warning and Sweeper require that tokens are enabled.
 type Tokens struct {
 	config   Config
 	metadata Metadata
@@ -64,16 +64,16 @@ func (ts *Tokens) Enabled() bool { return ts != nil && len(ts.config.key) > 0 }
 func (ts *Tokens) HMAC(id string) []byte { return ts.config.hmac(id) }
 
 // Stored returns the number of tokens in image.
-func Stored(image *controller.Image) int { return len(image.Objects(objectKind)) }
+func Stored(image *controller.Image) int { return len(image.Objects(ObjectKind)) }
 
 func (ts *Tokens) current() *index {
-	if x := ts.index.Load(); x.isOf(ts.metadata.Image().Objects(objectKind)) {
+	if x := ts.index.Load(); x.isOf(ts.metadata.Image().Objects(ObjectKind)) {
 		return x
 	}
 	ts.indexing.Lock()
 	defer ts.indexing.Unlock()
 	x := ts.index.Load()
-	if objects := ts.metadata.Image().Objects(objectKind); !x.isOf(objects) {
+	if objects := ts.metadata.Image().Objects(ObjectKind); !x.isOf(objects) {
 		x = x.updated(objects, ts.config)
 		ts.index.Store(x)
 	}
@@ -134,7 +134,7 @@ func (ts *Tokens) Expire(ctx context.Context, mac []byte, by security.Principal,
 	return ts.change(ctx, mac, func(e *entry) (Token, controller.ObjectChange, error) {
 		t, err := expire(e.Token, by, periodMs, time.Now())
 		if periodMs < 0 {
-			return t, controller.ObjectChange{Kind: objectKind, Name: t.ID}, err
+			return t, controller.ObjectChange{Kind: ObjectKind, Name: t.ID}, err
 		}
 		return t, put(t, e.version), err
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
+	"github.com/sluicehq/sluice/runtime/internal/delegation"
 )
 
 // items returns those of the source's items that are restored.
@@ -64,6 +65,14 @@ func (o *order) itemChanges(have, source []inventory.Item) []inventory.Item {
 	undeploys := func(item inventory.Item) bool { return item.Kind == inventory.Topology }
 	first := slices.DeleteFunc(slices.Clone(deletions), func(item inventory.Item) bool { return !undeploys(item) })
 	return slices.Concat(first, puts, slices.DeleteFunc(deletions, undeploys))
+}
+
+// noteTokens warns of what the source cannot know: a token that was expired after it was written.
+func (r *restorer) noteTokens() {
+	if slices.ContainsFunc(r.items(), func(item inventory.Item) bool { return item.Kind == delegation.ObjectKind }) {
+		addf(&r.report.Notes, "delegation tokens are restored, also any that were expired by hand since the restore point; "+
+			"keep them with the source's --delegation-token-key-file, or revoke all with a new key")
+	}
 }
 
 // restoreDefaults comes before the topics, which inherit them.

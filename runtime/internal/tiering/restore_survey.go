@@ -44,6 +44,7 @@ func (r *restorer) survey(ctx context.Context) error {
 		}
 	}
 	r.notePasswords(carried(r.view().Items(), r.source.Backup), r.items())
+	r.noteTokens()
 	for _, lacked := range r.source.Unused {
 		if r.Whole {
 			addf(&r.report.Lost, "the source itself lacked %s; --source restores from there", lacked)
