@@ -27,6 +27,8 @@ type Actor struct {
 	compacting bool
 	evicting   bool
 	lastAck    lastAck
+
+	oversizedIndex uint64 // of the entry that logOversized last told of
 }
 
 // Receive is the table of contents of the actor.
@@ -150,6 +152,7 @@ func (a *Actor) write(w *persistence.Write, then func(*core, error)) {
 func (a *Actor) send(list []*raftpb.Message) {
 	if len(list) > 0 {
 		a.addHints(list)
+		a.logOversized(list)
 		a.Exchange.SendNoCopy(a.group(), list)
 	}
 }
