@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -28,7 +29,7 @@ func readServerProperties(in Input, given map[string][]Origin, environ map[strin
 		Path: cmp.Or(values["server-properties"], in.Standard["server-properties"]), Environ: environ, Given: values, HTTP: in.Standard["http"], Properties: in.Properties,
 	}
 	kafkas.Variables, _ = strconv.ParseBool(cmp.Or(values["kafka-env"], in.Standard["kafka-env"])) // its own setting reports an error
-	kafkas.Unprefixed = in.Container || in.Flags["kafka-env"] != ""
+	kafkas.Unprefixed = (in.Container || in.Flags["kafka-env"] != "") && !configuresBroker(given)
 	kafkas.StartScript, kafkas.Overrides = in.StartScript, in.Overrides
 	kafkas.Unconfigured = in.StartScript || in.Container && onlyImageSettings(given)
 	switch data := given["data"]; {
@@ -42,6 +43,15 @@ func readServerProperties(in Input, given map[string][]Origin, environ map[strin
 		delete(values, "data")
 	}
 	return serverprops.Read(kafkas)
+}
+
+// configuresBroker reports whether sluice's own settings name, place or secure the node. A
+// variable such as NODE_ID is then its owner's, not Debezium's.
+func configuresBroker(given map[string][]Origin) bool {
+	return slices.ContainsFunc([]string{
+		"node", "broker-id", "kafka", "kafka-advertise", "cluster", "nats-url", "server-properties",
+		"broker-configs", "acls", "super-users", "sasl-mechanisms", "initial-users", "tls-cert",
+	}, func(name string) bool { return given[name] != nil })
 }
 
 // onlyImageSettings reports whether nothing is given but the two variables that the image sets.

@@ -36,6 +36,10 @@ var (
 	openByDefault = regexp.MustCompile(`^(authorizer\.class\.name|ssl\.(client\.auth|crl\.location|enabled\.protocols|cipher\.suites)|` +
 		`sasl\.enabled\.mechanisms|connections\.max\.reauth\.ms)$`)
 
+	// choosesProtocol matches the configs without which the listeners are PLAINTEXT.
+	choosesProtocol = regexp.MustCompile(`^((advertised\.)?listeners|listener\.security\.protocol\.map)$`)
+	securedProtocol = regexp.MustCompile(`(?i)\b(SSL|SASL_SSL|SASL_PLAINTEXT)(://|,|$)`)
+
 	listenerPrefix = regexp.MustCompile(`^listener\.name\.([^.]+)\.(?:(gssapi|oauthbearer|plain|scram-sha-256|scram-sha-512)\.)?`)
 )
 
@@ -80,6 +84,8 @@ func (t *translation) protects(key string, e endpoints) bool {
 	switch {
 	case strings.HasPrefix(config, "ssl."):
 		return uses["ssl"] && config != "ssl.endpoint.identification.algorithm" // its default is the strictest
+	case choosesProtocol.MatchString(config):
+		return !uses["ssl"] && !uses["sasl"]
 	case known && c.Passive:
 		return false
 	case guardsLogins.MatchString(config):
@@ -107,7 +113,8 @@ func (t *translation) offers(listener, mechanism string) bool {
 // other line does the same. Otherwise it returns "".
 func (t *translation) lostRestriction(key, value string) string {
 	_, _, config := splitKey(key)
-	if !openByDefault.MatchString(config) || value == "" || strings.EqualFold(value, "none") || t.values[key] == value {
+	restricts := openByDefault.MatchString(config) || choosesProtocol.MatchString(config) && securedProtocol.MatchString(value)
+	if !restricts || value == "" || strings.EqualFold(value, "none") || t.values[key] == value {
 		return ""
 	}
 	return key
