@@ -71,7 +71,7 @@ type Daemon struct {
 // waits for a quorum. ctx bounds only the start; the caller must call Stop. An error in
 // the options or in a topology matches [deploy.ErrBadConfig].
 func Start(ctx context.Context, o Options) (*Daemon, error) {
-	d, err := open(ctx, o)
+	d, err := open(ctx, o, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,8 @@ func (d *Daemon) stop(ctx context.Context) error {
 }
 
 // open checks the options and opens the store. Nothing listens for clients yet.
-func open(ctx context.Context, o Options) (_ *Daemon, err error) {
+// restart asks the caller to stop the daemon and open it again; it is nil if the caller cannot.
+func open(ctx context.Context, o Options, restart func()) (_ *Daemon, err error) {
 	debug := &diagnostics.Node{Settings: diagnostics.Describe(o.Version, o.Origins, o.Config.Kafka.Configs)}
 	d := &Daemon{o: o.withDefaults(&debug.Log), started: time.Now(), stopWatching: func() {}, done: make(chan struct{})}
 	d.out = progress{d.o.Progress, d.o.Log}
@@ -148,7 +149,7 @@ func open(ctx context.Context, o Options) (_ *Daemon, err error) {
 			d.zooKeeper.Close()
 		}
 	}()
-	if err := d.findBrokers(ctx); err != nil {
+	if err := d.findBrokers(ctx, restart != nil); err != nil {
 		return nil, badConfig{d.o.Config.ServerProperties.Locate(err, "zookeeper.connect")}
 	}
 	if d.o.Standalone {
@@ -176,7 +177,7 @@ func open(ctx context.Context, o Options) (_ *Daemon, err error) {
 		return nil, portTaken(err, "--cluster")
 	}
 	if d.zooKeeper != nil {
-		d.zooKeeper.Keep(d.fatal)
+		d.zooKeeper.Keep(d.fatal, restart)
 	}
 	d.allowNodeFaults()
 	dir := ""
@@ -210,6 +211,7 @@ func (d *Daemon) configure() (err error) {
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
 		return err
 	}
+	d.keepDefaultID()
 	if err := checkDataDirectory(*c); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/serverprops"
+	"github.com/sluicehq/sluice/runtime/node"
 )
 
 // exposures warns of each public listener without protection. Whoever declares one in the
@@ -55,6 +56,19 @@ func (d *Daemon) unreadVariables() []string {
 		return nil
 	}
 	return []string{"warning: the broker ignores " + strings.Join(names, ", ") + "; sluice serve --kafka-env reads them as Kafka's images do"}
+}
+
+// keepDefaultID keeps id 1 for a store of the releases that did not read Debezium's variables.
+func (d *Daemon) keepDefaultID() {
+	c, from := &d.o.Config, d.origin("broker-id")
+	if from != "BROKER_ID" && from != "NODE_ID" || c.BrokerID() == 1 || c.Cluster.On() || node.StandaloneID(c.Dir) != 1 {
+		return
+	}
+	d.out.warn("warning: %s has no effect: the data directory belongs to broker 1", from)
+	c.Kafka.Node = 1
+	if d.origin("node") == from {
+		c.Name = config.Default().Name
+	}
 }
 
 // sayStarted prints the words that Testcontainers and similar tools wait for in Kafka's log.

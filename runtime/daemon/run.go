@@ -32,20 +32,40 @@ const (
 //
 // With Options.Standalone, SIGTERM and SIGINT stop it too, a second signal stops it
 // without draining, and SIGHUP reloads the topology files and the certificates.
+//
+// A standalone broker with KAFKA_ZOOKEEPER_CONNECT is restarted once, as a cluster node, when
+// another registers there. Options.OnReady is then called again.
 func Run(ctx context.Context, o Options) error {
 	r := runner{}
-	starting, started := context.WithCancel(ctx)
-	defer started()
 	if o.Standalone {
 		r.signals = make(chan os.Signal, 4)
 		signal.Notify(r.signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 		defer signal.Stop(r.signals)
 		surviveClosedOutput()
-		starting, started = signal.NotifyContext(starting, os.Interrupt, syscall.SIGTERM)
-		defer started()
 	}
-	var err error
-	if r.Daemon, err = open(starting, o); err != nil {
+	starting, release := context.WithCancel(ctx)
+	defer release()
+	if o.Standalone {
+		starting, release = signal.NotifyContext(starting, os.Interrupt, syscall.SIGTERM)
+		defer release()
+	}
+	for {
+		if err := r.runOnce(ctx, starting, o); !errors.Is(err, errRestart) {
+			return err
+		}
+	}
+}
+
+// errRestart means that the daemon has stopped cleanly, and is to be started again.
+var errRestart = errors.New("restart")
+
+// runOnce runs one daemon. starting ends with ctx, or with the first signal to stop.
+func (r runner) runOnce(ctx, starting context.Context, o Options) (err error) {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	starting, started := context.WithCancel(starting)
+	defer started()
+	if r.Daemon, err = open(starting, o, func() { end(errRestart) }); err != nil {
 		if errors.Is(err, context.Canceled) { // stopped while it waited for ZooKeeper
 			return nil
 		}
@@ -88,8 +108,22 @@ func (r runner) run(ctx context.Context) error {
 		return r.stopErr
 	default:
 	}
+	if why == nil && errors.Is(context.Cause(ctx), errRestart) {
+		return r.stopForRestart()
+	}
 	r.out.say("draining: sources stop, sinks deliver; %s%s", backlog(r.node.Status()), r.forceHint())
 	return r.drain(why, asked)
+}
+
+// stopForRestart leaves signals to the next start, and does not tell systemd of a stop.
+func (r runner) stopForRestart() error {
+	r.out.say("another broker has registered in ZooKeeper: restarting as a cluster node")
+	ctx, cancel := context.WithTimeout(context.Background(), r.o.Config.Drain)
+	defer cancel()
+	if err := errors.Join(r.Stop(ctx), r.leftBehind()); err != nil {
+		return err
+	}
+	return errRestart
 }
 
 func (r runner) reloadOn(ctx context.Context, reloads, stopping <-chan struct{}) {

@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -14,7 +15,7 @@ import (
 )
 
 // findBrokers gives a broker with KAFKA_ZOOKEEPER_CONNECT its cluster settings, if it has peers.
-func (d *Daemon) findBrokers(ctx context.Context) (err error) {
+func (d *Daemon) findBrokers(ctx context.Context, canRestart bool) (err error) {
 	c := &d.o.Config
 	kafkas := c.ServerProperties
 	if kafkas == nil || kafkas.ZooKeeper == "" {
@@ -22,10 +23,12 @@ func (d *Daemon) findBrokers(ctx context.Context) (err error) {
 	}
 	self := kafkas.Discovery.Broker
 	self.ID, self.Dir, self.HasData = c.BrokerID(), c.Dir, persistence.Exists(c.Dir)
+	self.WasStandalone = node.StandaloneID(c.Dir) != 0
 	member, unfit := withNodePort(*c)
 	self.OpensPort = self.OpensPort && unfit == nil
+	self.Joinable = canRestart && unfit == nil
 	if d.zooKeeper, err = discovery.Register(ctx, kafkas.ZooKeeper, self, d.out.warn); err != nil {
-		return err
+		return errors.Join(err, unfit)
 	}
 	cluster, found := d.zooKeeper.Cluster()
 	if !found {
@@ -35,7 +38,7 @@ func (d *Daemon) findBrokers(ctx context.Context) (err error) {
 		return fmt.Errorf("form a cluster with the other brokers: %w", unfit)
 	}
 	*c = placedIn(cluster, member)
-	if d.isDefault("http") && c.HTTP != "" && self.ID != cluster.Voters[0] && sharesHost(cluster) {
+	if d.origin("http") == "default" && c.HTTP != "" && self.ID != cluster.Voters[0] && sharesHost(cluster) {
 		c.HTTP = "127.0.0.1:0"
 	}
 	d.out.say("cluster from ZooKeeper: bootstrap voters %v; other nodes reach this one at %s", cluster.Voters, cluster.Address)
@@ -83,6 +86,12 @@ func sharesHost(cluster discovery.Cluster) bool {
 	})
 }
 
-func (d *Daemon) isDefault(setting string) bool {
-	return slices.ContainsFunc(d.o.Origins, func(o config.Origin) bool { return o.Name == setting && o.From == "default" })
+// origin is the place that a setting comes from, or "" if the options do not say.
+func (d *Daemon) origin(setting string) string {
+	for _, o := range d.o.Origins {
+		if o.Name == setting {
+			return o.From
+		}
+	}
+	return ""
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -43,6 +44,15 @@ func readOwner(dir string) (owner, error) {
 		return owner{}, fmt.Errorf("%s is damaged: checksum mismatch", path)
 	}
 	return o, nil
+}
+
+// StandaloneID returns the broker id of the node that last ran standalone in dir. It is 0 if
+// there is none, or if the directory does not tell.
+func StandaloneID(dir string) int32 {
+	if o, _ := readOwner(dir); o.Standalone && persistence.Exists(dir) { // Open reports the error
+		return o.ID
+	}
+	return 0
 }
 
 // save writes the owner file if it has changed, or to renew its identity: an older copy that

@@ -24,7 +24,11 @@ type Broker struct {
 	ID      int32
 	Dir     string
 	HasData bool // Dir holds a store
-	Peers   Peers
+	// WasStandalone means that the store last ran standalone, so it can join no existing cluster.
+	WasStandalone bool
+	// Joinable means that the broker, if standalone, restarts with its node port for a later one.
+	Joinable bool
+	Peers    Peers
 	// OpensPort makes a new broker that finds no other a cluster of one, which they can join later.
 	OpensPort bool
 	// Listen is the HOST:PORT for other nodes. An empty host is every interface.

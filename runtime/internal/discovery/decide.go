@@ -54,14 +54,18 @@ func (v view) step(stored record) (next record, decided bool, err error) {
 	if err := v.conflictWith(stored); err != nil {
 		return stored, false, err
 	}
-	self := entry{v.address, v.HasData}
+	self := entry{v.address, v.HasData, v.WasStandalone}
 	switch {
 	case stored.isCluster():
 		return stored.with(v.ID, self), true, nil
 	case v.own.isCluster(): // ZooKeeper has lost it
 		return v.own.with(v.ID, self), true, nil
+	case v.own.Joinable && stored.Standalone == v.ID && len(stored.Brokers) > 0:
+		return record{Token: v.token, Voters: []int32{v.ID}, Brokers: stored.Brokers}.with(v.ID, self), true, nil
 	case v.own.Standalone != 0:
 		return v.own, true, nil
+	case v.standaloneRuns:
+		return stored.with(v.ID, self), false, nil
 	case v.leads && stored.Token != v.token: // the brokers of an earlier gathering may be gone
 		return record{Token: v.token}.with(v.ID, self), false, nil
 	case !v.leads || v.awaitsOthers(len(stored.Brokers)):
@@ -74,16 +78,31 @@ func (v view) step(stored record) (next record, decided bool, err error) {
 func (v view) conflictWith(stored record) error {
 	_, listed := stored.Brokers[v.ID]
 	switch {
-	case v.standaloneRuns:
-		return conflict(fmt.Sprintf("broker %d found no other broker at its start, and runs standalone; restart all brokers together", stored.Standalone))
+	case v.standaloneRuns && v.own.isCluster():
+		return conflict(fmt.Sprintf("broker %d runs standalone, without the data of this broker's cluster. "+
+			"Stop it, start the others, then start it with an empty volume", stored.Standalone))
+	case v.standaloneRuns && v.HasData:
+		return conflict(fmt.Sprintf("broker %d runs standalone, this broker has data too, and clusters cannot merge; give one an empty volume", stored.Standalone))
+	case v.standaloneRuns && (!v.Joinable || !stored.Joinable):
+		return conflict(fmt.Sprintf("broker %d runs standalone, and it or this broker cannot open a node port now; restart all brokers together", stored.Standalone))
 	case !listed && len(stored.Brokers) >= brokersMax:
 		return conflict(fmt.Sprintf("at most %d brokers find each other through ZooKeeper; %s", brokersMax, SetVoters))
-	case stored.isCluster() && (v.own.Standalone != 0 || v.own.isCluster() && v.own.Token != stored.Token):
+	case stored.isCluster() && v.hasOtherData(stored):
 		return conflict(fmt.Sprintf("brokers %v have formed a cluster without this broker's data. To join them, give this broker an empty volume. "+
 			"To keep its data, give them and ZooKeeper empty volumes, and restart all together", stored.ids()))
 	}
 	return nil
 }
+
+// hasOtherData reports whether the broker's store belongs to another cluster than the stored one.
+func (v view) hasOtherData(stored record) bool {
+	if v.own.isCluster() {
+		return v.own.Token != stored.Token
+	}
+	return v.WasStandalone && !stored.Brokers[v.ID].WasStandalone
+}
+
+func (v view) standalone() record { return record{Standalone: v.ID, Joinable: v.Joinable} }
 
 func (v view) awaitsOthers(present int) bool {
 	expectsMore := !v.HasData && v.Peers >= PeersPossible && present < votersMax
@@ -96,7 +115,7 @@ func (v view) conclude(r record) (record, error) {
 	withData := slices.DeleteFunc(r.ids(), func(id int32) bool { return !r.Brokers[id].HasData })
 	switch {
 	case len(ids) == 1 && (v.HasData || !v.OpensPort):
-		return record{Standalone: v.ID}, nil
+		return v.standalone(), nil
 	case len(withData) > 1:
 		return r, conflict(fmt.Sprintf("brokers %v each have data, and clusters cannot merge; give all but one an empty volume. "+
 			"If they were one cluster, %s", withData, SetVoters))

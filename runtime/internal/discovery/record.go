@@ -2,7 +2,7 @@
 //
 // They agree on a cluster's bootstrap voters in one persistent znode, which each member also keeps
 // on disk and restores if ZooKeeper loses it. All else is left to Raft. A broker that finds no
-// other runs standalone, and keeps later ones from starting a second cluster.
+// other runs standalone, and restarts as the only bootstrap voter when a new one registers.
 package discovery
 
 import (
@@ -29,12 +29,13 @@ const (
 // record is what the brokers of one ZooKeeper agree on. It is in one of three states:
 //
 //   - Gathering: neither Voters nor Standalone is set. Brokers add themselves.
-//   - Standalone: it counts only while that broker has a session.
+//   - Standalone: it counts only while that broker has a session. If it is Joinable, new brokers add themselves.
 //   - Cluster: Token and Voters never change again. Brokers add themselves and update their addresses.
 type record struct {
 	// Token is random, and chosen by the broker that began the gathering.
 	Token      string          `json:"token,omitempty"`
 	Standalone int32           `json:"standalone,omitempty"`
+	Joinable   bool            `json:"joinable,omitempty"`
 	Voters     []int32         `json:"voters,omitempty"`
 	Brokers    map[int32]entry `json:"brokers,omitempty"`
 }
@@ -42,6 +43,8 @@ type record struct {
 type entry struct {
 	Address string `json:"address"` // of the node port
 	HasData bool   `json:"hasData,omitempty"`
+	// WasStandalone lasts until the broker has opened its store as a member.
+	WasStandalone bool `json:"wasStandalone,omitempty"`
 }
 
 func (r record) isCluster() bool { return len(r.Voters) > 0 }

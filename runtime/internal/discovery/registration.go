@@ -68,6 +68,7 @@ func (r *Registration) awaitDecision(ctx context.Context) error {
 	if port != nil {
 		defer func() { _ = port.Close() }()
 	}
+	r.view.Joinable = r.view.Joinable && port != nil
 	told := map[bool]bool{} // once of a conflict, and once of an outage
 	for {
 		r.view.dialed = r.view.dialed || wasDialed(port)
@@ -97,7 +98,7 @@ func (r *Registration) stopsWaiting(obstacle error) (standalone bool, err error)
 		first := r.ensemble.Servers[0]
 		standalone, err = r.view.withoutZooKeeper(obstacle, strings.HasPrefix(first, "localhost:") || strings.HasPrefix(first, "127."))
 		if standalone {
-			r.view.own = record{Standalone: r.view.ID}
+			r.view.own = r.view.standalone()
 			r.warn("warning: cannot ask ZooKeeper for other brokers (%v), so this one runs standalone", obstacle)
 		}
 		return standalone, err
@@ -205,7 +206,9 @@ func (r *Registration) Cluster() (Cluster, bool) {
 
 // Keep stores the decision in the data directory, which the node must have accepted by now, and
 // keeps it in ZooKeeper until Close. It calls fatal if another cluster has taken its place there.
-func (r *Registration) Keep(fatal func(error)) {
+// It calls restart once, when a standalone broker has become a member and has to Register again.
+func (r *Registration) Keep(fatal func(error), restart func()) {
+	r.view.HasData, r.view.WasStandalone = true, !r.view.own.isCluster()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	r.stop = func() {
@@ -224,6 +227,10 @@ func (r *Registration) Keep(fatal func(error)) {
 			}
 			if !bytes.Equal(before, r.view.own.encode()) {
 				r.save()
+			}
+			if r.view.WasStandalone && r.view.own.isCluster() {
+				restart()
+				return
 			}
 		}
 	})

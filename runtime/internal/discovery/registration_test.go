@@ -27,7 +27,7 @@ func join(t *testing.T, connect string, b Broker, voters ...int32) {
 	if c, _ := r.Cluster(); !slices.Equal(c.Voters, voters) {
 		t.Errorf("broker %d has the voters %v, want %v", b.ID, c.Voters, voters)
 	}
-	r.Keep(func(err error) { t.Errorf("broker %d was stopped: %v", b.ID, err) })
+	r.Keep(func(err error) { t.Errorf("broker %d was stopped: %v", b.ID, err) }, func() { t.Errorf("broker %d was restarted", b.ID) })
 }
 
 func TestBrokersKeepTheirVotersWhenZooKeeperLosesItsData(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/sluicehq/sluice/internal/client/zookeeper"
 	"github.com/sluicehq/sluice/runtime/internal/discovery"
-	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 	"github.com/sluicehq/sluice/topologies/flume"
@@ -103,7 +102,7 @@ func (t *translation) zooKeeperBroker(l *Line, m member) {
 	d.Host = m.told(m.interBroker).host
 	d.Listeners = m.publishedListeners()
 	d.NeedsACLs = strings.EqualFold(t.values[zooKeeperACLKey], "true")
-	d.Peers, d.OpensPort = t.expectedPeers(m)
+	d.Peers, d.OpensPort = t.expectedPeers(m), t.replicates() != nil
 	if protocol.TLS() {
 		d.TLS, d.Keystore = true, m.interBroker
 	}
@@ -115,21 +114,15 @@ func (t *translation) zooKeeperBroker(l *Line, m member) {
 // numberedHost matches names such as kafka1 and broker-0.example.com.
 var numberedHost = regexp.MustCompile(`^[a-zA-Z_-]+[0-9]+(\.|$)`)
 
-// expectedPeers reads the signs of other brokers. They decide only how long a new broker waits,
-// and whether it opens its node port for later ones.
-func (t *translation) expectedPeers(m member) (peers discovery.Peers, opensPort bool) {
+// expectedPeers reads the signs of other brokers. They decide only how long a new broker waits.
+func (t *translation) expectedPeers(m member) discovery.Peers {
 	switch {
-	case t.replicates() != nil:
-		return discovery.PeersLikely, true
-	case m.id >= 2 && m.id <= 9: // a lone broker is 0, 1 or something like 1001
-		peers = discovery.PeersLikely
+	case t.replicates() != nil, m.id >= 2 && m.id <= 9: // a lone broker is 0, 1 or something like 1001
+		return discovery.PeersLikely
 	case numberedHost.MatchString(m.told(m.interBroker).host):
-		peers = discovery.PeersPossible
-	default:
-		return discovery.PeersUnlikely, false
+		return discovery.PeersPossible
 	}
-	// Kafka's default is 3, so a lone broker sets it.
-	return peers, t.values["offsets.topic.replication.factor"] == "" && m.protocols[m.interBroker] == security.Plaintext
+	return discovery.PeersUnlikely
 }
 
 // discoveredPort is the address for other nodes, on the interface of the inter-broker listener.

@@ -25,7 +25,7 @@ func TestALoneBrokerOpensNoNodePortWithoutASignOfOthers(t *testing.T) {
 	const numbered = "KAFKA_ADVERTISED_HOST_NAME=kafka1\n"
 	for variables, want := range map[string]bool{
 		"KAFKA_ADVERTISED_HOST_NAME=10.0.0.1": false,
-		numbered:                              true,
+		numbered:                              false,
 		numbered + "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1": false,
 		"KAFKA_DEFAULT_REPLICATION_FACTOR=2":                  true,
 	} {
