@@ -30,7 +30,7 @@ VOLUME /var/lib/sluice
 # Kafka (internal and external listener), the HTTP API, NATS.
 EXPOSE 9092 19092 8484 6222
 ENV SLUICE_DATA=/var/lib/sluice SLUICE_KAFKA_ENV=true KAFKA_HOME=/opt/kafka LANG=C.UTF-8
-HEALTHCHECK --interval=5s --timeout=10s --start-period=60s CMD ["/sluice", "health", "--container"]
+HEALTHCHECK --interval=5s --timeout=10s --start-period=60s CMD ["/usr/lib/sluice/health"]
 ENTRYPOINT ["/usr/lib/sluice/entrypoint"]
 CMD ["serve", "--container"]
 

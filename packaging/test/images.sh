@@ -90,14 +90,37 @@ echo false >"$work/broken.sh"
 exits 78 'broken.sh failed' --volume "$work/broken.sh:/docker-entrypoint-initdb.d/broken.sh" sluice
 exits 78 'HOSTNAME_COMMAND: the command failed' --env HOSTNAME_COMMAND=no-such-program sluice
 exits 78 'PORT_COMMAND: the command failed' --env PORT_COMMAND=true --env 'KAFKA_LISTENERS=PLAINTEXT://:_{PORT_COMMAND}' sluice
+exits 78 'CUSTOM_INIT_SCRIPT failed' --env 'CUSTOM_INIT_SCRIPT=false; true' sluice
 exits 2 'password=PASSWORD' sluice kafka-storage format --add-scram 'SCRAM-SHA-256=[name=alice]'
 exits 2 'unknown command "topik"' sluice topik
 
-step "a topic that cannot be created holds up no other"
-start --env 'KAFKA_CREATE_TOPICS=wide:1:3,bad:x,good:1:1:compact' sluice
+step "SIGTERM ends a start step"
+echo 'sleep 600' >"$work/slow.sh"
+start --volume "$work/slow.sh:/docker-entrypoint-initdb.d/slow.sh" sluice
+eventually says 'running .*slow.sh' podman logs node
+podman stop node
+says '^143$' podman wait node
+
+step "a topic that cannot be created fails the health check, and holds up no other"
+start --read-only --read-only-tmpfs=false --env 'KAFKA_CREATE_TOPICS=wide:1:3,bad:x,,good:1:1:compact' sluice
 eventually says 'cleanup.policy=compact' "$sluice" kafka-topics --bootstrap-server localhost:9092 --describe --topic good
-says 'cannot create wide:1:3 yet' podman logs node
-says "'bad:x' is not created" podman logs node
+says "cannot create 'wide:1:3'" podman logs node
+says "cannot create 'bad:x'.*NAME:PARTITIONS" podman logs node
+! podman healthcheck run node || fail "a node without its topics is called healthy"
+"$sluice" topic create wide
+"$sluice" topic create bad
+healthy
+
+step "the node stops with 0, and is healthy after a restart"
+podman stop --time 45 node
+says '^0$' podman wait node
+podman start node
+healthy
+
+step "a tool that is the command finds files in /home/appuser"
+echo client.id=init >"$work/client.properties"
+says '^good$' podman run --rm --network container:node --volume "$work/client.properties:/home/appuser/client.properties" \
+  sluice kafka-topics --bootstrap-server localhost:9092 --command-config client.properties --list
 
 # The variables and scripts of Testcontainers' Kafka modules, in outline.
 kafka=(--env CLUSTER_ID=4L6g3nShT-eMCtK--X86sw --env KAFKA_NODE_ID=1 --env 'KAFKA_PROCESS_ROLES=broker,controller'

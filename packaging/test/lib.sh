@@ -24,6 +24,10 @@ finish() {
   echo "--- ${skipped:-$result}: $test_name"
 }
 trap finish EXIT
+# Without these, finish would see the status of the last command before the signal.
+trap 'exit 129' HUP
+trap 'exit 130' INT
+trap 'exit 143' TERM
 trap 'echo "${BASH_SOURCE[0]}:$LINENO: failed: $BASH_COMMAND" >&2' ERR
 
 skip() { echo "    ${0##*/}:${BASH_LINENO[-2]}: $*" && skipped=SKIP && exit 0; }

@@ -6,6 +6,10 @@ exit_usage=2
 # shellcheck disable=SC2034
 exit_config=78
 
+# Process 1 ignores a signal that it has no handler for.
+trap 'exit 143' TERM
+trap 'exit 130' INT
+
 # fail CODE MESSAGE
 fail() {
   echo "error: $2" >&2
