@@ -7,6 +7,13 @@ import (
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
+// fillProtocolMap adds the default of the image confluent-local, if a listener needs it.
+func (v *variables) fillProtocolMap() {
+	if _, listens := v.protocols()["PLAINTEXT_HOST"]; listens {
+		v.fill(protocolMapKey, "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT", imageDefault)
+	}
+}
+
 // fillKRaft adds what the images of Debezium and Bitnami take from Kafka's sample files.
 // The other images do not start without it. declared means that the user has set listeners.
 func (v *variables) fillKRaft(declared bool) {

@@ -121,6 +121,7 @@ func addVariables(r *Result, in Input, file, overrides []flume.Property) []flume
 		v.put("advertised.listeners", "PLAINTEXT://localhost:9092", imageDefault) // as in Apache's image
 	}
 	v.deriveListeners()
+	v.fillProtocolMap()
 	v.fillKRaft(declared)
 	v.restoreListenerNames()
 	v.secretFiles(files)

@@ -176,6 +176,10 @@ func TestVariablesAreReadAsKafkasImagesReadThem(t *testing.T) {
 			variables: "BROKER_ID=4", files: words{mounts: mounted("/kafka/data"), debeziumFile: "broker.id=0\nnum.partitions=2"},
 			want: words{"data": "/kafka/data/4", "node": "n4", "num-partitions": "2"},
 		},
+		"confluent-local's protocol map": {
+			variables: "KAFKA_LISTENERS=PLAINTEXT://:1,PLAINTEXT_HOST://:2,CONTROLLER://:3\nKAFKA_CONTROLLER_QUORUM_VOTERS=1@a:3",
+			want:      words{"kafka": "PLAINTEXT://:1,PLAINTEXT_HOST://:2"},
+		},
 		"wurstmeister's": {
 			variables: "KAFKA_BROKER_ID=-1\nKAFKA_LISTENERS=PLAINTEXT://:9092\nKAFKA_ADVERTISED_HOST_NAME=out\nKAFKA_CREATE_TOPICS=a:1:1", files: words{mounts: mounted("/kafka")},
 			want: words{"kafka-advertise": "PLAINTEXT://out:9092", "data": "/kafka/data/1"},
