@@ -22,7 +22,7 @@ const (
 var cacheAccess sync.Mutex
 
 // storeRenewal puts a renewed ticket in the place of its predecessor in the cache at path.
-// It leaves alone a cache that kinit has filled anew or kdestroy has removed.
+// It leaves alone a cache that kinit has rewritten or kdestroy has removed.
 //
 // It writes in place, under the lock that MIT's and Heimdal's libraries take. kinit replaces the
 // file without that lock, so a rename could undo a concurrent kinit; a write to the old file cannot.

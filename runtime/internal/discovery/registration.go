@@ -89,7 +89,7 @@ func (r *Registration) awaitDecision(ctx context.Context) error {
 	}
 }
 
-// stopsWaiting judges a poll that has decided nothing.
+// stopsWaiting decides whether to go on after an inconclusive poll.
 func (r *Registration) stopsWaiting(obstacle error) (standalone bool, err error) {
 	r.view.waited = time.Since(r.since)
 	_, isConflict := errors.AsType[conflict](obstacle)

@@ -38,8 +38,8 @@ var (
 	wordForm = regexp.MustCompile(`^[a-z]{1,15}$`)
 )
 
-// judge gives each property its line, and keeps the values that count.
-func (t *translation) judge(properties []flume.Property) {
+// classify gives each property its line, and keeps the values that count.
+func (t *translation) classify(properties []flume.Property) {
 	last := map[string]flume.Property{}
 	for _, p := range properties {
 		last[p.Key] = p
@@ -56,7 +56,7 @@ func (t *translation) judge(properties []flume.Property) {
 			if p.Key == zooKeeperKey || p.Key == zooKeeperACLKey {
 				t.values[p.Key] = text
 			}
-			if !t.judgeForeign(l, afterSecret) {
+			if !t.classifyForeign(l, afterSecret) {
 				unknown[l] = text
 			}
 			afterSecret = afterSecret && l.Key == masked || topologies.IsSecret(l.Key) && l.Key != masked
@@ -87,18 +87,18 @@ func (t *translation) judge(properties []flume.Property) {
 		default:
 			config := *c
 			config.Sensitive = c.Sensitive || value != text // a provider's value is not repeated
-			t.judgeConfig(l, &config, value)
+			t.classifyConfig(l, &config, value)
 		}
 	}
 	for _, l := range t.Lines {
 		if value, ok := unknown[l]; ok {
-			t.judgeUnknown(l, value)
+			t.classifyUnknown(l, value)
 		}
 	}
 }
 
-// judgeForeign reports whether it recognizes a line that is no broker config of today's Kafka.
-func (t *translation) judgeForeign(l *Line, afterSecret bool) bool {
+// classifyForeign reports whether it recognizes a line that is no broker config of today's Kafka.
+func (t *translation) classifyForeign(l *Line, afterSecret bool) bool {
 	switch {
 	case l.Key == zooKeeperKey: // quorum says more
 		l.Verdict = NoEffect
@@ -119,8 +119,8 @@ func (t *translation) judgeForeign(l *Line, afterSecret bool) bool {
 	return true
 }
 
-// judgeUnknown needs the values of all known keys.
-func (t *translation) judgeUnknown(l *Line, value string) {
+// classifyUnknown needs the values of all known keys.
+func (t *translation) classifyUnknown(l *Line, value string) {
 	_, _, config := splitKey(l.Key)
 	kind, meant, hint := "config", "", "remove the line"
 	if near := configs.Broker.Nearest(strings.ToLower(config)); near != "" {
@@ -136,9 +136,9 @@ func (t *translation) judgeUnknown(l *Line, value string) {
 	t.cannotApply(l, meant, codeUnknown, fmt.Sprintf("unknown %s %q", kind, l.Key), hint)
 }
 
-// judgeConfig is more lenient than --broker-configs: see unapplied. An image may drop a
+// classifyConfig is more lenient than --broker-configs: see unapplied. An image may drop a
 // variable, but a file with a malformed value starts no Kafka.
-func (t *translation) judgeConfig(l *Line, c *configs.Config, value string) {
+func (t *translation) classifyConfig(l *Line, c *configs.Config, value string) {
 	value = t.adapt(l, c, value)
 	err := c.Check(value)
 	switch {

@@ -95,7 +95,7 @@ func Read(in Input) (*Result, error) {
 		return nil, err
 	}
 	options := javaOptions(in.Environ, in.Properties)
-	t.judge(addTruststore(properties, options))
+	t.classify(addTruststore(properties, options))
 	t.unusedVariables()
 	overrides, _ := configs.AtStart(in.Given["broker-configs"]) // its own setting reports an error
 	maps.Copy(t.values, overrides)
