@@ -67,7 +67,7 @@ func (a Address) Dial(ctx context.Context) (*Conn, error) {
 // Close ends the session, and with it the claims. Those of a broken connection last until it expires.
 func (c *Conn) Close() {
 	close(c.closing)
-	<-c.ended
+	<-c.ended //nolint:errcheck // after an error, the session expires by itself
 }
 
 func (c *Conn) atTop(name string) string {
