@@ -137,7 +137,7 @@ func publishesOnLoopbackOnly(t *testing.T, f composeFile) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range []string{"CGO_ENABLED=0", "\nFROM scratch\n", "\nUSER 65532:65532\n", "\nVOLUME /var/lib/sluice\n", "\nENTRYPOINT [\"/sluice\"]\n"} {
+	for _, line := range []string{"CGO_ENABLED=0", "chmod ug-s", "\nUSER 65532:65532\n", "\nVOLUME /var/lib/sluice\n", "\nENTRYPOINT [\"/usr/lib/sluice/entrypoint\"]\n"} {
 		if !strings.Contains(string(docker), line) {
 			t.Errorf("the Dockerfile has no %q", line)
 		}
