@@ -72,7 +72,7 @@ func TestASharedLabelGrowsOnlyByNewTraffic(t *testing.T) {
 	}
 }
 
-func TestRecentFiguresCoverOneToTwoWindows(t *testing.T) {
+func TestRecentValuesCoverOneToTwoWindows(t *testing.T) {
 	start := sample{at: time.Unix(1000, 0)}
 	e := &JMXExporter{older: start, newer: start}
 	for age := time.Duration(0); age < 5*window; age += window / 4 {

@@ -17,11 +17,11 @@ const window = time.Minute
 // JMXExporter serves the metrics of jmxMetrics. It is safe for concurrent use.
 type JMXExporter struct {
 	mu sync.Mutex
-	// Recent figures are differences from older. newer replaces it when it is a window old.
+	// Recent values are differences from older. newer replaces it when it is a window old.
 	older, newer sample
 }
 
-// sample has the cumulative figures from which recent ones are derived.
+// sample has the cumulative values from which recent ones are derived.
 type sample struct {
 	at      time.Time
 	latency map[string]requeststats.Histogram // by API

@@ -1,4 +1,4 @@
-// Package brokermetrics turns the state and counters of a node's broker into the figures that
+// Package brokermetrics turns the state and counters of a node's broker into the values that
 // a Kafka broker reports, and serves them under the names of Strimzi's JMX exporter rules.
 package brokermetrics
 
