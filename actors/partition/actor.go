@@ -28,7 +28,7 @@ type Actor struct {
 	evicting   bool
 	lastAck    lastAck
 
-	oversizedIndex uint64 // of the entry that logOversized last told of
+	oversizedIndex uint64 // of the entry that logOversized last logged
 }
 
 // Receive is the table of contents of the actor.

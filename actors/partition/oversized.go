@@ -5,7 +5,7 @@ import "go.etcd.io/raft/v3/raftpb"
 // oversizedEntry is above any entry that a cluster node writes, and below a frame between nodes.
 const oversizedEntry = replicatedMax + 512<<10
 
-// logOversized tells once of a batch that the node took while it ran standalone, and that the
+// logOversized logs, once, a batch that the node took while it ran standalone, and that the
 // transport drops. Raft sends so large an entry in a message of its own.
 func (a *Actor) logOversized(list []*raftpb.Message) {
 	for _, m := range list {
