@@ -257,6 +257,9 @@ func (g *gateway) report(s *session, m *member, text []byte) (*Orders, error) {
 	if !s.reports.Allow() {
 		return nil, fmt.Errorf("too many reports: the limit is one in %s", MinReportGap)
 	}
+	if !g.node.Current() { // after a pause of this node, an old report would pass for the latest
+		return nil, errNotServing
+	}
 	r, err := decodeReport(text, s.name)
 	if err != nil {
 		return nil, err

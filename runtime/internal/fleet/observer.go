@@ -94,7 +94,7 @@ func (h *FleetHost) complete(stored row[storedHost], nodeStarted, now time.Time)
 		}
 		return
 	}
-	if s.Final != nil && s.Final.At.After(h.LastSeen) && !h.Stopping {
+	if s.Final != nil && s.Final.replaces(h) {
 		h.LastSeen, h.HostSummary = s.Final.At, s.Final.HostSummary
 	}
 	h.Node, h.InRate, h.OutRate = "", 0, 0

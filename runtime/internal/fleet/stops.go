@@ -1,7 +1,9 @@
 package fleet
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,6 +25,15 @@ const (
 type finalReport struct {
 	At time.Time `json:"at"`
 	HostSummary
+}
+
+// replaces reports whether f is newer than what was last heard of a disconnected host. A host also
+// reports while it drains, and that is all that the other nodes remember once its own node is down.
+func (f *finalReport) replaces(heard *FleetHost) bool {
+	if heard.Stopping {
+		return !bytes.Equal(encode(heard.counts()), encode(f.HostSummary)) // the same report has more details as heard
+	}
+	return f.At.After(heard.LastSeen)
 }
 
 // counts returns s without what describes a running process.
@@ -69,7 +80,11 @@ func (h *FleetHost) markStopped() {
 
 // storeFinalReport serves a host that exits once it has the answer.
 func (g *gateway) storeFinalReport(ctx context.Context, s *session) error {
-	return retryConflicts(ctx, func() error { return g.updateFinalReports(ctx, []*session{s}, true) })
+	err := retryConflicts(ctx, func() error { return g.updateFinalReports(ctx, []*session{s}, true) })
+	if err == nil && !s.finalStored.Load() {
+		return errors.New("the report is not stored: the host has just been removed, or has reconnected")
+	}
+	return err
 }
 
 // recordStops stores the last reports of hosts that went in the middle of a clean stop, and deletes those of hosts that are back.
@@ -96,6 +111,10 @@ func (g *gateway) updateFinalReports(ctx context.Context, sessions []*session, e
 		}
 		old := g.hosts.get(cluster.image, s.name)
 		if old.value == nil || old.value.Digest != s.digest() || !closed && old.value.Final == nil {
+			continue
+		}
+		if closed && !exiting && old.value.Final != nil && old.value.Final.At.After(heard) {
+			s.finalStored.Store(true) // the host has finished its stop at another node
 			continue
 		}
 		h := *old.value
