@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -22,8 +23,8 @@ type knownFault struct {
 // knownFaults is the only list of excused failures. A fix, or the next release, removes a line.
 var knownFaults []knownFault
 
-// historyShown is how many steps a failure prints.
-const historyShown = 40
+// How many steps a failure prints, and its summary.
+const historyShown, summarySteps = 40, 5
 
 // journal records the steps and the first failure of a run. It is safe for concurrent use.
 type journal struct {
@@ -36,13 +37,15 @@ type journal struct {
 	watchdog *watchdog
 	met      sync.Map // the checks that have met a known fault
 
-	mu    sync.Mutex
-	steps []string
+	mu      sync.Mutex
+	steps   []string
+	failure string // of a check; the harness and the watchdog report to the test itself
 }
 
 func newJournal(t *testing.T) *journal {
 	j := &journal{t: t, began: time.Now()}
 	j.ctx, j.stop = context.WithCancel(t.Context())
+	t.Cleanup(j.summarizeFailure)
 	j.watchdog = startWatchdog(j)
 	j.note("known faults: %d", len(knownFaults))
 	for _, f := range knownFaults {
@@ -79,6 +82,20 @@ func (j *journal) check(what string, err error) {
 	j.stop()
 	j.note("FAILED: %s", what)
 	j.t.Errorf("%.4000s", failure)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.failure = cmp.Or(j.failure, failure)
+}
+
+// summarizeFailure follows the logs of the nodes, since CI may keep only the last lines of the output.
+func (j *journal) summarizeFailure() {
+	if !j.t.Failed() {
+		return
+	}
+	steps := j.history(summarySteps)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.t.Logf("seed %d has failed after:\n%s\n%.4000s", harness.Seed(), steps, strings.ReplaceAll(j.failure, "\n", "; "))
 }
 
 // must is check for the test's own goroutine, which it ends after any failure of the run.
@@ -103,10 +120,10 @@ func (j *journal) notePassed() {
 	j.note("seed %d has passed%s", harness.Seed(), excused)
 }
 
-func (j *journal) history() string {
+func (j *journal) history(steps int) string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return strings.Join(j.steps[max(0, len(j.steps)-historyShown):], "\n")
+	return strings.Join(j.steps[max(0, len(j.steps)-steps):], "\n")
 }
 
 // identities checks that no offset or id ever names two things. It is safe for concurrent use.

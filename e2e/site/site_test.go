@@ -192,7 +192,7 @@ func (s *site) end(flags string) {
 	s.writers.stop()
 	s.readers.stop()
 	if s.t.Failed() {
-		s.t.Logf("seed %d, %+v. The last steps:\n%s\nreplay: .ci/site %s %[1]d", harness.Seed(), s.layout, s.history(), flags)
+		s.t.Logf("seed %d, %+v. The last steps:\n%s\nreplay: .ci/site %s %[1]d", harness.Seed(), s.layout, s.history(historyShown), flags)
 	}
 }
 

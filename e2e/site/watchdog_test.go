@@ -27,7 +27,7 @@ func startWatchdog(j *journal) *watchdog {
 	w := &watchdog{
 		passed: make(chan string),
 		fail: func(lastCheck string) { // not through check, which drops it if the run hangs after a failure
-			j.t.Errorf("the run hangs: nothing for %v after the check %q%s\nThe last steps:\n%s", stepMax, lastCheck, stepsUnderWay(), j.history())
+			j.t.Errorf("the run hangs: nothing for %v after the check %q%s\nThe last steps:\n%s", stepMax, lastCheck, stepsUnderWay(), j.history(historyShown))
 			j.stop()
 		},
 		abort: func() { panic("the run does not end" + stepsUnderWay()) },
