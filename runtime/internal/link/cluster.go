@@ -278,6 +278,22 @@ func (c *cluster) list(ctx context.Context, which bound, ids []partition.ID) (fo
 	return found, nil
 }
 
+// listAll is list for an operation, which has no next pass. It waits for elections, up to stepTimeout.
+func (c *cluster) listAll(ctx context.Context, which bound, ids []partition.ID) (found offsets, err error) {
+	_ = retry(ctx, stepTimeout, func() error {
+		if found, err = c.list(ctx, which, ids); !isTransient(err) {
+			return nil
+		}
+		return err
+	})
+	return found, err
+}
+
+// isTransient is false for nil, and for an error that a broker would repeat.
+func isTransient(err error) bool {
+	return kerr.IsRetriable(err) || err != nil && !errors.As(err, new(*kerr.Error))
+}
+
 // position is where to fetch a partition from.
 type position struct {
 	id partition.ID

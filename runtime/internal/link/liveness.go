@@ -140,12 +140,12 @@ func askPrimary(ctx context.Context, to kmsg.Requestor) (a primaryAnswer) {
 // checkUnwritten watches topics in c for quietFor, and names those that producers write to.
 func checkUnwritten(ctx context.Context, c *cluster, where string, topics []mirror) error {
 	ids := partitionsOf(topics...)
-	before, err := c.list(ctx, highWatermark, ids)
+	before, err := c.listAll(ctx, highWatermark, ids)
 	if err != nil || len(ids) == 0 {
 		return err
 	}
 	sleep(ctx, quietFor)
-	after, err := c.list(ctx, highWatermark, ids)
+	after, err := c.listAll(ctx, highWatermark, ids)
 	for id, end := range after {
 		if end != before[id] {
 			return fmt.Errorf("producers still write to %s %s; stop them", id.Topic, where)

@@ -117,7 +117,7 @@ func estimate(ctx context.Context, s *session, source side, mirrors []mirror, fa
 		}
 	}
 	ids, sizes := partitionsOf(mirrors...), offsets{}
-	starts, err := source.list(ctx, logStart, ids)
+	starts, err := source.listAll(ctx, logStart, ids)
 	s.fail("", atSource("list offsets", err))
 	for _, m := range mirrors {
 		id := partition.ID{Topic: m.Topic}

@@ -24,8 +24,10 @@ type reader struct {
 	isolation int8  // with readUncommitted it also returns markers
 	bytes     int32 // of a fetch; 0: readBytes
 	throttle  throttleFunc
-	records   []*kgo.Record
-	err       error
+	// skipDeleted goes on at the log start when that overtakes the reader.
+	skipDeleted bool
+	records     []*kgo.Record
+	err         error
 }
 
 // throttleFunc waits after a fetch of so many bytes. Nil means no limit.
@@ -62,7 +64,7 @@ func (s side) read(id partition.ID, from, end int64, isolation int8) *reader {
 func (r *reader) next(ctx context.Context) *kgo.Record {
 	for len(r.records) == 0 && r.at.offset < r.end && r.err == nil {
 		_ = retry(ctx, requestTimeout, func() error {
-			if r.err = r.fill(ctx); r.err == nil || errors.As(r.err, new(*kerr.Error)) && !kerr.IsRetriable(r.err) {
+			if r.err = r.fill(ctx); !isTransient(r.err) {
 				return nil
 			}
 			if known, _, err := r.c.topics(ctx); err == nil {
@@ -70,6 +72,11 @@ func (r *reader) next(ctx context.Context) *kgo.Record {
 			}
 			return r.err
 		})
+		if r.skipDeleted && isOutOfRange(r.err) {
+			if start, moved := r.c.startAfter(ctx, r.at.id, r.at.offset); moved {
+				r.at.offset, r.err = start, nil
+			}
+		}
 	}
 	if len(r.records) == 0 {
 		return nil
@@ -77,6 +84,14 @@ func (r *reader) next(ctx context.Context) *kgo.Record {
 	first := r.records[0]
 	r.records = r.records[1:]
 	return first
+}
+
+func isOutOfRange(err error) bool { return errors.Is(err, kerr.OffsetOutOfRange) }
+
+// startAfter returns the log start, and whether that explains why offset is out of range.
+func (c *cluster) startAfter(ctx context.Context, id partition.ID, offset int64) (start int64, moved bool) {
+	starts, err := c.listAll(ctx, logStart, []partition.ID{id})
+	return starts[id], err == nil && starts[id] > offset
 }
 
 func (r *reader) fill(ctx context.Context) error {

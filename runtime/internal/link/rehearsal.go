@@ -195,7 +195,7 @@ func checkSourceHas(ctx context.Context, s *session, topics map[string]sourceTop
 			return fmt.Errorf("topic %s was deleted, recreated or scaled down at the source", m.Topic)
 		}
 	}
-	ends, err := s.source.list(ctx, highWatermark, partitionsOf(mirrors...))
+	ends, err := s.source.listAll(ctx, highWatermark, partitionsOf(mirrors...))
 	for id, end := range ends {
 		if end < offsetAt(s.view().mirrors[id.Topic].Ends, id.Index) {
 			return fmt.Errorf("the source has lost records of %s", id)

@@ -51,8 +51,8 @@ func (f *failback) readFork(ctx context.Context, m mirror) (forkedTopic, error) 
 			shared = append(shared, id)
 		}
 	}
-	starts, startErr := f.source.list(ctx, logStart, shared)
-	ends, endErr := f.source.list(ctx, highWatermark, shared)
+	starts, startErr := f.source.listAll(ctx, logStart, shared)
+	ends, endErr := f.source.listAll(ctx, highWatermark, shared)
 	if err := cmp.Or(startErr, endErr); err != nil {
 		return t, atSource("list offsets", err)
 	}
@@ -71,8 +71,23 @@ func retentionOf(policy, millis string) time.Duration {
 	return time.Duration(n) * time.Millisecond
 }
 
-// probe fills in what only the records can tell.
+// probe fills in what only the records can tell. The source is in use, so it starts over when
+// retention or a reader has moved the log start there.
 func (f *failback) probe(ctx context.Context, id partition.ID, p *fork, sourceEnd int64, compacted bool) error {
+	for listed := *p; ; *p = listed {
+		err := f.probeOnce(ctx, id, p, sourceEnd, compacted)
+		if !isOutOfRange(err) {
+			return err
+		}
+		start, moved := f.source.startAfter(ctx, id, listed.sourceStart)
+		if !moved {
+			return err
+		}
+		listed.sourceStart = start // nothing is read from sourceEnd on, which ends the loop
+	}
+}
+
+func (f *failback) probeOnce(ctx context.Context, id partition.ID, p *fork, sourceEnd int64, compacted bool) error {
 	var sourceErr, localErr error
 	source := f.source.prober(ctx, id, &sourceErr)
 	local := f.local.prober(ctx, id, &localErr)

@@ -61,6 +61,7 @@ func (f *failback) eachOwn(ctx context.Context, id partition.ID, p fork, from in
 	from = max(from, p.unsharedFrom())
 	local := f.local.read(id, from, p.end, readCommitted)
 	source := f.source.read(id, max(from, p.sourceStart), min(p.branch, p.resume), readCommitted)
+	source.skipDeleted = true
 	theirs := source.next(ctx)
 	for ours := local.next(ctx); ours != nil; ours = local.next(ctx) {
 		for theirs != nil && theirs.Offset < ours.Offset {
@@ -100,7 +101,7 @@ func savedUpTo(ctx context.Context, local side, cut partition.ID) (int64, error)
 	if _, exists := local.known[cut.Topic]; !exists {
 		return 0, nil
 	}
-	ends, err := local.list(ctx, highWatermark, []partition.ID{cut})
+	ends, err := local.listAll(ctx, highWatermark, []partition.ID{cut})
 	if err != nil || ends[cut] == 0 {
 		return 0, err
 	}

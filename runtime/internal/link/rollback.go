@@ -96,7 +96,7 @@ func unchangedSource(ctx context.Context, source side, mirrors []mirror) (offset
 			return nil, fmt.Errorf("%s was deleted or recreated at the source, or the link may not describe it", m.Topic)
 		}
 	}
-	ends, err := source.list(ctx, highWatermark, partitionsOf(mirrors...))
+	ends, err := source.listAll(ctx, highWatermark, partitionsOf(mirrors...))
 	if err != nil {
 		return nil, atSource("list offsets", err)
 	}

@@ -52,8 +52,8 @@ func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 		return err != nil
 	})
 	ids := partitionsOf(mirrors...)
-	var ends offsets
-	if err := retry(ctx, stepTimeout, func() (err error) { ends, err = source.list(ctx, highWatermark, ids); return err }); err != nil {
+	ends, err := source.listAll(ctx, highWatermark, ids)
+	if err != nil {
 		return r, atSource("list offsets", err)
 	}
 	awaitCopy(ctx, s, ends)
@@ -159,7 +159,7 @@ type comparison struct {
 func comparePartition(ctx context.Context, s *session, sides [2]side, id partition.ID, sourceEnd int64, step string) (c *comparison, err error) {
 	for range 3 { // retention may overtake the readers
 		c = &comparison{s: s, sides: sides, id: id, m: s.view().mirrors[id.Topic], step: step}
-		if err = c.run(ctx, sourceEnd); !errors.Is(err, kerr.OffsetOutOfRange) {
+		if err = c.run(ctx, sourceEnd); !isOutOfRange(err) {
 			break
 		}
 	}
@@ -169,11 +169,8 @@ func comparePartition(ctx context.Context, s *session, sides [2]side, id partiti
 // bounds asks here first, where offsets are never ahead of the source's.
 func (c *comparison) bounds(ctx context.Context, which bound) (both [2]int64, err error) {
 	for _, i := range []int{here, there} {
-		err = cmp.Or(err, retry(ctx, stepTimeout, func() error {
-			found, err := c.sides[i].list(ctx, which, []partition.ID{c.id})
-			both[i] = found[c.id]
-			return err
-		}))
+		found, listErr := c.sides[i].listAll(ctx, which, []partition.ID{c.id})
+		both[i], err = found[c.id], cmp.Or(err, listErr)
 	}
 	return both, err
 }
