@@ -71,19 +71,21 @@ func retentionOf(policy, millis string) time.Duration {
 	return time.Duration(n) * time.Millisecond
 }
 
-// probe fills in what only the records can tell. The source is in use, so it starts over when
-// retention or a reader has moved the log start there.
+// probe fills in what only the records can tell. It starts over when a log start has moved: the
+// source is in use, and here a retention check from before the freeze may still be under way.
 func (f *failback) probe(ctx context.Context, id partition.ID, p *fork, sourceEnd int64, compacted bool) error {
 	for listed := *p; ; *p = listed {
 		err := f.probeOnce(ctx, id, p, sourceEnd, compacted)
 		if !isOutOfRange(err) {
 			return err
 		}
-		start, moved := f.source.startAfter(ctx, id, listed.sourceStart)
-		if !moved {
+		if start, moved := f.source.startAfter(ctx, id, listed.sourceStart); moved && listed.sourceStart < sourceEnd {
+			listed.sourceStart = start
+		} else if start, moved := f.local.startAfter(ctx, id, listed.start); moved {
+			listed.start = start
+		} else {
 			return err
 		}
-		listed.sourceStart = start // nothing is read from sourceEnd on, which ends the loop
 	}
 }
 

@@ -42,14 +42,14 @@ func fakeSide(t *testing.T, start, end int64) (side, *kfake.Cluster) {
 	return side{cluster: c, known: known}, fake
 }
 
-func TestAFailbackComparesWhileTheSourceDeletes(t *testing.T) {
-	for _, start := range []int64{4, 5, 6} {
+func TestAFailbackComparesWhileEitherSideDeletes(t *testing.T) {
+	for _, starts := range [][2]int64{{4, 0}, {5, 0}, {6, 0}, {0, 4}} {
 		var f failback
-		f.source, _ = fakeSide(t, start, 6)
-		f.local, _ = fakeSide(t, 0, 4)
+		f.source, _ = fakeSide(t, starts[there], 6)
+		f.local, _ = fakeSide(t, starts[here], 4)
 		p := fork{end: 4, stable: 4, branch: 4} // listed before the deletion
-		if err := f.probe(t.Context(), forkedID, &p, 6, false); err != nil || p.diverged || p.sourceStart != start {
-			t.Errorf("the source starts at %d: %+v, %v", start, p, err)
+		if err := f.probe(t.Context(), forkedID, &p, 6, false); err != nil || p.diverged || [2]int64{p.sourceStart, p.start} != starts {
+			t.Errorf("the logs start at %v: %+v, %v", starts, p, err)
 		}
 	}
 }
@@ -63,10 +63,10 @@ func TestAFailbackStopsAtASourceThatWasTruncated(t *testing.T) {
 	}
 }
 
-func TestAFailbackSavesWhileTheSourceDeletes(t *testing.T) {
+func TestAFailbackSavesWhileBothSidesDelete(t *testing.T) {
 	var f failback
 	f.source, _ = fakeSide(t, 2, 4)
-	f.local, _ = fakeSide(t, 0, 6)
+	f.local, _ = fakeSide(t, 1, 6)
 	var saved []int64
 	err := f.eachOwn(t.Context(), forkedID, fork{end: 6, branch: 4, resume: 100}, 0, func(r *kgo.Record) error {
 		saved = append(saved, r.Offset)

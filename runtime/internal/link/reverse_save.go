@@ -61,7 +61,7 @@ func (f *failback) eachOwn(ctx context.Context, id partition.ID, p fork, from in
 	from = max(from, p.unsharedFrom())
 	local := f.local.read(id, from, p.end, readCommitted)
 	source := f.source.read(id, max(from, p.sourceStart), min(p.branch, p.resume), readCommitted)
-	source.skipDeleted = true
+	local.skipDeleted, source.skipDeleted = true, true
 	theirs := source.next(ctx)
 	for ours := local.next(ctx); ours != nil; ours = local.next(ctx) {
 		for theirs != nil && theirs.Offset < ours.Offset {
