@@ -23,7 +23,7 @@ func (d *disasters) checkGaps(ctx context.Context) error {
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &topics)
 	}
-	groups, listErr := d.active.Admin().ListGroupsByType(ctx, []string{"classic", "consumer"})
+	groups, listErr := d.active.Admin().ListGroupsByType(ctx, []string{"classic", "consumer", "streams"})
 	if err := errors.Join(err, listErr); err != nil {
 		return err
 	}

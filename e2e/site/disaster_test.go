@@ -102,6 +102,7 @@ func (d *disasters) prepare() {
 	d.cluster.must("topic", "alter", "table", "--config", "delete.retention.ms="+oneYear)
 	d.shop = newShop(d.site)
 	d.tokens = tokensBeforeDisasters(d.site)
+	leaveStreamsGroup(d.site)
 	d.known = d.observe(d.cluster)
 	d.work(d.backUp, d.takeSnapshots)
 }

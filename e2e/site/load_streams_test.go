@@ -14,6 +14,10 @@ import (
 	"github.com/sluicehq/sluice/internal/period"
 )
 
+// streamsInput is kept forever. The inventory's digest of an offset behind a gap goes by the last
+// record before it, and so changes when retention deletes the gap.
+const streamsInput = "orders"
+
 // streamsVisitors each join a streams group of their own, which must expire. Some go silent,
 // and the others leave an offset. A visit may fail during a fault, or before the upgrade.
 type streamsVisitors struct {
@@ -25,14 +29,20 @@ type streamsVisitors struct {
 
 func startStreamsVisitors(s *site) workload {
 	v := &streamsVisitors{site: s, assigned: map[string]time.Time{}}
-	s.writers.every(visitPause, func(round int) { _ = v.visit(fmt.Sprint("streams-visitor-", round), round%2 == 0) })
+	s.writers.every(visitPause, func(round int) { _ = v.visit(s.writers.ctx, fmt.Sprint("streams-visitor-", round), round%2 == 0) })
 	return workload{name: "streams groups", verify: v.verify}
 }
 
-func (v *streamsVisitors) visit(group string, goSilent bool) error {
-	ctx, cancel := context.WithTimeout(v.site.writers.ctx, requestMax)
+// leaveStreamsGroup leaves one at the end of its input, which each recovery must move past its offset gap.
+func leaveStreamsGroup(s *site) {
+	v := &streamsVisitors{site: s, assigned: map[string]time.Time{}}
+	s.must("leave a streams group", eventually(s.ctx, func(ctx context.Context) error { return v.visit(ctx, "streams-idle", false) }))
+}
+
+func (v *streamsVisitors) visit(ctx context.Context, group string, goSilent bool) error {
+	ctx, cancel := context.WithTimeout(ctx, requestMax)
 	defer cancel()
-	joined, err := v.heartbeat(ctx, harness.StreamsJoin(group, "thread", "visits"))
+	joined, err := v.heartbeat(ctx, harness.StreamsJoin(group, "thread", streamsInput))
 	if err != nil {
 		return err
 	}
@@ -48,11 +58,11 @@ func (v *streamsVisitors) visit(group string, goSilent bool) error {
 		return err
 	}
 	admin := v.site.cluster.Admin()
-	end, err := offsetOf(ctx, admin.ListEndOffsets, "visits", 0)
+	end, err := offsetOf(ctx, admin.ListEndOffsets, streamsInput, 0)
 	if err != nil {
 		return err
 	}
-	return commitOffset(ctx, admin, group, "visits", end)
+	return commitOffset(ctx, admin, group, streamsInput, end)
 }
 
 func (v *streamsVisitors) heartbeat(ctx context.Context, req *kmsg.StreamsGroupHeartbeatRequest) (*kmsg.StreamsGroupHeartbeatResponse, error) {
