@@ -27,11 +27,11 @@ type finalReport struct {
 	HostSummary
 }
 
-// replaces reports whether f is newer than what was last heard of a disconnected host. A host also
+// replaces reports whether f counts instead of what was last heard of a disconnected host. A host also
 // reports while it drains, and that is all that the other nodes remember once its own node is down.
 func (f *finalReport) replaces(heard *FleetHost) bool {
 	if heard.Stopping {
-		return !bytes.Equal(encode(heard.counts()), encode(f.HostSummary)) // the same report has more details as heard
+		return !bytes.Equal(encode(heard.counts()), encode(f.HostSummary)) // if they are equal, heard has more details
 	}
 	return f.At.After(heard.LastSeen)
 }
