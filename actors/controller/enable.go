@@ -31,11 +31,14 @@ const (
 	FeatureDelegationTokens Feature = "delegation-tokens"
 	// FeatureOffsetsV3 says that every node reads the topic id that follows a committed offset of version 3.
 	FeatureOffsetsV3 Feature = "offsets-v3"
+	// FeatureCutover covers what a promotion keeps for applications that move in, and for their way back.
+	FeatureCutover Feature = "cut-over"
 )
 
 // understood are the features of this version.
 var understood = []Feature{
 	FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery, FeatureRefill, FeatureDelegationTokens, FeatureOffsetsV3, featureStreams,
+	FeatureCutover,
 }
 
 // featureKind is the kind of the objects that record enabled features.

@@ -74,6 +74,8 @@ type LinkRequest struct {
 	LinkSettings
 	Config       map[string]string `json:"config,omitempty"`
 	AllowActive  bool              `json:"allowActiveGroups,omitempty"`
+	DryRun       bool              `json:"dryRun,omitempty"`
+	CopyBack     bool              `json:"copyBack,omitempty"`
 	DeleteTopics bool              `json:"deleteTopics,omitempty"`
 	AcceptSource bool              `json:"acceptSource,omitempty"`
 	Force        bool              `json:"force,omitempty"`

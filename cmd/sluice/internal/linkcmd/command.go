@@ -85,7 +85,7 @@ the new topics, and copies each written topic again in full. Stop the test clien
 records are here. Then it copies the group offsets once more and makes the topics writable.
 If that does not happen within --timeout, it promotes nothing and exits with 1.`,
 	examples: [2]string{"old", `old --topics "orders.*" --timeout 10m`},
-	flags:    []func(*invocation){withTopics, withWaiting},
+	flags:    []func(*invocation){withTopics, withWaiting, withDryRun, withCopyBack},
 }, {
 	use: "failover NAME", short: "Make the topics writable without the source",
 	long: `Stops the copy where it is, aborts open transactions, and makes the topics writable after an offset
@@ -110,7 +110,7 @@ Without --from it uses the settings of the promoted link NAME.`,
 	long: `Waits until the clients here have stopped, makes the promoted topics read-only, produces their new
 committed records to the source, and commits the groups' offsets there.`,
 	examples: [2]string{"old", "old --timeout 10m"},
-	flags:    []func(*invocation){withWaiting},
+	flags:    []func(*invocation){withTopics, withWaiting, withDryRun},
 }, {
 	use: "delete NAME", short: "Delete a link; promoted topics stay",
 	examples: [2]string{"old", "old --delete-topics"},
@@ -170,6 +170,14 @@ func withTopics(in *invocation) {
 
 func withRehearse(in *invocation) {
 	in.cmd.Flags().BoolVar(&in.q.Rehearse, "rehearse", false, "practise on a standby, and leave its primary alone")
+}
+
+func withDryRun(in *invocation) {
+	in.cmd.Flags().BoolVar(&in.q.DryRun, "dry-run", false, "make the checks and change nothing; clients may keep running")
+}
+
+func withCopyBack(in *invocation) {
+	in.cmd.Flags().BoolVar(&in.q.CopyBack, "copy-back", false, "keep the source up to date afterwards, so that a rollback only drains")
 }
 
 func withForce(usage string) func(*invocation) {

@@ -65,6 +65,10 @@ type Mirror struct {
 	Generation int               `json:"generation,omitempty"`
 	Configs    map[string]string `json:"configs,omitempty"` // as last copied
 	Failover   bool              `json:"failover,omitempty"`
+	// CopyBack says that the source is kept up to date while the topic is promoted.
+	CopyBack bool `json:"copyBack,omitempty"`
+	// RolledBack says that the source has all of this frozen topic, and serves its clients again.
+	RolledBack bool `json:"rolledBack,omitempty"`
 	// TierConfigs are those of a topic that a reverse has deleted, for its next copy.
 	TierConfigs map[string]string `json:"tierConfigs,omitempty"`
 	// Suspect, only in an Export, says that the copy may have missed deletions.
