@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -82,6 +83,18 @@ func (q *checkpoints) add(c *checkpoint) {
 		}
 	}
 	q.pending = slices.Delete(q.pending, densest, densest+1)
+}
+
+// supersede replaces the pending group offsets of topics with newer ones, whose records are here.
+func (q *checkpoints) supersede(topics func(string) bool, newer map[string]*group) {
+	for _, c := range q.pending {
+		for name, g := range c.groups {
+			maps.DeleteFunc(g.commits, func(id partition.ID, _ commit) bool { return topics(id.Topic) })
+			if newer[name] != nil {
+				maps.Copy(g.commits, newer[name].commits)
+			}
+		}
+	}
 }
 
 // step moves the point, and returns the newest checkpoint that can be applied, or nil.

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -26,84 +24,10 @@ const (
 	producerSlack = 100_000 // for ids that the source has assigned, and no copied batch has
 )
 
-// promote makes one attempt. If the source is still in use it changes nothing, and says what it waits for.
-func promote(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
-	switch s.link.State {
-	case linkapi.Paused:
-		return r, errors.New("the link is paused; run sluice link resume first")
-	case linkapi.Mirroring:
-		if err := drain(ctx, s, q); errors.Is(err, ErrInvalid) {
-			return r, err
-		} else if s.fail("", err); len(s.problems) > 0 {
-			return waiting(s), nil
-		}
-	case linkapi.Rehearsing:
-		return r, rehearsing(s.link)
-	case linkapi.Reversing, linkapi.RolledBack:
-		return r, fmt.Errorf("the link is %s; see sluice link status", s.link.State)
-	}
-	if r, err = cutOver(ctx, s, q.Topics, false); err == nil && s.source != nil {
-		if topics, err := s.readSource(ctx); err == nil { // otherwise the sync loop looks later
-			watchEnds(ctx, s, topics)
-		}
-		wanted, _ := linkapi.Filter(q.Topics, nil) // cutOver has compiled them
-		s.addRecorded(s.view(), s.link.Name, wanted)
-	}
-	return r, err
-}
-
 // waiting turns the session's problems into reasons to ask again.
 func waiting(s *session) linkapi.LinkResult {
 	defer func() { s.problems = nil }()
 	return linkapi.LinkResult{Waiting: s.problemTexts()}
-}
-
-// drain adds a problem for each reason not to promote yet.
-func drain(ctx context.Context, s *session, q linkapi.LinkRequest) error {
-	s.progress("checking that the source has stopped")
-	p := s.newPass()
-	if err := p.run(ctx); errors.Is(err, errOlder) {
-		return err
-	} else if err != nil {
-		return fmt.Errorf("%w; sluice link failover needs no source", err)
-	}
-	mirrors, err := chosen(s.mirrors(), q.Topics)
-	if err != nil {
-		return err
-	}
-	mirrors = slices.DeleteFunc(mirrors, func(m mirror) bool { return m.State != linkapi.Mirroring })
-	wanted, _ := linkapi.Filter(q.Topics, nil) // chosen has compiled them
-	s.problems = slices.DeleteFunc(s.problems, func(p problem) bool { return p.topic != "" && !wanted(p.topic) })
-	if len(q.Topics) == 0 {
-		err = cmp.Or(awaitUndeploy(ctx, s), checkUnwritten(ctx, s.source, "at the source", leftOut(s, p.topics)))
-	}
-	if err != nil || len(s.problems) > 0 {
-		return err
-	}
-	ends, groups, err := awaitQuiet(ctx, s, s.source, "at the source", mirrors, q.AllowActive)
-	if err != nil {
-		return atSource("read offsets", err)
-	}
-	if len(s.problems) == 0 {
-		releaseQuiet(ctx, p, ends)
-	}
-	p.askCopy(ctx)
-	for _, m := range mirrors {
-		s.fail(m.Topic, m.undrained(p.copied.reports, ends))
-	}
-	if len(s.problems) > 0 {
-		return nil
-	}
-	if err := s.control().CatchUp(ctx); err != nil {
-		return err
-	}
-	s.addRecorded(s.view(), s.link.Name, func(topic string) bool { return wanted(topic) && s.view().mirrors[topic].State == linkapi.Mirroring })
-	err = settleGroups(ctx, s, groups, mirrors, q.AllowActive) // after the reports, so that no offset is cut to a shorter log
-	p.state.checkpoints.pending = nil                          // they are older than these offsets
-	if err == nil && len(s.problems) == 0 && len(q.Topics) == 0 {
-		p.state.checkpoints.point = p.next.at
-	}
-	return err
 }
 
 // leftOut returns the writable topics of a primary that its standby does not copy. A promotion
@@ -134,25 +58,6 @@ func releaseQuiet(ctx context.Context, p *pass, ends offsets) {
 		p.release(ctx, &c)
 		awaitCopy(ctx, p.session, c.Positions)
 	}
-}
-
-// awaitUndeploy keeps a topology from running in both clusters.
-func awaitUndeploy(ctx context.Context, s *session) error {
-	if s.export.Secrets == nil || s.export.Fence.Set() { // a fenced cluster runs none
-		return nil
-	}
-	running := false
-	for key := range s.export.Secrets.Items {
-		if strings.HasPrefix(key, linkapi.Topology+" ") {
-			running = true
-			s.fail("", fmt.Errorf("%s runs at the source; undeploy it there now: the link keeps its copy", key))
-		}
-	}
-	if !running || s.link.KeepTopologies {
-		return nil
-	}
-	s.link.KeepTopologies = true
-	return s.save(ctx)
 }
 
 // awaitQuiet watches the topics in c for quietFor, and adds a problem for each sign of a client.
@@ -187,8 +92,6 @@ func cutOver(ctx context.Context, s *session, patterns []string, failover bool) 
 	}
 	s.progress("making the topics writable")
 	switch {
-	case !failover && slices.ContainsFunc(mirrors, func(m mirror) bool { return m.State == linkapi.Frozen }):
-		err = errors.New("a rollback has frozen the topics; finish it, or use sluice link failover")
 	case len(patterns) > 0, s.link.State == linkapi.Rehearsing:
 		err = stopMirrors(ctx, s, mirrors, failover)
 	case !s.cutOverDecided():

@@ -2,6 +2,7 @@ package link
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -40,20 +41,23 @@ func (f *findings) addActivity(before, after activity, where string, allowActive
 	}
 }
 
-// undrained says why m is not a whole copy of a topic that rests at ends.
+var errStillCopied = errors.New("is still being copied")
+
+// undrained says why m is not a whole copy of a topic that rests at ends: errStillCopied if it only lags.
 func (m mirror) undrained(reports map[partition.ID]replicaReport, ends offsets) error {
 	if err := allReported(reports, m); err != nil {
 		return err
 	}
+	var lag error
 	for _, id := range partitionsOf(m) {
 		switch r := reports[id]; {
 		case r.Progress.Problem != "":
 			return fmt.Errorf("partition %d: %s", id.Index, r.Progress.Problem)
 		case r.End != ends[id] || r.Stable != r.End || !r.Progress.Checked:
-			return fmt.Errorf("partition %d is still being copied: offset %d of %d", id.Index, r.Stable, ends[id])
+			lag = cmp.Or(lag, fmt.Errorf("partition %d %w: offset %d of %d", id.Index, errStillCopied, r.Stable, ends[id]))
 		}
 	}
-	return nil
+	return lag
 }
 
 // withGap returns m with a gap over the offsets that the source may have given out, or skipped, since

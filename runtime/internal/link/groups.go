@@ -46,10 +46,10 @@ func groupFilter(l linkmeta.Link) func(string) bool {
 	}
 }
 
-// readGroups returns the link's groups in c that have offsets for mirrors. With an error they may not be all.
-func readGroups(ctx context.Context, s *session, c *cluster, mirrors []mirror) (map[string]*group, error) {
+// listGroups returns the link's groups in c, without their offsets. With an error they may not be all.
+func listGroups(ctx context.Context, s *session, c *cluster) (map[string]*group, error) {
 	groups := map[string]*group{}
-	if s.skips("groups") && !s.link.Standby || len(mirrors) == 0 {
+	if s.skips("groups") && !s.link.Standby {
 		return groups, nil
 	}
 	wanted := groupFilter(s.link)
@@ -70,6 +70,15 @@ func readGroups(ctx context.Context, s *session, c *cluster, mirrors []mirror) (
 		}
 		err = cmp.Or(err, failed)
 	}
+	return groups, err
+}
+
+// readGroups returns the link's groups in c that have offsets for mirrors. With an error they may not be all.
+func readGroups(ctx context.Context, s *session, c *cluster, mirrors []mirror) (map[string]*group, error) {
+	if len(mirrors) == 0 {
+		return map[string]*group{}, nil
+	}
+	groups, err := listGroups(ctx, s, c)
 	err = cmp.Or(fetchCommits(ctx, c, groups), err)
 	counts := map[string]int{}
 	for _, m := range mirrors {
@@ -113,12 +122,12 @@ func (g *group) commitTo(ctx context.Context, c *cluster) error {
 
 // dropDeletedCommits deletes the offsets that the link has written, and the source no longer has.
 // It asks each group's coordinator, since a listing lacks the groups of a broker that is down.
-func dropDeletedCommits(ctx context.Context, s *session, listed map[string]*group) error {
+func dropDeletedCommits(ctx context.Context, s *session, listed map[string]*group, wanted func(topic string) bool) error {
 	written, theirs, ours := s.syncOf(s.link.Name).committed, map[string]*group{}, map[string]*group{}
 	for name, commits := range written {
 		maps.DeleteFunc(commits, func(id partition.ID, _ int64) bool { return s.view().mirrors[id.Topic].State != linkapi.Mirroring })
 		for id := range commits {
-			if g := (&group{name: name}); !listed[name].has(id) {
+			if g := (&group{name: name}); wanted(id.Topic) && !listed[name].has(id) {
 				theirs[name], ours[name] = g.empty(), g.empty()
 			}
 		}
@@ -135,7 +144,7 @@ func dropDeletedCommits(ctx context.Context, s *session, listed map[string]*grou
 		var gone kadm.TopicsSet
 		for id, at := range written[name] {
 			switch {
-			case g.has(id):
+			case g.has(id), !wanted(id.Topic):
 			case !ours[name].has(id) || ours[name].commits[id].offset != at: // deleted already, or this cluster's own
 				delete(written[name], id)
 			case s.view().mirrors[id.Topic].checkIn(known) == nil: // a topic that is lost at the source keeps its offsets here
@@ -155,29 +164,6 @@ func (g *group) has(id partition.ID) bool {
 	}
 	_, ok := g.commits[id]
 	return ok
-}
-
-// settleGroups copies the source's last offsets, and tells of groups that would start elsewhere.
-func settleGroups(ctx context.Context, s *session, groups map[string]*group, mirrors []mirror, allowActive bool) error {
-	if err := cmp.Or(copyCommits(ctx, s, groups), dropDeletedCommits(ctx, s, groups)); err != nil {
-		return err
-	}
-	for name, g := range groups {
-		if g.refused && !allowActive {
-			s.fail("", fmt.Errorf("group %s has members here, at other offsets than the source's; stop them, or pass --allow-active-groups", name))
-		} else if g.ahead && !allowActive {
-			s.fail("", fmt.Errorf("group %s is further here than at the source; delete it here to get the source's offsets, or pass --allow-active-groups to keep these", name))
-		}
-	}
-	local, err := readGroups(ctx, s, s.local, mirrors)
-	for name, g := range local {
-		for id := range g.commits {
-			if !groups[name].has(id) {
-				s.note("group %s has offsets for %s only here, and goes on from them", name, id.Topic)
-			}
-		}
-	}
-	return err
 }
 
 // commitPlanner decides which of the source's offsets to commit here.

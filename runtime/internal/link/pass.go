@@ -38,6 +38,8 @@ type pass struct {
 	offsetsErr error           // next is unusable
 	reached    linkmeta.Source // when all was read
 	copied     copyState
+	// offsetProblems counts the last of the problems that run has added: those about group offsets.
+	offsetProblems int
 }
 
 func (s *session) newPass() *pass { return &pass{session: s, state: s.syncOf(s.link.Name)} }
@@ -59,6 +61,10 @@ func (p *pass) run(ctx context.Context) error {
 	}
 	p.fail("", copyItems(ctx, p.session, p.items, p.complete)) // first, as the brokers' defaults decide which topics are valid
 	p.fail("", p.plan.apply(ctx, p.session))
+	if len(p.plan.create)+len(p.plan.grow)+len(p.plan.alter) > 0 { // for their scaling histories
+		p.fail("", copyItems(ctx, p.session, p.items, p.complete))
+	}
+	metadataProblems := len(p.problems)
 	p.fail("", atSource("read group offsets", p.groupsErr))
 	if p.offsetsErr != nil {
 		p.note("%s", atSource("list offsets", p.offsetsErr))
@@ -66,16 +72,14 @@ func (p *pass) run(ctx context.Context) error {
 		p.next.whole = !slices.ContainsFunc(p.problems[problems:], func(f problem) bool { return f.topic == "" })
 		p.state.checkpoints.add(p.next)
 	}
-	if len(p.plan.create)+len(p.plan.grow)+len(p.plan.alter) > 0 { // for their scaling histories
-		p.fail("", copyItems(ctx, p.session, p.items, p.complete))
-	}
 	before := p.state.checkpoints.applied
 	p.fail("", p.applyCheckpoint(ctx))
 	if c := p.state.checkpoints.applied; c != before && p.groupsErr == nil {
-		p.fail("", dropDeletedCommits(ctx, p.session, c.groups))
+		p.fail("", dropDeletedCommits(ctx, p.session, c.groups, anyTopic))
 		p.plan.applyShrinks(ctx, p.session, c.Ends)
 	}
 	p.fail("", p.storeCopiedOffsets(ctx))
+	p.offsetProblems = len(p.problems) - metadataProblems
 	return p.follow(ctx)
 }
 

@@ -171,6 +171,7 @@ type syncState struct {
 	checkpoints   checkpoints
 	commits       int64     // see linkmeta.Source
 	topicProblems []problem // of the last pass that the source answered
+	lastLook      look      // of the last attempt to promote
 
 	wake chan struct{} // ends the pause between two passes
 

@@ -1,0 +1,269 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/sluicehq/sluice/internal/linkapi"
+)
+
+// promotion is one attempt of promote, up to its decision: a sync pass, the checks, and the final copies.
+// Until cutOver stores the decision the topics are mirrors and the source is unchanged, so an
+// attempt may end at any point. It needs the link's turn.
+type promotion struct {
+	*pass
+	request linkapi.LinkRequest
+	wanted  func(topic string) bool
+	moving  []mirror // the wanted topics that are still mirrored
+
+	before look // the first look at the source
+	// ends and groups are those of moving at the source. checkClients sets them.
+	ends   offsets
+	groups map[string]*group
+}
+
+// promotionStep refuses a promotion with fail, or with waitFor. An error also skips the later steps.
+type promotionStep func(context.Context, *promotion) error
+
+// promotionChecks change nothing, and are all that a dry run does. Those before checkClients run
+// while the source is watched, and so add nothing to the clients' pause.
+var promotionChecks = []promotionStep{
+	watchSource,
+	checkClients,
+	checkRecords,
+	checkRecorded,
+	checkGroups,
+}
+
+// finalCopies run only while there is no problem. Each can be repeated, and must do no harm if the
+// clients then go on at the source.
+var finalCopies = []promotionStep{
+	copyLastPositions,
+	copyLastOffsets,
+	confirmUnwritten, // the last
+}
+
+// promote makes one attempt. If the source is still in use it changes nothing, and says what it waits for.
+func promote(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
+	wanted, err := linkapi.Filter(q.Topics, nil)
+	if err != nil {
+		return r, invalid("topics: %s", err)
+	}
+	p := &promotion{pass: s.newPass(), request: q, wanted: wanted}
+	if err := p.checkState(); err != nil {
+		return r, err
+	}
+	err = p.prepare(ctx)
+	if errors.Is(err, ErrInvalid) {
+		return r, err
+	}
+	s.fail("", err)
+	if q.DryRun {
+		return p.dryRunResult(), nil
+	}
+	if len(s.problems) > 0 {
+		return waiting(s), nil
+	}
+	if r, err = cutOver(ctx, s, q.Topics, false); err != nil {
+		return r, err
+	}
+	p.reportLateWrites(ctx)
+	return r, nil
+}
+
+// checkState refuses what no waiting would change.
+func (p *promotion) checkState() error {
+	switch p.link.State {
+	case linkapi.Paused:
+		return errors.New("the link is paused; run sluice link resume first")
+	case linkapi.Rehearsing:
+		return rehearsing(p.link)
+	case linkapi.Reversing, linkapi.RolledBack:
+		return fmt.Errorf("the link is %s; see sluice link status", p.link.State)
+	}
+	if len(p.wantedIn(linkapi.Frozen)) > 0 {
+		return errors.New("a rollback has frozen the topics; finish it, or use sluice link failover")
+	}
+	return nil
+}
+
+func (p *promotion) wholeLink() bool { return len(p.request.Topics) == 0 }
+
+// wantedIn returns the wanted topics in one of states, or all.
+func (p *promotion) wantedIn(states ...linkapi.State) []mirror {
+	return slices.DeleteFunc(p.mirrors(states...), func(m mirror) bool { return !p.wanted(m.Topic) })
+}
+
+// waitFor is fail for what ends when the clients stop: their activity, and lag. A dry run only notes it.
+func (p *promotion) waitFor(topic string, err error) {
+	if !p.request.DryRun {
+		p.fail(topic, err)
+	} else if err != nil {
+		p.note("promote would wait: %s", problem{topic, err.Error()})
+	}
+}
+
+// prepare adds a problem for each reason not to promote yet.
+func (p *promotion) prepare(ctx context.Context) error {
+	if p.link.State == linkapi.Mirroring {
+		if err := p.sync(ctx); err != nil {
+			return err
+		}
+	}
+	if _, err := chosen(p.mirrors(), p.request.Topics); err != nil {
+		return err
+	}
+	if p.link.State != linkapi.Mirroring || p.repeats() {
+		return nil
+	}
+	p.moving = p.wantedIn(linkapi.Mirroring)
+	if err := p.awaitUndeploy(ctx); err != nil {
+		return err
+	}
+	if len(p.problems) > 0 && !p.request.DryRun {
+		return nil
+	}
+	for _, check := range promotionChecks {
+		if err := check(ctx, p); err != nil {
+			return err
+		}
+	}
+	if p.request.DryRun {
+		return nil
+	}
+	return p.copyRest(ctx)
+}
+
+// repeats reports whether earlier cut-overs have decided all that is asked for. A standby as a whole
+// has more to take over than its topics.
+func (p *promotion) repeats() bool {
+	if p.wholeLink() && p.link.Standby {
+		return false
+	}
+	return len(p.wantedIn()) > 0 && len(p.wantedIn(linkapi.Mirroring)) == 0
+}
+
+// sync makes an ordinary pass, and keeps the problems that concern the wanted topics.
+func (p *promotion) sync(ctx context.Context) error {
+	p.progress("checking that the source has stopped")
+	err := p.run(ctx)
+	repeats := p.repeats()
+	if !p.wholeLink() { // the checks read the offsets of the wanted topics again
+		p.problems = p.problems[:len(p.problems)-p.offsetProblems]
+	}
+	p.problems = slices.DeleteFunc(p.problems, func(f problem) bool {
+		if f.topic == "" {
+			return repeats
+		}
+		return !p.wanted(f.topic)
+	})
+	switch {
+	case err == nil:
+		return nil
+	case repeats:
+		p.note("the source is not checked for new topics: %s", err)
+		return nil
+	case errors.Is(err, errOlder):
+		return err
+	}
+	return fmt.Errorf("%w; sluice link failover needs no source", err)
+}
+
+// awaitUndeploy keeps a topology from running in both clusters. It asks for an undeploy only if the
+// pass has found nothing else in the way.
+func (p *promotion) awaitUndeploy(ctx context.Context) error {
+	running := runningTopologies(p.export)
+	if !p.wholeLink() || len(running) == 0 {
+		return nil
+	}
+	if p.request.DryRun {
+		for _, key := range running {
+			p.waitFor("", fmt.Errorf("%s runs at the source; undeploy it only when promote asks for that", key))
+		}
+		return nil
+	}
+	if len(p.problems) > 0 {
+		return nil
+	}
+	if !p.link.KeepTopologies {
+		p.link.KeepTopologies = true
+		if err := p.save(ctx); err != nil {
+			return err
+		}
+	}
+	for _, key := range running {
+		p.fail("", fmt.Errorf("%s runs at the source; undeploy it there now: the link keeps its copy", key))
+	}
+	return nil
+}
+
+func (p *promotion) copyRest(ctx context.Context) error {
+	for _, step := range finalCopies {
+		if len(p.problems) > 0 {
+			return nil
+		}
+		if err := step(ctx, p); err != nil {
+			return err
+		}
+	}
+	if len(p.problems) == 0 && p.wholeLink() {
+		p.state.checkpoints.pending = nil
+		p.state.checkpoints.point = p.next.at
+	}
+	return nil
+}
+
+// copyLastPositions is needed since topics that hold positions are copied only as far as they are released.
+func copyLastPositions(ctx context.Context, p *promotion) error {
+	releaseQuiet(ctx, p.pass, p.ends)
+	p.askCopy(ctx)
+	for _, m := range p.moving {
+		p.fail(m.Topic, m.undrained(p.copied.reports, p.ends))
+	}
+	return nil
+}
+
+// copyLastOffsets follows the records, so that no offset is cut to a shorter log.
+func copyLastOffsets(ctx context.Context, p *promotion) error {
+	p.state.checkpoints.supersede(p.wanted, p.groups)
+	if err := cmp.Or(copyCommits(ctx, p.session, p.groups), dropDeletedCommits(ctx, p.session, p.groups, p.wanted)); err != nil {
+		return err
+	}
+	for _, g := range p.groups {
+		p.reportGroup(g)
+	}
+	return nil
+}
+
+// confirmUnwritten finds a producer that has started during the final copies.
+func confirmUnwritten(ctx context.Context, p *promotion) error {
+	ends, err := p.source.list(ctx, highWatermark, partitionsOf(p.moving...))
+	if err == nil && !maps.Equal(ends, p.ends) {
+		p.addActivity(activity{ends: p.ends}, activity{ends: ends, stable: ends}, "at the source", true)
+	}
+	return atSource("read offsets", err)
+}
+
+func (p *promotion) dryRunResult() linkapi.LinkResult {
+	noteFences(p.session, p.moving)
+	if len(p.problems) > 0 {
+		return linkapi.LinkResult{Summary: "promote would be refused; nothing was changed"}
+	}
+	return linkapi.LinkResult{Summary: fmt.Sprintf("%s would be writable here; nothing was changed", countOf(p.wantedIn()))}
+}
+
+// reportLateWrites names what reached the source between the last check and the cut-over.
+func (p *promotion) reportLateWrites(ctx context.Context) {
+	if p.topics == nil { // the sync loop looks later
+		return
+	}
+	problems := len(p.problems)
+	watchEnds(ctx, p.session, p.topics)
+	others := func(f problem) bool { return !p.wanted(f.topic) }
+	p.problems = append(p.problems[:problems], slices.DeleteFunc(p.problems[problems:], others)...)
+	p.addRecorded(p.view(), p.link.Name, p.wanted)
+}
