@@ -28,6 +28,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/consistent"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/link/settings"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -40,6 +41,7 @@ type cluster struct {
 	id    string // the cluster id that it must have; "" is any
 	// hidesCommits keeps a link from being denied, and audited, on every pass.
 	hidesCommits bool
+	groupConfigs settings.GroupReader
 	// byName fetches from topics that have no id.
 	byName      func() (*kgo.Client, error)
 	closeByName func()

@@ -48,6 +48,9 @@ func sourceItems(ctx context.Context, s *session, mirrors []mirror) (items linkm
 	read(linkapi.Quota, "quotas", "DescribeConfigs", func() (err error) { quotas, err = readQuotas(ctx, s.source); return err })
 	items = linkmeta.AccessItems(acls, quotas)
 	if !s.link.Standby {
+		if addGroupConfigs(ctx, s, items) {
+			complete = append(complete, inventory.GroupConfig)
+		}
 		return relevantItems(s, items, mirrors), complete
 	}
 	if err := checkStandby(s); err != nil {

@@ -100,7 +100,7 @@ func (op Operation) perform(ctx context.Context, service *Service, q linkapi.Lin
 	}
 	s.progress("%s is running", op.Name)
 	j.result, err = op.run(ctx, s, q)
-	j.result.Problems, j.result.Notes = s.problemTexts(), bounded(s.notes)
+	j.result.Problems, j.result.Notes = s.problemTexts(), s.noteTexts()
 	return err
 }
 

@@ -47,11 +47,6 @@ func plan(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.Lin
 	}
 	groups, err := readGroups(ctx, s, s.source, mirrors)
 	s.fail("", atSource("read group offsets", err))
-	for name, g := range groups {
-		if g.protocol == "streams" && !s.link.Standby {
-			s.note("the offsets of streams group %s move, its configs do not; set streams.num.standby.replicas here if it has standby tasks", name)
-		}
-	}
 	r.Summary = fmt.Sprintf("would copy %s, %s%s", countOf(mirrors), plural(len(groups), "group"), planAccess(ctx, s, mirrors))
 	return r, nil
 }

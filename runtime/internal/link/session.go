@@ -43,6 +43,8 @@ type session struct {
 type findings struct {
 	problems []problem
 	notes    []string
+	// noteKinds is by text; see addNote.
+	noteKinds map[string]string
 }
 
 type problem struct{ topic, text string } // topic is "" for the whole link
@@ -56,7 +58,7 @@ func (f *findings) fail(topic string, err error) {
 }
 
 func (f *findings) note(format string, args ...any) {
-	f.notes = append(f.notes, describe(fmt.Errorf(format, args...)))
+	f.addNote(format, describe(fmt.Errorf(format, args...)))
 }
 
 func (f *findings) problemTexts() (texts []string) {

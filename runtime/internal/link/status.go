@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -49,7 +50,7 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 		}
 		return nil
 	})
-	found := findings{slices.Clone(last.problems), slices.Clone(last.notes)}
+	found := findings{slices.Clone(last.problems), slices.Clone(last.notes), maps.Clone(last.noteKinds)}
 	found.fail("", cmp.Or(view.fenced(l), rehearsing(l), unknown))
 	if !s.coordinates() {
 		found.problems = []problem{{"", "there is no controller, so only records are copied; see sluice cluster health"}}
@@ -99,7 +100,7 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 	if l.Standby && l.State != linkapi.Promoted {
 		found.noteKept(view.copied()[name])
 	}
-	status.Problems, status.Notes = found.problemTexts(), bounded(found.notes)
+	status.Problems, status.Notes = found.problemTexts(), found.noteTexts()
 	return status, nil
 }
 

@@ -14,15 +14,9 @@ import (
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/link/settings"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
-
-// inherited configs are copied also where the source's brokers set them: they decide what is kept
-// and accepted.
-var inherited = []string{
-	"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
-	"max.message.bytes", "message.timestamp.type", "compression.type",
-}
 
 var errExists = errors.New("a topic of this name exists here, and is left alone; delete it, or leave it out with --exclude")
 
@@ -127,14 +121,7 @@ func (p topicPlanner) newMirror(topic string, id controller.TopicID, partitions 
 
 // configure gives m what is set on its topic, and inherited values that differ from the defaults here.
 func (p topicPlanner) configure(plan *topicPlan, m mirror, described []kmsg.DescribeConfigsResponseResourceConfig) {
-	values := map[string]string{}
-	for _, c := range described {
-		switch {
-		case c.Value == nil:
-		case c.Source == kmsg.ConfigSourceDynamicTopicConfig, slices.Contains(inherited, c.Name) && *c.Value != p.defaultOf(c.Name):
-			values[c.Name] = *c.Value
-		}
-	}
+	values := settings.OfTopic(described, p.defaultOf)
 	m.Configs = p.usable(m.Topic, values)
 	m.Origin = p.export.Cluster
 	switch before, exists := p.mirrors[m.Topic]; {

@@ -1,0 +1,38 @@
+package settings
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/topologies/configs"
+)
+
+// A topic takes these along also where it has them from the source's brokers.
+var (
+	// topicBehaviour decides what is kept and accepted.
+	topicBehaviour = []string{
+		"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
+		"max.message.bytes", "max.decompressed.message.bytes", "compression.type",
+		"message.timestamp.type", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
+	}
+	// topicTuning moves only if the source has changed it, so that Kafka's defaults do not undo this cluster's tuning.
+	topicTuning = []string{
+		"min.insync.replicas", "flush.messages", "flush.ms", "min.cleanable.dirty.ratio", "segment.bytes", "segment.ms", "segment.jitter.ms",
+		"compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
+	}
+)
+
+// OfTopic returns what to set on the copy of a topic, so that it behaves as at the source.
+func OfTopic(described []kmsg.DescribeConfigsResponseResourceConfig, defaultHere func(name string) string) map[string]string {
+	all := valuesOf(slices.DeleteFunc(slices.Clone(described), func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Value == nil }))
+	all.splitTimestampLimit("message.timestamp.")
+	set := map[string]string{}
+	for name, v := range all {
+		inherited := slices.Contains(topicBehaviour, name) || slices.Contains(topicTuning, name) && v.text != configs.Topic.Default(name)
+		if v.source == kmsg.ConfigSourceDynamicTopicConfig || inherited && v.text != defaultHere(name) {
+			set[name] = v.text
+		}
+	}
+	return set
+}
