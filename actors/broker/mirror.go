@@ -2,6 +2,7 @@ package broker
 
 import (
 	"encoding/json"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
@@ -12,13 +13,17 @@ import (
 
 // asMirror applies a topic's mirror object, if it has one, to the config of its partitions.
 func asMirror(config *partition.Config, object controller.Object) {
-	var m linkapi.MirrorPolicy
+	var m struct {
+		linkapi.MirrorPolicy
+		Ends []int64 `json:"ends"`
+	}
 	writable := len(object.Value) == 0 || json.Unmarshal(object.Value, &m) == nil && m.State == linkapi.Promoted
-	config.Cuts = cutsOf(m)
+	config.Cuts = cutsOf(m.MirrorPolicy)
 	if m.Rehearsal {
 		config.Delete, config.Compact = false, false
 	}
 	if writable {
+		config.Copied = copiedOf(m.Promotion, m.Ends)
 		return
 	}
 	config.Mirror = partition.MirrorStopped
@@ -34,6 +39,14 @@ func isMirror(image *controller.Image, topic controller.TopicID) bool {
 	object, _ := image.Object(linkapi.MirrorKind, topic.String())
 	asMirror(&config, object)
 	return config.Mirror != partition.NotMirror
+}
+
+func copiedOf(p *linkapi.Promotion, ends []int64) *partition.Copied {
+	if p == nil {
+		return nil
+	}
+	source, _ := partition.ParseConfig(p.Retention) // the link has checked them
+	return &partition.Copied{Promoted: time.UnixMilli(p.At), Ends: ends, Retention: source.Retention}
 }
 
 func cutsOf(m linkapi.MirrorPolicy) *partition.TopicCuts {

@@ -59,7 +59,7 @@ func (a *Actor) compact() {
 // it yet. Whoever gets a pass holds its slot until it ends.
 func (p *part) preparePass(ctx context.Context, compacting *supervise.Work, stable record.Offset, keepDeletesFrom uint64) (pass *partitionlog.Pass, err error) {
 	config := p.config.Load()
-	if !config.Compact {
+	if !config.Compact || p.copiedHold(config, p.clock.Wall()).delaysCompaction() {
 		return nil, nil
 	}
 	c := config.compaction()

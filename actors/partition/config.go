@@ -38,6 +38,8 @@ type Config struct {
 	Mirror MirrorMode
 	// Cuts are hidden from all readers; nil if the topic has none.
 	Cuts *TopicCuts
+	// Copied is nil unless the topic was promoted.
+	Copied *Copied
 	// Compression is compression.type, with its levels.
 	Compression Compression
 	// MaxDecompressedRecord is max.decompressed.message.bytes; 0: no limit.
@@ -53,6 +55,8 @@ type Config struct {
 // Unlimited switches a bound off.
 const Unlimited = time.Duration(-1)
 
+const defaultSegmentBytes = 1 << 30
+
 // Defaults are the settings of a topic that names none, as in Kafka.
 func Defaults() Config {
 	return Config{
@@ -63,7 +67,7 @@ func Defaults() Config {
 		DeleteRetention:   period.Tombstones.Duration(),
 		MaxCompactionLag:  Unlimited,
 		MinCleanableRatio: 0.5,
-		SegmentBytes:      1 << 30,
+		SegmentBytes:      defaultSegmentBytes,
 		SegmentAge:        period.SegmentAge.Duration(),
 	}
 }

@@ -66,7 +66,9 @@ func (a *Actor) retain(now time.Time) {
 	planned := a.config.Load()
 	r := a.totalRetention(now)
 	index, log, hw := a.agingIndex(), a.log.Load(), a.core.view.hw
-	expirable := min(hw, index.ExpirableTo(now.UnixMilli()))
+	hold := a.copiedHold(planned, now)
+	r.Bytes = hold.retentionBytes(r.Bytes)
+	expirable := min(hw, index.ExpirableTo(now.UnixMilli()), hold.expirableTo())
 	if expirable <= log.Start() {
 		r.Age = partitionlog.Unlimited
 	}

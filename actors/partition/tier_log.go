@@ -66,8 +66,11 @@ func (l TierLog) Uploadable(now time.Time) (record.Offset, error) {
 
 // Retention is the tier's share of the topic's retention.
 func (l TierLog) Retention(now time.Time) tiered.Retention {
-	total, r := l.ref.p.config.Load().retention(), tiered.Retention{Bytes: math.MaxInt64}
-	if total.Age >= 0 {
+	config := l.ref.p.config.Load()
+	total, r := config.retention(), tiered.Retention{Bytes: math.MaxInt64}
+	hold := l.ref.p.copiedHold(config, now)
+	total.Bytes = hold.retentionBytes(total.Bytes)
+	if total.Age >= 0 && !hold.keepsTier() {
 		r.Before = now.UnixMilli() - total.Age.Milliseconds()
 		r.ExpirableTo = l.ref.p.agingIndex().ExpirableTo(now.UnixMilli())
 	}
@@ -150,7 +153,7 @@ func (a *Actor) evict(now time.Time) {
 		return
 	}
 	r, index, log, ref := c.localRetention(), a.index.Load(), a.log.Load(), Ref{a.part}
-	if r == c.retention() || !index.Due(r, log.Start(), now.UnixMilli()) {
+	if r == c.retention() && !a.copiedHold(c, now).keepsTier() || !index.Due(r, log.Start(), now.UnixMilli()) {
 		eviction.Done()
 		return
 	}

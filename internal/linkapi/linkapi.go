@@ -46,6 +46,15 @@ type MirrorPolicy struct {
 	Rehearsal bool `json:"rehearsal,omitempty"`
 	// Cuts are by partition, ascending. They describe this cluster's logs, in every State.
 	Cuts map[int32][]Cut `json:"cuts,omitempty"`
+	// Promotion is nil for a standby, and for a topic that an earlier release has promoted.
+	Promotion *Promotion `json:"promotion,omitempty"`
+}
+
+// Promotion decides how long a topic keeps the records that it has copied: see partition.Copied.
+type Promotion struct {
+	At int64 `json:"at"` // Unix milliseconds
+	// Retention has the source's retention.ms and retention.bytes.
+	Retention map[string]string `json:"retention"`
 }
 
 // Cut is the stored form of partitionlog.Cut.

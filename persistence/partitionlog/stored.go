@@ -1,6 +1,7 @@
 package partitionlog
 
 import (
+	"slices"
 	"sort"
 	"time"
 
@@ -87,4 +88,23 @@ func (x *Index) storedBefore(at int64) (to record.Offset) {
 		to = l.next
 	}
 	return to
+}
+
+// ExpiredSegmentsTo is an offset below which Kafka would have deleted all batches by their age,
+// wherever its segments of at most segmentBytes end. It does not read.
+func (x *Index) ExpiredSegmentsTo(r Retention, segmentBytes, now int64) record.Offset {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	kept := slices.IndexFunc(x.lines, func(l line) bool { return !r.expired(l.maxTime, l.added, now) })
+	if kept < 0 {
+		kept = len(x.lines)
+		segmentBytes = 0
+	}
+	for _, l := range slices.Backward(x.lines[:kept]) {
+		if segmentBytes <= 0 {
+			return l.next
+		}
+		segmentBytes -= l.bytes
+	}
+	return 0
 }

@@ -91,7 +91,7 @@ func noteRetention(s *session, m mirror, seconds int64) {
 	}
 	if policy := m.config(s.Service, "cleanup.policy"); strings.Contains(policy, "delete") && (ms("retention.ms") >= 0 || ms("retention.bytes") >= 0) {
 		if s.export.Cluster == "" {
-			s.note("retention follows the source until the promotion; then it deletes by batch, so expired records that Kafka keeps in a segment go at once")
+			s.note("copied records stay for as long as Kafka could have kept them; those written after the promotion expire by batch, without waiting for their segment")
 		}
 		if ms("retention.ms") >= 0 && ms("retention.ms")/1000 < 2*seconds {
 			s.note("%s: retention.ms is %d, so the source may delete records before they are copied", m.Topic, ms("retention.ms"))
