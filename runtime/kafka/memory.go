@@ -25,6 +25,7 @@ type Memory struct {
 	responses    *membudget.Pool // encoded responses without records
 	fetch        *membudget.Pool // Fetch and ShareFetch responses
 	sessions     *membudget.Pool // fetch sessions; never waited for
+	links        *membudget.Pool // what links have fetched; no request waits for it
 	state        membudget.State
 
 	connections atomic.Int64
@@ -52,7 +53,7 @@ const (
 // NewMemory splits a budget of so many bytes. Parts of it become the limits
 // of the process's decompression and decoding pools.
 func NewMemory(bytes int64) *Memory {
-	record.DecompressionPool().SetLimit(bytes / 64 * 5)
+	record.DecompressionPool().SetLimit(bytes / 64 * 4)
 	schema.WorkPool().SetLimit(bytes / 64 * 2)
 	return newMemory(bytes)
 }
@@ -60,7 +61,7 @@ func NewMemory(bytes int64) *Memory {
 func newMemory(bytes int64) *Memory {
 	pool := func(sixtyFourths int64) *membudget.Pool { return membudget.NewPool(bytes / 64 * sixtyFourths) }
 	return &Memory{
-		limit: bytes, produce: pool(10), requests: pool(5), recompressed: pool(2), responses: pool(3), fetch: pool(9), sessions: pool(3),
+		limit: bytes, produce: pool(9), requests: pool(5), recompressed: pool(2), responses: pool(3), fetch: pool(8), sessions: pool(2), links: pool(4),
 		state:   membudget.State{Producers: pool(10), Groups: pool(6), Transactions: pool(2), Compaction: pool(3), Schemas: pool(4)},
 		sockets: sendfile.NewLimiter(int(bytes / budgetPerSocket)), deepSockets: sendfile.NewLimiter(int(bytes / budgetPerDeepSocket)),
 	}
@@ -68,6 +69,9 @@ func newMemory(bytes int64) *Memory {
 
 // State returns the pools for the broker's state.
 func (m *Memory) State() membudget.State { return m.state }
+
+// Links returns the pool for cluster links.
+func (m *Memory) Links() *membudget.Pool { return m.links }
 
 // MemoryStats is the state of a Memory.
 type MemoryStats struct {
@@ -87,7 +91,7 @@ func (m *Memory) Stats() MemoryStats {
 	return MemoryStats{
 		Pools: map[string]membudget.Stats{
 			"produce": m.produce.Stats(), "requests": m.requests.Stats(), "recompressed": m.recompressed.Stats(),
-			"responses": m.responses.Stats(), "fetch": m.fetch.Stats(), "sessions": m.sessions.Stats(),
+			"responses": m.responses.Stats(), "fetch": m.fetch.Stats(), "sessions": m.sessions.Stats(), "links": m.links.Stats(),
 			"decompression": record.DecompressionPool().Stats(), "compaction": m.state.Compaction.Stats(),
 			"decoding": schema.WorkPool().Stats(), "schemas": m.state.Schemas.Stats(),
 			"producers": m.state.Producers.Stats(), "groups": m.state.Groups.Stats(), "transactions": m.state.Transactions.Stats(),

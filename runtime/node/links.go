@@ -4,6 +4,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/link"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmem"
 )
 
 // linkService mirrors the topics of other clusters.
@@ -12,7 +13,7 @@ type linkService struct{ links *link.Service }
 func newLinkService(ks *kafkaService) linkService {
 	return linkService{link.New(link.Env{
 		Broker: ks.cluster.Broker, Clients: ks.LocalClients(), Peers: ks.peers, Store: ks.store, Tree: ks.tree, Log: ks.opt.Log,
-		Standbys: ks.standbys, CheckStore: ks.tiering.CheckPrimaryGone,
+		Standbys: ks.standbys, CheckStore: ks.tiering.CheckPrimaryGone, Memory: linkmem.New(ks.memory.Links()),
 	})}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmem"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -129,6 +130,8 @@ func (f *fetcher) loop(ctx context.Context, dial dialer, id loopID) {
 		panic(err) // these options have made a client before
 	}
 	defer source.close()
+	buffer := f.Memory.Open()
+	defer buffer.Close()
 	_, _, _ = source.topics(ctx) // learns the brokers past a silent one; a fetch reports any error
 	for turn := 0; f.run.Proceed() && ctx.Err() == nil; {
 		began := time.Now()
@@ -137,7 +140,7 @@ func (f *fetcher) loop(ctx context.Context, dial dialer, id loopID) {
 			sleep(ctx, reconcileEvery)
 			continue
 		}
-		served, behind := f.round(ctx, source, claimed, positions)
+		served, behind := f.round(ctx, source, buffer, claimed, positions)
 		for _, p := range claimed {
 			p.claimed.Unlock()
 		}
@@ -173,15 +176,23 @@ func (f *fetcher) claim(ctx context.Context, id loopID, turn int) (claimed []*fo
 }
 
 // round fetches once and appends the result. It returns how many followers have had their turn.
-func (f *fetcher) round(ctx context.Context, source *cluster, claimed []*follower, positions []position) (served int, behind bool) {
-	limits := fetchLimits{bytes: fetchBytes, wait: fetchWait}
+func (f *fetcher) round(ctx context.Context, source *cluster, buffer *linkmem.Buffer, claimed []*follower, positions []position) (served int, behind bool) {
+	if buffer.Reserve(ctx) != nil {
+		return 0, false
+	}
+	defer buffer.Release()
+	limits := fetchLimits{bytes: buffer.Limit(fetchBytes), wait: fetchWait}
+	if buffer.Oversized() {
+		limits.wait = 0
+	}
 	if rate := f.link.Throttle; rate > 0 {
-		limits.bytes = int32(min(fetchBytes, rate/loopsPerBroker))
+		limits.bytes = int32(min(int64(limits.bytes), rate/loopsPerBroker))
 	}
 	fetching, done := f.whileLeading(ctx, positions[0].leader, claimed)
 	answers, err := source.fetch(fetching, limits, positions...)
 	done()
 	if err != nil {
+		buffer.Hold(0, 0) // so that a broker that is down reserves nothing
 		f.stale.Store(true)
 		for _, p := range claimed {
 			p.fail(atSource("fetch", err))
@@ -195,6 +206,7 @@ func (f *fetcher) round(ctx context.Context, source *cluster, claimed []*followe
 			size += len(a.RecordBatches)
 		}
 	}
+	buffer.Hold(size, size)
 	f.copied.Add(int64(size))
 	if f.throttle(ctx, size); ctx.Err() != nil {
 		return 0, false

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmem"
 )
 
 const readBytes = 1 << 20
@@ -24,6 +25,7 @@ type reader struct {
 	isolation int8  // with readUncommitted it also returns markers
 	bytes     int32 // of a fetch; 0: readBytes
 	throttle  throttleFunc
+	buffer    *linkmem.Buffer
 	// skipDeleted goes on at the log start when that overtakes the reader.
 	skipDeleted bool
 	records     []*kgo.Record
@@ -37,7 +39,8 @@ type throttleFunc func(ctx context.Context, bytes int)
 type side struct {
 	*cluster
 	known    map[string]sourceTopic
-	throttle throttleFunc // of its readers
+	throttle throttleFunc    // of its readers
+	buffer   *linkmem.Buffer // of its readers, which then take turns; may be nil
 }
 
 // bothSides returns the source and this cluster.
@@ -49,6 +52,15 @@ func bothSides(ctx context.Context, s *session) (source, local side, err error) 
 	return source, local, err
 }
 
+// openBuffer charges the side's readers to the memory budget, until done is called.
+func (s *side) openBuffer(memory *linkmem.Budget) (done func()) {
+	s.buffer = memory.Open()
+	return func() {
+		s.buffer.Close()
+		s.buffer = nil
+	}
+}
+
 func (s side) routeOf(id partition.ID) route {
 	if routes := s.known[id.Topic].routes; int(id.Index) < len(routes) {
 		return routes[id.Index]
@@ -57,7 +69,7 @@ func (s side) routeOf(id partition.ID) route {
 }
 
 func (s side) read(id partition.ID, from, end int64, isolation int8) *reader {
-	return &reader{c: s.cluster, at: position{id, s.routeOf(id), from}, end: end, isolation: isolation, throttle: s.throttle}
+	return &reader{c: s.cluster, at: position{id, s.routeOf(id), from}, end: end, isolation: isolation, throttle: s.throttle, buffer: s.buffer}
 }
 
 // next returns nil at the end, and after an error, which is then in err.
@@ -96,7 +108,7 @@ func (c *cluster) startAfter(ctx context.Context, id partition.ID, offset int64)
 
 func (r *reader) fill(ctx context.Context) error {
 	r.at.epoch = -1
-	answers, err := r.c.fetch(ctx, fetchLimits{cmp.Or(r.bytes, readBytes), fetchWait, r.isolation}, r.at)
+	answers, err := r.c.fetch(ctx, fetchLimits{r.buffer.Limit(cmp.Or(r.bytes, readBytes)), fetchWait, r.isolation}, r.at)
 	if err != nil {
 		return err
 	}
@@ -117,6 +129,7 @@ func (r *reader) fill(ctx context.Context) error {
 		opts.IsolationLevel, opts.KeepControlRecords = kgo.ReadCommitted(), false
 	}
 	p, next := kgo.ProcessFetchPartition(opts, answer, decompressor, nil)
+	r.buffer.Hold(len(answer.RecordBatches), len(answer.RecordBatches)+linkmem.SizeOf(p.Records))
 	if p.Err == nil && next <= r.at.offset {
 		p.Err = kerr.OffsetNotAvailable
 	}

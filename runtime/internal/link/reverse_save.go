@@ -27,6 +27,8 @@ func (f *failback) saveOwn(ctx context.Context, m mirror, t forkedTopic) error {
 		return err
 	}
 	defer out.close()
+	defer f.local.openBuffer(s.Memory)()
+	defer f.source.openBuffer(s.Memory)()
 	for n, id := range partitionsOf(m) {
 		s.progress("saving the records of %s that the source lacks", id)
 		to := partition.ID{Topic: name, Index: id.Index}

@@ -24,6 +24,7 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmem"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -48,9 +49,10 @@ type Env struct {
 	Store   *persistence.Store
 	Tree    *supervise.Tree
 	Log     *slog.Logger
-	// Only a Service needs these two. CheckStore fails if the tier shows that a primary with a lineage runs.
+	// Only a Service needs these. CheckStore fails if the tier shows that a primary with a lineage runs.
 	Standbys   *Standbys
 	CheckStore func(context.Context, lineage.Lineage) error
+	Memory     *linkmem.Budget
 }
 
 // Service runs a node's share of all links. It is safe for concurrent use.

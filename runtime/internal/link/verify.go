@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"hash/maphash"
-	"maps"
 	"slices"
 	"time"
 
@@ -17,13 +15,11 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmem"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
-
-// unmatchedMax bounds the keys of a compacted partition that verify remembers.
-const unmatchedMax = 4 << 20
 
 // verify reads both sides as a consumer does, up to where the source ends when it begins.
 func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
@@ -149,14 +145,15 @@ type comparison struct {
 
 	result  linkapi.LinkPartition
 	records int
-	// unmatched has, by the hash of its key, the offset of each value that only one side of a
+	// unmatched has, by its key, the offset of each value that only one side of a
 	// compacted topic has, until a later record explains that. It is nil for other topics.
-	unmatched map[uint64]int64
-	seed      maphash.Seed
+	unmatched *linkmem.Keys
 }
 
 // comparePartition reads both sides up to sourceEnd. step names it in reports of progress.
 func comparePartition(ctx context.Context, s *session, sides [2]side, id partition.ID, sourceEnd int64, step string) (c *comparison, err error) {
+	defer sides[there].openBuffer(s.Memory)()
+	defer sides[here].openBuffer(s.Memory)()
 	for range 3 { // retention may overtake the readers
 		c = &comparison{s: s, sides: sides, id: id, m: s.view().mirrors[id.Topic], step: step}
 		if err = c.run(ctx, sourceEnd); !isOutOfRange(err) {
@@ -184,7 +181,8 @@ func (c *comparison) run(ctx context.Context, sourceEnd int64) error {
 	}
 	from, end, isolation := max(starts[there], starts[here]), min(sourceEnd, ends[here]), readUncommitted
 	if c.m.compacted(c.s.Service) {
-		c.unmatched, c.seed = map[uint64]int64{}, maphash.MakeSeed()
+		c.unmatched = c.s.Memory.OpenKeys()
+		defer c.unmatched.Close()
 		end, isolation = min(end, stable[there], stable[here]), readCommitted
 	}
 	c.result = linkapi.LinkPartition{Topic: c.id.Topic, Partition: c.id.Index, State: c.m.State, Start: from, End: end, SourceEnd: sourceEnd, Lag: max(sourceEnd-ends[here], 0)}
@@ -204,7 +202,20 @@ func (c *comparison) run(ctx context.Context, sourceEnd int64) error {
 	case stable[here] < min(stable[there], sourceEnd) && ends[here] == ends[there] && ends[there] == sourceEnd:
 		return fmt.Errorf("the transaction at offset %d is open only here", stable[here])
 	}
-	return c.explainUnmatched(ctx, end)
+	return c.compareKeys(ctx, from, end)
+}
+
+// compareKeys follows a merge, and repeats it for the keys that did not fit in memory.
+func (c *comparison) compareKeys(ctx context.Context, from, end int64) error {
+	for {
+		if err := c.explainUnmatched(ctx, end); err != nil || !c.unmatched.NextPass() {
+			return err
+		}
+		c.records = 0
+		if err := c.merge(ctx, from, end, readCommitted); err != nil {
+			return err
+		}
+	}
 }
 
 // merge keeps a running checksum for each side, and stops where they part.
@@ -223,7 +234,7 @@ func (c *comparison) merge(ctx context.Context, from, end int64, isolation int8)
 			first = here
 		}
 		r, other := heads[first], heads[1-first]
-		if c.supersede(r); other == nil || other.Offset != r.Offset {
+		if c.unmatched.Delete(r.Key); other == nil || other.Offset != r.Offset {
 			if err := c.oneSided(r, first); err != nil {
 				return err
 			}
@@ -246,38 +257,30 @@ func (c *comparison) merge(ctx context.Context, from, end int64, isolation int8)
 	}
 }
 
-func (c *comparison) supersede(r *kgo.Record) {
-	if len(c.unmatched) > 0 {
-		delete(c.unmatched, maphash.Bytes(c.seed, r.Key))
-	}
-}
-
 func (c *comparison) oneSided(r *kgo.Record, on int) error {
 	switch {
 	case c.unmatched == nil:
 		return fmt.Errorf("the record at offset %d is only %s", r.Offset, [...]string{"at the source", "here"}[on])
-	case len(c.unmatched) == unmatchedMax:
-		return fmt.Errorf("cannot compare: one side has compacted more than %d keys that the other has not", unmatchedMax)
 	case r.Key != nil && r.Value != nil:
-		c.unmatched[maphash.Bytes(c.seed, r.Key)] = r.Offset
+		c.unmatched.Put(r.Key, r.Offset)
 	}
 	return nil
 }
 
 // explainUnmatched looks behind the compared range for the records that made a side drop a value.
 func (c *comparison) explainUnmatched(ctx context.Context, from int64) error {
-	if len(c.unmatched) == 0 {
+	if c.unmatched.Len() == 0 {
 		return nil
 	}
 	stable, err := c.bounds(ctx, lastStable)
 	for i, side := range c.sides {
 		later := side.read(c.id, from, stable[i], readCommitted)
-		for r := later.next(ctx); r != nil && len(c.unmatched) > 0; r = later.next(ctx) {
-			c.supersede(r)
+		for r := later.next(ctx); r != nil && c.unmatched.Len() > 0; r = later.next(ctx) {
+			c.unmatched.Delete(r.Key)
 		}
 		err = cmp.Or(err, later.err)
 	}
-	if err != nil || len(c.unmatched) == 0 {
+	if err != nil || c.unmatched.Len() == 0 {
 		return err
 	}
 	remedy := "delete the topic here to copy it again"
@@ -285,5 +288,5 @@ func (c *comparison) explainUnmatched(ctx context.Context, from int64) error {
 		remedy += ", after setting its config " + configs.RegistryGuard + "=false"
 	}
 	return fmt.Errorf("the last value of %s is on one side only, the first at offset %d; %s",
-		plural(len(c.unmatched), "key"), slices.Min(slices.Collect(maps.Values(c.unmatched))), remedy)
+		plural(c.unmatched.Len(), "key"), c.unmatched.MinOffset(), remedy)
 }

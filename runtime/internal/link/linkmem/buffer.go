@@ -1,0 +1,100 @@
+// Package linkmem divides the memory budget's pool for links among those who hold records.
+//
+// Half of the pool is shared equally by the open buffers, and nobody waits for a share: a source
+// that is slow, throttled or down cannot take another's. The other half is for batches that are
+// larger than a share, and for the keys of comparisons. Clients use other pools.
+package linkmem
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/sluicehq/sluice/internal/membudget"
+)
+
+const (
+	// shareMin is as much as each client connection may hold outside the pools.
+	shareMin = 16 << 10
+	// usualBatchBytes is expected of a source until it has answered: Kafka's default limit.
+	usualBatchBytes = 1 << 20
+	// usualExpansion is by how much records are expected to grow when they are first decoded.
+	usualExpansion = 16
+)
+
+// Budget is a node's memory for all its links. It is safe for concurrent use.
+type Budget struct {
+	pool    *membudget.Pool
+	buffers atomic.Int64 // that are open
+}
+
+// New returns a budget that has pool to itself.
+func New(pool *membudget.Pool) *Budget { return &Budget{pool: pool} }
+
+func (b *Budget) share() int64 {
+	return max(b.pool.Limit()/2/max(b.buffers.Load(), 1), shareMin)
+}
+
+// Buffer accounts for the records of one fetch at a time. It belongs to one goroutine.
+//
+// A loop calls Reserve, fetches at most Limit, calls Hold, and calls Release when it is done with the
+// records. A goroutine with several buffers leaves out Reserve, in which it could wait for itself.
+// A nil Buffer has no Limit, and ignores Hold.
+type Buffer struct {
+	budget *Budget
+	lease  membudget.Lease
+	// The last fetch predicts the next: held is what it took, expansion times its size.
+	held, expansion int64
+}
+
+// Open returns an empty buffer, which must be closed.
+func (b *Budget) Open() *Buffer {
+	b.buffers.Add(1)
+	return &Buffer{budget: b, lease: b.pool.Lease(), held: usualBatchBytes, expansion: usualExpansion}
+}
+
+// Close gives the buffer's share to the others.
+func (b *Buffer) Close() {
+	b.Release()
+	b.budget.buffers.Add(-1)
+}
+
+// Limit returns how many bytes to fetch, at most wanted, so that the records fit into the share.
+func (b *Buffer) Limit(wanted int32) int32 {
+	if b == nil {
+		return wanted
+	}
+	return int32(min(int64(wanted), max(b.budget.share()/b.expansion, 1)))
+}
+
+// Oversized reports whether the next fetch is expected to exceed the share: a broker sends the first
+// batch whole. Others may wait for such a fetch, so it should not wait for new records.
+func (b *Buffer) Oversized() bool { return b.held > b.budget.share() }
+
+// Reserve replaces what the buffer holds by room for the next fetch. It waits only if that is
+// Oversized, and fails only if ctx ends.
+func (b *Buffer) Reserve(ctx context.Context) error {
+	if !b.Oversized() {
+		b.lease.Resize(b.held)
+		return nil
+	}
+	b.Release()
+	if !b.lease.Wait(b.held, ctx.Done()) {
+		return ctx.Err()
+	}
+	return nil
+}
+
+// Hold accounts for a fetch of so many bytes, whose records take held bytes in memory.
+func (b *Buffer) Hold(fetched, held int) {
+	if b == nil {
+		return
+	}
+	b.held = int64(held)
+	if fetched > 0 {
+		b.expansion = int64(max((held+fetched-1)/fetched, 1))
+	}
+	b.lease.Resize(b.held)
+}
+
+// Release says that the records are no longer used.
+func (b *Buffer) Release() { b.lease.Release() }
