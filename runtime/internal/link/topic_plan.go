@@ -121,6 +121,9 @@ func (p topicPlanner) newMirror(topic string, id controller.TopicID, partitions 
 
 // configure gives m what is set on its topic, and inherited values that differ from the defaults here.
 func (p topicPlanner) configure(plan *topicPlan, m mirror, described []kmsg.DescribeConfigsResponseResourceConfig) {
+	if p.link.Standby {
+		described = settings.ForStandby(described)
+	}
 	values := settings.OfTopic(described, p.defaultOf)
 	m.Configs = p.usable(m.Topic, values)
 	m.Origin = p.export.Cluster

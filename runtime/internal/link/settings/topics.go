@@ -16,12 +16,22 @@ var (
 		"max.message.bytes", "max.decompressed.message.bytes", "compression.type",
 		"message.timestamp.type", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
 	}
+	// topicSegments decide how long Kafka keeps records beyond their retention, and so does a promoted topic.
+	topicSegments = []string{"segment.bytes", "segment.ms"}
 	// topicTuning moves only if the source has changed it, so that Kafka's defaults do not undo this cluster's tuning.
 	topicTuning = []string{
-		"min.insync.replicas", "flush.messages", "flush.ms", "min.cleanable.dirty.ratio", "segment.bytes", "segment.ms", "segment.jitter.ms",
+		"min.insync.replicas", "flush.messages", "flush.ms", "min.cleanable.dirty.ratio", "segment.jitter.ms",
 		"compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
 	}
 )
+
+// ForStandby leaves out the tuning of the primary's brokers: a standby has its own, and would hand
+// the copies back as topic configs at a failback.
+func ForStandby(described []kmsg.DescribeConfigsResponseResourceConfig) []kmsg.DescribeConfigsResponseResourceConfig {
+	return slices.DeleteFunc(slices.Clone(described), func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+		return c.Source != kmsg.ConfigSourceDynamicTopicConfig && !slices.Contains(topicBehaviour, c.Name)
+	})
+}
 
 // OfTopic returns what to set on the copy of a topic, so that it behaves as at the source.
 func OfTopic(described []kmsg.DescribeConfigsResponseResourceConfig, defaultHere func(name string) string) map[string]string {
@@ -29,7 +39,8 @@ func OfTopic(described []kmsg.DescribeConfigsResponseResourceConfig, defaultHere
 	all.splitTimestampLimit("message.timestamp.")
 	set := map[string]string{}
 	for name, v := range all {
-		inherited := slices.Contains(topicBehaviour, name) || slices.Contains(topicTuning, name) && v.text != configs.Topic.Default(name)
+		inherited := slices.Contains(topicBehaviour, name) || slices.Contains(topicSegments, name) ||
+			slices.Contains(topicTuning, name) && v.text != configs.Topic.Default(name)
 		if v.source == kmsg.ConfigSourceDynamicTopicConfig || inherited && v.text != defaultHere(name) {
 			set[name] = v.text
 		}
