@@ -42,6 +42,7 @@ func (c *Coordinator) addAll(now int64, list []waiting) {
 		return
 	}
 	next.updated = now
+	next.imported = t.imported.advanced(importOlder)
 	if t.state != Ongoing {
 		next.state, next.started = Ongoing, now
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/txnimport"
 )
 
 // Without memory, new transactional ids are refused, and the ids that have been idle longest
@@ -17,10 +18,14 @@ const (
 	// What an id and a partition of its transaction take, beside their names.
 	idBytes        = 300
 	partitionBytes = 32
+	importedBytes  = 32
 
 	// How full the node's pool may get by new ids, and by the transactions of known ones.
 	shareForNewIDs     = 7.0 / 8
 	shareForPartitions = 1.5
+	// An application may move into a pool that takes no new ids, but its old ids must not fill one.
+	shareForImports         = 1
+	shareForOptionalImports = 0.5
 
 	// Early expiry takes up to an eighth of the ids, and then pauses.
 	expireShare       = 8
@@ -34,6 +39,9 @@ type resized struct{}
 func (c *Coordinator) bytes() (n int64) {
 	for id, t := range c.txns {
 		n += int64(idBytes + len(id) + partitionsBytes(t.partitions))
+		if t.imported != nil {
+			n += importedBytes
+		}
 		if t.pending != nil {
 			n += int64(partitionsBytes(t.pending.next.partitions))
 		}
@@ -50,11 +58,26 @@ func partitionsBytes(list []Partition) (n int) {
 
 // admitRequest reports whether there is memory for the id that q may create.
 func (a *Actor) admitRequest(q *Request) bool {
+	if q.Import != nil {
+		return a.admitImport(q.Body.(*kmsg.DescribeTransactionsRequest).TransactionalIDs[0], q.Import.Action)
+	}
 	m, ok := q.Body.(*kmsg.InitProducerIDRequest)
 	if !ok || !a.logic.ready || m.TransactionalID == nil || a.logic.txns[*m.TransactionalID] != nil {
 		return true
 	}
 	return a.admit(*m.TransactionalID, idBytes+len(*m.TransactionalID), shareForNewIDs)
+}
+
+func (a *Actor) admitImport(id string, action txnimport.Action) bool {
+	switch {
+	case !a.logic.ready, a.logic.txns[id] != nil, action == txnimport.Invalidate:
+		return true
+	case action == txnimport.Register:
+		return a.admit(id, idBytes+len(id), shareForNewIDs)
+	case action == txnimport.StoreIfRoom:
+		return a.meter.Admit(int64(idBytes+importedBytes+len(id)), shareForOptionalImports)
+	}
+	return a.admit(id, idBytes+importedBytes+len(id), shareForImports)
 }
 
 // admitAdd reports whether there is memory for the partitions that x may add.

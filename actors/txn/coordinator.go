@@ -226,6 +226,10 @@ func (c *Coordinator) Handle(now int64, q *Request) {
 	case *kmsg.EndTxnRequest:
 		c.end(now, q, body)
 	case *kmsg.DescribeTransactionsRequest:
+		if q.Import != nil {
+			c.importID(now, q, body.TransactionalIDs[0])
+			return
+		}
 		c.describe(q, body)
 	case *kmsg.ListTransactionsRequest:
 		c.list(now, q, body)

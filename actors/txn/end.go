@@ -21,6 +21,9 @@ func (c *Coordinator) end(now int64, q *Request, m *kmsg.EndTxnRequest) {
 		code = kerr.InvalidRequest.Code
 	case t == nil || t.producer == noProducer && t.pending == nil:
 		code = kerr.InvalidProducerIDMapping.Code
+	case t.isImportedProducer(m.ProducerID):
+		c.endImported(q, m, t)
+		return
 	case m.Version >= firstBumpingEndTxn:
 		c.endBumping(now, q, m, t)
 		return
@@ -112,6 +115,7 @@ func prepared(commit bool) State {
 func (c *Coordinator) decide(now int64, q *Request, m *kmsg.EndTxnRequest, t *transaction, version int16) {
 	next := t.value
 	next.state, next.updated, next.version = prepared(m.Commit), now, version
+	next.imported = t.imported.advanced(importOlder)
 	if t.state != Ongoing {
 		next.started, next.partitions = now, nil
 	}

@@ -4,7 +4,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // followGeneration precedes each request: a restore or failover begins a generation while coordinators run.
 func (a *Actor) followGeneration(q *Request) {
-	if _, assigns := q.Body.(*kmsg.InitProducerIDRequest); assigns && a.MinProducerID != nil {
+	if _, assigns := q.Body.(*kmsg.InitProducerIDRequest); (assigns || q.Import != nil) && a.MinProducerID != nil {
 		a.logic.raiseMinProducerID(a.MinProducerID())
 	}
 }

@@ -50,12 +50,7 @@ func (c *Coordinator) init(now int64, q *Request, m *kmsg.InitProducerIDRequest)
 		if !ok {
 			return
 		}
-		t = &transaction{id: *m.TransactionalID, slot: -1, value: value{
-			producer: noProducer, previous: noProducer, next: noProducer, epoch: noEpoch, last: noEpoch, started: -1,
-		}}
-		c.txns[t.id] = t
-		next := t.value
-		next.producer, next.epoch, next.state = id, 0, Empty
+		t, next := c.create(*m.TransactionalID, id)
 		c.give(now, q, m, t, next)
 		return
 	}
@@ -74,6 +69,17 @@ func (c *Coordinator) init(now int64, q *Request, m *kmsg.InitProducerIDRequest)
 	default:
 		c.bump(now, q, m, t)
 	}
+}
+
+// create adds an id that is not in the log yet, and returns its first value.
+func (c *Coordinator) create(id string, producer int64) (t *transaction, first value) {
+	t = &transaction{id: id, slot: -1, value: value{
+		producer: noProducer, previous: noProducer, next: noProducer, epoch: noEpoch, last: noEpoch, started: -1,
+	}}
+	c.txns[id] = t
+	first = t.value
+	first.producer, first.epoch, first.state = producer, 0, Empty
+	return t, first
 }
 
 func (c *Coordinator) checkInit(m *kmsg.InitProducerIDRequest) int16 {
@@ -145,6 +151,7 @@ func (c *Coordinator) bump(now int64, q *Request, m *kmsg.InitProducerIDRequest,
 func (c *Coordinator) give(now int64, q *Request, m *kmsg.InitProducerIDRequest, t *transaction, next value) {
 	next.timeout, next.updated, next.started, next.next = m.TransactionTimeoutMillis, now, -1, noProducer
 	next.partitions = nil
+	next.imported = t.imported.advanced(importFenced)
 	c.write(t, next, func(v *value, code int16) {
 		if code != 0 {
 			c.refuse(q, code)

@@ -23,6 +23,7 @@ func (c *Coordinator) describe(q *Request, m *kmsg.DescribeTransactionsRequest) 
 		case t == nil || t.producer == noProducer || t.forgotten():
 			s.ErrorCode = kerr.TransactionalIDNotFound.Code
 		default:
+			t = c.described(t)
 			s.State, s.TimeoutMillis, s.StartTimestamp = t.state.String(), t.timeout, t.later(c.ahead).started
 			s.ProducerID, s.ProducerEpoch = t.producer, t.epoch
 			for i, p := range t.partitions {
@@ -91,7 +92,7 @@ func (c *Coordinator) list(now int64, q *Request, m *kmsg.ListTransactionsReques
 	case len(m.StateFilters) > 0 && len(f.states) == 0:
 	default:
 		for _, id := range slices.Sorted(maps.Keys(c.txns)) {
-			if t := c.txns[id]; t.producer != noProducer && !t.forgotten() && f.passes(now, t) {
+			if t := c.described(c.txns[id]); t.producer != noProducer && !t.forgotten() && f.passes(now, t) {
 				s := kmsg.NewListTransactionsResponseTransactionState()
 				s.TransactionalID, s.ProducerID, s.TransactionState = id, t.producer, t.state.String()
 				resp.TransactionStates = append(resp.TransactionStates, s)

@@ -1,6 +1,10 @@
 package txn
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/txnimport"
+)
 
 // Client is who sends a request.
 type Client struct {
@@ -16,6 +20,8 @@ type Request struct {
 	Client Client
 	Body   kmsg.Request
 	Done   func(kmsg.Response)
+	// Import, with a DescribeTransactions of one id, imports that id. The answer has only a code.
+	Import *txnimport.Import
 }
 
 // Add makes partitions part of the transaction of a producer, or with VerifyOnly

@@ -68,6 +68,8 @@ type value struct {
 	partitions []Partition
 	started    int64 // ms; -1 without a transaction
 	updated    int64 // ms
+
+	imported *imported // nil without an outcome from another cluster
 }
 
 // later is v with its times so many ms later.
@@ -127,6 +129,9 @@ func (v *value) encode() []byte {
 	if v.last != noEpoch {
 		m.UnknownTags.Set(tagLastEpoch, binary.BigEndian.AppendUint16(nil, uint16(v.last)))
 	}
+	if v.imported != nil {
+		m.UnknownTags.Set(tagImported, v.imported.encode())
+	}
 	return m.AppendTo(nil)
 }
 
@@ -160,6 +165,9 @@ func decodeValue(b []byte) (value, error) {
 	m.UnknownTags.Each(func(tag uint32, b []byte) {
 		if tag == tagLastEpoch && len(b) == 2 {
 			v.last = int16(binary.BigEndian.Uint16(b))
+		}
+		if tag == tagImported {
+			v.imported = decodeImported(b)
 		}
 	})
 	for _, t := range m.Topics {

@@ -4,14 +4,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/txn"
+	"github.com/sluicehq/sluice/internal/txnimport"
 )
 
 // DescribeTransactions (65), version 0: the state of transactional ids, their
 // producers and the partitions of their transactions.
 func (h *txnHandler) describeTransactions(r *request) {
 	req := r.body.(*kmsg.DescribeTransactionsRequest)
+	imports, code := r.txnImports(req)
+	if code != 0 {
+		r.answer(txn.Refusal(req, code))
+		return
+	}
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	resp.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(req.TransactionalIDs))
+	if imports != nil {
+		resp.UnknownTags.Set(txnimport.Tag, nil)
+	}
 	answered := countdown(len(req.TransactionalIDs), func() { r.answer(resp) })
 	for i, id := range req.TransactionalIDs {
 		one := kmsg.NewPtrDescribeTransactionsRequest()
@@ -25,6 +34,10 @@ func (h *txnHandler) describeTransactions(r *request) {
 			done(txn.Refusal(one, codeOf(err)))
 			continue
 		}
-		ref.Handle(txn.Request{Client: r.txnClient(), Body: one, Done: done})
+		q := txn.Request{Client: r.txnClient(), Body: one, Done: done}
+		if imports != nil {
+			q.Import = &imports[i]
+		}
+		ref.Handle(q)
 	}
 }

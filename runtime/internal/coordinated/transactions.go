@@ -3,6 +3,7 @@ package coordinated
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,11 +12,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/txnimport"
 )
+
+// TransactionsTopic holds the state of transactional ids.
+const TransactionsTopic = "__transaction_state"
+
+const (
+	// A request names at most so many ids, and so many bytes of them.
+	requestIDs, requestIDBytes = 2000, 128 << 10
+	parallelRequests           = 4
+	// listedIDsMax bounds the memory and the time of Transactions.
+	listedIDsMax = 1_000_000
+)
+
+// ErrTooManyIDs is returned by Transactions.
+var ErrTooManyIDs = fmt.Errorf("there are more than %d transactional ids", listedIDsMax)
 
 // TransactionalIDs returns a cluster's transactional ids, sorted. It fails rather than leave one out.
 func TransactionalIDs(ctx context.Context, client *kgo.Client) (ids []string, err error) {
-	err = listWhole(ctx, client, "__transaction_state", func() error {
+	err = listWhole(ctx, client, TransactionsTopic, func() error {
 		listed, err := kadm.NewClient(client).ListTransactions(ctx, nil, nil)
 		ids = listed.TransactionalIDs()
 		return err
@@ -26,35 +42,104 @@ func TransactionalIDs(ctx context.Context, client *kgo.Client) (ids []string, er
 	return ids, nil
 }
 
-const (
-	// parallelRegistrations share the coordinators' fsyncs.
-	parallelRegistrations = 64
-	// placeholderTimeoutMillis is below any limit. A producer sets its own before it begins a transaction.
-	placeholderTimeoutMillis = 1
-)
+// Transaction is the state of a transactional id.
+type Transaction struct {
+	ID string
+	txnimport.Outcome
+	Topics []string // only of an unfinished transaction
+}
 
-// Register adds those of ids that the cluster lacks. Each gets a new producer id, which fences the
-// producer that had it in another cluster.
-func Register(ctx context.Context, client *kgo.Client, ids []string) error {
-	known, err := TransactionalIDs(ctx, client)
-	if err != nil {
+// Transactions describes all ids that the client may describe. Only a client that seesTopic, which
+// is TransactionsTopic, notices a coordinator that is offline.
+func Transactions(ctx context.Context, client *kgo.Client, seesTopic bool) (all []Transaction, err error) {
+	var byBroker map[int32][]string
+	list := func() (err error) {
+		byBroker, err = listByBroker(ctx, client)
 		return err
 	}
-	missing := slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
-		_, found := slices.BinarySearch(known, id)
-		return found
-	})
-	return task.Each(missing, parallelRegistrations, func(_ int, id string) error {
-		q := kmsg.NewInitProducerIDRequest()
-		q.TransactionalID = &id
-		q.TransactionTimeoutMillis = placeholderTimeoutMillis
-		answer, err := q.RequestWith(ctx, client)
-		if err == nil {
-			err = kerr.ErrorForCode(answer.ErrorCode)
-		}
+	if seesTopic {
+		err = listWhole(ctx, client, TransactionsTopic, list)
+	} else {
+		err = list()
+	}
+	if err != nil {
+		return nil, err
+	}
+	for broker, ids := range byBroker {
+		batches := slices.Collect(batchesOf(ids, func(id string) string { return id }))
+		described := make([][]Transaction, len(batches))
+		err := task.Each(batches, parallelRequests, func(i int, ids []string) (err error) {
+			described[i], err = describeTransactions(ctx, client.Broker(int(broker)), ids)
+			return err
+		})
 		if err != nil {
-			return fmt.Errorf("transactional id %q: %w", id, err)
+			return nil, err
 		}
-		return nil
-	})
+		all = slices.Concat(append(described, all)...)
+	}
+	return all, nil
+}
+
+func listByBroker(ctx context.Context, client *kgo.Client) (map[int32][]string, error) {
+	byBroker, count := map[int32][]string{}, 0
+	for _, shard := range client.RequestSharded(ctx, kmsg.NewPtrListTransactionsRequest()) {
+		if shard.Err != nil {
+			return nil, shard.Err
+		}
+		answer := shard.Resp.(*kmsg.ListTransactionsResponse)
+		if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+			return nil, err
+		}
+		if count += len(answer.TransactionStates); count > listedIDsMax {
+			return nil, ErrTooManyIDs
+		}
+		for _, t := range answer.TransactionStates {
+			byBroker[shard.Meta.NodeID] = append(byBroker[shard.Meta.NodeID], t.TransactionalID)
+		}
+	}
+	return byBroker, nil
+}
+
+func describeTransactions(ctx context.Context, coordinator *kgo.Broker, ids []string) ([]Transaction, error) {
+	q := kmsg.DescribeTransactionsRequest{TransactionalIDs: ids}
+	answer, err := q.RequestWith(ctx, coordinator)
+	if err != nil {
+		return nil, err
+	}
+	list := make([]Transaction, 0, len(ids))
+	for _, s := range answer.TransactionStates {
+		if s.ErrorCode == kerr.TransactionalIDNotFound.Code { // it has just expired
+			continue
+		}
+		if err := kerr.ErrorForCode(s.ErrorCode); err != nil {
+			return nil, fmt.Errorf("transactional id %.250q: %w", s.TransactionalID, err)
+		}
+		state, err := kmsg.ParseTransactionState(s.State)
+		if err != nil { // a state of a later Kafka is not known to be finished
+			state = kmsg.TransactionStateOngoing
+		}
+		t := Transaction{ID: s.TransactionalID}
+		t.Outcome = txnimport.Outcome{ProducerID: s.ProducerID, Epoch: s.ProducerEpoch, State: state, StartedMillis: s.StartTimestamp}
+		for _, topic := range s.Topics {
+			t.Topics = append(t.Topics, topic.Topic)
+		}
+		list = append(list, t)
+	}
+	return list, nil
+}
+
+// batchesOf splits list into the parts that fit a request.
+func batchesOf[T any](list []T, idOf func(T) string) iter.Seq[[]T] {
+	return func(yield func([]T) bool) {
+		first, bytes := 0, 0
+		for i, element := range list {
+			bytes += len(idOf(element))
+			if end := i + 1; end == len(list) || end-first == requestIDs || bytes >= requestIDBytes {
+				if !yield(list[first:end]) {
+					return
+				}
+				first, bytes = end, 0
+			}
+		}
+	}
 }

@@ -157,10 +157,9 @@ func reportOn(ref partition.MirrorRef) replicaReport {
 }
 
 func highestProducer(ref partition.MirrorRef) (highest int64) {
-	const plausible = 1 << 60 // above are the ids of sinks, and made-up ones
 	ref.Producers(func(list []partitionlog.Producer) {
 		for _, p := range list {
-			if p.ID < plausible {
+			if p.ID < plausibleProducerID {
 				highest = max(highest, p.ID)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/txnmove"
 )
 
 // promotion is one attempt of promote, up to its decision: a sync pass, the checks, and the final copies.
@@ -24,6 +25,8 @@ type promotion struct {
 	// ends and groups are those of moving at the source. checkClients sets them.
 	ends   offsets
 	groups map[string]*group
+
+	transactions txnmove.Plan // checkTransactions sets it
 }
 
 // promotionStep refuses a promotion with fail, or with waitFor. An error also skips the later steps.
@@ -33,6 +36,7 @@ type promotionStep func(context.Context, *promotion) error
 // while the source is watched, and so add nothing to the clients' pause.
 var promotionChecks = []promotionStep{
 	watchSource,
+	checkTransactions,
 	checkClients,
 	checkRecords,
 	checkRecorded,
@@ -44,6 +48,7 @@ var promotionChecks = []promotionStep{
 var finalCopies = []promotionStep{
 	copyLastPositions,
 	copyLastOffsets,
+	copyTransactions,
 	confirmUnwritten, // the last
 }
 

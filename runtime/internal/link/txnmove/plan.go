@@ -1,0 +1,165 @@
+package txnmove
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/txnimport"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
+)
+
+const (
+	// IDsMax bounds the outcomes that move in one promotion.
+	IDsMax = 50_000
+	// recentPerSeries covers the transactions that a Flink subtask has in its last savepoint.
+	recentPerSeries = 4
+	// The recent ids of each series are required, within these bounds. Others move if there is room.
+	requiredMin, requiredMax = 1000, 10_000
+)
+
+// Plan is what becomes of the source's ids.
+type Plan struct {
+	// Imports has the most needed outcomes first.
+	Imports []coordinated.ImportedID
+	// Used are the ids that are known to have written to the moving topics.
+	Used []string
+	// Open has the ids with an unfinished transaction, by moving topic.
+	Open map[string][]string
+	// Withheld has the ids whose last commit may also have records in a topic that is not here, by that topic.
+	Withheld map[string][]string
+	// Hidden are the moving topics that have transactional producers, none of whose ids is listed.
+	Hidden []string
+	// OverLimit counts the outcomes beyond IDsMax.
+	OverLimit int
+}
+
+// candidate is an id whose outcome may move.
+type candidate struct {
+	*coordinated.Transaction
+	used   bool // see Plan.Used
+	recent bool // in its series
+}
+
+// Plan decides on each id. copied reports whether this cluster has all records of a topic that does not move now.
+func (s *Source) Plan(copied func(topic string) bool) Plan {
+	p := Plan{Open: map[string][]string{}, Withheld: map[string][]string{}, Hidden: s.hidden()}
+	var candidates []candidate
+	var invalid []coordinated.ImportedID
+	for i := range s.transactions {
+		t := &s.transactions[i]
+		topic := s.movingTopic(t)
+		if topic == "" {
+			if t.Finished() && s.mayBeForgotten(t) {
+				candidates = append(candidates, candidate{Transaction: t})
+			}
+			continue
+		}
+		p.Used = append(p.Used, t.ID)
+		switch missing := s.missingTopic(t, copied); {
+		case missing != "":
+			p.Withheld[missing] = append(p.Withheld[missing], t.ID)
+			invalid = append(invalid, importOf(t, txnimport.Invalidate))
+		case t.Finished():
+			candidates = append(candidates, candidate{Transaction: t, used: true})
+		case t.State == kmsg.TransactionStateOngoing && !slices.Contains(t.Topics, topic): // it has gone on to other topics
+			invalid = append(invalid, importOf(t, txnimport.Invalidate))
+		default:
+			p.Open[topic] = append(p.Open[topic], t.ID)
+		}
+	}
+	p.OverLimit = max(0, len(candidates)-IDsMax)
+	p.Imports = append(prioritize(candidates), invalid[:min(len(invalid), IDsMax)]...)
+	return p
+}
+
+func importOf(t *coordinated.Transaction, action txnimport.Action) coordinated.ImportedID {
+	return coordinated.ImportedID{ID: t.ID, Import: txnimport.Import{Action: action, Outcome: t.Outcome}}
+}
+
+// movingTopic returns one that is in t's open transaction, or else one that t has written to, or "".
+func (s *Source) movingTopic(t *coordinated.Transaction) string {
+	for _, topic := range t.Topics {
+		if s.moving[topic] {
+			return topic
+		}
+	}
+	for _, w := range s.writes[t.ProducerID] {
+		if s.moving[w.topic] {
+			return w.topic
+		}
+	}
+	return ""
+}
+
+// missingTopic returns one in which t's last commit may have records that are not here, or "".
+func (s *Source) missingTopic(t *coordinated.Transaction, copied func(string) bool) string {
+	for _, w := range s.writes[t.ProducerID] {
+		if t.Committed() && w.epoch >= int32(t.Epoch) && !s.moving[w.topic] && !copied(w.topic) {
+			return w.topic
+		}
+	}
+	return ""
+}
+
+// mayBeForgotten reports whether t may belong to the moving topics although they do not know its
+// producer: it has written no records, or too long ago.
+func (s *Source) mayBeForgotten(t *coordinated.Transaction) bool {
+	wroteUnseen := s.partial && t.Committed() && t.StartedMillis > s.oldestMillis
+	return len(s.writes[t.ProducerID]) == 0 && !wroteUnseen
+}
+
+func (s *Source) hidden() []string {
+	topics := map[string]bool{}
+	for _, writes := range s.writes {
+		for _, w := range writes {
+			if s.moving[w.topic] {
+				topics[w.topic] = true
+			}
+		}
+	}
+	for _, t := range s.transactions {
+		for _, w := range s.writes[t.ProducerID] {
+			delete(topics, w.topic)
+		}
+	}
+	return slices.Sorted(maps.Keys(topics))
+}
+
+// prioritize keeps the history of a busy application from displacing the last commit of a quiet one.
+func prioritize(candidates []candidate) (imports []coordinated.ImportedID) {
+	slices.SortFunc(candidates, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(b.StartedMillis, a.StartedMillis), cmp.Compare(b.ProducerID, a.ProducerID))
+	})
+	markRecent(candidates)
+	for _, class := range []candidate{{recent: true, used: true}, {recent: true}, {used: true}, {}} {
+		for _, c := range candidates {
+			switch n := len(imports); {
+			case n == IDsMax, c.recent != class.recent, c.used != class.used:
+			case n < requiredMin, c.recent && n < requiredMax:
+				imports = append(imports, importOf(c.Transaction, txnimport.Store))
+			default:
+				imports = append(imports, importOf(c.Transaction, txnimport.StoreIfRoom))
+			}
+		}
+	}
+	return imports
+}
+
+// series are ids that differ only in a final number, as Flink's PREFIX-SUBTASK-CHECKPOINT do.
+type series struct {
+	prefix    string
+	committed bool // an idle subtask follows its last commit with any number of empty transactions
+}
+
+func markRecent(newestFirst []candidate) {
+	seen := map[series]int{}
+	for i, c := range newestFirst {
+		key := series{strings.TrimRight(c.ID, "0123456789"), c.Committed()}
+		seen[key]++
+		newestFirst[i].recent = seen[key] <= recentPerSeries
+	}
+}

@@ -1,0 +1,148 @@
+// Package txnmove chooses the transactional ids that move with a set of topics. Kafka does not tell
+// the topics of a finished transaction, but each partition remembers its producers for a day.
+package txnmove
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
+)
+
+const (
+	// requestPartitions is small, since a partition has a producer for each of a day's Flink checkpoints.
+	requestPartitions = 16
+	parallelRequests  = 4
+	// otherTopicsTimeout keeps the topics that stay behind from prolonging the clients' pause.
+	otherTopicsTimeout = 2 * time.Second
+)
+
+// Source is what a cluster tells about its transactions.
+type Source struct {
+	transactions []coordinated.Transaction
+	moving       map[string]bool   // by topic
+	writes       map[int64][]write // by producer id, one for each topic
+	// oldestMillis is the last write of the longest idle producer that a moving topic remembers.
+	oldestMillis int64
+	// partial says that writes may lack some topics that do not move.
+	partial bool
+}
+
+// write says that a transactional producer has written to a topic, last with that epoch.
+type write struct {
+	topic string
+	epoch int32
+}
+
+func newSource(moving []string) *Source {
+	s := &Source{moving: map[string]bool{}, writes: map[int64][]write{}, oldestMillis: math.MaxInt64}
+	for _, topic := range moving {
+		s.moving[topic] = true
+	}
+	return s
+}
+
+// Read asks for the ids first, so that the partitions know the producer of every finished transaction.
+func Read(ctx context.Context, client *kgo.Client, moving []string) (*Source, error) {
+	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	s := newSource(moving)
+	seesInternal := slices.ContainsFunc(metadata.Topics, func(t kmsg.MetadataResponseTopic) bool {
+		return t.Topic != nil && *t.Topic == coordinated.TransactionsTopic
+	})
+	if s.transactions, err = coordinated.Transactions(ctx, client, seesInternal); err != nil {
+		return nil, err
+	}
+	if err := s.readProducers(ctx, client, s.partitions(metadata, true)); err != nil {
+		return nil, err
+	}
+	if len(s.transactions) > 0 {
+		limited, cancel := context.WithTimeout(ctx, otherTopicsTimeout)
+		defer cancel()
+		err := s.readProducers(limited, client, s.partitions(metadata, false))
+		s.partial = err != nil || !seesInternal // other topics are likely to be hidden too
+	}
+	return s, ctx.Err()
+}
+
+func (s *Source) partitions(metadata *kmsg.MetadataResponse, moving bool) (ids []partition.ID) {
+	for _, t := range metadata.Topics {
+		if t.Topic == nil || t.IsInternal || s.moving[*t.Topic] != moving {
+			continue
+		}
+		for _, p := range t.Partitions {
+			ids = append(ids, partition.ID{Topic: *t.Topic, Index: p.Partition})
+		}
+	}
+	return ids
+}
+
+// readProducers goes on after a partition that refuses, and returns the last such error.
+func (s *Source) readProducers(ctx context.Context, client *kgo.Client, ids []partition.ID) (refused error) {
+	var mu sync.Mutex
+	err := task.Each(slices.Collect(slices.Chunk(ids, requestPartitions)), parallelRequests, func(_ int, ids []partition.ID) error {
+		answer, err := producersRequest(ids).RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for _, t := range answer.Topics {
+			for _, p := range t.Partitions {
+				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+					refused = fmt.Errorf("the producers of %s-%d: %w", t.Topic, p.Partition, err)
+				}
+				for _, producer := range p.ActiveProducers {
+					s.addProducer(t.Topic, producer)
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return refused
+}
+
+func producersRequest(ids []partition.ID) *kmsg.DescribeProducersRequest {
+	q := kmsg.NewPtrDescribeProducersRequest()
+	for i, id := range ids {
+		if i == 0 || ids[i-1].Topic != id.Topic {
+			q.Topics = append(q.Topics, kmsg.DescribeProducersRequestTopic{Topic: id.Topic})
+		}
+		t := &q.Topics[len(q.Topics)-1]
+		t.Partitions = append(t.Partitions, id.Index)
+	}
+	return q
+}
+
+type activeProducer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
+
+func (s *Source) addProducer(topic string, p activeProducer) {
+	open := p.CurrentTxnStartOffset >= 0
+	if !open && p.CoordinatorEpoch < 0 { // it is only idempotent
+		return
+	}
+	if s.moving[topic] && !open && p.LastTimestamp > 0 { // the time of a marker is the broker's
+		s.oldestMillis = min(s.oldestMillis, p.LastTimestamp)
+	}
+	writes := s.writes[p.ProducerID]
+	if i := slices.IndexFunc(writes, func(w write) bool { return w.topic == topic }); i >= 0 {
+		writes[i].epoch = max(writes[i].epoch, p.ProducerEpoch)
+	} else {
+		s.writes[p.ProducerID] = append(writes, write{topic, p.ProducerEpoch})
+	}
+}
