@@ -72,6 +72,14 @@ func (r Ref) Enable(ctx context.Context, f Feature) error {
 	return r.AlterObjects(ctx, ObjectChange{Kind: featureKind, Name: string(f), Value: json.RawMessage("true")})
 }
 
+// CanEnable makes the checks of Enable, and changes nothing.
+func (r Ref) CanEnable(ctx context.Context, f Feature) error {
+	if r.Image().Enabled(f) {
+		return nil
+	}
+	return r.confirmSupport(ctx, f)
+}
+
 // confirmSupport returns a *Refusal unless every node confirms that it understands f.
 func (r Ref) confirmSupport(ctx context.Context, f Feature) error {
 	brokers := r.Image().Brokers

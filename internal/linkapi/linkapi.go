@@ -84,7 +84,7 @@ type LinkRequest struct {
 	Config       map[string]string `json:"config,omitempty"`
 	AllowActive  bool              `json:"allowActiveGroups,omitempty"`
 	DryRun       bool              `json:"dryRun,omitempty"`
-	CopyBack     bool              `json:"copyBack,omitempty"`
+	CopyBack     *bool             `json:"copyBack,omitempty"`
 	DeleteTopics bool              `json:"deleteTopics,omitempty"`
 	AcceptSource bool              `json:"acceptSource,omitempty"`
 	Force        bool              `json:"force,omitempty"`

@@ -122,10 +122,11 @@ type route struct {
 
 // sourceTopic is a topic of a cluster's metadata.
 type sourceTopic struct {
-	id       controller.TopicID
-	routes   []route // by partition
-	replicas int
-	err      error
+	id          controller.TopicID
+	routes      []route // by partition
+	replicas    int
+	smallestISR int
+	err         error
 }
 
 // topics lists the topics that the client may describe, without internal ones. It returns the id
@@ -151,7 +152,10 @@ func (c *cluster) topics(ctx context.Context) (all map[string]sourceTopic, clust
 			continue
 		}
 		topic := sourceTopic{id: t.TopicID, routes: make([]route, len(t.Partitions)), err: kerr.ErrorForCode(t.ErrorCode)}
-		for _, p := range t.Partitions {
+		for i, p := range t.Partitions {
+			if i == 0 || len(p.ISR) < topic.smallestISR {
+				topic.smallestISR = len(p.ISR)
+			}
 			if p.Partition >= 0 && int(p.Partition) < len(topic.routes) {
 				topic.routes[p.Partition], topic.replicas = route{t.TopicID, p.Leader, p.LeaderEpoch}, len(p.Replicas)
 			}

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
@@ -58,26 +56,6 @@ func releaseQuiet(ctx context.Context, p *pass, ends offsets) {
 		p.release(ctx, &c)
 		awaitCopy(ctx, p.session, c.Positions)
 	}
-}
-
-// awaitQuiet watches the topics in c for quietFor, and adds a problem for each sign of a client.
-func awaitQuiet(ctx context.Context, s *session, c *cluster, where string, mirrors []mirror, allowActive bool) (offsets, map[string]*group, error) {
-	ids := partitionsOf(mirrors...)
-	endsBefore, err1 := c.list(ctx, highWatermark, ids)
-	groupsBefore, err2 := readGroups(ctx, s, c, mirrors)
-	sleep(ctx, quietFor)
-	stableCtx := ctx
-	if !allowActive {
-		stableCtx = kadm.RequireStable(ctx)
-	}
-	groups, err3 := readGroups(stableCtx, s, c, mirrors)
-	stable, err4 := c.list(ctx, lastStable, ids)
-	ends, err5 := c.list(ctx, highWatermark, ids)
-	if err := cmp.Or(err1, err2, err3, err4, err5); err != nil {
-		return nil, nil, err
-	}
-	s.addActivity(activity{ends: endsBefore, groups: groupsBefore}, activity{ends, stable, groups}, where, allowActive)
-	return ends, groups, nil
 }
 
 // cutOver decides that the topics become writable, all of the link's if patterns is empty, and waits

@@ -18,6 +18,10 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 		return linkapi.LinkResult{}, err
 	}
 	wanted, _ := linkapi.Filter(q.Topics, nil) // checkFailover has compiled them
+	named, _ := chosen(s.mirrors(), q.Topics)
+	if err := undoRollback(ctx, s, named); err != nil {
+		return linkapi.LinkResult{}, err
+	}
 	p := s.newPass()
 	if s.link.State == linkapi.Mirroring || s.link.State == linkapi.Paused {
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)

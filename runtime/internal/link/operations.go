@@ -63,6 +63,10 @@ func (s *Service) Do(ctx context.Context, op Operation, q linkapi.LinkRequest) (
 		return r, invalid("%.80q is no name for a link: use up to 64 letters, digits, '.', '_' and '-'", q.Name)
 	case q.Rehearse && op.Name != "failover":
 		return r, invalid("only a failover can be rehearsed")
+	case q.DryRun && op.Name != "promote" && op.Name != "rollback":
+		return r, invalid("only promote and rollback have a dry run")
+	case q.CopyBack != nil && op.Name != "promote":
+		return r, invalid("only promote starts or stops a copy back")
 	case q.Job == "":
 		request := q
 		q.Job, err = s.jobs.start(task.Logged(s.Log, "link "+op.Name), func(ctx context.Context, j *job) error { return op.perform(ctx, s, request, j) })
@@ -261,7 +265,7 @@ func remove(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 		return r, rehearsing(s.link)
 	case s.link.State == linkapi.Stopping || len(s.mirrors(linkapi.Stopping, linkapi.Sealing)) > 0:
 		return r, errors.New("a cut-over is under way; see sluice link status")
-	case s.link.State != linkapi.RolledBack && len(s.mirrors(linkapi.Frozen)) > 0:
+	case len(unfinished(s.link, s.mirrors())) > 0:
 		return r, errors.New("frozen topics hold records that the source lacks; finish the reverse or rollback, or use sluice link failover")
 	case len(readOnly) > 0 && !q.DeleteTopics:
 		return r, fmt.Errorf("the link has %s; keep them with sluice link promote or failover, or pass --delete-topics", plural(len(readOnly), "read-only topic"))

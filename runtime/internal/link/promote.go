@@ -62,7 +62,13 @@ func promote(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.
 	if err := p.checkState(); err != nil {
 		return r, err
 	}
-	err = p.prepare(ctx)
+	err = p.checkWayBack(ctx)
+	if len(s.problems) > 0 { // no waiting would change them
+		return linkapi.LinkResult{Summary: "promote --copy-back is refused; nothing was changed"}, nil
+	}
+	if err == nil {
+		err = p.prepare(ctx)
+	}
 	if errors.Is(err, ErrInvalid) {
 		return r, err
 	}
@@ -72,6 +78,9 @@ func promote(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.
 	}
 	if len(s.problems) > 0 {
 		return waiting(s), nil
+	}
+	if err := p.prepareWayBack(ctx); err != nil {
+		return r, err
 	}
 	if r, err = cutOver(ctx, s, q.Topics, false); err != nil {
 		return r, err
@@ -87,13 +96,12 @@ func (p *promotion) checkState() error {
 		return errors.New("the link is paused; run sluice link resume first")
 	case linkapi.Rehearsing:
 		return rehearsing(p.link)
-	case linkapi.Reversing, linkapi.RolledBack:
+	case linkapi.RolledBack:
+		return errors.New("the link is rolled-back; to move in again, delete it with --delete-topics, and create it again")
+	case linkapi.Reversing:
 		return fmt.Errorf("the link is %s; see sluice link status", p.link.State)
 	}
-	if len(p.wantedIn(linkapi.Frozen)) > 0 {
-		return errors.New("a rollback has frozen the topics; finish it, or use sluice link failover")
-	}
-	return nil
+	return p.checkFrozen()
 }
 
 func (p *promotion) wholeLink() bool { return len(p.request.Topics) == 0 }

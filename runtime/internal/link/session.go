@@ -296,6 +296,11 @@ func syncPass(ctx context.Context, s *session, state *syncState) {
 	s.fail("", s.put(ctx, deletions(obsolete)...))
 	s.fail("", advanceCutover(ctx, s))
 	s.fail("", syncAll(ctx, s))
+	if canRollBack(s.link) {
+		for _, m := range unfinished(s.link, s.mirrors()) {
+			s.fail(m.Topic, errRollbackInterrupted)
+		}
+	}
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}
@@ -311,8 +316,8 @@ func syncAll(ctx context.Context, s *session) error {
 		return errors.New("the reverse was interrupted; run sluice link reverse again")
 	case s.link.From == "", s.link.State == linkapi.RolledBack, s.link.State == linkapi.Stopping:
 		return nil
-	case len(s.mirrors(linkapi.Frozen)) > 0 && s.link.State != linkapi.Rehearsing:
-		return errors.New("the rollback was interrupted; run sluice link rollback again, or make the topics writable here with sluice link failover")
+	case len(s.mirrors(linkapi.Frozen)) > 0 && s.link.State != linkapi.Rehearsing && !canRollBack(s.link):
+		return errors.New("an interrupted operation has frozen topics; run it again, or make them writable here with sluice link failover")
 	case s.link.State == linkapi.Mirroring:
 		return syncMirroring(ctx, s)
 	}

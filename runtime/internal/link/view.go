@@ -9,8 +9,10 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/registry"
 )
 
 // view is an image of the metadata with its links decoded. It does not change.
@@ -73,6 +75,37 @@ func (v *view) of(link string, states ...linkapi.State) (list []mirror) {
 		}
 	}
 	return list
+}
+
+// current returns those of mirrors that still exist, as they are in v.
+func (v *view) current(mirrors []mirror) (list []mirror) {
+	for _, m := range mirrors {
+		if now, ok := v.mirrors[m.Topic]; ok && now.ID == m.ID {
+			list = append(list, now)
+		}
+	}
+	return list
+}
+
+// ownTopics returns the clients' topics that no link has made.
+func (v *view) ownTopics() (names []string) {
+	for _, t := range v.Topics() {
+		if _, copied := v.mirrors[t.Name]; !copied && !t.Internal && (inventory.RoleOf(t.Name) == inventory.Records || t.Name == registry.Topic) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+func inState(mirrors []mirror, state linkapi.State) []mirror {
+	return slices.DeleteFunc(slices.Clone(mirrors), func(m mirror) bool { return m.State != state })
+}
+
+func topicNames(mirrors []mirror) (names []string) {
+	for _, m := range mirrors {
+		names = append(names, m.Topic)
+	}
+	return names
 }
 
 func partitionsOf(mirrors ...mirror) (ids []partition.ID) {

@@ -83,8 +83,11 @@ the new topics, and copies each written topic again in full. Stop the test clien
 	use: "promote NAME", short: "Finish the copy and make the topics writable",
 	long: `Waits until the source's producers and consumers have stopped, its transactions have ended and all
 records are here. Then it copies the group offsets once more and makes the topics writable.
-If that does not happen within --timeout, it promotes nothing and exits with 1.`,
-	examples: [2]string{"old", `old --topics "orders.*" --timeout 10m`},
+If that does not happen within --timeout, it promotes nothing and exits with 1.
+
+With --copy-back the link then keeps sending new records and group offsets to the source, so that a
+rollback only drains. Promote a topic again to start or stop that, or to undo a killed rollback.`,
+	examples: [2]string{"old --dry-run", `old --topics "orders.*" --copy-back`},
 	flags:    []func(*invocation){withTopics, withWaiting, withDryRun, withCopyBack},
 }, {
 	use: "failover NAME", short: "Make the topics writable without the source",
@@ -107,10 +110,11 @@ Without --from it uses the settings of the promoted link NAME.`,
 	flags:    []func(*invocation){withSettings, withForce("give up the topics although this cluster is the primary, and in use")},
 }, {
 	use: "rollback NAME", short: "Go back to the source after a promotion",
-	long: `Waits until the clients here have stopped, makes the promoted topics read-only, produces their new
-committed records to the source, and commits the groups' offsets there.`,
-	examples: [2]string{"old", "old --timeout 10m"},
-	flags:    []func(*invocation){withTopics, withWaiting, withDryRun},
+	long: `Checks the source, waits until the clients here have stopped, and makes the topics read-only.
+Then it produces the committed records that the source lacks, and commits the groups' offsets there.
+A topic that cannot go back stays writable here, and the command exits with 1. It can be repeated.`,
+	examples: [2]string{"old --dry-run", `old --topics "orders.*" --timeout 10m`},
+	flags:    []func(*invocation){withTopics, withWaiting, withDryRun, withForce("append after records that others have written to the source since the promotion")},
 }, {
 	use: "delete NAME", short: "Delete a link; promoted topics stay",
 	examples: [2]string{"old", "old --delete-topics"},
@@ -133,6 +137,7 @@ type invocation struct {
 	cmd        *cobra.Command
 	q          linkapi.LinkRequest
 	configFile string
+	copyBack   bool
 	timeout    time.Duration
 }
 
@@ -177,7 +182,7 @@ func withDryRun(in *invocation) {
 }
 
 func withCopyBack(in *invocation) {
-	in.cmd.Flags().BoolVar(&in.q.CopyBack, "copy-back", false, "keep the source up to date afterwards, so that a rollback only drains")
+	in.cmd.Flags().BoolVar(&in.copyBack, "copy-back", false, "keep the source up to date afterwards; --copy-back=false stops that")
 }
 
 func withForce(usage string) func(*invocation) {
@@ -218,6 +223,9 @@ func withWaiting(in *invocation) {
 func (in *invocation) complete(client *admin.Client) error {
 	if err := in.checkTopics(); err != nil {
 		return err
+	}
+	if in.cmd.Flags().Changed("copy-back") {
+		in.q.CopyBack = &in.copyBack
 	}
 	if in.cmd.Name() == "update" {
 		now, err := client.Link(in.cmd.Context(), in.q.Name)
@@ -282,7 +290,7 @@ func (in *invocation) run(client *admin.Client) (linkapi.LinkResult, error) {
 			return r, err
 		}
 		if time.Since(began) >= in.timeout {
-			r.Summary, r.Problems = fmt.Sprintf("gave up after %v; the topics are as before", in.timeout), r.Waiting
+			r.Summary, r.Problems = fmt.Sprintf("gave up after %v; the topics are as before", in.timeout), append(r.Problems, r.Waiting...)
 			return r, nil
 		}
 		for _, reason := range r.Waiting {

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -46,4 +47,15 @@ func OfTopic(described []kmsg.DescribeConfigsResponseResourceConfig, defaultHere
 		}
 	}
 	return set
+}
+
+// TopicDifferences describes the configs by which a topic keeps or accepts other records here than at the source.
+func TopicDifferences(here, source []kmsg.DescribeConfigsResponseResourceConfig) (differences []string) {
+	ours, theirs := valuesOf(here), valuesOf(source)
+	for _, name := range topicBehaviour {
+		if a, b := ours[name].text, theirs[name].text; a != b && a != "" && b != "" {
+			differences = append(differences, fmt.Sprintf("%s is %s here and %s at the source", name, a, b))
+		}
+	}
+	return differences
 }
