@@ -108,7 +108,10 @@ func (s *State) growthOf(r *Request) growth {
 	case *kmsg.AlterShareGroupOffsetsRequest:
 		need := growth{group: b.GroupID, bytes: shareStateBytes}
 		for _, t := range b.Topics {
-			need.bytes += len(t.Partitions) * shareStateBytes
+			for _, p := range t.Partitions {
+				state, _ := requestedState(p) // an invalid one is refused later
+				need.bytes += shareStateBytes + len(state.Batches)*shareBatchBytes
+			}
 		}
 		return need
 	}

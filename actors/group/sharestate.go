@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/sharestate"
 )
 
 // sharePartition is a partition that a share group works through.
@@ -208,6 +210,9 @@ func (s *State) describeShareOffsets(r *Request, b *kmsg.DescribeShareGroupOffse
 				e.Topics = append(e.Topics, g.share.topicOffsets(t.Topic, t.Partitions))
 			}
 		}
+		if _, wanted := sharestate.Tagged(&q.UnknownTags); wanted && e.ErrorCode == 0 {
+			s.group(q.GroupID).share.addBatches(e.Topics)
+		}
 		resp.Groups = append(resp.Groups, e)
 	}
 	s.answer(r, resp)
@@ -316,7 +321,7 @@ func (s *State) alterShareOffsets(r *Request, b *kmsg.AlterShareGroupOffsetsRequ
 			if !known || p.Partition < 0 || p.Partition >= topic.Partitions {
 				rp.ErrorCode, rp.ErrorMessage = kerr.UnknownTopicOrPartition.Code, ptr(kerr.UnknownTopicOrPartition.Description)
 			} else {
-				g.share.move(sharePartition{topic.ID, p.Partition}, p.StartOffset)
+				rp.ErrorCode, rp.ErrorMessage = g.share.alter(topic.ID, p)
 			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}
@@ -326,8 +331,8 @@ func (s *State) alterShareOffsets(r *Request, b *kmsg.AlterShareGroupOffsetsRequ
 	s.answer(r, resp)
 }
 
-func (c *share) move(p sharePartition, start int64) {
-	st := &shareState{Epoch: 1, Start: start}
+func (c *share) move(p sharePartition, st *shareState) {
+	st.Epoch = 1
 	if old := c.states[p]; old != nil {
 		st.Epoch, st.LeaderEpoch = old.Epoch+1, old.LeaderEpoch
 	}

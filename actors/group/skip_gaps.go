@@ -54,6 +54,6 @@ func (c *share) skipGap(skip GapSkip) {
 		st = &shareState{Start: c.beginning(p)}
 	}
 	if st.Start == skip.From && len(st.Batches) == 0 && len(c.members) == 0 {
-		c.move(p, skip.To)
+		c.move(p, &shareState{Start: skip.To})
 	}
 }

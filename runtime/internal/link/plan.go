@@ -48,6 +48,7 @@ func plan(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.Lin
 	groups, err := readGroups(ctx, s, s.source, mirrors)
 	s.fail("", atSource("read group offsets", err))
 	planTransactions(ctx, s, mirrors)
+	planShareGroups(ctx, s, mirrors)
 	r.Summary = fmt.Sprintf("would copy %s, %s%s", countOf(mirrors), plural(len(groups), "group"), planAccess(ctx, s, mirrors))
 	return r, nil
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/shares"
 	"github.com/sluicehq/sluice/runtime/internal/link/txnmove"
 )
 
@@ -26,7 +27,8 @@ type promotion struct {
 	ends   offsets
 	groups map[string]*group
 
-	transactions txnmove.Plan // checkTransactions sets it
+	transactions txnmove.Plan             // checkTransactions sets it
+	shareStates  map[string]shares.States // by group; checkShareGroups sets them
 }
 
 // promotionStep refuses a promotion with fail, or with waitFor. An error also skips the later steps.
@@ -40,6 +42,7 @@ var promotionChecks = []promotionStep{
 	checkClients,
 	checkRecords,
 	checkRecorded,
+	checkShareGroups,
 	checkGroups,
 }
 
@@ -49,6 +52,7 @@ var finalCopies = []promotionStep{
 	copyLastPositions,
 	copyLastOffsets,
 	copyTransactions,
+	copyShareStates,
 	confirmUnwritten, // the last
 }
 
