@@ -25,6 +25,7 @@ type group struct {
 	// refused is set when it has members in this cluster, and its offsets here are not the source's.
 	refused bool
 	ahead   bool // it keeps higher offsets in this cluster
+	kept    bool // see keepsOffset
 }
 
 type commit struct {
@@ -79,7 +80,7 @@ func readGroups(ctx context.Context, s *session, c *cluster, mirrors []mirror) (
 		return map[string]*group{}, nil
 	}
 	groups, err := listGroups(ctx, s, c)
-	err = cmp.Or(fetchCommits(ctx, c, groups), err)
+	err = cmp.Or(fetchCommitsFor(ctx, s, c, groups, mirrors), err)
 	counts := map[string]int{}
 	for _, m := range mirrors {
 		counts[m.Topic] = m.partitions
@@ -141,6 +142,10 @@ func dropDeletedCommits(ctx context.Context, s *session, listed map[string]*grou
 		return atSource("list topics", err)
 	}
 	for name, g := range theirs {
+		if ours[name].movedIn(s.link, s.view().mirrors) {
+			maps.DeleteFunc(written[name], func(id partition.ID, _ int64) bool { return !g.has(id) })
+			continue
+		}
 		var gone kadm.TopicsSet
 		for id, at := range written[name] {
 			switch {
@@ -173,9 +178,10 @@ type commitPlanner struct {
 	reports map[partition.ID]replicaReport
 }
 
-// plan returns the offsets to commit. It adds to written those that are equal, and sets theirs.ahead.
+// plan returns the offsets to commit. It adds to written those that are equal, and sets theirs.ahead and kept.
 func (p commitPlanner) plan(theirs, ours *group, written offsets) (update *group, err error) {
 	update = ours.empty()
+	movedIn := ours.movedIn(p.link, p.mirrors)
 	for id, want := range theirs.commits {
 		report, led := p.reports[id]
 		have, has := ours.commits[id]
@@ -188,6 +194,8 @@ func (p commitPlanner) plan(theirs, ours *group, written offsets) (update *group
 			err = fmt.Errorf("the offsets of group %s wait for a leader of %s", theirs.name, id)
 		case has && have == want:
 			written[id] = want.offset
+		case movedIn && keepsOffset(theirs, ours, id, written):
+			theirs.kept = true
 		case has && have.offset > want.offset && !mayRewind:
 			theirs.ahead = true
 		default:
@@ -216,8 +224,15 @@ func copyCommits(ctx context.Context, s *session, groups map[string]*group) erro
 		if written[name] == nil {
 			written[name] = offsets{}
 		}
+		if err := recallClientCommits(ctx, s, local, written[name]); err != nil {
+			failed = err
+			continue
+		}
 		update, err := commitPlanner{s.link, view.mirrors, reports}.plan(groups[name], local, written[name])
 		failed = cmp.Or(failed, err)
+		if groups[name].kept {
+			s.note("group %s has moved here, and keeps offsets for mirror topics that differ from the source's", name)
+		}
 		if groups[name].ahead {
 			s.note("group %s has read further here than at the source, and keeps those offsets", name)
 		}
@@ -232,6 +247,9 @@ func copyCommits(ctx context.Context, s *session, groups map[string]*group) erro
 			s.note("group %s has members here, so its offsets are not copied", name)
 		case err != nil:
 			failed = err
+			if here[name].movedIn(s.link, view.mirrors) { // the commit may be stored, and must not count as a client's
+				maps.DeleteFunc(written[name], func(id partition.ID, _ int64) bool { return updates[i].has(id) })
+			}
 		default:
 			for id, at := range updates[i].commits {
 				written[name][id] = at.offset

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/link/moved"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
 )
 
@@ -133,18 +134,8 @@ func readQuotas(ctx context.Context, c *cluster) (quotas []controller.Quota, err
 	return quotas, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-func aclOf(key string) (a controller.ACL, ok bool) {
-	text, ok := strings.CutPrefix(key, linkapi.ACL+" ")
-	ok = ok && json.Unmarshal([]byte(text), &a) == nil
-	return a, ok
-}
-
-func isWide(a controller.ACL) bool {
-	return a.Name == "*" || a.Pattern == kmsg.ACLResourcePatternTypePrefixed
-}
-
 func coversTopic(a controller.ACL, topic string) bool {
-	return a.Type == kmsg.ACLResourceTypeTopic && (a.Name == topic || a.Name == "*" || isWide(a) && strings.HasPrefix(topic, a.Name))
+	return a.Type == kmsg.ACLResourceTypeTopic && (a.Name == topic || a.Name == "*" || moved.IsWide(a) && strings.HasPrefix(topic, a.Name))
 }
 
 // relevantItems removes the ACLs of what the link leaves out, and those that would make the
@@ -159,14 +150,14 @@ func relevantItems(s *session, items linkmeta.Items, mirrors []mirror) linkmeta.
 		}
 	}
 	maps.DeleteFunc(items, func(key string, _ json.RawMessage) bool {
-		a, _ := aclOf(key)
+		a, _ := moved.ACLOf(key)
 		switch ours := slices.IndexFunc(own, func(topic string) bool { return coversTopic(a, topic) }); {
 		case a.Type == kmsg.ACLResourceTypeCluster && a.Operation != kmsg.ACLOperationIdempotentWrite && a.Permission == kmsg.ACLPermissionTypeAllow:
 			s.note("the ACL that allows %s to %s the cluster is not copied", a.Principal, a.Operation)
 			return true
 		case a.Type != kmsg.ACLResourceTypeTopic:
-			return a.Type == kmsg.ACLResourceTypeGroup && !isWide(a) && !wantedGroup(a.Name)
-		case ours >= 0 && !isWide(a), a.Name != "*" && !wanted(a.Name) && !slices.ContainsFunc(mirrors, func(m mirror) bool { return coversTopic(a, m.Topic) }):
+			return a.Type == kmsg.ACLResourceTypeGroup && !moved.IsWide(a) && !wantedGroup(a.Name)
+		case ours >= 0 && !moved.IsWide(a), a.Name != "*" && !wanted(a.Name) && !slices.ContainsFunc(mirrors, func(m mirror) bool { return coversTopic(a, m.Topic) }):
 			return true
 		case ours >= 0:
 			s.note("the source's ACL of %s on %q also covers topics of this cluster, such as %s; --skip acls copies none", a.Principal, a.Name, own[ours])
@@ -179,8 +170,8 @@ func relevantItems(s *session, items linkmeta.Items, mirrors []mirror) linkmeta.
 // noteFences names copied ACLs that may have been meant to stop the source's producers only.
 func noteFences(s *session, mirrors []mirror) {
 	for key := range copiedItems(s) {
-		if a, ok := aclOf(key); ok && a.Permission == kmsg.ACLPermissionTypeDeny && (a.Operation == kmsg.ACLOperationWrite || a.Operation == kmsg.ACLOperationAll) &&
-			slices.ContainsFunc(mirrors, func(m mirror) bool { return coversTopic(a, m.Topic) }) {
+		if a, ok := moved.ACLOf(key); ok && a.Permission == kmsg.ACLPermissionTypeDeny && (a.Operation == kmsg.ACLOperationWrite || a.Operation == kmsg.ACLOperationAll) &&
+			s.view().items()[key] != nil && slices.ContainsFunc(mirrors, func(m mirror) bool { return coversTopic(a, m.Topic) }) {
 			s.note("a copied ACL denies %s writing to %q here too; remove it if it was to fence the source", a.Principal, a.Name)
 		}
 	}
@@ -202,11 +193,11 @@ func planItems(s *session, items linkmeta.Items, complete []string) (changes []i
 
 func syncItems(ctx context.Context, s *session) error {
 	items, complete := sourceItems(ctx, s, s.mirrors())
-	return copyItems(ctx, s, items, complete)
+	changes, records := planItems(s, items, complete)
+	return storeItems(ctx, s, changes, records)
 }
 
-func copyItems(ctx context.Context, s *session, items linkmeta.Items, complete []string) error {
-	changes, records := planItems(s, items, complete)
+func storeItems(ctx context.Context, s *session, changes []itemChange, records map[string]linkmeta.Item) error {
 	for _, key := range applyItems(ctx, s, changes) {
 		delete(records, key)
 	}

@@ -32,7 +32,8 @@ type pass struct {
 	topics     map[string]sourceTopic
 	plan       topicPlan
 	items      linkmeta.Items
-	complete   []string // kinds of items
+	complete   []string        // kinds of items
+	held       map[string]bool // see moved.Decision
 	next       *checkpoint
 	groupsErr  error
 	offsetsErr error           // next is unusable
@@ -59,10 +60,10 @@ func (p *pass) run(ctx context.Context) error {
 	if err := p.follow(ctx); err != nil {
 		return err
 	}
-	p.fail("", copyItems(ctx, p.session, p.items, p.complete)) // first, as the brokers' defaults decide which topics are valid
+	p.fail("", p.copyItems(ctx)) // first, as the brokers' defaults decide which topics are valid
 	p.fail("", p.plan.apply(ctx, p.session))
 	if len(p.plan.create)+len(p.plan.grow)+len(p.plan.alter) > 0 { // for their scaling histories
-		p.fail("", copyItems(ctx, p.session, p.items, p.complete))
+		p.fail("", p.copyItems(ctx))
 	}
 	metadataProblems := len(p.problems)
 	p.fail("", atSource("read group offsets", p.groupsErr))
@@ -95,6 +96,7 @@ func (p *pass) read(ctx context.Context) (err error) {
 	p.plan = planTopics(ctx, p.session, p.topics)
 	mirrors := p.followed(p.topics)
 	p.items, p.complete = sourceItems(ctx, p.session, append(p.mirrors(), p.plan.create...))
+	p.holdMoved(ctx)
 	p.next = &checkpoint{at: began, since: p.state.checkpoints.since}
 	p.readPositions(ctx, mirrors)
 	if err := p.readEnds(ctx); err != nil {
@@ -205,7 +207,7 @@ func (p *pass) guard(ctx context.Context) error {
 		return nil
 	}
 	if d.metadata {
-		_, changed := planItems(p.session, p.items, p.complete)
+		_, changed := p.planItems()
 		ahead.addMetadata(p.plan, changed)
 	}
 	ours, err := readGroups(ctx, p.session, p.local, p.followed(p.topics))

@@ -137,7 +137,8 @@ func (p *promotion) prepare(ctx context.Context) error {
 	if p.link.State != linkapi.Mirroring || p.repeats() {
 		return nil
 	}
-	p.moving = p.wantedIn(linkapi.Mirroring)
+	// The pass has refused those that the source has lost, and a dry run goes on with the others.
+	p.moving = slices.DeleteFunc(p.wantedIn(linkapi.Mirroring), func(m mirror) bool { return slices.Contains(p.plan.lost, m.Topic) })
 	if err := p.awaitUndeploy(ctx); err != nil {
 		return err
 	}
@@ -167,6 +168,11 @@ func (p *promotion) repeats() bool {
 // sync makes an ordinary pass, and keeps the problems that concern the wanted topics.
 func (p *promotion) sync(ctx context.Context) error {
 	p.progress("checking that the source has stopped")
+	if p.repeats() { // the source may be gone
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, stepTimeout)
+		defer cancel()
+	}
 	err := p.run(ctx)
 	repeats := p.repeats()
 	if !p.wholeLink() { // the checks read the offsets of the wanted topics again

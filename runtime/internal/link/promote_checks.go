@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
@@ -56,9 +58,6 @@ func checkClients(ctx context.Context, p *promotion) error {
 	if rest := quietFor - time.Since(p.before.since); rest > 0 {
 		sleep(ctx, rest)
 	}
-	if !p.request.AllowActive && !p.request.DryRun {
-		ctx = kadm.RequireStable(ctx)
-	}
 	after, err := p.lookAtSource(ctx)
 	if err != nil {
 		return err
@@ -76,10 +75,41 @@ func checkClients(ctx context.Context, p *promotion) error {
 			p.waitFor("", fmt.Errorf("producers still write to %s at the source; stop them", id.Topic))
 		}
 	}
+	if err := p.checkConsumers(ctx); err != nil {
+		return err
+	}
 	var signs findings
 	signs.addActivity(p.before.activity, activity{p.ends, after.stable, p.groups}, "at the source", p.request.AllowActive)
 	for _, sign := range signs.problems {
 		p.waitFor(sign.topic, errors.New(sign.text))
+	}
+	return nil
+}
+
+// checkConsumers corrects which groups count as active: not those whose members read only other
+// topics, and also those with offsets in an open transaction.
+func (p *promotion) checkConsumers(ctx context.Context) error {
+	if p.request.AllowActive {
+		return nil
+	}
+	moves, idle := namedIn(p.moving), map[string]*group{}
+	for name, g := range p.groups {
+		if !g.active {
+			idle[name] = g.empty()
+		} else if !p.wholeLink() {
+			topics := g.subscription(ctx, p.source)
+			g.active = len(topics) == 0 || slices.ContainsFunc(topics, moves)
+		}
+	}
+	stable := maps.Clone(idle)
+	if err := fetchCommits(kadm.RequireStable(ctx), p.source, stable); err != nil && !errors.Is(err, kerr.UnstableOffsetCommit) {
+		return atSource("read offsets", err)
+	}
+	for name := range idle {
+		g := p.groups[name]
+		for id, at := range g.commits {
+			g.active = g.active || stable[name] == nil || stable[name].commits[id] != at
+		}
 	}
 	return nil
 }
@@ -126,6 +156,9 @@ func checkGroups(ctx context.Context, p *promotion) error {
 		if p.groups[name] == nil {
 			continue
 		}
+		if ours.active && ours.movedIn(p.link, planner.mirrors) {
+			p.leaveToMembers(ctx, ours)
+		}
 		theirs, written := *p.groups[name], offsets{}
 		maps.Copy(written, p.state.committed[name])
 		update, _ := planner.plan(&theirs, ours, written) // checkRecords names a partition without a leader
@@ -133,6 +166,15 @@ func checkGroups(ctx context.Context, p *promotion) error {
 		p.reportGroup(&theirs)
 	}
 	return nil
+}
+
+// leaveToMembers drops the source's offsets for the topics that a group already consumes here.
+func (p *promotion) leaveToMembers(ctx context.Context, ours *group) {
+	consumed, theirs := ours.subscription(ctx, p.local), *p.groups[ours.name]
+	theirs.commits = maps.Clone(theirs.commits) // the last look has them too
+	maps.DeleteFunc(theirs.commits, func(id partition.ID, _ commit) bool { return slices.Contains(consumed, id.Topic) })
+	p.groups = maps.Clone(p.groups)
+	p.groups[ours.name] = &theirs
 }
 
 func (p *promotion) reportGroup(g *group) {

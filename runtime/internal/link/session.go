@@ -263,7 +263,7 @@ func syncLoop(ctx context.Context, run *service.Run, s *session) {
 		began := time.Now()
 		select {
 		case state.turn <- struct{}{}:
-			if s.link.State != linkapi.Promoted { // else the source may be gone, and is waited for in vain
+			if s.view().needsSource(s.link) { // else the source may be gone, and is waited for in vain
 				syncing.Begin()
 			}
 			syncPass(ctx, s, state)
@@ -289,6 +289,9 @@ func syncPass(ctx context.Context, s *session, state *syncState) {
 		return
 	}
 	s.findings = findings{}
+	if !before.passed && !s.view().needsSource(s.link) { // status does not wait for a source that may be gone
+		state.publish(s.findings)
+	}
 	_, obsolete := s.view().recorded(s.link.Name)
 	if s.link.State != linkapi.Rehearsing {
 		obsolete = append(obsolete, savepointParts(s)...)
@@ -319,7 +322,12 @@ func syncAll(ctx context.Context, s *session) error {
 	case len(s.mirrors(linkapi.Frozen)) > 0 && s.link.State != linkapi.Rehearsing && !canRollBack(s.link):
 		return errors.New("an interrupted operation has frozen topics; run it again, or make them writable here with sluice link failover")
 	case s.link.State == linkapi.Mirroring:
-		return syncMirroring(ctx, s)
+		first := len(s.problems)
+		s.fail("", syncMirroring(ctx, s))
+		if !s.view().needsSource(s.link) {
+			s.noteLinkProblems(first)
+		}
+		return nil
 	}
 	s.syncOf(s.link.Name).checkpoints.lostSource()
 	topics, err := s.readSource(ctx)
@@ -331,7 +339,7 @@ func syncAll(ctx context.Context, s *session) error {
 		return err
 	}
 	watchEnds(ctx, s, topics)
-	return nil
+	return resumeForRolledBack(ctx, s, topics)
 }
 
 func syncMirroring(ctx context.Context, s *session) error {

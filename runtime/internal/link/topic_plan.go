@@ -54,6 +54,7 @@ type topicPlanner struct {
 	cluster   string // this one's id
 	local     localTopics
 	mirrors   map[string]mirror // of all links
+	deleted   map[string]bool   // see view.deletedPromoted
 	hasTier   bool
 	defaultOf func(config string) string
 }
@@ -88,6 +89,8 @@ func (p topicPlanner) missing(topics map[string]sourceTopic) (missing []mirror) 
 		t, theirs := topics[name], p.export.Mirrors[name]
 		switch local, exists := p.local.Topic(name); {
 		case p.mirrors[name].Link == p.link.Name, !wanted(name):
+		case p.deleted[name]:
+			p.note("%s: it was deleted here after its promotion, so only a new link would copy the source's topic", name)
 		case t.err != nil:
 			p.fail(name, atSource("describe the topic", t.err))
 		case theirs.State == linkapi.Mirroring && (theirs.Origin == p.cluster || exists && local.ID == t.id):

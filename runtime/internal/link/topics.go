@@ -28,7 +28,7 @@ func (s *session) topicPlanner(found *findings) topicPlanner {
 	view := s.view()
 	return topicPlanner{
 		findings: found, now: time.Now(), link: s.link, export: s.export, hasTier: s.control().HasTier(),
-		cluster: view.ClusterID, local: view, mirrors: view.mirrors,
+		cluster: view.ClusterID, local: view, mirrors: view.mirrors, deleted: view.deletedPromoted(s.link),
 		defaultOf: func(name string) string { return defaultOf(s.Service, name) },
 	}
 }

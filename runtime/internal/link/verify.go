@@ -25,6 +25,10 @@ import (
 func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
 	began := time.Now()
 	source, local, err := bothSides(ctx, s)
+	if err != nil && onlyPromoted(s, q.Topics) {
+		s.note("%s", err)
+		return linkapi.LinkResult{Summary: nothingCompared}, ctx.Err()
+	}
 	if err != nil {
 		return r, err
 	}
@@ -39,6 +43,12 @@ func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	}
 	wanted, _ := linkapi.Filter(q.Topics, nil) // chosen has compiled them
 	s.problems = slices.DeleteFunc(s.problems, func(p problem) bool { return !wanted(p.topic) })
+	if len(mirrors) > 0 {
+		mirrors = withoutIncomparable(s, mirrors, source.known, len(q.Topics) > 0)
+		if len(mirrors) == 0 && len(s.problems) == 0 {
+			return linkapi.LinkResult{Summary: nothingCompared}, nil
+		}
+	}
 	mirrors = slices.DeleteFunc(mirrors, func(m mirror) bool {
 		err := m.checkIn(source.known)
 		if count := len(source.known[m.Topic].routes); count > m.partitions {
@@ -59,6 +69,10 @@ func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	before, records := s.view(), 0
 	for n, id := range ids {
 		c, err := comparePartition(ctx, s, [2]side{source, local}, id, ends[id], fmt.Sprintf("%s (%d of %d)", id, n+1, len(ids)))
+		if c.m.ownedHere() && (errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, errOneSided)) {
+			s.note("%s: it is promoted, and can no longer be compared: %s", id, err)
+			continue
+		}
 		if s.fail(id.String(), err); err != nil {
 			c.result.Problem = describe(err)
 		} else if doubt, ok := before.Object(linkmeta.FindingKind, unverified.name(s.link.Name, id)); ok {
@@ -68,6 +82,8 @@ func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	}
 	if r.Summary = fmt.Sprintf("%s of %s: equal on both sides", plural(records, "record"), countOf(mirrors)); len(s.problems) > 0 {
 		r.Summary = "the copy differs from the source"
+	} else if len(r.Partitions) < len(ids) {
+		r.Summary = fmt.Sprintf("%d of %s could be compared, without a difference", len(r.Partitions), plural(len(ids), "partition"))
 	} else if len(q.Topics) == 0 && s.link.Standby {
 		s.progress("waiting for the group offsets and the metadata")
 		if err := awaitPoint(ctx, s, began); err != nil {
@@ -76,6 +92,38 @@ func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 		}
 	}
 	return r, ctx.Err()
+}
+
+const nothingCompared = "nothing was compared: the topics are no longer mirrors"
+
+var errOneSided = errors.New("is on one side only")
+
+// onlyPromoted reports whether none of the topics that patterns name needs the source any more.
+func onlyPromoted(s *session, patterns []string) bool {
+	mirrors, err := chosen(s.mirrors(), patterns)
+	if err != nil || len(mirrors) == 0 || s.link.Standby || s.link.From == "" {
+		return false
+	}
+	return !slices.ContainsFunc(mirrors, func(m mirror) bool { return m.State != linkapi.Promoted })
+}
+
+// withoutIncomparable notes and drops the former mirrors that the source no longer has as they were.
+// While the link has mirrors, it also drops those that the user has not named.
+func withoutIncomparable(s *session, mirrors []mirror, topics map[string]sourceTopic, named bool) []mirror {
+	onlyMirrors := !named && len(s.mirrors(linkapi.Mirroring)) > 0
+	return slices.DeleteFunc(mirrors, func(m mirror) bool {
+		switch {
+		case m.State == linkapi.Mirroring, m.Rehearsal:
+			return false
+		case onlyMirrors:
+			s.note("%s: it is no longer a mirror, and is compared only with --topics", m.Topic)
+		case m.checkIn(topics) != nil, len(topics[m.Topic].routes) != m.partitions:
+			s.note("%s: it is not compared, since it was deleted, hidden or repartitioned after its promotion", m.Topic)
+		default:
+			return false
+		}
+		return true
+	})
 }
 
 // awaitPoint returns nil once a standby has all that its source had at a time.
@@ -178,6 +226,9 @@ func (c *comparison) run(ctx context.Context, sourceEnd int64) error {
 	ends, err3 := c.bounds(ctx, highWatermark)
 	if c.m.Ends != nil {
 		ends[here] = offsetAt(c.m.Ends, c.id.Index)
+	}
+	if c.m.CopyBack || c.m.RolledBack { // later records have other offsets there
+		sourceEnd = min(sourceEnd, ends[here])
 	}
 	from, end, isolation := max(starts[there], starts[here]), min(sourceEnd, ends[here]), readUncommitted
 	if c.m.compacted(c.s.Service) {
@@ -282,6 +333,9 @@ func (c *comparison) explainUnmatched(ctx context.Context, from int64) error {
 	}
 	if err != nil || c.unmatched.Len() == 0 {
 		return err
+	}
+	if c.m.ownedHere() { // each side compacts by itself
+		return fmt.Errorf("the last value of %s %w", plural(c.unmatched.Len(), "key"), errOneSided)
 	}
 	remedy := "delete the topic here to copy it again"
 	if t, ok := c.s.view().Topic(c.id.Topic); ok && t.Configs[configs.RegistryGuard] == "true" {

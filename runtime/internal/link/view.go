@@ -21,8 +21,9 @@ type view struct {
 	links   []linkmeta.Link
 	mirrors map[string]mirror // by topic, of the topics that exist
 	// These are decoded at their first use.
-	copied func() map[string]map[string]linkmeta.Item // by link and key
-	items  func() linkmeta.Items
+	copied  func() map[string]map[string]linkmeta.Item // by link and key
+	items   func() linkmeta.Items
+	deleted func() []linkmeta.Mirror // whose topics are gone
 }
 
 // mirror is a topic of this cluster that a link has made.
@@ -34,6 +35,7 @@ type mirror struct {
 func newView(image *controller.Image) *view {
 	v := &view{Image: image, mirrors: map[string]mirror{}}
 	v.copied = sync.OnceValue(v.decodeCopied)
+	v.deleted = sync.OnceValue(v.decodeDeleted)
 	v.items = sync.OnceValue(func() linkmeta.Items { return linkmeta.LocalItems(image) })
 	for _, o := range image.Objects(linkmeta.LinkKind) {
 		l, _ := linkmeta.FindLink(image, o.Name)

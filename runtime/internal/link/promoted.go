@@ -1,0 +1,156 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/link/moved"
+)
+
+// A promoted topic belongs to this cluster, even while its link copies others.
+
+// ownedHere holds from the decision of a cut-over to the end of a rollback.
+func (m mirror) ownedHere() bool {
+	return m.Link != "" && m.State != linkapi.Mirroring && !m.RolledBack && !m.Rehearsal
+}
+
+// movedIn reports whether the topic's clients have come here from the source of l. A standby's
+// failover of single topics only keeps their records: the primary goes on.
+func (m mirror) movedIn(l linkmeta.Link) bool {
+	return m.Link == l.Name && m.ownedHere() && (!l.Standby || !m.Failover)
+}
+
+// deletedMirrors returns, by name, the last copy of each of a link's topics that was deleted here.
+func (v *view) deletedMirrors(link string) map[string]mirror {
+	last := map[string]mirror{}
+	for _, m := range v.deleted() {
+		if m.Link == link && v.mirrors[m.Topic].Link != link && m.Created >= last[m.Topic].Created {
+			last[m.Topic] = mirror{Mirror: m}
+		}
+	}
+	return last
+}
+
+func (v *view) decodeDeleted() (deleted []linkmeta.Mirror) {
+	for _, o := range v.Objects(linkapi.MirrorKind) {
+		if m := linkmeta.Decode[linkmeta.Mirror](o); v.mirrors[m.Topic].ID != m.ID {
+			deleted = append(deleted, m)
+		}
+	}
+	return deleted
+}
+
+// deletedPromoted returns the names that a link does not copy again, whatever the source has under
+// them. A standby does copy a topic that its primary has recreated.
+func (v *view) deletedPromoted(l linkmeta.Link) map[string]bool {
+	names := map[string]bool{}
+	for name, m := range v.deletedMirrors(l.Name) {
+		if m.State == linkapi.Promoted && !l.Standby && !l.Reversed {
+			names[name] = true
+		}
+	}
+	return names
+}
+
+// needsSource is false once all of a link's topics are promoted, at once or one by one.
+func (v *view) needsSource(l linkmeta.Link) bool {
+	if l.State != linkapi.Mirroring || l.Standby {
+		return l.State != linkapi.Promoted
+	}
+	promoted := len(v.of(l.Name, linkapi.Promoted)) + len(v.deletedPromoted(l))
+	return promoted == 0 || len(v.of(l.Name, linkapi.Mirroring)) > 0
+}
+
+// resumeForRolledBack has a promoted link mirror again once a topic that has gone back is deleted here.
+func resumeForRolledBack(ctx context.Context, s *session, topics map[string]sourceTopic) error {
+	if s.link.State != linkapi.Promoted {
+		return nil
+	}
+	deleted := s.view().deletedMirrors(s.link.Name)
+	missing := s.topicPlanner(new(findings)).missing(topics)
+	if !slices.ContainsFunc(missing, func(m mirror) bool { return deleted[m.Topic].RolledBack }) {
+		return nil
+	}
+	resumed := s.link
+	resumed.State = linkapi.Mirroring
+	return s.put(ctx, resumed.Change())
+}
+
+// holdMoved takes out of the pass the items that the clients of promoted topics rely on.
+func (p *pass) holdMoved(ctx context.Context) {
+	view := p.view()
+	state := moved.State{Promoted: slices.Collect(maps.Keys(view.deletedPromoted(p.link)))}
+	for _, m := range append(p.mirrors(), p.plan.create...) {
+		switch {
+		case m.movedIn(p.link):
+			state.Promoted = append(state.Promoted, m.Topic)
+		case m.ownedHere():
+			state.Kept = append(state.Kept, m.Topic)
+		default:
+			state.Mirrored = append(state.Mirrored, m.Topic)
+		}
+	}
+	if len(state.Promoted)+len(state.Kept) == 0 {
+		return
+	}
+	slices.Sort(state.Promoted)
+	slices.Sort(state.Kept)
+	slices.Sort(state.Mirrored)
+	state.Local = view.items()
+	state.Copied = copiedItems(p.session)
+	var err error
+	if state.Groups, err = p.groupsHere(ctx); err != nil {
+		p.fail("", fmt.Errorf("read the groups here: %w", err))
+		p.items, p.complete = nil, nil
+		return
+	}
+	decision := state.Decide(p.items, p.complete)
+	p.held = decision.Held
+	maps.Copy(p.items, decision.Literal)
+	for _, text := range decision.Notes {
+		p.note("%s", text)
+	}
+}
+
+// groupsHere returns moved.State.Groups.
+func (p *pass) groupsHere(ctx context.Context) (map[string]bool, error) {
+	groups, err := listGroups(ctx, p.session, p.local)
+	err = cmp.Or(err, fetchCommits(ctx, p.local, groups))
+	mirrors, found := p.view().mirrors, map[string]bool{}
+	for name, g := range groups {
+		if g.reads(func(topic string) bool { return mirrors[topic].Link == p.link.Name }) {
+			found[name] = g.movedIn(p.link, mirrors)
+		}
+	}
+	return found, err
+}
+
+// planItems leaves out the held items.
+func (p *pass) planItems() ([]itemChange, map[string]linkmeta.Item) {
+	changes, records := planItems(p.session, p.items, p.complete)
+	maps.DeleteFunc(records, func(key string, _ linkmeta.Item) bool { return p.held[key] })
+	return slices.DeleteFunc(changes, func(c itemChange) bool { return p.held[c.key] }), records
+}
+
+func (p *pass) copyItems(ctx context.Context) error {
+	changes, records := p.planItems()
+	return storeItems(ctx, p.session, changes, records)
+}
+
+// noteLinkProblems turns into notes the problems from first on that are not about one topic.
+func (f *findings) noteLinkProblems(first int) {
+	later := slices.Clone(f.problems[first:])
+	f.problems = f.problems[:first]
+	for _, p := range later {
+		if p.topic == "" {
+			f.note("all topics are promoted, so only new topics and late writes at the source may be missed: %s", p.text)
+		} else {
+			f.problems = append(f.problems, p)
+		}
+	}
+}
