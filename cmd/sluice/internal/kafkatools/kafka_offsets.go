@@ -61,7 +61,7 @@ func pickPartitions(topic, partitions, both string) (picked func(topic string, p
 		return nil, &cli.UsageError{Err: fmt.Errorf("--topic-partitions cannot be used with --topic or --partitions")}
 	}
 	var spans []span
-	for one := range strings.SplitSeq(both, ",") {
+	for _, one := range cli.SplitPatterns(both) {
 		s, err := parseSpan(one)
 		if err != nil {
 			return nil, &cli.UsageError{Err: fmt.Errorf("--topic-partitions %s: %w", one, err)}

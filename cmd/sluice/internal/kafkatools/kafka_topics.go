@@ -230,7 +230,7 @@ func matching(ctx context.Context, c *kadm.Client, expression, id string, noInte
 	if err != nil {
 		return nil, err
 	}
-	name, err := regexp.Compile("^(?:" + strings.NewReplacer(",", "|", " ", "").Replace(strings.Trim(expression, `"' `)) + ")$")
+	name, err := regexp.Compile("^(?:" + cli.CommasAsAlternatives(strings.ReplaceAll(strings.Trim(expression, `"' `), " ", "")) + ")$")
 	if err != nil {
 		return nil, &cli.UsageError{Err: fmt.Errorf("--topic %s: %w", expression, err)}
 	}

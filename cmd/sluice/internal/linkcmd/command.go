@@ -170,7 +170,7 @@ func (v verb) command() *cobra.Command {
 }
 
 func withTopics(in *invocation) {
-	in.cmd.Flags().StringSliceVar(&in.q.Topics, "topics", nil, "regular expressions that match whole topic names (default: all)")
+	cli.WithPatterns(in.cmd, &in.q.Topics, "topics", "regular expressions that match whole topic names (default: all)")
 }
 
 func withRehearse(in *invocation) {
@@ -192,7 +192,7 @@ func withForce(usage string) func(*invocation) {
 func withOffsetGap(in *invocation) { cli.WithOffsetGap(in.cmd, &in.q.OffsetGap) }
 
 func withExclude(in *invocation) {
-	in.cmd.Flags().StringSliceVar(&in.q.Exclude, "exclude", nil, "regular expressions for topics to leave out")
+	cli.WithPatterns(in.cmd, &in.q.Exclude, "exclude", "regular expressions for topics to leave out")
 }
 
 func withStandby(in *invocation) {
@@ -205,7 +205,7 @@ func withSettings(in *invocation) {
 	f := in.cmd.Flags()
 	f.StringVar(&in.q.From, "from", "", "the source's bootstrap servers, HOST:PORT[,...]")
 	f.StringVar(&in.configFile, "from-config", "", "file of Kafka client properties for the source; the files that it names must be on every node")
-	f.StringSliceVar(&in.q.Groups, "groups", nil, "regular expressions for the groups whose offsets are copied (default: all)")
+	cli.WithPatterns(in.cmd, &in.q.Groups, "groups", "regular expressions for the groups whose offsets are copied (default: all)")
 	f.StringSliceVar(&in.q.Skip, "skip", nil, "what not to copy: acls, quotas, groups")
 	f.BoolVar(&in.q.SkipGaps, "skip-gaps", false, "continue when the source has deleted records before they were copied")
 	f.Func("throttle", "`bytes` a second that each node may copy, such as 50MiB; or off", func(text string) (err error) {
