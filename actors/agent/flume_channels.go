@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/internal/flumelog"
 	"github.com/sluicehq/sluice/internal/client/jceks"
+	"github.com/sluicehq/sluice/internal/shellword"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -110,7 +110,7 @@ func FlumeBacklogs(a *topologies.Agent, dir string) (faults []topologies.Fault) 
 }
 
 func importCommand(a *topologies.Agent, dir string) string {
-	command := "sluice import flume-channel -n " + shellWord(a.Name)
+	command := "sluice import flume-channel -n " + shellword.Quote(a.Name)
 	var files []string
 	local := true
 	for _, c := range slices.Concat(a.Sources, a.Channels, a.Sinks) {
@@ -121,25 +121,16 @@ func importCommand(a *topologies.Agent, dir string) string {
 	}
 	if local {
 		for _, file := range files {
-			command += " -f " + shellWord(file)
+			command += " -f " + shellword.Quote(file)
 		}
 	}
 	if dir != "" {
-		command += " --data " + shellWord(dir)
+		command += " --data " + shellword.Quote(dir)
 	}
 	if !local {
 		command += ", with the agent's -f, -u or -z"
 	}
 	return command
-}
-
-var plainWord = regexp.MustCompile(`^[\w./:@%+=,-]+$`)
-
-func shellWord(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 // warnOfFlumeBacklogs logs FlumeBacklogs at each start and reload.

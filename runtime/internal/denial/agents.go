@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/shellword"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -37,19 +37,10 @@ func (m Missing) Error() string {
 	spelled := func(name fmt.Stringer) string { return strings.ReplaceAll(strings.ToLower(name.String()), "_", "-") }
 	resource := "--" + spelled(m.Resource.Type)
 	if m.Resource.Type != acl.Cluster {
-		resource += " " + shellWord(m.Resource.Name)
+		resource += " " + shellword.Quote(m.Resource.Name)
 	}
 	return fmt.Sprintf("%s has no ACL to %s %s; add it: sluice acl allow %s %s %s",
-		m.Principal, spelled(m.Operation), m.Resource, shellWord(string(m.Principal)), spelled(m.Operation), resource)
-}
-
-var plainWord = regexp.MustCompile(`^[\w.:-]+$`)
-
-func shellWord(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+		m.Principal, spelled(m.Operation), m.Resource, shellword.Quote(string(m.Principal)), spelled(m.Operation), resource)
 }
 
 // Blocked is a Missing that keeps being denied.
