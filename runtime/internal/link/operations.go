@@ -42,7 +42,7 @@ var Operations = []Operation{
 	{Name: "verify", ReadOnly: true, run: verify},
 	{Name: "pause", run: switchTo(linkapi.Paused)},
 	{Name: "resume", run: switchTo(linkapi.Mirroring)},
-	{Name: "promote", run: promote},
+	{Name: "promote", run: notingSettings(promote)},
 	{Name: "failover", run: failover},
 	{Name: "reverse", mayBeNew: true, run: reverse},
 	{Name: "rollback", run: rollback},
@@ -180,7 +180,7 @@ func survey(ctx context.Context, s *session, q linkapi.LinkRequest) (topics map[
 		s.note("%s is left out, so the schema ids in the copied records are valid only in the source's registry", registry.Topic)
 	}
 	if s.export.Cluster != "" && !s.link.Standby {
-		s.note("users and topologies are copied only with --standby")
+		s.note("users and topologies are copied only with --standby, as are edge hosts and links")
 	}
 	return topics, planTopics(ctx, s, topics), nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -37,7 +38,14 @@ func plan(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.Lin
 		mirrors = append(mirrors, good...)
 	}
 	factor := s.view().Shared("default.replication.factor", int64(cmp.Or(s.Broker().Settings().Factor, s.view().UsualFactor())))
-	r.Plan = estimate(ctx, s, side{cluster: s.source, known: topics}, mirrors, factor)
+	source := side{cluster: s.source, known: topics}
+	r.Plan = estimate(ctx, s, source, mirrors, factor)
+	for _, d := range compareSettings(ctx, s, stepTimeout) {
+		s.addNote(d.Name, d.Text)
+	}
+	if !s.link.Standby {
+		noteWayBack(ctx, s, source, mirrors)
+	}
 	for _, m := range mirrors {
 		r.Plan.Topics = append(r.Plan.Topics, m.Topic)
 		if replicas := topics[m.Topic].replicas; int64(replicas) != factor {
@@ -73,15 +81,9 @@ func planAccess(ctx context.Context, s *session, mirrors []mirror) (counted stri
 	if s.link.Standby {
 		return fmt.Sprintf("%s, %s, topologies: %d", counted, plural(counts[linkapi.User], "user"), counts[linkapi.Topology])
 	}
-	users, err := s.source.admin.DescribeUserSCRAMs(ctx)
-	if err != nil {
-		s.note("the source does not list its SCRAM users; none is copied")
-	}
-	have := s.view().Users()
-	for name := range users {
-		if _, found := slices.BinarySearch(have, name); !found {
-			s.note("user %s is not copied; sluice import kafka-users reads the passwords from Kafka's metadata log", name)
-		}
+	noteUnmoved(ctx, s, mirrors, items)
+	if groups := counts[inventory.GroupConfig]; groups > 0 {
+		counted += ", the configs of " + plural(groups, "group")
 	}
 	return counted
 }
@@ -134,11 +136,15 @@ func estimate(ctx context.Context, s *session, source side, mirrors []mirror, fa
 		s.note("the source does not tell its size; that takes Describe on the cluster")
 		return p
 	}
+	offDisk := addTieredBytes(ctx, s, source, ids, starts, sizes)
+	if !s.link.Standby || !s.control().HasTier() { // the mirrors are not tiered
+		offDisk = 0
+	}
 	p.Bytes, p.Seconds = 0, 0
 	for _, id := range ids {
 		p.Bytes += sizes[id]
 	}
-	if p.DiskBytes = p.Bytes * factor; p.DiskBytes > p.FreeBytes {
+	if p.DiskBytes = (p.Bytes - offDisk) * factor; p.DiskBytes > p.FreeBytes {
 		s.fail("", fmt.Errorf("the copy needs %s, and %s are free; add disks or nodes, or choose fewer topics", humanize.IBytes(uint64(p.DiskBytes)), humanize.IBytes(uint64(p.FreeBytes))))
 	}
 	if p.Bytes > 0 {
@@ -158,15 +164,11 @@ func estimate(ctx context.Context, s *session, source side, mirrors []mirror, fa
 func sampleRate(ctx context.Context, source side, at position) int64 {
 	began, bytes := time.Now(), 0
 	for time.Since(began) < sampleFor {
-		answers, err := source.fetch(ctx, fetchLimits{bytes: fetchBytes}, at)
-		if err != nil || answers[0] == nil {
-			break
-		}
-		batches, _ := split(answers[0].RecordBatches) // the link reports damage
+		batches := sampleBatches(ctx, source, fetchLimits{bytes: fetchBytes}, at.id, at.offset)
 		if len(batches) == 0 {
 			break
 		}
-		bytes, at.offset = bytes+len(answers[0].RecordBatches), int64(batches[len(batches)-1].LastOffset())+1
+		bytes, at.offset = bytes+sizeOfBatches(batches), int64(batches[len(batches)-1].LastOffset())+1
 	}
 	return int64(float64(bytes) / time.Since(began).Seconds())
 }

@@ -19,6 +19,16 @@ func (v value) isSet() bool {
 	return v.source != kmsg.ConfigSourceDefaultConfig && v.source > kmsg.ConfigSourceUnknown
 }
 
+func (v value) String() string {
+	switch {
+	case v.hidden:
+		return "set to a hidden value"
+	case v.text == "":
+		return "unset"
+	}
+	return v.text
+}
+
 // values are the configs of one topic or broker, by name.
 type values map[string]value
 
