@@ -105,6 +105,12 @@ func (h copiedHold) keepsTier() bool {
 // delaysCompaction reports whether the source's last segment could still be the active one. Until
 // that is rolled, Kafka's cleaner would find nothing new.
 func (h copiedHold) delaysCompaction() bool {
-	return h.Copied != nil && h.within(h.config.SegmentAge) && h.within(h.config.MaxCompactionLag) &&
-		h.index.Size()-h.index.Below(h.end) < h.config.SegmentBytes
+	if h.Copied == nil || !h.within(h.config.MaxCompactionLag) {
+		return false
+	}
+	// Kafka rolls only at an append. But the copy also has what Kafka has removed, which must not stay for ever.
+	if idle := h.index.Next() <= h.end; idle && h.within(period.SegmentAge.Duration()) {
+		return true
+	}
+	return h.within(h.config.SegmentAge) && h.index.Size()-h.index.Below(h.end) < h.config.SegmentBytes
 }

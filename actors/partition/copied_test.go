@@ -82,11 +82,14 @@ func TestTheTierKeepsCopiedRecordsForALimitedTime(t *testing.T) {
 
 func TestCompactionWaitsUntilKafkaWouldHaveRolled(t *testing.T) {
 	overdue := promotedLog(time.Hour, 2)
-	if !overdue.delaysCompaction() {
+	if !overdue.delaysCompaction() || !promotedLog(25*time.Hour, 0).delaysCompaction() {
 		t.Error("what may be the active segment is compacted")
 	}
 	overdue.config.MaxCompactionLag = time.Minute
-	for name, h := range map[string]copiedHold{"overdue": overdue, "full": promotedLog(time.Hour, 3), "old": promotedLog(25*time.Hour, 0), "not copied": {}} {
+	for name, h := range map[string]copiedHold{
+		"overdue": overdue, "full": promotedLog(time.Hour, 3), "old": promotedLog(25*time.Hour, 1),
+		"idle for over a week": promotedLog(200*time.Hour, 0), "not copied": {},
+	} {
 		if h.delaysCompaction() {
 			t.Errorf("compaction waits for a segment that is %s", name)
 		}
