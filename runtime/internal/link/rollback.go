@@ -53,7 +53,7 @@ func rollback(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi
 	case len(clients) > 0:
 		return linkapi.LinkResult{Waiting: clients}, nil
 	}
-	//SHARE checkSharesBack(ctx, s, a.moving, q.AllowActive)
+	checkSharesBack(ctx, s, a.moving, q.AllowActive)
 	if a.dropRefused(); len(a.moving) == 0 {
 		return r, a.refusal()
 	}
@@ -138,7 +138,7 @@ func (a *rollbackAttempt) dryRunResult(ctx context.Context, clients []string) li
 	for _, sign := range clients {
 		a.note("rollback would wait: %s", sign)
 	}
-	//SHARE checkSharesBack(ctx, a.session, a.moving, a.request.AllowActive || len(clients) > 0) // workers that run may yet finish
+	checkSharesBack(ctx, a.session, a.moving, a.request.AllowActive || len(clients) > 0) // workers that run may yet finish
 	if a.dropRefused(); len(a.moving) == 0 {
 		return linkapi.LinkResult{Summary: "rollback would be refused; nothing was changed"}
 	}
