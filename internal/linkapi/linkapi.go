@@ -134,6 +134,9 @@ type LinkStatus struct {
 	Problems   []string        `json:"problems,omitempty"`
 	Notes      []string        `json:"notes,omitempty"`
 	Partitions []LinkPartition `json:"partitions,omitempty"`
+	// These are set while topics are copied back to the source.
+	CopyBackLag    *int64    `json:"copyBackLag,omitempty"`
+	CopyBackSynced time.Time `json:"copyBackSynced,omitzero"`
 }
 
 // LinkPartition is one partition of a link. Offsets and the lag are -1 where they are unknown.
@@ -149,6 +152,8 @@ type LinkPartition struct {
 	Seen      time.Time `json:"seen,omitzero"`
 	Checksum  string    `json:"checksum,omitempty"`
 	Problem   string    `json:"problem,omitempty"`
+	// CopyBackLag is set while the partition is copied back to the source.
+	CopyBackLag *int64 `json:"copyBackLag,omitempty"`
 }
 
 // LinkImport is one step of an import from files.

@@ -103,6 +103,7 @@ func (l linkAPI) forPeers(next http.Handler) http.Handler {
 var (
 	linkLag      = desc("sluice_link_lag_offsets", "Offsets that the mirror partitions which the node leads were behind their source at their last fetch.", "link")
 	linkBytes    = desc("sluice_link_fetched_bytes_total", "Bytes that the node has fetched for a link since it was last changed.", "link")
+	linkBackLag  = desc("sluice_link_copy_back_lag_offsets", "Committed offsets of promoted topics that are not copied back to the source yet. It is 0 except on the controller's node.", "link")
 	linkProblems = desc("sluice_link_problems", "Problems of a link that the node knows; `sluice link status` names them.", "link")
 )
 
@@ -114,6 +115,7 @@ func (l linkAPI) Collect(to chan<- prometheus.Metric) {
 	m := meter{to: to}
 	for _, h := range l.s.o.Links.Health() {
 		m.gauge(linkLag, float64(h.Lag), h.Link)
+		m.gauge(linkBackLag, float64(h.CopyBackLag), h.Link)
 		m.counter(linkBytes, h.Bytes, h.Link)
 		m.gauge(linkProblems, float64(h.Problems), h.Link)
 	}

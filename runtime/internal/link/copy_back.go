@@ -1,151 +1,159 @@
 package link
 
 import (
-	"bytes"
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
+	"strings"
+	"time"
 
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
-// drained is the outcome of drainBack.
-type drained struct {
-	records, groups int
-	failed          map[string]error // by topic
-}
+// copyBackBytes is the most that a round of the copier reads.
+const copyBackBytes = 8 << 20
 
-// drainBack brings the source up to the ends of frozen topics, and commits their groups' offsets
-// there. With force it appends after records that other producers have written to the source.
-func drainBack(ctx context.Context, s *session, mirrors []mirror, ends map[partition.ID]replicaReport, force bool) drained {
-	result := drained{failed: map[string]error{}}
-	source, local, err := bothSides(ctx, s)
-	moved := map[string]*group{}
-	for _, m := range mirrors {
-		if err != nil {
-			result.failed[m.Topic] = err
-			continue
-		}
-		sourceEnds, err1 := source.listAll(ctx, highWatermark, partitionsOf(m))
-		groups, err2 := readGroups(ctx, s, s.local, []mirror{m})
-		back := copyBack{s, source, local, sourceEnds, ends, slices.Collect(maps.Values(groups)), 0}
-		failure := cmp.Or(err1, err2)
-		if failure == nil {
-			failure = back.topic(ctx, m)
-		}
-		if failure == nil {
-			failure = atSource("write", commitBack(ctx, s, groups, []mirror{m}))
-		}
-		if failure != nil {
-			result.failed[m.Topic] = failure
-			continue
-		}
-		maps.Copy(moved, groups)
-		result.records += back.records
-	}
-	result.groups = len(moved)
-	return result
-}
-
-// previewBack adds the notes and problems, by topic, that drainBack would meet. It changes nothing.
-func previewBack(ctx context.Context, s *session, mirrors []mirror, force bool) {
-	for _, m := range mirrors {
-		ends, err := s.source.listAll(ctx, highWatermark, partitionsOf(m))
-		s.fail(m.Topic, atSource("list offsets", err))
-		for id, end := range ends {
-			if cut := offsetAt(m.Ends, id.Index); end < cut || end > cut && m.State == linkapi.Promoted {
-				s.fail(m.Topic, fmt.Errorf("%s ends at offset %d at the source, and was promoted at %d; both sides have changed, so nothing is copied back", id, end, cut))
-			}
-		}
-	}
-}
-
-// commitBack moves the source's groups forward, and leaves in groups those that it has moved.
-func commitBack(ctx context.Context, s *session, groups map[string]*group, mirrors []mirror) error {
-	theirs, err := readGroups(ctx, s, s.source, mirrors)
-	if err != nil {
-		return err
-	}
-	for name, there := range theirs {
-		ours := cmp.Or(groups[name], there.empty())
-		for id, at := range ours.commits {
-			if there.active || there.commits[id].offset > at.offset {
-				s.note("group %s is running or further at the source, and keeps its offsets for %s there", name, id.Topic)
-				delete(ours.commits, id)
-			}
-		}
-		if len(ours.commits) == 0 {
-			delete(groups, name)
-		}
-	}
-	return cmp.Or(concurrently(slices.Collect(maps.Values(groups)), func(g *group) error { return g.commitTo(ctx, s.source) })...)
-}
-
-// copyBack is a rollback's copy. It changes the offsets of groups to the source's.
+// copyBack is a copier with its two clusters. A rollback, its dry run and the continuous copy each
+// have one. It belongs to one goroutine.
 type copyBack struct {
+	*copyback.Copier
 	s             *session
-	source, local side
-	sourceEnds    offsets
-	ends          map[partition.ID]replicaReport
-	groups        []*group
-	records       int
+	source, local *wireLog
+	store         checkpointStore
+	roundBytes    int
 }
 
-func (c *copyBack) topic(ctx context.Context, m mirror) error {
-	batchBytes, _ := strconv.Atoi(m.config(c.s.Service, "max.message.bytes")) // it was checked
-	out, err := newWriter(c.source.cluster, batchBytes)
-	if err != nil {
-		return err
+// newCopyBack fills in the options, apart from Force and Paced.
+func newCopyBack(s *session, o copyback.Options) *copyBack {
+	c := &copyBack{
+		s:          s,
+		source:     &wireLog{end: highWatermark, explain: atSource, stepped: func() {}},
+		local:      &wireLog{end: lastStable, explain: locally, stepped: func() {}},
+		store:      checkpointStore{service: s.Service},
+		roundBytes: copyBackBytes,
 	}
-	defer out.close()
+	if !s.view().Enabled(controller.FeatureCutover) {
+		c.store.unstored = map[partition.ID]copyback.Stored{}
+	}
+	o.KeyBytes = 2 * c.roundBytes
+	o.RoundBytes = c.roundBytes
+	if o.Paced && s.link.Throttle > 0 {
+		o.RoundBytes = int(min(int64(c.roundBytes), s.link.Throttle))
+	}
+	o.Local, o.Source, o.Store = c.local, c.source, c.store
+	o.Generation = s.view().Lineage().Current().ID
+	c.Copier = copyback.New(o)
+	return c
+}
+
+// refresh reads the metadata of both clusters.
+func (c *copyBack) refresh(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	source, local, err := bothSides(ctx, c.s)
+	if err == nil {
+		source.throttle = c.source.throttle
+		c.source.side, c.local.side = source, local
+	}
+	return err
+}
+
+// partitions returns those of m that the source has, and an error unless they are all.
+func (c *copyBack) partitions(m mirror) (list []copyback.Partition, err error) {
+	if count := len(c.source.known[m.Topic].routes); count > 0 && count < m.partitions {
+		err = fmt.Errorf("give it %d partitions at the source first", m.partitions)
+		m.partitions = count
+	}
+	if m.checkIn(c.source.known) != nil {
+		return nil, errors.New("it was deleted or recreated at the source, or the link may not describe it")
+	}
+	batchBytes, _ := strconv.Atoi(m.config(c.s.Service, "max.message.bytes")) // configs are checked when they are set
+	tombstoneMs, _ := strconv.ParseInt(c.localConfig(m, "delete.retention.ms"), 10, 32)
+	compacted := m.compacted(c.s.Service) || strings.Contains(c.localConfig(m, "cleanup.policy"), "compact")
 	for _, id := range partitionsOf(m) {
-		c.s.progress("copying %s back, after %s", id, plural(c.records, "record"))
-		if err := c.partition(ctx, out, id, offsetAt(m.Ends, id.Index)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// partition skips the records that an interrupted rollback has written.
-func (c *copyBack) partition(ctx context.Context, out *writer, id partition.ID, cut int64) error {
-	ahead := slices.DeleteFunc(slices.Clone(c.groups), func(g *group) bool { return g.commits[id].offset <= cut })
-	next := cut // at the source
-	translate := func(upTo int64) {
-		ahead = slices.DeleteFunc(ahead, func(g *group) bool {
-			at := g.commits[id]
-			if at.offset <= upTo {
-				g.commits[id] = commit{next, at.metadata}
-			}
-			return at.offset <= upTo
+		list = append(list, copyback.Partition{
+			ID: id, Cut: offsetAt(m.Ends, id.Index), Next: offsetAt(m.Next, id.Index),
+			BatchBytes: batchBytes, Compacted: compacted, TombstoneLife: time.Duration(tombstoneMs) * time.Millisecond,
 		})
 	}
-	errForeign := fmt.Errorf("another producer has written to partition %d at the source", id.Index)
-	in, earlier := c.local.read(id, max(cut, c.ends[id].Start), c.ends[id].End, readCommitted), c.source.read(id, cut, c.sourceEnds[id], readUncommitted)
-	written := earlier.next(ctx)
-	for r := in.next(ctx); r != nil && earlier.err == nil && out.failure() == nil; r = in.next(ctx) {
-		if translate(r.Offset); next >= c.sourceEnds[id] {
-			out.write(ctx, id, r, next)
-		} else if written != nil && written.Offset == next { // else it is compacted away
-			if !bytes.Equal(written.Key, r.Key) || !bytes.Equal(written.Value, r.Value) {
-				return errForeign
-			}
-			written = earlier.next(ctx)
+	return list, err
+}
+
+func (c *copyBack) localConfig(m mirror, name string) string {
+	config, _ := configs.Topic.Find(name)
+	topic, node := controller.Resource{Kind: controller.TopicResource, Name: m.Topic}, c.s.Broker()
+	return c.s.view().Values(topic, config, node.Node(), node.Settings().Configs)[0].Text
+}
+
+// trimsItself reports whether Kafka Streams deletes a topic's records once it has processed them.
+func trimsItself(topic string) bool { return strings.HasSuffix(topic, "-repartition") }
+
+// noteDifferences names what is not the same at the source.
+func (c *copyBack) noteDifferences(f *findings, m mirror) {
+	var shifted []string
+	var records int64
+	for _, id := range partitionsOf(m) {
+		p := c.Progress(id)
+		records += p.Records + p.End - p.Local
+		if p.Shifted {
+			shifted = append(shifted, fmt.Sprintf("partition %d from %d on", id.Index, offsetAt(m.Ends, id.Index)))
 		}
-		next, c.records = next+1, c.records+1
+		if p.Lost.Count > 0 && !trimsItself(m.Topic) {
+			f.note("%s: %d of the offsets %d to %d were deleted here before they were copied back, so the source lacks their records", id, p.Lost.Count, p.Lost.From, p.Lost.To-1)
+		}
+		if p.Late.Count > 0 {
+			f.note("%s: %d of the offsets %d to %d at the source have late writes that are not here; this cluster's records follow them", id, p.Late.Count, p.Late.From, p.Late.To-1)
+		}
 	}
-	if err := cmp.Or(in.err, atSource("write", cmp.Or(earlier.err, out.flush(ctx)))); err != nil {
-		return err
+	if len(shifted) > 0 {
+		f.note("%s: offsets differ at the source (%s), which gets no markers and no aborted or deleted records; only those of groups are translated", m.Topic, firstFew(shifted, ", "))
 	}
-	if next < c.sourceEnds[id] {
-		return errForeign
+	if records > 0 && m.config(c.s.Service, "message.timestamp.type") == "LogAppendTime" {
+		f.note("%s: append times differ at the source, which stamps each record when it is copied back", m.Topic)
 	}
-	if translate(1 << 62); next != c.ends[id].End {
-		c.s.note("%s: offsets from %d on differ at the source, which got no markers and no aborted or deleted records; only those of groups are translated", id, cut)
+}
+
+func firstFew(texts []string, separator string) string {
+	const shown = 3
+	if len(texts) <= shown {
+		return strings.Join(texts, separator)
 	}
-	return nil
+	return fmt.Sprintf("%s and %d more", strings.Join(texts[:shown], separator), len(texts)-shown)
+}
+
+func isDiverged(err error) bool { return errors.As(err, new(*copyback.DivergedError)) }
+
+// addFailures adds a problem for each different error among the partitions of m.
+func (c *copyBack) addFailures(f *findings, m mirror, wanted func(error) bool) {
+	told := map[string]bool{}
+	for _, id := range partitionsOf(m) {
+		if err := c.Progress(id).Err; err != nil && wanted(err) && (isDiverged(err) || !told[err.Error()]) {
+			told[err.Error()] = true
+			f.fail(m.Topic, fmt.Errorf("partition %d: %w", id.Index, err))
+		}
+	}
+}
+
+// copyFor runs rounds for about a period, and reports whether there is more to copy at once.
+func (c *copyBack) copyFor(ctx context.Context, period time.Duration) bool {
+	for began := time.Now(); ; {
+		sent, more := c.Round(ctx)
+		if c.source.throttle != nil {
+			c.source.throttle(ctx, sent)
+		}
+		if !more || ctx.Err() != nil || time.Since(began) > period {
+			return more
+		}
+	}
+}
+
+// addNotes adds those of other.
+func (f *findings) addNotes(other findings) {
+	for _, text := range other.notes {
+		f.addNote(other.noteKinds[text], text)
+	}
 }

@@ -139,11 +139,13 @@ func (f *findings) addHealth(s *Service, link string) {
 
 // Health is what this node alone knows of a link.
 type Health struct {
-	Link     string
-	Lag      int64 // of the partitions that it leads
-	Bytes    int64 // fetched since the link last changed
-	Problems int
-	Warning  error // about the recorded ones, which stall nothing
+	Link  string
+	Lag   int64 // of the partitions that it leads
+	Bytes int64 // fetched since the link last changed
+	// CopyBackLag is that of the whole link, on the coordinator.
+	CopyBackLag int64
+	Problems    int
+	Warning     error // about the recorded ones, which stall nothing
 }
 
 // Health does not block.
@@ -159,6 +161,7 @@ func (s *Service) Health() (all []Health) {
 		}
 		f := s.fetcherOf(l.Name)
 		h := Health{Link: l.Name, Bytes: f.copied.Load(), Warning: recorded.err()}
+		h.CopyBackLag = s.syncOf(l.Name).back.report().lag()
 		h.Problems = len(recorded.problems) + len(s.problemsOn(s.Broker().Node(), l.Name))
 		for _, p := range f.all() {
 			h.Lag += max(p.progress().SourceEnd-int64(p.HighWatermark()), 0)

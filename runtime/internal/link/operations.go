@@ -290,10 +290,14 @@ func remove(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	return r, s.put(ctx, append(changes, controller.ObjectChange{Kind: linkmeta.LinkKind, Name: q.Name})...)
 }
 
-// forget deletes the link's items and findings.
+// forget deletes the link's items, findings and checkpoints.
 func forget(s *session) []controller.ObjectChange {
 	image := s.view().Image
-	return deletions(slices.Concat(linkmeta.Owned(image, linkmeta.ItemKind, s.link.Name), linkmeta.Owned(image, linkmeta.FindingKind, s.link.Name)))
+	changes := deletions(slices.Concat(linkmeta.Owned(image, linkmeta.ItemKind, s.link.Name), linkmeta.Owned(image, linkmeta.FindingKind, s.link.Name)))
+	for _, o := range linkmeta.Owned(image, linkmeta.CopyBackKind, s.link.Name) { // of any version: the copier still runs
+		changes = append(changes, controller.ObjectChange{Kind: o.Kind, Name: o.Name})
+	}
+	return changes
 }
 
 func deletions(objects []controller.Object) (changes []controller.ObjectChange) {

@@ -41,7 +41,7 @@ func (f *failback) saveOwn(ctx context.Context, m mirror, t forkedTopic) error {
 				return err
 			}
 			r.Headers = append(slices.Clip(r.Headers), kgo.RecordHeader{Key: offsetHeader, Value: strconv.AppendInt(nil, r.Offset, 10)})
-			out.write(ctx, to, r, -1)
+			out.write(ctx, to, r)
 			return out.failure()
 		})
 		if err := cmp.Or(err, out.flush(ctx)); err != nil {

@@ -44,7 +44,7 @@ func readSavepoint(ctx context.Context, s *session) (p savepoint, err error) {
 		return p, err
 	}
 	// No client changes these in a rehearsal, and a feature level cannot go back.
-	others := []string{linkmeta.LinkKind, linkmeta.ItemKind, linkmeta.FindingKind, linkmeta.SourceKind, linkapi.MirrorKind, inventory.Topology, inventory.FeatureLevel}
+	others := []string{linkmeta.LinkKind, linkmeta.ItemKind, linkmeta.FindingKind, linkmeta.CopyBackKind, linkmeta.SourceKind, linkapi.MirrorKind, inventory.Topology, inventory.FeatureLevel}
 	p.Items = slices.DeleteFunc(s.view().Items(), func(item inventory.Item) bool { return slices.Contains(others, item.Kind) })
 	p.Topics, p.Groups = map[string]map[string]string{}, map[string]savedGroup{}
 	for _, t := range s.view().Topics() {

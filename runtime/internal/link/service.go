@@ -131,6 +131,9 @@ func (s *Service) runSyncs(run *service.Run) {
 		if copies(l) {
 			run.Start(func() { verifyLoop(ctx, run, s.newSession(l)) })
 		}
+		if l.From != "" {
+			run.Start(func() { copyBackLoop(ctx, run, s.newSession(l)) })
+		}
 		s.notifySource(ctx, run, l)
 		syncLoop(ctx, run, s.newSession(l))
 		if state := s.syncOf(l.Name); run.Ctx.Err() == nil && !s.coordinates() && state.acquire(run.Ctx) == nil {

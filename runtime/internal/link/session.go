@@ -176,6 +176,7 @@ type syncState struct {
 	lastLook      look      // of the last attempt to promote
 
 	wake chan struct{} // ends the pause between two passes
+	back backState
 
 	mu        sync.Mutex
 	interrupt context.CancelFunc // ends the running sync pass
@@ -376,6 +377,7 @@ func watchEnds(ctx context.Context, s *session, topics map[string]sourceTopic) {
 		for _, id := range partitionsOf(m) {
 			switch end := offsetAt(m.Ends, id.Index); {
 			case m.State != linkapi.Promoted || ends[id] <= end:
+			case s.view().copiedBack(id): // backLoop tells copies from late writes
 			case m.Failover:
 				s.note("%s: offsets %d to %d of the source were not copied", id, end, ends[id]-1)
 			default:

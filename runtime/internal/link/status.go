@@ -95,6 +95,7 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 	if l.State == linkapi.Paused {
 		found.fail("", errPaused)
 	}
+	s.syncOf(name).back.report().addTo(&status, &found, view)
 	found.addHealth(s, name)
 	found.addRecorded(view, name, anyTopic)
 	if l.Standby && l.State != linkapi.Promoted {

@@ -2,7 +2,6 @@ package link
 
 import (
 	"context"
-	"fmt"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -48,8 +47,7 @@ func (w *writer) close() {
 	w.alone.Close()
 }
 
-// write requires that r gets offset, unless that is -1.
-func (w *writer) write(ctx context.Context, to partition.ID, r *kgo.Record, offset int64) {
+func (w *writer) write(ctx context.Context, to partition.ID, r *kgo.Record) {
 	client, size := w.batched, recordOverhead+len(r.Key)+len(r.Value)
 	for _, h := range r.Headers {
 		size += 10 + len(h.Key) + len(h.Value)
@@ -61,10 +59,7 @@ func (w *writer) write(ctx context.Context, to partition.ID, r *kgo.Record, offs
 		return
 	}
 	w.written, w.buffered = w.written+1, w.buffered+size
-	client.Produce(ctx, &kgo.Record{Topic: to.Topic, Partition: to.Index, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp}, func(r *kgo.Record, err error) {
-		if err == nil && offset >= 0 && r.Offset != offset {
-			err = fmt.Errorf("a record for offset %d of %s got offset %d: another producer writes there", offset, to, r.Offset)
-		}
+	client.Produce(ctx, &kgo.Record{Topic: to.Topic, Partition: to.Index, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp}, func(_ *kgo.Record, err error) {
 		w.fail(err)
 	})
 }

@@ -72,10 +72,27 @@ func newStatus() *cobra.Command {
 
 func writeLinks(w io.Writer, links ...linkapi.LinkStatus) error {
 	var rows [][]string
+	var backLags []*int64
 	for _, l := range links {
+		backLags = append(backLags, l.CopyBackLag)
 		rows = append(rows, []string{l.Name, cmp.Or(l.From, "files"), string(l.State), strconv.Itoa(l.Mirrors), number(l.Lag), strconv.Itoa(len(l.Problems))})
 	}
-	return cli.Table(w, "LINK FROM STATE TOPICS LAG PROBLEMS", rows)
+	return writeTable(w, "LINK FROM STATE TOPICS LAG PROBLEMS", rows, backLags)
+}
+
+// writeTable adds a last column if any row is copied back.
+func writeTable(w io.Writer, head string, rows [][]string, backLags []*int64) error {
+	if cmp.Or(backLags...) == nil {
+		return cli.Table(w, head, rows)
+	}
+	for i, lag := range backLags {
+		text := "-"
+		if lag != nil {
+			text = number(*lag)
+		}
+		rows[i] = append(rows[i], text)
+	}
+	return cli.Table(w, head+" COPY-BACK-LAG", rows)
 }
 
 func writeResult(cmd *cobra.Command, form string, r linkapi.LinkResult) (err error) {
@@ -129,7 +146,9 @@ func writeGaps(w io.Writer, partitions []linkapi.LinkPartition) {
 func writePartitions(w io.Writer, partitions []linkapi.LinkPartition, checksums bool) error {
 	head := "TOPIC PARTITION STATE START END SOURCE-END LAG SOURCE-SEEN"
 	var rows [][]string
+	var backLags []*int64
 	for _, p := range partitions {
+		backLags = append(backLags, p.CopyBackLag)
 		state, last := string(p.State), cli.Ago(p.Seen)
 		if checksums {
 			head, state, last = "TOPIC PARTITION RESULT START END SOURCE-END LAG CHECKSUM", "equal", cli.OrDash(p.Checksum)
@@ -139,7 +158,7 @@ func writePartitions(w io.Writer, partitions []linkapi.LinkPartition, checksums 
 		}
 		rows = append(rows, []string{p.Topic, number(int64(p.Partition)), state, number(p.Start), number(p.End), number(p.SourceEnd), number(p.Lag), last})
 	}
-	return cli.Table(w, head, rows)
+	return writeTable(w, head, rows, backLags)
 }
 
 func number(n int64) string {

@@ -20,6 +20,8 @@ const (
 	ItemKind    = "link-item"
 	FindingKind = "link-finding"
 	StandbyKind = "link-standby"
+	// CopyBackKind is that of the checkpoints of the package copyback.
+	CopyBackKind = "link-copy-back"
 )
 
 // Link is a stored link. One without From is an import from files.

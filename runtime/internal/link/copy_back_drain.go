@@ -1,0 +1,209 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+)
+
+// drainPatience is how long a rollback retries a partition: enough for a broker to restart.
+const drainPatience = time.Minute
+
+// drained is the outcome of drainBack.
+type drained struct {
+	records, groups int
+	failed          map[string]error // by topic
+}
+
+// backDrain is one operation's use of the copier. A topic is either among mirrors, or has failed.
+type backDrain struct {
+	*copyBack
+	mirrors  []mirror
+	failed   map[string]error
+	patience time.Duration
+}
+
+func newBackDrain(s *session, mirrors []mirror, force bool, patience time.Duration) *backDrain {
+	return &backDrain{newCopyBack(s, copyback.Options{Force: force}), slices.Clone(mirrors), map[string]error{}, patience}
+}
+
+// drainBack brings the source up to the ends of frozen topics, and commits their groups' offsets
+// there. With force it appends after records that other producers have written to the source.
+func drainBack(ctx context.Context, s *session, mirrors []mirror, ends map[partition.ID]replicaReport, force bool) drained {
+	_ = s.control().Enable(ctx, controller.FeatureCutover) // see checkpointStore.unstored
+	s.syncOf(s.link.Name).back.interruptStep()
+	d := newBackDrain(s, mirrors, force, drainPatience)
+	d.check(ctx)
+	_, _ = d.trackGroups(ctx, d.mirrors) // it only speeds up their translation
+	d.repeat(ctx, d.copy, func(id partition.ID, p copyback.Progress) bool { return p.Local >= ends[id].End && !p.Suspect })
+	result := drained{groups: d.finishGroups(ctx), failed: d.failed}
+	d.Save(ctx)
+	for _, m := range d.mirrors {
+		d.noteDifferences(&s.findings, m)
+	}
+	var settled []controller.Object // late writes are where the clients are now
+	for _, id := range partitionsOf(d.mirrors...) {
+		result.records += int(d.Progress(id).Records)
+		if o, ok := s.view().Object(linkmeta.FindingKind, leftBehind.name(s.link.Name, id)); ok {
+			settled = append(settled, o)
+		}
+	}
+	_ = s.put(ctx, deletions(settled)...) // otherwise status goes on naming them
+	return result
+}
+
+// check finds how far each partition is copied, so that a topic is refused before any of it is written.
+func (d *backDrain) check(ctx context.Context) {
+	step := func(ctx context.Context) bool {
+		d.Check(ctx)
+		return false
+	}
+	d.repeat(ctx, step, func(partition.ID, copyback.Progress) bool { return true })
+}
+
+func (d *backDrain) copy(ctx context.Context) (more bool) {
+	more = d.copyFor(ctx, syncEvery)
+	d.s.progress("copying back: %d offsets are left", d.left(d.mirrors...))
+	return more
+}
+
+func (d *backDrain) left(mirrors ...mirror) (count int64) {
+	for _, id := range partitionsOf(mirrors...) {
+		p := d.Progress(id)
+		count += p.End - p.Local
+	}
+	return count
+}
+
+// repeat calls step until every topic is done or has failed.
+func (d *backDrain) repeat(ctx context.Context, step func(context.Context) (more bool), done func(partition.ID, copyback.Progress) bool) {
+	pending := func(id partition.ID) bool {
+		p := d.Progress(id)
+		return !p.Known || p.Err != nil || !done(id, p)
+	}
+	left, moved := int64(-1), time.Now()
+	for len(d.mirrors) > 0 {
+		if err := retry(ctx, d.patience, func() error { return d.refresh(ctx) }); err != nil {
+			d.drop(func(mirror) error { return err })
+			return
+		}
+		d.assign()
+		more := step(ctx)
+		if now := d.left(d.mirrors...); now != left {
+			left, moved = now, time.Now()
+		}
+		d.drop(func(m mirror) error {
+			if time.Since(moved) > 3*d.patience && slices.ContainsFunc(partitionsOf(m), pending) {
+				return cmp.Or(d.failure(m), errors.New("the copy back makes no progress; see sluice cluster health"))
+			}
+			return cmp.Or(ctx.Err(), d.failure(m))
+		})
+		if !slices.ContainsFunc(partitionsOf(d.mirrors...), pending) {
+			return
+		}
+		if !more {
+			sleep(ctx, reconcileEvery)
+		}
+	}
+}
+
+func (d *backDrain) assign() {
+	var all []copyback.Partition
+	d.drop(func(m mirror) error {
+		list, err := d.partitions(m)
+		if err == nil {
+			all = append(all, list...)
+		}
+		return err
+	})
+	d.Assign(all)
+}
+
+func (d *backDrain) drop(failure func(mirror) error) {
+	d.mirrors = slices.DeleteFunc(d.mirrors, func(m mirror) bool {
+		err := failure(m)
+		if err != nil {
+			d.failed[m.Topic] = err
+		}
+		return err != nil
+	})
+}
+
+func isFinal(err error) bool {
+	return !isTransient(err) || isDiverged(err) || errors.Is(err, errNotCoordinator)
+}
+
+// failure returns an error of m that is not worth another retry.
+func (d *backDrain) failure(m mirror) error {
+	for _, id := range partitionsOf(m) {
+		if p := d.Progress(id); p.Err != nil && (isFinal(p.Err) || time.Since(p.Failing) > d.patience) {
+			return fmt.Errorf("partition %d: %w", id.Index, p.Err)
+		}
+	}
+	return nil
+}
+
+// finishGroups returns how many groups go on at the source where they were here.
+func (d *backDrain) finishGroups(ctx context.Context) int {
+	d.s.progress("copying the group offsets back")
+	var last groupsCopied
+	_ = retry(ctx, cutoverWait, func() error {
+		last = d.copyGroups(ctx, d.mirrors)
+		for _, err := range last.failed {
+			if !isFinal(err) {
+				_ = d.refresh(ctx) // the next attempt tells
+				return err
+			}
+		}
+		return nil
+	})
+	d.s.addNotes(last.findings)
+	d.drop(func(m mirror) error { return last.failed[m.Topic] })
+	return last.groups
+}
+
+// previewBack adds the notes and problems, by topic, that drainBack would meet. It changes nothing.
+func previewBack(ctx context.Context, s *session, mirrors []mirror, force bool) {
+	d := newBackDrain(s, mirrors, force, stepTimeout)
+	d.check(ctx)
+	for _, m := range mirrors {
+		s.fail(m.Topic, d.failed[m.Topic])
+		d.addFailures(&s.findings, m, isDiverged)
+	}
+	for _, m := range d.mirrors {
+		d.noteDifferences(&s.findings, m)
+		d.noteRest(ctx, m)
+	}
+}
+
+// noteRest describes what is not copied yet, from a sample of its first records.
+func (d *backDrain) noteRest(ctx context.Context, m mirror) {
+	var from []copyback.At
+	for _, id := range partitionsOf(m) {
+		if p := d.Progress(id); p.Local < p.End {
+			from = append(from, copyback.At{ID: id, Offset: p.Local})
+		}
+	}
+	if len(from) == 0 {
+		return
+	}
+	d.s.note("%s: %s left to copy back", m.Topic, plural(int(d.left(m)), "offset"))
+	for i, chunk := range d.local.Read(ctx, from, readBytes, copyback.Uncommitted) {
+		if chunk.Deleted && !trimsItself(m.Topic) {
+			d.s.note("%s: offsets %d to %d were deleted here before they were copied back, so the source will lack their records", from[i].ID, from[i].Offset, chunk.Next-1)
+		}
+		shifts := chunk.Deleted || chunk.Sparse || slices.ContainsFunc(chunk.Batches, record.Batch.Transactional)
+		if shifts && !d.Progress(from[i].ID).Shifted {
+			d.s.note("%s: offsets will differ at the source; only those of groups are translated", m.Topic)
+		}
+	}
+}

@@ -1,0 +1,225 @@
+package link
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+)
+
+const (
+	// backLagMax is how far the source may be behind before that is a problem.
+	backLagMax = time.Minute
+	// backTrimEvery is how often repartition topics are trimmed at the source.
+	backTrimEvery = time.Minute
+)
+
+// backPause is the time between two steps that have caught up, or cannot reach the source.
+var backPause = backoff.Policy{Min: 500 * time.Millisecond, Max: 4 * time.Second}
+
+// backLoop is the continuous copy of one link. It also looks for late writes in partitions that
+// were copied back earlier, where watchEnds cannot tell them from copies.
+type backLoop struct {
+	s     *session
+	state *backState
+	work  *supervise.Work
+	copy  *copyBack // nil while there are no topics
+
+	failures             int // of consecutive steps
+	lags                 map[partition.ID]lag
+	groups               groupsCopied
+	trims                findings
+	nextGroups, nextTrim time.Time
+}
+
+// copyBackLoop runs until ctx ends. It never takes the link's turn.
+func copyBackLoop(ctx context.Context, run *service.Run, s *session) {
+	defer s.close()
+	l := backLoop{s: s, state: &s.syncOf(s.link.Name).back, work: newWork(run, "copying back the topics", s.link.Name)}
+	l.work.Limit = syncLimit
+	defer l.work.Done()
+	for run.Proceed() && ctx.Err() == nil {
+		if more := l.step(ctx); !more {
+			_ = backPause.Wait(ctx, l.failures) // the loop checks ctx
+		}
+	}
+	if _, exists := linkmeta.FindLink(s.view().Image, s.link.Name); !exists || !s.coordinates() {
+		l.state.publish(backReport{})
+	}
+}
+
+func (l *backLoop) copies(m mirror) bool { return m.copiesBack() && l.s.link.State != linkapi.Paused }
+
+func (l *backLoop) step(ctx context.Context) (more bool) {
+	ctx, end := l.state.beginStep(ctx)
+	defer end()
+	view := l.s.view()
+	_ = l.s.put(ctx, deletions(view.obsoleteCheckpoints())...) // or the next step does
+	mirrors := slices.DeleteFunc(view.of(l.s.link.Name, linkapi.Promoted), func(m mirror) bool {
+		return !m.copiesBack() && !slices.ContainsFunc(partitionsOf(m), view.copiedBack)
+	})
+	var report backReport
+	if len(mirrors) > 0 {
+		report, more = l.copyTopics(ctx, mirrors)
+	}
+	if len(mirrors) == 0 || ctx.Err() != nil {
+		*l = backLoop{s: l.s, state: l.state, work: l.work}
+	}
+	if ctx.Err() == nil {
+		l.state.publish(report)
+		l.work.Attempted(report.err())
+	}
+	return more
+}
+
+func (l *backLoop) connect(ctx context.Context) error {
+	if l.copy == nil {
+		if err := l.s.control().Enable(ctx, controller.FeatureCutover); err != nil {
+			return err
+		}
+		l.copy = newCopyBack(l.s, copyback.Options{Paced: true})
+		l.copy.source.stepped, l.copy.local.stepped = l.work.Progress, l.work.Progress
+		l.copy.source.throttle = (&fetcher{link: l.s.link}).throttle
+	}
+	return l.copy.refresh(ctx)
+}
+
+func (l *backLoop) copyTopics(ctx context.Context, mirrors []mirror) (report backReport, more bool) {
+	last := l.state.report()
+	report.synced = last.synced
+	copying := slices.ContainsFunc(mirrors, l.copies)
+	if copying { // else the source may be gone for good
+		l.work.Begin()
+	}
+	if err := l.connect(ctx); err != nil {
+		if l.failures++; copying {
+			report.fail("", fmt.Errorf("nothing is copied back: %w", err))
+			report.partitions = l.withLocalEnds(ctx, last.partitions)
+		}
+		return report, false
+	}
+	l.failures = 0
+	mirrors = slices.DeleteFunc(mirrors, func(m mirror) bool { return l.s.export.Mirrors[m.Topic].State == linkapi.Mirroring }) // it follows this cluster
+	l.assign(&report.findings, mirrors)
+	began := time.Now()
+	more = l.copy.copyFor(ctx, syncEvery)
+	report.partitions = map[partition.ID]copyback.Progress{}
+	for _, m := range mirrors {
+		l.copy.addFailures(&report.findings, m, func(err error) bool { return l.copies(m) || isDiverged(err) })
+		l.copy.noteDifferences(&report.findings, m)
+		for _, id := range partitionsOf(m) {
+			if m.copiesBack() {
+				report.partitions[id] = l.copy.Progress(id)
+			}
+		}
+	}
+	mirrors = slices.DeleteFunc(mirrors, func(m mirror) bool { return !l.copies(m) })
+	l.copyGroups(ctx, &report, mirrors)
+	l.trim(ctx, mirrors)
+	report.addNotes(l.trims)
+	l.lags = report.checkLags(l.lags, partitionsOf(mirrors...), began)
+	return report, more
+}
+
+func (l *backLoop) assign(found *findings, mirrors []mirror) {
+	var all []copyback.Partition
+	for _, m := range mirrors {
+		list, err := l.copy.partitions(m)
+		if err != nil && l.copies(m) {
+			found.fail(m.Topic, fmt.Errorf("cannot copy it back: %w", err))
+		}
+		for _, p := range list {
+			p.WatchOnly = !l.copies(m)
+			all = append(all, p)
+		}
+	}
+	l.copy.Assign(all)
+}
+
+// withLocalEnds lets the lag grow while the source is down.
+func (l *backLoop) withLocalEnds(ctx context.Context, last map[partition.ID]copyback.Progress) map[partition.ID]copyback.Progress {
+	reports, _ := l.s.askLeaders(ctx, PeerRequest{Link: l.s.link.Name})
+	now := maps.Clone(last)
+	for id, p := range now {
+		if p.Known {
+			p.End = max(p.End, reports[id].Stable)
+			now[id] = p
+		}
+	}
+	return now
+}
+
+// copyGroups is paced like a sync pass.
+func (l *backLoop) copyGroups(ctx context.Context, report *backReport, mirrors []mirror) {
+	if began := time.Now(); !began.Before(l.nextGroups) {
+		l.groups = l.copy.copyGroups(ctx, mirrors)
+		l.nextGroups = time.Now().Add(min(max(4*time.Since(began), syncEvery), syncEveryMax))
+		if len(l.groups.failed) == 0 && len(report.problems) == 0 && len(mirrors) > 0 {
+			report.synced = began.UTC()
+		}
+	}
+	report.addNotes(l.groups.findings)
+	for topic, err := range l.groups.failed {
+		report.fail(topic, err)
+	}
+}
+
+// trim deletes at the source what Kafka Streams has deleted here. Those topics have no retention.
+func (l *backLoop) trim(ctx context.Context, mirrors []mirror) {
+	mirrors = slices.DeleteFunc(slices.Clone(mirrors), func(m mirror) bool {
+		return !trimsItself(m.Topic) || m.config(l.s.Service, "retention.ms") != "-1"
+	})
+	if len(mirrors) == 0 || time.Now().Before(l.nextTrim) {
+		return
+	}
+	l.nextTrim, l.trims = time.Now().Add(backTrimEvery), findings{}
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	starts, _ := l.s.local.list(ctx, logStart, partitionsOf(mirrors...)) // the others wait for the next time
+	var before kadm.Offsets
+	for id, start := range starts {
+		if offset := l.copy.Floor(copyback.At{ID: id, Offset: start}); offset > 0 && l.copy.Progress(id).Late.Count == 0 {
+			before.AddOffset(id.Topic, id.Index, offset, -1)
+		}
+	}
+	deleted, _ := l.s.source.admin.DeleteRecords(ctx, before) // the copy tells of a broker that is down
+	deleted.Each(func(r kadm.DeleteRecordsResponse) {
+		if r.Err != nil {
+			l.trims.note("%s keeps growing at the source: %s", r.Topic, atSource("delete records", r.Err))
+		}
+	})
+}
+
+// checkLags adds a problem for each topic that is too far behind without another one.
+func (r *backReport) checkLags(known map[partition.ID]lag, ids []partition.ID, now time.Time) map[partition.ID]lag {
+	told := map[string]bool{}
+	for _, p := range r.problems {
+		told[p.topic] = true
+	}
+	next := map[partition.ID]lag{}
+	for _, id := range ids {
+		l, ok := known[id]
+		if !ok {
+			l.caughtUp = now
+		}
+		l.observe(progress{SourceEnd: r.partitions[id].End, Seen: now}, r.partitions[id].Local)
+		next[id] = l
+		if behind := now.Sub(l.caughtUp); behind > backLagMax && !told[id.Topic] {
+			told[id.Topic] = true
+			r.fail(id.Topic, fmt.Errorf("the copy back is %v behind; check the source, the network and the link's throttle", behind.Round(time.Second)))
+		}
+	}
+	return next
+}

@@ -1,0 +1,148 @@
+package link
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
+)
+
+// backState is what the continuous copy shares with rollbacks and the status, on the coordinator.
+type backState struct {
+	// stepping is held during a step of the continuous copy, which chooses its topics under it.
+	stepping sync.Mutex
+
+	mu        sync.Mutex
+	interrupt func() // ends the last step, and waits for that; nil before the first
+	committed map[groupPartition]int64
+	last      backReport
+}
+
+type groupPartition struct {
+	group string
+	id    partition.ID
+}
+
+// backReport is the outcome of the last step. It does not change.
+type backReport struct {
+	findings
+	partitions map[partition.ID]copyback.Progress
+	synced     time.Time // when all group offsets were last copied
+}
+
+// beginStep waits for the previous step, which may be that of an earlier version of the link.
+func (b *backState) beginStep(ctx context.Context) (step context.Context, end func()) {
+	b.stepping.Lock()
+	step, cancel := context.WithCancel(ctx)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	ended := make(chan struct{})
+	b.interrupt = func() {
+		cancel()
+		<-ended
+	}
+	return step, func() {
+		cancel()
+		close(ended)
+		b.stepping.Unlock()
+	}
+}
+
+// interruptStep returns once the continuous copy has let go of topics that are frozen now. Otherwise it
+// could overwrite the last group offsets with older ones.
+func (b *backState) interruptStep() {
+	b.mu.Lock()
+	interrupt := b.interrupt
+	b.mu.Unlock()
+	if interrupt != nil {
+		interrupt()
+	}
+}
+
+func (b *backState) publish(r backReport) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.last = r
+}
+
+func (b *backState) report() backReport {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.last
+}
+
+// noteCommit remembers an offset at the source that came from here, and so may be rewound.
+func (b *backState) noteCommit(group string, id partition.ID, offset int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.committed == nil {
+		b.committed = map[groupPartition]int64{}
+	}
+	b.committed[groupPartition{group, id}] = offset
+}
+
+func (b *backState) hasCommitted(group string, id partition.ID, offset int64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	last, ok := b.committed[groupPartition{group, id}]
+	return ok && last == offset
+}
+
+// forgetCommits drops those of mirrors that groups no longer have.
+func (b *backState) forgetCommits(mirrors []mirror, groups map[string]*group) {
+	topics := map[string]bool{}
+	for _, m := range mirrors {
+		topics[m.Topic] = true
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.DeleteFunc(b.committed, func(at groupPartition, _ int64) bool { return topics[at.id.Topic] && !groups[at.group].has(at.id) })
+}
+
+func (m mirror) copiesBack() bool { return m.State == linkapi.Promoted && m.CopyBack && !m.Rehearsal }
+
+// addTo completes a status whose partitions have their ends.
+func (r backReport) addTo(status *linkapi.LinkStatus, found *findings, v *view) {
+	found.addNotes(r.findings)
+	for _, p := range r.problems {
+		if p.topic == "" || v.mirrors[p.topic].State == linkapi.Promoted {
+			found.problems = append(found.problems, p)
+		}
+	}
+	var lags []int64
+	for i, p := range status.Partitions {
+		if !v.mirrors[p.Topic].copiesBack() {
+			continue
+		}
+		lag := int64(-1)
+		if copied := r.partitions[partition.ID{Topic: p.Topic, Index: p.Partition}]; copied.Known && p.End >= 0 {
+			lag = max(p.End-copied.Local, 0)
+		}
+		status.Partitions[i].CopyBackLag = &lag
+		lags = append(lags, lag)
+	}
+	if len(lags) == 0 {
+		return
+	}
+	var sum int64
+	for _, lag := range lags {
+		sum += lag
+	}
+	if slices.Contains(lags, -1) {
+		sum = -1
+	}
+	status.CopyBackLag, status.CopyBackSynced = &sum, r.synced
+}
+
+// lag is that of all partitions when they were last seen.
+func (r backReport) lag() (sum int64) {
+	for _, p := range r.partitions {
+		sum += p.End - p.Local
+	}
+	return sum
+}
