@@ -14,8 +14,8 @@ import (
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
-// copyBackBytes is the most that a round of the copier reads.
-const copyBackBytes = 8 << 20
+// copyBackBytes is the most that a round of the copier holds: what it has read, and what it sends.
+const copyBackBytes = 16 << 20
 
 // copyBack is a copier with its two clusters. A rollback, its dry run and the continuous copy each
 // have one. It belongs to one goroutine.
@@ -24,26 +24,20 @@ type copyBack struct {
 	s             *session
 	source, local *wireLog
 	store         checkpointStore
-	roundBytes    int
 }
 
 // newCopyBack fills in the options, apart from Force and Paced.
 func newCopyBack(s *session, o copyback.Options) *copyBack {
 	c := &copyBack{
-		s:          s,
-		source:     &wireLog{end: highWatermark, explain: atSource, stepped: func() {}},
-		local:      &wireLog{end: lastStable, explain: locally, stepped: func() {}},
-		store:      checkpointStore{service: s.Service},
-		roundBytes: copyBackBytes,
+		s:      s,
+		source: &wireLog{end: highWatermark, explain: atSource, stepped: func() {}},
+		local:  &wireLog{end: lastStable, explain: locally, stepped: func() {}},
+		store:  checkpointStore{service: s.Service},
 	}
 	if !s.view().Enabled(controller.FeatureCutover) {
 		c.store.unstored = map[partition.ID]copyback.Stored{}
 	}
-	o.KeyBytes = 2 * c.roundBytes
-	o.RoundBytes = c.roundBytes
-	if o.Paced && s.link.Throttle > 0 {
-		o.RoundBytes = int(min(int64(c.roundBytes), s.link.Throttle))
-	}
+	o.ReserveKeys = s.Memory.ReserveKeys
 	o.Local, o.Source, o.Store = c.local, c.source, c.store
 	o.Generation = s.view().Lineage().Current().ID
 	c.Copier = copyback.New(o)
@@ -140,8 +134,14 @@ func (c *copyBack) addFailures(f *findings, m mirror, wanted func(error) bool) {
 
 // copyFor runs rounds for about a period, and reports whether there is more to copy at once.
 func (c *copyBack) copyFor(ctx context.Context, period time.Duration) bool {
+	reserved, release := c.s.Memory.ReserveShare(copyBackBytes)
+	defer release()
+	bytes := reserved / 2
+	if rate := c.s.link.Throttle; rate > 0 && c.source.throttle != nil {
+		bytes = int(min(int64(bytes), rate))
+	}
 	for began := time.Now(); ; {
-		sent, more := c.Round(ctx)
+		sent, more := c.Round(ctx, bytes)
 		if c.source.throttle != nil {
 			c.source.throttle(ctx, sent)
 		}

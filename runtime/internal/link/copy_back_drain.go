@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -172,12 +173,15 @@ func (d *backDrain) finishGroups(ctx context.Context) int {
 }
 
 // previewBack adds the notes and problems, by topic, that drainBack would meet. It changes nothing.
-func previewBack(ctx context.Context, s *session, mirrors []mirror, force bool) {
-	d := newBackDrain(s, mirrors, force, stepTimeout)
+func previewBack(ctx context.Context, s *session, mirrors []mirror, q linkapi.LinkRequest) {
+	d := newBackDrain(s, mirrors, q.Force, stepTimeout)
 	d.check(ctx)
 	for _, m := range mirrors {
 		s.fail(m.Topic, d.failed[m.Topic])
 		d.addFailures(&s.findings, m, isDiverged)
+	}
+	if !q.DryRun { // drainBack tells what has happened
+		return
 	}
 	for _, m := range d.mirrors {
 		d.noteDifferences(&s.findings, m)

@@ -49,7 +49,9 @@ func (c *copyBack) trackGroups(ctx context.Context, mirrors []mirror) (map[strin
 			tracked[id] = append(tracked[id], at.offset)
 		}
 	}
-	c.Track(tracked)
+	if err == nil || len(groups) > 0 {
+		c.Track(tracked)
+	}
 	return groups, locally("read the group offsets", err)
 }
 
@@ -63,7 +65,9 @@ func (c *copyBack) copyGroups(ctx context.Context, mirrors []mirror) groupsCopie
 	if len(groups) == 0 {
 		return result
 	}
+	_, release := c.s.Memory.ReserveShare(copyBackBytes)
 	translated, failed := c.Translate(ctx)
+	release()
 	for id, err := range failed {
 		result.failTopic(id.Topic, err)
 	}

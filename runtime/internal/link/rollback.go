@@ -93,7 +93,7 @@ func (a *rollbackAttempt) check(ctx context.Context) error {
 	checkTargetConfigs(ctx, a.session, a.moving, topics)
 	noteACLsBack(ctx, a.session, a.moving)
 	noteTransactionsBack(ctx, a.session, a.moving...)
-	previewBack(ctx, a.session, a.moving, a.request.Force)
+	previewBack(ctx, a.session, a.moving, a.request)
 	a.dropRefused()
 	return nil
 }

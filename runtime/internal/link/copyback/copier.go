@@ -39,8 +39,8 @@ type Options struct {
 	Store  Store
 	// Generation changes when this cluster is restored, or replaced by its standby.
 	Generation string
-	// RoundBytes is how much a round reads, and KeyBytes what a comparison of keys may hold.
-	RoundBytes, KeyBytes int
+	// ReserveKeys returns the memory for a comparison of keys.
+	ReserveKeys func() (bytes int, release func())
 	// Force goes on after a DivergedError.
 	Force bool
 	// Paced lets records wait for some seconds rather than save checkpoints all the time.
@@ -131,9 +131,9 @@ func (c *Copier) locate(ctx context.Context, p *partitionCopy, sourceEnd int64) 
 	return p.resume(ctx, stored, sourceEnd, c.options)
 }
 
-// Round checks the partitions, and copies up to Options.RoundBytes. It returns the bytes that it
+// Round checks the partitions, and copies about readBytes. It returns the bytes that it
 // has sent, and whether another round has work at once.
-func (c *Copier) Round(ctx context.Context) (sent int, more bool) {
+func (c *Copier) Round(ctx context.Context, readBytes int) (sent int, more bool) {
 	c.Check(ctx)
 	began := time.Now()
 	maySave := !c.options.Paced || !began.Before(c.nextSave)
@@ -146,7 +146,7 @@ func (c *Copier) Round(ctx context.Context) (sent int, more bool) {
 		for _, p := range behind {
 			from = append(from, At{p.ID, p.position().Local})
 		}
-		for i, chunk := range c.options.Local.Read(ctx, from, c.options.RoundBytes, Committed) {
+		for i, chunk := range c.options.Local.Read(ctx, from, readBytes, Committed) {
 			behind[i].deferred = false
 			behind[i].take(chunk, began, maySave)
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // What a comparison counts for each local key, and for each missing one besides its bytes.
-const hashBytes, keyOverhead = 16, 48
+const hashBytes, keyOverhead = 32, 64
 
 var errTooManyKeys = errors.New("too many keys for one pass")
 
@@ -24,11 +24,13 @@ func (s shard) find(key []byte) (hash uint64, ok bool) {
 }
 
 // deleteMissedKeys writes a tombstone for each key that has a value at the source and no record
-// here. It reads both logs, several times if their keys exceed Options.KeyBytes.
+// here. It reads both logs, several times if their keys do not fit into memory.
 func (c *Copier) deleteMissedKeys(ctx context.Context, p *partitionCopy) {
+	bytesMax, release := c.options.ReserveKeys()
+	defer release()
 	for shards := []shard{{0, 1}}; len(shards) > 0; shards = shards[1:] {
 		s := shards[0]
-		keys, err := p.missingKeys(ctx, s, c.options.KeyBytes)
+		keys, err := p.missingKeys(ctx, s, bytesMax)
 		if errors.Is(err, errTooManyKeys) {
 			shards = append(shards, shard{s.remainder, 2 * s.modulus}, shard{s.remainder + s.modulus, 2 * s.modulus})
 			continue

@@ -159,7 +159,7 @@ func eachRecord(b record.Batch, use func(entry) bool) (all bool, err error) {
 }
 
 // A scan begins with a small read, since most are short.
-const scanBytesMin, scanBytesMax = 32 << 10, 1 << 20
+const scanBytesMin, scanBytesMax = 32 << 10, 512 << 10
 
 // scan reads a range of one partition.
 type scan struct {

@@ -67,6 +67,7 @@ type partitionCopy struct {
 	end      int64     // of the local log
 	caughtUp time.Time // the copy has read all that the log had then
 	groups   []int64   // local offsets
+	tracked  bool      // groups is known
 	queue    []outgoing
 
 	err              error
@@ -181,11 +182,18 @@ func (p *partitionCopy) acknowledge(ack Ack) {
 
 func (p *partitionCopy) dequeue() {
 	p.advance(p.queue[0].end.Source)
-	p.prune(p.groups)
+	p.prunePoints()
 	p.queue[0] = outgoing{}
 	p.queue = p.queue[1:]
 	p.moved = true
 	p.succeed()
+}
+
+// prunePoints keeps those that an earlier copier has found for groups, until the groups are known.
+func (p *partitionCopy) prunePoints() {
+	if p.tracked || len(p.Points) > pointsMax+batchesMax {
+		p.prune(p.groups)
+	}
 }
 
 func (p *partitionCopy) progress() Progress {

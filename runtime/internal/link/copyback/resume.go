@@ -185,7 +185,7 @@ func (p *partitionCopy) resumeAfter(found ownWrites, sourceEnd int64, force bool
 		p.bumpEpoch()
 		p.mustSave = true
 	}
-	p.prune(p.groups)
+	p.prunePoints()
 	p.Blocked, p.resumed = false, true
 	return nil
 }

@@ -17,6 +17,7 @@ const searchRecords = 4096
 func (c *Copier) Track(groups map[partition.ID][]int64) {
 	for _, p := range c.partitions {
 		p.groups = slices.Compact(slices.Sorted(slices.Values(groups[p.ID])))
+		p.tracked = true
 	}
 }
 
@@ -73,34 +74,37 @@ func (p *partitionCopy) translate(ctx context.Context, offset int64) (int64, err
 		return source, nil
 	}
 	i := p.floor(offset)
-	before, after := p.Points[i], p.Points[i+1]
-	source, err := p.between(ctx, before, after, offset)
+	source, exact, err := p.count(ctx, p.Points[i], p.Points[i+1], offset)
+	if err == nil && !exact {
+		source, err = p.search(ctx, offset, source, p.Points[i+1])
+	}
 	if err != nil {
 		return 0, err
 	}
-	p.Points = slices.Insert(p.Points, i+1, point{offset, source, after.Mixed})
+	p.Points[i+1].Mixed = !exact // nobody may count from a point that was searched for
+	p.Points = slices.Insert(p.Points, i+1, point{offset, source, !exact})
 	p.wantsSave = true
 	return source, nil
 }
 
-// between counts the records from a point to offset. Where some are gone, it searches the source.
-func (p *partitionCopy) between(ctx context.Context, before, after point, offset int64) (int64, error) {
+// count translates an offset by the records between it and a point. Where some are gone, it
+// returns a lower bound.
+func (p *partitionCopy) count(ctx context.Context, before, after point, offset int64) (source int64, exact bool, err error) {
 	if after.Mixed {
-		return p.search(ctx, offset, before.Source, after)
+		return before.Source, false, nil
 	}
 	read := p.scanLocal(before.Local, offset)
 	least := min(before.Source+read.count(ctx), after.Source)
 	if read.err != nil || read.complete() {
-		return least, read.err
+		return least, true, read.err
 	}
 	if !p.Compacted {
 		unread := p.scanLocal(offset, after.Local)
 		if left := unread.count(ctx); unread.err != nil || unread.complete() {
-			return max(least, after.Source-left), unread.err
+			return max(least, after.Source-left), true, unread.err
 		}
 	}
-	// No more records follow than there are offsets.
-	return p.search(ctx, offset, max(least, after.Source-(after.Local-offset)), after)
+	return max(least, after.Source-(after.Local-offset)), false, nil // no more records follow than offsets
 }
 
 // search finds the first copy, from the offset least on, of the records between offset and a point.
