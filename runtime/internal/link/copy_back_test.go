@@ -1,0 +1,67 @@
+package link
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
+)
+
+func TestAGroupSkipsNoUnreadRecordAtTheSource(t *testing.T) {
+	late := copyback.Range{From: 10, To: 15, Count: 5}
+	for name, c := range map[string]struct {
+		backOffset
+		want int64
+	}{
+		"new at the source":        {backOffset{translated: 20, atSource: -1}, 20},
+		"rewound here":             {backOffset{translated: 5, atSource: 20, ours: true}, 5},
+		"has read on there":        {backOffset{translated: 5, atSource: 20}, 20},
+		"before late writes":       {backOffset{translated: 7, atSource: 3, late: late}, 7},
+		"has not read late writes": {backOffset{translated: 20, atSource: 3, late: late}, 10},
+		"has read some of them":    {backOffset{translated: 20, atSource: 12, late: late}, 12},
+		"has read them all":        {backOffset{translated: 20, atSource: 15, late: late}, 20},
+	} {
+		wantEqual(t, name, c.decide(), c.want)
+	}
+}
+
+func TestOnlyCommittedBatchesAreCopiedBack(t *testing.T) {
+	const abort, commit = "\x00\x00\x00\x00", "\x00\x00\x00\x01"
+	answer := kmsg.FetchResponseTopicPartition{AbortedTransactions: []abortedTransaction{{ProducerID: 1}}}
+	for offset, r := range []struct {
+		producer int64
+		key      string
+	}{{1, "aborted"}, {2, "kept"}, {1, abort}, {1, "kept"}, {1, commit}, {2, commit}} {
+		builder := record.Builder{Transactional: true, Producer: r.producer, Control: r.key == abort || r.key == commit}
+		builder.Add([]byte(r.key), make([]byte, 6))
+		b := builder.Batch()
+		record.SetBaseOffset(b, record.Offset(offset))
+		answer.RecordBatches = append(answer.RecordBatches, b...)
+	}
+	chunk := chunkOf(&answer, 0, copyback.Committed)
+	var kept []record.Offset
+	for _, b := range chunk.Batches {
+		kept = append(kept, b.BaseOffset())
+	}
+	wantEqual(t, "offsets", kept, []record.Offset{1, 3})
+	if chunk.Err != nil || chunk.Next != 6 || chunk.Sparse {
+		t.Errorf("next %d, sparse %v, error %v; want a complete chunk up to 6", chunk.Next, chunk.Sparse, chunk.Err)
+	}
+}
+
+func TestACopyBackIsAProblemOnlyWhenItFallsBehind(t *testing.T) {
+	id := partition.ID{Topic: "orders"}
+	for copiedPerSecond, problems := range map[int64]int{100: 0, 10: 1} {
+		var known map[partition.ID]lag
+		var report backReport
+		for second := range int64(200) {
+			report = backReport{partitions: map[partition.ID]copyback.Progress{id: {Local: second * copiedPerSecond, End: 500 + second*100}}}
+			known = report.checkLags(known, []partition.ID{id}, time.Unix(second, 0))
+		}
+		wantEqual(t, "problems", len(report.problems), problems)
+	}
+}
