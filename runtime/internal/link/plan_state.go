@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/shellword"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/link/moved"
 	"github.com/sluicehq/sluice/runtime/internal/link/settings"
 )
 
@@ -59,7 +60,7 @@ func noteOmittedACLs(ctx context.Context, s *session, items linkmeta.Items) {
 	acls, _ := readACLs(ctx, s.source) // sourceItems has reported an error
 	var resources []string
 	for key := range linkmeta.AccessItems(acls, nil) {
-		switch a, _ := aclOf(key); {
+		switch a, _ := moved.ACLOf(key); {
 		case items[key] != nil, s.view().items()[key] != nil:
 		case a.Type != kmsg.ACLResourceTypeCluster:
 			resources = append(resources, resourceOf(a))
