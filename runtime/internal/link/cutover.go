@@ -83,7 +83,9 @@ func cutOver(ctx context.Context, s *session, patterns []string, failover bool) 
 		return r, err
 	}
 	err = retry(ctx, cutoverWait, func() error {
-		if err := advanceCutover(ctx, s); err != nil {
+		unfinished := func(m mirror) bool { return s.view().mirrors[m.Topic].State != linkapi.Promoted }
+		// An earlier cut-over that is stuck holds up no other topics.
+		if err := advanceCutover(ctx, s); err != nil && (len(patterns) == 0 || slices.ContainsFunc(mirrors, unfinished)) {
 			return err
 		}
 		mirrors = slices.DeleteFunc(mirrors, func(m mirror) bool { return s.view().mirrors[m.Topic].Link != s.link.Name })
