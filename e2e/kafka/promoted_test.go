@@ -194,3 +194,17 @@ func TestARolledBackTopicMovesInASecondTime(t *testing.T) {
 		})
 	}
 }
+
+func TestADryRunLeavesAStandbyAndItsPrimaryAlone(t *testing.T) {
+	tier.Full(t)
+	east, west := newDrillSites(t)
+	west.sluice(0, "topology flow runs at the source", "link promote main --dry-run")
+	east.produce(east.client(), "orders", "c")
+	east.sluice(0, "", "undeploy flow")
+	west.until("link status main", "flow was undeployed at the source")
+
+	east.deploy("10")
+	west.sluice(1, "undeploy it there now", "link promote main --timeout 0s")
+	east.sluice(0, "", "undeploy flow")
+	west.sluice(0, "topology flow is deployed", "link promote main")
+}

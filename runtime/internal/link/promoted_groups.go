@@ -84,21 +84,33 @@ func fetchCommitsFor(ctx context.Context, s *session, c *cluster, groups map[str
 		return err
 	}
 	maps.DeleteFunc(unread, func(name string, _ *group) bool { return groups[name] != nil })
-	ours, failures := map[string]*group{}, len(unread)
-	for name, g := range unread {
-		ours[name] = g.empty()
-	}
-	_ = fetchCommits(ctx, s.local, ours) // without an answer, a group has not moved in
-	needed := namedIn(mirrors)
-	maps.DeleteFunc(unread, func(name string, _ *group) bool {
-		return ours[name].movedIn(s.link, s.view().mirrors) && !ours[name].reads(needed)
-	})
+	failures := len(unread)
+	dropMovedIn(ctx, s, unread, namedIn(mirrors))
 	if len(unread) == failures {
 		return err
 	}
 	err = fetchCommits(ctx, c, unread) // for an error that names one of these
 	maps.Copy(groups, unread)
 	return err
+}
+
+// dropMovedIn removes the groups that have moved in, and have no offset here for a needed topic.
+func dropMovedIn(ctx context.Context, s *session, groups map[string]*group, needed func(topic string) bool) {
+	ours := map[string]*group{}
+	for name, g := range groups {
+		ours[name] = g.empty()
+	}
+	_ = fetchCommits(ctx, s.local, ours) // without an answer, a group has not moved in
+	maps.DeleteFunc(groups, func(name string, _ *group) bool {
+		return ours[name].movedIn(s.link, s.view().mirrors) && !ours[name].reads(needed)
+	})
+}
+
+// dispensable reports whether g has moved in, and reads none of the topics of ends.
+func (g *group) dispensable(ctx context.Context, s *session, ends offsets) bool {
+	groups := map[string]*group{g.name: g}
+	dropMovedIn(ctx, s, groups, func(topic string) bool { return keyOf(ends)(partition.ID{Topic: topic}) })
+	return len(groups) == 0
 }
 
 func namedIn(mirrors []mirror) func(topic string) bool {

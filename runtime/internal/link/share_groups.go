@@ -39,6 +39,9 @@ func readShareGroups(ctx context.Context, s *session, c *cluster, ends offsets) 
 	})
 	groups := map[string]shareGroup{}
 	for i, g := range all {
+		if errs[i] != nil && listed[g.name].dispensable(ctx, s, ends) {
+			continue
+		}
 		if errs[i] != nil {
 			return nil, fmt.Errorf("share group %s: %w", g.name, errs[i])
 		}

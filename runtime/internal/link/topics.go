@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -216,8 +217,16 @@ func withoutLeftovers(ctx context.Context, s *session, mirrors []mirror) []mirro
 	if len(reused) == 0 {
 		return mirrors
 	}
+	wentBack := func(id controller.TopicID) bool {
+		return canRollBack(s.link) && s.view().mirrorOf(id).State == linkapi.Frozen
+	}
 	err := retry(ctx, reportTimeout, func() error {
 		_, err := s.askLeaders(ctx, PeerRequest{Link: s.link.Name, Deleted: reused})
+		if err == nil && s.local != nil && slices.ContainsFunc(reused, wentBack) {
+			// A coordinator drops a deleted topic's offsets at its next request, unless the id is back
+			// by then. After a rollback, they do not fit the source's records.
+			_, err = coordinated.Groups(ctx, s.local.Client)
+		}
 		return err
 	})
 	return slices.DeleteFunc(mirrors, func(m mirror) bool {
