@@ -57,7 +57,7 @@ func TestSettingsMoveWithALinkOrAreNamedByItsPlan(t *testing.T) {
 }
 
 func TestAPlanCountsTieredBytes(t *testing.T) {
-	tier.Full(t)
+	tier.Long(t)
 	t.Parallel()
 	const records, recordBytes = 40, 100_000
 	old, here := newSite(t, "--tier", "file://"+t.TempDir(), "--tier-interval", "1s"), newSite(t)

@@ -105,6 +105,9 @@ func (c Comparison) explain(name string, m mismatch) string {
 	if onlyForNewTopics(name) {
 		text += ", which matters for new topics"
 	}
+	if name == allowEveryone && m.here.text != "true" { // a link copies no grant on the cluster
+		text += "; before you turn it on, add an ACL on this cluster itself, or everyone may administer it"
+	}
 	return text + "; " + remedy(name, m)
 }
 

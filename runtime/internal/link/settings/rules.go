@@ -16,7 +16,7 @@ type rule func(source, here string) bool
 var rules = byName([]ruleGroup{
 	{equal, []string{
 		"log.cleanup.policy", "log.message.timestamp.type", "errors.deadletterqueue.topic.name.prefix",
-		"group.share.delivery.count.limit", "max.connections.per.ip.overrides", "connections.max.reauth.ms",
+		"group.share.delivery.count.limit", "max.connections.per.ip.overrides",
 		authorizer, "principal.builder.class", "ssl.client.auth", "ssl.principal.mapping.rules",
 		"sasl.kerberos.principal.to.local.rules", "sasl.kerberos.service.name", "sasl.server.callback.handler.class",
 		"sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.jwt.validator.class",
@@ -52,7 +52,9 @@ var rules = byName([]ruleGroup{
 		allowEveryone, "sasl.oauthbearer.allow.unverified.audience", "sasl.oauthbearer.allow.unverified.issuer",
 	}},
 	{notEnabled, []string{"log.cleaner.enable", "transaction.partition.verification.enable"}},
-	{hasAll, []string{"group.consumer.assignors", mechanisms, superUsers, "sasl.oauthbearer.expected.audience"}},
+	{notShorter, []string{"connections.max.reauth.ms"}},
+	{hasAllWithDefault, []string{"group.consumer.assignors"}},
+	{hasAll, []string{mechanisms, superUsers, "sasl.oauthbearer.expected.audience"}},
 	{hasAllOrAny, []string{"ssl.cipher.suites", "ssl.enabled.protocols"}},
 	{nil, []string{ // clients notice another value, and work with it
 		"num.partitions", "min.insync.replicas", "unclean.leader.election.enable", "compression.type", "remote.log.storage.system.enable",
@@ -101,6 +103,11 @@ func notLower(source, here string) bool {
 
 func notHigher(source, here string) bool { return limit(here, 0) <= limit(source, 0) }
 
+// notShorter is for a time that is unlimited at 0.
+func notShorter(source, here string) bool {
+	return here == "0" || source != "0" && notLower(source, here)
+}
+
 // limit returns none for an empty or negative value.
 func limit(text string, none int64) int64 {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
@@ -121,6 +128,12 @@ func hasAll(source, here string) bool {
 		return configs.Members(list)
 	}
 	return !slices.ContainsFunc(members(source), func(member string) bool { return !slices.Contains(members(here), member) })
+}
+
+// hasAllWithDefault is for a list whose first member is the default.
+func hasAllWithDefault(source, here string) bool {
+	first, _, _ := strings.Cut(source, ",")
+	return strings.HasPrefix(here+",", first+",") && hasAll(source, here)
 }
 
 // hasAllOrAny is for a list that allows everything while it is empty.
