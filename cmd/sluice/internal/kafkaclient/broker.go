@@ -38,7 +38,8 @@ type BrokerFlags struct {
 	asking   bool // for administration: settings of other clients are no news
 	// Waits makes the command wait for a broker that is starting, as long as Kafka's tools do.
 	Waits     bool
-	zooKeeper string // where to look up servers
+	zooKeeper string   // where to look up servers
+	groups    []string // see ForGroups
 }
 
 // WithBroker gives cmd the flags --bootstrap-server and --command-config.
@@ -213,6 +214,9 @@ func (f *BrokerFlags) Requested(cmd *cobra.Command, ask func(ctx context.Context
 		return err
 	}
 	defer cl.Close()
+	if err := f.awaitCoordinators(cmd, apiTimeout(c), cl); err != nil {
+		return err
+	}
 	if f.Waits {
 		return askUntilReady(cmd, apiTimeout(c), func(ctx context.Context) error { return ask(ctx, cl) })
 	}

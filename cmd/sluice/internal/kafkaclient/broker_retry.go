@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/internal/kdcwait"
 )
 
@@ -75,18 +75,12 @@ func FromAllBrokers[T any](ctx context.Context, list func(context.Context) (T, e
 
 // committedOffsets fetches a group's offsets. A new Kafka cluster has no coordinator
 // until it has created its offsets topic, which outlasts franz-go's retries.
-func committedOffsets(ctx context.Context, c *kadm.Client, group string) (kadm.OffsetResponses, error) {
-	for end := time.Now().Add(reachMax); ; {
-		offsets, err := c.FetchOffsets(kadm.RequireStable(ctx), group)
-		if !errors.Is(err, kerr.CoordinatorNotAvailable) || time.Now().After(end) {
-			return offsets, err
-		}
-		select {
-		case <-time.After(relistEvery):
-		case <-ctx.Done():
-			return offsets, err
-		}
-	}
+func committedOffsets(ctx context.Context, c *kadm.Client, group string) (offsets kadm.OffsetResponses, err error) {
+	err = coordwait.Retry(ctx, kafkaTimeout, func() error {
+		offsets, err = c.FetchOffsets(kadm.RequireStable(ctx), group)
+		return err
+	})
+	return offsets, err
 }
 
 // listOffsets calls list for a command that needs every partition, waiting out an election.

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -99,7 +100,7 @@ func notExecuted(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return mayBeStarting(err)
 	}
-	return isAny(err, ErrForming, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator, kerr.NotController, kerr.BrokerNotAvailable)
+	return coordwait.NotReady(err) || isAny(err, ErrForming, kerr.NotController, kerr.BrokerNotAvailable)
 }
 
 func isAny(err error, targets ...error) bool {

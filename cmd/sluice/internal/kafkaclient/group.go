@@ -71,7 +71,7 @@ func listGroupsOnce(ctx context.Context, c *kadm.Client, states []string) ([]Lis
 
 // DeleteGroups deletes the named groups, or only their offsets for topic if it is set.
 func DeleteGroups(cmd *cobra.Command, broker *BrokerFlags, form string, names []string, topic string) error {
-	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+	return broker.ForGroups(names...).Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
 		if topic != "" {
 			return DeleteOffsets(ctx, c, cli.Outcomes(cmd, form), topic, names)
 		}
@@ -120,7 +120,7 @@ func SeekGroup(cmd *cobra.Command, broker *BrokerFlags, form, group, to string, 
 	if err != nil {
 		return err
 	}
-	return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+	return broker.ForGroups(group).Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 		rows, err := Seek(ctx, cl, group, only, target, dry)
 		if err != nil {
 			return err

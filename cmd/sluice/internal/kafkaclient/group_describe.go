@@ -111,7 +111,7 @@ func Refusals(failed map[string]error) (errs []error) {
 
 // PrintGroups prints the members, offsets and lag of the named groups.
 func PrintGroups(cmd *cobra.Command, broker *BrokerFlags, form string, names []string) error {
-	return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+	return broker.ForGroups(names...).Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 		found, failed := Groups(ctx, cl, cmd.ErrOrStderr(), names, true)
 		if form == "json" {
 			return errors.Join(cli.WriteJSON(cmd.OutOrStdout(), found), failed)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -65,7 +66,11 @@ func (r Reading) begins(ctx context.Context, ac *kadm.Client, c *clientprops.Cli
 	case c.Value("isolation.level") == "read_committed":
 		list = ac.ListCommittedOffsets
 	}
-	known, err := ac.FetchOffsetsForTopics(kadm.RequireStable(ctx), c.Group, topics...)
+	var known kadm.OffsetResponses
+	err := coordwait.Retry(ctx, apiTimeout(c), func() (err error) {
+		known, err = ac.FetchOffsetsForTopics(kadm.RequireStable(ctx), c.Group, topics...)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -132,7 +132,8 @@ func ProduceLines(cmd *cobra.Command, broker *BrokerFlags, topic string, partiti
 		return 0, err
 	}
 	if c.TransactionalID != "" {
-		if err := cl.BeginTransaction(); err != nil {
+		begin := func(context.Context) error { return cl.BeginTransaction() }
+		if err := untilCoordinated(cmd, blockTimeout(c), begin); err != nil {
 			return 0, Refusal("begin transaction "+c.TransactionalID, err, "")
 		}
 	}

@@ -68,7 +68,7 @@ func newKafkaConsumerGroups() *cobra.Command {
 			return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --describe: --state takes no value (%s)", *states)}
 		}
 		setTimeout(cmd, broker, "timeout", "default.api.timeout.ms")
-		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		return broker.ForGroups(*names...).Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			c := kadm.NewClient(cl)
 			if action == "list" {
 				return kafkaListGroups(ctx, cmd, c, *states, *types)
