@@ -111,6 +111,20 @@ func (g Group) Commit(ctx context.Context, client *kgo.Client) error {
 	return kadm.NewClient(client).CommitAllOffsets(ctx, g.Name, offsets)
 }
 
+// Update is Commit without the start offsets that a share group has already: to set one erases
+// what the group has acknowledged beyond it.
+func (g Group) Update(ctx context.Context, client *kgo.Client) error {
+	if !g.Share {
+		return g.Commit(ctx, client)
+	}
+	current, err := FetchAll(ctx, client, []Group{g})
+	if err != nil {
+		return err
+	}
+	g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o Offset) bool { return slices.Contains(current[0].Offsets, o) })
+	return g.Commit(ctx, client)
+}
+
 // Overwrite is Commit. If members prevent that, it tries to remove them for the next call.
 func (g Group) Overwrite(ctx context.Context, client *kgo.Client) error {
 	err := g.Commit(ctx, client)

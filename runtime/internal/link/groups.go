@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
@@ -115,7 +116,7 @@ func (g *group) commitTo(ctx context.Context, c *cluster) error {
 	for id, at := range g.commits {
 		all.Offsets = append(all.Offsets, coordinated.Offset{Topic: id.Topic, Partition: id.Index, Offset: at.offset, Metadata: at.metadata})
 	}
-	if err := all.Commit(ctx, c.Client); err != nil {
+	if err := coordwait.Retry(ctx, requestTimeout, func() error { return all.Update(ctx, c.Client) }); err != nil {
 		return fmt.Errorf("commit the offsets of group %s: %w", g.name, err)
 	}
 	return nil

@@ -80,6 +80,7 @@ func (s *Service) Do(ctx context.Context, op Operation, q linkapi.LinkRequest) (
 func (op Operation) perform(ctx context.Context, service *Service, q linkapi.LinkRequest, j *job) (err error) {
 	s := service.newSession(linkmeta.Link{})
 	defer s.close()
+	s.awaitsSource = op.Name != "failover"
 	s.progress = func(format string, args ...any) { j.progress.Store(new(fmt.Sprintf(format, args...))) }
 	if !op.ReadOnly {
 		s.progress("waiting for another operation on the link")

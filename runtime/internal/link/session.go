@@ -36,6 +36,7 @@ type session struct {
 	standby       *linkmeta.Standby // nil before readSource, and for other links
 	progress      func(format string, args ...any)
 	recalled      bool // see recallCopiedOffsets
+	awaitsSource  bool // the next readSource waits for Kafka's coordinators
 }
 
 // findings are what a session has to tell. A problem keeps something from being copied, and holds
@@ -162,6 +163,10 @@ func (s *session) readSource(ctx context.Context) (topics map[string]sourceTopic
 		export.Secrets = s.export.Secrets
 	}
 	s.export, s.link.Cluster = export, id
+	if s.awaitsSource && export.Cluster == "" {
+		s.awaitsSource = false
+		awaitCoordinators(ctx, s)
+	}
 	return topics, nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -66,11 +65,7 @@ func (r Reading) begins(ctx context.Context, ac *kadm.Client, c *clientprops.Cli
 	case c.Value("isolation.level") == "read_committed":
 		list = ac.ListCommittedOffsets
 	}
-	var known kadm.OffsetResponses
-	err := coordwait.Retry(ctx, apiTimeout(c), func() (err error) {
-		known, err = ac.FetchOffsetsForTopics(kadm.RequireStable(ctx), c.Group, topics...)
-		return err
-	})
+	known, err := ac.FetchOffsetsForTopics(kadm.RequireStable(ctx), c.Group, topics...)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,183 @@
+package kafka
+
+import (
+	"crypto/rand"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+// shareMember reads partition 0 of the topic jobs with raw requests. A client library would fetch
+// what it has just released, and so change the delivery counts.
+type shareMember struct {
+	*site
+	conn         *kgo.Client
+	leader       *kgo.Broker
+	group, id    string
+	topicID      [16]byte
+	sessionEpoch int32
+}
+
+// joinShareGroup returns when the member has its assignment.
+func (s *site) joinShareGroup(group string) *shareMember {
+	m := &shareMember{site: s, conn: s.client(), group: group, id: rand.Text()[:22]}
+	req := kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: m.id, SubscribedTopicNames: []string{"jobs"}}
+	harness.Until(s.t, group+" has an assignment", func() bool {
+		resp, err := req.RequestWith(s.t.Context(), m.conn)
+		if err != nil || resp.ErrorCode != 0 {
+			return false
+		}
+		req.MemberEpoch = resp.MemberEpoch
+		return resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0
+	})
+	topics, err := kadm.NewClient(m.conn).ListTopics(s.t.Context(), "jobs")
+	harness.Must(s.t, err)
+	m.topicID, m.leader = topics["jobs"].ID, m.conn.Broker(int(topics["jobs"].Partitions[0].Leader))
+	return m
+}
+
+// leave also disconnects. Until then Kafka's leader keeps the group's state, even over a reset.
+func (m *shareMember) leave() {
+	defer m.conn.Close()
+	req := kmsg.ShareGroupHeartbeatRequest{GroupID: m.group, MemberID: m.id, MemberEpoch: -1}
+	_, err := req.RequestWith(m.t.Context(), m.conn)
+	harness.Must(m.t, err)
+}
+
+func (m *shareMember) fetch() (acquired []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord) {
+	req := kmsg.ShareFetchRequest{
+		GroupID: &m.group, MemberID: &m.id, ShareSessionEpoch: m.sessionEpoch, MaxWaitMillis: 500, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 100, BatchSize: 100,
+		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: m.topicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
+	}
+	m.sessionEpoch++
+	resp, err := req.RequestWith(m.t.Context(), m.leader)
+	harness.Must(m.t, err)
+	harness.Must(m.t, kerr.ErrorForCode(resp.ErrorCode))
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			acquired = append(acquired, p.AcquiredRecords...)
+		}
+	}
+	return acquired
+}
+
+// workJobs has a new member get the records in want, each written as offset/delivery count. For each,
+// a character of outcomes accepts (+), releases (-) or rejects (x) it.
+func (s *site) workJobs(group, want, outcomes string) {
+	s.t.Helper()
+	m := s.joinShareGroup(group)
+	defer m.leave()
+	var got []string
+	var acks []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
+	harness.Until(s.t, group+" gets "+want, func() bool {
+		for _, r := range m.fetch() {
+			for offset := r.FirstOffset; offset <= r.LastOffset; offset++ {
+				got = append(got, fmt.Sprint(offset, "/", r.DeliveryCount))
+				acks = append(acks, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{FirstOffset: offset, LastOffset: offset})
+			}
+		}
+		return len(got) >= len(outcomes)
+	})
+	if strings.Join(got, " ") != want {
+		s.t.Fatalf("share group %s got %s, want %s", group, got, want)
+	}
+	for i, outcome := range outcomes {
+		acks[i].AcknowledgeTypes = []int8{int8(1 + strings.IndexRune("+-x", outcome))}
+	}
+	req := kmsg.ShareAcknowledgeRequest{GroupID: &group, MemberID: &m.id, ShareSessionEpoch: -1, Topics: []kmsg.ShareAcknowledgeRequestTopic{
+		{TopicID: m.topicID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{AcknowledgementBatches: acks}}},
+	}}
+	resp, err := req.RequestWith(s.t.Context(), m.leader)
+	harness.Must(s.t, err)
+	harness.Must(s.t, kerr.ErrorForCode(resp.ErrorCode))
+	harness.Must(s.t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+}
+
+// beginJobs leaves share groups in each kind of state.
+func beginJobs(s *site) {
+	s.create("jobs", 1)
+	s.produce(s.client(), "jobs", "a", "b", "c", "d", "e")
+	for group, outcomes := range map[string]string{"drained": "++x++", "half": "+++--", "holes": "+-x-+", "untouched": "+-+++"} {
+		s.tool("kafka-configs --alter --add-config share.auto.offset.reset=earliest --group " + group)
+		s.until("kafka-configs --describe --group "+group, "earliest")
+		s.workJobs(group, "0/1 1/1 2/1 3/1 4/1", outcomes)
+	}
+}
+
+// continueJobs follows beginJobs and a promotion. The group holes still has one afterwards.
+func continueJobs(s *site) {
+	s.produce(s.client(), "jobs", "f")
+	s.workJobs("drained", "5/1", "+")
+	s.workJobs("half", "3/2 4/2 5/1", "+++")
+	s.workJobs("holes", "1/2 3/2 5/1", "+-+")
+}
+
+func TestAStandbysPromotionKeepsWhatShareGroupsHaveAcknowledged(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	east, west := newSite(t), newSite(t)
+	beginJobs(east)
+	east.sluice(0, "", "link allow-standby User:ANONYMOUS")
+	west.sluice(0, "was created", "link create main --standby --from "+east.addr)
+	west.sluice(0, "now writable", "link promote main")
+	west.node.Kill()
+	west.node.Start()
+	continueJobs(west)
+	west.sluice(0, "writable", "link promote main")
+	west.workJobs("holes", "3/3", "+")
+}
+
+func TestShareGroupsMoveFromKafkaAndBackWithoutRepeats(t *testing.T) {
+	kafka, old := startKafka(t, "kafka")
+	here := newSite(t)
+	beginJobs(old)
+	old.joinShareGroup("idle").leave()
+	properties := filepath.Join(t.TempDir(), "client.properties")
+	harness.WriteFile(t, properties, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
+		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="alice-secret";`)
+	from := " --from " + kafka.Values["sasl_plaintext"] + " --from-config " + properties
+	const grant = "kafka-acls --add --allow-principal User:alice --operation "
+	old.tool(grant + "All --topic * --group * --transactional-id *")
+	old.tool(grant + "Describe --operation DescribeConfigs --cluster")
+	stateLog := old.dump("__share_group_state", 0)
+
+	here.until("link plan"+from, "which records share group holes", "ClusterAction", "only the start offsets", "!problem")
+	here.sluice(0, "was created", "link create old"+from)
+	here.until("link promote old --timeout 0s", "share group holes may get records again", "!group drained may")
+	here.sluice(1, "share group half may get records again", "link promote old --dry-run")
+	old.tool(grant + "ClusterAction --cluster")
+	here.sluice(0, "now writable", "link promote old --copy-back")
+	wantSameDump(t, old.dump("__share_group_state", 0), stateLog)
+	continueJobs(here)
+	here.workJobs("idle", "5/1", "+")
+	here.tool("kafka-configs --alter --add-config share.auto.offset.reset=earliest --group new")
+	here.workJobs("new", "0/1 1/1 2/1 3/1 4/1 5/1", "++++++")
+
+	here.sluice(1, "share group holes has acknowledged 2 records", "link rollback old --timeout 0s")
+	here.workJobs("holes", "3/3", "+")
+	here.sluice(0, "", "link rollback old")
+	old.produce(old.client(), "jobs", "g", "h")
+	moved := []string{"drained", "half", "holes", "idle", "new"}
+	for _, group := range moved {
+		old.workJobs(group, "6/1 7/1", "-+")
+	}
+	old.workJobs("untouched", "1/2 5/1 6/1 7/1", "++-+")
+
+	here.sluice(0, "deleted", "link delete old")
+	here.tool("topic delete jobs")
+	here.sluice(0, "was created", "link create again"+from)
+	here.sluice(0, "now writable", "link promote again")
+	here.produce(here.client(), "jobs", "i")
+	for _, group := range append(moved, "untouched") {
+		here.workJobs(group, "6/2 8/1", "++")
+	}
+}
