@@ -136,6 +136,23 @@ func TestAStandbysPromotionKeepsWhatShareGroupsHaveAcknowledged(t *testing.T) {
 	west.workJobs("holes", "3/3", "+")
 }
 
+func TestARollbackCountsOnlyRecordsThatAShareGroupWouldRepeat(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	old.create("jobs", 1)
+	here.sluice(0, "was created", "link create old --from "+old.addr)
+	here.sluice(0, "now writable", "link promote old")
+	here.transact(here.client(kgo.TransactionalID("jobs")), kgo.TryCommit, "jobs", "a", "b")
+	here.tool("kafka-configs --alter --add-config share.auto.offset.reset=earliest --group workers")
+	here.workJobs("workers", "0/1 1/1 2/1", "--x") // the last is the marker
+	here.sluice(0, "would go back", "link rollback old --dry-run")
+	here.workJobs("workers", "0/2 1/2", "-+")
+	here.sluice(1, "has acknowledged 1 record beyond", "link rollback old")
+	here.sluice(0, "has acknowledged 1 record beyond", "link rollback old --allow-active-groups")
+	old.workJobs("workers", "0/1 1/1", "++")
+}
+
 func TestShareGroupsMoveFromKafkaAndBackWithoutRepeats(t *testing.T) {
 	kafka, old := startKafka(t, "kafka")
 	here := newSite(t)
@@ -172,8 +189,7 @@ func TestShareGroupsMoveFromKafkaAndBackWithoutRepeats(t *testing.T) {
 	}
 	old.workJobs("untouched", "1/2 5/1 6/1 7/1", "++-+")
 
-	here.sluice(0, "deleted", "link delete old")
-	here.tool("topic delete jobs")
+	here.sluice(0, "deleted", "link delete old --delete-topics")
 	here.sluice(0, "was created", "link create again"+from)
 	here.sluice(0, "now writable", "link promote again")
 	here.produce(here.client(), "jobs", "i")

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -57,6 +58,12 @@ func (s State) Complete() (count int64) {
 		}
 	}
 	return count
+}
+
+// IsComplete reports whether an offset from Start on is acknowledged or archived.
+func (s State) IsComplete(offset int64) bool {
+	at := sort.Search(len(s.Batches), func(i int) bool { return s.Batches[i].Last >= offset })
+	return at < len(s.Batches) && s.Batches[at].First <= offset && s.Batches[at].complete()
 }
 
 // Advanced returns the same progress with Start at the first offset that is not complete. The start

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/coordwait"
+	"github.com/sluicehq/sluice/internal/sharestate"
 	"github.com/sluicehq/sluice/runtime/internal/link/shares"
 )
 
@@ -139,9 +140,35 @@ func (g shareGroup) repeatsAtSource(ctx context.Context, s *session, ends offset
 	_ = theirs.read(ctx, s.source, ends, s.export.Cluster == "") // what is not read counts as different
 	counts := map[string]int64{}
 	for id, end := range ends {
-		if ours := g.progress[id]; !ours.Whole || !ours.Equal(theirs.progress[id].State) {
+		switch ours := g.progress[id]; {
+		case !ours.Whole:
 			counts[id.Topic] += ours.Repeats(end)
+		case !ours.Equal(theirs.progress[id].State):
+			counts[id.Topic] += countComplete(ctx, s.local, id, ours.State)
 		}
 	}
+	maps.DeleteFunc(counts, func(_ string, count int64) bool { return count == 0 })
 	return counts
+}
+
+// countComplete counts the records in the complete batches of state, which also cover transaction
+// markers and aborted or compacted records. If it cannot read them, it counts every offset.
+func countComplete(ctx context.Context, c *cluster, id partition.ID, state sharestate.State) (count int64) {
+	end := state.Batches[len(state.Batches)-1].Last + 1
+	known, _, topicsErr := c.topics(ctx)
+	stable, stableErr := c.list(ctx, lastStable, []partition.ID{id})
+	if cmp.Or(topicsErr, stableErr) != nil || stable[id] < end {
+		return state.Complete()
+	}
+	in := side{cluster: c, known: known}.read(id, state.Start, end, readCommitted)
+	in.skipDeleted = true
+	for r := in.next(ctx); r != nil; r = in.next(ctx) {
+		if state.IsComplete(r.Offset) {
+			count++
+		}
+	}
+	if in.err != nil {
+		return state.Complete()
+	}
+	return count
 }
