@@ -36,7 +36,7 @@ func TestARefusedRollbackChangesNothing(t *testing.T) {
 
 	here.sluice(0, "now writable", "link failover old --topics orders")
 	here.produce(producer, "orders", "e")
-	here.sluice(0, "1 record more", "link rollback old")
+	here.sluice(0, "4 records more", "link rollback old")
 	wantSameDump(t, old.dumps("orders"), here.dumps("orders"))
 }
 
