@@ -77,6 +77,7 @@ type movingApp struct {
 	recordsPerSecond int64
 	stop             func()
 	acknowledged     atomic.Int64
+	received         atomic.Int64
 	acks, reads      timeSpan // in the current cluster
 	// These belong to the running clients.
 	sent int64
@@ -132,7 +133,8 @@ func (a *movingApp) produce(ctx context.Context, producer *kgo.Client) {
 func (a *movingApp) consume(ctx context.Context, consumer *kgo.Client) {
 	defer consumer.Close()
 	for ctx.Err() == nil {
-		if a.read.add(a.t, "the group", consumer.PollFetches(ctx)) > 0 {
+		if count := a.read.add(a.t, "the group", consumer.PollFetches(ctx)); count > 0 {
+			a.received.Add(count)
 			a.reads.mark()
 		}
 	}
@@ -141,10 +143,17 @@ func (a *movingApp) consume(ctx context.Context, consumer *kgo.Client) {
 	}
 }
 
-// write waits for that much more to be acknowledged, and calls sample meanwhile. The test's timeout bounds it.
+// write waits for that much more to be written and read, so that a group that has stalled does not
+// count as paused. It calls sample meanwhile.
 func (a *movingApp) write(megabytes int64, sample func()) {
-	for want := a.acknowledged.Load() + megabytes*recordsPerMB; a.acknowledged.Load() < want; time.Sleep(200 * time.Millisecond) {
+	for want := a.acknowledged.Load() + megabytes*recordsPerMB; ; time.Sleep(200 * time.Millisecond) {
 		sample()
+		if a.received.Load() >= want {
+			return
+		}
+		if time.Since(time.Unix(0, a.reads.last.Load())) > harness.StillMax {
+			a.t.Fatal("the group gets no records")
+		}
 	}
 }
 
