@@ -50,10 +50,13 @@ const (
 	connectionBudget = "memory budget: raise --memory-budget"
 )
 
+// The 64ths of the budget that MakeRoomForLinks divides anew.
+const produceParts, fetchParts, linkParts = 10, 9, 4
+
 // NewMemory splits a budget of so many bytes. Parts of it become the limits
 // of the process's decompression and decoding pools.
 func NewMemory(bytes int64) *Memory {
-	record.DecompressionPool().SetLimit(bytes / 64 * 4)
+	record.DecompressionPool().SetLimit(bytes / 64 * 5)
 	schema.WorkPool().SetLimit(bytes / 64 * 2)
 	return newMemory(bytes)
 }
@@ -61,7 +64,7 @@ func NewMemory(bytes int64) *Memory {
 func newMemory(bytes int64) *Memory {
 	pool := func(sixtyFourths int64) *membudget.Pool { return membudget.NewPool(bytes / 64 * sixtyFourths) }
 	return &Memory{
-		limit: bytes, produce: pool(9), requests: pool(5), recompressed: pool(2), responses: pool(3), fetch: pool(8), sessions: pool(2), links: pool(4),
+		limit: bytes, produce: pool(produceParts), requests: pool(5), recompressed: pool(2), responses: pool(3), fetch: pool(fetchParts), sessions: pool(3), links: pool(linkParts),
 		state:   membudget.State{Producers: pool(10), Groups: pool(6), Transactions: pool(2), Compaction: pool(3), Schemas: pool(4)},
 		sockets: sendfile.NewLimiter(int(bytes / budgetPerSocket)), deepSockets: sendfile.NewLimiter(int(bytes / budgetPerDeepSocket)),
 	}
@@ -70,8 +73,15 @@ func newMemory(bytes int64) *Memory {
 // State returns the pools for the broker's state.
 func (m *Memory) State() membudget.State { return m.state }
 
-// Links returns the pool for cluster links.
+// Links returns the pool for cluster links. Call MakeRoomForLinks before taking from it.
 func (m *Memory) Links() *membudget.Pool { return m.links }
+
+// MakeRoomForLinks shrinks the pools produce and fetch by the size of Links, so that a node without
+// links gives up nothing for them. Repeating it changes nothing.
+func (m *Memory) MakeRoomForLinks() {
+	m.produce.SetLimit(m.limit / 64 * (produceParts - linkParts/2))
+	m.fetch.SetLimit(m.limit / 64 * (fetchParts - linkParts/2))
+}
 
 // MemoryStats is the state of a Memory.
 type MemoryStats struct {

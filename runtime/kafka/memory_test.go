@@ -271,6 +271,15 @@ func TestFetchSessionsStayWithinTheirPool(t *testing.T) {
 	}
 }
 
+func TestLinksTakeTheirPoolFromProduceAndFetch(t *testing.T) {
+	m := newMemory(64 << 20)
+	before := m.produce.Limit() + m.fetch.Limit()
+	m.MakeRoomForLinks()
+	if after := m.produce.Limit() + m.fetch.Limit() + m.Links().Limit(); after != before {
+		t.Errorf("the three pools have %d bytes, want %d", after, before)
+	}
+}
+
 func TestTheBudgetBoundsConnections(t *testing.T) {
 	s := New(Options{Limits: Limits{Memory: 3 * budgetPerConnection}})
 	for i := range 4 {

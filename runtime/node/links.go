@@ -11,9 +11,11 @@ import (
 type linkService struct{ links *link.Service }
 
 func newLinkService(ks *kafkaService) linkService {
+	memory := linkmem.New(ks.memory.Links())
+	memory.MakeRoom = ks.memory.MakeRoomForLinks
 	return linkService{link.New(link.Env{
 		Broker: ks.cluster.Broker, Clients: ks.LocalClients(), Peers: ks.peers, Store: ks.store, Tree: ks.tree, Log: ks.opt.Log,
-		Standbys: ks.standbys, CheckStore: ks.tiering.CheckPrimaryGone, Memory: linkmem.New(ks.memory.Links()),
+		Standbys: ks.standbys, CheckStore: ks.tiering.CheckPrimaryGone, Memory: memory,
 	})}
 }
 

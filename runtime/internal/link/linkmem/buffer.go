@@ -7,6 +7,7 @@ package linkmem
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/internal/membudget"
@@ -23,12 +24,16 @@ const (
 
 // Budget is a node's memory for all its links. It is safe for concurrent use.
 type Budget struct {
+	// MakeRoom is called once, before the first buffer is opened.
+	MakeRoom func()
+	used     sync.Once
+
 	pool    *membudget.Pool
 	buffers atomic.Int64 // that are open
 }
 
 // New returns a budget that has pool to itself.
-func New(pool *membudget.Pool) *Budget { return &Budget{pool: pool} }
+func New(pool *membudget.Pool) *Budget { return &Budget{pool: pool, MakeRoom: func() {}} }
 
 func (b *Budget) share() int64 {
 	return max(b.pool.Limit()/2/max(b.buffers.Load(), 1), shareMin)
@@ -48,6 +53,7 @@ type Buffer struct {
 
 // Open returns an empty buffer, which must be closed.
 func (b *Budget) Open() *Buffer {
+	b.used.Do(b.MakeRoom)
 	b.buffers.Add(1)
 	return &Buffer{budget: b, lease: b.pool.Lease(), held: usualBatchBytes, expansion: usualExpansion}
 }
