@@ -187,6 +187,13 @@ func previewBack(ctx context.Context, s *session, mirrors []mirror, q linkapi.Li
 		d.noteDifferences(&s.findings, m)
 		d.noteRest(ctx, m)
 	}
+	ours, _ := readGroups(ctx, s, s.local, d.mirrors) // the rollback's own checks report errors
+	theirs, _ := listGroups(ctx, s, s.source)
+	for name, g := range theirs {
+		if g.active && ours[name] != nil {
+			s.noteRunningAtSource(ours[name])
+		}
+	}
 }
 
 // noteRest describes what is not copied yet, from a sample of its first records.

@@ -134,12 +134,7 @@ func (c *copyBack) commitGroups(ctx context.Context, result *groupsCopied, updat
 	for i, err := range concurrently(updates, func(g *group) error { return g.commitTo(ctx, c.s.source) }) {
 		switch g := updates[i]; {
 		case coordinated.HasMembers(err):
-			topics := map[string]bool{}
-			for id := range g.commits {
-				topics[id.Topic] = true
-			}
-			result.note("group %s is running at the source, and keeps its offsets for %s there; it repeats what it has read here, unless it stops there during the rollback",
-				g.name, firstFew(slices.Sorted(maps.Keys(topics)), ", "))
+			result.noteRunningAtSource(g)
 		case err != nil:
 			result.failGroup(g, atSource("write", err))
 		default:
@@ -161,4 +156,13 @@ func (r *groupsCopied) failGroup(g *group, err error) {
 	for id := range g.commits {
 		r.failTopic(id.Topic, err)
 	}
+}
+
+func (f *findings) noteRunningAtSource(g *group) {
+	topics := map[string]bool{}
+	for id := range g.commits {
+		topics[id.Topic] = true
+	}
+	f.note("group %s is running at the source, and keeps its offsets for %s there; it repeats what it has read here, unless it stops there during the rollback",
+		g.name, firstFew(slices.Sorted(maps.Keys(topics)), ", "))
 }

@@ -56,7 +56,7 @@ func copyBackLoop(ctx context.Context, run *service.Run, s *session) {
 		}
 	}
 	if _, exists := linkmeta.FindLink(s.view().Image, s.link.Name); !exists || !s.coordinates() {
-		l.state.publish(backReport{})
+		l.state.reset()
 	}
 }
 

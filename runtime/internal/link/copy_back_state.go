@@ -64,6 +64,12 @@ func (b *backState) interruptStep() {
 	}
 }
 
+func (b *backState) reset() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.last, b.committed = backReport{}, nil
+}
+
 func (b *backState) publish(r backReport) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

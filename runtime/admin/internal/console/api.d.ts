@@ -1217,7 +1217,7 @@ export interface TierTakenOver {
 export interface LinkStatus {
   /** the source's bootstrap servers */
   from?: string;
-  /** regular expressions that match whole topic names; none: all. They also narrow verify, promote and failover */
+  /** regular expressions that match whole topic names; none: all. They also narrow verify, promote, failover and rollback */
   topics?: string[];
   /** the same for topics to leave out */
   exclude?: string[];
@@ -1244,12 +1244,16 @@ export interface LinkStatus {
   problems?: string[];
   notes?: string[];
   partitions?: LinkPartition[];
+  /** offsets of the topics promoted with `copyBack` that the source lacks; -1: unknown */
+  copyBackLag?: number;
+  /** when their group offsets were last copied to the source */
+  copyBackSynced?: string;
 }
 
 export interface LinkRequest {
   /** the source's bootstrap servers */
   from?: string;
-  /** regular expressions that match whole topic names; none: all. They also narrow verify, promote and failover */
+  /** regular expressions that match whole topic names; none: all. They also narrow verify, promote, failover and rollback */
   topics?: string[];
   /** the same for topics to leave out */
   exclude?: string[];
@@ -1269,11 +1273,15 @@ export interface LinkRequest {
   config?: { [key: string]: string };
   /** promote and rollback: do not wait for groups that still consume */
   allowActiveGroups?: boolean;
+  /** promote and rollback: make the checks, and change nothing */
+  dryRun?: boolean;
+  /** promote: keep copying the topics' new records and group offsets to the source; false stops that */
+  copyBack?: boolean;
   /** delete: also delete the read-only topics */
   deleteTopics?: boolean;
   /** With resume, follow a source that is older than the standby. */
   acceptSource?: boolean;
-  /** failover and reverse: stop the writes of a primary that runs */
+  /** failover and reverse: stop the writes of a primary that runs; rollback: append after records that others wrote to the source */
   force?: boolean;
   /** failover: leave the primary alone, and discard all writes at the next resume or failover */
   rehearse?: boolean;
@@ -2262,7 +2270,7 @@ export interface RestoredPartition {
 export interface LinkSettings {
   /** the source's bootstrap servers */
   from?: string;
-  /** regular expressions that match whole topic names; none: all. They also narrow verify, promote and failover */
+  /** regular expressions that match whole topic names; none: all. They also narrow verify, promote, failover and rollback */
   topics?: string[];
   /** the same for topics to leave out */
   exclude?: string[];
@@ -2293,6 +2301,8 @@ export interface LinkPartition {
   /** verify: CRC-32C of the records from `start` to `end` that both sides have */
   checksum?: string;
   problem?: string;
+  /** offsets that are not copied back yet; -1: unknown */
+  copyBackLag?: number;
 }
 
 export interface LinkImport {

@@ -78,6 +78,22 @@ func TestARestoredClusterSkipsNoneOfItsNewRecords(t *testing.T) {
 	})
 }
 
+func TestKeysThatARestoreHasLostHereAreNamedAndStayAtTheSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := promoted(t)
+		f.partition.Compacted = true
+		f.local.add("a=1", "b=1")
+		c, _ := f.drain()
+		c.Save(t.Context())
+		f.local.slots = append(f.local.slots[:1], slot{removed: true}, slot{removed: true}) // an offset gap
+		f.local.add("c=1")
+		f.options.Generation = "restored"
+		f.wantDiverged(1, 2)
+		f.options.Force = true
+		f.wantCopy("a=1", "b=1", "c=1")
+	})
+}
+
 func TestForceCopiesAgainWhatTheSourceHasLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := promoted(t, "old=1")

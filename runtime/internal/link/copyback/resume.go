@@ -48,11 +48,16 @@ func (p *partitionCopy) resume(ctx context.Context, stored Stored, sourceEnd int
 			return p.resumeAfter(found, sourceEnd, o.Force)
 		}
 	}
-	if stored.Value != nil {
-		p.rewind(p.end, sourceEnd)
-	} else {
-		p.rewind(math.MaxInt64, sourceEnd)
+	return p.resumeByRecords(ctx, sourceEnd, o)
+}
+
+// resumeByRecords is for a checkpoint that is new, or does not describe the logs. It goes on as a new producer.
+func (p *partitionCopy) resumeByRecords(ctx context.Context, sourceEnd int64, o Options) error {
+	localEnd, err := p.restoredEnd(ctx)
+	if err != nil {
+		return err
 	}
+	p.rewind(localEnd, sourceEnd)
 	if err := p.matchRecords(ctx, sourceEnd); err != nil {
 		return err
 	}
@@ -64,6 +69,27 @@ func (p *partitionCopy) resume(ctx context.Context, stored Stored, sourceEnd int
 	p.bumpEpoch()
 	p.mustSave = true
 	return p.resumeAfter(ownWrites{matched, matched}, sourceEnd, o.Force)
+}
+
+// restoredEnd returns the position's local offset, unless a restore has lost the records before that.
+// Then it returns where the remaining ones end: the source has the only copies of the others.
+func (p *partitionCopy) restoredEnd(ctx context.Context) (int64, error) {
+	first := max(p.Cut, p.Next)
+	position := min(p.position().Local, max(p.end, first))
+	for to, width := position, int64(1); to > first; to, width = to-width, 2*width {
+		window, end := p.scanLocal(max(to-width, first), to), int64(-1)
+		window.isolation = Uncommitted
+		for b := range window.batches(ctx) {
+			end = min(int64(b.LastOffset())+1, to)
+		}
+		if window.err != nil || end >= 0 {
+			return end, window.err
+		}
+		if window.deleted {
+			return position, nil
+		}
+	}
+	return min(first, position), nil
 }
 
 func (p *partitionCopy) load(stored Stored) error {

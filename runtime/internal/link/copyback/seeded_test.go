@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // simulation has two copiers that are killed and replaced, and whose writes get lost or come late.
@@ -20,7 +23,11 @@ type simulation struct {
 }
 
 func TestEveryRecordArrivesOnceUnderKillsAndCompaction(t *testing.T) {
-	for seed := range uint64(30) {
+	seeds := 12
+	if os.Getenv("SLUICE_FULL") != "" {
+		seeds = tier.Count(200, 10_000)
+	}
+	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := simulation{fixture: promoted(t, numbered(12)...), random: rand.New(rand.NewPCG(seed, 0))}
