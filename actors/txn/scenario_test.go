@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/txnimport"
 )
 
 // A scenario is a text of commands, each with the trace of what came of it. Time
@@ -115,6 +117,8 @@ func (w *world) do(words []string) error {
 		w.add(args, options)
 	case "end":
 		w.end(args, options)
+	case "import":
+		w.importID(args)
 	case "describe":
 		m := kmsg.NewPtrDescribeTransactionsRequest()
 		m.TransactionalIDs = args
@@ -228,6 +232,18 @@ func (w *world) end(args []string, options map[string]string) {
 	w.handle("end "+strings.Join(args, " "), m)
 }
 
+// importID takes an id, an action, and a producer and state.
+func (w *world) importID(args []string) {
+	i := txnimport.Import{Action: txnimport.Action(slices.Index([]string{"register", "store", "if-room", "invalidate"}, args[1]))}
+	if len(args) > 2 {
+		i.Outcome.ProducerID, i.Outcome.Epoch = producerOf(args[2])
+		i.Outcome.State = kmsg.TransactionState(slices.Index(stateNames, args[3]))
+	}
+	q := &Request{Body: &kmsg.DescribeTransactionsRequest{TransactionalIDs: args[:1]}, Import: &i}
+	w.names[q] = "import"
+	w.c.Handle(w.now, q)
+}
+
 func (w *world) list(options map[string]string) {
 	m := kmsg.NewPtrListTransactionsRequest()
 	m.Version = 2
@@ -318,6 +334,10 @@ func (w *world) output(o Output) {
 		w.print("marker %s %s %d/%d v%d", o.Partition, what, o.Producer, o.Epoch, o.Version)
 		w.markers = append(w.markers, o)
 	case Answer:
+		if o.Request.Import != nil {
+			w.print("answer import: %s", codeName(o.Response.(*kmsg.DescribeTransactionsResponse).TransactionStates[0].ErrorCode))
+			return
+		}
 		w.print("answer %s: %s", w.names[o.Request], response(o.Response))
 	case Added:
 		var codes []string

@@ -95,7 +95,7 @@ func planTransactions(ctx context.Context, s *session, mirrors []mirror) {
 	if len(ids) == 0 {
 		return
 	}
-	s.note("promote moves transactional ids with their last outcome, and failover does not: %s", someIDs(ids))
+	s.note("the last outcomes of transactional ids move with promote, but not with failover: %s", someIDs(ids))
 	if !s.link.Standby {
 		noteNoWayBack(&s.findings, ids)
 	}

@@ -113,6 +113,10 @@ func (p *points) make(ctx context.Context, how effort) error {
 	found := sample{backup: e.view().BackedUp()}
 	// Without the groups there is no point, but the records are still worth uploading.
 	noGroups := e.readCoordinators(ctx, how, &found, &point)
+	var before outcomes
+	if how == final && len(point.TransactionalIDs) > 0 {
+		before = readOutcomes(ctx, e)
+	}
 	r := newRound(how == final)
 	var v verdict
 	for sampledAt, movedAt := began, time.Now(); ; {
@@ -130,6 +134,9 @@ func (p *points) make(ctx context.Context, how effort) error {
 		switch {
 		case v.done && noGroups == nil:
 			point.Topics = r.ranges(topics)
+			if len(before) > 0 {
+				point.Outcomes = encodeOutcomes(point.TransactionalIDs, before, readOutcomes(ctx, e))
+			}
 			found.point = &point
 			return p.store(ctx, began, found, reports)
 		case v.done, how == passive && v.waitsFor != "":

@@ -168,6 +168,7 @@ func nextCatalog(last, next catalog.Catalog, found *sample) (_ catalog.Catalog, 
 	}
 	next.Groups = found.groups
 	next.Point.Topics, next.Point.TransactionalIDs = found.point.Topics, found.point.TransactionalIDs
+	next.Point.Outcomes = found.point.Outcomes
 	changed = next.Point.At.IsZero() || !reflect.DeepEqual(next, last)
 	next.Point.At = found.point.At
 	if changed {

@@ -185,7 +185,7 @@ func (r *restorer) restoreGroups(ctx context.Context) error {
 	if !r.NewerPoint {
 		return ctx.Err()
 	}
-	return persist(ctx, stallMax, func() error { return coordinated.Register(ctx, client, r.source.Point.TransactionalIDs) })
+	return persist(ctx, stallMax, func() error { return r.restoreTransactionalIDs(ctx, client) })
 }
 
 // seekRemedy names the offsets of g, which the operator can find nowhere else.

@@ -125,6 +125,7 @@ func (c *Cluster) addTopic(t linkapi.ImportedTopic, found map[int32][]*Replica) 
 	}
 	switch t.Name {
 	case transactionsTopic:
+		c.note("transactional ids are not imported, so a Flink job with an exactly-once sink cannot start from its savepoint; move its topics with sluice link")
 		return c.checkCommitsDone(chosen)
 	case offsetsTopic:
 		c.offsets = chosen

@@ -17,7 +17,7 @@ const (
 	IDsMax = 50_000
 	// recentPerSeries covers the transactions that a Flink subtask has in its last savepoint.
 	recentPerSeries = 4
-	// The recent ids of each series are required, within these bounds. Others move if there is room.
+	// The recent ids of the moving topics are required, within these bounds. Others move if there is room.
 	requiredMin, requiredMax = 1000, 10_000
 )
 
@@ -139,7 +139,7 @@ func prioritize(candidates []candidate) (imports []coordinated.ImportedID) {
 		for _, c := range candidates {
 			switch n := len(imports); {
 			case n == IDsMax, c.recent != class.recent, c.used != class.used:
-			case n < requiredMin, c.recent && n < requiredMax:
+			case n < requiredMin, c.recent && c.used && n < requiredMax:
 				imports = append(imports, importOf(c.Transaction, txnimport.Store))
 			default:
 				imports = append(imports, importOf(c.Transaction, txnimport.StoreIfRoom))

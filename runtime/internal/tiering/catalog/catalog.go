@@ -68,6 +68,8 @@ type Point struct {
 	// Topics has the offsets of each partition then. The store keeps them until the next point.
 	Topics           map[controller.TopicID][]Range `json:"topics"`
 	TransactionalIDs []string                       `json:"transactionalIds,omitempty"`
+	// Outcomes has a txnimport.Import for each of TransactionalIDs, if a stopping node made the point.
+	Outcomes []byte `json:"outcomes,omitempty"`
 }
 
 // Range is the offsets of a partition from Start up to End.
