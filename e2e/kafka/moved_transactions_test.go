@@ -112,7 +112,6 @@ func TestTransactionalIDsMoveOneApplicationAtATime(t *testing.T) {
 	first.Do("link", "create", "old", "--topics", "a,b", "--from", old.addr)
 	first.Do("link", "promote", "old", "--topics", "a", "--dry-run")
 	c.Nodes[3].Kill()
-	c.AwaitInSync("a", 1, 2)
 	first.Do("link", "promote", "old", "--topics", "a")
 	c.Nodes[3].Start()
 	here.wantRepeatedEnd(a, nil)
@@ -132,6 +131,24 @@ func TestTransactionalIDsMoveOneApplicationAtATime(t *testing.T) {
 	c.Nodes[2].Kill()
 	for _, end := range ends {
 		here.wantRepeatedEnd(end, nil)
+	}
+}
+
+func TestTransactionalIDsMoveInAgainAfterARollback(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	old.create("results", 1)
+	for range 2 {
+		end := old.commitV1("job", "results")
+		here.sluice(0, "", "link create old --from "+old.addr)
+		here.sluice(0, "now writable", "link promote old")
+		here.node.Kill()
+		here.node.Start()
+		here.wantRepeatedEnd(end, nil)
+		here.commitV1("job", "results")
+		here.sluice(0, `docs/start/cut-over.md: "job"`, "link rollback old")
+		here.sluice(0, "", "link delete old --delete-topics")
 	}
 }
 
@@ -186,8 +203,7 @@ func TestARestoreKeepsOutcomesOnlyAfterACleanStop(t *testing.T) {
 			want = kerr.InvalidProducerIDMapping
 		}
 		restored := newSite(t, backup...)
-		out, errs, _ := harness.Call(t, "tier", "restore", "--force", "--server", restored.node.Data())
-		t.Log(out, errs)
+		restored.sluice(0, "", "restore --from-tier")
 		restored.until("kafka-get-offsets --topic results", "results:0:")
 		restored.wantRepeatedEnd(end, want)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/link/txnmove"
@@ -29,6 +30,11 @@ func checkTransactions(ctx context.Context, p *promotion) error {
 		}
 		return known[topic]
 	})
+	if p.request.DryRun && len(p.transactions.Imports) > 0 {
+		if err := p.control().CanEnable(ctx, controller.FeatureCutover); err != nil {
+			p.note("a node of an earlier release would not take its transactional ids: %s", err)
+		}
+	}
 	for topic, ids := range p.transactions.Open {
 		p.waitFor(topic, fmt.Errorf("a transaction is open at the source, of %s; stop a Flink job with a savepoint, which commits it", someIDs(ids)))
 	}
@@ -134,10 +140,10 @@ func surveyTransactions(ctx context.Context, s *session, mirrors []mirror, copie
 	return plan
 }
 
-// noteTransactionsBack names the ids that have written here to mirrors, by default to all of the link's that were promoted.
+// noteTransactionsBack names the ids that have written here to mirrors.
 func noteTransactionsBack(ctx context.Context, s *session, mirrors ...mirror) {
 	if len(mirrors) == 0 {
-		mirrors = s.mirrors(linkapi.Promoted, linkapi.Frozen)
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
 	defer cancel()
