@@ -97,14 +97,19 @@ func (s *timeSpan) mark() {
 func (a *movingApp) start(s *site) {
 	a.acks.first.Store(0)
 	a.reads.first.Store(0)
-	producer := s.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(64<<10), kgo.ProducerLinger(5*time.Millisecond))
+	producer := s.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(64<<10), kgo.ProducerLinger(5*time.Millisecond),
+		kgo.MaxBufferedRecords(5*recordsPerMB))
 	consumer := s.client(kgo.ConsumerGroup("readers"), kgo.ConsumeTopics(pauseTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.AutoCommitInterval(time.Second))
-	ctx, cancel := context.WithCancel(a.t.Context())
+	producing, stopProducer := context.WithCancel(a.t.Context())
+	consuming, stopConsumer := context.WithCancel(a.t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { a.produce(ctx, producer) })
-	running.Go(func() { a.consume(ctx, consumer) })
+	running.Go(func() {
+		defer stopConsumer() // it reads on while the producer flushes
+		a.produce(producing, producer)
+	})
+	running.Go(func() { a.consume(consuming, consumer) })
 	a.stop = func() {
-		cancel()
+		stopProducer()
 		running.Wait()
 	}
 	a.t.Cleanup(a.stop)
