@@ -83,7 +83,7 @@ var kinds = []Kind{
 	{Name: "mirror", Scope: AtFailover, Feature: "links"},
 	{Name: "link-item", Scope: AtFailover, Secret: true, Feature: "links"},
 	{Name: "link-finding", Scope: AtFailover, Feature: "links"},
-	{Name: "link-copy-back", Scope: AtFailover, Feature: "cut-over"},
+	{Name: "link-copy-back", Scope: RestoreOnly, Feature: "cut-over"},
 	{Name: "link-source", Scope: RestoreOnly, Feature: "links"},
 	{Name: "link", Scope: AtFailover, Secret: true, Feature: "links"},
 

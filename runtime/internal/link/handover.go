@@ -81,7 +81,7 @@ func (h handover) items(local, source linkmeta.Items) yield {
 		onlyHere := source[key] == nil && base[key] == ""
 		changedHere := !onlyHere && sum != base[key] && sum != linkmeta.Sum(source[key])
 		switch {
-		case slices.Contains([]string{linkmeta.TopologyVersion, linkapi.MirrorKind, linkmeta.LinkKind, linkmeta.ItemKind, linkmeta.FindingKind, linkmeta.CopyBackKind}, kind):
+		case slices.Contains([]string{linkmeta.TopologyVersion, linkapi.MirrorKind, linkmeta.LinkKind, linkmeta.ItemKind, linkmeta.FindingKind}, kind):
 			continue // a history stays, and standDown sees to links
 		case !h.superseded && (onlyHere || changedHere && kind != linkapi.Topology):
 			continue

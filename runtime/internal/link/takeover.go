@@ -135,7 +135,7 @@ func planTakeover(l linkmeta.Link, copied map[string]linkmeta.Item, local linkme
 		case item.Kept == nil, merged(kind), bytes.Equal(local[key], item.Kept):
 		case kind == linkmeta.TransactionalID:
 			t.transactionalIDs = append(t.transactionalIDs, name)
-		case (kind == linkmeta.ItemKind || kind == linkmeta.FindingKind || kind == linkmeta.CopyBackKind) && local[linkmeta.Key(linkmeta.LinkKind, owner)] != nil:
+		case (kind == linkmeta.ItemKind || kind == linkmeta.FindingKind) && local[linkmeta.Key(linkmeta.LinkKind, owner)] != nil:
 		case local[key] != nil && !l.Reversed: // a former primary's is only out of date
 			t.conflicts = append(t.conflicts, key)
 		default:

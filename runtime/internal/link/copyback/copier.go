@@ -37,7 +37,7 @@ type Options struct {
 	Local  Log
 	Source Source
 	Store  Store
-	// Generation changes when this cluster is restored, or replaced by its standby.
+	// Generation changes when this cluster is restored.
 	Generation string
 	// ReserveKeys returns the memory for a comparison of keys.
 	ReserveKeys func() (bytes int, release func())

@@ -79,7 +79,7 @@ func (s Standby) items(image *controller.Image) Items {
 		switch kind, name := SplitKey(key); kind {
 		case LinkKind:
 			return !carried[name]
-		case ItemKind, FindingKind, CopyBackKind:
+		case ItemKind, FindingKind:
 			link, _, _ := strings.Cut(name, "/")
 			return !copying[link]
 		case linkapi.MirrorKind:
