@@ -32,7 +32,7 @@ const (
 )
 
 // Where the numbers of the machines begin that are not the main cluster's.
-const cloneMachines, elasticMachines, standbyMachines, branchMachines, rehearsalMachines = 100, 190, 200, 210, 220
+const cloneMachines, elasticMachines, standbyMachines, branchMachines, oldMachines, rehearsalMachines = 100, 190, 200, 210, 215, 220
 
 // cluster is a secured cluster with a machine for each node. Only the test's goroutine starts,
 // stops, adds and removes nodes; all else is safe for concurrent use.

@@ -136,6 +136,7 @@ var errUnknownOutcome = errors.New("the commit's outcome is unknown")
 // transactor is a transactional producer that restarts after any error, as applications do.
 type transactor struct {
 	site    *site
+	cluster *cluster // nil: the site's
 	id      string
 	options []kgo.Opt
 	client  *kgo.Client // nil until the next write
@@ -147,7 +148,7 @@ func (t *transactor) write(ctx context.Context, open time.Duration, end kgo.Tran
 	if t.client == nil {
 		var life context.Context
 		life, t.close = context.WithCancel(t.site.ctx)
-		t.client = t.site.cluster.connect(life, append(t.options, kgo.TransactionalID(t.id), kgo.TransactionTimeout(transactionTimeout))...)
+		t.client = cmp.Or(t.cluster, t.site.cluster).connect(life, append(t.options, kgo.TransactionalID(t.id), kgo.TransactionTimeout(transactionTimeout))...)
 	}
 	interrupt := context.AfterFunc(ctx, t.close)
 	defer func() {

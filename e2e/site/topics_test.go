@@ -61,7 +61,7 @@ var topics = map[string]struct {
 }
 
 func isCompacted(topic string) bool {
-	return strings.Contains(topics[topic].configs, compacted) || strings.HasPrefix(topic, "_")
+	return strings.Contains(topics[topic].configs, compacted) || topic == bookingTable || strings.HasPrefix(topic, "_")
 }
 
 func createTopics(s *site) {

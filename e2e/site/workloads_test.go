@@ -11,7 +11,7 @@ type selection []string
 
 var allWorkloads = selection{
 	"orders", "archive", "groups", "kcat", "table", "ordered", "typed", "fleet",
-	"bulk", "relay", "standby", "branch", "visitors", "tokens", "topics", "probes",
+	"bulk", "relay", "standby", "branch", "cutover", "visitors", "tokens", "topics", "probes",
 }
 
 // selectWorkloads takes "all", or names with commas. It adds the workloads that those depend on.
@@ -72,6 +72,7 @@ func startClients(s *site, chosen selection) []workload {
 		{chosen.has("visitors"), startVisitors},
 		{chosen.has("tokens"), startTokenJobs},
 		{chosen.has("visitors"), startStreamsVisitors},
+		{chosen.has("cutover"), startCutover},
 		{chosen.has("topics"), topicChanges},
 		{s.layout.hosts, startElastic},
 		{chosen.has("archive") && s.layout.tier, startArchive},
