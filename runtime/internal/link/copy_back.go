@@ -87,11 +87,11 @@ func (c *copyBack) localConfig(m mirror, name string) string {
 func trimsItself(topic string) bool { return strings.HasSuffix(topic, "-repartition") }
 
 // noteDifferences names what is not the same at the source.
-func (c *copyBack) noteDifferences(f *findings, m mirror) {
+func (f *findings) noteDifferences(s *Service, m mirror, progress func(partition.ID) copyback.Progress) {
 	var shifted []string
 	var records int64
 	for _, id := range partitionsOf(m) {
-		p := c.Progress(id)
+		p := progress(id)
 		records += p.Records + p.End - p.Local
 		if p.Shifted {
 			shifted = append(shifted, fmt.Sprintf("partition %d from %d on", id.Index, offsetAt(m.Ends, id.Index)))
@@ -106,7 +106,7 @@ func (c *copyBack) noteDifferences(f *findings, m mirror) {
 	if len(shifted) > 0 {
 		f.note("%s: offsets differ at the source (%s), which gets no markers and no aborted or deleted records; only those of groups are translated", m.Topic, firstFew(shifted, ", "))
 	}
-	if records > 0 && m.config(c.s.Service, "message.timestamp.type") == "LogAppendTime" {
+	if records > 0 && m.config(s, "message.timestamp.type") == "LogAppendTime" {
 		f.note("%s: append times differ at the source, which stamps each record when it is copied back", m.Topic)
 	}
 }

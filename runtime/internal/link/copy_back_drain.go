@@ -49,7 +49,7 @@ func drainBack(ctx context.Context, s *session, mirrors []mirror, ends map[parti
 	result := drained{groups: d.finishGroups(ctx), failed: d.failed}
 	d.Save(ctx)
 	for _, m := range d.mirrors {
-		d.noteDifferences(&s.findings, m)
+		s.noteDifferences(s.Service, m, d.Progress)
 	}
 	var settled []controller.Object // late writes are where the clients are now
 	for _, id := range partitionsOf(d.mirrors...) {
@@ -184,7 +184,7 @@ func previewBack(ctx context.Context, s *session, mirrors []mirror, q linkapi.Li
 		return
 	}
 	for _, m := range d.mirrors {
-		d.noteDifferences(&s.findings, m)
+		s.noteDifferences(s.Service, m, d.Progress)
 		d.noteRest(ctx, m)
 	}
 	ours, _ := readGroups(ctx, s, s.local, d.mirrors) // the rollback's own checks report errors

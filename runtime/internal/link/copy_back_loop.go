@@ -118,7 +118,7 @@ func (l *backLoop) copyTopics(ctx context.Context, mirrors []mirror) (report bac
 	report.partitions = map[partition.ID]copyback.Progress{}
 	for _, m := range mirrors {
 		l.copy.addFailures(&report.findings, m, func(err error) bool { return l.copies(m) || isDiverged(err) })
-		l.copy.noteDifferences(&report.findings, m)
+		report.noteDifferences(l.copy.s.Service, m, l.copy.Progress)
 		for _, id := range partitionsOf(m) {
 			if m.copiesBack() {
 				report.partitions[id] = l.copy.Progress(id)

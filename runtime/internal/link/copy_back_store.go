@@ -61,6 +61,8 @@ func (c checkpointStore) Load(id partition.ID) copyback.Stored {
 	return copyback.Stored{Version: controller.ObjectAbsent}
 }
 
+func (c checkpointStore) progress(id partition.ID) copyback.Progress { return c.Load(id).Progress() }
+
 // Save implements copyback.Store.
 func (c checkpointStore) Save(ctx context.Context, checkpoints map[partition.ID]copyback.Stored) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

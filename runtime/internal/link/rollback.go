@@ -65,6 +65,9 @@ func (a *rollbackAttempt) repeat(ctx context.Context, done []mirror) (r linkapi.
 	if !a.request.DryRun {
 		err = a.endLink(ctx)
 	}
+	for _, m := range done { // the first answer may have been lost
+		a.noteDifferences(a.Service, m, checkpointStore{service: a.Service}.progress)
+	}
 	r.Summary = countOf(done) + " rolled back already"
 	if a.link.State == linkapi.RolledBack {
 		r.Summary = "the link is rolled back already"

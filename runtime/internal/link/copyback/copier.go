@@ -85,6 +85,15 @@ func (c *Copier) Progress(id partition.ID) Progress {
 	return Progress{}
 }
 
+// Progress returns the state of the copy when s was saved.
+func (s Stored) Progress() Progress {
+	var p partitionCopy
+	if err := json.Unmarshal(s.Value, &p.checkpoint); err != nil {
+		return Progress{Err: err}
+	}
+	return p.progress()
+}
+
 func (c *Copier) those(wanted func(*partitionCopy) bool) []*partitionCopy {
 	return slices.DeleteFunc(slices.Clone(c.partitions), func(p *partitionCopy) bool { return !wanted(p) })
 }
