@@ -14,7 +14,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
@@ -161,6 +164,41 @@ func copyUnderKills(t *testing.T, kafka *peers.Peer, old, here, imported *site, 
 		t.Errorf("the first record after the import is at offset %d, want %d", at, last+1)
 	}
 	imported.sluice(1, "exists here", "import kafka-logs --brokers 1 "+dir)
+}
+
+// This is the link from real Kafka that .ci/run has time for.
+func TestAShortCutOverFromKafkaAndBack(t *testing.T) {
+	tier.Long(t)
+	old, here := siteAt(t, peers.Start(t, "kafka").Values["plaintext"]), newSite(t)
+	asFlink := kgo.MaxVersions(kversion.V3_4_0())
+	old.create("results", 1)
+	sink := old.client(asFlink, kgo.TransactionalID("sink"))
+	old.transact(sink, kgo.TryCommit, "results", "a", "b")
+	id, epoch, err := sink.ProducerID(t.Context())
+	harness.Must(t, err)
+	old.commit("billing", "results", 1)
+
+	here.sluice(0, "was created", "link create old --from "+old.addr)
+	here.sluice(0, "now writable", "link promote old --copy-back")
+	wantSameDump(t, here.dumps("results"), old.dumps("results"))
+	here.wantCommitted("billing", "results", 1)
+	lastCommit := kmsg.EndTxnRequest{TransactionalID: "sink", ProducerID: id, ProducerEpoch: epoch, Commit: true}
+	repeated, err := lastCommit.RequestWith(t.Context(), here.client(asFlink))
+	harness.Must(t, err)
+	harness.Must(t, kerr.ErrorForCode(repeated.ErrorCode))
+
+	producer := here.client()
+	last := here.produce(producer, "results", "c", "d")
+	here.commit("billing", "results", last)
+	harness.Until(t, "Kafka has the group's offset before any rollback", func() bool {
+		committed, err := old.admin.FetchOffsets(t.Context(), "billing")
+		return err == nil && committed["results"][0].At == last
+	})
+	last = here.produce(producer, "results", "e")
+	here.commit("billing", "results", last)
+	here.sluice(0, "read-only here", "link rollback old")
+	wantSameDump(t, here.dumps("results"), old.dumps("results"))
+	old.wantCommitted("billing", "results", last)
 }
 
 func TestALinkCopiesASecuredKafkaExactlyUnderKills(t *testing.T) {
