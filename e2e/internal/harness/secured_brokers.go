@@ -54,6 +54,13 @@ func (b SecuredBrokers) File(name string, content []byte) string {
 // ServeSecuredBrokers starts sluice with a listener of each protocol. Broker configs in configs win.
 func ServeSecuredBrokers(t *testing.T, nodes int, configs ...string) SecuredBrokers {
 	t.Helper()
+	b, _ := ServeSecuredCluster(t, nodes, configs...)
+	return b
+}
+
+// ServeSecuredCluster is ServeSecuredBrokers for a test that also needs the nodes.
+func ServeSecuredCluster(t *testing.T, nodes int, configs ...string) (SecuredBrokers, *Cluster) {
+	t.Helper()
 	c := PrepareCluster(t, ClusterSettings{Nodes: nodes, Args: []string{"--auto-create-topics"}})
 	b := SecuredBrokers{t, c.Dir, map[string]string{"truststore": filepath.Join(c.Dir, "ca.crt"), "keystore": filepath.Join(c.Dir, "alice.pem")}}
 	b.IssueCertificates("localhost", "alice")
@@ -88,7 +95,7 @@ func ServeSecuredBrokers(t *testing.T, nodes int, configs ...string) SecuredBrok
 	for _, user := range []string{"alice", "bob"} {
 		b.addUser(user)
 	}
-	return b
+	return b, c
 }
 
 // IssueCertificates writes a CA as ca.crt and ca.der, and for each name NAME.key, NAME.crt,
