@@ -6,8 +6,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/e2e/tier"
@@ -18,6 +20,14 @@ func TestCommandsWaitForACoordinatorThatDoesNotExistYet(t *testing.T) {
 	c := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
 	defer c.Close()
 	t.Setenv("SLUICE_BOOTSTRAP_SERVER", c.ListenAddrs()[0])
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(c.ListenAddrs()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close()
+	if err := admin.CommitAllOffsets(t.Context(), "billing", kadm.Offsets{"orders": {0: {}}}); err != nil {
+		t.Fatal(err)
+	}
 	var refusals atomic.Int32
 	c.ControlKey(int16(kmsg.FindCoordinator), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
@@ -31,7 +41,7 @@ func TestCommandsWaitForACoordinatorThatDoesNotExistYet(t *testing.T) {
 		"group seek billing --topic orders --to start",
 		"group describe billing -o json",
 		"kafka-consumer-groups --describe --group billing",
-		"group delete billing",
+		"group delete billing --yes",
 	} {
 		refusals.Store(5)
 		var out, errs bytes.Buffer

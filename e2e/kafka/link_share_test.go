@@ -136,6 +136,18 @@ func TestAStandbysPromotionKeepsWhatShareGroupsHaveAcknowledged(t *testing.T) {
 	west.workJobs("holes", "3/3", "+")
 }
 
+func TestShareGroupsMoveToThreeSecuredNodes(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	old := newSite(t)
+	beginJobs(old)
+	brokers, cluster := harness.ServeSecuredCluster(t, 3)
+	harness.ExpectExit(t, 0, "was created", "link", "create", "old", "--from", old.addr, "--server", cluster.Nodes[1].Data)
+	harness.ExpectExit(t, 0, "now writable", "link", "promote", "old", "--topics", "jobs", "--server", cluster.Nodes[1].Data)
+	seed, _, _ := strings.Cut(brokers.Values["plaintext"], ",")
+	continueJobs(siteAt(t, seed))
+}
+
 func TestARollbackCountsOnlyRecordsThatAShareGroupWouldRepeat(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
