@@ -199,6 +199,10 @@ func create(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	if err := store(ctx, s); err != nil {
 		return r, err
 	}
+	if !s.link.Standby {
+		// Now, because a node may be down at the promotion. If this fails, promote tries again and says why.
+		_ = s.control().Enable(ctx, controller.FeatureCutover)
+	}
 	s.fail("", p.apply(ctx, s))
 	s.fail("", syncItems(ctx, s))
 	s.syncOf(s.link.Name).publish(s.findings)
