@@ -2,7 +2,11 @@ package kafka
 
 import (
 	"crypto/rand"
+	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
@@ -32,6 +36,7 @@ func TestARefusedRollbackChangesNothing(t *testing.T) {
 	here.produce(producer, "orders", "d")
 	here.sluice(0, "3 records more", "link rollback old")
 	old.wantCommitted("new", "orders", 2)
+	here.sluice(0, "equal on both sides up to the promotion", "link verify old")
 	here.sluice(0, "rolled back already", "link rollback old")
 
 	here.sluice(0, "now writable", "link failover old --topics orders")
@@ -53,6 +58,7 @@ func TestATopicThatCannotGoBackHoldsUpNoOther(t *testing.T) {
 	here.tool("kafka-topics --alter --topic app.wider --partitions 2")
 	here.tool("topic alter app.large --config max.message.bytes=100000")
 	old.produce(old.client(), "app.late", "late")
+	here.sluice(1, "app.late-0: offsets 0 to 0 are only at the source", "link verify old")
 	producer, large := here.client(), ""
 	for range 200 {
 		large += rand.Text()
@@ -61,9 +67,10 @@ func TestATopicThatCannotGoBackHoldsUpNoOther(t *testing.T) {
 		here.produce(producer, topic, "first")
 	}
 	here.produce(producer, "app.large", large)
+	here.tool("topic alter app.large --config max.message.bytes=1000") // so that only the write fails
 
 	harness.MustContain(t, here.sluice(1, "only these topics have gone back: app.plain", "link rollback old --topics app.*"),
-		"do not go back: app.new", "problem: app.wider: give it 2 partitions", "problem: app.late", "problem: app.large", "max.message.bytes is 100000 here")
+		"do not go back: app.new", "problem: app.wider: give it 2 partitions", "problem: app.late", "problem: app.large")
 	for _, topic := range []string{"app.wider", "app.late", "app.large"} {
 		here.produce(producer, topic, "still writable")
 	}
@@ -77,4 +84,72 @@ func TestATopicThatCannotGoBackHoldsUpNoOther(t *testing.T) {
 	old.produce(old.client(), "app.plain", "back home")
 	here.tool("topic delete app.plain --yes")
 	here.until("link status old", "other 0 mirroring 0 1 1 0", "app.plain 0 mirroring 0 2 2 0", "!problem")
+}
+
+func TestARollbackFindsRejectedRecordsBeforeItWrites(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	limits := map[string]string{
+		"large":   "max.message.bytes=100",
+		"aged":    "message.timestamp.before.max.ms=600000",
+		"ahead":   "message.timestamp.after.max.ms=1000",
+		"keyless": "cleanup.policy=compact",
+	}
+	for topic := range limits {
+		old.create(topic, 1)
+	}
+	old.create("compressible", 1, "max.message.bytes=1000")
+	here.sluice(0, "mirrors 5 topics", "link create old --from "+old.addr)
+	here.sluice(0, "now writable", "link promote old")
+	here.tool("topic alter compressible --config max.message.bytes=100000")
+	producer := here.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for topic, config := range limits {
+		old.tool("topic alter " + topic + " --config " + config)
+		harness.Must(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte("fits")}).FirstErr())
+	}
+	harness.Must(t, producer.ProduceSync(t.Context(),
+		&kgo.Record{Topic: "large", Value: []byte(rand.Text() + rand.Text() + rand.Text())},
+		&kgo.Record{Topic: "aged", Timestamp: time.Now().Add(-time.Hour)},
+		&kgo.Record{Topic: "ahead", Timestamp: time.Now().Add(time.Hour / 2)},
+		&kgo.Record{Topic: "keyless"},
+		&kgo.Record{Topic: "compressible", Value: []byte(strings.Repeat("x", 5000))},
+	).FirstErr())
+
+	dry := here.sluice(1, "1 topic with 1 partition would go back", "link rollback old --dry-run")
+	done := here.sluice(1, "have gone back: compressible", "link rollback old")
+	for topic, config := range limits {
+		for _, output := range []string{dry, done} {
+			harness.MustContain(t, output, topic+": partition 0: the record at offset 1", config, "max.message.bytes is 100000 here")
+		}
+		ends, err := old.admin.ListEndOffsets(t.Context(), topic)
+		if err != nil || ends[topic][0].Offset != 0 {
+			t.Errorf("the refused topic %s was written to: %v, %v", topic, ends, err)
+		}
+	}
+}
+
+func TestAStandbyKeepsPromotedTopicsAndSaysThatTheWayBackIsGone(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	old, east, west := newSiteWithACLs(t), newSiteWithACLs(t), newSiteWithACLs(t)
+	old.create("orders", 1)
+	old.create("stock", 1)
+	old.tool("acl allow shop write --topic orders")
+	east.sluice(0, "mirrors 2 topics", "link create old --from "+old.addr)
+	east.sluice(0, "", "link allow-standby User:ANONYMOUS")
+	west.sluice(0, "was created", "link create main --standby --from "+east.addr)
+	east.sluice(0, "now writable", "link promote old --topics orders --copy-back")
+	old.tool("kafka-acls --remove --force --topic orders")
+	west.until("link verify main", "equal on both sides")
+	east.node.Kill()
+
+	const gone = "can no longer copy it back"
+	west.sluice(0, gone, "link failover main")
+	awaitLinkPass(old, west, "stock")
+	west.sluice(0, "allowed", "acl check shop write --topic orders")
+	west.sluice(0, gone, "link status old")
+	west.sluice(1, gone, "link rollback old")
+	west.sluice(0, "now writable", "link promote old")
+	harness.MustContain(t, west.sluice(1, gone, "link rollback old"), "have gone back: stock")
 }

@@ -119,8 +119,9 @@ func tidyUpAfterAPromotion(old *site, from string, switchOff func()) {
 	here.until("kafka-topics --describe", "eu.carts", "!eu.drafts", "!77777777")
 	here.wantCommitted("billing", "eu.orders", 2)
 	here.sluice(0, `topic prefix "eu." was removed only at the source`, "link status old")
-	here.sluice(0, "equal on both sides", "link verify old")
-	here.sluice(0, "eu.carts: it is not compared", "link verify old --topics .*")
+	here.sluice(0, "still applies to mirrors such as eu.stock", "link status old")
+	here.sluice(0, "eu.carts: it is not compared", "link verify old")
+	here.sluice(1, "eu.carts: it is not compared", "link verify old --topics .*")
 	here.sluice(0, "now writable", "link promote old --topics eu.stock")
 	for group, offset := range map[string]int64{"deleted": 1, "reset": 2, "split": 3} {
 		here.wantCommitted(group, "eu.stock", offset)
@@ -130,7 +131,7 @@ func tidyUpAfterAPromotion(old *site, from string, switchOff func()) {
 	here.until("link status old", "all topics are promoted")
 	here.sluice(0, "", "link status old")
 	here.sluice(0, "", "health")
-	here.sluice(0, "nothing was compared", "link verify old")
+	here.sluice(1, "at the source", "link verify old")
 	here.sluice(0, "now writable", "link promote old")
 	here.sluice(0, "deleted", "link delete old")
 }

@@ -173,9 +173,10 @@ func (d *backDrain) finishGroups(ctx context.Context) int {
 }
 
 // previewBack adds the notes and problems, by topic, that drainBack would meet. It changes nothing.
-func previewBack(ctx context.Context, s *session, mirrors []mirror, q linkapi.LinkRequest) {
+func previewBack(ctx context.Context, s *session, mirrors []mirror, limits map[string]copyback.Limits, q linkapi.LinkRequest) {
 	d := newBackDrain(s, mirrors, q.Force, stepTimeout)
 	d.check(ctx)
+	d.checkLimits(ctx, limits)
 	for _, m := range mirrors {
 		s.fail(m.Topic, d.failed[m.Topic])
 		d.addFailures(&s.findings, m, isDiverged)

@@ -138,7 +138,7 @@ func (l *backLoop) assign(found *findings, mirrors []mirror) {
 	for _, m := range mirrors {
 		list, err := l.copy.partitions(m)
 		if err != nil && l.copies(m) {
-			found.fail(m.Topic, fmt.Errorf("cannot copy it back: %w", err))
+			found.fail(m.Topic, fmt.Errorf("cannot copy it back: %w; if you need no way back, promote it again with --copy-back=false", err))
 		}
 		for _, p := range list {
 			p.WatchOnly = !l.copies(m)

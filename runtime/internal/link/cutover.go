@@ -96,6 +96,11 @@ func cutOver(ctx context.Context, s *session, patterns []string, failover bool) 
 		return r, fmt.Errorf("the cut-over is decided, and goes on by itself, but not all topics are writable yet: %w", err)
 	}
 	noteFences(s, mirrors)
+	if s.link.Standby {
+		for _, l := range s.view().links {
+			s.noteInherited(s.view(), l)
+		}
+	}
 	r.Point = s.followedSource().Point
 	if current := s.view().Lineage().Current(); current.ID == s.link.Generation {
 		r.Generation = current.Number

@@ -287,6 +287,9 @@ func remove(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 		if m := linkmeta.Decode[linkmeta.Mirror](o); m.Link == q.Name {
 			m.Link, m.Configs = "", nil
 			changes = append(changes, m.Change())
+		} else if m.PromotedBy == q.Name {
+			m.PromotedBy = ""
+			changes = append(changes, m.Change())
 		}
 	}
 	changes = append(changes, controller.ObjectChange{Kind: linkmeta.SourceKind, Name: q.Name})

@@ -101,7 +101,7 @@ func (p *promotion) checkState() error {
 	case linkapi.Rehearsing:
 		return rehearsing(p.link)
 	case linkapi.RolledBack:
-		return errors.New("the link is rolled-back; to move in again, delete it with --delete-topics, and create it again")
+		return errors.New("the link is rolled-back; to move in again, delete it with --delete-topics, and create it again; if no client has used the source since, sluice link failover is enough")
 	case linkapi.Reversing:
 		return fmt.Errorf("the link is %s; see sluice link status", p.link.State)
 	}

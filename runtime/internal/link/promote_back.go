@@ -19,7 +19,7 @@ func (p *promotion) checkFrozen() error {
 		case !canRollBack(p.link):
 			return fmt.Errorf("%s is frozen; see sluice link status, or use sluice link failover", m.Topic)
 		case m.wentBack(p.link):
-			return fmt.Errorf("%s was rolled back, and lacks what the source has got since; delete it here and copy it again, or name the other topics with --topics", m.Topic)
+			return fmt.Errorf("%s was rolled back, and lacks what the source has got since; delete it here and copy it again, keep it as it is with sluice link failover, or name the other topics with --topics", m.Topic)
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@ package link
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,14 +23,45 @@ func (m mirror) ownedHere() bool {
 // movedIn reports whether the topic's clients have come here from the source of l. A standby's
 // failover of single topics only keeps their records: the primary goes on.
 func (m mirror) movedIn(l linkmeta.Link) bool {
-	return m.Link == l.Name && m.ownedHere() && (!l.Standby || !m.Failover)
+	return m.Link == l.Name && m.ownedHere() && (!l.Standby || !m.Failover) || m.inheritedBy(l)
+}
+
+// promotingLink returns the PromotedBy of a standby's copy of m.
+func (m mirror) promotingLink() string {
+	if m.ownedHere() && !m.Standby {
+		return m.Link
+	}
+	return m.PromotedBy
+}
+
+var errInherited = errors.New("it was promoted before a standby took over, so the link can no longer copy it back; the source lacks its newer records")
+
+// inheritedBy reports whether l promoted the topic on a former primary. Here it belongs to the
+// standby's link, which needs its offsets for the failback, so l has no way back.
+func (m mirror) inheritedBy(l linkmeta.Link) bool {
+	return m.PromotedBy != "" && m.PromotedBy == l.Name && m.Link != l.Name && m.State == linkapi.Promoted
+}
+
+func (v *view) inherited(l linkmeta.Link) (list []mirror) {
+	for _, t := range v.Topics() {
+		if m := v.mirrors[t.Name]; m.inheritedBy(l) {
+			list = append(list, m)
+		}
+	}
+	return list
+}
+
+func (f *findings) noteInherited(v *view, l linkmeta.Link) {
+	for _, m := range v.inherited(l) {
+		f.note("%s of link %s: %s", m.Topic, l.Name, errInherited)
+	}
 }
 
 // deletedMirrors returns, by name, the last copy of each of a link's topics that was deleted here.
 func (v *view) deletedMirrors(link string) map[string]mirror {
 	last := map[string]mirror{}
 	for _, m := range v.deleted() {
-		if m.Link == link && v.mirrors[m.Topic].Link != link && m.Created >= last[m.Topic].Created {
+		if (m.Link == link || m.PromotedBy == link) && v.mirrors[m.Topic].Link != link && m.Created >= last[m.Topic].Created {
 			last[m.Topic] = mirror{Mirror: m}
 		}
 	}
@@ -62,7 +94,7 @@ func (v *view) needsSource(l linkmeta.Link) bool {
 	if l.State != linkapi.Mirroring || l.Standby {
 		return l.State != linkapi.Promoted
 	}
-	promoted := len(v.of(l.Name, linkapi.Promoted)) + len(v.deletedPromoted(l))
+	promoted := len(v.of(l.Name, linkapi.Promoted)) + len(v.deletedPromoted(l)) + len(v.inherited(l))
 	return promoted == 0 || len(v.of(l.Name, linkapi.Mirroring)) > 0
 }
 
@@ -85,7 +117,7 @@ func resumeForRolledBack(ctx context.Context, s *session, topics map[string]sour
 func (p *pass) holdMoved(ctx context.Context) {
 	view := p.view()
 	state := moved.State{Promoted: slices.Collect(maps.Keys(view.deletedPromoted(p.link)))}
-	for _, m := range append(p.mirrors(), p.plan.create...) {
+	for _, m := range slices.Concat(p.mirrors(), p.plan.create, view.inherited(p.link)) {
 		switch {
 		case m.movedIn(p.link):
 			state.Promoted = append(state.Promoted, m.Topic)
@@ -123,7 +155,9 @@ func (p *pass) groupsHere(ctx context.Context) (map[string]bool, error) {
 	err = cmp.Or(err, fetchCommits(ctx, p.local, groups))
 	mirrors, found := p.view().mirrors, map[string]bool{}
 	for name, g := range groups {
-		if g.reads(func(topic string) bool { return mirrors[topic].Link == p.link.Name }) {
+		if g.reads(func(topic string) bool {
+			return mirrors[topic].Link == p.link.Name || mirrors[topic].inheritedBy(p.link)
+		}) {
 			found[name] = g.movedIn(p.link, mirrors)
 		}
 	}

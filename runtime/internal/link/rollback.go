@@ -30,11 +30,17 @@ func rollback(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi
 	if !canRollBack(s.link) {
 		return r, errNoRollback
 	}
-	choice, err := chooseRollback(s.link, s.mirrors(), s.view().ownTopics(), q.Topics)
+	choice, err := chooseRollback(s.link, append(s.mirrors(), s.view().inherited(s.link)...), s.view().ownTopics(), q.Topics)
 	if err != nil {
 		return r, err
 	}
 	a := &rollbackAttempt{session: s, request: q, moving: choice.moving}
+	for _, topic := range choice.inherited {
+		s.fail(topic, errInherited)
+	}
+	if len(a.moving)+len(choice.done) == 0 && len(s.problems) > 0 {
+		return r, a.refusal()
+	}
 	if len(a.moving) == 0 {
 		return a.repeat(ctx, choice.done)
 	}
@@ -93,10 +99,10 @@ func (a *rollbackAttempt) check(ctx context.Context) error {
 	for _, right := range missing {
 		a.fail("", right) // of all topics: granting it is easier than an application in two clusters
 	}
-	checkTargetConfigs(ctx, a.session, a.moving, topics)
+	limits := checkTargetConfigs(ctx, a.session, a.moving, topics, a.request.DryRun)
 	noteACLsBack(ctx, a.session, a.moving)
 	noteTransactionsBack(ctx, a.session, a.moving...)
-	previewBack(ctx, a.session, a.moving, a.request)
+	previewBack(ctx, a.session, a.moving, limits, a.request)
 	a.dropRefused()
 	return nil
 }

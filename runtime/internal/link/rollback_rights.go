@@ -39,7 +39,7 @@ func missingRights(ctx context.Context, s *session, readers *cluster, mirrors []
 }
 
 func missingRight(operation kmsg.ACLOperation, resource string) error {
-	return fmt.Errorf("the way back needs %s on %s at the source; grant that ACL to the link's user", operation, resource)
+	return fmt.Errorf("the way back needs %s on %s at the source; grant that ACL to the link's user, and remove any that denies it, as to User:*", operation, resource)
 }
 
 // missingTopicRights finds none before Kafka 2.3, which does not tell them.

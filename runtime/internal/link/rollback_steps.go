@@ -31,8 +31,10 @@ func (m mirror) asRolledBack() mirror {
 	return m
 }
 
-// unfrozen keeps Ends: the way back still begins where the topic was first promoted.
+// unfrozen keeps Ends: the way back still begins where the topic was first promoted. After a
+// finished rollback the source's newer records are no sign of a forgotten producer.
 func (m mirror) unfrozen() mirror {
+	m.Failover = m.Failover || m.RolledBack
 	m.State, m.RolledBack = linkapi.Promoted, false
 	return m
 }
@@ -46,6 +48,7 @@ func unfinished(l linkmeta.Link, mirrors []mirror) []mirror {
 type rollbackChoice struct {
 	moving, done []mirror
 	own          []string // created in this cluster
+	inherited    []string // see mirror.inheritedBy
 }
 
 func chooseRollback(l linkmeta.Link, mirrors []mirror, own, patterns []string) (c rollbackChoice, err error) {
@@ -61,6 +64,8 @@ func chooseRollback(l linkmeta.Link, mirrors []mirror, own, patterns []string) (
 		switch {
 		case m.State == "":
 			c.own = append(c.own, m.Topic)
+		case m.inheritedBy(l):
+			c.inherited = append(c.inherited, m.Topic)
 		case m.State == linkapi.Stopping, m.State == linkapi.Sealing, l.State == linkapi.Stopping:
 			return c, fmt.Errorf("the promotion of %s is still under way; finish it with sluice link promote, and run this again", m.Topic)
 		case m.wentBack(l):
@@ -70,7 +75,7 @@ func chooseRollback(l linkmeta.Link, mirrors []mirror, own, patterns []string) (
 		}
 	}
 	switch {
-	case len(c.moving)+len(c.done) > 0, len(patterns) == 0 && l.State == linkapi.RolledBack:
+	case len(c.moving)+len(c.done)+len(c.inherited) > 0, len(patterns) == 0 && l.State == linkapi.RolledBack:
 		return c, nil
 	case len(patterns) == 0:
 		return c, errors.New("no topic is promoted, so the source has everything; use sluice link delete --delete-topics")

@@ -96,6 +96,7 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 		found.fail("", errPaused)
 	}
 	s.syncOf(name).back.report().addTo(&status, &found, view)
+	found.noteInherited(view, l)
 	found.addHealth(s, name)
 	found.addRecorded(view, name, anyTopic)
 	if l.Standby && l.State != linkapi.Promoted {

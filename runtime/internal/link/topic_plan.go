@@ -88,7 +88,7 @@ func (p topicPlanner) missing(topics map[string]sourceTopic) (missing []mirror) 
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		t, theirs := topics[name], p.export.Mirrors[name]
 		switch local, exists := p.local.Topic(name); {
-		case p.mirrors[name].Link == p.link.Name, !wanted(name):
+		case p.mirrors[name].Link == p.link.Name, p.mirrors[name].inheritedBy(p.link), !wanted(name):
 		case p.deleted[name]:
 			p.note("%s: it was deleted here after its promotion, so only a new link would copy the source's topic", name)
 		case t.err != nil:
@@ -126,6 +126,7 @@ func (p topicPlanner) newMirror(topic string, id controller.TopicID, partitions 
 func (p topicPlanner) configure(plan *topicPlan, m mirror, described []kmsg.DescribeConfigsResponseResourceConfig) {
 	if p.link.Standby {
 		described = settings.ForStandby(described)
+		m.PromotedBy = mirror{Mirror: p.export.Mirrors[m.Topic]}.promotingLink()
 	}
 	values := settings.OfTopic(described, p.defaultOf)
 	m.Configs = p.usable(m.Topic, values)
@@ -135,7 +136,7 @@ func (p topicPlanner) configure(plan *topicPlan, m mirror, described []kmsg.Desc
 		plan.create = append(plan.create, m)
 	case !maps.Equal(before.Configs, m.Configs):
 		plan.alter = append(plan.alter, m)
-	case before.Origin != m.Origin:
+	case before.Origin != m.Origin, before.PromotedBy != m.PromotedBy:
 		plan.rebind = append(plan.rebind, m)
 	}
 }

@@ -25,10 +25,6 @@ import (
 func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
 	began := time.Now()
 	source, local, err := bothSides(ctx, s)
-	if err != nil && onlyPromoted(s, q.Topics) {
-		s.note("%s", err)
-		return linkapi.LinkResult{Summary: nothingCompared}, ctx.Err()
-	}
 	if err != nil {
 		return r, err
 	}
@@ -43,20 +39,9 @@ func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	}
 	wanted, _ := linkapi.Filter(q.Topics, nil) // chosen has compiled them
 	s.problems = slices.DeleteFunc(s.problems, func(p problem) bool { return !wanted(p.topic) })
-	if len(mirrors) > 0 {
-		mirrors = withoutIncomparable(s, mirrors, source.known, len(q.Topics) > 0)
-		if len(mirrors) == 0 && len(s.problems) == 0 {
-			return linkapi.LinkResult{Summary: nothingCompared}, nil
-		}
-	}
-	mirrors = slices.DeleteFunc(mirrors, func(m mirror) bool {
-		err := m.checkIn(source.known)
-		if count := len(source.known[m.Topic].routes); count > m.partitions {
-			err = fmt.Errorf("it has %d partitions at the source, and %d here", count, m.partitions)
-		}
-		s.fail(m.Topic, err)
-		return err != nil
-	})
+	// Tidying up after one application must not fail the check of the next.
+	promotedOptional := len(q.Topics) == 0 && len(s.mirrors(linkapi.Mirroring)) > 0 && !s.link.Standby
+	mirrors = withoutIncomparable(s, mirrors, source.known, promotedOptional)
 	ids := partitionsOf(mirrors...)
 	ends, err := source.listAll(ctx, highWatermark, ids)
 	if err != nil {
@@ -69,8 +54,8 @@ func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	before, records := s.view(), 0
 	for n, id := range ids {
 		c, err := comparePartition(ctx, s, [2]side{source, local}, id, ends[id], fmt.Sprintf("%s (%d of %d)", id, n+1, len(ids)))
-		if c.m.ownedHere() && (errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, errOneSided)) {
-			s.note("%s: it is promoted, and can no longer be compared: %s", id, err)
+		if promotedOptional && c.m.State != linkapi.Mirroring && (errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, errOneSided)) {
+			s.note("%s: it is not compared, and no longer a mirror: %s", id, err)
 			continue
 		}
 		if s.fail(id.String(), err); err != nil {
@@ -84,6 +69,8 @@ func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 		r.Summary = "the copy differs from the source"
 	} else if len(r.Partitions) < len(ids) {
 		r.Summary = fmt.Sprintf("%d of %s could be compared, without a difference", len(r.Partitions), plural(len(ids), "partition"))
+	} else if slices.ContainsFunc(ids, before.writesBack) {
+		r.Summary += " up to the promotion; what is copied back is not compared"
 	} else if len(q.Topics) == 0 && s.link.Standby {
 		s.progress("waiting for the group offsets and the metadata")
 		if err := awaitPoint(ctx, s, began); err != nil {
@@ -94,35 +81,32 @@ func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	return r, ctx.Err()
 }
 
-const nothingCompared = "nothing was compared: the topics are no longer mirrors"
+// writesBack reports whether the source may have got records of a partition from its link.
+func (v *view) writesBack(id partition.ID) bool {
+	m := v.mirrors[id.Topic]
+	return m.State != linkapi.Mirroring && (m.CopyBack || m.RolledBack || v.copiedBack(id))
+}
 
 var errOneSided = errors.New("is on one side only")
 
-// onlyPromoted reports whether none of the topics that patterns name needs the source any more.
-func onlyPromoted(s *session, patterns []string) bool {
-	mirrors, err := chosen(s.mirrors(), patterns)
-	if err != nil || len(mirrors) == 0 || s.link.Standby || s.link.From == "" {
-		return false
-	}
-	return !slices.ContainsFunc(mirrors, func(m mirror) bool { return m.State != linkapi.Promoted })
-}
+var errChangedSince = errors.New("it is not compared, since it was deleted, hidden or repartitioned after its promotion")
 
-// withoutIncomparable notes and drops the former mirrors that the source no longer has as they were.
-// While the link has mirrors, it also drops those that the user has not named.
-func withoutIncomparable(s *session, mirrors []mirror, topics map[string]sourceTopic, named bool) []mirror {
-	onlyMirrors := !named && len(s.mirrors(linkapi.Mirroring)) > 0
+// withoutIncomparable names and drops the topics that the source lacks, or has with other partitions.
+func withoutIncomparable(s *session, mirrors []mirror, topics map[string]sourceTopic, promotedOptional bool) []mirror {
 	return slices.DeleteFunc(mirrors, func(m mirror) bool {
-		switch {
-		case m.State == linkapi.Mirroring, m.Rehearsal:
-			return false
-		case onlyMirrors:
-			s.note("%s: it is no longer a mirror, and is compared only with --topics", m.Topic)
-		case m.checkIn(topics) != nil, len(topics[m.Topic].routes) != m.partitions:
-			s.note("%s: it is not compared, since it was deleted, hidden or repartitioned after its promotion", m.Topic)
-		default:
-			return false
+		err := m.checkIn(topics)
+		if count := len(topics[m.Topic].routes); count > m.partitions {
+			err = fmt.Errorf("it has %d partitions at the source, and %d here", count, m.partitions)
 		}
-		return true
+		switch {
+		case err == nil, m.State == linkapi.Mirroring, m.Rehearsal:
+			s.fail(m.Topic, err)
+		case promotedOptional:
+			s.note("%s: %s", m.Topic, errChangedSince)
+		default:
+			s.fail(m.Topic, errChangedSince) // err advises deleting the topic
+		}
+		return err != nil
 	})
 }
 
@@ -227,7 +211,7 @@ func (c *comparison) run(ctx context.Context, sourceEnd int64) error {
 	if c.m.Ends != nil {
 		ends[here] = offsetAt(c.m.Ends, c.id.Index)
 	}
-	if c.m.CopyBack || c.m.RolledBack { // later records have other offsets there
+	if c.s.view().writesBack(c.id) { // later records have other offsets there
 		sourceEnd = min(sourceEnd, ends[here])
 	}
 	from, end, isolation := max(starts[there], starts[here]), min(sourceEnd, ends[here]), readUncommitted
@@ -334,7 +318,7 @@ func (c *comparison) explainUnmatched(ctx context.Context, from int64) error {
 	if err != nil || c.unmatched.Len() == 0 {
 		return err
 	}
-	if c.m.ownedHere() { // each side compacts by itself
+	if c.m.ownedHere() || c.m.RolledBack { // each side compacts by itself
 		return fmt.Errorf("the last value of %s %w", plural(c.unmatched.Len(), "key"), errOneSided)
 	}
 	remedy := "delete the topic here to copy it again"

@@ -71,6 +71,8 @@ type Mirror struct {
 	CopyBack bool `json:"copyBack,omitempty"`
 	// RolledBack says that the source has all of this frozen topic, and serves its clients again.
 	RolledBack bool `json:"rolledBack,omitempty"`
+	// PromotedBy, on a standby's topic, names the link that has moved the topic into a primary.
+	PromotedBy string `json:"promotedBy,omitempty"`
 	// TierConfigs are those of a topic that a reverse has deleted, for its next copy.
 	TierConfigs map[string]string `json:"tierConfigs,omitempty"`
 	// Suspect, only in an Export, says that the copy may have missed deletions.

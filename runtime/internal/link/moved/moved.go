@@ -136,6 +136,9 @@ func (d decider) note(key string) string {
 	what, change := key, "changed"
 	if a, ok := ACLOf(key); ok {
 		what = describe(a)
+		if mirrors := covered(a, d.Mirrored); len(mirrors) > 0 && d.source[key] == nil {
+			return fmt.Sprintf("%s was removed only at the source: it stays for promoted topics, and so still applies to mirrors such as %s; remove or replace it here", what, mirrors[0])
+		}
 	}
 	if d.source[key] == nil {
 		change = "removed"

@@ -2,10 +2,14 @@ package settings
 
 import (
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -58,4 +62,27 @@ func TopicDifferences(here, source []kmsg.DescribeConfigsResponseResourceConfig)
 		}
 	}
 	return differences
+}
+
+// TopicLimits takes a config that is not described for unlimited.
+func TopicLimits(described []kmsg.DescribeConfigsResponseResourceConfig) copyback.Limits {
+	all := valuesOf(described)
+	all.splitTimestampLimit("message.timestamp.")
+	limit := func(name string) int64 {
+		n, err := strconv.ParseInt(all[name].text, 10, 64)
+		if err != nil {
+			return math.MaxInt64
+		}
+		return n
+	}
+	limits := copyback.Limits{
+		BatchBytes: limit("max.message.bytes"),
+		BeforeMs:   limit("message.timestamp.before.max.ms"),
+		AfterMs:    limit("message.timestamp.after.max.ms"),
+		NeedsKeys:  strings.Contains(all["cleanup.policy"].text, "compact"),
+	}
+	if all["message.timestamp.type"].text == "LogAppendTime" {
+		limits.BeforeMs, limits.AfterMs = math.MaxInt64, math.MaxInt64
+	}
+	return limits
 }
