@@ -70,7 +70,7 @@ func (a *Actor) admitRequest(q *Request) bool {
 
 func (a *Actor) admitImport(id string, action txnimport.Action) bool {
 	switch {
-	case !a.logic.ready, a.logic.txns[id] != nil, action == txnimport.Invalidate:
+	case !a.logic.ready, a.logic.txns[id] != nil, action.Invalidates():
 		return true
 	case action == txnimport.Register:
 		return a.admit(id, idBytes+len(id), shareForNewIDs)

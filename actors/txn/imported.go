@@ -14,7 +14,8 @@ import (
 // a transaction or gets into a marker. It is immutable, and its Outcome is finished.
 type imported struct {
 	txnimport.Outcome
-	Status importStatus
+	Status  importStatus
+	NoTopic bool // see txnimport.Import
 }
 
 // importStatus is stored.
@@ -51,7 +52,7 @@ func (i *imported) advanced(status importStatus) *imported {
 	if i == nil || i.Status >= status {
 		return i
 	}
-	return &imported{i.Outcome, status}
+	return &imported{i.Outcome, status, i.NoTopic}
 }
 
 func (i *imported) isLatest() bool { return i != nil && i.Status == importLatest }
@@ -65,19 +66,20 @@ func (c *Coordinator) importID(now int64, q *Request, id string) {
 	switch {
 	case id == "":
 		c.refuse(q, kerr.InvalidRequest.Code)
-	case t == nil && action != txnimport.Invalidate:
+	case t == nil && !action.Invalidates():
 		c.importNewID(now, q, id, reply)
 	case t == nil, t.satisfies(*q.Import):
 		reply(nil, 0)
 	case t.pending != nil || t.state.Deciding():
 		c.refuse(q, kerr.ConcurrentTransactions.Code)
-	case action == txnimport.Invalidate:
+	case action.Invalidates():
 		next := t.value
 		next.imported = nil
 		c.write(t, next, reply)
 	default:
 		next := t.value
-		next.updated, next.imported = now, &imported{outcome, c.statusOfImport(t, outcome)}
+		hadTopic := t.imported.has(outcome) && !t.imported.NoTopic
+		next.updated, next.imported = now, &imported{outcome, c.statusOfImport(t, outcome), q.Import.NoTopic && !hadTopic}
 		c.write(t, next, reply)
 	}
 }
@@ -90,8 +92,10 @@ func (t *transaction) satisfies(i txnimport.Import) bool {
 		return false
 	case i.Action == txnimport.Store:
 		return false
-	case i.Action == txnimport.Invalidate && t.imported == nil:
+	case i.Action.Invalidates() && t.imported == nil:
 		return true
+	case i.Action == txnimport.InvalidateIfNoTopic:
+		return !t.imported.NoTopic || !t.imported.Committed()
 	}
 	return i.Action == txnimport.Register || t.imported.has(i.Outcome)
 }
@@ -119,7 +123,7 @@ func (c *Coordinator) importNewID(now int64, q *Request, id string, reply func(*
 	t, next := c.create(id, producer)
 	next.timeout, next.updated = placeholderTimeoutMillis, now
 	if q.Import.Action != txnimport.Register {
-		next.imported = &imported{Outcome: q.Import.Outcome}
+		next.imported = &imported{Outcome: q.Import.Outcome, NoTopic: q.Import.NoTopic}
 	}
 	c.write(t, next, reply)
 }
@@ -127,6 +131,12 @@ func (c *Coordinator) importNewID(now int64, q *Request, id string, reply func(*
 // isImportedProducer prefers this cluster's producer if both have the same id.
 func (v *value) isImportedProducer(producer int64) bool {
 	return v.imported != nil && producer == v.imported.ProducerID && producer != v.producer && producer != v.previous
+}
+
+// resumesImported reports whether m is from the other cluster's last producer, which has come here
+// without a restart and recovers from INVALID_PRODUCER_ID_MAPPING (KIP-360).
+func (v *value) resumesImported(m *kmsg.InitProducerIDRequest) bool {
+	return v.imported.isLatest() && v.isImportedProducer(m.ProducerID) && m.ProducerEpoch == v.imported.Epoch
 }
 
 // endImported answers as Kafka 4 does, which takes the transaction version from the request alone.

@@ -57,6 +57,10 @@ func (c *Coordinator) init(now int64, q *Request, m *kmsg.InitProducerIDRequest)
 	switch {
 	case t.pending != nil || t.state.Deciding():
 		c.refuse(q, kerr.ConcurrentTransactions.Code)
+	case t.resumesImported(m):
+		fresh := *m
+		fresh.ProducerID, fresh.ProducerEpoch = noProducer, noEpoch
+		c.bump(now, q, &fresh, t)
 	case !t.mayInit(m):
 		c.refuse(q, kerr.ProducerFenced.Code)
 	case t.state == Ongoing:

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"fmt"
+	"path/filepath"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/txnimport"
 )
@@ -207,4 +209,70 @@ func TestARestoreKeepsOutcomesOnlyAfterACleanStop(t *testing.T) {
 		restored.until("kafka-get-offsets --topic results", "results:0:")
 		restored.wantRepeatedEnd(end, want)
 	}
+}
+
+// aliceAt returns the flags of a link that logs in to Kafka as a user without ACLs.
+func aliceAt(t *testing.T, kafka *peers.Peer) string {
+	properties := filepath.Join(t.TempDir(), "client.properties")
+	harness.WriteFile(t, properties, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
+		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="alice-secret";`)
+	return " --from " + kafka.Values["sasl_plaintext"] + " --from-config " + properties
+}
+
+func TestARepeatedPromoteCopiesTheTransactionalIDsThatWereHidden(t *testing.T) {
+	kafka, old := startKafka(t, "kafka")
+	here, from := newSite(t), aliceAt(t, kafka)
+	const grant = "kafka-acls --add --allow-principal User:alice --operation "
+	old.tool(grant + "All --topic * --group * --cluster --transactional-id listed")
+	old.tool("kafka-acls --add --allow-principal User:flink --operation Write --transactional-id *")
+	old.create("results", 1)
+	old.commitV1("listed", "results")
+	hidden := old.commitV1("hidden", "results")
+	here.sluice(0, "", "link create old"+from)
+	here.sluice(0, "grant the link Describe", "link promote old --copy-back")
+	here.wantRepeatedEnd(hidden, kerr.InvalidProducerIDMapping)
+	here.commitV1("listed", "results")
+	old.until("kafka-get-offsets --topic results", "results:0:5")
+
+	old.tool(grant + "Describe --transactional-id *")
+	here.until("link promote old", "now writable", "!grant the link", "!not copied again")
+	here.wantRepeatedEnd(hidden, nil)
+	kafka.Kill(t, "kafka")
+	here.sluice(0, "transactional ids are not copied again", "link promote old")
+}
+
+func TestNoCopiedOutcomeConfirmsACommitWhoseRecordsAreMissing(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	for _, topic := range []string{"a", "b", "deleted"} {
+		old.create(topic, 1)
+	}
+	a, both := old.commitV1("a", "a"), old.commitV1("both", "a", "b")
+	job := old.client(kgo.TransactionalID("b"), transactionV1())
+	old.transact(job, kgo.TryCommit, "deleted", "no topic remembers this")
+	producer, epoch, err := job.ProducerID(t.Context())
+	harness.Must(t, err)
+	b := kmsg.EndTxnRequest{TransactionalID: "b", ProducerID: producer, ProducerEpoch: epoch, Commit: true}
+	old.wantRepeatedEnd(b, nil)
+	old.tool("kafka-topics --delete --topic deleted")
+	here.sluice(0, "", "link create old --from "+old.addr)
+	here.until("kafka-get-offsets --topic b", "b:0:2")
+	here.sluice(0, "now writable", "link promote old --topics a")
+	here.node.Kill()
+	here.node.Start()
+	here.wantRepeatedEnd(b, nil)
+	here.wantRepeatedEnd(both, nil)
+
+	here.sluice(0, "now writable", "link failover old --topics b")
+	here.wantRepeatedEnd(both, kerr.InvalidProducerIDMapping)
+	old.transact(job, kgo.TryCommit, "b", "lost")
+	here.wantRepeatedEnd(b, kerr.InvalidProducerIDMapping)
+	here.wantRepeatedEnd(a, nil)
+
+	late := old.commitV1("late", "a")
+	here.until("link promote old", `the last commit of "late" does not move`)
+	here.wantRepeatedEnd(late, kerr.InvalidProducerIDMapping)
+	here.wantRepeatedEnd(b, kerr.InvalidProducerIDMapping)
+	here.wantRepeatedEnd(a, nil)
 }

@@ -41,19 +41,26 @@ const (
 	StoreIfRoom
 	// Invalidate removes the stored outcome, unless it is the given one.
 	Invalidate
+	// InvalidateIfNoTopic removes a commit that was stored with NoTopic.
+	InvalidateIfNoTopic
 )
+
+// Invalidates reports whether a only removes an outcome.
+func (a Action) Invalidates() bool { return a == Invalidate || a == InvalidateIfNoTopic }
 
 // Import is the request for one id.
 type Import struct {
 	Action  Action
 	Outcome Outcome
+	// NoTopic says that no topic knew the producer, so its application may not have moved.
+	NoTopic bool
 }
 
 func (i Import) valid() bool {
 	if i.Action == Store || i.Action == StoreIfRoom {
 		return i.Outcome.Finished() && i.Outcome.ProducerID >= 0
 	}
-	return i.Action == Register || i.Action == Invalidate
+	return i.Action == Register || i.Action.Invalidates()
 }
 
 // Encode returns the value of Tag.

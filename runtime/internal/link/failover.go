@@ -39,6 +39,9 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 	if s.link.State != linkapi.Stopping {
 		s.link.OffsetGap = q.OffsetGap
 	}
+	if !q.Rehearse {
+		invalidateCommits(ctx, s, named)
+	}
 	before, _ := s.Status(ctx, s.link.Name) // the fetchers forget the source's ends when they stop
 	if q.Rehearse {
 		if err := beginRehearsal(ctx, s); err != nil {

@@ -35,6 +35,7 @@ func importStep(ctx context.Context, s *session, q linkapi.LinkRequest) (r linka
 	case !step.Finish:
 		return r, importOffsets(ctx, s, step.Offsets)
 	}
+	invalidateCommits(ctx, s, s.mirrors())
 	if r, err = cutOver(ctx, s, nil, false); err == nil {
 		_, err = remove(ctx, s, linkapi.LinkRequest{Name: q.Name})
 	}

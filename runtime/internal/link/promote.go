@@ -89,6 +89,9 @@ func promote(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.
 	if r, err = cutOver(ctx, s, q.Topics, false); err != nil {
 		return r, err
 	}
+	if len(p.moving) == 0 {
+		s.fail("", recopyTransactions(ctx, p))
+	}
 	p.reportLateWrites(ctx)
 	return r, nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -16,6 +18,8 @@ const (
 	withoutOutcome = "a Flink job with an exactly-once sink cannot start here from its savepoint"
 	// noteTimeout bounds what a note adds to the pause of a rollback.
 	noteTimeout = 2 * time.Second
+	// reachTimeout bounds the wait for a source or a coordinator that a cut-over can do without.
+	reachTimeout = 5 * time.Second
 	// plausibleProducerID is below the ids of sinks, and made-up ones.
 	plausibleProducerID = 1 << 60
 )
@@ -23,13 +27,7 @@ const (
 // checkTransactions runs while the source is watched. If the topics stay quiet and their copy is
 // whole, the outcomes that it reads are the last ones, and their records are here.
 func checkTransactions(ctx context.Context, p *promotion) error {
-	known := map[string]bool{}
-	p.transactions = surveyTransactions(ctx, p.session, p.moving, func(topic string) bool {
-		if _, ok := known[topic]; !ok {
-			known[topic] = hasAllRecords(ctx, p.session, topic)
-		}
-		return known[topic]
-	})
+	p.transactions = surveyTransactions(ctx, p.session, p.moving, recordsHere(ctx, p.session, p.moving))
 	if p.request.DryRun && len(p.transactions.Imports) > 0 {
 		if err := p.control().CanEnable(ctx, controller.FeatureCutover); err != nil {
 			p.note("a node of an earlier release would not take its transactional ids: %s", err)
@@ -41,15 +39,40 @@ func checkTransactions(ctx context.Context, p *promotion) error {
 	return nil
 }
 
-// hasAllRecords reports whether this cluster has what the source's clients have written to a topic.
-func hasAllRecords(ctx context.Context, s *session, topic string) bool {
-	m, mirrored := s.view().mirrors[topic]
-	if !mirrored || m.RolledBack {
-		return false
+// recordsHere counts the topics in drained as whole, and asks the source about others when needed.
+func recordsHere(ctx context.Context, s *session, drained []mirror) txnmove.Copy {
+	known := map[string]int64{}
+	for _, m := range drained {
+		known[m.Topic] = txnmove.Whole
 	}
-	if m.State == linkapi.Promoted && m.CopyBack { // the source's new records are from here
-		return true
+	here := txnmove.Copy{UntilMillis: func(topic string) int64 {
+		if _, ok := known[topic]; !ok {
+			known[topic] = copiedUntil(ctx, s, topic)
+		}
+		return known[topic]
+	}}
+	for _, m := range s.mirrors() {
+		if m.Failover && m.Gap > 0 { // without a gap it has only undone a rollback
+			here.FailedOver = append(here.FailedOver, m.Topic)
+		}
 	}
+	return here
+}
+
+// copiedUntil returns the time before which this cluster has all that the source's clients wrote to a topic.
+func copiedUntil(ctx context.Context, s *session, topic string) (millis int64) {
+	switch m, mirrored := s.view().mirrors[topic]; {
+	case !mirrored || m.RolledBack:
+		return txnmove.Missing
+	case hasSourceEnds(ctx, s, m):
+		return txnmove.Whole
+	case m.State != linkapi.Mirroring && m.Gap == 0 && m.Promotion != nil: // late writes or the copy back came later
+		return m.Promotion.At
+	}
+	return txnmove.Missing
+}
+
+func hasSourceEnds(ctx context.Context, s *session, m mirror) bool {
 	theirs, err := s.source.listAll(ctx, highWatermark, partitionsOf(m))
 	ours, _ := s.local.listAll(ctx, highWatermark, partitionsOf(m)) // a missing offset counts as 0
 	for id, end := range theirs {
@@ -84,14 +107,64 @@ func copyTransactions(ctx context.Context, p *promotion) error {
 		p.note("older transactional ids (%d) do not fit the memory budget; start each Flink job from its last savepoint", leftOut.NoRoom)
 	}
 	if leftOut.OldNode > 0 {
-		p.note("transactional ids (%d) do not move, since their coordinator here is not upgraded: %s", leftOut.OldNode, withoutOutcome)
+		p.note("transactional ids (%d) do not move, since their coordinator here is not upgraded: %s; upgrade it, and promote again", leftOut.OldNode, withoutOutcome)
 	}
 	return err
 }
 
+// recopyTransactions lets a repeated promotion copy the ids that the first could not. A source that
+// is gone or refuses is only noted, since promoted topics do not depend on it.
+func recopyTransactions(ctx context.Context, p *promotion) error {
+	promoted := slices.DeleteFunc(p.wantedIn(linkapi.Promoted), func(m mirror) bool { return m.Gap > 0 })
+	if len(promoted) == 0 || p.link.From == "" {
+		return nil
+	}
+	if err := reachSource(ctx, p.session); err != nil {
+		p.note("transactional ids are not copied again: %s", err)
+		return nil
+	}
+	problems := len(p.problems)
+	p.transactions = surveyTransactions(ctx, p.session, promoted, recordsHere(ctx, p.session, nil))
+	for _, refusal := range p.problems[problems:] {
+		p.note("transactional ids are not copied again: %s", refusal)
+	}
+	p.problems = p.problems[:problems]
+	return copyTransactions(ctx, p)
+}
+
+// reachSource fails soon if the source does not answer, or is another cluster by now.
+func reachSource(ctx context.Context, s *session) error {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	if err := s.connect(); err != nil {
+		return err
+	}
+	_, _, err := s.source.topics(ctx)
+	return atSource("list topics", err)
+}
+
+// invalidateCommits precedes a cut-over that may lack the last records of mirrors. An earlier
+// promotion may have copied their producers' ids, which would confirm a commit that is lost.
+func invalidateCommits(ctx context.Context, s *session, mirrors []mirror) {
+	mirrors = slices.DeleteFunc(slices.Clone(mirrors), func(m mirror) bool { return m.State != linkapi.Mirroring && !m.Rehearsal })
+	if len(mirrors) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	err := s.connect()
+	if s.local != nil { // the source is not needed
+		err = retry(ctx, reachTimeout, func() error { return txnmove.Invalidate(ctx, s.local.Client, mirroredTopics(mirrors)) })
+	}
+	if err != nil {
+		s.note("if a promotion has copied transactional ids, a repeated commit may succeed although its records are lost: %s", err)
+	}
+}
+
 // planTransactions notes what a link of mirrors would mean for transactional applications.
 func planTransactions(ctx context.Context, s *session, mirrors []mirror) {
-	plan := surveyTransactions(ctx, s, mirrors, func(topic string) bool { return s.view().mirrors[topic].Topic != "" })
+	linked := slices.AppendSeq(slices.Clone(mirrors), maps.Values(s.view().mirrors))
+	plan := surveyTransactions(ctx, s, mirrors, recordsHere(ctx, s, linked))
 	ids := plan.Used
 	if len(ids) == 0 {
 		for _, i := range plan.Imports {
@@ -108,7 +181,7 @@ func planTransactions(ctx context.Context, s *session, mirrors []mirror) {
 }
 
 // surveyTransactions plans the move of the ids that belong to mirrors, and names those that stay behind.
-func surveyTransactions(ctx context.Context, s *session, mirrors []mirror, copied func(topic string) bool) (plan txnmove.Plan) {
+func surveyTransactions(ctx context.Context, s *session, mirrors []mirror, here txnmove.Copy) (plan txnmove.Plan) {
 	var source *txnmove.Source
 	var err error
 	_ = retry(ctx, stepTimeout, func() error {
@@ -120,7 +193,7 @@ func surveyTransactions(ctx context.Context, s *session, mirrors []mirror, copie
 	})
 	switch {
 	case err == nil:
-		plan = source.Plan(copied)
+		plan = source.Plan(here)
 	case unlessUnsupported(err) == nil:
 		s.note("transactional ids do not move, since Kafka tells them only from version 3.0 on: %s; upgrade Kafka first", withoutOutcome)
 	case errors.Is(err, coordinated.ErrTooManyIDs):
@@ -129,7 +202,7 @@ func surveyTransactions(ctx context.Context, s *session, mirrors []mirror, copie
 		s.fail("", atSource("read transactional ids", err))
 	}
 	for _, topic := range plan.Hidden {
-		s.note("%s has transactional producers, but the source lists none of their ids, so %s; before the promotion, grant the link Describe on the transactional ids", topic, withoutOutcome)
+		s.note("%s has transactional producers whose ids the source does not list, so %s; grant the link Describe on the transactional ids, then run promote, even if it has run before", topic, withoutOutcome)
 	}
 	for topic, ids := range plan.Withheld {
 		s.note("the last commit of %s does not move without topic %s, whose records are not all here", someIDs(ids), topic)
@@ -150,7 +223,7 @@ func noteTransactionsBack(ctx context.Context, s *session, mirrors ...mirror) {
 	here, err := txnmove.Read(ctx, s.local.Client, mirroredTopics(mirrors))
 	if err != nil {
 		s.note("transactional ids do not move back, and those in use here could not be listed: %s", err)
-	} else if used := here.Plan(func(string) bool { return true }).Used; len(used) > 0 {
+	} else if used := here.Plan(txnmove.Copy{UntilMillis: func(string) int64 { return txnmove.Whole }}).Used; len(used) > 0 {
 		noteNoWayBack(&s.findings, used)
 	}
 }

@@ -3,6 +3,7 @@ package txnmove
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -21,6 +22,20 @@ const (
 	requiredMin, requiredMax = 1000, 10_000
 )
 
+// Copy says which of the source's records this cluster has.
+type Copy struct {
+	// UntilMillis returns the time before which all writes to a topic are here, or Whole, or Missing.
+	UntilMillis func(topic string) int64
+	// FailedOver are the topics that became writable without a check for their last records.
+	FailedOver []string
+}
+
+// Results of Copy.UntilMillis.
+const (
+	Whole   int64 = math.MaxInt64
+	Missing int64 = math.MinInt64
+)
+
 // Plan is what becomes of the source's ids.
 type Plan struct {
 	// Imports has the most needed outcomes first.
@@ -31,7 +46,7 @@ type Plan struct {
 	Open map[string][]string
 	// Withheld has the ids whose last commit may also have records in a topic that is not here, by that topic.
 	Withheld map[string][]string
-	// Hidden are the moving topics that have transactional producers, none of whose ids is listed.
+	// Hidden are the moving topics that have a transactional producer whose id is not listed.
 	Hidden []string
 	// OverLimit counts the outcomes beyond IDsMax.
 	OverLimit int
@@ -44,27 +59,25 @@ type candidate struct {
 	recent bool // in its series
 }
 
-// Plan decides on each id. copied reports whether this cluster has all records of a topic that does not move now.
-func (s *Source) Plan(copied func(topic string) bool) Plan {
+// Plan decides on each id.
+func (s *Source) Plan(here Copy) Plan {
 	p := Plan{Open: map[string][]string{}, Withheld: map[string][]string{}, Hidden: s.hidden()}
 	var candidates []candidate
 	var invalid []coordinated.ImportedID
 	for i := range s.transactions {
 		t := &s.transactions[i]
 		topic := s.movingTopic(t)
-		if topic == "" {
-			if t.Finished() && s.mayBeForgotten(t) {
-				candidates = append(candidates, candidate{Transaction: t})
-			}
+		if topic != "" {
+			p.Used = append(p.Used, t.ID)
+		} else if !t.Finished() || !s.mayBeForgotten(t) {
 			continue
 		}
-		p.Used = append(p.Used, t.ID)
-		switch missing := s.missingTopic(t, copied); {
+		switch missing := s.missingTopic(t, here); {
 		case missing != "":
 			p.Withheld[missing] = append(p.Withheld[missing], t.ID)
 			invalid = append(invalid, importOf(t, txnimport.Invalidate))
 		case t.Finished():
-			candidates = append(candidates, candidate{Transaction: t, used: true})
+			candidates = append(candidates, candidate{Transaction: t, used: topic != ""})
 		case t.State == kmsg.TransactionStateOngoing && !slices.Contains(t.Topics, topic): // it has gone on to other topics
 			invalid = append(invalid, importOf(t, txnimport.Invalidate))
 		default:
@@ -78,6 +91,12 @@ func (s *Source) Plan(copied func(topic string) bool) Plan {
 
 func importOf(t *coordinated.Transaction, action txnimport.Action) coordinated.ImportedID {
 	return coordinated.ImportedID{ID: t.ID, Import: txnimport.Import{Action: action, Outcome: t.Outcome}}
+}
+
+func (c candidate) stored(action txnimport.Action) coordinated.ImportedID {
+	id := importOf(c.Transaction, action)
+	id.NoTopic = !c.used
+	return id
 }
 
 // movingTopic returns one that is in t's open transaction, or else one that t has written to, or "".
@@ -96,10 +115,19 @@ func (s *Source) movingTopic(t *coordinated.Transaction) string {
 }
 
 // missingTopic returns one in which t's last commit may have records that are not here, or "".
-func (s *Source) missingTopic(t *coordinated.Transaction, copied func(string) bool) string {
-	for _, w := range s.writes[t.ProducerID] {
-		if t.Committed() && w.epoch >= int32(t.Epoch) && !s.moving[w.topic] && !copied(w.topic) {
+func (s *Source) missingTopic(t *coordinated.Transaction, here Copy) string {
+	if !t.Committed() {
+		return ""
+	}
+	writes := s.writes[t.ProducerID]
+	for _, w := range writes {
+		if w.epoch >= int32(t.Epoch) && max(t.StartedMillis, w.endedMillis) >= here.UntilMillis(w.topic) {
 			return w.topic
+		}
+	}
+	for _, topic := range here.FailedOver {
+		if len(writes) == 0 && here.UntilMillis(topic) != Whole { // the topic may have forgotten it
+			return topic
 		}
 	}
 	return ""
@@ -112,18 +140,20 @@ func (s *Source) mayBeForgotten(t *coordinated.Transaction) bool {
 	return len(s.writes[t.ProducerID]) == 0 && !wroteUnseen
 }
 
+// hidden leaves out the producers that are newer than the list, and those that have used up their
+// epochs, and so go on with another producer id.
 func (s *Source) hidden() []string {
+	listed := map[int64]bool{}
+	for _, t := range s.transactions {
+		listed[t.ProducerID] = true
+	}
 	topics := map[string]bool{}
-	for _, writes := range s.writes {
+	for producer, writes := range s.writes {
 		for _, w := range writes {
-			if s.moving[w.topic] {
+			expected := w.endedMillis > 0 && w.endedMillis < s.listedMillis && w.epoch < math.MaxInt16-1
+			if s.moving[w.topic] && !listed[producer] && (expected || len(listed) == 0) {
 				topics[w.topic] = true
 			}
-		}
-	}
-	for _, t := range s.transactions {
-		for _, w := range s.writes[t.ProducerID] {
-			delete(topics, w.topic)
 		}
 	}
 	return slices.Sorted(maps.Keys(topics))
@@ -140,9 +170,9 @@ func prioritize(candidates []candidate) (imports []coordinated.ImportedID) {
 			switch n := len(imports); {
 			case n == IDsMax, c.recent != class.recent, c.used != class.used:
 			case n < requiredMin, c.recent && c.used && n < requiredMax:
-				imports = append(imports, importOf(c.Transaction, txnimport.Store))
+				imports = append(imports, c.stored(txnimport.Store))
 			default:
-				imports = append(imports, importOf(c.Transaction, txnimport.StoreIfRoom))
+				imports = append(imports, c.stored(txnimport.StoreIfRoom))
 			}
 		}
 	}

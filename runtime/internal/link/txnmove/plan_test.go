@@ -2,6 +2,7 @@ package txnmove
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -28,7 +29,9 @@ func (s *Source) add(id string, state kmsg.TransactionState, topics ...string) *
 	return &s.transactions[n]
 }
 
-func isCopied(topic string) bool { return topic == "copied" }
+var here = Copy{UntilMillis: func(topic string) int64 {
+	return map[string]int64{"moving": Whole, "copied": Whole, "promoted": 2, "missing": Missing}[topic]
+}}
 
 func idsWith(p Plan, action txnimport.Action) (ids []string) {
 	for _, i := range p.Imports {
@@ -57,7 +60,7 @@ func TestACommitMovesOnlyWithAllItsRecords(t *testing.T) {
 	s.add("open", ongoing).Topics = []string{"missing", "moving"}
 	s.add("committing", kmsg.TransactionStatePrepareCommit, "moving")
 	s.add("open-elsewhere", ongoing, "moving").Topics = []string{"missing"}
-	p := s.Plan(isCopied)
+	p := s.Plan(here)
 	wantNames(t, "stored", idsWith(p, txnimport.Store), "aborted", "forgotten", "split-earlier", "whole")
 	wantNames(t, "invalidated", idsWith(p, txnimport.Invalidate), "open-elsewhere", "split")
 	wantNames(t, "withheld", p.Withheld["missing"], "split")
@@ -70,15 +73,18 @@ func TestARecentCommitInAHiddenTopicStays(t *testing.T) {
 	s.add("forgotten", committed)
 	s.add("known", committed, "moving")
 	s.add("elsewhere", committed)
-	wantNames(t, "stored", idsWith(s.Plan(isCopied), txnimport.Store), "forgotten", "known")
+	wantNames(t, "stored", idsWith(s.Plan(here), txnimport.Store), "forgotten", "known")
 }
 
 func TestATopicWhoseIDsAreNotListedIsNamed(t *testing.T) {
 	s := newSource([]string{"listed", "hidden", "idempotent"})
-	s.add("a", committed, "listed")
-	s.addProducer("hidden", activeProducer{ProducerID: 8, CurrentTxnStartOffset: -1})
+	s.listedMillis = 10
+	s.add("a", committed, "listed", "hidden")
+	s.addProducer("listed", activeProducer{ProducerID: 6, CurrentTxnStartOffset: -1, LastTimestamp: 11})
+	s.addProducer("listed", activeProducer{ProducerID: 7, CurrentTxnStartOffset: -1, LastTimestamp: 1, ProducerEpoch: math.MaxInt16})
+	s.addProducer("hidden", activeProducer{ProducerID: 8, CurrentTxnStartOffset: -1, LastTimestamp: 1})
 	s.addProducer("idempotent", activeProducer{ProducerID: 9, CurrentTxnStartOffset: -1, CoordinatorEpoch: -1})
-	wantNames(t, "hidden", s.Plan(isCopied).Hidden, "hidden")
+	wantNames(t, "hidden", s.Plan(here).Hidden, "hidden")
 }
 
 func TestTheLastCommitOfAQuietJobIsWithinTheLimit(t *testing.T) {
@@ -88,7 +94,7 @@ func TestTheLastCommitOfAQuietJobIsWithinTheLimit(t *testing.T) {
 		s.add(fmt.Sprint("quiet-0-", n+1), kmsg.TransactionStateEmpty)
 		s.add(fmt.Sprint("busy-0-", n), committed, "moving")
 	}
-	p := s.Plan(isCopied)
+	p := s.Plan(here)
 	if len(p.Imports) != IDsMax || p.OverLimit != 1 {
 		t.Errorf("%d ids move and %d stay, want %d and 1", len(p.Imports), p.OverLimit, IDsMax)
 	}
@@ -97,4 +103,16 @@ func TestTheLastCommitOfAQuietJobIsWithinTheLimit(t *testing.T) {
 			t.Errorf("%s is not among the required ids", id)
 		}
 	}
+}
+
+func TestACommitThatACutOverMayHaveMissedStays(t *testing.T) {
+	s := newSource([]string{"promoted"})
+	s.add("in-time", committed, "promoted")
+	s.add("late", committed, "promoted")
+	s.add("forgotten", committed)
+	s.add("empty", kmsg.TransactionStateEmpty)
+	p := s.Plan(Copy{UntilMillis: here.UntilMillis, FailedOver: []string{"copied", "missing"}})
+	wantNames(t, "stored", idsWith(p, txnimport.Store), "empty", "in-time")
+	wantNames(t, "withheld for late writes", p.Withheld["promoted"], "late")
+	wantNames(t, "withheld for a failover", p.Withheld["missing"], "forgotten")
 }

@@ -34,6 +34,8 @@ type Source struct {
 	writes       map[int64][]write // by producer id, one for each topic
 	// oldestMillis is the last write of the longest idle producer that a moving topic remembers.
 	oldestMillis int64
+	// listedMillis is when the ids were asked for.
+	listedMillis int64
 	// partial says that writes may lack some topics that do not move.
 	partial bool
 }
@@ -42,6 +44,8 @@ type Source struct {
 type write struct {
 	topic string
 	epoch int32
+	// endedMillis is the time of its last marker, or 0 while its transaction is open.
+	endedMillis int64
 }
 
 func newSource(moving []string) *Source {
@@ -59,6 +63,7 @@ func Read(ctx context.Context, client *kgo.Client, moving []string) (*Source, er
 		return nil, err
 	}
 	s := newSource(moving)
+	s.listedMillis = time.Now().UnixMilli()
 	seesInternal := slices.ContainsFunc(metadata.Topics, func(t kmsg.MetadataResponseTopic) bool {
 		return t.Topic != nil && *t.Topic == coordinated.TransactionsTopic
 	})
@@ -136,13 +141,18 @@ func (s *Source) addProducer(topic string, p activeProducer) {
 	if !open && p.CoordinatorEpoch < 0 { // it is only idempotent
 		return
 	}
-	if s.moving[topic] && !open && p.LastTimestamp > 0 { // the time of a marker is the broker's
-		s.oldestMillis = min(s.oldestMillis, p.LastTimestamp)
+	var ended int64
+	if !open { // the time of a marker is the broker's
+		ended = p.LastTimestamp
+	}
+	if s.moving[topic] && ended > 0 {
+		s.oldestMillis = min(s.oldestMillis, ended)
 	}
 	writes := s.writes[p.ProducerID]
 	if i := slices.IndexFunc(writes, func(w write) bool { return w.topic == topic }); i >= 0 {
 		writes[i].epoch = max(writes[i].epoch, p.ProducerEpoch)
+		writes[i].endedMillis = max(writes[i].endedMillis, ended)
 	} else {
-		s.writes[p.ProducerID] = append(writes, write{topic, p.ProducerEpoch})
+		s.writes[p.ProducerID] = append(writes, write{topic, p.ProducerEpoch, ended})
 	}
 }
