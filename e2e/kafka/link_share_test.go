@@ -3,9 +3,10 @@ package kafka
 import (
 	"crypto/rand"
 	"fmt"
-	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,11 +26,12 @@ type shareMember struct {
 	group, id    string
 	topicID      [16]byte
 	sessionEpoch int32
+	keys         map[int64]string // of the fetched records, by offset
 }
 
 // joinShareGroup returns when the member has its assignment.
 func (s *site) joinShareGroup(group string) *shareMember {
-	m := &shareMember{site: s, conn: s.client(), group: group, id: rand.Text()[:22]}
+	m := &shareMember{site: s, conn: s.client(), group: group, id: rand.Text()[:22], keys: map[int64]string{}}
 	req := kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: m.id, SubscribedTopicNames: []string{"jobs"}}
 	harness.Until(s.t, group+" has an assignment", func() bool {
 		resp, err := req.RequestWith(s.t.Context(), m.conn)
@@ -65,6 +67,9 @@ func (m *shareMember) fetch() (acquired []kmsg.ShareFetchResponseTopicPartitionA
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
 			acquired = append(acquired, p.AcquiredRecords...)
+			batches := kmsg.FetchResponseTopicPartition{RecordBatches: p.Records}
+			fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &batches, kgo.DefaultDecompressor(), nil)
+			fetched.EachRecord(func(r *kgo.Record) { m.keys[r.Offset] = string(r.Key) })
 		}
 	}
 	return acquired
@@ -93,13 +98,19 @@ func (s *site) workJobs(group, want, outcomes string) {
 	for i, outcome := range outcomes {
 		acks[i].AcknowledgeTypes = []int8{int8(1 + strings.IndexRune("+-x", outcome))}
 	}
-	req := kmsg.ShareAcknowledgeRequest{GroupID: &group, MemberID: &m.id, ShareSessionEpoch: -1, Topics: []kmsg.ShareAcknowledgeRequestTopic{
+	m.acknowledge(acks)
+}
+
+// acknowledge also closes the session.
+func (m *shareMember) acknowledge(acks []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch) {
+	m.t.Helper()
+	req := kmsg.ShareAcknowledgeRequest{GroupID: &m.group, MemberID: &m.id, ShareSessionEpoch: -1, Topics: []kmsg.ShareAcknowledgeRequestTopic{
 		{TopicID: m.topicID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{AcknowledgementBatches: acks}}},
 	}}
-	resp, err := req.RequestWith(s.t.Context(), m.leader)
-	harness.Must(s.t, err)
-	harness.Must(s.t, kerr.ErrorForCode(resp.ErrorCode))
-	harness.Must(s.t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+	resp, err := req.RequestWith(m.t.Context(), m.leader)
+	harness.Must(m.t, err)
+	harness.Must(m.t, kerr.ErrorForCode(resp.ErrorCode))
+	harness.Must(m.t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 }
 
 // beginJobs leaves share groups in each kind of state.
@@ -170,10 +181,7 @@ func TestShareGroupsMoveFromKafkaAndBackWithoutRepeats(t *testing.T) {
 	here := newSite(t)
 	beginJobs(old)
 	old.joinShareGroup("idle").leave()
-	properties := filepath.Join(t.TempDir(), "client.properties")
-	harness.WriteFile(t, properties, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
-		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="alice-secret";`)
-	from := " --from " + kafka.Values["sasl_plaintext"] + " --from-config " + properties
+	from := aliceAt(t, kafka)
 	const grant = "kafka-acls --add --allow-principal User:alice --operation "
 	old.tool(grant + "All --topic * --group * --transactional-id *")
 	old.tool(grant + "Describe --operation DescribeConfigs --cluster")
@@ -207,5 +215,107 @@ func TestShareGroupsMoveFromKafkaAndBackWithoutRepeats(t *testing.T) {
 	here.produce(here.client(), "jobs", "i")
 	for _, group := range append(moved, "untouched") {
 		here.workJobs(group, "6/2 8/1", "++")
+	}
+}
+
+// workByKey has a new member get the records whose keys are the letters of want. It releases some and
+// accepts the others. Like Kafka's client, it acknowledges an offset without a record as a gap.
+func (s *site) workByKey(group, want, release string) {
+	s.t.Helper()
+	const gap, accepted, released = 0, 1, 2
+	m := s.joinShareGroup(group)
+	defer m.leave()
+	var got string
+	var acks []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
+	harness.Until(s.t, group+" gets "+want, func() bool {
+		acquired := m.fetch()
+		for _, r := range acquired {
+			for offset := r.FirstOffset; offset <= r.LastOffset; offset++ {
+				var outcome int8 = accepted
+				if m.keys[offset] == "" {
+					outcome = gap
+				} else if strings.Contains(release, m.keys[offset]) {
+					outcome = released
+				}
+				got += m.keys[offset]
+				acks = append(acks, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{outcome}})
+			}
+		}
+		return len(acquired) == 0 && strings.Contains(got, want[len(want)-1:])
+	})
+	if got != want {
+		s.t.Fatalf("share group %s got %s, want %s", group, got, want)
+	}
+	m.acknowledge(acks)
+}
+
+// addJobs commits a record for each letter of keys, and aborts one between them.
+func (s *site) addJobs(keys string) {
+	s.t.Helper()
+	c := s.client(kgo.TransactionalID("jobs"))
+	defer c.Close()
+	for key := range strings.SplitSeq(keys, "") {
+		s.transact(c, kgo.TryAbort, "jobs", "!")
+		s.transact(c, kgo.TryCommit, "jobs", key)
+	}
+}
+
+// compactJobs returns when the record at offset is gone. It writes aborted records to roll the segment.
+func (s *site) compactJobs(offset int64) {
+	s.t.Helper()
+	c := s.client(kgo.TransactionalID("jobs"))
+	defer c.Close()
+	harness.Until(s.t, "jobs is compacted", func() bool {
+		time.Sleep(time.Second)
+		s.transact(c, kgo.TryAbort, "jobs", "!")
+		return !slices.ContainsFunc(s.dump("jobs", 0), func(line string) bool { return strings.HasPrefix(line, fmt.Sprintf("0@%d ", offset)) })
+	})
+}
+
+func TestShareGroupsMoveBothWaysOverTransactionsAndCompaction(t *testing.T) {
+	_, old := startKafka(t, "kafka")
+	for n, flags := range []string{"", " --copy-back"} {
+		here := newSite(t, "--broker-configs", "log.retention.check.interval.ms=500")
+		holes, untouched := fmt.Sprint("holes-", n), fmt.Sprint("untouched-", n)
+		old.create("jobs", 1, "cleanup.policy=compact", "segment.ms=500", "min.cleanable.dirty.ratio=0")
+		old.addJobs("ab")
+		replaced := old.produce(old.client(), "jobs", "z")
+		old.addJobs("cde")
+		for _, group := range []string{holes, untouched} {
+			old.tool("kafka-configs --alter --add-config share.auto.offset.reset=earliest,share.isolation.level=read_committed --group " + group)
+			old.until("kafka-configs --describe --group "+group, "earliest")
+			old.workByKey(group, "abzcde", "bzd")
+		}
+		old.addJobs("z")
+		old.compactJobs(replaced)
+
+		here.sluice(0, "was created", "link create old --from "+old.addr)
+		here.sluice(0, "now writable", "link promote old --topics jobs"+flags)
+		replaced = here.produce(here.client(), "jobs", "f")
+		if flags != "" {
+			old.until("kafka-get-offsets --topic jobs", fmt.Sprint("jobs:0:", replaced+1))
+		}
+		here.addJobs("fgh")
+		here.compactJobs(replaced)
+		here.workByKey(holes, "bdzfgh", "dgh")
+		here.sluice(1, holes+" has acknowledged 3 records", "link rollback old --topics jobs --timeout 5s")
+		here.workByKey(holes, "dgh", "gh")
+		here.sluice(0, "", "link rollback old --topics jobs")
+
+		old.addJobs("ij")
+		if flags != "" { // Kafka has got both records with that key
+			old.compactJobs(replaced)
+		}
+		old.workByKey(holes, "ghij", "gi")
+		old.workByKey(untouched, "bdzfghij", "dh")
+
+		here.tool("kafka-topics --delete --topic jobs")
+		here.until("kafka-topics --list", "jobs")
+		here.sluice(0, "now writable", "link promote old")
+		here.addJobs("k")
+		here.workByKey(holes, "gik", "")
+		here.workByKey(untouched, "dhk", "")
+		here.node.Stop()
+		old.tool("kafka-topics --delete --topic jobs")
 	}
 }
