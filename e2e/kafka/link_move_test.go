@@ -123,10 +123,12 @@ func (m *move) repeat(command string) (said string) {
 	return said
 }
 
-// plan returns the output of link plan, for its notes on the way back.
+// plan returns the output of link plan. It asks an empty node, since the cluster has the topics already.
 func (m *move) plan() string {
-	command := "link plan --from " + m.old.brokers.Values["sasl_ssl"] + " --from-config " + m.old.brokers.ClientProperties("alice")
-	out, errs, _ := harness.Call(m.t, m.args(m.cluster.Nodes[1], command)...) // it objects that the topics are here already
+	empty := harness.NewKafkaNode(m.t)
+	defer empty.Stop()
+	out, errs, _ := harness.Call(m.t, "link", "plan", "--topics", m.topics, "--server", empty.Data(),
+		"--from", m.old.brokers.Values["sasl_ssl"], "--from-config", m.old.brokers.ClientProperties("alice"))
 	m.t.Log(out + errs)
 	return out + errs
 }
