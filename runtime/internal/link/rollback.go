@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/linkapi"
@@ -47,13 +48,15 @@ func rollback(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi
 	for _, names := range nameLists(choice.own) {
 		s.note("topics that were created here do not go back: %s", names)
 	}
-	if err := a.check(ctx); err != nil {
-		return r, err
+	var clients []string
+	if err = a.check(ctx); err == nil {
+		clients, err = a.watchClients(ctx)
 	}
-	clients, err := a.watchClients(ctx)
 	switch {
+	case kerr.IsRetriable(err): // an election on either side
+		return linkapi.LinkResult{Waiting: []string{describe(err)}}, nil
 	case err != nil:
-		return r, fmt.Errorf("read the offsets here: %w", err)
+		return r, err
 	case q.DryRun:
 		return a.dryRunResult(ctx, clients), nil
 	case len(clients) > 0:
@@ -140,7 +143,10 @@ func (a *rollbackAttempt) lookHere(ctx context.Context) (activity, error) {
 	groups, groupsErr := readGroups(ctx, a.session, a.local, a.moving)
 	stable, stableErr := a.local.listAll(ctx, lastStable, ids)
 	ends, endsErr := a.local.listAll(ctx, highWatermark, ids)
-	return activity{ends, stable, groups}, cmp.Or(groupsErr, stableErr, endsErr)
+	if err := cmp.Or(groupsErr, stableErr, endsErr); err != nil {
+		return activity{}, fmt.Errorf("read the offsets here: %w", err)
+	}
+	return activity{ends, stable, groups}, nil
 }
 
 func (a *rollbackAttempt) dryRunResult(ctx context.Context, clients []string) linkapi.LinkResult {
