@@ -199,7 +199,7 @@ func moveShareGroup(t *testing.T, m *move) {
 		return stopFeed
 	}
 	stopFeed := work(m.old, "release") // leaves accepted jobs behind unfinished ones
-	harness.MustContain(t, m.plan(), "share group")
+	harness.MustContain(t, m.plan(), "only the start offsets of share group workers")
 	m.promote(func() {
 		stopByFile(t, app, stopFile)
 		input.transact(m.old, "jobs")
