@@ -50,7 +50,7 @@ const (
 	connectionBudget = "memory budget: raise --memory-budget"
 )
 
-// The 64ths of the budget that MakeRoomForLinks divides anew.
+// The 64ths of the budget that MakeRoomForLinks redistributes.
 const produceParts, fetchParts, linkParts = 10, 9, 4
 
 // NewMemory splits a budget of so many bytes. Parts of it become the limits
