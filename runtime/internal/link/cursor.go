@@ -78,6 +78,12 @@ func (c *cursor) fetchOffset() int64 {
 	return max(int64(from), c.sourceStart)
 }
 
+// needsRecords reports whether a log that ends at end needs room in a response. One that has caught
+// up does too while its last batch is not compared, or a busy partition could always take that room.
+func (c *cursor) needsRecords(end record.Offset, sourceEnd int64) bool {
+	return sourceEnd > int64(end) || c.last != nil && sourceEnd > c.fetchOffset()
+}
+
 // failed backs off, and reports whether err is a problem for the user.
 func (c *cursor) failed(now time.Time, err error) bool {
 	c.checked = time.Time{}

@@ -166,3 +166,11 @@ func restores(seconds ...int64) doubt {
 	}
 	return doubtAbout(linkmeta.Source{Lineage: followed}, linkmeta.Export{Lineage: source})
 }
+
+func TestALogThatHasCaughtUpGetsATurnUntilItIsCompared(t *testing.T) {
+	c := cursor{next: 16, last: record.Blank(15, 16, 0)}
+	wantEqual(t, "before the comparison", c.needsRecords(16, 16), true)
+	c.appended(time.Time{}, route{}, appendStep{})
+	wantEqual(t, "after it", c.needsRecords(16, 16), false)
+	wantEqual(t, "behind", c.needsRecords(16, 17), true)
+}

@@ -53,8 +53,10 @@ func (m mirror) undrained(reports map[partition.ID]replicaReport, ends offsets) 
 		switch r := reports[id]; {
 		case r.Progress.Problem != "":
 			return fmt.Errorf("partition %d: %s", id.Index, r.Progress.Problem)
-		case r.End != ends[id] || r.Stable != r.End || !r.Progress.Checked:
+		case r.End != ends[id] || r.Stable != r.End:
 			lag = cmp.Or(lag, fmt.Errorf("partition %d %w: offset %d of %d", id.Index, errStillCopied, r.Stable, ends[id]))
+		case !r.Progress.Checked:
+			lag = cmp.Or(lag, fmt.Errorf("partition %d %w: its new leader here has yet to compare the last records with the source", id.Index, errStillCopied))
 		}
 	}
 	return lag

@@ -235,7 +235,7 @@ func (f *fetcher) round(ctx context.Context, source *cluster, buffer *linkmem.Bu
 	f.relocate(ctx, source, doubts, refused)
 	appends.Wait()
 	for i, a := range answers {
-		if a != nil && a.HighWatermark > int64(claimed[i].HighWatermark()) {
+		if a != nil && claimed[i].needsRecords(claimed[i].HighWatermark(), a.HighWatermark) {
 			if behind = size > 0; claimed[i].HighWatermark() == claimed[i].next && i > 0 {
 				return i, behind
 			}
