@@ -128,6 +128,9 @@ func (p topicPlanner) configure(plan *topicPlan, m mirror, described []kmsg.Desc
 		described = settings.ForStandby(described)
 		m.PromotedBy = mirror{Mirror: p.export.Mirrors[m.Topic]}.promotingLink()
 	}
+	if local, exists := p.local.Topic(m.Topic); exists && !p.link.Standby {
+		described = settings.WithoutOverridden(described, local.Configs, p.mirrors[m.Topic].Configs)
+	}
 	values := settings.OfTopic(described, p.defaultOf)
 	m.Configs = p.usable(m.Topic, values)
 	m.Origin = p.export.Cluster

@@ -105,6 +105,9 @@ func (c Comparison) explain(name string, m mismatch) string {
 	if onlyForNewTopics(name) {
 		text += ", which matters for new topics"
 	}
+	if name == "min.insync.replicas" {
+		return text + "; a write here always needs a majority of the replicas, so set it only if you need more"
+	}
 	if name == allowEveryone && m.here.text != "true" { // a link copies no grant on the cluster
 		text += "; before you turn it on, add an ACL on this cluster itself, or everyone may administer it"
 	}

@@ -143,7 +143,7 @@ func TestEveryBrokerConfigOfKafkaIsComparedOrConcernsNoClient(t *testing.T) {
 func TestEveryBrokerDefaultWithAnEffectMovesWithItsTopic(t *testing.T) {
 	for _, c := range configs.Topic {
 		ofTier := strings.HasPrefix(c.Name, "remote.") || strings.HasPrefix(c.Name, "local.")
-		want := len(c.Synonyms) > 0 && !c.Passive && c.Only == "" && !ofTier
+		want := len(c.Synonyms) > 0 && !c.Passive && c.Only == "" && !ofTier && c.Name != "min.insync.replicas"
 		if got := slices.Contains(slices.Concat(topicBehaviour, topicSegments, topicTuning), c.Name); got != want {
 			t.Errorf("%s is inherited: %v, want %v", c.Name, got, want)
 		}

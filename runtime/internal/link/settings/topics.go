@@ -24,8 +24,9 @@ var (
 	// topicSegments decide how long Kafka keeps records beyond their retention, and so does a promoted topic.
 	topicSegments = []string{"segment.bytes", "segment.ms"}
 	// topicTuning moves only if the source has changed it, so that Kafka's defaults do not undo this cluster's tuning.
+	// min.insync.replicas is left out: it was chosen for the source's replication factor, and a write needs a majority anyway.
 	topicTuning = []string{
-		"min.insync.replicas", "flush.messages", "flush.ms", "min.cleanable.dirty.ratio", "segment.jitter.ms",
+		"flush.messages", "flush.ms", "min.cleanable.dirty.ratio", "segment.jitter.ms",
 		"compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
 	}
 )
@@ -51,6 +52,16 @@ func OfTopic(described []kmsg.DescribeConfigsResponseResourceConfig, defaultHere
 		}
 	}
 	return set
+}
+
+// WithoutOverridden leaves out the defaults of the source's brokers for which the copy has another
+// value of its own: one that is set here, and that the link has not copied.
+func WithoutOverridden(described []kmsg.DescribeConfigsResponseResourceConfig, setHere, copied map[string]string) []kmsg.DescribeConfigsResponseResourceConfig {
+	return slices.DeleteFunc(slices.Clone(described), func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+		own, isSet := setHere[c.Name]
+		_, isCopied := copied[c.Name]
+		return c.Source != kmsg.ConfigSourceDynamicTopicConfig && isSet && !isCopied && own != textOf(c)
+	})
 }
 
 // TopicDifferences describes the configs by which a topic keeps or accepts other records here than at the source.
