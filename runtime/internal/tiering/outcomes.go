@@ -3,6 +3,7 @@ package tiering
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -14,9 +15,14 @@ import (
 // node has them: any other may be followed by transactions that are lost (see coordinated.Register).
 type outcomes map[string]txnimport.Outcome
 
-// readOutcomes returns none rather than cost a stopping node its point.
+// readOutcomes returns none rather than cost a stopping node its point, so it takes at most a
+// tenth of the time that is left.
 func readOutcomes(ctx context.Context, e *env) outcomes {
-	ctx, cancel := context.WithTimeout(ctx, stuckMax)
+	timeout := stuckMax
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, time.Until(deadline)/10)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var list []coordinated.Transaction
 	client, err := e.Client(kgo.ClientID("sluice-tier"))
