@@ -40,3 +40,61 @@ func TestACopyBackSurvivesKillsAndALateWriteHoldsUpOnlyItsTopic(t *testing.T) {
 	harness.MustContain(t, strings.Join(old.dump("late", 1), "\n"), `0@1 "forgotten"`, `0@2 "second"`, "end 3")
 	old.wantCommitted("audit", "late", 1)
 }
+
+func TestARollbackRefusesGroupsThatWouldSkipOrRepeatRecords(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	for _, name := range []string{"rewound", "running", "plain"} {
+		old.create(name, 1)
+		old.commit(name, name, old.produce(old.client(), name, "a", "b", "c")+1)
+	}
+	here.sluice(0, "mirrors 3 topics", "link create old --from "+old.addr)
+	here.sluice(0, "now writable", "link promote old")
+	here.commit("rewound", "rewound", 1)
+	here.commit("running", "running", here.produce(here.client(), "running", "d")+1)
+	member := old.joinGroup("running", "running")
+
+	refusals := []string{"group rewound is further at the source", "group running has members at the source"}
+	harness.MustContain(t, here.sluice(1, "nothing was changed", "link rollback old --dry-run"), refusals...)
+	harness.MustContain(t, here.sluice(1, "have gone back: plain", "link rollback old"), refusals...)
+	harness.MustContain(t, strings.Join(old.dump("running", 1), "\n"), "end 3")
+	member.Close()
+	here.sluice(0, "goes back to where it is here", "link rollback old --force")
+	old.wantCommitted("rewound", "rewound", 1)
+	old.wantCommitted("running", "running", 4)
+}
+
+func TestACopyBackTrimsOnlyWhatIsDeletedHereAndReadAtTheSource(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	starts := map[string]string{"app-repartition": "start 2", "audited-repartition": "start 1", "unread-repartition": "start 0", "orders": "start 0"}
+	for topic := range starts {
+		old.create(topic, 1, "retention.ms=-1")
+	}
+	here.sluice(0, "mirrors 4 topics", "link create old --groups app --from "+old.addr)
+	here.sluice(0, "now writable", "link promote old --copy-back")
+	producer := here.client(kgo.TransactionalID("app"))
+	for topic := range starts {
+		here.transact(producer, kgo.TryCommit, topic, "a", "b")
+		here.transact(producer, kgo.TryCommit, topic, "c", "d")
+		if topic != "unread-repartition" {
+			here.commit("app", topic, 4)
+		}
+	}
+	old.commit("audit", "audited-repartition", 1)
+	old.until("group describe app", "app-repartition 0 3 4", "audited-repartition 0 3 4", "orders 0 3 4")
+	here.until("link list", "promoted 4 0 0 0")
+	here.commit("app", "app-repartition", 3) // a rewind follows
+	old.until("group describe app", "app-repartition 0 2 4")
+	for topic := range starts {
+		here.trim(topic, 3)
+	}
+	here.node.Kill() // a new copier trims at once
+	here.node.Start()
+	old.until("kafka-get-offsets --time earliest", "app-repartition:0:2", "audited-repartition:0:1")
+	for topic, start := range starts {
+		harness.MustContain(t, strings.Join(old.dump(topic, 1), "\n"), start, `0@2 "c"`, "end 4")
+	}
+}

@@ -244,7 +244,19 @@ var (
 const readUncommitted, readCommitted int8 = 0, 1
 
 // list returns the offsets that it could get, and an error unless those are all.
-func (c *cluster) list(ctx context.Context, which bound, ids []partition.ID) (found offsets, err error) {
+func (c *cluster) list(ctx context.Context, which bound, ids []partition.ID) (offsets, error) {
+	return listOffsets(which, ids, func(req kmsg.Request) []kgo.ResponseShard { return c.RequestSharded(ctx, req) })
+}
+
+// listAt is list for the partitions of one leader. It asks no other broker for metadata.
+func (c *cluster) listAt(ctx context.Context, leader int32, which bound, ids []partition.ID) (offsets, error) {
+	return listOffsets(which, ids, func(req kmsg.Request) []kgo.ResponseShard {
+		resp, err := c.Broker(int(leader)).RetriableRequest(ctx, req)
+		return []kgo.ResponseShard{{Resp: resp, Err: err}}
+	})
+}
+
+func listOffsets(which bound, ids []partition.ID, send func(kmsg.Request) []kgo.ResponseShard) (found offsets, err error) {
 	found = offsets{}
 	for some := range slices.Chunk(ids, requestPartitions) {
 		req := kmsg.NewPtrListOffsetsRequest()
@@ -257,7 +269,7 @@ func (c *cluster) list(ctx context.Context, which bound, ids []partition.ID) (fo
 			p.Partition, p.Timestamp = id.Index, which.timestamp
 			t.Partitions = append(t.Partitions, p)
 		}
-		for _, shard := range c.RequestSharded(ctx, req) {
+		for _, shard := range send(req) {
 			if shard.Err != nil {
 				err = shard.Err
 				continue

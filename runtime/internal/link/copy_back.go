@@ -50,10 +50,14 @@ func (c *copyBack) refresh(ctx context.Context) error {
 	defer cancel()
 	source, local, err := bothSides(ctx, c.s)
 	if err == nil {
-		source.throttle = c.source.throttle
-		c.source.side, c.local.side = source, local
+		c.use(source, local)
 	}
 	return err
+}
+
+func (c *copyBack) use(source, local side) {
+	source.throttle = c.source.throttle
+	c.source.side, c.local.side = source, local
 }
 
 // partitions returns those of m that the source has, and an error unless they are all.
@@ -98,6 +102,9 @@ func (f *findings) noteDifferences(s *Service, m mirror, progress func(partition
 		}
 		if p.Lost.Count > 0 && !trimsItself(m.Topic) {
 			f.note("%s: %d of the offsets %d to %d were deleted here before they were copied back, so the source lacks their records", id, p.Lost.Count, p.Lost.From, p.Lost.To-1)
+		}
+		if p.Expired {
+			f.note("%s: keys that retention or a trim has removed here stay at the source until they expire there, even if they were deleted later", m.Topic)
 		}
 		if p.Late.Count > 0 {
 			f.note("%s: %d of the offsets %d to %d at the source have late writes that are not here; this cluster's records follow them", id, p.Late.Count, p.Late.From, p.Late.To-1)

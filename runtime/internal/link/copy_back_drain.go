@@ -30,19 +30,21 @@ type backDrain struct {
 	*copyBack
 	mirrors  []mirror
 	failed   map[string]error
+	request  linkapi.LinkRequest
 	patience time.Duration
 }
 
-func newBackDrain(s *session, mirrors []mirror, force bool, patience time.Duration) *backDrain {
-	return &backDrain{newCopyBack(s, copyback.Options{Force: force}), slices.Clone(mirrors), map[string]error{}, patience}
+func newBackDrain(s *session, mirrors []mirror, q linkapi.LinkRequest, patience time.Duration) *backDrain {
+	return &backDrain{newCopyBack(s, copyback.Options{Force: q.Force}), slices.Clone(mirrors), map[string]error{}, q, patience}
 }
 
 // drainBack brings the source up to the ends of frozen topics, and commits their groups' offsets
-// there. With force it appends after records that other producers have written to the source.
-func drainBack(ctx context.Context, s *session, mirrors []mirror, ends map[partition.ID]replicaReport, force bool) drained {
+// there. With Force it appends after records that other producers have written to the source.
+func drainBack(ctx context.Context, s *session, mirrors []mirror, ends map[partition.ID]replicaReport, q linkapi.LinkRequest) drained {
 	_ = s.control().Enable(ctx, controller.FeatureCutover) // see checkpointStore.unstored
 	s.syncOf(s.link.Name).back.interruptStep()
-	d := newBackDrain(s, mirrors, force, drainPatience)
+	d := newBackDrain(s, mirrors, q, drainPatience)
+	defer d.Release()
 	d.check(ctx)
 	_, _ = d.trackGroups(ctx, d.mirrors) // it only speeds up their translation
 	d.repeat(ctx, d.copy, func(id partition.ID, p copyback.Progress) bool { return p.Local >= ends[id].End && !p.Suspect })
@@ -99,7 +101,7 @@ func (d *backDrain) repeat(ctx context.Context, step func(context.Context) (more
 		}
 		d.assign()
 		more := step(ctx)
-		if now := d.left(d.mirrors...); now != left {
+		if now := d.left(d.mirrors...); now != left || more {
 			left, moved = now, time.Now()
 		}
 		d.drop(func(m mirror) error {
@@ -140,7 +142,7 @@ func (d *backDrain) drop(failure func(mirror) error) {
 }
 
 func isFinal(err error) bool {
-	return !isTransient(err) || isDiverged(err) || errors.Is(err, errNotCoordinator)
+	return !isTransient(err) || isDiverged(err) || isGroupRefusal(err) || errors.Is(err, errNotCoordinator)
 }
 
 // failure returns an error of m that is not worth another retry.
@@ -156,9 +158,10 @@ func (d *backDrain) failure(m mirror) error {
 // finishGroups returns how many groups go on at the source where they were here.
 func (d *backDrain) finishGroups(ctx context.Context) int {
 	d.s.progress("copying the group offsets back")
-	var last groupsCopied
+	var last *groupsBack
 	_ = retry(ctx, cutoverWait, func() error {
-		last = d.copyGroups(ctx, d.mirrors)
+		last = d.translateGroups(ctx, d.mirrors, &d.request)
+		last.commit(ctx)
 		for _, err := range last.failed {
 			if !isFinal(err) {
 				_ = d.refresh(ctx) // the next attempt tells
@@ -174,8 +177,14 @@ func (d *backDrain) finishGroups(ctx context.Context) int {
 
 // previewBack adds the notes and problems, by topic, that drainBack would meet. It changes nothing.
 func previewBack(ctx context.Context, s *session, mirrors []mirror, limits map[string]copyback.Limits, q linkapi.LinkRequest) {
-	d := newBackDrain(s, mirrors, q.Force, stepTimeout)
+	d := newBackDrain(s, mirrors, q, stepTimeout)
+	// The source comes first, or the continuous copy could make a group seem further there.
+	ours, _ := readGroups(ctx, s, s.local, mirrors) // the rollback's own checks report errors
+	theirs, _ := groupsAtSource(ctx, s, ours)
 	d.check(ctx)
+	groups := d.translateGroups(ctx, d.mirrors, &q)
+	groups.check(theirs)
+	s.problems = append(s.problems, groups.problems...)
 	d.checkLimits(ctx, limits)
 	for _, m := range mirrors {
 		s.fail(m.Topic, d.failed[m.Topic])
@@ -188,13 +197,7 @@ func previewBack(ctx context.Context, s *session, mirrors []mirror, limits map[s
 		s.noteDifferences(s.Service, m, d.Progress)
 		d.noteRest(ctx, m)
 	}
-	ours, _ := readGroups(ctx, s, s.local, d.mirrors) // the rollback's own checks report errors
-	theirs, _ := listGroups(ctx, s, s.source)
-	for name, g := range theirs {
-		if g.active && ours[name] != nil {
-			s.noteRunningAtSource(ours[name])
-		}
-	}
+	s.addNotes(groups.findings)
 }
 
 // noteRest describes what is not copied yet, from a sample of its first records.

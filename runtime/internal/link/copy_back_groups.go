@@ -3,39 +3,64 @@ package link
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
+	"errors"
+	"fmt"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
 )
 
-// groupsCopied is the outcome of one copy of the group offsets to the source.
-type groupsCopied struct {
-	findings
-	groups int              // that go on at the source where they are here
-	failed map[string]error // by topic
+const noOffset = -1
+
+// These refuse a topic's rollback. While it is promoted they are notes.
+var (
+	errGroupRuns     = errors.New("has members at the source, so its offsets cannot be copied back; stop them, or let it repeat records with rollback --allow-active-groups")
+	errGroupConflict = errors.New("is further at the source; if it has read on there, delete its offsets here, and if it was rewound here, use rollback --force")
+)
+
+func isGroupRefusal(err error) bool {
+	return errors.Is(err, errGroupRuns) || errors.Is(err, errGroupConflict)
 }
 
 // backOffset is one partition of one group, in the source's offsets.
 type backOffset struct {
 	translated int64
-	atSource   int64 // -1 if it has none
-	ours       bool  // the link has put it there
+	atSource   int64 // or noOffset
+	copied     int64 // what the link has last put there, or noOffset if this node does not know
+	running    bool  // it has members at the source
 	late       copyback.Range
 }
 
-// decide returns where the group goes on at the source.
-func (o backOffset) decide() int64 {
-	want := o.translated
+// decide returns where the group goes on at the source. In a conflict it is further there, and may
+// have read on there or have been rewound here.
+func (o backOffset) decide() (want int64, conflict bool) {
+	want = o.translated
 	if o.late.Count > 0 && o.atSource < o.late.To { // it has not read the late writes
 		want = min(want, o.late.From)
 	}
-	if o.ours {
-		return want
+	switch {
+	case o.atSource == noOffset, o.atSource == o.copied:
+		return want, false
+	case o.translated == o.copied, o.running, o.atSource > o.late.From && o.atSource <= o.late.To: // it reads there
+		return max(want, o.atSource), false
 	}
-	return max(want, o.atSource)
+	return want, o.atSource > want
+}
+
+// groupsBack is one copy of the group offsets to the source. It does not use the copier, which may go on meanwhile.
+type groupsBack struct {
+	s          *session
+	ours       map[string]*group
+	translated map[copyback.At]int64
+	progress   map[partition.ID]copyback.Progress
+	// rollback is nil for the continuous copy.
+	rollback *linkapi.LinkRequest
+
+	findings
+	groups int              // that go on at the source where they are here
+	failed map[string]error // by topic
 }
 
 // trackGroups reads the groups here, and tells the copier where they are.
@@ -55,114 +80,162 @@ func (c *copyBack) trackGroups(ctx context.Context, mirrors []mirror) (map[strin
 	return groups, locally("read the group offsets", err)
 }
 
-// copyGroups commits the translated offsets of the groups of mirrors at the source.
-func (c *copyBack) copyGroups(ctx context.Context, mirrors []mirror) groupsCopied {
-	result := groupsCopied{failed: map[string]error{}}
-	groups, err := c.trackGroups(ctx, mirrors)
-	for _, m := range mirrors {
-		result.failTopic(m.Topic, err)
-	}
-	if len(groups) == 0 {
-		return result
+// translateGroups begins a copy of the offsets for mirrors.
+func (c *copyBack) translateGroups(ctx context.Context, mirrors []mirror, rollback *linkapi.LinkRequest) *groupsBack {
+	ours, err := c.trackGroups(ctx, mirrors)
+	b := &groupsBack{s: c.s, ours: ours, rollback: rollback, progress: map[partition.ID]copyback.Progress{}, failed: map[string]error{}}
+	if err == nil {
+		b.state().forgetCommits(mirrors, ours)
 	}
 	_, release := c.s.Memory.ReserveShare(copyBackBytes)
-	translated, failed := c.Translate(ctx)
-	release()
-	for id, err := range failed {
-		result.failTopic(id.Topic, err)
+	defer release()
+	var failed map[partition.ID]error
+	b.translated, failed = c.Translate(ctx)
+	for _, id := range partitionsOf(mirrors...) {
+		b.progress[id] = c.Progress(id)
+		if err := cmp.Or(err, failed[id]); err != nil {
+			b.failed[id.Topic] = err
+		}
+	}
+	return b
+}
+
+func (b *groupsBack) state() *backState { return &b.s.syncOf(b.s.link.Name).back }
+
+func (b *groupsBack) key(g *group, id partition.ID) groupPartition {
+	return groupPartition{g.name, id, b.s.view().mirrors[id.Topic].Created}
+}
+
+// groupsAtSource returns the counterparts of ours. With an error they are not all.
+func groupsAtSource(ctx context.Context, s *session, ours map[string]*group) (map[string]*group, error) {
+	theirs := map[string]*group{}
+	if len(ours) == 0 {
+		return theirs, nil
+	}
+	listing, cancel := context.WithTimeout(ctx, suspectAfter)
+	defer cancel()
+	listed, _ := listGroups(listing, s, s.source) // a commit also tells of members
+	for name, g := range ours {
+		theirs[name] = g.empty()
+		theirs[name].active = listed[name] != nil && listed[name].active
+	}
+	return theirs, atSource("read the group offsets", fetchCommits(ctx, s.source, theirs))
+}
+
+// commit writes the offsets that differ at the source.
+func (b *groupsBack) commit(ctx context.Context) {
+	if len(b.ours) == 0 {
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	theirs := map[string]*group{}
-	for name, g := range groups {
-		theirs[name] = g.empty()
-	}
-	unread := atSource("read the group offsets", fetchCommits(ctx, c.s.source, theirs))
-	stale := c.store.Confirm(ctx)
+	theirs, unread := groupsAtSource(ctx, b.s, b.ours)
+	stale := checkpointStore{service: b.s.Service}.Confirm(ctx)
 	var updates []*group
-	for name, g := range groups {
+	for name, g := range b.ours {
 		if theirs[name] == nil || stale != nil {
-			result.failGroup(g, cmp.Or(stale, unread))
-		} else if update, follows := c.planGroup(&result.findings, g, theirs[name], translated); len(update.commits) > 0 {
+			b.failGroup(g, cmp.Or(stale, unread))
+			continue
+		}
+		update, equal := b.plan(g, theirs[name])
+		b.remember(equal)
+		if len(update.commits) > 0 {
 			updates = append(updates, update)
-		} else if follows {
-			result.groups++
+		} else if len(equal.commits) > 0 {
+			b.groups++
 		}
 	}
-	c.commitGroups(ctx, &result, updates)
-	if err == nil {
-		c.s.syncOf(c.s.link.Name).back.forgetCommits(mirrors, groups)
-	}
-	return result
-}
-
-// planGroup returns the offsets to commit, and whether some are at the source already.
-func (c *copyBack) planGroup(f *findings, ours, theirs *group, translated map[copyback.At]int64) (update *group, follows bool) {
-	update = ours.empty()
-	state := &c.s.syncOf(c.s.link.Name).back
-	for id, at := range ours.commits {
-		offset, ok := translated[copyback.At{ID: id, Offset: at.offset}]
-		if !ok {
-			continue
-		}
-		progress, there := c.Progress(id), theirs.commits[id]
-		o := backOffset{translated: offset, atSource: -1, late: progress.Late}
-		if theirs.has(id) {
-			o.atSource, o.ours = there.offset, state.hasCommitted(ours.name, id, there.offset)
-		}
-		want := o.decide()
-		if want > offset {
-			f.note("group %s is further at the source, and keeps its offsets for %s there; if it was rewound here, rewind it there too", ours.name, id.Topic)
-			continue
-		}
-		if want < offset {
-			f.note("group %s goes on before the late writes to %s, and reads the records after them again", ours.name, id.Topic)
-		}
-		if want != o.atSource || at.metadata != there.metadata {
-			update.commits[id] = commit{offset: want, metadata: at.metadata}
-			continue
-		}
-		if follows = true; want == offset {
-			state.noteCommit(ours.name, id, want)
-		}
-	}
-	return update, follows
-}
-
-func (c *copyBack) commitGroups(ctx context.Context, result *groupsCopied, updates []*group) {
-	state := &c.s.syncOf(c.s.link.Name).back
-	for i, err := range concurrently(updates, func(g *group) error { return g.commitTo(ctx, c.s.source) }) {
+	for i, err := range concurrently(updates, func(g *group) error { return g.commitTo(ctx, b.s.source) }) {
 		switch g := updates[i]; {
 		case coordinated.HasMembers(err):
-			result.noteRunningAtSource(g)
+			b.refuseRunning(g, theirs[g.name])
 		case err != nil:
-			result.failGroup(g, atSource("write", err))
+			b.failGroup(g, atSource("write", err))
+			for id := range g.commits { // the source may have stored it
+				b.state().noteCommit(b.key(g, id), noOffset)
+			}
 		default:
-			result.groups++
-			for id, at := range g.commits {
-				state.noteCommit(g.name, id, at.offset)
+			b.groups++
+			b.remember(g)
+		}
+	}
+}
+
+// check finds what commit would refuse once all records are copied. It changes nothing.
+func (b *groupsBack) check(theirs map[string]*group) {
+	for at := range b.translated { // at most so many records are yet to come before it
+		p := b.progress[at.ID]
+		b.translated[at] += max(min(at.Offset, p.End)-p.Local, 0)
+	}
+	for name, g := range b.ours {
+		if there := theirs[name]; there != nil {
+			if update, _ := b.plan(g, there); there.active {
+				b.refuseRunning(update, there)
 			}
 		}
 	}
 }
 
-func (r *groupsCopied) failTopic(topic string, err error) {
-	if err != nil {
-		r.failed[topic] = err
+// plan returns the offsets to commit, and those that the source has already.
+func (b *groupsBack) plan(ours, theirs *group) (update, equal *group) {
+	update, equal = ours.empty(), ours.empty()
+	for id, at := range ours.commits {
+		offset, ok := b.translated[copyback.At{ID: id, Offset: at.offset}]
+		if !ok {
+			continue
+		}
+		o := backOffset{translated: offset, atSource: noOffset, copied: b.state().lastCommit(b.key(ours, id)), running: theirs.active, late: b.progress[id].Late}
+		if theirs.has(id) {
+			o.atSource = theirs.commits[id].offset
+		}
+		want, conflict := o.decide()
+		if want < offset && o.late.Count > 0 {
+			b.note("group %s goes on before the late writes to %s, and reads the records after them again", ours.name, id.Topic)
+		}
+		switch next := (commit{want, at.metadata}); {
+		case conflict && (b.rollback == nil || !b.rollback.Force):
+			b.refuse(id.Topic, fmt.Errorf("group %s %w", ours.name, errGroupConflict), b.rollback == nil)
+		case conflict:
+			b.note("group %s was further in %s at the source, and goes back to where it is here", ours.name, id.Topic)
+			update.commits[id] = next
+		case want == o.atSource && want != offset:
+			b.note("group %s has read on at the source, and keeps its offsets for %s there", ours.name, id.Topic)
+		case theirs.has(id) && theirs.commits[id] == next:
+			equal.commits[id] = next
+		default:
+			update.commits[id] = next
+		}
+	}
+	return update, equal
+}
+
+func (b *groupsBack) remember(g *group) {
+	for id, at := range g.commits {
+		b.state().noteCommit(b.key(g, id), at.offset)
 	}
 }
 
-func (r *groupsCopied) failGroup(g *group, err error) {
-	for id := range g.commits {
-		r.failTopic(id.Topic, err)
+// refuseRunning names the topics in which members keep the group from the offsets of update.
+func (b *groupsBack) refuseRunning(update, theirs *group) {
+	tolerated := b.rollback == nil || b.rollback.AllowActive || b.rollback.DryRun
+	for id, at := range update.commits {
+		if !theirs.has(id) || theirs.commits[id].offset != at.offset {
+			b.refuse(id.Topic, fmt.Errorf("group %s %w", update.name, errGroupRuns), tolerated)
+		}
 	}
 }
 
-func (f *findings) noteRunningAtSource(g *group) {
-	topics := map[string]bool{}
-	for id := range g.commits {
-		topics[id.Topic] = true
+func (b *groupsBack) refuse(topic string, err error, tolerated bool) {
+	if tolerated {
+		b.note("%s: %s", topic, err)
+		return
 	}
-	f.note("group %s is running at the source, and keeps its offsets for %s there; it repeats what it has read here, unless it stops there during the rollback",
-		g.name, firstFew(slices.Sorted(maps.Keys(topics)), ", "))
+	b.failed[topic] = err
+	b.fail(topic, err)
+}
+
+func (b *groupsBack) failGroup(g *group, err error) {
+	for id := range g.commits {
+		b.failed[id.Topic] = err
+	}
 }

@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,16 +33,44 @@ func locally(doing string, err error) error {
 	return fmt.Errorf("%s here: %w", doing, err)
 }
 
-// Ends implements copyback.Log.
+// Ends implements copyback.Log. Once one broker has answered it soon gives up on the others, so that
+// one that hangs holds up only its own partitions.
 func (l *wireLog) Ends(ctx context.Context, ids []partition.ID) (map[partition.ID]int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	led := slices.DeleteFunc(slices.Clone(ids), func(id partition.ID) bool { return l.routeOf(id).leader < 0 })
-	ends, err := l.list(ctx, l.end, led)
-	if err == nil && len(led) < len(ids) {
-		err = kerr.LeaderNotAvailable
+	led := map[int32][]partition.ID{}
+	for _, id := range ids {
+		leader := l.routeOf(id).leader
+		led[leader] = append(led[leader], id)
 	}
+	ends, err := listEach(ctx, slices.Collect(maps.Keys(led)), func(ctx context.Context, leader int32) (offsets, error) {
+		if leader < 0 {
+			return nil, kerr.LeaderNotAvailable
+		}
+		return l.listAt(ctx, leader, l.end, led[leader])
+	})
 	return ends, l.explain("list offsets", err)
+}
+
+// listEach joins the answers that come within suspectAfter of the last good one.
+func listEach(ctx context.Context, brokers []int32, list func(context.Context, int32) (offsets, error)) (offsets, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	timeout := time.AfterFunc(stepTimeout, cancel)
+	defer timeout.Stop()
+	var mu sync.Mutex
+	all := offsets{}
+	errs := concurrently(brokers, func(broker int32) error {
+		found, err := list(ctx, broker)
+		mu.Lock()
+		defer mu.Unlock()
+		maps.Copy(all, found)
+		if err == nil {
+			timeout.Reset(suspectAfter)
+		} else if ctx.Err() != nil {
+			err = fmt.Errorf("broker %d: %w", broker, context.DeadlineExceeded)
+		}
+		return err
+	})
+	return all, cmp.Or(errs...)
 }
 
 // byLeader divides positions into requests.

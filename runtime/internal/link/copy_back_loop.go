@@ -15,6 +15,8 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
@@ -37,11 +39,12 @@ type backLoop struct {
 	work  *supervise.Work
 	copy  *copyBack // nil while there are no topics
 
-	failures             int // of consecutive steps
-	lags                 map[partition.ID]lag
-	groups               groupsCopied
-	trims                findings
-	nextGroups, nextTrim time.Time
+	failures                         int  // of consecutive steps
+	refreshed                        bool // by the last step
+	lags                             map[partition.ID]lag
+	groups                           *groupsBack
+	trims                            findings
+	nextGroups, nextTrim, nextEnable time.Time
 }
 
 // copyBackLoop runs until ctx ends. It never takes the link's turn.
@@ -50,13 +53,34 @@ func copyBackLoop(ctx context.Context, run *service.Run, s *session) {
 	l := backLoop{s: s, state: &s.syncOf(s.link.Name).back, work: newWork(run, "copying back the topics", s.link.Name)}
 	l.work.Limit = syncLimit
 	defer l.work.Done()
+	defer l.reset()
 	for run.Proceed() && ctx.Err() == nil {
+		l.enableCheckpoints(ctx)
 		if more := l.step(ctx); !more {
 			_ = backPause.Wait(ctx, l.failures) // the loop checks ctx
 		}
 	}
 	if _, exists := linkmeta.FindLink(s.view().Image, s.link.Name); !exists || !s.coordinates() {
 		l.state.reset()
+	}
+}
+
+func (l *backLoop) reset() {
+	if l.copy != nil {
+		l.copy.Release()
+	}
+	*l = backLoop{s: l.s, state: l.state, work: l.work, nextEnable: l.nextEnable}
+}
+
+// enableCheckpoints does not wait for a rollback, during which a node may be down. An upgrade alone
+// enables nothing: earlier releases have stored no Promotion.
+func (l *backLoop) enableCheckpoints(ctx context.Context) {
+	if l.s.view().Enabled(controller.FeatureCutover) || !canRollBack(l.s.link) || time.Now().Before(l.nextEnable) {
+		return
+	}
+	if slices.ContainsFunc(l.s.mirrors(linkapi.Promoted), func(m mirror) bool { return m.Promotion != nil && !m.Rehearsal }) {
+		_ = l.s.control().Enable(ctx, controller.FeatureCutover) // or a later call does
+		l.nextEnable = time.Now().Add(syncEveryMax)
 	}
 }
 
@@ -74,12 +98,18 @@ func (l *backLoop) step(ctx context.Context) (more bool) {
 	if len(mirrors) > 0 {
 		report, more = l.copyTopics(ctx, mirrors)
 	}
-	if len(mirrors) == 0 || ctx.Err() != nil {
-		*l = backLoop{s: l.s, state: l.state, work: l.work}
+	if len(mirrors) == 0 {
+		l.reset()
 	}
 	if ctx.Err() == nil {
 		l.state.publish(report)
 		l.work.Attempted(report.err())
+	}
+	if l.copy != nil && l.failures == 0 {
+		l.refreshAhead(ctx, more)
+	}
+	if ctx.Err() != nil { // a rollback takes over
+		l.reset()
 	}
 	return more
 }
@@ -93,7 +123,24 @@ func (l *backLoop) connect(ctx context.Context) error {
 		l.copy.source.stepped, l.copy.local.stepped = l.work.Progress, l.work.Progress
 		l.copy.source.throttle = (&fetcher{link: l.s.link}).throttle
 	}
+	if l.refreshed {
+		return nil
+	}
 	return l.copy.refresh(ctx)
+}
+
+// refreshAhead reads the metadata for the next step, which repeats that if it fails.
+func (l *backLoop) refreshAhead(ctx context.Context, backlog bool) {
+	var source, local side
+	var err error
+	l.copyDuring(ctx, func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		source, local, err = bothSides(ctx, l.s)
+	}, backlog)
+	if l.refreshed = err == nil; l.refreshed {
+		l.copy.use(source, local)
+	}
 }
 
 func (l *backLoop) copyTopics(ctx context.Context, mirrors []mirror) (report backReport, more bool) {
@@ -126,7 +173,7 @@ func (l *backLoop) copyTopics(ctx context.Context, mirrors []mirror) (report bac
 		}
 	}
 	mirrors = slices.DeleteFunc(mirrors, func(m mirror) bool { return !l.copies(m) })
-	l.copyGroups(ctx, &report, mirrors)
+	l.copyGroups(ctx, &report, mirrors, more)
 	l.trim(ctx, mirrors)
 	report.addNotes(l.trims)
 	l.lags = report.checkLags(l.lags, partitionsOf(mirrors...), began)
@@ -162,9 +209,10 @@ func (l *backLoop) withLocalEnds(ctx context.Context, last map[partition.ID]copy
 }
 
 // copyGroups is paced like a sync pass.
-func (l *backLoop) copyGroups(ctx context.Context, report *backReport, mirrors []mirror) {
+func (l *backLoop) copyGroups(ctx context.Context, report *backReport, mirrors []mirror, backlog bool) {
 	if began := time.Now(); !began.Before(l.nextGroups) {
-		l.groups = l.copy.copyGroups(ctx, mirrors)
+		l.groups = l.copy.translateGroups(ctx, mirrors, nil)
+		l.copyDuring(ctx, l.groups.commit, backlog)
 		l.nextGroups = time.Now().Add(min(max(4*time.Since(began), syncEvery), syncEveryMax))
 		if len(l.groups.failed) == 0 && len(report.problems) == 0 && len(mirrors) > 0 {
 			report.synced = began.UTC()
@@ -176,7 +224,28 @@ func (l *backLoop) copyGroups(ctx context.Context, report *backReport, mirrors [
 	}
 }
 
-// trim deletes at the source what Kafka Streams has deleted here. Those topics have no retention.
+// copyDuring goes on copying records while work waits for the source, where any broker may hang.
+func (l *backLoop) copyDuring(ctx context.Context, work func(context.Context), backlog bool) {
+	working, done := context.WithCancel(ctx)
+	var worker task.Group
+	defer worker.Wait()
+	worker.Start(func() {
+		defer done()
+		work(ctx)
+	})
+	for {
+		if !backlog {
+			sleep(working, backPause.Min)
+		}
+		if working.Err() != nil {
+			return
+		}
+		backlog = l.copy.copyFor(ctx, 0)
+	}
+}
+
+// trim deletes at the source what Kafka Streams has deleted here, once every group there has read it.
+// Those topics have no retention, and would fill the source's disks.
 func (l *backLoop) trim(ctx context.Context, mirrors []mirror) {
 	mirrors = slices.DeleteFunc(slices.Clone(mirrors), func(m mirror) bool {
 		return !trimsItself(m.Topic) || m.config(l.s.Service, "retention.ms") != "-1"
@@ -188,9 +257,14 @@ func (l *backLoop) trim(ctx context.Context, mirrors []mirror) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	starts, _ := l.s.local.list(ctx, logStart, partitionsOf(mirrors...)) // the others wait for the next time
+	read, err := lowestCommits(ctx, l.s.source)
+	if err != nil {
+		l.trims.note("repartition topics keep growing at the source: %s", atSource("read the group offsets", err))
+		return
+	}
 	var before kadm.Offsets
 	for id, start := range starts {
-		if offset := l.copy.Floor(copyback.At{ID: id, Offset: start}); offset > 0 && l.copy.Progress(id).Late.Count == 0 {
+		if offset := min(read[id], l.copy.Floor(copyback.At{ID: id, Offset: start})); offset > 0 && l.copy.Progress(id).Late.Count == 0 {
 			before.AddOffset(id.Topic, id.Index, offset, -1)
 		}
 	}
@@ -200,6 +274,21 @@ func (l *backLoop) trim(ctx context.Context, mirrors []mirror) {
 			l.trims.note("%s keeps growing at the source: %s", r.Topic, atSource("delete records", r.Err))
 		}
 	})
+}
+
+// lowestCommits also counts the groups that the link does not copy.
+func lowestCommits(ctx context.Context, c *cluster) (offsets, error) {
+	groups, err := coordinated.Groups(ctx, c.Client)
+	lowest := offsets{}
+	for _, g := range groups {
+		for _, o := range g.Offsets {
+			id := partition.ID{Topic: o.Topic, Index: o.Partition}
+			if known, ok := lowest[id]; !ok || o.Offset < known {
+				lowest[id] = o.Offset
+			}
+		}
+	}
+	return lowest, err
 }
 
 // checkLags adds a problem for each topic that is too far behind without another one.

@@ -24,8 +24,9 @@ type backState struct {
 }
 
 type groupPartition struct {
-	group string
-	id    partition.ID
+	group   string
+	id      partition.ID
+	created int64 // tells the copies of a topic apart
 }
 
 // backReport is the outcome of the last step. It does not change.
@@ -82,21 +83,23 @@ func (b *backState) report() backReport {
 	return b.last
 }
 
-// noteCommit remembers an offset at the source that came from here, and so may be rewound.
-func (b *backState) noteCommit(group string, id partition.ID, offset int64) {
+// noteCommit remembers the last offset at the source that came from here, which may be noOffset.
+func (b *backState) noteCommit(at groupPartition, offset int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.committed == nil {
 		b.committed = map[groupPartition]int64{}
 	}
-	b.committed[groupPartition{group, id}] = offset
+	b.committed[at] = offset
 }
 
-func (b *backState) hasCommitted(group string, id partition.ID, offset int64) bool {
+func (b *backState) lastCommit(at groupPartition) int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	last, ok := b.committed[groupPartition{group, id}]
-	return ok && last == offset
+	if last, ok := b.committed[at]; ok {
+		return last
+	}
+	return noOffset
 }
 
 // forgetCommits drops those of mirrors that groups no longer have.

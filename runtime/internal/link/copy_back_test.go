@@ -1,7 +1,10 @@
 package link
 
 import (
+	"context"
+	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,18 +18,41 @@ func TestAGroupSkipsNoUnreadRecordAtTheSource(t *testing.T) {
 	late := copyback.Range{From: 10, To: 15, Count: 5}
 	for name, c := range map[string]struct {
 		backOffset
-		want int64
+		want     int64
+		conflict bool
 	}{
-		"new at the source":        {backOffset{translated: 20, atSource: -1}, 20},
-		"rewound here":             {backOffset{translated: 5, atSource: 20, ours: true}, 5},
-		"has read on there":        {backOffset{translated: 5, atSource: 20}, 20},
-		"before late writes":       {backOffset{translated: 7, atSource: 3, late: late}, 7},
-		"has not read late writes": {backOffset{translated: 20, atSource: 3, late: late}, 10},
-		"has read some of them":    {backOffset{translated: 20, atSource: 12, late: late}, 12},
-		"has read them all":        {backOffset{translated: 20, atSource: 15, late: late}, 20},
+		"new at the source":        {backOffset{translated: 20, atSource: noOffset}, 20, false},
+		"expired there":            {backOffset{translated: 20, atSource: noOffset, copied: 20}, 20, false},
+		"rewound here":             {backOffset{translated: 5, atSource: 20, copied: 20}, 5, false},
+		"rewound there":            {backOffset{translated: 20, atSource: 5, copied: 20}, 20, false},
+		"has read on there":        {backOffset{translated: 5, atSource: 20, copied: 5}, 20, false},
+		"still reads there":        {backOffset{translated: 5, atSource: 20, copied: noOffset, running: true}, 20, false},
+		"one of the two":           {backOffset{translated: 5, atSource: 20, copied: noOffset}, 5, true},
+		"before late writes":       {backOffset{translated: 7, atSource: 3, late: late}, 7, false},
+		"has not read late writes": {backOffset{translated: 20, atSource: 3, late: late}, 10, false},
+		"has read some of them":    {backOffset{translated: 20, atSource: 12, late: late}, 12, false},
+		"has read them all":        {backOffset{translated: 20, atSource: 15, late: late}, 20, false},
 	} {
-		wantEqual(t, name, c.decide(), c.want)
+		if got, conflict := c.decide(); got != c.want || conflict != c.conflict {
+			t.Errorf("%s: got %d with conflict %v, want %d with %v", name, got, conflict, c.want, c.conflict)
+		}
 	}
+}
+
+func TestACopyBackSoonGoesOnWithoutABrokerThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		ends, err := listEach(t.Context(), []int32{0, 1, 2}, func(ctx context.Context, broker int32) (offsets, error) {
+			if broker == 1 {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return offsets{{Index: broker}: 7}, nil
+		})
+		if len(ends) != 2 || !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != suspectAfter {
+			t.Errorf("got %v and %v after %v, want two ends and a timeout after %v", ends, err, time.Since(began), suspectAfter)
+		}
+	})
 }
 
 func TestOnlyCommittedBatchesAreCopiedBack(t *testing.T) {

@@ -170,7 +170,7 @@ func (a *rollbackAttempt) act(ctx context.Context) (r linkapi.LinkResult, err er
 		a.undoFreeze(ctx, a.moving)
 		return r, a.refusal()
 	}
-	back := drainBack(ctx, a.session, a.view().current(a.moving), ends, a.request.Force)
+	back := drainBack(ctx, a.session, a.view().current(a.moving), ends, a.request)
 	var done, failed []mirror
 	for _, m := range a.moving {
 		if err := back.failed[m.Topic]; err != nil {

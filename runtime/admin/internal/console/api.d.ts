@@ -1281,7 +1281,7 @@ export interface LinkRequest {
   deleteTopics?: boolean;
   /** With resume, follow a source that is older than the standby. */
   acceptSource?: boolean;
-  /** failover and reverse: stop the writes of a primary that runs; rollback: append after records that others wrote to the source */
+  /** failover and reverse: stop the writes of a primary that runs; rollback: append after late writes to the source, and rewind groups that are further there */
   force?: boolean;
   /** failover: leave the primary alone, and discard all writes at the next resume or failover */
   rehearse?: boolean;

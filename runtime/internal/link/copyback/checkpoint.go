@@ -65,6 +65,8 @@ type checkpoint struct {
 	Volatile bool `json:"volatile,omitempty"`
 	// Suspect says that tombstones may have been missed, and the keys are not compared yet.
 	Suspect bool `json:"suspect,omitempty"`
+	// Expired says that the comparison has left keys at the source that are older than the local log.
+	Expired bool `json:"expired,omitempty"`
 	// Blocked says that another producer's record was seen at the position.
 	Blocked bool  `json:"blocked,omitempty"`
 	Late    Range `json:"late,omitzero"` // at the source: other producers' records that were accepted

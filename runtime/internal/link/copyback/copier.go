@@ -26,6 +26,8 @@ const (
 	saveEvery, saveEveryMax = 5 * time.Second, 30 * time.Second
 	// saveMovedEvery is for positions that need no save. It bounds what a resume may have to read.
 	saveMovedEvery = time.Minute
+	// checkEvery saves round trips during a backlog, when each acknowledgement tells the source's end.
+	checkEvery = 500 * time.Millisecond
 	// scansAtOnce bounds the partitions that are scanned concurrently.
 	scansAtOnce = 8
 )
@@ -54,8 +56,9 @@ type Copier struct {
 	partitions []*partitionCopy
 	byID       map[partition.ID]*partitionCopy
 	rounds     int
+	comparing  *comparison // may be nil
 
-	nextSave, nextMovedSave time.Time
+	nextCheck, nextSave, nextMovedSave time.Time
 }
 
 // New returns a copier without partitions.
@@ -79,10 +82,15 @@ func (c *Copier) Assign(partitions []Partition) {
 
 // Progress returns the zero value for a partition that is not assigned.
 func (c *Copier) Progress(id partition.ID) Progress {
-	if p := c.byID[id]; p != nil {
-		return p.progress()
+	p := c.byID[id]
+	if p == nil {
+		return Progress{}
 	}
-	return Progress{}
+	progress := p.progress()
+	if c.isComparing(p) && p.resumed { // this attempt has not failed so far
+		progress.Err = nil
+	}
+	return progress
 }
 
 // Progress returns the state of the copy when s was saved.
@@ -143,11 +151,13 @@ func (c *Copier) locate(ctx context.Context, p *partitionCopy, sourceEnd int64) 
 // Round checks the partitions, and copies about readBytes. It returns the bytes that it
 // has sent, and whether another round has work at once.
 func (c *Copier) Round(ctx context.Context, readBytes int) (sent int, more bool) {
-	c.Check(ctx)
+	if !time.Now().Before(c.nextCheck) {
+		c.Check(ctx)
+		c.nextCheck = time.Now().Add(checkEvery)
+	}
 	began := time.Now()
 	maySave := !c.options.Paced || !began.Before(c.nextSave)
-	isBehind := func(p *partitionCopy) bool { return p.resumed && !p.WatchOnly && p.position().Local < p.end }
-	behind := c.those(func(p *partitionCopy) bool { return isBehind(p) && (maySave || !p.deferred) })
+	behind := c.those(func(p *partitionCopy) bool { return isBehind(p) && !c.isComparing(p) && (maySave || !p.deferred) })
 	if c.rounds++; len(behind) > 0 {
 		first := c.rounds % len(behind) // the first ones may fill the answer
 		behind = slices.Concat(behind[first:], behind[:first])
@@ -162,14 +172,14 @@ func (c *Copier) Round(ctx context.Context, readBytes int) (sent int, more bool)
 	}
 	queued := slices.ContainsFunc(behind, hasQueue)
 	sent = c.send(ctx, maySave)
-	for _, p := range c.those(func(p *partitionCopy) bool { return p.resumed && p.Suspect && !p.WatchOnly && !isBehind(p) }) {
-		comparing := time.Now()
-		if c.deleteMissedKeys(ctx, p); p.err != nil && c.options.Paced { // leave most of the time to the others
-			p.retryAt = p.retryAt.Add(4 * time.Since(comparing))
-		}
+	backlog := queued && slices.ContainsFunc(behind, func(p *partitionCopy) bool { return isBehind(p) && !p.deferred })
+	if !backlog {
+		c.nextCheck = time.Time{}
 	}
-	return sent, queued && slices.ContainsFunc(behind, func(p *partitionCopy) bool { return isBehind(p) && !p.deferred })
+	return sent, c.deleteMissedKeys(ctx) || backlog
 }
+
+func isBehind(p *partitionCopy) bool { return p.resumed && !p.WatchOnly && p.position().Local < p.end }
 
 func hasQueue(p *partitionCopy) bool { return len(p.queue) > 0 }
 
@@ -180,9 +190,12 @@ func (c *Copier) send(ctx context.Context, maySave bool) (sent int) {
 	if saveMoved {
 		c.nextMovedSave = time.Now().Add(saveMovedEvery)
 	}
-	c.save(ctx, c.those(func(p *partitionCopy) bool {
+	size := c.save(ctx, c.those(func(p *partitionCopy) bool {
 		return p.mustSave && hasQueue(p) || p.wantsSave && maySave || p.moved && saveMoved
 	}))
+	if maySave && size > 0 { // the saves of one partition's backlog must not defer the others for ever
+		c.nextSave = time.Now().Add(min(max(time.Duration(size)*time.Second/saveRate, saveEvery), saveEveryMax))
+	}
 	c.confirm(ctx)
 	for queued := c.those(hasQueue); len(queued) > 0; queued = c.those(hasQueue) {
 		batches := map[partition.ID]record.Batch{}
@@ -238,18 +251,17 @@ func (c *Copier) Save(ctx context.Context) {
 	c.save(ctx, c.those(func(p *partitionCopy) bool { return p.moved || p.wantsSave || p.mustSave && p.Late.Count > 0 }))
 }
 
-func (c *Copier) save(ctx context.Context, partitions []*partitionCopy) {
+func (c *Copier) save(ctx context.Context, partitions []*partitionCopy) (size int) {
 	if len(partitions) == 0 {
-		return
+		return 0
 	}
-	changes, size := map[partition.ID]Stored{}, 0
+	changes := map[partition.ID]Stored{}
 	for _, p := range partitions {
 		value, _ := json.Marshal(p.checkpoint) // it has only numbers and a string
 		changes[p.ID] = Stored{value, p.version}
 		size += len(value)
 	}
 	err := c.options.Store.Save(ctx, changes)
-	c.nextSave = time.Now().Add(min(max(time.Duration(size)*time.Second/saveRate, saveEvery), saveEveryMax))
 	for _, p := range partitions {
 		p.mustSave, p.wantsSave, p.moved = false, false, false
 		if stored := c.options.Store.Load(p.ID); err == nil && bytes.Equal(stored.Value, changes[p.ID].Value) {
@@ -258,4 +270,5 @@ func (c *Copier) save(ctx context.Context, partitions []*partitionCopy) {
 			p.fail(cmp.Or(err, errReplaced))
 		}
 	}
+	return size
 }

@@ -193,3 +193,61 @@ func TestSequenceNumbersWrapAsKafkasDo(t *testing.T) {
 		t.Errorf("got %d, want 3", got)
 	}
 }
+
+func TestAKeyThatHasExpiredHereIsNotDeletedAtTheSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := promoted(t, "expired=1", "gone=1", "kept=1")
+		f.partition.Compacted = true
+		f.local.add("gone=", "new=1")
+		f.local.compact()
+		f.local.start = 1
+		if p := f.wantCopy("new=1", "gone="); !p.Expired {
+			t.Error("the key that stays is not named")
+		}
+	})
+}
+
+func TestALongComparisonLeavesRoundsShortAndDeletesNoKeyThatIsWrittenMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := promoted(t, numbered(500)...)
+		f.partition.Compacted, f.source.latency = true, compareFor/2
+		reserved := 0
+		f.options.ReserveKeys = func() (int, func()) {
+			reserved++
+			return 1 << 20, func() { reserved-- }
+		}
+		f.local.add("k1=", "k2=")
+		f.local.compact()
+		c := f.start()
+		for round := range 20 {
+			began := time.Now()
+			if c.Round(t.Context(), scanBytesMax); time.Since(began) > 2*compareFor {
+				t.Fatalf("round %d took %v", round, time.Since(began))
+			}
+			if round == 2 {
+				f.local.add("k1=again")
+			}
+		}
+		if f.wantCopy("k1=", "k2=", "k1=again"); reserved != 0 {
+			t.Errorf("%d reservations are left", reserved)
+		}
+	})
+}
+
+func TestABacklogOfTransactionsDoesNotPostponeTheSaveThatOthersWaitFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := promoted(t)
+		f.options.Paced = true
+		for range 100 {
+			f.local.add("a=1", "|")
+		}
+		c, due := f.start(), time.Now().Add(saveEvery)
+		for range 3 {
+			c.Round(t.Context(), scanBytesMax)
+			time.Sleep(time.Second)
+		}
+		if f.store.Version != 3 || !c.nextSave.Equal(due) {
+			t.Errorf("after %d saves the next is due at %v, want 3 and %v", f.store.Version, c.nextSave, due)
+		}
+	})
+}

@@ -44,7 +44,8 @@ type fakeLog struct {
 	producers  map[int64]*producerState
 	lastID     int64
 	batchLimit int
-	read       int // offsets
+	latency    time.Duration // of a read
+	read       int           // offsets
 	// intercept, if set, decides when a write happens.
 	intercept func(write func() Ack) Ack
 }
@@ -92,6 +93,7 @@ func (l *fakeLog) Ends(context.Context, []partition.ID) (map[partition.ID]int64,
 }
 
 func (l *fakeLog) Read(_ context.Context, from []At, _ int, _ Isolation) []Chunk {
+	time.Sleep(l.latency)
 	offset := from[0].Offset
 	if offset < l.start {
 		return []Chunk{{Next: l.start, Deleted: true}}

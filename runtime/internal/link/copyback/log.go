@@ -3,10 +3,12 @@ package copyback
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -161,6 +163,8 @@ func eachRecord(b record.Batch, use func(entry) bool) (all bool, err error) {
 // A scan begins with a small read, since most are short.
 const scanBytesMin, scanBytesMax = 32 << 10, 512 << 10
 
+var errUnfinished = errors.New("the scan has reached its deadline")
+
 // scan reads a range of one partition.
 type scan struct {
 	log       Log
@@ -169,13 +173,17 @@ type scan struct {
 	isolation Isolation
 	// follow moves to along with the log's end, until a read reaches that.
 	follow bool
+	// deadline, if set, ends the scan with errUnfinished. Another call continues it.
+	deadline time.Time
 
-	sparse, deleted bool // of any chunk so far
+	start           int64 // of the log, if deleted
+	sparse, deleted bool  // of any chunk so far
 	err             error
 }
 
 func (s *scan) batches(ctx context.Context) iter.Seq[record.Batch] {
 	return func(yield func(record.Batch) bool) {
+		s.err = nil
 		for next, bytes := s.from, scanBytesMin; next < s.to; bytes = min(4*bytes, scanBytesMax) {
 			chunk := s.log.Read(ctx, []At{{s.id, next}}, bytes, s.isolation)[0]
 			if s.err = chunk.Err; s.err == nil && chunk.Next <= next {
@@ -185,7 +193,9 @@ func (s *scan) batches(ctx context.Context) iter.Seq[record.Batch] {
 				return
 			}
 			s.sparse = s.sparse || chunk.Sparse
-			s.deleted = s.deleted || chunk.Deleted
+			if chunk.Deleted {
+				s.deleted, s.start = true, chunk.Next
+			}
 			if s.follow {
 				s.to = max(s.to, chunk.End)
 			}
@@ -195,6 +205,10 @@ func (s *scan) batches(ctx context.Context) iter.Seq[record.Batch] {
 				}
 			}
 			next = chunk.Next
+			if next < s.to && !s.deadline.IsZero() && time.Now().After(s.deadline) {
+				s.from, s.err = next, errUnfinished
+				return
+			}
 		}
 	}
 }

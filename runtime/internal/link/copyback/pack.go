@@ -70,7 +70,11 @@ func (p *packer) addBatch(b record.Batch) {
 func (p *packer) takesWhole(b record.Batch) bool {
 	_, cleaned := b.DeleteHorizon()
 	intact := int64(b.BaseOffset()) >= p.at.Local && b.Count() == int(b.LastOffsetDelta())+1
-	return intact && !cleaned && !b.LogAppendTime() && len(b) <= p.limit && len(b) >= min(p.limit, batchBytesMax)/8
+	least := min(p.limit, batchBytesMax) / 8
+	if b.Codec() == record.None { // joining those costs less than a round trip
+		least *= 6
+	}
+	return intact && !cleaned && !b.LogAppendTime() && len(b) <= p.limit && len(b) >= least
 }
 
 func (p *packer) addRecord(e entry) bool {

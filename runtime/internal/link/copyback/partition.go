@@ -42,6 +42,8 @@ type Progress struct {
 	Shifted bool
 	// Suspect says that the source may have keys that were deleted here.
 	Suspect bool
+	// Expired says that it keeps keys that are older than the local log, deleted or not.
+	Expired bool
 	Late    Range // at the source: other producers' records that were accepted
 	Lost    Range // here: deleted before they were copied
 	// Err is why the last attempt failed. All have failed since Failing.
@@ -113,6 +115,7 @@ func (p *partitionCopy) take(chunk Chunk, began time.Time, maySave bool) {
 		p.fail(chunk.Err)
 		return
 	}
+	p.end = max(p.end, chunk.End)
 	if chunk.Next <= from.Local { // other partitions have filled the answer
 		return
 	}
@@ -203,7 +206,7 @@ func (p *partitionCopy) progress() Progress {
 	at := p.position()
 	progress := Progress{
 		Known: true, Local: at.Local, Source: at.Source, End: max(p.end, at.Local), Records: max(at.Source-p.Points[0].Source-p.Late.Count, 0),
-		Suspect: p.Suspect, Late: p.Late, Lost: p.Lost, Err: p.err, Failing: p.failing,
+		Suspect: p.Suspect, Expired: p.Expired, Late: p.Late, Lost: p.Lost, Err: p.err, Failing: p.failing,
 	}
 	for _, known := range p.Points {
 		progress.Shifted = progress.Shifted || !linear(point{}, known)

@@ -34,6 +34,7 @@ func TestEveryRecordArrivesOnceUnderKillsAndCompaction(t *testing.T) {
 				s.partition.Compacted = seed%3 > 0
 				// A batch that arrives after compaction has replaced its plan counts as a late write.
 				s.options.Force = seed%3 == 2
+				s.local.latency = time.Duration(seed%2) * compareFor / 2 // comparisons take several rounds
 				s.source.intercept = s.disturb
 				s.copiers = [2]*Copier{s.start(), s.start()}
 				for range 150 {
