@@ -69,11 +69,11 @@ func TestACopyBackTrimsOnlyWhatIsDeletedHereAndReadAtTheSource(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
 	old, here := newSite(t), newSite(t)
-	starts := map[string]string{"app-repartition": "start 2", "audited-repartition": "start 1", "unread-repartition": "start 0", "orders": "start 0"}
+	starts := map[string]string{"app-repartition": "start 2", "audited-repartition": "start 1", "unread-repartition": "start 0", "kept-repartition": "start 0", "orders": "start 0"}
 	for topic := range starts {
 		old.create(topic, 1, "retention.ms=-1")
 	}
-	here.sluice(0, "mirrors 4 topics", "link create old --groups app --from "+old.addr)
+	here.sluice(0, "mirrors 5 topics", "link create old --groups app --from "+old.addr)
 	here.sluice(0, "now writable", "link promote old --copy-back")
 	producer := here.client(kgo.TransactionalID("app"))
 	for topic := range starts {
@@ -85,11 +85,11 @@ func TestACopyBackTrimsOnlyWhatIsDeletedHereAndReadAtTheSource(t *testing.T) {
 	}
 	old.commit("audit", "audited-repartition", 1)
 	old.until("group describe app", "app-repartition 0 3 4", "audited-repartition 0 3 4", "orders 0 3 4")
-	here.until("link list", "promoted 4 0 0 0")
+	here.until("link list", "promoted 5 0 0 0")
 	here.commit("app", "app-repartition", 3) // a rewind follows
 	old.until("group describe app", "app-repartition 0 2 4")
-	for topic := range starts {
-		here.trim(topic, 3)
+	for topic, to := range map[string]int64{"app-repartition": 3, "audited-repartition": 4, "unread-repartition": 5, "orders": 4} {
+		here.trim(topic, to)
 	}
 	here.node.Kill() // a new copier trims at once
 	here.node.Start()

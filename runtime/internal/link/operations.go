@@ -230,6 +230,9 @@ func switchTo(state linkapi.State) func(context.Context, *session, linkapi.LinkR
 			return endRehearsal(ctx, s, q.AcceptSource)
 		}
 		if s.link.State != linkapi.Mirroring && s.link.State != linkapi.Paused {
+			if slices.ContainsFunc(s.mirrors(), mirror.copiesBack) {
+				return r, fmt.Errorf("link %s is %s, and only copies back; sluice link promote --copy-back=false stops that", q.Name, s.link.State)
+			}
 			return r, fmt.Errorf("link %s is %s, and copies nothing", q.Name, s.link.State)
 		}
 		if q.AcceptSource {

@@ -150,8 +150,12 @@ func (s *session) readSource(ctx context.Context) (topics map[string]sourceTopic
 		}
 		s.standby = &linkmeta.Standby{Cluster: own, Link: s.link.Name}
 	}
-	export, err := s.source.export(ctx, linkmeta.ExportRequest{
-		Secrets: s.link.Standby, Known: s.export.Sum, KnownAt: s.export.Progress, Standby: s.standby, Since: followed.Progress,
+	var export linkmeta.Export
+	err = askAnyBroker(ctx, func(ctx context.Context) (err error) {
+		export, err = s.source.export(ctx, linkmeta.ExportRequest{
+			Secrets: s.link.Standby, Known: s.export.Sum, KnownAt: s.export.Progress, Standby: s.standby, Since: followed.Progress,
+		})
+		return err
 	})
 	if err != nil {
 		return nil, atSource("describe the cluster", err)
