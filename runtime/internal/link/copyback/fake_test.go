@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -185,6 +186,7 @@ type fixture struct {
 
 // promoted returns a fixture whose logs both have records.
 func promoted(t *testing.T, records ...string) *fixture {
+	synctest.Wait() // panics outside a bubble, where the fakes would really sleep
 	f := &fixture{T: t, partition: Partition{ID: orders, Cut: int64(len(records)), BatchBytes: 1000}}
 	f.options = Options{Local: &f.local, Source: &f.source, Store: &f.store}
 	f.options.ReserveKeys = func() (int, func()) { return 400, func() {} }
