@@ -88,11 +88,16 @@ func (f *follower) limit() int64 {
 
 func (f *follower) rules() followRules {
 	m := f.mirror()
-	kept, _ := strconv.ParseInt(m.config(f.of.Service, "delete.retention.ms"), 10, 64) // it was checked
 	return followRules{
 		link: f.of.link, mirror: m, index: f.ID().Index, limit: f.limit(), compacted: m.compacted(f.of.Service),
-		tombstones: period.Tombstones.Of(time.Duration(min(kept, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond),
+		tombstones: tombstoneLife(m.config(f.of.Service, "delete.retention.ms")),
 	}
+}
+
+// tombstoneLife reads a value of delete.retention.ms as compaction does.
+func tombstoneLife(config string) time.Duration {
+	ms, _ := strconv.ParseInt(config, 10, 64) // it was checked
+	return period.Tombstones.Of(time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond)
 }
 
 // position says where to fetch. After anything that may have changed the source's log, that is at

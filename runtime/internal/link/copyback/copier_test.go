@@ -130,6 +130,21 @@ func TestAMissedTombstoneDeletesItsKeyButNoLateOne(t *testing.T) {
 	})
 }
 
+func TestATombstoneThatOnlyTheNextLeaderHasDeletesItsKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := promoted(t, "gone=1", "kept=1")
+		f.partition.Compacted = true
+		f.local.add("gone=", "new=1")
+		f.local.compact()
+		f.source.intercept = func(write func() Ack) Ack {
+			f.source.intercept = nil
+			f.local.changeLeader()
+			return write()
+		}
+		f.wantCopy("new=1", "gone=")
+	})
+}
+
 func TestKeysAreNotComparedUnlessRecordsAreMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := promoted(t, "gone=1")

@@ -21,9 +21,12 @@ var errTooManyKeys = errors.New("too many keys for one pass")
 // shard is the keys whose hash has a remainder.
 type shard struct{ remainder, modulus uint64 }
 
-func (s shard) find(key []byte) (hash uint64, ok bool) {
+// keyHash is long enough to stand for its key.
+type keyHash [12]byte
+
+func (s shard) find(key []byte) (hash keyHash, ok bool) {
 	sum := sha256.Sum256(key)
-	return binary.BigEndian.Uint64(sum[8:]), key != nil && binary.BigEndian.Uint64(sum[:])%s.modulus == s.remainder
+	return keyHash(sum[8:]), key != nil && binary.BigEndian.Uint64(sum[:])%s.modulus == s.remainder
 }
 
 // comparison finds the keys that have a value at the source, and whose tombstone was compacted away
@@ -39,9 +42,11 @@ type comparison struct {
 	shards   []shard // the first one is being read
 
 	local, source *scan // source is nil until local has ended
-	present       map[uint64]struct{}
-	missing       map[string]bool
-	missingBytes  int
+	// deleted has every local key, and is true if the copy is past its final tombstone. The copy may
+	// still have missed that one on an earlier leader, since each replica compacts by itself.
+	deleted      map[keyHash]bool
+	missing      map[string]bool
+	missingBytes int
 	// retainedFrom is the local log start as an offset of the source. A key that was last written before
 	// it may have expired here, so its absence proves no deletion.
 	retainedFrom int64
@@ -117,7 +122,7 @@ func (c *Copier) finishShard(ctx context.Context, k *comparison) {
 
 func (k *comparison) restart(shards []shard) {
 	k.shards, k.at = shards, k.p.position()
-	k.present, k.missing, k.missingBytes = map[uint64]struct{}{}, map[string]bool{}, 0
+	k.deleted, k.missing, k.missingBytes = map[keyHash]bool{}, map[string]bool{}, 0
 	k.local, k.source = k.p.scanLocal(0, max(k.p.end, k.at.Local)), nil
 	k.local.follow = true // compaction may drop a record for one that is written during the scan
 }
@@ -138,9 +143,9 @@ func (k *comparison) read(ctx context.Context, deadline time.Time) error {
 func (k *comparison) readLocal(ctx context.Context) (err error) {
 	for e := range k.local.records(ctx) {
 		if hash, ok := k.shards[0].find(e.Key()); ok {
-			k.present[hash] = struct{}{}
+			k.deleted[hash] = e.Value() == nil && e.offset() < k.at.Local
 		}
-		if len(k.present)*hashBytes > k.bytesMax {
+		if len(k.deleted)*hashBytes > k.bytesMax {
 			return errTooManyKeys
 		}
 	}
@@ -155,13 +160,14 @@ func (k *comparison) readSource(ctx context.Context) error {
 	p := k.p
 	for e := range k.source.records(ctx) {
 		hash, ok := k.shards[0].find(e.Key())
-		if _, here := k.present[hash]; here || !ok {
+		deleted, here := k.deleted[hash]
+		if !ok || here && !deleted {
 			continue
 		}
 		key := string(e.Key())
 		late := e.offset() >= p.Late.From && e.offset() < p.Late.To && e.batch.ProducerID() != p.Producer
 		switch live := e.Value() != nil && !late; {
-		case live && e.offset() < k.retainedFrom:
+		case live && !deleted && e.offset() < k.retainedFrom:
 			p.Expired = true
 		case live && !k.missing[key]:
 			k.missing[key] = true
@@ -170,7 +176,7 @@ func (k *comparison) readSource(ctx context.Context) error {
 			delete(k.missing, key)
 			k.missingBytes -= len(key) + keyOverhead
 		}
-		if len(k.present)*hashBytes+k.missingBytes > k.bytesMax && len(k.missing) > 1 {
+		if len(k.deleted)*hashBytes+k.missingBytes > k.bytesMax && len(k.missing) > 1 {
 			return errTooManyKeys
 		}
 	}

@@ -24,12 +24,13 @@ var (
 
 // slot is one offset of a fakeLog.
 type slot struct {
-	key, value      string // no value: a tombstone
-	timestamp       int64
-	marker, removed bool
-	producer        int64
-	epoch           int16
-	sequence        int32
+	key, value        string // no value: a tombstone
+	timestamp         int64
+	marker, removed   bool
+	removedOnFollower bool
+	producer          int64
+	epoch             int16
+	sequence          int32
 }
 
 type producerState struct {
@@ -76,6 +77,13 @@ func (l *fakeLog) compact() {
 	for i, s := range slices.Backward(l.slots) {
 		l.slots[i].removed = seen[s.key] || s.value == ""
 		seen[s.key] = true
+	}
+}
+
+// changeLeader goes on with a replica that has compacted by itself.
+func (l *fakeLog) changeLeader() {
+	for i, s := range l.slots {
+		l.slots[i].removed, l.slots[i].removedOnFollower = s.removedOnFollower, s.removed
 	}
 }
 

@@ -24,6 +24,8 @@ type Partition struct {
 	// BatchBytes is the source's max.message.bytes, as far as it is known.
 	BatchBytes int
 	Compacted  bool
+	// LeaderEpoch is the local one, if Compacted. A comparison of keys must read a single replica.
+	LeaderEpoch int32
 	// TombstoneLife is the local delete.retention.ms.
 	TombstoneLife time.Duration
 	// WatchOnly checks the source's log, and copies nothing.
@@ -101,6 +103,11 @@ func (p *partitionCopy) fail(err error) {
 	p.retryAt = time.Now().Add(retryPolicy.Delay(p.failures))
 	p.failures++
 	p.resumed = false
+	p.dropQueue()
+}
+
+// dropQueue has its records read again, by when compaction may have removed some.
+func (p *partitionCopy) dropQueue() {
 	p.queue = nil
 	p.caughtUp = time.Time{}
 }
@@ -172,9 +179,11 @@ func (p *partitionCopy) acknowledge(ack Ack) {
 		p.fail(errMoved)
 	case errors.Is(ack.Err, kerr.UnknownProducerID) && sent.batch.BaseSequence() != 0: // it has expired, on a broker before 2.5
 		p.bumpEpoch()
-		p.mustSave, p.queue = true, nil
+		p.mustSave = true
+		p.dropQueue()
 	case tooLarge && sent.batch.Count() > 1:
-		p.limit, p.queue = len(sent.batch)/2, nil
+		p.limit = len(sent.batch) / 2
+		p.dropQueue()
 	case tooLarge:
 		p.limit = 0
 		p.fail(fmt.Errorf("the next record from offset %d on takes %d bytes; raise the topic's max.message.bytes at the source: %w", p.position().Local, len(sent.batch), ack.Err))

@@ -76,7 +76,7 @@ func (s *simulation) step() {
 		s.deliver()
 	}
 	which := s.random.IntN(2)
-	switch n := s.random.IntN(14); {
+	switch n := s.random.IntN(15); {
 	case n < 4:
 		s.produce()
 	case n == 4:
@@ -95,6 +95,12 @@ func (s *simulation) step() {
 	case n == 8:
 		s.deliver() // no request outlives a producer id
 		clear(s.source.producers)
+	case n == 9 && s.partition.Compacted:
+		s.local.changeLeader()
+		s.partition.LeaderEpoch++
+		for _, c := range s.copiers {
+			c.Assign([]Partition{s.partition})
+		}
 	default:
 		s.copiers[which].Round(s.Context(), scanBytesMax)
 	}
@@ -124,8 +130,11 @@ func (s *simulation) checkTranslation(c *Copier) {
 		return
 	}
 	unread, next := s.local.from(offset, false), s.source.from(source, false)
+	s.local.changeLeader()
+	onFollower := s.local.from(offset, false) // the group could also miss here what one replica has removed
+	s.local.changeLeader()
 	for _, r := range values(s.source.from(0, false)) {
-		if slices.Contains(unread, r) && !slices.Contains(next, r) {
+		if slices.Contains(unread, r) && slices.Contains(onFollower, r) && !slices.Contains(next, r) {
 			s.Fatalf("offset %d became %d, which skips %s", offset, source, r)
 		}
 	}
