@@ -62,21 +62,25 @@ func (c *copyBack) use(source, local side) {
 
 // partitions returns those of m that the source has, and an error unless they are all.
 func (c *copyBack) partitions(m mirror) (list []copyback.Partition, err error) {
-	if count := len(c.source.known[m.Topic].routes); count > 0 && count < m.partitions {
-		err = fmt.Errorf("give it %d partitions at the source first", m.partitions)
-		m.partitions = count
+	err = m.checkTarget(c.source.known)
+	if count := len(c.source.known[m.Topic].routes); count > 0 {
+		m.partitions = min(m.partitions, count)
 	}
-	if m.checkIn(c.source.known) != nil {
-		return nil, errors.New("it was deleted or recreated at the source, or the link may not describe it")
+	if lost := m.checkTarget(c.source.known); lost != nil {
+		return nil, lost
 	}
 	batchBytes, _ := strconv.Atoi(m.config(c.s.Service, "max.message.bytes")) // configs are checked when they are set
-	tombstoneMs, _ := strconv.ParseInt(c.localConfig(m, "delete.retention.ms"), 10, 32)
+	tombstones := tombstoneLife(c.localConfig(m, "delete.retention.ms"))
 	compacted := m.compacted(c.s.Service) || strings.Contains(c.localConfig(m, "cleanup.policy"), "compact")
 	for _, id := range partitionsOf(m) {
-		list = append(list, copyback.Partition{
+		p := copyback.Partition{
 			ID: id, Cut: offsetAt(m.Ends, id.Index), Next: offsetAt(m.Next, id.Index),
-			BatchBytes: batchBytes, Compacted: compacted, TombstoneLife: time.Duration(tombstoneMs) * time.Millisecond,
-		})
+			BatchBytes: batchBytes, Compacted: compacted, TombstoneLife: tombstones,
+		}
+		if compacted {
+			p.LeaderEpoch = c.local.routeOf(id).epoch
+		}
+		list = append(list, p)
 	}
 	return list, err
 }
@@ -89,6 +93,18 @@ func (c *copyBack) localConfig(m mirror, name string) string {
 
 // trimsItself reports whether Kafka Streams deletes a topic's records once it has processed them.
 func trimsItself(topic string) bool { return strings.HasSuffix(topic, "-repartition") }
+
+// isChangelog reports whether Kafka Streams keeps offsets of a topic in its local state.
+func isChangelog(topic string) bool { return strings.HasSuffix(topic, "-changelog") }
+
+const streamsStateNote = "%s: after a rollback, delete the local state of Kafka Streams, which holds offsets of this cluster"
+
+// noteStreamsState is for a topic whose offsets differ at the source.
+func (f *findings) noteStreamsState(topic string) {
+	if isChangelog(topic) {
+		f.note(streamsStateNote, topic)
+	}
+}
 
 // noteDifferences names what is not the same at the source.
 func (f *findings) noteDifferences(s *Service, m mirror, progress func(partition.ID) copyback.Progress) {
@@ -111,19 +127,12 @@ func (f *findings) noteDifferences(s *Service, m mirror, progress func(partition
 		}
 	}
 	if len(shifted) > 0 {
-		f.note("%s: offsets differ at the source (%s), which gets no markers and no aborted or deleted records; only those of groups are translated", m.Topic, firstFew(shifted, ", "))
+		f.note("%s: offsets differ at the source (%s), which gets no markers and no aborted or deleted records; only those of groups are translated", m.Topic, some(shifted))
+		f.noteStreamsState(m.Topic)
 	}
 	if records > 0 && m.config(s, "message.timestamp.type") == "LogAppendTime" {
 		f.note("%s: append times differ at the source, which stamps each record when it is copied back", m.Topic)
 	}
-}
-
-func firstFew(texts []string, separator string) string {
-	const shown = 3
-	if len(texts) <= shown {
-		return strings.Join(texts, separator)
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(texts[:shown], separator), len(texts)-shown)
 }
 
 func isDiverged(err error) bool { return errors.As(err, new(*copyback.DivergedError)) }
@@ -155,12 +164,5 @@ func (c *copyBack) copyFor(ctx context.Context, period time.Duration) bool {
 		if !more || ctx.Err() != nil || time.Since(began) > period {
 			return more
 		}
-	}
-}
-
-// addNotes adds those of other.
-func (f *findings) addNotes(other findings) {
-	for _, text := range other.notes {
-		f.addNote(other.noteKinds[text], text)
 	}
 }

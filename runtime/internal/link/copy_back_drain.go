@@ -177,6 +177,8 @@ func (d *backDrain) finishGroups(ctx context.Context) int {
 
 // previewBack adds the notes and problems, by topic, that drainBack would meet. It changes nothing.
 func previewBack(ctx context.Context, s *session, mirrors []mirror, limits map[string]copyback.Limits, q linkapi.LinkRequest) {
+	_, release := s.Memory.ReserveShare(readBytes)
+	defer release()
 	d := newBackDrain(s, mirrors, q, stepTimeout)
 	// The source comes first, or the continuous copy could make a group seem further there.
 	ours, _ := readGroups(ctx, s, s.local, mirrors) // the rollback's own checks report errors
@@ -212,6 +214,9 @@ func (d *backDrain) noteRest(ctx context.Context, m mirror) {
 		return
 	}
 	d.s.note("%s: %s left to copy back", m.Topic, plural(int(d.left(m)), "offset"))
+	if !m.CopyBack {
+		d.s.note("clients pause while rollback copies what is left; to copy it while they run, promote the topics again with --copy-back")
+	}
 	for i, chunk := range d.local.Read(ctx, from, readBytes, copyback.Uncommitted) {
 		if chunk.Deleted && !trimsItself(m.Topic) {
 			d.s.note("%s: offsets %d to %d were deleted here before they were copied back, so the source will lack their records", from[i].ID, from[i].Offset, chunk.Next-1)
@@ -219,6 +224,7 @@ func (d *backDrain) noteRest(ctx context.Context, m mirror) {
 		shifts := chunk.Deleted || chunk.Sparse || slices.ContainsFunc(chunk.Batches, record.Batch.Transactional)
 		if shifts && !d.Progress(from[i].ID).Shifted {
 			d.s.note("%s: offsets will differ at the source; only those of groups are translated", m.Topic)
+			d.s.noteStreamsState(m.Topic)
 		}
 	}
 }

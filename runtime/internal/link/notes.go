@@ -18,6 +18,13 @@ func (f *findings) addNote(kind, text string) {
 	f.noteKinds[text] = kind
 }
 
+// addNotes adds those of other.
+func (f *findings) addNotes(other findings) {
+	for _, text := range other.notes {
+		f.addNote(other.noteKinds[text], text)
+	}
+}
+
 // noteTexts sorts the notes and drops repeats. Beyond findingsMax it shortens the most frequent
 // kinds, and keeps at least one note of each.
 func (f *findings) noteTexts() []string {

@@ -39,6 +39,7 @@ func plan(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.Lin
 	}
 	factor := s.view().Shared("default.replication.factor", int64(cmp.Or(s.Broker().Settings().Factor, s.view().UsualFactor())))
 	source := side{cluster: s.source, known: topics}
+	defer source.openBuffer(s.Memory)()
 	r.Plan = estimate(ctx, s, source, mirrors, factor)
 	for _, d := range compareSettings(ctx, s, stepTimeout) {
 		s.addNote(d.Name, d.Text)

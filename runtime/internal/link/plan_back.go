@@ -3,7 +3,6 @@ package link
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -27,7 +26,7 @@ func noteWayBack(ctx context.Context, s *session, source side, mirrors []mirror)
 		default:
 			continue
 		}
-		if strings.HasSuffix(m.Topic, "-changelog") {
+		if isChangelog(m.Topic) {
 			changelogs = append(changelogs, m.Topic)
 		}
 	}
@@ -36,7 +35,7 @@ func noteWayBack(ctx context.Context, s *session, source side, mirrors []mirror)
 		"%s: with LogAppendTime, records that a rollback copies back get new append times as their timestamps": stamped,
 		"%s: compacted, so records that a rollback copies back may get other offsets" + translated:             compacted,
 		"%s: written in transactions, so records that a rollback copies back get other offsets" + translated:   transacted,
-		"%s: after a rollback, delete the local state of Kafka Streams, which holds offsets of this cluster":   changelogs,
+		streamsStateNote: changelogs,
 	} {
 		for _, names := range nameLists(topics) {
 			s.note(format, names)

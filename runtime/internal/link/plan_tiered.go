@@ -141,11 +141,14 @@ func sampleTier(ctx context.Context, source side, p tieredPartition) float64 {
 
 // sampleBatches returns what one fetch brings. The link itself reports errors and damage.
 func sampleBatches(ctx context.Context, source side, limits fetchLimits, id partition.ID, from int64) []record.Batch {
+	limits.bytes = source.buffer.Limit(limits.bytes)
 	answers, err := source.fetch(ctx, limits, position{id, source.routeOf(id), from})
 	if err != nil || answers[0] == nil {
 		return nil
 	}
-	batches, _ := split(answers[0].RecordBatches)
+	fetched := answers[0].RecordBatches
+	source.buffer.Hold(len(fetched), len(fetched))
+	batches, _ := split(fetched)
 	return batches
 }
 

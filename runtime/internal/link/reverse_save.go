@@ -22,7 +22,7 @@ func (f *failback) saveOwn(ctx context.Context, m mirror, t forkedTopic) error {
 		return nil
 	}
 	name := fmt.Sprintf("%.230s.cut-%d", m.Topic, cmp.Or(s.export.Mirrors[m.Topic].Generation, s.export.Lineage.Current().Number-1))
-	out, err := newWriter(f.local.cluster, recordBytesMax)
+	out, err := newWriter(f.local.cluster, s.Memory)
 	if err != nil {
 		return err
 	}

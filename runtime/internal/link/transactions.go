@@ -154,7 +154,7 @@ func invalidateCommits(ctx context.Context, s *session, mirrors []mirror) {
 	defer cancel()
 	err := s.connect()
 	if s.local != nil { // the source is not needed
-		err = retry(ctx, reachTimeout, func() error { return txnmove.Invalidate(ctx, s.local.Client, mirroredTopics(mirrors)) })
+		err = retry(ctx, reachTimeout, func() error { return txnmove.Invalidate(ctx, s.local.Client, topicNames(mirrors)) })
 	}
 	if err != nil {
 		s.note("if a promotion has copied transactional ids, a repeated commit may succeed although its records are lost: %s", err)
@@ -185,7 +185,7 @@ func surveyTransactions(ctx context.Context, s *session, mirrors []mirror, here 
 	var source *txnmove.Source
 	var err error
 	_ = retry(ctx, stepTimeout, func() error {
-		source, err = txnmove.Read(ctx, s.source.Client, mirroredTopics(mirrors))
+		source, err = txnmove.Read(ctx, s.source.Client, topicNames(mirrors))
 		if errors.Is(err, coordinated.ErrTooManyIDs) || !isTransient(unlessUnsupported(err)) {
 			return nil
 		}
@@ -220,7 +220,7 @@ func noteTransactionsBack(ctx context.Context, s *session, mirrors ...mirror) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
 	defer cancel()
-	here, err := txnmove.Read(ctx, s.local.Client, mirroredTopics(mirrors))
+	here, err := txnmove.Read(ctx, s.local.Client, topicNames(mirrors))
 	if err != nil {
 		s.note("transactional ids do not move back, and those in use here could not be listed: %s", err)
 	} else if used := here.Plan(txnmove.Copy{UntilMillis: func(string) int64 { return txnmove.Whole }}).Used; len(used) > 0 {
@@ -239,11 +239,4 @@ func someIDs(ids []string) string {
 		quoted[i] = fmt.Sprintf("%.80q", id)
 	}
 	return some(quoted)
-}
-
-func mirroredTopics(mirrors []mirror) (topics []string) {
-	for _, m := range mirrors {
-		topics = append(topics, m.Topic)
-	}
-	return topics
 }

@@ -7,11 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmem"
 )
 
 const (
 	recordBytesMax = 30 << 20
-	// A writer sends windowBytes at a time, and counts recordOverhead for each record.
+	// A writer sends at most windowBytes at a time, and counts recordOverhead for each record.
 	windowBytes, recordOverhead = 4 << 20, 512
 )
 
@@ -19,32 +20,36 @@ const (
 type writer struct {
 	batched *kgo.Client
 	// alone sends a record that fits into a batch only when it is compressed.
-	alone                *kgo.Client
-	batchBytes, buffered int
-	written              int
+	alone            *kgo.Client
+	window, buffered int    // bytes
+	release          func() // the window's memory
+	written          int
 
 	mu  sync.Mutex
 	err error
 }
 
-func newWriter(c *cluster, batchBytes int) (w *writer, err error) {
+func newWriter(c *cluster, memory *linkmem.Budget) (w *writer, err error) {
 	dial := func(limit int, codec kgo.CompressionCodec) (*kgo.Client, error) {
 		return c.dial(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(int32(limit)), kgo.ProducerBatchCompression(codec),
 			kgo.ManualFlushing(), kgo.RecordRetries(30), kgo.StopProducerOnDataLossDetected())
 	}
-	w = &writer{batchBytes: min(max(batchBytes, recordOverhead), recordBytesMax)}
-	if w.batched, err = dial(w.batchBytes, kgo.SnappyCompression()); err != nil {
+	w = new(writer)
+	if w.batched, err = dial(recordBytesMax, kgo.SnappyCompression()); err != nil {
 		return nil, err
 	}
 	if w.alone, err = dial(3*recordBytesMax, kgo.GzipCompression()); err != nil {
 		w.batched.Close()
+		return nil, err
 	}
-	return w, err
+	w.window, w.release = memory.ReserveShare(windowBytes)
+	return w, nil
 }
 
 func (w *writer) close() {
 	w.batched.Close()
 	w.alone.Close()
+	w.release()
 }
 
 func (w *writer) write(ctx context.Context, to partition.ID, r *kgo.Record) {
@@ -52,10 +57,10 @@ func (w *writer) write(ctx context.Context, to partition.ID, r *kgo.Record) {
 	for _, h := range r.Headers {
 		size += 10 + len(h.Key) + len(h.Value)
 	}
-	if size > w.batchBytes {
-		client, size = w.alone, windowBytes
+	if size > recordBytesMax {
+		client, size = w.alone, w.window
 	}
-	if w.buffered+size > windowBytes && w.flush(ctx) != nil {
+	if w.buffered+size > w.window && w.flush(ctx) != nil {
 		return
 	}
 	w.written, w.buffered = w.written+1, w.buffered+size

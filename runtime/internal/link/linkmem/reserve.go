@@ -1,6 +1,6 @@
 package linkmem
 
-// ReserveShare holds a buffer's share, up to wanted bytes, for work that sizes its own reads.
+// ReserveShare holds a buffer's share, up to wanted bytes, for work that sizes its own reads or writes.
 func (b *Budget) ReserveShare(wanted int) (bytes int, release func()) {
 	buffer := b.Open()
 	bytes = int(min(int64(wanted), b.share()))
