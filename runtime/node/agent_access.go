@@ -89,6 +89,11 @@ func (a *agentAccess) relayed(node int32) bool {
 	return a.kafka.cluster.meeting.transport.Relayed(node)
 }
 
+// isDown is false for a node that has not been heard of yet.
+func (a *agentAccess) isDown(node int32) bool {
+	return slices.ContainsFunc(a.kafka.cluster.meeting.transport.Peers(), func(p transport.Peer) bool { return p.Node == node && !p.Up })
+}
+
 // tunneled is an agent's end of a connection to another node.
 type tunneled struct {
 	net.Conn

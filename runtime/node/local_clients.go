@@ -65,6 +65,10 @@ func (ks *kafkaService) dialAs(address string, id inprocess.Identity) (net.Conn,
 	if at < 0 || tunnel == nil {
 		return nil, fmt.Errorf("no node of the cluster advertises %s", address)
 	}
+	if node := brokers[at].Node; ks.agentAccess.isDown(node) {
+		// After ErrClosed the client retries with new metadata. In the tunnel it would wait out three timeouts.
+		return nil, fmt.Errorf("node %d is down: %w", node, net.ErrClosed)
+	}
 	greeting, _ := json.Marshal(id) // strings always encode
 	if id.Caller != "" {
 		greeting = append([]byte(callerGreeting), greeting...)
