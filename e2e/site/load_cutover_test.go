@@ -73,9 +73,11 @@ func (c *cutover) run(rnd *rand.Rand) error {
 		do   func() error
 	}{
 		{"work in the old cluster", func() error { return c.app.work(c.old, time.Duration(rnd.IntN(8))*time.Second) }},
-		{"promote", func() error { return c.move("promote", "--copy-back") }},
+		{"promote", func() error { return c.move("promote") }},
 		{"repeat the last commit", func() error { return c.app.repeatCommit(site) }},
 		{"work in the site", func() error { return c.app.work(site, bookingStay) }},
+		{"start the copy back after a compaction", func() error { return c.move("promote", "--copy-back") }},
+		{"work beside the copy back", func() error { return c.app.work(site, bookingStay) }},
 		{"roll back", func() error { return c.move("rollback") }},
 		{"work in the old cluster again", func() error { return c.app.work(c.old, 0) }},
 		{"delete the link", c.deleteLink},
