@@ -178,7 +178,7 @@ func moveStreams(t *testing.T, m *move) {
 	stop = work(m.here)
 	m.killDuringCopyBack("counts")
 	input.wantCounted(m.here, "counts", app)
-	harness.MustContain(t, m.rollback(stop), "words-words-changelog")
+	harness.MustContain(t, m.rollback(stop), "words-words-changelog: after a rollback, delete the local state")
 
 	harness.Must(t, os.RemoveAll(state))
 	work(m.old)

@@ -32,7 +32,7 @@ func TestARefusedRollbackChangesNothing(t *testing.T) {
 	old.tool("acl allow ANONYMOUS write --topic orders")
 	here.sluice(1, "needs READ on group new", "link rollback old")
 	old.tool("acl allow ANONYMOUS read --group new")
-	here.sluice(0, "1 topic with 1 partition would go back", "link rollback old --dry-run")
+	harness.MustContain(t, here.sluice(0, "1 topic with 1 partition would go back", "link rollback old --dry-run"), "again with --copy-back")
 	here.produce(producer, "orders", "d")
 	here.sluice(0, "3 records more", "link rollback old")
 	old.wantCommitted("new", "orders", 2)
