@@ -110,6 +110,11 @@ func copyUnderKills(t *testing.T, kafka *peers.Peer, old, here, imported *site, 
 		cleaned, _ := os.ReadFile(filepath.Join(kafka.Dir, "data", "cleaner-offset-checkpoint"))
 		return strings.Count(string(cleaned), "table") == 2
 	})
+	// Kafka first writes this file 30 s after its start. A crash before that brings the trimmed records back.
+	harness.Until(t, "Kafka has stored the trim", func() bool {
+		starts, _ := os.ReadFile(filepath.Join(kafka.Dir, "data", "log-start-offset-checkpoint"))
+		return strings.Contains(string(starts), "plain 0 7")
+	})
 	// Raw fetches can be equal only while Kafka does not compact what is copied.
 	compactionLag := "kafka-configs --alter --entity-type topics --entity-name table --add-config min.compaction.lag.ms="
 	old.tool(compactionLag + "86400000")
