@@ -71,7 +71,7 @@ func TestADifferenceHasBothValuesAndTheNextStep(t *testing.T) {
 		source, here, says string
 		breaking           bool
 	}{
-		{"transaction.max.timeout.ms=3600000", "", "is 3600000 at the source and 900000 here; restart every node with --broker-configs transaction.max.timeout.ms=3600000", true},
+		{"transaction.max.timeout.ms=3600000", "", "is 3600000 at the source and 900000 here; restart every node with --broker-configs transaction.max.timeout.ms=3600000 (only the last such flag counts", true},
 		{"transaction.max.timeout.ms=1000", "", "is 1000 at the source", false},
 		{"", "transaction.max.timeout.ms=3600000", "", false},
 		{"", "|transaction.max.timeout.ms=1000", "900000 (broker 1) or 1000 (broker 2) here", true},

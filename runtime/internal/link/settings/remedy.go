@@ -72,5 +72,5 @@ func startFlag(name, text string) string {
 	default:
 		text = `"` + text + `"`
 	}
-	return "--broker-configs " + shellword.Quote(servertext.OneLine(name)+"="+text)
+	return "--broker-configs " + shellword.Quote(servertext.OneLine(name)+"="+text) + " (only the last such flag counts: put all configs in it, with spaces)"
 }
