@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
@@ -134,6 +135,68 @@ func tidyUpAfterAPromotion(old *site, from string, switchOff func()) {
 	here.sluice(1, "at the source", "link verify old")
 	here.sluice(0, "now writable", "link promote old")
 	here.sluice(0, "deleted", "link delete old")
+}
+
+func TestAnotherLinkFromTheSameSourceChangesNothingForPromotedTopics(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	old, unrelated, here := newSiteWithACLs(t), newSite(t), newSiteWithACLs(t)
+	old.create("eu.orders", 1)
+	old.create("eu.stock", 1)
+	old.commit("billing", "eu.orders", 0)
+	old.tool("acl allow shop read --topic eu. --group bill --prefix")
+	old.tool("acl allow shop write --topic eu.orders")
+	here.sluice(0, "mirrors 1 topic", "link create shop --topics eu.orders --from "+old.addr)
+	here.sluice(0, "now writable", "link promote shop")
+
+	old.tool("acl deny shop write --topic *")
+	here.sluice(0, "only for each mirror topic", "link plan --topics eu.stock --from "+old.addr)
+	here.sluice(0, "mirrors 1 topic", "link create depot --topics eu.stock --from "+old.addr)
+	here.sluice(0, "deleted", "link delete shop")
+	old.tool("kafka-acls --remove --force --topic eu. --group bill --resource-pattern-type prefixed")
+	awaitLinkPass(old, here, "eu.stock")
+	here.sluice(0, "allowed", "acl check shop write --topic eu.orders")
+	here.sluice(0, "allowed", "acl check shop read --topic eu.orders")
+	here.sluice(0, "allowed", "acl check shop read --group billing")
+	here.sluice(0, "still applies to mirrors such as eu.stock", "link status depot")
+
+	unrelated.create("logs", 1)
+	unrelated.tool("kafka-configs --alter --client agent --add-config producer_byte_rate=111111")
+	here.sluice(0, "mirrors 1 topic", "link create logs --from "+unrelated.addr)
+	here.until("kafka-configs --describe --entity-type clients", "111111")
+}
+
+func TestATopicDeletedAtTheSourceHoldsUpNoLaterCopyBack(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	old.create("orders", 1)
+	old.create("stock", 1)
+	here.sluice(0, "mirrors 2 topics", "link create old --from "+old.addr)
+	here.sluice(0, "now writable", "link promote old --topics orders")
+	old.tool("kafka-topics --delete --topic orders")
+	here.sluice(1, "is refused", "link promote old --copy-back --topics orders")
+	for range 2 {
+		here.sluice(0, "orders is not copied back", "link promote old --copy-back")
+	}
+	here.commit("depot", "stock", here.produce(here.client(), "stock", "a"))
+	old.until("group list", "depot")
+	here.sluice(0, "", "link status old")
+}
+
+func TestADryRunOfPromoteFindsOffsetsThatAreRejectedHere(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t, "--broker-configs", "offset.metadata.max.bytes=1")
+	old.create("orders", 1)
+	old.create("stock", 1)
+	var offsets kadm.Offsets
+	offsets.Add(kadm.Offset{Topic: "orders", LeaderEpoch: -1, Metadata: "too long"})
+	harness.Must(t, kadm.NewClient(old.client()).CommitAllOffsets(t.Context(), "billing", offsets))
+	here.sluice(0, "mirrors 2 topics", "link create old --from "+old.addr)
+	here.until("link status old", "OFFSET_METADATA_TOO_LARGE")
+	here.sluice(1, "OFFSET_METADATA_TOO_LARGE", "link promote old --dry-run --topics orders")
+	here.sluice(0, "would be writable", "link promote old --dry-run --topics stock")
 }
 
 func TestADryRunOfPromoteNotesClientsAndRefusesProblems(t *testing.T) {

@@ -55,6 +55,8 @@ type Promotion struct {
 	At int64 `json:"at"` // Unix milliseconds
 	// Retention has the source's retention.ms and retention.bytes.
 	Retention map[string]string `json:"retention"`
+	// Source is the cluster id that the topic's clients have left. It outlives the link.
+	Source string `json:"source,omitempty"`
 }
 
 // Cut is the stored form of partitionlog.Cut.

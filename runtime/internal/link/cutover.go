@@ -124,7 +124,7 @@ func stopMirrors(ctx context.Context, s *session, mirrors []mirror, failover boo
 	endsKnown := s.syncOf(s.link.Name).report().ends != nil
 	for _, m := range mirrors {
 		if m.State == linkapi.Mirroring || m.State == linkapi.Frozen {
-			m = m.keepingCopied(s.Service, time.Now())
+			m = m.keepingCopied(s, time.Now())
 			changes = append(changes, m.withGap(time.Now(), source, endsKnown, s.link.OffsetGap).stopping(failover).Change())
 		}
 	}

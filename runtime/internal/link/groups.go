@@ -27,6 +27,9 @@ type group struct {
 	refused bool
 	ahead   bool // it keeps higher offsets in this cluster
 	kept    bool // see keepsOffset
+	// renew has equal offsets committed again, so that they expire no sooner than at the source.
+	renew    bool
+	rejected error // why this cluster will not store its offsets
 }
 
 type commit struct {
@@ -195,6 +198,9 @@ func (p commitPlanner) plan(theirs, ours *group, written offsets) (update *group
 			err = fmt.Errorf("the offsets of group %s wait for a leader of %s", theirs.name, id)
 		case has && have == want:
 			written[id] = want.offset
+			if theirs.renew {
+				update.commits[id] = want
+			}
 		case movedIn && keepsOffset(theirs, ours, id, written):
 			theirs.kept = true
 		case has && have.offset > want.offset && !mayRewind:
@@ -248,6 +254,9 @@ func copyCommits(ctx context.Context, s *session, groups map[string]*group) erro
 			s.note("group %s has members here, so its offsets are not copied", name)
 		case err != nil:
 			failed = err
+			if !isTransient(err) {
+				groups[name].rejected = err
+			}
 			if here[name].movedIn(s.link, view.mirrors) { // the commit may be stored, and must not count as a client's
 				maps.DeleteFunc(written[name], func(id partition.ID, _ int64) bool { return updates[i].has(id) })
 			}

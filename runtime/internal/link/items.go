@@ -145,7 +145,7 @@ func relevantItems(s *session, items linkmeta.Items, mirrors []mirror) linkmeta.
 	wantedGroup, _ := linkapi.Filter(s.link.Groups, nil) // checkSettings has compiled them
 	var own []string
 	for _, t := range view.Topics() {
-		if m := view.mirrors[t.Name]; !t.Internal && m.Link != s.link.Name && !m.inheritedBy(s.link) {
+		if m := view.mirrors[t.Name]; !t.Internal && m.Link != s.link.Name && !m.movedIn(s.link) {
 			own = append(own, t.Name)
 		}
 	}

@@ -204,7 +204,9 @@ func create(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 		_ = s.control().Enable(ctx, controller.FeatureCutover)
 	}
 	s.fail("", p.apply(ctx, s))
-	s.fail("", syncItems(ctx, s))
+	first := s.newPass()
+	first.readItems(ctx)
+	s.fail("", first.copyItems(ctx))
 	s.syncOf(s.link.Name).publish(s.findings)
 	r.Summary = fmt.Sprintf("link %s was created, and mirrors %s", q.Name, countOf(s.mirrors()))
 	return r, nil

@@ -39,6 +39,7 @@ type pass struct {
 	offsetsErr error           // next is unusable
 	reached    linkmeta.Source // when all was read
 	copied     copyState
+	attempted  map[string]*group // those whose offsets it has tried to copy
 	// offsetProblems counts the last of the problems that run has added: those about group offsets.
 	offsetProblems int
 }
@@ -95,8 +96,7 @@ func (p *pass) read(ctx context.Context) (err error) {
 	}
 	p.plan = planTopics(ctx, p.session, p.topics)
 	mirrors := p.followed(p.topics)
-	p.items, p.complete = sourceItems(ctx, p.session, append(p.mirrors(), p.plan.create...))
-	p.holdMoved(ctx)
+	p.readItems(ctx)
 	p.next = &checkpoint{at: began, since: p.state.checkpoints.since}
 	p.readPositions(ctx, mirrors)
 	if err := p.readEnds(ctx); err != nil {
@@ -276,6 +276,7 @@ func (p *pass) applyCheckpoint(ctx context.Context) error {
 	if err := p.connect(); p.local == nil {
 		return err
 	}
+	p.attempted = c.groups
 	if err := copyCommits(ctx, p.session, c.groups); err != nil {
 		return err
 	}

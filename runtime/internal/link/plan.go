@@ -64,8 +64,10 @@ func plan(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.Lin
 
 // planAccess notes what clients will miss, and counts the items that move.
 func planAccess(ctx context.Context, s *session, mirrors []mirror) (counted string) {
-	items, complete := sourceItems(ctx, s, mirrors)
-	planItems(s, items, complete)
+	p := pass{session: s, plan: topicPlan{create: mirrors}}
+	p.readItems(ctx)
+	p.planItems()
+	items, complete := p.items, p.complete
 	counts := map[string]int{}
 	for key := range items {
 		kind, _, _ := strings.Cut(key, " ")

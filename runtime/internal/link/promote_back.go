@@ -3,6 +3,7 @@ package link
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/linkapi"
@@ -47,6 +48,7 @@ func (p *promotion) checkCopyBack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	p.leaveOutDeleted(topics)
 	for _, m := range p.wantedIn() {
 		p.fail(m.Topic, m.checkTarget(topics))
 	}
@@ -56,6 +58,22 @@ func (p *promotion) checkCopyBack(ctx context.Context) error {
 	}
 	p.fail("", p.control().CanEnable(ctx, controller.FeatureCutover))
 	return err
+}
+
+// leaveOutDeleted keeps promoted topics that the source no longer has from holding up the others.
+func (p *promotion) leaveOutDeleted(topics map[string]sourceTopic) {
+	deleted := slices.DeleteFunc(p.wantedIn(linkapi.Promoted), func(m mirror) bool {
+		m.partitions = 1 // those that were added here do not count
+		return topics[m.Topic].err != nil || m.checkIn(topics) == nil
+	})
+	if len(deleted) == len(p.wantedIn()) {
+		return
+	}
+	for _, m := range deleted {
+		p.note("%s is not copied back: it was deleted or recreated at the source, or the link may not describe it", m.Topic)
+	}
+	wanted, leftOut := p.wanted, namedIn(deleted)
+	p.wanted = func(topic string) bool { return wanted(topic) && !leftOut(topic) }
 }
 
 // prepareWayBack precedes the decision, so that a cut-over which ends by itself copies back too.

@@ -164,6 +164,12 @@ func checkGroups(ctx context.Context, p *promotion) error {
 		update, _ := planner.plan(&theirs, ours, written) // checkRecords names a partition without a leader
 		theirs.refused = ours.active && len(update.commits) > 0
 		p.reportGroup(&theirs)
+		p.groups[name].renew = !ours.active && ours.protocol != shareProtocol
+	}
+	for name, g := range p.attempted {
+		if p.request.DryRun && p.groups[name] != nil { // else copyLastOffsets finds out
+			p.fail("", g.rejected)
+		}
 	}
 	return nil
 }

@@ -13,17 +13,26 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/moved"
 )
 
-// A promoted topic belongs to this cluster, even while its link copies others.
+// A promoted topic belongs to this cluster, even while links copy others from its source.
 
 // ownedHere holds from the decision of a cut-over to the end of a rollback.
 func (m mirror) ownedHere() bool {
 	return m.Link != "" && m.State != linkapi.Mirroring && !m.RolledBack && !m.Rehearsal
 }
 
-// movedIn reports whether the topic's clients have come here from the source of l. A standby's
-// failover of single topics only keeps their records: the primary goes on.
+// movedIn reports whether the topic's clients have come here from the source of l, by any link.
+// A standby's failover of single topics only keeps their records: the primary goes on.
 func (m mirror) movedIn(l linkmeta.Link) bool {
-	return m.Link == l.Name && m.ownedHere() && (!l.Standby || !m.Failover) || m.inheritedBy(l)
+	if m.Link == l.Name {
+		return m.ownedHere() && (!l.Standby || !m.Failover)
+	}
+	return m.inheritedBy(l) || !l.Standby && m.promotedFrom(l.Cluster)
+}
+
+// promotedFrom also holds once the topic's link is deleted.
+func (m mirror) promotedFrom(cluster string) bool {
+	owned := m.ownedHere() || m.Link == "" && m.State == linkapi.Promoted
+	return owned && cluster != "" && m.Promotion != nil && m.Promotion.Source == cluster
 }
 
 // promotingLink returns the PromotedBy of a standby's copy of m.
@@ -113,14 +122,21 @@ func resumeForRolledBack(ctx context.Context, s *session, topics map[string]sour
 	return s.put(ctx, resumed.Change())
 }
 
+// readItems reads the source's items for the link's topics, and for those that the pass creates.
+func (p *pass) readItems(ctx context.Context) {
+	p.items, p.complete = sourceItems(ctx, p.session, append(p.mirrors(), p.plan.create...))
+	p.holdMoved(ctx)
+}
+
 // holdMoved takes out of the pass the items that the clients of promoted topics rely on.
 func (p *pass) holdMoved(ctx context.Context) {
 	view := p.view()
 	state := moved.State{Promoted: slices.Collect(maps.Keys(view.deletedPromoted(p.link)))}
-	for _, m := range slices.Concat(p.mirrors(), p.plan.create, view.inherited(p.link)) {
+	for _, m := range slices.AppendSeq(slices.Clone(p.plan.create), maps.Values(view.mirrors)) {
 		switch {
 		case m.movedIn(p.link):
 			state.Promoted = append(state.Promoted, m.Topic)
+		case m.Link != p.link.Name:
 		case m.ownedHere():
 			state.Kept = append(state.Kept, m.Topic)
 		default:
@@ -156,7 +172,7 @@ func (p *pass) groupsHere(ctx context.Context) (map[string]bool, error) {
 	mirrors, found := p.view().mirrors, map[string]bool{}
 	for name, g := range groups {
 		if g.reads(func(topic string) bool {
-			return mirrors[topic].Link == p.link.Name || mirrors[topic].inheritedBy(p.link)
+			return mirrors[topic].Link == p.link.Name || mirrors[topic].movedIn(p.link)
 		}) {
 			found[name] = g.movedIn(p.link, mirrors)
 		}

@@ -33,6 +33,17 @@ func TestAGroupThatHasMovedFollowsOnlyTheProgressOfTheSource(t *testing.T) {
 	}
 }
 
+func TestAPromotionRenewsEqualOffsets(t *testing.T) {
+	p := commitPlanner{mirrors: map[string]mirror{"orders": mirrorNamed("orders")}, reports: copiedTo(0, offsets{input: 10}).reports}
+	for _, renew := range []bool{false, true} {
+		theirs := groupAt(5)["job"]
+		theirs.renew = renew
+		update, err := p.plan(theirs, groupAt(5)["job"], offsets{})
+		wantError(t, "plan", err, "")
+		wantEqual(t, "committed", update.has(input), renew)
+	}
+}
+
 func TestTheQuietTimeOfARecentAttemptCounts(t *testing.T) {
 	earlier := look{activity{ends: offsets{input: 5}, groups: groupAt(1)}, second(0), second(2)}
 	for name, c := range map[string]struct {

@@ -61,7 +61,7 @@ func (s State) Decide(source linkmeta.Items, complete []string) Decision {
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
 		owner := d.ownerOf(key)
-		if owner == atSource {
+		if owner == atSource || d.onlyUnrecorded(key) {
 			continue
 		}
 		result.Held[key] = true
@@ -75,6 +75,12 @@ func (s State) Decide(source linkmeta.Items, complete []string) Decision {
 }
 
 func (d decider) wasCopied(key string) bool { return d.Copied[key].Sum != "" }
+
+// onlyUnrecorded holds for an item that another link has copied. To record it changes nothing here,
+// and lets this link name its removal.
+func (d decider) onlyUnrecorded(key string) bool {
+	return !d.wasCopied(key) && linkmeta.Sum(d.source[key]) == linkmeta.Sum(d.Local[key])
+}
 
 // changedAtSource is false once the operator has made the same change here.
 func (d decider) changedAtSource(key string) bool {
