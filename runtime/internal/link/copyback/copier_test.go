@@ -1,11 +1,14 @@
 package copyback
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 func TestAPlainTopicKeepsItsOffsetsWithOneSave(t *testing.T) {
@@ -57,6 +60,34 @@ func TestAnEarlierReleasesRollbackIsContinued(t *testing.T) {
 		f.source.add("a=1", "a=2", "b=1")
 		f.source.compact()
 		f.wantCopy("a=1", "a=2", "b=1", "c=1")
+	})
+}
+
+// oneBatchLog serves all its records in one batch, even those before its start.
+type oneBatchLog struct{ *fakeLog }
+
+func (l oneBatchLog) Read(_ context.Context, from []At, _ int, _ Isolation) []Chunk {
+	if from[0].Offset < l.start {
+		return []Chunk{{Next: l.start, Deleted: true}}
+	}
+	var p record.Packer
+	for _, s := range l.slots {
+		p.Add([]byte(s.key), []byte(s.value), nil, s.timestamp)
+	}
+	b, err := p.Batch(record.None, noProducer, -1, -1)
+	return []Chunk{{Batches: []record.Batch{b}, Next: l.end(), End: l.end(), Err: err}}
+}
+
+func TestAnEarlierReleasesRollbackIsContinuedAfterATrimInsideABatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := promoted(t)
+		f.options.Local = oneBatchLog{&f.local}
+		f.local.add("trimmed=1", "a=1", "b=1")
+		f.local.start = 1
+		f.source.add("a=1")
+		if p := f.wantCopy("a=1", "b=1"); p.Lost != (Range{0, 1, 1}) {
+			t.Errorf("lost %+v, want offset 0", p.Lost)
+		}
 	})
 }
 

@@ -195,6 +195,7 @@ func (s *scan) batches(ctx context.Context) iter.Seq[record.Batch] {
 			s.sparse = s.sparse || chunk.Sparse
 			if chunk.Deleted {
 				s.deleted, s.start = true, chunk.Next
+				s.from = s.start // which may lie inside a batch
 			}
 			if s.follow {
 				s.to = max(s.to, chunk.End)

@@ -189,6 +189,9 @@ func (p *partitionCopy) matchRecords(ctx context.Context, sourceEnd int64) error
 		if !ok || !theirs.fingerprint().isCopyOf(ours.fingerprint()) {
 			break
 		}
+		if local.deleted && theirs.offset() == p.position().Source && local.start > at.Local {
+			p.Lost.add(at.Local, local.start, local.start-at.Local)
+		}
 		at = point{Local: ours.offset() + 1, Source: theirs.offset() + 1}
 	}
 	p.Suspect = p.Suspect || p.Compacted && !local.complete()
