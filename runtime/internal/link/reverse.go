@@ -107,9 +107,10 @@ func (f *failback) findTaken(topics map[string]sourceTopic) {
 		_, atSource := topics[t.Name]
 		writable := ours.State == "" || ours.State == linkapi.Promoted || ours.State == linkapi.Frozen && ours.Link == s.link.Name
 		switch {
-		case !wanted(t.Name) || t.Internal || !writable:
+		case !wanted(t.Name) || t.Internal || !writable && ours.State != linkapi.Frozen:
 		case f.handover().takes(ours, atSource):
 			f.taken = append(f.taken, mirror{ours, len(t.Partitions)})
+		case !writable: // another link's rollback has frozen it
 		case atSource:
 			s.note("%s was not taken over by the source, and stays writable here", t.Name)
 		default:
