@@ -153,3 +153,65 @@ func TestAStandbyKeepsPromotedTopicsAndSaysThatTheWayBackIsGone(t *testing.T) {
 	west.sluice(0, "now writable", "link promote old")
 	harness.MustContain(t, west.sluice(1, gone, "link rollback old"), "have gone back: stock")
 }
+
+func TestARolledBackTopicDoesNotBlockAFailback(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	old, east, west := newSite(t), newSite(t), newSite(t)
+	old.create("orders", 1)
+	east.sluice(0, "mirrors 1 topic", "link create old --from "+old.addr)
+	east.sluice(0, "now writable", "link promote old")
+	east.sluice(0, "read-only here", "link rollback old")
+	east.sluice(0, "", "link allow-standby User:ANONYMOUS")
+	west.sluice(0, "was created", "link create main --standby --from "+east.addr)
+	west.sluice(0, "now writable", "link promote main")
+	east.sluice(0, "mirrors 1 topic", "link reverse main --from "+west.addr)
+	east.sluice(0, "now writable", "link promote main")
+}
+
+func TestARollbackSkipsNoRecordOfAPartitionThatWasRemovedAndAddedAgain(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	write := func(s *site, value string) {
+		producer := s.client()
+		if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: 1, Value: []byte(value)}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	old.create("orders", 2)
+	write(old, "before")
+	here.sluice(0, "mirrors 1 topic", "link create old --from "+old.addr)
+	here.sluice(0, "now writable", "link promote old")
+	here.tool("topic alter orders --config scale=ordered --config scale.settle.ms=1000")
+	here.tool("topic trim orders --partition 1 --before end --yes")
+	here.tool("scale topic orders --partitions 1")
+	here.until("link rollback old --dry-run", "partitions from 1 on were removed here")
+	here.tool("scale topic orders --partitions 2")
+	write(here, "after")
+	here.sluice(1, "partition 1 was removed here and added again", "link rollback old")
+	harness.MustContain(t, here.sluice(0, "1 record more", "link rollback old --force"), "scale=ordered does not go back")
+}
+
+func TestARollbackDeletesKeysThoughCompactionIsOffAgain(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	write := func(s *site, key string, value []byte) {
+		if err := s.client().ProduceSync(t.Context(), &kgo.Record{Topic: "table", Key: []byte(key), Value: value}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	old.create("table", 1)
+	write(old, "gone", []byte("1"))
+	here.sluice(0, "mirrors 1 topic", "link create old --from "+old.addr)
+	here.sluice(0, "now writable", "link promote old")
+	here.tool("topic alter table -c cleanup.policy=compact -c segment.ms=500 -c max.compaction.lag.ms=500 -c delete.retention.ms=2000")
+	write(here, "gone", nil)
+	write(here, "kept", []byte("1"))
+	const consume = "kafka-console-consumer --topic table --from-beginning --property print.key=true --max-messages "
+	here.until(consume+"1", "kept")
+	here.tool("topic alter table -c cleanup.policy=delete")
+	here.sluice(0, "2 records more", "link rollback old")
+	harness.MustContain(t, old.tool(consume+"3"), "gone\tnull")
+}

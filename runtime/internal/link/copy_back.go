@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -70,13 +71,11 @@ func (c *copyBack) partitions(m mirror) (list []copyback.Partition, err error) {
 		return nil, lost
 	}
 	batchBytes, _ := strconv.Atoi(m.config(c.s.Service, "max.message.bytes")) // configs are checked when they are set
-	tombstones := tombstoneLife(c.localConfig(m, "delete.retention.ms"))
-	compacted := m.compacted(c.s.Service) || strings.Contains(c.localConfig(m, "cleanup.policy"), "compact")
+	tombstones := tombstoneLife(m.localConfig(c.s.Service, "delete.retention.ms"))
+	compacted := m.compacted(c.s.Service) || m.WasCompacted || m.compactedHere(c.s.Service)
 	for _, id := range partitionsOf(m) {
-		p := copyback.Partition{
-			ID: id, Cut: offsetAt(m.Ends, id.Index), Next: offsetAt(m.Next, id.Index),
-			BatchBytes: batchBytes, Compacted: compacted, TombstoneLife: tombstones,
-		}
+		p := copyback.Partition{ID: id, BatchBytes: batchBytes, Compacted: compacted, TombstoneLife: tombstones}
+		p.Cut, p.Next = m.promotedAt(id.Index)
 		if compacted {
 			p.LeaderEpoch = c.local.routeOf(id).epoch
 		}
@@ -85,10 +84,41 @@ func (c *copyBack) partitions(m mirror) (list []copyback.Partition, err error) {
 	return list, err
 }
 
-func (c *copyBack) localConfig(m mirror, name string) string {
+// recreated reports whether a shrink has removed an earlier partition with this index. The new one
+// shares no offsets with the source's.
+func (m mirror) recreated(index int32) bool { return m.ShrunkTo > 0 && index >= m.ShrunkTo }
+
+// promotedAt returns the Cut and Next of a copyback.Partition.
+func (m mirror) promotedAt(index int32) (cut, next int64) {
+	if m.recreated(index) {
+		return 0, 0
+	}
+	return offsetAt(m.Ends, index), offsetAt(m.Next, index)
+}
+
+func (m mirror) compactedHere(s *Service) bool {
+	return strings.Contains(m.localConfig(s, "cleanup.policy"), "compact")
+}
+
+// recordCompaction lets a later copy look for missed tombstones, even if compaction is off again by then.
+func recordCompaction(ctx context.Context, s *session) error {
+	if !canRollBack(s.link) {
+		return nil
+	}
+	var changes []controller.ObjectChange
+	for _, m := range s.mirrors(linkapi.Promoted) {
+		if !m.WasCompacted && !strings.Contains(m.Configs["cleanup.policy"], "compact") && m.compactedHere(s.Service) {
+			m.WasCompacted = true
+			changes = append(changes, m.Change())
+		}
+	}
+	return s.put(ctx, changes...)
+}
+
+func (m mirror) localConfig(s *Service, name string) string {
 	config, _ := configs.Topic.Find(name)
-	topic, node := controller.Resource{Kind: controller.TopicResource, Name: m.Topic}, c.s.Broker()
-	return c.s.view().Values(topic, config, node.Node(), node.Settings().Configs)[0].Text
+	topic, node := controller.Resource{Kind: controller.TopicResource, Name: m.Topic}, s.Broker()
+	return s.view().Values(topic, config, node.Node(), node.Settings().Configs)[0].Text
 }
 
 // trimsItself reports whether Kafka Streams deletes a topic's records once it has processed them.
@@ -106,15 +136,27 @@ func (f *findings) noteStreamsState(topic string) {
 	}
 }
 
+// noteScaling names what the source cannot repeat of ordered scaling.
+func (f *findings) noteScaling(v *view, m mirror) {
+	if m.ShrunkTo > 0 {
+		f.note("%s: partitions from %d on were removed here; the source keeps their earlier records, which groups may read again", m.Topic, m.ShrunkTo)
+	}
+	if t, ok := v.Topic(m.Topic); ok && len(t.Before()) > 0 {
+		f.note("%s: scale=ordered does not go back; a group that has yet to read past a change of the partition count may get keys out of order at the source", m.Topic)
+	}
+}
+
 // noteDifferences names what is not the same at the source.
 func (f *findings) noteDifferences(s *Service, m mirror, progress func(partition.ID) copyback.Progress) {
+	f.noteScaling(s.view(), m)
 	var shifted []string
 	var records int64
 	for _, id := range partitionsOf(m) {
 		p := progress(id)
 		records += p.Records + p.End - p.Local
 		if p.Shifted {
-			shifted = append(shifted, fmt.Sprintf("partition %d from %d on", id.Index, offsetAt(m.Ends, id.Index)))
+			cut, _ := m.promotedAt(id.Index)
+			shifted = append(shifted, fmt.Sprintf("partition %d from %d on", id.Index, cut))
 		}
 		if p.Lost.Count > 0 && !trimsItself(m.Topic) {
 			f.note("%s: %d of the offsets %d to %d were deleted here before they were copied back, so the source lacks their records", id, p.Lost.Count, p.Lost.From, p.Lost.To-1)
@@ -137,13 +179,20 @@ func (f *findings) noteDifferences(s *Service, m mirror, progress func(partition
 
 func isDiverged(err error) bool { return errors.As(err, new(*copyback.DivergedError)) }
 
+func (m mirror) copyError(index int32, err error) error {
+	if m.recreated(index) && isDiverged(err) {
+		return fmt.Errorf("partition %d was removed here and added again, so its earlier records count as late writes: %w", index, err)
+	}
+	return fmt.Errorf("partition %d: %w", index, err)
+}
+
 // addFailures adds a problem for each different error among the partitions of m.
 func (c *copyBack) addFailures(f *findings, m mirror, wanted func(error) bool) {
 	told := map[string]bool{}
 	for _, id := range partitionsOf(m) {
 		if err := c.Progress(id).Err; err != nil && wanted(err) && (isDiverged(err) || !told[err.Error()]) {
 			told[err.Error()] = true
-			f.fail(m.Topic, fmt.Errorf("partition %d: %w", id.Index, err))
+			f.fail(m.Topic, m.copyError(id.Index, err))
 		}
 	}
 }

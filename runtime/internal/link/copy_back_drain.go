@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -149,7 +148,7 @@ func isFinal(err error) bool {
 func (d *backDrain) failure(m mirror) error {
 	for _, id := range partitionsOf(m) {
 		if p := d.Progress(id); p.Err != nil && (isFinal(p.Err) || time.Since(p.Failing) > d.patience) {
-			return fmt.Errorf("partition %d: %w", id.Index, p.Err)
+			return m.copyError(id.Index, p.Err)
 		}
 	}
 	return nil

@@ -23,14 +23,19 @@ type checkpointStore struct {
 	unstored map[partition.ID]copyback.Stored
 }
 
-// checkpointName differs for each copy of a topic.
-func (m mirror) checkpointName(index int32) string {
-	return fmt.Sprintf("%s/%s %d %d", m.Link, m.ID, m.Created, index)
+// checkpointName differs for each copy of a topic, and for each partition that has had an index.
+func (v *view) checkpointName(id partition.ID) string {
+	m := v.mirrors[id.Topic]
+	name := fmt.Sprintf("%s/%s %d %d", m.Link, m.ID, m.Created, id.Index)
+	if t, ok := v.Topic(id.Topic); ok && m.recreated(id.Index) && int(id.Index) < len(t.Partitions) {
+		name += fmt.Sprintf(" %d", t.Partitions[id.Index].Created)
+	}
+	return name
 }
 
 // copiedBack reports whether the copier may have written to a partition at the source.
 func (v *view) copiedBack(id partition.ID) bool {
-	_, ok := v.Object(linkmeta.CopyBackKind, v.mirrors[id.Topic].checkpointName(id.Index))
+	_, ok := v.Object(linkmeta.CopyBackKind, v.checkpointName(id))
 	return ok
 }
 
@@ -43,7 +48,7 @@ func (v *view) obsoleteCheckpoints() []controller.Object {
 	current := map[string]bool{}
 	for _, m := range v.mirrors {
 		for _, id := range partitionsOf(m) {
-			current[m.checkpointName(id.Index)] = m.State != linkapi.Mirroring
+			current[v.checkpointName(id)] = m.State != linkapi.Mirroring
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(stored), func(o controller.Object) bool { return current[o.Name] })
@@ -55,7 +60,7 @@ func (c checkpointStore) Load(id partition.ID) copyback.Stored {
 		return c.unstored[id]
 	}
 	view := c.service.view()
-	if o, ok := view.Object(linkmeta.CopyBackKind, view.mirrors[id.Topic].checkpointName(id.Index)); ok {
+	if o, ok := view.Object(linkmeta.CopyBackKind, view.checkpointName(id)); ok {
 		return copyback.Stored{Value: o.Value, Version: o.Version}
 	}
 	return copyback.Stored{Version: controller.ObjectAbsent}
@@ -69,10 +74,10 @@ func (c checkpointStore) Save(ctx context.Context, checkpoints map[partition.ID]
 	defer cancel()
 	var changes []controller.ObjectChange
 	for id, stored := range checkpoints {
-		if m := c.service.view().mirrors[id.Topic]; c.unstored != nil {
+		if view := c.service.view(); c.unstored != nil {
 			c.unstored[id] = stored
-		} else if m.Link != "" {
-			changes = append(changes, controller.ObjectChange{Kind: linkmeta.CopyBackKind, Name: m.checkpointName(id.Index), Value: stored.Value, IfVersion: stored.Version})
+		} else if view.mirrors[id.Topic].Link != "" {
+			changes = append(changes, controller.ObjectChange{Kind: linkmeta.CopyBackKind, Name: view.checkpointName(id), Value: stored.Value, IfVersion: stored.Version})
 		}
 	}
 	return locally("store the checkpoint", c.service.put(ctx, changes...))

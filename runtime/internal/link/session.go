@@ -308,6 +308,7 @@ func syncPass(ctx context.Context, s *session, state *syncState) {
 	}
 	s.fail("", s.put(ctx, deletions(obsolete)...))
 	s.fail("", advanceCutover(ctx, s))
+	s.fail("", recordCompaction(ctx, s))
 	s.fail("", syncAll(ctx, s))
 	if canRollBack(s.link) {
 		for _, m := range unfinished(s.link, s.mirrors()) {

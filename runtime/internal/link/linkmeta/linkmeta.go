@@ -71,6 +71,11 @@ type Mirror struct {
 	CopyBack bool `json:"copyBack,omitempty"`
 	// RolledBack says that the source has all of this frozen topic, and serves its clients again.
 	RolledBack bool `json:"rolledBack,omitempty"`
+	// WasCompacted says that compaction was switched on here at some time since the promotion.
+	WasCompacted bool `json:"wasCompacted,omitempty"`
+	// ShrunkTo, which the controller sets, is the lowest partition count that a shrink has left since
+	// the promotion. Ends do not describe the partitions that were added after that.
+	ShrunkTo int32 `json:"shrunkTo,omitempty"`
 	// PromotedBy, on a standby's topic, names the link that has moved the topic into a primary.
 	PromotedBy string `json:"promotedBy,omitempty"`
 	// TierConfigs are those of a topic that a reverse has deleted, for its next copy.
