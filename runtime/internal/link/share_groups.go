@@ -144,7 +144,7 @@ func (g shareGroup) repeatsAtSource(ctx context.Context, s *session, ends offset
 		case !ours.Whole:
 			counts[id.Topic] += ours.Repeats(end)
 		case !ours.Equal(theirs.progress[id].State):
-			counts[id.Topic] += countComplete(ctx, s.local, id, ours.State)
+			counts[id.Topic] += countComplete(ctx, s, id, ours.State)
 		}
 	}
 	maps.DeleteFunc(counts, func(_ string, count int64) bool { return count == 0 })
@@ -153,14 +153,16 @@ func (g shareGroup) repeatsAtSource(ctx context.Context, s *session, ends offset
 
 // countComplete counts the records in the complete batches of state, which also cover transaction
 // markers and aborted or compacted records. If it cannot read them, it counts every offset.
-func countComplete(ctx context.Context, c *cluster, id partition.ID, state sharestate.State) (count int64) {
+func countComplete(ctx context.Context, s *session, id partition.ID, state sharestate.State) (count int64) {
 	end := state.Batches[len(state.Batches)-1].Last + 1
-	known, _, topicsErr := c.topics(ctx)
-	stable, stableErr := c.list(ctx, lastStable, []partition.ID{id})
+	known, _, topicsErr := s.local.topics(ctx)
+	stable, stableErr := s.local.list(ctx, lastStable, []partition.ID{id})
 	if cmp.Or(topicsErr, stableErr) != nil || stable[id] < end {
 		return state.Complete()
 	}
-	in := side{cluster: c, known: known}.read(id, state.Start, end, readCommitted)
+	local := side{cluster: s.local, known: known}
+	defer local.openBuffer(s.Memory)()
+	in := local.read(id, state.Start, end, readCommitted)
 	in.skipDeleted = true
 	for r := in.next(ctx); r != nil; r = in.next(ctx) {
 		if state.IsComplete(r.Offset) {
