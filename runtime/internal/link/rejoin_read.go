@@ -57,6 +57,8 @@ func (f *failback) readFork(ctx context.Context, m mirror) (forkedTopic, error) 
 		return t, atSource("list offsets", err)
 	}
 	return t, task.Each(shared, probesAtOnce, func(n int, id partition.ID) error {
+		_, release := f.s.Memory.ReserveShare(readBytes)
+		defer release()
 		t.partitions[n].sourceStart = starts[id]
 		return f.probe(ctx, id, &t.partitions[n], ends[id], t.compacted)
 	})
