@@ -3,7 +3,6 @@
 package link
 
 import (
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -39,13 +38,6 @@ func wantError(t *testing.T, what string, err error, text string) {
 	t.Helper()
 	if (err == nil) != (text == "") || err != nil && !strings.Contains(err.Error(), text) {
 		t.Errorf("%s: got %v, want %q", what, err, text)
-	}
-}
-
-func wantEqual[T any](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("%s: got %+v, want %+v", what, got, want)
 	}
 }
 
