@@ -70,7 +70,7 @@ func (p *promotion) leaveOutDeleted(topics map[string]sourceTopic) {
 		return
 	}
 	for _, m := range deleted {
-		p.note("%s is not copied back: it was deleted or recreated at the source, or the link may not describe it", m.Topic)
+		p.note("%s is not copied back: %s", m.Topic, errNoTarget)
 	}
 	wanted, leftOut := p.wanted, namedIn(deleted)
 	p.wanted = func(topic string) bool { return wanted(topic) && !leftOut(topic) }

@@ -13,6 +13,7 @@ import (
 
 var (
 	errNoRollback          = errors.New("a standby goes back with sluice link reverse, on the other cluster")
+	errNoTarget            = errors.New("it was deleted or recreated at the source, or the link may not describe it")
 	errRollbackInterrupted = errors.New("the rollback was interrupted; finish it with sluice link rollback, or make the topic writable here with sluice link promote --topics")
 )
 
@@ -91,7 +92,7 @@ func (m mirror) checkTarget(topics map[string]sourceTopic) error {
 		return fmt.Errorf("give it %d partitions at the source first", m.partitions)
 	}
 	if m.checkIn(topics) != nil {
-		return errors.New("it was deleted or recreated at the source, or the link may not describe it")
+		return errNoTarget
 	}
 	return nil
 }

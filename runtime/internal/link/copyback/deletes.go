@@ -42,9 +42,9 @@ type comparison struct {
 	shards   []shard // the first one is being read
 
 	local, source *scan // source is nil until local has ended
-	// deleted has every local key, and is true if the copy is past its final tombstone. The copy may
+	// localKeys is true for a key that ends in a tombstone before the position. The copy may
 	// still have missed that one on an earlier leader, since each replica compacts by itself.
-	deleted      map[keyHash]bool
+	localKeys    map[keyHash]bool
 	missing      map[string]bool
 	missingBytes int
 	// retainedFrom is the local log start as an offset of the source. A key that was last written before
@@ -122,7 +122,7 @@ func (c *Copier) finishShard(ctx context.Context, k *comparison) {
 
 func (k *comparison) restart(shards []shard) {
 	k.shards, k.at = shards, k.p.position()
-	k.deleted, k.missing, k.missingBytes = map[keyHash]bool{}, map[string]bool{}, 0
+	k.localKeys, k.missing, k.missingBytes = map[keyHash]bool{}, map[string]bool{}, 0
 	k.local, k.source = k.p.scanLocal(0, max(k.p.end, k.at.Local)), nil
 	k.local.follow = true // compaction may drop a record for one that is written during the scan
 }
@@ -143,9 +143,9 @@ func (k *comparison) read(ctx context.Context, deadline time.Time) error {
 func (k *comparison) readLocal(ctx context.Context) (err error) {
 	for e := range k.local.records(ctx) {
 		if hash, ok := k.shards[0].find(e.Key()); ok {
-			k.deleted[hash] = e.Value() == nil && e.offset() < k.at.Local
+			k.localKeys[hash] = e.Value() == nil && e.offset() < k.at.Local
 		}
-		if len(k.deleted)*hashBytes > k.bytesMax {
+		if len(k.localKeys)*hashBytes > k.bytesMax {
 			return errTooManyKeys
 		}
 	}
@@ -160,7 +160,7 @@ func (k *comparison) readSource(ctx context.Context) error {
 	p := k.p
 	for e := range k.source.records(ctx) {
 		hash, ok := k.shards[0].find(e.Key())
-		deleted, here := k.deleted[hash]
+		deleted, here := k.localKeys[hash]
 		if !ok || here && !deleted {
 			continue
 		}
@@ -176,7 +176,7 @@ func (k *comparison) readSource(ctx context.Context) error {
 			delete(k.missing, key)
 			k.missingBytes -= len(key) + keyOverhead
 		}
-		if len(k.deleted)*hashBytes+k.missingBytes > k.bytesMax && len(k.missing) > 1 {
+		if len(k.localKeys)*hashBytes+k.missingBytes > k.bytesMax && len(k.missing) > 1 {
 			return errTooManyKeys
 		}
 	}
