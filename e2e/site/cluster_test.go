@@ -2,16 +2,12 @@ package site
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,6 +55,7 @@ type node struct {
 	api     *admin.Client // over its socket, which no network fault affects
 	// serving is set from when it is ready until it is stopped, killed or frozen.
 	serving atomic.Bool
+	frozen  atomic.Bool
 }
 
 // newCluster prepares the nodes as the manual's page on security does. None runs yet.
@@ -227,58 +224,4 @@ func produce(ctx context.Context, p syncProducer, records ...*kgo.Record) error 
 	case <-ctx.Done():
 		return fmt.Errorf("no acknowledgement: %w", ctx.Err())
 	}
-}
-
-// run runs a sluice command as the admin, against any node, and returns its stdout. patience bounds it.
-func (c *cluster) run(ctx context.Context, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	n := c.anyNode()
-	cmd := exec.CommandContext(ctx, harness.Binary(), args...)
-	cmd.Env = append(os.Environ(), "SLUICE_SERVER="+n.HTTP, "SLUICE_BOOTSTRAP_SERVER="+strings.Join(c.addresses(kafkaPort), ","),
-		"SLUICE_COMMAND_CONFIG="+c.secure("client.properties"))
-	var stderr strings.Builder
-	cmd.Stderr, cmd.WaitDelay = &stderr, patience
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("sluice %s at %s: %w: %s%s", strings.Join(args, " "), n.Name(), errors.Join(err, ctx.Err()), out, &stderr)
-	}
-	return string(out), err
-}
-
-// Exit codes of sluice.
-const exitFailed, exitRefused = 1, 78
-
-// expectExit checks an error of run. A timeout, a crash or another reason does not pass for a refusal.
-func expectExit(err error, code int, reason string) error {
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == code && strings.Contains(err.Error(), reason) {
-		return nil
-	}
-	return fmt.Errorf("want exit code %d and %q, got the error: %v", code, reason, err)
-}
-
-// insist repeats a command that fails, as an operator would during a fault.
-func (c *cluster) insist(args ...string) (out string, err error) {
-	var first sync.Once
-	err = eventually(c.journal.ctx, func(ctx context.Context) error {
-		out, err = c.run(ctx, args...)
-		if err != nil && ctx.Err() == nil {
-			first.Do(func() { c.journal.note("  repeating: %.300q", err.Error()) })
-			sleep(ctx, time.Second)
-		}
-		return err
-	})
-	return out, err
-}
-
-// must runs a command that has to succeed at once, from the test's goroutine.
-func (c *cluster) must(args ...string) string {
-	out, err := c.run(c.journal.ctx, args...)
-	c.journal.must("a command from the manual", err)
-	return out
-}
-
-// mustDecode is must with the answer as JSON.
-func (c *cluster) mustDecode(answer any, args ...string) {
-	c.journal.must("a command's JSON", json.Unmarshal([]byte(c.must(append(args, "-o", "json")...)), answer))
 }

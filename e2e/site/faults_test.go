@@ -95,9 +95,11 @@ func (f *faults) freeze() (heal func()) { return f.freezeNode(pick(f.rnd, f.clus
 func (f *faults) freezeNode(n *node) (heal func()) {
 	f.note("freeze %s", n.Name())
 	n.serving.Store(false)
+	n.frozen.Store(true)
 	n.Pause()
 	return func() {
 		n.Resume()
+		n.frozen.Store(false)
 		n.serving.Store(true)
 	}
 }
