@@ -238,5 +238,10 @@ func (rc *recovery) recover(old bool, w testimony) error {
 	if err := rc.settleGenerations(); err != nil {
 		return err
 	}
+	if !w.clean { // the checkpoint lags behind the last appends before a crash
+		for _, l := range rc.catalogue.sortedLogs() {
+			rc.queue.high.Store(max(rc.queue.high.Load(), int64(l.Next())))
+		}
+	}
 	return rc.skipDoubtful(w)
 }

@@ -105,3 +105,23 @@ func TestARepairThatIsKilledAtAnyStepIsFinishedByTheNext(t *testing.T) {
 		}
 	})
 }
+
+func TestARepairNamesRecordsThatWereWrittenJustBeforeAnEarlierKill(t *testing.T) {
+	dir := t.TempDir()
+	s := open(t, dir, skipChild)
+	l := openLog(t, s, "a", persistence.LogOptions{})
+	checkpoint := filepath.Join(dir, "witness")
+	lagging, err := os.ReadFile(checkpoint)
+	must(t, err)
+	submit(t, s, appendOf(l, 0, 100, 5))
+	closeStore(t, s)
+	must(t, os.WriteFile(checkpoint, lagging, 0o600)) // as a kill leaves it
+	closeStore(t, open(t, dir, skipChild))
+
+	must(t, os.RemoveAll(filepath.Join(dir, "badger")))
+	report, err := persistence.Repair(dir, true, repairOptions())
+	must(t, err)
+	if !slices.ContainsFunc(report.Doubts, func(d persistence.Doubt) bool { return d.Log == "a" && d.First == 0 && d.Next == 5 }) {
+		t.Errorf("the repair reports %v, want the offsets 0 to 4", report.Doubts)
+	}
+}
