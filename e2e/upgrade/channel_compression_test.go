@@ -35,7 +35,8 @@ func mustReport(t *testing.T, args ...string) (report storeReport) {
 func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	const linesPerCodec = 4000
+	// Each codec ends with a small batch, so that a repair meets both gaps and a lost tail.
+	const linesPerCodec, smallBatch = 4000, 5
 	dir := harness.WorkDir(t)
 	data := filepath.Join(dir, "data")
 	run := func(t *testing.T, wrap []string, data, more string, held int, flags ...string) *harness.Node {
@@ -51,13 +52,17 @@ func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 	}
 
 	var text []byte
+	var written int
 	lines, grown, stored := gen.New(gen.Seed), map[string]int{}, 0
-	for i, codec := range []string{"zstd", "none", "lz4"} {
-		for range linesPerCodec {
-			text = lines.Next(text)
+	for _, codec := range []string{"zstd", "none", "lz4"} {
+		for _, count := range []int{linesPerCodec - smallBatch, smallBatch} {
+			for range count {
+				text = lines.Next(text)
+			}
+			written += count
+			harness.Must(t, os.WriteFile(filepath.Join(dir, "in"), text, 0o600))
+			run(t, nil, data, "a.channels.c.compression = "+codec+"\n", written).Kill()
 		}
-		harness.Must(t, os.WriteFile(filepath.Join(dir, "in"), text, 0o600))
-		run(t, nil, data, "a.channels.c.compression = "+codec+"\n", (i+1)*linesPerCodec).Kill()
 		// Files overstate the size, as recovery copies the frames that it replays. check counts each
 		// batch once, but only in a recovered store: the backup recovers a copy.
 		probe := filepath.Join(dir, codec)
@@ -93,17 +98,18 @@ func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 		harness.Must(t, os.RemoveAll(filepath.Join(data+".repaired", "badger")))
 		report := mustReport(t, "repair", "--accept-loss", data+".repaired")
 		// Small batches may be stored in Badger alone. The repair must name those.
-		want := slices.Clone(all)
-		for _, d := range slices.Backward(report.Doubts) {
-			switch {
-			case d.What == "permanently lost":
-				want = slices.Delete(want, d.First, d.Next)
-			case strings.Contains(d.What, "assigned"): // the tail
-				want = want[:min(d.First, len(want))]
+		var want []string
+		for offset, line := range all {
+			namesAsLost := func(d harness.Doubt) bool {
+				return strings.HasPrefix(d.What, "permanently lost") && d.First <= offset && offset < d.Next
+			}
+			if !slices.ContainsFunc(report.Doubts, namesAsLost) {
+				want = append(want, line)
 			}
 		}
+		t.Logf("the repair reports %v", report.Doubts)
 		if len(want) < len(all)*9/10 {
-			t.Fatalf("the repair keeps %d of %d events: %v", len(want), len(all), report.Doubts)
+			t.Fatalf("the repair keeps %d of %d events", len(want), len(all))
 		}
 		// Without the source, which would read a lost tail again or not, depending on its position file.
 		deliver(t, want, nil, data+".repaired", "a.sources =\n")
