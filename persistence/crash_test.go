@@ -85,12 +85,12 @@ func TestNothingAcknowledgedIsLostWhenTheProcessIsKilledAtAnyStep(t *testing.T) 
 					dir, all = t.TempDir(), nil
 				}
 				n := 1 + rnd.IntN(map[string]int{persistence.OpWitness: 3, segment.OpCreate: 8, segment.OpDir: 8}[op]+20*btoi(op == segment.OpWrite || op == segment.OpSync || op == persistence.OpCommit)+1)
-				writes := 500
+				const writes = 3000 // far beyond the kill, since the number of steps depends on timing
 				if op == segment.OpUnlink {
-					writes, n = 3000, 1+n%3 // segments go four times a second
+					n = 1 + n%3 // segments go four times a second
 				}
 				acks, crashed := startWriter(t, childSettings{
-					dir: dir, first: round * 3000, writes: writes, kill: fmt.Sprintf("%s:%d", op, n), lazy: true, trim: op == segment.OpUnlink,
+					dir: dir, first: round * writes, writes: writes, kill: fmt.Sprintf("%s:%d", op, n), lazy: true, trim: op == segment.OpUnlink,
 				}, func(int, *os.Process) {})
 				kills += btoi(crashed)
 				all = append(all, acks...)

@@ -94,7 +94,11 @@ func runWriter(settings string) {
 	out := bufio.NewWriter(os.Stdout)
 	var mu sync.Mutex
 	room := make(chan struct{}, writerFlight)
-	for seq := first; seq < first+writerBatches; seq++ {
+	batches := writerBatches
+	if flush == persistence.Always { // it must reach its kill, however many batches share a commit
+		batches *= 50
+	}
+	for seq := first; seq < first+batches; seq++ {
 		room <- struct{}{}
 		r.Append(partition.Append{
 			Batch: by(batch(valueOf(seq)), writerID, 0, int32(seq)), LeaderEpoch: -1, MarkerCoordinatorEpoch: -1,
