@@ -20,7 +20,7 @@ type writeQueue struct {
 
 	writing atomic.Int32 // logs with appends in flight
 	high    atomic.Int64 // no offset above was handed out
-	// highBefore is high as it was when the store was opened.
+	// highBefore is high as the checkpoint had it when the store was opened.
 	highBefore int64
 
 	unflushed unflushedSet
