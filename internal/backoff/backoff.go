@@ -1,4 +1,4 @@
-// Package backoff computes exponential retry delays. It has no randomness and no
+// Package backoff computes exponential retry delays, and waits. It has no randomness and no
 // state, so deterministic step functions can use it too.
 package backoff
 
@@ -21,12 +21,20 @@ func (p Policy) Delay(attempt int) time.Duration {
 
 // Wait sleeps for Delay(attempt). It returns ctx's error if ctx ends first.
 func (p Policy) Wait(ctx context.Context, attempt int) error {
-	timer := time.NewTimer(p.Delay(attempt))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	Sleep(ctx, p.Delay(attempt))
+	return ctx.Err()
+}
+
+// Sleep waits for d, or until ctx ends, and reports whether ctx is still alive.
+// It returns at once if d is not positive.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	if d > 0 {
+		timer := time.NewTimer(d)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+		}
 	}
+	return ctx.Err() == nil
 }

@@ -37,3 +37,14 @@ func TestWaitEndsAfterTheDelayOrWithTheContext(t *testing.T) {
 		}
 	})
 }
+
+func TestSleepReportsAnEndedContextEvenWithoutADelay(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	if !backoff.Sleep(ctx, 0) {
+		t.Error("Sleep(0) = false with a live context")
+	}
+	cancel()
+	if backoff.Sleep(ctx, 0) {
+		t.Error("Sleep(0) = true with an ended context")
+	}
+}
