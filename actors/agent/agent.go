@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/task"
@@ -494,9 +495,7 @@ func (g *Agent) drainMemory(ctx context.Context, channels map[string]channelPart
 			if s.Held == 0 {
 				break
 			}
-			select {
-			case <-time.After(20 * time.Millisecond):
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, 20*time.Millisecond) {
 				drained[name] = false
 			}
 		}

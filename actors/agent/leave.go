@@ -23,8 +23,6 @@ const (
 	partialEventMax = 64 << 10
 )
 
-var leavePoll = backoff.Policy{Min: leavePollEvery, Max: leavePollEvery}
-
 // Leave comes before the Stop of an agent that will not run on this machine again. Its sources
 // finish reading and stop, and its sinks, paused or not, run until its channels are empty or ctx
 // ends. It returns how many bytes of their files the sources have not read, and an error if
@@ -60,7 +58,7 @@ func (g *Agent) Leave(ctx context.Context) (unreadBytes int64, err error) {
 	for _, name := range slices.Collect(maps.Keys(sources)) {
 		forget(g, g.sources, name)
 	}
-	for g.Deliverable() > 0 && leavePoll.Wait(ctx, 0) == nil {
+	for g.Deliverable() > 0 && backoff.Sleep(ctx, leavePollEvery) {
 		g.UploadNow()
 	}
 	if events > 0 {
@@ -100,7 +98,7 @@ func (g *Agent) FinishReading(ctx context.Context) (unreadBytes int64, behind bo
 	}
 	before := listFiles(sources)
 	c := catchUp{began: time.Now()}
-	for !c.done(g.Status().Sources, time.Now()) && leavePoll.Wait(ctx, 0) == nil {
+	for !c.done(g.Status().Sources, time.Now()) && backoff.Sleep(ctx, leavePollEvery) {
 		for _, p := range sources {
 			p.ref.PollNow()
 		}

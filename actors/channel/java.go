@@ -133,7 +133,7 @@ func (j *javaChannel) run(ctx context.Context, k *Remote, to Ref) {
 		if err := j.forward(ctx, plugin, to, asker); err != nil && ctx.Err() == nil {
 			j.spec.Log.Warn("cannot take from the channel", "err", err, "retry", remotePause)
 			plugin.Report(err)
-			sleep(ctx, remotePause)
+			backoff.Sleep(ctx, remotePause)
 		}
 	}
 }
@@ -154,7 +154,7 @@ func (j *javaChannel) start(ctx context.Context, observer javaObserver) *jvm.Plu
 			j.spec.Log.Warn("cannot start the channel", "err", err, "retry", wait)
 			observer.Failed(err, wait)
 			tried()
-			sleep(ctx, wait)
+			backoff.Sleep(ctx, wait)
 		}
 	}
 	return nil
@@ -190,7 +190,7 @@ func (j *javaChannel) put(ctx context.Context, s *record.Slab, patient bool) err
 		case !patient:
 			return ErrFull
 		default:
-			if sleep(ctx, javaFullPause); ctx.Err() != nil {
+			if backoff.Sleep(ctx, javaFullPause); ctx.Err() != nil {
 				return ctx.Err()
 			}
 		}

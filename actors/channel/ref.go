@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/channelstate"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -73,10 +74,7 @@ func (r Ref) AwaitStart(ctx context.Context) error {
 		if err == nil || errors.Is(err, persistence.ErrNoSpace) || ctx.Err() != nil {
 			return ctx.Err()
 		}
-		select {
-		case <-time.After(goneRetry):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, goneRetry)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -68,22 +69,15 @@ func (k *Remote) awaitOwnTopic(ctx context.Context) bool {
 		}
 		k.log.Warn("cannot create the channel's topic", "topic", k.topic, "err", err, "retry", remotePause)
 		k.health.fail(err, forever)
-		sleep(ctx, remotePause)
+		backoff.Sleep(ctx, remotePause)
 	}
 	return ctx.Err() == nil
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 // deleteSettled trims the topic of a log channel at intervals, until ctx ends.
 func (r *remoteReader) deleteSettled(ctx context.Context) {
 	var deleted map[kafkaclient.Partition]int64
-	for sleep(ctx, clearEvery); ctx.Err() == nil; sleep(ctx, clearEvery) {
+	for backoff.Sleep(ctx, clearEvery); ctx.Err() == nil; backoff.Sleep(ctx, clearEvery) {
 		settled := r.consumer.Committed()
 		if maps.Equal(settled, deleted) {
 			continue
@@ -126,7 +120,7 @@ func (r *remoteReader) arrive(ctx context.Context, b kafkaclient.Batch) error {
 	bytes := room(slab)
 	// Giving up on one batch and going on with the next would commit past it.
 	for r.to.reserve(ctx, r.asker, new(Reserve), slab.Len(), bytes, 0) != nil {
-		if sleep(ctx, remotePause); ctx.Err() != nil {
+		if backoff.Sleep(ctx, remotePause); ctx.Err() != nil {
 			slab.Release()
 			return ctx.Err()
 		}

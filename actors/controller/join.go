@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // AskToJoin has a new node registered by whoever leads the metadata, asking one
@@ -38,9 +38,7 @@ func AskToJoin(ctx context.Context, system *actor.ActorSystem, path string, peer
 		if err != nil && !retriable(err) {
 			return Joined{}, fmt.Errorf("join the cluster: %w", err)
 		}
-		select {
-		case <-time.After(askBackoff.Max):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, askBackoff.Max) {
 			if begun {
 				err = ErrNotController
 			}

@@ -39,9 +39,7 @@ func (c *coordinator) read(ctx context.Context, life int, epoch int32) loaded {
 		wait := backoff.Policy{Min: loadRetry, Max: 30 * time.Second}.Delay(attempt)
 		c.Logger.Warn("group coordinator cannot read its log", "partition", c.Log.ID(), "err", err, "retry", wait)
 		c.put(loadFailed{life, err})
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, wait) {
 			return loaded{}
 		}
 	}

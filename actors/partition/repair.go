@@ -144,10 +144,7 @@ func (p *part) repair(d *damage) {
 		} else if d.fail(fmt.Sprintf("%v; %v", err, refused)) {
 			p.Log.Warn("cannot repair the replica yet; retrying", "partition", p.ID.String(), "err", err, "why", refused)
 		}
-		select {
-		case <-time.After(repairBackoff.Delay(attempt)):
-		case <-p.life.Done():
-		}
+		backoff.Sleep(p.life, repairBackoff.Delay(attempt))
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/sink/internal/java"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -289,10 +290,7 @@ func (d *drain) sleep(ctx context.Context, at time.Time) {
 			d.handAll()
 			wait = min(wait, commitEvery) // it may have enough to do just now
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, wait)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/outcome"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 )
@@ -81,9 +82,7 @@ func (in *redriveInbox) awaitPublished(ctx context.Context) error {
 		if files = in.lake.UnpublishedFiles(state); len(files) == 0 {
 			return nil
 		}
-		select {
-		case <-time.After(publishPoll):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, publishPoll) {
 			return fmt.Errorf("wait for committed files to be published: %w", context.Cause(ctx))
 		}
 	}

@@ -94,13 +94,11 @@ var putBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Secon
 func (e *emitter) pause(ctx context.Context, why error, d time.Duration) error {
 	e.Tree.NoteError(e.self, why, d)
 	e.Log.Warn("cannot put batch into its channels; retrying", "err", why, "retry", d)
-	select {
-	case <-time.After(d):
-		e.Tree.Note(e.self, stateRunning, "", 0)
-		return nil
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, d) {
 		return ctx.Err()
 	}
+	e.Tree.Note(e.self, stateRunning, "", 0)
+	return nil
 }
 
 // emit puts the shares of a plan that their channels do not have yet. Batches

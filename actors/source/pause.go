@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // pausePoll is how often a paused source checks whether it was resumed.
@@ -18,9 +19,7 @@ var errPaused = fmt.Errorf("the source is paused: %w", channel.ErrFull)
 // waitWhilePaused blocks the goroutine that reads, as a full channel would.
 func (s *Spec) waitWhilePaused(ctx context.Context) error {
 	for s.Paused.Load() {
-		select {
-		case <-time.After(pausePoll):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pausePoll) {
 			return ctx.Err()
 		}
 	}

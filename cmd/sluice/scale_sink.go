@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -42,7 +43,7 @@ instance number. --instances 0 returns to the configured number.`,
 		o := cli.Outcomes(cmd, *form)
 		many := "its configured number of instances"
 		if *instances > 0 {
-			many = cli.Plural(*instances, "instance")
+			many = plural.Count(*instances, "instance")
 		}
 		o.Did(map[string]any{"agent": agent, "sink": sink, "instances": *instances}, "%s has %s", args[0], many)
 		return o.End()

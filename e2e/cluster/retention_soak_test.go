@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -36,10 +37,8 @@ func (l *soakLoad) run(ctx context.Context) error {
 	const steps = int64(soakDuration / soakStep)
 	began := time.Now()
 	for step := range steps {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Until(began.Add(time.Duration(step)*soakStep))) {
 			return nil
-		case <-time.After(time.Until(began.Add(time.Duration(step) * soakStep))):
 		}
 		if err := l.write(l.bytes / steps); err != nil {
 			return fmt.Errorf("%s, after %d MB: %w", l.name, l.done.Load()/1e6, err)

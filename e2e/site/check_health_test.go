@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -172,7 +173,7 @@ func (v *services) await(limit time.Duration, onlyDirect bool) error {
 		}
 	}
 	for {
-		sleep(v.ctx, 100*time.Millisecond)
+		backoff.Sleep(v.ctx, 100*time.Millisecond)
 		var missing error
 		v.mu.Lock()
 		for _, p := range probes {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -92,7 +93,7 @@ func (o *operator) provokePeriods(f *faults) {
 	}
 	// A relay that the faults kept moving has forgotten its failures each time.
 	for i := 0; i < 2*several && missing(period.SinkFailures, period.RestartNotice) > 0; i++ {
-		sleep(o.ctx, disruptPause)
+		backoff.Sleep(o.ctx, disruptPause)
 	}
 	for range several { // a new controller forgets the outages before
 		outages := missing(period.LostNodes, period.NodeFlaps, period.RegistryReload)
@@ -106,7 +107,7 @@ func (o *operator) provokePeriods(f *faults) {
 			o.settle()
 		}
 		for outages > 0 && missing(period.NodeFlaps) > 0 && time.Now().Before(forgotten) && o.ctx.Err() == nil {
-			sleep(o.ctx, time.Second)
+			backoff.Sleep(o.ctx, time.Second)
 		}
 		if missing(period.LostNodes, period.NodeFlaps, period.RegistryReload) == 0 {
 			return

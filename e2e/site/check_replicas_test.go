@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // replicaAudit reads each partition from all replicas in its ISR, and compares what they serve.
@@ -44,7 +46,7 @@ func (a *replicaAudit) compareNext(round int) {
 		if !errors.Is(err, errDiverged) {
 			return
 		}
-		sleep(ctx, time.Second)
+		backoff.Sleep(ctx, time.Second)
 	}
 	a.site.check("every replica serves the same", err)
 }

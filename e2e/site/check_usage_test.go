@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -168,7 +169,7 @@ func idleCPU(c *cluster) float64 {
 		for i, n := range nodes {
 			before[i] = used(n)
 		}
-		sleep(c.journal.ctx, time.Second)
+		backoff.Sleep(c.journal.ctx, time.Second)
 		for i, n := range nodes {
 			least[i] = min(least[i], used(n)-before[i])
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // restartWait is how long the operator lets a command wait for a node that is down. By itself,
@@ -62,7 +63,7 @@ func (c *cluster) insist(args ...string) (out string, err error) {
 		case err == nil:
 		case ctx.Err() == nil:
 			first.Do(func() { c.journal.note("  repeating: %.300q", err.Error()) })
-			sleep(ctx, time.Second)
+			backoff.Sleep(ctx, time.Second)
 		case errors.Is(ctx.Err(), context.DeadlineExceeded): // eventually reports the attempt before
 			c.journal.note("  the last attempt: %.1000q", err.Error())
 		}
@@ -89,7 +90,7 @@ func (n *node) untilDown(ctx context.Context) (context.Context, context.CancelFu
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		defer cancel()
-		for lastUp := time.Now(); ctx.Err() == nil; sleep(ctx, time.Second) {
+		for lastUp := time.Now(); ctx.Err() == nil; backoff.Sleep(ctx, time.Second) {
 			if n.serving.Load() || n.frozen.Load() {
 				lastUp = time.Now()
 			} else if time.Since(lastUp) >= restartWait {

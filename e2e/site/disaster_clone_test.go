@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/period"
 )
@@ -27,7 +28,7 @@ func (d *disasters) startClone(end ending) {
 	d.restore(c, "--rehearse")
 	d.must("a clone becomes a rehearsal", awaitFence(c, lineage.Rehearsal))
 	c.must("topic", "delete", "archive", "--yes")
-	sleep(d.ctx, shortened(period.TierUpload)+writePause)
+	backoff.Sleep(d.ctx, shortened(period.TierUpload)+writePause)
 	c.together(end.take)
 
 	d.must("a clone changes nothing", sameSequence("the tier, the lakes and the hosts", d.outside(), before))

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -41,7 +42,7 @@ func (d *disasters) rehearse(end ending) {
 	defer cancel()
 	d.must("a rehearsal takes writes", produce(ctx, c.Client(), &kgo.Record{Topic: "sales", Value: []byte("rehearsed")}))
 	c.must("topic", "delete", "archive", "--yes")
-	sleep(d.ctx, shortened(period.TierUpload)+writePause)
+	backoff.Sleep(d.ctx, shortened(period.TierUpload)+writePause)
 	tier, tierErr := n.api.Tier(ctx)
 	status, err := n.api.Status(ctx)
 	if err == nil && (tier.UploadedBytes > 0 || len(status.Agents) > 0) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -219,7 +220,7 @@ func (d *disasters) takeSnapshots() {
 	for _, n := range d.cluster.all() {
 		harness.Halt(n.Is())
 	}
-	sleep(d.ctx, 100*time.Millisecond) // for system calls that are under way
+	backoff.Sleep(d.ctx, 100*time.Millisecond) // for system calls that are under way
 	d.cluster.together(func(n *node) { d.check("take a snapshot", d.copyVolume(n.Data, n.snapshot())) })
 	for _, n := range d.cluster.all() {
 		n.Resume()

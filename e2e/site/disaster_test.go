@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // disasters follows docs/operate/recover.md, in the test's goroutine, once the other workloads have
@@ -187,11 +188,11 @@ func (d *disasters) changeMetadata() {
 func (d *disasters) killUnderLoad(cutOff func()) items {
 	shift := d.shop.open(false)
 	defer shift.abandon()
-	sleep(d.ctx, time.Duration(d.rnd.IntN(2000))*time.Millisecond)
+	backoff.Sleep(d.ctx, time.Duration(d.rnd.IntN(2000))*time.Millisecond)
 	cutOff()
 	d.changeMetadata()
 	last := d.readInventory(d.cluster)
-	sleep(d.ctx, time.Duration(d.rnd.IntN(2000))*time.Millisecond)
+	backoff.Sleep(d.ctx, time.Duration(d.rnd.IntN(2000))*time.Millisecond)
 	d.note("  kill all nodes")
 	d.cluster.together((*node).kill)
 	return last

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -76,7 +77,7 @@ func (f *faults) endure(begin fault, atLeast time.Duration) {
 	f.must("a connected majority serves", f.services.await(failoverMax, true))
 	f.note("clients go on after %.1fs", time.Since(began).Seconds())
 	if left := atLeast - time.Since(began); left > 0 {
-		sleep(f.ctx, left)
+		backoff.Sleep(f.ctx, left)
 		f.must("a connected majority still serves", f.services.await(failoverMax, true))
 	}
 	f.note("heal")
@@ -210,5 +211,5 @@ func (f *faults) killReplicas() {
 	}
 	back := time.Now().Add(replicaDown)
 	f.must("a connected majority serves", f.services.await(failoverMax, true))
-	sleep(f.ctx, time.Until(back))
+	backoff.Sleep(f.ctx, time.Until(back))
 }

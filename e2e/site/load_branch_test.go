@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const deniedTopology = `version: 1
@@ -79,7 +81,7 @@ func (b *branch) leakIDs(rnd *rand.Rand) error {
 		if err != nil {
 			return err
 		}
-		sleep(b.site.ctx, leakPause)
+		backoff.Sleep(b.site.ctx, leakPause)
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -127,7 +128,7 @@ func (b *booking) work(c *cluster, span time.Duration) error {
 		if err := b.consume(c); err != nil {
 			return err
 		}
-		sleep(b.site.ctx, span/20)
+		backoff.Sleep(b.site.ctx, span/20)
 	}
 	defer writer.close()
 	return b.checkTable(c)

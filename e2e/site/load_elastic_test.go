@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -139,7 +140,7 @@ func (e *elastic) round(rnd *rand.Rand) error {
 	for i, step := range steps {
 		delay := time.Duration(rnd.IntN(4000)) * time.Millisecond
 		all.Go(func() {
-			sleep(e.site.ctx, delay)
+			backoff.Sleep(e.site.ctx, delay)
 			failures[i] = step()
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -105,7 +106,7 @@ func (f *fleet) runNewest(ctx context.Context) error {
 func (f *fleet) killHost(rnd *rand.Rand) error {
 	h := pick(rnd, f.hosts...)
 	h.process.Kill()
-	sleep(f.site.ctx, time.Duration(rnd.IntN(3000))*time.Millisecond)
+	backoff.Sleep(f.site.ctx, time.Duration(rnd.IntN(3000))*time.Millisecond)
 	return h.start(f.site.current)
 }
 
@@ -121,7 +122,7 @@ func (f *fleet) upgrade() {
 func (f *fleet) autoscale(round int) {
 	h := &host{site: f.site, name: fmt.Sprint("spot-", round)}
 	if h.join(f.site.current, "--label", "role=spot", "--ephemeral") == nil {
-		sleep(f.site.writers.ctx, 2*time.Second)
+		backoff.Sleep(f.site.writers.ctx, 2*time.Second)
 		h.process.Kill()
 	}
 }

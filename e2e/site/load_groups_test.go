@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/checker"
 )
 
@@ -81,7 +82,7 @@ func (c *copier) run(ctx context.Context) error {
 		if err := c.transact(ctx, session); err != nil {
 			return err
 		}
-		sleep(ctx, 3*writePause)
+		backoff.Sleep(ctx, 3*writePause)
 	}
 	return nil
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -107,7 +109,7 @@ func (o *ordered) scale(rnd *rand.Rand) error {
 	time.AfterFunc(indexStall, o.site.index.Stall())
 	for range 5 { // more than its reader fetches ahead
 		o.produce()
-		sleep(o.site.ctx, writePause/4)
+		backoff.Sleep(o.site.ctx, writePause/4)
 	}
 	return o.scaleTo(o.partitions)
 }
@@ -123,7 +125,7 @@ func (o *ordered) tryToShrink() error {
 	if err := o.scaleTo(o.partitions / 2); err != nil {
 		return err
 	}
-	sleep(o.site.ctx, shrinkTakes)
+	backoff.Sleep(o.site.ctx, shrinkTakes)
 	return o.scaleTo(o.partitions)
 }
 

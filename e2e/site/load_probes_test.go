@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -163,7 +164,7 @@ func (t *transactor) write(ctx context.Context, open time.Duration, end kgo.Tran
 	if err := produce(ctx, t.client, records...); err != nil {
 		return err
 	}
-	sleep(ctx, open)
+	backoff.Sleep(ctx, open)
 	err = t.client.EndTransaction(ctx, end)
 	if err != nil && end == kgo.TryCommit {
 		return fmt.Errorf("%w: %w", errUnknownOutcome, err)

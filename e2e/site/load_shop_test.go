@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -250,7 +252,7 @@ func (h *shift) invoice(session *kgo.GroupTransactSession, sales []*kgo.Record) 
 	if err := produce(h.clients.ctx, session, invoices...); err != nil {
 		return err
 	}
-	sleep(h.clients.ctx, shopPause/2)
+	backoff.Sleep(h.clients.ctx, shopPause/2)
 	if !commit {
 		_, err := session.End(h.clients.ctx, kgo.TryAbort)
 		return err

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -64,7 +65,7 @@ func (b *standby) pause(rnd *rand.Rand) error {
 		}
 		return nil
 	})
-	sleep(ctx, pick(rnd, time.Second, 3*shortened(period.Tombstones)))
+	backoff.Sleep(ctx, pick(rnd, time.Second, 3*shortened(period.Tombstones)))
 	_, resumeErr := b.cluster.insist("link", "resume", "main")
 	return errors.Join(err, resumeErr)
 }

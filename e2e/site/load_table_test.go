@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // liveKeys is how many keys the table's writer changes at a time.
@@ -66,7 +68,7 @@ func (t *table) transact(round int) {
 	}
 	switch {
 	case err != nil:
-		sleep(ctx, writePause)
+		backoff.Sleep(ctx, writePause)
 	case commit:
 		t.live[slots[0]] = t.newKey()
 		t.commits.Add(1)

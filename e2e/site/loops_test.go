@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // patience bounds every wait for which no promise names a time.
@@ -33,7 +35,7 @@ func (l *loops) every(pause time.Duration, step func(round int)) {
 		}
 		for round := 0; l.ctx.Err() == nil; round++ {
 			step(round)
-			sleep(l.ctx, pause)
+			backoff.Sleep(l.ctx, pause)
 		}
 	})
 }
@@ -48,13 +50,6 @@ func (l *loops) hold() (release func()) {
 func (l *loops) stop() {
 	l.cancel()
 	l.running.Wait()
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 // eventually repeats try until it succeeds. When ctx ends or patience runs out, it returns the
@@ -72,7 +67,7 @@ func eventually(ctx context.Context, try func(context.Context) error) error {
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
-		sleep(ctx, 200*time.Millisecond+time.Since(began)/20)
+		backoff.Sleep(ctx, 200*time.Millisecond+time.Since(began)/20)
 		if ctx.Err() != nil {
 			return fmt.Errorf("after %v: %w", time.Since(began).Round(time.Second), last)
 		}

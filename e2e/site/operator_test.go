@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -249,7 +250,7 @@ func (o *operator) cancelMove() {
 	o.note("%s, throttled, and cancel it", strings.Join(move, " "))
 	o.cluster.must("cluster", "throttle", "1KiB")
 	o.cluster.must(append(move, "--wait", "0")...)
-	sleep(o.ctx, time.Duration(o.rnd.IntN(2000))*time.Millisecond)
+	backoff.Sleep(o.ctx, time.Duration(o.rnd.IntN(2000))*time.Millisecond)
 	_, err := o.cluster.run(o.ctx, "cluster", "move", move[2], "--cancel", "--wait", "80s")
 	if err != nil && !strings.Contains(err.Error(), "no reassignment") { // it had nothing to copy
 		o.must("a move is cancelled", err)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/membudget"
 )
 
@@ -169,12 +170,10 @@ func (s *Slot) Charge(ctx context.Context, io IO, progress func()) error {
 		if pause == 0 {
 			return ctx.Err()
 		}
-		select {
-		case <-time.After(pause):
-			io = IO{}
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
+		io = IO{}
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // The backups of a cluster's nodes are from different moments, so a restored partition may
@@ -55,9 +57,7 @@ func AbortHangingTransactions(ctx context.Context, admin *kadm.Client, interval 
 			log.Debug("cannot check for hanging transactions yet", "err", err)
 		}
 		before = open
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, interval) {
 			return ctx.Err()
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
@@ -50,7 +51,7 @@ func (p progress) faults(faults []topologies.Fault, def deploy.Definition) {
 	}
 	_ = topologies.RenderFaults(p.w, wrong, def.Source)
 	if notes := len(faults) - len(wrong); notes > 0 {
-		p.say("%s on differences from Flume: sluice validate %s", plural(int64(notes), "note"), strings.Join(def.Paths, " "))
+		p.say("%s on differences from Flume: sluice validate %s", plural.Count(notes, "note"), strings.Join(def.Paths, " "))
 	}
 }
 
@@ -118,14 +119,7 @@ func backlog(status admin.Status) string {
 	if n == 0 {
 		return "no events held"
 	}
-	return fmt.Sprintf("%s held in %s", plural(n, "event"), strings.Join(where, ", "))
-}
-
-func plural(n int64, word string) string {
-	if n != 1 {
-		word += "s"
-	}
-	return fmt.Sprintf("%d %s", n, word)
+	return fmt.Sprintf("%s held in %s", plural.Count(n, "event"), strings.Join(where, ", "))
 }
 
 // firstLine returns the first line of s, quoted if a terminal might interpret it.

@@ -22,6 +22,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -135,10 +136,7 @@ func (c *nodes) leader(topic string, partition int32) int32 {
 
 // pause is between two looks at something that has no way to tell.
 func pause(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(10 * time.Millisecond):
-	}
+	backoff.Sleep(ctx, 10*time.Millisecond)
 }
 
 func (c *nodes) eventually(what string, is func() bool) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -94,7 +95,7 @@ func loginOptions(o NATS) (login []nats.Option, err error) {
 // only if the settings are wrong.
 func (e *external) run(ctx context.Context, first chan<- error) {
 	var logged time.Time
-	for backoff := reconnectWait; ; backoff = min(2*backoff, redialMax) {
+	for delay := reconnectWait; ; delay = min(2*delay, redialMax) {
 		l := newLink()
 		abort := context.AfterFunc(ctx, l.dialer.abort)
 		err := l.connect(e.o, e.t, e.arrive, e.o.URL, func(lane Lane) []nats.Option { return append(l.options(e.t, lane), e.login...) })
@@ -121,16 +122,14 @@ func (e *external) run(ctx context.Context, first chan<- error) {
 				e.t.log.Info("connected to the NATS server", "url", redacted(e.o.URL))
 			}
 			e.hold(ctx, l)
-			backoff, logged = reconnectWait, time.Time{}
+			delay, logged = reconnectWait, time.Time{}
 		}
 		l.close()
 		if ctx.Err() == nil && time.Since(logged) >= outageLogEvery {
 			logged = time.Now()
 			e.logOutage()
 		}
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, delay) {
 			return
 		}
 	}

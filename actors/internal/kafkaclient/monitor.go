@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kdcwait"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -135,9 +136,7 @@ func (m *Monitor) start(probe func(context.Context) error) {
 			}
 			m.note(err, failures)
 			probed()
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, pause) {
 				return
 			}
 		}

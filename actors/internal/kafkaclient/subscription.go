@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // matchEvery is the longest time between two searches for topics that match a pattern.
@@ -98,10 +100,7 @@ func (c *Consumer) awaitNewTopics(ctx context.Context, cluster clusterInfo, crea
 		return cluster
 	}
 	for try := 0; try < 4 && (create && len(cluster.errs) > 0 || slices.Contains(cluster.leaders(), -1)); try++ {
-		select {
-		case <-time.After(time.Duration(try) * 100 * time.Millisecond):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, time.Duration(try)*100*time.Millisecond)
 		if now, err := c.monitor.metadata(ctx, c.cfg.Topics, create); err == nil {
 			cluster = now
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/logscan/agedtest"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -115,9 +116,7 @@ func (c *cluster) deliver(s *Session, want ...string) {
 func (c *cluster) until(what string, so func() bool) {
 	c.t.Helper()
 	for !so() {
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-c.ctx.Done():
+		if !backoff.Sleep(c.ctx, 20*time.Millisecond) {
 			c.t.Fatalf("timed out until %s", what)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // Billing is a group whose members say what they hold and what they read.
@@ -92,10 +94,7 @@ func (g *Billing) Watch(ctx context.Context) {
 				last[o.Partition] = max(last[o.Partition], o.At)
 			})
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, 50*time.Millisecond)
 	}
 }
 

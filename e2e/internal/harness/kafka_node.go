@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/check"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // KafkaNode is a node that serves Kafka's protocol on one address over all its
@@ -131,9 +132,7 @@ func startKiller(t testing.TB, times int, pause func() time.Duration, restart fu
 	go func() {
 		defer close(l.Done)
 		for l.kills < times {
-			select {
-			case <-time.After(pause()):
-			case <-stopped.Done():
+			if !backoff.Sleep(stopped, pause()) {
 				return
 			}
 			restart(l.kills)

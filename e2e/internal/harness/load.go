@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/check"
 	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/checker"
 )
 
@@ -217,9 +218,7 @@ func fetchFrom(ctx context.Context, client *kgo.Client, node int32, id [16]byte,
 		case ctx.Err() != nil:
 			return nil, errors.Join(ctx.Err(), err)
 		}
-		select {
-		case <-time.After(50 * time.Millisecond): // it follows, and is behind
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 50*time.Millisecond) { // it follows, and is behind
 			return nil, errors.Join(ctx.Err(), err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/pb"
 	"github.com/sluicehq/sluice/internal/task"
 )
@@ -193,10 +194,7 @@ func (c *Client) watch(b *block, sent func() uint64, fail func(error)) (stop fun
 				fail(errors.New("no acknowledgement within " + c.cfg.Timeout.String()))
 				return
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(suspectAfter):
-			}
+			backoff.Sleep(ctx, suspectAfter)
 		}
 	}))
 	return func() { timer.Stop(); cancel() }

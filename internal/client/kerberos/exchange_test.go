@@ -19,6 +19,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/iana/patype"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // fakeKDC serves the realm R without a network. Its one user is kafkaService, with aesKey(version).
@@ -44,12 +46,10 @@ func (f *fakeKDC) client(t *testing.T, principal, keytab string, variables ...st
 }
 
 func delayed(ctx context.Context, delay time.Duration, reply []byte) ([]byte, error) {
-	select {
-	case <-time.After(delay):
-		return reply, nil
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, delay) {
 		return nil, ctx.Err()
 	}
+	return reply, nil
 }
 
 func encodedError(code int32) []byte {

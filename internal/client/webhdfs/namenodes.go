@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -34,10 +36,8 @@ func (n *nameNodes) try(ctx context.Context, timeout time.Duration, attempt func
 		if answered || ctx.Err() != nil || !n.failed(err) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, failoverPause) {
 			return err
-		case <-time.After(failoverPause):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/txnimport"
 )
 
@@ -73,9 +74,7 @@ func (i *importer) importBatch(ctx context.Context, batch []ImportedID) error {
 		if err == nil || errors.Is(err, ErrNoMemory) || time.Since(began) > importWait {
 			return err
 		}
-		select {
-		case <-time.After(importRetryEvery):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, importRetryEvery) {
 			return err
 		}
 	}

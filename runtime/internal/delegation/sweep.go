@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -29,10 +30,8 @@ func (ts *Tokens) Sweeper(log *slog.Logger, servesClients bool) *service.Service
 			if !ts.metadata.Image().Fence().Set() {
 				ts.maintain(run.Ctx, log)
 			}
-			select {
-			case <-time.After(ts.config.sweepInterval):
+			if backoff.Sleep(run.Ctx, ts.config.sweepInterval) {
 				period.DelegationTokenSweep.Fired()
-			case <-run.Ctx.Done():
 			}
 		}
 	})
@@ -42,10 +41,7 @@ func (ts *Tokens) monitorKey(run *service.Run) {
 	work := run.Work("verifying delegation tokens")
 	for run.Proceed() {
 		work.Blocked(ts.current().checkKey(time.Now()))
-		select {
-		case <-time.After(keyCheckInterval):
-		case <-run.Ctx.Done():
-		}
+		backoff.Sleep(run.Ctx, keyCheckInterval)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -165,9 +166,7 @@ func (r *redrive) flush(ctx, sending context.Context) error {
 		return nil
 	}
 	if r.rate > 0 {
-		select {
-		case <-time.After(time.Until(r.nextSend)):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Until(r.nextSend)) {
 			return context.Cause(ctx)
 		}
 		r.nextSend = time.Now().Add(time.Duration(float64(len(letters)) / r.rate * float64(time.Second)))

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/chaos"
 )
@@ -139,9 +140,7 @@ func (n *Node) stopProcess(ctx context.Context, p Process, e *entry) {
 	a, log := e.active, n.registry.log
 	log.Warn("fault injected", "id", a.ID, "fault", a.Summary, "for", a.Fault.For.String())
 	reason := "healed"
-	select {
-	case <-ctx.Done():
-	case <-time.After(stopGrace):
+	if backoff.Sleep(ctx, stopGrace) {
 		if n.registry.closed.Load() {
 			reason = "node is stopping"
 		} else if err := p.Stop(ctx, a); err != nil {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -177,8 +178,7 @@ func (g *Guard) isOwner(p *peer) bool {
 
 // login checks an Authorization header. Its refusal is the same whatever was wrong.
 func (g *Guard) login(r *http.Request, p *peer, header string) (security.Principal, *Refusal) {
-	delay := time.NewTimer(g.FailureDelay)
-	defer delay.Stop()
+	refuseAt := time.Now().Add(g.FailureDelay)
 	event, err := g.check(r, p, header)
 	event.Type, event.Host, event.Listener, event.OK = audit.Login, p.host, Listener, err == nil
 	if err == nil {
@@ -190,10 +190,7 @@ func (g *Guard) login(r *http.Request, p *peer, header string) (security.Princip
 	g.FailedLogins.Add(1)
 	event.Detail = err.Error()
 	g.Audit.Record(event)
-	select {
-	case <-delay.C:
-	case <-r.Context().Done():
-	}
+	backoff.Sleep(r.Context(), time.Until(refuseAt))
 	if errors.Is(err, errClearText) {
 		return security.Anonymous, refusal(http.StatusForbidden, "%v: %s", err, g.useTLS())
 	}

@@ -9,7 +9,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -113,7 +115,7 @@ func (d *backDrain) repeat(ctx context.Context, step func(context.Context) (more
 			return
 		}
 		if !more {
-			sleep(ctx, reconcileEvery)
+			backoff.Sleep(ctx, reconcileEvery)
 		}
 	}
 }
@@ -212,7 +214,7 @@ func (d *backDrain) noteRest(ctx context.Context, m mirror) {
 	if len(from) == 0 {
 		return
 	}
-	d.s.note("%s: %s left to copy back", m.Topic, plural(int(d.left(m)), "offset"))
+	d.s.note("%s: %s left to copy back", m.Topic, plural.Count(d.left(m), "offset"))
 	if !m.CopyBack {
 		d.s.note("clients pause while rollback copies what is left; to copy it while they run, promote the topics again with --copy-back")
 	}

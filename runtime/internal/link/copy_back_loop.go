@@ -235,7 +235,7 @@ func (l *backLoop) copyDuring(ctx context.Context, work func(context.Context), b
 	})
 	for {
 		if !backlog {
-			sleep(working, backPause.Min)
+			backoff.Sleep(working, backPause.Min)
 		}
 		if working.Err() != nil {
 			return

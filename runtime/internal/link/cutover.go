@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -115,7 +116,7 @@ func (s *session) cutOverDecided() bool {
 }
 
 func countOf(mirrors []mirror) string {
-	return plural(len(mirrors), "topic") + " with " + plural(len(partitionsOf(mirrors...)), "partition")
+	return plural.Count(len(mirrors), "topic") + " with " + plural.Count(len(partitionsOf(mirrors...)), "partition")
 }
 
 func stopMirrors(ctx context.Context, s *session, mirrors []mirror, failover bool) error {
@@ -206,11 +207,4 @@ func fitScaling(ctx context.Context, s *session, m mirror) error {
 		}
 	}
 	return nil
-}
-
-func plural(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(n, " ", noun)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -70,7 +71,7 @@ func (f *fetcher) reconcile(ctx context.Context) {
 	}()
 	loops := map[loopID]bool{}
 	var routed time.Time
-	for ; f.run.Proceed() && ctx.Err() == nil; sleep(ctx, reconcileEvery) {
+	for ; f.run.Proceed() && ctx.Err() == nil; backoff.Sleep(ctx, reconcileEvery) {
 		added := f.adopt(ctx)
 		if age := time.Since(routed); len(f.all()) == 0 || !added && age < routesEvery && (age < time.Second || !f.stale.Swap(false)) {
 			continue
@@ -137,7 +138,7 @@ func (f *fetcher) loop(ctx context.Context, dial dialer, id loopID) {
 		began := time.Now()
 		claimed, positions := f.claim(ctx, id, turn)
 		if len(claimed) == 0 {
-			sleep(ctx, reconcileEvery)
+			backoff.Sleep(ctx, reconcileEvery)
 			continue
 		}
 		served, behind := f.round(ctx, source, buffer, claimed, positions)
@@ -145,7 +146,7 @@ func (f *fetcher) loop(ctx context.Context, dial dialer, id loopID) {
 			p.claimed.Unlock()
 		}
 		if turn += served; !behind {
-			sleep(ctx, followEvery-time.Since(began))
+			backoff.Sleep(ctx, followEvery-time.Since(began))
 		}
 	}
 }
@@ -285,7 +286,7 @@ func (f *fetcher) throttle(ctx context.Context, bytes int) {
 	wait := max(time.Until(f.paidUntil), -reconcileEvery) + time.Duration(int64(bytes)*int64(time.Second)/f.link.Throttle)
 	f.paidUntil = time.Now().Add(wait)
 	f.throttleMu.Unlock()
-	sleep(ctx, wait)
+	backoff.Sleep(ctx, wait)
 }
 
 // release lets the followers do what a checkpoint allows.

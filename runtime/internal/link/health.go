@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -102,7 +103,7 @@ func (f *fetcher) watch(ctx context.Context) {
 	copying := newWork(f.run, "copying the records", f.link.Name)
 	defer copying.Done()
 	var known lags
-	for ; ctx.Err() == nil; sleep(ctx, lagEvery) {
+	for ; ctx.Err() == nil; backoff.Sleep(ctx, lagEvery) {
 		var followers []followerState
 		for _, p := range f.all() {
 			state := followerState{p.ID(), int64(p.HighWatermark()), p.progress()}

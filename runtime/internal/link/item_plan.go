@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -79,7 +80,7 @@ func (p itemPlanner) fits(kind, name string, value json.RawMessage) bool {
 		return m.Link == p.link.Name && m.State == linkapi.Mirroring && !wider
 	case kind == inventory.BrokerConfig && name == "default.replication.factor":
 		if factor, _ := strconv.Atoi(strings.Trim(string(value), `" `)); factor > p.brokers {
-			p.note("broker config %s=%d is not copied: this cluster has %s", name, factor, plural(p.brokers, "broker"))
+			p.note("broker config %s=%d is not copied: this cluster has %s", name, factor, plural.Count(p.brokers, "broker"))
 			return false
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/kdcwait"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/ownership"
@@ -113,7 +114,7 @@ func (v standbyView) probe(ctx context.Context, l linkmeta.Link) (ownership.Live
 		return ownership.Undecided, err
 	}
 	defer c.close()
-	for began := time.Now(); ; sleep(ctx, noticeEvery) {
+	for began := time.Now(); ; backoff.Sleep(ctx, noticeEvery) {
 		a := askPrimary(ctx, c.SeedBrokers()[0])
 		a.err = kdcwait.Explain(c.Client, a.err)
 		waited := time.Since(began)
@@ -144,7 +145,7 @@ func checkUnwritten(ctx context.Context, c *cluster, where string, topics []mirr
 	if err != nil || len(ids) == 0 {
 		return err
 	}
-	sleep(ctx, quietFor)
+	backoff.Sleep(ctx, quietFor)
 	after, err := c.listAll(ctx, highWatermark, ids)
 	for id, end := range after {
 		if end != before[id] {

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
@@ -92,7 +93,7 @@ func verifyLoop(ctx context.Context, run *service.Run, s *session) {
 	verifying := newWork(run, "verifying the copy", s.link.Name)
 	defer verifying.Done()
 	var schedule verifySchedule
-	for ; run.Proceed() && ctx.Err() == nil; sleep(ctx, syncEvery) {
+	for ; run.Proceed() && ctx.Err() == nil; backoff.Sleep(ctx, syncEvery) {
 		due, problem := schedule.step(time.Now(), s.view().suspects(s.link.Name))
 		verifying.Blocked(problem)
 		if len(due) == 0 {

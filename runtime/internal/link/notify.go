@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
@@ -42,7 +43,7 @@ func (s *Service) notifySource(ctx context.Context, run *service.Run, l linkmeta
 				if errors.Is(s.notifyBroker(ctx, run, one), kerr.SaslAuthenticationFailed) {
 					pause = loginBackoff
 				}
-				sleep(ctx, pause)
+				backoff.Sleep(ctx, pause)
 			}
 		})
 	}
@@ -55,7 +56,7 @@ func (s *Service) notifyBroker(ctx context.Context, run *service.Run, l linkmeta
 		return err
 	}
 	defer source.close()
-	for ; run.Proceed() && ctx.Err() == nil; sleep(ctx, noticeEvery) {
+	for ; run.Proceed() && ctx.Err() == nil; backoff.Sleep(ctx, noticeEvery) {
 		if s.view().fenced(l) != nil {
 			continue
 		}

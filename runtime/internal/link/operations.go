@@ -10,8 +10,10 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/runtime/internal/registry"
@@ -244,7 +246,7 @@ func switchTo(state linkapi.State) func(context.Context, *session, linkapi.LinkR
 		}
 		s.link.State, s.link.KeepTopologies = state, false
 		if err = s.save(ctx); err == nil {
-			sleep(ctx, 2*reconcileEvery) // until the fetchers have seen it
+			backoff.Sleep(ctx, 2*reconcileEvery) // until the fetchers have seen it
 		}
 		return linkapi.LinkResult{Summary: fmt.Sprintf("link %s is %s", q.Name, state)}, err
 	}
@@ -278,7 +280,7 @@ func remove(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	case len(unfinished(s.link, s.mirrors())) > 0:
 		return r, errors.New("frozen topics hold records that the source lacks; finish the reverse or rollback, or use sluice link failover")
 	case len(readOnly) > 0 && !q.DeleteTopics:
-		return r, fmt.Errorf("the link has %s; keep them with sluice link promote or failover, or pass --delete-topics", plural(len(readOnly), "read-only topic"))
+		return r, fmt.Errorf("the link has %s; keep them with sluice link promote or failover, or pass --delete-topics", plural.Count(len(readOnly), "read-only topic"))
 	}
 	if err := deleteTopics(ctx, s, readOnly); err != nil {
 		return r, err
@@ -299,7 +301,7 @@ func remove(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	}
 	changes = append(changes, controller.ObjectChange{Kind: linkmeta.SourceKind, Name: q.Name})
 	s.syncOf(q.Name).reset()
-	r.Summary = fmt.Sprintf("link %s was deleted, with %s", q.Name, plural(len(readOnly), "read-only topic"))
+	r.Summary = fmt.Sprintf("link %s was deleted, with %s", q.Name, plural.Count(len(readOnly), "read-only topic"))
 	return r, s.put(ctx, append(changes, controller.ObjectChange{Kind: linkmeta.LinkKind, Name: q.Name})...)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -50,7 +51,7 @@ func plan(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.Lin
 	for _, m := range mirrors {
 		r.Plan.Topics = append(r.Plan.Topics, m.Topic)
 		if replicas := topics[m.Topic].replicas; int64(replicas) != factor {
-			s.note("topics with %s at the source get %d here", plural(replicas, "replica"), factor)
+			s.note("topics with %s at the source get %d here", plural.Count(replicas, "replica"), factor)
 		}
 		noteRetention(s, m, r.Plan.Seconds)
 	}
@@ -58,7 +59,7 @@ func plan(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.Lin
 	s.fail("", atSource("read group offsets", err))
 	planTransactions(ctx, s, mirrors)
 	planShareGroups(ctx, s, mirrors)
-	r.Summary = fmt.Sprintf("would copy %s, %s%s", countOf(mirrors), plural(len(groups), "group"), planAccess(ctx, s, mirrors))
+	r.Summary = fmt.Sprintf("would copy %s, %s%s", countOf(mirrors), plural.Count(len(groups), "group"), planAccess(ctx, s, mirrors))
 	return r, nil
 }
 
@@ -79,14 +80,14 @@ func planAccess(ctx context.Context, s *session, mirrors []mirror) (counted stri
 	if !slices.Contains(complete, linkapi.Quota) {
 		s.note("quotas are not copied; Kafka tells them from version 2.6 on")
 	}
-	counted = fmt.Sprintf(", %s, %s", plural(counts[linkapi.ACL], "ACL"), plural(counts[linkapi.Quota], "quota"))
+	counted = fmt.Sprintf(", %s, %s", plural.Count(counts[linkapi.ACL], "ACL"), plural.Count(counts[linkapi.Quota], "quota"))
 	noteDelegationTokens(ctx, s)
 	if s.link.Standby {
-		return fmt.Sprintf("%s, %s, topologies: %d", counted, plural(counts[linkapi.User], "user"), counts[linkapi.Topology])
+		return fmt.Sprintf("%s, %s, topologies: %d", counted, plural.Count(counts[linkapi.User], "user"), counts[linkapi.Topology])
 	}
 	noteUnmoved(ctx, s, mirrors, items)
 	if groups := counts[inventory.GroupConfig]; groups > 0 {
-		counted += ", the configs of " + plural(groups, "group")
+		counted += ", the configs of " + plural.Count(groups, "group")
 	}
 	return counted
 }

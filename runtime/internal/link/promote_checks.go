@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
@@ -56,7 +57,7 @@ func watchSource(ctx context.Context, p *promotion) error {
 // checkClients waits for the rest of quietFor, and names each sign of a client at the source.
 func checkClients(ctx context.Context, p *promotion) error {
 	if rest := quietFor - time.Since(p.before.since); rest > 0 {
-		sleep(ctx, rest)
+		backoff.Sleep(ctx, rest)
 	}
 	after, err := p.lookAtSource(ctx)
 	if err != nil {

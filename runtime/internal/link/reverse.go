@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/ownership"
@@ -250,7 +251,7 @@ func (f *failback) awaitTopics(ctx context.Context) error {
 		s.problems = s.problems[:problems]
 		err = f.copyTopics(ctx)
 		if slices.ContainsFunc(f.recopied, func(topic string) bool { return s.view().mirrors[topic].State == "" }) {
-			sleep(ctx, syncEvery)
+			backoff.Sleep(ctx, syncEvery)
 			return kerr.UnknownTopicOrPartition
 		}
 		return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/plural"
 )
 
 // saveOwn copies to a new topic the committed records that the source lacks or has aborted.
@@ -51,7 +52,7 @@ func (f *failback) saveOwn(ctx context.Context, m mirror, t forkedTopic) error {
 	if out.written == 0 {
 		return nil
 	}
-	s.note("%s: saved %s that the source lacks in topic %s", m.Topic, plural(out.written, "record"), name)
+	s.note("%s: saved %s that the source lacks in topic %s", m.Topic, plural.Count(out.written, "record"), name)
 	if inventory.RoleOf(m.Topic) == inventory.Schemas {
 		s.note("%s: import any schemas among its saved records at the source, in mode IMPORT, or records with their ids cannot be decoded", m.Topic)
 	}

@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/plural"
 )
 
 // rollbackAttempt returns promoted topics to the source: it checks, waits for the clients, freezes
@@ -127,7 +129,7 @@ func (a *rollbackAttempt) watchClients(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	sleep(ctx, quietFor)
+	backoff.Sleep(ctx, quietFor)
 	if !a.request.AllowActive && !a.request.DryRun {
 		ctx = kadm.RequireStable(ctx)
 	}
@@ -158,7 +160,7 @@ func (a *rollbackAttempt) dryRunResult(ctx context.Context, clients []string) li
 		return linkapi.LinkResult{Summary: "rollback would be refused; nothing was changed"}
 	}
 	if rest := a.mirrors(linkapi.Mirroring); len(rest) > 0 && len(a.request.Topics) == 0 {
-		a.note("without --topics the link would also stop copying its other %s", plural(len(rest), "topic"))
+		a.note("without --topics the link would also stop copying its other %s", plural.Count(len(rest), "topic"))
 	}
 	return linkapi.LinkResult{Summary: countOf(a.moving) + " would go back to the source; nothing was changed"}
 }
@@ -187,7 +189,7 @@ func (a *rollbackAttempt) act(ctx context.Context) (r linkapi.LinkResult, err er
 	if err := changeMirrors(ctx, a.session, done, mirror.asRolledBack); err != nil {
 		return r, fmt.Errorf("%w; run the command again", err)
 	}
-	r.Summary = fmt.Sprintf("the source has %s more and the offsets of %s; %s read-only here", plural(back.records, "record"), plural(back.groups, "group"), countOf(done))
+	r.Summary = fmt.Sprintf("the source has %s more and the offsets of %s; %s read-only here", plural.Count(back.records, "record"), plural.Count(back.groups, "group"), countOf(done))
 	if len(a.problems) > 0 {
 		for _, names := range nameLists(topicNames(done)) {
 			a.note("only these topics have gone back: %s", names)
@@ -233,7 +235,7 @@ func (a *rollbackAttempt) endLink(ctx context.Context) error {
 		return nil
 	}
 	if rest := a.mirrors(linkapi.Mirroring); len(rest) > 0 {
-		a.note("the link also stops copying its other %s; delete it, and create it again", plural(len(rest), "topic"))
+		a.note("the link also stops copying its other %s; delete it, and create it again", plural.Count(len(rest), "topic"))
 	}
 	a.link.State = linkapi.RolledBack
 	return a.save(ctx)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
 	"github.com/sluicehq/sluice/runtime/internal/link/settings"
 )
@@ -68,7 +69,7 @@ func (t sourceTopic) checkISR(configs []kmsg.DescribeConfigsResponseResourceConf
 		}
 	}
 	if needed = min(needed, t.replicas); t.smallestISR < needed {
-		return fmt.Errorf("a partition has %s at the source, and needs %d to take writes; start the missing brokers", plural(t.smallestISR, "in-sync replica"), needed)
+		return fmt.Errorf("a partition has %s at the source, and needs %d to take writes; start the missing brokers", plural.Count(t.smallestISR, "in-sync replica"), needed)
 	}
 	return nil
 }

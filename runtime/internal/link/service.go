@@ -146,7 +146,7 @@ func (s *Service) runSyncs(run *service.Run) {
 // forEachLink runs work for each wanted link, and starts it again when the link changes.
 func (s *Service) forEachLink(run *service.Run, wanted func(linkmeta.Link) bool, work func(context.Context, linkmeta.Link)) {
 	running := map[int64]context.CancelFunc{} // by version: a request writes one link
-	for ; run.Proceed(); sleep(run.Ctx, reconcileEvery) {
+	for ; run.Proceed(); backoff.Sleep(run.Ctx, reconcileEvery) {
 		next := map[int64]context.CancelFunc{}
 		for _, l := range s.view().links {
 			if !wanted(l) || s.view().fenced(l) != nil {
@@ -220,13 +220,9 @@ func (s *Service) put(ctx context.Context, changes ...controller.ObjectChange) e
 	return nil
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	_ = backoff.Policy{Min: d, Max: d}.Wait(ctx, 0) // callers check ctx
-}
-
 // retry calls try until it succeeds or limit has passed, and returns its last error.
 func retry(ctx context.Context, limit time.Duration, try func() error) error {
-	for began := time.Now(); ; sleep(ctx, reconcileEvery) {
+	for began := time.Now(); ; backoff.Sleep(ctx, reconcileEvery) {
 		if err := try(); err == nil || ctx.Err() != nil || time.Since(began) > limit {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/coordwait"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/internal/sharestate"
 	"github.com/sluicehq/sluice/runtime/internal/link/shares"
 )
@@ -115,7 +116,7 @@ func checkSharesBack(ctx context.Context, s *session, mirrors []mirror, allowAct
 	}
 	for name, g := range groups {
 		for topic, count := range g.repeatsAtSource(ctx, s, ends) {
-			text := fmt.Sprintf("share group %s has acknowledged %s beyond its start offset, which the source would deliver again", name, plural(int(count), "record"))
+			text := fmt.Sprintf("share group %s has acknowledged %s beyond its start offset, which the source would deliver again", name, plural.Count(count, "record"))
 			if allowActive {
 				s.note("%s: %s", topic, text)
 			} else {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -40,10 +41,10 @@ func (f *fetcher) whileLeading(ctx context.Context, broker int32, claimed []*fol
 	var watching task.Group
 	watching.Start(func() {
 		defer cancel()
-		sleep(ctx, suspectAfter)
+		backoff.Sleep(ctx, suspectAfter)
 		for ctx.Err() == nil && !slices.ContainsFunc(claimed, moved) {
 			f.stale.Store(true)
-			sleep(ctx, suspectAfter/2)
+			backoff.Sleep(ctx, suspectAfter/2)
 		}
 	})
 	return ctx, func() {

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 func TestAFetchFromASilentBrokerEndsOnlyWhenAnotherLeads(t *testing.T) {
@@ -34,7 +36,7 @@ func TestMetadataComesPastASilentBrokerAndFromASlowSource(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			began, asked := time.Now(), 0
 			err := askAnyBroker(t.Context(), func(ctx context.Context) error {
-				sleep(ctx, takes[asked%len(takes)])
+				backoff.Sleep(ctx, takes[asked%len(takes)])
 				asked++
 				return ctx.Err()
 			})

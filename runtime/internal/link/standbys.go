@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -132,7 +133,7 @@ func (s *Standbys) Start(ctx context.Context, startBroker func() error) error {
 	if err := startBroker(); err != nil {
 		return err
 	}
-	for began := time.Now(); ctx.Err() == nil; sleep(ctx, startPollEvery) {
+	for began := time.Now(); ctx.Err() == nil; backoff.Sleep(ctx, startPollEvery) {
 		limit, missing := s.startWait()
 		if time.Since(began) >= limit {
 			s.giveUp(ctx, missing)
@@ -198,7 +199,7 @@ func (s *Standbys) successor() string {
 
 // CheckSuccessorGone fails if the standby that has fenced this cluster is running.
 func (s *Service) CheckSuccessorGone(ctx context.Context) error {
-	sleep(ctx, possibleWait) // so that only new notices count
+	backoff.Sleep(ctx, possibleWait) // so that only new notices count
 	for _, reply := range peerhttp.AskAll[PeerReport](ctx, s.Peers, reportTimeout, PeerRequest{Successor: true}.encode()) {
 		if reply.Err != nil && reply.Node.Up {
 			return fmt.Errorf("node %s may hear from it: %w", reply.Node.Name, reply.Err)

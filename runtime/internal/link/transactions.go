@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/link/txnmove"
 )
@@ -92,7 +93,7 @@ func copyTransactions(ctx context.Context, p *promotion) error {
 	if len(imports) == 0 {
 		return nil
 	}
-	p.progress("copying %s", plural(len(imports), "transactional id"))
+	p.progress("copying %s", plural.Count(len(imports), "transactional id"))
 	var highest int64
 	for _, i := range imports {
 		if i.Outcome.ProducerID < plausibleProducerID {

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmem"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -65,10 +66,10 @@ func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 		}
 		r.Partitions, records = append(r.Partitions, c.result), records+c.records
 	}
-	if r.Summary = fmt.Sprintf("%s of %s: equal on both sides", plural(records, "record"), countOf(mirrors)); len(s.problems) > 0 {
+	if r.Summary = fmt.Sprintf("%s of %s: equal on both sides", plural.Count(records, "record"), countOf(mirrors)); len(s.problems) > 0 {
 		r.Summary = "the copy differs from the source"
 	} else if len(r.Partitions) < len(ids) {
-		r.Summary = fmt.Sprintf("%d of %s could be compared, without a difference", len(r.Partitions), plural(len(ids), "partition"))
+		r.Summary = fmt.Sprintf("%d of %s could be compared, without a difference", len(r.Partitions), plural.Count(len(ids), "partition"))
 	} else if slices.ContainsFunc(ids, before.writesBack) {
 		r.Summary += " up to the promotion; what is copied back is not compared"
 	} else if len(q.Topics) == 0 && s.link.Standby {
@@ -319,12 +320,12 @@ func (c *comparison) explainUnmatched(ctx context.Context, from int64) error {
 		return err
 	}
 	if c.m.ownedHere() || c.m.RolledBack { // each side compacts by itself
-		return fmt.Errorf("the last value of %s %w", plural(c.unmatched.Len(), "key"), errOneSided)
+		return fmt.Errorf("the last value of %s %w", plural.Count(c.unmatched.Len(), "key"), errOneSided)
 	}
 	remedy := "delete the topic here to copy it again"
 	if t, ok := c.s.view().Topic(c.id.Topic); ok && t.Configs[configs.RegistryGuard] == "true" {
 		remedy += ", after setting its config " + configs.RegistryGuard + "=false"
 	}
 	return fmt.Errorf("the last value of %s is on one side only, the first at offset %d; %s",
-		plural(c.unmatched.Len(), "key"), c.unmatched.MinOffset(), remedy)
+		plural.Count(c.unmatched.Len(), "key"), c.unmatched.MinOffset(), remedy)
 }

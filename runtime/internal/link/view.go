@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/runtime/internal/registry"
 )
@@ -144,7 +145,7 @@ func (m mirror) checkIn(topics map[string]sourceTopic) error {
 	case !m.OwnID && t.id != m.ID:
 		return errors.New("the topic was recreated at the source; " + recopy)
 	case len(t.routes) < m.partitions:
-		return fmt.Errorf("the topic has only %s at the source; %s", plural(len(t.routes), "partition"), recopy)
+		return fmt.Errorf("the topic has only %s at the source; %s", plural.Count(len(t.routes), "partition"), recopy)
 	}
 	return nil
 }

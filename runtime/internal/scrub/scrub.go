@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -141,10 +142,8 @@ func (s *Scrubber) sleep(ctx context.Context, d time.Duration) bool {
 			}
 			wait = min(time.Until(end), every-time.Since(s.rechecked))
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, wait) {
 			return false
-		case <-time.After(wait):
 		}
 		if !s.service.Current().Proceed() {
 			return false

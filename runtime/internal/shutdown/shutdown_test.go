@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // fake is a node and its tier. Each step takes a millisecond, unless it is slow or hung.
@@ -40,10 +42,7 @@ func (f *fake) do(ctx context.Context, step string) {
 	case slices.Contains(f.slow, step):
 		<-ctx.Done()
 	default:
-		select {
-		case <-time.After(time.Millisecond):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, time.Millisecond)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -131,7 +132,7 @@ func explain(err error) string {
 func (e *env) awaitNone(ctx context.Context, busy func(PeerReport) bool) {
 	for {
 		reports, _ := e.askAll(ctx, time.Second, PeerRequest{})
-		if !slices.ContainsFunc(slices.Collect(maps.Values(reports)), busy) || sleep(ctx, 3*pollMin) != nil {
+		if !slices.ContainsFunc(slices.Collect(maps.Values(reports)), busy) || !backoff.Sleep(ctx, 3*pollMin) {
 			return
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -67,8 +68,8 @@ func (s *Service) awaitBacklog(ctx context.Context) error {
 		if demands = backlog.step(reports); len(demands) == 0 {
 			return nil
 		}
-		if err := sleep(ctx, min(max(time.Since(began)/8, pollMin), pollMax)); err != nil {
-			return err
+		if !backoff.Sleep(ctx, min(max(time.Since(began)/8, pollMin), pollMax)) {
+			return ctx.Err()
 		}
 	}
 }

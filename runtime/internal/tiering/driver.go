@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
@@ -126,7 +127,7 @@ func (e *env) asController(ctx context.Context, work func(context.Context) error
 	defer watch.Wait()
 	defer cancel()
 	watch.Start(func() {
-		for sleep(ctx, pollMin) == nil {
+		for backoff.Sleep(ctx, pollMin) {
 			if !e.isController() {
 				cancel()
 			}
@@ -137,7 +138,7 @@ func (e *env) asController(ctx context.Context, work func(context.Context) error
 		if !errors.Is(err, controller.ErrObjectChanged) {
 			return err
 		}
-		if attempt > 0 && sleep(ctx, commandPoll) != nil {
+		if attempt > 0 && !backoff.Sleep(ctx, commandPoll) {
 			break
 		}
 		if err = work(ctx); err == nil {

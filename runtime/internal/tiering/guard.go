@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/ownership"
@@ -114,7 +115,7 @@ func (s *Service) awaitVerdict(ctx context.Context, waits func(why *string)) boo
 			s.Log.Info(watchingForOriginal)
 			waits(new(watchingForOriginal))
 		}
-		_ = sleep(ctx, catalog.LookInterval) // the loop ends then
+		backoff.Sleep(ctx, catalog.LookInterval)
 	}
 	return false
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
@@ -147,8 +148,8 @@ func (p *points) make(ctx context.Context, how effort) error {
 			sampledAt = time.Now()
 			_ = p.publisher.publish(ctx, &found) // the keeper reports a store that fails
 		}
-		if err := sleep(ctx, min(max(time.Since(began)/8, pollMin), pollMax)); err != nil {
-			return fmt.Errorf("%s: %w", v.waitsFor, err)
+		if !backoff.Sleep(ctx, min(max(time.Since(began)/8, pollMin), pollMax)) {
+			return fmt.Errorf("%s: %w", v.waitsFor, ctx.Err())
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -232,7 +233,7 @@ func (r *restorer) runRefills(ctx context.Context, step string, parts []*partiti
 				r.done.Add(1)
 			}
 		}
-		if stalled := time.Since(movedAt); stalled > stallMax || sleep(ctx, max(stalled/8, pollMin)) != nil {
+		if stalled := time.Since(movedAt); stalled > stallMax || !backoff.Sleep(ctx, max(stalled/8, pollMin)) {
 			return cmp.Or(ctx.Err(), failure)
 		}
 	}

@@ -51,11 +51,6 @@ func (r *retry) reset() {
 	r.work.Done()
 }
 
-// sleep fails if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) error {
-	return backoff.Policy{Min: d, Max: d}.Wait(ctx, 0)
-}
-
 // persist calls attempt until it succeeds, or has failed for so long.
 func persist(ctx context.Context, limit time.Duration, attempt func() error) error {
 	for n, began := 0, time.Now(); ; n++ {

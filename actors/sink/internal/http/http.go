@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
@@ -163,15 +164,8 @@ type pacer struct {
 
 // rest waits as long as the last answer asked for.
 func (p *pacer) rest(ctx context.Context) error {
-	if p.pause == 0 {
-		return context.Cause(ctx)
-	}
-	select {
-	case <-time.After(p.pause):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	backoff.Sleep(ctx, p.pause)
+	return context.Cause(ctx)
 }
 
 // paceBy lengthens the pause, or ends it.

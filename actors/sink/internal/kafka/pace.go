@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -85,10 +86,8 @@ func (k *kafkaHere) deliverPaced(ctx context.Context, batch *api.Batch) error {
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, task.Guard(task.Logged(k.env.Log, "Kafka sink stop"), func() {
-		select {
-		case <-time.After(stopGrace):
+		if backoff.Sleep(sending, stopGrace) {
 			cancel()
-		case <-sending.Done():
 		}
 	}))()
 	began := time.Now()

@@ -18,7 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/multiline"
-	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -99,7 +99,7 @@ func (s *execSource) Run(ctx context.Context, out api.Out) error {
 			s.SetReady()
 			s.log.Error("cannot start command; retrying", "command", s.argv[0], "err", err, "after", s.throttle)
 		}
-		wait.Sleep(ctx, s.throttle)
+		backoff.Sleep(ctx, s.throttle)
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
-	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -74,7 +74,7 @@ func (s *stress) pace(ctx context.Context, begin time.Time, sent int64) bool {
 		return ctx.Err() == nil
 	}
 	due := begin.Add(time.Duration(float64(sent) / float64(s.rate) * float64(time.Second)))
-	return wait.Sleep(ctx, time.Until(due))
+	return backoff.Sleep(ctx, time.Until(due))
 }
 
 func (s *stress) Settled(api.Checkpoint) {}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -120,7 +120,7 @@ func (b *backlog) unreadBytes() int64 {
 // watchBacklog probes until ctx ends. The reader cannot: it is blocked while the source is paused
 // or its channel is full.
 func (s *source) watchBacklog(ctx context.Context) {
-	for wait.Sleep(ctx, probeIntervalMin) {
+	for backoff.Sleep(ctx, probeIntervalMin) {
 		if !s.backlog.beginProbe(time.Now()) {
 			continue
 		}

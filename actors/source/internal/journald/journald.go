@@ -96,7 +96,7 @@ func (s *source) Run(ctx context.Context, out api.Out) error {
 			logged = err.Error()
 			s.env.Log.Error("cannot read the journal; retrying", "err", err)
 		}
-		if r.batch.flush(ctx) != nil || !wait.Sleep(ctx, retry.Delay(failures)) {
+		if r.batch.flush(ctx) != nil || !backoff.Sleep(ctx, retry.Delay(failures)) {
 			return nil
 		}
 	}

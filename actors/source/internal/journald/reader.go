@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -162,7 +162,7 @@ func (r *reader) checkSequence(ctx context.Context, last, next cursor) error {
 	}
 	switch r.sequence.classify(last, next) {
 	case stepMoved:
-		wait.Sleep(ctx, flushTime)
+		backoff.Sleep(ctx, flushTime)
 		return errRestart
 	case stepJump:
 		return errRestart

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/actors/source/internal/wait"
 	"github.com/sluicehq/sluice/internal/backoff"
 )
 
@@ -121,7 +120,7 @@ func (s *TCPServer) Accept(ctx context.Context, ln net.Listener, handle func(con
 			pause := acceptBackoff.Delay(failures)
 			failures++
 			s.Log.Warn("cannot accept a connection; retrying", "err", err, "retry", pause)
-			wait.Sleep(ctx, pause)
+			backoff.Sleep(ctx, pause)
 			continue
 		case s.open.Load() >= ConnectionsMax:
 			s.Log.Warn("too many connections; refusing a new one", "limit", ConnectionsMax, "refused", conn.RemoteAddr().String())

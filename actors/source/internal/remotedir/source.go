@@ -18,7 +18,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
-	"github.com/sluicehq/sluice/actors/source/internal/wait"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -107,7 +106,7 @@ func (s *source) Run(ctx context.Context, out api.Out) (err error) {
 			s.counters.EventReadFail.Add(1)
 			s.log.Warn("cannot read from the store; retrying", "err", err, "in", pause)
 		}
-		if !wait.Sleep(ctx, pause) {
+		if !backoff.Sleep(ctx, pause) {
 			return nil
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
-	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // backlogInterval is the least time between two counts.
@@ -38,7 +38,7 @@ func (s *spooldir) Files(limit int) api.FileList {
 
 // watchBacklog counts the waiting files until ctx ends.
 func (s *spooldir) watchBacklog(ctx context.Context) {
-	for rest := time.Duration(0); wait.Sleep(ctx, rest); {
+	for rest := time.Duration(0); backoff.Sleep(ctx, rest); {
 		begun := time.Now()
 		tally := fileio.Tally{Limit: api.MaxFiles}
 		if !s.backlog.empty.Load() {

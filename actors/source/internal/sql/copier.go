@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // statusEvery is the least time between two writes of the status file while the source runs.
@@ -46,7 +46,7 @@ func (c *statusCopier) start(ctx context.Context) (stop func()) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer api.Recover(ctx)
-		for ok := true; ok; ok = wait.Sleep(ctx, statusEvery) {
+		for ok := true; ok; ok = backoff.Sleep(ctx, statusEvery) {
 			select {
 			case <-c.wake:
 				c.flush()

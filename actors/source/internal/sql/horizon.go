@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/actors/source/internal/wait"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/servertext"
 )
@@ -94,7 +93,7 @@ func (h *horizon) awaitPostgres(ctx context.Context, db *session, key string, ti
 	for _, text := range queries {
 		waiting, err := list(text)
 		for n := 0; err == nil && len(waiting) > 0; n++ {
-			if h.held(servertext.OneLine(waiting[0])); !wait.Sleep(ctx, recheck.Delay(n)) {
+			if h.held(servertext.OneLine(waiting[0])); !backoff.Sleep(ctx, recheck.Delay(n)) {
 				return ctx.Err()
 			}
 			var still []string

@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // pollByColumn is poll for an incremental column: it emits the rows that have come late at
@@ -87,7 +87,7 @@ func (s *source) raiseHorizon(ctx context.Context) error {
 		return err
 	}
 	s.Report("database", nil)
-	if s.commitDelay > 0 && !wait.Sleep(ctx, s.commitDelay) {
+	if s.commitDelay > 0 && !backoff.Sleep(ctx, s.commitDelay) {
 		return ctx.Err()
 	}
 	key := top.rows[0].key

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/actors/source/internal/wait"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -98,7 +97,7 @@ func (s *source) Run(ctx context.Context, out api.Out) error {
 			failures, logged = 0, time.Now().Add(pause)
 		}
 		s.Report("database", err)
-		if !wait.Sleep(ctx, pause) {
+		if !backoff.Sleep(ctx, pause) {
 			return nil
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
-	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // tailWatch hears of changes from the kernel. It is a hint only: everything is
@@ -114,7 +114,7 @@ func (t *taildir) wait(ctx context.Context) error {
 		t.relist = true
 	case e := <-t.watch.events():
 		t.heard(e)
-		if !wait.Sleep(ctx, gather-time.Since(t.lastWake)) {
+		if !backoff.Sleep(ctx, gather-time.Since(t.lastWake)) {
 			return nil
 		}
 		t.lastWake = time.Now()

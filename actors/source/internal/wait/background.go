@@ -1,3 +1,4 @@
+// Package wait runs the background work of a source, and waits for its end.
 package wait
 
 import (

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/plural"
 )
 
 // Command is sluice acl.
@@ -217,7 +218,7 @@ func newDelete() *cobra.Command {
 				return fmt.Errorf("no ACL of %s matches; see sluice acl list, and add --prefix for a prefixed ACL", who.Principal)
 			case err == nil && !*yes:
 				return errors.Join(printRules(cmd.OutOrStdout(), *form, rules),
-					&cli.UsageError{Err: fmt.Errorf("this would delete %s; confirm with --yes", cli.Plural(len(rules), "ACL"))})
+					&cli.UsageError{Err: fmt.Errorf("this would delete %s; confirm with --yes", plural.Count(len(rules), "ACL"))})
 			}
 			o := cli.Outcomes(cmd, *form)
 			for _, r := range rules {

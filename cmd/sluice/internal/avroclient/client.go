@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -50,7 +51,7 @@ func Send(cmd *cobra.Command, o Options) error {
 	}
 	switch {
 	case o.DryRun:
-		_, err := fmt.Fprintf(cmd.OutOrStdout(), "would send %s to %s\n", cmp.Or(o.Dir, o.File, "standard input"), cli.Plural(len(c.agents), "agent"))
+		_, err := fmt.Fprintf(cmd.OutOrStdout(), "would send %s to %s\n", cmp.Or(o.Dir, o.File, "standard input"), plural.Count(len(c.agents), "agent"))
 		return err
 	case o.Dir != "":
 		return c.sendDir(cmd.Context(), o.Dir)
@@ -218,7 +219,7 @@ func (c *avroClient) send(ctx context.Context, name string, in io.Reader) error 
 		case ctx.Err() == nil:
 			err = <-read
 		}
-		_, _ = fmt.Fprintf(c.notes, "%s: %s stored\n", name, cli.Plural(sent, "event"))
+		_, _ = fmt.Fprintf(c.notes, "%s: %s stored\n", name, plural.Count(sent, "event"))
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}

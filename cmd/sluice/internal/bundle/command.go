@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -87,7 +88,7 @@ func report(w io.Writer, form, path string, m Manifest) error {
 			Manifest
 		}{path, m})
 	}
-	text := fmt.Sprintf("wrote %s with %s\n", path, cli.Plural(len(m.Files)+1, "file"))
+	text := fmt.Sprintf("wrote %s with %s\n", path, plural.Count(len(m.Files)+1, "file"))
 	for _, missing := range m.Missing {
 		text += fmt.Sprintf("missing %s: %s\n", missing.Part, cli.FirstLine(missing.Reason))
 	}

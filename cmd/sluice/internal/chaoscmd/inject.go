@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/chaos"
 )
@@ -131,10 +132,8 @@ func await(ctx context.Context, n node, a chaos.Active, progress io.Writer) erro
 // poll returns true when the fault is over, and false if ctx ends first.
 func poll(ctx context.Context, n node, a chaos.Active, ends time.Time) bool {
 	for {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, min(time.Second, max(time.Until(ends), 100*time.Millisecond))) {
 			return false
-		case <-time.After(min(time.Second, max(time.Until(ends), 100*time.Millisecond))):
 		}
 		if !a.Fault.Kind.StopsNode() && time.Now().After(ends) {
 			return true

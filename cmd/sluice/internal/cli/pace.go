@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"github.com/sluicehq/sluice/internal/plural"
 )
 
 // Pace shows how much is left to do, and when it will be done: redrawn on a
@@ -42,7 +44,7 @@ func (p *Pace) Is(left int) {
 		return
 	}
 	p.Left, p.told = left, now
-	text := fmt.Sprintf("%s: %d of %s left%s", p.what, left, Plural(p.first, p.Unit), p.eta(now))
+	text := fmt.Sprintf("%s: %d of %s left%s", p.what, left, plural.Count(p.first, p.Unit), p.eta(now))
 	if p.live {
 		_, _ = fmt.Fprintf(p.w, "\r\x1b[K%s", text)
 		p.drawn = true

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -36,7 +36,7 @@ func awaitBalance(cmd *cobra.Command, c *admin.Client, wait time.Duration, start
 			err = leftOutAsFull(last.Nodes)
 		}
 		if err != nil {
-			return moved, fmt.Errorf("balance: incomplete after %s moved: %w", cli.Plural(moved, "partition"), err)
+			return moved, fmt.Errorf("balance: incomplete after %s moved: %w", plural.Count(moved, "partition"), err)
 		}
 		if len(started) == 0 && !slices.ContainsFunc(last.Moves, isOwn) {
 			for _, line := range stuckLines(last) {
@@ -46,7 +46,7 @@ func awaitBalance(cmd *cobra.Command, c *admin.Client, wait time.Duration, start
 		}
 		if wait = time.Until(deadline).Round(time.Second); wait <= 0 {
 			return moved, fmt.Errorf("balance: --wait is over with %s left; sluice cluster info shows the progress%s",
-				cli.Plural(len(started)+len(last.Moves), "partition"), unfinished(last))
+				plural.Count(len(started)+len(last.Moves), "partition"), unfinished(last))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -35,12 +36,12 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 		}
 		rows = append(rows, []string{n.Name, fmt.Sprint(n.Number), state, cli.OrDash(n.Kafka), cli.OrDash(n.Rack), fmt.Sprint(n.Leaders), fmt.Sprint(n.Replicas), fmt.Sprint(n.Agents)})
 	}
-	_, _ = fmt.Fprintf(w, "cluster %s   controller %s   %s, %s   reported by %s\n\n", s.ID, controller, cli.Plural(s.Topics, "topic"), cli.Plural(s.Partitions, "partition"), s.Asked)
+	_, _ = fmt.Fprintf(w, "cluster %s   controller %s   %s, %s   reported by %s\n\n", s.ID, controller, plural.Count(s.Topics, "topic"), plural.Count(s.Partitions, "partition"), s.Asked)
 	if err := cli.Table(w, "NODE NUMBER STATE KAFKA RACK LEADERS REPLICAS AGENTS", rows); err != nil {
 		return err
 	}
 	if len(s.Moves) > 0 {
-		_, _ = fmt.Fprintf(w, "\n%s being reassigned:\n", cli.Plural(len(s.Moves), "partition"))
+		_, _ = fmt.Fprintf(w, "\n%s being reassigned:\n", plural.Count(len(s.Moves), "partition"))
 		rows = nil
 		for _, m := range s.Moves {
 			rows = append(rows, []string{m.String(), nodeList(m.From), nodeList(m.To)})
@@ -96,7 +97,7 @@ func awaitMoves(cmd *cobra.Command, c *admin.Client, wait time.Duration, what st
 	})
 	if err != nil && ctx.Err() != nil && cmd.Context().Err() == nil {
 		return fmt.Errorf("%s: %s left after %s; it continues in the background, and sluice cluster info shows the progress%s",
-			what, cli.Plural(p.Left, "partition"), wait, unfinished(last))
+			what, plural.Count(p.Left, "partition"), wait, unfinished(last))
 	}
 	return err
 }
@@ -186,6 +187,6 @@ func Balance(cmd *cobra.Command, c *admin.Client, form string, wait time.Duratio
 		return err
 	}
 	o := cli.Outcomes(cmd, form)
-	o.Did(map[string]any{"moved": moved}, "%s: %s moved", done, cli.Plural(moved, "partition"))
+	o.Did(map[string]any{"moved": moved}, "%s: %s moved", done, plural.Count(moved, "partition"))
 	return o.End()
 }

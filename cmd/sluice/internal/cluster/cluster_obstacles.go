@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -49,5 +49,5 @@ func soleReplicas(topics []admin.TopicStatus, moves []admin.Move, node int32) (n
 
 func soleReplicasError(node string, sole []string) error {
 	return fmt.Errorf("drain %s: it still leads %s with no other replica. To keep serving while it is stopped: sluice cluster move %s --to NODE",
-		node, cli.Plural(len(sole), "partition"), strings.Join(sole, " "))
+		node, plural.Count(len(sole), "partition"), strings.Join(sole, " "))
 }

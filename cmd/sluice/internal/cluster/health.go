@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -88,7 +89,7 @@ func (r healthReport) writeProblems(w io.Writer, failing []string, partitions in
 		if !r.Healthy {
 			verdict = "the next node may stop"
 		}
-		lines = append(lines, fmt.Sprintf("%s: %s, %s, every replica in sync", verdict, cli.Plural(r.Nodes, "node"), cli.Plural(partitions, "partition")))
+		lines = append(lines, fmt.Sprintf("%s: %s, %s, every replica in sync", verdict, plural.Count(r.Nodes, "node"), plural.Count(partitions, "partition")))
 	}
 	for _, p := range r.Problems {
 		if !slices.Contains(failing, p) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -35,6 +36,6 @@ func ScaleReplicas(cmd *cobra.Command, c *admin.Client, form string, topic strin
 		return err
 	}
 	o := cli.Outcomes(cmd, form)
-	o.Did(map[string]any{"topic": topic, "replicas": replicas}, "%s has %s per partition", topic, cli.Plural(replicas, "replica"))
+	o.Did(map[string]any{"topic": topic, "replicas": replicas}, "%s has %s per partition", topic, plural.Count(replicas, "replica"))
 	return o.End()
 }

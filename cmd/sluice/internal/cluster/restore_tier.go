@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
@@ -74,10 +75,8 @@ func showRestoreProgress(cmd *cobra.Command, c *admin.Client) (stop func()) {
 	var progress task.Group
 	progress.Start(func() {
 		for {
-			select {
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, 3*time.Second) {
 				return
-			case <-time.After(3 * time.Second):
 			}
 			switch s, _ := c.Tier(ctx); {
 			case s.RestoreTotal > 0:

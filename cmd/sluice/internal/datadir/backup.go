@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/backup"
@@ -101,7 +102,7 @@ type backupJSON struct {
 }
 
 func describeBackup(s backup.Summary) string {
-	text := fmt.Sprintf("%s, %s, as of %s", cli.Plural(s.Logs, "log"), cli.BinarySize(s.Bytes), s.Taken.Local().Format(time.RFC3339))
+	text := fmt.Sprintf("%s, %s, as of %s", plural.Count(s.Logs, "log"), cli.BinarySize(s.Bytes), s.Taken.Local().Format(time.RFC3339))
 	if s.EncryptionKey != "" {
 		text += ", encrypted with key " + s.EncryptionKey
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 )
 
@@ -53,9 +53,9 @@ func checkDeadLetters(cmd *cobra.Command, dir string) ([]queueJSON, error) {
 
 func writeDeadLetters(w io.Writer, queues []queueJSON) {
 	for _, q := range queues {
-		line := fmt.Sprintf("dead letters: %s has %s", q.Name, cli.Plural(q.Letters, "letter"))
+		line := fmt.Sprintf("dead letters: %s has %s", q.Name, plural.Count(q.Letters, "letter"))
 		if q.Damaged > 0 {
-			line += fmt.Sprintf(" and %s; see sluice dlq list %s --code %s", cli.Plural(q.Damaged, "damaged line"), q.Name, deadletter.CodeDamaged)
+			line += fmt.Sprintf(" and %s; see sluice dlq list %s --code %s", plural.Count(q.Damaged, "damaged line"), q.Name, deadletter.CodeDamaged)
 		}
 		_, _ = fmt.Fprintln(w, terminal.Escape(line))
 	}

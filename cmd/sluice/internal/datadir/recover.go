@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/config"
 )
@@ -111,6 +112,6 @@ func writeBereft(w io.Writer, form string, b broker.Bereft, accepted bool) error
 	if err := cli.Table(w, "PARTITIONS REPLICAS LEFT", rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\nwithout the lost nodes, no quorum for %s (cluster metadata affected: %v); other partitions: %d\n", cli.Plural(len(b.Groups), "partition"), b.Metadata, b.Others)
+	_, err := fmt.Fprintf(w, "\nwithout the lost nodes, no quorum for %s (cluster metadata affected: %v); other partitions: %d\n", plural.Count(len(b.Groups), "partition"), b.Metadata, b.Others)
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -133,4 +134,4 @@ func (s *session) print(format string, args ...any) error {
 	return err
 }
 
-func letters(n int64) string { return cli.Plural(int(n), "letter") }
+func letters(n int64) string { return plural.Count(n, "letter") }

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -167,10 +168,7 @@ func (s *session) follow(node string, job admin.DeadLetterJob) (admin.DeadLetter
 			pace.End()
 			s.note("waiting for room or delivery behind %s; sluice health shows a sink that is failing, and an interrupt stops the redrive", job.Target)
 		}
-		select {
-		case <-time.After(pollEvery):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, pollEvery)
 		ask := s.client.DeadLetterJob
 		if ctx.Err() != nil {
 			ask = s.client.CancelDeadLetterJob

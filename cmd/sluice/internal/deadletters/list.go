@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -239,7 +240,7 @@ func writeLetter(w io.Writer, l placedLetter) error {
 		}
 		field("header", key+"="+value)
 	}
-	field("body", cli.Plural(l.BodyBytes, "byte"))
+	field("body", plural.Count(l.BodyBytes, "byte"))
 	if l.Schema != nil {
 		field("schema", l.Schema.String())
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/validate"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -46,7 +47,7 @@ func ReadTopology(cmd *cobra.Command, sys map[string]string, paths ...string) (*
 		return nil, &admin.ConfigError{Faults: faults, Why: fmt.Sprintf("%s: no valid agent to show; see sluice validate", d.Name)}
 	}
 	if n, _, _ := cli.CountFaults(faults); n > 0 {
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "note: %s; see: sluice validate\n", cli.Plural(n, "error"))
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "note: %s; see: sluice validate\n", plural.Count(n, "error"))
 	}
 	return t, nil
 }

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -54,7 +54,7 @@ func (d Drain) Await(ctx context.Context, undeployed bool) error {
 		}
 		if left.events > int64(left.draining) && time.Since(lastShown) >= drainShownEvery {
 			lastShown = time.Now()
-			d.show(fmt.Sprintf("%s: removed agents have %s left to deliver on %s", d.topology, cli.Plural(int(left.events), "event"), cli.Plural(left.draining, "host")))
+			d.show(fmt.Sprintf("%s: removed agents have %s left to deliver on %s", d.topology, plural.Count(left.events, "event"), plural.Count(left.draining, "host")))
 		}
 		if err := poll.Wait(ctx, polls/20); err != nil {
 			d.show("the hosts are still delivering; sluice fleet list shows them")
@@ -91,7 +91,7 @@ func (l loss) describe(unit, fate, remedy string) error {
 	if l.hosts == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s %s on %s, such as %s; %s", cli.Plural(int(l.sum), unit), fate, cli.Plural(l.hosts, "host"), l.example, remedy)
+	return fmt.Errorf("%s %s on %s, such as %s; %s", plural.Count(l.sum, unit), fate, plural.Count(l.hosts, "host"), l.example, remedy)
 }
 
 func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
@@ -133,7 +133,7 @@ func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
 func (d Drain) conclude(left remainder) error {
 	if left.away > 0 {
 		d.show(fmt.Sprintf("warning: %s not connected, with %s at the last report; they deliver the rest when they reconnect",
-			cli.Plural(left.away, "host"), cli.Plural(int(left.awayEvents), "event")))
+			plural.Count(left.away, "host"), plural.Count(left.awayEvents, "event")))
 	}
 	err := errors.Join(
 		left.stranded.describe("event", "stayed in channels that no longer run", "deploy their agent and channel again to deliver them"),

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -64,7 +65,7 @@ func Follow(ctx context.Context, show func(line string), c *admin.Client, topolo
 				showOnce("warning: host " + h.Name + " has not checked the version: " + h.Reason)
 			}
 			if unwell := slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return hostFailure(h, topology) == "" }); len(unwell) > 0 {
-				showOnce(fmt.Sprintf("warning: something fails on %s, such as %s", cli.Plural(len(unwell), "host"), hostFailure(unwell[0], topology)))
+				showOnce(fmt.Sprintf("warning: something fails on %s, such as %s", plural.Count(len(unwell), "host"), hostFailure(unwell[0], topology)))
 			}
 			return nil
 		case late: // it was deployed with --no-wait, which ends a rollout at once
@@ -108,9 +109,9 @@ func describeRollout(r admin.FleetRollout) string {
 			text += "done, "
 		}
 	default:
-		return text + fmt.Sprintf("%s after %d of %s: %s", strings.ReplaceAll(r.State, "-", " "), r.Admitted, cli.Plural(r.Hosts, "host"), r.Reason)
+		return text + fmt.Sprintf("%s after %d of %s: %s", strings.ReplaceAll(r.State, "-", " "), r.Admitted, plural.Count(r.Hosts, "host"), r.Reason)
 	}
-	text += fmt.Sprintf("%d of %s updated", r.Updated, cli.Plural(r.Hosts, "host"))
+	text += fmt.Sprintf("%d of %s updated", r.Updated, plural.Count(r.Hosts, "host"))
 	if r.SkippedHosts > 0 {
 		text += fmt.Sprintf("; %d skipped", r.SkippedHosts)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -94,7 +95,7 @@ func newList() *cobra.Command {
 			return err
 		}
 		t := f.Totals
-		text := fmt.Sprintf("\n%s: %d connected, %d failing, %d silent", cli.Plural(t.Hosts, "host"), t.Connected, t.Failing, t.Silent)
+		text := fmt.Sprintf("\n%s: %d connected, %d failing, %d silent", plural.Count(t.Hosts, "host"), t.Connected, t.Failing, t.Silent)
 		if t.Stopped+t.Left > 0 {
 			text += fmt.Sprintf(", %d stopped, %d left", t.Stopped, t.Left)
 		}
@@ -103,7 +104,7 @@ func newList() *cobra.Command {
 			text += row[0] + ": " + row[1] + "\n"
 		}
 		if away := t.Hosts - t.Connected - t.Stopped - t.Left; away > 0 {
-			text += fmt.Sprintf("of %s not connected, the ledger has only the last report, if any\n", cli.Plural(away, "host"))
+			text += fmt.Sprintf("of %s not connected, the ledger has only the last report, if any\n", plural.Count(away, "host"))
 		}
 		text += describeRemoved(f)
 		for _, h := range f.Refused {
@@ -129,9 +130,9 @@ func describeRemoved(f admin.Fleet) (text string) {
 	if r.Hosts == 0 {
 		return ""
 	}
-	text = fmt.Sprintf("the ledger includes %s; %s and %s stayed on them", cli.Plural(r.Hosts, "removed host"), cli.Plural(int(r.Stayed), "event"), cli.Plural(int(r.DeadLetters), "dead letter"))
+	text = fmt.Sprintf("the ledger includes %s; %s and %s stayed on them", plural.Count(r.Hosts, "removed host"), plural.Count(r.Stayed, "event"), plural.Count(r.DeadLetters, "dead letter"))
 	if r.UnreadBytes > 0 {
-		text += ", with " + cli.Plural(int(r.UnreadBytes), "unread byte")
+		text += ", with " + plural.Count(r.UnreadBytes, "unread byte")
 	}
 	if r.Unreported > 0 {
 		text += fmt.Sprintf(", and the counts of %d are unknown", r.Unreported)
@@ -140,7 +141,7 @@ func describeRemoved(f admin.Fleet) (text string) {
 	for _, h := range r.Recent {
 		if !h.Unreported {
 			text += fmt.Sprintf("  %s, removed %s ago: %s, %s, %s\n", h.Name, cli.Ago(h.Removed),
-				cli.Plural(int(h.Stayed), "event"), cli.Plural(int(h.DeadLetters), "dead letter"), cli.Plural(int(h.UnreadBytes), "unread byte"))
+				plural.Count(h.Stayed, "event"), plural.Count(h.DeadLetters, "dead letter"), plural.Count(h.UnreadBytes, "unread byte"))
 		}
 	}
 	return text
@@ -174,7 +175,7 @@ func ledger(l agent.Ledger, topics map[string]int64) [][]string {
 	rows := [][]string{{"ledger", fmt.Sprintf("received %d, copied %d, carried %d; delivered %d, held %d, dropped %d, dead %d; unaccounted %d",
 		l.Received, l.Copied, l.Carried, l.Delivered, l.Held, l.Dropped, l.DeadLettered, l.Unaccounted)}}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
-		rows = append(rows, []string{"topic " + name, cli.Plural(int(topics[name]), "record")})
+		rows = append(rows, []string{"topic " + name, plural.Count(topics[name], "record")})
 	}
 	return rows
 }
@@ -240,11 +241,11 @@ func checkEmpty(h admin.FleetHost) error {
 	case h.LastSeen.IsZero():
 		return fmt.Errorf("no running node has heard from host %s, so it may hold events; start it, or pass --force", h.Name)
 	case h.Ledger.Held > 0:
-		return fmt.Errorf("host %s has last reported %s not delivered; let it deliver, or pass --force", h.Name, cli.Plural(int(h.Ledger.Held), "event"))
+		return fmt.Errorf("host %s has last reported %s not delivered; let it deliver, or pass --force", h.Name, plural.Count(h.Ledger.Held, "event"))
 	case h.DeadLetters > 0:
-		return fmt.Errorf("host %s has last reported %s; redrive or purge them with sluice dlq, or pass --force", h.Name, cli.Plural(int(h.DeadLetters), "dead letter"))
+		return fmt.Errorf("host %s has last reported %s; redrive or purge them with sluice dlq, or pass --force", h.Name, plural.Count(h.DeadLetters, "dead letter"))
 	case h.UnreadBytes > 0:
-		return fmt.Errorf("host %s has last reported %s of its files not read; let it read them, or pass --force", h.Name, cli.Plural(int(h.UnreadBytes), "byte"))
+		return fmt.Errorf("host %s has last reported %s of its files not read; let it read them, or pass --force", h.Name, plural.Count(h.UnreadBytes, "byte"))
 	}
 	return nil
 }

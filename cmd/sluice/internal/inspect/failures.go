@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -52,7 +53,7 @@ func writeFailures(w io.Writer, d description) error {
 		return err
 	}
 	if d.OmittedFailures > 0 {
-		_, _ = fmt.Fprintf(w, "and %s; see sluice fleet list, or use --node\n", cli.Plural(d.OmittedFailures, "more reason"))
+		_, _ = fmt.Fprintf(w, "and %s; see sluice fleet list, or use --node\n", plural.Count(d.OmittedFailures, "more reason"))
 	}
 	return nil
 }

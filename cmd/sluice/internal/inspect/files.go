@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -105,5 +106,5 @@ func writeFiles(cmd *cobra.Command, all []sourceFiles) error {
 
 // unreadIn is "120 bytes unread in 2 files".
 func unreadIn(files int, bytes int64) string {
-	return cli.Plural(int(bytes), "byte") + " unread in " + cli.Plural(files, "file")
+	return plural.Count(bytes, "byte") + " unread in " + plural.Count(files, "file")
 }

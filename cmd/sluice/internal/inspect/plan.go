@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
@@ -67,7 +68,7 @@ func ShowHostProblems(w io.Writer, p *admin.HostPlan) {
 func ShowPrecheck(w io.Writer, p *admin.HostPlan) error {
 	ShowHostProblems(w, p)
 	if all := len(p.Start) + len(p.Change); p.Checked < all {
-		_, _ = fmt.Fprintf(w, "note: %d of %s tried to load the topology\n", p.Checked, cli.Plural(all, "host"))
+		_, _ = fmt.Fprintf(w, "note: %d of %s tried to load the topology\n", p.Checked, plural.Count(all, "host"))
 	}
 	for _, problem := range p.Problems {
 		if problem.Error {

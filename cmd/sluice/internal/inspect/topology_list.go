@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -102,7 +103,7 @@ func brief(names []string, noun string) string {
 	case len(names) == 1:
 		return fmt.Sprintf("%.*s~", listWidth-1, all)
 	}
-	return cli.Plural(len(names), noun)
+	return plural.Count(len(names), noun)
 }
 
 // nodesOf says where the agents of a topology run: "n1,n3", "role=web", or "2 of 3 alive".

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/internal/kdcwait"
 )
@@ -64,9 +65,7 @@ func FromAllBrokers[T any](ctx context.Context, list func(context.Context) (T, e
 	found, err := list(ctx)
 	var partial *kadm.ShardErrors
 	for end := time.Now().Add(failoverMax); errors.As(err, &partial) && time.Now().Before(end); found, err = list(ctx) {
-		select {
-		case <-time.After(relistEvery):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, relistEvery) {
 			return found, err
 		}
 	}

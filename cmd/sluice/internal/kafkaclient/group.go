@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
 
@@ -186,7 +187,7 @@ func unused(ctx context.Context, cl *kgo.Client, group string) (kadm.OffsetRespo
 			return nil, fmt.Errorf("seek group %s: it is a share group, which has no committed offsets", group)
 		}
 		if len(g.Members) > 0 {
-			return nil, fmt.Errorf("seek group %s: it has %s; stop the consumers first", group, cli.Plural(len(g.Members), "member"))
+			return nil, fmt.Errorf("seek group %s: it has %s; stop the consumers first", group, plural.Count(len(g.Members), "member"))
 		}
 	}
 	committed, err := kadm.NewClient(cl).FetchOffsets(ctx, group)

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
 
@@ -130,7 +131,7 @@ func PrintGroups(cmd *cobra.Command, broker *BrokerFlags, form string, names []s
 
 func writeGroup(w io.Writer, g GroupRow) error {
 	cli.Caption(w, fmt.Sprintf("%s group %s, %s, protocol %s, coordinator %d, %s, lag %s", g.Type, terminal.Escape(g.Name), g.State,
-		terminal.Escape(cli.OrDash(g.Protocol)), g.Coordinator, cli.Plural(len(g.Members), "member"), sumText(g.Total, g.LagUnknown)))
+		terminal.Escape(cli.OrDash(g.Protocol)), g.Coordinator, plural.Count(len(g.Members), "member"), sumText(g.Total, g.LagUnknown)))
 	var rows [][]string
 	for _, p := range g.Lag {
 		row := []string{p.Topic, fmt.Sprint(p.Partition), Known(p.Committed), Known(p.End), Known(p.Lag)}

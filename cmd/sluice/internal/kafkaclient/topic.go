@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/internal/tiered"
 )
 
@@ -41,7 +42,7 @@ func CreateTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names []
 				continue
 			}
 			o.Did(map[string]any{"topic": a.Topic, "id": TopicID(a.ID), "partitions": a.NumPartitions, "replicas": a.ReplicationFactor},
-				"%s %s: %s, %s", a.Topic, done, cli.Plural(int(a.NumPartitions), "partition"), cli.Plural(int(a.ReplicationFactor), "replica"))
+				"%s %s: %s, %s", a.Topic, done, plural.Count(a.NumPartitions, "partition"), plural.Count(a.ReplicationFactor, "replica"))
 			RemarkReplicas(cmd, a.Topic, int(a.ReplicationFactor))
 		}
 		RemarkNoEffect(cmd.ErrOrStderr(), "topics", configs)

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/plural"
 )
 
 // ScalePartitions changes the partition count of topic.
@@ -35,7 +36,7 @@ func ScalePartitions(cmd *cobra.Command, broker *BrokerFlags, form, topic string
 		}
 		o := cli.Outcomes(cmd, form)
 		o.Did(map[string]any{"topic": topic, "partitions": partitions, "before": len(before[0].Partitions)},
-			"%s %s %s (before: %d)", topic, done, cli.Plural(partitions, "partition"), len(before[0].Partitions))
+			"%s %s %s (before: %d)", topic, done, plural.Count(partitions, "partition"), len(before[0].Partitions))
 		return o.End()
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -93,7 +94,7 @@ func ProduceStdin(cmd *cobra.Command, broker *BrokerFlags, form, topic string, f
 		return errors.Join(err, cli.WriteJSON(cmd.OutOrStdout(), map[string]int64{"acknowledged": n}))
 	}
 	if n > 0 || err == nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s acknowledged\n", cli.Plural(int(n), "record"))
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s acknowledged\n", plural.Count(n, "record"))
 	}
 	return err
 }

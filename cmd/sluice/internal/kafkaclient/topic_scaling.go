@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/plural"
 )
 
 // addScaling says of topics that were scaled in order what waits, and for what.
@@ -72,10 +72,10 @@ func scaling(topic string, generations []generation, groups kadm.FetchOffsetsRes
 		}
 		switch {
 		case next < g.partitions:
-			lines = append(lines, fmt.Sprintf("shrinking from %s to %d: waiting for %d with records, producers or lagging groups; retention or sluice topic trim empties them", cli.Plural(g.partitions, "partition"), next, open))
+			lines = append(lines, fmt.Sprintf("shrinking from %s to %d: waiting for %d with records, producers or lagging groups; retention or sluice topic trim empties them", plural.Count(g.partitions, "partition"), next, open))
 			continue
 		case open > 0:
-			lines = append(lines, fmt.Sprintf("grew from %s to %d: groups get the new ones once no producer uses the old count (scale.settle.ms)", cli.Plural(g.partitions, "partition"), next))
+			lines = append(lines, fmt.Sprintf("grew from %s to %d: groups get the new ones once no producer uses the old count (scale.settle.ms)", plural.Count(g.partitions, "partition"), next))
 			continue
 		}
 		for _, group := range slices.Sorted(maps.Keys(groups)) {

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -97,7 +99,7 @@ func (a *api) do(ctx context.Context, method, path string, body []byte, into any
 			return nil
 		}
 		final := errors.Is(err, errNotFound) || errors.Is(err, errConflict) || attempt == maxAttempts
-		if final || pause(ctx, retryDelay) != nil {
+		if final || !backoff.Sleep(ctx, retryDelay) {
 			return fmt.Errorf("%s %s in Kubernetes: %w", strings.ToLower(method), path, err)
 		}
 	}
@@ -138,13 +140,4 @@ func (a *api) doOnce(ctx context.Context, method, path string, body []byte, into
 	var refusal struct{ Message string }
 	_ = decoder.Decode(&refusal) // the status says enough without it
 	return fmt.Errorf("%s: %s", response.Status, refusal.Message)
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -90,7 +91,7 @@ func (r *rollout) run(ctx context.Context, log *slog.Logger) {
 			logged = status
 			log.Log(ctx, level, "rollout", "statefulset", r.name, "status", status)
 		}
-		_ = pause(ctx, rolloutInterval) // the loop checks ctx
+		backoff.Sleep(ctx, rolloutInterval)
 	}
 }
 

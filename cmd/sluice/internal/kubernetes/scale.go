@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -45,8 +46,8 @@ func (s *scaler) poll(ctx context.Context, step func() (waitsFor string, err err
 			s.reported = waitsFor
 			_, _ = fmt.Fprintln(s.progress, "waiting:", waitsFor)
 		}
-		if err := pause(ctx, pollInterval); err != nil {
-			return err
+		if !backoff.Sleep(ctx, pollInterval) {
+			return ctx.Err()
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/jaas"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -299,9 +300,7 @@ func (in *invocation) run(client *admin.Client) (linkapi.LinkResult, error) {
 				say(in.cmd.ErrOrStderr(), "waiting: ", reason)
 			}
 		}
-		select {
-		case <-time.After(500 * time.Millisecond):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 500*time.Millisecond) {
 			return r, ctx.Err()
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkalogs"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -126,7 +127,7 @@ func (im *importer) users(dirs []string) error {
 	items := metadata.Items()
 	maps.DeleteFunc(items, func(key string, _ json.RawMessage) bool { return !strings.HasPrefix(key, linkapi.User+" ") })
 	err = im.sendItems(items)
-	if im.result.Summary = cli.Plural(len(items), "user"); len(im.result.Notes) > 0 {
+	if im.result.Summary = plural.Count(len(items), "user"); len(im.result.Notes) > 0 {
 		im.result.Summary += ", except as noted"
 	}
 	return err
@@ -143,7 +144,7 @@ func (im *importer) logs(dirs []string) error {
 	}
 	if kafka.Metadata == nil && im.brokers != len(kafka.Brokers) {
 		return &cli.UsageError{Err: fmt.Errorf("found brokers %v with %s, and no metadata log that says whether those are all; give every directory of every broker, and their number with --brokers",
-			slices.Sorted(maps.Keys(kafka.Brokers)), cli.Plural(len(kafka.Partitions), "partition"))}
+			slices.Sorted(maps.Keys(kafka.Brokers)), plural.Count(len(kafka.Partitions), "partition"))}
 	}
 	defer func() { im.result.Notes = append(im.result.Notes, kafka.Notes...) }()
 	offsets, err := kafka.GroupOffsets()
@@ -164,7 +165,7 @@ func (im *importer) logs(dirs []string) error {
 	if err != nil {
 		return err
 	}
-	im.result.Summary = fmt.Sprintf("%s with %s and %s", cli.Plural(len(kafka.Topics), "topic"), cli.Plural(len(kafka.Partitions), "partition"), cli.Plural(len(offsets), "group offset"))
+	im.result.Summary = fmt.Sprintf("%s with %s and %s", plural.Count(len(kafka.Topics), "topic"), plural.Count(len(kafka.Partitions), "partition"), plural.Count(len(offsets), "group offset"))
 	return im.send(linkapi.LinkImport{Finish: true})
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -50,10 +51,7 @@ func openTopic(ctx context.Context, c *admin.Client, name string, o options) (fe
 }
 
 func (f *topicFeed) next(ctx context.Context, wait time.Duration) (page, error) {
-	select {
-	case <-time.After(min(wait, time.Until(f.resume))):
-	case <-ctx.Done():
-	}
+	backoff.Sleep(ctx, min(wait, time.Until(f.resume)))
 	limit := int64(min(f.options.Rate, pageMax))
 	if f.options.Limit > 0 {
 		limit = min(limit, f.options.Limit-f.counts.Shown)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -38,7 +39,7 @@ func summary(o *admin.Overview) []line {
 	first := fmt.Sprintf("%s  %s", o.At.Local().Format(time.TimeOnly), terminal.Escape(o.Node))
 	if o.Cluster != "" {
 		first += fmt.Sprintf("  nodes %d/%d  %s  %s  in %s/s  out %s/s  lag %s", up, len(o.Nodes),
-			cli.Plural(t.Topics, "topic"), cli.Plural(t.Groups, "group"), rate(t.WriteRate).text, rate(t.ReadRate).text, number(t.Lag).unless(t.LagUnknown).text)
+			plural.Count(t.Topics, "topic"), plural.Count(t.Groups, "group"), rate(t.WriteRate).text, rate(t.ReadRate).text, number(t.Lag).unless(t.LagUnknown).text)
 	}
 	if o.Fleet != nil {
 		first += fmt.Sprintf("  hosts %d/%d", o.Fleet.Connected, o.Fleet.Hosts)

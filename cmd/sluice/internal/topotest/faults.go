@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/verdict"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/chaos"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -175,8 +176,8 @@ func (r *faultRun) inject(ctx context.Context, steps []schedule.Step) error {
 }
 
 func (r *faultRun) injectOne(ctx context.Context, step schedule.Step, record *verdict.Fault) error {
-	if err := harness.Sleep(ctx, time.Until(r.history.Start.Add(step.At))); err != nil {
-		return err
+	if !backoff.Sleep(ctx, time.Until(r.history.Start.Add(step.At))) {
+		return ctx.Err()
 	}
 	r.progress.fault(step.Fault.String(), 1)
 	defer r.progress.fault(step.Fault.String(), -1)

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/verdict"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // loadTick is the pause of a sender that has nothing to send.
@@ -74,9 +75,9 @@ func (s *sender) run(ctx context.Context) {
 			return
 		}
 		if len(pending) == 0 {
-			_ = harness.Sleep(ctx, loadTick)
+			backoff.Sleep(ctx, loadTick)
 		} else if pending = s.send(ctx, pending); len(pending) > 0 {
-			_ = harness.Sleep(ctx, harness.RetryInterval)
+			backoff.Sleep(ctx, harness.RetryInterval)
 		}
 	}
 }

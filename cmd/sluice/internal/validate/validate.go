@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/remoteconf"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/topologies"
@@ -148,8 +149,8 @@ func Write(w io.Writer, form string, results []Result) error {
 			writeTargets(w, v)
 		}
 		errors, warnings, notes := cli.CountFaults(v.Faults)
-		_, _ = fmt.Fprintf(w, "%s: %s, %s, %s; would run: %s\n", v.File, cli.Plural(errors, "error"), cli.Plural(warnings, "warning"),
-			cli.Plural(notes, "note"), cli.OrDash(strings.Join(runs, ", ")))
+		_, _ = fmt.Fprintf(w, "%s: %s, %s, %s; would run: %s\n", v.File, plural.Count(errors, "error"), plural.Count(warnings, "warning"),
+			plural.Count(notes, "note"), cli.OrDash(strings.Join(runs, ", ")))
 	}
 	return nil
 }

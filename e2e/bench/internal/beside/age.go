@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/measure"
 )
 
@@ -123,9 +124,7 @@ func (a *ageRun) measureAt(ctx context.Context, batches int, v values) error {
 	}
 	node := a.client.Measured
 	cpu := node.CPU()
-	select {
-	case <-time.After(a.idle):
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, a.idle) {
 		return ctx.Err()
 	}
 	v["idle_cpu"] = (node.CPU() - cpu) * 1e3 / a.idle.Seconds()

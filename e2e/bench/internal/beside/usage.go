@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/measure"
 )
 
@@ -62,9 +63,7 @@ func awaitQuiet(ctx context.Context, servers measure.Processes, span time.Durati
 	defer cancel()
 	for since := time.Now(); time.Since(since) < span; {
 		before := servers.DiskWritten()
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Second) {
 			return fmt.Errorf("wait for the server to stop writing: %w", ctx.Err())
 		}
 		if servers.DiskWritten()-before > float64(quietBytes*len(servers)) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/internal/topicpattern"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -34,7 +35,7 @@ func describeAgents(local Local, now time.Time) (agents []AgentState, failures [
 			a.Components = append(a.Components, c)
 			restarted := p.State == agent.Running && p.Restarts > 0 && p.Failure != ""
 			if restarted && !period.RestartNotice.FiredOnceIf(now.Sub(p.Since) >= period.RestartNotice.Duration(), p.Since) {
-				reason := restartNotice + fmt.Sprintf("%s; last failure: %s", counted(int(p.Restarts), "time", "times"), p.Failure)
+				reason := restartNotice + fmt.Sprintf("%s; last failure: %s", plural.Count(p.Restarts, "time"), p.Failure)
 				failures = append(failures, Failure{Condition: Condition{Warning, reason}, Path: c.Path, Since: p.Since})
 			}
 		}

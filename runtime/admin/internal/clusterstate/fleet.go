@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
@@ -86,7 +87,7 @@ func (s *Snapshot) addFleet(f fleet.Fleet) {
 	unwell := slices.DeleteFunc(f.Hosts, func(h fleet.FleetHost) bool { return h.Health == fleet.OK })
 	for i, h := range unwell {
 		if i == hostFailuresMax {
-			reason := counted(len(unwell)-i, "more host needs", "more hosts need") + " attention; see sluice fleet list"
+			reason := plural.Irregular(len(unwell)-i, "more host needs", "more hosts need") + " attention; see sluice fleet list"
 			s.Failures = append(s.Failures, Failure{Condition: Condition{Health(h.Health), reason}, Subject: clusterID})
 			break
 		}

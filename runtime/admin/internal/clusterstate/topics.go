@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/plural"
 )
 
 func (j *join) addTopics() {
@@ -166,6 +167,6 @@ func (j *join) failTopics(h Health, one, many string, count func(*Topic) int) {
 		}
 	}
 	if total > 0 {
-		j.fail(h, fmt.Sprintf("%s, in %s", counted(total, one, many), some(names)))
+		j.fail(h, fmt.Sprintf("%s, in %s", plural.Irregular(total, one, many), some(names)))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/admin/internal/timeseries"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -42,10 +43,8 @@ type History struct {
 // so that the series of two coordinators join up.
 func (h *History) Run(ctx context.Context, measure func(context.Context) []broker.GroupLag) {
 	for {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Until(time.Now().Truncate(timeseries.Interval).Add(timeseries.Interval))) {
 			return
-		case <-time.After(time.Until(time.Now().Truncate(timeseries.Interval).Add(timeseries.Interval))):
 		}
 		now := time.Now()
 		limited, cancel := context.WithTimeout(ctx, timeseries.Interval/2)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/schema"
 )
 
@@ -154,10 +155,8 @@ func awaitRecords(ctx context.Context, t *topic, q *query) {
 	interval := max(400*time.Millisecond, time.Duration(len(t.partitions))*2*time.Millisecond)
 	grown := func(p *partition) bool { return p.err == nil && p.end > q.cursor.at(p.index) }
 	for end := time.Now().Add(q.wait); time.Now().Before(end) && !slices.ContainsFunc(t.partitions, grown); {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, min(interval, time.Until(end))) {
 			return
-		case <-time.After(min(interval, time.Until(end))):
 		}
 		t.refreshEnds(ctx)
 		if slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.err != nil }) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/ownership"
 	"github.com/sluicehq/sluice/internal/tiered"
 )
@@ -32,10 +33,8 @@ func (s Store) Liveness(ctx context.Context, in tiered.IncarnationID) (ownership
 		if is := watch.Step(beat, time.Now()); is != ownership.Undecided {
 			return is, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, LookInterval) {
 			return ownership.Undecided, ctx.Err()
-		case <-time.After(LookInterval):
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/client/hdfs"
 )
 
@@ -35,10 +36,8 @@ func (b *backend) AdoptOrphans(ctx context.Context, finalName func(string) strin
 		if len(orphans) == 0 {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 		orphans = slices.DeleteFunc(orphans, func(o orphan) bool {
 			done, err := b.adopt(ctx, o, i > 0, idleSince)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/client/s3"
 )
 
@@ -56,10 +57,7 @@ func (h *storeHealth) watch(ctx context.Context) {
 		if err != nil {
 			wait = pingAfterError
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, wait)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -24,10 +25,8 @@ func (b *backend) Reread(ctx context.Context, rec file.Record) (io.ReadCloser, e
 		if !errors.Is(err, file.ErrBusy) || time.Now().After(deadline) {
 			return nil, err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, repairPoll) {
 			return nil, ctx.Err()
-		case <-time.After(repairPoll):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/client/webhdfs"
 )
 
@@ -119,10 +120,8 @@ func (w *writer) awaitReplicas(ctx context.Context, size int64) (int, error) {
 		if err != nil || replicas >= w.replication || time.Now().After(deadline) {
 			return replicas, err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, replicaPoll) {
 			return 0, ctx.Err()
-		case <-time.After(replicaPoll):
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/topicpattern"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -163,8 +164,8 @@ func (e *Entry) SendAll(ctx context.Context, events []testfile.Event, timeout ti
 		if time.Since(progress) > timeout {
 			return fmt.Errorf("%s has taken no event for %s: %w", e.to, timeout, err)
 		}
-		if err := Sleep(ctx, RetryInterval); err != nil {
-			return err
+		if !backoff.Sleep(ctx, RetryInterval) {
+			return ctx.Err()
 		}
 	}
 	return nil

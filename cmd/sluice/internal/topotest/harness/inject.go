@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/faultpoint"
 	"github.com/sluicehq/sluice/runtime/chaos"
 	"github.com/sluicehq/sluice/topologies"
@@ -87,7 +88,8 @@ func (h *Harness) injectOnNodes(ctx context.Context, f chaos.Fault) (Injected, e
 	if refusal != nil {
 		return done, refusal
 	}
-	err = Sleep(ctx, time.Duration(f.For))
+	backoff.Sleep(ctx, time.Duration(f.For))
+	err = ctx.Err()
 	if r := active.Fault.Record; r != nil && !f.AcceptLoss {
 		err = h.topics.reread(ctx, *r)
 	}
@@ -155,8 +157,8 @@ func (h *Harness) stopNodes(ctx context.Context, f chaos.Fault) (done Injected, 
 			return done, err
 		}
 	}
-	if err := Sleep(ctx, time.Duration(f.For)); err != nil {
-		return done, err
+	if !backoff.Sleep(ctx, time.Duration(f.For)) {
+		return done, ctx.Err()
 	}
 	done.End = time.Now()
 	for _, n := range victims {

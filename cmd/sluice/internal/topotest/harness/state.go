@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -227,19 +228,9 @@ func (h *Harness) Wait(ctx context.Context, timeout time.Duration, done func(*St
 			return s, ok, ctx.Err()
 		}
 		before = s
-		if err := Sleep(ctx, PollInterval); err != nil {
-			return nil, false, err
+		if !backoff.Sleep(ctx, PollInterval) {
+			return nil, false, ctx.Err()
 		}
-	}
-}
-
-// Sleep waits for d, or until ctx ends.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -28,7 +28,7 @@ func diff(rows []row, want []testfile.Expected, got []Event, ignored int) string
 	shown, matching := 0, 0
 	flush := func() {
 		if matching > 0 {
-			fmt.Fprintf(&b, "  %s as expected\n", cli.Plural(matching, "event"))
+			fmt.Fprintf(&b, "  %s as expected\n", plural.Count(matching, "event"))
 		}
 		matching = 0
 	}

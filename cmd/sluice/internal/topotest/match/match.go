@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
+	"github.com/sluicehq/sluice/internal/plural"
 )
 
 // surplusMax bounds the arrived events, beyond the number expected, that are compared.
@@ -75,19 +75,19 @@ func summary(want testfile.Output, rows []row, arrived int) string {
 	}
 	switch {
 	case expected == 0:
-		return fmt.Sprintf("%s: expected nothing, got %s", place(want), cli.Plural(arrived, "event"))
+		return fmt.Sprintf("%s: expected nothing, got %s", place(want), plural.Count(arrived, "event"))
 	case arrived == 0:
-		return fmt.Sprintf("%s: expected %s, got none", place(want), cli.Plural(expected, "event"))
+		return fmt.Sprintf("%s: expected %s, got none", place(want), plural.Count(expected, "event"))
 	case arrived != expected:
-		return fmt.Sprintf("%s: expected %s, got %d", place(want), cli.Plural(expected, "event"), arrived)
+		return fmt.Sprintf("%s: expected %s, got %d", place(want), plural.Count(expected, "event"), arrived)
 	case expected == 1:
 		return place(want) + ": the event differs"
 	case wrong == 1:
-		return fmt.Sprintf("%s: 1 of %s differs", place(want), cli.Plural(expected, "event"))
+		return fmt.Sprintf("%s: 1 of %s differs", place(want), plural.Count(expected, "event"))
 	case wrong > 1:
-		return fmt.Sprintf("%s: %d of %s differ", place(want), wrong, cli.Plural(expected, "event"))
+		return fmt.Sprintf("%s: %d of %s differ", place(want), wrong, plural.Count(expected, "event"))
 	}
-	return fmt.Sprintf("%s: expected %s, got others", place(want), cli.Plural(expected, "event"))
+	return fmt.Sprintf("%s: expected %s, got others", place(want), plural.Count(expected, "event"))
 }
 
 func place(want testfile.Output) string {
