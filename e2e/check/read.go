@@ -7,47 +7,37 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/checker"
+	"github.com/sluicehq/sluice/internal/loadgen"
 )
 
 // Settle waits until no transaction is under way any more: each partition is
 // stable up to its end, and no transactional id is in a state that is not final.
 // It answers what still hangs when ctx ends.
 func Settle(ctx context.Context, w Workload) error {
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(w.Seeds...), kgo.ClientID("check-settle")}, w.Options...)...)
+	client, err := kgo.NewClient(w.options("check-settle")...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	var hangs error
 	for {
-		if hangs = hanging(ctx, admin, w); hangs == nil {
-			return nil
-		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		hangs := hanging(ctx, admin, w)
+		if hangs == nil || !backoff.Sleep(ctx, 200*time.Millisecond) {
 			return hangs
 		}
 	}
 }
 
 func hanging(ctx context.Context, admin *kadm.Client, w Workload) error {
-	ends, err := admin.ListEndOffsets(ctx, w.Topic)
-	if err == nil {
-		err = ends.Error()
-	}
+	ends, err := offsetsOf(ctx, w.Topic, admin.ListEndOffsets)
 	if err != nil {
 		return err
 	}
-	stable, err := admin.ListCommittedOffsets(ctx, w.Topic)
-	if err == nil {
-		err = stable.Error()
-	}
+	stable, err := offsetsOf(ctx, w.Topic, admin.ListCommittedOffsets)
 	if err != nil {
 		return err
 	}
@@ -69,7 +59,7 @@ func hanging(ctx context.Context, admin *kadm.Client, w Workload) error {
 
 // Read reads the topic to its end, twice.
 func Read(ctx context.Context, w Workload) (Reads, error) {
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(w.Seeds...), kgo.ClientID("check-ends")}, w.Options...)...)
+	client, err := kgo.NewClient(w.options("check-ends")...)
 	if err != nil {
 		return nil, err
 	}
@@ -107,9 +97,9 @@ func Read(ctx context.Context, w Workload) (Reads, error) {
 
 // offsetsOf asks until there is an answer: a node that has just come back may not
 // know yet who leads.
-func offsetsOf(ctx context.Context, topic string, ask func(context.Context, ...string) (kadm.ListedOffsets, error)) (kadm.ListedOffsets, error) {
-	for {
-		offsets, err := ask(ctx, topic)
+func offsetsOf(ctx context.Context, topic string, ask func(context.Context, ...string) (kadm.ListedOffsets, error)) (offsets kadm.ListedOffsets, err error) {
+	err = loadgen.Retry(ctx, func() (err error) {
+		offsets, err = ask(ctx, topic)
 		if err == nil {
 			err = offsets.Error()
 		}
@@ -117,15 +107,12 @@ func offsetsOf(ctx context.Context, topic string, ask func(context.Context, ...s
 		if errors.As(err, &shard) && len(shard.Errs) > 0 {
 			err = shard.Errs[0].Err
 		}
-		if err == nil || !kerr.IsRetriable(err) {
-			return offsets, err
-		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			return nil, errors.Join(ctx.Err(), err)
-		}
+		return err
+	})
+	if err != nil {
+		return nil, errors.Join(ctx.Err(), err)
 	}
+	return offsets, nil
 }
 
 // readAll reads every partition up to its end. Markers are read too, so that a
@@ -149,31 +136,26 @@ func readAll(ctx context.Context, w Workload, reads Reads, level kgo.IsolationLe
 	if left == 0 {
 		return nil
 	}
-	client, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(w.Seeds...), kgo.ClientID("check-read"), kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{w.Topic: from}),
-	}, w.Options...)...)
+	client, err := kgo.NewClient(w.options("check-read", kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{w.Topic: from}))...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	for left > 0 {
-		fetches := client.PollFetches(ctx)
-		if err := ctx.Err(); err != nil {
-			return fmt.Errorf("%d partitions are not at their end: %w", left, err)
-		}
-		fetches.EachPartition(func(f kgo.FetchTopicPartition) {
-			p := &reads[f.Partition]
-			for _, r := range f.Records {
-				list := into(p)
-				if !committed || !r.Attrs.IsControl() {
-					*list = append(*list, checker.EntryOf(r))
-				}
-				if r.Offset == end(p)-1 {
-					left--
-				}
+	err = loadgen.Consume(ctx, client, func() bool { return left <= 0 }, func(fetches kgo.Fetches) error {
+		for r := range fetches.RecordsAll() {
+			p := &reads[r.Partition]
+			if list := into(p); !committed || !r.Attrs.IsControl() {
+				*list = append(*list, checker.EntryOf(r))
 			}
-		})
+			if r.Offset == end(p)-1 {
+				left--
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("%d partitions are not at their end: %w", left, err)
 	}
 	return nil
 }

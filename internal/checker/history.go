@@ -28,7 +28,7 @@ func (o Outcome) String() string { return [...]string{"unknown", "committed", "a
 type Sent struct {
 	Txn       uint32
 	Partition int32
-	Offset    int64 // where it was acknowledged; -1: it was not
+	Offset    int64 // where it was acknowledged; -1: it was not; -2: it was, without an offset
 }
 
 // Txn is a transaction as its writer knows it: the records from First on.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/freeport"
 )
 
@@ -147,7 +148,7 @@ func (a *Agent) send(ctx context.Context, address string, input []byte) (began t
 	if err := AwaitListener(starting, address); err != nil {
 		return began, err
 	}
-	sleep(ctx, warmUp)
+	backoff.Sleep(ctx, warmUp)
 	if began = time.Now(); a.Send == "syslog" {
 		return began, SendSyslog(ctx, address, input, Connections)
 	}
@@ -161,7 +162,7 @@ func AwaitListener(ctx context.Context, address string) error {
 		if err == nil {
 			return c.Close()
 		}
-		if !sleep(ctx, 5*time.Millisecond) {
+		if !backoff.Sleep(ctx, 5*time.Millisecond) {
 			return fmt.Errorf("nothing listens on %s: %w", address, err)
 		}
 	}
@@ -170,7 +171,7 @@ func AwaitListener(ctx context.Context, address string) error {
 // awaitOutput waits until the output is final, and returns when it was last written to.
 func (a *Agent) awaitOutput(ctx context.Context, input []byte) (last time.Time, err error) {
 	size, checked, since := int64(-1), int64(-1), time.Now()
-	for began := since; (a.Wait == 0 || time.Since(began) < a.Wait) && sleep(ctx, 5*time.Millisecond); {
+	for began := since; (a.Wait == 0 || time.Since(began) < a.Wait) && backoff.Sleep(ctx, 5*time.Millisecond); {
 		before := size
 		if size, last, err = written(a.out()); size != before {
 			since = time.Now()

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -82,7 +83,7 @@ func (p *Process) watch() (stop func() Usage) {
 	}
 	var sampler task.Group
 	sampler.Start(func() {
-		for sleep(ctx, sampleEvery) {
+		for backoff.Sleep(ctx, sampleEvery) {
 			sample()
 		}
 		sample()

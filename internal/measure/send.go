@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -128,7 +129,7 @@ func SendHTTP(ctx context.Context, url string, text []byte, connections, events 
 			for began, pause := time.Now(), 10*time.Millisecond; ; pause = min(2*pause, time.Second) {
 				if err := Post(ctx, client, url, body); err == nil {
 					break
-				} else if time.Since(began) > giveUp || !sleep(ctx, pause) {
+				} else if time.Since(began) > giveUp || !backoff.Sleep(ctx, pause) {
 					return err
 				}
 			}

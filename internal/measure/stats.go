@@ -1,4 +1,4 @@
-// Package measure is what the benchmarks share: load generators, latency percentiles, a
+// Package measure is what the benchmarks share: load for sources, latency percentiles, a
 // process sampler, and one timed and checked run of an agent. It knows a server only by its
 // protocol and its process, so it measures sluice and its peers alike.
 package measure

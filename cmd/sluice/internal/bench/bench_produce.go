@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/loadgen"
 	"github.com/sluicehq/sluice/internal/measure"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -118,7 +119,7 @@ func (b *Producer) run(cmd *cobra.Command, c *clientprops.Client) (rateRow, erro
 	defer progress.End()
 	var took measure.Latencies
 	every := max(int(b.Records)/100_000, 1) // as many times as memory is for
-	load := measure.Producer{Records: int(b.Records), Rate: b.Rate, Values: measure.RandomValues(b.Size), Acked: func(i int, d time.Duration) {
+	load := loadgen.Producer{Records: int(b.Records), Rate: b.Rate, Values: loadgen.RandomValues(b.Size), Acked: func(i int, d time.Duration) {
 		if progress.Add(1); i%every == 0 {
 			took = append(took, d)
 		}

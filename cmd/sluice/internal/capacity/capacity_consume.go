@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/loadgen"
 	"github.com/sluicehq/sluice/internal/measure"
 )
 
@@ -18,24 +21,29 @@ func (k *kafkaCapacity) consume(ctx context.Context, topic string, records int64
 	if records == 0 {
 		return flow{}, errors.New("the producer stage wrote no records to read")
 	}
-	cl, err := k.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	ctx, cancel := context.WithTimeout(ctx, k.length()+firstMax)
+	defer cancel()
+	return k.read(ctx, topic, func(a arrivals) bool { return a.now.done >= records || a.now.at.Sub(a.first.at) > k.length() })
+}
+
+// read measures a consumer from the start of a topic until it has enough.
+func (k *kafkaCapacity) read(ctx context.Context, topic string, enough func(arrivals) bool, options ...kgo.Opt) (flow, error) {
+	cl, err := k.client(append(options, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	if err != nil {
 		return flow{}, err
 	}
 	defer cl.Close()
 	began := seen{at: time.Now(), cpu: measure.OwnCPU()}
 	var last arrivals
-	first, cancel := context.WithTimeout(ctx, k.length()+firstMax)
-	defer cancel()
-	for last.now.done < records && (last.now.done == 0 || time.Since(last.first.at) < k.length()) {
-		fs := cl.PollFetches(first)
-		if err := kafkaclient.FetchError(fs); err != nil {
-			return flow{}, err
-		}
-		if err := first.Err(); err != nil && fs.NumRecords() == 0 {
-			return flow{}, fmt.Errorf("read %s: %w", topic, err)
-		}
+	err = loadgen.Consume(ctx, cl, func() bool { return enough(last) }, func(fs kgo.Fetches) error {
 		last.add(int64(fs.NumRecords()))
+		return kafkaclient.FetchError(fs)
+	})
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("read %s: %w", topic, err)
+	}
+	if err != nil {
+		return flow{}, err
 	}
 	return last.flow(began, k.run.asked.Size), nil
 }
@@ -65,16 +73,16 @@ func (a *arrivals) flow(began seen, size int) flow {
 
 // both produces and consumes at the same time, and counts what arrives.
 func (k *kafkaCapacity) both(ctx context.Context) (flow, error) {
-	ctx, cancel := context.WithCancel(ctx)
+	reading, cancel := context.WithTimeout(ctx, 2*k.length()+firstMax)
 	defer cancel()
 	var arrived flow
 	var readErr error
-	began := seen{at: time.Now(), cpu: measure.OwnCPU()}
-	end := make(chan int64, 1) // how many records there are, once that is known
+	var total atomic.Int64 // how many records there are, once that is known
+	total.Store(math.MaxInt64)
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
-		arrived, readErr = k.follow(ctx, wholeTopic, began, end)
+		arrived, readErr = k.read(reading, wholeTopic, func(a arrivals) bool { return a.now.done >= total.Load() }, kgo.FetchMaxWait(100*time.Millisecond))
 	}()
 	written, err := k.produce(ctx, wholeTopic)
 	if err != nil {
@@ -82,37 +90,7 @@ func (k *kafkaCapacity) both(ctx context.Context) (flow, error) {
 		<-read
 		return flow{}, err
 	}
-	end <- written.records
+	total.Store(written.records)
 	<-read
 	return arrived, readErr
-}
-
-// follow reads a topic while it grows, until it has read as many records as
-// end says.
-func (k *kafkaCapacity) follow(ctx context.Context, topic string, began seen, end <-chan int64) (flow, error) {
-	cl, err := k.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(100*time.Millisecond))
-	if err != nil {
-		return flow{}, err
-	}
-	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, 2*k.length()+firstMax)
-	defer cancel()
-	last, total := arrivals{}, int64(-1)
-	for total < 0 || last.now.done < total {
-		short, done := context.WithTimeout(ctx, 100*time.Millisecond)
-		fs := cl.PollFetches(short)
-		done()
-		if err := kafkaclient.FetchError(fs); err != nil {
-			return flow{}, err
-		}
-		last.add(int64(fs.NumRecords()))
-		if err := ctx.Err(); err != nil {
-			return flow{}, fmt.Errorf("read %s: %w", topic, err)
-		}
-		select {
-		case total = <-end:
-		default:
-		}
-	}
-	return last.flow(began, k.run.asked.Size), nil
 }

@@ -11,9 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/loadgen"
 	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/node"
 )
@@ -50,7 +51,7 @@ func (k *kafkaCapacity) jobs() []capacityJob {
 			return run(ctx)
 		}}
 	}
-	all := cli.Plural(k.partitions, "partition")
+	all := plural.Count(k.partitions, "partition")
 	return []capacityJob{
 		job("partition", "one", "actor", func(ctx context.Context) (flow, error) { return k.append(ctx, oneTopic, 1) }),
 		job("broker", all, "actors", func(ctx context.Context) (flow, error) { return k.append(ctx, brokTopic, k.partitions) }),
@@ -114,7 +115,7 @@ const (
 func (k *kafkaCapacity) append(ctx context.Context, topic string, partitions int) (flow, error) {
 	var b record.Builder
 	b.At = time.Now().UnixMilli()
-	values := measure.RandomValues(k.run.asked.Size)
+	values := loadgen.RandomValues(k.run.asked.Size)
 	for b.Count() == 0 || b.Size()+k.run.asked.Size <= appendBytes {
 		b.Add(nil, values(b.Count()))
 	}
@@ -177,7 +178,7 @@ func (k *kafkaCapacity) produce(ctx context.Context, topic string) (flow, error)
 		return flow{}, err
 	}
 	defer cl.Close()
-	values := measure.RandomValues(k.run.asked.Size)
+	values := loadgen.RandomValues(k.run.asked.Size)
 	// One record finds out what a client asks for only once.
 	if err := cl.ProduceSync(ctx, &kgo.Record{Value: values(0)}).FirstErr(); err != nil {
 		return flow{}, kafkaclient.Refusal("produce to "+topic, err, "")
@@ -185,7 +186,7 @@ func (k *kafkaCapacity) produce(ctx context.Context, topic string) (flow, error)
 	began := seen{at: time.Now(), cpu: measure.OwnCPU()}
 	until, cancel := context.WithTimeout(ctx, k.length())
 	defer cancel()
-	sent, err := measure.Producer{Records: int(k.most()), Values: values, More: func(int) bool { return until.Err() == nil }}.Run(ctx, cl)
+	sent, err := loadgen.Producer{Records: int(k.most()), Values: values, More: func(int) bool { return until.Err() == nil }}.Run(ctx, cl)
 	if err != nil {
 		return flow{}, kafkaclient.Refusal("produce to "+topic, err, "")
 	}

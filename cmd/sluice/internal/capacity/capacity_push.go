@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/freeport"
 	"github.com/sluicehq/sluice/internal/measure"
 	"github.com/sluicehq/sluice/topologies"
@@ -84,10 +85,7 @@ func (r *capacityRun) pushAll() (stop func()) {
 			senders.Go(func() {
 				for ctx.Err() == nil {
 					send(ctx)
-					select {
-					case <-time.After(pushRetry):
-					case <-ctx.Done():
-					}
+					backoff.Sleep(ctx, pushRetry)
 				}
 			})
 		}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/plural"
 )
 
 // figure is a rate for people: three digits say more than a machine can repeat.
@@ -26,7 +27,7 @@ func figure(v float64) string {
 }
 
 func (r *capacityReport) write(w io.Writer) error {
-	fmt.Fprintf(w, "%s: records of %d bytes (%s), %s, %v s per stage\n\n", r.File, r.Asked.Size, r.Asked.SizeFrom, cli.Plural(r.Cores, "core"), r.Seconds)
+	fmt.Fprintf(w, "%s: records of %d bytes (%s), %s, %v s per stage\n\n", r.File, r.Asked.Size, r.Asked.SizeFrom, plural.Count(r.Cores, "core"), r.Seconds)
 	var rows [][]string
 	for _, s := range r.Stages {
 		row := []string{s.Path, s.Stage, s.Name, s.Kind}

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
@@ -200,7 +201,7 @@ func (d *demo) head() {
 			d.topic.seeds[0], demoTopic, d.topic.seeds[0])
 	}
 	if d.f.Hosts > 0 {
-		d.out.line("  %s (sluice agent --join) tail their own logs into the topic    sluice fleet list --server %s", cli.Plural(d.f.Hosts, "edge host"), d.daemon.Status().Dir)
+		d.out.line("  %s (sluice agent --join) tail their own logs into the topic    sluice fleet list --server %s", plural.Count(d.f.Hosts, "edge host"), d.daemon.Status().Dir)
 	}
 	if a := d.daemon.Status().Addresses["http"]; a != "" {
 		d.out.line("  API and metrics                     http://%s/metrics   sluice top --server http://%s", a, a)

@@ -2,11 +2,13 @@ package demo
 
 import (
 	"errors"
+	"math"
 	"os"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/gen"
+	"github.com/sluicehq/sluice/internal/loadgen"
 )
 
 // appLog appends numbered lines to logs in turn, as applications do.
@@ -38,10 +40,10 @@ const loadTick = 20 * time.Millisecond
 func (l *appLog) run() error {
 	tick := time.NewTicker(loadTick)
 	defer tick.Stop()
-	began := time.Now()
+	pacer := loadgen.NewPacer(time.Now(), float64(l.rate), loadgen.CatchUp)
 	texts := make([][]byte, len(l.files))
 	for {
-		due := int64(time.Since(began).Seconds() * float64(l.rate))
+		due := l.written.Load() + int64(pacer.Take(time.Now(), math.MaxInt))
 		for n := l.written.Load(); n < due; n++ {
 			i := n % int64(len(texts))
 			texts[i] = l.lines.Next(texts[i])

@@ -11,8 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/localnode"
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/plural"
 )
 
 // demoCluster is the nodes of a demo with several: each a process of this same
@@ -101,7 +102,7 @@ func (c *demoCluster) kill(admin *kadm.Client, away time.Duration, back func()) 
 		}()
 		c.watch(admin, n, at, away, back)
 	})
-	return fmt.Sprintf("node %s (kill -9); it led %s of %s", n.Name, cli.Plural(led, "partition"), demoTopic), true
+	return fmt.Sprintf("node %s (kill -9); it led %s of %s", n.Name, plural.Count(led, "partition"), demoTopic), true
 }
 
 // watch sees a killed node through until it serves again.
@@ -123,9 +124,7 @@ func (c *demoCluster) watch(admin *kadm.Client, n *localnode.Node, at time.Time,
 		}
 	}
 	c.tell("every partition has a leader without %s after %d ms", n.Name, time.Since(at).Milliseconds())
-	select {
-	case <-time.After(time.Until(at.Add(away))):
-	case <-c.over.Done():
+	if !backoff.Sleep(c.over, time.Until(at.Add(away))) {
 		return
 	}
 	again := time.Now()

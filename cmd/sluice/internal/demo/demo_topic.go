@@ -10,8 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/checker"
 	"github.com/sluicehq/sluice/internal/gen"
+	"github.com/sluicehq/sluice/internal/loadgen"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -78,15 +80,12 @@ func openTopic(ctx context.Context, seeds []string, replicas int) (*shopTopic, e
 }
 
 func (t *shopTopic) consume(c *kgo.Client) {
-	for {
-		fs := c.PollFetches(context.Background())
-		if fs.IsClientClosed() {
-			return
-		}
+	_ = loadgen.Consume(context.Background(), c, nil, func(fs kgo.Fetches) error { // until c is closed
 		t.mu.Lock()
+		defer t.mu.Unlock()
 		fs.EachRecord(t.note)
-		t.mu.Unlock()
-	}
+		return nil
+	})
 }
 
 // note counts r, unless it was read before: a group reads again what it had not
@@ -136,10 +135,7 @@ func (t *shopTopic) finish(ctx context.Context) (*lineTally, topicLedger, error)
 	if l.Stored, err = t.stored(ctx); err != nil {
 		return nil, l, err
 	}
-	look := time.NewTicker(20 * time.Millisecond)
-	defer look.Stop()
-	for read := int64(0); read < l.Stored && ctx.Err() == nil; {
-		<-look.C
+	for read := int64(0); read < l.Stored && backoff.Sleep(ctx, 20*time.Millisecond); {
 		read, _, _ = t.figures(0)
 	}
 	for _, c := range t.consumers {
@@ -172,14 +168,14 @@ func (t *shopTopic) readAll(ctx context.Context, total int64) (*lineTally, error
 		return nil, err
 	}
 	defer c.Close()
-	all := &lineTally{}
-	for read := int64(0); read < total; {
-		fs := c.PollFetches(ctx)
-		if err := fs.Err(); err != nil {
-			return nil, fmt.Errorf("read topic %s: %w", demoTopic, err)
-		}
+	all, read := &lineTally{}, int64(0)
+	err = loadgen.Consume(ctx, c, func() bool { return read >= total }, func(fs kgo.Fetches) error {
 		fs.EachRecord(func(r *kgo.Record) { all.count(r.Value) })
 		read += int64(fs.NumRecords())
+		return fs.Err()
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read topic %s: %w", demoTopic, err)
 	}
 	return all, nil
 }

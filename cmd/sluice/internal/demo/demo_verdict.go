@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/plural"
 )
 
 // verdict is how a demo ended.
@@ -48,7 +48,7 @@ func (v verdict) String() string {
 		kept = "; kept in " + v.Dir
 	}
 	return fmt.Sprintf("verdict: %s: written %d, stored %d, read by the group %d, lost %d duplicates %d; %s killed, %d came back; %s%s",
-		word, v.Written, v.Topic.Stored, v.Topic.Committed, v.Lost, v.Duplicates, cli.Plural(v.Kills, victim), v.Back, balance, kept)
+		word, v.Written, v.Topic.Stored, v.Topic.Committed, v.Lost, v.Duplicates, plural.Count(v.Kills, victim), v.Back, balance, kept)
 }
 
 // finishWait is how long the agent and the group have for what is left when the

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -75,7 +76,7 @@ func (r *run) open(ctx context.Context, t *topic) (s snapshot, created bool, err
 		}
 		status := "waiting to " + refusal.Error()
 		r.progress.show(func() string { return status })
-		if !pause(ctx, retryEvery) {
+		if !backoff.Sleep(ctx, retryEvery) {
 			return s, created, ctx.Err()
 		}
 	}

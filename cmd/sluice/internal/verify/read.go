@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/checker"
 )
 
@@ -50,10 +51,10 @@ func (c *cursor) wasDeleted(offset int64) bool {
 }
 
 func newReader(w *watcher, h *history, timeout time.Duration) *reader {
-	r := &reader{watcher: w, history: h, timeout: timeout, stream: checker.NewStream(&checker.History{Writers: []*checker.Writer{{Sent: h.sent}}})}
+	r := &reader{watcher: w, history: h, timeout: timeout, stream: checker.NewStream(h.records)}
 	for i, p := range w.initial.partitions {
 		// A log that shrank acknowledges offsets below its initial end.
-		r.partitions = append(r.partitions, cursor{next: min(p.end, h.partitions[i].first), end: -1, done: h.partitions[i].sent == 0})
+		r.partitions = append(r.partitions, cursor{next: min(p.end, h.partitions[i].First), end: -1, done: h.partitions[i].Sent == 0})
 	}
 	return r
 }
@@ -87,7 +88,7 @@ func (r *reader) all(ctx context.Context) {
 		if advanced.Load() {
 			deadline = time.Now().Add(r.timeout)
 		}
-		if left == 0 || time.Now().After(deadline) || !pause(ctx, retryEvery) {
+		if left == 0 || time.Now().After(deadline) || !backoff.Sleep(ctx, retryEvery) {
 			return
 		}
 	}
@@ -100,7 +101,7 @@ func (r *reader) partition(ctx context.Context, id [16]byte, p partition, c *cur
 	}
 	grace := r.watcher.grace
 	// A high watermark that only lags is a violation, but its records must not count as lost.
-	short := p.end < max(c.end, r.history.partitions[p.index].end) && !r.watcher.replaced
+	short := p.end < max(c.end, r.history.partitions[p.index].End) && !r.watcher.replaced
 	if believed := c.short.lasts(short, grace); short && !believed {
 		return fmt.Errorf("the log ends at offset %d, before its last record", p.end)
 	}
@@ -140,7 +141,7 @@ func (r *reader) partition(ctx context.Context, id [16]byte, p partition, c *cur
 }
 
 func (r *reader) status() string {
-	text := fmt.Sprintf("reading back: %s of %s", humanize.Comma(r.own.Load()), records(r.history.acknowledged))
+	text := fmt.Sprintf("reading back: %s of %s", humanize.Comma(r.own.Load()), records(r.history.Acknowledged))
 	if n := r.unavailable.Load(); n > 0 {
 		text += fmt.Sprintf("; waiting for %d of %d partitions", n, len(r.partitions))
 	}

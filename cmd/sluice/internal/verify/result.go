@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/loadgen"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -101,7 +102,7 @@ func newResult(read *reader, keep retention) *result {
 	h, watch := read.history, read.watcher
 	r := &result{
 		Topic: watch.topic.name, Partitions: len(h.partitions), Replicas: watch.initial.replicas, Seconds: seconds(h.elapsed),
-		Sent: int64(len(h.sent)), Acknowledged: h.acknowledged, Foreign: read.foreign.Load(), SlowestAckSeconds: seconds(h.slowest),
+		Sent: h.Sent, Acknowledged: h.Acknowledged, Foreign: read.foreign.Load(), SlowestAckSeconds: seconds(h.Slowest),
 		Shrunk: len(watch.findings) > 0, Findings: []finding{},
 	}
 	if r.Sent > r.Acknowledged && h.lastError != nil {
@@ -135,22 +136,22 @@ func newResult(read *reader, keep retention) *result {
 // account looks up every acknowledged record, and returns those that are missing.
 func (r *result) account(read *reader) []absences {
 	byPartition := make([]absences, len(read.partitions))
-	for seq, sent := range read.history.sent {
+	for seq, sent := range read.history.records.Writers[0].Sent {
 		c, a := &read.partitions[sent.Partition], &byPartition[sent.Partition]
 		switch at := read.stream.Offset(0, uint64(seq)); {
-		case sent.Offset == notAcknowledged:
+		case sent.Offset == loadgen.NotAcknowledged:
 		case at >= 0:
 			r.Found++
-			if at != sent.Offset && sent.Offset != offsetUnknown {
+			if at != sent.Offset && sent.Offset != loadgen.OffsetUnknown {
 				if r.Moved++; r.Moved <= findingsMax {
 					r.note(kindMoved, "partition %d offset %d: record %d was acknowledged at offset %d", sent.Partition, at, seq, sent.Offset)
 				}
 			}
 		case read.watcher.replaced:
 			a.lost.add(seq, sent.Offset)
-		case c.wasDeleted(sent.Offset), sent.Offset == offsetUnknown && len(c.deleted) > 0:
+		case c.wasDeleted(sent.Offset), sent.Offset == loadgen.OffsetUnknown && len(c.deleted) > 0:
 			a.deleted.add(seq, sent.Offset)
-		case c.err != nil && (sent.Offset >= c.next || sent.Offset == offsetUnknown):
+		case c.err != nil && (sent.Offset >= c.next || sent.Offset == loadgen.OffsetUnknown):
 			a.unread.add(seq, sent.Offset)
 		default:
 			a.lost.add(seq, sent.Offset)
@@ -168,8 +169,8 @@ func (r *result) explainAbsences(read *reader, i int, a absences, keep retention
 	}
 	if a.deleted.count > 0 {
 		size := int64(math.MaxInt64) // records of others may have any size
-		if c.end-read.watcher.initial.partitions[i].start <= written.sent {
-			size = written.sent * storedBytesMax
+		if c.end-read.watcher.initial.partitions[i].start <= written.Sent {
+			size = written.Sent * storedBytesMax
 		}
 		if cause := keep.cause(read.history.age(a.deleted.newest), size); cause != "" {
 			r.Unchecked += a.deleted.count
@@ -189,8 +190,8 @@ func (r *result) explainAbsences(read *reader, i int, a absences, keep retention
 		r.note(kindUnchecked, "partition %d: %s could not be read: %v", i, a.unread, explain(c.err))
 	case a.unread.count > 0:
 		r.note(kindUnchecked, "partition %d: %s could not be read within --timeout %v: %v", i, a.unread, read.timeout, c.err)
-	case written.sent > 0 && written.acknowledged == 0 && r.Acknowledged > 0:
-		r.note(kindUnchecked, "partition %d acknowledged none of its %s", i, records(written.sent))
+	case written.Sent > 0 && written.Acknowledged == 0 && r.Acknowledged > 0:
+		r.note(kindUnchecked, "partition %d acknowledged none of its %s", i, records(written.Sent))
 	case c.err != nil && !read.watcher.replaced:
 		r.note(kindUnchecked, "partition %d could not be read from offset %d on, where duplicates may be: %v", i, c.next, c.err)
 	}

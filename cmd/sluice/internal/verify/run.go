@@ -10,8 +10,9 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -53,9 +54,8 @@ func (r *run) do(ctx, stop context.Context) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer w.close()
 	r.progress.say("writing %s records/s for %v to topic %s (%s, %s)", humanize.Comma(int64(r.rate)), r.duration(), r.topic,
-		cli.Plural(len(initial.partitions), "partition"), cli.Plural(initial.replicas, "replica"))
+		plural.Count(len(initial.partitions), "partition"), plural.Count(initial.replicas, "replica"))
 	defer context.AfterFunc(stop, func() { r.progress.say("interrupted: verifying what was written; Ctrl-C again quits") })()
 	watch := newWatcher(t, initial, w.acknowledgedEnd, r.grace)
 	r.write(ctx, stop, w, watch)
@@ -63,7 +63,7 @@ func (r *run) do(ctx, stop context.Context) (*result, error) {
 	written := w.close()
 
 	read := newReader(watch, written, r.timeout)
-	if written.acknowledged > 0 {
+	if written.Acknowledged > 0 {
 		r.progress.show(read.status)
 		read.all(ctx)
 	}
@@ -85,7 +85,7 @@ func (r *run) write(ctx, stop context.Context, w *writer, watch *watcher) {
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		defer gone()
-		for !watch.replaced && pause(present, watchEvery) {
+		for !watch.replaced && backoff.Sleep(present, watchEvery) {
 			watch.poll(present)
 		}
 	})
@@ -101,19 +101,10 @@ func (r *run) write(ctx, stop context.Context, w *writer, watch *watcher) {
 	flushing, giveUp := context.WithTimeout(present, r.timeout)
 	defer giveUp()
 	defer context.AfterFunc(stop, func() {
-		pause(flushing, interruptedFlushMax)
+		backoff.Sleep(flushing, interruptedFlushMax)
 		giveUp()
 	})()
 	w.flush(flushing)
-}
-
-// pause waits for d, and reports whether ctx is still alive.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 // records is a count for people: "1,204 records".

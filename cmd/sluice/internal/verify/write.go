@@ -16,7 +16,9 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/checker"
+	"github.com/sluicehq/sluice/internal/loadgen"
 )
 
 const (
@@ -28,31 +30,19 @@ const (
 	refusedMax = 100    // a run ends when this many were refused and none acknowledged
 )
 
-// What checker.Sent.Offset holds in place of an offset.
-const (
-	notAcknowledged = -1
-	offsetUnknown   = -2 // acknowledged as a duplicate that the broker no longer locates
-)
-
-// history is what a run wrote. A record's stamp has its index in sent, and the run as its transaction.
+// history is what a run wrote. A record's stamp has its number, and the run as its transaction.
 type history struct {
-	run          uint32
-	keyPrefix    []byte
-	began        time.Time
-	elapsed      time.Duration
-	rate         int
-	sent         []checker.Sent
-	partitions   []partitionHistory
-	acknowledged int64
-	refused      int64
-	slowest      time.Duration // from sending a record to its acknowledgement
-	lastError    error
-}
+	run       uint32
+	keyPrefix []byte
+	began     time.Time
+	elapsed   time.Duration
+	rate      int
+	lastError error
 
-type partitionHistory struct {
-	sent, acknowledged, pending int64
-	first, end                  int64      // the acknowledged offsets are in [first, end)
-	leader                      leadership // as the producer last knew it; set by close
+	// These are set when the writer is closed.
+	loadgen.Counts
+	records    *checker.History
+	partitions []loadgen.Partition
 }
 
 // owns reports whether this run wrote r, even if its key or its value is damaged.
@@ -69,23 +59,26 @@ func (h *history) age(seq int) time.Duration {
 	return time.Since(h.began) - time.Duration(seq)*time.Second/time.Duration(h.rate)
 }
 
-// writer sends stamped records at a steady rate and records the acknowledgements.
+// writer spreads a steady rate of stamped records over the partitions.
 type writer struct {
-	options options
-	client  *kgo.Client
-	next    int // the partition whose turn it is
+	options    options
+	client     *kgo.Client
+	recorder   loadgen.Recorder
+	stamped    *loadgen.Writer
+	partitions int32
+	next       int32        // the partition whose turn it is
+	leaders    []leadership // as the producer last knew them; set by close
 
-	mu      sync.Mutex
+	mu      sync.Mutex // of elapsed and lastError
 	history history
-	closed  bool // history no longer changes
 }
 
 func newWriter(o options, partitions int, clientOptions []kgo.Opt) (*writer, error) {
 	run := rand.Uint32()
-	w := &writer{options: o, history: history{
+	w := &writer{options: o, partitions: int32(partitions), history: history{
 		run: run, keyPrefix: fmt.Appendf(nil, "%s%08x-", keyPrefix, run), began: time.Now(), rate: o.rate,
-		sent: make([]checker.Sent, 0, o.records()), partitions: slices.Repeat([]partitionHistory{{first: math.MaxInt64}}, partitions),
 	}}
+	w.stamped = w.recorder.NewWriter(o.records())
 	var err error
 	w.client, err = kgo.NewClient(slices.Concat(clientOptions, []kgo.Opt{
 		kgo.DefaultProduceTopic(o.topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(2 * pendingMax),
@@ -96,22 +89,24 @@ func newWriter(o options, partitions int, clientOptions []kgo.Opt) (*writer, err
 
 // send writes until the run's time is over or ctx ends.
 func (w *writer) send(ctx context.Context) {
-	began, total := w.history.began, w.options.records()
-	for turns := 0; pause(ctx, sendEvery); {
-		elapsed := time.Since(began)
+	began := w.history.began
+	pacer := loadgen.NewPacer(began, float64(w.options.rate), loadgen.CatchUp)
+	for left := w.options.records(); backoff.Sleep(ctx, sendEvery); {
+		now := time.Now()
 		// A round is bounded, so that a rate beyond this machine does not prolong the run.
-		due := min(total, int(elapsed.Seconds()*float64(w.options.rate))+1, turns+pendingMax)
-		for ; turns < due && ctx.Err() == nil; turns++ {
-			if !w.sendOne() {
-				turns = due // what falls due during an outage is skipped, not sent in a burst afterwards
-				break
+		due := pacer.Take(now, min(left, pendingMax))
+		left -= due
+		for range due {
+			if ctx.Err() != nil || !w.sendOne() {
+				break // what falls due during an outage is skipped, not sent in a burst afterwards
 			}
 		}
 		w.mu.Lock()
 		w.history.elapsed = time.Since(began)
-		allRefused := w.history.acknowledged == 0 && w.history.refused >= refusedMax
 		w.mu.Unlock()
-		if allRefused || elapsed >= w.options.duration() {
+		total := w.recorder.Total()
+		allRefused := total.Acknowledged == 0 && total.Refused >= refusedMax
+		if allRefused || now.Sub(began) >= w.options.duration() {
 			return
 		}
 	}
@@ -120,58 +115,24 @@ func (w *writer) send(ctx context.Context) {
 // sendOne sends a record to the next partition that has room, so that one without a leader
 // does not hold up the others. It reports whether there was one.
 func (w *writer) sendOne() bool {
-	seq, partition, ok := w.reserve()
-	if !ok {
-		return false
-	}
-	sentAt := time.Now()
-	w.client.Produce(context.Background(), &kgo.Record{
-		Partition: partition,
-		Key:       strconv.AppendInt(slices.Clip(w.history.keyPrefix), int64(seq), 10),
-		Value:     checker.Stamp{Txn: w.history.run, Seq: uint64(seq)}.Append(make([]byte, 0, 224)),
-	}, func(r *kgo.Record, err error) { w.answered(seq, r.Offset, time.Since(sentAt), err) })
-	return true
-}
-
-func (w *writer) reserve() (seq int, partition int32, ok bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	h := &w.history
-	for range h.partitions {
-		partition, w.next = int32(w.next), (w.next+1)%len(h.partitions)
-		if p := &h.partitions[partition]; p.pending < pendingMax/int64(len(h.partitions)) {
-			p.sent++
-			p.pending++
-			h.sent = append(h.sent, checker.Sent{Txn: h.run, Partition: partition, Offset: notAcknowledged})
-			return len(h.sent) - 1, partition, true
+	for range w.partitions {
+		partition := w.next
+		w.next = (w.next + 1) % w.partitions
+		if w.recorder.Partition(partition).Pending() < pendingMax/int64(w.partitions) {
+			key := strconv.AppendInt(slices.Clip(w.history.keyPrefix), int64(w.stamped.Next()), 10)
+			w.stamped.Send(context.Background(), w.client, w.history.run, &kgo.Record{Partition: partition, Key: key}, w.keepError)
+			return true
 		}
 	}
-	return 0, 0, false
+	return false
 }
 
-func (w *writer) answered(seq int, offset int64, took time.Duration, err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.closed {
-		return
-	}
-	h := &w.history
-	p := &h.partitions[h.sent[seq].Partition]
-	p.pending--
+func (w *writer) keepError(err error) {
 	if err != nil {
-		h.refused++
-		h.lastError = err
-		return
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.history.lastError = err
 	}
-	h.acknowledged++
-	p.acknowledged++
-	h.slowest = max(h.slowest, took)
-	if offset < 0 {
-		h.sent[seq].Offset = offsetUnknown
-		return
-	}
-	h.sent[seq].Offset = offset
-	p.first, p.end = min(p.first, offset), max(p.end, offset+1)
 }
 
 // flush waits for the outstanding acknowledgements until ctx ends.
@@ -182,29 +143,26 @@ func (w *writer) flush(ctx context.Context) {
 // close stops waiting for the outstanding records and returns the history.
 func (w *writer) close() *history {
 	w.mu.Lock()
-	closed := w.closed
-	w.closed = true
+	h := w.history // a copy, without the errors that closing causes
 	w.mu.Unlock()
-	if !closed {
-		for i := range w.history.partitions {
-			p := &w.history.partitions[i]
-			p.leader = w.leader(int32(i))
-		}
-		w.client.Close()
+	h.records = w.recorder.Close()
+	h.Counts = w.recorder.Total()
+	for i := range w.partitions {
+		h.partitions = append(h.partitions, w.recorder.Partition(i))
+		w.leaders = append(w.leaders, w.leader(i))
 	}
-	return &w.history
+	w.client.Close()
+	return &h
 }
 
 // acknowledgedEnd is the offset after the last acknowledged record of a partition, and a
 // leader that is at least as recent as the one that acknowledged it.
 func (w *writer) acknowledgedEnd(partition int32) (int64, leadership) {
-	w.mu.Lock()
-	p, closed := w.history.partitions[partition], w.closed
-	w.mu.Unlock()
-	if closed {
-		return p.end, p.leader
+	end := w.recorder.Partition(partition).End
+	if w.leaders != nil {
+		return end, w.leaders[partition]
 	}
-	return p.end, w.leader(partition)
+	return end, w.leader(partition)
 }
 
 func (w *writer) leader(partition int32) leadership {
@@ -215,13 +173,13 @@ func (w *writer) leader(partition int32) leadership {
 func (w *writer) status() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	h := &w.history
-	text := fmt.Sprintf("%v of %v: %s acknowledged", h.elapsed.Round(time.Second), w.options.duration(), humanize.Comma(h.acknowledged))
-	if h.refused > 0 {
-		text += fmt.Sprintf(", %s refused", humanize.Comma(h.refused))
+	h, total := &w.history, w.recorder.Total()
+	text := fmt.Sprintf("%v of %v: %s acknowledged", h.elapsed.Round(time.Second), w.options.duration(), humanize.Comma(total.Acknowledged))
+	if total.Refused > 0 {
+		text += fmt.Sprintf(", %s refused", humanize.Comma(total.Refused))
 	}
 	// Some are always in flight; half a second's worth is a backlog.
-	if pending := int64(len(h.sent)) - h.acknowledged - h.refused; pending > min(int64(h.rate), pendingMax)/2 {
+	if pending := total.Pending(); pending > min(int64(h.rate), pendingMax)/2 {
 		text += fmt.Sprintf(", %s waiting for the cluster", humanize.Comma(pending))
 	}
 	return text
@@ -241,23 +199,15 @@ func (l errorLog) Log(level kgo.LogLevel, message string, keyvals ...any) {
 		switch v := v.(type) {
 		case error:
 			if level != kgo.LogLevelDebug && !errors.Is(v, context.Canceled) {
-				l.keep(v)
+				l.w.keepError(v)
 			}
 		case string:
 			if message != "produced" {
 				continue
 			}
 			if found := retriedBatch.FindStringSubmatch(v); found != nil {
-				l.keep(errors.New(found[1]))
+				l.w.keepError(errors.New(found[1]))
 			}
 		}
-	}
-}
-
-func (l errorLog) keep(err error) {
-	l.w.mu.Lock()
-	defer l.w.mu.Unlock()
-	if !l.w.closed {
-		l.w.history.lastError = err
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/loadgen"
 )
 
 func (c *client) bulk(ctx context.Context) error {
@@ -37,12 +37,12 @@ func (c *client) bulk(ctx context.Context) error {
 
 // produce writes as fast as the server acknowledges. It returns where the records begin, and their number.
 func (c *client) produce(ctx context.Context, more ...kgo.Opt) (from position, sent int, err error) {
-	value, buffer, options := measure.RandomValues(c.Size), 32<<20/c.Producers, []kgo.Opt{kgo.ProducerLinger(5 * time.Millisecond)}
+	value, buffer, options := loadgen.RandomValues(c.Size), 32<<20/c.Producers, []kgo.Opt{kgo.ProducerLinger(5 * time.Millisecond)}
 	if c.Sticky {
 		buffer, options = 2*buffer, []kgo.Opt{kgo.RecordPartitioner(kgo.StickyPartitioner())}
 	}
 	if c.Compressed {
-		value, options = measure.TextValues(c.Size), append(options, kgo.ProducerBatchCompression(kgo.Lz4Compression()))
+		value, options = loadgen.TextValues(c.Size), append(options, kgo.ProducerBatchCompression(kgo.Lz4Compression()))
 	}
 	options = append(options, kgo.ProducerBatchMaxBytes(int32(c.Batch)), kgo.MaxBufferedBytes(buffer), kgo.MaxBufferedRecords(buffer/c.Size))
 	options = append(options, more...)
@@ -65,7 +65,7 @@ func (c *client) produce(ctx context.Context, more ...kgo.Opt) (from position, s
 	var running sync.WaitGroup
 	w := c.stopwatch()
 	c.producing = w
-	load := measure.Producer{Records: each, Values: value, More: func(i int) bool { return i%1024 != 0 || time.Since(w.began) < c.Span }}
+	load := loadgen.Producer{Records: each, Values: value, More: func(i int) bool { return i%1024 != 0 || time.Since(w.began) < c.Span }}
 	for _, p := range producers {
 		running.Go(func() {
 			n, err := load.Run(ctx, p)

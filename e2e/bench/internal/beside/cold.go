@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/loadgen"
 	"github.com/sluicehq/sluice/internal/measure"
 )
 
@@ -26,7 +27,7 @@ func (c *client) cold(ctx context.Context) error {
 	if err := writer.createTopic(ctx); err != nil {
 		return err
 	}
-	load := measure.Producer{Records: c.Rate * int(coldLimit.Seconds()), Values: measure.RandomValues(c.Size)}
+	load := loadgen.Producer{Records: c.Rate * int(coldLimit.Seconds()), Values: loadgen.RandomValues(c.Size)}
 	producer, before, err := writer.pacedProducer(ctx, load.Records)
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/loadgen"
 )
 
 const (
@@ -45,7 +45,7 @@ func (c *client) fill(ctx context.Context, batches int, overrun bool) error {
 	}
 	defer func() { _ = conn.Close() }() // nothing more is wanted from it
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	value := measure.RandomValues(12)
+	value := loadgen.RandomValues(12)
 	var frame []byte
 	for sent, acked := 0, 0; acked < batches; {
 		if sent-acked >= fillWindow || sent == batches && !overrun {

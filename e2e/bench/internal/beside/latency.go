@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/loadgen"
 	"github.com/sluicehq/sluice/internal/measure"
 )
 
@@ -25,7 +26,7 @@ func (c *client) pacedProducer(ctx context.Context, records int) (*kgo.Client, p
 }
 
 // paced sends load at the workload's rate, and returns the latency of the acknowledgements from record skip on.
-func (c *client) paced(ctx context.Context, producer *kgo.Client, load measure.Producer, skip int) (sent int, ack measure.Latencies, err error) {
+func (c *client) paced(ctx context.Context, producer *kgo.Client, load loadgen.Producer, skip int) (sent int, ack measure.Latencies, err error) {
 	ack = make(measure.Latencies, 0, load.Records)
 	load.Rate, load.Acked = float64(c.Rate), func(i int, took time.Duration) {
 		if i >= skip {
@@ -56,7 +57,7 @@ func (c *client) steady(ctx context.Context) error {
 		return err
 	}
 	defer consumer.Close()
-	random, sent, read := measure.RandomValues(c.Size), make([]time.Duration, n), make([]time.Duration, n)
+	random, sent, read := loadgen.RandomValues(c.Size), make([]time.Duration, n), make([]time.Duration, n)
 	if err := c.settle(); err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (c *client) steady(ctx context.Context) error {
 		}
 	})
 	var w stopwatch
-	_, ack, err := c.paced(ctx, producer, measure.Producer{Records: n, Values: func(i int) []byte {
+	_, ack, err := c.paced(ctx, producer, loadgen.Producer{Records: n, Values: func(i int) []byte {
 		if i == skip/2 {
 			w = c.stopwatch() // early, because it takes a moment
 		}

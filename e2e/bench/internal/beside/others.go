@@ -13,7 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/loadgen"
 )
 
 // serveArg makes the program a node of kfake or JetStream. Its argument is an embedded, as JSON.
@@ -80,7 +80,7 @@ func (c *client) jetStream(ctx context.Context) error {
 	if err := errors.Join(err, c.settle()); err != nil {
 		return err
 	}
-	value, records, most := measure.RandomValues(c.Size), 0, c.MB*1e6/c.Size
+	value, records, most := loadgen.RandomValues(c.Size), 0, c.MB*1e6/c.Size
 	w := c.stopwatch()
 	for records < most && ctx.Err() == nil && (records%64 != 0 || time.Since(w.began) < c.Span) {
 		if _, err := js.PublishAsync(names[records%len(names)], value(records)); err == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/loadgen"
 )
 
 const (
@@ -104,7 +104,7 @@ func (r *soakRun) load(ctx context.Context, quiet *client) (minutes []values) {
 		c.check(err)
 	})
 	running.Go(func() {
-		load := measure.Producer{Records: quietRate * 60 * r.minutes, Rate: quietRate, Values: measure.RandomValues(c.Size), Acked: r.meter.quietAcked}
+		load := loadgen.Producer{Records: quietRate * 60 * r.minutes, Rate: quietRate, Values: loadgen.RandomValues(c.Size), Acked: r.meter.quietAcked}
 		producer, _, err := quiet.pacedProducer(ctx, load.Records)
 		if err == nil {
 			defer producer.Close()

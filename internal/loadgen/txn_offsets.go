@@ -1,9 +1,8 @@
-package check
+package loadgen
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,25 +10,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/checker"
 )
 
-func (s *scribe) id() string    { return fmt.Sprintf("check-%s-%d", s.w.Topic, s.n) }
-func (s *scribe) group() string { return s.id() }
-
 // move commits m in the transaction that is under way.
-func (s *scribe) move(ctx context.Context, m *Moved) error {
-	ctx, cancel := context.WithTimeout(ctx, s.w.Timeout)
+func (w *TxnWriter) move(ctx context.Context, m *checker.Moved) error {
+	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
-	id, epoch, err := s.client.ProducerID(ctx)
+	id, epoch, err := w.client.ProducerID(ctx)
 	if err != nil {
 		return err
 	}
 	// Who knows version 5 of TxnOffsetCommit need not announce the group, and may.
-	if !s.latest() || s.rnd.IntN(2) == 0 {
+	if !w.latest() || w.Rand.IntN(2) == 0 {
 		req := kmsg.NewPtrAddOffsetsToTxnRequest()
-		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = s.id(), id, epoch, s.group()
-		err := insist(ctx, func() error {
-			resp, err := req.RequestWith(ctx, s.client)
+		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = w.ID, id, epoch, w.ID
+		err := Retry(ctx, func() error {
+			resp, err := req.RequestWith(ctx, w.client)
 			if err != nil {
 				return err
 			}
@@ -42,15 +41,15 @@ func (s *scribe) move(ctx context.Context, m *Moved) error {
 	part := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	part.Partition, part.Offset = m.Partition, m.Offset
 	topic := kmsg.NewTxnOffsetCommitRequestTopic()
-	topic.Topic, topic.Partitions = s.w.Topic, append(topic.Partitions, part)
-	if topic.TopicID, err = s.topicID(ctx); err != nil {
+	topic.Topic, topic.Partitions = w.Topic, append(topic.Partitions, part)
+	if topic.TopicID, err = w.topicID(ctx); err != nil {
 		return err
 	}
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = s.id(), id, epoch, s.group()
+	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = w.ID, id, epoch, w.ID
 	req.Topics = append(req.Topics, topic)
-	return insist(ctx, func() error {
-		resp, err := req.RequestWith(ctx, s.client)
+	return Retry(ctx, func() error {
+		resp, err := req.RequestWith(ctx, w.client)
 		if err != nil {
 			return err
 		}
@@ -59,21 +58,21 @@ func (s *scribe) move(ctx context.Context, m *Moved) error {
 }
 
 // topicID returns the id of the workload's topic, by which TxnOffsetCommit v6 names it.
-func (s *scribe) topicID(ctx context.Context) (id [16]byte, err error) {
-	err = insist(ctx, func() error {
-		topics, err := kadm.NewClient(s.client).ListTopics(ctx, s.w.Topic)
+func (w *TxnWriter) topicID(ctx context.Context) (id [16]byte, err error) {
+	err = Retry(ctx, func() error {
+		topics, err := kadm.NewClient(w.client).ListTopics(ctx, w.Topic)
 		if err != nil {
 			return err
 		}
-		id = topics[s.w.Topic].ID
+		id = topics[w.Topic].ID
 		return topics.Error()
 	})
 	return id, err
 }
 
 // latest says whether the client may use the newest versions.
-func (s *scribe) latest() bool {
-	most, _ := s.client.OptValue(kgo.MaxVersions).(*kversion.Versions)
+func (w *TxnWriter) latest() bool {
+	most, _ := w.client.OptValue(kgo.MaxVersions).(*kversion.Versions)
 	if most == nil {
 		return true
 	}
@@ -83,12 +82,12 @@ func (s *scribe) latest() bool {
 
 // look notes what the group has now that the transaction of m has ended. A broker
 // that does not say it in time breaks a promise, too: m then has what is never true.
-func (s *scribe) look(ctx context.Context, m *Moved) {
-	ctx, cancel := context.WithTimeout(ctx, 3*s.w.Timeout)
+func (w *TxnWriter) look(ctx context.Context, m *checker.Moved) {
+	ctx, cancel := context.WithTimeout(ctx, 3*w.Timeout)
 	defer cancel()
 	m.Looked, m.Seen = true, -2
-	_ = insist(ctx, func() error {
-		found, err := kadm.NewClient(s.client).FetchOffsets(kadm.RequireStable(ctx), s.group())
+	_ = Retry(ctx, func() error {
+		found, err := kadm.NewClient(w.client).FetchOffsets(kadm.RequireStable(ctx), w.ID)
 		if err == nil {
 			err = found.Error()
 		}
@@ -96,23 +95,21 @@ func (s *scribe) look(ctx context.Context, m *Moved) {
 			return kerr.CoordinatorNotAvailable // it may have been killed just now
 		}
 		m.Seen = -1
-		if o, ok := found.Lookup(s.w.Topic, m.Partition); ok {
+		if o, ok := found.Lookup(w.Topic, m.Partition); ok {
 			m.Seen = o.At
 		}
 		return nil
 	})
 }
 
-// insist asks until there is an answer that will not change by itself.
-func insist(ctx context.Context, ask func() error) error {
+// Retry asks until there is an answer that will not change by itself.
+func Retry(ctx context.Context, ask func() error) error {
 	for {
 		err := ask()
 		if err == nil || !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) {
 			return err
 		}
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 20*time.Millisecond) {
 			return err
 		}
 	}

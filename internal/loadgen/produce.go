@@ -1,4 +1,4 @@
-package measure
+package loadgen
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sys/unix"
 
 	"github.com/sluicehq/sluice/internal/gen"
 )
@@ -65,9 +64,10 @@ func (p Producer) Run(ctx context.Context, client *kgo.Client) (sent int, err er
 		}
 		records.Put(r)
 	}
-	for began := time.Now(); sent < p.Records && ctx.Err() == nil && (p.More == nil || p.More(sent)); sent++ {
+	pacer := NewPacer(time.Now(), p.Rate, CatchUp)
+	for ; sent < p.Records && ctx.Err() == nil && (p.More == nil || p.More(sent)); sent++ {
 		if p.Rate > 0 {
-			sleep(ctx, time.Duration(float64(sent)/p.Rate*1e9)-time.Since(began))
+			pacer.Wait(ctx)
 		}
 		r, promise := records.Get().(*kgo.Record), untimed
 		*r = kgo.Record{Value: p.Values(sent)}
@@ -83,18 +83,4 @@ func (p Producer) Run(ctx context.Context, client *kgo.Client) (sent int, err er
 	}
 	_ = client.Flush(ctx) // it fails only with ctx
 	return sent, context.Cause(ctx)
-}
-
-// sleep reports whether ctx is still live after d.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d >= 5*time.Millisecond {
-		select {
-		case <-time.After(d):
-		case <-ctx.Done():
-		}
-	} else if d > 0 { // Go's timers wake in steps of a millisecond
-		t := unix.NsecToTimeval(int64(d))
-		_, _ = unix.Select(0, nil, nil, nil, &t) // an interrupt only wakes early
-	}
-	return ctx.Err() == nil
 }
