@@ -25,11 +25,10 @@ const inputLines = 400
 // input is a file of lines, and its lines.
 func input(t *testing.T) (name string, lines []string) {
 	t.Helper()
-	var b bytes.Buffer
-	if err := gen.New(gen.Seed).WriteTo(&b, inputLines); err != nil {
-		t.Fatal(err)
+	for g := gen.New(gen.Seed); len(lines) < inputLines; {
+		lines = append(lines, string(g.Next(nil)))
 	}
-	return write(t, b.String()), slices.Collect(strings.Lines(b.String()))
+	return write(t, strings.Join(lines, "")), lines
 }
 
 func write(t *testing.T, text string) string {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/measure"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -105,35 +106,19 @@ const (
 // watch counts what leaves the agent, from the first record on.
 func (r *capacityRun) watch(ctx context.Context, n *node.Node, began seen, records int64) (flow, error) {
 	length := time.Duration(r.f.Seconds * float64(time.Second))
-	look := time.NewTicker(lookEvery)
-	defer look.Stop()
-	var first, last seen
-	for {
-		select {
-		case <-ctx.Done():
-			return flow{}, ctx.Err()
-		case <-look.C:
-		}
+	var got arrivals
+	for backoff.Sleep(ctx, lookEvery) {
 		st := n.Status()
-		now := seen{time.Now(), measure.OwnCPU(), st.Ledger.Delivered + st.Ledger.Dropped + st.Ledger.DeadLettered}
-		if first.done == 0 {
-			first = now
-		}
-		if now.done > last.done {
-			last = now
-		}
+		got.add(st.Ledger.Delivered + st.Ledger.Dropped + st.Ledger.DeadLettered - got.now.done)
 		switch {
-		case now.done == 0 && now.at.Sub(began.at) > length+firstMax:
+		case got.now.done == 0 && time.Since(began.at) > length+firstMax:
 			return flow{}, fmt.Errorf("no record was delivered within %s%s", length+firstMax, failures(st.Agents))
-		case now.done == 0:
-		case records > 0 && now.done >= records, now.at.Sub(first.at) >= length:
-			// What passed in one go is counted from the start of the agent.
-			if last.done-first.done < last.done/2 {
-				first = began
-			}
-			return flow{last.done - first.done, r.asked.Size, last.at.Sub(first.at), last.cpu - first.cpu}, nil
+		case got.now.done == 0:
+		case records > 0 && got.now.done >= records, time.Since(got.first.at) >= length:
+			return got.flow(began, r.asked.Size), nil
 		}
 	}
+	return flow{}, ctx.Err()
 }
 
 // failures are the reasons of the parts that do not run.

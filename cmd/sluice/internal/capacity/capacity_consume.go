@@ -48,11 +48,11 @@ func (k *kafkaCapacity) read(ctx context.Context, topic string, enough func(arri
 	return last.flow(began, k.run.asked.Size), nil
 }
 
-// arrivals are what a consumer has got: by its first fetch, and by now.
+// arrivals are what a consumer or a sink has got: at first, and by now.
 type arrivals struct{ first, now seen }
 
 func (a *arrivals) add(records int64) {
-	if records == 0 {
+	if records <= 0 {
 		return
 	}
 	a.now = seen{time.Now(), measure.OwnCPU(), a.now.done + records}

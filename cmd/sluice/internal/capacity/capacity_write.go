@@ -114,7 +114,7 @@ func (r *capacityReport) writeNeeds(w io.Writer) error {
 	}
 	a := r.Asked
 	fmt.Fprintf(w, "\nfor %s records/s (%s) of %d bytes (%s), %s per partition (%s):\n",
-		strconv.FormatFloat(a.Rate, 'f', -1, 64), a.RateFrom, a.Size, a.SizeFrom, copies(a.Replicas), a.ReplicasFrom)
+		strconv.FormatFloat(a.Rate, 'f', -1, 64), a.RateFrom, a.Size, a.SizeFrom, plural.Count(a.Replicas, "replica"), a.ReplicasFrom)
 	var rows [][]string
 	for _, n := range r.Needs {
 		rows = append(rows, []string{n.Path, n.What, figure(n.One), orUnknown(n.Calm), orUnknown(n.Busy)})
@@ -127,13 +127,6 @@ func (r *capacityReport) writeNeeds(w io.Writer) error {
 		return err
 	}
 	return nil
-}
-
-func copies(n int) string {
-	if n == 1 {
-		return "1 replica"
-	}
-	return fmt.Sprintf("%d replicas", n)
 }
 
 func orUnknown(n int) string {

@@ -222,8 +222,7 @@ func (d *demo) run(ctx context.Context) error {
 	defer tick.Stop()
 	look := time.NewTicker(50 * time.Millisecond)
 	defer look.Stop()
-	end, kill := after(d.f.Seconds), every(d.f.KillEvery)
-	defer kill.Stop()
+	end, kill := every(d.f.Seconds), every(d.f.KillEvery)
 	d.last = d.counts()
 	for d.out.err == nil {
 		select {
@@ -236,7 +235,7 @@ func (d *demo) run(ctx context.Context) error {
 		case err := <-d.load.ended:
 			d.load.ended <- err
 			return err
-		case <-kill.C:
+		case <-kill:
 			d.kill(backAfter)
 		case <-look.C:
 			d.lookForVictim()
@@ -281,20 +280,12 @@ func (d *demo) news() <-chan string {
 	return nil
 }
 
-// after fires once after seconds, or never when there are none.
-func after(seconds float64) <-chan time.Time {
+// every fires every so many seconds, or never when there are none.
+func every(seconds float64) <-chan time.Time {
 	if seconds == 0 {
 		return nil
 	}
-	return time.After(time.Duration(seconds * float64(time.Second)))
-}
-
-// every fires every so many seconds; with none, once in a lifetime.
-func every(seconds float64) *time.Ticker {
-	if seconds == 0 {
-		return time.NewTicker(1 << 62)
-	}
-	return time.NewTicker(max(time.Duration(seconds*float64(time.Second)), time.Millisecond))
+	return time.Tick(max(time.Duration(seconds*float64(time.Second)), time.Millisecond))
 }
 
 func (d *demo) counts() counts {

@@ -107,19 +107,14 @@ func (c *demoCluster) kill(admin *kadm.Client, away time.Duration, back func()) 
 
 // watch sees a killed node through until it serves again.
 func (c *demoCluster) watch(admin *kadm.Client, n *localnode.Node, at time.Time, away time.Duration, back func()) {
-	look := time.NewTicker(20 * time.Millisecond)
-	defer look.Stop()
 	for led := -1; led != demoPartitions; {
-		select {
-		case <-look.C:
-		case <-c.over.Done():
+		if !backoff.Sleep(c.over, 20*time.Millisecond) {
 			return
 		}
-		if led = 0; c.over.Err() == nil {
-			for node, count := range leaders(c.over, admin) {
-				if node != n.Number {
-					led += count
-				}
+		led = 0
+		for node, count := range leaders(c.over, admin) {
+			if node != n.Number {
+				led += count
 			}
 		}
 	}

@@ -79,9 +79,9 @@ func (b *verifyBroker) verifyDuring(script func()) *result {
 	client.Options = append(client.Options, kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return time.Millisecond }))
 	r := &run{
 		options: options{topic: verifyTopic, seconds: 60, rate: 2000, partitions: 1, replicas: -1, force: true, timeout: b.timeout},
-		client:  client, progress: newProgress(io.Discard), grace: time.Nanosecond,
+		client:  client, progress: cli.NewStatusLine(io.Discard, redrawEvery), grace: time.Nanosecond,
 	}
-	defer r.progress.close()
+	defer r.progress.Close()
 	stop, interrupt := context.WithCancel(b.t.Context())
 	go func() {
 		defer interrupt()

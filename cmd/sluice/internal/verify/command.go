@@ -121,10 +121,10 @@ func execute(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, o options, for
 	}
 	ctx, stop, release := interrupts(context.WithoutCancel(cmd.Context()))
 	defer release()
-	p := newProgress(cmd.ErrOrStderr())
+	p := cli.NewStatusLine(cmd.ErrOrStderr(), redrawEvery)
 	r := &run{options: o, client: client, progress: p, grace: min(graceMax, o.timeout/2)}
 	res, err := r.do(ctx, stop)
-	p.close()
+	p.Close()
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func (r *run) prepare(ctx context.Context, t *topic) (snapshot, retention, error
 		}
 	}
 	for _, warning := range keep.warnings(r.options) {
-		r.progress.say("warning: %s", warning)
+		r.progress.Say("warning: %s", warning)
 	}
 	return s, keep, ctx.Err()
 }
@@ -56,7 +56,7 @@ func (r *run) open(ctx context.Context, t *topic) (s snapshot, created bool, err
 		} else if errors.Is(err, kerr.UnknownTopicOrPartition) && !exists {
 			what, err = "create topic "+t.name, r.create(ctx, t)
 			if created = err == nil; created {
-				r.progress.say("created topic %s", t.name)
+				r.progress.Say("created topic %s", t.name)
 			}
 			if exists = created || errors.Is(err, kerr.TopicAlreadyExists); exists {
 				continue
@@ -75,7 +75,7 @@ func (r *run) open(ctx context.Context, t *topic) (s snapshot, created bool, err
 			return s, created, fmt.Errorf("%w\ngave up after %v; check the cluster, or raise --timeout", refusal, r.timeout)
 		}
 		status := "waiting to " + refusal.Error()
-		r.progress.show(func() string { return status })
+		r.progress.Show(func() string { return status })
 		if !backoff.Sleep(ctx, retryEvery) {
 			return s, created, ctx.Err()
 		}
@@ -103,7 +103,7 @@ func isFinal(err error) bool {
 
 // refuseTopicInUse keeps stamped records away from applications, which could not parse them.
 func (r *run) refuseTopicInUse(ctx context.Context, t *topic, s snapshot, keep retention) error {
-	r.progress.show(func() string { return "checking that nothing else uses the topic" })
+	r.progress.Show(func() string { return "checking that nothing else uses the topic" })
 	why := "is compacted: it would keep the stamped records for ever, and compaction can hide duplicates"
 	if !keep.compacted {
 		why = otherRecords(ctx, t, s)

@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/plural"
@@ -23,13 +24,14 @@ const (
 	interruptedFlushMax = 5 * time.Second
 	retryEvery          = 100 * time.Millisecond
 	watchEvery          = 250 * time.Millisecond
+	redrawEvery         = 500 * time.Millisecond
 )
 
 // run is one verification.
 type run struct {
 	options
 	client   *clientprops.Client
-	progress *progress
+	progress *cli.StatusLine
 	grace    time.Duration
 }
 
@@ -54,9 +56,9 @@ func (r *run) do(ctx, stop context.Context) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.progress.say("writing %s records/s for %v to topic %s (%s, %s)", humanize.Comma(int64(r.rate)), r.duration(), r.topic,
+	r.progress.Say("writing %s records/s for %v to topic %s (%s, %s)", humanize.Comma(int64(r.rate)), r.duration(), r.topic,
 		plural.Count(len(initial.partitions), "partition"), plural.Count(initial.replicas, "replica"))
-	defer context.AfterFunc(stop, func() { r.progress.say("interrupted: verifying what was written; Ctrl-C again quits") })()
+	defer context.AfterFunc(stop, func() { r.progress.Say("interrupted: verifying what was written; Ctrl-C again quits") })()
 	watch := newWatcher(t, initial, w.acknowledgedEnd, r.grace)
 	r.write(ctx, stop, w, watch)
 	interrupted := stop.Err() != nil
@@ -64,7 +66,7 @@ func (r *run) do(ctx, stop context.Context) (*result, error) {
 
 	read := newReader(watch, written, r.timeout)
 	if written.Acknowledged > 0 {
-		r.progress.show(read.status)
+		r.progress.Show(read.status)
 		read.all(ctx)
 	}
 	if slices.ContainsFunc(read.partitions, func(p cursor) bool { return len(p.deleted) > 0 }) {
@@ -92,7 +94,7 @@ func (r *run) write(ctx, stop context.Context, w *writer, watch *watcher) {
 	defer watching.Wait()
 	defer gone()
 
-	r.progress.show(w.status)
+	r.progress.Show(w.status)
 	writing, cancel := context.WithCancel(present)
 	defer cancel()
 	defer context.AfterFunc(stop, cancel)()

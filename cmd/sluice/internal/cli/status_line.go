@@ -1,4 +1,4 @@
-package verify
+package cli
 
 import (
 	"fmt"
@@ -6,19 +6,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 )
 
 const (
-	redrawEvery = 500 * time.Millisecond // on a terminal
-	logEvery    = 5 * time.Second        // elsewhere
-	statusWidth = 79                     // a line that wraps cannot be redrawn
+	logEvery    = 5 * time.Second // without a terminal
+	statusWidth = 79              // a line that wraps cannot be redrawn
 	clearLine   = "\r\x1b[K"
 )
 
-// progress shows a status line: redrawn on a terminal, and printed now and then elsewhere.
-type progress struct {
+// StatusLine is redrawn on a terminal, and printed now and then elsewhere.
+type StatusLine struct {
 	live bool
 	done chan struct{}
 
@@ -27,8 +25,9 @@ type progress struct {
 	status func() string // nil: none
 }
 
-func newProgress(out io.Writer) *progress {
-	p := &progress{out: out, live: cli.IsTerminal(out), done: make(chan struct{})}
+// NewStatusLine starts one, which the caller must Close.
+func NewStatusLine(out io.Writer, redrawEvery time.Duration) *StatusLine {
+	p := &StatusLine{out: out, live: IsTerminal(out), done: make(chan struct{})}
 	every := logEvery
 	if p.live {
 		every = redrawEvery
@@ -46,14 +45,14 @@ func newProgress(out io.Writer) *progress {
 	return p
 }
 
-// show makes status the source of the status line.
-func (p *progress) show(status func() string) {
+// Show makes status the source of the status line.
+func (p *StatusLine) Show(status func() string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.status = status
 }
 
-func (p *progress) draw() {
+func (p *StatusLine) draw() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -65,22 +64,22 @@ func (p *progress) draw() {
 	}
 }
 
-// say prints a line that stays.
-func (p *progress) say(format string, args ...any) {
+// Say prints a line that stays.
+func (p *StatusLine) Say(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.print(terminal.Escape(fmt.Sprintf(format, args...)) + "\n")
 }
 
-func (p *progress) print(text string) {
+func (p *StatusLine) print(text string) {
 	if p.live {
 		text = clearLine + text
 	}
 	_, _ = io.WriteString(p.out, text)
 }
 
-// close removes the status line; nothing is printed afterwards.
-func (p *progress) close() {
+// Close removes the status line; nothing is printed afterwards.
+func (p *StatusLine) Close() {
 	close(p.done)
 	p.mu.Lock()
 	defer p.mu.Unlock()
