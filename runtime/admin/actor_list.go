@@ -46,7 +46,7 @@ type actorView struct {
 	allowChaos bool
 }
 
-func (c *actorCache) get(n Node, details detailer) *actorView {
+func (c *actorCache) get(n Actors, details detailer) *actorView {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Now().Before(c.expires) {
@@ -92,7 +92,7 @@ func (s *Server) actorList(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, fmt.Errorf("path: want at most %d bytes", actorPathMax))
 		return
 	}
-	view := s.actorCache.get(s.o.Node, s.node.details)
+	view := s.actorCache.get(s.node.Actors, s.node.Reporter)
 	open := q["open"]
 	if open == nil {
 		open = view.tree.FirstOpen(q.Get("path"))

@@ -13,7 +13,7 @@ import (
 
 // snapshot is the node's status with what is deployed.
 func (s *Server) snapshot() Status {
-	st := s.o.Node.Status()
+	st := s.node.Reporter.Status()
 	st.Deployed = s.o.Deployments.List()
 	st.Addresses = s.Addresses()
 	noteNotRunning(&st)
@@ -121,20 +121,20 @@ func (s *Server) reload(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) actors(w http.ResponseWriter, _ *http.Request) {
-	answer(w, http.StatusOK, s.o.Node.ActorTree())
+	answer(w, http.StatusOK, s.node.Actors.ActorTree())
 }
 
 func (s *Server) actor(w http.ResponseWriter, r *http.Request) {
-	n, err := s.o.Node.InspectActor(r.URL.Query().Get("path"))
+	n, err := s.node.Actors.InspectActor(r.URL.Query().Get("path"))
 	conclude(w, n, err)
 }
 
 func (s *Server) restartActor(w http.ResponseWriter, r *http.Request) {
-	s.disturb(w, r, s.o.Node.RestartActor)
+	s.disturb(w, r, s.node.Actors.RestartActor)
 }
 
 func (s *Server) killActor(w http.ResponseWriter, r *http.Request) {
-	s.disturb(w, r, s.o.Node.KillActor)
+	s.disturb(w, r, s.node.Actors.KillActor)
 }
 
 func (s *Server) disturb(w http.ResponseWriter, r *http.Request, do func(path string) error) {

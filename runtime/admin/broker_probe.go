@@ -13,10 +13,8 @@ import (
 
 // brokerProbe is /readyz/broker, which paces rolling restarts and selects bootstrap servers.
 type brokerProbe struct {
-	node interface {
-		Status() Status
-		Cluster() (ClusterStatus, error)
-	}
+	status  func() Status
+	cluster func() (ClusterStatus, error)
 	// caughtUp stays set: under load every node may have a lagging replica, and clients
 	// would be left without a bootstrap server.
 	caughtUp atomic.Bool
@@ -37,7 +35,7 @@ func (p *brokerProbe) serve(w http.ResponseWriter, _ *http.Request) {
 func (p *brokerProbe) check() error {
 	// Of all reasons, only these are the broker's. With a full disk it still serves
 	// the reads and deletions that free space, and under a fence what it takes to lift that.
-	s := p.node.Status()
+	s := p.status()
 	s.Problems = slices.DeleteFunc(slices.Clone(s.Problems), func(p NodeProblem) bool { return p.Cause == CauseFenced })
 	own := Status{Draining: s.Draining, Waiting: s.Waiting, Fenced: s.Fenced, Failed: s.Failed, Problems: s.Problems, Store: StoreStatus{Writable: true}}
 	for _, r := range own.Reasons() {
@@ -45,7 +43,7 @@ func (p *brokerProbe) check() error {
 			return errors.New(r.Reason)
 		}
 	}
-	c, err := p.node.Cluster()
+	c, err := p.cluster()
 	if err != nil {
 		return err
 	}

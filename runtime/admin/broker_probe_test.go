@@ -18,7 +18,7 @@ func (n *probedNode) Cluster() (ClusterStatus, error) { return n.cluster, nil }
 
 func TestTheBrokerProbeWaitsForReplicasAndIgnoresAgents(t *testing.T) {
 	n := &probedNode{cluster: ClusterStatus{Asked: "n1", Nodes: []ClusterNode{{Name: "n1", State: "alive"}, {Name: "n2", State: "fenced"}}}}
-	probe := brokerProbe{node: n}
+	probe := brokerProbe{status: n.Status, cluster: n.Cluster}
 	for _, step := range []struct {
 		what   string
 		change func()

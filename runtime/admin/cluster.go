@@ -229,7 +229,7 @@ func (s ClusterStatus) Problems() (list []string) {
 }
 
 func (s *Server) cluster(w http.ResponseWriter, r *http.Request) {
-	c, err := s.o.Node.Cluster()
+	c, err := s.node.Cluster.Cluster()
 	if err == nil && r.URL.Query().Has("confirm") && len(c.Nodes) > 1 && len(c.StopBlockers()) == 0 {
 		c.Unconfirmed = unconfirmed(r.Context(), s.peers, c.Epoch)
 	}
@@ -239,14 +239,14 @@ func (s *Server) cluster(w http.ResponseWriter, r *http.Request) {
 func (s *Server) clusterDrain(w http.ResponseWriter, r *http.Request) {
 	var d DrainNode
 	if read(w, r, &d) {
-		conclude(w, struct{}{}, s.o.Node.Drain(r.Context(), d))
+		conclude(w, struct{}{}, s.node.Cluster.Drain(r.Context(), d))
 	}
 }
 
 func (s *Server) clusterMove(w http.ResponseWriter, r *http.Request) {
 	var moves []Move
 	if read(w, r, &moves) {
-		conclude(w, struct{}{}, s.o.Node.Move(r.Context(), moves))
+		conclude(w, struct{}{}, s.node.Cluster.Move(r.Context(), moves))
 	}
 }
 
@@ -260,7 +260,7 @@ func (s *Server) clusterBalance(w http.ResponseWriter, r *http.Request) {
 	if !read(w, r, &b) {
 		return
 	}
-	moves, err := s.o.Node.Balance(r.Context(), b.DryRun)
+	moves, err := s.node.Cluster.Balance(r.Context(), b.DryRun)
 	if moves == nil {
 		moves = []Move{}
 	}
@@ -270,7 +270,7 @@ func (s *Server) clusterBalance(w http.ResponseWriter, r *http.Request) {
 func (s *Server) scaleReplicas(w http.ResponseWriter, r *http.Request) {
 	var q ScaleReplicas
 	if read(w, r, &q) {
-		conclude(w, struct{}{}, s.o.Node.ScaleReplicas(r.Context(), q))
+		conclude(w, struct{}{}, s.node.Cluster.ScaleReplicas(r.Context(), q))
 	}
 }
 

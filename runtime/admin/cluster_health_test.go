@@ -34,7 +34,7 @@ func TestLivenessFailsOnlyIfARestartWouldHelp(t *testing.T) {
 		{Cause: "slow_disk", Blocks: true}:        http.StatusOK,
 		{Cause: "actor_down", NeedsRestart: true}: http.StatusServiceUnavailable,
 	} {
-		s, got := &Server{o: Options{Problems: func() []NodeProblem { return []NodeProblem{problem} }}}, httptest.NewRecorder()
+		s, got := &Server{node: Parts{Problems: func() []NodeProblem { return []NodeProblem{problem} }}}, httptest.NewRecorder()
 		if s.livez(got, nil); got.Code != want {
 			t.Errorf("%+v: /livez answers %d, want %d", problem, got.Code, want)
 		}

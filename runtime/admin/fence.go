@@ -57,7 +57,7 @@ func (s *Server) clusterUnfence(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) unfence(ctx context.Context, q Unfence) (Generation, error) {
-	status, err := s.o.Node.Cluster()
+	status, err := s.node.Cluster.Cluster()
 	b := s.node.Broker()
 	if err != nil || b == nil || !status.Fence.Set() {
 		return status.Generation, err

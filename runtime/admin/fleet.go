@@ -188,9 +188,9 @@ func (f fleetAPI) forPeers(api http.Handler) http.Handler {
 
 // HostReport describes the node to the cluster that it has joined as an edge host.
 func (s *Server) HostReport() fleet.Report {
-	status := s.node.details.BriefStatus()
+	status := s.node.Reporter.BriefStatus()
 	status.Deployed = s.o.Deployments.List()
-	local := localState(status, s.node.details.Details())
+	local := localState(status, s.node.Reporter.Details())
 	r := clusterstate.HostReport(local)
 	addHostStats(&r, status, local.Node)
 	for _, q := range status.DeadLetterQueues {
@@ -200,4 +200,4 @@ func (s *Server) HostReport() fleet.Report {
 }
 
 // HostSnapshot is what an edge host checks a deployment against.
-func (s *Server) HostSnapshot() verdict.Snapshot { return snapshotOf(s.node.details.BriefStatus()) }
+func (s *Server) HostSnapshot() verdict.Snapshot { return snapshotOf(s.node.Reporter.BriefStatus()) }

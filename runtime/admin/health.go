@@ -17,7 +17,7 @@ func needsRestart(problems []NodeProblem) bool {
 // livez fails only if a restart would help.
 func (s *Server) livez(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	if s.o.Problems != nil && needsRestart(s.o.Problems()) {
+	if needsRestart(s.node.Problems()) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		io.WriteString(w, "needs a restart; see /readyz?verbose\n")
 		return

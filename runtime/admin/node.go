@@ -10,30 +10,30 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/share"
 	"github.com/sluicehq/sluice/internal/logcleaner"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/brokermetrics"
-	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/runtime/internal/dlq"
+	"github.com/sluicehq/sluice/runtime/internal/faults"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
-// Node is what the API shows and steers. runtime/node hands itself in.
+// Node is the least that [New] needs of a node.
 type Node interface {
 	// Status is a snapshot. It does not block on an actor that is busy.
 	Status() Status
-	// Deploy makes t the running topology of its name: all of it or nothing,
-	// touching only what differs.
-	Deploy(ctx context.Context, t *topologies.Topology) (topologies.Plan, error)
-	// Plan says what Deploy would do, or why it would not.
-	Plan(t *topologies.Topology) (topologies.Plan, error)
-	// Undeploy stops and forgets the topology called name.
-	Undeploy(ctx context.Context, name string) error
-	// Registry keeps what is deployed over the API; nil where the node serves no
-	// topics, so that there is no controller.
-	Registry() Registry
 	// Traffic is what the node exchanges with others. It may ask them, until ctx
 	// ends.
 	Traffic(ctx context.Context) Traffic
+	deploy.Node
+	Actors
+	Clustered
+}
+
+// Actors shows and disturbs a node's supervision tree.
+type Actors interface {
 	// ActorTree is the supervision tree.
 	ActorTree() ActorNode
 	// InspectActor is the part of the tree at path ("agent/a1/sink/k1").
@@ -42,7 +42,37 @@ type Node interface {
 	// supervisor heals. They answer ErrNoChaos unless the node allows them.
 	RestartActor(path string) error
 	KillActor(path string) error
-	Clustered
+}
+
+// Reporter tells how a node is. Status and Traffic are those of [Node].
+type Reporter interface {
+	Status() Status
+	Traffic(ctx context.Context) Traffic
+	detailer
+}
+
+// detailer is what the overview needs.
+type detailer interface {
+	Broker() *broker.Broker // nil while the node has none
+	BriefStatus() Status
+	Details() NodeDetails
+}
+
+// Parts are what the server asks of a node; no field may be nil. A service that a node may lack is a field of Options.
+type Parts struct {
+	Reporter Reporter
+	// Problems are for /livez, and must not wait for the disk.
+	Problems    func() []NodeProblem
+	Actors      Actors
+	AllowsChaos func() bool
+	Cluster     interface {
+		Clustered
+		Throttle(context.Context, Throttle) error
+	}
+	Broker      func() *broker.Broker // returns nil while the node has none
+	DeadLetters func() *dlq.Service   // returns nil if it keeps none
+	Peers       *peerhttp.Network
+	Chaos       *faults.Cluster
 }
 
 // Errors that a Node answers with; the client gives them back as they are.

@@ -49,7 +49,7 @@ type NodeDetails struct {
 }
 
 func newCollector(s *Server) *clusterstate.Collector {
-	n := s.node.details
+	n := s.node.Reporter
 	return clusterstate.NewCollector(clusterstate.Options{Peers: s.peers, Broker: n.Broker, Fleet: s.o.Fleet, Local: func() clusterstate.Local {
 		status := n.BriefStatus()
 		status.Deployed = s.o.Deployments.List()

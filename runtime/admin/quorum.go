@@ -40,7 +40,7 @@ func (s *Server) clusterQuorum(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) quorum(ctx context.Context) (Quorum, error) {
-	cluster, err := s.o.Node.Cluster()
+	cluster, err := s.node.Cluster.Cluster()
 	b := s.node.Broker()
 	if err != nil || b == nil {
 		return Quorum{}, cmp.Or(err, fmt.Errorf("%w: this node has no broker", ErrNotFound))

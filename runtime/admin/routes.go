@@ -22,7 +22,7 @@ func (s *Server) table() []route {
 	return slices.Concat([]route{
 		{"GET /livez", httpauth.Open, s.livez},
 		{"GET /readyz", httpauth.Open, s.readyz},
-		{"GET /readyz/broker", httpauth.Open, (&brokerProbe{node: s.o.Node}).serve},
+		{"GET /readyz/broker", httpauth.Open, (&brokerProbe{status: s.node.Reporter.Status, cluster: s.node.Cluster.Cluster}).serve},
 		{"GET /metrics", httpauth.Reader, s.metrics().ServeHTTP},
 		{"GET /api/v1/openapi.json", httpauth.Reader, serveOpenAPI},
 		{"GET /api/v1/session", httpauth.Open, s.session},

@@ -39,7 +39,7 @@ const SocketName = "admin.sock"
 
 // Options are what a Server needs.
 type Options struct {
-	// Node is what the server shows. Some routes need a FullNode.
+	// Node is what a server from New shows. NewServer ignores it.
 	Node Node
 	// Deployments are the definitions that run on Node.
 	Deployments *Deployments
@@ -50,8 +50,6 @@ type Options struct {
 	Hosts []string
 	// Backup writes a backup of Node. Without it none is served.
 	Backup func(context.Context, io.Writer) error
-	// Problems are those of Node, for /livez, and must not wait for the disk. Without them it always passes.
-	Problems func() []NodeProblem
 	// Diagnostics are for debug bundles. Without them neither settings nor the log are served.
 	Diagnostics *diagnostics.Node
 	// Authorizer is the node's; nil if it checks no ACLs.
@@ -88,7 +86,7 @@ type Options struct {
 // Server answers the admin API.
 type Server struct {
 	o       Options
-	node    nodeParts
+	node    Parts
 	handler http.Handler
 	peers   *peerhttp.Network
 	chaos   chaosAPI
@@ -107,14 +105,19 @@ type Server struct {
 	addrs map[string]string // what listens where, for Status
 }
 
-// New makes a server that does not listen yet.
-func New(o Options) *Server {
+// NewServer makes a server for the parts of a node. It does not listen yet.
+func NewServer(node Parts, o Options) *Server {
+	s := new(Server)
+	s.init(o, node)
+	return s
+}
+
+func (s *Server) init(o Options, node Parts) {
 	if o.Access == nil {
 		o.Access = &httpauth.Guard{}
 	}
-	s := &Server{o: o, addrs: map[string]string{}}
-	s.node = partsOf(o.Node, s.snapshot)
-	s.peers, s.chaos = s.node.Peers(), chaosAPI{s.node.Chaos()}
+	s.o, s.node, s.addrs = o, node, map[string]string{}
+	s.peers, s.chaos = node.Peers, chaosAPI{node.Chaos}
 	s.state, s.figures = newCollector(s), clusterstate.NewRecorder()
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	if o.Kafka != nil || o.Agent != nil {
@@ -123,7 +126,6 @@ func New(o Options) *Server {
 	s.handler = s.guard(s.routes())
 	s.peers.Serve(s.fleet().forPeers(forPeers(linkAPI{s}.forPeers(o.Schemas.Registry.ForPeers(tierForPeers(o.Tier, s.dlqForPeers(s.handler)))), s.state)), cmp.Or(o.Log, slog.Default()))
 	s.chaos.servePeers(s.checked, cmp.Or(o.Log, slog.Default()))
-	return s
 }
 
 // Announce makes addr part of the node's status, as the address of what.

@@ -26,7 +26,7 @@ func (s *Server) session(w http.ResponseWriter, _ *http.Request) {
 	caller, guard := callerOf(w), s.o.Access
 	out := session{Principal: string(caller.Principal), Role: caller.Role.String(), PasswordLogin: guard.Password != nil, TokenLogin: guard.Token != nil}
 	if caller.Role >= httpauth.Reader {
-		status := s.o.Node.Status()
+		status := s.node.Reporter.Status()
 		out.Node, out.Version, out.AllowChaos = status.Node, status.Version, s.node.AllowsChaos()
 	}
 	answer(w, http.StatusOK, out)

@@ -15,7 +15,7 @@ func (s *Server) clusterThrottle(w http.ResponseWriter, r *http.Request) {
 	if !read(w, r, &t) {
 		return
 	}
-	conclude(w, struct{}{}, s.node.Throttle(r.Context(), t))
+	conclude(w, struct{}{}, s.node.Cluster.Throttle(r.Context(), t))
 }
 
 // Throttle sets the rate of all reassignments, also of those under way.

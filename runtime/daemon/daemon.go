@@ -45,13 +45,14 @@ type Daemon struct {
 	started time.Time
 	out     progress
 
-	node    *node.Node
-	keys    *keyFollower // nil without encryption
-	deploys *deploy.Deployments
-	server  *admin.Server
-	fleet   fleetRole
-	monitor *admin.FlumeMonitor // nil unless flume.monitoring.type needs a port
-	ganglia *ganglia.Reporter   // nil unless it is ganglia
+	node     *node.Node
+	reporter admin.Reporter // the node's, with the daemon's warnings
+	keys     *keyFollower   // nil without encryption
+	deploys  *deploy.Deployments
+	server   *admin.Server
+	fleet    fleetRole
+	monitor  *admin.FlumeMonitor // nil unless flume.monitoring.type needs a port
+	ganglia  *ganglia.Reporter   // nil unless it is ganglia
 
 	zooKeeper *discovery.Registration // nil without KAFKA_ZOOKEEPER_CONNECT
 
@@ -90,7 +91,7 @@ func (d *Daemon) Deployments() *deploy.Deployments { return d.deploys }
 
 // Status returns what GET /api/v1/status does. Its Ready method answers as /readyz.
 func (d *Daemon) Status() admin.Status {
-	status := keyedNode{d.node, d.keys, d.fleet}.Status()
+	status := d.reporter.Status()
 	status.Deployed, status.Addresses = d.deploys.List(), d.server.Addresses()
 	return status
 }
@@ -191,9 +192,12 @@ func open(ctx context.Context, o Options, restart func()) (_ *Daemon, err error)
 	if !d.o.Ephemeral {
 		d.fleet.service = fleet.New(d.node.FleetNode(), d.deploys)
 	}
-	d.server = admin.New(admin.Options{
+	parts := d.node.AdminParts()
+	d.reporter = keyedNode{parts.Reporter, d.keys, d.fleet}
+	parts.Reporter = d.reporter
+	d.server = admin.NewServer(parts, admin.Options{
 		ServerProperties: d.o.Config.ServerProperties,
-		Node:             keyedNode{d.node, d.keys, d.fleet}, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup, Problems: d.node.Problems,
+		Deployments:      d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
 		Diagnostics: debug, Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(), Kafka: d.node.LocalClients(), Taps: d.node.Taps(), Agent: d.node.Agent,
 		PartitionMetrics: c.PartitionMetrics, JMXExporterMetrics: c.JMXExporterMetrics,
 		Tier: d.node.Tiering(), Links: d.node.Links(), Fleet: d.fleet.service, EdgeHost: d.o.Join, Schemas: d.node.Schemas(),

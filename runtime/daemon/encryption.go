@@ -12,7 +12,6 @@ import (
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/runtime/node"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -137,14 +136,14 @@ func (f *keyFollower) stop() {
 
 // keyedNode adds a keyFollower's failure, and those of an edge host, to the node's status.
 type keyedNode struct {
-	*node.Node
+	admin.Reporter
 	keys  *keyFollower // may be nil
 	fleet fleetRole
 }
 
-func (n keyedNode) Status() admin.Status { return n.withWarning(n.Node.Status()) }
+func (n keyedNode) Status() admin.Status { return n.withWarning(n.Reporter.Status()) }
 
-func (n keyedNode) BriefStatus() admin.Status { return n.withWarning(n.Node.BriefStatus()) }
+func (n keyedNode) BriefStatus() admin.Status { return n.withWarning(n.Reporter.BriefStatus()) }
 
 func (n keyedNode) withWarning(s admin.Status) admin.Status {
 	s.Warnings = append(s.Warnings, n.fleet.reasons()...)

@@ -22,6 +22,15 @@ type Node interface {
 	Registry() Registry
 }
 
+// FullRegistry is a Registry with all the optional methods that Deployments use.
+type FullRegistry interface {
+	Registry
+	versionedRegistry
+	supervisor
+	identifier
+	undoer
+}
+
 // Errors that callers tell apart.
 var (
 	ErrNotFound = errors.New("not found")

@@ -11,14 +11,14 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// actorView shows and disturbs the supervision tree for the admin API.
-type actorView struct{ *base }
+// actorView shows and disturbs the supervision tree for the admin API. It has no state.
+type actorView struct{ env *environment }
 
 // ActorTree is the supervision tree.
 func (v actorView) ActorTree() admin.ActorNode {
-	root := admin.ActorNode{Name: v.opt.Config.Name, Path: "", Kind: "node", State: agent.Running, Since: v.started}
+	root := admin.ActorNode{Name: v.env.Config.Name, Path: "", Kind: "node", State: agent.Running, Since: v.env.started}
 	at := map[string]int{}
-	live, ended := v.tree.Snapshot()
+	live, ended := v.env.tree.Snapshot()
 	for _, sum := range ended {
 		root.Ended = append(root.Ended, actorNode(sum))
 	}
@@ -65,30 +65,25 @@ func actorNode(p supervise.Part) admin.ActorNode {
 
 // InspectActor is the part of the tree at path.
 func (v actorView) InspectActor(path string) (admin.ActorNode, error) {
-	var found *admin.ActorNode
-	v.ActorTree().Walk(func(node admin.ActorNode, _ int) {
-		if node.Path == path {
-			found = &node
-		}
-	})
-	if found == nil {
+	found, ok := v.ActorTree().Find(path)
+	if !ok {
 		return admin.ActorNode{}, fmt.Errorf("%w: actor %s", admin.ErrNotFound, path)
 	}
-	return *found, nil
+	return found, nil
 }
 
 // RestartActor starts the actor at path anew, also one that was given up.
 func (v actorView) RestartActor(path string) error {
-	return v.disturb(func() error { return v.tree.Restart(path) })
+	return v.disturb(func() error { return v.env.tree.Restart(path) })
 }
 
 // KillActor makes the actor at path fail; its supervisor heals that.
 func (v actorView) KillActor(path string) error {
-	return v.disturb(func() error { return v.tree.Kill(path, "killed on purpose") })
+	return v.disturb(func() error { return v.env.tree.Kill(path, "killed on purpose") })
 }
 
 func (v actorView) disturb(do func() error) error {
-	if !v.opt.Config.AllowChaos {
+	if !v.env.Config.AllowChaos {
 		return admin.ErrNoChaos
 	}
 	err := do()
@@ -97,6 +92,3 @@ func (v actorView) disturb(do func() error) error {
 	}
 	return err
 }
-
-// AllowsChaos reports whether actors may be killed and restarted over the admin API.
-func (v actorView) AllowsChaos() bool { return v.opt.Config.AllowChaos }

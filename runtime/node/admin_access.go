@@ -20,9 +20,6 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
-// AdminAccess returns the rules for who may use the node's admin API.
-func (sec *nodeSecurity) AdminAccess() *httpauth.Guard { return sec.access }
-
 // CheckAdminAccess finds the mistakes in the admin API's security settings, and reports
 // whether they make it safe on a public address. It creates nothing.
 func CheckAdminAccess(c config.Node) (safeInPublic bool, err error) {
@@ -61,7 +58,7 @@ func newGuard(c config.Node, users sasl.Node) (*httpauth.Guard, error) {
 		return g, nil
 	}
 	listeners := httpSASLProps(c.Kafka)
-	broker := c.Kafka.Listen != "" || c.Kafka.Always || c.Cluster.On()
+	broker := runsBroker(c)
 	if !broker && len(listeners) == 0 && (g.TLS == nil || !asksForCertificates(httpTLSProps(c.Kafka))) {
 		return nil, errors.New("nobody could log in to the admin API, since an agent without a broker stores no users: " +
 			"set --http-tls with --tls-client-auth, or sasl.enabled.mechanisms to PLAIN or OAUTHBEARER in broker-configs")
@@ -171,9 +168,9 @@ func checkToken(ctx context.Context, mechanisms []sasl.Mechanism, token string) 
 	return p, cmp.Or(err, errors.New("the token was refused"))
 }
 
-// secureAdminAPI opens the audit log and sets up the admin API's rules.
+// secureAdminAPI sets up the admin API's rules.
 func (sec *nodeSecurity) secureAdminAPI() (err error) {
-	if sec.access, err = newGuard(sec.opt.Config, sec.sasl); err != nil {
+	if sec.access, err = newGuard(sec.config, sec.sasl); err != nil {
 		return err
 	}
 	if sec.access.TLS != nil {

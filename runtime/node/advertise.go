@@ -71,10 +71,10 @@ func (c *firstContacts) registeredSince(b controller.Broker) bool {
 // addressCheck returns broker.Env.AddressCurrent.
 func (m *membership) addressCheck() func(controller.Broker) bool {
 	reached := m.meeting.firstContacts.registeredSince
-	if m.rehearsal || broker.IsCopy(m.store) {
+	if m.rehearsal || broker.IsCopy(m.env.store) {
 		return reached
 	}
-	restored, _ := m.store.Restored() // the broker reports the error
+	restored, _ := m.env.store.Restored() // the broker reports the error
 	restoredNanos := restored.Incarnation * uint64(time.Microsecond)
 	return func(b controller.Broker) bool { return b.Incarnation >= restoredNanos || reached(b) }
 }

@@ -48,22 +48,22 @@ type agentAccess struct {
 const tunnelActor = "tunnel"
 
 func (ks *kafkaService) newAgentAccess(system *actor.ActorSystem) *agentAccess {
-	a := &agentAccess{kafka: ks, agents: denial.NewAgents(ks.security.authorizer, ks.opt.Log)}
+	a := &agentAccess{kafka: ks, agents: denial.NewAgents(ks.security.authorizer, ks.env.Log)}
 	a.denials.Audit, a.denials.OnAgent = ks.security.audit, a.denied
 	if ks.cluster.meeting == nil {
 		return a
 	}
-	listeners, _ := ks.opt.Config.Kafka.Listeners() // listen reports the error
+	listeners, _ := ks.env.Config.Kafka.Listeners() // listen reports the error
 	a.secured = ks.security.authorizer != nil || slices.ContainsFunc(listeners, func(l config.Listener) bool { return l.Protocol.TLS() || l.Protocol.SASL() })
 	a.tunnel = tunnel.New(tunnel.Options{
-		Node: ks.opt.Config.BrokerID(), Accept: a.accept, Note: a.noted,
+		Node: ks.env.Config.BrokerID(), Accept: a.accept, Note: a.noted,
 		Send: func(to int32, s tunnel.Segment) {
-			if to != ks.opt.Config.BrokerID() { // only the transport copies Data
+			if to != ks.env.Config.BrokerID() { // only the transport copies Data
 				system.Root.Send(actor.NewPID(strconv.Itoa(int(to)), tunnelActor), s)
 			}
 		},
 	})
-	owner := task.Logged(ks.opt.Log, "tunnel")
+	owner := task.Logged(ks.env.Log, "tunnel")
 	_, err := system.Root.SpawnNamed(actor.PropsFromFunc(func(ctx actor.Context) {
 		defer task.Recover(owner) // protoactor would stop it for good after ten panics
 		if s, ok := ctx.Message().(tunnel.Segment); ok {
@@ -181,7 +181,7 @@ type missingNote struct {
 }
 
 // missingACLs are the reasons for health. A sink reports its denial as its own failure.
-func (a *agentAccess) missingACLs(running func(name string) (*agent.Agent, bool)) (reasons []admin.Reason) {
+func (a *agentAccess) missingACLs(running agentFinder) (reasons []admin.Reason) {
 	for _, b := range a.agents.Blocked() {
 		name, _, _ := strings.Cut(strings.TrimPrefix(b.Component, "agent/"), "/")
 		if _, runs := running(name); runs {
@@ -206,9 +206,6 @@ func (a *agentAccess) close(ctx context.Context) {
 	a.unwatch()
 	a.tunnel.Close()
 }
-
-// Peers carries admin API requests between this node and the others.
-func (ks *kafkaService) Peers() *peerhttp.Network { return ks.peers }
 
 func (ks *kafkaService) newPeers() *peerhttp.Network {
 	return peerhttp.New(peerhttp.Options{

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 
@@ -19,11 +20,16 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// agentHost runs the node's agents, and changes them as deployments say.
+// agentHost runs the node's agents, and changes them as deployments say. It owns their taps,
+// dead letters and identities.
+//
+// Only its methods take its locks, changing before mu. An agent starts, changes or is removed only under
+// changing, and none starts once draining is set. mu is never held during a call to an agent.
 type agentHost struct {
-	*base
+	env         *environment
 	cluster     *membership
-	kafka       *kafkaService
+	kafka       insideDialer
+	schemas     *schemaService
 	topics      *topics
 	taps        *tap.Hub
 	deadLetters *dlq.Service
@@ -44,16 +50,22 @@ type agentHost struct {
 	lostByInterrupt error                    // what the interrupted deployment has lost
 }
 
-func newAgentHost(b *base, cluster *membership, ks *kafkaService) *agentHost {
+// insideDialer connects the Kafka clients among the agents to their own cluster.
+type insideDialer interface {
+	insideAddr() string
+	inside(address string) net.Conn
+}
+
+func newAgentHost(env *environment, cluster *membership, topics *topics, schemas *schemaService, kafka insideDialer) *agentHost {
 	h := &agentHost{
-		base: b, cluster: cluster, kafka: ks, topics: &topics{kafka: ks, cluster: cluster, security: ks.security},
+		env: env, cluster: cluster, kafka: kafka, schemas: schemas, topics: topics,
 		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{}, local: map[string]localTopology{},
 	}
 	h.interrupted, h.interrupt = context.WithCancel(context.Background())
 	h.taps = tap.NewHub(h.tappable)
-	h.deadLetters = dlq.New(b.opt.Config.Name, deadletter.NewStore(b.opt.Config.Dir, b.store.Cipher()), h.agent, b.opt.Log)
-	h.identities, h.claimed = agent.OpenIdentities(b.opt.Config.Dir, h.deadLetters.Store(), b.store.Logs()...), map[string]*topologies.Topology{}
-	h.taps.Schemas, h.deadLetters.Schemas = ks.schemas.decoder, ks.schemas.decoder
+	h.deadLetters = dlq.New(env.Config.Name, deadletter.NewStore(env.Config.Dir, env.store.Cipher()), h.agent, env.Log)
+	h.identities, h.claimed = agent.OpenIdentities(env.Config.Dir, h.deadLetters.Store(), env.store.Logs()...), map[string]*topologies.Topology{}
+	h.taps.Schemas, h.deadLetters.Schemas = schemas.decoder, schemas.decoder
 	return h
 }
 
@@ -65,6 +77,12 @@ func (h *agentHost) running() (agents []*agent.Agent, draining bool) {
 		agents = append(agents, h.agents[name])
 	}
 	return agents, h.draining
+}
+
+func (h *agentHost) stopping() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.draining
 }
 
 // topology returns what runs of a topology, or nil, and whether the node is stopping.
@@ -100,12 +118,12 @@ func (h *agentHost) Deploy(ctx context.Context, t *topologies.Topology) (topolog
 func (h *agentHost) deployLocal(ctx context.Context, t *topologies.Topology) (topologies.Plan, error) {
 	plan, err := h.deploy(ctx, t)
 	if err == nil {
-		h.kafka.schemas.backlog.Remove(t.Name)
+		h.schemas.backlog.Remove(t.Name)
 	} else if outage := err; declared.Postpones(ctx, outage) {
 		rest := *t
 		rest.Schemas = nil
 		if plan, err = h.deploy(ctx, &rest); err == nil {
-			h.kafka.schemas.backlog.Add(t, outage)
+			h.schemas.backlog.Add(t, outage)
 		}
 	}
 	if err == nil {
@@ -131,10 +149,7 @@ func (h *agentHost) deploy(ctx context.Context, t *topologies.Topology) (topolog
 	if err != nil {
 		return topologies.Plan{}, err
 	}
-	if err := h.makeTopics(ctx, old, t); err != nil {
-		return topologies.Plan{}, err
-	}
-	if err := h.kafka.schemas.register(ctx, t); err != nil {
+	if err := h.declare(ctx, old, t); err != nil {
 		return topologies.Plan{}, err
 	}
 	if t, err = h.runOrRestore(ctx, old, t, func(string) bool { return true }); err != nil {
@@ -143,7 +158,7 @@ func (h *agentHost) deploy(ctx context.Context, t *topologies.Topology) (topolog
 	h.mu.Lock()
 	h.deployed[t.Name] = t
 	h.mu.Unlock()
-	h.opt.Log.Info("topology deployed", "topology", t.Name, "plan", plan.String())
+	h.env.Log.Info("topology deployed", "topology", t.Name, "plan", plan.String())
 	h.tellAlone(t)
 	return plan, nil
 }
@@ -165,7 +180,7 @@ func (h *agentHost) changeOrRestore(ctx context.Context, old, next *topologies.T
 		return nil
 	}
 	if back := h.change(context.WithoutCancel(ctx), next.Name, next, old); back != nil {
-		h.opt.Log.Error("cannot restore the previous topology", "topology", next.Name, "err", back)
+		h.env.Log.Error("cannot restore the previous topology", "topology", next.Name, "err", back)
 	}
 	return fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 }
@@ -229,17 +244,17 @@ func (h *agentHost) remove(ctx context.Context, name string) {
 
 func (h *agentHost) agentEnv(topology string) agent.Env {
 	return agent.Env{
-		Topology: topology, Store: h.store, Tree: h.tree, Log: h.opt.Log, Dir: h.opt.Config.Dir,
+		Topology: topology, Store: h.env.store, Tree: h.env.tree, Log: h.env.Log, Dir: h.env.Config.Dir,
 		DeadLetters: h.deadLetters.Store(), Identities: h.identities,
-		AllowExec: h.opt.Config.AllowExec, Fatal: h.opt.Fatal, Topics: h.sinkTopics(), Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
-		Taps: h.taps, Schemas: h.kafka.schemas.decoder, Account: h.opt.Account, Lost: h.noteLoss,
+		AllowExec: h.env.Config.AllowExec, Fatal: h.env.Fatal, Topics: h.sinkTopics(), Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
+		Taps: h.taps, Schemas: h.schemas.decoder, Account: h.env.Account, Lost: h.noteLoss,
 		Pauses:  sharedPauses{h.cluster, topology},
 		Lineage: func() lineage.Lineage { return cmp.Or(h.cluster.metadata(), new(controller.Image)).Lineage() },
 	}
 }
 
-// Agent finds a running agent, for the admin API.
-func (h *agentHost) Agent(name string) (*agent.Agent, bool) { return h.agent(name) }
+// An agentFinder returns the agent of a name, if it runs on this node.
+type agentFinder func(name string) (*agent.Agent, bool)
 
 func (h *agentHost) agent(name string) (*agent.Agent, bool) {
 	h.mu.Lock()
@@ -264,7 +279,7 @@ func (h *agentHost) Undeploy(ctx context.Context, name string) error {
 	if _, err := h.runOrRestore(ctx, old, gone, nil); err != nil {
 		return err
 	}
-	h.kafka.schemas.backlog.Remove(name)
+	h.schemas.backlog.Remove(name)
 	h.mu.Lock()
 	delete(h.deployed, name)
 	delete(h.local, name)
@@ -281,20 +296,14 @@ func (h *agentHost) agentDefinitions() (agents []topologies.Agent) {
 	return agents
 }
 
-// Taps samples the events of the node's agents.
-func (h *agentHost) Taps() *tap.Hub { return h.taps }
-
 func (h *agentHost) tappable() []tap.Component {
 	agents, _ := h.running()
 	var list []tap.Component
 	for _, a := range agents {
-		list = append(list, tap.ComponentsOf(h.opt.Config.Name, a.Definition())...)
+		list = append(list, tap.ComponentsOf(h.env.Config.Name, a.Definition())...)
 	}
 	return list
 }
-
-// DeadLetters is the node's dead-letter queues, for the admin API.
-func (h *agentHost) DeadLetters() *dlq.Service { return h.deadLetters }
 
 // deadLetterWarnings names the queues that are full or unreadable. They do not make the node
 // unready; a component that one holds up does.

@@ -57,6 +57,6 @@ func (sec *nodeSecurity) auditStatus() *admin.AuditStatus {
 
 // closeAudit comes last in a stop. A start without a stop before it follows a crash.
 func (sec *nodeSecurity) closeAudit() error {
-	sec.audit.Record(audit.Event{Type: audit.Change, OK: true, Request: "stop", Resource: "Node:" + sec.opt.Config.Name})
+	sec.audit.Record(audit.Event{Type: audit.Change, OK: true, Request: "stop", Resource: "Node:" + sec.config.Name})
 	return sec.audit.Close()
 }

@@ -16,12 +16,12 @@ const markersWait = time.Second
 // Backup writes everything that the node has acknowledged to w, in the format that
 // sluice restore reads. The node serves meanwhile. One backup runs at a time.
 func (n *Node) Backup(ctx context.Context, w io.Writer) error {
-	if b := n.withOthers(); b != nil && b.HasTxns() {
+	if b := n.cluster.withOthers(); b != nil && b.HasTxns() {
 		select {
 		case <-time.After(markersWait):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
-	return backup.Write(w, n.store, n.opt.Config.Dir, backup.Header{Node: n.opt.Config.Name, Version: n.opt.Version})
+	return backup.Write(w, n.env.store, n.env.Config.Dir, backup.Header{Node: n.env.Config.Name, Version: n.env.Version})
 }

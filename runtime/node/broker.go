@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/link"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -37,8 +38,12 @@ const (
 )
 
 // kafkaService starts the broker, and serves Kafka's protocol to clients, agents and other nodes.
+// It owns the listeners, their quotas and memory, the schema registry and the tier.
+//
+// It has no lock. Only startBroker writes served, each time a new value with every server that is
+// open by then, so that a stop closes them after a failed start too.
 type kafkaService struct {
-	*base
+	env      *environment
 	cluster  *membership
 	security *nodeSecurity
 	quotas   *kafka.Quotas
@@ -59,11 +64,13 @@ type kafkaService struct {
 	tokens     tokenService
 }
 
-func newKafkaService(b *base, cluster *membership, sec *nodeSecurity) *kafkaService {
-	ks := &kafkaService{base: b, cluster: cluster, security: sec, quotas: kafka.NewQuotas(), memory: kafka.NewMemory(b.opt.Config.Memory.WithDefaults().Budget)}
+func newKafkaService(env *environment, cluster *membership, sec *nodeSecurity, outside *schema.Client) (_ *kafkaService, err error) {
+	ks := &kafkaService{env: env, cluster: cluster, security: sec, quotas: kafka.NewQuotas(), memory: kafka.NewMemory(env.Config.Memory.WithDefaults().Budget)}
 	ks.peers = ks.newPeers()
-	ks.standbys = link.NewStandbys(link.Env{Broker: cluster.Broker, Peers: ks.peers, Log: b.opt.Log})
-	return ks
+	ks.standbys = link.NewStandbys(link.Env{Broker: cluster.Broker, Peers: ks.peers, Log: env.Log})
+	ks.schemas = newSchemaService(ks, outside)
+	ks.tiering, err = newTiering(ks)
+	return ks, err
 }
 
 // serving is what serves topics on a node. It never changes once it is there.
@@ -79,11 +86,6 @@ type serving struct {
 	needUsers  []string // listeners on which only stored users can log in
 }
 
-// servesTopics says whether the node is to serve topics at all.
-func (ks *kafkaService) servesTopics() bool {
-	return ks.opt.Config.Kafka.Listen != "" || ks.opt.Config.Kafka.Always || ks.opt.Config.Cluster.On()
-}
-
 // startBroker starts what serves topics, and Kafka's port where there is to be
 // one. A node of a cluster waits for the cluster as long as that takes.
 func (ks *kafkaService) startBroker(ctx context.Context) error {
@@ -92,7 +94,7 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ks.agentAccess = ks.newAgentAccess(ks.tree.System())
+	ks.agentAccess = ks.newAgentAccess(ks.env.tree.System())
 	s := &serving{broker: b, inside: kafka.New(ks.serverOptions(b, kafka.Options{Inside: true}))}
 	ks.cluster.broker.Store(b)
 	ks.served.Store(s) // Stop must find it if the rest fails
@@ -105,14 +107,14 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 		return err
 	}
 	ks.cluster.caughtUp.Store(true)
-	kafka.LogLowerLimits(ks.opt.Log, b, ks.memory)
+	kafka.LogLowerLimits(ks.env.Log, b, ks.memory)
 	if err := ks.security.storeInitialUsers(ctx, b.Controller()); err != nil {
 		return err
 	}
-	if err := ks.tokens.start(ks.base, b.Controller()); err != nil {
+	if err := ks.tokens.start(ks.env, b.Controller()); err != nil {
 		return err
 	}
-	if ks.opt.Config.Kafka.Listen != "" {
+	if ks.env.Config.Kafka.Listen != "" {
 		if s, err = ks.listen(ctx, s); err != nil {
 			return err
 		}
@@ -121,7 +123,7 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 	whole.unwatch = ks.watchConfigs(s)
 	ks.served.Store(&whole)
 	for _, w := range ks.accessWarnings() {
-		ks.opt.Log.Warn(w.Reason)
+		ks.env.Log.Warn(w.Reason)
 	}
 	soon, cancel := context.WithTimeout(ctx, leadersMax)
 	defer cancel()
@@ -135,9 +137,9 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 
 // startAlone starts the broker with what is on this node.
 func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) {
-	env := broker.Env{Store: ks.store, Tree: ks.tree, Log: ks.opt.Log, Settings: ks.brokerSettings(), Memory: ks.memory.State(), Tier: ks.tiering.Tier()}
+	env := broker.Env{Store: ks.env.store, Tree: ks.env.tree, Log: ks.env.Log, Settings: ks.brokerSettings(), Memory: ks.memory.State(), Tier: ks.tiering.Tier()}
 	env.Admitted = ks.cluster.caughtUp.Load
-	listeners, _ := ks.opt.Config.Kafka.Listeners() // listen reports the error
+	listeners, _ := ks.env.Config.Kafka.Listeners() // listen reports the error
 	if self := endpointsOf(listeners); self.Port != 0 {
 		env.Endpoints = self
 	}
@@ -147,33 +149,33 @@ func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) 
 		return broker.Start(alone, env)
 	}
 	env.Exchange, env.Peers = ks.cluster.meeting.exchange, ks.cluster.meeting.watchPeers
-	env.Founders, env.Name = ks.opt.Config.Cluster.Founders(), ks.opt.Config.Name
+	env.Founders, env.Name = ks.env.Config.Cluster.Founders(), ks.env.Config.Name
 	env.BrokenLinks = ks.cluster.meeting.transport.BrokenLinks
 	env.ForeignPeers = ks.cluster.foreignPeers
 	env.AddressCurrent = ks.cluster.addressCheck()
 	env.Founded = ks.cluster.meeting.transport.Founded
 	env.Unled = ks.cluster.unled.Store
-	c := ks.opt.Config.Cluster
+	c := ks.env.Config.Cluster
 	env.Others = len(c.Routes) > 0 || c.URL != "" || !strings.HasSuffix(c.Listen, ":0") // others may dial a fixed port
-	env.StoreID, env.Incarnation, env.Sequence = ks.store.ID(), ks.incarnation, ks.store.Sequence
+	env.StoreID, env.Incarnation, env.Sequence = ks.env.store.ID(), ks.env.incarnation, ks.env.store.Sequence
 	return broker.Start(ctx, env)
 }
 
 // brokerSettings are the node's settings as its broker takes them.
 func (ks *kafkaService) brokerSettings() broker.Settings {
-	k := ks.opt.Config.Kafka
+	k := ks.env.Config.Kafka
 	s := broker.Settings{
-		Node: ks.opt.Config.BrokerID(), Rack: k.Rack,
-		Settings:          controller.Settings{NumPartitions: int32(max(k.NumPartitions, 1)), Factor: ks.opt.Config.Factor(), Clamp: k.Clamp},
+		Node: ks.env.Config.BrokerID(), Rack: k.Rack,
+		Settings:          controller.Settings{NumPartitions: int32(max(k.NumPartitions, 1)), Factor: ks.env.Config.Factor(), Clamp: k.Clamp},
 		OffsetsPartitions: int32(max(k.OffsetsPartitions, 1)), TransactionsPartitions: int32(max(k.TransactionsPartitions, 1)),
 	}
-	s.LostAfter, s.ControllerOnly = ks.opt.Config.Cluster.LostAfter, ks.opt.Config.Cluster.ControllerOnly
-	s.NoListener = k.Listen == "" && ks.opt.Config.Cluster.On()
+	s.LostAfter, s.ControllerOnly = ks.env.Config.Cluster.LostAfter, ks.env.Config.Cluster.ControllerOnly
+	s.NoListener = k.Listen == "" && ks.env.Config.Cluster.On()
 	s.Groups = group.Defaults().With(k.Configs)
 	s.Groups.InitialRebalanceDelay = k.RebalanceDelay
 	node := strconv.Itoa(int(s.Node))
 	s.Configs = map[string]string{
-		"broker.id": node, "node.id": node, "broker.rack": k.Rack, "log.dirs": ks.opt.Config.Dir,
+		"broker.id": node, "node.id": node, "broker.rack": k.Rack, "log.dirs": ks.env.Config.Dir,
 		"group.initial.rebalance.delay.ms":     strconv.FormatInt(k.RebalanceDelay.Milliseconds(), 10),
 		"auto.create.topics.enable":            strconv.FormatBool(k.AutoCreateTopics),
 		"num.partitions":                       strconv.Itoa(int(s.NumPartitions)),
@@ -200,7 +202,7 @@ func (ks *kafkaService) brokerSettings() broker.Settings {
 
 // listen opens Kafka's ports and tells the cluster how clients reach them.
 func (ks *kafkaService) listen(ctx context.Context, s *serving) (*serving, error) {
-	k := ks.opt.Config.Kafka
+	k := ks.env.Config.Kafka
 	listeners, err := k.Listeners()
 	if err != nil {
 		return nil, err
@@ -240,6 +242,20 @@ func (ks *kafkaService) listen(ctx context.Context, s *serving) (*serving, error
 	}, nil
 }
 
+// close ends what outlasts the listeners: the servers for agents, and the watchers of the metadata.
+func (ks *kafkaService) close(ctx context.Context) {
+	served := ks.served.Load()
+	if served == nil {
+		return
+	}
+	if served.unwatch != nil {
+		served.unwatch()
+	}
+	ks.tokens.stop()
+	ks.agentAccess.close(ctx)
+	_ = served.inside.Close(ctx) // it fails only by cutting off what took too long
+}
+
 // AdvertisedAddr returns the HOST:PORT that clients of the first Kafka listener are told
 // to connect to, or "" without a listener.
 func (ks *kafkaService) AdvertisedAddr() string {
@@ -251,19 +267,19 @@ func (ks *kafkaService) AdvertisedAddr() string {
 
 // serverOptions are o with what all servers of the node have.
 func (ks *kafkaService) serverOptions(b *broker.Broker, o kafka.Options) kafka.Options {
-	o.Broker, o.Log, o.AutoCreateTopics = b, ks.opt.Log, ks.opt.Config.Kafka.AutoCreateTopics
+	o.Broker, o.Log, o.AutoCreateTopics = b, ks.env.Log, ks.env.Config.Kafka.AutoCreateTopics
 	o.Quotas, o.Authorizer, o.Audit = ks.quotas, ks.security.authorizer, ks.security.audit
 	o.Certificates = ks.security.certs
 	o.Schemas, o.Registry = ks.schemas.decoder, ks.schemas.registry
 	o.Denials, o.Requests = &ks.agentAccess.denials, &ks.requests
-	o.Memory, o.SkipValidation = ks.memory, ks.opt.Config.Kafka.SkipValidation
-	users, _ := newPrivileged(ks.opt.Config) // secureAdminAPI has reported the error
+	o.Memory, o.SkipValidation = ks.memory, ks.env.Config.Kafka.SkipValidation
+	users, _ := newPrivileged(ks.env.Config) // secureAdminAPI has reported the error
 	o.Credentials = &users
-	if kafkas := ks.opt.Config.ServerProperties; kafkas != nil {
+	if kafkas := ks.env.Config.ServerProperties; kafkas != nil {
 		o.ClusterID = kafkas.ClusterID
 	}
 	if !o.Inside {
-		o.Limits = withStaticLimits(o.Limits, ks.opt.Config.Kafka.Configs)
+		o.Limits = withStaticLimits(o.Limits, ks.env.Config.Kafka.Configs)
 	}
 	return o
 }

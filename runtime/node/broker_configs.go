@@ -57,7 +57,7 @@ func (c brokerConfigs) connecting(listener string) kafka.Connecting {
 // while they run.
 func (ks *kafkaService) watchConfigs(s *serving) (unwatch func()) {
 	given := ks.brokerSettings().Configs
-	listeners, _ := ks.opt.Config.Kafka.Listeners() // they are open: one for each of s.kafka
+	listeners, _ := ks.env.Config.Kafka.Listeners() // they are open: one for each of s.kafka
 	return s.broker.Controller().Watch(func(i *controller.Image) {
 		c := brokerConfigs{i, s.broker.Node(), given}
 		on := c.text("auto.create.topics.enable") == "true"
@@ -92,9 +92,9 @@ func withStaticLimits(l kafka.Limits, given map[string]string) kafka.Limits {
 // logNoEffect warns of each config given at start that has no effect. The daemon names
 // those of a server.properties.
 func (ks *kafkaService) logNoEffect() {
-	for _, name := range slices.Sorted(maps.Keys(ks.opt.Config.Kafka.Configs)) {
-		if remark := configs.Broker.Remark(name); remark != "" && ks.opt.Config.ServerProperties.Line(name) == nil {
-			ks.opt.Log.Warn(remark, "setting", "broker-configs")
+	for _, name := range slices.Sorted(maps.Keys(ks.env.Config.Kafka.Configs)) {
+		if remark := configs.Broker.Remark(name); remark != "" && ks.env.Config.ServerProperties.Line(name) == nil {
+			ks.env.Log.Warn(remark, "setting", "broker-configs")
 		}
 	}
 }

@@ -5,32 +5,21 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
-// chaosService injects faults. Without --allow-chaos it has no injectors.
-type chaosService struct {
-	faults *faults.Registry
-	chaos  *faults.Cluster
-}
-
-func newChaosService(b *base, cluster *membership, host *agentHost, slowDisk *faults.SlowDisk) *chaosService {
-	r, allowed := faults.NewRegistry(b.opt.Config.Name, b.opt.Log), b.opt.Config.AllowChaos
+// newChaos returns the faults of the node and of its cluster. Without --allow-chaos they have no injectors.
+func newChaos(env *environment, cluster *membership, running agentFinder, slowDisk *faults.SlowDisk) (*faults.Registry, *faults.Cluster) {
+	r, allowed := faults.NewRegistry(env.Config.Name, env.Log), env.Config.AllowChaos
 	if allowed {
-		registerLocalFaults(r, host, slowDisk)
+		registerLocalFaults(r, env, cluster, running, slowDisk)
 	}
 	c := &faults.Cluster{Local: faults.NewNode(r, allowed)}
 	c.Local.Records = storedRecords(cluster, slowDisk)
 	if cluster.meeting == nil {
 		c.Peers = peerhttp.New(peerhttp.Options{Members: cluster.members})
-		return &chaosService{r, c}
+		return r, c
 	}
-	c.Peers = faults.OutOfBandPeers(b.opt.Config.BrokerID(), cluster.meeting.transport.OutOfBand(), cluster.members)
+	c.Peers = faults.OutOfBandPeers(env.Config.BrokerID(), cluster.meeting.transport.OutOfBand(), cluster.members)
 	if allowed {
 		cluster.meeting.network.Register(r, c.Peers.Find)
 	}
-	return &chaosService{r, c}
+	return r, c
 }
-
-// Faults holds the faults that were injected into this node.
-func (c *chaosService) Faults() *faults.Registry { return c.faults }
-
-// Chaos injects and heals the faults of the node's cluster.
-func (c *chaosService) Chaos() *faults.Cluster { return c.chaos }

@@ -27,20 +27,20 @@ func storeFaults(c config.Node, slow *faults.SlowDisk) persistence.Faults {
 }
 
 // registerLocalFaults installs the fault points of the actors, the disk and the clock.
-func registerLocalFaults(r *faults.Registry, h *agentHost, slowDisk *faults.SlowDisk) {
-	h.tree.EnableFaults()
-	actors := faults.Actors{Tree: h.tree, HasSink: func(agent, sink string) bool {
-		a, ok := h.agent(agent)
+func registerLocalFaults(r *faults.Registry, env *environment, cluster *membership, running agentFinder, slowDisk *faults.SlowDisk) {
+	env.tree.EnableFaults()
+	actors := faults.Actors{Tree: env.tree, HasSink: func(agent, sink string) bool {
+		a, ok := running(agent)
 		return ok && slices.ContainsFunc(a.Definition().Sinks, func(c topologies.Component) bool { return c.Name == sink })
 	}}
 	actors.BeforeSuspend = func(path string) {
 		name, _, _ := strings.Cut(strings.TrimPrefix(path, "agent/"), "/")
-		if a, ok := h.agent(name); ok {
+		if a, ok := running(name); ok {
 			a.Status() // the agent keeps its channels' counts for the time of the fault
 		}
 	}
-	clock := faults.Clock{Points: h.tree.Faults(), Retention: func() (time.Duration, string) {
-		if b := h.cluster.Broker(); b != nil {
+	clock := faults.Clock{Points: env.tree.Faults(), Retention: func() (time.Duration, string) {
+		if b := cluster.Broker(); b != nil {
 			return b.ShortestRetention()
 		}
 		return 0, ""
@@ -50,13 +50,13 @@ func registerLocalFaults(r *faults.Registry, h *agentHost, slowDisk *faults.Slow
 	r.Register(chaos.FailSink, actors.FailSink)
 	r.Register(chaos.SlowDisk, slowDisk.Inject)
 	r.Register(chaos.StallDisk, slowDisk.Stall)
-	r.Register(chaos.CorruptRecord, storedRecords(h.cluster, slowDisk).Corrupt)
-	r.Register(chaos.FillDisk, faults.FillDisk(h.store))
+	r.Register(chaos.CorruptRecord, storedRecords(cluster, slowDisk).Corrupt)
+	r.Register(chaos.FillDisk, faults.FillDisk(env.store))
 	r.Register(chaos.ShiftClock, clock.Shift)
 }
 
 func storedRecords(m *membership, slowDisk *faults.SlowDisk) *faults.Records {
-	return &faults.Records{Store: m.store, Disk: slowDisk, Replica: func(id partition.ID) (partition.Ref, error) {
+	return &faults.Records{Store: m.env.store, Disk: slowDisk, Replica: func(id partition.ID) (partition.Ref, error) {
 		if b := m.Broker(); b != nil {
 			return b.Partition(id)
 		}

@@ -18,21 +18,22 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
-// clusterAdmin shows and changes the cluster for the admin API.
+// clusterAdmin shows and changes the cluster for the admin API. Its state is the metadata.
 type clusterAdmin struct {
-	*base
-	cluster *membership
+	env      *environment
+	cluster  *membership
+	stopping func() bool
 }
 
 // Cluster is what this node knows of all nodes.
 func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 	b, err := ca.cluster.clustered()
 	if err != nil {
-		return admin.ClusterStatus{}, err
+		return admin.ClusterStatus{Stopping: ca.stopping()}, err
 	}
 	image := b.Controller().Image()
 	s := admin.ClusterStatus{
-		ID: image.ClusterID, Asked: ca.opt.Config.Name, Controller: b.ControllerNode(), Headless: ca.cluster.headless(), Epoch: int64(image.Epoch),
+		ID: image.ClusterID, Asked: ca.env.Config.Name, Controller: b.ControllerNode(), Headless: ca.cluster.headless(), Epoch: int64(image.Epoch),
 		Topics: len(image.Topics()), Partitions: image.Partitions(), Leaderless: []string{}, Behind: []string{}, Moves: []admin.Move{},
 		Failed: firstFailed(b.Problems(b.Node())), ThrottleBytesPerSecond: throttleOf(image),
 		Generation: image.Lineage().Current(), Fence: image.Fence(), NoLease: ca.cluster.fencedOff() != "",
@@ -62,7 +63,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 			default:
 				leads[leader]++
 			}
-			if catchingUp(p.Replicas, inSync, b.Node(), ok, time.Since(ca.started), func(node int32) bool { return b.Reachable(image, node) }) {
+			if catchingUp(p.Replicas, inSync, b.Node(), ok, time.Since(ca.env.started), func(node int32) bool { return b.Reachable(image, node) }) {
 				s.CatchingUp = append(s.CatchingUp, id.String())
 			}
 			reason := obstacles.of(p, leader, inSync)
@@ -92,6 +93,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 			UntilRestart: peer.State == controller.Draining && !peer.Remove && !image.Drained(peer.Node),
 		})
 	}
+	s.Stopping = ca.stopping()
 	return s, nil
 }
 
@@ -126,7 +128,7 @@ func (ca clusterAdmin) Drain(ctx context.Context, d admin.DrainNode) error {
 	if err != nil {
 		return err
 	}
-	if d.Node == ca.opt.Config.Name {
+	if d.Node == ca.env.Config.Name {
 		d.Node = strconv.Itoa(int(b.Node())) // a standalone node registers no name
 	}
 	of, err := peer(b.Controller().Image(), d.Node)

@@ -14,17 +14,17 @@ type tokenService struct {
 	cancel  atomic.Pointer[func()]            // nil until then too
 }
 
-func (s *tokenService) start(b *base, metadata controller.Ref) error {
-	config, err := delegation.ReadConfig(b.opt.Config.Kafka.Configs, b.opt.Config.DelegationTokenKeyFile)
+func (s *tokenService) start(env *environment, metadata controller.Ref) error {
+	config, err := delegation.ReadConfig(env.Config.Kafka.Configs, env.Config.DelegationTokenKeyFile)
 	if err != nil {
 		return err
 	}
 	tokens := delegation.New(config, metadata)
 	s.current.Store(tokens)
-	sweeper := tokens.Sweeper(b.opt.Log, b.opt.Config.Kafka.Listen != "")
+	sweeper := tokens.Sweeper(env.Log, env.Config.Kafka.Listen != "")
 	startSweeper := sync.OnceFunc(func() {
-		if err := sweeper.Start(b.tree, nil); err != nil {
-			b.opt.Log.Error("cannot start removing expired delegation tokens; restart the node", "err", err)
+		if err := sweeper.Start(env.tree, nil); err != nil {
+			env.Log.Error("cannot start removing expired delegation tokens; restart the node", "err", err)
 		}
 	})
 	// A node without a key needs the sweeper only once its cluster has tokens.

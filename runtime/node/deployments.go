@@ -23,12 +23,15 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// deployments are what the controller keeps of them, as this node sees it.
+// deployments are what the controller keeps of them, as this node sees it. They have no
+// state, and exist only on a node with a broker.
 type deployments struct {
-	*base
+	env     *environment
 	host    *agentHost
 	cluster *membership
 }
+
+var _ deploy.FullRegistry = deployments{}
 
 // Registry keeps what is deployed over the API; nil where the node serves no
 // topics.
@@ -36,11 +39,11 @@ func (h *agentHost) Registry() admin.Registry {
 	if h.cluster.Broker() == nil {
 		return nil
 	}
-	return deployments{h.base, h, h.cluster}
+	return deployments{h.env, h, h.cluster}
 }
 
 // Supervise puts the deploy reconciler into the node's tree.
-func (d deployments) Supervise(s *service.Service) error { return s.Start(d.tree, nil) }
+func (d deployments) Supervise(s *service.Service) error { return s.Start(d.env.tree, nil) }
 
 func (d deployments) control() controller.Ref { return d.cluster.Broker().Controller() }
 
@@ -58,10 +61,7 @@ func (d deployments) Plan(old, t *topologies.Topology) (topologies.Plan, error) 
 }
 
 func (d deployments) MakeTopics(ctx context.Context, old, t *topologies.Topology) error {
-	if err := d.host.makeTopics(ctx, old, t); err != nil {
-		return err
-	}
-	return d.host.kafka.schemas.register(ctx, t)
+	return d.host.declare(ctx, old, t)
 }
 
 func (d deployments) Commit(ctx context.Context, t *topologies.Topology, text string) (int, error) {
@@ -76,7 +76,7 @@ func (d deployments) commit(ctx context.Context, t *topologies.Topology, text st
 	if err := fleet.Prepare(ctx, d.control(), t, text); err != nil {
 		return 0, err
 	}
-	kept, err := d.store(ctx, controller.Deployment{Name: t.Name, Text: text, By: d.opt.Config.Name, Agents: agents}, 0, ifVersion)
+	kept, err := d.store(ctx, controller.Deployment{Name: t.Name, Text: text, By: d.env.Config.Name, Agents: agents}, 0, ifVersion)
 	if err != nil {
 		return 0, err
 	}
@@ -133,10 +133,10 @@ func (h *agentHost) tellAlone(t *topologies.Topology) {
 		moves := slices.ContainsFunc(a.Channels, func(c topologies.Component) bool {
 			return c.Kind.Has(kinds.NeedsBroker)
 		})
-		if h.cluster.meeting == nil || a.Placed().Node == h.opt.Config.Name || a.Placement.Text == "" && a.Instances.Text == "" && !moves {
+		if h.cluster.meeting == nil || a.Placed().Node == h.env.Config.Name || a.Placement.Text == "" && a.Instances.Text == "" && !moves {
 			continue
 		}
-		h.opt.Log.Warn("placement is ignored for an agent from a command-line file; use sluice deploy to place it in the cluster",
+		h.env.Log.Warn("placement is ignored for an agent from a command-line file; use sluice deploy to place it in the cluster",
 			"agent", a.Name, "placement", cmp.Or(a.Placement.Text, "any"))
 	}
 }
@@ -152,7 +152,7 @@ func (d deployments) Rollback(ctx context.Context, name string, version int) (in
 
 // Undo is Rollback, or Forget for version 0, with mark after the author's name.
 func (d deployments) Undo(ctx context.Context, name string, version int, mark string) (int, error) {
-	kept, err := d.store(ctx, controller.Deployment{Name: name, By: d.opt.Config.Name + mark}, version, 0)
+	kept, err := d.store(ctx, controller.Deployment{Name: name, By: d.env.Config.Name + mark}, version, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -243,7 +243,7 @@ func (d deployments) Watch(fn func()) (stop func()) {
 		return unwatch
 	}
 	end, ended := make(chan struct{}), make(chan struct{})
-	owner := task.Logged(d.opt.Log, "lease watcher")
+	owner := task.Logged(d.env.Log, "lease watcher")
 	task.Go(owner, func() {
 		defer close(ended)
 		task.Retry(end, owner, func() { d.watchLease(end, fn) })
@@ -272,37 +272,41 @@ func (d deployments) watchLease(end <-chan struct{}, fn func()) {
 		if has := d.cluster.leased(); has != had {
 			had = has
 			if has {
-				d.opt.Log.Info("acquired the lease on movable agents", "held", true)
+				d.env.Log.Info("acquired the lease on movable agents", "held", true)
 			} else {
-				d.opt.Log.Warn("lost the lease on movable agents", "held", false, "why", d.cluster.fencedOff())
+				d.env.Log.Warn("lost the lease on movable agents", "held", false, "why", d.cluster.fencedOff())
 			}
 			fn()
 		}
 	}
 }
 
-// Run starts, changes and stops agents of a topology until those named run as t
-// says. What ran before runs again when one of them cannot.
 func (d deployments) Run(ctx context.Context, t *topologies.Topology, agents []string) error {
-	d.host.changing.Lock()
-	defer d.host.changing.Unlock()
-	old, draining := d.host.topology(t.Name)
+	return d.host.runShare(ctx, t, agents)
+}
+
+// runShare starts, changes and stops agents of a topology until those named run as t
+// says. What ran before runs again when one of them cannot.
+func (h *agentHost) runShare(ctx context.Context, t *topologies.Topology, agents []string) error {
+	h.changing.Lock()
+	defer h.changing.Unlock()
+	old, draining := h.topology(t.Name)
 	if draining {
 		return admin.ErrDraining
 	}
-	if !d.cluster.leased() {
+	if !h.cluster.leased() {
 		bounded, cancel := context.WithTimeout(ctx, stopMax)
 		defer cancel()
 		ctx = bounded
 	}
-	ctx, cancel := d.cluster.whileLeased(ctx)
+	ctx, cancel := h.cluster.whileLeased(ctx)
 	defer cancel()
-	here, err := d.host.runOrRestore(ctx, old, t, func(agent string) bool { return slices.Contains(agents, agent) })
+	here, err := h.runOrRestore(ctx, old, t, func(agent string) bool { return slices.Contains(agents, agent) })
 	if err != nil {
 		return err
 	}
-	d.host.runs(here)
-	d.opt.Log.Info("topology applied", "topology", t.Name, "agents here", agents)
+	h.runs(here)
+	h.env.Log.Info("topology applied", "topology", t.Name, "agents here", agents)
 	return nil
 }
 
@@ -318,20 +322,22 @@ func (h *agentHost) runs(here *topologies.Topology) {
 	}
 }
 
-// Yield takes no longer than stopMax, however many agents there are. Under a fence it stops all.
-func (d deployments) Yield(ctx context.Context) (stopped []string) {
-	fenced := d.cluster.fence().Set()
-	if d.cluster.leased() && !fenced {
+func (d deployments) Yield(ctx context.Context) []string { return d.host.yield(ctx) }
+
+// yield takes no longer than stopMax, however many agents there are. Under a fence it stops all.
+func (h *agentHost) yield(ctx context.Context) (stopped []string) {
+	fenced := h.cluster.fence().Set()
+	if h.cluster.leased() && !fenced {
 		return nil
 	}
-	d.host.changing.Lock()
-	defer d.host.changing.Unlock()
+	h.changing.Lock()
+	defer h.changing.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, stopMax)
 	defer cancel()
 	var wait task.Group
 	defer wait.Wait()
-	for _, kept := range d.control().Image().Deployments() {
-		old, draining := d.host.topology(kept.Name)
+	for _, kept := range h.cluster.metadata().Deployments() {
+		old, draining := h.topology(kept.Name)
 		if draining || old == nil {
 			continue
 		}
@@ -342,10 +348,10 @@ func (d deployments) Yield(ctx context.Context) (stopped []string) {
 				here.Agents = append(here.Agents, a)
 				continue
 			}
-			wait.Start(func() { d.host.remove(ctx, a.Name) })
+			wait.Start(func() { h.remove(ctx, a.Name) })
 		}
 		if len(here.Agents) < len(old.Agents) {
-			d.host.runs(&here)
+			h.runs(&here)
 			stopped = append(stopped, kept.Name)
 		}
 	}
@@ -358,7 +364,7 @@ func (m *membership) whileLeased(ctx context.Context) (context.Context, context.
 	if m.meeting == nil || m.Broker() == nil || !m.leased() {
 		return context.WithCancel(ctx)
 	}
-	return while(ctx, m.opt.Log, m.leased)
+	return while(ctx, m.env.Log, m.leased)
 }
 
 // while is ctx until so does not hold any more, which is looked at every leaseEvery.

@@ -30,18 +30,3 @@ func isWithin(path, dir string) bool {
 	rel, err := filepath.Rel(resolve(dir), resolve(path))
 	return err == nil && filepath.IsLocal(rel)
 }
-
-// Cipher returns what encrypts the node's data directory, or nil.
-func (n *Node) Cipher() *encryption.Cipher { return n.store.Cipher() }
-
-// RotateKey makes the data directory depend on the active key of keys alone. Do not call
-// it during or after Stop.
-func (n *Node) RotateKey(keys *encryption.Keyring) error { return n.store.RotateKey(keys) }
-
-// encryptionKey returns the id of the key that the data directory needs, or "".
-func (n *Node) encryptionKey() string {
-	if c := n.Cipher(); c != nil {
-		return c.Wrapped().KeyID
-	}
-	return ""
-}

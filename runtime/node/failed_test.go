@@ -46,7 +46,7 @@ func failAndRestart(t *testing.T, n *node.Node, path string) {
 	if s, err := n.Cluster(); err != nil || !strings.Contains(strings.Join(s.Problems(), "\n"), path) {
 		t.Errorf("cluster health reports %q, %v; want %s named", s.Problems(), err, path)
 	}
-	if got := n.Problems(); !slices.ContainsFunc(got, func(p admin.NodeProblem) bool { return p.NeedsRestart }) {
+	if got := n.AdminParts().Problems(); !slices.ContainsFunc(got, func(p admin.NodeProblem) bool { return p.NeedsRestart }) {
 		t.Errorf("with %s FAILED, none of %+v needs a restart", path, got)
 	}
 	if err := n.RestartActor(path); err != nil {

@@ -23,7 +23,8 @@ import (
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
 
-// topics are those of the node, for its sinks.
+// topics are those of the node, for its sinks. mu guards a block of producer ids, of which
+// none is given out twice.
 type topics struct {
 	kafka    *kafkaService
 	cluster  *membership
@@ -40,7 +41,7 @@ var _ sink.Topics = (*topics)(nil)
 // no topics.
 func (h *agentHost) sinkTopics() sink.Topics {
 	if h.cluster.Broker() == nil {
-		return h.opt.Topics
+		return h.env.Topics
 	}
 	return h.topics
 }
@@ -240,7 +241,7 @@ func (t *topics) make(ctx context.Context, id inprocess.Identity, name string) e
 	if err := t.authorize(id, acl.Create, name); err != nil {
 		return err
 	}
-	partitions := t.cluster.Broker().Controller().Image().Shared("num.partitions", t.kafka.opt.Config.Kafka.NumPartitions)
+	partitions := t.cluster.Broker().Controller().Image().Shared("num.partitions", t.kafka.env.Config.Kafka.NumPartitions)
 	results, err := t.cluster.Broker().Controller().CreateTopics(ctx, []controller.NewTopic{
 		{Name: name, Partitions: int32(partitions), Factor: -1},
 	}, false)

@@ -34,7 +34,7 @@ func (m *membership) foreignCluster(least int) error {
 	if len(names[largest]) < least {
 		return nil
 	}
-	return &wrongDirectory{m.opt.Config.Dir, fmt.Sprintf("belongs to another cluster than %q (cluster %q): point --data at this node's directory "+
+	return &wrongDirectory{m.env.Config.Dir, fmt.Sprintf("belongs to another cluster than %q (cluster %q): point --data at this node's directory "+
 		"of that cluster or at an empty one, or correct --routes or --nats-url. If that cluster was created by mistake, keep this directory and stop those nodes",
 		strings.Join(names[largest], ", "), largest)}
 }
@@ -62,13 +62,13 @@ func (m *membership) startInOwnCluster(ctx context.Context, startBroker func(con
 		}
 		return startBroker(ctx)
 	}
-	if m.opt.Config.Cluster.URL != "" {
+	if m.env.Config.Cluster.URL != "" {
 		if m.awaitNATS(ctx); ctx.Err() != nil {
 			return ctx.Err()
 		}
 		return start(ctx)
 	}
-	ctx, cancel := while(ctx, m.opt.Log, func() bool { return m.foreignCluster(2) == nil })
+	ctx, cancel := while(ctx, m.env.Log, func() bool { return m.foreignCluster(2) == nil })
 	defer cancel()
 	err := start(ctx)
 	if foreign := m.foreignCluster(1); err != nil && foreign != nil {
@@ -81,10 +81,10 @@ func (m *membership) startInOwnCluster(ctx context.Context, startBroker func(con
 // ctx ends. A sole bootstrap voter that lost its directory would otherwise find nobody, and
 // create a second cluster.
 func (m *membership) awaitNATS(ctx context.Context) {
-	if id, err := broker.ClusterOf(m.store); id != "" || err != nil {
+	if id, err := broker.ClusterOf(m.env.store); id != "" || err != nil {
 		return
 	}
-	away, cancel := while(ctx, m.opt.Log, func() bool { return m.meeting.transport.Unreachable() != nil })
+	away, cancel := while(ctx, m.env.Log, func() bool { return m.meeting.transport.Unreachable() != nil })
 	defer cancel()
 	<-away.Done()
 }

@@ -14,16 +14,16 @@ import (
 
 // monitorHealth has the actors checked while no watchdog does that. It is no actor, so that the
 // failure of any actor is reported.
-func (n *Node) monitorHealth() (stop func()) {
+func (r *reporter) monitorHealth() (stop func()) {
 	done := make(chan struct{})
 	report := func(found []supervise.Problem) {
-		if b := n.Broker(); b != nil {
+		if b := r.cluster.Broker(); b != nil {
 			b.ReportActors(found)
 		}
 	}
 	var monitor task.Group
 	monitor.Start(func() {
-		task.Retry(done, task.Logged(n.opt.Log, "health monitor"), func() { n.tree.Monitor(done, report) })
+		task.Retry(done, task.Logged(r.env.Log, "health monitor"), func() { r.env.tree.Monitor(done, report) })
 	})
 	return func() {
 		close(done)
@@ -32,15 +32,15 @@ func (n *Node) monitorHealth() (stop func()) {
 }
 
 // problems are what is wrong with this node.
-func (n *Node) problems() []broker.Problem {
-	if b := n.Broker(); b != nil {
+func (r *reporter) problems() []broker.Problem {
+	if b := r.cluster.Broker(); b != nil {
 		return b.Problems(b.Node())
 	}
-	return append(broker.ActorProblems(n.tree.Problems()), broker.StoreProblems(n.store)...)
+	return append(broker.ActorProblems(r.env.tree.Problems()), broker.StoreProblems(r.env.store)...)
 }
 
-// Problems are those of Status, without a fence. Unlike Status it does not touch the disk.
-func (n *Node) Problems() []admin.NodeProblem { return nodeProblems(n.problems()) }
+// liveness returns the problems of Status, without a fence. Unlike Status it does not touch the disk.
+func (r *reporter) liveness() []admin.NodeProblem { return nodeProblems(r.problems()) }
 
 // nodeProblems takes the problems of one node.
 func nodeProblems(problems []broker.Problem) (list []admin.NodeProblem) {
@@ -56,13 +56,13 @@ func nodeProblems(problems []broker.Problem) (list []admin.NodeProblem) {
 }
 
 // drainWarnings reminds of an operator's drain of this node.
-func (n *Node) drainWarnings() []admin.Reason {
-	b, image := n.Broker(), n.metadata()
+func (r *reporter) drainWarnings() []admin.Reason {
+	b, image := r.cluster.Broker(), r.cluster.metadata()
 	if b == nil || image == nil || !image.Drained(b.Node()) {
 		return nil
 	}
 	me, _ := image.Broker(b.Node())
-	self := admin.ClusterNode{Name: n.opt.Config.Name, Fallback: image.IsFallback(me)}
+	self := admin.ClusterNode{Name: r.env.Config.Name, Fallback: image.IsFallback(me)}
 	return []admin.Reason{{Part: "node", State: agent.Running, Reason: self.DrainWarning()}}
 }
 

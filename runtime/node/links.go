@@ -7,24 +7,19 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmem"
 )
 
-// linkService mirrors the topics of other clusters.
-type linkService struct{ links *link.Service }
-
-func newLinkService(ks *kafkaService) linkService {
+// newLinks returns what mirrors the topics of other clusters.
+func newLinks(ks *kafkaService) *link.Service {
 	memory := linkmem.New(ks.memory.Links())
 	memory.MakeRoom = ks.memory.MakeRoomForLinks
-	return linkService{link.New(link.Env{
-		Broker: ks.cluster.Broker, Clients: ks.LocalClients(), Peers: ks.peers, Store: ks.store, Tree: ks.tree, Log: ks.opt.Log,
+	return link.New(link.Env{
+		Broker: ks.cluster.Broker, Clients: ks.LocalClients(), Peers: ks.peers, Store: ks.env.store, Tree: ks.env.tree, Log: ks.env.Log,
 		Standbys: ks.standbys, CheckStore: ks.tiering.CheckPrimaryGone, Memory: memory,
-	})}
+	})
 }
 
-// Links is for the admin API.
-func (s linkService) Links() *link.Service { return s.links }
-
 // linkWarnings are about what has happened to a link, such as a write to its source after the promotion.
-func (s linkService) linkWarnings() (warnings []admin.Reason) {
-	for _, h := range s.links.Health() {
+func linkWarnings(links *link.Service) (warnings []admin.Reason) {
+	for _, h := range links.Health() {
 		if h.Warning != nil {
 			warnings = append(warnings, admin.Reason{Part: "link/" + h.Link, State: agent.Backoff, Reason: h.Warning.Error()})
 		}

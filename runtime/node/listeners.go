@@ -72,7 +72,7 @@ func (sec *nodeSecurity) listenerOptions(l config.Listener, o kafka.Options) (ka
 	if l.Protocol.SASL() {
 		logins := sec.sasl
 		logins.Tokens = o.Tokens
-		if o.SASL, err = logins.Listener(listenerProps(sec.opt.Config.Kafka, l)); err != nil {
+		if o.SASL, err = logins.Listener(listenerProps(sec.config.Kafka, l)); err != nil {
 			return o, err
 		}
 	}

@@ -18,11 +18,11 @@ import (
 
 // LocalClients returns what makes Kafka clients for the admin API; nil without a broker.
 func (ks *kafkaService) LocalClients() *localclient.Factory {
-	if !ks.servesTopics() {
+	if !runsBroker(ks.env.Config) {
 		return nil
 	}
 	f := &localclient.Factory{Seed: kafka.InsideAddr, Dial: ks.dialAs}
-	f.AnonymousLocal, f.AnonymousRemote = servesAnonymous(ks.opt.Config.Kafka)
+	f.AnonymousLocal, f.AnonymousRemote = servesAnonymous(ks.env.Config.Kafka)
 	return f
 }
 

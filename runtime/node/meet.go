@@ -49,20 +49,20 @@ type meeting struct {
 // meet starts what joins this node to others. It comes before any actor is
 // spawned, as the transport gives the system its address.
 func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Cluster) (*tls.Config, error)) (*meeting, error) {
-	c := m.opt.Config.Cluster
-	was, err := broker.ClusterOf(m.store)
+	c := m.env.Config.Cluster
+	was, err := broker.ClusterOf(m.env.store)
 	if err != nil { // the others may have what it takes to mend that
-		m.opt.Log.Warn("cannot read the cluster id from the store; connecting without it", "err", err)
+		m.env.Log.Warn("cannot read the cluster id from the store; connecting without it", "err", err)
 	}
 	cluster := func() string { return cmp.Or(m.ClusterID(), was) } // from the first hello on
 	o := transport.Options{
-		Node: m.opt.Config.BrokerID(), Name: m.opt.Config.Name, Cluster: cluster, Incarnation: m.incarnation, Store: m.store.ID(), Taken: m.refused,
-		GivenUp: func(node int32, store string) bool { return broker.GivenUp(m.store, node, store) }, System: system, Log: m.opt.Log,
+		Node: m.env.Config.BrokerID(), Name: m.env.Config.Name, Cluster: cluster, Incarnation: m.env.incarnation, Store: m.env.store.ID(), Taken: m.refused,
+		GivenUp: func(node int32, store string) bool { return broker.GivenUp(m.env.store, node, store) }, System: system, Log: m.env.Log,
 		NATS: transport.NATS{Listen: c.Listen, Advertise: c.Advertise, Lines: c.Lines, Routes: c.Routes, URL: c.URL, Credentials: c.Credentials},
 	}
-	o.Registered, o.Copy = m.registeredIncarnation, broker.IsCopy(m.store)
+	o.Registered, o.Copy = m.registeredIncarnation, broker.IsCopy(m.env.store)
 	o.Rehearsal = m.rehearsal
-	o.Addresses, o.Remember, o.Removed = readAddresses(m.opt.Config), m.saveAddresses, m.removed
+	o.Addresses, o.Remember, o.Removed = readAddresses(m.env.Config), m.saveAddresses, m.removed
 	if o.TLS, err = clusterTLS(c); err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Clus
 	case c.KeyFile != "" && c.URL != "":
 		o.NKey = c.KeyFile
 	case c.PasswordOf != "":
-		if o.Key, err = peerKey(m.opt.Config); err != nil {
+		if o.Key, err = peerKey(m.env.Config); err != nil {
 			return nil, err
 		}
 	case c.KeyFile != "":
@@ -82,7 +82,7 @@ func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Clus
 		return nil, err
 	}
 	network := new(faults.Network)
-	if m.opt.Config.AllowChaos {
+	if m.env.Config.AllowChaos {
 		o.Fault = network.Filter
 	}
 	t, err := transport.Start(o)
@@ -90,7 +90,7 @@ func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Clus
 		return nil, err
 	}
 	met := &meeting{
-		transport: t, network: network, exchange: replica.NewExchange(uint64(o.Node), t, m.opt.Log), ticks: make(chan struct{}), ticked: make(chan struct{}),
+		transport: t, network: network, exchange: replica.NewExchange(uint64(o.Node), t, m.env.Log), ticks: make(chan struct{}), ticked: make(chan struct{}),
 	}
 	t.Deliver(func(from uint64, _ replica.Lane, frame []byte) { met.exchange.Receive(from, frame) }, met.exchange.Room)
 	met.unwatch = t.Watch(func(p transport.Peer) {
@@ -101,7 +101,7 @@ func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Clus
 			met.exchange.Down(uint64(p.Node))
 		}
 	})
-	owner := task.Logged(m.opt.Log, "Raft ticker")
+	owner := task.Logged(m.env.Log, "Raft ticker")
 	task.Go(owner, func() {
 		defer close(met.ticked)
 		task.Retry(met.ticks, owner, met.tick)
@@ -115,7 +115,7 @@ func (m *membership) refused(err error) {
 	if errors.Is(err, transport.ErrDuplicateNode) {
 		err = fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 	}
-	m.opt.Fatal(err)
+	m.env.Fatal(err)
 }
 
 func (m *membership) registeredIncarnation(node int32) uint64 {
@@ -130,7 +130,7 @@ func (m *membership) registeredIncarnation(node int32) uint64 {
 // clusterTLS is how this node proves itself to others and they to it.
 func (sec *nodeSecurity) clusterTLS(c config.Cluster) (*tls.Config, error) {
 	if c.KeystoreOf != "" {
-		peers, between, err := peerTLS(sec.opt.Config)
+		peers, between, err := peerTLS(sec.config)
 		if err == nil {
 			sec.certs.Add("cluster", peers)
 		}
@@ -192,12 +192,16 @@ func (m *meeting) watchPeers(fn func(node int32, up bool)) (stop func()) {
 }
 
 // leave ends what joins the node to others.
-func (m *meeting) leave(ctx context.Context) error {
-	close(m.ticks)
-	<-m.ticked
-	m.unwatch()
-	err := m.transport.Close(ctx)
-	m.exchange.Close()
+func (m *membership) leave(ctx context.Context) error {
+	met := m.meeting
+	if met == nil {
+		return nil
+	}
+	close(met.ticks)
+	<-met.ticked
+	met.unwatch()
+	err := met.transport.Close(ctx)
+	met.exchange.Close()
 	return err
 }
 
@@ -236,13 +240,13 @@ func readAddresses(c config.Node) map[int32]string {
 }
 
 func (m *membership) saveAddresses(nodes map[int32]string) {
-	text, err := json.Marshal(storedAddresses{routesHash(m.opt.Config), nodes})
+	text, err := json.Marshal(storedAddresses{routesHash(m.env.Config), nodes})
 	if err == nil {
-		path := filepath.Join(m.opt.Config.Dir, addressesFile)
+		path := filepath.Join(m.env.Config.Dir, addressesFile)
 		err = durable.File{Path: path, Temp: path + ".new"}.Replace(text)
 	}
 	if err != nil {
-		m.opt.Log.Warn("cannot store the addresses of the other nodes; the next start relies on --routes", "err", err)
+		m.env.Log.Warn("cannot store the addresses of the other nodes; the next start relies on --routes", "err", err)
 	}
 }
 

@@ -18,8 +18,11 @@ import (
 
 // membership is the node's place in its cluster: the connections to the other nodes, the broker
 // that holds the metadata, and what keeps the node from serving. A standalone node is a cluster of one.
+//
+// It has no lock: Open sets the plain fields, and only the start writes the atomic ones. The broker is
+// set once and stays, also after Stop. It is set before caughtUp is, and both before waiting becomes nil.
 type membership struct {
-	*base
+	env       *environment
 	meeting   *meeting // nil: the node is alone
 	rehearsal bool     // see broker.IsRehearsal
 	broker    atomic.Pointer[broker.Broker]
@@ -84,8 +87,8 @@ func (m *membership) clustered() (*broker.Broker, error) {
 
 // displayName is nameOf, but knows this node's name: a standalone node registers none.
 func (m *membership) displayName(b controller.Broker) string {
-	if b.Node == m.opt.Config.BrokerID() {
-		return m.opt.Config.Name
+	if b.Node == m.env.Config.BrokerID() {
+		return m.env.Config.Name
 	}
 	return nameOf(b)
 }
@@ -114,7 +117,7 @@ func (m *membership) waitsFor() string {
 	if obstacle := m.headless(); obstacle != "" {
 		return obstacle
 	}
-	here, ids := []string{m.opt.Config.Name}, []int32{m.opt.Config.BrokerID()}
+	here, ids := []string{m.env.Config.Name}, []int32{m.env.Config.BrokerID()}
 	for _, p := range m.meeting.transport.Peers() {
 		if p.Up {
 			here, ids = append(here, p.Name), append(ids, p.Node)
@@ -122,8 +125,8 @@ func (m *membership) waitsFor() string {
 	}
 	slices.Sort(here)
 	with := strings.Join(here, ", ")
-	founders := m.opt.Config.Cluster.Bootstrap
-	switch missing := slices.ContainsFunc(m.opt.Config.Cluster.Founders(), func(id int32) bool { return !slices.Contains(ids, id) }); {
+	founders := m.env.Config.Cluster.Bootstrap
+	switch missing := slices.ContainsFunc(m.env.Config.Cluster.Founders(), func(id int32) bool { return !slices.Contains(ids, id) }); {
 	case missing:
 		return fmt.Sprintf("waiting for a quorum of %s; connected: %s", strings.Join(founders, ", "), with)
 	case (len(founders) > 0 || m.unled.Load()) && m.controllerOverdue():
@@ -132,7 +135,7 @@ func (m *membership) waitsFor() string {
 	case len(founders) > 0:
 		return "waiting for a controller election; connected: " + with
 	}
-	at := cmp.Or(strings.Join(routeAddresses(m.opt.Config.Cluster), ", "), "--nats-url")
+	at := cmp.Or(strings.Join(routeAddresses(m.env.Config.Cluster), ", "), "--nats-url")
 	return "waiting to join a cluster; connected: " + with + ". Start its nodes at " + at + ", or check their addresses and keys"
 }
 
@@ -142,7 +145,7 @@ const headlessAfter = 15 * time.Second
 
 // controllerOverdue does not count the wait for peers, during which there can be no election.
 func (m *membership) controllerOverdue() bool {
-	return time.Since(m.started)-time.Duration(m.gatedFor.Load()) >= headlessAfter
+	return time.Since(m.env.started)-time.Duration(m.gatedFor.Load()) >= headlessAfter
 }
 
 // headless says why nobody leads the metadata where it takes an operator to change that;
@@ -190,7 +193,7 @@ func (m *membership) leased() bool { return m.meeting == nil || m.Broker().Contr
 
 // members are the nodes in the metadata, and this one even before it has registered.
 func (m *membership) members() []peerhttp.Member {
-	self := peerhttp.Member{ID: m.opt.Config.BrokerID(), Name: m.opt.Config.Name, Self: true, Up: true}
+	self := peerhttp.Member{ID: m.env.Config.BrokerID(), Name: m.env.Config.Name, Self: true, Up: true}
 	b := m.Broker()
 	if b == nil || m.meeting == nil {
 		return []peerhttp.Member{self}

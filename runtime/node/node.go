@@ -24,6 +24,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/faults"
+	"github.com/sluicehq/sluice/runtime/internal/link"
 )
 
 // Options are what a node needs besides its settings.
@@ -44,28 +45,28 @@ type Options struct {
 	OnDisconnect func()
 }
 
-// Node runs agents over one store. It consists of services, which Open joins and Stop ends.
-// Each has its own state and locks, and refers only to services above it in this list.
+// Node runs agents over one store. It only joins, starts and stops its parts: it has no lock, no
+// field changes after Open, and a part refers only to those above it in this list.
 type Node struct {
-	*base
-	*membership
-	*nodeSecurity
-	*kafkaService
-	*agentHost
-	*chaosService
-	clusterAdmin
-	actorView
-	linkService
-
-	scrub      *scrubService
-	background background
+	env          *environment
+	cluster      *membership
+	security     *nodeSecurity
+	kafka        *kafkaService
+	agents       *agentHost
+	faults       *faults.Registry
+	chaos        *faults.Cluster
+	links        *link.Service
+	clusterAdmin clusterAdmin
+	actors       actorView
+	reporter     *reporter
+	background   background
 	// forClients run for as long as clients are served.
 	forClients background
 }
 
-// base is what all services share. It does not change after Open.
-type base struct {
-	opt     Options
+// environment is the settings and resources that the parts share. It does not change after Open.
+type environment struct {
+	Options
 	store   *persistence.Store
 	tree    *supervise.Tree
 	started time.Time
@@ -129,42 +130,60 @@ func Open(o Options) (*Node, error) {
 	)
 	shrinkRegistry(system)
 	started := time.Now()
-	b := &base{opt: o, store: store, started: started, incarnation: nextIncarnation(store, started, o.Log)}
-	cluster := &membership{base: b, rehearsal: broker.IsRehearsal(store)}
-	n := &Node{base: b, membership: cluster, clusterAdmin: clusterAdmin{b, cluster}, actorView: actorView{b}, scrub: &scrubService{base: b}}
-	n.nodeSecurity = newSecurity(b, aclConfig, cluster)
-	if err = n.secureAdminAPI(); err == nil && o.Config.Cluster.On() {
-		n.meeting, err = n.meet(system, n.clusterTLS)
+	env := &environment{Options: o, store: store, started: started, incarnation: nextIncarnation(store, started, o.Log)}
+	cluster := &membership{env: env, rehearsal: broker.IsRehearsal(store)}
+	sec := newSecurity(o.Config, o.Log, aclConfig, cluster)
+	abort := func(err error) (*Node, error) {
+		sec.certs.Close()
+		return nil, errors.Join(err, cluster.leave(context.Background()), store.Close())
 	}
-	if err == nil {
-		b.tree = supervise.NewTree(system, o.Log)
-		n.kafkaService = newKafkaService(b, cluster, n.nodeSecurity)
-		n.schemas = newSchemaService(n.kafkaService, outside)
-		n.agentHost = newAgentHost(b, cluster, n.kafkaService)
-		n.chaosService = newChaosService(b, cluster, n.agentHost, slowDisk)
-		n.tiering, err = newTiering(n.kafkaService)
-		n.linkService = newLinkService(n.kafkaService)
+	if err := sec.secureAdminAPI(); err != nil {
+		return abort(err)
 	}
-	if err == nil {
-		n.audit, err = openAudit(o, b.tree)
-	}
-	if err != nil {
-		n.certs.Close()
-		if n.meeting != nil {
-			err = errors.Join(err, n.meeting.leave(context.Background()))
+	if o.Config.Cluster.On() {
+		if cluster.meeting, err = cluster.meet(system, sec.clusterTLS); err != nil {
+			return abort(err)
 		}
-		return nil, errors.Join(err, store.Close())
 	}
-	n.access.Audit = n.audit
-	n.forClients.services = []startFunc{n.startTier, n.schemas.start}
-	n.background.services = []startFunc{n.monitorHealth, n.followFence, n.startAfterRestore, n.scrub.start, n.tiering.StartScrub, n.links.Start}
-	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {
-		store.EnableZeroCopy()
+	env.tree = supervise.NewTree(system, o.Log)
+	kafka, err := newKafkaService(env, cluster, sec, outside)
+	if err != nil {
+		return abort(err)
 	}
-	if n.servesTopics() {
-		n.waiting.Store(new("the node is starting"))
+	n := assemble(env, cluster, sec, kafka, slowDisk)
+	if sec.audit, err = openAudit(o, env.tree); err != nil {
+		return abort(err)
+	}
+	sec.access.Audit = sec.audit
+	if runsBroker(o.Config) {
+		cluster.waiting.Store(new("the node is starting"))
+		if !o.Config.Kafka.NoZeroCopy {
+			store.EnableZeroCopy()
+		}
 	}
 	return n, nil
+}
+
+// assemble adds the parts that cannot fail to open.
+func assemble(env *environment, cluster *membership, sec *nodeSecurity, kafka *kafkaService, slowDisk *faults.SlowDisk) *Node {
+	n := &Node{env: env, cluster: cluster, security: sec, kafka: kafka, actors: actorView{env}}
+	n.agents = newAgentHost(env, cluster, &topics{kafka: kafka, cluster: cluster, security: sec}, kafka.schemas, kafka)
+	n.faults, n.chaos = newChaos(env, cluster, n.agents.agent, slowDisk)
+	n.links = newLinks(kafka)
+	n.clusterAdmin = clusterAdmin{env: env, cluster: cluster, stopping: n.agents.stopping}
+	scrub := &scrubService{env: env}
+	n.reporter = &reporter{env: env, cluster: cluster, security: sec, kafka: kafka, agents: n.agents, faults: n.chaos.Local, links: n.links, scrub: scrub}
+	n.forClients.services = []startFunc{kafka.startTier, kafka.schemas.start}
+	n.background.services = []startFunc{n.reporter.monitorHealth, n.agents.followFence, kafka.startAfterRestore, scrub.start, kafka.tiering.StartScrub, n.links.Start}
+	return n
+}
+
+// AdminParts returns the parts that the admin API shows and steers.
+func (n *Node) AdminParts() admin.Parts {
+	return admin.Parts{
+		Reporter: n.reporter, Problems: n.reporter.liveness, Actors: n.actors, AllowsChaos: n.AllowsChaos,
+		Cluster: n.clusterAdmin, Broker: n.cluster.Broker, DeadLetters: n.DeadLetters, Peers: n.kafka.peers, Chaos: n.chaos,
+	}
 }
 
 var incarnationKey = persistence.NodeKey("incarnation")
@@ -189,15 +208,15 @@ func nextIncarnation(store *persistence.Store, now time.Time, log *slog.Logger) 
 // Serve starts what serves topics, and returns when it does. A node of a cluster
 // waits for as many others as are needed, until ctx ends; Status says for whom.
 func (n *Node) Serve(ctx context.Context) error {
-	if n.servesTopics() {
-		if err := n.standbys.Start(ctx, func() error { return n.startInOwnCluster(ctx, n.startBroker) }); err != nil {
+	if runsBroker(n.env.Config) {
+		if err := n.kafka.standbys.Start(ctx, func() error { return n.cluster.startInOwnCluster(ctx, n.kafka.startBroker) }); err != nil {
 			return err
 		}
 	}
-	n.waiting.Store(nil)
+	n.cluster.waiting.Store(nil)
 	n.forClients.start()
 	n.background.start()
-	n.recordOwner()
+	n.cluster.recordOwner()
 	return nil
 }
 

@@ -170,7 +170,7 @@ func runsBroker(c config.Node) bool { return c.Kafka.Listen != "" || c.Kafka.Alw
 // recordOwner brings the owner file up to date with the metadata of a serving node.
 func (m *membership) recordOwner() {
 	if b := m.Broker(); b != nil && m.waiting.Load() == nil {
-		c := m.opt.Config
-		owner{Name: c.Name, ID: b.Node(), Standalone: !c.Cluster.On()}.in(b.Controller().Image()).save(c.Dir, false, m.opt.Log)
+		c := m.env.Config
+		owner{Name: c.Name, ID: b.Node(), Standalone: !c.Cluster.On()}.in(b.Controller().Image()).save(c.Dir, false, m.env.Log)
 	}
 }

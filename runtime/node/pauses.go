@@ -53,12 +53,12 @@ func (s sharedPauses) Save(agent string, value []byte) error {
 	ctx, cancel := context.WithTimeout(context.Background(), savePausesMax)
 	defer cancel()
 	// The agent cannot stop meanwhile, and has to when the lease ends.
-	ctx, stop := while(ctx, s.cluster.opt.Log, s.cluster.leased)
+	ctx, stop := while(ctx, s.cluster.env.Log, s.cluster.leased)
 	defer stop()
 	for _, a := range instances {
 		err := s.cluster.Broker().Controller().SetPauses(ctx, a, string(value))
 		if errors.Is(err, kerr.InvalidRequest) {
-			s.cluster.opt.Log.Warn("the controller runs an older release: this pause or resume holds only on this node", "agent", agent)
+			s.cluster.env.Log.Warn("the controller runs an older release: this pause or resume holds only on this node", "agent", agent)
 		} else if err != nil {
 			return err
 		}

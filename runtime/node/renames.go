@@ -29,7 +29,7 @@ func (h *agentHost) busy(topology string) (states []string) {
 func (h *agentHost) claim(t *topologies.Topology) (agent.Identified, error) {
 	identified, err := h.identities.Claim(t, h.busy(t.Name))
 	if errors.Is(err, agent.ErrNotRecorded) {
-		h.opt.Log.Warn("cannot record the components of a topology", "topology", t.Name, "err", err)
+		h.env.Log.Warn("cannot record the components of a topology", "topology", t.Name, "err", err)
 		err = nil
 	}
 	return identified, err
@@ -42,7 +42,7 @@ func (h *agentHost) runOrRestore(ctx context.Context, old, t *topologies.Topolog
 		return nil, err
 	}
 	for _, part := range slices.Sorted(maps.Keys(identified.Warnings)) {
-		h.opt.Log.Warn("unclear rename", "component", part, "why", identified.Warnings[part])
+		h.env.Log.Warn("unclear rename", "component", part, "why", identified.Warnings[part])
 	}
 	next := *identified.Topology
 	next.Agents = slices.DeleteFunc(slices.Clone(next.Agents), func(a topologies.Agent) bool { return !here(a.Name) })
@@ -71,7 +71,7 @@ func (h *agentHost) releaseRenamed(ctx context.Context, old, next *topologies.To
 		_, nameStays := next.Agent(a.Name)
 		switch {
 		case heir >= 0 && next.Agents[heir].Name != a.Name:
-			h.opt.Log.Info("agent renamed", "agent", next.Agents[heir].Name, "from", a.Name)
+			h.env.Log.Info("agent renamed", "agent", next.Agents[heir].Name, "from", a.Name)
 			running.Handover(ctx)
 			h.noteLoss(running.LeftBehind())
 			h.mu.Lock()

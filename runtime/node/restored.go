@@ -33,9 +33,9 @@ func (ks *kafkaService) startAfterRestore() (stop func()) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
-	work.Go(task.Guard(task.Logged(ks.opt.Log, "check for hanging transactions"), func() {
+	work.Go(task.Guard(task.Logged(ks.env.Log, "check for hanging transactions"), func() {
 		if err := ks.checkTransactions(ctx); err != nil && !errors.Is(err, context.Canceled) {
-			ks.opt.Log.Warn("cannot check for hanging transactions after the restore or repair; the next start tries again", "err", err)
+			ks.env.Log.Warn("cannot check for hanging transactions after the restore or repair; the next start tries again", "err", err)
 		}
 	}))
 	return func() {
@@ -45,9 +45,9 @@ func (ks *kafkaService) startAfterRestore() (stop func()) {
 }
 
 func (ks *kafkaService) checkTransactions(ctx context.Context) error {
-	restored, restoredErr := ks.store.Restored()
-	checked, _, checkedErr := ks.store.Get(transactionsCheckedKey)
-	_, repaired, repairedErr := ks.store.Get(persistence.UncheckedTransactionsKey())
+	restored, restoredErr := ks.env.store.Restored()
+	checked, _, checkedErr := ks.env.store.Get(transactionsCheckedKey)
+	_, repaired, repairedErr := ks.env.store.Get(persistence.UncheckedTransactionsKey())
 	if err := errors.Join(restoredErr, checkedErr, repairedErr); err != nil {
 		return err
 	}
@@ -67,10 +67,10 @@ func (ks *kafkaService) checkTransactions(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
-	if err := backup.AbortHangingTransactions(ctx, kadm.NewClient(client), transactionsCheckEvery, ks.opt.Log); err != nil {
+	if err := backup.AbortHangingTransactions(ctx, kadm.NewClient(client), transactionsCheckEvery, ks.env.Log); err != nil {
 		return err
 	}
-	return ks.store.Do(&persistence.Write{
+	return ks.env.store.Do(&persistence.Write{
 		Sets:    []persistence.KV{{Key: transactionsCheckedKey, Value: incarnation}},
 		Deletes: [][]byte{persistence.UncheckedTransactionsKey()},
 	})

@@ -56,9 +56,9 @@ func allInitialUsers(c config.Node, stored *controller.Image) ([]controller.User
 
 // storeInitialUsers adds the initial users to a cluster that has never taken any in.
 func (sec *nodeSecurity) storeInitialUsers(ctx context.Context, ref controller.Ref) error {
-	log := sec.opt.Log.With("file", cmp.Or(sec.opt.Config.InitialUsers, "KAFKA_CLIENT_USERS"))
+	log := sec.log.With("file", cmp.Or(sec.config.InitialUsers, "KAFKA_CLIENT_USERS"))
 	image := ref.Image()
-	users, err := allInitialUsers(sec.opt.Config, image)
+	users, err := allInitialUsers(sec.config, image)
 	if len(users) == 0 {
 		return err
 	}
@@ -69,7 +69,7 @@ func (sec *nodeSecurity) storeInitialUsers(ctx context.Context, ref controller.R
 	limited, cancel := context.WithTimeout(ctx, initialUsersTimeout)
 	defer cancel()
 	results, err := ref.AlterUsers(limited, controller.AlterUsers{Users: users, Seed: rand.Text(), DecoyKey: rand.Text()})
-	if err != nil && ctx.Err() == nil && sec.opt.Config.Cluster.On() {
+	if err != nil && ctx.Err() == nil && sec.config.Cluster.On() {
 		// Refusing to start would stall a rolling upgrade whose controller is of an earlier release.
 		log.Error("cannot store the initial users; the next node that starts with the file tries again", "err", err)
 		return nil
@@ -82,7 +82,7 @@ func (sec *nodeSecurity) storeInitialUsers(ctx context.Context, ref controller.R
 	}
 	log.Info("the cluster has taken in its initial users", "users", len(users))
 	image = ref.Image()
-	users, err = allInitialUsers(sec.opt.Config, image)
+	users, err = allInitialUsers(sec.config, image)
 	logIgnoredUsers(log, image, users) // those that existed, or another node's file won
 	return err
 }
@@ -110,7 +110,7 @@ func logIgnoredUsers(log *slog.Logger, image *controller.Image, users []controll
 
 // loginCounts returns nil unless a listener has SASL.
 func (sec *nodeSecurity) loginCounts() *admin.Logins {
-	listeners, _ := sec.opt.Config.Kafka.Listeners() // Check has reported the error
+	listeners, _ := sec.config.Kafka.Listeners() // Check has reported the error
 	for _, l := range listeners {
 		if s := sec.sasl.Stats; l.Protocol.SASL() {
 			return &admin.Logins{

@@ -46,16 +46,11 @@ func outsideRegistry(o Options) (*schema.Client, error) {
 
 func newSchemaService(ks *kafkaService, outside *schema.Client) *schemaService {
 	r := hosted.New(hosted.Options{
-		Enabled: ks.opt.Config.Registry != "", Outside: outside, Broker: ks.cluster.Broker, Kafka: ks.LocalClients(), Peers: ks.peers,
-		Store: ks.store, Tree: ks.tree, Authorizer: ks.security.authorizer, Access: ks.security.access, Log: ks.opt.Log,
+		Enabled: ks.env.Config.Registry != "", Outside: outside, Broker: ks.cluster.Broker, Kafka: ks.LocalClients(), Peers: ks.peers,
+		Store: ks.env.store, Tree: ks.env.tree, Authorizer: ks.security.authorizer, Access: ks.security.access, Log: ks.env.Log,
 	})
 	client := r.Client(hosted.Node)
-	return &schemaService{r, client, schema.NewDecoderIn(ks.memory.State().Schemas, client, formats.Parse), declared.NewBacklog(client, ks.opt.Log), outside != nil}
-}
-
-// Schemas returns the node's schema registry and its decoder, for the admin API.
-func (ks *kafkaService) Schemas() admin.Schemas {
-	return admin.Schemas{Registry: ks.schemas.registry, Decoder: ks.schemas.decoder}
+	return &schemaService{r, client, schema.NewDecoderIn(ks.memory.State().Schemas, client, formats.Parse), declared.NewBacklog(client, ks.env.Log), outside != nil}
 }
 
 func (s *schemaService) warnings() (warnings []admin.Reason) {

@@ -7,18 +7,18 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/scrub"
 )
 
-// scrubService verifies the stored data in the background.
+// scrubService verifies the stored data in the background. Only start sets running, once.
 type scrubService struct {
-	*base
+	env     *environment
 	running atomic.Pointer[scrub.Scrubber] // nil while there is none
 }
 
 func (s *scrubService) start() (stop func()) {
-	c := s.opt.Config.Scrub.WithDefaults()
+	c := s.env.Config.Scrub.WithDefaults()
 	if c.Interval <= 0 {
 		return nil
 	}
-	s.running.Store(scrub.Start(scrub.Options{Store: s.store, Log: s.opt.Log, Tree: s.tree, Interval: c.Interval, Rate: c.Rate}))
+	s.running.Store(scrub.Start(scrub.Options{Store: s.env.store, Log: s.env.Log, Tree: s.env.tree, Interval: c.Interval, Rate: c.Rate}))
 	return s.running.Load().Stop
 }
 

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"log/slog"
+
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
@@ -13,8 +15,10 @@ import (
 )
 
 // nodeSecurity is who may connect to the node, what they may do, and the record of it.
+// It needs no lock, since no field changes after Open. Users and ACLs are read from the metadata.
 type nodeSecurity struct {
-	*base
+	config     config.Node
+	log        *slog.Logger
 	certs      *certs.Watcher
 	sasl       sasl.Node
 	authorizer *acl.Authorizer // nil without authorizer.class.name
@@ -22,23 +26,17 @@ type nodeSecurity struct {
 	audit      *audit.Log // may be nil
 }
 
-func newSecurity(b *base, acls acl.Config, cluster *membership) *nodeSecurity {
-	sec := &nodeSecurity{base: b, certs: certs.NewWatcher(b.opt.Log), sasl: newSASL(cluster.currentMetadata, b.opt.Log)}
+func newSecurity(c config.Node, log *slog.Logger, acls acl.Config, cluster *membership) *nodeSecurity {
+	sec := &nodeSecurity{config: c, log: log, certs: certs.NewWatcher(log), sasl: newSASL(cluster.currentMetadata, log)}
 	if acls.Enabled {
 		sec.authorizer = acl.New(acls, cluster.metadata)
 	}
 	return sec
 }
 
-// Authorizer returns what checks requests against the ACLs; nil if nothing does.
-func (sec *nodeSecurity) Authorizer() *acl.Authorizer { return sec.authorizer }
-
-// Certificates returns what reloads the node's certificates when their files change.
-func (sec *nodeSecurity) Certificates() *certs.Watcher { return sec.certs }
-
 // listenerTLS loads the certificates of l, and has them watched.
 func (sec *nodeSecurity) listenerTLS(l config.Listener) (*kafka.TLS, error) {
-	server, err := certs.NewServer(listenerProps(sec.opt.Config.Kafka, l), l.Protocol)
+	server, err := certs.NewServer(listenerProps(sec.config.Kafka, l), l.Protocol)
 	if err != nil {
 		return nil, err
 	}

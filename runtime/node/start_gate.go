@@ -53,22 +53,22 @@ func (g startGate) step(v peerView) (waits bool, why string) {
 }
 
 func (m *membership) startGate() startGate {
-	c := m.opt.Config
-	g := startGate{voters: broker.VotersOfCopy(m.store, c.BrokerID())}
-	restored, _ := m.store.Restored() // the broker reports the error
+	c := m.env.Config
+	g := startGate{voters: broker.VotersOfCopy(m.env.store, c.BrokerID())}
+	restored, _ := m.env.store.Restored() // the broker reports the error
 	g.restored = restored.Adopting
-	if len(m.store.RaftLogs()) == 0 {
+	if len(m.env.store.RaftLogs()) == 0 {
 		g.bootstrap = newBootstrapGate(c.Cluster)
 	}
 	if len(g.voters) == 1 && (c.Cluster.Expect == 1 || m.rehearsal) {
-		image, _, err := broker.StoredMetadata(m.store)
+		image, _, err := broker.StoredMetadata(m.env.store)
 		g.alone = err == nil && len(image.Brokers) == 1
 	}
 	return g
 }
 
 func (m *membership) peerView(since time.Time) peerView {
-	v := peerView{waited: time.Since(since), connected: []int32{m.opt.Config.BrokerID()}, started: m.meeting.exchange.PeerStarted()}
+	v := peerView{waited: time.Since(since), connected: []int32{m.env.Config.BrokerID()}, started: m.meeting.exchange.PeerStarted()}
 	for _, p := range m.meeting.transport.Peers() {
 		if p.Up {
 			v.connected = append(v.connected, p.Node)
@@ -85,7 +85,7 @@ func (m *membership) awaitPeers(ctx context.Context) error {
 	gate, since := m.startGate(), time.Now()
 	defer m.gated.Store(nil)
 	logged := ""
-	waiting, done := while(ctx, m.opt.Log, func() bool {
+	waiting, done := while(ctx, m.env.Log, func() bool {
 		v := m.peerView(since)
 		m.gatedFor.Store(int64(v.waited))
 		waits, why := gate.step(v)
@@ -96,14 +96,14 @@ func (m *membership) awaitPeers(ctx context.Context) error {
 		m.gated.Store(&why)
 		if v.waited >= peersWait && why != logged {
 			logged = why
-			m.opt.Log.Warn("waiting for other nodes", "why", why)
+			m.env.Log.Warn("waiting for other nodes", "why", why)
 		}
 		return waits
 	})
 	defer done()
 	<-waiting.Done()
 	if ctx.Err() == nil && gate.alone && !m.peerView(since).founded {
-		return broker.Vouch(m.store, false)
+		return broker.Vouch(m.env.store, false)
 	}
 	return ctx.Err()
 }

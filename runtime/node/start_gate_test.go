@@ -30,7 +30,7 @@ func TestACopiedDirectoryWaitsForNodesThatMayBeAhead(t *testing.T) {
 
 func TestALongWaitForPeersMakesNoControllerOverdue(t *testing.T) {
 	for waited, want := range map[time.Duration]bool{0: true, time.Hour: false} {
-		m := &membership{base: &base{started: time.Now().Add(-time.Hour)}}
+		m := &membership{env: &environment{started: time.Now().Add(-time.Hour)}}
 		m.gatedFor.Store(int64(waited))
 		if got := m.controllerOverdue(); got != want {
 			t.Errorf("an hour after the start, of which it waited %v for peers: overdue is %v", waited, got)

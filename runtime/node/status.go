@@ -9,70 +9,85 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/internal/faults"
+	"github.com/sluicehq/sluice/runtime/internal/link"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
+// reporter reads the other parts for the status, the health and the metrics. It has no state,
+// and works from Open on: before the node has a broker, and while it stops.
+type reporter struct {
+	env      *environment
+	cluster  *membership
+	security *nodeSecurity
+	kafka    *kafkaService
+	agents   *agentHost
+	faults   *faults.Node
+	links    *link.Service
+	scrub    *scrubService
+}
+
+// Broker is nil while the node has none.
+func (r *reporter) Broker() *broker.Broker { return r.cluster.Broker() }
+
 // Details is what the cluster's overview needs of this node besides its Status.
-func (n *Node) Details() admin.NodeDetails {
-	d := admin.NodeDetails{AllowChaos: n.opt.Config.AllowChaos, OwnCluster: n.ownCluster, Agents: n.agentDefinitions()}
-	if figures, err := n.store.Figures(); err == nil { // Status logs the error
+func (r *reporter) Details() admin.NodeDetails {
+	d := admin.NodeDetails{AllowChaos: r.env.Config.AllowChaos, OwnCluster: r.agents.ownCluster, Agents: r.agents.agentDefinitions()}
+	if figures, err := r.env.store.Figures(); err == nil { // Status logs the error
 		d.VolumeBytes = figures.Total
 	}
 	return d
 }
 
-// Cluster is what this node knows of all nodes.
-func (n *Node) Cluster() (admin.ClusterStatus, error) {
-	s, err := n.clusterAdmin.Cluster()
-	_, s.Stopping = n.running()
-	return s, err
-}
-
 // Status is how the node is now.
-func (n *Node) Status() admin.Status { return n.statusWith(n.kafkaStatus(true)) }
+func (r *reporter) Status() admin.Status { return r.statusWith(r.kafka.kafkaStatus(true)) }
 
 // BriefStatus is Status without topics and partitions, which are most of its cost.
-func (n *Node) BriefStatus() admin.Status { return n.statusWith(n.kafkaStatus(false)) }
+func (r *reporter) BriefStatus() admin.Status { return r.statusWith(r.kafka.kafkaStatus(false)) }
 
-func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
-	agents, draining := n.running()
+func (r *reporter) statusWith(kafka *admin.KafkaStatus) admin.Status {
+	agents, draining := r.agents.running()
 	s := admin.Status{
-		Node: n.opt.Config.Name, Version: n.opt.Version, PID: os.Getpid(), Dir: n.opt.Config.Dir,
-		Started: n.started, Draining: draining, Insecure: n.opt.Config.InsecurePublic,
+		Node: r.env.Config.Name, Version: r.env.Version, PID: os.Getpid(), Dir: r.env.Config.Dir,
+		Started: r.env.started, Draining: draining, Insecure: r.env.Config.InsecurePublic,
 	}
 	for _, a := range agents {
 		st := a.Status()
 		s.Agents = append(s.Agents, st)
 		s.Ledger.Add(st.Ledger)
 	}
-	s.Store.Writable, s.Store.EncryptionKey = true, n.encryptionKey()
-	if err := n.store.Writable(); err != nil {
+	if c := r.env.store.Cipher(); c != nil {
+		s.Store.EncryptionKey = c.Wrapped().KeyID
+	}
+	s.Store.Writable = true
+	if err := r.env.store.Writable(); err != nil {
 		s.Store.Writable, s.Store.Reason = false, err.Error()
 	}
-	for _, d := range n.store.Doubts() {
+	for _, d := range r.env.store.Doubts() {
 		s.Store.InDoubt = append(s.Store.InDoubt, d.String())
 	}
-	figures, err := n.store.Figures()
+	figures, err := r.env.store.Figures()
 	if err != nil {
-		n.opt.Log.Warn("cannot read the store's size", "err", err)
+		r.env.Log.Warn("cannot read the store's size", "err", err)
 	}
 	s.Store.FreeBytes, s.Store.Badger = figures.Free, admin.Badger(figures.Badger)
 	s.Store.Packing = admin.Packing(figures.Packing)
-	s.Waiting, s.Fenced = n.waitsFor(), n.fencedOff()
-	problems := n.problems()
+	s.Waiting, s.Fenced = r.cluster.waitsFor(), r.cluster.fencedOff()
+	problems := r.problems()
 	s.Problems, s.Failed = nodeProblems(problems), firstFailed(problems)
-	s.Kafka, s.Audit = kafka, n.auditStatus()
+	s.Kafka, s.Audit = kafka, r.security.auditStatus()
 	if s.Kafka != nil {
-		s.Kafka.MissingACLs = n.agentAccess.missingACLs(n.agent)
+		s.Kafka.MissingACLs = r.kafka.agentAccess.missingACLs(r.agents.agent)
 	}
-	s.DeadLetterQueues = n.deadLetters.Queues()
-	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), n.heldPartitions(), n.tierWarnings(), n.linkWarnings(), deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents, n.identities))
-	s.Warnings = append(s.Warnings, n.standbyWarnings()...)
-	s.Warnings = append(s.Warnings, n.schemas.warnings()...)
-	s.Warnings = append(s.Warnings, n.notResumed()...)
-	s.Warnings = append(s.Warnings, n.drainWarnings()...)
-	n.reportFence(&s)
+	s.DeadLetterQueues = r.agents.deadLetters.Queues()
+	s.Warnings = slices.Concat(
+		faultWarnings(r.faults), r.kafka.accessWarnings(), r.cluster.heldPartitions(), r.kafka.tierWarnings(), linkWarnings(r.links),
+		deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents, r.agents.identities),
+		r.kafka.standbyWarnings(), r.kafka.schemas.warnings(), r.agents.notResumed(), r.drainWarnings(),
+	)
+	r.cluster.reportFence(&s)
 	return s
 }
 
@@ -99,7 +114,7 @@ func (ks *kafkaService) accessWarnings() (warnings []admin.Reason) {
 		}
 	}
 	if image.HasUsers() {
-		if !hasUsers(ks.opt.Config) {
+		if !hasUsers(ks.env.Config) {
 			warn("users are stored, but this node asks nobody to log in; restart it with its security settings or a SASL listener, or remove the users with sluice user delete")
 		}
 		return warnings

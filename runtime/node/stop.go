@@ -15,22 +15,23 @@ import (
 func (n *Node) Stop(ctx context.Context) error {
 	n.faults.Close() // a paused actor could not stop, nor a failing sink drain
 	var tier shutdown.Tier
-	if n.tiering != nil {
-		tier = n.tiering
+	if n.kafka.tiering != nil {
+		tier = n.kafka.tiering
 	}
 	stopped, done := context.WithCancel(context.Background())
 	defer done()
-	shutdown.Run(ctx, n.opt.Log, &stopSteps{node: n, stopped: stopped}, tier)
-	n.recordOwner()
-	if b := n.Broker(); b != nil {
+	steps := &stopSteps{
+		env: n.env, cluster: n.cluster, certs: n.security.certs, kafka: n.kafka, agents: n.agents,
+		background: &n.background, forClients: &n.forClients, stopped: stopped,
+	}
+	shutdown.Run(ctx, n.env.Log, steps, tier)
+	n.cluster.recordOwner()
+	if b := n.cluster.Broker(); b != nil {
 		b.Stop()
 	}
-	var closed error
-	if n.meeting != nil {
-		closed = n.meeting.leave(context.WithoutCancel(ctx))
-	}
-	n.tree.System().Shutdown()
-	return errors.Join(closed, n.store.Close(), n.closeAudit())
+	closed := n.cluster.leave(context.WithoutCancel(ctx))
+	n.env.tree.System().Shutdown()
+	return errors.Join(closed, n.env.store.Close(), n.security.closeAudit())
 }
 
 // LeftBehind says which events Stop has lost with memory channels, or left staged for S3.
@@ -67,7 +68,7 @@ func (m *membership) handOver(ctx context.Context) {
 	defer cancel()
 	defer context.AfterFunc(b.WhileConnected(), cancel)() // without a majority nobody is elected
 	if left, err := b.HandOver(ctx); err != nil {
-		m.opt.Log.Warn("could not transfer all leadership before stopping", "partitions", left, "err", err)
+		m.env.Log.Warn("could not transfer all leadership before stopping", "partitions", left, "err", err)
 	}
 }
 
@@ -86,6 +87,6 @@ func (m *membership) release(ctx context.Context, running *sync.Map) {
 		return runs
 	})
 	if err != nil {
-		m.opt.Log.Warn("cannot release this node's agents; other nodes take them over when its lease expires", "err", err)
+		m.env.Log.Warn("cannot release this node's agents; other nodes take them over when its lease expires", "err", err)
 	}
 }

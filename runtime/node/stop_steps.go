@@ -7,12 +7,18 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/shutdown"
 )
 
 // stopSteps is a node as shutdown.Node. A step that is late runs beside those after it.
 type stopSteps struct {
-	node *Node
+	env                    *environment
+	cluster                *membership
+	certs                  *certs.Watcher
+	kafka                  *kafkaService
+	agents                 *agentHost
+	background, forClients *background
 	// running has the agents that have not stopped, by name.
 	running sync.Map
 	// stopped ends with the stop. Deployments wait until then, and fail.
@@ -20,42 +26,41 @@ type stopSteps struct {
 }
 
 func (s *stopSteps) RefuseChanges(ctx context.Context) {
-	context.AfterFunc(ctx, task.Guard(s.owner(), s.node.interrupt))
-	unlock := s.node.refuseChanges()
+	context.AfterFunc(ctx, task.Guard(s.owner(), s.agents.interrupt))
+	unlock := s.agents.refuseChanges()
 	context.AfterFunc(s.stopped, task.Guard(s.owner(), unlock))
 }
 
-func (s *stopSteps) owner() task.Owner { return task.Logged(s.node.opt.Log, "shutdown") }
+func (s *stopSteps) owner() task.Owner { return task.Logged(s.env.Log, "shutdown") }
 
-func (s *stopSteps) HandOver(ctx context.Context) { s.node.handOver(ctx) }
+func (s *stopSteps) HandOver(ctx context.Context) { s.cluster.handOver(ctx) }
 
 func (s *stopSteps) StopBackground() {
-	s.node.background.stop()
-	s.node.certs.Close()
+	s.background.stop()
+	s.certs.Close()
 }
 
 // DrainAgents releases each agent when it has stopped, as one sink that cannot deliver uses up all of ctx.
 func (s *stopSteps) DrainAgents(ctx, grace context.Context) {
-	n := s.node
-	agents, _ := n.running()
+	agents, _ := s.agents.running()
 	for _, a := range agents {
 		s.running.Store(a.Name(), a)
 	}
-	shutdown.Start(n.opt.Log, "stop the jobs on dead letters", n.deadLetters.Close).Wait(grace)
-	b := n.withOthers()
+	shutdown.Start(s.env.Log, "stop the jobs on dead letters", s.agents.deadLetters.Close).Wait(grace)
+	b := s.cluster.withOthers()
 	alone := b == nil || !b.HasSuccessor()
 	var wait task.Group
-	wait.Start(func() { n.release(grace, &s.running) })
+	wait.Start(func() { s.cluster.release(grace, &s.running) })
 	for _, a := range agents {
 		wait.Start(func() {
 			serving := a.Drain(ctx, grace, alone)
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				n.opt.Log.Warn("the sinks have used up their part of --drain; events in durable channels stay on disk", "agent", a.Name())
+				s.env.Log.Warn("the sinks have used up their part of --drain; events in durable channels stay on disk", "agent", a.Name())
 			}
 			if !serving {
 				a.Stop(ctx)
 				s.running.Delete(a.Name())
-				n.release(grace, &s.running)
+				s.cluster.release(grace, &s.running)
 			}
 		})
 	}
@@ -72,11 +77,11 @@ func (s *stopSteps) StopAgents(ctx context.Context) {
 
 func (s *stopSteps) CloseClients(ctx context.Context) {
 	var wait task.Group
-	wait.Start(s.node.forClients.stop) // the registry must acknowledge nothing after the last restore point
-	if others := s.node.opt.OnDisconnect; others != nil {
+	wait.Start(s.forClients.stop) // the registry must acknowledge nothing after the last restore point
+	if others := s.env.OnDisconnect; others != nil {
 		wait.Start(others)
 	}
-	if served := s.node.served.Load(); served != nil {
+	if served := s.kafka.served.Load(); served != nil {
 		for _, server := range served.kafka {
 			wait.Start(func() { _ = server.Close(ctx) }) // it fails only by cutting off what took too long
 		}
@@ -84,15 +89,4 @@ func (s *stopSteps) CloseClients(ctx context.Context) {
 	wait.Wait()
 }
 
-func (s *stopSteps) CloseServices(ctx context.Context) {
-	served := s.node.served.Load()
-	if served == nil {
-		return
-	}
-	if served.unwatch != nil {
-		served.unwatch()
-	}
-	s.node.tokens.stop()
-	s.node.agentAccess.close(ctx)
-	_ = served.inside.Close(ctx) // as above
-}
+func (s *stopSteps) CloseServices(ctx context.Context) { s.kafka.close(ctx) }

@@ -45,7 +45,7 @@ func (h *agentHost) suspend(ctx context.Context, t *topologies.Topology) {
 	}
 	h.runs(&topologies.Topology{Name: t.Name})
 	h.setLocal(localTopology{Topology: t, suspended: true})
-	h.opt.Log.Warn("topology does not run while the cluster is fenced", "topology", t.Name, "why", h.cluster.fence().Why)
+	h.env.Log.Warn("topology does not run while the cluster is fenced", "topology", t.Name, "why", h.cluster.fence().Why)
 }
 
 // applyFence suspends or resumes the local topologies, and reports whether one failed to start.
@@ -53,9 +53,8 @@ func (h *agentHost) applyFence(ctx context.Context) (failed bool) {
 	h.changing.Lock()
 	defer h.changing.Unlock()
 	for _, t := range maps.Clone(h.local) {
-		_, draining := h.topology(t.Name)
 		switch fenced := h.cluster.fence().Set(); {
-		case draining || fenced == t.suspended:
+		case h.stopping() || fenced == t.suspended:
 		case fenced:
 			h.suspend(ctx, t.Topology)
 		default:
@@ -86,7 +85,7 @@ func (h *agentHost) followFence() (stop func()) {
 		}
 	})
 	ctx, cancel := context.WithCancel(context.Background())
-	task.Keep(ctx.Done(), task.Logged(h.opt.Log, "fence watcher"), func() {
+	task.Keep(ctx.Done(), task.Logged(h.env.Log, "fence watcher"), func() {
 		for ctx.Err() == nil {
 			var retry <-chan time.Time
 			if h.applyFence(ctx) {

@@ -48,8 +48,8 @@ func checkTier(c config.Node) error {
 
 // newTiering returns nil for a node without a tier.
 func newTiering(ks *kafkaService) (*tiering.Service, error) {
-	c := ks.opt.Config
-	if c.Tier.URL == "" || !ks.servesTopics() {
+	c := ks.env.Config
+	if c.Tier.URL == "" || !runsBroker(ks.env.Config) {
 		return nil, nil
 	}
 	store, err := openTierStore(c.Tier)
@@ -58,16 +58,13 @@ func newTiering(ks *kafkaService) (*tiering.Service, error) {
 	}
 	budget := c.Memory.WithDefaults().Budget
 	return tiering.New(tiering.Options{
-		Options:  tiered.Options{Store: store, Log: ks.opt.Log, CacheBytes: max(budget/8, 16<<20), Compress: c.Tier.Compress},
+		Options:  tiered.Options{Store: store, Log: ks.env.Log, CacheBytes: max(budget/8, 16<<20), Compress: c.Tier.Compress},
 		Interval: max(period.TierUpload.Of(cmp.Or(c.Tier.Interval, period.TierUpload.Default)), time.Second), UploadBytes: max(budget/4, 4<<20),
 		URL: c.Tier.URL, Backup: c.Tier.Backup, Grace: period.BackupGrace.Of(c.Tier.BackupGrace), GraceOmitted: c.Tier.BackupGraceOmitted, Dir: c.Dir, Mount: mountID(c.Dir), Peers: ks.peers,
 		ScrubInterval: c.Tier.ScrubInterval, ScrubRate: c.Scrub.WithDefaults().Rate,
-		Disk: ks.store, Tree: ks.tree, Broker: ks.cluster.Broker, Client: ks.LocalClients().ForNode, Keys: ks.opt.keys,
+		Disk: ks.env.store, Tree: ks.env.tree, Broker: ks.cluster.Broker, Client: ks.LocalClients().ForNode, Keys: ks.env.keys,
 	}), nil
 }
-
-// Tiering returns the node's tiered storage, or nil.
-func (ks *kafkaService) Tiering() *tiering.Service { return ks.tiering }
 
 func (ks *kafkaService) tierWarnings() (reasons []admin.Reason) {
 	var warnings []string

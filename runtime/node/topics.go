@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
@@ -29,7 +30,7 @@ func (h *agentHost) plan(ctx context.Context, old, t *topologies.Topology) (topo
 		return topologies.Plan{}, err
 	}
 	h.tellHeld(p)
-	if err := h.kafka.schemas.plan(ctx, p, t); err != nil {
+	if err := h.schemas.plan(ctx, p, t); err != nil {
 		return topologies.Plan{}, err
 	}
 	if len(t.Topics) == 0 {
@@ -118,13 +119,21 @@ func configOps(wanted *topologies.Topic, is *controller.Topic, old *topologies.T
 // topicsMax is how long a deployment waits until its topics have leaders.
 const topicsMax = 30 * time.Second
 
+// declare makes the topics of t, and registers its schemas.
+func (h *agentHost) declare(ctx context.Context, old, t *topologies.Topology) error {
+	if err := makeTopics(ctx, h.cluster.Broker(), old, t); err != nil {
+		return err
+	}
+	return h.schemas.register(ctx, t)
+}
+
 // makeTopics makes the topics of t and changes those that are there. What the
 // controller would refuse of any it refuses before one is made.
-func (h *agentHost) makeTopics(ctx context.Context, old, t *topologies.Topology) error {
+func makeTopics(ctx context.Context, b *broker.Broker, old, t *topologies.Topology) error {
 	if len(t.Topics) == 0 {
 		return nil
 	}
-	control := h.cluster.Broker().Controller()
+	control := b.Controller()
 	image := control.Image()
 	var fresh []controller.NewTopic
 	var grown []controller.MorePartitions
@@ -163,7 +172,7 @@ func (h *agentHost) makeTopics(ctx context.Context, old, t *topologies.Topology)
 		defer cancel()
 		ctx = bounded
 	}
-	return h.cluster.Broker().AwaitLeaders(ctx, names...)
+	return b.AwaitLeaders(ctx, names...)
 }
 
 // done is the first error of results.

@@ -11,15 +11,15 @@ import (
 )
 
 // Traffic is what the node exchanges with clients and with other nodes.
-func (n *Node) Traffic(ctx context.Context) (t admin.Traffic) {
-	t.Logins, t.Scrub = n.loginCounts(), n.scrub.status(n.tiering.ScrubStats())
-	t.Tier = n.tiering.Status()
-	t.Memory, t.TLS = n.memoryUse(), n.tlsStatus()
-	if s := n.served.Load(); s != nil {
+func (r *reporter) Traffic(ctx context.Context) (t admin.Traffic) {
+	t.Logins, t.Scrub = r.security.loginCounts(), r.scrub.status(r.kafka.tiering.ScrubStats())
+	t.Tier = r.kafka.tiering.Status()
+	t.Memory, t.TLS = r.kafka.memoryUse(), r.security.tlsStatus()
+	if s := r.kafka.served.Load(); s != nil {
 		t.Requests = requestTimes(s.kafka)
-		t.Broker = brokerSnapshot(s, &n.requests)
-		if n.authorizer != nil {
-			t.Denials = new(n.agentAccess.denials.Count())
+		t.Broker = brokerSnapshot(s, &r.kafka.requests)
+		if r.security.authorizer != nil {
+			t.Denials = new(r.kafka.agentAccess.denials.Count())
 		}
 		t.Compaction = new(s.broker.CompactionStats())
 		t.Shares = s.broker.Share().ArchiveStats()
@@ -32,9 +32,9 @@ func (n *Node) Traffic(ctx context.Context) (t admin.Traffic) {
 			t.Lags = append(t.Lags, lag)
 		}
 	}
-	if n.meeting != nil {
-		f := n.meeting.transport.Figures()
-		t.Peers, t.Refused = n.peerTraffic(f.Peers), map[string]uint64{}
+	if r.cluster.meeting != nil {
+		f := r.cluster.meeting.transport.Figures()
+		t.Peers, t.Refused = r.cluster.peerTraffic(f.Peers), map[string]uint64{}
 		for reason, count := range f.Refused {
 			t.Refused[transport.Reason(reason).String()] = count
 		}
@@ -93,7 +93,7 @@ func (m *membership) peerTraffic(figures []transport.PeerFigures) (all []admin.P
 func (ks *kafkaService) memoryUse() *admin.MemoryUse {
 	stats := ks.memory.Stats()
 	use := &admin.MemoryUse{Pools: map[string]admin.MemoryPool{}, Spills: stats.Spills, Evictions: stats.Evictions, InvalidBatches: stats.InvalidBatches}
-	use.FetchedBytes, use.ZeroCopyBytes, use.VerifiedBytes = stats.FetchedBytes, stats.ZeroCopyBytes, ks.store.VerifiedBytes()
+	use.FetchedBytes, use.ZeroCopyBytes, use.VerifiedBytes = stats.FetchedBytes, stats.ZeroCopyBytes, ks.env.store.VerifiedBytes()
 	for name, p := range stats.Pools {
 		use.Pools[name] = admin.MemoryPool{Limit: p.Limit, Used: p.Used, Waiting: p.Waiting, Waits: p.Waits, Refusals: p.Refusals}
 	}

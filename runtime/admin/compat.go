@@ -11,9 +11,9 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
-// FullNode is all that the server asks of a node; runtime/node implements it. Any other Node
-// is served as a cluster of one, without a broker, dead letters, faults or throttling, except
-// for the parts that it has. A new service is a field of Options, not a method here.
+// FullNode is a Node with all the optional methods that [New] looks for; runtime/node implements it.
+// Any other Node is served as a cluster of one, without a broker, dead letters, faults or throttling,
+// except for the methods that it has. It gets no new ones.
 type FullNode interface {
 	Node
 	peerHost
@@ -34,32 +34,32 @@ type (
 	throttler      interface {
 		Throttle(context.Context, Throttle) error
 	}
-	// detailer is what the overview needs.
-	detailer interface {
-		brokerHost
-		BriefStatus() Status
-		Details() NodeDetails
-	}
 )
 
-// nodeParts is what a FullNode has beyond Node. No field is nil.
-type nodeParts struct {
-	peerHost
-	chaosHost
-	chaosPolicy
-	deadLetterHost
-	brokerHost
-	throttler
-	details detailer
+// New is [NewServer] for a program that has o.Node in one piece. It finds the parts by type
+// assertions, so sluice itself does not use it.
+func New(o Options) *Server {
+	s := new(Server)
+	n, basic := o.Node, basicNode{o.Node, s.snapshot}
+	whole := completedNode{n, partOr[detailer](n, basic), partOr[throttler](n, basic)}
+	s.init(o, Parts{
+		Reporter:    whole,
+		Problems:    func() []NodeProblem { return nil },
+		Actors:      n,
+		AllowsChaos: partOr[chaosPolicy](n, basic).AllowsChaos,
+		Cluster:     whole,
+		Broker:      partOr[brokerHost](n, basic).Broker,
+		DeadLetters: partOr[deadLetterHost](n, basic).DeadLetters,
+		Peers:       partOr[peerHost](n, basic).Peers(),
+		Chaos:       partOr[chaosHost](n, basic).Chaos(),
+	})
+	return s
 }
 
-// partsOf takes from basicNode the parts that n lacks.
-func partsOf(n Node, status func() Status) nodeParts {
-	basic := basicNode{n, status}
-	return nodeParts{
-		partOr[peerHost](n, basic), partOr[chaosHost](n, basic), partOr[chaosPolicy](n, basic), partOr[deadLetterHost](n, basic),
-		partOr[brokerHost](n, basic), partOr[throttler](n, basic), partOr[detailer](n, basic),
-	}
+type completedNode struct {
+	Node
+	detailer
+	throttler
 }
 
 func partOr[Part any](n Node, fallback Part) Part {
