@@ -7,14 +7,24 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/sluicehq/sluice/persistence/internal/logindex"
-	"github.com/sluicehq/sluice/persistence/segment"
+	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
+	"github.com/sluicehq/sluice/persistence/internal/index"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/space"
+	"github.com/sluicehq/sluice/persistence/internal/tender"
+	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
 // catalogue is the set of logs: it creates, finds and deletes them.
 type catalogue struct {
-	*logEnv
-	witness *witness
+	opt     *Options
+	kv      *badgerdb.DB
+	queue   *writeQueue
+	witness *witness.Witness
+	tender  *tender.Tender
+	// attach makes the value for a log that is, or will be, on disk.
+	attach func(gid uint32, r layout.Registration) (*Log, error)
 
 	// openMu: one log is opened or deleted at a time. The policy and the state prefixes of
 	// a log change only under it.
@@ -51,11 +61,11 @@ func (c *catalogue) OpenLog(name string, o LogOptions) (*Log, error) {
 	if x.err != nil {
 		return nil, x.err
 	}
-	state := o.statePrefixes(l.gid)
-	if l.flush == o.Flush && slices.EqualFunc(l.state, state, bytes.Equal) {
+	state := o.statePrefixes(l.index.GID)
+	if l.appends.flush == o.Flush && slices.EqualFunc(l.appends.state, state, bytes.Equal) {
 		return l, nil
 	}
-	if err := c.queue.change(l, registration{name: name, flush: o.Flush, state: state}); err != nil {
+	if err := c.queue.change(l, layout.Registration{Name: name, Flush: o.Flush, State: state}); err != nil {
 		return nil, fmt.Errorf("open log %s: %w", name, err)
 	}
 	return l, nil
@@ -69,12 +79,12 @@ func (c *catalogue) DeleteLog(name string) error {
 	if l == nil {
 		return nil
 	}
-	if err := c.queue.flushLazy(); err != nil {
+	if err := c.queue.FlushLazy(); err != nil {
 		return err
 	}
 	c.queue.refuse(l)
-	r := registration{name: name, flush: Always, deleted: true}
-	if err := c.queue.Do(&Write{Sets: []KV{{registryKey(l.gid), r.encode()}}, after: l}); err != nil {
+	r := layout.Registration{Name: name, Flush: Always, Deleted: true}
+	if err := c.queue.Do(&Write{Sets: []KV{{Key: keys.Registry(l.index.GID), Value: r.Encode()}}, after: l}); err != nil {
 		return err
 	}
 	c.remove(l)
@@ -84,35 +94,58 @@ func (c *catalogue) DeleteLog(name string) error {
 // newLog makes the log, a channel's with its first segment, so that its name
 // survives even the loss of Badger. A node has thousands of partitions, and most
 // are idle: theirs begins when it is needed, and the witness notes their names.
-func (c *catalogue) newLog(gid uint32, r registration, begin bool) (*Log, error) {
+func (c *catalogue) newLog(gid uint32, r layout.Registration, begin bool) (*Log, error) {
 	l, err := c.attach(gid, r)
 	if err != nil {
 		return l, err
 	}
 	if !begin {
-		return l, c.witness.name(gid, r.name)
+		return l, c.witness.Name(gid, r.Name)
 	}
-	if err := l.segs.Begin(); err != nil {
+	if err := l.index.Segs.Begin(); err != nil {
 		return nil, err
 	}
-	return l, l.segs.Sync()
+	return l, l.index.Segs.Sync()
 }
 
-// attach makes the value for a log that is, or will be, on disk.
-func (c *catalogue) attach(gid uint32, r registration) (*Log, error) {
-	l := &Log{logEnv: c.logEnv, name: r.name, gid: gid, flush: r.flush, state: r.state}
-	l.raft.Store(isRaft(gid, r.state))
-	segs, err := segment.Open(c.dir.files, c.dir.segmentDir(), gid, segment.Options{
-		Bytes:  c.opt.SegmentBytes,
-		Faults: c.opt.Faults,
-		Log:    c.opt.Log,
-		State:  l.stateFrame,
-		Cipher: c.dir.cipher,
-	})
-	if l.segs = segs; err == nil {
-		l.packs.segs, err = l.openRuns(packFolder(segs.Folder()), logindex.PackSegments)
+// Attach implements recovery.Catalogue.
+func (c *catalogue) Attach(gid uint32, r layout.Registration, load func(*index.Log) error) error {
+	l, err := c.attach(gid, r)
+	if err == nil {
+		err = load(l.index)
 	}
-	return l, err
+	if err == nil {
+		c.add(l)
+	}
+	return err
+}
+
+// Index implements recovery.Catalogue.
+func (c *catalogue) Index(gid uint32) *index.Log {
+	if l := c.byGID(gid); l != nil {
+		return l.index
+	}
+	return nil
+}
+
+// Indexes implements recovery.Catalogue.
+func (c *catalogue) Indexes() []*index.Log {
+	return partsOf(c, func(l *Log) *index.Log { return l.index })
+}
+
+// partsOf returns one part of each log, by gid.
+func partsOf[P any](c *catalogue, part func(*Log) P) (parts []P) {
+	for _, l := range c.sortedLogs() {
+		parts = append(parts, part(l))
+	}
+	return parts
+}
+
+// freeze implements backup.Env.Freeze.
+func (c *catalogue) freeze(fn func(logs []*index.Log, high int64, nextGID uint32)) error {
+	c.openMu.Lock()
+	defer c.openMu.Unlock()
+	return c.queue.whileFlushed(func() { fn(c.Indexes(), c.queue.high.Load(), c.unusedGID()) })
 }
 
 // Logs implements Store.Logs.
@@ -127,25 +160,25 @@ func (c *catalogue) add(l *Log) {
 	c.queue.register(l)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.logs[l.name], c.gids[l.gid] = l, l
-	if isRaft(l.gid, l.state) {
-		c.raft[l.gid] = true
+	c.logs[l.index.Name], c.gids[l.index.GID] = l, l
+	if l.index.IsRaft() {
+		c.raft[l.index.GID] = true
 	}
-	c.nextGID = max(c.nextGID, l.gid+1)
+	c.nextGID = max(c.nextGID, l.index.GID+1)
 }
 
 // remove forgets a log whose deletion is committed, and has its space reclaimed.
 func (c *catalogue) remove(l *Log) {
 	c.mu.Lock()
-	if c.logs[l.name] == l { // a renewed log has a successor of its name
-		delete(c.logs, l.name)
+	if c.logs[l.index.Name] == l { // a renewed log has a successor of its name
+		delete(c.logs, l.index.Name)
 	}
-	delete(c.gids, l.gid)
-	delete(c.raft, l.gid)
+	delete(c.gids, l.index.GID)
+	delete(c.raft, l.index.GID)
 	c.mu.Unlock()
 	c.queue.unregister(l)
-	l.start.Store(int64(removedStart))
-	c.tender.forget(l.gid)
+	l.index.Remove()
+	c.tender.Forget(l.index.GID)
 }
 
 func (c *catalogue) byName(name string) *Log {
@@ -163,7 +196,7 @@ func (c *catalogue) byGID(gid uint32) *Log {
 func (c *catalogue) sortedLogs() []*Log {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.SortedFunc(maps.Values(c.logs), func(a, b *Log) int { return int(a.gid) - int(b.gid) })
+	return slices.SortedFunc(maps.Values(c.logs), func(a, b *Log) int { return int(a.index.GID) - int(b.index.GID) })
 }
 
 // unusedGID is the gid that the next new log gets.
@@ -173,8 +206,8 @@ func (c *catalogue) unusedGID() uint32 {
 	return c.nextGID
 }
 
-// reserveBelow keeps new logs from getting a gid below next.
-func (c *catalogue) reserveBelow(next uint32) {
+// ReserveBelow keeps new logs from getting a gid below next.
+func (c *catalogue) ReserveBelow(next uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nextGID = max(c.nextGID, next)
@@ -185,7 +218,7 @@ func (c *catalogue) inFlight() (bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, l := range c.logs {
-		bytes += l.flight.Load()
+		bytes += l.appends.flight.Load()
 	}
 	return bytes
 }
@@ -197,11 +230,11 @@ func (c *catalogue) holds() string {
 	defer c.mu.Unlock()
 	switch topics, channels := len(c.raft) > 1, len(c.gids) > len(c.raft); {
 	case topics && channels:
-		return holdsBoth
+		return space.HoldsBoth
 	case topics:
-		return holdsTopics
+		return space.HoldsTopics
 	case channels:
-		return holdsChannels
+		return space.HoldsChannels
 	}
-	return holdsNone
+	return space.HoldsNone
 }

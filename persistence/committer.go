@@ -2,10 +2,11 @@ package persistence
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
 )
 
 // item is what waits for the committer: a write whose payloads are safe, a
@@ -15,7 +16,7 @@ type item struct {
 	b       *bundle
 	flushed []chan error
 	index   indexScope
-	then    func() // see checkpoint
+	then    func() // see Checkpoint
 }
 
 // commits reports whether it needs a transaction.
@@ -65,19 +66,9 @@ func (it *item) size() int {
 // A transaction that only indexes such writes, or does maintenance, runs in the background. It delays
 // further ones only after indexLagMax. Transactions never overlap.
 type committer struct {
-	opt       *Options
-	dir       *dataDir
-	kv        *kvStore
-	health    *health
-	witness   *witness
-	space     *space
-	packer    *packer
-	byGID     func(gid uint32) *Log
-	committed func(bytes int)                  // told the size of each item after its commit
-	finish    func(items []item, failed error) // acknowledges items, in order
+	*writeEnv
+	finish func(items []item, failed error) // acknowledges items, in order
 
-	sequence     atomic.Uint64 // of the last transaction
-	seqs         sequences     // belongs to the running transaction
 	early        earlyAcks
 	unindexed    unindexed
 	indexer      sync.WaitGroup // the background transaction
@@ -96,8 +87,8 @@ type committer struct {
 	stopping    bool
 }
 
-func newCommitter(opt *Options, dir *dataDir, kv *kvStore, h *health, w *witness, gate *space) *committer {
-	c := &committer{opt: opt, dir: dir, kv: kv, health: h, witness: w, space: gate, cutKeys: cutKeysNormal}
+func newCommitter(env *writeEnv, finish func([]item, error)) *committer {
+	c := &committer{writeEnv: env, finish: finish, cutKeys: cutKeysNormal}
 	c.early = earlyAcks{c: c, held: map[*Log]bool{}}
 	c.unindexed = unindexed{c: c, bundles: map[*Log][]*bundle{}, own: map[*Log]bool{}}
 	c.ready.L = &c.mu
@@ -106,7 +97,7 @@ func newCommitter(opt *Options, dir *dataDir, kv *kvStore, h *health, w *witness
 
 func (c *committer) start() {
 	c.done = make(chan struct{})
-	task.Go(stopNode, c.run)
+	task.Go(health.StopNode, c.run)
 }
 
 // stop returns when everything queued is finished. It does nothing before start.
@@ -222,11 +213,11 @@ func (c *committer) takeMaintenance() (items []item) {
 // try runs step unless the store has stopped. The health is read after the items are taken: a failed
 // fsync is recorded before its items are queued.
 func (c *committer) try(step func() error) {
-	if c.health.stopped() {
+	if c.health.Stopped() {
 		return
 	}
 	if err := step(); err != nil {
-		c.health.fail(err)
+		c.health.Fail(err)
 	}
 }
 
@@ -234,7 +225,7 @@ func (c *committer) commit(txn *txn, items []item) {
 	for len(items) > 0 {
 		n := fill(items)
 		c.try(func() error { return txn.run(items[:n]) })
-		c.finish(items[:n], c.health.failure())
+		c.finish(items[:n], c.health.Failure())
 		items = items[n:]
 	}
 }
@@ -244,7 +235,7 @@ func (c *committer) commitInBackground(txn *txn, items []item) {
 	c.indexing = true
 	c.mu.Unlock()
 	c.indexerBegan = time.Now()
-	c.indexer.Go(task.Guard(stopNode, func() {
+	c.indexer.Go(task.Guard(health.StopNode, func() {
 		c.commit(txn, items)
 		c.mu.Lock()
 		c.indexing = false
@@ -256,9 +247,9 @@ func (c *committer) commitInBackground(txn *txn, items []item) {
 // fill says how many of items go into one transaction.
 func fill(items []item) int {
 	size, n := 0, 0
-	for n < len(items) && n < txnKeys/4 {
+	for n < len(items) && n < layout.TxnKeys/4 {
 		size += items[n].size()
-		if n > 0 && (size > txnBytes || items[n].cut() != nil) {
+		if n > 0 && (size > layout.TxnBytes || items[n].cut() != nil) {
 			break
 		}
 		n++

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
 )
 
 // createMax is how many logs are created in one transaction.
@@ -54,19 +57,19 @@ func (c *catalogue) create(batch []*creation) {
 			continue
 		}
 		gid := c.unusedGID() + uint32(len(made))
-		r := registration{name: x.name, flush: x.options.Flush, state: x.options.statePrefixes(gid)}
+		r := layout.Registration{Name: x.name, Flush: x.options.Flush, State: x.options.statePrefixes(gid)}
 		l, err := c.newLog(gid, r, !x.options.Raft)
 		if err != nil {
 			x.err = fmt.Errorf("create log %s: %w", x.name, err)
 			continue
 		}
 		x.log, l.fresh, made = l, true, append(made, x)
-		w.Sets = append(w.Sets, KV{registryKey(gid), r.encode()})
+		w.Sets = append(w.Sets, KV{Key: keys.Registry(gid), Value: r.Encode()})
 		if x.options.Unclean {
-			w.Sets = append(w.Sets, KV{l.uncleanKey(), []byte("the replica was recreated empty and has lost its entries")})
+			w.Sets = append(w.Sets, KV{Key: keys.Unclean(l.index.GID), Value: []byte("the replica was recreated empty and has lost its entries")})
 		}
-		if p := l.segs.End(); p.Segment != 0 {
-			w.Sets = append(w.Sets, KV{logKey(gid, 'p'), appendPosition(nil, p)})
+		if p := l.index.Segs.End(); p.Segment != 0 {
+			w.Sets = append(w.Sets, KV{Key: keys.Log(gid, 'p'), Value: layout.AppendPosition(nil, p)})
 		}
 	}
 	if len(made) == 0 {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/packing"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -28,17 +30,17 @@ func (w *Write) replayable() bool {
 	}
 	l := w.Appends[0].Log
 	for i := range w.Appends {
-		if a := &w.Appends[i]; a.Log != l || a.Count == 0 || l.channel() != (a.Index == 0) {
+		if a := &w.Appends[i]; a.Log != l || a.Count == 0 || l.index.IsRaft() != (a.Index > 0) {
 			return false
 		}
 	}
-	return !l.flush.lazy() && l.strict == 0
+	return !l.appends.flush.Lazy() && l.appends.strict == 0
 }
 
 // shareable reports whether the frames of a replayable w may lie in a shared segment.
 func (w *Write) shareable() bool {
 	a := &w.Appends[0]
-	return a.Index > 0 && !a.Log.head.unshared.Load() && (w.Each || len(w.Appends) == 1) && len(w.Sets)+len(w.Deletes) == 0
+	return a.Index > 0 && a.Log.packing.MayShare() && (w.Each || len(w.Appends) == 1) && len(w.Sets)+len(w.Deletes) == 0
 }
 
 // prefersShared reports whether w, of so many bytes, is better off in a shared segment than in its
@@ -50,8 +52,8 @@ func (q *writeQueue) prefersShared(w *Write, bytes int) bool {
 	if q.writes >= q.wideUntil || !w.replay || !w.shareable() {
 		return false
 	}
-	limit := min(sharedBytes-w.Appends[0].Log.paced.bytes, len(w.Appends)*2*q.opt.Threshold)
-	return bytes <= limit && q.pacer.recentBacklog().Admits(groupBytes)
+	limit := min(sharedBytes-w.Appends[0].Log.appends.paced.bytes, len(w.Appends)*2*q.opt.Threshold)
+	return bytes <= limit && q.pacer.recentBacklog().Admits(layout.GroupBytes)
 }
 
 // payloadBytes is the size of w's batches.
@@ -124,9 +126,9 @@ func (e *earlyAcks) busy(items []item) bool {
 	if weight == 0 {
 		return false
 	}
-	backlog := e.c.space.backlog(e.c.dir.shared)
+	backlog := e.c.backlog()
 	busy := e.load.Busy(time.Now(), weight) || backlog.Paces() // slowed writers are not a quiet node
-	return busy && backlog.Admits(weight) && e.c.dir.upgradeFormat(packedFormat) == nil
+	return busy && backlog.Admits(weight) && e.c.dir.UpgradeFormat(datadir.PackedFormat) == nil
 }
 
 // pick returns the writes that need no transaction, and notes those among them that are to be shared.
@@ -148,17 +150,17 @@ func (e *earlyAcks) pick(items []item) []*Write {
 
 // write makes e.shared durable with one fsync.
 func (e *earlyAcks) write() (err error) {
-	defer e.c.health.latency.end(e.c.health.latency.begin())
-	writes, shared := e.shared, e.c.dir.shared
+	defer e.c.health.Latency.End(e.c.health.Latency.Begin())
+	writes, shared := e.shared, e.c.dir.Shared
 	e.shared = e.shared[:0]
 	defer clear(writes)
 	// A log's batches lie side by side, so that one read takes them.
 	slices.SortFunc(writes, func(a, b *Write) int {
-		return cmp.Or(cmp.Compare(a.Appends[0].Log.gid, b.Appends[0].Log.gid), cmp.Compare(a.id, b.id))
+		return cmp.Or(cmp.Compare(a.Appends[0].Log.index.GID, b.Appends[0].Log.index.GID), cmp.Compare(a.id, b.id))
 	})
 	for _, w := range writes {
 		for i := range w.Appends {
-			shared.Add(w.Appends[i].Log.gid, w.Appends[i].frame(w))
+			shared.Add(w.Appends[i].Log.index.GID, w.Appends[i].frame(w))
 		}
 	}
 	if e.places, err = shared.Commit(e.places[:0]); err != nil {
@@ -170,11 +172,11 @@ func (e *earlyAcks) write() (err error) {
 		for i := range w.Appends {
 			a := &w.Appends[i]
 			a.at, places = places[0], places[1:]
-			a.Log.head.shared.Store(a.at.Segment)
+			a.Log.packing.SharedIn(a.at.Segment)
 		}
 	}
-	e.c.witness.touch()
+	e.c.advanced()
 	shared.Progress.Wrote(weight)
-	notify(e.c.packer.drainer.written)
+	e.c.shared()
 	return nil
 }

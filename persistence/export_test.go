@@ -1,50 +1,45 @@
 package persistence
 
 import (
-	"time"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/purge"
 )
 
 // DropSequenceForTest takes the key of the n-th transaction before the last
 // away, as a Badger that lost it would.
 func (s *Store) DropSequenceForTest(n uint64) error {
-	return s.Do(&Write{Deletes: [][]byte{sequenceKey(nil, s.committer.sequence.Load()-n)}})
+	return s.Do(&Write{Deletes: [][]byte{keys.AppendSequence(nil, s.kv.Sequence()-n)}})
 }
 
 // TendForTest gives back now what the tender would in a moment.
-func (s *Store) TendForTest() error { return s.tender.tend() }
+func (s *Store) TendForTest() error { return s.tender.Tend() }
 
 // DropLastEntryForTest takes the newest entry of l away, as a compaction of
 // Badger that cannot read a block does.
 func (s *Store) DropLastEntryForTest(l *Log) error {
-	return s.Do(&Write{Deletes: [][]byte{appendEntryKey(nil, l.gid, l.Next()-1)}})
+	return s.Do(&Write{Deletes: [][]byte{keys.AppendEntry(nil, l.index.GID, l.Next()-1)}})
 }
 
 // CutKeysForTest has a transaction take fewer entries from the end of a log.
-func (s *Store) CutKeysForTest(n int) { s.committer.cutKeys = n }
+func (s *Store) CutKeysForTest(n int) { s.queue.committer.cutKeys = n }
 
 // Waiting says whether a write of l waits for its sync or for another.
 func (s *Store) Waiting(l *Log) bool {
 	s.queue.mu.Lock()
 	defer s.queue.mu.Unlock()
-	return l.first != nil
+	return l.appends.first != nil
 }
 
 // ReclaimForTest gives back now what the tender would once all its delays are over.
 func (s *Store) ReclaimForTest() error {
 	for range 4 {
-		if err := s.queue.flushLazy(); err != nil {
+		if err := s.queue.FlushLazy(); err != nil {
 			return err
 		}
-		s.tender.one.Lock()
 		for _, l := range s.catalogue.sortedLogs() {
-			l.release.rolled, l.release.pinned, l.release.punched = time.Time{}, time.Time{}, time.Time{}
-			l.packs.punched = time.Time{}
-			if g := l.gen.Load(); g != nil {
-				g.punched = time.Time{}
-			}
+			l.reclaim.SkipDelays()
 		}
-		s.tender.one.Unlock()
-		if err := s.tender.tend(); err != nil {
+		if err := s.tender.Tend(); err != nil {
 			return err
 		}
 	}
@@ -52,27 +47,27 @@ func (s *Store) ReclaimForTest() error {
 }
 
 // PurgeForTest purges Badger now.
-func (s *Store) PurgeForTest() error { return s.tender.purger.purge() }
+func (s *Store) PurgeForTest() error { return s.purger.Purge() }
 
 // GarbageForTest is the bytes that wait for a purge.
 func (s *Store) GarbageForTest() int64 {
-	garbage, _ := s.tender.purger.pending()
+	garbage, _ := s.purger.Pending()
 	return garbage
 }
 
 // ForgetGarbageForTest makes the store one of a version that did not count garbage.
-func (s *Store) ForgetGarbageForTest() error { return s.Do(&Write{Deletes: [][]byte{keyGarbage}}) }
+func (s *Store) ForgetGarbageForTest() error { return s.Do(&Write{Deletes: [][]byte{keys.Garbage}}) }
 
 // HoldSnapshotForTest opens a read transaction, as a slow reader would.
 func (s *Store) HoldSnapshotForTest() (release func()) {
-	txn := s.kv.versions.read()
-	return txn.close
+	txn := s.kv.View()
+	return txn.Close
 }
 
 // CrowdForTest has Badger count as full until it is measured again.
-func (s *Store) CrowdForTest() { s.tender.purger.crowded.Store(true) }
+func (s *Store) CrowdForTest() { s.purger.Crowded.Store(true) }
 
-var PurgeDueForTest = purgeDue
+var PurgeDueForTest = purge.Due
 
 // CreationsForTest counts the calls of OpenLog that wait for their turn.
 func (s *Store) CreationsForTest() int {

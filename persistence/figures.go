@@ -1,12 +1,6 @@
 package persistence
 
-import (
-	"os"
-	"path/filepath"
-	"strings"
-
-	"golang.org/x/sys/unix"
-)
+import "time"
 
 // Figures are the sizes of a store at one moment, in bytes of its volume.
 type Figures struct {
@@ -25,45 +19,15 @@ type PackingFigures struct {
 	PacedSeconds float64
 }
 
-// BadgerFigures are the files of Badger. Those of memtables and value logs are
-// sparse: what counts is what they take.
-type BadgerFigures struct {
-	Tables, Memtables                        int
-	TableBytes, MemtableBytes, ValueLogBytes int64
-}
-
-// Figures implements Store.Figures.
-func (dd *dataDir) Figures() (Figures, error) {
-	total, free, err := statfs(dd.path)
-	if err != nil {
-		return Figures{}, err
+// Figures are read from the volume; a file that goes away meanwhile counts for
+// nothing.
+func (s *Store) Figures() (f Figures, err error) {
+	f.Packing = PackingFigures{
+		SharedBytes: s.dir.Shared.Segments.Bytes(), WaitingLogs: s.packer.Waiting(), Batches: s.packer.Packed(),
+		PacedSeconds: time.Duration(s.queue.pacer.pacedFor.Load()).Seconds(),
 	}
-	f := Figures{Free: free, Total: total}
-	files, err := os.ReadDir(dd.badgerDir())
-	if err != nil {
-		return f, err
+	if f.Total, f.Free, err = s.space.Measure(); err == nil {
+		f.Badger, err = s.kv.Figures()
 	}
-	for _, file := range files {
-		f.Badger.add(dd.badgerDir(), file.Name())
-	}
-	return f, nil
-}
-
-func (b *BadgerFigures) add(dir, name string) {
-	var st unix.Stat_t
-	if unix.Stat(filepath.Join(dir, name), &st) != nil {
-		return
-	}
-	const block = 512 // bytes, whatever the file system's own are
-	size := st.Blocks * block
-	switch {
-	case strings.HasSuffix(name, ".sst"):
-		b.Tables++
-		b.TableBytes += size
-	case strings.HasSuffix(name, ".mem"):
-		b.Memtables++
-		b.MemtableBytes += size
-	case strings.HasSuffix(name, ".vlog"):
-		b.ValueLogBytes += size
-	}
+	return f, err
 }

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/sluicehq/sluice/persistence/internal/keys"
 )
 
 // lazySet holds the logs with interval fsync, so that a write finds those it touches without
@@ -22,35 +24,32 @@ func (s *lazySet) add(l *Log) {
 	if s.byGID == nil {
 		s.byGID = map[uint32]*Log{}
 	}
-	if s.byGID[l.gid] != l {
-		s.byGID[l.gid], s.all = l, append(s.all, l)
+	if s.byGID[l.index.GID] != l {
+		s.byGID[l.index.GID], s.all = l, append(s.all, l)
 	}
-	own := logKey(l.gid, 0)[:logPrefixBytes]
-	if slices.ContainsFunc(l.state, func(p []byte) bool { return !bytes.HasPrefix(p, own) }) && !slices.Contains(s.foreign, l) {
+	own := keys.Log(l.index.GID, 0)[:keys.LogPrefixBytes]
+	if slices.ContainsFunc(l.appends.state, func(p []byte) bool { return !bytes.HasPrefix(p, own) }) && !slices.Contains(s.foreign, l) {
 		s.foreign = append(s.foreign, l)
 	}
 }
 
 func (s *lazySet) remove(l *Log) {
-	if s.byGID[l.gid] == l {
+	if s.byGID[l.index.GID] == l {
 		is := func(o *Log) bool { return o == l }
-		delete(s.byGID, l.gid)
+		delete(s.byGID, l.index.GID)
 		s.all, s.foreign = slices.DeleteFunc(s.all, is), slices.DeleteFunc(s.foreign, is)
 	}
 }
-
-// logPrefixBytes is the length of what all keys of one log begin with.
-const logPrefixBytes = 5
 
 // owners calls fn, perhaps more than once, for each log whose state w changes.
 func (s *lazySet) owners(w *Write, fn func(*Log)) {
 	var last *Log
 	look := func(key []byte) {
-		if len(key) < logPrefixBytes || key[0] != spaceLog {
+		if len(key) < keys.LogPrefixBytes || key[0] != keys.SpaceLog {
 			return
 		}
 		if l := s.byGID[binary.BigEndian.Uint32(key[1:])]; l != nil && l != last {
-			if last = l; l.ownsAny(w) {
+			if last = l; l.appends.ownsAny(w) {
 				fn(l)
 			}
 		}
@@ -62,7 +61,7 @@ func (s *lazySet) owners(w *Write, fn func(*Log)) {
 		look(key)
 	}
 	for _, l := range s.foreign {
-		if l.ownsAny(w) {
+		if l.appends.ownsAny(w) {
 			fn(l)
 		}
 	}

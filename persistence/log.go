@@ -1,187 +1,176 @@
 package persistence
 
 import (
-	"bytes"
-	"encoding/binary"
-	"errors"
-	"hash/crc32"
-	"sync"
-	"sync/atomic"
+	"slices"
 
-	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/persistence/internal/batchio"
+	"github.com/sluicehq/sluice/persistence/internal/compaction"
+	"github.com/sluicehq/sluice/persistence/internal/index"
+	"github.com/sluicehq/sluice/persistence/internal/packer"
+	"github.com/sluicehq/sluice/persistence/internal/space"
+	"github.com/sluicehq/sluice/persistence/internal/tender"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
-// logEnv is what all logs of a store work with.
-type logEnv struct {
-	opt    *Options
-	dir    *dataDir
-	kv     *kvStore
-	health *health
-	space  *space
-	queue  *writeQueue
-	tender *tender
-}
-
 // Log is one log of batches: a channel's, a partition's. Reading it may go on
 // while others write.
 type Log struct {
-	*logEnv
-	name string
-	gid  uint32
-	segs *segment.Log
-	raft atomic.Bool // it was opened as a raft log
-	rewritten
-	packs  runFiles
-	head   head
-	editor editor
-	next   atomic.Int64 // one past the last acknowledged record
-	start  atomic.Int64
-	// lastIndex and lastTerm are of the last acknowledged raft entry.
-	lastIndex, lastTerm atomic.Uint64
-	lost                atomic.Pointer[voids] // as read last
-	// flight is the bytes handed over and not yet answered.
-	flight   atomic.Int64
-	fresh    bool // made since the store was opened
-	onDamage atomic.Pointer[func(*ErrDamaged)]
-	cuts
+	// Each part has its own lock and invariants; doc.go lists them.
+	appends    appendQueue
+	bundles    bundleList
+	index      *index.Log
+	packing    *packer.Log
+	compaction *compaction.Log
+	reclaim    *tender.Log
 
-	// Under queue.mu.
-	flush       Policy
-	state       [][]byte
-	handed      record.Offset // where the next append begins
-	begun       bool          // there was an append in this run
-	first, last *part         // in the order of Submit, not yet with the committer
-	todo        *part         // the first that no worker has taken
-	working     bool          // some worker has the log, or will
-	readyNext   *Log          // under syncPool.mu
-	strict      int           // writes that lazy acks must wait for
-	late        int           // parts of a lazy log that are acknowledged after their commit, and are not yet
-	armed       bool          // a lazy sync will be due
-	syncing     chan struct{} // closed when the lazy sync that runs beside the writes is over; nil: none runs
-	flushDue    bool
-	flushed     []chan error
-	deleted     bool
-	paced       pacedLog
-	// leaving: it is lazy no more, but its state is still ordered with its appends.
-	leaving bool
-
-	stored  record.Offset // the start that Badger has, or is about to; the committer's own
-	swept   record.Offset // entries below are deleted; the tender's own
-	owed    atomic.Bool   // the tender wants to be told when Badger knows more of the start
-	release releaseState
-
-	lazyMu                  sync.Mutex
-	unsynced                []Entry  // acknowledged, not yet in Badger
-	unsyncedOf              []uint64 // the number of the bundle of each
-	unsyncedBytes           int64
-	bundles, indexedUpTo    uint64 // so far, and the last that Badger has
-	bundleFirst, bundleLast *bundle
+	queue *writeQueue
+	space *space.Gate
+	fresh bool // made since the store was opened
 }
 
 // Name of the log.
-func (l *Log) Name() string { return l.name }
+func (l *Log) Name() string { return l.index.Name }
 
 // Start is the first offset kept.
-func (l *Log) Start() record.Offset { return record.Offset(l.start.Load()) }
+func (l *Log) Start() record.Offset { return l.index.Start() }
 
 // Next is one past the last acknowledged record.
-func (l *Log) Next() record.Offset { return record.Offset(l.next.Load()) }
-
-// removedStart is the start of a log whose deletion is committed.
-const removedStart = record.Offset(1)<<62 - 1
-
-func (l *Log) removed() bool { return l.Start() == removedStart }
-
-// durableStart is the offset below which neither a reader nor the next start looks.
-func (l *Log) durableStart() (record.Offset, error) {
-	start, err := l.kv.offset(logKey(l.gid, 'f'))
-	return min(start, l.Start()), err
-}
+func (l *Log) Next() record.Offset { return l.index.Next() }
 
 // Lazy says whether batches are acknowledged before they are on disk.
-func (l *Log) Lazy() bool {
-	l.queue.mu.Lock()
-	defer l.queue.mu.Unlock()
-	return l.flush.lazy()
-}
-
-// EntryID names a raft entry.
-type EntryID struct{ Index, Term uint64 }
-
-// lastEntry is the last acknowledged raft entry; none is 0.
-func (l *Log) lastEntry() EntryID { return EntryID{l.lastIndex.Load(), l.lastTerm.Load()} }
+func (l *Log) Lazy() bool { return l.index.Policy().Lazy() }
 
 // LastEntry is the last acknowledged raft entry; none has an Index of 0. It
 // may be asked while no append is on its way.
-func (l *Log) LastEntry() EntryID { return l.lastEntry() }
+func (l *Log) LastEntry() EntryID { return l.index.LastEntry() }
 
-// ends notes that e, the newest entry, was acknowledged.
-func (l *Log) ends(e Entry) {
-	if e.Index > 0 {
-		l.lastIndex.Store(e.Index)
-		l.lastTerm.Store(e.Term)
-	}
-	l.next.Store(int64(e.Last) + 1)
+// Get returns the value of key, which is one of the log's.
+func (l *Log) Get(key []byte) (value []byte, ok bool, err error) { return l.queue.get(key) }
+
+// ReadBatches appends to buf the whole batches from the one that holds from on,
+// or the first behind it, all of them below to, checked. It stops before buf
+// would grow by more than max bytes; but the first batch is whole however large
+// it is. When an error comes with bytes, they are good.
+func (l *Log) ReadBatches(from, to record.Offset, max int, buf []byte) ([]byte, error) {
+	return batchio.ReadBatches(l.index, from, to, max, buf, nil, nil)
 }
 
-// trimmed moves the start to to, never back and never past the end.
-func (l *Log) trimmed(to record.Offset) {
-	to = min(to, l.Next())
-	for {
-		now := l.start.Load()
-		if int64(to) <= now {
+// ReadEntries is ReadBatches for who wants to know each batch: data is those of
+// entries, one behind the other, Entry.Bytes of each. With an error come
+// the intact batches before it.
+func (l *Log) ReadEntries(from, to record.Offset, max int) (entries []Entry, data []byte, err error) {
+	data, err = batchio.ReadBatches(l.index, from, to, max, nil, &entries, nil)
+	read := 0
+	for left := len(data); read < len(entries) && entries[read].Bytes <= left; read++ {
+		left -= entries[read].Bytes
+	}
+	return entries[:read], data, err
+}
+
+// ReadZeroCopy is ReadBatches, but adds large batches to files instead of copying them
+// to buf. They are verified all the same, and count towards limit.
+func (l *Log) ReadZeroCopy(from, to record.Offset, limit int, buf []byte, files *FileBatches) ([]byte, error) {
+	return batchio.ReadBatches(l.index, from, to, limit, buf, nil, files)
+}
+
+// Void says that no records lie in [from, to), and none ever will: they were given
+// up in a repair, or skipped after doubt.
+func (l *Log) Void(from, to record.Offset) bool {
+	v, err := l.index.Voids()
+	return err == nil && v.Past(from) >= to
+}
+
+// Voids yields the ranges [first, next) of which Void holds.
+func (l *Log) Voids(yield func(first, next record.Offset) bool) {
+	v, _ := l.index.Voids() // reads report the error
+	for _, s := range v {
+		if !yield(s.First, s.Next) {
 			return
 		}
-		if l.start.CompareAndSwap(now, int64(to)) {
-			l.tender.reclaim(l)
-			return
+	}
+}
+
+// VoidBefore is where the void begins that ends at to; to if there is none.
+func (l *Log) VoidBefore(to record.Offset) (from record.Offset) {
+	v, err := l.index.Voids()
+	if err != nil {
+		return to
+	}
+	for _, s := range slices.Backward(v) {
+		if s.First < to && to <= s.Next {
+			to = s.First
 		}
 	}
+	return to
 }
 
-// registration is what the store keeps of a log in its list of logs.
-type registration struct {
-	name    string
-	flush   Policy
-	state   [][]byte
-	deleted bool
+// SetSegmentLimits sets when the log's active segment is rolled. The limits are not
+// stored, and Options.SegmentBytes remains the upper bound.
+func (l *Log) SetSegmentLimits(limits segment.Limits) { l.index.Segs.SetLimits(limits) }
+
+// Scratch returns an empty claim on the log's volume.
+func (l *Log) Scratch() *Scratch { return l.space.Scratch() }
+
+// Rewrite begins to write the batches below to anew. Every entry below to is
+// given to Keep or Drop, in order, and then Finish or Cancel is called. To is
+// the end of a batch; there is at least one acknowledged batch behind it.
+func (l *Log) Rewrite(to record.Offset) (*Rewrite, error) { return l.RewriteIn(l.Scratch(), 0, to) }
+
+// Entries calls fn for every batch from the one that holds offset from, in
+// order, until it answers false. No payload is read. An offset that should be
+// there and is not is damage.
+func (l *Log) Entries(from record.Offset, fn func(Entry) bool) error {
+	return l.index.Entries(from, fn)
 }
 
-const (
-	logLive    = 0
-	logDeleted = 1
-)
+// Find returns the first batch that ends at from or behind it; ok is false when
+// there is none below the end.
+func (l *Log) Find(from record.Offset) (e Entry, ok bool, err error) { return l.index.Find(from) }
 
-func (r registration) encode() []byte {
-	b := []byte{logLive}
-	if r.deleted {
-		b[0] = logDeleted
-	}
-	b = name(b, r.name)
-	b = name(b, r.flush.String())
-	b = binary.AppendUvarint(b, uint64(len(r.state)))
-	for _, p := range r.state {
-		b = append(binary.AppendUvarint(b, uint64(len(p))), p...)
-	}
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, segment.Table))
+// Before returns the last batch that ends before to; ok is false when none is
+// kept.
+func (l *Log) Before(to record.Offset) (e Entry, ok bool, err error) { return l.index.Before(to) }
+
+// Recordless calls fn for every entry without records, in order.
+func (l *Log) Recordless(fn func(Entry) error) error { return l.index.Recordless(fn) }
+
+// Read appends the batch of e to buf, checked. Where a rewriting has dropped it
+// meanwhile, that is the one behind it. A batch that was acknowledged and cannot
+// be read is an *ErrDamaged that names it.
+func (l *Log) Read(e Entry, buf []byte) ([]byte, error) { return batchio.Read(l.index, e, buf) }
+
+// Scrub verifies the stored batches from the one that holds from on and below to: about
+// limit bytes of them, and at least one. Segments are read from the disk, past the page
+// cache. It returns where to go on, which is to at the end, and the bytes that were intact.
+// It stops after damage, which it returns as a read would; next is then behind it.
+func (l *Log) Scrub(from, to record.Offset, limit int) (next record.Offset, bytes int, err error) {
+	return batchio.Scrub(l.index, from, to, limit)
 }
 
-func decodeRegistration(b []byte) (r registration, err error) {
-	if len(b) < 6 || crc32.Checksum(b[:len(b)-4], segment.Table) != binary.BigEndian.Uint32(b[len(b)-4:]) {
-		return r, errors.New("log registration checksum mismatch")
-	}
-	r.deleted = b[0] == logDeleted
-	m := binread.New(b[1 : len(b)-4])
-	r.name = string(m.VarBytes())
-	flush := string(m.VarBytes())
-	for n := m.Uvarint(); n > 0 && !m.Failed(); n-- {
-		r.state = append(r.state, bytes.Clone(m.VarBytes()))
-	}
-	if m.Failed() {
-		return r, errors.New("malformed log registration")
-	}
-	r.flush, err = ParsePolicy(flush)
-	return r, err
+// OnDamage has fn told of each damage that any reader of the log meets. fn must not block.
+func (l *Log) OnDamage(fn func(*ErrDamaged)) { l.index.OnDamage(fn) }
+
+// Patch replaces the damaged batch of e with another replica's copy of the same Raft entry,
+// and returns when that is on disk. partial says that the batch can be read again, but its
+// segment is beyond repair: the log should be copied again when that is safe.
+func (l *Log) Patch(e Entry, batch []byte) (partial bool, err error) {
+	return batchio.Patch(l.index, e, batch)
+}
+
+// Corrupt flips one stored bit of the batch that holds offset, for fault injection. It tells
+// nobody: the next read of the batch fails its checksum. A damaged batch is an error.
+func (l *Log) Corrupt(offset record.Offset) error { return batchio.Corrupt(l.index, offset) }
+
+// DiskBytes is what the log takes on disk, given the size of its live batches: its
+// segment files, dead records in them included, and the live batches in Badger.
+func (l *Log) DiskBytes(live int64) int64 { return l.reclaim.DiskBytes(live) }
+
+// Rewritten is where the last rewriting of the log ended; 0 if there was none.
+func (l *Log) Rewritten() record.Offset { return l.index.Rewritten() }
+
+// RewriteIn is Rewrite for a copy of about so many bytes, which it reserves in an empty scratch.
+// The store releases that.
+func (l *Log) RewriteIn(scratch *Scratch, bytes int64, to record.Offset) (*Rewrite, error) {
+	return l.compaction.RewriteIn(scratch, bytes, to)
 }

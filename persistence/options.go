@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"strings"
 	"syscall"
-	"time"
 
 	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
+	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -56,28 +57,19 @@ type Faults = segment.Faults
 
 // The steps of the store besides those of its segments.
 const (
-	OpCommit  = "commit"
-	OpWitness = "witness.sync"
+	OpCommit  = badgerdb.OpCommit
+	OpWitness = witness.OpWitness
+	OpKeys    = datadir.OpKeys // replaces one of the files with the data keys
 )
 
 const (
-	// Of the memory that Badger needs, most is a multiple of these two: it keeps
-	// up to eight builders of tables for good, each twice as large as a memtable,
-	// or six times when the entries are larger than a block.
-	memtableBytes = 8 << 20
-	blockBytes    = 32 << 10
-	txnBytes      = 1 << 20 // below the 15 % of a memtable that Badger takes
-	txnKeys       = 10_000
-	// What an entry and a change count for, at least: Badger bounds the number
-	// of keys as well.
-	entryBytes      = 256
-	changeBytes     = 128
-	valueMax        = 1 << 20 // Badger would put larger values into its value log
 	lazyBytes       = 1 << 20 // of changes per transaction under a lazy policy
 	lazySyncBytes   = 64 << 20
-	groupBytes      = 16 << 20 // written before one sync
-	groupWrites     = 4        // direct ones before one sync
+	groupWrites     = 4 // direct ones before one sync
 	thresholdNormal = 16 << 10
+	// recordlessInline is up to which size the data of a raft entry without records
+	// is stored in its entry from the start. layout.EntryBytes accounts for it.
+	recordlessInline = 128
 )
 
 func (o Options) withDefaults() Options {
@@ -110,56 +102,6 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Policy says when a write is acknowledged.
-type Policy struct {
-	kind  policyKind
-	every time.Duration
-}
-
-type policyKind uint8
-
-const (
-	policyUnset policyKind = iota
-	policyAlways
-	policyLazy
-)
-
-// Always acknowledges what is on disk.
-var Always = Policy{kind: policyAlways}
-
-// Interval acknowledges what the operating system has taken, and brings it to
-// disk at most d later.
-func Interval(d time.Duration) Policy { return Policy{kind: policyLazy, every: d} }
-
-// ParsePolicy reads "always", "interval:D" or "os" (interval:1s).
-func ParsePolicy(s string) (Policy, error) {
-	switch d, lazy := strings.CutPrefix(s, "interval:"); {
-	case s == "always":
-		return Always, nil
-	case s == "os":
-		return Interval(time.Second), nil
-	case lazy:
-		every, err := time.ParseDuration(d)
-		if err != nil || every <= 0 {
-			return Policy{}, fmt.Errorf("flush policy %q: want a duration above zero after interval:", s)
-		}
-		return Interval(every), nil
-	}
-	return Policy{}, fmt.Errorf("flush policy %q: want always, interval:D or os", s)
-}
-
-func (p Policy) String() string {
-	switch p.kind {
-	case policyAlways:
-		return "always"
-	case policyLazy:
-		return "interval:" + p.every.String()
-	}
-	return ""
-}
-
-func (p Policy) lazy() bool { return p.kind == policyLazy }
-
 // LogOptions of one log.
 type LogOptions struct {
 	Flush Policy // zero: the store's
@@ -172,4 +114,11 @@ type LogOptions struct {
 	// Unclean: a raft log that is made now is marked so from its beginning: what its
 	// member has promised once was in another one.
 	Unclean bool
+}
+
+func (o Options) forDir() datadir.Options {
+	return datadir.Options{
+		Log: o.Log, Faults: o.Faults, Keys: o.Keys, Progress: o.Progress, SegmentBytes: o.SegmentBytes,
+		OpenFiles: o.OpenFiles, Offline: o.Offline, SkipChild: o.SkipChild, BootID: o.BootID,
+	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/fifo"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/pacing"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 )
@@ -22,8 +23,7 @@ const paceTick = 2 * time.Millisecond
 //   - A log has about sharedBytes delayed at most. With more they are worth an fsync of its own segment.
 //   - The timer is armed while a write is delayed.
 type pacer struct {
-	q      *writeQueue
-	behind func() // wakes the drainer
+	q *writeQueue
 
 	backlog  sharedlog.Backlog
 	measured time.Time
@@ -51,7 +51,7 @@ type pacedLog struct {
 func (l *Log) PaceAs(flow string) {
 	l.queue.mu.Lock()
 	defer l.queue.mu.Unlock()
-	l.paced.flow = flow
+	l.appends.paced.flow = flow
 }
 
 // recentBacklog is at most a paceTick old.
@@ -67,10 +67,10 @@ func (p *pacer) measure() {
 	if p.waiting.Len() > 0 {
 		p.pacedFor.Add(int64(now.Sub(p.measured)))
 	}
-	p.backlog, p.measured = p.q.space.backlog(p.q.committer.dir.shared), now
+	p.backlog, p.measured = p.q.backlog(), now
 	p.waiting.Refill(now, p.backlog.Rate())
 	if p.backlog.Paces() {
-		p.behind()
+		p.q.paced()
 	}
 }
 
@@ -80,12 +80,12 @@ func (p *pacer) delay(w *Write) bool {
 		return false
 	}
 	l := w.Appends[0].Log
-	if l.paced.flow == "" || !p.recentBacklog().Paces() || p.waiting.Take(w.weight()) {
+	if l.appends.paced.flow == "" || !p.recentBacklog().Paces() || p.waiting.Take(w.weight()) {
 		return false
 	}
-	l.paced.writes.Add(w)
-	l.paced.bytes += w.payloadBytes()
-	p.waiting.Add(l.paced.flow, pacedWrite{l, w.id})
+	l.appends.paced.writes.Add(w)
+	l.appends.paced.bytes += w.payloadBytes()
+	p.waiting.Add(l.appends.paced.flow, pacedWrite{l, w.id})
 	p.arm()
 	return true
 }
@@ -93,7 +93,7 @@ func (p *pacer) delay(w *Write) bool {
 func (p *pacer) arm() {
 	if !p.armed && p.waiting.Len() > 0 {
 		p.armed = true
-		time.AfterFunc(paceTick, task.Guard(stopNode, p.tick))
+		time.AfterFunc(paceTick, task.Guard(health.StopNode, p.tick))
 	}
 }
 
@@ -110,10 +110,10 @@ func (p *pacer) tick() {
 }
 
 func (p *pacer) release(next pacedWrite) (weight int64) {
-	if writes := next.log.paced.writes.Items(); len(writes) == 0 || writes[0].id != next.id {
+	if writes := next.log.appends.paced.writes.Items(); len(writes) == 0 || writes[0].id != next.id {
 		return 0
 	}
-	w := next.log.paced.pop()
+	w := next.log.appends.paced.pop()
 	weight = w.weight()
 	p.q.enqueue(w)
 	return weight
@@ -131,8 +131,8 @@ func (p *pacer) releaseBefore(w *Write) {
 }
 
 func (p *pacer) releaseLog(l *Log, toOwnSegment bool) {
-	for l.paced.writes.Len() > 0 {
-		w := l.paced.pop()
+	for l.appends.paced.writes.Len() > 0 {
+		w := l.appends.paced.pop()
 		if toOwnSegment {
 			w.segs, w.size = true, w.size-w.payloadBytes()
 		}

@@ -4,19 +4,43 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
+	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
+	"github.com/sluicehq/sluice/persistence/internal/witness"
+	"github.com/sluicehq/sluice/persistence/internal/writes"
 )
+
+// writeEnv is all that the writeQueue and the committer know of the rest of the store. Its functions
+// may be called under writeQueue.mu, and must not write.
+type writeEnv struct {
+	opt    *Options
+	dir    *datadir.Dir
+	kv     *badgerdb.DB
+	health *health.State
+
+	admit   func(p Priority, bytes int) error // takes disk space
+	byGID   func(gid uint32) *Log
+	crowded func() bool              // Badger is too large for more small batches
+	backlog func() sharedlog.Backlog // of the shared segments
+
+	advanced  func()          // the durability checkpoint is out of date
+	committed func(bytes int) // told the size of each item after its commit
+	shared    func()          // a shared segment was written
+	paced     func()          // writers are delayed by the backlog
+}
 
 // writeQueue orders writes. It assigns their offsets, keeps them in a queue per log, has the
 // sync pool write and fsync their payloads, passes them to the committer in log order, and
 // acknowledges them. write.go has the way in, worker.go and lazy.go the work on one log.
 type writeQueue struct {
-	opt       *Options
-	health    *health
-	space     *space
+	*writeEnv
 	committer *committer
-	witness   *witness
 	pool      *syncPool
-	crowded   func() bool // Badger is too large for more small batches
 
 	writing atomic.Int32 // logs with appends in flight
 	high    atomic.Int64 // no offset above was handed out
@@ -25,7 +49,7 @@ type writeQueue struct {
 
 	unflushed unflushedSet
 
-	// mu also guards the queue in each Log.
+	// mu also guards the appendQueue of each Log.
 	mu        sync.Mutex
 	inTime    sync.Cond // a log's late count is less; its lock is mu
 	lazies    lazySet
@@ -35,10 +59,11 @@ type writeQueue struct {
 	outbox    []item // for the committer; empty whenever mu is free
 }
 
-func newWriteQueue(opt *Options, h *health, gate *space, c *committer, w *witness) *writeQueue {
-	q := &writeQueue{opt: opt, health: h, space: gate, committer: c, witness: w}
+func newWriteQueue(env *writeEnv) *writeQueue {
+	q := &writeQueue{writeEnv: env}
 	q.inTime.L, q.pacer.q = &q.mu, q
-	q.pool = newSyncPool(opt.SyncWorkers, q.work)
+	q.pool = newSyncPool(env.opt.SyncWorkers, q.work)
+	q.committer = newCommitter(env, q.finish)
 	return q
 }
 
@@ -61,12 +86,12 @@ func (q *writeQueue) dispatch() {
 // It returns false if q was closed before.
 func (q *writeQueue) close() bool {
 	q.mu.Lock()
-	if q.health.closed.Swap(true) {
+	if q.health.Closed.Swap(true) {
 		q.mu.Unlock()
 		return false
 	}
 	for _, l := range q.lazies.all {
-		l.flushDue = true
+		l.appends.flushDue = true
 		q.schedule(l)
 	}
 	q.pacer.releaseAll()
@@ -90,6 +115,30 @@ func (q *writeQueue) Do(w *Write) error {
 	return <-done
 }
 
+// Apply implements writes.Queue.
+func (q *writeQueue) Apply(c writes.Changes) error {
+	return q.Do(&Write{Sets: c.Sets, Deletes: c.Deletes})
+}
+
+// Maintain implements writes.Queue.
+func (q *writeQueue) Maintain(c writes.Changes, stale func() bool, done func(error)) error {
+	return q.Try(&Write{Sets: c.Sets, Deletes: c.Deletes, Done: done, stale: stale, maintenance: true})
+}
+
+// roll starts a new segment of l. The write goes through the log's own order and leaves a frame,
+// which moves the position to the new segment.
+func (q *writeQueue) roll(l *Log, done func(error)) {
+	// The empty trim has the write refused if the log is deleted.
+	q.Submit(&Write{Trims: []Trim{{Log: l}}, behind: l, roll: true, Done: done})
+}
+
+// registration returns how l is registered now, and the number of the newest write.
+func (q *writeQueue) registration(l *Log) (layout.Registration, uint64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return layout.Registration{Name: l.index.Name, Flush: l.appends.flush, State: l.appends.state}, q.writes
+}
+
 // finish moves the ends of the logs on and calls back, in order.
 func (q *writeQueue) finish(items []item, failed error) {
 	for i := range items {
@@ -97,7 +146,8 @@ func (q *writeQueue) finish(items []item, failed error) {
 		case it.w != nil:
 			q.finishWrite(it.w, failed)
 		case it.b != nil && failed == nil:
-			it.b.log.indexed(it.b)
+			it.b.log.reclaim.Committed()
+			it.b.log.bundles.indexed(it.b, &q.unflushed)
 		default:
 			if it.then != nil && failed == nil {
 				it.then()
@@ -117,13 +167,14 @@ func (q *writeQueue) finishWrite(w *Write, failed error) {
 	if err == nil && !w.early {
 		for i := range w.Appends {
 			a := &w.Appends[i]
-			a.Log.ends(a.entry())
+			a.Log.index.Ends(a.entry())
 		}
 		for _, t := range w.Trims {
 			if w.anew() && t.Log == w.Appends[0].Log {
-				t.Log.startAt(t.To)
+				t.Log.index.StartAt(t.To)
+				t.Log.reclaim.Schedule()
 			}
-			t.Log.trimmed(t.To)
+			t.Log.reclaim.Trim(t.To)
 		}
 	}
 	w.cutOver()
@@ -136,15 +187,15 @@ func (q *writeQueue) finishWrite(w *Write, failed error) {
 			late = append(late, w.parts[i].log)
 		}
 	}
-	w.landed()
+	q.landed(w)
 	w.Done(err)
 	if len(strict)+len(late) > 0 {
 		q.mu.Lock()
 		for _, l := range strict {
-			l.strict--
+			l.appends.strict--
 		}
 		for _, l := range late {
-			l.late--
+			l.appends.late--
 		}
 		q.inTime.Broadcast()
 		q.mu.Unlock()
@@ -155,7 +206,17 @@ func (q *writeQueue) finishWrite(w *Write, failed error) {
 func (q *writeQueue) register(l *Log) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	l.appends.stored = l.Start()
 	q.addLazy(l)
+}
+
+// resume has appends continue where recovery has left the ends of logs.
+func (q *writeQueue) resume(logs []*Log) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, l := range logs {
+		l.appends.handed = l.Next()
+	}
 }
 
 // refuse has further writes to l fail with ErrDeleted.
@@ -163,7 +224,7 @@ func (q *writeQueue) refuse(l *Log) {
 	q.mu.Lock()
 	defer q.dispatch()
 	q.pacer.releaseLog(l, false)
-	l.deleted = true
+	l.index.MarkDeleted()
 }
 
 // unregister forgets a deleted log.
@@ -177,40 +238,40 @@ func (q *writeQueue) unregister(l *Log) {
 // be written to. Until all of the old policy is in Badger every write is
 // acknowledged after its commit: none of the new one then overtakes one of the old,
 // on its way to the disk or back.
-func (q *writeQueue) change(l *Log, to registration) error {
+func (q *writeQueue) change(l *Log, to layout.Registration) error {
 	q.mu.Lock()
 	q.pacer.releaseLog(l, false)
-	was := l.flush
-	l.strict++
-	if to.flush.lazy() {
-		l.flush, l.leaving = to.flush, false
+	was := l.appends.flush
+	l.appends.strict++
+	if to.Flush.Lazy() {
+		l.appends.flush, l.appends.leaving = to.Flush, false
 		q.addLazy(l)
 	}
-	busy := l.first != nil || l.working || l.waits()
+	busy := l.appends.first != nil || l.appends.working || l.bundles.waits()
 	q.dispatch()
 	var err error
 	if busy {
 		err = q.Do(&Write{Trims: []Trim{{l, l.Start()}}, Strict: true, behind: l})
 	}
 	if err == nil {
-		err = q.checkpoint(nil) // a lazy log has no shared frame to replay
+		err = q.Checkpoint(nil) // a lazy log has no shared frame to replay
 	}
 	if err == nil {
-		err = q.Do(&Write{Sets: []KV{{registryKey(l.gid), to.encode()}}})
+		err = q.Do(&Write{Sets: []KV{{Key: keys.Registry(l.index.GID), Value: to.Encode()}}})
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	l.strict--
+	l.appends.strict--
 	if err != nil {
-		l.flush = was
+		l.appends.flush = was
 	} else {
-		l.flush, l.state = to.flush, to.state
-		l.raft.Store(isRaft(l.gid, to.state))
-		if q.lazies.byGID[l.gid] == l {
+		l.appends.flush, l.appends.state = to.Flush, to.State
+		l.index.Reregister(to)
+		if q.lazies.byGID[l.index.GID] == l {
 			q.lazies.add(l)
 		}
 	}
-	l.leaving = !l.flush.lazy()
+	l.appends.leaving = !l.appends.flush.Lazy()
 	q.settle(l)
 	return err
 }
@@ -218,25 +279,25 @@ func (q *writeQueue) change(l *Log, to registration) error {
 // settle lets the state of a log that is not lazy any more be written without its
 // appends again, once none is left that was not; q.mu is held.
 func (q *writeQueue) settle(l *Log) {
-	if l.leaving && l.first == nil {
-		l.leaving = false
+	if l.appends.leaving && l.appends.first == nil {
+		l.appends.leaving = false
 		q.lazies.remove(l)
 	}
 }
 
 // addLazy lists l if its policy is lazy; q.mu is held.
 func (q *writeQueue) addLazy(l *Log) {
-	if l.flush.lazy() {
+	if l.appends.flush.Lazy() {
 		q.lazies.add(l)
 	}
 }
 
 // lazyEnds returns the next offsets of as many lazy logs as the witness has room for.
-func (q *writeQueue) lazyEnds() (ends []logEnd) {
+func (q *writeQueue) lazyEnds() (ends []witness.LogEnd) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, l := range q.lazies.all[:min(len(q.lazies.all), endsMax)] {
-		ends = append(ends, logEnd{l.gid, l.handed})
+	for _, l := range q.lazies.all[:min(len(q.lazies.all), witness.EndsMax)] {
+		ends = append(ends, witness.LogEnd{GID: l.index.GID, Next: l.appends.handed})
 	}
 	return ends
 }
@@ -245,15 +306,15 @@ func (q *writeQueue) lazyEnds() (ends []logEnd) {
 // acknowledge only after the commit until fn has returned.
 func (q *writeQueue) whileFlushed(fn func()) error {
 	q.mu.Lock()
-	if err := q.health.failure(); err != nil {
+	if err := q.health.Failure(); err != nil {
 		q.mu.Unlock()
 		return err
 	}
 	lazies := slices.Clone(q.lazies.all)
 	flushed := make(chan error, len(lazies))
 	for _, l := range lazies {
-		l.strict++
-		l.flushDue, l.flushed = true, append(l.flushed, flushed)
+		l.appends.strict++
+		l.appends.flushDue, l.appends.flushed = true, append(l.appends.flushed, flushed)
 		q.schedule(l)
 	}
 	q.mu.Unlock()
@@ -265,13 +326,13 @@ func (q *writeQueue) whileFlushed(fn func()) error {
 		}
 	}
 	if err == nil {
-		err = q.checkpoint(fn)
+		err = q.Checkpoint(fn)
 	}
 
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, l := range lazies {
-		l.strict--
+		l.appends.strict--
 	}
 	return err
 }

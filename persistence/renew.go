@@ -3,6 +3,9 @@ package persistence
 import (
 	"bytes"
 	"fmt"
+
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
 )
 
 // RenewLog implements Store.RenewLog.
@@ -16,33 +19,33 @@ func (c *catalogue) RenewLog(name string, o LogOptions, members bool, why string
 	if old == nil || !o.Raft {
 		return nil, fmt.Errorf("renew log %s: there is no raft log of this name", name)
 	}
-	if err := c.queue.flushState(); err != nil {
+	if err := c.queue.FlushState(); err != nil {
 		return nil, err
 	}
 	c.queue.refuse(old)
-	r := registration{name: name, flush: o.Flush, state: o.statePrefixes(gid)}
+	r := layout.Registration{Name: name, Flush: o.Flush, State: o.statePrefixes(gid)}
 	l, err := c.newLog(gid, r, false)
 	if err != nil {
 		return nil, fmt.Errorf("renew log %s: %w", name, err)
 	}
 	l.fresh = true
-	gone := registration{name: name, flush: Always, deleted: true}
-	w := &Write{Sets: []KV{{registryKey(old.gid), gone.encode()}, {registryKey(gid), r.encode()}}, after: old}
+	gone := layout.Registration{Name: name, Flush: Always, Deleted: true}
+	w := &Write{Sets: []KV{{Key: keys.Registry(old.index.GID), Value: gone.Encode()}, {Key: keys.Registry(gid), Value: r.Encode()}}, after: old}
 	promised := []byte{KeyHardState}
 	if members {
 		promised = append(promised, KeyConfState)
 	}
 	for _, family := range promised {
-		prefix := logKey(old.gid, family)
-		err := c.kv.scan(prefix, prefix, func(k, v []byte) error {
-			w.Sets = append(w.Sets, KV{l.StateKey(family, k[len(prefix):]...), bytes.Clone(v)})
+		prefix := keys.Log(old.index.GID, family)
+		err := c.kv.Scan(prefix, prefix, func(k, v []byte) error {
+			w.Sets = append(w.Sets, KV{Key: l.StateKey(family, k[len(prefix):]...), Value: bytes.Clone(v)})
 			return nil
 		})
 		if err != nil {
 			return nil, fmt.Errorf("renew log %s: %w", name, err)
 		}
 	}
-	w.Sets = append(w.Sets, KV{l.uncleanKey(), []byte(why)})
+	w.Sets = append(w.Sets, KV{Key: keys.Unclean(l.index.GID), Value: []byte(why)})
 	if err := c.queue.Do(w); err != nil {
 		return nil, fmt.Errorf("renew log %s: %w", name, err)
 	}

@@ -3,21 +3,18 @@ package persistence
 import (
 	"errors"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/sluicehq/sluice/persistence/internal/backup"
 )
 
 func TestSnapshotGivesWayOnlyIfItKeepsAFullVolumeFull(t *testing.T) {
-	s, err := Open(t.TempDir(), Options{Log: slog.New(slog.DiscardHandler), MinFree: 100 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = s.Close() }()
+	s, fill := openOnVolume(t)
 	l, err := s.OpenLog("big", LogOptions{})
 	if err == nil {
-		err = s.Do(&Write{Appends: []Append{{Log: l, Count: 1, Payload: make([]byte, snapshotPinnedMax)}}})
+		err = s.Do(&Write{Appends: []Append{{Log: l, Count: 1, Payload: make([]byte, backup.SnapshotPinnedMax)}}})
 	}
 	if err == nil {
 		err = s.Do(&Write{Appends: []Append{{Log: l, Count: 1, Payload: make([]byte, 32<<10)}}})
@@ -25,9 +22,7 @@ func TestSnapshotGivesWayOnlyIfItKeepsAFullVolumeFull(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.space.mu.Lock()
-	s.space.stat = func(string) (size, free int64, err error) { return 1 << 30, 90 << 20, nil }
-	s.space.mu.Unlock()
+	fill()
 
 	spare := filepath.Join(t.TempDir(), "link")
 	copyAfter := func(meanwhile func() error) error {
@@ -45,17 +40,17 @@ func TestSnapshotGivesWayOnlyIfItKeepsAFullVolumeFull(t *testing.T) {
 		t.Errorf("a snapshot of a full volume: %v", err)
 	}
 	err = copyAfter(func() error {
-		if err := errors.Join(s.Do(&Write{Trims: []Trim{{Log: l, To: 1}}}), s.tender.tend()); err != nil {
+		if err := errors.Join(s.Do(&Write{Trims: []Trim{{Log: l, To: 1}}}), s.tender.Tend()); err != nil {
 			t.Fatal(err)
 		}
 		// A link of the test's own keeps these bytes for the next step.
-		return os.Link(l.segs.Path(1), spare)
+		return os.Link(l.index.Segs.Path(1), spare)
 	})
 	if !errors.Is(err, ErrNoSpace) {
 		t.Errorf("a snapshot that prevents a hole: got %v, want ErrNoSpace", err)
 	}
 	err = copyAfter(func() error {
-		if err := errors.Join(os.Remove(spare), s.DeleteLog("big"), s.tender.tend()); err != nil {
+		if err := errors.Join(os.Remove(spare), s.DeleteLog("big"), s.tender.Tend()); err != nil {
 			t.Fatal(err)
 		}
 		return nil

@@ -2,20 +2,13 @@ package persistence
 
 import (
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 )
 
 func TestAFullDiskSuggestsOnlyWhatTheNodeCanDo(t *testing.T) {
-	s, err := Open(t.TempDir(), Options{Log: slog.New(slog.DiscardHandler), MinFree: 100 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = s.Close() }()
-	s.space.mu.Lock()
-	s.space.stat = func(string) (size, free int64, err error) { return 1 << 30, 90 << 20, nil }
-	s.space.mu.Unlock()
+	s, fill := openOnVolume(t)
+	fill()
 
 	create := func(name string, raft bool) error {
 		_, err := s.OpenLog(name, LogOptions{Raft: raft})

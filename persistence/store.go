@@ -2,26 +2,46 @@ package persistence
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"time"
+
+	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/internal/backup"
+	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
+	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/index"
+	"github.com/sluicehq/sluice/persistence/internal/packer"
+	"github.com/sluicehq/sluice/persistence/internal/purge"
+	"github.com/sluicehq/sluice/persistence/internal/repair"
+	"github.com/sluicehq/sluice/persistence/internal/restore"
+	"github.com/sluicehq/sluice/persistence/internal/space"
+	"github.com/sluicehq/sluice/persistence/internal/tender"
+	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
 // Store is a node's store. Its methods may be called by anyone at any time.
 //
-// It only connects its components and forwards to them; doc.go says what each does.
+// It only connects its parts and forwards to them; doc.go says what each does.
 type Store struct {
 	opt       *Options
-	dir       *dataDir
-	kv        *kvStore
-	health    *health
-	space     *space
+	dir       *datadir.Dir
+	kv        *badgerdb.DB
+	health    *health.State
+	space     *space.Gate
 	catalogue *catalogue
 	queue     *writeQueue
-	committer *committer
-	witness   *witness
-	tender    *tender
-	snapshots *snapshotter
+	witness   *witness.Witness
+	purger    *purge.Purger
+	packer    *packer.Packer
+	tender    *tender.Tender
+	snapshots *backup.Snapshotter
+	indexEnv  index.Env
+
+	stopBackground context.CancelFunc // stops the purger, the packer and the tender
 
 	openedAt uint64  // the last transaction before this opening
 	doubts   []Doubt // of this start
@@ -41,64 +61,25 @@ func Open(dir string, o Options) (*Store, error) {
 	return s, nil
 }
 
-// newStore connects the components. Nothing runs and no file is open until open.
-func newStore(path string, o Options) *Store {
-	o = o.withDefaults()
-	opt, dir, h := &o, newDataDir(path, &o), &health{fatal: o.Fatal}
-	kv := &kvStore{dir: dir, health: h}
-	logs := &catalogue{logs: map[string]*Log{}, gids: map[uint32]*Log{}, raft: map[uint32]bool{}, nextGID: 1}
-	gate := &space{dir: path, log: o.Log, min: o.MinFree, health: h, stat: statfs, holds: logs.holds}
-	wit := newWitness(opt, dir, h)
-	com := newCommitter(opt, dir, kv, h, wit, gate)
-	queue := newWriteQueue(opt, h, gate, com, wit)
-	tend := newTender(opt, dir, kv, queue, h, gate)
-	logs.logEnv = &logEnv{opt: opt, dir: dir, kv: kv, health: h, space: gate, queue: queue, tender: tend}
-	logs.witness = wit
-	pack := newPacker(logs, tend.quit)
-	com.packer, tend.packer, tend.purger.packing = pack, pack, pack.behind.Load
-
-	// What a component needs from one that is built on it, it gets as a function.
-	gate.pending = func() int64 { return kv.badgerNeeds() + logs.inFlight() }
-	com.byGID, com.committed, com.finish = logs.byGID, tend.purger.committed, queue.finish
-	queue.crowded = tend.purger.crowded.Load
-	queue.pacer.behind = func() { notify(pack.drainer.behind) }
-	kv.logger = badgerLog{log: o.Log, health: h}
-	wit.progress = func() testimony {
-		return testimony{nextGID: logs.unusedGID(), ends: queue.lazyEnds(), sequence: com.sequence.Load(), high: queue.high.Load()}
-	}
-
-	return &Store{
-		opt: opt, dir: dir, kv: kv, health: h, space: gate, catalogue: logs, queue: queue, committer: com, witness: wit, tender: tend,
-		snapshots: &snapshotter{log: o.Log, dir: dir, kv: kv, space: gate, catalogue: logs, queue: queue, committer: com, tender: tend},
-	}
-}
-
-func (s *Store) newLoader() *loader {
-	return &loader{dir: s.dir, kv: s.kv, catalogue: s.catalogue, committer: s.committer, tender: s.tender}
-}
-
 // open runs recovery; r is nil except in Repair.
-func (s *Store) open(r *repair) error {
-	rc := &recovery{
-		opt: s.opt, dir: s.dir, kv: s.kv, health: s.health, space: s.space, catalogue: s.catalogue, queue: s.queue,
-		committer: s.committer, witness: s.witness, tender: s.tender, loader: s.newLoader(), repair: r,
-	}
-	rc.loader.repairing, rc.loader.starting = r != nil, true
-	err := rc.open()
-	s.openedAt, s.doubts = rc.openedAt, rc.doubts
-	return err
+func (s *Store) open(r *repair.Repair) error {
+	rc := &opening{Store: s, loader: s.newLoader(), repair: r}
+	rc.loader.Repairing, rc.loader.Starting = r != nil, true
+	return rc.run()
 }
 
 // Close writes what waits and stops.
 func (s *Store) Close() error {
-	s.snapshots.close()
-	s.tender.purger.beforeStop()
-	s.tender.stop()
+	s.snapshots.Close()
+	s.purger.BeforeStop()
+	s.stopBackground()
+	s.tender.Wait()
+	s.packer.Wait()
 	if !s.queue.close() {
 		return nil
 	}
-	s.committer.stop()
-	failed := s.health.failure()
+	s.queue.committer.stop()
+	failed := s.health.Failure()
 
 	err := s.shut(failed)
 	if failed != nil {
@@ -110,24 +91,26 @@ func (s *Store) Close() error {
 // shut closes the files. Only a store that wrote everything it was given, and
 // found everything it looked for, may say that its stop was clean.
 func (s *Store) shut(failed error) error {
-	err := s.tender.purger.await()
-	s.health.live.Store(false)
-	damage := s.tender.purger.verify()
+	err := s.purger.Await()
+	s.health.Live.Store(false)
+	damage := s.purger.Verify()
 	if err == nil {
-		err = s.kv.roomToClose(s.space) // without room the write-ahead log stays, as after a kill
+		err = s.kv.RoomToClose(s.space) // without room the write-ahead log stays, as after a kill
 	}
 	if err == nil {
-		err = s.kv.close()
+		err = s.kv.Close()
 	}
-	clean := err == nil && failed == nil && !s.health.doubted.Load()
+	clean := err == nil && failed == nil && !s.health.Doubted.Load()
 	if clean {
-		err = s.dir.writeSums(s.catalogue.sortedLogs())
+		err = s.dir.WriteSums(partsOf(s.catalogue, func(l *Log) datadir.Ended {
+			return datadir.Ended{GID: l.index.GID, Next: l.Next(), Name: l.index.Name}
+		}))
 	}
-	if e := s.witness.stop(clean && err == nil); err == nil {
+	if e := s.witness.Stop(clean && err == nil); err == nil {
 		err = e
 	}
-	s.dir.closeSegments()
-	s.dir.lock.Close()
+	s.dir.CloseSegments()
+	s.dir.Lock.Close()
 	return cmp.Or(err, damage)
 }
 
@@ -149,14 +132,15 @@ func (s *Store) Do(w *Write) error { return s.queue.Do(w) }
 func (s *Store) FlushPolicy() Policy { return s.opt.Flush }
 
 // Get returns the value of key.
-func (s *Store) Get(key []byte) (value []byte, ok bool, err error) {
-	return getFlushed(s.queue, s.kv, key)
-}
+func (s *Store) Get(key []byte) (value []byte, ok bool, err error) { return s.queue.get(key) }
 
 // Scan calls fn for every key that begins with prefix, in order. The slices
 // are valid until fn returns; its error ends the scan.
 func (s *Store) Scan(prefix []byte, fn func(key, value []byte) error) error {
-	return scanFlushed(s.queue, s.kv, prefix, fn)
+	if err := s.queue.FlushState(); err != nil {
+		return err
+	}
+	return s.kv.Scan(prefix, prefix, fn)
 }
 
 // OpenLog finds the log called name, or creates it. Its options may differ
@@ -196,10 +180,10 @@ func (s *Store) DoubtAll(why string) error { return s.catalogue.DoubtAll(why) }
 func (s *Store) Doubts() []Doubt { return s.doubts }
 
 // Damage returns damage to Badger's tables, which no replica can heal and the next Open refuses; or nil.
-func (s *Store) Damage() error { return s.health.tableDamage() }
+func (s *Store) Damage() error { return s.health.TableDamage() }
 
 // Writable answers why writes are refused now, or nil.
-func (s *Store) Writable() error { return s.space.writable() }
+func (s *Store) Writable() error { return s.space.Writable() }
 
 // Admit takes room for size bytes of payloads that will be submitted as
 // Admitted, or says why there is none. Whoever cannot take back what it submits
@@ -207,27 +191,18 @@ func (s *Store) Writable() error { return s.space.writable() }
 func (s *Store) Admit(size int) error { return s.AdmitAs(PriorityRecords, size) }
 
 // AdmitAs is Admit for a write of priority p.
-func (s *Store) AdmitAs(p Priority, size int) error { return s.space.admitAs(p, size) }
+func (s *Store) AdmitAs(p Priority, size int) error { return s.space.AdmitAs(p, size) }
 
 // Disk measures the volume now.
-func (s *Store) Disk() (DiskStatus, error) { return s.space.disk() }
-
-// Figures are read from the volume; a file that goes away meanwhile counts for
-// nothing.
-func (s *Store) Figures() (Figures, error) {
-	f, err := s.dir.Figures()
-	f.Packing = PackingFigures{SharedBytes: s.dir.shared.Segments.Bytes(), WaitingLogs: s.tender.packer.waiting(), Batches: s.tender.packer.packed.Load()}
-	f.Packing.PacedSeconds = time.Duration(s.queue.pacer.pacedFor.Load()).Seconds()
-	return s.space.withVisibleFree(f), err
-}
+func (s *Store) Disk() (DiskStatus, error) { return s.space.Disk() }
 
 // ID is the name of the store: 32 hexadecimal digits, drawn when its directory
 // was made, and kept with it.
-func (s *Store) ID() string { return s.dir.id }
+func (s *Store) ID() string { return s.dir.ID }
 
 // Sequence is the number of the newest transaction. It only grows; every opening
 // adds to it.
-func (s *Store) Sequence() uint64 { return s.committer.sequence.Load() }
+func (s *Store) Sequence() uint64 { return s.kv.Sequence() }
 
 // OpenedAt is the number of the newest transaction when the store was opened.
 func (s *Store) OpenedAt() uint64 { return s.openedAt }
@@ -244,13 +219,69 @@ func (s *Store) Stale(heard uint64) bool { return heard > s.openedAt }
 func (s *Store) Snapshot() (*Snapshot, error) { return s.snapshots.Snapshot() }
 
 // Restored returns what is known of the store's last restore.
-func (s *Store) Restored() (r Restored, err error) { return s.kv.Restored() }
+func (s *Store) Restored() (r Restored, err error) { return restore.Last(s.kv) }
 
 // AdoptLogs completes the restore of a cluster member. names are the raft logs that the
 // cluster expects on this node. Those created after the snapshot are made here as stale
 // replicas: as new ones they would vote, and could elect a leader without the data.
-func (s *Store) AdoptLogs(names []string) error { return s.catalogue.AdoptLogs(names) }
+func (s *Store) AdoptLogs(names []string) error {
+	return restore.AdoptLogs(s.kv, s.queue, func() ([]*index.Log, error) { return s.catalogue.emptyLogs(names) })
+}
 
 // RecreateLogs completes the repair of a cluster member; see RepairedKey. Of the named raft
 // logs, those that are missing or empty become unclean replicas whose loss is accepted.
 func (s *Store) RecreateLogs(names []string) error { return s.catalogue.RecreateLogs(names) }
+
+// SampleLatency returns the longest that a write with its fsync has taken since the last call,
+// or is taking now. With probe it starts a small one, so that the next call has something to
+// report of an idle disk. It never waits for the disk, and is for a single caller.
+func (s *Store) SampleLatency(probe bool) time.Duration {
+	if probe {
+		s.witness.Touch()
+	}
+	return s.health.Latency.Sample()
+}
+
+// SimulateFullDisk makes the store see a volume that is full up to the middle of its reserve,
+// or the real one again. Records are refused as on a full disk; nothing is written to fill it.
+func (s *Store) SimulateFullDisk(full bool) { s.space.SimulateFull(full) }
+
+// Scratch returns an empty claim on the store's volume.
+func (s *Store) Scratch() *Scratch { return s.space.Scratch() }
+
+// FreeBytes returns the free space of the volume that holds path.
+func FreeBytes(path string) (int64, error) {
+	_, free, err := space.Statfs(path)
+	return free, err
+}
+
+// Cipher returns what encrypts the store, for other files of its directory. It is nil
+// if the store is not encrypted.
+func (s *Store) Cipher() *encryption.Cipher { return s.dir.Cipher }
+
+// RotateKey makes an encrypted store depend on the active key of keys alone, as Open
+// does. Do not call it during or after Close.
+func (s *Store) RotateKey(keys *encryption.Keyring) error {
+	if s.dir.Cipher == nil {
+		return encryption.KeyErrorf("the store is not encrypted")
+	}
+	return s.dir.Rotate(keys)
+}
+
+// UpgradeFormat makes releases that read only formats 1 and 2 refuse the store and its later
+// backups. Call it before a write that they would misread. Only the first call waits for the disk.
+func (s *Store) UpgradeFormat() error { return s.dir.UpgradeFormat(datadir.ExtendedFormat) }
+
+// FindLog returns the log called name, or nil. It creates none.
+func (s *Store) FindLog(name string) *Log { return s.catalogue.byName(name) }
+
+// VerifiedBytes is how much zero-copy reads have had to checksum.
+func (s *Store) VerifiedBytes() int64 { return s.dir.Files.Verified() }
+
+// EnableZeroCopy lets ReadZeroCopy leave batches in their files, on Linux and without
+// encryption.
+func (s *Store) EnableZeroCopy() {
+	if err := s.dir.Files.EnableZeroCopy(); err != nil && runtime.GOOS == "linux" {
+		s.opt.Log.Warn("zero-copy fetch is off, which costs CPU; under systemd add SystemCallFilter=mincore to the unit", "err", err)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/health"
 )
 
 // syncPool runs the goroutines that write and fsync segments. It starts them on demand, up
@@ -34,12 +35,12 @@ func (p *syncPool) add(l *Log) {
 	if p.last == nil {
 		p.first = l
 	} else {
-		p.last.readyNext = l
+		p.last.appends.readyNext = l
 	}
 	p.last = l
 	if p.idle == 0 && p.workers < p.limit {
 		p.workers++
-		p.wg.Go(task.Guard(stopNode, p.worker))
+		p.wg.Go(task.Guard(health.StopNode, p.worker))
 	}
 	p.ready.Signal()
 }
@@ -65,14 +66,14 @@ func (p *syncPool) next() *Log {
 		p.idle--
 	}
 	l := p.first
-	if p.first, l.readyNext = l.readyNext, nil; p.first == nil {
+	if p.first, l.appends.readyNext = l.appends.readyNext, nil; p.first == nil {
 		p.last = nil
 	}
 	return l
 }
 
 // beside lets a worker run an fsync in the background, outside the limit.
-func (p *syncPool) beside(fsync func()) { p.wg.Go(task.Guard(stopNode, fsync)) }
+func (p *syncPool) beside(fsync func()) { p.wg.Go(task.Guard(health.StopNode, fsync)) }
 
 // stop returns when all work is done, including what that work adds.
 func (p *syncPool) stop() {

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
-	"github.com/sluicehq/sluice/persistence/segment"
+	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
 )
 
 const (
@@ -54,31 +54,20 @@ func (u *unindexed) add(w *Write) {
 		u.own[l] = true
 		u.arm(indexOwn, indexOwnAfter)
 	} else {
-		size = len(w.Appends) * changeBytes
+		size = len(w.Appends) * layout.ChangeBytes
 		u.batches, u.bytes = u.batches+len(w.Appends), u.bytes+w.size
 		u.arm(indexAll, indexSharedAfter)
 	}
 	if len(w.Sets)+len(w.Deletes) > 0 {
 		u.changes.Store(true)
 	}
-	l.lazyMu.Lock()
-	defer l.lazyMu.Unlock()
-	list := u.bundles[l]
-	if len(list) == 0 || list[len(list)-1].bytes+size > lazyBytes {
-		l.bundles++
-		list = append(list, &bundle{log: l, number: l.bundles})
-		u.bundles[l] = list
-	}
-	b := list[len(list)-1]
-	b.add(w, size)
-	if w.early = true; w.segs {
-		b.pos = w.parts[0].pos
-	}
+	u.bundles[l] = l.bundles.keepDurable(u.bundles[l], w, size)
+	w.early = true
 }
 
 func (u *unindexed) arm(scope indexScope, after time.Duration) {
 	if u.timers[scope] == nil {
-		u.timers[scope] = time.AfterFunc(after, task.Guard(stopNode, func() { u.c.indexSoon(scope) }))
+		u.timers[scope] = time.AfterFunc(after, task.Guard(health.StopNode, func() { u.c.indexSoon(scope) }))
 	}
 }
 
@@ -124,7 +113,8 @@ func (u *unindexed) takeBefore(items []item, scope indexScope) (due []item) {
 		}
 		u.batches, u.bytes = 0, 0
 		u.disarm(indexAll)
-		due = append(due, item{w: sharedPosition(u.c.dir.shared.Segments.End())})
+		position := layout.SharedPosition(u.c.dir.Shared.Segments.End())
+		due = append(due, item{w: &Write{Sets: position, size: layout.EntryBytes, Done: func(error) {}}})
 	}
 	return due
 }
@@ -146,18 +136,15 @@ func (it *item) scope() indexScope {
 	return it.index
 }
 
-// sharedPosition is the write that says up to where Badger has the frames of the shared segments.
-func sharedPosition(p segment.Position) *Write {
-	return &Write{Sets: []KV{{logKey(sharedlog.GID, 'p'), appendPosition(nil, p)}}, size: entryBytes, Done: func(error) {}}
-}
+// Checkpoint implements writes.Queue.
+func (q *writeQueue) Checkpoint(then func()) error { return q.index(indexAll, then) }
 
-// checkpoint returns when Badger has every write that was acknowledged early. then, unless nil, is
-// called at that moment: no write is acknowledged early or shared until it returns.
-func (q *writeQueue) checkpoint(then func()) error { return q.index(indexAll, then) }
+// BetweenCommits implements writes.Queue.
+func (q *writeQueue) BetweenCommits(fn func()) error { return q.index(indexNone, fn) }
 
 func (q *writeQueue) index(scope indexScope, then func()) error {
 	q.mu.Lock()
-	if err := q.health.refusal(); err != nil {
+	if err := q.health.Refusal(); err != nil {
 		q.mu.Unlock()
 		return err
 	}
@@ -167,20 +154,28 @@ func (q *writeQueue) index(scope indexScope, then func()) error {
 	return <-done
 }
 
-// flushState waits until Badger has every change of state that was acknowledged.
-func (q *writeQueue) flushState() error {
-	if q.committer.unindexed.changes.Load() && q.health.refusal() == nil {
+// FlushState waits until Badger has every change of state that was acknowledged.
+func (q *writeQueue) FlushState() error {
+	if q.committer.unindexed.changes.Load() && q.health.Refusal() == nil {
 		if err := q.index(indexOwn, nil); err != nil {
 			return err
 		}
 	}
-	return q.flushLazy()
+	return q.FlushLazy()
 }
 
 // flushLog waits until Badger has every entry of l that was acknowledged.
 func (q *writeQueue) flushLog(l *Log) error {
-	if err := q.flushLazy(); err != nil || !l.waits() {
+	if err := q.FlushLazy(); err != nil || !l.bundles.waits() {
 		return err
 	}
-	return q.checkpoint(nil)
+	return q.Checkpoint(nil)
+}
+
+// get reads key once Badger has every acknowledged change of state.
+func (q *writeQueue) get(key []byte) (value []byte, ok bool, err error) {
+	if err := q.FlushState(); err != nil {
+		return nil, false, err
+	}
+	return q.kv.Get(key)
 }

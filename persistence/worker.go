@@ -5,14 +5,16 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // schedule gives l to a sync worker, unless one works on it already. Several
 // segments are synced at the same time, one log's never.
 func (q *writeQueue) schedule(l *Log) {
-	if !l.working {
-		l.working = true
+	if !l.appends.working {
+		l.appends.working = true
 		q.pool.add(l)
 	}
 }
@@ -23,17 +25,17 @@ func (q *writeQueue) work(l *Log, g *group) {
 	q.mu.Lock()
 	defer q.dispatch()
 	g.take(l)
-	if !q.health.stopped() {
+	if !q.health.Stopped() {
 		q.mu.Unlock()
 		err := g.store(q)
 		q.mu.Lock()
 		if err != nil {
-			q.health.fail(err)
+			q.health.Fail(err)
 		}
 	}
 	g.hand(q)
-	l.working = false
-	if l.todo != nil || l.flushDue && l.syncing == nil {
+	l.appends.working = false
+	if l.appends.todo != nil || l.appends.flushDue && l.appends.syncing == nil {
 		q.schedule(l)
 	}
 }
@@ -58,16 +60,16 @@ type group struct {
 // take collects what waits in l; q.mu is held.
 func (g *group) take(l *Log) {
 	g.log, g.parts, g.bytes, g.acked, g.bundle = l, g.parts[:0], 0, 0, nil
-	g.flush, l.flushDue = l.flushDue, false
-	g.flushed, l.flushed = l.flushed, nil
-	g.strict, g.lazy = l.strict > 0, l.flush.lazy()
+	g.flush, l.appends.flushDue = l.appends.flushDue, false
+	g.flushed, l.appends.flushed = l.appends.flushed, nil
+	g.strict, g.lazy = l.appends.strict > 0, l.appends.flush.Lazy()
 	g.gather()
 }
 
 // gather adds the parts that no worker has taken, until the group is full; q.mu is held.
 func (g *group) gather() {
-	p := g.log.todo
-	for ; p != nil && g.bytes < groupBytes; p = p.next {
+	p := g.log.appends.todo
+	for ; p != nil && g.bytes < layout.GroupBytes; p = p.next {
 		if p.synced {
 			continue
 		}
@@ -79,12 +81,12 @@ func (g *group) gather() {
 	for p != nil && p.synced {
 		p = p.next
 	}
-	g.log.todo = p
+	g.log.appends.todo = p
 }
 
 // store writes and syncs; no lock is held.
 func (g *group) store(q *writeQueue) error {
-	defer q.health.latency.end(q.health.latency.begin())
+	defer q.health.Latency.End(q.health.Latency.Begin())
 	l := g.log
 	if err := g.write(q); err != nil {
 		return err
@@ -96,14 +98,14 @@ func (g *group) store(q *writeQueue) error {
 			return nil
 		}
 		g.belated(q)
-		l.awaitSync(q) // one after the other: commits keep the order of the log
+		q.awaitSync(l) // one after the other: commits keep the order of the log
 	}
-	if l.segs.Dirty() {
-		if err := l.segs.Sync(); err != nil {
+	if l.index.Segs.Dirty() {
+		if err := l.index.Segs.Sync(); err != nil {
 			return err
 		}
 	}
-	g.bundle = l.takeBundles()
+	g.bundle = l.bundles.take()
 	return nil
 }
 
@@ -115,14 +117,14 @@ func (g *group) write(q *writeQueue) error {
 		parts := g.parts[written:]
 		written = len(g.parts)
 		if slices.ContainsFunc(parts, func(p *part) bool { return p.w.roll && p.w.err == nil }) {
-			if err := g.log.segs.Seal(); err != nil {
+			if err := g.log.index.Segs.Seal(); err != nil {
 				return err
 			}
 		}
 		g.build(parts)
-		direct, put := g.direct(parts), g.log.segs.Append
+		direct, put := g.direct(parts), g.log.index.Segs.Append
 		if direct {
-			put = g.log.segs.AppendDirect
+			put = g.log.index.Segs.AppendDirect
 		}
 		if err := put(g.frames); err != nil {
 			return err
@@ -133,7 +135,7 @@ func (g *group) write(q *writeQueue) error {
 		}
 		if direct && n < groupWrites {
 			q.mu.Lock()
-			if !g.log.flush.lazy() { // the policy may have changed
+			if !g.log.appends.flush.Lazy() { // the policy may have changed
 				g.gather()
 			}
 			q.mu.Unlock()
@@ -144,7 +146,7 @@ func (g *group) write(q *writeQueue) error {
 
 // direct says whether parts are to pass the page cache by.
 func (g *group) direct(parts []*part) bool {
-	return !g.lazy && !slices.ContainsFunc(parts, func(p *part) bool { return !p.w.Direct }) && g.log.segs.PrefersDirect()
+	return !g.lazy && !slices.ContainsFunc(parts, func(p *part) bool { return !p.w.Direct }) && g.log.index.Segs.PrefersDirect()
 }
 
 // build makes the frames of parts.
@@ -160,7 +162,7 @@ func (g *group) build(parts []*part) {
 		if w.segs && len(w.Appends) > 1 && !w.Each {
 			shares = len(w.Appends)
 			for i := range w.Appends {
-				g.shares = append(g.shares, segment.Share{GID: w.Appends[i].Log.gid, Base: w.Appends[i].Base})
+				g.shares = append(g.shares, segment.Share{GID: w.Appends[i].Log.index.GID, Base: w.Appends[i].Base})
 			}
 		}
 		all := g.shares[len(g.shares)-shares:]
@@ -191,7 +193,7 @@ func (g *group) meta(w *Write) []byte {
 		return nil
 	}
 	from := len(g.metas)
-	g.metas = appendMeta(g.metas, w)
+	g.metas = w.appendMeta(g.metas)
 	return g.metas[from:len(g.metas):len(g.metas)]
 }
 
@@ -236,24 +238,24 @@ func (g *group) hand(q *writeQueue) {
 // the same moments: a journaling file system writes out the new data of every
 // file with the first sync of any, and a sync each at its own time would have it
 // do so without end.
-func (l *Log) arm(q *writeQueue) {
+func (q *writeQueue) arm(l *Log) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.health.closed.Load() {
-		l.flushDue = true
+	if q.health.Closed.Load() {
+		l.appends.flushDue = true
 		return
 	}
-	if l.armed {
+	if l.appends.armed {
 		return
 	}
-	l.armed = true
-	half := max(l.flush.every/2, 1)
-	time.AfterFunc(half-time.Duration(time.Now().UnixNano())%half, task.Guard(stopNode, func() {
+	l.appends.armed = true
+	half := max(l.appends.flush.Every()/2, 1)
+	time.AfterFunc(half-time.Duration(time.Now().UnixNano())%half, task.Guard(health.StopNode, func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		l.armed = false
-		if q.health.refusal() == nil {
-			l.flushDue = true
+		l.appends.armed = false
+		if q.health.Refusal() == nil {
+			l.appends.flushDue = true
 			q.schedule(l)
 		}
 	}))

@@ -1,11 +1,13 @@
 package persistence
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 
+	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -44,13 +46,13 @@ type Write struct {
 	hard  bool   // it sets a hard state: that is on disk before it is answered for
 	// cutting: it holds the readers of its log back.
 	cutting bool
-	behind  *Log   // the write waits for those of this log
-	roll    bool   // the active segment of behind is sealed first
-	after   *Log   // what this log has acknowledged is committed first
-	edit    edit   // the write is refused if that is stale
-	replay  bool   // see replayable
-	early   bool   // it is durable, and Badger gets it from a bundle
-	id      uint64 // its place in the order of all writes
+	behind  *Log        // the write waits for those of this log
+	roll    bool        // the active segment of behind is sealed first
+	after   *Log        // what this log has acknowledged is committed first
+	stale   func() bool // the write is refused if that holds at its commit
+	replay  bool        // see replayable
+	early   bool        // it is durable, and Badger gets it from a bundle
+	id      uint64      // its place in the order of all writes
 	// maintenance: it depends on no write that is still on its way, and no client waits for it.
 	maintenance bool
 }
@@ -93,32 +95,8 @@ type Trim struct {
 	To  record.Offset
 }
 
-// KV is a key and its value.
-type KV struct{ Key, Value []byte }
-
-// part is what a write has to do in one log. The parts of a log are a list in
-// the order of Submit.
-type part struct {
-	w    *Write
-	log  *Log
-	next *part
-	// synced: nothing of the part waits for a sync any more.
-	synced bool
-	strict bool // counted in its log
-	late   bool // counted in its log
-	// counted: the part has been the first of its log, and synced.
-	counted bool
-	pos     segment.Position // behind its frames
-}
-
-var (
-	// ErrClosed answers writes to a store that was closed.
-	ErrClosed = errors.New("the store is closed")
-	// ErrTooLarge answers a write that no transaction can hold.
-	ErrTooLarge = errors.New("the write is too large")
-	// ErrDeleted answers writes to a log that was deleted.
-	ErrDeleted = errors.New("the log was deleted")
-)
+// ErrTooLarge answers a write that no transaction can hold.
+var ErrTooLarge = errors.New("the write is too large")
 
 const payloadMax = 256 << 20
 
@@ -128,7 +106,7 @@ func (q *writeQueue) Submit(w *Write) {
 	w.reset()
 	q.writes++
 	w.id, w.err = q.writes, q.check(w)
-	if q.health.closed.Load() {
+	if q.health.Closed.Load() {
 		q.mu.Unlock()
 		w.Done(w.err)
 		return
@@ -166,19 +144,19 @@ func (q *writeQueue) place(w *Write) {
 	for i := range w.Appends {
 		a := &w.Appends[i]
 		if a.Cut || a.Anew {
-			a.Log.handed = a.Base
+			a.Log.appends.handed = a.Base
 		}
-		a.Base, a.at, a.Log.begun = a.Log.handed, segment.Place{}, true
-		a.Log.handed += record.Offset(a.Count)
-		if n := int64(len(a.Payload)); n > 0 && a.Log.flight.Add(n) == n {
+		a.Base, a.at, a.Log.appends.begun = a.Log.appends.handed, segment.Place{}, true
+		a.Log.appends.handed += record.Offset(a.Count)
+		if n := int64(len(a.Payload)); n > 0 && a.Log.appends.flight.Add(n) == n {
 			q.writing.Add(1)
 		}
 		// A leader has stamped its batches, and may be sending them by now.
 		if first := uint64(a.Base) + uint64(a.Skip); a.Count > 0 && binary.BigEndian.Uint64(a.Payload) != first {
 			binary.BigEndian.PutUint64(a.Payload, first)
 		}
-		if int64(a.Log.handed) > q.high.Load() {
-			q.high.Store(int64(a.Log.handed))
+		if int64(a.Log.appends.handed) > q.high.Load() {
+			q.high.Store(int64(a.Log.appends.handed))
 		}
 	}
 	if !q.pacer.delay(w) {
@@ -189,30 +167,30 @@ func (q *writeQueue) place(w *Write) {
 
 // check says why w cannot be taken, and measures it.
 func (q *writeQueue) check(w *Write) error {
-	if err := q.health.refusal(); err != nil {
+	if err := q.health.Refusal(); err != nil {
 		return err
 	}
 	inline, same := 0, 0 // same: of the log of the append before
 	for i := range w.Appends {
 		a := &w.Appends[i]
 		switch {
-		case a.Log.deleted:
-			return fmt.Errorf("append to %s: %w", a.Log.name, ErrDeleted)
+		case a.Log.index.IsDeleted():
+			return fmt.Errorf("append to %s: %w", a.Log.index.Name, ErrDeleted)
 		case a.Count < 0 || a.Count == 0 && a.Index == 0 || a.Count > 0 && len(a.Payload) < 8 || a.Skip < 0 || a.Skip > 0 && a.Skip >= a.Count:
-			return fmt.Errorf("append to %s: a batch of %d records in %d bytes", a.Log.name, a.Count, len(a.Payload))
+			return fmt.Errorf("append to %s: a batch of %d records in %d bytes", a.Log.index.Name, a.Count, len(a.Payload))
 		case len(a.Payload) > payloadMax:
-			return fmt.Errorf("append of %d bytes to %s: %w: at most %d", len(a.Payload), a.Log.name, ErrTooLarge, payloadMax)
+			return fmt.Errorf("append of %d bytes to %s: %w: at most %d", len(a.Payload), a.Log.index.Name, ErrTooLarge, payloadMax)
 		}
 		if i > 0 && w.Appends[i-1].Log != a.Log {
 			same = 0
 		}
-		w.segs = w.segs || len(a.Payload) > q.opt.Threshold || a.Log.flush.lazy() || q.busy(a.Log, same) || a.overtaken()
+		w.segs = w.segs || len(a.Payload) > q.opt.Threshold || a.Log.appends.flush.Lazy() || q.busy(a.Log, same) || a.overtaken()
 		w.segs = w.segs || a.Count > 0 && q.crowded()
 		same += len(a.Payload)
-		w.size += entryBytes
+		w.size += layout.EntryBytes
 		inline += len(a.Payload)
 		if a.Type&TypeAfterGap != 0 {
-			if err := a.Log.dir.upgradeFormat(packedFormat); err != nil {
+			if err := q.dir.UpgradeFormat(datadir.PackedFormat); err != nil {
 				return err
 			}
 		}
@@ -220,51 +198,51 @@ func (q *writeQueue) check(w *Write) error {
 			if err := q.checkCut(a, i); err != nil {
 				return err
 			}
-			w.size += q.committer.cutKeys * changeBytes
+			w.size += q.committer.cutKeys * layout.ChangeBytes
 		}
 	}
 	for _, t := range w.Trims {
-		if t.Log.deleted {
-			return fmt.Errorf("trim of %s: %w", t.Log.name, ErrDeleted)
+		if t.Log.index.IsDeleted() {
+			return fmt.Errorf("trim of %s: %w", t.Log.index.Name, ErrDeleted)
 		}
-		w.size += changeBytes
+		w.size += layout.ChangeBytes
 	}
 	for _, kv := range w.Sets {
-		if len(kv.Key) == 0 || len(kv.Key) > 32<<10 || len(kv.Value) >= valueMax-1024 {
+		if len(kv.Key) == 0 || len(kv.Key) > 32<<10 || len(kv.Value) >= layout.ValueMax-1024 {
 			return fmt.Errorf("set of a key of %d bytes to %d bytes: %w", len(kv.Key), len(kv.Value), ErrTooLarge)
 		}
-		w.hard = w.hard || kv.Key[0] == spaceLog && len(kv.Key) == 6 && kv.Key[5] == KeyHardState
-		w.size += len(kv.Key) + len(kv.Value) + changeBytes
+		w.hard = w.hard || kv.Key[0] == keys.SpaceLog && len(kv.Key) == 6 && kv.Key[5] == KeyHardState
+		w.size += len(kv.Key) + len(kv.Value) + layout.ChangeBytes
 	}
 	for _, k := range w.Deletes {
 		if len(k) == 0 || len(k) > 32<<10 {
 			return fmt.Errorf("delete of a key of %d bytes: %w", len(k), ErrTooLarge)
 		}
-		w.size += len(k) + changeBytes
+		w.size += len(k) + layout.ChangeBytes
 	}
 	if w.replay = w.replayable(); w.segs && !q.crowded() && q.prefersShared(w, inline) {
 		w.segs = false
 	}
-	if !w.segs && w.size+inline > txnBytes {
+	if !w.segs && w.size+inline > layout.TxnBytes {
 		w.segs = len(w.Appends) > 0
 	}
 	if !w.segs {
 		w.size += inline
 	}
-	if n := len(w.Appends) + len(w.Trims) + len(w.Sets) + len(w.Deletes); w.size > txnBytes || n > txnKeys/2 {
+	if n := len(w.Appends) + len(w.Trims) + len(w.Sets) + len(w.Deletes); w.size > layout.TxnBytes || n > layout.TxnKeys/2 {
 		return fmt.Errorf("%d changes of %d bytes: %w", n, w.size, ErrTooLarge)
 	}
-	if !q.health.live.Load() {
+	if !q.health.Live.Load() {
 		return nil // what a start brings in order gives space back, or makes it known
 	}
-	return q.space.check(w)
+	return q.admit(w.footprint())
 }
 
 // overtaken says that what comes behind a must not reach the disk before it. A
 // replay sees a gap where entries are missing, but not that the one before the gap
 // should have lost: entries behind a cut would go on from what it was to take away.
 func (a *Append) overtaken() bool {
-	return a.Cut || a.Anew && (a.Log.begun || a.Log.lastEntry().Index > 0)
+	return a.Cut || a.Anew && (a.Log.appends.begun || a.Log.index.LastEntry().Index > 0)
 }
 
 // busy says that so much of l is on its way that one write and one sync of its
@@ -272,148 +250,53 @@ func (a *Append) overtaken() bool {
 // bytes through Badger, which writes them three times and holds them in memory.
 // more bytes come with the write itself.
 func (q *writeQueue) busy(l *Log, more int) bool {
-	return l.flight.Load()+int64(more) > int64(2*q.opt.Threshold)
-}
-
-// enqueue puts w into the order of its logs, or straight before the committer
-// when nothing is ahead of it.
-func (q *writeQueue) enqueue(w *Write) {
-	q.joinLogs(w)
-	ahead := w.segs && w.err == nil
-	for i := range w.parts {
-		l := w.parts[i].log
-		ahead = ahead || l.first != nil || l.flush.lazy()
-	}
-	if !ahead {
-		w.parts = w.parts[:0]
-		q.commit(item{w: w})
-		return
-	}
-	w.wait = len(w.parts)
-	for i := range w.parts {
-		p := &w.parts[i]
-		l := p.log
-		if l.last == nil {
-			l.first = p
-		} else {
-			l.last.next = p
-		}
-		l.last = p
-		if l.flush.lazy() {
-			p.strict = w.strict()
-			l.strict += btoi(p.strict)
-		} else if !w.segs || w.err != nil {
-			p.synced = true
-		}
-		if p.synced {
-			q.release(l)
-			continue
-		}
-		if l.todo == nil {
-			l.todo = p
-		}
-		q.schedule(l)
-	}
-}
-
-// joinLogs lists the logs whose order w keeps: those it appends to, and lazy
-// ones that it trims or whose state it changes.
-func (q *writeQueue) joinLogs(w *Write) {
-	join := func(l *Log) {
-		for i := range w.parts {
-			if w.parts[i].log == l {
-				return
-			}
-		}
-		w.parts = append(w.parts, part{w: w, log: l})
-	}
-	for i := range w.Appends {
-		join(w.Appends[i].Log)
-	}
-	if w.behind != nil {
-		join(w.behind)
-		w.segs = true
-	}
-	if len(q.lazies.all) == 0 {
-		return
-	}
-	for _, t := range w.Trims {
-		if t.Log.flush.lazy() {
-			join(t.Log)
-		}
-	}
-	q.lazies.owners(w, join)
-	w.segs = len(w.parts) > 0 && (w.segs || len(w.Appends) == 0)
-}
-
-// ownsAny says whether w changes state of l.
-func (l *Log) ownsAny(w *Write) bool {
-	for _, prefix := range l.state {
-		for i := range w.Sets {
-			if bytes.HasPrefix(w.Sets[i].Key, prefix) {
-				return true
-			}
-		}
-		for _, k := range w.Deletes {
-			if bytes.HasPrefix(k, prefix) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// release hands every write to the committer that is the first, and synced,
-// in all of its logs.
-func (q *writeQueue) release(l *Log) {
-	for p := l.first; p != nil && p.synced; p = l.first {
-		if !p.counted {
-			p.counted = true
-			p.w.wait--
-		}
-		w := p.w
-		if w.wait > 0 {
-			return
-		}
-		for i := range w.parts {
-			w.parts[i].log.pop()
-		}
-		q.commit(item{w: w})
-		for i := range w.parts {
-			if other := w.parts[i].log; other != l {
-				q.release(other)
-			}
-		}
-	}
-}
-
-func (l *Log) pop() {
-	l.first = l.first.next
-	if l.first == nil {
-		l.last = nil
-		l.queue.settle(l)
-	}
-}
-
-// landed notes that the batches of w are not on their way any more.
-func (w *Write) landed() {
-	if w.err != nil {
-		return // it was never on its way
-	}
-	for i := range w.Appends {
-		a := &w.Appends[i]
-		if n := int64(len(a.Payload)); n > 0 && a.Log.flight.Add(-n) == 0 {
-			a.Log.queue.writing.Add(-1)
-		}
-	}
+	return l.appends.flight.Load()+int64(more) > int64(2*q.opt.Threshold)
 }
 
 // strict says that w is acknowledged after its commit under every policy.
 func (w *Write) strict() bool { return w.Strict || len(w.parts) > 1 || w.hard || w.anew() }
 
-func btoi(b bool) int {
-	if b {
-		return 1
+// appendMeta encodes the changes of state of w.
+func (w *Write) appendMeta(b []byte) []byte {
+	b = layout.AppendMeta(b, w.Sets, w.Deletes, len(w.Trims))
+	for _, t := range w.Trims {
+		b = layout.AppendTrim(b, t.Log.index.GID, t.To)
 	}
-	return 0
+	return b
+}
+
+func (a *Append) entry() Entry {
+	return Entry{
+		Base: a.Base, Last: a.Base + record.Offset(a.Count) - 1, Bytes: len(a.Payload), MaxTime: a.MaxTime,
+		Index: a.Index, Term: a.Term, Type: a.Type, Cut: a.Cut, At: a.at,
+	}
+}
+
+// frame is a, which is part of w, as a segment stores it.
+func (a *Append) frame(w *Write) segment.Frame {
+	return segment.Frame{
+		Kind: segment.Batch, Base: a.Base, Count: uint32(a.Count), MaxTime: a.MaxTime, Payload: a.Payload, Summed: a.Summed,
+		Write: w.id, Term: a.Term, Entry: a.Index, Type: a.Type, Cut: a.Cut,
+	}
+}
+
+// footprint returns the priority of w, and the space that it needs. Records that were not admitted
+// before have PriorityRecords; everything else is small or frees space, and has PriorityCritical.
+func (w *Write) footprint() (p Priority, size int) {
+	p = PriorityCritical
+	for i := range w.Appends {
+		if a := &w.Appends[i]; !w.Admitted && (a.Count > 0 || a.Index == 0) {
+			size += len(a.Payload)
+			p = PriorityRecords
+		}
+	}
+	for _, kv := range w.Sets {
+		size += len(kv.Value)
+	}
+	// A sweep may write more tombstones than fit. It stops while Badger can still
+	// flush, unlinks its segments, and continues in the space that this frees.
+	if len(w.Deletes) >= layout.TendKeys && len(w.Appends)+len(w.Trims) == 0 {
+		return PriorityProgress, size + len(w.Deletes)*layout.ChangeBytes
+	}
+	return p, size
 }

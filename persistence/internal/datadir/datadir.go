@@ -1,0 +1,139 @@
+// Package datadir is a store's directory: its layout, lock, identity, format, data keys and checksums.
+package datadir
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// Options are the fields of persistence.Options that concern files, with defaults filled in.
+type Options struct {
+	Log          *slog.Logger
+	Faults       segment.Faults
+	Keys         *encryption.Keyring
+	Progress     func(step string, done, total int64)
+	SegmentBytes int64
+	OpenFiles    int
+	Offline      bool
+	SkipChild    bool
+	BootID       string
+}
+
+// Dir is the store's directory: its layout, its lock, and the small files beside
+// Badger and the segments. It works whether or not Badger can be opened.
+// Only its format changes once the store is open.
+type Dir struct {
+	Path string
+	Options
+	Files     *segment.Files // open segments of all logs
+	Shared    *sharedlog.Log
+	Cipher    *encryption.Cipher // nil: the store is not encrypted
+	Lock      *os.File
+	ID        string
+	Boot      [16]byte
+	Restoring bool // in Restore.Finish only
+	// SurveyLogs, unless nil, says what each log would lose without Badger.
+	SurveyLogs func() []health.Doubt
+
+	plain     atomic.Int32 // the Format, without encryption
+	upgrading sync.Mutex
+}
+
+func New(path string, opt Options) *Dir {
+	return &Dir{Path: path, Options: opt, Files: segment.NewFiles(opt.OpenFiles), Shared: new(sharedlog.Log), Boot: bootID(opt.BootID)}
+}
+
+func (dd *Dir) BadgerDir() string  { return filepath.Join(dd.Path, "badger") }
+func (dd *Dir) SegmentDir() string { return filepath.Join(dd.Path, "segments") }
+
+// writeFile replaces a small file: the old content or the new, never a mix.
+func (dd *Dir) writeFile(name string, content []byte) error {
+	path := filepath.Join(dd.Path, name)
+	syncDir := func(dir string) error { return segment.SyncDir(dd.Faults, dir) }
+	return durable.File{Path: path, Temp: path + ".new", SyncDir: syncDir}.Replace(content)
+}
+
+func (dd *Dir) CloseSegments() {
+	dd.Files.Close()
+	dd.Shared.Close()
+}
+
+func (dd *Dir) AsideDir() string { return filepath.Join(dd.Path, "aside") }
+
+func (dd *Dir) SpillDir() string { return filepath.Join(os.TempDir(), "sluice-aside-"+dd.ID) }
+
+func (dd *Dir) SnapshotDir() string { return filepath.Join(dd.Path, "backup-links") }
+
+func (dd *Dir) RemoveSnapshotLinks() error { return os.RemoveAll(dd.SnapshotDir()) }
+
+// PackFolder is where the pack segments of the log in dir lie.
+func PackFolder(dir string) string { return filepath.Join(dir, "packs") }
+
+func GenerationFolder(dir string, number uint32) string {
+	return filepath.Join(dir, fmt.Sprintf("g%08x", number))
+}
+
+// GenerationsIn lists the generations that have segments in the folder of a log,
+// ascending.
+func GenerationsIn(dir string) (numbers []uint32, err error) {
+	entries, err := os.ReadDir(dir)
+	if os.IsNotExist(err) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		name, ok := bytes.CutPrefix([]byte(e.Name()), []byte("g"))
+		if n, err := strconv.ParseUint(string(name), 16, 32); ok && err == nil && len(name) == 8 && e.IsDir() {
+			numbers = append(numbers, uint32(n))
+		}
+	}
+	return numbers, err
+}
+
+// Exists implements persistence.Exists.
+func Exists(dir string) bool {
+	if _, err := os.Stat(filepath.Join(dir, "badger", "MANIFEST")); err == nil {
+		return true
+	}
+	logs, _ := os.ReadDir(filepath.Join(dir, "segments"))
+	return len(logs) > 0
+}
+
+// RestoreMarker is the first file that a restore creates and the last that it removes. A
+// directory that has it does not open. The restore holds a flock on it.
+const RestoreMarker = "restore-incomplete"
+
+// checkRestoreFinished refuses a directory that a restore has not finished.
+func (dd *Dir) checkRestoreFinished() error {
+	if _, err := os.Lstat(filepath.Join(dd.Path, RestoreMarker)); err == nil && !dd.Restoring {
+		return errors.New("a restore into this directory is running or was interrupted: let it finish, or run sluice restore again")
+	}
+	return nil
+}
+
+func (dd *Dir) Broken(err error) error {
+	return dd.DoubtAll("Badger cannot be opened: " + err.Error())
+}
+
+// DoubtAll says what, and what it may mean for each log.
+func (dd *Dir) DoubtAll(what string) error { return dd.Damaged(health.Doubt{What: what}) }
+
+// Damaged returns the error for doubts about the whole store, and what they may mean for each log.
+func (dd *Dir) Damaged(doubts ...health.Doubt) error {
+	if dd.SurveyLogs != nil {
+		doubts = append(doubts, dd.SurveyLogs()...)
+	}
+	return &health.ErrDamaged{Dir: dd.Path, Doubts: doubts}
+}

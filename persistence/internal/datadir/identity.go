@@ -1,0 +1,68 @@
+package datadir
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// A store tells others who it is: a name given by chance to its directory, and
+// how far it has come. Two numbers of transactions are compared only if they are
+// of the same name.
+
+func idLine(id string) string {
+	line := "sluice id " + id
+	return fmt.Sprintf("%s %08x\n", line, crc32.Checksum([]byte(line), segment.Table))
+}
+
+// ReadID reads the name of the store; it is empty when it has none yet.
+func (dd *Dir) ReadID() error {
+	b, err := os.ReadFile(filepath.Join(dd.Path, "id"))
+	if os.IsNotExist(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := fmt.Sscanf(string(b), "sluice id %32s", &dd.ID); err != nil || string(b) != idLine(dd.ID) {
+		dd.ID = ""
+		return dd.DoubtAll(fmt.Sprintf("the \"id\" file is corrupt: %.60q", b))
+	}
+	return nil
+}
+
+// NewID gives the store a name: to others it is a new one.
+func (dd *Dir) NewID() error {
+	var id [16]byte
+	rand.Read(id[:])
+	return dd.WriteID(hex.EncodeToString(id[:]))
+}
+
+// WriteID gives the store this name.
+func (dd *Dir) WriteID(id string) error {
+	dd.ID = id
+	return dd.writeFile("id", []byte(idLine(id)))
+}
+
+// bootID tells one run of the machine from the next: what was written and not
+// synced outlives a process, not the machine.
+func bootID(given string) (id [16]byte) {
+	if given == "" {
+		b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+		if err != nil {
+			return id
+		}
+		given = strings.ReplaceAll(strings.TrimSpace(string(b)), "-", "")
+	}
+	crc := crc32.Checksum([]byte(given), segment.Table)
+	copy(id[:], given)
+	binary.BigEndian.PutUint32(id[12:], crc)
+	return id
+}

@@ -1,0 +1,96 @@
+package layout
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"slices"
+
+	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// Registration is what the store keeps of a log in its list of logs.
+type Registration struct {
+	Name    string
+	Flush   Policy
+	State   [][]byte
+	Deleted bool
+}
+
+const (
+	logLive    = 0
+	logDeleted = 1
+)
+
+func (r Registration) Encode() []byte {
+	b := []byte{logLive}
+	if r.Deleted {
+		b[0] = logDeleted
+	}
+	b = keys.AppendName(b, r.Name)
+	b = keys.AppendName(b, r.Flush.String())
+	b = binary.AppendUvarint(b, uint64(len(r.State)))
+	for _, p := range r.State {
+		b = append(binary.AppendUvarint(b, uint64(len(p))), p...)
+	}
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, segment.Table))
+}
+
+func DecodeRegistration(b []byte) (r Registration, err error) {
+	if len(b) < 6 || crc32.Checksum(b[:len(b)-4], segment.Table) != binary.BigEndian.Uint32(b[len(b)-4:]) {
+		return r, errors.New("log registration checksum mismatch")
+	}
+	r.Deleted = b[0] == logDeleted
+	m := binread.New(b[1 : len(b)-4])
+	r.Name = string(m.VarBytes())
+	flush := string(m.VarBytes())
+	for n := m.Uvarint(); n > 0 && !m.Failed(); n-- {
+		r.State = append(r.State, bytes.Clone(m.VarBytes()))
+	}
+	if m.Failed() {
+		return r, errors.New("malformed log registration")
+	}
+	r.Flush, err = ParsePolicy(flush)
+	return r, err
+}
+
+// LogState is what a state frame says.
+type LogState struct {
+	Start, Next  record.Offset
+	Registration Registration
+	Changes      []byte
+}
+
+// Encode returns the content of the frame.
+func (st LogState) Encode() []byte {
+	reg := st.Registration.Encode()
+	b := keys.AppendOffset(keys.AppendOffset(nil, st.Start), st.Next)
+	b = append(binary.AppendUvarint(b, uint64(len(reg))), reg...)
+	return append(b, st.Changes...)
+}
+
+func DecodeState(b []byte) (st LogState, err error) {
+	if len(b) < 16 {
+		return st, errors.New("truncated state frame")
+	}
+	st.Start = record.Offset(binary.BigEndian.Uint64(b))
+	st.Next = record.Offset(binary.BigEndian.Uint64(b[8:]))
+	m := binread.New(b[16:])
+	reg := m.VarBytes()
+	if m.Failed() {
+		return st, errors.New("truncated state frame")
+	}
+	st.Changes = m.Rest()
+	st.Registration, err = DecodeRegistration(reg)
+	return st, err
+}
+
+// IsRaft says whether log gid, with these prefixes of state, is a raft log.
+func IsRaft(gid uint32, state [][]byte) bool {
+	mark := keys.Log(gid, keys.Mark)
+	return slices.ContainsFunc(state, func(p []byte) bool { return bytes.Equal(p, mark) })
+}

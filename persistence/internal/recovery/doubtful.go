@@ -1,0 +1,81 @@
+package recovery
+
+import (
+	"fmt"
+
+	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/index"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/witness"
+	"github.com/sluicehq/sluice/persistence/internal/writes"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// Under a lazy policy the operating system holds what was acknowledged until
+// it is synced. That outlives the process, not the machine: after the machine
+// has stopped, a store that was not closed goes on and says what it may have
+// lost.
+
+// DoubtSkip is more than any log takes while the witness is being written.
+const DoubtSkip = 1 << 24
+
+// LazyDoubt says what l may have lost behind end.
+func LazyDoubt(l *index.Log, end record.Offset, w witness.Testimony) health.Doubt {
+	d := health.Doubt{Log: l.Name, First: end, Next: max(end, w.EndOf(l.GID))}
+	if d.First < d.Next {
+		d.What = fmt.Sprintf("acknowledged under flush policy %s but not fsynced when the machine stopped; records of the next 100 ms may be lost too", l.Policy())
+	} else {
+		d.What = fmt.Sprintf("intact up to offset %d; records of the next 100 ms may have been acknowledged under flush policy %s but not fsynced when the machine stopped", end, l.Policy())
+	}
+	return d
+}
+
+// SkipDoubtful lets lazy logs go on behind every offset that may have been
+// acknowledged before the machine stopped: a cursor, a sequence or a sink may
+// know offsets that the log has lost, and would take new records for old.
+// It returns the ranges that may be lost. Replay must have run.
+func SkipDoubtful(logs []*index.Log, w witness.Testimony) (doubts []health.Doubt, err error) {
+	for _, l := range logs {
+		if !witness.MachineStopped(l.Dir, w) || !l.Policy().Lazy() {
+			continue
+		}
+		d := LazyDoubt(l, l.Next(), w)
+		several, err := l.Several()
+		if err != nil {
+			return nil, err
+		}
+		if several {
+			l.Dir.Log.Warn("the machine stopped before an interval fsync: this replica may lack acknowledged records and will catch up from its leader", "log", d.Log, "first", int64(d.First), "what", d.What)
+			if err := l.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Unclean(l.GID), Value: []byte(d.What)}}}); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		if l.IsRaft() && l.LastEntry().Index == 0 && !w.Knows(l.GID) {
+			continue // a group that has not begun
+		}
+		doubts = append(doubts, d)
+		to := BehindAll(l, w)
+		l.Dir.Log.Warn("the machine stopped before an interval fsync: acknowledged records may be lost",
+			"log", d.Log, "first", int64(d.First), "next", int64(d.Next), "what", d.What, "resumes_at", int64(to))
+		if err := Skip(l, d.First, to, d.What); err != nil {
+			return nil, err
+		}
+	}
+	return doubts, nil
+}
+
+// BehindAll is an offset that was never handed out.
+func BehindAll(l *index.Log, w witness.Testimony) record.Offset {
+	return max(l.Next(), record.Offset(w.High)) + DoubtSkip
+}
+
+// Skip gives the offsets [from, to) up for good, and notes why.
+func Skip(l *index.Log, from, to record.Offset, why string) error {
+	err := l.Queue.Apply(writes.Changes{Sets: []layout.KV{layout.VoidOf(l.GID, layout.Span{First: from, Next: to}, why)}})
+	if err == nil {
+		l.SetEnd(max(to, l.Next()))
+	}
+	return err
+}

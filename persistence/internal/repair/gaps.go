@@ -1,0 +1,134 @@
+package repair
+
+import (
+	"sort"
+
+	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/extsort"
+	"github.com/sluicehq/sluice/persistence/internal/index"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
+	"github.com/sluicehq/sluice/persistence/internal/survey"
+	"github.com/sluicehq/sluice/persistence/internal/witness"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// logRepair is what a repair knows of one log. It grows with the log's files and with its damaged
+// ranges, not with its batches.
+type logRepair struct {
+	log     *index.Log
+	survey  *survey.Log
+	several bool   // it has other replicas
+	lastOwn uint32 // the highest of its own segments that the index names
+	// gaps are the offsets that the index lacks, ascending. The last is all that follows the index.
+	gaps []layout.Span
+	// firstGap is the number of gaps[0] among the gaps of all logs, in the order in which they are filled.
+	firstGap int
+}
+
+// gapIn returns the first gap that overlaps s.
+func (m *logRepair) gapIn(s layout.Span) (i int, ok bool) {
+	i = sort.Search(len(m.gaps), func(i int) bool { return m.gaps[i].Next > s.First })
+	return i, i < len(m.gaps) && m.gaps[i].First < s.Next
+}
+
+// search offers the batches in the log's folders.
+func (m *logRepair) search(p *datadir.Pass, c *candidates) error {
+	wanted := func(file survey.File) bool { _, ok := m.gapIn(file.Offsets); return ok }
+	return m.survey.EachBatch(p, wanted, func(f *segment.Frame) error { return m.offer(f, c) })
+}
+
+// offer makes f a candidate for the gap in which it ends, unless a compaction has replaced it.
+func (m *logRepair) offer(f *segment.Frame, c *candidates) error {
+	e := layout.FrameEntry(f)
+	replaced := !index.RewrittenSegment(e.At.Segment) && m.log.Generation().Holds(e.Base)
+	if i, ok := m.gapIn(layout.Span{First: e.Last, Next: e.Last + 1}); ok && !replaced {
+		return c.add(m.firstGap+i, e)
+	}
+	return nil
+}
+
+// fillGaps indexes the candidates that fit, and returns what stays missing below end.
+func (m *logRepair) fillGaps(p *datadir.Pass, c *candidates, end record.Offset) (lost []layout.Span, err error) {
+	index, start := reindexer{l: m.log}, m.log.Start()
+	for i, gap := range m.gaps {
+		at, to := gap.First, min(gap.Next, end)
+		err := c.take(m.firstGap+i, func(e layout.Entry) error {
+			// A copy that overlaps the batch before it is of an entry that was truncated.
+			copied := logindex.Pack(e.At.Segment) || logindex.Shared(e.At.Segment)
+			if e.Last < at || e.Last >= to || copied && e.Base < at && at > start {
+				return nil
+			}
+			if e.Base > at {
+				lost = append(lost, layout.Span{First: at, Next: e.Base})
+			}
+			// It may begin before the log does, or with offsets that a compaction has dropped.
+			if at > start {
+				e.Base = max(e.Base, at)
+			}
+			at = e.Last + 1
+			p.Read(e.Bytes)
+			return index.add(e, nil)
+		})
+		if err != nil {
+			return nil, err
+		}
+		if at < to {
+			lost = append(lost, layout.Span{First: at, Next: to})
+		}
+	}
+	return lost, index.finish()
+}
+
+// candidates are the batches that may fill gaps. They are sorted by gap, base offset and falling
+// term, and then as they came.
+type candidates struct {
+	*extsort.Sorter
+	count int64
+}
+
+func (c *candidates) add(gap int, e layout.Entry) error {
+	c.count++
+	return c.Add(extsort.Tuple{
+		int64(gap), int64(e.Base), -int64(e.Term), c.count, int64(e.Last), e.MaxTime, int64(e.Index), int64(e.Type),
+		int64(e.At.Segment), e.At.Offset, int64(e.At.Bytes), int64(e.At.CRC),
+	})
+}
+
+func (c *candidates) take(gap int, fn func(layout.Entry) error) error {
+	return c.Take(int64(gap), func(t extsort.Tuple) error {
+		return fn(layout.RowEntry(logindex.Row{
+			Base: record.Offset(t[1]), Term: uint64(-t[2]), Last: record.Offset(t[4]), MaxTime: t[5], Index: uint64(t[6]), Type: uint8(t[7]),
+			At: segment.Place{Segment: uint32(t[8]), Offset: t[9], Bytes: uint32(t[10]), CRC: uint32(t[11])},
+		}))
+	})
+}
+
+// searchShared offers every readable batch of the shared segments to its log. It returns a position
+// beyond them all and beyond what w has heard of.
+func (r *Repair) searchShared(p *datadir.Pass, logs []*logRepair, c *candidates, w witness.Testimony) (segment.Position, error) {
+	byGID, segs := map[uint32]*logRepair{}, r.Dir.Shared.Segments
+	for _, m := range logs {
+		byGID[m.log.GID] = m
+	}
+	end, _ := r.KV.Position(sharedlog.GID) // a corrupt one is replaced too
+	end.Index = max(end.Index, w.Shared)
+	for _, info := range segs.Segments() {
+		if info.ID >= end.Segment {
+			end.Segment, end.Offset = info.ID, info.Bytes
+		}
+		err := survey.EachFrameOf(r.Dir.Cipher, p, segs.Folder(), info.ID, func(f *segment.Frame) error {
+			batch, ok := sharedlog.Batch(f)
+			if m := byGID[batch.GID]; ok && m != nil && m.survey.TakeCopy(&batch) {
+				return m.offer(&batch, c)
+			}
+			return nil
+		})
+		if err != nil {
+			return end, err
+		}
+	}
+	return end, nil
+}

@@ -1,0 +1,466 @@
+// Package repair rebuilds a damaged store from what Badger and the segments still hold.
+package repair
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
+	"github.com/sluicehq/sluice/persistence/internal/check"
+	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/extsort"
+	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/index"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
+	"github.com/sluicehq/sluice/persistence/internal/purge"
+	"github.com/sluicehq/sluice/persistence/internal/recovery"
+	"github.com/sluicehq/sluice/persistence/internal/survey"
+	"github.com/sluicehq/sluice/persistence/internal/witness"
+	"github.com/sluicehq/sluice/persistence/internal/writes"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// Env is what a repair knows of the store.
+type Env struct {
+	*recovery.Loader
+	Queue          writes.Queue
+	Purger         *purge.Purger
+	ResumeAfter    func(write uint64) // gives new writes higher numbers
+	KeepReplicated bool               // see persistence.Options
+}
+
+// Repair is the state of one repair. The store's opening calls it wherever it would refuse;
+// a nil one accepts no damage.
+type Repair struct {
+	Env
+
+	doubts []health.Doubt
+	fresh  bool   // Badger begins anew
+	behind bool   // Badger may lack transactions at the end
+	kept   string // the one that was there
+}
+
+// Run repairs the store in which a check has found damage. open opens it, and it stays open.
+func Run(env Env, found check.Report, open func(*Repair) error) (check.Report, error) {
+	r := &Repair{Env: env, doubts: found.Doubts}
+	r.Dir.SurveyLogs = nil // the check has listed them
+	if check.AsideIsWhole(found) {
+		if err := r.putBack(); err != nil {
+			return found, err
+		}
+	}
+	if err := open(r); err != nil {
+		return found, err
+	}
+	out := check.Report{Sequence: r.KV.Sequence(), Doubts: r.doubts, Kept: r.kept}
+	p := r.Dir.BeginPass("verifying the result")
+	for _, l := range r.Catalogue.Indexes() {
+		lr, _, err := check.Log(l, p)
+		if err != nil {
+			return out, err
+		}
+		out.Logs = append(out.Logs, lr)
+	}
+	return out, nil
+}
+
+// putBack makes what an earlier start has set aside the Badger in use.
+func (r *Repair) putBack() error {
+	r.kept = damagedName(r.Dir.BadgerDir())
+	if err := os.Rename(r.Dir.BadgerDir(), r.kept); err != nil {
+		return err
+	}
+	if err := os.Rename(r.Dir.AsideDir(), r.Dir.BadgerDir()); err != nil {
+		return err
+	}
+	return segment.SyncDir(r.Dir.Faults, r.Dir.Path)
+}
+
+// KeepAside puts what Badger's opening may have destroyed where the user finds
+// it. Without a repair it is deleted.
+func (r *Repair) KeepAside(dd *datadir.Dir) error {
+	if r == nil || r.kept != "" {
+		return os.RemoveAll(dd.AsideDir())
+	}
+	if _, err := os.Stat(dd.AsideDir()); err != nil {
+		return nil
+	}
+	r.kept = damagedName(dd.BadgerDir())
+	return os.Rename(dd.AsideDir(), r.kept)
+}
+
+func damagedName(dir string) string {
+	return dir + ".damaged-" + time.Now().UTC().Format("20060102T150405.000000")
+}
+
+// Accepts says whether the doubt in err is taken by a repair.
+func (r *Repair) Accepts(err error) bool {
+	return r != nil && health.IsDamage(err)
+}
+
+// ReplaceBadger puts a Badger that cannot be opened out of the way.
+func (r *Repair) ReplaceBadger() error {
+	r.behind = true
+	if err := badgerdb.SetAside(r.Dir); err != nil {
+		return err
+	}
+	// The MANIFEST is looked for first: the trial would create one.
+	if !r.KV.Opened() && badgerdb.HasManifest(r.Dir.BadgerDir()) && badgerdb.TryInChild(r.Dir, r.Dir.BadgerDir()) == nil {
+		return nil // damage that it can live with; what is missing will show
+	}
+	kept := damagedName(r.Dir.BadgerDir())
+	if err := os.Rename(r.Dir.BadgerDir(), kept); err != nil {
+		return err
+	}
+	r.fresh, r.kept = true, kept
+	if err := os.MkdirAll(r.Dir.BadgerDir(), 0o700); err != nil {
+		return err
+	}
+	return segment.SyncDir(r.Dir.Faults, r.Dir.Path)
+}
+
+// Mend makes every log whole: the union of what Badger and the segments hold.
+// sequence is the last transaction that Badger had.
+func (r *Repair) Mend(sequence uint64, w witness.Testimony) error {
+	r.behind = r.behind || sequence < w.Sequence
+	if r.TailsKnown(sequence, w) {
+		if _, err := r.SharedTail(w); err != nil {
+			r.behind = true
+		}
+	}
+	stateRestored, err := r.begin()
+	if err != nil {
+		return err
+	}
+	surveys, err := r.recoverLogs(stateRestored)
+	if err != nil {
+		return err
+	}
+	var logs []*logRepair
+	for _, l := range r.Catalogue.Indexes() {
+		logs = append(logs, &logRepair{log: l, survey: cmp.Or(surveys[l.GID], &survey.Log{GID: l.GID})})
+	}
+	if err := r.mendLogs(logs, w); err != nil {
+		return err
+	}
+	if err := r.restartSequence(); err != nil {
+		return err
+	}
+	return r.Queue.Apply(writes.Changes{Deletes: [][]byte{keys.Repairing()}})
+}
+
+// begin marks the store as under repair, or learns how far an interrupted repair came.
+func (r *Repair) begin() (stateRestored bool, err error) {
+	stage, interrupted, err := r.KV.Get(keys.Repairing())
+	_, wasBehind, failed := r.KV.Get(keys.Repaired())
+	if err := errors.Join(err, failed); err != nil {
+		return false, err
+	}
+	marks := []layout.KV{{Key: keys.UncheckedTransactions(), Value: []byte{1}}}
+	if !interrupted {
+		marks = append(marks, layout.KV{Key: keys.Repairing(), Value: []byte{0}})
+	}
+	if r.behind = r.behind || interrupted && wasBehind; r.behind {
+		marks = append(marks, layout.KV{Key: keys.Repaired(), Value: []byte{1}})
+	}
+	return slices.Equal(stage, []byte{1}), r.Queue.Apply(writes.Changes{Sets: marks})
+}
+
+// recoverLogs surveys the segments, and gives Badger the state and the logs that it lacks.
+func (r *Repair) recoverLogs(stateRestored bool) (map[uint32]*survey.Log, error) {
+	generations := map[uint32]uint32{}
+	for _, l := range r.Catalogue.Indexes() {
+		if g := l.Generation(); g != nil {
+			generations[l.GID] = g.Number
+		}
+	}
+	all, err := survey.All(r.Dir, generations)
+	if err != nil {
+		return nil, err
+	}
+	surveys, unregistered := map[uint32]*survey.Log{}, map[uint32]bool{}
+	for _, v := range all {
+		surveys[v.GID] = v
+		unregistered[v.GID] = r.Catalogue.Index(v.GID) == nil && v.Known && !r.Tender.Forgets(v.GID)
+		r.Catalogue.ReserveBelow(v.GID + 1)
+		r.ResumeAfter(v.Last.Write)
+	}
+	if !stateRestored { // first: a registered log is taken to have its state
+		if err := r.restoreState(all, unregistered); err != nil {
+			return nil, err
+		}
+	}
+	for _, v := range all {
+		if !unregistered[v.GID] {
+			continue
+		}
+		if err := r.readopt(v); err != nil {
+			return nil, fmt.Errorf("log %s: %w", v.Reg.Name, err)
+		}
+	}
+	return surveys, nil
+}
+
+// mendLogs finds the gaps of all logs before it fills any, so that shared segments are read once.
+func (r *Repair) mendLogs(logs []*logRepair, w witness.Testimony) error {
+	c := &candidates{Sorter: extsort.New(r.Dir.Path)}
+	defer c.Close()
+	each := func(p *datadir.Pass, step func(*logRepair, *datadir.Pass) error) error {
+		for _, m := range logs {
+			if err := step(m, p); err != nil {
+				return fmt.Errorf("log %s: %w", m.log.Name, err)
+			}
+		}
+		return nil
+	}
+	if err := each(r.Dir.BeginPass("dropping damaged batches"), r.findGaps); err != nil {
+		return err
+	}
+	search, gaps := r.Dir.BeginPass("searching for missing batches"), 0
+	for _, m := range logs {
+		m.firstGap, gaps = gaps, gaps+len(m.gaps)
+	}
+	if err := each(search, func(m *logRepair, p *datadir.Pass) error { return m.search(p, c) }); err != nil {
+		return err
+	}
+	sharedEnd, err := r.searchShared(search, logs, c, w)
+	if err != nil {
+		return err
+	}
+	if err := each(r.Dir.BeginPass("indexing"), func(m *logRepair, p *datadir.Pass) error { return r.mendIndex(m, p, c, w) }); err != nil {
+		return err
+	}
+	if err := each(r.Dir.BeginPass("finishing the logs"), func(m *logRepair, p *datadir.Pass) error { return r.finishLog(m, p, w) }); err != nil {
+		return err
+	}
+	if r.Dir.Shared.Continue(sharedEnd); sharedEnd == (segment.Position{}) {
+		return nil
+	}
+	return r.Queue.Apply(writes.Changes{Sets: layout.SharedPosition(r.Dir.Shared.Segments.End())})
+}
+
+// readopt takes a log that Badger does not know back, with its state.
+func (r *Repair) readopt(v *survey.Log) error {
+	err := r.Catalogue.Attach(v.GID, v.Reg, func(l *index.Log) error {
+		l.SetStart(v.Start)
+		l.SetEnd(v.Next)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return r.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Registry(v.GID), Value: v.Reg.Encode()}, {Key: keys.Log(v.GID, 'f'), Value: keys.AppendOffset(nil, v.Start)}}})
+}
+
+// restoreState sets what the segments know of the state of the logs: all of it for
+// those that Badger has lost, else what frames behind the last transaction set.
+// Without its membership, a replica would be repaired as if it were the only one.
+func (r *Repair) restoreState(all []*survey.Log, readopted map[uint32]bool) error {
+	p := r.Dir.BeginPass("restoring state")
+	state := survey.NewState()
+	for _, v := range all {
+		var pos segment.Position
+		if r.fresh || readopted[v.GID] {
+			if err := state.AddStateFrame(v); err != nil {
+				return err
+			}
+		} else if r.Catalogue.Index(v.GID) != nil {
+			pos, _ = r.KV.Position(v.GID) // of one that cannot be read, all frames count
+		}
+		if err := state.AddChanges(p, v, pos.Index); err != nil {
+			return err
+		}
+	}
+	w := writes.Changes{}
+	for k, value := range state.All {
+		if value == nil {
+			w.Deletes = append(w.Deletes, []byte(k))
+		} else {
+			w.Sets = append(w.Sets, layout.KV{Key: []byte(k), Value: value})
+		}
+		if len(w.Sets)+len(w.Deletes) >= 20 || len(value) > 64<<10 {
+			if err := r.Queue.Apply(w); err != nil {
+				return err
+			}
+			w = writes.Changes{}
+		}
+	}
+	w.Sets = append(w.Sets, layout.KV{Key: keys.Repairing(), Value: []byte{1}})
+	return r.Queue.Apply(w)
+}
+
+// findGaps drops the entries that lead nowhere, and notes what the index lacks then.
+func (r *Repair) findGaps(m *logRepair, p *datadir.Pass) (err error) {
+	l := m.log
+	if err := r.Queue.Apply(writes.Changes{Deletes: [][]byte{keys.Cursor(l.GID)}}); err != nil {
+		return err
+	}
+	if err := r.adoptGeneration(l, m.survey); err != nil {
+		return err
+	}
+	if m.several, err = l.Several(); err != nil {
+		return err
+	}
+	at := l.Start()
+	err = r.dropBad(l, p, m.several && r.KeepReplicated, func(e layout.Entry) {
+		if logindex.Own(e.At.Segment) {
+			m.lastOwn = max(m.lastOwn, e.At.Segment)
+		}
+		if e.Base > at {
+			m.gaps = append(m.gaps, layout.Span{First: at, Next: e.Base})
+		}
+		at = max(at, e.Last+1)
+	})
+	m.gaps = append(m.gaps, layout.Span{First: at, Next: math.MaxInt64})
+	return err
+}
+
+// mendIndex takes in frames that have no entry, and gives up what is still missing.
+func (r *Repair) mendIndex(m *logRepair, p *datadir.Pass, c *candidates, w witness.Testimony) error {
+	l := m.log
+	end := max(l.Next(), m.survey.Next, m.gaps[len(m.gaps)-1].First)
+	lost, err := m.fillGaps(p, c, end)
+	if err != nil {
+		return err
+	}
+	known, err := l.Voids()
+	if err != nil {
+		return err
+	}
+	if high := record.Offset(w.High); r.behind && end < high {
+		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: end, Next: high, What: "permanently lost, if they were assigned"})
+	} else if l.Policy().Lazy() && witness.MachineStopped(r.Dir, w) {
+		r.doubts = append(r.doubts, recovery.LazyDoubt(l, end, w))
+	}
+	for _, gap := range lost {
+		if known.Past(gap.First) >= gap.Next {
+			continue
+		}
+		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: gap.First, Next: gap.Next, What: "permanently lost"})
+		if err := r.Queue.Apply(writes.Changes{Sets: []layout.KV{layout.VoidOf(l.GID, gap, "permanently lost; accepted in a repair")}}); err != nil {
+			return err
+		}
+	}
+	l.SetEnd(end)
+	return nil
+}
+
+// finishLog has a log continue behind all that it may have held, in a new segment.
+func (r *Repair) finishLog(m *logRepair, p *datadir.Pass, w witness.Testimony) (err error) {
+	l, v, end := m.log, m.survey, m.log.Next()
+	switch {
+	case m.several:
+		err = r.mendSeveral(l)
+	case l.IsRaft():
+		err = r.mendEntries(l, v, p, end)
+	}
+	if err == nil && !m.several {
+		err = recovery.Skip(l, end, recovery.BehindAll(l, w), "skipped by a repair")
+	}
+	if err != nil {
+		return err
+	}
+	if v.Last.Segment == 0 {
+		v.Last, _ = r.KV.Position(l.GID) // zero if it is corrupt
+	}
+	v.Last.Segment = max(v.Last.Segment, m.lastOwn) // the number of a missing segment is not used again
+	l.Segs.Continue(v.Last, true)
+	if err := l.Segs.Begin(); err != nil {
+		return err
+	}
+	if err := l.Segs.Sync(); err != nil {
+		return err
+	}
+	return r.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Log(l.GID, 'p'), Value: layout.AppendPosition(nil, l.Segs.End())}}})
+}
+
+// dropBad deletes the entries whose batch cannot be read, and tells stays of the
+// others. With keep, only an entry that is itself damaged is deleted.
+func (r *Repair) dropBad(l *index.Log, p *datadir.Pass, keep bool, stays func(layout.Entry)) error {
+	var good []layout.Entry // of one index value
+	index := reindexer{l: l}
+	kept := health.Doubt{Log: l.Name, What: "damaged batches are kept: the node replaces them from the other replicas once it runs"}
+	var buf []byte
+	take := func(e layout.Entry, v []byte) error {
+		p.Read(e.Bytes)
+		var err error
+		if e.At.Segment != 0 {
+			buf, err = l.SegsOf(e.At.Segment).Read(e.At, buf[:0])
+		} else if !layout.Intact(v) {
+			err = errors.New("checksum")
+		}
+		switch {
+		case err == nil:
+		case !keep:
+			return nil
+		case e.Last < l.Start():
+		case kept.Next == 0:
+			kept.First, kept.Next = e.Base, e.Last+1
+		default:
+			kept.Next = e.Last + 1
+		}
+		good = append(good, e)
+		return nil
+	}
+	err := l.ScanStored(l.Generation(), 0, func(kv layout.KV, from record.Offset) error {
+		if good = good[:0]; l.Expand(kv, from, take) != nil {
+			good = good[:0]
+		}
+		for _, e := range good {
+			stays(e)
+		}
+		if x, _ := layout.DecodeValue(kv.Key, kv.Value); len(good) > 0 && x.Batches == len(good) {
+			return nil
+		}
+		return index.replace(kv, func() error {
+			for _, e := range good {
+				if err := index.add(e, nil); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+	if err != nil {
+		return err
+	}
+	if kept.Next > 0 {
+		r.doubts = append(r.doubts, kept)
+	}
+	return index.finish()
+}
+
+// restartSequence drops the numbers of all transactions but the newest, so
+// that no gap remains.
+func (r *Repair) restartSequence() error {
+	last := keys.AppendSequence(nil, r.KV.Sequence())
+	err := r.Purger.DeleteKeys(keys.PrefixSequence, keys.PrefixSequence, func(k []byte) bool { return string(k) < string(last) })
+	r.KV.ForgetSequences()
+	return err
+}
+
+// adoptGeneration makes sure that of l a generation counts whose segments are
+// there: if Badger does not know of one, the one that v has found. What lies in
+// other segments below its end does not count any more, and may go any time.
+func (r *Repair) adoptGeneration(l *index.Log, v *survey.Log) error {
+	g := l.Generation()
+	if g == nil && v.Generation != 0 {
+		g = &index.Generation{Number: v.Generation, To: v.GenerationEnd}
+		if err := l.OpenGeneration(g, 0); err != nil {
+			return err
+		}
+		if err := r.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Generation(l.GID), Value: g.Encode()}}}); err != nil {
+			return err
+		}
+		l.SetGeneration(g)
+	}
+	return nil
+}

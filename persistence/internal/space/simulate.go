@@ -1,0 +1,27 @@
+package space
+
+import "time"
+
+// SimulateFull implements Store.SimulateFullDisk.
+func (g *Gate) SimulateFull(full bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.simulateFull, g.checked = full, time.Time{} // the next write measures again
+}
+
+// visible is how much of the volume's free bytes the store sees; g.mu is held. Half of the
+// reserve is too little to write a ballast file, and enough to keep one.
+func (g *Gate) visible(free int64) int64 {
+	if g.simulateFull {
+		return min(free, g.min/2)
+	}
+	return free
+}
+
+// Measure returns the size of the volume, and the free space that the store sees.
+func (g *Gate) Measure() (size, free int64, err error) {
+	size, free, err = Statfs(g.Dir)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return size, g.visible(free), err
+}

@@ -1,0 +1,263 @@
+// Package survey reads what the segments of a log say without Badger. It changes nothing in the store.
+package survey
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/extsort"
+	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
+	"github.com/sluicehq/sluice/persistence/internal/witness"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// Log is what the segments of a log say without Badger.
+type Log struct {
+	GID           uint32
+	cipher        *encryption.Cipher
+	Reg           layout.Registration
+	Known         bool // some state frame could be read
+	Start, Next   record.Offset
+	files         []File
+	revocations   []revocation     // in the order of the log
+	cuts          []layout.EntryID // the entries that have truncated the log
+	holes         []string
+	Last          segment.Position
+	LastEntry     layout.EntryID // of a raft log
+	state         []byte         // the sets of the newest state frame
+	stateWrite    uint64         // the number of its write
+	Generation    uint32         // whose segments are among the files; 0: there is none
+	GenerationEnd record.Offset
+	pass          *datadir.Pass
+}
+
+// All reads the segments of every log. generations has those that Badger names, by gid.
+func All(dd *datadir.Dir, generations map[uint32]uint32) ([]*Log, error) {
+	root, p := dd.SegmentDir(), dd.BeginPass("reading the segments")
+	dirs, err := os.ReadDir(root)
+	if os.IsNotExist(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var all []*Log
+	for _, d := range dirs {
+		gid, err := strconv.ParseUint(d.Name(), 16, 32)
+		if err != nil || !d.IsDir() || len(d.Name()) != 8 {
+			return nil, fmt.Errorf("%s: not a log directory; move it out of the data directory", filepath.Join(root, d.Name()))
+		}
+		if gid == sharedlog.GID {
+			continue
+		}
+		v, err := One(dd, p, uint32(gid), generations[uint32(gid)])
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, v)
+	}
+	return all, nil
+}
+
+func One(dd *datadir.Dir, p *datadir.Pass, gid, generation uint32) (*Log, error) {
+	dir := segment.Dir(dd.SegmentDir(), gid)
+	ids, err := segment.List(dir)
+	if err != nil {
+		return nil, err
+	}
+	v := &Log{GID: gid, cipher: dd.Cipher, pass: p, Generation: generation}
+	for i, id := range ids {
+		if i > 0 && id != ids[i-1]+1 {
+			v.holes = append(v.holes, fmt.Sprintf("%s: segments %d to %d are missing", dir, ids[i-1]+1, id-1))
+		}
+		holes, err := v.surveyFile(dir, id, v.take)
+		if err != nil {
+			return nil, err
+		}
+		for n, h := range holes {
+			if n == len(holes)-1 && i == len(ids)-1 && h.Offset > v.Last.Offset {
+				break // a torn tail
+			}
+			v.holes = append(v.holes, fmt.Sprintf("%s: %d bytes at %d: %v", segment.Path(dir, id), h.Bytes, h.Offset, h.Why))
+		}
+	}
+	// A state frame may lag behind the batches before it, and only now is it known which of those count.
+	err = v.EachBatch(nil, func(file File) bool { return file.Offsets.Next > v.Next }, func(f *segment.Frame) error {
+		v.Next = max(v.Next, layout.FrameSpan(f).Next)
+		return nil
+	})
+	return v, errors.Join(err, v.surveyPacks(dir), v.surveyGeneration(dir))
+}
+
+// salvage is segment.Salvage with decryption. A frame that is not authentic is a hole.
+func (v *Log) salvage(dir string, id uint32, fn func(*segment.Frame) error) ([]segment.Hole, error) {
+	counted := func(f *segment.Frame) error { v.pass.Read(len(f.Payload)); return fn(f) }
+	return segment.Salvage(dir, id, segment.Decrypting(v.cipher, counted, func(why error) error {
+		v.holes = append(v.holes, fmt.Sprintf("%s: %v", segment.Path(dir, id), why))
+		return nil
+	}))
+}
+
+func (v *Log) take(f *segment.Frame) error {
+	if f.Kind == segment.State && f.Index <= v.Last.Index {
+		v.revocations = append(v.revocations, revocation{f.At, math.MaxUint64, f.Index})
+	}
+	v.Last = f.End
+	switch f.Kind {
+	case segment.State:
+		return v.takeState(f)
+	case segment.Batch:
+		if f.GID != v.GID || f.Base < 0 || f.Count == 0 && f.Entry == 0 {
+			return nil
+		}
+		if f.Cut {
+			v.cut(f)
+		}
+		if f.Entry > v.LastEntry.Index {
+			v.LastEntry = layout.EntryID{Index: f.Entry, Term: max(f.Term, v.LastEntry.Term)}
+		}
+		if f.Count == 0 {
+			break
+		}
+		v.Next = max(v.Next, f.Base+record.Offset(f.Count))
+	}
+	if f.Kind == segment.Anew {
+		v.revocations = append(v.revocations, revocation{f.At, 0, math.MaxUint64})
+		v.LastEntry = layout.EntryID{Index: f.Entry, Term: f.Term}
+		v.Start, v.Next = max(v.Start, f.Base), f.Base
+	}
+	if len(f.Meta) == 0 {
+		return nil
+	}
+	return layout.ReadMeta(f.Meta, layout.MetaVisitor{
+		Trim: func(gid uint32, to record.Offset) error {
+			if gid == v.GID {
+				v.Start = max(v.Start, to)
+			}
+			return nil
+		},
+	})
+}
+
+// cut forgets the batches that lost to the entry in f.
+func (v *Log) cut(f *segment.Frame) {
+	v.revocations = append(v.revocations, revocation{f.At, f.Entry, math.MaxUint64})
+	v.Next, v.cuts = f.Base, append(v.cuts, layout.EntryID{Index: f.Entry, Term: f.Term})
+}
+
+// takeState begins anew from a state frame: frames before it that have its
+// number or a later one were given up, and state that it does not repeat is
+// gone.
+func (v *Log) takeState(f *segment.Frame) error {
+	st, err := layout.DecodeState(bytes.Clone(f.Meta))
+	if err != nil {
+		return fmt.Errorf("log %08x, segment %d: %w", v.GID, f.At.Segment, err)
+	}
+	v.Reg, v.Known = st.Registration, true
+	v.Start = max(v.Start, st.Start)
+	v.Next = max(st.Next, v.Start)
+	v.state, v.stateWrite = st.Changes, f.Write
+	return nil
+}
+
+// missing lists the ranges from the log start on that no frame holds.
+func (v *Log) missing(p *datadir.Pass) (gaps []layout.Span, err error) {
+	held := extsort.New("")
+	defer held.Close()
+	var last layout.Span // consecutive batches count as one, so few logs need the sorter's file
+	add := func() error { return held.Add(extsort.Tuple{int64(last.First), int64(last.Next)}) }
+	err = v.EachBatch(p, func(file File) bool { return file.Offsets.Next > v.Start }, func(f *segment.Frame) (err error) {
+		if f.Base != last.Next {
+			err = add()
+			last.First = f.Base
+		}
+		last.Next = layout.FrameSpan(f).Next
+		return err
+	})
+	if err := errors.Join(err, add()); err != nil {
+		return nil, err
+	}
+	at := v.Start
+	err = held.Take(math.MaxInt64, func(t extsort.Tuple) error {
+		if first := record.Offset(t[0]); first > at {
+			gaps = append(gaps, layout.Span{First: at, Next: first})
+		}
+		at = max(at, record.Offset(t[1]))
+		return nil
+	})
+	if at < v.Next {
+		gaps = append(gaps, layout.Span{First: at, Next: v.Next})
+	}
+	return gaps, err
+}
+
+// DoubtLogs says what each log would keep and lose without Badger. It reads
+// every segment, and is asked only when the store refuses to open.
+func DoubtLogs(dd *datadir.Dir) (doubts []health.Doubt) {
+	all, err := All(dd, nil)
+	if err != nil {
+		return []health.Doubt{{What: err.Error()}}
+	}
+	w, _ := witness.Read(dd.Path)
+	p := dd.BeginPass("listing what is missing")
+	for _, v := range all {
+		name := v.Name()
+		for _, hole := range v.holes {
+			doubts = append(doubts, health.Doubt{Log: name, What: hole})
+		}
+		gaps, err := v.missing(p)
+		if err != nil {
+			doubts = append(doubts, health.Doubt{Log: name, What: err.Error()})
+		}
+		for _, gap := range gaps {
+			doubts = append(doubts, health.Doubt{Log: name, First: gap.First, Next: gap.Next, What: "not in the segments"})
+		}
+		doubts = append(doubts, health.Doubt{Log: name, First: v.Next, Next: max(v.Next, record.Offset(w.High)),
+			What: "if assigned, these offsets were stored only in Badger, as was sink progress since the last segment roll"})
+	}
+	return append(doubts, doubtOthers(dd, all, w)...)
+}
+
+// doubtOthers says what logs may have held that have no segments, as those of
+// topics whose batches are small: all of it is in Badger.
+func doubtOthers(dd *datadir.Dir, surveyed []*Log, w witness.Testimony) (doubts []health.Doubt) {
+	ends, err := dd.LastEnds()
+	if err != nil {
+		doubts = append(doubts, health.Doubt{What: err.Error()})
+	}
+	made, err := witness.NewNames(dd)
+	if err != nil {
+		doubts = append(doubts, health.Doubt{What: err.Error()})
+	}
+	known := map[uint32]bool{}
+	for _, v := range surveyed {
+		known[v.GID] = true
+	}
+	for _, e := range append(ends, made...) {
+		if !w.Clean {
+			e.Next = max(e.Next, record.Offset(w.High))
+		}
+		if !known[e.GID] && e.Next > 0 {
+			doubts = append(doubts, health.Doubt{Log: e.Name, Next: e.Next, What: "if assigned, these offsets are stored only in Badger"})
+		}
+		known[e.GID] = true
+	}
+	return doubts
+}
+
+func (v *Log) Name() string {
+	if v.Known {
+		return v.Reg.Name
+	}
+	return fmt.Sprintf("%08x", v.GID)
+}

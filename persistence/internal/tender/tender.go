@@ -1,0 +1,234 @@
+// Package tender frees the space of trimmed, compacted and deleted logs.
+package tender
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
+	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/purge"
+	"github.com/sluicehq/sluice/persistence/internal/space"
+	"github.com/sluicehq/sluice/persistence/internal/writes"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// Tender gives space back: entries below the start of a log first, then whole
+// segments; and what deleted logs have left.
+type Tender struct {
+	ctx    context.Context // ends when the store stops
+	dir    *datadir.Dir
+	kv     *badgerdb.DB
+	purger *purge.Purger
+
+	wake chan struct{}
+	done chan struct{}
+	one  sync.Mutex // tends at a time
+
+	mu      sync.Mutex
+	trimmed map[*Log]bool
+	gone    []uint32         // deleted logs
+	copies  []*space.Scratch // released after the next pass
+}
+
+const (
+	tendEvery = 250 * time.Millisecond
+	tendRetry = 2 * time.Second
+	// Each log waits for a commit, which is slow on a saturated node. Up to tendWorkers logs share one.
+	tendWorkers = 16
+)
+
+// New returns a tender that works from Start until ctx ends.
+func New(ctx context.Context, dir *datadir.Dir, kv *badgerdb.DB, p *purge.Purger) *Tender {
+	return &Tender{ctx: ctx, dir: dir, kv: kv, purger: p, trimmed: map[*Log]bool{}, wake: make(chan struct{}, 1), done: make(chan struct{})}
+}
+
+func (t *Tender) Start() { task.Go(health.StopNode, t.run) }
+
+// Wait returns when the tender has stopped.
+func (t *Tender) Wait() { <-t.done }
+
+// Pause waits for a running pass, and has no file freed until resume is called.
+func (t *Tender) Pause() (resume func()) {
+	t.one.Lock()
+	return t.one.Unlock
+}
+
+// Forget has everything of a deleted log removed.
+func (t *Tender) Forget(gid uint32) {
+	t.mu.Lock()
+	t.gone = append(t.gone, gid)
+	t.mu.Unlock()
+	t.nudge()
+}
+
+// Forgets says whether log gid was deleted.
+func (t *Tender) Forgets(gid uint32) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Contains(t.gone, gid)
+}
+
+func (t *Tender) nudge() { task.Notify(t.wake) }
+
+func (t *Tender) run() {
+	defer close(t.done)
+	var retry <-chan time.Time
+	failing := false
+	for {
+		select {
+		case <-t.ctx.Done():
+			return
+		case <-t.wake:
+		case <-retry:
+		}
+		// Many trims become one.
+		if !backoff.Sleep(t.ctx, tendEvery) {
+			return
+		}
+		err := t.Tend()
+		if err != nil && !failing && !errors.Is(err, health.ErrClosed) {
+			t.dir.Log.Error("cannot reclaim disk space; retrying", "err", err)
+		}
+		if failing, retry = err != nil, nil; t.Pending() {
+			retry = time.After(tendRetry)
+		}
+	}
+}
+
+// Pending reports whether the last pass left work for a later one.
+func (t *Tender) Pending() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.trimmed)+len(t.gone) > 0
+}
+
+// Tend makes one pass. What fails, or is not due yet, stays queued and does not
+// hold up other logs.
+func (t *Tender) Tend() (err error) {
+	t.one.Lock()
+	defer t.one.Unlock()
+	t.mu.Lock()
+	trimmed, gone := t.trimmed, t.gone
+	for _, copied := range t.copies {
+		defer copied.Release()
+	}
+	t.trimmed, t.gone, t.copies = map[*Log]bool{}, nil, nil
+	t.mu.Unlock()
+	err = task.All(gone, tendWorkers, func(gid uint32) error {
+		failed := t.erase(gid)
+		if failed != nil {
+			t.mu.Lock()
+			t.gone = append(t.gone, gid)
+			t.mu.Unlock()
+		}
+		return failed
+	})
+	rolls, failed := t.sweepAll(slices.Collect(maps.Keys(trimmed)))
+	err = cmp.Or(err, failed, t.roll(rolls))
+	again, failed := t.sweepAll(rolls)
+	for _, l := range again {
+		t.requeue(l)
+	}
+	return cmp.Or(err, failed)
+}
+
+// sweepAll sweeps logs, and returns those whose active segment should be rolled.
+func (t *Tender) sweepAll(logs []*Log) (rolls []*Log, err error) {
+	var mu sync.Mutex
+	err = task.All(logs, tendWorkers, func(l *Log) error {
+		if t.ctx.Err() != nil || l.index.IsDeleted() {
+			return nil
+		}
+		next, failed := t.sweep(l)
+		switch {
+		case next == rollNow:
+			mu.Lock()
+			rolls = append(rolls, l)
+			mu.Unlock()
+		case next == lookAgain || failed != nil:
+			t.requeue(l)
+		}
+		if failed != nil && !errors.Is(failed, writes.ErrStale) {
+			return fmt.Errorf("log %s: %w", l.index.Name, failed)
+		}
+		return nil
+	})
+	if len(logs) > 0 && t.ctx.Err() != nil {
+		return nil, health.ErrClosed
+	}
+	return rolls, err
+}
+
+func (t *Tender) requeue(l *Log) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.trimmed[l] = true
+}
+
+// sweep deletes the entries below the start of l, and then the segments that
+// hold nothing else. Only what Badger knows of the start counts: a lazy log may have
+// acknowledged a later one, and a killed process would find a gap before its frames.
+func (t *Tender) sweep(l *Log) (nextStep, error) {
+	l.index.Editor.Lock()
+	defer l.index.Editor.Unlock()
+	l.owed.Store(true)
+	start, err := l.index.DurableStart()
+	if err != nil {
+		return lookAgain, err
+	}
+	if start >= l.index.Start() {
+		l.owed.Store(false)
+	}
+	to := max(start, l.index.Rewritten())
+	if to > l.swept {
+		err = t.purger.DeleteKeys(keys.Log(l.index.GID, 'o'), keys.Entry(l.index.GID, l.swept), func(k []byte) bool { return keys.OffsetOf(k) < to })
+	}
+	switch {
+	case err == nil:
+		l.swept = to
+	case !errors.Is(err, space.ErrNoSpace):
+		return lookAgain, err
+	}
+	// Without room for tombstones the segments go first: the start is durable, and
+	// nothing reads an entry below it.
+	next, failed := t.releaseSegments(l, to)
+	afterRuns, failedRuns := l.releaseRuns(start, to)
+	if next, err = max(next, afterRuns), cmp.Or(err, failed, failedRuns); err != nil {
+		return next, err
+	}
+	if l.index.IsRaft() {
+		m, err := l.index.Mark()
+		if err == nil {
+			prefix := keys.Log(l.index.GID, 'n')
+			err = t.purger.DeleteKeys(prefix, prefix, func(k []byte) bool { return uint64(keys.OffsetOf(k)) <= m.Index })
+		}
+		if err != nil {
+			return next, err
+		}
+	}
+	return next, l.compaction.SweepGenerations(start)
+}
+
+// erase deletes the segments of a log that is no more, which takes no free space,
+// and then its keys. The registration stays: a gid is never used again.
+func (t *Tender) erase(gid uint32) error {
+	err := os.RemoveAll(segment.Dir(t.dir.SegmentDir(), gid))
+	t.dir.Files.Forget(gid) // or their space stays taken
+	if err != nil {
+		return err
+	}
+	prefix := keys.Log(gid, 0)[:5]
+	return t.purger.DeleteKeys(prefix, prefix, func([]byte) bool { return true })
+}
