@@ -175,3 +175,18 @@ func TestOnlyActorsKnowProtoactor(t *testing.T) {
 		}
 	})
 }
+
+// An upgrade of Badger is reviewed in these two packages alone.
+func TestOnlyTwoPackagesKnowBadger(t *testing.T) {
+	sources(t, func(path string, file *ast.File, at func(ast.Node) token.Position) {
+		may := []string{"persistence/internal/badgerdb", "persistence/internal/compactguard"}
+		if slices.Contains(may, filepath.Dir(path)) || strings.HasSuffix(path, "_test.go") {
+			return
+		}
+		for _, i := range file.Imports {
+			if strings.Contains(i.Path.Value, "github.com/dgraph-io/badger") {
+				t.Errorf("%s: imports Badger; use persistence/internal/badgerdb", at(i))
+			}
+		}
+	})
+}

@@ -34,7 +34,7 @@ type Edit struct {
 	cuts        uint64 // as readers count them
 }
 
-// BeginEdit needs l.editor.
+// BeginEdit needs the editor's lock.
 func (l *Log) BeginEdit() Edit { return Edit{l, l.Editor.truncations.Load(), l.Cuts.number.Load()} }
 
 func (e Edit) stale() bool { return e.log.Editor.truncations.Load() != e.truncations }

@@ -13,7 +13,7 @@ import (
 )
 
 // A log's index in Badger has values of two kinds, both under their last offset: the entry of a
-// single batch (entry.go), and a run of many (internal/logindex). This file reads them alike.
+// single batch (internal/layout), and a run of many (internal/logindex). This file reads them alike.
 
 // Expand calls fn for the batches of one index value that end at from or later. A single batch
 // comes with that value, which may hold its payload.

@@ -15,7 +15,7 @@ type Scratch struct {
 	scratchBytes
 }
 
-// scratchBytes is guarded by space.mu.
+// scratchBytes is guarded by Gate.mu.
 type scratchBytes struct {
 	used     int64
 	reserved int64 // and not used yet

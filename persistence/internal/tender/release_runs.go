@@ -34,7 +34,7 @@ func (l *Log) releaseRuns(start, to record.Offset) (nextStep, error) {
 }
 
 // release unlinks the oldest segments while nothing from start on needs them, and punches out the
-// dead beginning of the first that stays. It needs l.editor.
+// dead beginning of the first that stays. It needs the editor's lock.
 func (f *runFiles) release(l *Log, start record.Offset) (nextStep, error) {
 	for _, info := range f.segs.Segments() {
 		pin, err := f.firstLive(l, info, start)
