@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/sluicehq/sluice/actors/filter"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/task"
@@ -97,14 +99,14 @@ func (h *Hub) Open(ctx context.Context, q Request) (Opened, error) {
 	if err != nil {
 		return Opened{}, err
 	}
-	rate := cmp.Or(q.Rate, RateDefault)
-	copied := rate
+	shown := cmp.Or(q.Rate, RateDefault)
+	copied := shown
 	if where != nil {
 		copied = examineRate
 	}
 	t := &tap{
 		place: place{c.Path(), side}, point: h.Point(c.Agent, c.Category, c.Name, side), sampler: newSampler(copied, where != nil),
-		schemas: h.Schemas, filter: where, rate: float64(rate), allowance: float64(rate), limit: q.Limit, lastRead: time.Now(), changed: make(chan struct{}),
+		schemas: h.Schemas, filter: where, matches: rate.NewLimiter(rate.Limit(shown), shown), limit: q.Limit, lastRead: time.Now(), changed: make(chan struct{}),
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

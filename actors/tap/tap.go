@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/sluicehq/sluice/actors/filter"
 	"github.com/sluicehq/sluice/internal/schema"
 )
@@ -33,13 +35,11 @@ type tap struct {
 	sampler *sampler
 	schemas *schema.Decoder
 	filter  *filter.Filter // may be nil
-	rate    float64
-	limit   int64 // 0: none
+	matches *rate.Limiter  // bounds what a filter shows
+	limit   int64          // 0: none
 	cancel  context.CancelFunc
 
-	// These belong to run.
-	current   chunk   // what is left of it
-	allowance float64 // events that may be shown
+	current chunk // what is left of it; it belongs to run
 
 	mu       sync.Mutex
 	page     Page  // the unacknowledged events, and all counts but the sampler's
@@ -68,7 +68,7 @@ func (t *tap) run(ctx context.Context, cpu chan struct{}) {
 		}
 		now := time.Now()
 		t.sampler.refill(now.Sub(last))
-		t.allowance, last = min(t.allowance+now.Sub(last).Seconds()*t.rate, t.rate), now
+		last = now
 	}
 }
 
@@ -131,11 +131,10 @@ func (t *tap) record(e *sample, matched bool, err error) (full bool) {
 		t.page.FilterError = err.Error()
 	case !matched:
 		counts.Unmatched++
-	case t.filter != nil && t.allowance < 1, len(t.sizes) >= backlogEvents, t.bytes >= backlogBytes:
+	case len(t.sizes) >= backlogEvents, t.bytes >= backlogBytes, t.filter != nil && !t.matches.Allow():
 		counts.Dropped++
 	default:
 		counts.Shown++
-		t.allowance--
 		event, size := e.event(counts.Shown, t.current.at)
 		t.page.Events, t.sizes, t.bytes = append(t.page.Events, event), append(t.sizes, size), t.bytes+size
 		return counts.Shown == t.limit

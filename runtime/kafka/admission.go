@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -121,18 +123,17 @@ func isLoopback(host string) bool {
 }
 
 // pacer spaces events out to a rate, after a burst of one second's worth.
-type pacer struct{ due time.Time }
+type pacer struct{ limiter *rate.Limiter }
 
 // delay books an event and returns how long it must wait. A rate of 0 is no bound.
 func (p *pacer) delay(now time.Time, perSecond int) time.Duration {
 	if perSecond <= 0 {
 		return 0
 	}
-	if earliest := now.Add(-time.Second); p.due.Before(earliest) {
-		p.due = earliest
+	if p.limiter == nil || p.limiter.Burst() != perSecond {
+		p.limiter = rate.NewLimiter(rate.Limit(perSecond), perSecond)
 	}
-	p.due = p.due.Add(time.Second / time.Duration(perSecond))
-	return max(0, p.due.Sub(now))
+	return p.limiter.ReserveN(now, 1).DelayFrom(now)
 }
 
 const descriptorLimit = "open files: raise the hard limit (ulimit -Hn, or LimitNOFILE in the systemd unit)"

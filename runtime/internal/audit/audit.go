@@ -95,7 +95,7 @@ func Open(o Options) (*Log, error) {
 		}
 	}
 	l := &Log{
-		out: out, node: o.Node, log: log, limiter: newLimiter(time.Now()), written: make(chan struct{}),
+		out: out, node: o.Node, log: log, limiter: newLimiter(), written: make(chan struct{}),
 		wake: make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
 	l.writer = service.New("audit-writer", l.run)
@@ -171,7 +171,7 @@ func (l *Log) enqueue(e entry) (written <-chan struct{}, lost bool) {
 	room := queueMax
 	if e.changedSomething() {
 		room *= 2
-	} else if !l.limiter.admit(e.Event, e.Time) {
+	} else if !l.limiter.admit(e.Event, time.Now()) { // e.Time can go back, which would refill the budget twice
 		l.stats.Summarized++
 		return nil, false
 	}

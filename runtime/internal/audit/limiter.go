@@ -3,6 +3,8 @@ package audit
 import (
 	"net"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // Each class of events may write burstLines at once and one line a second in the long run,
@@ -19,39 +21,26 @@ type class struct {
 }
 
 type budget struct {
-	lines    float64
-	refilled time.Time
-	over     uint64 // events of this window for which no line was left
-}
-
-func (b *budget) take(now time.Time) bool {
-	if now.After(b.refilled) {
-		b.lines, b.refilled = min(burstLines, b.lines+now.Sub(b.refilled).Seconds()), now
-	}
-	if b.lines < 1 {
-		return false
-	}
-	b.lines--
-	return true
+	lines *rate.Limiter
+	over  uint64 // events of this window for which no line was left
 }
 
 // limiter decides which logins, denials and failed changes get a line, and counts the others.
 type limiter struct {
-	started time.Time
 	budgets map[class]*budget
 	// repeats counts how often an event recurred in this window. A key costs a line, which
 	// bounds the map.
 	repeats map[Event]uint64
 }
 
-func newLimiter(now time.Time) *limiter {
-	return &limiter{started: now, budgets: map[class]*budget{}, repeats: map[Event]uint64{}}
+func newLimiter() *limiter {
+	return &limiter{budgets: map[class]*budget{}, repeats: map[Event]uint64{}}
 }
 
 func (l *limiter) budget(e Event) *budget {
 	c := class{e.Type, e.OK}
 	if l.budgets[c] == nil {
-		l.budgets[c] = &budget{lines: burstLines, refilled: l.started}
+		l.budgets[c] = &budget{lines: rate.NewLimiter(1, burstLines)}
 	}
 	return l.budgets[c]
 }
@@ -66,7 +55,7 @@ func (l *limiter) admit(e Event, now time.Time) bool {
 		return false
 	}
 	b := l.budget(e)
-	if !b.take(now) {
+	if !b.lines.AllowN(now, 1) {
 		b.over++
 		return false
 	}
@@ -81,7 +70,7 @@ func (l *limiter) summaries(now time.Time) []entry {
 		if n == 0 {
 			continue
 		}
-		if b := l.budget(e); b.take(now) {
+		if b := l.budget(e); b.lines.AllowN(now, 1) {
 			lines = append(lines, entry{Time: now, Event: e, Count: n})
 		} else {
 			b.over += n

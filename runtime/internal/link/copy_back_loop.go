@@ -121,7 +121,7 @@ func (l *backLoop) connect(ctx context.Context) error {
 		}
 		l.copy = newCopyBack(l.s, copyback.Options{Paced: true})
 		l.copy.source.stepped, l.copy.local.stepped = l.work.Progress, l.work.Progress
-		l.copy.source.throttle = (&fetcher{link: l.s.link}).throttle
+		l.copy.source.throttle = newThrottle(l.s.link.Throttle)
 	}
 	if l.refreshed {
 		return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/time/rate"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
@@ -43,8 +44,7 @@ type fetcher struct {
 	stale     atomic.Bool // the source's leaders may have moved
 	copied    atomic.Int64
 
-	throttleMu sync.Mutex
-	paidUntil  time.Time
+	throttle throttleFunc
 }
 
 // loopID names a fetch loop.
@@ -277,16 +277,20 @@ func (f *fetcher) relocate(ctx context.Context, source *cluster, doubts doubts, 
 	}
 }
 
-// throttle waits until the link's rate allows so many more bytes.
-func (f *fetcher) throttle(ctx context.Context, bytes int) {
-	if f.link.Throttle == 0 || bytes == 0 {
-		return
+// newThrottle returns a function that waits until the rate allows so many more bytes. 0 is no limit.
+func newThrottle(bytesPerSecond int64) throttleFunc {
+	if bytesPerSecond <= 0 {
+		return func(context.Context, int) {}
 	}
-	f.throttleMu.Lock()
-	wait := max(time.Until(f.paidUntil), -reconcileEvery) + time.Duration(int64(bytes)*int64(time.Second)/f.link.Throttle)
-	f.paidUntil = time.Now().Add(wait)
-	f.throttleMu.Unlock()
-	backoff.Sleep(ctx, wait)
+	burst := max(1, int(float64(bytesPerSecond)*reconcileEvery.Seconds()))
+	limiter := rate.NewLimiter(rate.Limit(bytesPerSecond), burst)
+	return func(ctx context.Context, bytes int) {
+		var wait time.Duration
+		for ; bytes > 0; bytes -= burst { // the limiter refuses more at once
+			wait = limiter.ReserveN(time.Now(), min(bytes, burst)).Delay()
+		}
+		backoff.Sleep(ctx, wait)
+	}
 }
 
 // release lets the followers do what a checkpoint allows.

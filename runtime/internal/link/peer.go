@@ -173,7 +173,7 @@ func (s *Service) fetcherOf(link string) *fetcher {
 	if f := s.fetchers[link]; f != nil {
 		return f
 	}
-	return &fetcher{}
+	return &fetcher{throttle: newThrottle(0)}
 }
 
 func (s *Service) report(link string) (report PeerReport) {

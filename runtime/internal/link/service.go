@@ -110,7 +110,7 @@ func copies(l linkmeta.Link) bool { return l.State == linkapi.Mirroring && l.Fro
 
 func (s *Service) runFetchers(run *service.Run) {
 	s.forEachLink(run, copies, func(ctx context.Context, l linkmeta.Link) {
-		f := &fetcher{Service: s, link: l, run: run}
+		f := &fetcher{Service: s, link: l, run: run, throttle: newThrottle(l.Throttle)}
 		s.mu.Lock()
 		s.fetchers[l.Name] = f
 		s.mu.Unlock()

@@ -73,7 +73,7 @@ type refresh struct {
 
 // NewCollector returns a collector. It does nothing until it is asked.
 func NewCollector(o Options) *Collector {
-	return &Collector{o: o, fetchers: map[int32]*fetcher{}}
+	return &Collector{o: o, fetchers: map[int32]*fetcher{}, lagTimes: newLagTimer()}
 }
 
 // Snapshot returns the cluster's state of about a second ago at most, or of a few seconds ago

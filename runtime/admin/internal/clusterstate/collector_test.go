@@ -253,9 +253,9 @@ func TestStateLagLookupsAreBoundedAndReachEveryGroup(t *testing.T) {
 	for range 10 {
 		j.s.Groups = append(j.s.Groups, Group{Offsets: []GroupOffset{{Lag: 1, partition: led}, {Lag: 5, partition: led}, {Lag: 9, partition: hung}}})
 	}
-	timer, seen := lagTimer{tokens: 5}, map[*GroupOffset]bool{}
+	timer, seen := newLagTimer(), map[*GroupOffset]bool{}
 	for range 2 {
-		for _, o := range timer.choose(j) {
+		for _, o := range timer.choose(j, 5) {
 			if seen[o] = true; o.Lag != 5 {
 				t.Errorf("chose the lag %d, want the greatest whose leader answers", o.Lag)
 			}

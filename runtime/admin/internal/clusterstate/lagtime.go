@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	timerate "golang.org/x/time/rate"
+
 	"github.com/sluicehq/sluice/actors/partition"
 )
 
@@ -17,16 +19,17 @@ const (
 // lagTimer turns lag into seconds by looking up when the first unread record was written.
 // The answer holds until the group commits again.
 type lagTimer struct {
-	tokens float64
-	last   time.Time
-	next   int // the group that is served first, so that each gets its turn
+	lookups *timerate.Limiter
+	next    int // the group that is served first, so that each gets its turn
+}
+
+func newLagTimer() lagTimer {
+	return lagTimer{lookups: timerate.NewLimiter(lookupsPerSecond, lookupsMax)}
 }
 
 func (l *lagTimer) fill(j *join) {
-	l.tokens = min(l.tokens+j.s.At.Sub(l.last).Seconds()*lookupsPerSecond, lookupsMax)
-	l.last = j.s.At
-	wanted := l.choose(j)
-	l.tokens -= float64(len(wanted))
+	wanted := l.choose(j, int(l.lookups.TokensAt(j.s.At)))
+	l.lookups.ReserveN(j.s.At, len(wanted))
 	lookUp(j, wanted)
 	for i := range j.s.Groups {
 		g := &j.s.Groups[i]
@@ -52,13 +55,13 @@ func (o *GroupOffset) lagSeconds(now time.Time) float64 {
 }
 
 // choose picks each group's greatest lag first, since that mostly decides its figure.
-func (l *lagTimer) choose(j *join) []*GroupOffset {
+func (l *lagTimer) choose(j *join, budget int) []*GroupOffset {
 	timely := map[int32]bool{} // a hung leader would delay every snapshot
 	for _, a := range j.answers {
 		timely[a.ID] = a.timely
 	}
 	var first, rest []*GroupOffset
-	groups, budget := j.s.Groups, int(l.tokens)
+	groups := j.s.Groups
 	for n := 0; n < len(groups) && len(first) < budget; n++ {
 		l.next = (l.next + 1) % len(groups)
 		var greatest *GroupOffset
