@@ -37,11 +37,7 @@ func newActorTree() *cobra.Command {
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
 	all := cmd.Flags().Bool("all", false, "list every producer and consumer, not only the 10 busiest of each (JSON always has all)")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, _ []string) error {
 		tree, err := c.ActorTree(cmd.Context())
 		if err != nil {
 			return err
@@ -50,7 +46,7 @@ func newActorTree() *cobra.Command {
 			return cli.WriteJSON(cmd.OutOrStdout(), tree)
 		}
 		return inspect.WriteTree(cmd.OutOrStdout(), tree, *all)
-	}
+	})
 	return cmd
 }
 
@@ -64,11 +60,7 @@ func newActorInspect() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		path, err := inspect.FindActor(cmd.Context(), c, args[0])
 		if err != nil {
 			return err
@@ -81,7 +73,7 @@ func newActorInspect() *cobra.Command {
 			return cli.WriteJSON(cmd.OutOrStdout(), n)
 		}
 		return inspect.WriteActor(cmd.OutOrStdout(), n)
-	}
+	})
 	return cmd
 }
 
@@ -94,11 +86,7 @@ func newDisturb(verb, short string, do func(*admin.Client, context.Context, stri
 		Args: cobra.ExactArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		path, err := inspect.FindActor(cmd.Context(), c, args[0])
 		if err != nil {
 			return err
@@ -115,6 +103,6 @@ func newDisturb(verb, short string, do func(*admin.Client, context.Context, stri
 		}
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s %s: done; `sluice actor tree` shows the restart\n", verb, path)
 		return err
-	}
+	})
 	return cmd
 }

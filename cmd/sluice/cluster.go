@@ -34,11 +34,7 @@ func newClusterInfo() *cobra.Command {
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, _ []string) error {
 		s, err := cluster.Status(cmd.Context(), c)
 		if err != nil {
 			return err
@@ -51,7 +47,7 @@ func newClusterInfo() *cobra.Command {
 		}
 		cluster.WriteFaults(cmd.Context(), cmd.OutOrStdout(), c)
 		return nil
-	}
+	})
 	return cmd
 }
 
@@ -72,17 +68,13 @@ link, a slow bucket, a failing agent or stalled compaction, but waits for them o
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	wait := cmd.Flags().Duration("wait", 0, "how long to wait until all nodes are up and in sync")
 	all := cmd.Flags().Bool("all", false, "with --wait: also wait for links, the tier and all other stalled work")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, _ []string) error {
 		question := admin.ClusterStatus.Problems
 		if *wait > 0 && !*all {
 			question = admin.ClusterStatus.StopBlockers
 		}
 		return cluster.Health(cmd, c, *form, *wait, question)
-	}
+	})
 	return cmd
 }
 
@@ -105,11 +97,7 @@ It shows no secret, but a digest can confirm a guess at a weak one. Only adminis
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, _ []string) error {
 		inventory, err := c.Inventory(cmd.Context())
 		if err != nil {
 			return err
@@ -118,7 +106,7 @@ It shows no secret, but a digest can confirm a guess at a weak one. Only adminis
 			return cli.WriteJSON(cmd.OutOrStdout(), inventory)
 		}
 		return cluster.WriteInventory(cmd.OutOrStdout(), inventory)
-	}
+	})
 	return cmd
 }
 
@@ -144,13 +132,9 @@ lost node, and stays until it is changed. Replicas that are in sync are never th
 		Args: cobra.ExactArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		return cluster.Throttle(cmd, c, *form, args[0])
-	}
+	})
 	return cmd
 }
 
@@ -170,13 +154,9 @@ fallback: it works as usual for as long as another drain has nowhere else to go.
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	wait := withWait(cmd)
 	off := cmd.Flags().Bool("off", false, "end the drain: the node can lead partitions again")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		return cluster.Drain(cmd, c, *form, args[0], *wait, *off)
-	}
+	})
 	return cmd
 }
 
@@ -193,13 +173,9 @@ without --bootstrap. If it has not joined yet, this prints the command that star
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	wait, throttle := withWait(cmd), withThrottle(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		return cluster.Throttled(cmd, c, *throttle, func() error { return cluster.Add(cmd, c, *form, args[0], *wait) })
-	}
+	})
 	return cmd
 }
 
@@ -215,13 +191,9 @@ func newClusterBalance() *cobra.Command {
 	wait, throttle := withWait(cmd), withThrottle(cmd)
 	dry := cmd.Flags().Bool("dry-run", false, "show the reassignments without starting them")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "throttle")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, _ []string) error {
 		return cluster.Throttled(cmd, c, *throttle, func() error { return cluster.Balance(cmd, c, *form, *wait, *dry, "balanced") })
-	}
+	})
 	return cmd
 }
 
@@ -314,12 +286,8 @@ are delivered only if the node is started again with that agent.`,
 	wait, throttle := withWait(cmd), withThrottle(cmd)
 	off := cmd.Flags().Bool("off", false, "cancel the removal")
 	abandon := cmd.Flags().Bool("abandon", false, "do not wait for file channels to drain; their events stay on the node's disk")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		return cluster.Throttled(cmd, c, *throttle, func() error { return cluster.Remove(cmd, c, *form, args[0], *wait, *off, *abandon) })
-	}
+	})
 	return cmd
 }

@@ -1,10 +1,11 @@
 package main
 
 import (
+	"github.com/spf13/cobra"
+
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/runtime/admin"
-	"github.com/spf13/cobra"
 )
 
 func newClusterUnfence() *cobra.Command {
@@ -23,11 +24,7 @@ Without --accept-loss it only says why the cluster is fenced.`,
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	accept := cmd.Flags().Bool("accept-loss", false, "continue without the data that only the newer copy had")
 	force := cmd.Flags().Bool("force", false, "fence the newer copy although it is running")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, _ []string) error {
 		generation, err := c.Unfence(cmd.Context(), admin.Unfence{AcceptLoss: *accept, Force: *force})
 		if err != nil {
 			return err
@@ -35,6 +32,6 @@ Without --accept-loss it only says why the cluster is fenced.`,
 		o := cli.Outcomes(cmd, *form)
 		o.Did(generation, "the cluster is not fenced, and is in %s", generation)
 		return o.End()
-	}
+	})
 	return cmd
 }

@@ -32,11 +32,7 @@ restores the previous version and exits non-zero. To preview a deployment, use s
 	help.SetType(cmd.Flags(), "soak", "duration")
 	help.SetType(cmd.Flags(), "failure-budget", "count")
 	cmd.MarkFlagsMutuallyExclusive("rollout", "no-wait")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		d, err := def.Read(args...)
 		if err != nil {
 			return err
@@ -51,7 +47,7 @@ restores the previous version and exits non-zero. To preview a deployment, use s
 			return err
 		}
 		return inspect.ShowOutcome(cmd, *form, d, outcome)
-	}
+	})
 	return cmd
 }
 

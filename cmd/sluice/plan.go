@@ -6,6 +6,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 func newPlan() *cobra.Command {
@@ -21,11 +22,7 @@ one would refuse it.`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	form, client, def := cli.WithOutput(cmd), nodeflags.WithServer(cmd), nodeflags.WithDefinition(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		d, err := def.Read(args...)
 		if err != nil {
 			return err
@@ -38,6 +35,6 @@ one would refuse it.`,
 			return err
 		}
 		return inspect.ShowPrecheck(cmd.ErrOrStderr(), outcome.Hosts)
-	}
+	})
 	return cmd
 }

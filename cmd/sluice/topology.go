@@ -36,13 +36,9 @@ sluice topology describe and -o json have them in full.`,
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, _ []string) error {
 		return inspect.PrintTopologyList(cmd, c, *form)
-	}
+	})
 	return cmd
 }
 
@@ -58,13 +54,9 @@ with what fails on any node or edge host, grouped by reason.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		return inspect.PrintTopologies(cmd, c, *form, args, !cmd.Flags().Changed("node"))
-	}
+	})
 	return cmd
 }
 
@@ -104,13 +96,9 @@ node each was deployed. The history is replicated, so any node of a cluster can 
 		Args: cobra.ExactArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		return inspect.PrintHistory(cmd, c, *form, args[0])
-	}
+	})
 	return cmd
 }
 
@@ -128,11 +116,7 @@ partitions that were added. It waits for the components as sluice deploy does.`,
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	to := cmd.Flags().Int("to", 0, "version to redeploy (default: the previous one)")
 	wait := withRolloutWait(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		drain := fleetcmd.BeforeChange(cmd.Context(), showProgress(cmd), c, args[0])
 		v, err := c.RollbackAndWait(cmd.Context(), admin.Back{Name: args[0], Version: *to}, wait())
 		if err != nil {
@@ -142,6 +126,6 @@ partitions that were added. It waits for the components as sluice deploy does.`,
 			return err
 		}
 		return inspect.ShowRollback(cmd, *form, args[0], v)
-	}
+	})
 	return cmd
 }

@@ -25,13 +25,9 @@ channels are empty; the command waits for that, and exits with 1 if events stay.
 		Args: cobra.ExactArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := client()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		drain := fleetcmd.BeforeChange(cmd.Context(), showProgress(cmd), c, args[0])
-		err = c.Undeploy(cmd.Context(), args[0])
+		err := c.Undeploy(cmd.Context(), args[0])
 		if errors.Is(err, admin.ErrNotFound) {
 			return inspect.NotDeployed(cmd.Context(), c, args[0])
 		}
@@ -46,6 +42,6 @@ channels are empty; the command waits for that, and exits with 1 if events stay.
 		}
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is undeployed\n", args[0])
 		return err
-	}
+	})
 	return cmd
 }

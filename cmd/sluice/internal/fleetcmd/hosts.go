@@ -40,13 +40,9 @@ type session struct {
 
 func withSession(cmd *cobra.Command, run func(s session, args []string) error) *cobra.Command {
 	form, connect := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		client, err := connect()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(connect, func(client *admin.Client, args []string) error {
 		return run(session{cmd, client, *form}, args)
-	}
+	})
 	return cmd
 }
 

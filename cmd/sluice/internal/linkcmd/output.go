@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 func newList() *cobra.Command {
@@ -25,11 +26,7 @@ func newList() *cobra.Command {
 		Args:    cobra.NoArgs,
 	}
 	form, connect := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		client, err := connect()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(connect, func(client *admin.Client, _ []string) error {
 		links, err := client.Links(cmd.Context())
 		if err != nil {
 			return err
@@ -38,7 +35,7 @@ func newList() *cobra.Command {
 			return cli.WriteJSON(cmd.OutOrStdout(), links)
 		}
 		return writeLinks(cmd.OutOrStdout(), links...)
-	}
+	})
 	return cmd
 }
 
@@ -51,11 +48,7 @@ func newStatus() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	form, connect := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		client, err := connect()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = nodeflags.Connected(connect, func(client *admin.Client, args []string) error {
 		s, err := client.Link(cmd.Context(), args[0])
 		if err != nil {
 			return err
@@ -66,7 +59,7 @@ func newStatus() *cobra.Command {
 		err = writeLinks(cmd.OutOrStdout(), s)
 		say(cmd.OutOrStdout(), "", "")
 		return cmp.Or(err, writeResult(cmd, *form, linkapi.LinkResult{Partitions: s.Partitions, Point: s.Point, Notes: s.Notes, Problems: s.Problems}))
-	}
+	})
 	return cmd
 }
 

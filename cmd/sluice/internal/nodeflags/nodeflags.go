@@ -96,3 +96,14 @@ func (f *DefinitionFlags) Read(paths ...string) (admin.Definition, error) {
 	}
 	return d, nil
 }
+
+// Connected returns a RunE that hands run the client of WithServer or WithNode.
+func Connected(connect func() (*admin.Client, error), run func(c *admin.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(_ *cobra.Command, args []string) error {
+		c, err := connect()
+		if err != nil {
+			return err
+		}
+		return run(c, args)
+	}
+}
