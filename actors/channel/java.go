@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
@@ -212,10 +213,7 @@ func (j *javaChannel) putPart(ctx context.Context, plugin *jvm.Plugin, part reco
 	if j.putting == 0 {
 		j.inside = max(0, j.inside)
 	}
-	select {
-	case j.arrived <- struct{}{}:
-	default:
-	}
+	task.Notify(j.arrived)
 	return stored, err
 }
 

@@ -125,7 +125,7 @@ func (b *balancing) addRack(p *place) bool {
 	}
 	from := slices.MaxFunc(sources, byLoad)
 	for _, at := range b.nodes {
-		if !contains(p.replicas, at.node) && !b.sharesRack(p.replicas, from, at.node) && b.mayMove(p, from, at.node) {
+		if !slices.Contains(p.replicas, at.node) && !b.sharesRack(p.replicas, from, at.node) && b.mayMove(p, from, at.node) {
 			targets = append(targets, at.node)
 		}
 	}
@@ -141,11 +141,11 @@ func (s *spread) mayMove(p *place, from, to int32) bool {
 	return racksStay && s.room.fits(p.topic.ID, &p.topic.Partitions[p.index], to)
 }
 
-func (s *spread) mayLead(p *place, _, to int32) bool { return contains(p.replicas, to) }
+func (s *spread) mayLead(p *place, _, to int32) bool { return slices.Contains(p.replicas, to) }
 
 // mayLeadOrMove also lets the leader's replica move, where replicas stay as even as they are.
 func (s *spread) mayLeadOrMove(p *place, from, to int32) bool {
-	if contains(p.replicas, to) {
+	if slices.Contains(p.replicas, to) {
 		return s.mayLead(p, from, to)
 	}
 	load := s.share(p.topic.ID).load

@@ -44,9 +44,9 @@ func (i *Image) improvement() string {
 	cost := func(load map[int32]int, was, is []int32) (n int) {
 		for _, node := range union(was, is) {
 			switch {
-			case !contains(is, node):
+			case !slices.Contains(is, node):
 				n += 1 - 2*load[node]
-			case !contains(was, node):
+			case !slices.Contains(was, node):
 				n += 1 + 2*load[node]
 			}
 		}

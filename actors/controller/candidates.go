@@ -23,7 +23,7 @@ const (
 func newCandidates(image *Image, in Input) (c candidates) {
 	for _, b := range image.Brokers {
 		tier := tierLive
-		switch silent := contains(in.silent, b.Node); {
+		switch silent := slices.Contains(in.silent, b.Node); {
 		case b.State == Gone || b.Remove || !image.Stores(b):
 			continue
 		case b.State == Fenced && (silent || !in.up(b.Node)):
@@ -97,7 +97,7 @@ func (c candidates) place(image *Image, id TopicID, from, count, factor int) (re
 
 // only restricts the spread to nodes; it treats the others as down.
 func (s *spread) only(nodes []int32) *spread {
-	s.nodes = slices.DeleteFunc(s.nodes, func(at spot) bool { return !contains(nodes, at.node) })
+	s.nodes = slices.DeleteFunc(s.nodes, func(at spot) bool { return !slices.Contains(nodes, at.node) })
 	return s
 }
 

@@ -152,7 +152,7 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 	for _, t := range m.now().sorted {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
-			if wanted := wantedReplicas(p); contains(wanted, node) && len(wanted) > len(stay) {
+			if wanted := wantedReplicas(p); slices.Contains(wanted, node) && len(wanted) > len(stay) {
 				if err := m.now().checkDrains(len(wanted), node); err != nil {
 					return err
 				}
@@ -283,7 +283,7 @@ func sameSet(a, b []int32) bool {
 		return false
 	}
 	for _, n := range a {
-		if !contains(b, n) {
+		if !slices.Contains(b, n) {
 			return false
 		}
 	}

@@ -68,7 +68,7 @@ func (i *Image) NeededAsFallback(b Broker) bool {
 	for _, t := range i.sorted {
 		for n := range t.Partitions {
 			replicas := t.Partitions[n].Replicas
-			if contains(replicas, b.Node) && anyIn(replicas, draining) && !anyIn(replicas, undrained) {
+			if slices.Contains(replicas, b.Node) && anyIn(replicas, draining) && !anyIn(replicas, undrained) {
 				return true
 			}
 		}

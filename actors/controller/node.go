@@ -148,7 +148,7 @@ func (i *Image) Load() map[int32]Load {
 			p := &t.Partitions[n]
 			for _, node := range p.Nodes() {
 				add(node, func(l *Load) { l.Replicas++ })
-				if p.Target != nil && !contains(p.Target, node) {
+				if p.Target != nil && !slices.Contains(p.Target, node) {
 					add(node, func(l *Load) { l.Leaving++ })
 				}
 			}
@@ -165,18 +165,9 @@ func (i *Image) Load() map[int32]Load {
 func union(a, b []int32) []int32 {
 	list := a[:len(a):len(a)]
 	for _, n := range b {
-		if !contains(a, n) {
+		if !slices.Contains(a, n) {
 			list = append(list, n)
 		}
 	}
 	return list
-}
-
-func contains(list []int32, node int32) bool {
-	for _, n := range list {
-		if n == node {
-			return true
-		}
-	}
-	return false
 }

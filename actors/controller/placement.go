@@ -149,7 +149,7 @@ func (c *choice) next() bool {
 	best := -1
 	for n := range c.s.nodes {
 		at := c.s.nodes[n]
-		if !contains(c.chosen, at.node) && (best < 0 || c.better(at, c.s.nodes[best])) && c.s.room.fits(c.id, c.part, at.node) {
+		if !slices.Contains(c.chosen, at.node) && (best < 0 || c.better(at, c.s.nodes[best])) && c.s.room.fits(c.id, c.part, at.node) {
 			best = n
 		}
 	}
@@ -221,7 +221,7 @@ func (s *spread) filled(t *Topic, p *Partition, replicas []int32, factor int) []
 	for len(c.chosen) < factor && c.next() {
 	}
 	for _, at := range s.nodes {
-		if len(c.chosen) < factor && s.noRoom == nil && !contains(c.chosen, at.node) {
+		if len(c.chosen) < factor && s.noRoom == nil && !slices.Contains(c.chosen, at.node) {
 			s.noRoom = s.room.check(t, p, []int32{at.node})
 		}
 	}

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 )
 
@@ -150,16 +151,16 @@ func TestANodeThatGoesMovesOnlyWhatItHad(t *testing.T) {
 	for n := range orders.Partitions {
 		p := &orders.Partitions[n]
 		next, ok := s.replace(orders, p, func(node int32) bool { return node == 5 })
-		if !ok || len(next) != 3 || contains(next, 5) {
+		if !ok || len(next) != 3 || slices.Contains(next, 5) {
 			t.Fatalf("%v became %v", p.Replicas, next)
 		}
 		stays := 0
 		for _, node := range p.Replicas {
-			if contains(next, node) {
+			if slices.Contains(next, node) {
 				stays++
 			}
 		}
-		if contains(p.Replicas, 5) && stays != 2 || !contains(p.Replicas, 5) && stays != 3 {
+		if slices.Contains(p.Replicas, 5) && stays != 2 || !slices.Contains(p.Replicas, 5) && stays != 3 {
 			t.Errorf("%v became %v", p.Replicas, next)
 		}
 		e.apply(change{Replicas: &replicasMoved{orders.ID, p.Index, next}})

@@ -89,7 +89,7 @@ func (a *Actor) probed(m probed) {
 // responsive returns the nodes that answered the probe, or all of them if fewer than
 // least did: a probe can also fail because a node is overloaded.
 func (in Input) responsive(nodes []int32, least int) []int32 {
-	answered := slices.DeleteFunc(slices.Clone(nodes), func(node int32) bool { return contains(in.silent, node) })
+	answered := slices.DeleteFunc(slices.Clone(nodes), func(node int32) bool { return slices.Contains(in.silent, node) })
 	if len(answered) < least {
 		return nodes
 	}

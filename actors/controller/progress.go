@@ -34,7 +34,7 @@ func (pr progress) advances(image *Image, t *Topic, p *Partition, in Input, now 
 	if p.Target == nil || !in.hasLeader(t, p) {
 		return false
 	}
-	added := slices.DeleteFunc(slices.Clone(p.Target), func(node int32) bool { return contains(p.Replicas, node) })
+	added := slices.DeleteFunc(slices.Clone(p.Target), func(node int32) bool { return slices.Contains(p.Replicas, node) })
 	if image.up(added) < len(added) || slices.ContainsFunc(added, in.isFull) {
 		return false
 	}

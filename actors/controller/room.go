@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -29,7 +30,7 @@ func newRoom(image *Image, usage map[int32]DiskUsage) *room {
 			for _, node := range wantedReplicas(p) {
 				u, known := usage[node]
 				has, runs := u.Replicas[t.ID][p.Index]
-				if known && (!runs || has.Filling || !contains(p.Replicas, node)) {
+				if known && (!runs || has.Filling || !slices.Contains(p.Replicas, node)) {
 					r.free[node] -= max(0, r.size(t.ID, p)-has.Bytes)
 				}
 			}
@@ -53,7 +54,7 @@ func (r *room) need(id TopicID, p *Partition, node int32) (bytes int64, counted 
 		return 0, true
 	}
 	u, known := r.usage[node]
-	if !known || contains(p.Replicas, node) || contains(p.Target, node) {
+	if !known || slices.Contains(p.Replicas, node) || slices.Contains(p.Target, node) {
 		return 0, true
 	}
 	return max(0, r.size(id, p)-u.Replicas[id][p.Index].Bytes), false

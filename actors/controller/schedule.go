@@ -85,7 +85,7 @@ func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input, now tim
 	for _, t := range m.now().sorted {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
-			spare := func(node int32) bool { return !contains(wantedReplicas(p), node) }
+			spare := func(node int32) bool { return !slices.Contains(wantedReplicas(p), node) }
 			if !slices.ContainsFunc(targets, spare) {
 				continue // first, because it is cheap and may hold for as long as the node is lost
 			}
@@ -168,7 +168,7 @@ func (s *schedule) internal(m *machine, in Input, now time.Time) {
 // may be stopped from then on.
 func (s *schedule) removals(m *machine, voters []int32) {
 	for _, b := range m.now().Brokers {
-		if !b.Remove || b.State == Gone || m.now().holds(b.Node) || contains(voters, b.Node) {
+		if !b.Remove || b.State == Gone || m.now().holds(b.Node) || slices.Contains(voters, b.Node) {
 			continue
 		}
 		b.State, b.Remove, b.Abandon = Gone, false, false
@@ -184,7 +184,7 @@ func (i *Image) holds(node int32) bool {
 	}
 	for _, t := range i.sorted {
 		for n := range t.Partitions {
-			if contains(t.Partitions[n].Nodes(), node) {
+			if slices.Contains(t.Partitions[n].Nodes(), node) {
 				return true
 			}
 		}
@@ -218,7 +218,7 @@ func (s *schedule) members(image *Image, self int32, voters, learners []int32, n
 		}
 	}
 	for _, node := range live {
-		if len(v) < want && !contains(v, node) && registered(image, node) {
+		if len(v) < want && !slices.Contains(v, node) && registered(image, node) {
 			v = append(v, node)
 		}
 	}
@@ -233,7 +233,7 @@ func (s *schedule) members(image *Image, self int32, voters, learners []int32, n
 		}
 	}
 	for _, b := range image.Brokers {
-		if b.State != Gone && !contains(v, b.Node) {
+		if b.State != Gone && !slices.Contains(v, b.Node) {
 			l = append(l, b.Node)
 		}
 	}
@@ -243,7 +243,7 @@ func (s *schedule) members(image *Image, self int32, voters, learners []int32, n
 // up counts those of nodes that answer.
 func (i *Image) up(nodes []int32) (n int) {
 	for _, b := range i.Brokers {
-		if b.Up() && contains(nodes, b.Node) {
+		if b.Up() && slices.Contains(nodes, b.Node) {
 			n++
 		}
 	}

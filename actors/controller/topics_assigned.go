@@ -1,13 +1,17 @@
 package controller
 
-import "github.com/twmb/franz-go/pkg/kerr"
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
 
 // checkAssigned refuses replicas chosen by a client that could not elect a leader.
 func (c candidates) checkAssigned(partitions [][]int32) error {
 	for _, replicas := range partitions {
 		var down []int32
 		for _, s := range c[tierDown] {
-			if contains(replicas, s.node) {
+			if slices.Contains(replicas, s.node) {
 				down = append(down, s.node)
 			}
 		}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // The memory of groups is bounded by refusing requests that add to it. Nothing that is in the
@@ -83,10 +85,10 @@ func (s *State) growthOf(r *Request) growth {
 		}
 		return need
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		names := len(r.Client.ID) + len(value(b.InstanceID)) + len(value(b.RackID))
-		return s.heartbeatGrowth(b.Group, b.MemberID, b.MemberEpoch, names, subscriptionBytes(b.SubscribedTopicNames, value(b.SubscribedTopicRegex)))
+		names := len(r.Client.ID) + len(nullable.OrEmpty(b.InstanceID)) + len(nullable.OrEmpty(b.RackID))
+		return s.heartbeatGrowth(b.Group, b.MemberID, b.MemberEpoch, names, subscriptionBytes(b.SubscribedTopicNames, nullable.OrEmpty(b.SubscribedTopicRegex)))
 	case *kmsg.ShareGroupHeartbeatRequest:
-		return s.heartbeatGrowth(b.GroupID, b.MemberID, b.MemberEpoch, len(r.Client.ID)+len(value(b.RackID)), subscriptionBytes(b.SubscribedTopicNames, ""))
+		return s.heartbeatGrowth(b.GroupID, b.MemberID, b.MemberEpoch, len(r.Client.ID)+len(nullable.OrEmpty(b.RackID)), subscriptionBytes(b.SubscribedTopicNames, ""))
 	case *kmsg.StreamsGroupHeartbeatRequest:
 		return s.streamsGrowth(r, b)
 	case *kmsg.OffsetCommitRequest:
@@ -157,7 +159,7 @@ func (s *State) addOffset(need *growth, topic string, id TopicID, partition int3
 		old = g.offsets[tp]
 	}
 	need.adds = need.adds || old == nil
-	need.bytes += len(value(metadata))
+	need.bytes += len(nullable.OrEmpty(metadata))
 	if old == nil || txn {
 		need.bytes += offsetBytes + len(tp.topic)
 	} else {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // consumer is a group of the newer protocol (KIP-848): the coordinator assigns,
@@ -426,7 +428,7 @@ func (c *consumer) mayFetch(member *string, epoch int32) int16 {
 	if (member == nil || *member == "") && epoch < 0 {
 		return 0
 	}
-	m := c.members[value(member)]
+	m := c.members[nullable.OrEmpty(member)]
 	switch {
 	case m == nil:
 		return kerr.UnknownMemberID.Code

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // Member epochs with a meaning of their own.
@@ -48,7 +50,7 @@ func (s *State) consumerHeartbeat(r *Request, b *kmsg.ConsumerGroupHeartbeatRequ
 // sound says what is wrong with a heartbeat whoever sends it.
 func (h beat) sound(allowed []string) *refusal {
 	b := h.b
-	assignor := value(b.ServerAssignor)
+	assignor := nullable.OrEmpty(b.ServerAssignor)
 	switch {
 	case b.Group == "":
 		return refused(kerr.InvalidRequest, "GroupId can't be empty.")
@@ -80,7 +82,7 @@ func (s *State) beat(h beat, resp *kmsg.ConsumerGroupHeartbeatResponse) *refusal
 	if why := h.sound(s.config.assignors()); why != nil {
 		return why
 	}
-	if expr := value(h.b.SubscribedTopicRegex); expr != "" {
+	if expr := nullable.OrEmpty(h.b.SubscribedTopicRegex); expr != "" {
 		if _, err := wholeName(expr); err != nil {
 			return refused(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v.", expr, err)
 		}
@@ -273,7 +275,7 @@ func (c *consumer) describeItself(h beat, m *consumerMember) (changed bool) {
 	if b.RebalanceTimeoutMillis != -1 && b.RebalanceTimeoutMillis != m.Rebalance {
 		m.Rebalance, changed = b.RebalanceTimeoutMillis, true
 	}
-	if b.RackID != nil && *b.RackID != value(m.Rack) {
+	if b.RackID != nil && *b.RackID != nullable.OrEmpty(m.Rack) {
 		m.Rack, changed = b.RackID, true
 	}
 	return changed

@@ -5,6 +5,8 @@ import (
 	"hash/fnv"
 	"io"
 	"slices"
+
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // topicsChanged says whether the subscribed topics are others, or have other
@@ -43,7 +45,7 @@ func (c *consumer) retarget(current *consumerMember) {
 	in := make([]subscriber, 0, len(c.members))
 	for _, id := range c.ids() {
 		m := c.members[id]
-		in = append(in, subscriber{id: id, instance: value(m.Instance), topics: c.topicsOf(m), has: m.Target})
+		in = append(in, subscriber{id: id, instance: nullable.OrEmpty(m.Instance), topics: c.topicsOf(m), has: m.Target})
 	}
 	targets := assignors[c.assignor()](in)
 	for _, id := range c.ids() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -132,12 +133,7 @@ func (c *coordinator) awaitCommit(epoch int32, to record.Offset) error {
 		return nil
 	}
 	woken := make(chan struct{}, 1)
-	w := &partition.Watcher{Wake: func() {
-		select {
-		case woken <- struct{}{}:
-		default:
-		}
-	}}
+	w := &partition.Watcher{Wake: func() { task.Notify(woken) }}
 	c.Log.Watch(w)
 	defer c.Log.Unwatch(w)
 	for c.leads(epoch) {

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // committer is who commits, and how.
@@ -88,7 +90,7 @@ func (s *State) target(name string, id TopicID, partition int32, metadata *strin
 		return topicPartition{}, id, missing
 	case partition < 0 || partition >= t.Partitions:
 		return topicPartition{}, id, kerr.UnknownTopicOrPartition.Code
-	case len(value(metadata)) > s.config.OffsetMetadataMaxBytes:
+	case len(nullable.OrEmpty(metadata)) > s.config.OffsetMetadataMaxBytes:
 		return topicPartition{}, id, kerr.OffsetMetadataTooLarge.Code
 	}
 	return topicPartition{t.Name, partition}, t.ID, 0
@@ -123,7 +125,7 @@ func (s *State) offsetCommit(r *Request, b *kmsg.OffsetCommitRequest) {
 			case code != 0:
 				rp.ErrorCode = code
 			default:
-				c := &commit{offset: p.Offset, epoch: p.LeaderEpoch, metadata: value(p.Metadata), at: s.now, stamp: s.stamp(tp.topic), expires: -1, topicID: id}
+				c := &commit{offset: p.Offset, epoch: p.LeaderEpoch, metadata: nullable.OrEmpty(p.Metadata), at: s.now, stamp: s.stamp(tp.topic), expires: -1, topicID: id}
 				if b.Version < 6 {
 					c.epoch = -1
 				}
@@ -182,7 +184,7 @@ func (s *State) txnOffsetCommit(r *Request, b *kmsg.TxnOffsetCommitRequest) {
 			case code != 0:
 				rp.ErrorCode = code
 			default:
-				c := &commit{offset: p.Offset, epoch: p.LeaderEpoch, metadata: value(p.Metadata), at: s.now, stamp: s.stamp(tp.topic), expires: -1, topicID: id}
+				c := &commit{offset: p.Offset, epoch: p.LeaderEpoch, metadata: nullable.OrEmpty(p.Metadata), at: s.now, stamp: s.stamp(tp.topic), expires: -1, topicID: id}
 				if b.Version < 2 {
 					c.epoch = -1
 				}

@@ -3,6 +3,8 @@ package group
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // offsetFetch serves OffsetFetch. A group that nobody knows has no offsets, and
@@ -66,7 +68,7 @@ func (s *State) fetchGroup(q kmsg.OffsetFetchRequestGroup, requireStable bool) k
 		}
 	}
 	if g != nil && g.streams != nil {
-		if resp.ErrorCode = g.streams.mayFetch(value(q.MemberID), q.MemberEpoch); resp.ErrorCode != 0 {
+		if resp.ErrorCode = g.streams.mayFetch(nullable.OrEmpty(q.MemberID), q.MemberEpoch); resp.ErrorCode != 0 {
 			return resp
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // Versions of the keys in the log. The numbers up to 2 and their values are
@@ -255,7 +257,7 @@ func (s *State) replayGroup(key, value []byte) error {
 	return nil
 }
 
-func deref(p *string) string { return value(p) }
+func deref(p *string) string { return nullable.OrEmpty(p) }
 
 // Loaded says that the log has been read to its end: from now on members have
 // to be heard of.

@@ -1,5 +1,9 @@
 package group
 
+import (
+	"github.com/sluicehq/sluice/internal/nullable"
+)
+
 // What the parts of a group take in memory beside their strings, with their entries in maps
 // and timers. BenchmarkStateMemory compares the sums with the heap.
 const (
@@ -63,7 +67,7 @@ func offsetsBytes(set map[topicPartition]*commit) (n int) {
 
 // bytes leaves out the assignment, which is not the member's to say.
 func (m *member) bytes() int {
-	n := memberBytes + len(m.id) + len(value(m.instance)) + len(m.clientID)
+	n := memberBytes + len(m.id) + len(nullable.OrEmpty(m.instance)) + len(m.clientID)
 	for _, p := range m.protocols {
 		n += listBytes + len(p.Name) + len(p.Metadata)
 	}
@@ -71,7 +75,7 @@ func (m *member) bytes() int {
 }
 
 func (m *consumerMember) bytes() int {
-	n := memberBytes + len(m.ID) + len(value(m.Instance)) + len(value(m.Rack)) + len(m.ClientID)
+	n := memberBytes + len(m.ID) + len(nullable.OrEmpty(m.Instance)) + len(nullable.OrEmpty(m.Rack)) + len(m.ClientID)
 	n += subscriptionBytes(m.Topics, m.Regex) + subscriptionBytes(m.Matches, "")
 	n += m.Target.bytes(4) + m.Assigned.bytes(4+ownerBytes) + m.Revoking.bytes(4+ownerBytes)
 	for _, set := range m.Since {
@@ -86,7 +90,7 @@ func (m *consumerMember) bytes() int {
 }
 
 func (m *shareMember) bytes() int {
-	return memberBytes + len(m.ID) + len(value(m.Rack)) + len(m.ClientID) + subscriptionBytes(m.Topics, "") + m.Assigned.bytes(4)
+	return memberBytes + len(m.ID) + len(nullable.OrEmpty(m.Rack)) + len(m.ClientID) + subscriptionBytes(m.Topics, "") + m.Assigned.bytes(4)
 }
 
 func subscriptionBytes(topics []string, regex string) int {

@@ -314,13 +314,8 @@ func (g *Group) stateName() string {
 }
 
 func (g *Group) protocolType() string {
-	switch {
-	case g.consumer != nil:
-		return "consumer"
-	case g.share != nil:
-		return "share"
-	case g.streams != nil:
-		return "streams"
+	if name := g.typeName(); name != "classic" {
+		return name
 	}
 	return g.classic.protocolType
 }
@@ -355,10 +350,3 @@ func (g *Group) subscribed(topic string) bool {
 func response[R kmsg.Response](r *Request) R { return r.Body.ResponseKind().(R) }
 
 func ptr[T any](v T) *T { return &v }
-
-func value(p *string) string {
-	if p == nil {
-		return ""
-	}
-	return *p
-}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/group/internal/streams"
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // streamsBeat is a heartbeat at its group. All checks come before the first change.
@@ -176,11 +177,11 @@ func (h streamsBeat) staticMember() *streamsMember {
 	if h.b.InstanceID == nil {
 		return nil
 	}
-	if m := h.c.members[h.b.MemberID]; m != nil && value(m.Instance) == *h.b.InstanceID {
+	if m := h.c.members[h.b.MemberID]; m != nil && nullable.OrEmpty(m.Instance) == *h.b.InstanceID {
 		return m
 	}
 	for _, m := range h.c.members {
-		if value(m.Instance) == *h.b.InstanceID {
+		if nullable.OrEmpty(m.Instance) == *h.b.InstanceID {
 			return m
 		}
 	}

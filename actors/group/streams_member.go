@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/group/internal/streams"
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // streamsMetadataMax bounds the bytes of a member's ids, endpoint and tags.
@@ -48,7 +49,7 @@ func (d streamsMetadata) with(client Client, b *kmsg.StreamsGroupHeartbeatReques
 	d.ClientID, d.ClientHost = client.ID, client.Host
 	d.Instance = cmp.Or(b.InstanceID, d.Instance)
 	d.Rack = cmp.Or(b.RackID, d.Rack)
-	d.Process = cmp.Or(value(b.ProcessID), d.Process)
+	d.Process = cmp.Or(nullable.OrEmpty(b.ProcessID), d.Process)
 	if b.RebalanceTimeoutMillis != -1 {
 		d.Rebalance = b.RebalanceTimeoutMillis
 	}
@@ -79,5 +80,5 @@ func tagMap(list []kmsg.StreamsGroupHeartbeatRequestClientTag) map[string]string
 
 // samePlacement reports whether a member can go from d to other without a rebalance.
 func (d streamsMetadata) samePlacement(other streamsMetadata) bool {
-	return d.Process == other.Process && d.TopologyEpoch == other.TopologyEpoch && value(d.Rack) == value(other.Rack) && maps.Equal(d.Tags, other.Tags)
+	return d.Process == other.Process && d.TopologyEpoch == other.TopologyEpoch && nullable.OrEmpty(d.Rack) == nullable.OrEmpty(other.Rack) && maps.Equal(d.Tags, other.Tags)
 }

@@ -2,6 +2,8 @@ package group
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // What the parts of a streams group take in memory; see size.go.
@@ -29,7 +31,7 @@ func (c *streamsGroup) bytes() int {
 }
 
 func (d streamsMetadata) bytes() int {
-	n := len(value(d.Instance)) + len(value(d.Rack)) + len(d.ClientID) + len(d.Process)
+	n := len(nullable.OrEmpty(d.Instance)) + len(nullable.OrEmpty(d.Rack)) + len(d.ClientID) + len(d.Process)
 	if d.Endpoint != nil {
 		n += len(d.Endpoint.Host)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // Target is a partition that is written to by who does not care which node
@@ -43,12 +44,7 @@ func (l local) Fed(ctx context.Context, feeder int64) (int64, error) {
 		return last, err
 	}
 	moved := make(chan struct{}, 1)
-	w := &partition.Watcher{Wake: func() {
-		select {
-		case moved <- struct{}{}:
-		default:
-		}
-	}}
+	w := &partition.Watcher{Wake: func() { task.Notify(moved) }}
 	l.ref.Watch(w)
 	defer l.ref.Unwatch(w)
 	for {

@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -86,12 +87,7 @@ func (p *peer) nod() {
 	p.signal()
 }
 
-func (p *peer) signal() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
-}
+func (p *peer) signal() { task.Notify(p.wake) }
 
 // pump sends until the exchange is closed. Those who are about to send, too, go
 // first: what they send comes into the same frame.

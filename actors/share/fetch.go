@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/nullable"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -46,7 +47,7 @@ const (
 )
 
 func (a *Actor) shareFetch(q *Request, b *kmsg.ShareFetchRequest) {
-	id := sessionID{deref(b.GroupID), deref(b.MemberID)}
+	id := sessionID{nullable.OrEmpty(b.GroupID), nullable.OrEmpty(b.MemberID)}
 	resp := b.ResponseKind().(*kmsg.ShareFetchResponse)
 	acks := map[place][]Ack{}
 	f := &fetch{request: q, asked: b, until: a.now() + int64(b.MaxWaitMillis), closes: b.ShareSessionEpoch == closing}
@@ -90,7 +91,7 @@ func (a *Actor) shareFetch(q *Request, b *kmsg.ShareFetchRequest) {
 }
 
 func (a *Actor) shareAcknowledge(q *Request, b *kmsg.ShareAcknowledgeRequest) {
-	id := sessionID{deref(b.GroupID), deref(b.MemberID)}
+	id := sessionID{nullable.OrEmpty(b.GroupID), nullable.OrEmpty(b.MemberID)}
 	acks := map[place][]Ack{}
 	f := &fetch{request: q, closes: b.ShareSessionEpoch == closing}
 	for _, t := range b.Topics {
@@ -435,11 +436,4 @@ func (f *found) cut(runs []Run) []byte {
 		from = f.ends[i]
 	}
 	return f.batches[max(start, 0):end]
-}
-
-func deref(p *string) string {
-	if p == nil {
-		return ""
-	}
-	return *p
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/logscan"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -14,12 +15,7 @@ import (
 func readLog(ctx context.Context, log partition.Ref) (map[string][]byte, error) {
 	values := map[string][]byte{}
 	woken := make(chan struct{}, 1)
-	w := &partition.Watcher{Wake: func() {
-		select {
-		case woken <- struct{}{}:
-		default:
-		}
-	}}
+	w := &partition.Watcher{Wake: func() { task.Notify(woken) }}
 	log.Watch(w)
 	defer log.Unwatch(w)
 	epoch := log.LeaderEpoch()

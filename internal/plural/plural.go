@@ -1,7 +1,10 @@
 // Package plural puts a number and its noun into a message.
 package plural
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Count returns "1 topic" or "2 topics".
 func Count[N int | int16 | int32 | int64 | uint64](n N, noun string) string {
@@ -14,4 +17,12 @@ func Irregular[N int | int16 | int32 | int64 | uint64](n N, one, many string) st
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %s", n, many)
+}
+
+// Some names the first few: "a, b and 3 more".
+func Some(names []string, most int) string {
+	if len(names) <= most {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 }

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/internal/trust"
 )
@@ -153,9 +154,7 @@ func sendTo(client *http.Client, base *url.URL) sendFunc {
 			request.Header.Set("Content-Type", ContentType)
 			response, err = client.Do(request)
 		}
-		if withURL, ok := errors.AsType[*url.Error](err); ok {
-			err = withURL.Err
-		}
+		err = servertext.WithoutURL(err)
 		if err != nil {
 			return nil, fmt.Errorf("%w at %s: %w", ErrUnavailable, base.Host, err)
 		}

@@ -2,6 +2,8 @@
 package servertext
 
 import (
+	"errors"
+	"net/url"
 	"strings"
 	"unicode"
 )
@@ -14,4 +16,12 @@ func OneLine(text string) string {
 	text, _, _ = strings.Cut(text, "\n\tat ")
 	text = strings.ToValidUTF8(text[:min(len(text), maxBytes)], "")
 	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
+}
+
+// WithoutURL returns the cause of an HTTP client's error. The URL can hold a secret.
+func WithoutURL(err error) error {
+	if withURL, ok := errors.AsType[*url.Error](err); ok {
+		return withURL.Err
+	}
+	return err
 }

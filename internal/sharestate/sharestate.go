@@ -11,6 +11,8 @@ import (
 	"sort"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/kafkatag"
 )
 
 const (
@@ -120,14 +122,7 @@ func (s State) AddTo(tags *kmsg.Tags) {
 }
 
 // Tagged returns the value of Tag.
-func Tagged(tags *kmsg.Tags) (encoded []byte, found bool) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == Tag {
-			encoded, found = value, true
-		}
-	})
-	return encoded, found
-}
+func Tagged(tags *kmsg.Tags) (encoded []byte, found bool) { return kafkatag.Find(tags, Tag) }
 
 // Decode returns the state with a start offset and the value of Tag.
 func Decode(start int64, encoded []byte) (State, error) {

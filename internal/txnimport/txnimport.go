@@ -7,6 +7,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/kafkatag"
 )
 
 // Tag holds an Import for each id of a request. In the response it is empty, and shows that the node knows it.
@@ -84,11 +86,4 @@ func Decode(value []byte, count int) ([]Import, error) {
 }
 
 // Find returns the value of Tag.
-func Find(tags *kmsg.Tags) (value []byte, found bool) {
-	tags.Each(func(tag uint32, b []byte) {
-		if tag == Tag {
-			value, found = b, true
-		}
-	})
-	return value, found
-}
+func Find(tags *kmsg.Tags) (value []byte, found bool) { return kafkatag.Find(tags, Tag) }

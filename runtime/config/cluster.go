@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // Cluster is how a node meets the other nodes. The zero value is a node alone.
@@ -81,7 +83,7 @@ func NumberOf(name string) (n int32, ok bool) {
 // routes reads nats://HOST:PORT,… ; the scheme may be left out.
 func routes(n *Node, v string) error {
 	n.Cluster.Routes = nil
-	for _, r := range list(v) {
+	for _, r := range configs.Members(v) {
 		if !strings.Contains(r, "://") {
 			r = "nats://" + r
 		}
@@ -98,7 +100,7 @@ func routes(n *Node, v string) error {
 func bootstrap(n *Node, v string) error {
 	n.Cluster.Bootstrap = nil
 	numbers := map[int32]string{}
-	for _, name := range list(v) {
+	for _, name := range configs.Members(v) {
 		number, ok := NumberOf(name)
 		if !ok {
 			return fmt.Errorf("%q must end in a broker id of 1 or more, as n1 does", name)
@@ -134,15 +136,6 @@ func lostAfter(n *Node, v string) error {
 	}
 	n.Cluster.LostAfter = d
 	return nil
-}
-
-func list(v string) (all []string) {
-	for one := range strings.SplitSeq(v, ",") {
-		if one = strings.TrimSpace(one); one != "" {
-			all = append(all, one)
-		}
-	}
-	return all
 }
 
 // check says which settings do not go together.

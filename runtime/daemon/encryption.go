@@ -121,10 +121,7 @@ func (f *keyFollower) noteDeployment() {
 	if f == nil {
 		return
 	}
-	select {
-	case f.deployed <- struct{}{}:
-	default:
-	}
+	task.Notify(f.deployed)
 }
 
 func (f *keyFollower) stop() {

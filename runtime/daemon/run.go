@@ -96,10 +96,7 @@ func (r runner) run(ctx context.Context) error {
 	reloads, stopping := make(chan struct{}, 1), make(chan struct{})
 	task.Keep(stopping, task.Logged(r.o.Log, "reload"), func() { r.reloadOn(context.WithoutCancel(ctx), reloads, stopping) })
 	why := r.awaitStop(ctx, func() {
-		select {
-		case reloads <- struct{}{}:
-		default: // one is waiting already
-		}
+		task.Notify(reloads) // one is waiting already
 	})
 	close(stopping)
 	asked := time.Now()

@@ -421,6 +421,14 @@ func (d *Deployments) Restore(ctx context.Context) error {
 	if d.registry = d.node.Registry(); d.registry != nil {
 		return errors.Join(d.follow(ctx), d.handOver(ctx))
 	}
+	return d.eachStored(func(_ string, def Definition) error {
+		_, _, err := d.Deploy(ctx, def, restored)
+		return err
+	})
+}
+
+// eachStored calls use for each definition in the node's folder, also after a failure.
+func (d *Deployments) eachStored(use func(path string, def Definition) error) error {
 	if d.dir == "" {
 		return nil
 	}
@@ -436,7 +444,7 @@ func (d *Deployments) Restore(ctx context.Context) error {
 			err = json.Unmarshal(text, &def)
 		}
 		if err == nil {
-			_, _, err = d.Deploy(ctx, def, restored)
+			err = use(path, def)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", path, err))

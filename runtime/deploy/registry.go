@@ -2,12 +2,10 @@ package deploy
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -114,10 +112,7 @@ func (d *Deployments) follow(ctx context.Context) error {
 	changed := make(chan struct{}, 1)
 	stop := d.registry.Watch(func() {
 		d.look()
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
+		task.Notify(changed)
 	})
 	err := d.adopt(ctx)
 	ctx = context.WithoutCancel(ctx)
@@ -160,12 +155,7 @@ func (d *Deployments) fence(ctx context.Context, changed <-chan struct{}) {
 }
 
 // look has it looked soon whether this node runs what it should.
-func (d *Deployments) look() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
-}
+func (d *Deployments) look() { task.Notify(d.wake) }
 
 // retry is the backoff for a definition that does not run.
 var retry = backoff.Policy{Min: time.Second, Max: 30 * time.Second}
@@ -500,26 +490,10 @@ func (d *Deployments) scalable(agent, sink string) (name string, err error) {
 // handOver gives the cluster what an earlier version of sluice kept in the
 // node's folder.
 func (d *Deployments) handOver(ctx context.Context) error {
-	files, err := filepath.Glob(filepath.Join(d.dir, "*.json"))
-	if err != nil || d.dir == "" {
-		return err
-	}
-	var errs []error
-	for _, path := range files {
-		var def Definition
-		text, err := d.readStored(path)
-		if err == nil {
-			err = json.Unmarshal(text, &def)
+	return d.eachStored(func(path string, def Definition) error {
+		if _, _, err := d.commit(ctx, def, d.registry.Commit, Options{}); err != nil {
+			return err
 		}
-		if err == nil {
-			_, _, err = d.commit(ctx, def, d.registry.Commit, Options{})
-		}
-		if err == nil {
-			err = os.Remove(path)
-		}
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", path, err))
-		}
-	}
-	return errors.Join(errs...)
+		return os.Remove(path)
+	})
 }

@@ -54,12 +54,7 @@ func (d *Deployments) followRemotes(ctx context.Context, every time.Duration) (s
 	for _, def := range d.remotes() {
 		changed := make(chan struct{}, 1)
 		keep(func() {
-			def.Remote.Watch(ctx, func() {
-				select {
-				case changed <- struct{}{}:
-				default:
-				}
-			})
+			def.Remote.Watch(ctx, func() { task.Notify(changed) })
 		})
 		keep(func() { d.followRemote(ctx, def, changed, every) })
 	}

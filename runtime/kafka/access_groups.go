@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/nullable"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 )
 
@@ -47,18 +48,11 @@ func groupOf(body kmsg.Request) string {
 	case *kmsg.DeleteShareGroupOffsetsRequest:
 		return b.GroupID
 	case *kmsg.ShareFetchRequest:
-		return orEmpty(b.GroupID)
+		return nullable.OrEmpty(b.GroupID)
 	case *kmsg.ShareAcknowledgeRequest:
-		return orEmpty(b.GroupID)
+		return nullable.OrEmpty(b.GroupID)
 	}
 	panic(unchecked(body))
-}
-
-func orEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }
 
 // eachGroup checks op on each group that a request names, and serves the others.

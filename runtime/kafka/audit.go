@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/nullable"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 )
@@ -99,7 +100,7 @@ func auditDeleteTopics(_ *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTopicsRespo
 		if t.Topic == nil {
 			detail = fmt.Sprintf("topic id %x", t.TopicID)
 		}
-		record(topicResource(orEmpty(t.Topic)), detail, t.ErrorCode)
+		record(topicResource(nullable.OrEmpty(t.Topic)), detail, t.ErrorCode)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/nullable"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/delegation"
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -100,8 +101,8 @@ func (h *tokenHandler) create(r *request) {
 
 func requestedOwner(r *request) security.Principal {
 	req := r.body.(*kmsg.CreateDelegationTokenRequest)
-	if name := orEmpty(req.OwnerPrincipalName); name != "" {
-		return joinPrincipal(orEmpty(req.OwnerPrincipalType), name)
+	if name := nullable.OrEmpty(req.OwnerPrincipalName); name != "" {
+		return joinPrincipal(nullable.OrEmpty(req.OwnerPrincipalType), name)
 	}
 	return r.client.aclClient().Principal
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/kafkatag"
 	"github.com/sluicehq/sluice/internal/schema"
 )
 
@@ -54,11 +55,9 @@ func (h *clusterHandler) describeCluster(r *request) {
 // answerWithSchema adds what sluice's own commands ask of the schema registry in a tagged field.
 func answerWithSchema(r *request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
 	registry, path := r.conn.server.o.Registry, ""
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == schema.RelayTag {
-			path = string(value)
-		}
-	})
+	if value, found := kafkatag.Find(&req.UnknownTags, schema.RelayTag); found {
+		path = string(value)
+	}
 	if registry == nil || path == "" {
 		r.answer(resp)
 		return

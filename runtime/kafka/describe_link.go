@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/kafkatag"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
@@ -13,10 +14,8 @@ import (
 // answerLink answers the tagged field with which another cluster's link asks, if req has one.
 func (h *clusterHandler) answerLink(r *request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) (asked bool) {
 	var q linkmeta.ExportRequest
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		asked = asked || tag == linkmeta.ExportTag && json.Unmarshal(value, &q) == nil
-	})
-	if !asked {
+	value, found := kafkatag.Find(&req.UnknownTags, linkmeta.ExportTag)
+	if !found || json.Unmarshal(value, &q) != nil {
 		return false
 	}
 	r.background(func() {

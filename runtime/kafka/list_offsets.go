@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/kafkatag"
 	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -132,12 +133,10 @@ func offsetAt(ref partition.Ref, c *confirmation, want *kmsg.ListOffsetsRequestT
 	if err := c.check(ref, want.CurrentLeaderEpoch); err != nil {
 		return err
 	}
-	want.UnknownTags.Each(func(tag uint32, _ []byte) {
-		if tag == tiered.UsageTag {
-			usage, _ := json.Marshal(ref.Tier().Usage()) // numbers
-			p.UnknownTags.Set(tag, usage)
-		}
-	})
+	if _, found := kafkatag.Find(&want.UnknownTags, tiered.UsageTag); found {
+		usage, _ := json.Marshal(ref.Tier().Usage()) // numbers
+		p.UnknownTags.Set(tiered.UsageTag, usage)
+	}
 	readable := ref.HighWatermark
 	if committed {
 		readable = ref.LastStable

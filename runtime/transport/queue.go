@@ -3,6 +3,8 @@ package transport
 import (
 	"iter"
 	"sync"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // queue passes items to one goroutine. It has no bound of its own: what is put
@@ -31,12 +33,7 @@ func (q *queue[T]) put(item T) {
 	}
 }
 
-func (q *queue[T]) ring() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
-}
+func (q *queue[T]) ring() { task.Notify(q.wake) }
 
 // all yields what waits, as often as something does, until the queue is closed
 // and empty.

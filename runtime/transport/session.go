@@ -88,12 +88,7 @@ func (t *Transport) expire() {
 }
 
 // hasten wants a hello before its time.
-func (t *Transport) hasten() {
-	select {
-	case t.soon <- struct{}{}:
-	default:
-	}
-}
+func (t *Transport) hasten() { task.Notify(t.soon) }
 
 // greet says hello to all, and probes the lanes of which the other side has
 // not said that they are open, or read to the end; under mu.

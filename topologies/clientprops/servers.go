@@ -7,6 +7,8 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // serverForm is what the Java client takes for a server: an optional listener name
@@ -14,7 +16,7 @@ import (
 var serverForm = regexp.MustCompile(`^(?:[\w.-]*://)?\[?([\w%.:-]*)\]?:(\d+)$`)
 
 func bootstrapServers(c *Client, s string) error {
-	for _, server := range list(s) {
+	for _, server := range configs.Members(s) {
 		m := serverForm.FindStringSubmatch(server)
 		if m == nil {
 			return fmt.Errorf("%q: want host:port, host:port", server)

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 const ours = "sluice's client sets it automatically"
@@ -207,7 +209,7 @@ func sided(side Side, p property) property {
 }
 
 func noInterceptors(_ *Client, s string) error {
-	if classes := list(s); len(classes) > 0 {
+	if classes := configs.Members(s); len(classes) > 0 {
 		return fmt.Errorf("%q: Java classes cannot be loaded; use an interceptor of the agent", classes[0])
 	}
 	return nil
@@ -253,7 +255,7 @@ func Codec(s string) (kgo.CompressionCodec, error) {
 
 func strategy(c *Client, s string) error {
 	var balancers []kgo.GroupBalancer
-	for _, class := range list(s) {
+	for _, class := range configs.Members(s) {
 		switch short(class) {
 		case "RangeAssignor", "range":
 			balancers = append(balancers, kgo.RangeBalancer())
@@ -275,15 +277,6 @@ func strategy(c *Client, s string) error {
 
 // short is a class name without its package.
 func short(class string) string { return class[strings.LastIndexByte(class, '.')+1:] }
-
-func list(s string) (out []string) {
-	for _, part := range strings.Split(s, ",") {
-		if part = strings.TrimSpace(part); part != "" {
-			out = append(out, part)
-		}
-	}
-	return out
-}
 
 func number(s string, least, most int64) (int64, error) {
 	n, err := strconv.ParseInt(s, 10, 64)

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/internal/keystores"
 	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // encrypt sets up TLS.
@@ -90,7 +91,7 @@ var pemBoundary = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*
 func unfoldPEM(text string) []byte { return []byte(pemBoundary.ReplaceAllString(text, "\n$1\n")) }
 
 func (c *Client) limitVersions(config *tls.Config) {
-	enabled := list(c.values["ssl.enabled.protocols"])
+	enabled := configs.Members(c.values["ssl.enabled.protocols"])
 	switch v12, v13 := slices.Contains(enabled, "TLSv1.2"), slices.Contains(enabled, "TLSv1.3"); {
 	case v12 && !v13:
 		config.MaxVersion = tls.VersionTLS12
@@ -104,7 +105,7 @@ func (c *Client) limitVersions(config *tls.Config) {
 // limitCiphers applies ssl.cipher.suites. crypto/tls does not let TLS 1.3's suites be
 // chosen, so the negotiated one is also checked.
 func (c *Client) limitCiphers(config *tls.Config) []mistake {
-	names := list(c.values["ssl.cipher.suites"])
+	names := configs.Members(c.values["ssl.cipher.suites"])
 	if len(names) == 0 {
 		return nil
 	}

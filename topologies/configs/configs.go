@@ -5,6 +5,7 @@ package configs
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -136,7 +137,7 @@ func (t Table) Check(name, value string) error {
 // CheckAll says why the values cannot be set together, or nil. The first fault
 // by name is the one that is told.
 func (t Table) CheckAll(values map[string]string) error {
-	for _, name := range sortedNames(values) {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if err := t.Check(name, values[name]); err != nil {
 			return err
 		}
@@ -182,15 +183,6 @@ func text(values map[string]string, c *Config) string {
 func number(values map[string]string, c *Config) int64 {
 	n, _ := strconv.ParseInt(strings.TrimSpace(text(values, c)), 10, 64) // was checked
 	return n
-}
-
-func sortedNames(values map[string]string) []string {
-	names := make([]string, 0, len(values))
-	for name := range values {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
 }
 
 // Plain is a value that Check lets pass as everybody reads it: Kafka's clients

@@ -21,6 +21,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/jaas"
 	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/internal/trust"
 )
@@ -151,9 +152,7 @@ func (e *Endpoint) do(ctx context.Context, method string, header http.Header, bo
 	request.Header = header
 	request.Header.Set("Accept", "application/json")
 	response, err := e.client.Do(request)
-	if withURL, ok := errors.AsType[*url.Error](err); ok {
-		err = withURL.Err
-	}
+	err = servertext.WithoutURL(err)
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return nil, fmt.Errorf("%s did not answer in time", e)
 	}

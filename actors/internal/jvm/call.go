@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/binread"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -142,15 +143,15 @@ func (c *Pending) wait(ctx context.Context, result func(*Decoder)) error {
 
 func (p *Process) readReply(f frame, result func(*Decoder)) error {
 	defer record.PutBuffer(f.payload)
-	d := &Decoder{buf: f.payload, process: p}
+	d := &Decoder{in: binread.New(f.payload), process: p}
 	var failure *Error
 	if f.kind == frameFailure {
 		failure = p.readError(d)
 	} else if result != nil {
 		result(d)
 	}
-	if d.err != nil {
-		failure = p.newError(d.err.Error(), "", true)
+	if d.in.Failed() {
+		failure = p.newError(errMalformed.Error(), "", true)
 	}
 	if failure == nil {
 		return nil
@@ -214,6 +215,10 @@ func (p *Process) handle(f frame, reply *Encoder) (err error) {
 	if handler == nil {
 		return errors.New("the component has stopped")
 	}
-	args := &Decoder{buf: f.payload}
-	return errors.Join(handler(p.failing, f.op, args, reply), args.err)
+	args := &Decoder{in: binread.New(f.payload)}
+	err = handler(p.failing, f.op, args, reply)
+	if args.in.Failed() {
+		return errors.Join(err, errMalformed)
+	}
+	return err
 }

@@ -41,15 +41,15 @@ func (c *Counters) Groups() Groups {
 // read replaces the counters of a plugin with those of a frame.
 func (c *Counters) read(plugin string, d *Decoder) {
 	groups := Groups{}
-	for n := d.Int(); n > 0 && d.err == nil; n-- {
+	for n := d.Int(); n > 0 && !d.in.Failed(); n-- {
 		values := map[string]string{}
 		groups[d.Text()] = values
-		for n := d.Int(); n > 0 && d.err == nil; n-- {
+		for n := d.Int(); n > 0 && !d.in.Failed(); n-- {
 			name := d.Text()
 			values[name] = d.Text()
 		}
 	}
-	if d.err != nil {
+	if d.in.Failed() {
 		return
 	}
 	c.mu.Lock()

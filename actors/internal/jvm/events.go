@@ -60,7 +60,7 @@ func (e *Encoder) Events(views ...record.View) {
 
 // Events reads a list of events into a new slab, which the caller releases.
 func (d *Decoder) Events() *record.Slab {
-	batch := record.NewSlab(len(d.buf))
+	batch := record.NewSlab(d.in.Len())
 	if d.checkEvents(0) {
 		d.appendEvents(batch, nil)
 	}
@@ -97,19 +97,21 @@ type span struct{ start, end int }
 // checkEvents reports whether a well-formed list comes next, without consuming it.
 func (d *Decoder) checkEvents(bodies int) bool {
 	ahead, positions := *d, 0
-	for count := ahead.Int(); count > 0 && ahead.err == nil; count-- {
+	for count := ahead.Int(); count > 0 && !ahead.in.Failed(); count-- {
 		if size := ahead.Int(); size >= 0 || -1-size >= bodies {
-			ahead.take(size)
+			ahead.in.Take(size)
 		}
-		for at, texts := 0, 2*ahead.Int(); at < texts && ahead.err == nil; at++ {
+		for at, texts := 0, 2*ahead.Int(); at < texts && !ahead.in.Failed(); at++ {
 			if size := ahead.Int(); size != repeated || at >= positions {
-				ahead.take(size)
+				ahead.in.Take(size)
 			}
 			positions = max(positions, at+1)
 		}
 	}
-	d.err = ahead.err
-	return d.err == nil
+	if ahead.in.Failed() {
+		d.in.Fail()
+	}
+	return !d.in.Failed()
 }
 
 // appendEvents reads a list that checkEvents has accepted.
@@ -121,7 +123,7 @@ func (d *Decoder) appendEvents(batch *record.Slab, bodies []span) {
 	last := make([]header, 0, 8)
 	for range d.Int() {
 		if size := d.Int(); size >= 0 {
-			batch.Append(d.take(size))
+			batch.Append(d.in.Take(size))
 		} else {
 			batch.Mark(bodies[-1-size].start, bodies[-1-size].end)
 		}
@@ -131,11 +133,11 @@ func (d *Decoder) appendEvents(batch *record.Slab, bodies []span) {
 			}
 			h := &last[n]
 			if size := d.Int(); size != repeated {
-				h.name = string(d.take(size))
+				h.name = string(d.in.Take(size))
 			}
 			if size := d.Int(); size != repeated {
 				h.value.start = len(batch.Buffer())
-				batch.Advance(copy(batch.Tail(size), d.take(size)))
+				batch.Advance(copy(batch.Tail(size), d.in.Take(size)))
 				h.value.end = h.value.start + size
 			}
 			batch.MarkHeader(batch.Len()-1, h.name, h.value.start, h.value.end)

@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies/javaclass"
 )
@@ -81,9 +82,9 @@ func encoded(batch *record.Slab) []byte {
 
 func TestEventsSurviveEncoding(t *testing.T) {
 	want := describe(sampleBatch())
-	d := &Decoder{buf: encoded(sampleBatch())}
-	if got := describe(d.Events()); !slices.Equal(got, want) || d.err != nil || len(d.buf) > 0 {
-		t.Errorf("got %q, %v, and %d bytes are left; want %q", got, d.err, len(d.buf), want)
+	d := &Decoder{in: binread.New(encoded(sampleBatch()))}
+	if got := describe(d.Events()); !slices.Equal(got, want) || d.in.Failed() || d.in.Len() > 0 {
+		t.Errorf("got %q, failed: %v, and %d bytes are left; want %q", got, d.in.Failed(), d.in.Len(), want)
 	}
 }
 
@@ -95,9 +96,9 @@ func FuzzAMalformedReplyLeavesTheBatchAlone(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x01\xff\xff\xff\xf0\x00\x00\x00\x00"))                                 // a body that the call lacks
 	f.Add([]byte("\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01\xff\xff\xff\xff\xff\xff\xff\xff")) // nothing to repeat
 	f.Fuzz(func(t *testing.T, reply []byte) {
-		batch, d := sampleBatch(), &Decoder{buf: reply}
+		batch, d := sampleBatch(), &Decoder{in: binread.New(reply)}
 		d.ReplaceEvents(batch)
-		if got := describe(batch); d.err != nil && !slices.Equal(got, describe(sampleBatch())) {
+		if got := describe(batch); d.in.Failed() && !slices.Equal(got, describe(sampleBatch())) {
 			t.Errorf("the batch became %q", got)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/binread"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -194,7 +195,7 @@ func (p *Process) receive() error {
 		if err != nil {
 			return errExited
 		}
-		d := &Decoder{buf: f.payload}
+		d := &Decoder{in: binread.New(f.payload)}
 		switch f.kind {
 		case frameReply, frameFailure:
 			p.deliver(f)

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/sluicehq/sluice/internal/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -148,50 +149,24 @@ func (e *Encoder) Map(m map[string]string) {
 // Decoder reads a payload that the host has built with its Encoder. Past the end it returns
 // zero values, and the call fails.
 type Decoder struct {
-	buf     []byte
-	err     error
+	in      binread.Reader
 	process *Process // of a reply
 }
 
-func (d *Decoder) take(n int) []byte {
-	if n < 0 || n > len(d.buf) {
-		d.buf, d.err = nil, errMalformed
-		return nil
-	}
-	b := d.buf[:n:n]
-	d.buf = d.buf[n:]
-	return b
-}
-
 // Byte reads one byte.
-func (d *Decoder) Byte() byte {
-	if b := d.take(1); b != nil {
-		return b[0]
-	}
-	return 0
-}
+func (d *Decoder) Byte() byte { return d.in.Uint8() }
 
 // Bool reads a boolean.
 func (d *Decoder) Bool() bool { return d.Byte() != 0 }
 
 // Int reads a Java int.
-func (d *Decoder) Int() int {
-	if b := d.take(4); b != nil {
-		return int(int32(binary.BigEndian.Uint32(b)))
-	}
-	return 0
-}
+func (d *Decoder) Int() int { return int(int32(d.in.Uint32())) }
 
 // Long reads a Java long.
-func (d *Decoder) Long() int64 {
-	if b := d.take(8); b != nil {
-		return int64(binary.BigEndian.Uint64(b))
-	}
-	return 0
-}
+func (d *Decoder) Long() int64 { return int64(d.in.Uint64()) }
 
 // Bytes reads a byte array. It is valid only until the function that was given d returns.
-func (d *Decoder) Bytes() []byte { return d.take(d.Int()) }
+func (d *Decoder) Bytes() []byte { return d.in.Take(d.Int()) }
 
 // Text reads a string.
 func (d *Decoder) Text() string { return string(d.Bytes()) }

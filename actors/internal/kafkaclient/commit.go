@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -57,12 +59,7 @@ func (m *committer) init(file string, log *slog.Logger) {
 	}
 }
 
-func (m *committer) wakeUp() {
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
-}
+func (m *committer) wakeUp() { task.Notify(m.wake) }
 
 // get returns the commitment of a partition. m.mu is held.
 func (m *committer) get(partition Partition) commitment {

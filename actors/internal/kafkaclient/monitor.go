@@ -161,14 +161,7 @@ func (m *Monitor) note(err error, failures int) {
 	}
 }
 
-func (m *Monitor) hasProbed() bool {
-	select {
-	case <-m.probed:
-		return true
-	default:
-		return false
-	}
-}
+func (m *Monitor) hasProbed() bool { return task.Closed(m.probed) }
 
 // Close stops the Monitor.
 func (m *Monitor) Close() {

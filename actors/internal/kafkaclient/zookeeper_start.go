@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -71,11 +72,4 @@ func (c *Consumer) migrateOffsets(ctx context.Context) error {
 	return nil
 }
 
-func (c *Consumer) isRunning() bool {
-	select {
-	case <-c.running:
-		return true
-	default:
-		return false
-	}
-}
+func (c *Consumer) isRunning() bool { return task.Closed(c.running) }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -48,14 +49,7 @@ type process struct {
 
 func (p *process) stop() { p.end.Do(func() { close(p.ended) }) }
 
-func (p *process) hasEnded() bool {
-	select {
-	case <-p.ended:
-		return true
-	default:
-		return false
-	}
-}
+func (p *process) hasEnded() bool { return task.Closed(p.ended) }
 
 func newNode(t *testing.T, target Target, records int) *node {
 	n := &node{t: t, target: target, state: sink.State{}, replays: true, random: rand.New(rand.NewPCG(1, 2))}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/check"
 	"github.com/sluicehq/sluice/internal/checker"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // Disturber does a fault whenever so many more transactions have ended, one after
@@ -44,10 +45,7 @@ func Disturb(every int, do func(number int)) *Disturber {
 // Ended is called when a transaction has ended.
 func (d *Disturber) Ended() {
 	if n := d.ends.Add(1); d.every > 0 && n%d.every == 0 {
-		select {
-		case d.kicks <- struct{}{}:
-		default: // one is at work
-		}
+		task.Notify(d.kicks) // one is at work
 	}
 }
 

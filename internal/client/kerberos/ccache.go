@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/crypto/cryptobyte"
+	"github.com/sluicehq/sluice/internal/binread"
 )
 
 // cachePath finds the file in which kinit keeps its tickets.
@@ -42,34 +42,19 @@ func cachePath(getenv func(string) string, conf krb5Conf) (string, error) {
 // cacheReader reads versions 3 and 4 of MIT's file format. gokrb5's reader is not used:
 // it panics on a short file, which is what a reader sees while kinit writes.
 type cacheReader struct {
-	rest    cryptobyte.String
+	binread.Reader
 	size    int // of the file
 	version uint32
-	short   bool
 }
 
-func (r *cacheReader) take(n uint32) (b []byte) {
-	if !r.rest.ReadBytes(&b, int(n)) {
-		r.short, r.rest = true, nil
-	}
-	return b
-}
-
-func (r *cacheReader) number(size uint32) (n uint32) {
-	for _, b := range r.take(size) {
-		n = n<<8 | uint32(b)
-	}
-	return n
-}
-
-func (r *cacheReader) data() []byte    { return r.take(r.number(4)) }
-func (r *cacheReader) time() time.Time { return time.Unix(int64(r.number(4)), 0) }
+func (r *cacheReader) data() []byte    { return r.Take(int(r.Uint32())) }
+func (r *cacheReader) time() time.Time { return time.Unix(int64(r.Uint32()), 0) }
 
 func (r *cacheReader) principal() Principal {
-	r.take(4) // name type
-	count, realm := r.number(4), string(r.data())
+	r.Take(4) // name type
+	count, realm := r.Uint32(), string(r.data())
 	var components []string
-	for ; count > 0 && !r.short; count-- {
+	for ; count > 0 && !r.Failed(); count-- {
 		components = append(components, string(r.data()))
 	}
 	return principalOf(components, realm)
@@ -84,54 +69,54 @@ type cacheEntry struct {
 	restrictions []byte // the addresses and the authorization data, encoded
 }
 
-// since returns what was read after r.rest was mark.
-func (r *cacheReader) since(mark []byte) []byte { return mark[:len(mark)-len(r.rest)] }
+// since returns what was read after r.Rest() was mark.
+func (r *cacheReader) since(mark []byte) []byte { return mark[:len(mark)-r.Len()] }
 
 // credential returns an entry and its ticket, still encoded.
 func (r *cacheReader) credential() (cacheEntry, []byte) {
-	mark := r.rest
+	mark := r.Rest()
 	t := &ticket{client: r.principal(), server: r.principal()}
 	entry := cacheEntry{ticket: t, version: r.version, from: r.size - len(mark), names: r.since(mark)}
 	if r.version == 3 {
-		r.take(2) // the key type is written twice
+		r.Take(2) // the key type is written twice
 	}
-	t.key.KeyType, t.key.KeyValue = int32(r.number(2)), r.data()
+	t.key.KeyType, t.key.KeyValue = int32(r.Uint16()), r.data()
 	t.authTime = r.time()
 	t.start, t.end, t.renewUntil = r.time(), r.time(), r.time()
 	if t.start.Unix() == 0 {
 		t.start = t.authTime
 	}
-	r.take(1) // is_skey
-	copy(t.flags[:], r.take(4))
-	mark = r.rest
+	r.Take(1) // is_skey
+	copy(t.flags[:], r.Take(4))
+	mark = r.Rest()
 	for range 2 { // addresses, then authorization data
-		for count := r.number(4); count > 0 && !r.short; count-- {
-			r.take(2)
+		for count := r.Uint32(); count > 0 && !r.Failed(); count-- {
+			r.Take(2)
 			r.data()
 		}
 	}
 	entry.restrictions = r.since(mark)
 	encoded := r.data()
 	r.data() // second ticket
-	entry.to = r.size - len(r.rest)
+	entry.to = r.size - r.Len()
 	return entry, encoded
 }
 
 // parseCache returns the ticket-granting ticket of the cache's principal that ends last.
 func parseCache(b []byte) (*cacheEntry, error) {
-	r := cacheReader{rest: b, size: len(b)}
-	magic := r.number(1)
-	if r.version = r.number(1); magic != 5 || r.version != 3 && r.version != 4 {
+	r := cacheReader{Reader: binread.New(b), size: len(b)}
+	magic := r.Uint8()
+	if r.version = uint32(r.Uint8()); magic != 5 || r.version != 3 && r.version != 4 {
 		return nil, errors.New("not a ticket cache of version 3 or 4")
 	}
 	if r.version == 4 {
-		r.take(r.number(2))
+		r.Take(int(r.Uint16()))
 	}
 	owner := r.principal()
 	var best *cacheEntry
-	for !r.rest.Empty() {
+	for r.Len() > 0 {
 		t, encoded := r.credential()
-		if r.short || t.client != owner || t.server != tgsOf(owner.Realm, owner.Realm) || t.wire.Unmarshal(encoded) != nil || t.check() != nil {
+		if r.Failed() || t.client != owner || t.server != tgsOf(owner.Realm, owner.Realm) || t.wire.Unmarshal(encoded) != nil || t.check() != nil {
 			continue
 		}
 		if best == nil || t.end.After(best.end) {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/client/hadoopsasl"
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/trust"
 )
 
@@ -140,7 +141,7 @@ func setPath(u *url.URL, path string) {
 func (c *Client) send(ctx context.Context, method string, u *url.URL, body []byte) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(body))
 	if err != nil {
-		return nil, withoutURL(err)
+		return nil, servertext.WithoutURL(err)
 	}
 	req.Header.Set("Content-Type", "application/octet-stream") // HttpFS insists
 	req.Header.Set("X-XSRF-HEADER", `""`)                      // for dfs.webhdfs.rest-csrf.enabled
@@ -154,7 +155,7 @@ func (c *Client) roundTrip(req *http.Request) (*http.Response, error) {
 	case err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded):
 		return nil, fmt.Errorf("no reply in time: %w", context.DeadlineExceeded)
 	case err != nil:
-		return nil, withoutURL(err)
+		return nil, servertext.WithoutURL(err)
 	case resp.StatusCode >= http.StatusBadRequest:
 		return nil, readError(resp)
 	}

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/servertext"
@@ -80,14 +79,6 @@ func readError(resp *http.Response) *RemoteError {
 	}
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxErrorBytes)).Decode(&reply) // it may be a proxy's HTML
 	return &RemoteError{resp.StatusCode, servertext.OneLine(reply.RemoteException.Exception), servertext.OneLine(reply.RemoteException.Message)}
-}
-
-// withoutURL drops the URL from an error of net/http: it may hold a delegation token.
-func withoutURL(err error) error {
-	if e, ok := errors.AsType[*url.Error](err); ok {
-		return e.Err
-	}
-	return err
 }
 
 // notConnected reports that no byte of a request was sent.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/kafkatag"
 	"github.com/sluicehq/sluice/internal/offsetgap"
 )
 
@@ -53,13 +54,9 @@ func Answered(tags *kmsg.Tags) offsetgap.List {
 	return gaps
 }
 
-func valueIn(tags *kmsg.Tags) (found []byte) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == Tag {
-			found = value
-		}
-	})
-	return found
+func valueIn(tags *kmsg.Tags) []byte {
+	value, _ := kafkatag.Find(tags, Tag)
+	return value
 }
 
 // Gaps are by topic and partition. It has only those with a gap.

@@ -181,10 +181,7 @@ func (l *Log) enqueue(e entry) (written <-chan struct{}, lost bool) {
 		return nil, true
 	}
 	l.queue = append(l.queue, e)
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	task.Notify(l.wake)
 	return l.written, false
 }
 

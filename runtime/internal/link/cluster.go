@@ -21,6 +21,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/kafkatag"
 	"github.com/sluicehq/sluice/internal/kdcwait"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
@@ -179,11 +180,9 @@ func exportOf(ctx context.Context, c kmsg.Requestor, q linkmeta.ExportRequest) (
 	if err != nil {
 		return e, "", unlessUnsupported(err)
 	}
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == linkmeta.ExportTag {
-			err = json.Unmarshal(value, &e)
-		}
-	})
+	if value, found := kafkatag.Find(&resp.UnknownTags, linkmeta.ExportTag); found {
+		err = json.Unmarshal(value, &e)
+	}
 	for _, b := range resp.Brokers {
 		e.Brokers = append(e.Brokers, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
 	}

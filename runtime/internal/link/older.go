@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/ownership"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -163,9 +164,5 @@ var errOlder = errors.New("the source is older than this standby")
 
 // some lists the first of names, and counts the others.
 func some(names []string) string {
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	if more := len(names) - namedMax; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:namedMax], ", "), more)
-	}
-	return strings.Join(names, ", ")
+	return plural.Some(slices.Compact(slices.Sorted(slices.Values(names))), namedMax)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/kafkatag"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -95,11 +96,9 @@ func tieredPartitions(ctx context.Context, source side, ids []partition.ID, star
 			for _, answer := range topic.Partitions {
 				id := partition.ID{Topic: topic.Topic, Index: answer.Partition}
 				p := tieredPartition{id: id, start: starts[id], localStart: answer.Offset, end: ends[id], localBytes: sizes[id]}
-				answer.UnknownTags.Each(func(tag uint32, value []byte) {
-					if tag == tiered.UsageTag {
-						_ = json.Unmarshal(value, &p.usage) // or it is estimated
-					}
-				})
+				if value, found := kafkatag.Find(&answer.UnknownTags, tiered.UsageTag); found {
+					_ = json.Unmarshal(value, &p.usage) // or it is estimated
+				}
 				if _, listed := starts[id]; listed && p.tieredOffsets() > 0 {
 					byTopic[id.Topic] = append(byTopic[id.Topic], p)
 				}

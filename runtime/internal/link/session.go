@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -252,12 +253,7 @@ func (st *syncState) reset() {
 }
 
 // hurry asks for a pass now.
-func (st *syncState) hurry() {
-	select {
-	case st.wake <- struct{}{}:
-	default:
-	}
-}
+func (st *syncState) hurry() { task.Notify(st.wake) }
 
 // syncLoop copies all but the records, until ctx ends.
 func syncLoop(ctx context.Context, run *service.Run, s *session) {

@@ -53,10 +53,7 @@ func (q *commandQueue) add(c command) (*queuedCommand, error) {
 	added := &queuedCommand{command: c, ended: make(chan struct{})}
 	q.byID[c.ID] = added
 	q.waiting <- added
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
+	task.Notify(q.wake)
 	return added, nil
 }
 

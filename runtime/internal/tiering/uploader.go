@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -157,10 +158,7 @@ func (u *uploader) demand(list []demand) {
 			u.demanded.Store(true)
 		}
 	}
-	select {
-	case u.wake <- struct{}{}:
-	default:
-	}
+	task.Notify(u.wake)
 }
 
 // reports describes the partitions that this node leads.

@@ -85,10 +85,7 @@ func (s *stream) receive(m Segment) {
 		s.end()
 	case m.Kind == kindAck:
 		s.acked.Store(max(s.acked.Load(), m.Seq))
-		select {
-		case s.heard <- struct{}{}:
-		default:
-		}
+		task.Notify(s.heard)
 	case m.Kind == kindData && m.Seq == s.wanted:
 		select {
 		case s.incoming <- m.Data:

@@ -11,12 +11,12 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/internal/trust"
 )
@@ -167,9 +167,7 @@ func (c *client) call(ctx context.Context, host string, r request, answer any) e
 
 // unreachable adds the host and the next step to a transport error.
 func unreachable(host string, err error) error {
-	if wrapped := (*url.Error)(nil); errors.As(err, &wrapped) {
-		err = wrapped.Err
-	}
+	err = servertext.WithoutURL(err)
 	next := "check hostNames, and that the server is running"
 	var certificate *tls.CertificateVerificationError
 	switch {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // ErrInProgress is wrapped by the error of a Publish that goes on in the background. It
@@ -43,12 +44,7 @@ func (b *Background) Start(fn func()) {
 }
 
 // Wake tells the sink that a Publish in progress has a new result.
-func (b *Background) Wake() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
-}
+func (b *Background) Wake() { task.Notify(b.wake) }
 
 func (b *Background) stop() {
 	b.cancel()

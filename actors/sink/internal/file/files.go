@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // files are the files of one sink, which grow only by commits: after a crash
@@ -239,12 +240,7 @@ func (s *files) settle(f *file) bool {
 }
 
 // poke wakes the closer.
-func (s *files) poke() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *files) poke() { task.Notify(s.wake) }
 
 // keyNumber is the number in a file's key.
 func keyNumber(key string) (uint64, bool) {

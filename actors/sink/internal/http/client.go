@@ -10,7 +10,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/url"
 	"regexp"
 	"time"
 
@@ -113,9 +112,7 @@ func (c *client) compress(body []byte) ([]byte, error) {
 
 func (c *client) unreachable(err error) error {
 	c.env.Counters.ConnectionFailed.Add(1)
-	if wrapped := (*url.Error)(nil); errors.As(err, &wrapped) {
-		err = wrapped.Err // without the query
-	}
+	err = servertext.WithoutURL(err)
 	return fmt.Errorf("post to %s: %w", c.shown, err)
 }
 

@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -87,9 +86,7 @@ func (c *client) post(ctx context.Context, body []byte) (otlp.Partial, error) {
 }
 
 func (c *client) unreachable(err error) error {
-	if wrapped := (*url.Error)(nil); errors.As(err, &wrapped) {
-		err = wrapped.Err // without the query
-	}
+	err = servertext.WithoutURL(err)
 	next := "check that endpoint has the OTLP/HTTP port (4318, not gRPC's 4317), and that the server is running"
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
 		next = "set truststore to the server's CA certificate, and use a host name that its certificate lists"

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // httpHandler cuts a request into records. It is used by many goroutines.
@@ -106,13 +107,7 @@ type blobHandler struct {
 }
 
 func newBlobHandler(s topologies.Settings) *blobHandler {
-	h := &blobHandler{max: s.Int64("maxBlobLength")}
-	for _, name := range strings.Split(s.String("mandatoryParameters"), ",") {
-		if name = strings.TrimSpace(name); name != "" {
-			h.mandatory = append(h.mandatory, name)
-		}
-	}
-	return h
+	return &blobHandler{max: s.Int64("maxBlobLength"), mandatory: configs.Members(s.String("mandatoryParameters"))}
 }
 
 func (h *blobHandler) limit() int64 { return h.max }

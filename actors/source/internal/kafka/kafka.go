@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
+	"github.com/sluicehq/sluice/topologies/configs"
 	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
 
@@ -96,7 +96,7 @@ func kafkaSubscription(s topologies.Settings) (topics []string, match func(strin
 			return matches
 		}
 	}
-	topics = splitCommas(s.String("kafka.topics"))
+	topics = configs.Members(s.String("kafka.topics"))
 	if len(topics) == 0 {
 		s.Fail("kafka.topics", "is missing: set a comma-separated list of topics, or kafka.topics.regex")
 	}
@@ -106,15 +106,6 @@ func kafkaSubscription(s topologies.Settings) (topics []string, match func(strin
 		}
 	}
 	return topics, nil
-}
-
-func splitCommas(s string) (out []string) {
-	for part := range strings.SplitSeq(s, ",") {
-		if part = strings.TrimSpace(part); part != "" {
-			out = append(out, part)
-		}
-	}
-	return out
 }
 
 // Run reads until ctx ends. What was settled is committed before it returns.

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -52,12 +53,7 @@ func (s *spooldir) Settled(at api.Checkpoint) {
 	}
 }
 
-func (s *spooldir) wake() {
-	select {
-	case s.kick <- struct{}{}:
-	default:
-	}
-}
+func (s *spooldir) wake() { task.Notify(s.kick) }
 
 // finished hands a file that needs no more reading to the keeper.
 func (s *spooldir) finished(f *spoolFile) {

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -256,12 +257,7 @@ func (s *spooldir) canary() error {
 }
 
 // PollNow ends the current or the next pollDelay; see source.Ref.
-func (s *spooldir) PollNow() {
-	select {
-	case s.pollNow <- struct{}{}:
-	default:
-	}
-}
+func (s *spooldir) PollNow() { task.Notify(s.pollNow) }
 
 // readFiles reads one file after the other until ctx ends.
 func (s *spooldir) readFiles(ctx context.Context, out api.Out) error {

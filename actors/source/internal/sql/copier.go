@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // statusEvery is the least time between two writes of the status file while the source runs.
@@ -33,12 +34,7 @@ func (c *statusCopier) set(at api.Checkpoint) {
 	c.signal()
 }
 
-func (c *statusCopier) signal() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *statusCopier) signal() { task.Notify(c.wake) }
 
 // start copies until ctx ends or stop is called; stop writes what is left.
 func (c *statusCopier) start(ctx context.Context) (stop func()) {

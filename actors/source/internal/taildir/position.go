@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/textfile"
 )
 
@@ -219,12 +220,7 @@ func (b *positionBook) settle(at api.Checkpoint) {
 }
 
 // notify wakes the writer. The caller holds mu.
-func (b *positionBook) notify() {
-	select {
-	case b.changed <- struct{}{}:
-	default:
-	}
-}
+func (b *positionBook) notify() { task.Notify(b.changed) }
 
 // run writes the file when something has changed, but not more often than the
 // interval says, until stop is closed.

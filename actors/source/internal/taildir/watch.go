@@ -10,6 +10,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // tailWatch hears of changes from the kernel. It is a hint only: everything is
@@ -136,12 +137,7 @@ func (t *taildir) wait(ctx context.Context) error {
 }
 
 // PollNow ends the current or the next wait; see source.Ref.
-func (t *taildir) PollNow() {
-	select {
-	case t.pollNow <- struct{}{}:
-	default:
-	}
-}
+func (t *taildir) PollNow() { task.Notify(t.pollNow) }
 
 // heard notes what an event may mean.
 func (t *taildir) heard(e fsnotify.Event) {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // rulesPerRequest keeps a request under the broker's size limit with names of 1 KiB.
@@ -42,8 +43,8 @@ func Describe(ctx context.Context, broker kmsg.Requestor, filters []Rule) ([]Rul
 	rules := []Rule{}
 	for _, f := range filters {
 		req := &kmsg.DescribeACLsRequest{
-			ResourceType: f.Type, ResourceName: orNil(f.Name), ResourcePatternType: f.Pattern,
-			Principal: orNil(f.Principal), Host: orNil(f.Host), Operation: f.Operation, PermissionType: f.Permission,
+			ResourceType: f.Type, ResourceName: nullable.UnlessEmpty(f.Name), ResourcePatternType: f.Pattern,
+			Principal: nullable.UnlessEmpty(f.Principal), Host: nullable.UnlessEmpty(f.Host), Operation: f.Operation, PermissionType: f.Permission,
 		}
 		resp, err := req.RequestWith(ctx, broker)
 		if err != nil {
@@ -68,8 +69,8 @@ func Delete(ctx context.Context, broker kmsg.Requestor, filters []Rule) ([]Rule,
 		req := kmsg.NewPtrDeleteACLsRequest()
 		for _, f := range part {
 			req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{
-				ResourceType: f.Type, ResourceName: orNil(f.Name), ResourcePatternType: f.Pattern,
-				Principal: orNil(f.Principal), Host: orNil(f.Host), Operation: f.Operation, PermissionType: f.Permission,
+				ResourceType: f.Type, ResourceName: nullable.UnlessEmpty(f.Name), ResourcePatternType: f.Pattern,
+				Principal: nullable.UnlessEmpty(f.Principal), Host: nullable.UnlessEmpty(f.Host), Operation: f.Operation, PermissionType: f.Permission,
 			})
 		}
 		resp, err := req.RequestWith(ctx, broker)
@@ -100,11 +101,4 @@ func refusal(what string, code int16, message *string) error {
 		return kafkaclient.Refusal(what, kerr.ErrorForCode(code), "")
 	}
 	return kafkaclient.Refusal(what, kerr.ErrorForCode(code), *message)
-}
-
-func orNil(text string) *string {
-	if text == "" {
-		return nil
-	}
-	return &text
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -74,12 +75,7 @@ func Ago(t time.Time) string {
 	return max(d, 0).String()
 }
 
-func OrDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+func OrDash(s string) string { return cmp.Or(s, "-") }
 
 func FirstLine(s string) string {
 	line, _, _ := strings.Cut(s, "\n")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -25,7 +26,7 @@ func stuckLines(s admin.ClusterStatus) (lines []string) {
 		names[p.Reason] = append(names[p.Reason], p.String())
 	}
 	for _, reason := range slices.Sorted(maps.Keys(names)) {
-		lines = append(lines, fmt.Sprintf("stuck: %s: %s", someNames(names[reason]), reason))
+		lines = append(lines, fmt.Sprintf("stuck: %s: %s", plural.Some(names[reason], namedMax), reason))
 	}
 	return lines
 }
@@ -48,16 +49,9 @@ func advancing(s admin.ClusterStatus) (names []string) {
 func unfinished(s admin.ClusterStatus) string {
 	lines := append([]string{""}, stuckLines(s)...)
 	if names := advancing(s); names != nil {
-		lines = append(lines, fmt.Sprintf("still moving: %s; if that lasts, check the throttle and sluice cluster health", someNames(names)))
+		lines = append(lines, fmt.Sprintf("still moving: %s; if that lasts, check the throttle and sluice cluster health", plural.Some(names, namedMax)))
 	}
 	return strings.Join(lines, "\n")
-}
-
-func someNames(names []string) string {
-	if len(names) > namedMax {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:namedMax], ", "), len(names)-namedMax)
-	}
-	return strings.Join(names, ", ")
 }
 
 // stuckNotice tells of obstacles once, when they have not changed for stuckAfter.

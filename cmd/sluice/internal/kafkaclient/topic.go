@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -248,7 +249,7 @@ func AddConfigs(ctx context.Context, c *kadm.Client, to []TopicRow, all bool) er
 
 func writeTopic(w io.Writer, t TopicRow) error {
 	_, _ = fmt.Fprintf(w, "topic %s, id %s, %d partitions, %d replicas\n", t.Name, t.ID, len(t.Partitions), t.Replicas)
-	for _, k := range SortedKeys(t.Configs) {
+	for _, k := range slices.Sorted(maps.Keys(t.Configs)) {
 		_, _ = fmt.Fprintf(w, "  %s=%s\n", k, terminal.Escape(t.Configs[k]))
 	}
 	for _, line := range t.Scaling {
@@ -263,15 +264,6 @@ func writeTopic(w io.Writer, t TopicRow) error {
 		return err
 	}
 	return writeTier(w, t)
-}
-
-func SortedKeys(m map[string]string) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }
 
 func Numbers(ns []int32) string {

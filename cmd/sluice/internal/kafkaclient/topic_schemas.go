@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/filter"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/kafkatag"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/textfile"
 )
@@ -56,11 +57,9 @@ func askRegistry(ctx context.Context, cl *kgo.Client, path string) (answer schem
 		}
 		return answer, err
 	}
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == schema.RelayTag {
-			err = json.Unmarshal(value, &answer)
-		}
-	})
+	if value, found := kafkatag.Find(&resp.UnknownTags, schema.RelayTag); found {
+		err = json.Unmarshal(value, &answer)
+	}
 	return answer, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/kafkatag"
 	"github.com/sluicehq/sluice/internal/tiered"
 )
 
@@ -36,11 +37,10 @@ func addTier(ctx context.Context, client kmsg.Requestor, t *TopicRow) {
 	}
 	for _, answered := range resp.Topics {
 		for _, p := range answered.Partitions {
-			p.UnknownTags.Each(func(tag uint32, value []byte) {
-				if row := rows[p.Partition]; row != nil && tag == tiered.UsageTag && json.Unmarshal(value, &row.Tier) != nil {
-					row.Tier = nil
-				}
-			})
+			value, found := kafkatag.Find(&p.UnknownTags, tiered.UsageTag)
+			if row := rows[p.Partition]; row != nil && found && json.Unmarshal(value, &row.Tier) != nil {
+				row.Tier = nil
+			}
 		}
 	}
 }

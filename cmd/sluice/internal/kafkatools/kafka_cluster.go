@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 func newKafkaCluster() *cobra.Command {
@@ -85,7 +86,7 @@ func clusterID(ctx context.Context, cl *kgo.Client) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if deref(metadata.ClusterID) == "" {
+	if nullable.OrEmpty(metadata.ClusterID) == "" {
 		return "", fmt.Errorf("%w: it has no id", kafkaclient.ErrForming)
 	}
 	return terminal.Escape(*metadata.ClusterID), nil
@@ -108,7 +109,7 @@ func printEndpoints(ctx context.Context, cl *kgo.Client, w io.Writer, fenced boo
 func formatEndpoints(brokers []kmsg.DescribeClusterResponseBroker) string {
 	hostWidth, rackWidth := 0, 0
 	for _, b := range brokers {
-		hostWidth, rackWidth = max(hostWidth, len(b.Host)), max(rackWidth, len(deref(b.Rack)))
+		hostWidth, rackWidth = max(hostWidth, len(b.Host)), max(rackWidth, len(nullable.OrEmpty(b.Rack)))
 	}
 	row := func(id, host, port, rack, state, kind any) string {
 		return terminal.Escape(fmt.Sprintf("%-10v %-*v %-10v %-*v %-10v %-15v", id, hostWidth, host, port, cmp.Or(rackWidth, 10), rack, state, kind)) + "\n"
@@ -119,7 +120,7 @@ func formatEndpoints(brokers []kmsg.DescribeClusterResponseBroker) string {
 		if b.IsFenced {
 			state = "fenced"
 		}
-		text += row(b.NodeID, b.Host, b.Port, cmp.Or(deref(b.Rack), "null"), state, "broker")
+		text += row(b.NodeID, b.Host, b.Port, cmp.Or(nullable.OrEmpty(b.Rack), "null"), state, "broker")
 	}
 	return text
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/nullable"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -211,7 +212,7 @@ func (k configs) describeOne(ctx context.Context, name string, all bool) error {
 	}
 	for _, r := range answer.Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return kafkaclient.Refusal("describe configs of "+name, err, deref(r.ErrorMessage))
+			return kafkaclient.Refusal("describe configs of "+name, err, nullable.OrEmpty(r.ErrorMessage))
 		}
 		which := "Dynamic"
 		if all {
@@ -228,9 +229,9 @@ func (k configs) describeOne(ctx context.Context, name string, all bool) error {
 			}
 			var synonyms []string
 			for _, s := range c.ConfigSynonyms {
-				synonyms = append(synonyms, fmt.Sprintf("%s:%s=%s", sourceName(s.Source), s.Name, deref(s.Value)))
+				synonyms = append(synonyms, fmt.Sprintf("%s:%s=%s", sourceName(s.Source), s.Name, nullable.OrEmpty(s.Value)))
 			}
-			fmt.Fprintf(k.out, "  %s=%s sensitive=%s synonyms={%s}\n", c.Name, terminal.Escape(deref(c.Value)), strconv.FormatBool(c.IsSensitive),
+			fmt.Fprintf(k.out, "  %s=%s sensitive=%s synonyms={%s}\n", c.Name, terminal.Escape(nullable.OrEmpty(c.Value)), strconv.FormatBool(c.IsSensitive),
 				terminal.Escape(strings.Join(synonyms, ", ")))
 		}
 	}
@@ -267,15 +268,8 @@ func (k configs) alter(ctx context.Context, name string, add map[string]*string,
 	}
 	for _, r := range answer.Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return kafkaclient.Refusal("alter configs of "+name, err, deref(r.ErrorMessage))
+			return kafkaclient.Refusal("alter configs of "+name, err, nullable.OrEmpty(r.ErrorMessage))
 		}
 	}
 	return nil
-}
-
-func deref(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }

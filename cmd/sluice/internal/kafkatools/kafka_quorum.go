@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 func newKafkaMetadataQuorum() *cobra.Command {
@@ -88,7 +89,7 @@ func describeQuorum(ctx context.Context, cl *kgo.Client) (quorum, error) {
 	if kerr.IsRetriable(err) {
 		return q, fmt.Errorf("%w: the quorum has no leader that answers; start a majority of the controllers", kafkaclient.ErrForming)
 	}
-	return q, kafkaclient.Refusal("describe the quorum", err, deref(q.ErrorMessage))
+	return q, kafkaclient.Refusal("describe the quorum", err, nullable.OrEmpty(q.ErrorMessage))
 }
 
 func quorumOf(response *kmsg.DescribeQuorumResponse) (quorum, error) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -20,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 func newKafkaTopics() *cobra.Command {
@@ -183,7 +185,7 @@ func createTopic(ctx context.Context, cl *kgo.Client, topic kmsg.CreateTopicsReq
 	}
 	for _, t := range answer.Topics {
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
-			return kafkaclient.Refusal("create topic "+topic.Topic, err, deref(t.ErrorMessage))
+			return kafkaclient.Refusal("create topic "+topic.Topic, err, nullable.OrEmpty(t.ErrorMessage))
 		}
 	}
 	return nil
@@ -218,7 +220,7 @@ func kafkaGrow(ctx context.Context, cl *kgo.Client, t kafkaclient.TopicRow, part
 	}
 	for _, a := range answer.Topics {
 		if err := kerr.ErrorForCode(a.ErrorCode); err != nil {
-			return kafkaclient.Refusal("alter topic "+t.Name, err, deref(a.ErrorMessage))
+			return kafkaclient.Refusal("alter topic "+t.Name, err, nullable.OrEmpty(a.ErrorMessage))
 		}
 	}
 	return nil
@@ -269,7 +271,7 @@ func kafkaDescribe(ctx context.Context, cmd *cobra.Command, c *kadm.Client, foun
 			continue
 		}
 		var configs []string
-		for _, k := range kafkaclient.SortedKeys(t.Configs) {
+		for _, k := range slices.Sorted(maps.Keys(t.Configs)) {
 			configs = append(configs, k+"="+t.Configs[k])
 		}
 		if len(reports) == 0 {

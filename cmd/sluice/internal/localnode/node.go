@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/freeport"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // readyMax is how long a node may take to be ready.
@@ -148,14 +149,7 @@ func (n *Node) Await(ctx context.Context) error {
 }
 
 // Running reports whether the process exists, paused or not.
-func (n *Node) Running() bool {
-	select {
-	case <-n.process().exited:
-		return false
-	default:
-		return true
-	}
-}
+func (n *Node) Running() bool { return !task.Closed(n.process().exited) }
 
 // Signal sends sig to the node's process.
 func (n *Node) Signal(sig syscall.Signal) error {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/trust"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
@@ -161,9 +162,7 @@ func (f *httpFile) Get(ctx context.Context) ([]byte, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	err := f.refresh(ctx)
-	if wrapper, ok := errors.AsType[*url.Error](err); ok {
-		err = wrapper.Err // without the URL
-	}
+	err = servertext.WithoutURL(err)
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		err = fmt.Errorf("%w; trust the server's CA with -Djavax.net.ssl.trustStore=FILE, and use a host name that its certificate has", err)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/verdict"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/chaos"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -125,7 +126,7 @@ func (r *faultRun) run(ctx context.Context, steps []schedule.Step) (stuck string
 	r.sender.finish(loadTail)
 	if up {
 		rest := max(time.Until(r.history.Start.Add(r.test.Load.Duration)), loadTail) + time.Second
-		if state, up, err = r.watch(ctx, rest+r.test.Timeout, func(*harness.State) bool { return isClosed(sent) }); err != nil {
+		if state, up, err = r.watch(ctx, rest+r.test.Timeout, func(*harness.State) bool { return task.Closed(sent) }); err != nil {
 			return "", err
 		}
 	}
@@ -139,15 +140,6 @@ func (r *faultRun) run(ctx context.Context, steps []schedule.Step) (stuck string
 		return stuck, nil
 	}
 	return r.drain(ctx)
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
 
 // inject runs the schedule, and watches the nodes meanwhile.
@@ -169,7 +161,7 @@ func (r *faultRun) inject(ctx context.Context, steps []schedule.Step) error {
 	}()
 	group.Go(func() error {
 		// Each fault is bounded, so this needs no limit of its own.
-		_, _, err := r.watch(ctx, 1<<60, func(*harness.State) bool { return isClosed(healed) })
+		_, _, err := r.watch(ctx, 1<<60, func(*harness.State) bool { return task.Closed(healed) })
 		return err
 	})
 	return group.Wait()

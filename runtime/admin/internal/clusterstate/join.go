@@ -7,10 +7,10 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
@@ -91,7 +91,7 @@ func (j *join) silence(a answer) Condition {
 			agents = append(agents, assigned.Agent)
 		}
 		if agents != nil {
-			reason += "; agents assigned to it: " + some(agents)
+			reason += "; agents assigned to it: " + plural.Some(agents, namedMax)
 		}
 	}
 	return Condition{Error, reason}
@@ -125,11 +125,5 @@ func (j *join) fail(h Health, reason string) {
 	j.s.Failures = append(j.s.Failures, Failure{Condition: Condition{h, reason}, Subject: clusterID})
 }
 
-// some lists the first few names.
-func some(names []string) string {
-	const most = 5
-	if len(names) <= most {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-}
+// namedMax is how many names a reason lists.
+const namedMax = 5

@@ -167,6 +167,6 @@ func (j *join) failTopics(h Health, one, many string, count func(*Topic) int) {
 		}
 	}
 	if total > 0 {
-		j.fail(h, fmt.Sprintf("%s, in %s", plural.Irregular(total, one, many), some(names)))
+		j.fail(h, fmt.Sprintf("%s, in %s", plural.Irregular(total, one, many), plural.Some(names, namedMax)))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/kafkatag"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/ownership"
@@ -33,11 +34,8 @@ type Notice struct {
 
 // NoticeIn finds the Notice of a request or a response.
 func NoticeIn(tags *kmsg.Tags) (n Notice, found bool) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == NoticeTag {
-			found = json.Unmarshal(value, &n) == nil
-		}
-	})
+	value, found := kafkatag.Find(tags, NoticeTag)
+	found = found && json.Unmarshal(value, &n) == nil
 	return n, found
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
+	"github.com/sluicehq/sluice/internal/nullable"
 	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -88,11 +89,11 @@ func writeUnexpected(b *strings.Builder, j int, got *Event) {
 	if len(names) > headersMax {
 		fmt.Fprintf(b, "+   and %d more headers\n", len(names)-headersMax)
 	}
-	show("path", unlessEmpty(got.Path))
-	show("topic", unlessEmpty(got.Topic))
+	show("path", nullable.UnlessEmpty(got.Path))
+	show("topic", nullable.UnlessEmpty(got.Topic))
 	show("key", got.Key)
-	show("code", unlessEmpty(got.Code))
-	show("reason", unlessEmpty(got.Reason))
+	show("code", nullable.UnlessEmpty(got.Code))
+	show("reason", nullable.UnlessEmpty(got.Reason))
 }
 
 func writeDifferent(b *strings.Builder, i int, want *testfile.Expected, got *Event) {

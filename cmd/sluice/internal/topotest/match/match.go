@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
+	"github.com/sluicehq/sluice/internal/nullable"
 	"github.com/sluicehq/sluice/internal/plural"
 )
 
@@ -134,19 +135,12 @@ func fields(want *testfile.Expected, got *Event) []field {
 	for _, name := range want.Absent {
 		out = append(out, field{"header " + name, nil, header(name)})
 	}
-	add("path", want.Path, unlessEmpty(got.Path))
-	add("topic", want.Topic, unlessEmpty(got.Topic))
+	add("path", want.Path, nullable.UnlessEmpty(got.Path))
+	add("topic", want.Topic, nullable.UnlessEmpty(got.Topic))
 	add("key", want.Key, got.Key)
-	add("code", want.Code, unlessEmpty(got.Code))
-	add("reason", want.Reason, unlessEmpty(got.Reason))
+	add("code", want.Code, nullable.UnlessEmpty(got.Code))
+	add("reason", want.Reason, nullable.UnlessEmpty(got.Reason))
 	return out
-}
-
-func unlessEmpty(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }
 
 func matches(want *testfile.Expected, got *Event) bool {
