@@ -57,30 +57,30 @@ func (p *Peer) Receive(ctx actor.Context) {
 	case Fed:
 		p.b.appender.fedFor(m, func(r FedTo) { reply(r) })
 	case AddToTxn:
-		p.b.coordination.addFor(m, func(r AddedToTxn) { reply(r) })
+		p.b.Coordination.addFor(m, func(r AddedToTxn) { reply(r) })
 	case Coordinate:
-		p.b.coordination.coordinateFor(m, func(r Coordinated) { reply(r) })
+		p.b.Coordination.coordinateFor(m, func(r Coordinated) { reply(r) })
 	case Elect:
 		p.b.balancer.electFor(m, func(r Elected) { reply(r) })
 	case Quorum:
-		p.b.leaders.quorumFor(func(r QuorumIs) { reply(r) })
+		p.b.Leaders.quorumFor(func(r QuorumIs) { reply(r) })
 	case Ends:
-		p.b.goFor(peerPath, func() { // others do not wait for the disk
+		p.b.env.goFor(peerPath, func() { // others do not wait for the disk
 			ctx, cancel := context.WithTimeout(context.Background(), peerMax)
 			defer cancel()
-			reply(p.b.lagReader.endsFor(ctx, m))
+			reply(p.b.LagReader.endsFor(ctx, m))
 		})
 	case AskLogs:
-		answerLater(p.b.nodeEnv, LogsAre{}, func(r LogsAre) { reply(r) }, func() LogsAre { return p.b.heldLogs.describe(m) })
+		answerLater(p.b.env, LogsAre{}, func(r LogsAre) { reply(r) }, func() LogsAre { return p.b.heldLogs.describe(m) })
 	case LeaderNews:
-		p.b.leaders.hear(m)
+		p.b.Leaders.hear(m)
 	case DiskReport:
 		p.b.disks.hear(m)
 	case HealthReport:
 		p.b.watchdog.hear(m)
 	case WantNews:
-		p.b.leaders.tellAll(m.Node)
+		p.b.Leaders.tellAll(m.Node)
 	case ForgetShare:
-		p.b.Share().Forget(m.Group)
+		p.b.Coordination.Share().Forget(m.Group)
 	}
 }

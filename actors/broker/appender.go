@@ -18,10 +18,12 @@ import (
 )
 
 // appender appends to partitions whichever node leads them, and for other nodes to those
-// that this one leads.
+// that this one leads. A message is numbered and sent under the lock sending, so messages
+// leave in the order of their numbers.
 type appender struct {
-	*catalog
-	leaders *leaders
+	env     *nodeEnv
+	catalog *Catalog
+	leaders *Leaders
 	orders  orders // of what it receives
 
 	sending sync.Mutex
@@ -31,7 +33,7 @@ type appender struct {
 // askInOrder is askPeer with a message whose Order is that in which they are sent.
 // again is after what time it is sent again; 0: never, as it would do harm.
 func askInOrder[A any](ctx context.Context, ap *appender, node int32, again time.Duration, m func(Order) any) (A, error) {
-	return askUntil[A](ctx, ap.nodeEnv, node, again, func(a *ask.Asker, pid *actor.PID) {
+	return askUntil[A](ctx, ap.env, node, again, func(a *ask.Asker, pid *actor.PID) {
 		ap.sending.Lock()
 		defer ap.sending.Unlock()
 		ap.sent++
@@ -99,7 +101,7 @@ func (ap *appender) appendFor(m Append, done func(Appended)) {
 	answer := func(a partition.Appended) {
 		done(Appended{int64(a.Base), a.LogAppendTime, int64(a.LogStart), failureOf(a.Err)})
 	}
-	ref, err := ap.here(m.ID, m.Epoch)
+	ref, err := ap.catalog.here(m.ID, m.Epoch)
 	if err == nil {
 		err = record.Batch(m.Batch).Validate()
 	}
@@ -137,7 +139,7 @@ func (ap *appender) appendSurely(ref partition.Ref, a partition.Append) {
 			return
 		}
 		end := ref.LogEnd()
-		answerLater(ap.nodeEnv, interrupted, done, func() partition.Appended {
+		answerLater(ap.env, interrupted, done, func() partition.Appended {
 			ctx, cancel := context.WithTimeout(context.Background(), peerMax)
 			defer cancel()
 			if err := awaitCommit(ctx, ref, a.LeaderEpoch, end); err != nil {
@@ -169,8 +171,7 @@ func awaitCommit(ctx context.Context, ref partition.Ref, epoch int32, to record.
 	return nil
 }
 
-// AppendTo appends a batch to a partition, whichever node leads it. Of one that
-// fails it may be unknown whether it will be there.
+// AppendTo implements Broker.AppendTo.
 func (ap *appender) AppendTo(id partition.ID, a partition.Append) {
 	node, epoch, ok := ap.leaders.Leader(id)
 	if !ok {
@@ -182,7 +183,7 @@ func (ap *appender) AppendTo(id partition.ID, a partition.Append) {
 
 func (ap *appender) appendAt(node, epoch int32, id partition.ID, a partition.Append) {
 	if node == ap.env.Settings.Node {
-		ref, err := ap.here(id, epoch)
+		ref, err := ap.catalog.here(id, epoch)
 		if err != nil {
 			a.Done(notAppended(err))
 			return
@@ -198,7 +199,7 @@ func (ap *appender) appendAt(node, epoch int32, id partition.ID, a partition.App
 	if a.Origin == partition.Coordinator {
 		again = askAgain // such a marker is not written twice
 	}
-	answerLater(ap.nodeEnv, interrupted, a.Done, func() partition.Appended {
+	answerLater(ap.env, interrupted, a.Done, func() partition.Appended {
 		m, err := askInOrder[Appended](context.Background(), ap, node, again, func(o Order) any {
 			return Append{Order: o, ID: id, Epoch: epoch, Origin: a.Origin, CoordinatorEpoch: a.MarkerCoordinatorEpoch, Batch: a.Batch}
 		})
@@ -212,9 +213,9 @@ func (ap *appender) appendAt(node, epoch int32, id partition.ID, a partition.App
 	})
 }
 
-// Target is a partition for a sink, whichever node leads it.
+// Target implements Broker.Target.
 func (ap *appender) Target(id partition.ID) (producer.Target, error) {
-	if ref, err := ap.Partition(id); err == nil && ref.Leading() {
+	if ref, err := ap.catalog.Partition(id); err == nil && ref.Leading() {
 		return producer.Local(ref), nil
 	}
 	node, epoch, ok := ap.leaders.Leader(id)
@@ -243,9 +244,9 @@ func (t target) Fed(ctx context.Context, feeder int64) (int64, error) {
 }
 
 func (t target) Config() partition.Config {
-	image := t.ap.image()
+	image := t.ap.catalog.image()
 	if topic, ok := image.Topic(t.id.Topic); ok {
-		if c, err := partition.ParseConfig(t.ap.configs(image, topic)); err == nil {
+		if c, err := partition.ParseConfig(t.ap.env.configs(image, topic)); err == nil {
 			return c
 		}
 	}
@@ -253,7 +254,7 @@ func (t target) Config() partition.Config {
 }
 
 func (ap *appender) fedFor(m Fed, done func(FedTo)) {
-	ref, err := ap.here(m.ID, m.Epoch)
+	ref, err := ap.catalog.here(m.ID, m.Epoch)
 	if err == nil && !ap.orders.accept(m.Order, m.ID, m.Feeder) {
 		return
 	}
@@ -261,7 +262,7 @@ func (ap *appender) fedFor(m Fed, done func(FedTo)) {
 		done(FedTo{-1, failureOf(err)})
 		return
 	}
-	answerLater(ap.nodeEnv, FedTo{-1, failureOf(partition.ErrInterrupted)}, done, func() FedTo {
+	answerLater(ap.env, FedTo{-1, failureOf(partition.ErrInterrupted)}, done, func() FedTo {
 		ctx, cancel := context.WithTimeout(context.Background(), peerMax)
 		defer cancel()
 		last, err := producer.Local(ref).Fed(ctx, m.Feeder)

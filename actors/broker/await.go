@@ -10,17 +10,19 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// progress is how far this node has applied the metadata, for those who wait for topics.
-type progress struct {
-	*catalog
-	leaders    *leaders
+// Progress is how far this node has applied the metadata, for those who wait for topics.
+// It has no lock: only placement advances it, and wakes the waiters after each pass.
+type Progress struct {
+	env        *nodeEnv
+	catalog    *Catalog
+	leaders    *Leaders
 	applied    atomic.Int64 // the epoch that the broker looks like
 	configured atomic.Int64 // the epoch whose configs the partitions have; behind applied after some failures
 	advanced   broadcast
 }
 
 // reached wakes those who wait for the broker to look like some image.
-func (g *progress) reached(epoch record.Offset) {
+func (g *Progress) reached(epoch record.Offset) {
 	g.applied.Store(int64(epoch))
 	g.advanced.wake()
 }
@@ -28,12 +30,12 @@ func (g *progress) reached(epoch record.Offset) {
 // AwaitTopics returns when the partitions of these topics have a leader, on
 // whichever node, and this node is as the metadata of now has it; or when ctx
 // ends.
-func (g *progress) AwaitTopics(ctx context.Context, names ...string) error {
+func (g *Progress) AwaitTopics(ctx context.Context, names ...string) error {
 	return g.awaitTopics(ctx, names, nil)
 }
 
 // awaitTopics is AwaitTopics without the partitions that skip, if not nil, names.
-func (g *progress) awaitTopics(ctx context.Context, names []string, skip func(*controller.Image, *controller.Partition) bool) error {
+func (g *Progress) awaitTopics(ctx context.Context, names []string, skip func(*controller.Image, *controller.Partition) bool) error {
 	from, waits := 0, ""
 	if err := g.leaders.news.until(ctx, func() bool {
 		waits = g.waitsFor(&names, &from, skip)
@@ -41,14 +43,14 @@ func (g *progress) awaitTopics(ctx context.Context, names []string, skip func(*c
 	}); err != nil {
 		return fmt.Errorf("%s: %w", waits, err)
 	}
-	epoch := int64(g.image().Epoch)
+	epoch := int64(g.catalog.image().Epoch)
 	return g.advanced.until(ctx, func() bool { return g.applied.Load() >= epoch })
 }
 
 // waitsFor is what is missing of topics, "" when nothing is. It moves names and from, an
 // index in the first of them, past the partitions that have a leader.
-func (g *progress) waitsFor(names *[]string, from *int, skip func(*controller.Image, *controller.Partition) bool) string {
-	image := g.image()
+func (g *Progress) waitsFor(names *[]string, from *int, skip func(*controller.Image, *controller.Partition) bool) string {
+	image := g.catalog.image()
 	for ; len(*names) > 0; *names, *from = (*names)[1:], 0 {
 		t, ok := image.Topic((*names)[0])
 		if !ok {
@@ -65,9 +67,9 @@ func (g *progress) waitsFor(names *[]string, from *int, skip func(*controller.Im
 }
 
 // AwaitAll returns when every partition has a leader, or ctx ends.
-func (g *progress) AwaitAll(ctx context.Context) error {
+func (g *Progress) AwaitAll(ctx context.Context) error {
 	var names []string
-	for _, t := range g.image().Topics() {
+	for _, t := range g.catalog.image().Topics() {
 		names = append(names, t.Name)
 	}
 	return g.AwaitTopics(ctx, names...)
@@ -75,11 +77,11 @@ func (g *progress) AwaitAll(ctx context.Context) error {
 
 // AwaitLeaders is AwaitTopics without the partitions that cannot elect a leader, because
 // half of their replicas or more are on nodes known to be down.
-func (g *progress) AwaitLeaders(ctx context.Context, names ...string) error {
+func (g *Progress) AwaitLeaders(ctx context.Context, names ...string) error {
 	return g.awaitTopics(ctx, names, g.lacksQuorum)
 }
 
-func (g *progress) lacksQuorum(image *controller.Image, p *controller.Partition) bool {
+func (g *Progress) lacksQuorum(image *controller.Image, p *controller.Partition) bool {
 	down := 0
 	for _, node := range p.Replicas {
 		// A node that has just started has met nobody yet, which says nothing about the others.

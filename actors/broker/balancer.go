@@ -10,10 +10,11 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 )
 
-// balancer chooses the leaders of the partitions that this node leads now.
+// balancer chooses the leaders of the partitions that this node leads now. It has no state.
 type balancer struct {
-	*catalog
-	leaders  *leaders
+	env      *nodeEnv
+	catalog  *Catalog
+	leaders  *Leaders
 	disks    *diskMonitor
 	watchdog *watchdog
 }
@@ -23,22 +24,22 @@ type balancer struct {
 // in-sync replica. Without one the leader stays, so that reads and trims go on.
 func (b *balancer) wantedLeader(image *controller.Image, ref partition.Ref, p *controller.Partition) int32 {
 	preferred := image.Preferred(p)
-	me, _ := image.Broker(b.Node())
+	me, _ := image.Broker(b.env.Node())
 	// A draining node does not wait for a preferred replica that is behind.
 	awaited := me.Live() || slices.Contains(ref.InSync(), uint64(preferred))
-	if awaited && !stopping(image, preferred) && !b.watchdog.avoids(ref.ID(), preferred) && !b.disks.isFull(b.Node()) {
+	if awaited && !stopping(image, preferred) && !b.watchdog.avoids(ref.ID(), preferred) && !b.disks.isFull(b.env.Node()) {
 		return preferred
 	}
-	inSync, fallback := ref.InSync(), b.Node()
+	inSync, fallback := ref.InSync(), b.env.Node()
 	for _, node := range p.Replicas {
-		if slices.Contains(p.Target, b.Node()) && !slices.Contains(p.Target, node) {
+		if slices.Contains(p.Target, b.env.Node()) && !slices.Contains(p.Target, node) {
 			continue // a replica that is leaving would hand leadership straight back
 		}
-		eligible := node == b.Node() && me.Live() || b.leaders.stays(image, node) && slices.Contains(inSync, uint64(node))
+		eligible := node == b.env.Node() && me.Live() || b.leaders.stays(image, node) && slices.Contains(inSync, uint64(node))
 		switch {
 		case eligible && !b.watchdog.avoids(ref.ID(), node):
 			return node
-		case eligible && !me.Live() && fallback == b.Node():
+		case eligible && !me.Live() && fallback == b.env.Node():
 			fallback = node
 		}
 	}
@@ -55,7 +56,7 @@ func stopping(image *controller.Image, node int32) bool {
 // One that is sick or has a full disk is the last choice.
 func (b *balancer) heir(r partition.Ref) (heir uint64) {
 	voters, _ := r.Members()
-	image := b.image()
+	image := b.catalog.image()
 	for _, n := range r.InSync() {
 		if slices.Contains(voters, n) && b.leaders.stays(image, int32(n)) {
 			if heir = n; b.watchdog.fit(r.ID(), n) {
@@ -68,7 +69,7 @@ func (b *balancer) heir(r partition.Ref) (heir uint64) {
 
 // handOverMetadata has another node lead the metadata, if this one does.
 func (b *balancer) handOverMetadata() bool {
-	r := b.metadata.Load()
+	r := b.catalog.metadata.Load()
 	if r == nil || !r.Leading() {
 		return false
 	}
@@ -86,27 +87,26 @@ func (b *balancer) handOverMetadata() bool {
 
 // transferController hands the metadata to a node with space, if there is one.
 func (b *balancer) transferController() bool {
-	r := b.metadata.Load()
+	r := b.catalog.metadata.Load()
 	return r != nil && r.Leading() && !b.disks.isFull(int32(b.heir(*r))) && b.handOverMetadata()
 }
 
-// Elect has a partition led by another of its replicas. It blocks until that
-// replica is about to lead.
+// Elect implements Broker.Elect.
 func (b *balancer) Elect(ctx context.Context, id partition.ID, to int32) error {
 	node, epoch, ok := b.leaders.Leader(id)
 	if !ok {
 		return fmt.Errorf("%s: %w: no leader is known", id, partition.ErrNotLeader)
 	}
 	q := Elect{id, epoch, to}
-	m, err := askNode(ctx, b.nodeEnv, node, q, func(done func(Elected)) { b.electFor(q, done) })
+	m, err := askNode(ctx, b.env, node, q, func(done func(Elected)) { b.electFor(q, done) })
 	return cmp.Or(err, m.Failure.error())
 }
 
 func (b *balancer) electFor(m Elect, done func(Elected)) {
-	ref, err := b.here(m.ID, m.Epoch)
-	if err == nil && m.To != b.Node() && b.disks.isFull(m.To) {
+	ref, err := b.catalog.here(m.ID, m.Epoch)
+	if err == nil && m.To != b.env.Node() && b.disks.isFull(m.To) {
 		err = fmt.Errorf("node %d cannot lead %s: %w", m.To, m.ID, errDiskFull)
-	} else if err == nil && m.To != b.Node() && !b.watchdog.fit(m.ID, uint64(m.To)) {
+	} else if err == nil && m.To != b.env.Node() && !b.watchdog.fit(m.ID, uint64(m.To)) {
 		err = fmt.Errorf("node %d cannot lead %s: it is unhealthy; see sluice cluster health", m.To, m.ID)
 	}
 	if err != nil {

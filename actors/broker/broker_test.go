@@ -82,7 +82,7 @@ func create(t testing.TB, n *node, topics ...controller.NewTopic) {
 		}
 		names = append(names, r.Topic.Name)
 	}
-	if err := n.AwaitTopics(within(t), names...); err != nil {
+	if err := n.Progress.AwaitTopics(within(t), names...); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -90,7 +90,7 @@ func create(t testing.TB, n *node, topics ...controller.NewTopic) {
 // write appends one record and answers its offset.
 func write(t testing.TB, n *node, topic string, index int32, text string) record.Offset {
 	t.Helper()
-	ref, err := n.Partition(partition.ID{Topic: topic, Index: index})
+	ref, err := n.Catalog.Partition(partition.ID{Topic: topic, Index: index})
 	if err != nil {
 		t.Fatalf("%s-%d: %v", topic, index, err)
 	}
@@ -114,7 +114,7 @@ func write(t testing.TB, n *node, topic string, index int32, text string) record
 // read is the text of all records of a partition.
 func read(t testing.TB, n *node, topic string, index int32) string {
 	t.Helper()
-	ref, err := n.Partition(partition.ID{Topic: topic, Index: index})
+	ref, err := n.Catalog.Partition(partition.ID{Topic: topic, Index: index})
 	if err != nil {
 		t.Fatalf("%s-%d: %v", topic, index, err)
 	}
@@ -141,7 +141,7 @@ func TestATopicIsServedFromItsCreationOnAndAfterARestart(t *testing.T) {
 	one.stop()
 
 	two := start(t, dir)
-	if err := two.AwaitAll(within(t)); err != nil {
+	if err := two.Progress.AwaitAll(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	if a, b, c := read(t, two, "orders", 0), read(t, two, "orders", 1), read(t, two, "orders", 2); a != "a b" || b != "" || c != "c" {
@@ -156,21 +156,21 @@ func TestMorePartitionsAreThereAtOnceAndEmpty(t *testing.T) {
 	n := start(t, t.TempDir())
 	create(t, n, newTopic("orders", 1))
 	write(t, n, "orders", 0, "a")
-	before, _ := n.Partition(partition.ID{Topic: "orders"})
-	if _, err := n.Partition(partition.ID{Topic: "orders", Index: 1}); !errors.Is(err, broker.ErrUnknownPartition) {
+	before, _ := n.Catalog.Partition(partition.ID{Topic: "orders"})
+	if _, err := n.Catalog.Partition(partition.ID{Topic: "orders", Index: 1}); !errors.Is(err, broker.ErrUnknownPartition) {
 		t.Errorf("a partition that is not there: %v", err)
 	}
 	r, err := n.Controller().CreatePartitions(within(t), []controller.MorePartitions{{Name: "orders", Count: 5}}, false)
 	if err != nil || r[0].Err != nil {
 		t.Fatal(err, r)
 	}
-	if err := n.AwaitTopics(within(t), "orders"); err != nil {
+	if err := n.Progress.AwaitTopics(within(t), "orders"); err != nil {
 		t.Fatal(err)
 	}
 	if base := write(t, n, "orders", 4, "z"); base != 0 {
 		t.Errorf("the first record of a new partition is at %d", base)
 	}
-	if after, _ := n.Partition(partition.ID{Topic: "orders"}); before != after {
+	if after, _ := n.Catalog.Partition(partition.ID{Topic: "orders"}); before != after {
 		t.Error("a partition that was there was started anew")
 	}
 }
@@ -182,10 +182,10 @@ func TestADeletedTopicLeavesNothing(t *testing.T) {
 	write(t, n, "orders", 0, "old")
 	was, _ := n.Controller().Image().Topic("orders")
 	remove(t, n, "orders")
-	if err := n.AwaitTopics(within(t)); err != nil {
+	if err := n.Progress.AwaitTopics(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.Partition(partition.ID{Topic: "orders"}); !errors.Is(err, broker.ErrUnknownPartition) {
+	if _, err := n.Catalog.Partition(partition.ID{Topic: "orders"}); !errors.Is(err, broker.ErrUnknownPartition) {
 		t.Errorf("a partition of a deleted topic: %v", err)
 	}
 	create(t, n, newTopic("orders", 2))
@@ -228,7 +228,7 @@ func TestANodeOfAClusterServesItsTopicsAlone(t *testing.T) {
 	}
 	one.stop()
 	two := start(t, dir)
-	if err := two.AwaitTopics(within(t), "orders"); err != nil {
+	if err := two.Progress.AwaitTopics(within(t), "orders"); err != nil {
 		t.Error(err)
 	}
 }
@@ -261,10 +261,10 @@ func TestAPartitionOfADeletedTopicDoesNotServeTheNextOne(t *testing.T) {
 	if err != nil || made[0].Err != nil {
 		t.Fatal(err, made)
 	}
-	if ref, err := n.Partition(id); !errors.Is(err, broker.ErrUnknownPartition) {
+	if ref, err := n.Catalog.Partition(id); !errors.Is(err, broker.ErrUnknownPartition) {
 		t.Errorf("the partition of the new topic is %v, %v; want that none runs", ref.TopicID(), err)
 	}
-	if node, epoch, ok := n.Leader(id); ok {
+	if node, epoch, ok := n.Leaders.Leader(id); ok {
 		t.Errorf("node %d leads the new topic with epoch %d; want that nobody does", node, epoch)
 	}
 }
@@ -272,7 +272,7 @@ func TestAPartitionOfADeletedTopicDoesNotServeTheNextOne(t *testing.T) {
 func TestChangedConfigsReachThePartitionsThatRun(t *testing.T) {
 	n := start(t, t.TempDir())
 	create(t, n, newTopic("orders", 1))
-	ref, err := n.Partition(partition.ID{Topic: "orders"})
+	ref, err := n.Catalog.Partition(partition.ID{Topic: "orders"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -287,7 +287,7 @@ func TestChangedConfigsReachThePartitionsThatRun(t *testing.T) {
 		if err != nil || r[0].Err != nil {
 			t.Fatal(err, r)
 		}
-		if err := n.AwaitTopics(within(t)); err != nil {
+		if err := n.Progress.AwaitTopics(within(t)); err != nil {
 			t.Fatal(err)
 		}
 		if err := ref.AwaitStart(within(t)); err != nil { // behind what it was told
@@ -313,7 +313,7 @@ func TestABrokerThatFailsStartsAllItsPartsAnew(t *testing.T) {
 	n := start(t, t.TempDir())
 	create(t, n, newTopic("orders", 2))
 	write(t, n, "orders", 1, "a")
-	was, _ := n.Partition(partition.ID{Topic: "orders", Index: 1})
+	was, _ := n.Catalog.Partition(partition.ID{Topic: "orders", Index: 1})
 	seen := make(chan int, 100)
 	defer n.Controller().Watch(func(i *controller.Image) { seen <- len(i.Topics()) })()
 	if err := n.tree.Kill("broker", "for the test"); err != nil {
@@ -321,7 +321,7 @@ func TestABrokerThatFailsStartsAllItsPartsAnew(t *testing.T) {
 	}
 	ctx := within(t)
 	for {
-		is, err := n.Partition(partition.ID{Topic: "orders", Index: 1})
+		is, err := n.Catalog.Partition(partition.ID{Topic: "orders", Index: 1})
 		if err == nil && is != was && is.Leading() {
 			break
 		}
@@ -419,7 +419,7 @@ func BenchmarkStart(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				n := start(b, dir)
-				if err := n.AwaitAll(within(b)); err != nil {
+				if err := n.Progress.AwaitAll(within(b)); err != nil {
 					b.Fatal(err)
 				}
 				b.StopTimer()
@@ -437,13 +437,13 @@ func TestTheFirstQuestionForACoordinatorMakesItsTopic(t *testing.T) {
 	if _, there := n.Controller().Image().Topic("__transaction_state"); there {
 		t.Fatal("the topic is there before anybody asked")
 	}
-	first, err := n.Txn("t1")
+	first, err := n.Coordination.Txn("t1")
 	if !errors.Is(err, broker.ErrCoordinatorLoading) {
 		t.Fatalf("the first question: %v", err)
 	}
 	ctx := within(t)
 	for err != nil {
-		if first, err = n.Txn("t1"); ctx.Err() != nil || err != nil && !errors.Is(err, broker.ErrCoordinatorLoading) {
+		if first, err = n.Coordination.Txn("t1"); ctx.Err() != nil || err != nil && !errors.Is(err, broker.ErrCoordinatorLoading) {
 			t.Fatal(err)
 		}
 	}
@@ -454,10 +454,10 @@ func TestTheFirstQuestionForACoordinatorMakesItsTopic(t *testing.T) {
 	if int(first.Index()) != broker.Slot("t1", 2) {
 		t.Errorf("t1 is coordinated in partition %d", first.Index())
 	}
-	if again, err := n.Txn("t1"); err != nil || again != first {
+	if again, err := n.Coordination.Txn("t1"); err != nil || again != first {
 		t.Errorf("asked again, it is another: %v", err)
 	}
-	if got := len(n.Txns()); got != 2 {
+	if got := len(n.Coordination.Txns()); got != 2 {
 		t.Errorf("%d coordinators run for 2 partitions", got)
 	}
 }

@@ -10,15 +10,18 @@ import (
 	"github.com/sluicehq/sluice/internal/topicstats"
 )
 
-// catalog is what this node has: its copy of the metadata, and the replicas that run.
-// Reading it takes no lock.
-type catalog struct {
-	*nodeEnv
+// Catalog is what this node has: its settings, its copy of the metadata, and the replicas that run.
+// It has no lock: each pointer is replaced whole, by placement or, before that runs, by lifecycle.
+// control and metadata are nil until the metadata has started.
+type Catalog struct {
+	env      *nodeEnv
 	control  atomic.Pointer[controller.Ref]
 	metadata atomic.Pointer[partition.Ref]
 	// topics are the partitions that run, by topic; never changed in place.
 	topics atomic.Pointer[map[string]*running]
 	stats  topicstats.Registry
+
+	uncleanElections atomic.Int64
 }
 
 // running is a topic with its partitions on this node.
@@ -33,7 +36,7 @@ type running struct {
 }
 
 // image is the metadata as it is known here now; nothing before there is any.
-func (c *catalog) image() *controller.Image {
+func (c *Catalog) image() *controller.Image {
 	if control := c.control.Load(); control != nil {
 		return control.Image()
 	}
@@ -41,7 +44,7 @@ func (c *catalog) image() *controller.Image {
 }
 
 // Controller is who changes the metadata.
-func (c *catalog) Controller() controller.Ref {
+func (c *Catalog) Controller() controller.Ref {
 	if control := c.control.Load(); control != nil {
 		return *control
 	}
@@ -51,7 +54,7 @@ func (c *catalog) Controller() controller.Ref {
 // Partition finds the replica of a partition on this node, which may lead it or
 // follow. That of an earlier topic of this name is none: it is about to be deleted. It
 // takes no lock.
-func (c *catalog) Partition(id partition.ID) (partition.Ref, error) {
+func (c *Catalog) Partition(id partition.ID) (partition.Ref, error) {
 	t, ok := (*c.topics.Load())[id.Topic]
 	if !ok || id.Index < 0 || int(id.Index) >= len(t.refs) || t.refs[id.Index] == (partition.Ref{}) {
 		return partition.Ref{}, ErrUnknownPartition
@@ -63,7 +66,7 @@ func (c *catalog) Partition(id partition.ID) (partition.Ref, error) {
 }
 
 // Partitions calls fn for every partition that runs on this node.
-func (c *catalog) Partitions(fn func(partition.Ref)) {
+func (c *Catalog) Partitions(fn func(partition.Ref)) {
 	for _, t := range *c.topics.Load() {
 		for _, r := range t.refs {
 			if r != (partition.Ref{}) {
@@ -74,7 +77,7 @@ func (c *catalog) Partitions(fn func(partition.Ref)) {
 }
 
 // replicas is Partitions with that of the metadata.
-func (c *catalog) replicas(fn func(partition.Ref)) {
+func (c *Catalog) replicas(fn func(partition.Ref)) {
 	if r := c.metadata.Load(); r != nil {
 		fn(*r)
 	}
@@ -82,7 +85,7 @@ func (c *catalog) replicas(fn func(partition.Ref)) {
 }
 
 // replica is Partition, also for that of the metadata.
-func (c *catalog) replica(id partition.ID) (partition.Ref, error) {
+func (c *Catalog) replica(id partition.ID) (partition.Ref, error) {
 	if r := c.metadata.Load(); id == metadataID && r != nil {
 		return *r, nil
 	}
@@ -90,13 +93,13 @@ func (c *catalog) replica(id partition.ID) (partition.Ref, error) {
 }
 
 // alone says whether a partition has this node as its only replica.
-func (c *catalog) alone(id partition.ID) bool {
+func (c *Catalog) alone(id partition.ID) bool {
 	_, p := c.described(id)
 	return p != nil && len(p.Replicas) == 1 && p.Replicas[0] == c.env.Settings.Node
 }
 
 // described is a partition as the metadata has it; nil where they have none.
-func (c *catalog) described(id partition.ID) (*controller.Topic, *controller.Partition) {
+func (c *Catalog) described(id partition.ID) (*controller.Topic, *controller.Partition) {
 	t, ok := c.image().Topic(id.Topic)
 	if !ok || id.Index < 0 || int(id.Index) >= len(t.Partitions) {
 		return nil, nil
@@ -105,7 +108,7 @@ func (c *catalog) described(id partition.ID) (*controller.Topic, *controller.Par
 }
 
 // place is where the table has a partition.
-func (c *catalog) place(id partition.ID) (place, bool) {
+func (c *Catalog) place(id partition.ID) (place, bool) {
 	if id == metadataID {
 		return place{metadataTopicID, 0}, true
 	}
@@ -117,7 +120,7 @@ func (c *catalog) place(id partition.ID) (place, bool) {
 }
 
 // here is a partition that this node leads with epoch.
-func (c *catalog) here(id partition.ID, epoch int32) (partition.Ref, error) {
+func (c *Catalog) here(id partition.ID, epoch int32) (partition.Ref, error) {
 	ref, err := c.Partition(id)
 	if err == nil {
 		err = ref.CheckEpoch(epoch)
@@ -125,7 +128,7 @@ func (c *catalog) here(id partition.ID, epoch int32) (partition.Ref, error) {
 	return ref, err
 }
 
-func (c *catalog) topicName(id [16]byte) (string, bool) {
+func (c *Catalog) topicName(id [16]byte) (string, bool) {
 	if t, ok := c.image().TopicByID(id); ok {
 		return t.Name, true
 	}
@@ -134,7 +137,7 @@ func (c *catalog) topicName(id [16]byte) (string, bool) {
 
 // gone says whether a partition is not in the metadata. Who leads the metadata is
 // asked: here a topic that was just made may not be known yet.
-func (c *catalog) gone(ctx context.Context, id partition.ID) (bool, error) {
+func (c *Catalog) gone(ctx context.Context, id partition.ID) (bool, error) {
 	there := func() bool {
 		_, p := c.described(id)
 		return p != nil
@@ -150,14 +153,42 @@ func (c *catalog) gone(ctx context.Context, id partition.ID) (bool, error) {
 
 // ShortestRetention is the least time for which records or committed offsets are kept,
 // and the setting that says so.
-func (c *catalog) ShortestRetention() (shortest time.Duration, setting string) {
+func (c *Catalog) ShortestRetention() (shortest time.Duration, setting string) {
 	shortest, setting = c.env.Settings.Groups.OrDefaults().OffsetsRetention, "offsets.retention.minutes"
 	image := c.image()
 	for _, t := range image.Topics() {
-		config, err := partition.ParseConfig(c.configs(image, t))
+		config, err := partition.ParseConfig(c.env.configs(image, t))
 		if err == nil && config.Delete && config.Retention.Age > 0 && config.Retention.Age < shortest {
 			shortest, setting = config.Retention.Age, "retention.ms of topic "+t.Name
 		}
 	}
 	return shortest, setting
+}
+
+// Node is the number of this node.
+func (c *Catalog) Node() int32 { return c.env.Node() }
+
+// Settings are what the broker was started with.
+func (c *Catalog) Settings() Settings { return c.env.Settings }
+
+// Clustered reports whether other nodes may replicate this node's partitions.
+func (c *Catalog) Clustered() bool { return c.env.Exchange != nil }
+
+// FreeBytes is what the volume of the node's directory has left; 0 where that is
+// not known.
+func (c *Catalog) FreeBytes() int64 {
+	figures, err := c.env.Store.Figures()
+	if err != nil {
+		return 0
+	}
+	return figures.Free
+}
+
+// VolumeBytes is the size of the volume of the node's directory; 0 if it is unknown.
+func (c *Catalog) VolumeBytes() int64 {
+	figures, err := c.env.Store.Figures()
+	if err != nil {
+		return 0
+	}
+	return figures.Total
 }

@@ -26,7 +26,7 @@ func makeTopic(t *testing.T, c *brokertest.Cluster, name string, partitions int3
 		t.Fatal(err, results)
 	}
 	for n, is := range c.Nodes {
-		if err := is.AwaitTopics(within(t), name); err != nil {
+		if err := is.Progress.AwaitTopics(within(t), name); err != nil {
 			t.Fatalf("node %d: %v", n, err)
 		}
 	}
@@ -73,18 +73,18 @@ func TestEveryNodeKnowsWhoLeadsAndReachesHim(t *testing.T) {
 	leaders := map[int32]bool{}
 	for i := range int32(6) {
 		id := partition.ID{Topic: "orders", Index: i}
-		node, epoch, _ := c.Nodes[1].Leader(id)
+		node, epoch, _ := c.Nodes[1].Leaders.Leader(id)
 		leaders[node] = true
 		for _, is := range c.Nodes {
 			eventually(t, "all agree on the leader", func() bool {
-				at, e, ok := is.Leader(id)
-				node, epoch, _ = c.Nodes[1].Leader(id)
+				at, e, ok := is.Leaders.Leader(id)
+				node, epoch, _ = c.Nodes[1].Leaders.Leader(id)
 				return ok && at == node && e == epoch
 			})
 			appendTo(t, is, id, "x")
 		}
 		for _, is := range c.Nodes {
-			ref, err := is.Partition(id)
+			ref, err := is.Catalog.Partition(id)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -102,14 +102,14 @@ func TestAnotherNodeLeadsWhenOneIsGone(t *testing.T) {
 	makeTopic(t, c, "orders", 3)
 	id := partition.ID{Topic: "orders"}
 	appendTo(t, c.Nodes[1], id, "before")
-	gone, epoch, _ := c.Nodes[1].Leader(id)
+	gone, epoch, _ := c.Nodes[1].Leaders.Leader(id)
 	c.Stop(gone)
 	for n, is := range c.Nodes {
 		if n == gone {
 			continue
 		}
 		eventually(t, "a new leader", func() bool {
-			at, e, ok := is.Leader(id)
+			at, e, ok := is.Leaders.Leader(id)
 			return ok && at != gone && e > epoch
 		})
 		appendTo(t, is, id, "after")
@@ -120,7 +120,7 @@ func TestAnotherNodeLeadsWhenOneIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the node catches up", func() bool {
-		ref, err := back.Partition(id)
+		ref, err := back.Catalog.Partition(id)
 		return err == nil && ref.HighWatermark() == 3
 	})
 }
@@ -129,7 +129,7 @@ func TestAnotherNodeLeadsWhenOneIsGone(t *testing.T) {
 func TestANodeThatHandsOverGetsNothingNewAlsoWhereItLeadsNothing(t *testing.T) {
 	tier.Medium(t)
 	c := brokertest.StartCluster(t, "", "", "")
-	control := c.Nodes[1].ControllerNode()
+	control := c.Nodes[1].Leaders.ControllerNode()
 	leaving := c.Nodes[control%3+1]
 	if left, err := leaving.HandOver(within(t)); left > 0 || err != nil {
 		t.Fatalf("it leads %d partitions, %v", left, err)
@@ -143,7 +143,7 @@ func TestAControllerThatIsCutOffDoesNotSayThatATopicExists(t *testing.T) {
 	tier.Medium(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 1)
-	control := c.Nodes[1].ControllerNode()
+	control := c.Nodes[1].Leaders.ControllerNode()
 	c.Net.Isolate(control)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
@@ -159,11 +159,11 @@ func TestAQuestionToAnotherNodeMayGetLost(t *testing.T) {
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 1)
 	id := partition.ID{Topic: "orders"}
-	leader, _, _ := c.Nodes[1].Leader(id)
+	leader, _, _ := c.Nodes[1].Leaders.Leader(id)
 	other := c.Nodes[leader%3+1]
 	appendTo(t, other, id, "x")
 	c.Net.Lose(transport.Actors)
-	if got := other.Ends(context.Background(), []partition.ID{id}); got[0] != 1 {
+	if got := other.LagReader.Ends(context.Background(), []partition.ID{id}); got[0] != 1 {
 		t.Errorf("the log ends at %d, want 1", got[0])
 	}
 }
@@ -200,7 +200,7 @@ func TestANodeOnANewDiskUndoesNothing(t *testing.T) {
 		eventually(t, "the metadata is whole everywhere", func() bool { return !is.Metadata().Status().Unclean })
 	}
 	eventually(t, "the topic has all its replicas", func() bool {
-		ref, err := c.Nodes[2].Partition(partition.ID{Topic: "orders"})
+		ref, err := c.Nodes[2].Catalog.Partition(partition.ID{Topic: "orders"})
 		return err == nil && !ref.Status().Unclean
 	})
 }
@@ -224,21 +224,21 @@ func TestAPartitionMovesToANodeThatJoins(t *testing.T) {
 		return ok && topic.Partitions[0].Target == nil && len(topic.Partitions[0].Replicas) == 3 && topic.Partitions[0].Replicas[0] == 4
 	})
 	eventually(t, "its log is gone where it was", func() bool {
-		_, err := c.Nodes[3].Partition(id)
+		_, err := c.Nodes[3].Catalog.Partition(id)
 		return err != nil
 	})
 	eventually(t, "the records have moved", func() bool {
-		ref, err := four.Partition(id)
+		ref, err := four.Catalog.Partition(id)
 		return err == nil && ref.HighWatermark() == 1
 	})
 	if err := c.Nodes[1].Elect(within(t), id, 4); err != nil {
-		node, _, _ := c.Nodes[1].Leader(id)
+		node, _, _ := c.Nodes[1].Leaders.Leader(id)
 		if node != 4 {
 			t.Fatalf("elect: %v", err)
 		}
 	}
 	eventually(t, "the first replica leads", func() bool {
-		node, _, ok := c.Nodes[2].Leader(id)
+		node, _, ok := c.Nodes[2].Leaders.Leader(id)
 		return ok && node == 4
 	})
 	appendTo(t, c.Nodes[3], id, "after") // which has no replica of it
@@ -301,7 +301,7 @@ func TestTheFounderOfAClusterThatHasGrownUndoesNothingWithAnOldCopy(t *testing.T
 							return false
 						}
 						for i := range int32(parts) {
-							r, err := is.Partition(partition.ID{Topic: "orders", Index: i})
+							r, err := is.Catalog.Partition(partition.ID{Topic: "orders", Index: i})
 							if err != nil || len(r.Status().Voters) != 3 || r.Status().Joint() || texts(r) != have {
 								return false
 							}
@@ -363,7 +363,7 @@ func TestTheFounderOfTwoNodesUndoesNothingWithAnOldCopy(t *testing.T) {
 					t.Fatal(err)
 				}
 				eventually(t, "there are two replicas", func() bool {
-					r, err := c.Nodes[2].Partition(id)
+					r, err := c.Nodes[2].Catalog.Partition(id)
 					return err == nil && len(r.Status().Voters) == 2 && !r.Status().Joint()
 				})
 			}
@@ -375,7 +375,7 @@ func TestTheFounderOfTwoNodesUndoesNothingWithAnOldCopy(t *testing.T) {
 			eventually(t, "the copy is found out", func() bool { return c.Nodes[1].Metadata().Status().Unclean })
 			appendTo(t, c.Nodes[1], id, "again")
 			eventually(t, "what is left of the records goes on", func() bool {
-				r, err := c.Nodes[1].Partition(id)
+				r, err := c.Nodes[1].Catalog.Partition(id)
 				return err == nil && texts(r) == want
 			})
 			for n, say := range map[int32]string{1: "its data directory is an old copy", 2: "run sluice health on n1"} {
@@ -399,7 +399,7 @@ func TestTheFounderOfTwoNodesDoesNotGoOnWithACopyFromWhenItWasAlone(t *testing.T
 	}
 	have := func(n int32, want string) func() bool {
 		return func() bool {
-			r, err := c.Nodes[n].Partition(id)
+			r, err := c.Nodes[n].Catalog.Partition(id)
 			return err == nil && len(r.Status().Voters) == 2 && !r.Status().Joint() && texts(r) == want
 		}
 	}
@@ -446,7 +446,7 @@ func TestANodeOnAnOldCopySaysWhoHasToBeStarted(t *testing.T) {
 		t.Errorf("it says %q, want %q", said, want)
 	}
 	c.Start(3)
-	eventually(t, "nothing is in the way any more", func() bool { return c.Nodes[1].ControllerNode() > 0 && c.Nodes[1].Obstacle() == "" })
+	eventually(t, "nothing is in the way any more", func() bool { return c.Nodes[1].Leaders.ControllerNode() > 0 && c.Nodes[1].Obstacle() == "" })
 }
 
 // What is on such a node alone goes on, and offsets that were given out since are not
@@ -561,7 +561,7 @@ func TestANodeThatStartsAloneKeepsTheLogsOfTopicsItHasYetToHearOf(t *testing.T) 
 	}
 	here("early")
 	eventually(t, "node 1 knows the first topic", func() bool {
-		_, err := c.Nodes[1].Partition(partition.ID{Topic: "early"})
+		_, err := c.Nodes[1].Catalog.Partition(partition.ID{Topic: "early"})
 		return err == nil
 	})
 	c.Stop(1) // which keeps how far it has read
@@ -577,7 +577,7 @@ func TestANodeThatStartsAloneKeepsTheLogsOfTopicsItHasYetToHearOf(t *testing.T) 
 	}
 	c.Start(1)
 	eventually(t, "what is on the node alone runs", func() bool {
-		_, err := c.Nodes[1].Partition(partition.ID{Topic: "early"})
+		_, err := c.Nodes[1].Catalog.Partition(partition.ID{Topic: "early"})
 		return err == nil
 	})
 	if _, known := c.Nodes[1].Controller().Image().Topic("late"); known {
@@ -586,10 +586,10 @@ func TestANodeThatStartsAloneKeepsTheLogsOfTopicsItHasYetToHearOf(t *testing.T) 
 	c.Start(2)
 	c.Start(3)
 	eventually(t, "the last topic runs", func() bool {
-		ref, err := c.Nodes[1].Partition(late)
+		ref, err := c.Nodes[1].Catalog.Partition(late)
 		return err == nil && ref.Leading()
 	})
-	if ref, err := c.Nodes[1].Partition(late); err != nil || ref.HighWatermark() != 1 {
+	if ref, err := c.Nodes[1].Catalog.Partition(late); err != nil || ref.HighWatermark() != 1 {
 		t.Errorf("its log ends at %d, %v; want the record that was acknowledged", ref.HighWatermark(), err)
 	}
 }
@@ -606,11 +606,11 @@ func TestAPartitionOfANodeOnANewDiskIsReachedThroughTheOthers(t *testing.T) {
 	}
 	id := partition.ID{Topic: "orders"}
 	appendTo(t, c.Nodes[1], id, "before")
-	_, first, _ := c.Nodes[1].Leader(id)
+	_, first, _ := c.Nodes[1].Leaders.Leader(id)
 	c.Stop(3)
 	c.Start(3)
 	eventually(t, "a later epoch is known", func() bool {
-		_, epoch, ok := c.Nodes[1].Leader(id)
+		_, epoch, ok := c.Nodes[1].Leaders.Leader(id)
 		return ok && epoch > first
 	})
 	c.Stop(3)
@@ -630,7 +630,7 @@ func TestTheMetadataGoOnWithoutTheLeaderThatWasRemoved(t *testing.T) {
 		t.Run(fmt.Sprint("of ", nodes), func(t *testing.T) {
 			c := brokertest.StartCluster(t, make([]string, nodes-1)...)
 			c.Add(nodes, "")
-			gone := c.Nodes[nodes].ControllerNode()
+			gone := c.Nodes[nodes].Leaders.ControllerNode()
 			other := c.Nodes[gone%nodes+1]
 			if err := other.Controller().Drain(within(t), controller.Drain{Node: gone, Remove: true}); err != nil {
 				t.Fatal(err)

@@ -45,13 +45,13 @@ func (s *configSync) sync(ctx context.Context) error {
 }
 
 // awaitConfigs returns when the partitions have every config that was set before the call, on whichever node.
-func (g *progress) awaitConfigs(ctx context.Context) error {
+func (g *Progress) awaitConfigs(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, configSyncTimeout)
 	defer cancel()
-	if err := g.Controller().CatchUp(ctx); err != nil {
+	if err := g.catalog.Controller().CatchUp(ctx); err != nil {
 		return fmt.Errorf("nothing is deleted until the controller confirms the topic's configs; start or reconnect the missing nodes: %w", err)
 	}
-	epoch := int64(g.image().Epoch)
+	epoch := int64(g.catalog.image().Epoch)
 	if err := g.advanced.until(ctx, func() bool { return g.configured.Load() >= epoch }); err != nil {
 		return fmt.Errorf("nothing is deleted until this node has applied the newest metadata; see its log: %w", err)
 	}

@@ -19,7 +19,7 @@ var timingConfigs = []string{"producer.id.expiration.ms", "replica.lag.time.max.
 // configs are all configs that a topic's partitions go by, with the defaults.
 func (e *nodeEnv) configs(image *controller.Image, t *controller.Topic) map[string]string {
 	values := make(map[string]string, len(configs.Topic))
-	effective := image.Effective(t, e.env.Settings.Node, e.env.Settings.Configs)
+	effective := image.Effective(t, e.Settings.Node, e.Settings.Configs)
 	for n := range configs.Topic {
 		c := &configs.Topic[n]
 		if c.Passive {
@@ -39,12 +39,12 @@ func (e *nodeEnv) configs(image *controller.Image, t *controller.Topic) map[stri
 
 // addNodeConfigs completes the configs of a topic with what depends on this node.
 func (e *nodeEnv) addNodeConfigs(image *controller.Image, values map[string]string) {
-	values["flush"] = flushOf(values, e.env.Store.FlushPolicy())
+	values["flush"] = flushOf(values, e.Store.FlushPolicy())
 	values["log.retention.check.interval.ms"] = "300000" // Kafka's default, which partitions do not assume
 	for _, name := range timingConfigs {
 		value, set := image.BrokerConfig(e.Node(), name)
 		if !set {
-			value, set = e.env.Settings.Configs[name]
+			value, set = e.Settings.Configs[name]
 		}
 		if set {
 			values[name] = value
@@ -53,8 +53,8 @@ func (e *nodeEnv) addNodeConfigs(image *controller.Image, values map[string]stri
 }
 
 // liveConfig is the value that a broker config has on this node now; empty: it is not set.
-func (c *catalog) liveConfig(name string) string {
-	if value, set := c.image().BrokerConfig(c.Node(), name); set {
+func (c *Catalog) liveConfig(name string) string {
+	if value, set := c.image().BrokerConfig(c.env.Node(), name); set {
 		return value
 	}
 	return c.env.Settings.Configs[name]
@@ -90,7 +90,7 @@ func flushOf(values map[string]string, node persistence.Policy) string {
 // returns to it.
 func (e *nodeEnv) rebalanceDelay() time.Duration {
 	const never = time.Duration(math.MaxInt64)
-	given := e.env.Settings.Configs
+	given := e.Settings.Configs
 	if given["auto.leader.rebalance.enable"] == "false" {
 		return never
 	}
@@ -105,7 +105,7 @@ var internalPrefixes = map[string]string{groupTopic: "offsets.topic.", txn.Topic
 
 // asConfigured is an internal topic with the segment size and the replication factor
 // that the node was started with. The factor is capped at the node count.
-func (c *catalog) asConfigured(t controller.NewTopic) controller.NewTopic {
+func (c *Catalog) asConfigured(t controller.NewTopic) controller.NewTopic {
 	given, prefix := c.env.Settings.Configs, internalPrefixes[t.Name]
 	if bytes, ok := given[prefix+"segment.bytes"]; ok {
 		t.Configs = maps.Clone(t.Configs)
@@ -125,7 +125,7 @@ func (c *catalog) asConfigured(t controller.NewTopic) controller.NewTopic {
 
 // millis is a config that the node was started with; 0: it was not.
 func (e *nodeEnv) millis(name string) time.Duration {
-	ms, err := strconv.ParseInt(e.env.Settings.Configs[name], 10, 64)
+	ms, err := strconv.ParseInt(e.Settings.Configs[name], 10, 64)
 	if err != nil {
 		return 0
 	}

@@ -31,7 +31,7 @@ func TestKafkasFlushConfigsOnlyTightenThePolicy(t *testing.T) {
 
 func TestLeadershipReturnsToThePreferredReplicaAsConfigured(t *testing.T) {
 	delay := func(given map[string]string) time.Duration {
-		return (&nodeEnv{env: Env{Settings: Settings{Configs: given}}}).rebalanceDelay()
+		return (&nodeEnv{Env: Env{Settings: Settings{Configs: given}}}).rebalanceDelay()
 	}
 	if got := delay(map[string]string{"leader.imbalance.check.interval.seconds": "300"}); got != 5*time.Minute {
 		t.Errorf("with an interval of 300 s: after %v", got)

@@ -20,13 +20,15 @@ import (
 // logs in.
 const groupTopic = "__consumer_offsets"
 
-// coordination starts this node's coordinators of groups, transactions and share groups,
-// and finds them on whichever node they are.
-type coordination struct {
-	*catalog
-	leaders       *leaders
+// Coordination starts this node's coordinators of groups, transactions and share groups,
+// and finds them on whichever node they are. It has no lock: only placement starts and stops those
+// of groups and transactions, and it publishes each list whole.
+type Coordination struct {
+	env           *nodeEnv
+	catalog       *Catalog
+	leaders       *Leaders
 	appender      *appender
-	progress      *progress
+	progress      *Progress
 	minProducerID int64 // after a restore by a release without generations
 
 	groups coordinators[group.Ref]
@@ -37,75 +39,75 @@ type coordination struct {
 // Group finds the coordinator of a group on this node. The first question brings
 // the topic of groups into being, and is answered by ErrCoordinatorLoading.
 // A NotCoordinatorError says which node to ask instead.
-func (c *coordination) Group(groupID string) (group.Ref, error) { return c.groups.find(groupID) }
+func (c *Coordination) Group(groupID string) (group.Ref, error) { return c.groups.find(groupID) }
 
 // Groups are all coordinators of groups on this node.
-func (c *coordination) Groups() []group.Ref { return c.groups.here() }
+func (c *Coordination) Groups() []group.Ref { return c.groups.here() }
 
 // HasGroups says whether the coordinators of groups have somewhere to be. Their
 // topic is made when Group is first asked, and AwaitGroups waits for that.
-func (c *coordination) HasGroups() bool { return c.groups.made() }
+func (c *Coordination) HasGroups() bool { return c.groups.made() }
 
 // AwaitGroups returns when the coordinators of groups that belong here run.
-func (c *coordination) AwaitGroups(ctx context.Context) error {
+func (c *Coordination) AwaitGroups(ctx context.Context) error {
 	return c.progress.AwaitTopics(ctx, c.groups.topic.Name)
 }
 
 // HasTxns is HasGroups for the coordinators of transactions.
-func (c *coordination) HasTxns() bool { return c.txns.made() }
+func (c *Coordination) HasTxns() bool { return c.txns.made() }
 
 // AwaitTxns is AwaitGroups for the coordinators of transactions.
-func (c *coordination) AwaitTxns(ctx context.Context) error {
+func (c *Coordination) AwaitTxns(ctx context.Context) error {
 	return c.progress.AwaitTopics(ctx, c.txns.topic.Name)
 }
 
 // GroupPartition is the partition in which the coordinator of a group, wherever it
 // is, keeps what it knows.
-func (c *coordination) GroupPartition(groupID string) (partition.ID, error) {
+func (c *Coordination) GroupPartition(groupID string) (partition.ID, error) {
 	index, err := c.groups.slot(groupID)
 	return partition.ID{Topic: groupTopic, Index: index}, err
 }
 
-func (c *coordination) startGroups(_ int32, log partition.Ref) (group.Ref, error) {
-	return group.Start(c.under, group.Env{
+func (c *Coordination) startGroups(_ int32, log partition.Ref) (group.Ref, error) {
+	return group.Start(c.env.under, group.Env{
 		Tree: c.env.Tree, Logger: c.env.Log, Log: log, Wall: c.env.Tree.Faults().Now, Config: c.env.Settings.Groups.OrDefaults(),
-		World: func() group.World { return group.OfImage(c.image()) }, SyncWorld: c.Controller().CatchUp, Memory: c.env.Memory.Groups,
+		World: func() group.World { return group.OfImage(c.catalog.image()) }, SyncWorld: c.catalog.Controller().CatchUp, Memory: c.env.Memory.Groups,
 	})
 }
 
 // Txn is Group for a transactional id.
-func (c *coordination) Txn(transactionalID string) (txn.Ref, error) {
+func (c *Coordination) Txn(transactionalID string) (txn.Ref, error) {
 	return c.txns.find(transactionalID)
 }
 
 // Txns are all coordinators of transactions on this node.
-func (c *coordination) Txns() []txn.Ref { return c.txns.here() }
+func (c *Coordination) Txns() []txn.Ref { return c.txns.here() }
 
-func (c *coordination) startTxns(_ int32, log partition.Ref) (txn.Ref, error) {
-	return txn.Start(c.under, txn.Env{
+func (c *Coordination) startTxns(_ int32, log partition.Ref) (txn.Ref, error) {
+	return txn.Start(c.env.under, txn.Env{
 		Tree: c.env.Tree, Logger: c.env.Log, Log: log, Wall: c.env.Tree.Faults().Now,
 		Config: txn.Config{
-			MaxTimeout: c.millis("transaction.max.timeout.ms"), Expiration: c.millis("transactional.id.expiration.ms"),
-			MinProducerID: cmp.Or(c.image().Lineage().Current().Micros(), c.minProducerID),
+			MaxTimeout: c.env.millis("transaction.max.timeout.ms"), Expiration: c.env.millis("transactional.id.expiration.ms"),
+			MinProducerID: cmp.Or(c.catalog.image().Lineage().Current().Micros(), c.minProducerID),
 		},
-		MinProducerID: func() int64 { return c.image().Lineage().Current().Micros() },
-		Append:        c.appender.AppendTo, Gone: c.gone, ProducerIDs: c.Controller().AllocateProducerIDs, Memory: c.env.Memory.Transactions,
+		MinProducerID: func() int64 { return c.catalog.image().Lineage().Current().Micros() },
+		Append:        c.appender.AppendTo, Gone: c.catalog.gone, ProducerIDs: c.catalog.Controller().AllocateProducerIDs, Memory: c.env.Memory.Transactions,
 	})
 }
 
 // Share is what hands records to the members of share groups on this node.
-func (c *coordination) Share() share.Ref {
+func (c *Coordination) Share() share.Ref {
 	if r := c.share.Load(); r != nil {
 		return *r
 	}
 	return share.Ref{}
 }
 
-func (c *coordination) startShare() error {
-	r, err := share.Start(c.under, share.Env{
+func (c *Coordination) startShare() error {
+	r, err := share.Start(c.env.under, share.Env{
 		Tree: c.env.Tree, Logger: c.env.Log, Config: c.env.Settings.Groups.OrDefaults(),
-		World:     func() group.World { return group.OfImage(c.image()) },
-		Partition: c.Partition, Coordinate: c.Coordinate,
+		World:     func() group.World { return group.OfImage(c.catalog.image()) },
+		Partition: c.catalog.Partition, Coordinate: c.Coordinate,
 		DeadLetterPartition: deadLetterTopics{c.catalog, c.progress}.partition, Append: c.appender.AppendTo,
 	})
 	c.share.Store(&r)
@@ -113,7 +115,7 @@ func (c *coordination) startShare() error {
 }
 
 // AddToTxn asks the coordinator of a transactional id, on whichever node it is.
-func (c *coordination) AddToTxn(a txn.Add) {
+func (c *Coordination) AddToTxn(a txn.Add) {
 	ref, err := c.Txn(a.TransactionalID)
 	if err == nil {
 		ref.Add(a)
@@ -125,8 +127,8 @@ func (c *coordination) AddToTxn(a txn.Add) {
 		return
 	}
 	unavailable := slices.Repeat([]int16{kerr.CoordinatorNotAvailable.Code}, len(a.Partitions))
-	answerLater(c.nodeEnv, unavailable, a.Done, func() []int16 {
-		m, err := askPeer[AddedToTxn](context.Background(), c.nodeEnv, away.Node, AddToTxn{
+	answerLater(c.env, unavailable, a.Done, func() []int16 {
+		m, err := askPeer[AddedToTxn](context.Background(), c.env, away.Node, AddToTxn{
 			a.TransactionalID, a.ProducerID, a.Epoch, a.Version, a.VerifyOnly, a.Wait, a.Partitions,
 		})
 		if err != nil || len(m.Codes) != len(a.Partitions) {
@@ -136,7 +138,7 @@ func (c *coordination) AddToTxn(a txn.Add) {
 	})
 }
 
-func (c *coordination) addFor(m AddToTxn, done func(AddedToTxn)) {
+func (c *Coordination) addFor(m AddToTxn, done func(AddedToTxn)) {
 	ref, err := c.Txn(m.TransactionalID)
 	if err != nil {
 		done(AddedToTxn{slices.Repeat([]int16{coordinatorCode(err)}, len(m.Partitions))})
@@ -160,7 +162,7 @@ func coordinatorCode(err error) int16 {
 }
 
 // Coordinate asks the coordinator of a group, on whichever node it is.
-func (c *coordination) Coordinate(id string, body kmsg.Request, done func(kmsg.Response)) {
+func (c *Coordination) Coordinate(id string, body kmsg.Request, done func(kmsg.Response)) {
 	ref, err := c.Group(id)
 	if err == nil {
 		ref.Handle(group.Request{Client: group.Client{ID: "share"}, Body: body, Done: done})
@@ -173,8 +175,8 @@ func (c *coordination) Coordinate(id string, body kmsg.Request, done func(kmsg.R
 	}
 	m := Coordinate{id, body.Key(), body.GetVersion(), body.AppendTo(nil)}
 	unavailable := group.Refuse(body, kerr.CoordinatorNotAvailable.Code)
-	answerLater(c.nodeEnv, unavailable, done, func() kmsg.Response {
-		answer, err := askPeer[Coordinated](context.Background(), c.nodeEnv, away.Node, m)
+	answerLater(c.env, unavailable, done, func() kmsg.Response {
+		answer, err := askPeer[Coordinated](context.Background(), c.env, away.Node, m)
 		resp := body.ResponseKind()
 		resp.SetVersion(m.Version)
 		if err != nil || resp.ReadFrom(answer.Body) != nil {
@@ -184,7 +186,7 @@ func (c *coordination) Coordinate(id string, body kmsg.Request, done func(kmsg.R
 	})
 }
 
-func (c *coordination) coordinateFor(m Coordinate, done func(Coordinated)) {
+func (c *Coordination) coordinateFor(m Coordinate, done func(Coordinated)) {
 	body := kmsg.RequestForKey(m.Key)
 	if body == nil || m.Version < 0 || m.Version > body.MaxVersion() {
 		done(Coordinated{})
@@ -208,9 +210,9 @@ func (c *coordination) coordinateFor(m Coordinate, done func(Coordinated)) {
 }
 
 // ForgetShare has all nodes read anew what is kept of a share group.
-func (c *coordination) ForgetShare(groupID string) {
+func (c *Coordination) ForgetShare(groupID string) {
 	c.Share().Forget(groupID)
 	for _, node := range c.leaders.peers() {
-		c.tellPeer(node, ForgetShare{groupID})
+		c.env.tellPeer(node, ForgetShare{groupID})
 	}
 }

@@ -18,8 +18,9 @@ import (
 // partition, and read their log anew with each leadership; so they need not come
 // and go with it. R is how they are reached.
 type coordinators[R coordinator] struct {
-	*catalog
-	leaders *leaders
+	env     *nodeEnv
+	catalog *Catalog
+	leaders *Leaders
 	topic   controller.NewTopic
 	start   func(index int32, log partition.Ref) (R, error)
 	all     atomic.Pointer[[]coordinating[R]] // by partition
@@ -48,8 +49,8 @@ func (e *NotCoordinatorError) Error() string {
 // Is makes it ErrNotCoordinator.
 func (e *NotCoordinatorError) Is(target error) bool { return target == ErrNotCoordinator }
 
-func (c *coordinators[R]) prepare(l *leaders, topic string, partitions int32, start func(int32, partition.Ref) (R, error)) {
-	c.catalog, c.leaders, c.start = l.catalog, l, start
+func (c *coordinators[R]) prepare(l *Leaders, topic string, partitions int32, start func(int32, partition.Ref) (R, error)) {
+	c.env, c.catalog, c.leaders, c.start = l.env, l.catalog, l, start
 	// The latest value of each key is all that counts.
 	configs := map[string]*string{"cleanup.policy": new("compact"), "segment.bytes": new("104857600")}
 	c.topic = controller.NewTopic{Name: topic, Partitions: partitions, Factor: -1, Configs: configs}
@@ -68,13 +69,13 @@ func (c *coordinators[R]) find(id string) (R, error) {
 
 // made says whether the topic is there.
 func (c *coordinators[R]) made() bool {
-	_, there := c.image().Topic(c.topic.Name)
+	_, there := c.catalog.image().Topic(c.topic.Name)
 	return there
 }
 
 // slot is the partition that coordinates id.
 func (c *coordinators[R]) slot(id string) (int32, error) {
-	t, there := c.image().Topic(c.topic.Name)
+	t, there := c.catalog.image().Topic(c.topic.Name)
 	if !there {
 		c.make()
 		return 0, ErrCoordinatorLoading
@@ -90,7 +91,7 @@ func (c *coordinators[R]) at(index int32) (R, error) {
 	switch {
 	case ok && node != c.env.Settings.Node:
 		return none, &NotCoordinatorError{node}
-	case !ok && c.alone(id):
+	case !ok && c.catalog.alone(id):
 		return none, ErrCoordinatorLoading
 	case !ok:
 		return none, ErrNoCoordinator
@@ -109,7 +110,7 @@ func (c *coordinators[R]) here() (list []R) {
 		return nil
 	}
 	for _, x := range *all {
-		if x.ref != none && (x.log.Leading() || c.alone(x.log.ID())) {
+		if x.ref != none && (x.log.Leading() || c.catalog.alone(x.log.ID())) {
 			list = append(list, x.ref)
 		}
 	}
@@ -121,22 +122,22 @@ const makeMax = 30 * time.Second
 
 // make makes the topic, in a goroutine of its own; nobody waits for it.
 func (c *coordinators[R]) make() {
-	control := c.control.Load()
+	control := c.catalog.control.Load()
 	if control == nil { // this node has hardly begun, and another one asks it already
 		return
 	}
-	if _, there := c.image().Topic(c.topic.Name); there || !c.making.CompareAndSwap(false, true) {
+	if _, there := c.catalog.image().Topic(c.topic.Name); there || !c.making.CompareAndSwap(false, true) {
 		return
 	}
-	c.goFor(peerPath, func() {
+	c.env.goFor(peerPath, func() {
 		defer c.making.Store(false)
 		ctx, cancel := context.WithTimeout(context.Background(), makeMax)
 		defer cancel()
-		results, err := control.CreateTopics(ctx, []controller.NewTopic{c.asConfigured(c.topic)}, false)
+		results, err := control.CreateTopics(ctx, []controller.NewTopic{c.catalog.asConfigured(c.topic)}, false)
 		if err == nil && results[0].Err != nil {
 			err = results[0].Err
 		}
-		if _, there := c.image().Topic(c.topic.Name); err != nil && !there {
+		if _, there := c.catalog.image().Topic(c.topic.Name); err != nil && !there {
 			c.env.Log.Error("cannot create internal topic", "topic", c.topic.Name, "err", err)
 		}
 	})
@@ -156,12 +157,12 @@ func (c *coordinators[R]) follow(ctx context.Context, image *controller.Image) e
 	var failed error
 	for n := range next {
 		x := &next[n]
-		log, err := c.Partition(partition.ID{Topic: c.topic.Name, Index: int32(n)})
+		log, err := c.catalog.Partition(partition.ID{Topic: c.topic.Name, Index: int32(n)})
 		if err != nil {
 			log = partition.Ref{} // it is not on this node, or not started
 		}
 		if *x != (coordinating[R]{}) && x.log != log {
-			c.under.system.Root.Stop(x.ref.PID())
+			c.env.under.system.Root.Stop(x.ref.PID())
 			if err := c.env.Tree.AwaitGone(ctx, x.ref.PID().Id); err != nil {
 				return fmt.Errorf("stop the coordinator of %s-%d: %w", c.topic.Name, n, err)
 			}

@@ -97,13 +97,13 @@ const copyWaits = "this data directory was restored, repaired or copied, and the
 // guardCopiedMetadata runs before the metadata starts. It reports whether this node takes
 // itself for the only voter, and must not act on that.
 func (e *nodeEnv) guardCopiedMetadata() (waits bool, err error) {
-	store, self := e.env.Store, uint64(e.Node())
+	store, self := e.Store, uint64(e.Node())
 	state, err := readCopyState(store)
 	if err != nil || !state.unverified() {
 		return false, err
 	}
-	waits = e.env.Exchange != nil && state&vouched == 0
-	soleFounder := slices.Equal(e.env.Founders, []int32{e.Node()})
+	waits = e.Exchange != nil && state&vouched == 0
+	soleFounder := slices.Equal(e.Founders, []int32{e.Node()})
 	log := raftLogs(store)[partition.LogName(metadataTopicID, 0)]
 	if log == nil {
 		return waits && soleFounder, nil
@@ -120,7 +120,7 @@ func (e *nodeEnv) guardCopiedMetadata() (waits bool, err error) {
 	return false, store.Do(replica.Unmark(log))
 }
 
-// CopyWaits says why a node on a copied data directory does not serve yet, or returns "".
+// CopyWaits implements Broker.CopyWaits.
 func (r *registrar) CopyWaits() string {
 	if !r.copyWaits || r.registered() || r.stale.Load() {
 		return ""

@@ -22,21 +22,20 @@ type DeletedLog struct {
 	Head func() (tiered.Head, error)
 }
 
-// deletedLogs are the logs that stay on the disk until the tier releases them. No replica runs on
+// DeletedLogs are the logs that stay on the disk until the tier releases them. No replica runs on
 // any of them. After a restart, the reconciler's sweep finds them again.
-type deletedLogs struct {
+type DeletedLogs struct {
+	store *persistence.Store
+
 	mu   sync.Mutex
 	logs map[string]DeletedLog
 }
 
 // keep sets aside those of the named logs whose tombstone asks for it, and returns the others.
-func (k *deletedLogs) keep(store *persistence.Store, image *controller.Image, names []string) []string {
-	logs := raftLogs(store)
+func (k *DeletedLogs) keep(image *controller.Image, names []string) []string {
+	logs := raftLogs(k.store)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.logs == nil {
-		k.logs = map[string]DeletedLog{}
-	}
 	for id := range storedPartitions(names) {
 		if _, exists := image.TopicByID(id); exists {
 			continue
@@ -53,28 +52,25 @@ func (k *deletedLogs) keep(store *persistence.Store, image *controller.Image, na
 }
 
 // release deletes a log if it was set aside.
-func (k *deletedLogs) release(store *persistence.Store, name string) error {
+func (k *DeletedLogs) release(name string) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if _, kept := k.logs[name]; !kept {
 		return nil
 	}
-	err := store.DeleteLog(name)
+	err := k.store.DeleteLog(name)
 	if err == nil {
 		delete(k.logs, name)
 	}
 	return err
 }
 
-// DeletedLogs returns the logs that wait for ReleaseLog. A node without a tier has none.
-func (b *Broker) DeletedLogs() []DeletedLog {
-	k := &b.placement.deleted
+// List returns the logs that wait for Release. A node without a tier has none.
+func (k *DeletedLogs) List() []DeletedLog {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Collect(maps.Values(k.logs))
 }
 
-// ReleaseLog deletes one of DeletedLogs.
-func (b *Broker) ReleaseLog(l DeletedLog) error {
-	return b.placement.deleted.release(b.env.Store, l.Log.Name())
-}
+// Release deletes one of List.
+func (k *DeletedLogs) Release(l DeletedLog) error { return k.release(l.Log.Name()) }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -24,10 +25,12 @@ const (
 var errDiskFull = errors.New("its disk is full")
 
 // diskMonitor watches this node's disk, and knows which other nodes are full.
+// mu guards reports; peers is replaced under it, and read without it.
 type diskMonitor struct {
-	*loop
-	*catalog
-	leaders *leaders
+	loop    *loop
+	env     *nodeEnv
+	catalog *Catalog
+	leaders *Leaders
 	// These two take leadership off a full disk.
 	reassignWake       bell
 	transferController func() bool
@@ -45,9 +48,9 @@ type receivedReport struct {
 }
 
 // monitor is an incarnation of broker/disk-monitor.
-func (d *diskMonitor) monitor(in *incarnation) {
+func (d *diskMonitor) monitor(in *service.Run) {
 	var transferred time.Time
-	d.every(in.ctx, diskPollEvery, func() {
+	d.loop.every(in.Ctx, diskPollEvery, func() {
 		d.expire()
 		if d.poll() {
 			d.reassignWake.ring() // it transfers the partitions
@@ -66,7 +69,7 @@ func (d *diskMonitor) poll() (full bool) {
 	}
 	if was := d.selfFull.Swap(disk.Full); was || disk.Full {
 		for _, node := range d.leaders.peers() {
-			d.tellPeer(node, DiskReport{d.Node(), disk})
+			d.env.tellPeer(node, DiskReport{d.env.Node(), disk})
 		}
 	}
 	return disk.Full
@@ -75,7 +78,7 @@ func (d *diskMonitor) poll() (full bool) {
 // usage is what the controller needs to know before it moves replicas.
 func (d *diskMonitor) usage() (controller.DiskUsage, error) {
 	u := controller.DiskUsage{Replicas: map[controller.TopicID]map[int32]controller.ReplicaSize{}}
-	d.Partitions(func(r partition.Ref) {
+	d.catalog.Partitions(func(r partition.Ref) {
 		if u.Replicas[r.TopicID()] == nil {
 			u.Replicas[r.TopicID()] = map[int32]controller.ReplicaSize{}
 		}
@@ -120,7 +123,7 @@ func (d *diskMonitor) Reachable(node uint64) bool { return d.leaders.reachable(i
 
 // isFull says whether node, which may be this one, refuses records.
 func (d *diskMonitor) isFull(node int32) bool {
-	if node == d.Node() {
+	if node == d.env.Node() {
 		return d.selfFull.Load()
 	}
 	return slices.Contains(d.Full(), uint64(node))
@@ -128,7 +131,7 @@ func (d *diskMonitor) isFull(node int32) bool {
 
 // fullDisk is the disk of a node of the cluster, if it is known to be full.
 func (d *diskMonitor) fullDisk(node int32) (disk persistence.DiskStatus, full bool) {
-	if node == d.Node() {
+	if node == d.env.Node() {
 		disk, err := d.env.Store.Disk()
 		return disk, err == nil && disk.Full
 	}

@@ -40,7 +40,7 @@ func restartWithReserve(t *testing.T, c *brokertest.Cluster, reserve int64, node
 func awaitReplica(t *testing.T, n *brokertest.Node, id partition.ID, what string, is func(partition.Ref) bool) {
 	t.Helper()
 	eventually(t, what, func() bool {
-		ref, err := n.Partition(id)
+		ref, err := n.Catalog.Partition(id)
 		return err == nil && is(ref)
 	})
 }
@@ -55,7 +55,7 @@ func trim(t *testing.T, c *brokertest.Cluster, id partition.ID, to record.Offset
 	t.Helper()
 	eventually(t, "trim "+id.String(), func() bool {
 		for n, is := range c.Nodes {
-			if ref, err := is.Partition(id); c.Up(n) && err == nil && ref.Leading() {
+			if ref, err := is.Catalog.Partition(id); c.Up(n) && err == nil && ref.Leading() {
 				done := make(chan error, 1)
 				ref.DeleteRecords(to, func(_ record.Offset, err error) { done <- err })
 				select {
@@ -101,7 +101,7 @@ func TestAFullClusterCommitsOffsetsTrimsAndDeletes(t *testing.T) {
 	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}
 	eventually(t, "a new group commits", func() bool {
 		done := make(chan kmsg.Response, 1)
-		c.Nodes[1].Coordinate(commit.Group, commit, func(r kmsg.Response) { done <- r })
+		c.Nodes[1].Coordination.Coordinate(commit.Group, commit, func(r kmsg.Response) { done <- r })
 		resp := (<-done).(*kmsg.OffsetCommitResponse)
 		return len(resp.Topics) == 1 && resp.Topics[0].Partitions[0].ErrorCode == 0
 	})
@@ -134,7 +134,7 @@ func TestAFullNodeGivesUpLeadershipIsTrimmedAndRejoins(t *testing.T) {
 	})
 
 	eventually(t, "the controller is another node, and knows too", func() bool {
-		control := c.Nodes[1].ControllerNode()
+		control := c.Nodes[1].Leaders.ControllerNode()
 		if control != 1 && control != 2 {
 			return false
 		}
@@ -160,11 +160,11 @@ func TestAFullNodeGivesUpLeadershipIsTrimmedAndRejoins(t *testing.T) {
 	makeTopic(t, c, "new", 3)
 	eventually(t, "the full node leads nothing", func() bool {
 		for i := range int32(3) {
-			if node, _, ok := c.Nodes[1].Leader(partition.ID{Topic: "new", Index: i}); !ok || node == 3 {
+			if node, _, ok := c.Nodes[1].Leaders.Leader(partition.ID{Topic: "new", Index: i}); !ok || node == 3 {
 				return false
 			}
 		}
-		return c.Nodes[1].ControllerNode() != 3
+		return c.Nodes[1].Leaders.ControllerNode() != 3
 	})
 
 	for range 4 {
@@ -192,10 +192,10 @@ func TestAFullFollowerThatIsNeededForAQuorumTakesTheUncommittedTail(t *testing.T
 	makeTopic(t, c, "orders", 1)
 	id := partition.ID{Topic: "orders"}
 	appendTo(t, c.Nodes[1], id, "a")
-	leader, _, _ := c.Nodes[1].Leader(id)
+	leader, _, _ := c.Nodes[1].Leaders.Leader(id)
 	full, down := leader%3+1, (leader+1)%3+1
 	awaitHighWatermark(t, c.Nodes[full], id, 1)
-	ref, err := c.Nodes[leader].Partition(id)
+	ref, err := c.Nodes[leader].Catalog.Partition(id)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -225,7 +225,7 @@ func withFullNode(t *testing.T, replicas ...int32) (*brokertest.Cluster, partiti
 	restartWithReserve(t, c, hugeReserve, 3)
 	eventually(t, "the full disk is known", func() bool {
 		_, ok := c.Nodes[1].FullDisk(3)
-		control := c.Nodes[1].ControllerNode()
+		control := c.Nodes[1].Leaders.ControllerNode()
 		return ok && (control == 1 || control == 2)
 	})
 	return c, id

@@ -13,18 +13,18 @@ import (
 )
 
 // StopFollowing lets the metadata change without anything following it.
-func (b *Broker) StopFollowing() { b.placement.stop() }
+func (b *Broker) StopFollowing() { b.placement.loop.stop() }
 
 // HoldMoves leaves what this node leads where it is, until resume.
 func (b *Broker) HoldMoves() (resume func()) { return b.Hold("reassignment") }
 
 // LookAtMoves does once what HoldMoves has stopped.
 func (b *Broker) LookAtMoves(ctx context.Context) {
-	newShepherd(b.reassignment, &incarnation{Run: b.reassignment.service.Current()}).look(ctx)
+	newShepherd(b.reassignment, b.reassignment.loop.service.Current()).look(ctx)
 }
 
 func (b *Broker) loop(name string) *loop {
-	all := []*loop{b.registrar.loop, b.placement.loop, b.reassignment.loop, b.scaler.loop, b.leaders.loop, b.disks.loop}
+	all := b.lifecycle.stopOrder
 	return all[slices.IndexFunc(all, func(l *loop) bool { return l.name == name })]
 }
 
@@ -32,9 +32,9 @@ func (b *Broker) loop(name string) *loop {
 func (b *Broker) Hold(name string) (resume func()) {
 	l := b.loop(name)
 	l.stop()
-	_ = b.under.system.Root.StopFuture(b.under.system.NewLocalPID("broker/" + name)).Wait()
+	_ = b.env.under.system.Root.StopFuture(b.env.under.system.NewLocalPID("broker/" + name)).Wait()
 	return func() {
-		if err := l.start(b.nodeEnv); err != nil {
+		if err := l.start(b.env); err != nil {
 			panic(err)
 		}
 	}
@@ -60,15 +60,15 @@ func (b *Broker) InterruptedPass() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	b.placement.last = nil
-	_ = b.placement.become(ctx, b.image(), false)
+	_ = b.placement.become(ctx, b.Catalog.image(), false)
 }
 
 // PanicAfterCoordinatorStart makes the held reconciler panic once, when it has just
 // started a group coordinator.
 func (b *Broker) PanicAfterCoordinatorStart() {
-	b.groups.start = func(index int32, log partition.Ref) (group.Ref, error) {
-		b.groups.start = b.startGroups
-		_, _ = b.startGroups(index, log)
+	b.Coordination.groups.start = func(index int32, log partition.Ref) (group.Ref, error) {
+		b.Coordination.groups.start = b.Coordination.startGroups
+		_, _ = b.Coordination.startGroups(index, log)
 		panic("in the middle of a pass")
 	}
 }
@@ -78,12 +78,12 @@ func (b *Broker) Tree() *supervise.Tree { return b.env.Tree }
 
 // HoldMetadata keeps the node from reading what is new in the metadata, until resume.
 func (b *Broker) HoldMetadata() (resume func()) {
-	b.gate.Lock()
-	return sync.OnceFunc(b.gate.Unlock)
+	b.lifecycle.gate.Lock()
+	return sync.OnceFunc(b.lifecycle.gate.Unlock)
 }
 
 // Metadata is the node's replica of the partition that holds the metadata.
-func (b *Broker) Metadata() partition.Ref { return *b.metadata.Load() }
+func (b *Broker) Metadata() partition.Ref { return *b.Catalog.metadata.Load() }
 
 // Known is for how long a node has known of the partitions of a topic.
 func Known() func(*controller.Topic) time.Duration {
@@ -93,5 +93,5 @@ func Known() func(*controller.Topic) time.Duration {
 
 // AppendAt forwards an append to another node.
 func (b *Broker) AppendAt(node int32, a partition.Append) {
-	b.appendAt(node, 0, partition.ID{Topic: "orders"}, a)
+	b.appender.appendAt(node, 0, partition.ID{Topic: "orders"}, a)
 }

@@ -77,7 +77,7 @@ func TestWhatASinkFeedsToAnotherNodeIsThereOnce(t *testing.T) {
 	id := partition.ID{Topic: "orders"}
 	leader := func() (node int32) {
 		eventually(t, "a leader", func() (ok bool) {
-			node, _, ok = c.Nodes[1].Leader(id)
+			node, _, ok = c.Nodes[1].Leaders.Leader(id)
 			return ok
 		})
 		return node
@@ -100,7 +100,7 @@ func TestWhatASinkFeedsToAnotherNodeIsThereOnce(t *testing.T) {
 	<-moved
 	c.Net.Heal()
 	f.feed(from, 310)
-	ref, err := c.Nodes[leader()].Partition(id)
+	ref, err := c.Nodes[leader()].Catalog.Partition(id)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -26,9 +27,9 @@ func (r *registrar) foundersOf(ctx context.Context) ([]int32, error) {
 	founders := r.env.Founders
 	var err error
 	switch {
-	case r.copyWaits && r.anew(): // a repair has lost the metadata of a cluster that exists
+	case r.copyWaits && r.env.anew(): // a repair has lost the metadata of a cluster that exists
 		founders, err = r.join(ctx)
-	case r.env.Others && slices.Equal(founders, []int32{r.env.Settings.Node}) && r.anew():
+	case r.env.Others && slices.Equal(founders, []int32{r.env.Settings.Node}) && r.env.anew():
 		founders, err = r.foundOnce(ctx, founders)
 	case len(founders) > 0:
 	case r.env.Exchange == nil:
@@ -50,10 +51,10 @@ func (e *nodeEnv) anew() bool { return !e.logs()[partition.LogName(metadataTopic
 
 // couldFoundAgain reports whether the cluster exists, while a majority of its founders may be empty.
 func (e *nodeEnv) couldFoundAgain(founders []int32) bool {
-	if e.env.Founded == nil {
+	if e.Founded == nil {
 		return false
 	}
-	members := e.env.Founded()
+	members := e.Founded()
 	empty := slices.DeleteFunc(slices.Clone(founders), func(node int32) bool { return slices.Contains(members, node) })
 	return len(members) > 0 && 2*len(empty) > len(founders)
 }
@@ -67,12 +68,12 @@ const foundWait = 2 * time.Second
 func (r *registrar) foundOnce(ctx context.Context, founders []int32) ([]int32, error) {
 	look, cancel := context.WithTimeout(ctx, foundWait)
 	defer cancel()
-	joined, err := controller.AskToJoin(look, r.under.system, controllerPath, r.leaders.peers, r.broker())
+	joined, err := controller.AskToJoin(look, r.env.under.system, controllerPath, r.leaders.peers, r.broker())
 	switch {
 	case err == nil:
 		r.env.Log.Warn("this node bootstrapped the cluster with another data directory; joining the existing cluster", "founders", joined.Founders)
 		return r.joined(joined)
-	case look.Err() == nil, errors.Is(err, controller.ErrNotController), r.couldFoundAgain(founders): // it has begun, but does not take this node in yet
+	case look.Err() == nil, errors.Is(err, controller.ErrNotController), r.env.couldFoundAgain(founders): // it has begun, but does not take this node in yet
 		r.env.Log.Warn("this node bootstrapped the cluster with another data directory, and is waiting to rejoin. If the other nodes cannot elect a controller, start it with that directory, or see sluice cluster recover", "err", err)
 		return r.join(ctx)
 	}
@@ -94,7 +95,7 @@ const controllerPath = "broker/controller"
 func (r *registrar) join(ctx context.Context) ([]int32, error) {
 	for {
 		asked, cancel := context.WithTimeout(ctx, joinMax)
-		joined, err := controller.AskToJoin(asked, r.under.system, controllerPath, r.leaders.peers, r.broker())
+		joined, err := controller.AskToJoin(asked, r.env.under.system, controllerPath, r.leaders.peers, r.broker())
 		cancel()
 		if r.env.Unled != nil {
 			r.env.Unled(errors.Is(err, controller.ErrNotController))
@@ -126,7 +127,7 @@ const knockAfter = 3 * time.Second
 //
 // The controller says only once that a store is stale, so a restart of the actor must not
 // abandon the request.
-func (r *registrar) register(in *incarnation) (stale bool, err error) {
+func (r *registrar) register(in *service.Run) (stale bool, err error) {
 	ctx, cancel := context.WithCancel(in.Life)
 	defer cancel()
 	in.Start(func() {
@@ -135,14 +136,14 @@ func (r *registrar) register(in *incarnation) (stale bool, err error) {
 		case <-ctx.Done():
 			return
 		}
-		if node, _ := r.metadata.Load().Leader(); node != 0 || r.env.Exchange == nil {
+		if node, _ := r.catalog.metadata.Load().Leader(); node != 0 || r.env.Exchange == nil {
 			return
 		}
-		if _, err := controller.AskToJoin(ctx, r.under.system, controllerPath, r.companions, r.broker()); err != nil && ctx.Err() == nil {
+		if _, err := controller.AskToJoin(ctx, r.env.under.system, controllerPath, r.companions, r.broker()); err != nil && ctx.Err() == nil {
 			r.env.Log.Warn("cannot join the cluster; retrying", "err", err)
 		}
 	})
-	return r.Controller().RegisterBroker(ctx, r.broker())
+	return r.catalog.Controller().RegisterBroker(ctx, r.broker())
 }
 
 // companions are the other nodes of this node's cluster that can be reached. Before

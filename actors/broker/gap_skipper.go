@@ -7,6 +7,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/offsetgap"
 )
 
@@ -19,25 +20,27 @@ const (
 
 // gapSkipper moves the committed offsets that stand at an offset gap past it, in the groups that this
 // node coordinates. Kafka's tools subtract offsets, and would show the gap as lag until a record
-// after it is committed. It does no more than a consumer that fetched now.
+// after it is committed. It does no more than a consumer that fetched now, and keeps no state.
 type gapSkipper struct {
-	*loop
-	*lagReader
+	loop      *loop
+	env       *nodeEnv
+	catalog   *Catalog
+	lagReader *LagReader
 }
 
 // run is an incarnation of broker/gap-skipper.
-func (s *gapSkipper) run(in *incarnation) {
+func (s *gapSkipper) run(in *service.Run) {
 	var commits commitCache
-	for wait := skipPauseMin; s.proceed(in.ctx); {
+	for wait := skipPauseMin; s.loop.proceed(in.Ctx); {
 		began := time.Now()
-		s.pass(in.ctx, &commits)
-		pause(in.ctx, min(skipPauseMin+pausePerPass*time.Since(began), peerMax))
+		s.pass(in.Ctx, &commits)
+		pause(in.Ctx, min(skipPauseMin+pausePerPass*time.Since(began), peerMax))
 		select {
-		case <-s.wake:
+		case <-s.loop.wake:
 			wait = skipPauseMin
 		case <-time.After(wait):
 			wait = min(2*wait, skipPauseMax)
-		case <-in.ctx.Done():
+		case <-in.Ctx.Done():
 		}
 	}
 }
@@ -48,7 +51,7 @@ func (s *gapSkipper) pass(ctx context.Context, commits *commitCache) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*peerMax)
 	defer cancel()
-	image := s.image()
+	image := s.catalog.image()
 	groups := commits.read(ctx, s.lagReader, image)
 	gaps := s.gapsAhead(ctx, groups)
 	skips := map[group.Ref][]group.GapSkip{}
@@ -61,7 +64,7 @@ func (s *gapSkipper) pass(ctx context.Context, commits *commitCache) {
 		}
 	}
 	// A leader may know of a restore before this node does. Any change brings another pass.
-	if len(skips) == 0 || s.Controller().CatchUp(ctx) != nil || s.image() != image {
+	if len(skips) == 0 || s.catalog.Controller().CatchUp(ctx) != nil || s.catalog.image() != image {
 		return
 	}
 	for coordinator, list := range skips {
@@ -92,7 +95,7 @@ func (s *gapSkipper) gapsAhead(ctx context.Context, groups []groupCommits) map[p
 		q.GapsFrom = append(q.GapsFrom, offset)
 	}
 	all := map[partition.ID]offsetgap.List{}
-	for i, gaps := range s.ends(ctx, q).Gaps {
+	for i, gaps := range s.lagReader.ends(ctx, q).Gaps {
 		if len(gaps) > 0 {
 			all[q.IDs[i]] = gaps
 		}

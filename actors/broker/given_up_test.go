@@ -60,10 +60,10 @@ func TestWhatIsLeftOfALogMovesToANodeThatJoins(t *testing.T) {
 			}
 			eventually(t, "the partition has moved", func() bool {
 				topic, ok := two.Controller().Image().Topic("orders")
-				leader, _, led := two.Leader(id)
+				leader, _, led := two.Leaders.Leader(id)
 				return ok && topic.Partitions[0].Target == nil && led && leader == 2
 			})
-			ref, err := two.Partition(id)
+			ref, err := two.Catalog.Partition(id)
 			if err != nil {
 				t.Fatal(err)
 			}

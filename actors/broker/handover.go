@@ -22,17 +22,16 @@ const drainMax = 3 * time.Second
 // takeOverMax is how long a node that leads nothing more stays for its successors.
 const takeOverMax = time.Second
 
-// handover gives this node's leaderships and agents to others before it stops.
+// handover gives this node's leaderships and agents to others before it stops. It has no state.
 type handover struct {
-	*catalog
-	leaders      *leaders
+	env          *nodeEnv
+	catalog      *Catalog
+	leaders      *Leaders
 	balancer     *balancer
 	reassignWake bell
 }
 
-// HandOver has other nodes lead what this one leads, and returns when they do, or
-// ctx ends; left is what this node leads then. It gets nothing new from then on, also
-// where it leads nothing now.
+// HandOver implements Broker.HandOver.
 func (h *handover) HandOver(ctx context.Context) (left int, err error) {
 	err = h.depart(ctx)
 	if left = h.leadsWithOthers(); err != nil {
@@ -69,8 +68,8 @@ func (h *handover) HandOver(ctx context.Context) (left int, err error) {
 // successorAwaited says whether there is a partition of this node of which nobody has said
 // that they lead it, though another node could.
 func (h *handover) successorAwaited() (awaited bool) {
-	image := h.image()
-	h.replicas(func(r partition.Ref) {
+	image := h.catalog.image()
+	h.catalog.replicas(func(r partition.Ref) {
 		if _, _, inSync, _ := h.leaders.Leadership(r.ID()); inSync == nil {
 			voters, _ := r.Members()
 			awaited = awaited || slices.ContainsFunc(voters, func(n uint64) bool { return h.leaders.stays(image, int32(n)) })
@@ -79,23 +78,15 @@ func (h *handover) successorAwaited() (awaited bool) {
 	return awaited
 }
 
-// HasSuccessor reports whether another node could take work over from this one.
-func (h *handover) HasSuccessor() bool {
-	image := h.image()
-	return slices.ContainsFunc(image.Brokers, func(b controller.Broker) bool {
-		return b.Node != h.Node() && (b.Live() || image.MayBeFallback(b)) && h.leaders.reachable(b.Node)
-	})
-}
-
 // depart has the metadata say that the node is draining, until it registers again. Where
 // nobody could take over, or the node was removed, there is nothing to say.
 func (h *handover) depart(ctx context.Context) error {
-	if !h.HasSuccessor() {
+	if !h.leaders.HasSuccessor() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, drainMax)
 	defer cancel()
-	err := h.Controller().Drain(ctx, controller.Drain{Node: h.Node()})
+	err := h.catalog.Controller().Drain(ctx, controller.Drain{Node: h.env.Node()})
 	if errors.Is(err, kerr.BrokerIDNotRegistered) {
 		return nil
 	}
@@ -104,7 +95,7 @@ func (h *handover) depart(ctx context.Context) error {
 
 // leadsWithOthers counts the partitions that this node leads and another could.
 func (h *handover) leadsWithOthers() (n int) {
-	h.replicas(func(r partition.Ref) {
+	h.catalog.replicas(func(r partition.Ref) {
 		if r.Leading() && h.balancer.heir(r) != 0 {
 			n++
 		}
@@ -112,19 +103,18 @@ func (h *handover) leadsWithOthers() (n int) {
 	return n
 }
 
-// Release has other nodes run those agents of this one that do not run here any more;
-// runs says which do.
+// Release implements Broker.Release.
 func (h *handover) Release(ctx context.Context, runs func(agent string) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, drainMax)
 	defer cancel()
 	if err := h.depart(ctx); err != nil {
 		return err
 	}
-	for _, a := range h.image().Assignments() {
-		if a.Waits != h.Node() || runs(a.Agent) {
+	for _, a := range h.catalog.image().Assignments() {
+		if a.Waits != h.env.Node() || runs(a.Agent) {
 			continue
 		}
-		err := h.Controller().AgentReleased(ctx, controller.AgentReleased{Topology: a.Topology, Agent: a.Agent, Instance: a.Instance, Node: h.Node()})
+		err := h.catalog.Controller().AgentReleased(ctx, controller.AgentReleased{Topology: a.Topology, Agent: a.Agent, Instance: a.Instance, Node: h.env.Node()})
 		if err != nil {
 			return err
 		}

@@ -24,11 +24,13 @@ import (
 //   - No node has a complete log. The partition stays offline until an operator accepts that.
 
 // heldLogs are the logs that this node holds back. The reconciler acts on them, and
-// broker/salvage decides.
+// broker/salvage decides. mu guards the fields below it, and is not held during I/O. Logs are
+// added only by the review, once in each run of the node.
 type heldLogs struct {
-	*loop
-	*catalog
-	leaders       *leaders
+	loop          *loop
+	env           *nodeEnv
+	catalog       *Catalog
+	leaders       *Leaders
 	placementWake bell
 
 	mu       sync.Mutex
@@ -142,9 +144,9 @@ func (h *heldLogs) review(image *controller.Image, state copyState) error {
 			at, p := place{t.ID, int32(n)}, &t.Partitions[n]
 			log := logs[at.logName()]
 			// Replicas that are all empty elect nobody. With consent, a partition goes on from the tier.
-			emptied := state&(asIs|copied) == asIs && (t.Tiered() || inStore(image, t.ID)) && h.belongs(p) && (log == nil || log.LastEntry().Index == 0)
+			emptied := state&(asIs|copied) == asIs && (t.Tiered() || inStore(image, t.ID)) && h.env.belongs(p) && (log == nil || log.LastEntry().Index == 0)
 			// An only replica needs none, although it was ordered to move while its node was away.
-			me, _ := image.Broker(h.Node())
+			me, _ := image.Broker(h.env.Node())
 			stranded := log == nil && me.Since > p.Created && p.Target != nil && slices.Equal(p.Replicas, []int32{me.Node})
 			emptied = emptied || stranded && inStore(image, t.ID)
 			if h.env.Exchange == nil || log != nil && state&copied == 0 && !emptied {
@@ -172,13 +174,13 @@ func (h *heldLogs) review(image *controller.Image, state copyState) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.logs, h.takeovers, h.reviewed = held, takeovers, true
-	h.nudge()
+	h.loop.nudge()
 	return nil
 }
 
 // inspect reports whether log, which may be nil, is held, and the target of its takeover.
 func (h *heldLogs) inspect(at place, p *controller.Partition, log *persistence.Log, emptied bool) (hold bool, to []int32, err error) {
-	store, self := h.env.Store, h.Node()
+	store, self := h.env.Store, h.env.Node()
 	onlyHere := slices.Equal(p.Nodes(), []int32{self})
 	if log == nil || emptied {
 		// The only replica was lost with a disk. An empty one knows only the first voters.
@@ -203,7 +205,7 @@ func (h *heldLogs) inspect(at place, p *controller.Partition, log *persistence.L
 		}
 		return has.Restored, to, err
 	}
-	if h.belongs(p) && !onlyHere && slices.Equal(has.Voters, []uint64{uint64(self)}) {
+	if h.env.belongs(p) && !onlyHere && slices.Equal(has.Voters, []uint64{uint64(self)}) {
 		return true, nil, store.Do(replica.MarkRestored(log)) // it would acknowledge alone
 	}
 	foreign := func(voter uint64) bool { return !slices.Contains(p.Nodes(), int32(voter)) }
@@ -212,12 +214,12 @@ func (h *heldLogs) inspect(at place, p *controller.Partition, log *persistence.L
 
 // carryOut acts on a verdict, and reports whether the log is not held any more.
 func (h *heldLogs) carryOut(image *controller.Image, at place, v verdict, log *persistence.Log) (released bool, err error) {
-	store, self := h.env.Store, h.Node()
+	store, self := h.env.Store, h.env.Node()
 	id, p := at.in(image)
 	switch {
 	case log == nil:
 		return true, nil
-	case p == nil, v != takeOver && !h.belongs(p):
+	case p == nil, v != takeOver && !h.env.belongs(p):
 		return true, store.DeleteLog(log.Name())
 	case v == takeOver:
 		return slices.Equal(wanted(p), []int32{self}), h.beginTakeover(image, at, p, log)
@@ -243,11 +245,11 @@ func (h *heldLogs) beginTakeover(image *controller.Image, at place, p *controlle
 	}
 	var others []uint64
 	for _, member := range image.Brokers {
-		if member.Node != h.Node() {
+		if member.Node != h.env.Node() {
 			others = append(others, uint64(member.Node))
 		}
 	}
-	w, err := replica.TakeOver(log, uint64(h.Node()), others)
+	w, err := replica.TakeOver(log, uint64(h.env.Node()), others)
 	if err != nil {
 		return err
 	}
@@ -259,7 +261,7 @@ func (h *heldLogs) beginTakeover(image *controller.Image, at place, p *controlle
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.takeovers[at] = wanted(p)
-	h.nudge()
+	h.loop.nudge()
 	return nil
 }
 
@@ -274,9 +276,9 @@ func wanted(p *controller.Partition) []int32 {
 // heldListMax is how many partitions HeldPartitions names.
 const heldListMax = 20
 
-// HeldPartitions says of each replica that is held back after a restore what it waits for.
+// HeldPartitions implements Broker.HeldPartitions.
 func (h *heldLogs) HeldPartitions() (list []string) {
-	image := h.image()
+	image := h.catalog.image()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for at, log := range h.logs {

@@ -25,8 +25,10 @@ type isolation struct {
 	cancel context.CancelCauseFunc
 }
 
-func newIsolation(l *leaders) *isolation {
-	i := &isolation{cutOff: func() bool { return l.control.Load() != nil && l.cutOff(l.image()) && l.ControllerNode() < 0 }}
+func newIsolation(l *Leaders) *isolation {
+	i := &isolation{cutOff: func() bool {
+		return l.catalog.control.Load() != nil && l.cutOff(l.catalog.image()) && l.ControllerNode() < 0
+	}}
 	i.ctx, i.cancel = context.WithCancelCause(context.Background())
 	return i
 }
@@ -48,9 +50,7 @@ func (i *isolation) reset() {
 	i.checks = 0
 }
 
-// WhileConnected returns a context that ends once this node is isolated from its cluster.
-func (b *Broker) WhileConnected() context.Context {
-	i := b.isolation
+func (i *isolation) whileConnected() context.Context {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.checks > 0 && !i.cutOff() {
@@ -58,6 +58,3 @@ func (b *Broker) WhileConnected() context.Context {
 	}
 	return i.ctx
 }
-
-// Isolated reports whether this node has been without the controller and most other nodes for a second or two.
-func (b *Broker) Isolated() bool { return b.WhileConnected().Err() != nil }

@@ -9,15 +9,18 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// registrar has the cluster know of this node.
+// registrar has the cluster know of this node. mu guards the fields below it.
+// known never exceeds version, and the loop registers the node until they are equal.
 type registrar struct {
-	*loop
-	*catalog
-	leaders       *leaders
+	loop          *loop
+	env           *nodeEnv
+	catalog       *Catalog
+	leaders       *Leaders
 	placementWake bell
 	copyWaits     bool // see guardCopiedMetadata
 	branch        brancher
@@ -75,17 +78,17 @@ var registerBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 2 * time.
 
 // keepRegistered is an incarnation of broker/registration: it registers the node, and
 // again with each change.
-func (r *registrar) keepRegistered(in *incarnation) {
-	ctx := in.ctx
+func (r *registrar) keepRegistered(in *service.Run) {
+	ctx := in.Ctx
 	if r.registered() {
 		r.announceRegistered() // the last incarnation may not have got to it
 	}
 	failures, warned := 0, false
-	for r.proceed(ctx) {
+	for r.loop.proceed(ctx) {
 		version, pending := r.pending()
 		if !pending {
 			select {
-			case <-r.wake:
+			case <-r.loop.wake:
 			case <-ctx.Done():
 			}
 			continue
@@ -118,7 +121,7 @@ func (r *registrar) keepRegistered(in *incarnation) {
 func (r *registrar) announceRegistered() {
 	r.told.wake()
 	r.placementWake.ring() // partitions wait for it
-	r.remember(r.image().Founders)
+	r.remember(r.catalog.image().Founders)
 }
 
 // registered says whether the cluster knows of this run of the node.
@@ -136,7 +139,7 @@ func (r *registrar) outdated() {
 	r.version++
 	r.since, r.old = r.version, time.Now()
 	r.mu.Unlock()
-	r.wake.ring()
+	r.loop.wake.ring()
 }
 
 // outdatedAt is since when the store is known to be an old copy; zero: it is none.
@@ -146,7 +149,8 @@ func (r *registrar) outdatedAt() time.Time {
 	return r.old
 }
 
-func (r *registrar) await(ctx context.Context) error {
+// AwaitCluster implements Broker.AwaitCluster.
+func (r *registrar) AwaitCluster(ctx context.Context) error {
 	want, _ := r.pending()
 	if err := r.told.until(ctx, func() bool {
 		r.mu.Lock()
@@ -158,24 +162,15 @@ func (r *registrar) await(ctx context.Context) error {
 	return nil
 }
 
-// Register tells the cluster how clients reach this node, and returns when it
-// knows. Where ctx ends before that, the broker goes on trying.
-func (r *registrar) Register(ctx context.Context, host string, port int32) error {
-	return r.RegisterListeners(ctx, host, port, "")
-}
-
-// RegisterListeners is Register with further listeners; see controller.Broker.
+// RegisterListeners implements Broker.RegisterListeners.
 func (r *registrar) RegisterListeners(ctx context.Context, host string, port int32, listeners string) error {
 	r.mu.Lock()
 	r.endpoints = Endpoints{host, port, listeners}
 	r.version++
 	r.mu.Unlock()
-	r.nudge()
-	return r.await(ctx)
+	r.loop.nudge()
+	return r.AwaitCluster(ctx)
 }
-
-// AwaitCluster returns when the cluster knows of this node, in this run of it.
-func (r *registrar) AwaitCluster(ctx context.Context) error { return r.await(ctx) }
 
 // current says whether image has this run of the node. An earlier one may lack topics
 // whose records are here: what a node has last heard is not always on its disk. One that
@@ -192,6 +187,6 @@ func (r *registrar) only(id partition.ID) bool {
 	if r.stale.Load() && !r.registered() && !r.untold() {
 		return false
 	}
-	_, p := r.described(id)
-	return r.alone(id) && p != nil && len(p.Target) == 0
+	_, p := r.catalog.described(id)
+	return r.catalog.alone(id) && p != nil && len(p.Target) == 0
 }

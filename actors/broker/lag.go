@@ -22,17 +22,18 @@ type Lag struct {
 	Since int64
 }
 
-// lagReader finds out where partitions end, and how far groups are behind.
-type lagReader struct {
-	*catalog
-	leaders      *leaders
-	coordination *coordination
+// LagReader finds out where partitions end, and how far groups are behind. It has no state.
+type LagReader struct {
+	env          *nodeEnv
+	catalog      *Catalog
+	leaders      *Leaders
+	coordination *Coordination
 }
 
 // Lags are those of the groups that this node coordinates, in all partitions of
 // which they have an offset, ordered by group and partition. What
 // cannot be found out now is left out. It blocks.
-func (lr *lagReader) Lags(ctx context.Context) (lags []Lag) {
+func (lr *LagReader) Lags(ctx context.Context) (lags []Lag) {
 	var ids []partition.ID
 	var from, done []int64
 	for _, ref := range lr.coordination.Groups() {
@@ -68,13 +69,13 @@ func (lr *lagReader) Lags(ctx context.Context) (lags []Lag) {
 
 // Ends are the high watermarks of partitions, whichever nodes lead them; -1 where
 // that cannot be found out now. It blocks.
-func (lr *lagReader) Ends(ctx context.Context, ids []partition.ID) []record.Offset {
+func (lr *LagReader) Ends(ctx context.Context, ids []partition.ID) []record.Offset {
 	return lr.ends(ctx, Ends{IDs: ids}).offsets()
 }
 
 // ShareLags returns the lag in each partition of a share group that starts at from[i], and is done
 // with done[i] offsets after that; -1 where it is unknown. It blocks.
-func (lr *lagReader) ShareLags(ctx context.Context, ids []partition.ID, from, done []int64) []int64 {
+func (lr *LagReader) ShareLags(ctx context.Context, ids []partition.ID, from, done []int64) []int64 {
 	at := lr.ends(ctx, Ends{IDs: ids, GapsFrom: from})
 	lags := slices.Repeat([]int64{-1}, len(ids))
 	for i, end := range at.Offsets {
@@ -93,7 +94,7 @@ const onlyIfFinal = math.MaxInt64 - 1
 const onlyFinalGaps = math.MaxInt64 - 2
 
 // finalEnds is Ends with -1 for each partition that may yet acknowledge a record.
-func (lr *lagReader) finalEnds(ctx context.Context, ids []partition.ID) []record.Offset {
+func (lr *LagReader) finalEnds(ctx context.Context, ids []partition.ID) []record.Offset {
 	return lr.ends(ctx, Ends{IDs: ids, From: slices.Repeat([]int64{onlyIfFinal}, len(ids))}).offsets()
 }
 
@@ -113,7 +114,7 @@ const (
 )
 
 // ends divides q among the nodes that lead the partitions. All lists of the answer are as long as q.IDs.
-func (lr *lagReader) ends(ctx context.Context, q Ends) EndsAt {
+func (lr *LagReader) ends(ctx context.Context, q Ends) EndsAt {
 	n := len(q.IDs)
 	out := EndsAt{slices.Repeat([]int64{-1}, n), slices.Repeat([]int64{-1}, n), make([]offsetgap.List, n)}
 	places := map[int32][]int{}
@@ -163,21 +164,21 @@ func (m EndsAt) fill(places []int, part EndsAt) bool {
 	return true
 }
 
-func (lr *lagReader) endsOn(ctx context.Context, node int32, q Ends) EndsAt {
+func (lr *LagReader) endsOn(ctx context.Context, node int32, q Ends) EndsAt {
 	if node == lr.env.Settings.Node {
 		return lr.endsFor(ctx, q)
 	}
-	m, _ := askPeer[EndsAt](ctx, lr.nodeEnv, node, q)
+	m, _ := askPeer[EndsAt](ctx, lr.env, node, q)
 	return m
 }
 
 // endsFor may wait for the disk. What it has not found out when ctx ends is -1.
-func (lr *lagReader) endsFor(ctx context.Context, m Ends) EndsAt {
+func (lr *LagReader) endsFor(ctx context.Context, m Ends) EndsAt {
 	at := EndsAt{make([]int64, len(m.IDs)), make([]int64, len(m.IDs)), make([]offsetgap.List, len(m.GapsFrom))}
 	deadline := time.Now().Add(tierGapsTimeout)
 	for i, id := range m.IDs {
 		at.Offsets[i], at.Times[i] = -1, -1
-		ref, err := lr.here(id, -1)
+		ref, err := lr.catalog.here(id, -1)
 		if err != nil || ctx.Err() != nil {
 			continue
 		}

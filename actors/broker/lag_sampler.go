@@ -60,11 +60,11 @@ type position struct {
 // Sample returns the lag of each group, in no order. It leaves out a group that has a partition
 // without a reachable leader, because a partial sum would look like progress. It blocks.
 func (s *LagSampler) Sample(ctx context.Context, b *Broker) []GroupLag {
-	image := b.Controller().Image()
+	image := b.Catalog.Controller().Image()
 	if s.samples++; image != s.commits.image || s.samples%lagRefresh == 0 { // a topic may have been recreated
 		s.commits, s.times = commitCache{}, nil
 	}
-	groups := s.commits.read(ctx, b.lagReader, image)
+	groups := s.commits.read(ctx, b.LagReader, image)
 
 	var all Ends
 	asked := map[position]int{}
@@ -79,7 +79,7 @@ func (s *LagSampler) Sample(ctx context.Context, b *Broker) []GroupLag {
 			all.IDs, all.From, all.GapsFrom = append(all.IDs, q.id), append(all.From, q.offset), append(all.GapsFrom, p.offset)
 		}
 	}
-	ends := b.ends(ctx, all)
+	ends := b.LagReader.ends(ctx, all)
 
 	lags := make([]GroupLag, 0, len(groups))
 	times := make(map[position]int64, len(s.times))
@@ -119,13 +119,13 @@ func (s *LagSampler) query(p position) position {
 }
 
 // read returns the groups of the coordinators that lead on this node.
-func (s *commitCache) read(ctx context.Context, lr *lagReader, image *controller.Image) (all []groupCommits) {
+func (s *commitCache) read(ctx context.Context, lr *LagReader, image *controller.Image) (all []groupCommits) {
 	if image != s.image {
 		*s = commitCache{image: image}
 	}
 	commits := map[int32]coordinatorCommits{}
 	for _, ref := range lr.coordination.Groups() {
-		log, err := lr.Partition(partition.ID{Topic: groupTopic, Index: ref.Index()})
+		log, err := lr.catalog.Partition(partition.ID{Topic: groupTopic, Index: ref.Index()})
 		if err != nil || !log.Leading() {
 			continue
 		}
@@ -167,6 +167,6 @@ func (s *commitCache) fetch(ctx context.Context, ref group.Ref) (groups []groupC
 
 // TimesAt returns the timestamp, in ms since the epoch, of the first batch at or after from[i]
 // in each partition; -1 where there is none or no leader answers. It blocks.
-func (lr *lagReader) TimesAt(ctx context.Context, ids []partition.ID, from []int64) []int64 {
+func (lr *LagReader) TimesAt(ctx context.Context, ids []partition.ID, from []int64) []int64 {
 	return lr.ends(ctx, Ends{IDs: ids, From: from, GapsFrom: from}).Times
 }

@@ -25,7 +25,7 @@ func TestLagSamplerFollowsAppendsAndCommits(t *testing.T) {
 		}
 		eventually(t, "the group commits", func() bool {
 			done := make(chan kmsg.Response, 1)
-			node.Coordinate("billing", req, func(r kmsg.Response) { done <- r })
+			node.Coordination.Coordinate("billing", req, func(r kmsg.Response) { done <- r })
 			resp, ok := (<-done).(*kmsg.OffsetCommitResponse)
 			return ok && len(resp.Topics) == 1 && resp.Topics[0].Partitions[0].ErrorCode == 0
 		})
@@ -34,7 +34,7 @@ func TestLagSamplerFollowsAppendsAndCommits(t *testing.T) {
 	write := func(index int32, offset int64) int64 {
 		id := partition.ID{Topic: "orders", Index: index}
 		appendTo(t, node, id, "x")
-		at := node.TimesAt(within(t), []partition.ID{id}, []int64{offset})[0]
+		at := node.LagReader.TimesAt(within(t), []partition.ID{id}, []int64{offset})[0]
 		eventually(t, "the clock moves on", func() bool { return time.Now().UnixMilli() > at })
 		return at
 	}

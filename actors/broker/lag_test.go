@@ -34,13 +34,13 @@ func TestHowFarAGroupIsBehind(t *testing.T) {
 	commit.Topics = append(commit.Topics, topic)
 	eventually(t, "the group commits", func() bool {
 		done := make(chan kmsg.Response, 1)
-		c.Nodes[1].Coordinate("billing", commit, func(r kmsg.Response) { done <- r })
+		c.Nodes[1].Coordination.Coordinate("billing", commit, func(r kmsg.Response) { done <- r })
 		resp := (<-done).(*kmsg.OffsetCommitResponse)
 		return len(resp.Topics) == 1 && resp.Topics[0].Partitions[0].ErrorCode == 0
 	})
 	said := 0
 	for n, is := range c.Nodes {
-		lags := is.Lags(within(t))
+		lags := is.LagReader.Lags(within(t))
 		if len(lags) == 0 {
 			continue // another one coordinates the group
 		}

@@ -8,18 +8,21 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/service"
 )
 
-// leaders is who leads which partition, as far as it is known on this node. Those
+// Leaders is who leads which partition, as far as it is known on this node. Those
 // who lead say so themselves: a partition of this node through partition.Env, one
 // of another node through the news of its broker. The newest epoch wins, so it
-// does not matter which of two such sayings comes first.
-type leaders struct {
-	*loop
-	*catalog
-	run   uint64    // of this broker, from start to end
-	news  broadcast // of whatever AwaitTopics waits for
-	wakes []bell    // of the loops that look at what this node leads
+// does not matter which of two such sayings comes first. It also knows which nodes
+// can be reached. mu guards the fields below it, and is not held while a message is sent.
+type Leaders struct {
+	loop    *loop
+	env     *nodeEnv
+	catalog *Catalog
+	run     uint64    // of this broker, from start to end
+	news    broadcast // of whatever AwaitTopics waits for
+	wakes   []bell    // of the loops that look at what this node leads
 
 	mu    sync.RWMutex
 	known map[place]leading
@@ -57,18 +60,18 @@ type heard struct {
 }
 
 // announce is an incarnation of broker/leader-updates: it tells the others what changes.
-func (l *leaders) announce(in *incarnation) {
+func (l *Leaders) announce(in *service.Run) {
 	// The last incarnation may have recorded news as told without sending it.
 	for _, node := range l.peers() {
 		l.tellAll(node)
 	}
-	l.replicas(l.touch)
-	l.every(in.ctx, time.Minute, l.tell)
+	l.catalog.replicas(l.touch)
+	l.loop.every(in.Ctx, time.Minute, l.tell)
 }
 
 // touch has the others told of a replica here, if it leads and there is news. It is for
 // partition.Env.
-func (l *leaders) touch(r partition.Ref) {
+func (l *Leaders) touch(r partition.Ref) {
 	if l.env.Exchange == nil {
 		return
 	}
@@ -78,12 +81,12 @@ func (l *leaders) touch(r partition.Ref) {
 	}
 	l.changed[place{r.TopicID(), r.ID().Index}] = r
 	l.mu.Unlock()
-	l.nudge()
+	l.loop.nudge()
 }
 
 // note takes note of a leadership, unless a newer one is known. Of one epoch
 // nothing can be said after who leads it but that nobody does.
-func (l *leaders) note(at place, is leading) (news bool) {
+func (l *Leaders) note(at place, is leading) (news bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	was, known := l.known[at]
@@ -102,7 +105,7 @@ func (l *leaders) note(at place, is leading) (news bool) {
 }
 
 // leads is for partition.Env: a partition of this node has another leader.
-func (l *leaders) leads(r partition.Ref, leader uint64, epoch int32) {
+func (l *Leaders) leads(r partition.Ref, leader uint64, epoch int32) {
 	l.note(place{r.TopicID(), r.ID().Index}, leading{node: int32(leader), epoch: epoch})
 	l.led()
 	l.touch(r)
@@ -110,7 +113,7 @@ func (l *leaders) leads(r partition.Ref, leader uint64, epoch int32) {
 
 // of is the leadership of a partition; false: none is known. A leader that is not
 // reachable is none.
-func (l *leaders) of(at place) (leading, bool) {
+func (l *Leaders) of(at place) (leading, bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	is, ok := l.known[at]
@@ -123,20 +126,20 @@ func (l *leaders) of(at place) (leading, bool) {
 	return is, true
 }
 
-func (l *leaders) up(node int32) bool {
+func (l *Leaders) up(node int32) bool {
 	h := l.nodes[node]
 	return h != nil && h.up
 }
 
 // reachable says whether another node can be reached.
-func (l *leaders) reachable(node int32) bool {
+func (l *Leaders) reachable(node int32) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.up(node)
 }
 
 // forget forgets partitions that are not in the metadata any more.
-func (l *leaders) forget(image *controller.Image) {
+func (l *Leaders) forget(image *controller.Image) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for at := range l.known {
@@ -149,7 +152,7 @@ func (l *leaders) forget(image *controller.Image) {
 func same(a, b Lead) bool { return a.Epoch == b.Epoch && slices.Equal(a.InSync, b.InSync) }
 
 // tell tells the others what they do not know yet.
-func (l *leaders) tell() {
+func (l *Leaders) tell() {
 	self := l.env.Settings.Node
 	l.mu.Lock()
 	changed := l.changed
@@ -180,12 +183,12 @@ func (l *leaders) tell() {
 		l.note(place{lead.Topic, lead.Index}, leading{self, lead.Epoch, lead.InSync})
 	}
 	for _, node := range l.peers() {
-		l.tellPeer(node, m)
+		l.env.tellPeer(node, m)
 	}
 }
 
 // peers are the other nodes that can be reached.
-func (l *leaders) peers() (nodes []int32) {
+func (l *Leaders) peers() (nodes []int32) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	for node, h := range l.nodes {
@@ -197,18 +200,18 @@ func (l *leaders) peers() (nodes []int32) {
 }
 
 // tellAll tells one node all.
-func (l *leaders) tellAll(node int32) {
+func (l *Leaders) tellAll(node int32) {
 	l.mu.Lock()
 	m := LeaderNews{Node: l.env.Settings.Node, Run: l.run, Version: l.version, All: true}
 	for _, lead := range l.told {
 		m.Leads = append(m.Leads, lead)
 	}
 	l.mu.Unlock()
-	l.tellPeer(node, m)
+	l.env.tellPeer(node, m)
 }
 
 // heardFrom is the entry of a node, which it adds if need be. The lock is held.
-func (l *leaders) heardFrom(node int32) *heard {
+func (l *Leaders) heardFrom(node int32) *heard {
 	if l.nodes[node] == nil {
 		l.nodes[node] = &heard{}
 	}
@@ -217,7 +220,7 @@ func (l *leaders) heardFrom(node int32) *heard {
 
 // hear takes note of what another node tells. Where news was missed it is asked
 // for all.
-func (l *leaders) hear(m LeaderNews) {
+func (l *Leaders) hear(m LeaderNews) {
 	l.mu.Lock()
 	h := l.heardFrom(m.Node)
 	missed := !m.All && (h.run != m.Run || m.Version > h.version+1)
@@ -240,12 +243,12 @@ func (l *leaders) hear(m LeaderNews) {
 		l.news.wake()
 	}
 	if missed {
-		l.tellPeer(m.Node, WantNews{l.env.Settings.Node})
+		l.env.tellPeer(m.Node, WantNews{l.env.Settings.Node})
 	}
 }
 
 // peer takes note that another node can be reached, or cannot.
-func (l *leaders) peer(node int32, up bool) {
+func (l *Leaders) peer(node int32, up bool) {
 	l.mu.Lock()
 	h := l.heardFrom(node)
 	h.up, h.met = up, true
@@ -256,12 +259,12 @@ func (l *leaders) peer(node int32, up bool) {
 	l.mu.Unlock()
 	if up {
 		l.tellAll(node)
-		l.tellPeer(node, WantNews{l.env.Settings.Node})
+		l.env.tellPeer(node, WantNews{l.env.Settings.Node})
 		for other := range again {
-			l.tellPeer(other, WantNews{l.env.Settings.Node})
+			l.env.tellPeer(other, WantNews{l.env.Settings.Node})
 		}
 	}
-	if c := l.control.Load(); c != nil {
+	if c := l.catalog.control.Load(); c != nil {
 		c.Peer(node, up)
 	}
 	l.news.wake()
@@ -269,7 +272,7 @@ func (l *leaders) peer(node int32, up bool) {
 
 // doubt takes back that a node is in sync: it may come back with less than it had.
 // It returns who had said so. The lock is held.
-func (l *leaders) doubt(node int32) map[int32]bool {
+func (l *Leaders) doubt(node int32) map[int32]bool {
 	said := map[int32]bool{}
 	for at, is := range l.known {
 		if i := slices.Index(is.inSync, node); i >= 0 && is.node != node && is.node != l.env.Settings.Node {
@@ -282,7 +285,7 @@ func (l *leaders) doubt(node int32) map[int32]bool {
 }
 
 // led says that a partition of this node has another leader.
-func (l *leaders) led() {
+func (l *Leaders) led() {
 	l.news.wake()
 	for _, w := range l.wakes {
 		w.ring()
@@ -291,20 +294,20 @@ func (l *leaders) led() {
 
 // Leader is the node that leads a partition, and the epoch that it leads with;
 // not ok: nobody is known to, and the epoch is the last that was known.
-func (l *leaders) Leader(id partition.ID) (node, epoch int32, ok bool) {
+func (l *Leaders) Leader(id partition.ID) (node, epoch int32, ok bool) {
 	node, epoch, _, ok = l.Leadership(id)
 	return node, epoch, ok
 }
 
 // Leadership is Leader with the replicas that have what is committed.
-func (l *leaders) Leadership(id partition.ID) (node, epoch int32, inSync []int32, ok bool) {
-	if ref, err := l.replica(id); err == nil && ref.Leading() {
+func (l *Leaders) Leadership(id partition.ID) (node, epoch int32, inSync []int32, ok bool) {
+	if ref, err := l.catalog.replica(id); err == nil && ref.Leading() {
 		for _, n := range ref.InSync() {
 			inSync = append(inSync, int32(n))
 		}
 		return l.env.Settings.Node, ref.LeaderEpoch(), inSync, true
 	}
-	at, known := l.place(id)
+	at, known := l.catalog.place(id)
 	if !known {
 		return -1, -1, nil, false
 	}
@@ -316,18 +319,18 @@ func (l *leaders) Leadership(id partition.ID) (node, epoch int32, inSync []int32
 }
 
 // ControllerNode is the node that changes the metadata, -1 while there is none.
-func (l *leaders) ControllerNode() int32 {
+func (l *Leaders) ControllerNode() int32 {
 	node, _, _ := l.Leader(metadataID)
 	return node
 }
 
 // Nearest is the replica in a rack that a reader in it is better served by than by
 // this node, which leads; -1: none.
-func (l *leaders) Nearest(ref partition.Ref, rack string) int32 {
+func (l *Leaders) Nearest(ref partition.Ref, rack string) int32 {
 	if l.env.Settings.Rack == rack {
 		return -1
 	}
-	image := l.image()
+	image := l.catalog.image()
 	var near []int32
 	for _, n := range ref.InSync() {
 		if at, ok := image.Broker(int32(n)); ok && at.Rack == rack && at.Host != "" && l.Reachable(image, at.Node) {

@@ -15,18 +15,12 @@ type loop struct {
 	wake    bell // outlives incarnations, so that no wake-up is lost
 }
 
-// incarnation is one run of a loop, from a start or restart to the next.
-type incarnation struct {
-	*service.Run
-	ctx context.Context // ends with the incarnation
-}
-
-func newLoop(name string, run func(*incarnation)) *loop {
-	return &loop{service.New(name, func(r *service.Run) { run(&incarnation{r, r.Ctx}) }), name, newBell()}
+func newLoop(name string, run func(*service.Run)) *loop {
+	return &loop{service.New(name, run), name, newBell()}
 }
 
 // start spawns the loop's actor under the broker.
-func (l *loop) start(e *nodeEnv) error { return l.service.Start(e.env.Tree, e.under) }
+func (l *loop) start(e *nodeEnv) error { return l.service.Start(e.Tree, e.under) }
 
 // stop cancels the loop and waits for its goroutines. The actor stops with the broker's.
 func (l *loop) stop() { l.service.Stop() }
@@ -95,7 +89,7 @@ func parallel(tasks []func()) {
 }
 
 // goFor runs a short task in a goroutine. If it panics, the actor at path fails.
-func (e *nodeEnv) goFor(path string, fn func()) { task.Go(e.env.Tree.Owner(path), fn) }
+func (e *nodeEnv) goFor(path string, fn func()) { task.Go(e.Tree.Owner(path), fn) }
 
 // answerLater calls done with the result of ask, which runs in a goroutine of the peer
 // actor; or with failed, if ask panics.

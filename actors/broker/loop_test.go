@@ -91,7 +91,7 @@ func TestTheReconcilerFinishesAnInterruptedPass(t *testing.T) {
 	announce(t, n.Broker, newTopic("a", 2), newTopic("b", 2))
 	n.InterruptedPass()
 	resume()
-	if err := n.AwaitTopics(within(t), "a", "b"); err != nil {
+	if err := n.Progress.AwaitTopics(within(t), "a", "b"); err != nil {
 		t.Fatal(err)
 	}
 	write(t, n, "a", 1, "x")
@@ -107,13 +107,13 @@ func TestTheReconcilerFinishesAPassThatPanicked(t *testing.T) {
 	old, _ := n.Controller().Image().Topic("old")
 	resume := n.Hold("metadata-reconciler")
 	remove(t, n, "old")
-	_, _ = n.Group("g") // creates the offsets topic
-	eventually(t, "the offsets topic exists", n.HasGroups)
+	_, _ = n.Coordination.Group("g") // creates the offsets topic
+	eventually(t, "the offsets topic exists", n.Coordination.HasGroups)
 	n.PanicAfterCoordinatorStart()
 	resume()
 
 	awaitRestarts(t, n.Broker, "metadata-reconciler", 1)
-	eventually(t, "both coordinators run", func() bool { return len(n.Groups()) == 2 })
+	eventually(t, "both coordinators run", func() bool { return len(n.Coordination.Groups()) == 2 })
 	gone(t, n, old.ID)
 	if part, err := n.tree.Get("broker/partition/old-0"); err == nil {
 		t.Errorf("the deleted partition is %s", part.State)
@@ -178,7 +178,7 @@ func TestAClusterFinishesItsWorkThoughItsLoopsFail(t *testing.T) {
 	failAll()
 	appendTo(t, c.Nodes[1], id, "before")
 
-	leader, _, _ := c.Nodes[1].Leader(id)
+	leader, _, _ := c.Nodes[1].Leaders.Leader(id)
 	to := max(leader, 1)%3 + 1
 	send(t, c, id.Topic, to)
 	registered := make(chan error, 1)
@@ -189,7 +189,7 @@ func TestAClusterFinishesItsWorkThoughItsLoopsFail(t *testing.T) {
 	for _, n := range c.Nodes { // the third node learns the leader only from its updates
 		appendTo(t, n, id, "after")
 	}
-	ref, _ := c.Nodes[to].Partition(id)
+	ref, _ := c.Nodes[to].Catalog.Partition(id)
 	if got := texts(ref); got != "before after" {
 		t.Errorf("the partition has %q, want both records", got)
 	}

@@ -24,10 +24,10 @@ func (pl *placement) recoverTopics(ctx context.Context, image *controller.Image)
 		switch t, known := image.TopicByID(id); {
 		case !known:
 			keep := map[string]*string{"retention.ms": new("-1"), "retention.bytes": new("-1"), "cleanup.policy": new("delete")}
-			results, err = pl.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: name, ID: id, Partitions: partitions, Factor: 1, Configs: keep, Restored: true}}, false)
+			results, err = pl.catalog.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: name, ID: id, Partitions: partitions, Factor: 1, Configs: keep, Restored: true}}, false)
 		case len(t.Partitions) < int(partitions):
 			name = t.Name
-			results, err = pl.Controller().CreatePartitions(ctx, []controller.MorePartitions{{Name: name, Count: partitions}}, false)
+			results, err = pl.catalog.Controller().CreatePartitions(ctx, []controller.MorePartitions{{Name: name, Count: partitions}}, false)
 		default:
 			continue
 		}

@@ -13,7 +13,7 @@ import (
 // send has the first partition of a topic go to nodes; to none: back to where it was.
 func send(t *testing.T, c *brokertest.Cluster, topic string, nodes ...int32) {
 	t.Helper()
-	results, err := c.Nodes[max(1, c.Nodes[1].ControllerNode())].Controller().MoveReplicas(within(t), []controller.Placement{{Topic: topic, Replicas: nodes}})
+	results, err := c.Nodes[max(1, c.Nodes[1].Leaders.ControllerNode())].Controller().MoveReplicas(within(t), []controller.Placement{{Topic: topic, Replicas: nodes}})
 	if err != nil || results[0].Err != nil {
 		t.Fatal(err, results)
 	}
@@ -25,7 +25,7 @@ func arrives(t *testing.T, c *brokertest.Cluster, topic string, nodes ...int32) 
 	for n, is := range c.Nodes {
 		eventually(t, "the move is settled", func() bool {
 			known, _ := is.Controller().Image().Topic(topic)
-			_, err := is.Partition(partition.ID{Topic: topic})
+			_, err := is.Catalog.Partition(partition.ID{Topic: topic})
 			return slices.Equal(known.Partitions[0].Nodes(), nodes) &&
 				known.Partitions[0].Target == nil && (err == nil) == slices.Contains(nodes, n)
 		})
@@ -50,7 +50,7 @@ func TestAMoveThatIsGivenUpHalfWayLosesNothing(t *testing.T) {
 			resume := c.Nodes[3].HoldMoves()
 			send(t, c, id.Topic, 3)
 			eventually(t, "the new node leads", func() bool {
-				ref, err := c.Nodes[3].Partition(id)
+				ref, err := c.Nodes[3].Catalog.Partition(id)
 				return err == nil && ref.Leading()
 			})
 			send(t, c, id.Topic, way.instead...)
@@ -60,7 +60,7 @@ func TestAMoveThatIsGivenUpHalfWayLosesNothing(t *testing.T) {
 
 			arrives(t, c, id.Topic, way.end)
 			appendTo(t, c.Nodes[1], id, "after")
-			ref, _ := c.Nodes[way.end].Partition(id)
+			ref, _ := c.Nodes[way.end].Catalog.Partition(id)
 			if got := texts(ref); got != "before between after" {
 				t.Errorf("the partition has %q, want all three records", got)
 			}
@@ -79,7 +79,7 @@ func TestANewLeaderThatIsBehindDoesNotResumeACancelledMove(t *testing.T) {
 	c := brokertest.StartCluster(t, "", "", "")
 	id := partition.ID{Topic: "orders"}
 	makeTopic(t, c, id.Topic, 1)
-	first := c.Nodes[c.Nodes[1].ControllerNode()]
+	first := c.Nodes[c.Nodes[1].Leaders.ControllerNode()]
 	behind := c.Nodes[first.Node()%3+1]
 	for _, nodes := range [][]int32{{first.Node()}, {first.Node(), behind.Node()}} {
 		send(t, c, id.Topic, nodes...)
@@ -94,8 +94,8 @@ func TestANewLeaderThatIsBehindDoesNotResumeACancelledMove(t *testing.T) {
 	resume()
 	eventually(t, "the move is taken back", func() bool { return !moving(first, id.Topic) })
 
-	old, _ := first.Partition(id)
-	ref, _ := behind.Partition(id)
+	old, _ := first.Catalog.Partition(id)
+	ref, _ := behind.Catalog.Partition(id)
 	eventually(t, "the node that is behind leads", func() bool {
 		old.Transfer(uint64(behind.Node()), func(error) {})
 		return ref.Leading()
@@ -123,14 +123,14 @@ func TestADrainDoesNotWaitForAPreferredReplicaThatIsBehind(t *testing.T) {
 	}
 	var first int32
 	eventually(t, "a node leads", func() (ok bool) {
-		first, _, ok = asked.Leader(id)
+		first, _, ok = asked.Leaders.Leader(id)
 		return ok
 	})
 	if err := asked.Controller().Drain(within(t), controller.Drain{Node: first}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "another node leads", func() bool {
-		next, _, ok := asked.Leader(id)
+		next, _, ok := asked.Leaders.Leader(id)
 		return ok && next != first
 	})
 }

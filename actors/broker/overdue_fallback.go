@@ -35,8 +35,8 @@ func (o *overdueFallback) step(state controller.State, needed func() bool, now t
 }
 
 func (r *reassignment) endOverdueDrain(ctx context.Context) {
-	image := r.image()
-	me, _ := image.Broker(r.Node())
+	image := r.catalog.image()
+	me, _ := image.Broker(r.env.Node())
 	if me.Incarnation != r.env.Incarnation {
 		return // the image is from before this start
 	}
@@ -46,7 +46,7 @@ func (r *reassignment) endOverdueDrain(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
-	if r.Controller().Drain(ctx, controller.Drain{Node: me.Node, Off: true}) == nil { // else the next round tries again
+	if r.catalog.Controller().Drain(ctx, controller.Drain{Node: me.Node, Off: true}) == nil { // else the next round tries again
 		r.env.Log.Warn("ended this node's drain: it has restarted, and another drain has nowhere else to go")
 	}
 }

@@ -22,34 +22,34 @@ import (
 // have heard its store was, and the metadata says it, too, a little coarser.
 
 // identify has the exchange tell others of this node's store, and remember theirs.
-func (b *Broker) identify() {
-	if b.env.Exchange == nil {
+func (lc *lifecycle) identify() {
+	if lc.env.Exchange == nil {
 		return
 	}
-	store := b.env.Store
+	store := lc.env.Store
 	id := replica.Identity{
-		Sequence: store.Sequence, Opened: store.OpenedAt(), Settled: b.registrar.registered, First: replica.GroupOf(metadataTopicID, 0),
-		Heard: b.heard, Remember: b.unmet.remember, Told: b.unmet.told,
-		Outdated: func(uint64, uint64) { b.outdated() },
+		Sequence: store.Sequence, Opened: store.OpenedAt(), Settled: lc.registrar.registered, First: replica.GroupOf(metadataTopicID, 0),
+		Heard: lc.env.heard, Remember: lc.unmet.remember, Told: lc.unmet.told,
+		Outdated: func(uint64, uint64) { lc.outdated() },
 	}
 	if _, err := hex.Decode(id.Store[:], []byte(store.ID())); err != nil {
-		b.env.Log.Error("invalid store id; a stale copy of the data directory cannot be detected", "id", store.ID(), "err", err)
+		lc.env.Log.Error("invalid store id; a stale copy of the data directory cannot be detected", "id", store.ID(), "err", err)
 		return
 	}
-	b.env.Exchange.Identify(id)
+	lc.env.Exchange.Identify(id)
 }
 
 // outdated takes note that the store is an old copy. If the node was the only one to
 // decide about the metadata by then, it has gone on alone with it: all that runs by that
 // starts anew, and waits for the others.
-func (b *Broker) outdated() {
-	b.registrar.outdated()
-	b.unmet.meetAll()
-	b.goFor("broker", func() {
-		b.starting.Lock()
-		defer b.starting.Unlock()
-		if b.decidedAlone {
-			b.under.system.Root.Send(b.under.broker, supervise.Restart{})
+func (lc *lifecycle) outdated() {
+	lc.registrar.outdated()
+	lc.unmet.meetAll()
+	lc.env.goFor("broker", func() {
+		lc.starting.Lock()
+		defer lc.starting.Unlock()
+		if lc.decidedAlone {
+			lc.env.under.system.Root.Send(lc.env.under.broker, supervise.Restart{})
 		}
 	})
 }
@@ -61,7 +61,7 @@ const untoldAfter = aloneAfter + 5*time.Second
 // forsaken says that this node's store is an old copy, and that nobody leads the metadata
 // who could tell it what they are.
 func (r *registrar) forsaken() bool {
-	metadata, since := r.metadata.Load(), r.outdatedAt()
+	metadata, since := r.catalog.metadata.Load(), r.outdatedAt()
 	if metadata == nil || since.IsZero() || time.Since(since) < untoldAfter {
 		return false
 	}
@@ -75,7 +75,7 @@ func (r *registrar) untold() bool {
 	if !r.forsaken() {
 		return false
 	}
-	s := r.metadata.Load().Status()
+	s := r.catalog.metadata.Load().Status()
 	return len(s.Learners) > 0 && slices.Equal(s.Voters, raftIDs([]int32{r.env.Settings.Node}))
 }
 
@@ -83,7 +83,7 @@ func (r *registrar) untold() bool {
 func (r *registrar) electors(voters []uint64) (here, away []string) {
 	for _, id := range voters {
 		node := int32(id)
-		is, _ := r.image().Broker(node)
+		is, _ := r.catalog.image().Broker(node)
 		switch name := cmp.Or(is.Name, "node "+strconv.Itoa(int(node))); { // an old copy may lack the name
 		case node == r.env.Settings.Node:
 		case r.leaders.reachable(node):
@@ -95,11 +95,9 @@ func (r *registrar) electors(voters []uint64) (here, away []string) {
 	return here, away
 }
 
-// Obstacle says what an operator has to do where this node has heard of nobody who leads
-// the metadata for a while; "" where it could lead them itself, or who could is not here.
-// To give a node up is advice for where nobody else has a vote.
+// Obstacle implements Broker.Obstacle.
 func (r *registrar) Obstacle() string {
-	metadata := r.metadata.Load()
+	metadata := r.catalog.metadata.Load()
 	if metadata == nil {
 		return ""
 	}
@@ -129,13 +127,13 @@ func (r *registrar) keepNewer(voters []uint64) string {
 	}
 	var older, newer []string
 	for _, id := range slices.Sorted(slices.Values(voters)) {
-		is, _ := r.image().Broker(int32(id))
+		is, _ := r.catalog.image().Broker(int32(id))
 		name := strconv.FormatUint(id, 10)
 		if strings.HasSuffix(is.Name, name) { // --lost reads the number in a name
 			name = is.Name
 		}
-		self := int32(id) == r.Node()
-		if self && r.metadata.Load().Status().Unclean || !self && r.env.Exchange.Behind(id) {
+		self := int32(id) == r.env.Node()
+		if self && r.catalog.metadata.Load().Status().Unclean || !self && r.env.Exchange.Behind(id) {
 			older = append(older, name)
 		} else {
 			newer = append(newer, name)
@@ -154,7 +152,7 @@ func heardKey(node uint64) []byte {
 
 // heard is what was heard of another node's store.
 func (e *nodeEnv) heard(node uint64) (h replica.Heard) {
-	v, _, err := e.env.Store.Get(heardKey(node))
+	v, _, err := e.Store.Get(heardKey(node))
 	if err != nil {
 		return h
 	}
@@ -173,9 +171,9 @@ func (e *nodeEnv) rememberHeard(node uint64, h replica.Heard) {
 	for _, n := range []uint64{h.Store, h.Sequence, h.Session} {
 		v = binary.BigEndian.AppendUint64(v, n)
 	}
-	e.env.Store.Submit(&persistence.Write{Sets: []persistence.KV{{Key: heardKey(node), Value: v}}, Done: func(err error) {
+	e.Store.Submit(&persistence.Write{Sets: []persistence.KV{{Key: heardKey(node), Value: v}}, Done: func(err error) {
 		if err != nil {
-			e.env.Log.Debug("cannot record a peer's store sequence", "node", node, "err", err)
+			e.Log.Debug("cannot record a peer's store sequence", "node", node, "err", err)
 		}
 	}})
 }

@@ -3,14 +3,12 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/ask"
-	"github.com/sluicehq/sluice/actors/supervise"
 )
 
 const (
@@ -22,15 +20,6 @@ const (
 	// than a coordinator lets a transaction wait for the one before.
 	askAgain = 1200 * time.Millisecond
 )
-
-// startPeer starts what answers other nodes.
-func (b *Broker) startPeer() error {
-	props := b.env.Tree.Props("peer", supervise.Default, func() actor.Actor { return &Peer{b} })
-	if _, err := b.under.SpawnNamed(props, "peer"); err != nil {
-		return fmt.Errorf("start broker/peer: %w", err)
-	}
-	return nil
-}
 
 const peerPath = "broker/peer"
 

@@ -17,60 +17,60 @@ import (
 	"github.com/sluicehq/sluice/actors/broker/internal/throttle"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/logcleaner"
 )
 
 // placement makes the replicas and coordinators on this node those of the metadata. One
 // goroutine does it, one image after another; images that come while it works are passed
-// over for the newest.
+// over for the newest. So it has no lock. It deletes a log only when no replica runs on it.
 type placement struct {
-	*loop
-	*catalog
+	loop         *loop
+	env          *nodeEnv
+	catalog      *Catalog
 	registrar    *registrar
 	recovery     *recovery
 	heldLogs     *heldLogs
-	coordination *coordination
-	progress     *progress
-	deleted      deletedLogs
+	coordination *Coordination
+	progress     *Progress
+	deleted      *DeletedLogs
 	// These are handed to the partitions.
-	leaders    *leaders
+	leaders    *Leaders
 	disks      *diskMonitor
 	throttle   *throttle.Throttle
 	cleaners   *logcleaner.Pool
 	configSync *configSync
 
 	// The state of one incarnation.
-	in     *incarnation
+	in     *service.Run
 	last   *controller.Image // applied by the last full pass; nil before the first
 	starts startPacer
-
-	uncleanElections atomic.Int64
 }
 
 // retryAfter is after what time a partition is tried again that did not start.
 const retryAfter = time.Second
 
 // reconcile is an incarnation of broker/metadata-reconciler.
-func (pl *placement) reconcile(in *incarnation) {
+func (pl *placement) reconcile(in *service.Run) {
 	pl.in, pl.last, pl.starts = in, nil, startPacer{}
-	ctx := in.ctx
+	ctx := in.Ctx
 	var newest atomic.Pointer[controller.Image]
-	defer pl.Controller().Watch(func(i *controller.Image) {
+	defer pl.catalog.Controller().Watch(func(i *controller.Image) {
 		newest.Store(i)
-		pl.nudge()
+		pl.loop.nudge()
 	})()
 	again := time.NewTimer(0) // the first look, also when nothing has changed
 	defer again.Stop()
 	first, started := true, time.Now()
 	for {
 		select {
-		case <-pl.wake:
+		case <-pl.loop.wake:
 		case <-again.C:
 		case <-ctx.Done():
 			return
 		}
-		if !pl.proceed(ctx) {
+		if !pl.loop.proceed(ctx) {
 			return
 		}
 		image := newest.Load()
@@ -82,7 +82,7 @@ func (pl *placement) reconcile(in *incarnation) {
 		err := pl.recovery.adoptRestored(image)
 		if err == nil && pl.recovery.repaired.Load() {
 			err = pl.recoverTopics(ctx, image)
-			image = pl.image()
+			image = pl.catalog.image()
 		}
 		if err == nil {
 			err = pl.recovery.recreatePartitionLogs(image)
@@ -133,12 +133,12 @@ func (pl *placement) holdBack(image *controller.Image, since time.Time) time.Dur
 // sweep also deletes the logs of topics that were deleted while the node was
 // down.
 func (pl *placement) become(ctx context.Context, image *controller.Image, sweep bool) error {
-	old := *pl.topics.Load()
+	old := *pl.catalog.topics.Load()
 	next := make(map[string]*running, len(old))
 	var failed error
 	var gone, leaving []partition.Ref
 	same := pl.last != nil && image.SameDefaults(pl.last)
-	logs := sync.OnceValue(pl.logs)
+	logs := sync.OnceValue(pl.env.logs)
 	for _, t := range image.Topics() {
 		was := old[t.Name]
 		if was != nil && was.topic.ID != t.ID {
@@ -158,14 +158,14 @@ func (pl *placement) become(ctx context.Context, image *controller.Image, sweep 
 			gone = append(gone, was.refs...)
 		}
 	}
-	pl.topics.Store(&next)
+	pl.catalog.topics.Store(&next)
 	pl.last = image
 	pl.progress.configured.Store(int64(image.Epoch))
 	failed = cmp.Or(failed, pl.coordination.groups.follow(ctx, image), pl.coordination.txns.follow(ctx, image))
 	failed = cmp.Or(failed, pl.end(ctx, gone), pl.leave(ctx, leaving))
 	if len(gone)+len(leaving) > 0 || sweep {
 		pl.leaders.forget(image)
-		pl.pruneStats(image)
+		pl.catalog.pruneStats(image)
 	}
 	if sweep {
 		pl.sweep(ctx, image)
@@ -183,13 +183,13 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 	if was != nil && was.topic == t && was.whole && sameDefaults && was.mirror == mirror.Version {
 		return was, nil, nil
 	}
-	values := pl.configs(image, t)
+	values := pl.env.configs(image, t)
 	config, err := partition.ParseConfig(values)
 	if err != nil { // the controller has checked them
 		return was, nil, fmt.Errorf("configs of topic %s: %w", t.Name, err)
 	}
 	asMirror(&config, mirror)
-	is = &running{topic: t, whole: true, mirror: mirror.Version, refs: make([]partition.Ref, len(t.Partitions)), configs: values, stats: pl.stats.Topic(t.ID)}
+	is = &running{topic: t, whole: true, mirror: mirror.Version, refs: make([]partition.Ref, len(t.Partitions)), configs: values, stats: pl.catalog.stats.Topic(t.ID)}
 	if was != nil {
 		copy(is.refs, was.refs)
 		for n, r := range is.refs {
@@ -204,7 +204,7 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 		}
 	}
 	for n := range is.refs {
-		belongs := pl.belongs(&t.Partitions[n])
+		belongs := pl.env.belongs(&t.Partitions[n])
 		switch runs := is.refs[n] != (partition.Ref{}); {
 		case runs && !belongs:
 			left = append(left, is.refs[n])
@@ -212,7 +212,7 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 			continue
 		case runs || !belongs:
 			continue
-		case pl.heldLogs.blocks(place{t.ID, int32(n)}, &t.Partitions[n], logs), !pl.registrar.current(image) && !pl.alone(partition.ID{Topic: t.Name, Index: int32(n)}):
+		case pl.heldLogs.blocks(place{t.ID, int32(n)}, &t.Partitions[n], logs), !pl.registrar.current(image) && !pl.catalog.alone(partition.ID{Topic: t.Name, Index: int32(n)}):
 			is.whole = false // see holdBack
 			continue
 		}
@@ -229,7 +229,7 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 }
 
 func (pl *placement) startPartition(image *controller.Image, t *controller.Topic, index int32, config partition.Config, logs func() map[string]bool) (partition.Ref, error) {
-	if err := pl.deleted.release(pl.env.Store, partition.LogName(t.ID, index)); err != nil { // a link reuses ids
+	if err := pl.deleted.release(partition.LogName(t.ID, index)); err != nil { // a link reuses ids
 		return partition.Ref{}, err
 	}
 	p := &t.Partitions[index]
@@ -239,7 +239,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 		Exchange: pl.env.Exchange, Founders: raftIDs(p.Founders), Leads: pl.leaders.leads, ISRChanged: pl.leaders.touch,
 		Disks: pl.disks, Throttle: pl.throttle, Cleaners: pl.cleaners, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
 		Tier: pl.env.Tier, Restored: restoredHead(image, t, index),
-		Stats: pl.stats.Topic(t.ID), ElectedUnclean: func() { pl.uncleanElections.Add(1) },
+		Stats: pl.catalog.stats.Topic(t.ID), ElectedUnclean: func() { pl.catalog.uncleanElections.Add(1) },
 	}
 	// What this node has promised in another directory is lost with that one, and
 	// what it promised before the partition moved away with the log. Two that came
@@ -249,19 +249,19 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 	lateFounder := p.FirstMove && slices.Contains(p.Founders, me.Node)
 	lost := pl.env.Exchange != nil && (me.Since > p.Created || p.Moved && !lateFounder) && !logs()[partition.LogName(t.ID, index)]
 	env.Unclean = lost || pl.registrar.stale.Load() && pl.registrar.had(image, pl.env.Settings.Node, pl.env.Incarnation, p.Created)
-	env.InStore = func() bool { return inStore(pl.image(), env.TopicID) }
+	env.InStore = func() bool { return inStore(pl.catalog.image(), env.TopicID) }
 	if lost && pl.registrar.only(env.ID) && !env.InStore() {
 		pl.env.Log.Error("the only replica of the partition was lost with this node's data directory; it starts empty", "partition", env.ID)
 	}
 	env.Only = func() bool { return pl.registrar.only(env.ID) }
 	id := env.ID
 	env.Assigned = func() []uint64 {
-		if _, p := pl.described(id); p != nil {
+		if _, p := pl.catalog.described(id); p != nil {
 			return raftIDs(p.Nodes())
 		}
 		return nil
 	}
-	return partition.Start(pl.under, env)
+	return partition.Start(pl.env.under, env)
 }
 
 // end stops partitions whose topic is deleted. Their logs are deleted behind its
@@ -270,7 +270,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 func (pl *placement) end(ctx context.Context, refs []partition.Ref) error {
 	refs = slices.DeleteFunc(refs, func(r partition.Ref) bool { return r == partition.Ref{} })
 	for _, r := range refs {
-		pl.under.system.Root.Stop(r.PID())
+		pl.env.under.system.Root.Stop(r.PID())
 	}
 	var names []string
 	for _, r := range refs {
@@ -290,7 +290,7 @@ func (pl *placement) end(ctx context.Context, refs []partition.Ref) error {
 func (pl *placement) leave(ctx context.Context, refs []partition.Ref) error {
 	refs = slices.DeleteFunc(refs, func(r partition.Ref) bool { return r == partition.Ref{} })
 	for _, r := range refs {
-		pl.under.system.Root.Stop(r.PID())
+		pl.env.under.system.Root.Stop(r.PID())
 	}
 	for _, r := range refs {
 		if err := pl.env.Tree.AwaitGone(ctx, r.PID().Id); err != nil {
@@ -307,7 +307,7 @@ func (pl *placement) leave(ctx context.Context, refs []partition.Ref) error {
 // next start does.
 func (pl *placement) deleteLogs(ctx context.Context, names []string) {
 	if pl.env.Tier != nil {
-		names = pl.deleted.keep(pl.env.Store, pl.image(), names)
+		names = pl.deleted.keep(pl.catalog.image(), names)
 	}
 	for _, name := range names {
 		if ctx.Err() != nil {
@@ -326,7 +326,7 @@ func (pl *placement) sweep(ctx context.Context, image *controller.Image) {
 	known := map[string]bool{partition.LogName(metadataTopicID, 0): true}
 	for _, t := range image.Topics() {
 		for n := range t.Partitions {
-			known[partition.LogName(t.ID, int32(n))] = pl.belongs(&t.Partitions[n]) || pl.heldLogs.holds(place{t.ID, int32(n)})
+			known[partition.LogName(t.ID, int32(n))] = pl.env.belongs(&t.Partitions[n]) || pl.heldLogs.holds(place{t.ID, int32(n)})
 		}
 	}
 	var names, left []string
@@ -358,7 +358,7 @@ func (pl *placement) stopOrphans(ctx context.Context) error {
 			return err
 		}
 		for _, pid := range orphans {
-			pl.under.system.Root.Stop(pid)
+			pl.env.under.system.Root.Stop(pid)
 		}
 		for _, pid := range orphans {
 			if err := pl.env.Tree.AwaitGone(ctx, pid.Id); err != nil {
@@ -371,12 +371,12 @@ func (pl *placement) stopOrphans(ctx context.Context) error {
 func (pl *placement) orphans(ctx context.Context) ([]*actor.PID, error) {
 	ctx, cancel := context.WithTimeout(ctx, spawnMax)
 	defer cancel()
-	all, err := ask.For[children](ctx, pl.under.system, pl.under.broker, listChildren{})
+	all, err := ask.For[children](ctx, pl.env.under.system, pl.env.under.broker, listChildren{})
 	if err != nil {
 		return nil, fmt.Errorf("list the broker's actors: %w", err)
 	}
 	published := map[string]bool{}
-	pl.replicas(func(ref partition.Ref) { published[ref.PID().Id] = true })
+	pl.catalog.replicas(func(ref partition.Ref) { published[ref.PID().Id] = true })
 	for _, pid := range slices.Concat(pl.coordination.groups.pids(), pl.coordination.txns.pids()) {
 		published[pid.Id] = true
 	}

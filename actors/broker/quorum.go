@@ -13,17 +13,17 @@ import (
 
 // Quorum is who decides about the metadata, and how far everyone is who has it:
 // whoever leads it is asked. It blocks.
-func (l *leaders) Quorum(ctx context.Context) (QuorumIs, error) {
+func (l *Leaders) Quorum(ctx context.Context) (QuorumIs, error) {
 	node, _, ok := l.Leader(metadataID)
 	if !ok {
 		return QuorumIs{}, fmt.Errorf("%s: %w: no leader is known", metadataID, partition.ErrNotLeader)
 	}
-	q, err := askNode(ctx, l.nodeEnv, node, Quorum{}, l.quorumFor)
+	q, err := askNode(ctx, l.env, node, Quorum{}, l.quorumFor)
 	return q, cmp.Or(err, q.Failure.error())
 }
 
-func (l *leaders) quorumFor(done func(QuorumIs)) {
-	metadata := l.metadata.Load()
+func (l *Leaders) quorumFor(done func(QuorumIs)) {
+	metadata := l.catalog.metadata.Load()
 	if metadata == nil {
 		done(QuorumIs{Failure: failureOf(fmt.Errorf("%s: %w: the node is starting", metadataID, partition.ErrNotLeader))})
 		return

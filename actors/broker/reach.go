@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"slices"
+
 	"github.com/sluicehq/sluice/actors/controller"
 )
 
@@ -8,10 +10,10 @@ import (
 // that can be reached. Where this node cannot judge that, the metadata does: of nodes
 // that it has yet to meet, which may take a second after its start, and of all when it is
 // cut off itself. Clients that knew of no other would ask it for ever.
-func (l *leaders) Named(image *controller.Image) func(controller.Broker) bool {
+func (l *Leaders) Named(image *controller.Image) func(controller.Broker) bool {
 	cut := l.cutOff(image)
 	return func(at controller.Broker) bool {
-		if current := l.env.AddressCurrent; current != nil && at.Node != l.Node() && !current(at) {
+		if current := l.env.AddressCurrent; current != nil && at.Node != l.env.Node() && !current(at) {
 			return false
 		}
 		return l.Reachable(image, at.Node) || at.Up() && (cut || !l.met(at.Node))
@@ -19,7 +21,7 @@ func (l *leaders) Named(image *controller.Image) func(controller.Broker) bool {
 }
 
 // Reachable says whether clients can be sent to a node.
-func (l *leaders) Reachable(image *controller.Image, node int32) bool {
+func (l *Leaders) Reachable(image *controller.Image, node int32) bool {
 	if node == l.env.Settings.Node {
 		return true
 	}
@@ -29,7 +31,7 @@ func (l *leaders) Reachable(image *controller.Image, node int32) bool {
 
 // cutOff says whether this node hears of so few others that it is rather itself
 // that cannot be reached.
-func (l *leaders) cutOff(image *controller.Image) bool {
+func (l *Leaders) cutOff(image *controller.Image) bool {
 	up, heard := 0, 0
 	for _, at := range image.Brokers {
 		if !at.Up() {
@@ -44,7 +46,7 @@ func (l *leaders) cutOff(image *controller.Image) bool {
 }
 
 // met says whether another node could be reached at some time since this one runs.
-func (l *leaders) met(node int32) bool {
+func (l *Leaders) met(node int32) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	h := l.nodes[node]
@@ -53,7 +55,15 @@ func (l *leaders) met(node int32) bool {
 
 // stays says whether node is another one, which can be reached and does not leave too:
 // where all stop together nobody waits for anybody.
-func (l *leaders) stays(image *controller.Image, node int32) bool {
+func (l *Leaders) stays(image *controller.Image, node int32) bool {
 	at, known := image.Broker(node)
-	return known && at.State == controller.Alive && !at.Remove && node != l.Node() && l.reachable(node)
+	return known && at.State == controller.Alive && !at.Remove && node != l.env.Node() && l.reachable(node)
+}
+
+// HasSuccessor reports whether another node could take work over from this one.
+func (l *Leaders) HasSuccessor() bool {
+	image := l.catalog.image()
+	return slices.ContainsFunc(image.Brokers, func(b controller.Broker) bool {
+		return b.Node != l.env.Node() && (b.Live() || image.MayBeFallback(b)) && l.reachable(b.Node)
+	})
 }

@@ -15,17 +15,17 @@ func TestClientsAreToldOfANodeUntilItIsKnownToBeGone(t *testing.T) {
 	makeTopic(t, c, "orders", 1)
 	image := c.Nodes[1].Controller().Image()
 	three, _ := image.Broker(3)
-	eventually(t, "1 and 3 have met", func() bool { return c.Nodes[1].Reachable(image, 3) })
+	eventually(t, "1 and 3 have met", func() bool { return c.Nodes[1].Leaders.Reachable(image, 3) })
 	c.Stop(3)
-	eventually(t, "who has seen a node go does not name it", func() bool { return !c.Nodes[1].Named(image)(three) })
+	eventually(t, "who has seen a node go does not name it", func() bool { return !c.Nodes[1].Leaders.Named(image)(three) })
 
 	c.Stop(2)
 	c.Start(2)
-	eventually(t, "1 and 2 have met", func() bool { return c.Nodes[2].Reachable(image, 1) })
-	if !c.Nodes[2].Named(image)(three) {
+	eventually(t, "1 and 2 have met", func() bool { return c.Nodes[2].Leaders.Reachable(image, 1) })
+	if !c.Nodes[2].Leaders.Named(image)(three) {
 		t.Error("a node that is alive by the metadata is not named by one that has yet to meet it")
 	}
-	if three.State = controller.Fenced; c.Nodes[2].Named(image)(three) {
+	if three.State = controller.Fenced; c.Nodes[2].Leaders.Named(image)(three) {
 		t.Error("a node that is fenced is named by one that has never met it")
 	}
 }

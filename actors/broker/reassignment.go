@@ -10,25 +10,28 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // reassignment is the loop that moves replicas and leaders. Each incarnation is a shepherd.
 type reassignment struct {
-	*loop
-	*catalog
-	leaders  *leaders
+	loop     *loop
+	env      *nodeEnv
+	catalog  *Catalog
+	leaders  *Leaders
 	disks    *diskMonitor
 	balancer *balancer
-	fallback overdueFallback
+	fallback overdueFallback // belongs to the loop
 }
 
 // shepherd has the partitions that this node leads go where the metadata has
 // them: their replicas, and then their leadership. It looks at the metadata and at
-// the partitions, and remembers only what it has begun.
+// the partitions, and remembers only what it has begun. mu guards the maps, which the
+// partitions' callbacks change too.
 type shepherd struct {
-	*reassignment
-	in *incarnation
+	owner *reassignment
+	in    *service.Run
 
 	mu    sync.Mutex
 	ways  map[place]way
@@ -72,28 +75,28 @@ const (
 	transfersMax = 128
 )
 
-func newShepherd(r *reassignment, in *incarnation) *shepherd {
-	return &shepherd{reassignment: r, in: in, ways: map[place]way{}, since: map[place]time.Time{}, briefed: map[place]briefing{}}
+func newShepherd(r *reassignment, in *service.Run) *shepherd {
+	return &shepherd{owner: r, in: in, ways: map[place]way{}, since: map[place]time.Time{}, briefed: map[place]briefing{}}
 }
 
 // reassign is an incarnation of broker/reassignment. It takes up the moves that the
 // metadata has in progress, whoever began them.
-func (r *reassignment) reassign(in *incarnation) {
+func (r *reassignment) reassign(in *service.Run) {
 	s := newShepherd(r, in)
-	r.every(in.ctx, shepherdEvery, func() {
+	r.loop.every(in.Ctx, shepherdEvery, func() {
 		if r.env.Exchange != nil {
-			s.look(in.ctx)
-			r.endOverdueDrain(in.ctx)
+			s.look(in.Ctx)
+			r.endOverdueDrain(in.Ctx)
 		}
 	})
 }
 
 // look looks at every partition that this node leads.
 func (s *shepherd) look(ctx context.Context) {
-	image := s.image()
+	image := s.owner.catalog.image()
 	var settled []controller.Settled
 	unbriefed := map[place]int32{}
-	for _, t := range *s.topics.Load() {
+	for _, t := range *s.owner.catalog.topics.Load() {
 		now, ok := image.TopicByID(t.topic.ID)
 		if !ok {
 			continue
@@ -141,17 +144,17 @@ func (s *shepherd) knows(image *controller.Image, at place, epoch int32) bool {
 func (s *shepherd) brief(ctx context.Context, epochs map[place]int32) {
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
-	err := s.Controller().CatchUp(ctx)
+	err := s.owner.catalog.Controller().CatchUp(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.briefing.Store(false); err != nil {
-		s.env.Log.Debug("reassignment waits for this node to catch up with the metadata", "partitions", len(epochs), "err", err)
+		s.owner.env.Log.Debug("reassignment waits for this node to catch up with the metadata", "partitions", len(epochs), "err", err)
 		return // the next look tries again
 	}
 	for at, epoch := range epochs {
-		s.briefed[at] = briefing{epoch, s.image().Epoch}
+		s.briefed[at] = briefing{epoch, s.owner.catalog.image().Epoch}
 	}
-	s.nudge()
+	s.owner.loop.nudge()
 }
 
 // arrived forgets the way of a partition that is where it belongs.
@@ -225,10 +228,10 @@ func (s *shepherd) done(at place, w way, err error) {
 	if err == nil {
 		is.settled = true
 		s.ways[at] = is
-		s.nudge()
+		s.owner.loop.nudge()
 	} else {
 		if !errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrSuperseded) {
-			s.env.Log.Warn("partition reassignment failed; retrying", "to", w.nodes, "err", err)
+			s.owner.env.Log.Warn("partition reassignment failed; retrying", "to", w.nodes, "err", err)
 		}
 		delete(s.ways, at) // the next look tries again
 	}
@@ -245,11 +248,11 @@ func there(ref partition.Ref, nodes []int32) bool {
 func (s *shepherd) tell(ctx context.Context, settled []controller.Settled) {
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
-	_, err := s.Controller().ReplicasSettled(ctx, settled)
+	_, err := s.owner.catalog.Controller().ReplicasSettled(ctx, settled)
 	if err == nil {
 		return // what was refused was not wanted any more
 	}
-	s.env.Log.Debug("cannot report completed reassignments to the controller; retrying", "err", err)
+	s.owner.env.Log.Debug("cannot report completed reassignments to the controller; retrying", "err", err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, x := range settled {
@@ -263,9 +266,9 @@ func (s *shepherd) tell(ctx context.Context, settled []controller.Settled) {
 
 // prefer hands the leadership of a partition to the node that should have it.
 func (s *shepherd) prefer(image *controller.Image, at place, ref partition.Ref, p *controller.Partition) {
-	self := s.env.Settings.Node
-	want := s.balancer.wantedLeader(image, ref, p)
-	able := want != self && want > 0 && slices.Contains(ref.InSync(), uint64(want)) && s.leaders.reachable(want)
+	self := s.owner.env.Settings.Node
+	want := s.owner.balancer.wantedLeader(image, ref, p)
+	able := want != self && want > 0 && slices.Contains(ref.InSync(), uint64(want)) && s.owner.leaders.reachable(want)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !able {
@@ -278,20 +281,20 @@ func (s *shepherd) prefer(image *controller.Image, at place, ref partition.Ref, 
 		s.since[at] = since
 	}
 	me, _ := image.Broker(self)
-	if leaves := !me.Live() || s.disks.isFull(self); waits && since.After(time.Now()) || !leaves && time.Since(since) < s.rebalanceDelay() {
+	if leaves := !me.Live() || s.owner.disks.isFull(self); waits && since.After(time.Now()) || !leaves && time.Since(since) < s.owner.env.rebalanceDelay() {
 		return
 	}
 	// An upload is what frees a full disk.
-	if s.transfers.Load() >= transfersMax || s.disks.isFull(self) && !ref.Tier().Uploads().Drain() {
+	if s.transfers.Load() >= transfersMax || s.owner.disks.isFull(self) && !ref.Tier().Uploads().Drain() {
 		return
 	}
 	s.transfers.Add(1)
 	s.since[at] = time.Now().Add(transferPause) // not again at once where it does not work
 	ref.Transfer(uint64(want), func(err error) {
 		s.transfers.Add(-1)
-		s.nudge() // others may have waited
+		s.owner.loop.nudge() // others may have waited
 		if err != nil {
-			s.env.Log.Debug("leadership transfer failed", "partition", ref.ID(), "to", want, "err", err)
+			s.owner.env.Log.Debug("leadership transfer failed", "partition", ref.ID(), "to", want, "err", err)
 		}
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 // recovery prepares the logs of a store that was restored or repaired.
 type recovery struct {
-	*nodeEnv
+	env      *nodeEnv
 	restored persistence.Restored // the last restore of the store, if any
 	repaired atomic.Bool          // logs may be missing; see persistence.RepairedKey
 }
@@ -23,7 +23,7 @@ func (r *recovery) adoptRestored(image *controller.Image) error {
 	if !r.restored.Adopting {
 		return nil
 	}
-	if err := r.env.Store.AdoptLogs(r.expectedLogs(image)); err != nil {
+	if err := r.env.Store.AdoptLogs(r.env.expectedLogs(image)); err != nil {
 		return fmt.Errorf("prepare the replicas of a restored node: %w", err)
 	}
 	r.restored.Adopting = false
@@ -48,7 +48,7 @@ func (e *nodeEnv) expectedLogs(image *controller.Image) (names []string) {
 // recreateMetadataLog is called before the metadata partition starts. A sole founder is
 // left to foundOnce.
 func (r *recovery) recreateMetadataLog(founders []int32) error {
-	if !r.repaired.Load() || r.env.Exchange == nil || slices.Equal(founders, []int32{r.Node()}) {
+	if !r.repaired.Load() || r.env.Exchange == nil || slices.Equal(founders, []int32{r.env.Node()}) {
 		return nil
 	}
 	if err := r.env.Store.RecreateLogs([]string{partition.LogName(metadataTopicID, 0)}); err != nil {
@@ -64,7 +64,7 @@ func (r *recovery) recreatePartitionLogs(image *controller.Image) error {
 	}
 	var err error
 	if r.env.Exchange != nil {
-		err = r.env.Store.RecreateLogs(r.expectedLogs(image))
+		err = r.env.Store.RecreateLogs(r.env.expectedLogs(image))
 	}
 	if err == nil {
 		err = r.env.Store.Do(&persistence.Write{Deletes: [][]byte{persistence.RepairedKey()}})

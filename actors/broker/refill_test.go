@@ -40,7 +40,7 @@ func TestAnEmptyOrStaleReplicaIsRefilledAfterItsPartitionMoved(t *testing.T) {
 			awaitReplica(t, c.Nodes[4], id, "it has the trim", func(r partition.Ref) bool { return r.LogStart() == 1 })
 			eventually(t, "another node leads", func() bool {
 				_ = c.Nodes[2].Elect(within(t), id, 2) // the result is what counts
-				node, _, _ := c.Nodes[2].Leader(id)
+				node, _, _ := c.Nodes[2].Leaders.Leader(id)
 				return node == 2
 			})
 
@@ -58,7 +58,7 @@ func TestAnEmptyOrStaleReplicaIsRefilledAfterItsPartitionMoved(t *testing.T) {
 
 			awaitReplica(t, c.Nodes[4], id, "it is refilled", func(r partition.Ref) bool { return r.Serves() && r.HighWatermark() == 2 })
 			eventually(t, "it is in sync", func() bool {
-				_, _, inSync, _ := c.Nodes[1].Leadership(id)
+				_, _, inSync, _ := c.Nodes[1].Leaders.Leadership(id)
 				return slices.Contains(inSync, 4)
 			})
 		})

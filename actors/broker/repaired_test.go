@@ -42,7 +42,7 @@ func awaitTexts(t *testing.T, c *brokertest.Cluster, id partition.ID, want strin
 	t.Helper()
 	for _, node := range nodes {
 		eventually(t, "the replica holds "+want, func() bool {
-			ref, err := c.Nodes[node].Partition(id)
+			ref, err := c.Nodes[node].Catalog.Partition(id)
 			return err == nil && !ref.Status().Unclean && texts(ref) == want
 		})
 	}
@@ -83,7 +83,7 @@ func TestARepairedNodeDoesNotElectALeaderThatLacksRecords(t *testing.T) {
 	c.Start(3)
 	c.Start(2)
 	eventually(t, "the repaired node runs its replica", func() bool {
-		_, err := c.Nodes[2].Partition(id)
+		_, err := c.Nodes[2].Catalog.Partition(id)
 		return err == nil
 	})
 	<-time.After(3 * time.Second) // several election timeouts

@@ -51,7 +51,7 @@ func settledOn(t *testing.T, c *brokertest.Cluster, id partition.ID, nodes ...in
 	eventually(t, id.String()+" has its replicas", func() bool {
 		for n, is := range c.Nodes {
 			topic, known := is.Controller().Image().Topic(id.Topic)
-			_, err := is.Partition(id)
+			_, err := is.Catalog.Partition(id)
 			if c.Up(n) && (!known || topic.Partitions[0].Target != nil || !slices.Equal(topic.Partitions[0].Replicas, nodes) || (err == nil) != slices.Contains(nodes, n)) {
 				return false
 			}
@@ -123,7 +123,7 @@ func TestBackupsAcrossMovesComeBackOrAreNamed(t *testing.T) {
 		held := c.Nodes[1].HeldPartitions()
 		return len(held) == 1 && strings.HasPrefix(held[0], "partition lost-0 is offline: no node has a complete copy")
 	})
-	if leader, _, led := c.Nodes[2].Leader(lost); led {
+	if leader, _, led := c.Nodes[2].Leaders.Leader(lost); led {
 		t.Errorf("node %d serves the missing partition", leader)
 	}
 
@@ -131,7 +131,7 @@ func TestBackupsAcrossMovesComeBackOrAreNamed(t *testing.T) {
 	vouchFor(t, dirs[1])
 	c.Start(1)
 	appendTo(t, c.Nodes[2], lost, "new")
-	if ref, err := c.Nodes[1].Partition(lost); err != nil || ref.HighWatermark() <= 2 {
+	if ref, err := c.Nodes[1].Catalog.Partition(lost); err != nil || ref.HighWatermark() <= 2 {
 		t.Errorf("the new record reuses an offset, or n1 has no replica: %v", err)
 	}
 }
@@ -150,7 +150,7 @@ func TestAMovedPartitionThatLostItsOnlyDiskIsNamedAndCanGoOn(t *testing.T) {
 	eventually(t, "the partition is named", func() bool {
 		return strings.Contains(strings.Join(c.Nodes[3].HeldPartitions(), ""), "orders-0 is offline: no node has")
 	})
-	if _, err := c.Nodes[3].Partition(id); err == nil {
+	if _, err := c.Nodes[3].Catalog.Partition(id); err == nil {
 		t.Error("an empty replica runs")
 	}
 	c.Stop(3)

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -31,13 +32,13 @@ func (h *heldLogs) describe(q AskLogs) LogsAre {
 	if !reviewed {
 		return LogsAre{}
 	}
-	image, logs := h.image(), raftLogs(h.env.Store)
+	image, logs := h.catalog.image(), raftLogs(h.env.Store)
 	for _, id := range q.Logs {
 		at := place{id.Topic, id.Index}
 		var has replica.Stored
 		if log := logs[at.logName()]; log != nil {
 			var err error
-			if has, err = replica.Inspect(log, uint64(h.Node())); err != nil {
+			if has, err = replica.Inspect(log, uint64(h.env.Node())); err != nil {
 				h.env.Log.Warn("cannot tell a restored node what this one has of a partition", "log", log.Name(), "err", err)
 				return LogsAre{}
 			}
@@ -45,30 +46,30 @@ func (h *heldLogs) describe(q AskLogs) LogsAre {
 		is := LogIs{Term: has.Term, Index: has.Index, Complete: has.Complete, TakingOver: takeovers[at] != nil}
 		_, is.Held = held[at]
 		_, p := at.in(image)
-		is.Runs = !is.Held && p != nil && h.belongs(p)
+		is.Runs = !is.Held && p != nil && h.env.belongs(p)
 		answer.Logs = append(answer.Logs, is)
 	}
 	return answer
 }
 
 // salvage is an incarnation of broker/salvage. It sleeps unless logs are held.
-func (h *heldLogs) salvage(in *incarnation) {
+func (h *heldLogs) salvage(in *service.Run) {
 	refusing := map[int32]time.Time{}
-	for h.proceed(in.ctx) {
+	for h.loop.proceed(in.Ctx) {
 		h.mu.Lock()
 		held, takeovers := maps.Clone(h.logs), maps.Clone(h.takeovers)
 		h.mu.Unlock()
 		var again <-chan time.Time
 		if len(held)+len(takeovers) > 0 {
-			h.decideAll(in.ctx, held, takeovers, refusing)
-			h.advance(in.ctx, held, takeovers)
+			h.decideAll(in.Ctx, held, takeovers, refusing)
+			h.advance(in.Ctx, held, takeovers)
 			h.placementWake.ring()
 			again = time.After(salvageEvery)
 		}
 		select {
-		case <-h.wake:
+		case <-h.loop.wake:
 		case <-again:
-		case <-in.ctx.Done():
+		case <-in.Ctx.Done():
 		}
 	}
 }
@@ -84,7 +85,7 @@ func (h *heldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeov
 	if len(q.Logs) == 0 {
 		return
 	}
-	image := h.image()
+	image := h.catalog.image()
 	nodes := h.askAll(ctx, image, q, refusing)
 	for i, log := range q.Logs {
 		at := place{log.Topic, log.Index}
@@ -96,9 +97,9 @@ func (h *heldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeov
 		if takeovers[at] != nil {
 			next.verdict = takeOver
 		} else if _, _, led := h.leaders.Leader(id); !led {
-			next = decide(h.Node(), p, nodes, i)
+			next = decide(h.env.Node(), p, nodes, i)
 		}
-		if next.why == missing && slices.Equal(p.Replicas, []int32{h.Node()}) && inStore(image, at.topic) && allEmpty(nodes, i) {
+		if next.why == missing && slices.Equal(p.Replicas, []int32{h.env.Node()}) && inStore(image, at.topic) && allEmpty(nodes, i) {
 			next = heldLog{takeOver, "it is refilled from the tier"}
 		}
 		switch {
@@ -139,10 +140,10 @@ func (h *heldLogs) askAll(ctx context.Context, image *controller.Image, q AskLog
 		}
 		n := nodeLogs{Broker: member}
 		var err error
-		if member.Node == h.Node() {
+		if member.Node == h.env.Node() {
 			n.LogsAre = h.describe(q)
 		} else if h.leaders.reachable(member.Node) {
-			n.LogsAre, err = askPeer[LogsAre](ctx, h.nodeEnv, member.Node, q)
+			n.LogsAre, err = askPeer[LogsAre](ctx, h.env, member.Node, q)
 		}
 		if len(n.Logs) != len(q.Logs) {
 			n.Logs = nil
@@ -219,7 +220,7 @@ func decide(self int32, p *controller.Partition, nodes []nodeLogs, i int) heldLo
 // advance moves each partition that is being taken over to this node alone, and once that has
 // led it, to its replicas.
 func (h *heldLogs) advance(ctx context.Context, held map[place]heldLog, takeovers map[place][]int32) {
-	image, alone := h.image(), []int32{h.Node()}
+	image, alone := h.catalog.image(), []int32{h.env.Node()}
 	for at, to := range takeovers {
 		id, p := at.in(image)
 		_, waiting := held[at]
@@ -252,22 +253,22 @@ func (h *heldLogs) advance(ctx context.Context, held map[place]heldLog, takeover
 
 // recovered reports whether this node leads the partition, and its log is an ordinary one again.
 func (h *heldLogs) recovered(at place) bool {
-	id, _ := at.in(h.image())
-	if ref, err := h.Partition(id); err != nil || !ref.Leading() {
+	id, _ := at.in(h.catalog.image())
+	if ref, err := h.catalog.Partition(id); err != nil || !ref.Leading() {
 		return false
 	}
 	log := raftLogs(h.env.Store)[at.logName()]
 	if log == nil {
 		return false
 	}
-	has, err := replica.Inspect(log, uint64(h.Node()))
+	has, err := replica.Inspect(log, uint64(h.env.Node()))
 	return err == nil && !has.Restored
 }
 
 func (h *heldLogs) move(ctx context.Context, to controller.Placement) error {
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
-	results, err := h.Controller().MoveReplicas(ctx, []controller.Placement{to})
+	results, err := h.catalog.Controller().MoveReplicas(ctx, []controller.Placement{to})
 	if err != nil || len(results) == 0 {
 		return err
 	}

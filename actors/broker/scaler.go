@@ -12,18 +12,20 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // scaler tells the metadata what it must know of ordered topics whose number of
 // partitions has changed, of the partitions that this node leads. It remembers
-// only what it saw of those that are to go.
+// only what it saw of those that are to go. Only its loop uses it, so it has no lock.
 type scaler struct {
-	*loop
-	*catalog
-	coordination *coordination
-	lagReader    *lagReader
+	loop         *loop
+	env          *nodeEnv
+	catalog      *Catalog
+	coordination *Coordination
+	lagReader    *LagReader
 
 	// The state of one incarnation.
 	grown map[controller.TopicID]grown
@@ -64,28 +66,28 @@ type still struct {
 const stillFor = 5 * time.Second
 
 // scale is an incarnation of broker/scaler. Its waits start over, which only delays a seal.
-func (s *scaler) scale(in *incarnation) {
+func (s *scaler) scale(in *service.Run) {
 	s.grown, s.still, s.ready = map[controller.TopicID]grown{}, map[place]still{}, map[controller.TopicID]bool{}
 	s.checked = map[sealID]sealCheck{}
-	s.every(in.ctx, shepherdEvery, func() { s.look(in.ctx) })
+	s.loop.every(in.Ctx, shepherdEvery, func() { s.look(in.Ctx) })
 }
 
 func (s *scaler) look(ctx context.Context) {
 	maps.DeleteFunc(s.still, func(at place, _ still) bool {
-		t, ok := s.image().TopicByID(at.topic)
+		t, ok := s.catalog.image().TopicByID(at.topic)
 		return !ok || !t.Retiring(at.index)
 	})
 	maps.DeleteFunc(s.checked, func(id sealID, _ sealCheck) bool {
-		t, ok := s.image().TopicByID(id.topic)
+		t, ok := s.catalog.image().TopicByID(id.topic)
 		return !ok || int(id.generation) >= len(t.Generations)-1
 	})
-	topics := *s.topics.Load()
-	for _, now := range s.image().Topics() {
+	topics := *s.catalog.topics.Load()
+	for _, now := range s.catalog.image().Topics() {
 		if len(now.Generations) < 2 || !now.KeepsOrder() {
 			continue
 		}
 		t := topics[now.Name]
-		if t == nil || t.topic.ID != now.ID || isMirror(s.image(), now.ID) { // a mirror gets its source's seals
+		if t == nil || t.topic.ID != now.ID || isMirror(s.catalog.image(), now.ID) { // a mirror gets its source's seals
 			continue
 		}
 		settled := s.known(now) >= settle(t.configs) // also where others lead: that may change
@@ -202,7 +204,7 @@ func (s *scaler) finish(ctx context.Context, t *controller.Topic) {
 	if !slices.Equal(s.lagReader.finalEnds(ctx, ids), seals[t.Lasting():]) {
 		return
 	}
-	if err := s.Controller().PartitionsRead(ctx, t.ID); err != nil {
+	if err := s.catalog.Controller().PartitionsRead(ctx, t.ID); err != nil {
 		s.env.Log.Warn("cannot remove empty partitions after scaling down; retrying", "topic", t.Name, "err", err)
 	}
 }
@@ -210,7 +212,7 @@ func (s *scaler) finish(ctx context.Context, t *controller.Topic) {
 func (s *scaler) tell(ctx context.Context, t *controller.Topic, g, index int32, at record.Offset) {
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
-	if err := s.Controller().PartitionSealed(ctx, controller.PartitionSealed{Topic: t.ID, Generation: g, Index: index, Offset: at}); err != nil {
+	if err := s.catalog.Controller().PartitionSealed(ctx, controller.PartitionSealed{Topic: t.ID, Generation: g, Index: index, Offset: at}); err != nil {
 		s.env.Log.Debug("cannot report a sealed partition to the controller; retrying", "topic", t.Name, "partition", index, "err", err)
 	}
 }
@@ -230,7 +232,7 @@ func confirmed(ctx context.Context, ref partition.Ref) (record.Offset, error) {
 // read says whether every group that reads a topic has read partition id up to
 // end. It asks all coordinators.
 func (s *scaler) read(ctx context.Context, id partition.ID, end record.Offset) bool {
-	t, any := s.image().Topic(groupTopic)
+	t, any := s.catalog.image().Topic(groupTopic)
 	if !any {
 		return true
 	}
@@ -298,7 +300,7 @@ func coordinatedIn(index, partitions int) string {
 }
 
 // coordinate asks the coordinator of a group, on whichever node it is.
-func coordinate[R kmsg.Response](ctx context.Context, c *coordination, group string, body kmsg.Request) (R, bool) {
+func coordinate[R kmsg.Response](ctx context.Context, c *Coordination, group string, body kmsg.Request) (R, bool) {
 	resp, _ := awaitReply(ctx, func(done func(kmsg.Response)) { c.Coordinate(group, body, done) })
 	got, ok := resp.(R) // nil if ctx has ended
 	return got, ok

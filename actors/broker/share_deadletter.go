@@ -20,8 +20,8 @@ const (
 // deadLetterTopics applies Kafka's rules for the topics that share groups may write to. The
 // broker writes with no ACL check, so these keep a group's config from naming just any topic.
 type deadLetterTopics struct {
-	*catalog
-	progress *progress
+	catalog  *Catalog
+	progress *Progress
 }
 
 // partition implements share.Env.DeadLetterPartition.
@@ -29,17 +29,17 @@ func (d deadLetterTopics) partition(ctx context.Context, name string, source int
 	if prefix := d.config(deadLetterPrefix); !strings.HasPrefix(name, prefix) {
 		return partition.ID{}, 0, fmt.Errorf("topic %s does not begin with %q; name another, or change the broker config %s", name, prefix, deadLetterPrefix)
 	}
-	if _, exists := d.image().Topic(name); !exists {
+	if _, exists := d.catalog.image().Topic(name); !exists {
 		if err := d.create(ctx, name); err != nil {
 			return partition.ID{}, 0, err
 		}
 	}
-	image := d.image()
+	image := d.catalog.image()
 	t, exists := image.Topic(name)
 	if !exists {
 		return partition.ID{}, 0, fmt.Errorf("topic %s: %w", name, ErrUnknownPartition)
 	}
-	values := d.configs(image, t)
+	values := d.catalog.env.configs(image, t)
 	if !strings.EqualFold(values[deadLetterEnable], "true") {
 		return partition.ID{}, 0, fmt.Errorf("topic %s takes no dead letters; set its config %s=true", name, deadLetterEnable)
 	}
@@ -51,7 +51,7 @@ func (d deadLetterTopics) create(ctx context.Context, name string) error {
 	if !strings.EqualFold(d.config(deadLetterAutoCreate), "true") {
 		return fmt.Errorf("topic %s does not exist; create it with %s=true, or set the broker config %s=true", name, deadLetterEnable, deadLetterAutoCreate)
 	}
-	results, err := d.Controller().CreateTopics(ctx, []controller.NewTopic{{
+	results, err := d.catalog.Controller().CreateTopics(ctx, []controller.NewTopic{{
 		Name: name, Partitions: -1, Factor: -1,
 		Configs: map[string]*string{deadLetterEnable: new("true"), "message.timestamp.type": new("CreateTime")},
 	}}, false)
@@ -67,6 +67,6 @@ func (d deadLetterTopics) create(ctx context.Context, name string) error {
 // config is the value of a broker config on this node.
 func (d deadLetterTopics) config(name string) string {
 	c, _ := configs.Broker.Find(name)
-	s := d.env.Settings
-	return d.image().Values(controller.Resource{Kind: controller.BrokerResource, Name: strconv.Itoa(int(s.Node))}, c, s.Node, s.Configs)[0].Text
+	s := d.catalog.env.Settings
+	return d.catalog.image().Values(controller.Resource{Kind: controller.BrokerResource, Name: strconv.Itoa(int(s.Node))}, c, s.Node, s.Configs)[0].Text
 }

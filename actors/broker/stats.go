@@ -6,7 +6,7 @@ import (
 )
 
 // TopicStats returns this node's counters for a topic, or nil if there is no such topic. It takes no lock.
-func (c *catalog) TopicStats(name string) *topicstats.Topic {
+func (c *Catalog) TopicStats(name string) *topicstats.Topic {
 	if t := (*c.topics.Load())[name]; t != nil {
 		return t.stats
 	}
@@ -14,9 +14,9 @@ func (c *catalog) TopicStats(name string) *topicstats.Topic {
 }
 
 // TotalStats returns the sums of TopicStats, including those of deleted topics.
-func (c *catalog) TotalStats() topicstats.Counts { return c.stats.Total() }
+func (c *Catalog) TotalStats() topicstats.Counts { return c.stats.Total() }
 
-func (c *catalog) pruneStats(image *controller.Image) {
+func (c *Catalog) pruneStats(image *controller.Image) {
 	c.stats.Prune(func(id [16]byte) bool {
 		_, ok := image.TopicByID(id)
 		return ok
@@ -25,4 +25,4 @@ func (c *catalog) pruneStats(image *controller.Image) {
 
 // UncleanElections is how often a partition's replica on this node was elected although it
 // may have lacked committed records.
-func (b *Broker) UncleanElections() int64 { return b.placement.uncleanElections.Load() }
+func (c *Catalog) UncleanElections() int64 { return c.uncleanElections.Load() }

@@ -42,7 +42,7 @@ func TestAThrottledMoveWaitsWhileTheISRGoesOn(t *testing.T) {
 	for range 20 {
 		appendTo(t, c.Nodes[1], id, "meanwhile")
 	}
-	if ref, _ := c.Nodes[3].Partition(id); ref.LogEnd() > 4 || !moving(c.Nodes[1], id.Topic) {
+	if ref, _ := c.Nodes[3].Catalog.Partition(id); ref.LogEnd() > 4 || !moving(c.Nodes[1], id.Topic) {
 		t.Fatalf("at 100 bytes a second the new replica got %d records, or the move ended", ref.LogEnd())
 	}
 	throttleAll(t, c, id.Topic, "100000000")

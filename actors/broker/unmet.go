@@ -20,7 +20,7 @@ import (
 // Invariant: while a peer's unmetKey is on disk, it is told of no sequence above the one in there.
 // The map does not change after loadUnmet.
 type unmetPeers struct {
-	*nodeEnv
+	env   *nodeEnv
 	peers map[uint64]*unmetPeer
 }
 
@@ -38,7 +38,7 @@ func unmetKey(node uint64) []byte {
 // loadUnmet makes every other member of the metadata log unmet.
 func loadUnmet(e *nodeEnv, restored persistence.Restored) (*unmetPeers, error) {
 	u := &unmetPeers{e, map[uint64]*unmetPeer{}}
-	store := e.env.Store
+	store := e.Store
 	var w persistence.Write
 	has := storedMetadataLog(store, e.Node())
 	for _, node := range slices.Concat(has.Voters, has.Learners) {
@@ -80,7 +80,7 @@ func (u *unmetPeers) told(node uint64) (sequence, opened uint64) {
 // remember implements replica.Identity.Remember.
 func (u *unmetPeers) remember(node uint64, h replica.Heard) {
 	u.meet(node)
-	u.rememberHeard(node, h)
+	u.env.rememberHeard(node, h)
 }
 
 // meetAll is for a store that is known to be old: peers that return after it has caught up need not say so again.

@@ -27,10 +27,12 @@ const (
 
 // watchdog takes leadership away from what is sick on this node, and knows what is on the others.
 // It uses no disk and no actor of this node, and so runs beside the broker in the tree.
+// mu guards reports, which has the latest report of each node.
 type watchdog struct {
-	*catalog
+	env       *nodeEnv
+	catalog   *Catalog
 	service   *service.Service
-	leaders   *leaders
+	leaders   *Leaders
 	disks     *diskMonitor
 	isolation *isolation
 
@@ -73,7 +75,7 @@ func (w *watchdog) run(r *service.Run) {
 // check is one round.
 func (w *watchdog) check() {
 	peers := w.leaders.peers()
-	report := HealthReport{Node: w.Node(), DiskLatency: w.env.Store.SampleLatency(len(peers) > 0)}
+	report := HealthReport{Node: w.env.Node(), DiskLatency: w.env.Store.SampleLatency(len(peers) > 0)}
 	giveWay := w.checkDisk(&report, peers)
 	found := w.env.Tree.Check()
 	w.checkReplicas(&report, found, giveWay)
@@ -82,9 +84,9 @@ func (w *watchdog) check() {
 	w.publishHealth(report)
 }
 
-// ReportActors tells the other nodes what is wrong with the actors, in place of a watchdog that does not run.
+// ReportActors implements Broker.ReportActors.
 func (w *watchdog) ReportActors(found []supervise.Problem) {
-	w.publishHealth(HealthReport{Node: w.Node(), Problems: ActorProblems(found)})
+	w.publishHealth(HealthReport{Node: w.env.Node(), Problems: ActorProblems(found)})
 }
 
 func (w *watchdog) publishHealth(report HealthReport) {
@@ -92,7 +94,7 @@ func (w *watchdog) publishHealth(report HealthReport) {
 	w.keep(report)
 	if report.notable() || before.notable() {
 		for _, node := range w.leaders.peers() {
-			w.tellPeer(node, report)
+			w.env.tellPeer(node, report)
 		}
 	}
 	for _, p := range report.Problems {
@@ -158,7 +160,7 @@ func (w *watchdog) checkReplicas(report *HealthReport, found []supervise.Problem
 			return w.fit(id, node) && slowRatio*w.report(int32(node)).DiskLatency <= latency
 		}
 	}
-	w.replicas(func(r partition.Ref) {
+	w.catalog.replicas(func(r partition.Ref) {
 		own, unfit := sick[r.PID().Id]
 		if len(sick) > 0 {
 			unfit = unfit || slices.ContainsFunc(actorsOn(r.ID()), func(path string) bool { return sick[path].Path != "" })
@@ -209,8 +211,8 @@ func actorsOn(id partition.ID) []string {
 // latency, which it does not tell otherwise.
 func (w *watchdog) hear(m HealthReport) {
 	w.keep(m)
-	if own := w.report(w.Node()); m.DiskLatency >= reportedLatency && own.Node != 0 && !own.notable() {
-		w.tellPeer(m.Node, own)
+	if own := w.report(w.env.Node()); m.DiskLatency >= reportedLatency && own.Node != 0 && !own.notable() {
+		w.env.tellPeer(m.Node, own)
 	}
 }
 
@@ -224,7 +226,7 @@ func (w *watchdog) keep(m HealthReport) {
 func (w *watchdog) report(node int32) HealthReport {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	if r, ok := w.reports[node]; ok && (node == w.Node() || time.Since(r.at) < diskReportTTL) {
+	if r, ok := w.reports[node]; ok && (node == w.env.Node() || time.Since(r.at) < diskReportTTL) {
 		return r.HealthReport
 	}
 	return HealthReport{}
@@ -247,10 +249,10 @@ func (w *watchdog) avoids(id partition.ID, node int32) bool {
 	return !w.fit(id, uint64(node)) || r.Probation || slices.Contains(r.ProbationFor, id)
 }
 
-// Problems are what a node of the cluster, which may be this one, reports as wrong with itself.
+// Problems implements Broker.Problems.
 func (w *watchdog) Problems(node int32) []Problem {
 	reported := w.report(node).Problems
-	if node != w.Node() {
+	if node != w.env.Node() {
 		return reported
 	}
 	// The tree is more recent than the last report.

@@ -91,7 +91,7 @@ func (a groupAPI) describe(w http.ResponseWriter, r *http.Request, q groups.Deta
 		concludeKafka(w, nil, err)
 		return
 	}
-	detail, err := groups.Describe(r.Context(), client, snapshot, b.TimesAt, q)
+	detail, err := groups.Describe(r.Context(), client, snapshot, b.LagReader.TimesAt, q)
 	concludeKafka(w, detail, err)
 }
 

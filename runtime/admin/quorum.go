@@ -47,7 +47,7 @@ func (s *Server) quorum(ctx context.Context) (Quorum, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
-	state, err := b.Quorum(ctx)
+	state, err := b.Leaders.Quorum(ctx)
 	if err != nil {
 		return Quorum{}, &remoteError{"the quorum has no leader that answers; start a majority of the controllers", ErrStarting}
 	}

@@ -70,7 +70,7 @@ func (r *request) producedTopicError(name string) error {
 		return nil
 	}
 	w := &r.conn.writable
-	if acls := r.conn.authorizer.cluster.broker.Controller().Image().ACLs(); w.names == nil || w.acls != acls || w.principal != r.client.principal {
+	if acls := r.conn.authorizer.cluster.catalog.Controller().Image().ACLs(); w.names == nil || w.acls != acls || w.principal != r.client.principal {
 		*w = writableTopics{acls, r.client.principal, map[string]bool{}}
 	}
 	if w.names[name] {

@@ -87,7 +87,7 @@ func (h *securityHandler) createValid(ctx context.Context, rules []acl.Rule) []e
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeMax)
 	defer cancel()
-	results, err := h.broker.Controller().AlterACLs(ctx, controller.AlterACLs{Create: valid})
+	results, err := h.catalog.Controller().AlterACLs(ctx, controller.AlterACLs{Create: valid})
 	for n, i := range positions {
 		failed[i] = resultOf(results, err, n)
 	}
@@ -133,7 +133,7 @@ func (h *securityHandler) deleteMatching(ctx context.Context, filters []acl.Filt
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeMax)
 	defer cancel()
-	if err := h.broker.Controller().CatchUp(ctx); err != nil { // with ACLs just created through another node
+	if err := h.catalog.Controller().CatchUp(ctx); err != nil { // with ACLs just created through another node
 		return nil, err
 	}
 	existing := h.image().ACLs().All()
@@ -147,6 +147,6 @@ func (h *securityHandler) deleteMatching(ctx context.Context, filters []acl.Filt
 			return nil, &controller.Refusal{Code: kerr.InvalidRequest, Why: fmt.Sprintf("the filters match more than %d ACLs; delete them in several requests", maxACLsDeleted)}
 		}
 	}
-	_, err := h.broker.Controller().AlterACLs(ctx, controller.AlterACLs{Delete: all})
+	_, err := h.catalog.Controller().AlterACLs(ctx, controller.AlterACLs{Delete: all})
 	return matched, err
 }

@@ -18,7 +18,7 @@ func (h *txnHandler) addOffsetsToTxn(r *request) {
 		forOldTxnClients(resp, r.version)
 		r.answer(resp)
 	}
-	offsets, err := h.broker.GroupPartition(req.Group)
+	offsets, err := h.coordination.GroupPartition(req.Group)
 	if err != nil {
 		done(codeOf(err))
 		return

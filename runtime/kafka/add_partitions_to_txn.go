@@ -39,7 +39,7 @@ func (h *txnHandler) addPartitions(r *request, id string, req *kmsg.AddPartition
 		done(resp)
 		return
 	}
-	ref, err := h.broker.Txn(id)
+	ref, err := h.coordination.Txn(id)
 	if err != nil {
 		done(refuseAdd(req, codeOf(err)))
 		return

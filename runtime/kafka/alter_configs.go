@@ -63,7 +63,7 @@ func (h *configHandler) alter(ctx context.Context, list []alteration, validateOn
 			resources[i].Full, resources[i].Ops = false, nil
 		}
 	}
-	results, err := h.broker.Controller().AlterConfigs(ctx, resources, validateOnly)
+	results, err := h.catalog.Controller().AlterConfigs(ctx, resources, validateOnly)
 	for i, a := range resources {
 		failed[i] = cmp.Or(failed[i], resultOf(results, err, i))
 		for _, op := range a.Ops {
@@ -73,7 +73,7 @@ func (h *configHandler) alter(ctx context.Context, list []alteration, validateOn
 			}
 		}
 	}
-	if !validateOnly && h.broker.AwaitTopics(ctx) != nil {
+	if !validateOnly && h.progress.AwaitTopics(ctx) != nil {
 		for i := range failed {
 			if failed[i] == nil {
 				failed[i] = kerr.RequestTimedOut

@@ -33,13 +33,13 @@ func setsStateBatches(req *kmsg.AlterShareGroupOffsetsRequest) bool {
 
 func (h *groupHandler) changeShareOffsets(r *request) {
 	id := groupOf(r.body)
-	ref, err := h.broker.Group(id)
+	ref, err := h.coordination.Group(id)
 	if err != nil {
 		r.answer(group.Refuse(r.body, codeOf(err)))
 		return
 	}
 	ref.Handle(r.ofGroup(r.body, func(resp kmsg.Response) {
-		h.broker.ForgetShare(id) // whoever still works by the old state
+		h.coordination.ForgetShare(id) // whoever still works by the old state
 		r.answer(resp)
 	}))
 }

@@ -64,13 +64,13 @@ func incompleteTarget(req *kmsg.ApiVersionsRequest) bool {
 // that is not checked before a SASL login.
 func (r *request) misrouted(req *kmsg.ApiVersionsRequest) bool {
 	cluster, session := r.conn.server.cluster, r.conn.session
-	if req.ClusterID == nil || cluster.broker == nil || session != nil && session.state != authenticated {
+	if req.ClusterID == nil || cluster.catalog == nil || session != nil && session.state != authenticated {
 		return false
 	}
 	if r.client.inProcess != nil { // it is routed by node id, not by address
 		return false
 	}
-	return !cluster.hasID(*req.ClusterID) || req.NodeID != cluster.broker.Node()
+	return !cluster.hasID(*req.ClusterID) || req.NodeID != cluster.catalog.Node()
 }
 
 // hasID reports whether id is the cluster's own or this node's CLUSTER_ID.
@@ -82,7 +82,7 @@ func (v *clusterView) hasID(id string) bool {
 func (v *clusterView) misroutedReason(req *kmsg.ApiVersionsRequest) string {
 	if v.hasID(*req.ClusterID) {
 		return fmt.Sprintf("the client expected node %d, but this is node %d; if this repeats, give each node an advertised address that reaches only it",
-			req.NodeID, v.broker.Node())
+			req.NodeID, v.catalog.Node())
 	}
 	return fmt.Sprintf("the client expected cluster %.40s, but this is %.40s; if this repeats, check the advertised addresses, and that all nodes have the same CLUSTER_ID",
 		*req.ClusterID, cmp.Or(v.clusterID, v.image().ClusterID))
@@ -139,7 +139,7 @@ const (
 
 // finalized are the features that are in force, and since when.
 func (v *clusterView) finalized() (levels map[string]int16, epoch int64) {
-	if v.broker == nil {
+	if v.catalog == nil {
 		return nil, 0
 	}
 	image := v.image()

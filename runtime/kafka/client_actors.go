@@ -36,7 +36,7 @@ func (h *produceHandler) producer(r *request) (_ producer.Ref, ok bool) {
 	c := r.conn
 	if actors := c.actors; actors.producer == (producer.Ref{}) {
 		var err error
-		actors.producer, err = h.broker.SpawnProducer(producer.Spec{Peer: peerOf(c.socket), Ended: c.actorEnded})
+		actors.producer, err = h.spawn(producer.Spec{Peer: peerOf(c.socket), Ended: c.actorEnded})
 		ok := c.adopt(actors, err)
 		return actors.producer, ok
 	}
@@ -48,7 +48,7 @@ func (h *fetchHandler) consumer(r *request) (_ consumer.Ref, ok bool) {
 	c := r.conn
 	if actors := c.actors; actors.consumer == (consumer.Ref{}) {
 		var err error
-		actors.consumer, err = h.broker.SpawnConsumer(consumer.Spec{Peer: peerOf(c.socket), Sessions: h.sessions, Ended: c.actorEnded})
+		actors.consumer, err = h.spawn(consumer.Spec{Peer: peerOf(c.socket), Sessions: h.sessions, Ended: c.actorEnded})
 		ok := c.adopt(actors, err)
 		return actors.consumer, ok
 	}

@@ -106,7 +106,7 @@ func (h *configHandler) alterClientQuotas(r *request) {
 	for i := range req.Entries {
 		list[i] = quotaAlteration(&req.Entries[i])
 	}
-	results, err := h.broker.Controller().AlterQuotas(ctx, list, req.ValidateOnly)
+	results, err := h.catalog.Controller().AlterQuotas(ctx, list, req.ValidateOnly)
 	resp := kmsg.NewPtrAlterClientQuotasResponse()
 	for i := range req.Entries {
 		to := kmsg.NewAlterClientQuotasResponseEntry()

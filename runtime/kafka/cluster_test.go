@@ -113,7 +113,7 @@ func (c *nodes) topic(name string, partitions int32, factor int16) {
 	}
 	for n, is := range c.Nodes {
 		if c.Up(n) {
-			if err := is.AwaitTopics(c.within(), name); err != nil {
+			if err := is.Progress.AwaitTopics(c.within(), name); err != nil {
 				c.t.Fatalf("node %d: %v", n, err)
 			}
 		}

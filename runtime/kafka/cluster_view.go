@@ -13,7 +13,8 @@ import (
 
 // clusterView is the cluster as the clients of one listener see it.
 type clusterView struct {
-	broker           *broker.Broker
+	catalog          *broker.Catalog // nil in a server without a broker
+	leaders          *broker.Leaders
 	clusterID        string // these four are those of Options
 	listener         string
 	inside, tunneled bool
@@ -22,7 +23,7 @@ type clusterView struct {
 
 // image is the metadata as it is now.
 func (v *clusterView) image() *controller.Image {
-	image := v.broker.Controller().Image()
+	image := v.catalog.Controller().Image()
 	if v.listener == "" && !v.inside || v.tunneled {
 		return image
 	}
@@ -44,7 +45,7 @@ func (v *clusterView) toldTo(image *controller.Image) *controller.Image {
 	is := *image
 	is.Brokers = slices.Clone(image.Brokers)
 	for i := range is.Brokers {
-		if b := &is.Brokers[i]; b.Node == v.broker.Node() {
+		if b := &is.Brokers[i]; b.Node == v.catalog.Node() {
 			b.Host, b.Port = insideHost, insidePort
 		}
 	}
@@ -69,13 +70,13 @@ type state struct {
 // stateOf is how a partition is now. Who is on his way to be a replica is one, as
 // in Kafka.
 func (v *clusterView) stateOf(image *controller.Image, t *controller.Topic, p *controller.Partition) state {
-	node, epoch, inSync, ok := v.broker.Leadership(partition.ID{Topic: t.Name, Index: p.Index})
+	node, epoch, inSync, ok := v.leaders.Leadership(partition.ID{Topic: t.Name, Index: p.Index})
 	is := state{leader: node, epoch: max(epoch, -1), replicas: p.Nodes(), inSync: inSync}
 	if p.Reverting() && (!ok || slices.Contains(p.Replicas, node)) {
 		is.replicas = p.Replicas
 	}
 	for _, n := range is.replicas {
-		if !v.broker.Reachable(image, n) {
+		if !v.leaders.Reachable(image, n) {
 			is.offline = append(is.offline, n)
 		}
 	}
@@ -108,7 +109,7 @@ func (v *clusterView) partition(t *controller.Topic, index int32) (partition.Ref
 	if t == nil || index < 0 || int(index) >= len(t.Partitions) {
 		return partition.Ref{}, kerr.UnknownTopicOrPartition
 	}
-	ref, err := v.broker.Partition(partition.ID{Topic: t.Name, Index: index})
+	ref, err := v.catalog.Partition(partition.ID{Topic: t.Name, Index: index})
 	if err == nil && ref.TopicID() != t.ID { // the image of the request is older than what runs
 		return partition.Ref{}, broker.ErrUnknownPartition
 	}
@@ -124,17 +125,17 @@ func (v *clusterView) exists(topic string, index int32) bool {
 // controllerNode is the broker that clients send to what is for the controller:
 // the one that changes the metadata, or this one, which passes it on.
 func (v *clusterView) controllerNode() int32 {
-	if node := v.broker.ControllerNode(); node >= 0 {
+	if node := v.leaders.ControllerNode(); node >= 0 {
 		if b, ok := v.image().Broker(node); ok && b.Host != "" {
 			return node
 		}
 	}
-	return v.broker.Node()
+	return v.catalog.Node()
 }
 
 // brokers are those that clients may connect to.
 func (v *clusterView) brokers(image *controller.Image) (list []controller.Broker) {
-	named := v.broker.Named(image)
+	named := v.leaders.Named(image)
 	for _, b := range image.Brokers {
 		if b.Host != "" && named(b) {
 			list = append(list, b)

@@ -25,7 +25,7 @@ func (h *configHandler) checkGroupBounds(a controller.Alteration) error {
 	if a.Kind != controller.GroupResource {
 		return nil
 	}
-	given, next := h.broker.Settings().Configs, map[string]string{}
+	given, next := h.catalog.Settings().Configs, map[string]string{}
 	if !a.Full {
 		maps.Copy(next, h.image().Configs(a.Resource))
 	}

@@ -134,7 +134,7 @@ func TestANodeThatIsCutOffStillNamesTheOthers(t *testing.T) {
 	is := c.Nodes[2]
 	c.eventually("node 2 hears of nobody", func() bool {
 		image := is.Controller().Image()
-		return !is.Reachable(image, 1) && !is.Reachable(image, 3)
+		return !is.Leaders.Reachable(image, 1) && !is.Leaders.Reachable(image, 3)
 	})
 	cluster := on[*kmsg.DescribeClusterResponse](client, 0, kmsg.NewPtrDescribeClusterRequest())
 	if n := named(); n != 3 || len(cluster.Brokers) != 3 {

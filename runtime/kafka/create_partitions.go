@@ -32,7 +32,7 @@ func (h *topicHandler) createPartitions(r *request) {
 			}
 		}
 	}
-	results, err := h.broker.Controller().CreatePartitions(ctx, topics, req.ValidateOnly)
+	results, err := h.catalog.Controller().CreatePartitions(ctx, topics, req.ValidateOnly)
 	resp := kmsg.NewPtrCreatePartitionsResponse()
 	var grown []string
 	for i := range req.Topics {
@@ -51,7 +51,7 @@ func (h *topicHandler) createPartitions(r *request) {
 		resp.Topics = append(resp.Topics, t)
 	}
 	if !req.ValidateOnly {
-		_ = h.broker.AwaitLeaders(ctx, grown...)
+		_ = h.progress.AwaitLeaders(ctx, grown...)
 	}
 	r.answer(resp)
 }

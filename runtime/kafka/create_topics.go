@@ -32,7 +32,7 @@ func (h *topicHandler) newTopics(r *request) {
 			}
 		}
 	}
-	results, err := h.broker.Controller().CreateTopics(ctx, topics, req.ValidateOnly)
+	results, err := h.catalog.Controller().CreateTopics(ctx, topics, req.ValidateOnly)
 	var made []string
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	for i := range req.Topics {
@@ -60,7 +60,7 @@ func (h *topicHandler) newTopics(r *request) {
 		resp.Topics = append(resp.Topics, t)
 	}
 	if !req.ValidateOnly {
-		_ = h.broker.AwaitLeaders(ctx, made...) // they are made, also when their leaders are slow
+		_ = h.progress.AwaitLeaders(ctx, made...) // they are made, also when their leaders are slow
 	}
 	r.answer(resp)
 }
@@ -73,7 +73,7 @@ func (h *topicHandler) partitionsOf(t *controller.NewTopic) int {
 	case t.Partitions > 0:
 		return int(t.Partitions)
 	}
-	return int(h.image().Shared("num.partitions", int64(h.broker.Settings().NumPartitions)))
+	return int(h.image().Shared("num.partitions", int64(h.catalog.Settings().NumPartitions)))
 }
 
 // newTopic is a topic as the controller is asked for it. One that is wrong in
@@ -117,7 +117,7 @@ func (h *topicHandler) describeNew(to *kmsg.CreateTopicsResponseTopic, t *contro
 		v, source := c.Default, controller.FromTable
 		if text, own := t.Configs[c.Name]; own {
 			v, source = text, controller.FromTopic
-		} else if values := image.Values(controller.Resource{Kind: controller.TopicResource}, c, h.broker.Node(), h.broker.Settings().Configs); len(values) > 0 {
+		} else if values := image.Values(controller.Resource{Kind: controller.TopicResource}, c, h.catalog.Node(), h.catalog.Settings().Configs); len(values) > 0 {
 			v, source = values[0].Text, values[0].Source
 		}
 		if c.Hidden && source == controller.FromTable {

@@ -15,7 +15,7 @@ func (h *groupHandler) deleteGroups(r *request) {
 		func(resp *kmsg.DeleteGroupsResponse) *[]kmsg.DeleteGroupsResponseGroup { return &resp.Groups },
 		func(resp kmsg.Response) {
 			for _, g := range resp.(*kmsg.DeleteGroupsResponse).Groups {
-				h.broker.ForgetShare(g.Group) // no share partition works by a state that is gone
+				h.coordination.ForgetShare(g.Group) // no share partition works by a state that is gone
 			}
 			r.answer(resp)
 		})

@@ -38,7 +38,7 @@ func (h *topicHandler) deleteTopics(r *request) {
 	}
 	refused, sizes := make([]error, len(refs)), make([]int, len(refs))
 	for i, ref := range refs {
-		if h.broker.Settings().Configs["delete.topic.enable"] == "false" {
+		if h.catalog.Settings().Configs["delete.topic.enable"] == "false" {
 			refused[i], refs[i] = deletionDisabled(r.version), controller.TopicRef{}
 			continue
 		}
@@ -49,7 +49,7 @@ func (h *topicHandler) deleteTopics(r *request) {
 			}
 		}
 	}
-	results, err := h.broker.Controller().DeleteTopics(ctx, refs)
+	results, err := h.catalog.Controller().DeleteTopics(ctx, refs)
 	for i := range resp.Topics {
 		t, failed := &resp.Topics[i], resultOf(results, err, i)
 		if refused[i] != nil {
@@ -68,7 +68,7 @@ func (h *topicHandler) deleteTopics(r *request) {
 			h.deleted.add(*t.Topic)
 		}
 	}
-	_ = h.broker.AwaitTopics(ctx) // their partitions have ended
+	_ = h.progress.AwaitTopics(ctx) // their partitions have ended
 	r.answer(resp)
 }
 

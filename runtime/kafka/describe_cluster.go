@@ -30,7 +30,7 @@ func (h *clusterHandler) describeCluster(r *request) {
 		r.answer(resp)
 		return
 	}
-	named := h.broker.Named(image)
+	named := h.leaders.Named(image)
 	for _, b := range image.Brokers {
 		up := named(b)
 		if b.Host == "" || !up && (r.version < 2 || !req.IncludeFencedBrokers) {

@@ -49,7 +49,7 @@ func (h *configHandler) describable(image *controller.Image, q *kmsg.DescribeCon
 		}
 		return nil
 	case kmsg.ConfigResourceTypeBroker:
-		own := strconv.Itoa(int(h.broker.Node()))
+		own := strconv.Itoa(int(h.catalog.Node()))
 		if q.ResourceName != "" && q.ResourceName != own {
 			return &controller.Refusal{Code: kerr.InvalidRequest, Why: fmt.Sprintf("this is broker %s, not %q", own, q.ResourceName)}
 		}
@@ -78,7 +78,7 @@ func (h *configHandler) configsOf(image *controller.Image, q *kmsg.DescribeConfi
 		if !asked(q.ConfigNames, c.Name) {
 			continue
 		}
-		values := image.Values(controller.Resource{Kind: kind, Name: q.ResourceName}, c, h.broker.Node(), settings)
+		values := image.Values(controller.Resource{Kind: kind, Name: q.ResourceName}, c, h.catalog.Node(), settings)
 		if len(values) == 0 {
 			continue // nothing is set for all brokers
 		}
@@ -96,7 +96,7 @@ func (h *configHandler) configsOf(image *controller.Image, q *kmsg.DescribeConfi
 // withListenerConfigs is table and those listener.name.* configs that are set.
 func (h *configHandler) withListenerConfigs(table configs.Table, image *controller.Image, settings map[string]string) configs.Table {
 	set := maps.Clone(settings)
-	for _, broker := range []string{"", strconv.Itoa(int(h.broker.Node()))} {
+	for _, broker := range []string{"", strconv.Itoa(int(h.catalog.Node()))} {
 		maps.Copy(set, image.Configs(controller.Resource{Kind: controller.BrokerResource, Name: broker}))
 	}
 	all := slices.Clip(table)
@@ -116,10 +116,10 @@ var generations = configs.Config{Name: "scale.generations", Type: configs.String
 // cluster where it was not told.
 func (h *configHandler) settings(image *controller.Image) map[string]string {
 	with := map[string]string{"default.replication.factor": strconv.Itoa(int(image.UsualFactor()))}
-	if self, ok := image.Broker(h.broker.Node()); ok && self.Host != "" {
+	if self, ok := image.Broker(h.catalog.Node()); ok && self.Host != "" {
 		with["advertised.listeners"] = fmt.Sprintf("PLAINTEXT://%s:%d", self.Host, self.Port)
 	}
-	maps.Copy(with, h.broker.Settings().Configs)
+	maps.Copy(with, h.catalog.Settings().Configs)
 	return with
 }
 

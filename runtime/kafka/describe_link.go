@@ -19,7 +19,7 @@ func (h *clusterHandler) answerLink(r *request, req *kmsg.DescribeClusterRequest
 		return false
 	}
 	r.background(func() {
-		export := q.Serve(context.Background(), h.broker.Controller(), linkmeta.Caller{
+		export := q.Serve(context.Background(), h.catalog.Controller(), linkmeta.Caller{
 			Principal:      string(r.client.standbyPrincipal()),
 			MayDescribe:    func(topic string) bool { return r.may(acl.Describe, acl.Topic, topic) },
 			MayReadConfigs: r.may(acl.DescribeConfigs, acl.Cluster, acl.ClusterName),

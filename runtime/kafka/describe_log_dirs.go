@@ -14,8 +14,8 @@ func (h *partitionHandler) describeLogDirs(r *request) {
 	req := r.body.(*kmsg.DescribeLogDirsRequest)
 	dir := kmsg.NewDescribeLogDirsResponseDir()
 	dir.Dir = h.dir()
-	if total := h.broker.VolumeBytes(); total > 0 {
-		dir.TotalBytes, dir.UsableBytes = total, h.broker.FreeBytes()
+	if total := h.catalog.VolumeBytes(); total > 0 {
+		dir.TotalBytes, dir.UsableBytes = total, h.catalog.FreeBytes()
 	}
 	image := h.image()
 	if req.Topics == nil {
@@ -34,7 +34,7 @@ func (h *partitionHandler) describeLogDirs(r *request) {
 }
 
 // dir is the node's directory.
-func (h *partitionHandler) dir() string { return h.broker.Settings().Configs["log.dirs"] }
+func (h *partitionHandler) dir() string { return h.catalog.Settings().Configs["log.dirs"] }
 
 // sizes adds the partitions of t that lie here, those with the indexes given or
 // all.
@@ -42,7 +42,7 @@ func (h *partitionHandler) sizes(to []kmsg.DescribeLogDirsResponseDirTopic, t *c
 	topic := kmsg.NewDescribeLogDirsResponseDirTopic()
 	topic.Topic = t.Name
 	for n := range t.Partitions {
-		ref, err := h.broker.Partition(partition.ID{Topic: t.Name, Index: int32(n)})
+		ref, err := h.catalog.Partition(partition.ID{Topic: t.Name, Index: int32(n)})
 		if err != nil || !asked(indexes, int32(n)) {
 			continue
 		}

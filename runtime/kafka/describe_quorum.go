@@ -26,7 +26,7 @@ func (h *clusterHandler) describeQuorum(r *request) {
 	resp, image := kmsg.NewPtrDescribeQuorumResponse(), h.image()
 	ctx, cancel := context.WithTimeout(context.Background(), quorumMax)
 	defer cancel()
-	q, err := h.broker.Quorum(ctx)
+	q, err := h.leaders.Quorum(ctx)
 	for i := range req.Topics {
 		topic := kmsg.NewDescribeQuorumResponseTopic()
 		topic.Topic = req.Topics[i].Topic

@@ -48,7 +48,7 @@ func (h *groupHandler) lag(topics []kmsg.DescribeShareGroupOffsetsResponseGroupT
 			from, done = append(from, t.Partitions[i].StartOffset), append(done, t.Partitions[i].Lag)
 		}
 	}
-	lags := h.broker.ShareLags(context.Background(), ids, from, done)
+	lags := h.lagReader.ShareLags(context.Background(), ids, from, done)
 	for _, t := range topics {
 		for i := range t.Partitions {
 			t.Partitions[i].Lag = lags[0]

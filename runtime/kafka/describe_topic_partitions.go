@@ -32,7 +32,7 @@ func (h *topicHandler) describeTopicPartitions(r *request) {
 			from = max(c.Partition, 0)
 		}
 	}
-	left := min(max(int(req.ResponsePartitionLimit), 1), staticInt(h.broker, "max.request.partition.size.limit", describedMax))
+	left := min(max(int(req.ResponsePartitionLimit), 1), staticInt(h.catalog, "max.request.partition.size.limit", describedMax))
 	for _, name := range names {
 		topic := kmsg.NewDescribeTopicPartitionsResponseTopic()
 		topic.Topic = &name

@@ -29,7 +29,7 @@ func (h *txnHandler) describeTransactions(r *request) {
 			resp.TransactionStates[i] = of.(*kmsg.DescribeTransactionsResponse).TransactionStates[0]
 			answered()
 		}
-		ref, err := h.broker.Txn(id)
+		ref, err := h.coordination.Txn(id)
 		if err != nil {
 			done(txn.Refusal(one, codeOf(err)))
 			continue

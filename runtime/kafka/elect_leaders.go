@@ -93,7 +93,7 @@ func (h *partitionHandler) election(ctx context.Context, image *controller.Image
 	case is.leader < 0 || !slices.Contains(is.inSync, first) || slices.Contains(is.offline, first):
 		return &controller.Refusal{Code: kerr.PreferredLeaderNotAvailable, Why: "the preferred replica is not available"}
 	}
-	if err := h.broker.Elect(ctx, partition.ID{Topic: t.Name, Index: index}, first); err != nil {
+	if err := h.elect(ctx, partition.ID{Topic: t.Name, Index: index}, first); err != nil {
 		return &controller.Refusal{Code: kerr.PreferredLeaderNotAvailable, Why: err.Error()}
 	}
 	return nil

@@ -1,9 +1,10 @@
 package kafka
 
 import (
-	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/lineage"
 )
 
 // fence is the cluster's fence. The node's own clients pass it: they restore and mirror.
@@ -11,7 +12,7 @@ func (r *request) fence() lineage.Fence {
 	if id := r.client.inProcess; id != nil && id.Node && id.Caller == "" {
 		return lineage.Fence{}
 	}
-	return r.conn.server.o.Broker.Controller().Image().Fence()
+	return r.conn.server.cluster.catalog.Controller().Image().Fence()
 }
 
 // restoring reports whether the client must wait for records and offsets that are yet to come

@@ -14,6 +14,7 @@ import (
 // fetchHandler serves Fetch, ShareFetch and ShareAcknowledge.
 type fetchHandler struct {
 	*clusterView
+	spawn     func(consumer.Spec) (consumer.Ref, error)
 	throttler *throttler
 	memory    *Memory
 	sessions  *consumer.SessionBudget
@@ -82,7 +83,7 @@ func (f *fetch) Locate(p *consumer.Part, w *consumer.Want) {
 	w.Anywhere = f.request.version >= fetchAnywhere
 	w.Ref, w.Err = f.find(p)
 	if w.Err == nil && f.rack != "" && w.Anywhere && w.Ref.Leading() {
-		p.Preferred = f.handler.broker.Nearest(w.Ref, f.rack)
+		p.Preferred = f.handler.leaders.Nearest(w.Ref, f.rack)
 		w.Elsewhere = p.Preferred >= 0
 	}
 }
@@ -254,7 +255,7 @@ func (f *fetch) partitionTags(b []byte, p *consumer.Part, res *consumer.Result, 
 		b = binary.BigEndian.AppendUint64(b, uint64(res.Diverging.End))
 		return append(b, 0)
 	case moved && p.Topic.Name != "":
-		leader, epoch, _ := f.handler.broker.Leader(partition.ID{Topic: p.Topic.Name, Index: p.Index})
+		leader, epoch, _ := f.handler.leaders.Leader(partition.ID{Topic: p.Topic.Name, Index: p.Index})
 		if f.request.version >= fetchEndpoints {
 			f.moved = append(f.moved, leader)
 		}

@@ -23,9 +23,9 @@ func (h *clusterHandler) findCoordinator(r *request) {
 	if r.version < 4 {
 		keys = []string{req.CoordinatorKey}
 	}
-	has, await := h.broker.HasGroups, h.broker.AwaitGroups
+	has, await := h.coordination.HasGroups, h.coordination.AwaitGroups
 	if req.CoordinatorType == txnCoordinator {
-		has, await = h.broker.HasTxns, h.broker.AwaitTxns
+		has, await = h.coordination.HasTxns, h.coordination.AwaitTxns
 	}
 	made := has()
 	list, loading := h.coordinatorsOf(req.CoordinatorType, keys)
@@ -73,15 +73,15 @@ func (h *clusterHandler) coordinator(kind int8, key string) (c kmsg.FindCoordina
 	var err error
 	switch kind {
 	case groupCoordinator:
-		_, err = h.broker.Group(key)
+		_, err = h.coordination.Group(key)
 	case txnCoordinator:
-		_, err = h.broker.Txn(key)
+		_, err = h.coordination.Txn(key)
 	default:
 		c.ErrorCode = kerr.InvalidRequest.Code
 		c.ErrorMessage = kmsg.StringPtr("unsupported coordinator type")
 		return c, false
 	}
-	at := h.broker.Node()
+	at := h.catalog.Node()
 	var away *broker.NotCoordinatorError
 	if errors.As(err, &away) {
 		at, err = away.Node, nil

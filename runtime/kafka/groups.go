@@ -16,11 +16,14 @@ import (
 // together again.
 
 // groupHandler serves the APIs of classic, consumer, share and streams groups.
-type groupHandler struct{ broker *broker.Broker }
+type groupHandler struct {
+	coordination *broker.Coordination
+	lagReader    *broker.LagReader
+}
 
 // toGroup hands a request about one group to its coordinator.
 func (h *groupHandler) toGroup(r *request, id string) {
-	ref, err := h.broker.Group(id)
+	ref, err := h.coordination.Group(id)
 	if err != nil {
 		r.answer(group.Refuse(r.body, codeOf(err)))
 		return
@@ -48,7 +51,7 @@ func spread[E any, R kmsg.Response](h *groupHandler, r *request, ids []string, p
 	places := map[group.Ref][]int{}
 	failed := map[int16][]int{}
 	for i, id := range ids {
-		if ref, err := h.broker.Group(id); err != nil {
+		if ref, err := h.coordination.Group(id); err != nil {
 			failed[codeOf(err)] = append(failed[codeOf(err)], i)
 		} else {
 			places[ref] = append(places[ref], i)

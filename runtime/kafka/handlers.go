@@ -1,10 +1,13 @@
 package kafka
 
 import (
+	"context"
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/consumer"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
@@ -24,42 +27,46 @@ type handlers struct {
 	cluster    *clusterHandler
 }
 
-func newHandlers(o Options, l Limits, v *clusterView, t *throttler) handlers {
-	ceilings := ceilingsOf(o.Broker, o.Memory)
+func newHandlers(o Options, b *broker.Broker, l Limits, v *clusterView, t *throttler) handlers {
+	ceilings := ceilingsOf(b.Catalog, o.Memory)
 	return handlers{
-		produces:   &produceHandler{v, t, o.Memory, o.SkipValidation, o.Schemas},
-		fetches:    &fetchHandler{v, t, o.Memory, consumer.NewSessionBudget(l.Sessions, o.Memory.sessions), l.FetchMax},
-		groups:     &groupHandler{o.Broker},
-		streams:    &streamsHandler{v, t},
-		txns:       &txnHandler{clusterView: v},
-		topics:     &topicHandler{clusterView: v, throttler: t, log: o.Log, ceilings: ceilings},
-		partitions: &partitionHandler{clusterView: v},
-		configs:    &configHandler{v, o.Log, o.Certificates, ceilings},
+		produces:   &produceHandler{v, b.SpawnProducer, t, o.Memory, o.SkipValidation, o.Schemas},
+		fetches:    &fetchHandler{v, b.SpawnConsumer, t, o.Memory, consumer.NewSessionBudget(l.Sessions, o.Memory.sessions), l.FetchMax},
+		groups:     &groupHandler{b.Coordination, b.LagReader},
+		streams:    &streamsHandler{v, b.Coordination, t},
+		txns:       &txnHandler{clusterView: v, coordination: b.Coordination},
+		topics:     &topicHandler{clusterView: v, coordination: b.Coordination, progress: b.Progress, throttler: t, log: o.Log, ceilings: ceilings},
+		partitions: &partitionHandler{clusterView: v, elect: b.Elect},
+		configs:    &configHandler{v, b.Progress, o.Log, o.Certificates, ceilings},
 		security:   &securityHandler{v, o.Authorizer != nil, o.Credentials},
 		tokens:     &tokenHandler{cluster: v, tokens: o.Tokens, log: o.Log},
-		cluster:    &clusterHandler{v},
+		cluster:    &clusterHandler{v, b.Coordination},
 	}
 }
 
 // topicHandler describes, creates and deletes topics.
 type topicHandler struct {
 	*clusterView
-	throttler  *throttler
-	log        *slog.Logger
-	ceilings   ceilings
-	autoCreate atomic.Bool
-	deleted    deleted
+	coordination *broker.Coordination
+	progress     *broker.Progress
+	throttler    *throttler
+	log          *slog.Logger
+	ceilings     ceilings
+	autoCreate   atomic.Bool
+	deleted      deleted
 }
 
 // partitionHandler serves the APIs about partitions' offsets, leaders and replicas.
 type partitionHandler struct {
 	*clusterView
+	elect             func(ctx context.Context, id partition.ID, to int32) error
 	enablingOffsetsV3 atomic.Bool
 }
 
 // configHandler describes and alters configs and client quotas.
 type configHandler struct {
 	*clusterView
+	progress *broker.Progress
 	log      *slog.Logger
 	certs    *certs.Watcher
 	ceilings ceilings
@@ -75,4 +82,7 @@ type securityHandler struct {
 }
 
 // clusterHandler serves the APIs about brokers, coordinators and features.
-type clusterHandler struct{ *clusterView }
+type clusterHandler struct {
+	*clusterView
+	coordination *broker.Coordination
+}

@@ -33,7 +33,7 @@ func (h *txnHandler) initProducerID(r *request) {
 		give(-1, kerr.InvalidRequest)
 		return
 	}
-	h.producerIDs.dropBelow(h.broker.Controller().Image().Lineage().Current().Micros())
+	h.producerIDs.dropBelow(h.catalog.Controller().Image().Lineage().Current().Micros())
 	if id, ok := h.producerIDs.at(); ok {
 		give(id, nil)
 		return
@@ -41,7 +41,7 @@ func (h *txnHandler) initProducerID(r *request) {
 	r.background(func() {
 		ctx, cancel := context.WithTimeout(r.whileConnected(), idsMax)
 		defer cancel()
-		id, err := h.producerIDs.fetch(ctx, h.broker.Controller().AllocateProducerIDs)
+		id, err := h.producerIDs.fetch(ctx, h.catalog.Controller().AllocateProducerIDs)
 		if err != nil {
 			r.log().Warn("cannot allocate a producer id", "err", err)
 			err = kerr.CoordinatorLoadInProgress // which is asked again

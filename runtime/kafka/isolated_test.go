@@ -34,10 +34,10 @@ func (c *nodes) servesFrom(n int32, topic string) {
 func TestBothEndsOfABrokenLinkServe(t *testing.T) {
 	tier.Slow(t)
 	c := startNodes(t, "", "", "")
-	control := c.Nodes[1].ControllerNode()
+	control := c.Nodes[1].Leaders.ControllerNode()
 	other := c.Nodes[control%3+1]
 	c.Net.Cut(control, other.Node())
-	reachable := func() bool { return other.Reachable(other.Controller().Image(), control) }
+	reachable := func() bool { return other.Leaders.Reachable(other.Controller().Image(), control) }
 	c.eventually("the cut is noticed", func() bool { return !reachable() })
 	c.eventually("the third node relays", reachable)
 	c.servesFrom(control, "orders")

@@ -10,7 +10,7 @@ import (
 // says so, as it does not know them all.
 func (h *groupHandler) listGroups(r *request) {
 	b := r.body.(*kmsg.ListGroupsRequest)
-	refs := h.broker.Groups()
+	refs := h.coordination.Groups()
 	answers := make([]*kmsg.ListGroupsResponse, len(refs))
 	done := countdown(len(refs), func() { r.answer(joined(answers)) })
 	for i, ref := range refs {

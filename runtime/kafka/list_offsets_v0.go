@@ -57,7 +57,7 @@ func (h *partitionHandler) enableOffsetsV3(r *request) {
 		defer h.enablingOffsetsV3.Store(false)
 		ctx, cancel := context.WithTimeout(context.Background(), enableOffsetsV3Timeout)
 		defer cancel()
-		err := h.broker.Controller().Enable(ctx, controller.FeatureOffsetsV3)
+		err := h.catalog.Controller().Enable(ctx, controller.FeatureOffsetsV3)
 		if err == nil {
 			return
 		}

@@ -49,7 +49,7 @@ func TestAnOldReaderOfCommitsGetsThemInVersion3(t *testing.T) {
 	w.topic("orders", 1)
 	committedVersion := func() byte {
 		w.commit(w.client(), "g", 1)
-		id, err := w.o.Broker.GroupPartition("g")
+		id, err := w.o.Broker.Coordination.GroupPartition("g")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,7 @@ import (
 func (h *txnHandler) listTransactions(r *request) {
 	req := r.body.(*kmsg.ListTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
-	refs := h.broker.Txns()
+	refs := h.coordination.Txns()
 	if len(refs) == 0 {
 		resp.UnknownStateFilters = txn.UnknownStates(req.StateFilters)
 		r.answer(resp)

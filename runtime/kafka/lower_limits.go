@@ -31,8 +31,8 @@ type ceiling struct {
 	why  string
 }
 
-func ceilingsOf(b *broker.Broker, m *Memory) ceilings {
-	c := ceilings{requestBytes: int64(socketConfigsOf(b).requestMax), budgetBytes: m.limit, descriptors: math.MaxInt32, replicates: b != nil && b.Clustered()}
+func ceilingsOf(catalog *broker.Catalog, m *Memory) ceilings {
+	c := ceilings{requestBytes: int64(socketConfigsOf(catalog).requestMax), budgetBytes: m.limit, descriptors: math.MaxInt32, replicates: catalog != nil && catalog.Clustered()}
 	c.fetchBytes = m.fetch.Stats().Limit / fetchShare
 	var files syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
@@ -93,8 +93,8 @@ func (c ceilings) warn(log *slog.Logger, r controller.Resource, name string, val
 const lowerLimitsLoggedMax = 20
 
 // LogLowerLimits warns of each static, dynamic or topic config that allows more than the node can serve.
-func LogLowerLimits(log *slog.Logger, b *broker.Broker, m *Memory) {
-	limits, logged := ceilingsOf(b, m), 0
+func LogLowerLimits(log *slog.Logger, catalog *broker.Catalog, m *Memory) {
+	limits, logged := ceilingsOf(catalog, m), 0
 	check := func(r controller.Resource, values map[string]string) {
 		for _, name := range slices.Sorted(maps.Keys(values)) {
 			if logged < lowerLimitsLoggedMax && limits.warn(log, r, name, new(values[name])) {
@@ -102,10 +102,10 @@ func LogLowerLimits(log *slog.Logger, b *broker.Broker, m *Memory) {
 			}
 		}
 	}
-	image := b.Controller().Image()
-	self := controller.Resource{Kind: controller.BrokerResource, Name: strconv.Itoa(int(b.Node()))}
+	image := catalog.Controller().Image()
+	self := controller.Resource{Kind: controller.BrokerResource, Name: strconv.Itoa(int(catalog.Node()))}
 	effective := map[string]string{}
-	maps.Copy(effective, b.Settings().Configs)
+	maps.Copy(effective, catalog.Settings().Configs)
 	maps.Copy(effective, image.Configs(controller.Resource{Kind: controller.BrokerResource}))
 	maps.Copy(effective, image.Configs(self))
 	check(self, effective)

@@ -132,7 +132,7 @@ func TestASpilledResponseNeedsItsRecordsInTheLog(t *testing.T) {
 	early, late := piped(t, w.Server), piped(t, w.Server)
 	early.write(12, req)
 	late.write(12, req)
-	ref, err := w.o.Broker.Partition(partition.ID{Topic: "orders"})
+	ref, err := w.o.Broker.Catalog.Partition(partition.ID{Topic: "orders"})
 	if err != nil || !within(func() bool { return w.memory.spills.Load() == 2 }) {
 		t.Fatalf("not spilled: %v", err)
 	}

@@ -75,14 +75,14 @@ func (h *topicHandler) createTopics(r *request, names []string) (partitions int,
 	for _, name := range names {
 		switch name {
 		case groupTopic:
-			_, _ = h.broker.Group("")
+			_, _ = h.coordination.Group("")
 		case txn.Topic:
-			_, _ = h.broker.Txn("")
+			_, _ = h.coordination.Txn("")
 		default:
 			topics = append(topics, controller.NewTopic{Name: name, Partitions: -1, Factor: -1})
 		}
 	}
-	results, err := h.broker.Controller().CreateTopics(ctx, topics, false)
+	results, err := h.catalog.Controller().CreateTopics(ctx, topics, false)
 	for _, made := range results {
 		if made.Err == nil {
 			partitions += len(made.Topic.Partitions)
@@ -90,7 +90,7 @@ func (h *topicHandler) createTopics(r *request, names []string) (partitions int,
 		}
 	}
 	if err == nil {
-		err = h.broker.AwaitTopics(ctx, names...)
+		err = h.progress.AwaitTopics(ctx, names...)
 	}
 	failed = map[string]error{}
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 // produceHandler serves Produce.
 type produceHandler struct {
 	*clusterView
+	spawn          func(producer.Spec) (producer.Ref, error)
 	throttler      *throttler
 	memory         *Memory
 	skipValidation bool
@@ -401,7 +402,7 @@ func (p *producedPart) append(b []byte, r *request, t *producedTopic) []byte {
 	if r.version < 10 || code != kerr.NotLeaderForPartition.Code {
 		return append(b, 0)
 	}
-	leader, epoch, _ := p.of.handler.broker.Leader(partition.ID{Topic: t.name, Index: p.index})
+	leader, epoch, _ := p.of.handler.leaders.Leader(partition.ID{Topic: t.name, Index: p.index})
 	p.of.moved = append(p.of.moved, leader)
 	return appendLeaderTag(append(b, 1), 0, leader, epoch)
 }

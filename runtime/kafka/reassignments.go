@@ -57,7 +57,7 @@ func (h *partitionHandler) moveReplicas(ctx context.Context, list []controller.P
 		}
 		good, at = append(good, p), append(at, n)
 	}
-	results, err := h.broker.Controller().MoveReplicas(ctx, good)
+	results, err := h.catalog.Controller().MoveReplicas(ctx, good)
 	for k, n := range at {
 		failed[n] = resultOf(results, err, k)
 	}

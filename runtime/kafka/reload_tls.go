@@ -33,8 +33,8 @@ func (h *configHandler) reloadStores(a controller.Alteration) ([]controller.Conf
 			continue
 		}
 		listener, key := m[1], m[2]
-		p := security.Props{Configs: h.broker.Settings().Configs, Listener: listener}
-		switch own := strconv.Itoa(int(h.broker.Node())); {
+		p := security.Props{Configs: h.catalog.Settings().Configs, Listener: listener}
+		switch own := strconv.Itoa(int(h.catalog.Node())); {
 		case a.Name != own:
 			return nil, invalidReload("config %s is set for one broker, by a request to that broker; this is broker %s", op.Name, own)
 		case listener == "":

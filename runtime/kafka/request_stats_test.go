@@ -60,7 +60,7 @@ func TestEveryRefusalIsCountedAndFewAreLogged(t *testing.T) {
 	wantErrorCount(t, w.Server, "ListOffsets", "TOPIC_AUTHORIZATION_FAILED", 10)
 	wantErrorCount(t, w.Server, "ListOffsets", "UNKNOWN_TOPIC_OR_PARTITION", 10)
 	want := topicstats.Counts{topicstats.Produces: 20, topicstats.FailedProduces: 20, topicstats.BytesRejected: 20 * int64(len(large))}
-	if got := w.o.Broker.TopicStats(allowed).Counts(); got != want {
+	if got := w.o.Broker.Catalog.TopicStats(allowed).Counts(); got != want {
 		t.Errorf("the topic's counters are %v, want %v", got, want)
 	}
 
@@ -129,7 +129,7 @@ func TestTrafficIsCountedByTopic(t *testing.T) {
 	mustProduce(w, "orders", id, 0, "c", strings.Repeat("x", 200_000)) // large enough for sendfile
 	fetched := ask[*kmsg.FetchResponse](w, 13, fetchRequest("orders", id, 0, 0))
 	size := int64(len(fetched.Topics[0].Partitions[0].RecordBatches))
-	stats := w.o.Broker.TopicStats("orders")
+	stats := w.o.Broker.Catalog.TopicStats("orders")
 	want := topicstats.Counts{
 		topicstats.Produces: 2, topicstats.BytesIn: size, topicstats.RecordsIn: 4,
 		topicstats.Fetches: 1, topicstats.BytesOut: size, topicstats.RecordsOut: 4,
@@ -147,7 +147,7 @@ func TestTrafficIsCountedByTopic(t *testing.T) {
 
 	ask[*kmsg.DeleteTopicsResponse](w, 5, &kmsg.DeleteTopicsRequest{TopicNames: []string{"orders"}, TimeoutMillis: 10_000})
 	w.topic("orders", 1)
-	if got, total := w.o.Broker.TopicStats("orders").Counts(), w.o.Broker.TotalStats(); got != (topicstats.Counts{}) || total[topicstats.BytesOut] != bytes {
+	if got, total := w.o.Broker.Catalog.TopicStats("orders").Counts(), w.o.Broker.Catalog.TotalStats(); got != (topicstats.Counts{}) || total[topicstats.BytesOut] != bytes {
 		t.Errorf("the recreated topic has %v and the node %v, want nothing and %d bytes out", got, total, bytes)
 	}
 }

@@ -54,7 +54,7 @@ func (v *clusterView) expectedResponse(body kmsg.Request) int {
 	case *kmsg.DescribeConfigsRequest:
 		return len(b.Resources) * configsResponseBytes
 	case *kmsg.DescribeDelegationTokenRequest:
-		if v.broker != nil {
+		if v.catalog != nil {
 			return delegation.Stored(v.image()) * tokenResponseBytes
 		}
 	case *kmsg.OffsetFetchRequest:
@@ -73,7 +73,7 @@ func (v *clusterView) expectedResponse(body kmsg.Request) int {
 }
 
 func (v *clusterView) partitionsDescribed(req *kmsg.MetadataRequest) (n int) {
-	if v.broker == nil {
+	if v.catalog == nil {
 		return 0
 	}
 	image := v.image()

@@ -74,7 +74,7 @@ func (h *securityHandler) alterSCRAMCredentials(r *request) {
 	if len(valid) > 0 {
 		ctx, cancel := context.WithTimeout(r.whileConnected(), changeMax)
 		defer cancel()
-		results, err := alterUsers(ctx, h.broker.Controller(), q)
+		results, err := alterUsers(ctx, h.catalog.Controller(), q)
 		for i, c := range valid {
 			c.err = resultOf(results, err, i)
 		}

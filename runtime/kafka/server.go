@@ -148,16 +148,17 @@ func New(o Options) *Server {
 	if o.Memory == nil {
 		o.Memory = newMemory(l.Memory)
 	}
-	cluster := &clusterView{broker: o.Broker, clusterID: o.ClusterID, listener: o.Listener, inside: o.Inside, tunneled: o.Tunneled}
-	t := &throttler{o.Quotas, o.Broker}
-	h := newHandlers(o, l, cluster, t)
+	b := cmp.Or(o.Broker, new(broker.Broker)) // without one, every part is nil
+	cluster := &clusterView{catalog: b.Catalog, leaders: b.Leaders, clusterID: o.ClusterID, listener: o.Listener, inside: o.Inside, tunneled: o.Tunneled}
+	t := &throttler{o.Quotas, b.Catalog}
+	h := newHandlers(o, b, l, cluster, t)
 	s := &Server{
 		o: o, log: o.Log, limits: l, apis: newAPIs(served(h)), memory: o.Memory, cluster: cluster, throttler: t, handlers: h,
 		authorizer: &authorizer{o.Authorizer, o.Denials, o.listenerName(), cluster, h.topics.toCreate},
 		stopping:   make(chan struct{}), conns: map[*conn]struct{}{}, pending: newPendingLogins(),
 	}
 	s.idle.L = &s.mu
-	s.socket = socketConfigsOf(o.Broker)
+	s.socket = socketConfigsOf(b.Catalog)
 	s.SetAutoCreate(o.AutoCreateTopics)
 	s.SetConnecting(l.Connecting)
 	return s

@@ -55,7 +55,7 @@ func (h *fetchHandler) nameLeaders(resp kmsg.Response) {
 		if !ok || !slices.Contains(codes, kerr.NotLeaderForPartition.Code) {
 			return 0, 0
 		}
-		if node, epoch, _ = h.broker.Leader(partition.ID{Topic: t.Name, Index: index}); node >= 0 {
+		if node, epoch, _ = h.leaders.Leader(partition.ID{Topic: t.Name, Index: index}); node >= 0 {
 			named[node] = true
 		}
 		return node, epoch

@@ -81,11 +81,11 @@ func (s *sharer) until(w *whole, want share.ArchiveStats) {
 		if got := s.fetch(); got != "" {
 			s.t.Fatalf("acquired %q, want nothing", got)
 		}
-		if stats := w.o.Broker.Share().ArchiveStats(); len(stats) == 1 && stats[0] == want {
+		if stats := w.o.Broker.Coordination.Share().ArchiveStats(); len(stats) == 1 && stats[0] == want {
 			return
 		}
 	}
-	s.t.Fatalf("the counts are %+v, want %+v", w.o.Broker.Share().ArchiveStats(), want)
+	s.t.Fatalf("the counts are %+v, want %+v", w.o.Broker.Coordination.Share().ArchiveStats(), want)
 }
 
 // shareOffsets are those of the group g, as "START+LAG ".
@@ -159,7 +159,7 @@ func TestARecordIsArchivedOnlyAfterItsDeadLetterIsWritten(t *testing.T) {
 	s.ack(0, 3, 3, shareRelease)
 	s.until(w, share.ArchiveStats{Pending: 3})
 
-	w.o.Broker.Share().Forget("g") // the partition is loaded again, as by a new leader
+	w.o.Broker.Coordination.Share().Forget("g") // the partition is loaded again, as by a new leader
 	s.until(w, share.ArchiveStats{Pending: 3})
 	if got := w.shareOffsets(); got != "1+3 " {
 		t.Errorf("start and lag without the topic: %s, want 1+3", got)
@@ -227,7 +227,7 @@ func TestAShareGroupsLagCoversAnAddedPartition(t *testing.T) {
 	if got := w.shareOffsets(); got != "1+0 -1+-1 0+2 " {
 		t.Errorf("starts and lags: %s, want 1+0, unknown and 0+2", got)
 	}
-	if lags := w.o.Broker.Lags(t.Context()); len(lags) != 2 || lags[1].ID.Index != 2 || lags[1].Records != 2 {
+	if lags := w.o.Broker.LagReader.Lags(t.Context()); len(lags) != 2 || lags[1].ID.Index != 2 || lags[1].Records != 2 {
 		t.Errorf("the lags for the metrics are %+v, want 2 records in partition 2", lags)
 	}
 }

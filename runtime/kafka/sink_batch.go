@@ -20,7 +20,7 @@ func (s *Server) CheckBatch(principal, topic string, b record.Batch, config *par
 	if !config.LogAppendTime {
 		record.SetCreateTime(b, sum.MaxTimestamp)
 	}
-	if image := s.o.Broker.Controller().Image(); image.HasQuotas() && s.o.Quotas != nil {
+	if image := s.cluster.catalog.Controller().Image(); image.HasQuotas() && s.o.Quotas != nil {
 		return s.o.Quotas.charge(image, producerRate, &client{principal: principal}, float64(len(b)), time.Now()), nil
 	}
 	return 0, nil

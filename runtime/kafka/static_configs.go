@@ -8,9 +8,9 @@ import (
 )
 
 // staticInt is a number that the node was started with, or else otherwise.
-func staticInt(b *broker.Broker, name string, otherwise int) int {
-	if b != nil {
-		if n, err := strconv.Atoi(b.Settings().Configs[name]); err == nil {
+func staticInt(catalog *broker.Catalog, name string, otherwise int) int {
+	if catalog != nil {
+		if n, err := strconv.Atoi(catalog.Settings().Configs[name]); err == nil {
 			return n
 		}
 	}
@@ -23,11 +23,11 @@ type socketConfigs struct {
 	receive, send int // socket.receive.buffer.bytes, socket.send.buffer.bytes; -1: the kernel's
 }
 
-func socketConfigsOf(b *broker.Broker) socketConfigs {
+func socketConfigsOf(catalog *broker.Catalog) socketConfigs {
 	return socketConfigs{
-		requestMax: staticInt(b, "socket.request.max.bytes", sizeMax),
-		receive:    staticInt(b, "socket.receive.buffer.bytes", -1),
-		send:       staticInt(b, "socket.send.buffer.bytes", -1),
+		requestMax: staticInt(catalog, "socket.request.max.bytes", sizeMax),
+		receive:    staticInt(catalog, "socket.receive.buffer.bytes", -1),
+		send:       staticInt(catalog, "socket.send.buffer.bytes", -1),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
@@ -24,7 +25,8 @@ const (
 // streamsHandler serves the heartbeats of streams groups, which may need the controller.
 type streamsHandler struct {
 	*clusterView
-	throttler *throttler
+	coordination *broker.Coordination
+	throttler    *throttler
 }
 
 // StreamsGroupHeartbeat (88), versions 0 and 1: a thread of Kafka Streams (KIP-1071) joins with
@@ -44,7 +46,7 @@ func (h *streamsHandler) heartbeat(r *request) {
 	r.background(func() {
 		ctx, cancel := context.WithTimeout(r.whileConnected(), streamsControllerWait)
 		defer cancel()
-		switch err := h.broker.Controller().ServeStreamsGroups(ctx); {
+		switch err := h.catalog.Controller().ServeStreamsGroups(ctx); {
 		case err == nil:
 			h.toCoordinator(r)
 		case codeOf(err) == kerr.UnsupportedVersion.Code:
@@ -74,7 +76,7 @@ func checkTopicNames(topology *kmsg.StreamsGroupHeartbeatRequestTopology) error 
 }
 
 func (h *streamsHandler) toCoordinator(r *request) {
-	ref, err := h.broker.Group(groupOf(r.body))
+	ref, err := h.coordination.Group(groupOf(r.body))
 	if err != nil {
 		r.answer(group.Refuse(r.body, codeOf(err)))
 		return
@@ -112,7 +114,7 @@ func (h *streamsHandler) createInternalTopics(r *request, missing []kmsg.TopicIn
 	}
 	ctx, cancel := context.WithTimeout(r.whileConnected(), streamsControllerWait)
 	defer cancel()
-	results, unanswered := h.broker.Controller().CreateTopics(ctx, mapped(missing, newInternalTopic), false)
+	results, unanswered := h.catalog.Controller().CreateTopics(ctx, mapped(missing, newInternalTopic), false)
 	for i, t := range missing {
 		err := resultOf(results, unanswered, i)
 		if err == nil {

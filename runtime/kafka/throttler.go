@@ -13,16 +13,16 @@ import (
 
 // throttler charges requests and connections to the node's Quotas.
 type throttler struct {
-	quotas *Quotas
-	broker *broker.Broker
+	quotas  *Quotas
+	catalog *broker.Catalog
 }
 
 // bounded is the metadata if it has quotas for clients, else nil.
 func (t *throttler) bounded() *controller.Image {
-	if t.broker == nil {
+	if t.catalog == nil {
 		return nil
 	}
-	if image := t.broker.Controller().Image(); image.HasQuotas() {
+	if image := t.catalog.Controller().Image(); image.HasQuotas() {
 		return image
 	}
 	return nil

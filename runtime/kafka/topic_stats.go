@@ -16,7 +16,7 @@ func (p *produce) count() {
 	succeeded := 0
 	for i := range p.topics {
 		t := &p.topics[i]
-		stats := p.handler.broker.TopicStats(t.name)
+		stats := p.handler.catalog.TopicStats(t.name)
 		stats.Add(topicstats.Produces, t.count)
 		for _, part := range p.parts[t.first : t.first+t.count] {
 			outcome := requeststats.Outcome{Code: part.code(p.request.version), Topic: t.name}
@@ -42,7 +42,7 @@ func (f *fetch) count(results []consumer.Result) {
 	var stats *topicstats.Topic
 	for i, p := range f.reply.Parts {
 		if p.Topic != topic {
-			topic, stats = p.Topic, f.handler.broker.TopicStats(p.Topic.Name)
+			topic, stats = p.Topic, f.handler.catalog.TopicStats(p.Topic.Name)
 		}
 		stats.Add(topicstats.Fetches, 1)
 		switch res := &results[i]; {
@@ -65,7 +65,7 @@ func (h *fetchHandler) countShareFetch(resp *kmsg.ShareFetchResponse) {
 		if !ok {
 			continue
 		}
-		stats := h.broker.TopicStats(topic.Name)
+		stats := h.catalog.TopicStats(topic.Name)
 		stats.Add(topicstats.Fetches, len(t.Partitions))
 		for _, p := range t.Partitions {
 			stats.Add(topicstats.BytesOut, len(p.Records))

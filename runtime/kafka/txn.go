@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/txn"
 )
@@ -11,6 +12,7 @@ import (
 // txnHandler serves the APIs of transactions and producer ids.
 type txnHandler struct {
 	*clusterView
+	coordination *broker.Coordination
 	// producerIDs are for idempotent producers without transactions.
 	producerIDs idBlock
 }
@@ -22,7 +24,7 @@ func (h *txnHandler) askTxn(r *request, id string) {
 		forOldTxnClients(resp, r.version)
 		r.answer(resp)
 	}
-	ref, err := h.broker.Txn(id)
+	ref, err := h.coordination.Txn(id)
 	if err != nil {
 		done(txn.Refusal(r.body, codeOf(err)))
 		return
@@ -65,5 +67,5 @@ func forOldTxnClients(resp kmsg.Response, version int16) {
 func (h *txnHandler) addToTxn(a txn.Add, id partition.ID, done func(code int16)) {
 	a.Partitions = []partition.ID{id}
 	a.Done = func(codes []int16) { done(codes[0]) }
-	h.broker.AddToTxn(a)
+	h.coordination.AddToTxn(a)
 }

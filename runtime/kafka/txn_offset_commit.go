@@ -16,17 +16,17 @@ import (
 func (h *txnHandler) txnOffsetCommit(r *request) {
 	req := r.body.(*kmsg.TxnOffsetCommitRequest)
 	refuse := func(code int16) { r.answer(group.Refuse(req, code)) }
-	coordinator, err := h.broker.Group(req.Group)
+	coordinator, err := h.coordination.Group(req.Group)
 	if err != nil {
 		refuse(codeOf(err))
 		return
 	}
 	q := r.ofGroup(req, r.answer)
 	commit := func() { coordinator.Handle(q) }
-	id, err := h.broker.GroupPartition(req.Group)
+	id, err := h.coordination.GroupPartition(req.Group)
 	var log partition.Ref
 	if err == nil {
-		log, err = h.broker.Partition(id)
+		log, err = h.catalog.Partition(id)
 	}
 	const firstImplicit = 5
 	old := r.version < firstImplicit

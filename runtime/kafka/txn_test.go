@@ -163,7 +163,7 @@ func TestAnOperatorEndsATransactionThatHangs(t *testing.T) {
 	w := startWhole(t)
 	w.topic("orders", 1)
 	w.hang("a")
-	ref, err := w.o.Broker.Partition(partition.ID{Topic: "orders"})
+	ref, err := w.o.Broker.Catalog.Partition(partition.ID{Topic: "orders"})
 	if err != nil {
 		t.Fatal(err)
 	}

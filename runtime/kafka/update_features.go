@@ -47,7 +47,7 @@ func (h *clusterHandler) updateFeatures(r *request) {
 	err := bad
 	if bad == nil {
 		stored := slices.DeleteFunc(slices.Clone(levels), func(f controller.FeatureLevel) bool { return f.Name == metadataVersion })
-		results, err = h.broker.Controller().UpdateFeatures(ctx, stored, req.ValidateOnly)
+		results, err = h.catalog.Controller().UpdateFeatures(ctx, stored, req.ValidateOnly)
 	}
 	for i := range results {
 		err = cmp.Or(err, results[i].Err)

@@ -29,7 +29,7 @@ func (p *produce) prepare(w *producer.Write, flush func()) error {
 	if err := checkBatch(b, p.request.version); err != nil {
 		return err
 	}
-	ref, err := h.broker.Partition(w.ID)
+	ref, err := h.catalog.Partition(w.ID)
 	if err != nil {
 		return fmt.Errorf("produce to %s: %w", w.ID, err)
 	}

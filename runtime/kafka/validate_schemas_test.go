@@ -72,7 +72,7 @@ func BenchmarkProduceWithSchemaIDs(b *testing.B) {
 		bursts = append(bursts, burst(b, w.addr, slices.Repeat(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1), requests), requests))
 	}
 	compareBursts(b, bursts, requests)
-	if ref, err := w.o.Broker.Partition(partition.ID{Topic: "true"}); err != nil || int(ref.LogEnd()) != b.N*requests*len(values) {
+	if ref, err := w.o.Broker.Catalog.Partition(partition.ID{Topic: "true"}); err != nil || int(ref.LogEnd()) != b.N*requests*len(values) {
 		b.Fatalf("records were refused (%v)", err)
 	}
 }

@@ -77,7 +77,7 @@ func (w *whole) topic(name string, partitions int32, configs ...string) [16]byte
 		err = results[0].Err
 	}
 	if err == nil {
-		err = w.o.Broker.AwaitTopics(ctx, name)
+		err = w.o.Broker.Progress.AwaitTopics(ctx, name)
 	}
 	if err != nil {
 		w.t.Fatal(err)

@@ -81,7 +81,7 @@ func TestASinkWaitsForItsACLsAndLosesNothing(t *testing.T) {
 	deploy(t, n, fmt.Sprintf("a1.sources = tail\na1.channels = c1\na1.sinks = topic\na1.channels.c1.type = memory\n"+tailInto, dir))
 	holds := func(want int) func() bool {
 		return func() bool {
-			ref, err := n.Broker().Partition(partition.ID{Topic: "lines"})
+			ref, err := n.Broker().Catalog.Partition(partition.ID{Topic: "lines"})
 			return err == nil && int(ref.LogEnd()) == want
 		}
 	}

@@ -107,7 +107,7 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 		return err
 	}
 	ks.cluster.caughtUp.Store(true)
-	kafka.LogLowerLimits(ks.env.Log, b, ks.memory)
+	kafka.LogLowerLimits(ks.env.Log, b.Catalog, ks.memory)
 	if err := ks.security.storeInitialUsers(ctx, b.Controller()); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 	}
 	soon, cancel := context.WithTimeout(ctx, leadersMax)
 	defer cancel()
-	err = b.AwaitAll(soon)
+	err = b.Progress.AwaitAll(soon)
 	ks.led.Store(err == nil)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return nil
@@ -313,7 +313,7 @@ func (ks *kafkaService) kafkaStatus(withTopics bool) *admin.KafkaStatus {
 	for _, t := range image.Topics() {
 		topic := admin.TopicStatus{Name: t.Name, ID: t.ID.String(), Internal: t.Internal, Configs: t.Configs, Partitions: []admin.PartitionStatus{}}
 		for i := range t.Partitions {
-			p, starting := partitionStatus(s.broker, t, &t.Partitions[i])
+			p, starting := partitionStatus(s.broker.Catalog, s.broker.Leaders, t, &t.Partitions[i])
 			topic.Partitions = append(topic.Partitions, p)
 			k.Starting += starting
 		}
@@ -328,16 +328,16 @@ func (ks *kafkaService) kafkaStatus(withTopics bool) *admin.KafkaStatus {
 
 // partitionStatus is one partition as it is known here; starting is 1 while it
 // has a replica here and nobody is known to lead it.
-func partitionStatus(b *broker.Broker, t *controller.Topic, p *controller.Partition) (s admin.PartitionStatus, starting int) {
+func partitionStatus(catalog *broker.Catalog, leaders *broker.Leaders, t *controller.Topic, p *controller.Partition) (s admin.PartitionStatus, starting int) {
 	id := partition.ID{Topic: t.Name, Index: p.Index}
-	leader, epoch, inSync, ok := b.Leadership(id)
+	leader, epoch, inSync, ok := leaders.Leadership(id)
 	s = admin.PartitionStatus{Index: p.Index, Leader: leader, LeaderEpoch: epoch, Replicas: len(p.Replicas), InSync: len(inSync)}
 	if !ok {
 		s.Leader = -1
 	}
-	ref, err := b.Partition(id)
+	ref, err := catalog.Partition(id)
 	if err != nil {
-		if slices.Contains(p.Replicas, b.Node()) {
+		if slices.Contains(p.Replicas, catalog.Node()) {
 			return s, 1
 		}
 		return s, 0

@@ -12,14 +12,14 @@ import (
 func brokerSnapshot(s *serving, requests *requeststats.Recorder) *brokermetrics.Snapshot {
 	b, image := s.broker, s.broker.Controller().Image()
 	snapshot := &brokermetrics.Snapshot{
-		Node: b.Node(), ControllerOnly: b.Settings().ControllerOnly, Controller: b.ControllerNode(),
-		UncleanElections: b.UncleanElections(), Requests: requests.Counts(), Total: b.TotalStats(), Connections: map[string]int{},
+		Node: b.Node(), ControllerOnly: b.Settings().ControllerOnly, Controller: b.Leaders.ControllerNode(),
+		UncleanElections: b.Catalog.UncleanElections(), Requests: requests.Counts(), Total: b.Catalog.TotalStats(), Connections: map[string]int{},
 	}
 	for _, server := range s.kafka {
 		snapshot.Connections[server.ListenerName()] += server.Figures().Connections
 	}
 	for _, member := range image.Brokers {
-		reachable := b.Reachable(image, member.Node)
+		reachable := b.Leaders.Reachable(image, member.Node)
 		if reachable {
 			snapshot.Reachable = append(snapshot.Reachable, member.Node)
 		}
@@ -32,20 +32,20 @@ func brokerSnapshot(s *serving, requests *requeststats.Recorder) *brokermetrics.
 		}
 	}
 	for _, t := range image.Topics() {
-		topic := brokermetrics.Topic{Name: t.Name, ID: t.ID, Traffic: b.TopicStats(t.Name).Counts()}
+		topic := brokermetrics.Topic{Name: t.Name, ID: t.ID, Traffic: b.Catalog.TopicStats(t.Name).Counts()}
 		for i := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, partitionSnapshot(b, t.Name, &t.Partitions[i]))
+			topic.Partitions = append(topic.Partitions, partitionSnapshot(b.Catalog, b.Leaders, t.Name, &t.Partitions[i]))
 		}
 		snapshot.Topics = append(snapshot.Topics, topic)
 	}
 	return snapshot
 }
 
-func partitionSnapshot(b *broker.Broker, topic string, p *controller.Partition) brokermetrics.Partition {
+func partitionSnapshot(catalog *broker.Catalog, leaders *broker.Leaders, topic string, p *controller.Partition) brokermetrics.Partition {
 	id := partition.ID{Topic: topic, Index: p.Index}
 	snapshot := brokermetrics.Partition{Index: p.Index, Replicas: p.Replicas, Reassigning: p.Target != nil}
-	snapshot.Leader, _, snapshot.ISR, _ = b.Leadership(id)
-	if ref, err := b.Partition(id); err == nil {
+	snapshot.Leader, _, snapshot.ISR, _ = leaders.Leadership(id)
+	if ref, err := catalog.Partition(id); err == nil {
 		snapshot.Local, snapshot.MinInSync = true, ref.Config().MinInSync
 		snapshot.SizeBytes, snapshot.LogStart, snapshot.LogEnd = ref.DiskBytes(), int64(ref.LogStart()), int64(ref.LogEnd())
 	}

@@ -33,7 +33,7 @@ func TestCorruptRecordDamagesTheOnlyCopyOnlyOnRequest(t *testing.T) {
 	if err != nil || *a.Fault.Record.Offset != 1 || len(n.Faults().List()) > 0 {
 		t.Fatalf("injected %q, %v, and %v are active; want offset 1 and none", a.Summary, err, n.Faults().List())
 	}
-	ref, err := n.Broker().Partition(partition.ID{Topic: "orders"})
+	ref, err := n.Broker().Catalog.Partition(partition.ID{Topic: "orders"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -41,7 +41,7 @@ func registerLocalFaults(r *faults.Registry, env *environment, cluster *membersh
 	}
 	clock := faults.Clock{Points: env.tree.Faults(), Retention: func() (time.Duration, string) {
 		if b := cluster.Broker(); b != nil {
-			return b.ShortestRetention()
+			return b.Catalog.ShortestRetention()
 		}
 		return 0, ""
 	}}
@@ -58,7 +58,7 @@ func registerLocalFaults(r *faults.Registry, env *environment, cluster *membersh
 func storedRecords(m *membership, slowDisk *faults.SlowDisk) *faults.Records {
 	return &faults.Records{Store: m.env.store, Disk: slowDisk, Replica: func(id partition.ID) (partition.Ref, error) {
 		if b := m.Broker(); b != nil {
-			return b.Partition(id)
+			return b.Catalog.Partition(id)
 		}
 		return partition.Ref{}, broker.ErrUnknownPartition
 	}}

@@ -33,7 +33,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 	}
 	image := b.Controller().Image()
 	s := admin.ClusterStatus{
-		ID: image.ClusterID, Asked: ca.env.Config.Name, Controller: b.ControllerNode(), Headless: ca.cluster.headless(), Epoch: int64(image.Epoch),
+		ID: image.ClusterID, Asked: ca.env.Config.Name, Controller: b.Leaders.ControllerNode(), Headless: ca.cluster.headless(), Epoch: int64(image.Epoch),
 		Topics: len(image.Topics()), Partitions: image.Partitions(), Leaderless: []string{}, Behind: []string{}, Moves: []admin.Move{},
 		Failed: firstFailed(b.Problems(b.Node())), ThrottleBytesPerSecond: throttleOf(image),
 		Generation: image.Lineage().Current(), Fence: image.Fence(), NoLease: ca.cluster.fencedOff() != "",
@@ -46,14 +46,14 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 	leads := map[int32]int{}
 	obstacles := moveObstacles{
 		image:     image,
-		reachable: func(node int32) bool { return b.Reachable(image, node) },
+		reachable: func(node int32) bool { return b.Leaders.Reachable(image, node) },
 		full:      func(node int32) bool { return fullDisk(b, node) != nil },
 	}
 	for _, t := range image.Topics() {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			id := partition.ID{Topic: t.Name, Index: p.Index}
-			leader, _, inSync, ok := b.Leadership(id)
+			leader, _, inSync, ok := b.Leaders.Leadership(id)
 			switch {
 			case !ok:
 				s.Leaderless = append(s.Leaderless, id.String())
@@ -63,7 +63,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 			default:
 				leads[leader]++
 			}
-			if catchingUp(p.Replicas, inSync, b.Node(), ok, time.Since(ca.env.started), func(node int32) bool { return b.Reachable(image, node) }) {
+			if catchingUp(p.Replicas, inSync, b.Node(), ok, time.Since(ca.env.started), func(node int32) bool { return b.Leaders.Reachable(image, node) }) {
 				s.CatchingUp = append(s.CatchingUp, id.String())
 			}
 			reason := obstacles.of(p, leader, inSync)
@@ -88,7 +88,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 		}
 		s.Nodes = append(s.Nodes, admin.ClusterNode{
 			Number: peer.Node, Name: ca.cluster.displayName(peer), Kafka: net.JoinHostPort(peer.Host, strconv.Itoa(int(peer.Port))), Rack: peer.Rack,
-			State: image.ShownState(peer).String(), Reached: b.Reachable(image, peer.Node), Leaving: peer.Remove, Leaders: leads[peer.Node], Replicas: l.Replicas, Agents: l.Agents, Pinned: pinned,
+			State: image.ShownState(peer).String(), Reached: b.Leaders.Reachable(image, peer.Node), Leaving: peer.Remove, Leaders: leads[peer.Node], Replicas: l.Replicas, Agents: l.Agents, Pinned: pinned,
 			DiskFull: fullDisk(b, peer.Node), Problems: nodeProblems(b.Problems(peer.Node)), ControllerOnly: peer.ControllerOnly, Fallback: image.IsFallback(peer),
 			UntilRestart: peer.State == controller.Draining && !peer.Remove && !image.Drained(peer.Node),
 		})

@@ -25,7 +25,7 @@ func TestTopicsHaveAsManyReplicasByDefaultWhoeverLeads(t *testing.T) {
 	if err := two.Drain(soon(t), admin.DrainNode{Node: "n1", Remove: true}); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the node that joined leads the metadata", func() bool { return two.Broker().ControllerNode() == 2 })
+	until(t, "the node that joined leads the metadata", func() bool { return two.Broker().Leaders.ControllerNode() == 2 })
 	asks := kadm.NewClient(client(t, two))
 	made, err := asks.CreateTopic(soon(t), 1, -1, nil, "orders")
 	if err != nil || made.ReplicationFactor != 1 {

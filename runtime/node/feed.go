@@ -257,7 +257,7 @@ func (t *topics) make(ctx context.Context, id inprocess.Identity, name string) e
 			Request: "Produce", Resource: acl.Resource{Type: acl.Topic, Name: name}.String(), Detail: "created automatically",
 		})
 	}
-	return t.cluster.Broker().AwaitTopics(ctx, name)
+	return t.cluster.Broker().Progress.AwaitTopics(ctx, name)
 }
 
 func (t *topics) Target(id partition.ID) (producer.Target, error) {

@@ -207,7 +207,7 @@ func (m *membership) members() []peerhttp.Member {
 		case member.Node == self.ID:
 			list, registered = append(list, self), true
 		case member.State != controller.Gone:
-			up := b.Reachable(image, member.Node)
+			up := b.Leaders.Reachable(image, member.Node)
 			first := up && !slices.ContainsFunc(later, func(p transport.Peer) bool { return p.Node == member.Node })
 			list = append(list, peerhttp.Member{ID: member.Node, Name: nameOf(member), Up: up, FirstRelease: first})
 		}

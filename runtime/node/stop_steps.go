@@ -48,7 +48,7 @@ func (s *stopSteps) DrainAgents(ctx, grace context.Context) {
 	}
 	shutdown.Start(s.env.Log, "stop the jobs on dead letters", s.agents.deadLetters.Close).Wait(grace)
 	b := s.cluster.withOthers()
-	alone := b == nil || !b.HasSuccessor()
+	alone := b == nil || !b.Leaders.HasSuccessor()
 	var wait task.Group
 	wait.Start(func() { s.cluster.release(grace, &s.running) })
 	for _, a := range agents {

@@ -40,7 +40,7 @@ func second(t *testing.T, one *node.Node) *node.Node {
 		t.Fatal(err, made)
 	}
 	until(t, "both nodes have the topic, and the first leads", func() bool {
-		leader, _, inSync, ok := two.Broker().Leadership(orders)
+		leader, _, inSync, ok := two.Broker().Leaders.Leadership(orders)
 		return ok && leader == 1 && len(inSync) == 2
 	})
 	return two
@@ -66,7 +66,7 @@ func TestOthersTakeOverWhileASinkOfAStoppingNodeCannotDeliver(t *testing.T) {
 	stopped := make(chan error, 1)
 	go func() { stopped <- one.Stop(ctx) }()
 	until(t, "the other node leads", func() bool {
-		leader, _, ok := two.Broker().Leader(orders)
+		leader, _, ok := two.Broker().Leaders.Leader(orders)
 		return ok && leader == 2
 	})
 	waits := func(n *node.Node) string { // for the first node, as n knows
@@ -104,7 +104,7 @@ func TestANodeThatIsNotToWaitForItsSinksHandsOverWhatItLeads(t *testing.T) {
 	if err := one.Stop(ctx); err != nil {
 		t.Error(err)
 	}
-	if leader, _, ok := two.Broker().Leader(orders); !ok || leader != 2 {
+	if leader, _, ok := two.Broker().Leaders.Leader(orders); !ok || leader != 2 {
 		t.Errorf("node %d leads (%v), want the one that is left", leader, ok)
 	}
 }

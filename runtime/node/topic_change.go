@@ -14,13 +14,13 @@ import (
 )
 
 // topicDefaults returns the value that a config has on a topic that does not set it.
-func topicDefaults(b *broker.Broker, image *controller.Image) func(name string) string {
+func topicDefaults(catalog *broker.Catalog, image *controller.Image) func(name string) string {
 	return func(name string) string {
 		c, known := configs.Topic.Find(name)
 		if !known {
 			return ""
 		}
-		return image.Values(controller.Resource{Kind: controller.TopicResource}, c, b.Node(), b.Settings().Configs)[0].Text
+		return image.Values(controller.Resource{Kind: controller.TopicResource}, c, catalog.Node(), catalog.Settings().Configs)[0].Text
 	}
 }
 

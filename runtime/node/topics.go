@@ -54,7 +54,7 @@ func (h *agentHost) plan(ctx context.Context, old, t *topologies.Topology) (topo
 		if err := fitting(wanted, is); err != nil {
 			return topologies.Plan{}, fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 		}
-		change, edits := topicChange(wanted, is, old, topicDefaults(h.cluster.Broker(), image))
+		change, edits := topicChange(wanted, is, old, topicDefaults(h.cluster.Broker().Catalog, image))
 		*c, p.Edits = change, append(p.Edits, edits...)
 	}
 	return p, nil
@@ -172,7 +172,7 @@ func makeTopics(ctx context.Context, b *broker.Broker, old, t *topologies.Topolo
 		defer cancel()
 		ctx = bounded
 	}
-	return b.AwaitLeaders(ctx, names...)
+	return b.Progress.AwaitLeaders(ctx, names...)
 }
 
 // done is the first error of results.

@@ -22,9 +22,9 @@ func (r *reporter) Traffic(ctx context.Context) (t admin.Traffic) {
 			t.Denials = new(r.kafka.agentAccess.denials.Count())
 		}
 		t.Compaction = new(s.broker.CompactionStats())
-		t.Shares = s.broker.Share().ArchiveStats()
+		t.Shares = s.broker.Coordination.Share().ArchiveStats()
 		now := time.Now()
-		for _, l := range s.broker.Lags(ctx) {
+		for _, l := range s.broker.LagReader.Lags(ctx) {
 			lag := admin.GroupLag{Group: l.Group, Topic: l.ID.Topic, Partition: l.ID.Index, Records: l.Records}
 			if l.Since > 0 {
 				lag.Seconds = max(0, now.Sub(time.UnixMilli(l.Since)).Seconds())

@@ -78,7 +78,7 @@ func TestAQuotaDelaysAHostAlsoBeyondItsCall(t *testing.T) {
 	_, limited := b.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{
 		Entity: []controller.QuotaEntity{{Type: "user", Name: "host-slow"}}, Values: map[string]*float64{"producer_byte_rate": new(1.0)},
 	}}, false)
-	must(t, errors.Join(created, limited, b.AwaitTopics(t.Context(), "t")))
+	must(t, errors.Join(created, limited, b.Progress.AwaitTopics(t.Context(), "t")))
 	timedOut, cancel := context.WithCancel(t.Context())
 	cancel()
 	for name, want := range map[string]time.Duration{"slow": time.Hour, "free": 0} {

@@ -78,7 +78,7 @@ func importTopics(ctx context.Context, s *session, q linkapi.LinkRequest) error 
 
 func sendToLeader(ctx context.Context, s *session, b *linkapi.ImportedBatches) error {
 	id := partition.ID{Topic: b.Topic, Index: b.Partition}
-	leader, _, _ := s.Broker().Leader(id)
+	leader, _, _ := s.Broker().Leaders.Leader(id)
 	for _, m := range s.Peers.Members() {
 		if m.ID == leader && m.Self {
 			return appendImported(ctx, s.Service, s.link.Name, b)
@@ -91,7 +91,7 @@ func sendToLeader(ctx context.Context, s *session, b *linkapi.ImportedBatches) e
 }
 
 func appendImported(ctx context.Context, s *Service, link string, b *linkapi.ImportedBatches) error {
-	ref, err := s.Broker().Partition(partition.ID{Topic: b.Topic, Index: b.Partition})
+	ref, err := s.Broker().Catalog.Partition(partition.ID{Topic: b.Topic, Index: b.Partition})
 	if err != nil {
 		return err
 	}

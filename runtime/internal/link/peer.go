@@ -80,7 +80,7 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (report PeerRepo
 	switch {
 	case q.Disk:
 		if !s.Broker().Settings().ControllerOnly {
-			report.FreeBytes = s.Broker().FreeBytes()
+			report.FreeBytes = s.Broker().Catalog.FreeBytes()
 		}
 		return report, nil
 	case q.Successor:
@@ -130,7 +130,7 @@ func (s *Service) applyMetadata(ctx context.Context) error {
 	if err := s.control().CatchUp(ctx); err != nil {
 		return err
 	}
-	return s.Broker().AwaitTopics(ctx)
+	return s.Broker().Progress.AwaitTopics(ctx)
 }
 
 func (q PeerRequest) step(ctx context.Context, ref partition.MirrorRef, m mirror) error {

@@ -177,14 +177,14 @@ func (s *Service) view() *view {
 	return v
 }
 
-func (s *Service) coordinates() bool { return s.Broker().ControllerNode() == s.Broker().Node() }
+func (s *Service) coordinates() bool { return s.Broker().Leaders.ControllerNode() == s.Broker().Node() }
 
 // Coordinator returns the node that changes and describes links, if that is another one.
 // Before the first link any node does, since the controller may be of a release without links.
 func (s *Service) Coordinator() (peerhttp.Member, bool) {
 	if s.running() && s.control().Image().Enabled(controller.FeatureLinks) {
 		for _, m := range s.Peers.Members() {
-			if m.ID == s.Broker().ControllerNode() && !m.Self && m.Up {
+			if m.ID == s.Broker().Leaders.ControllerNode() && !m.Self && m.Up {
 				return m, true
 			}
 		}
@@ -197,7 +197,7 @@ func (s *Service) running() bool { return s != nil && s.jobs.isOpen() }
 // leading returns the partitions of mirrors that this node leads.
 func (s *Service) leading(mirrors []mirror) (refs []partition.MirrorRef) {
 	for _, id := range partitionsOf(mirrors...) {
-		if ref, err := s.Broker().Partition(id); err == nil && ref.Leading() {
+		if ref, err := s.Broker().Catalog.Partition(id); err == nil && ref.Leading() {
 			refs = append(refs, partition.MirrorRef{Ref: ref, Epoch: ref.LeaderEpoch()})
 		}
 	}

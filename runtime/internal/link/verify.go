@@ -139,7 +139,7 @@ func hurry(ctx context.Context, s *session) {
 
 // askCoordinator returns nothing for a coordinator of a release without checkpoints.
 func askCoordinator(ctx context.Context, s *session) (*syncSummary, error) {
-	coordinator := s.Broker().ControllerNode()
+	coordinator := s.Broker().Leaders.ControllerNode()
 	for _, reply := range peerhttp.AskAll[PeerReport](ctx, s.Peers, reportTimeout, PeerRequest{Link: s.link.Name}.encode()) {
 		if reply.Node.ID == coordinator {
 			return reply.Value.Sync, reply.Err

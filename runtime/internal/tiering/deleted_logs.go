@@ -39,7 +39,7 @@ func (l deletedLog) stopped() partition.StoppedLog {
 // deletedLogs returns this node's by topic, and apart from them those that are not to be uploaded.
 func (e *env) deletedLogs() (wanted map[controller.TopicID][]deletedLog, unwanted []broker.DeletedLog) {
 	all := map[controller.TopicID][]broker.DeletedLog{}
-	for _, l := range e.Broker().DeletedLogs() {
+	for _, l := range e.Broker().DeletedLogs.List() {
 		all[l.Topic] = append(all[l.Topic], l)
 	}
 	v := e.view() // not older than the logs' tombstones
@@ -73,7 +73,7 @@ func (u *uploader) releasePass(ctx context.Context) {
 		}
 	}
 	for _, l := range unwanted {
-		if err := u.Broker().ReleaseLog(l); err != nil {
+		if err := u.Broker().DeletedLogs.Release(l); err != nil {
 			u.Log.Warn("cannot delete the log of a deleted topic; retrying", "log", l.Log.Name(), "err", err)
 		}
 	}
@@ -183,7 +183,7 @@ func (u *uploader) deletedPass(ctx context.Context) {
 				return fmt.Errorf("%s-%d: %w", l.topic.Name, l.Index, err)
 			}
 		}
-		return u.Broker().ReleaseLog(l.DeletedLog)
+		return u.Broker().DeletedLogs.Release(l.DeletedLog)
 	})
 	u.deletions.note(ctx, err, u.Log, "upload deleted topics")
 }
@@ -212,7 +212,7 @@ func (u *uploader) uploadDeleted(ctx context.Context, v *view, l deletedLog, ter
 // awaitDeletedLogs lets a node that stops upload them. What is left stays on its disk for the next start.
 func (e *env) awaitDeletedLogs(ctx context.Context) error {
 	return persist(ctx, 2*replicasWait, func() error {
-		if len(e.Broker().DeletedLogs()) > 0 {
+		if len(e.Broker().DeletedLogs.List()) > 0 {
 			return errors.New("a deleted topic is not uploaded")
 		}
 		return nil

@@ -81,7 +81,7 @@ func (s *Service) AwaitPeers(ctx context.Context) {
 
 // lacksController reports that checkController has found none, and none was elected since.
 func (s *Service) lacksController() bool {
-	return s.stop.noController && s.Broker().ControllerNode() < 0
+	return s.stop.noController && s.Broker().Leaders.ControllerNode() < 0
 }
 
 func (s *Service) checkController(ctx context.Context) {
@@ -169,7 +169,7 @@ func (s *Service) finalPoint(ctx context.Context) error {
 
 // committedSincePoint reports whether a group may have offsets on this node that the last point lacks.
 func (s *Service) committedSincePoint() (newer bool) {
-	s.Broker().Partitions(func(ref partition.Ref) {
+	s.Broker().Catalog.Partitions(func(ref partition.Ref) {
 		if ref.ID().Topic == coordinated.OffsetsTopic {
 			_, at, _, err := ref.MaxTimestamp()
 			newer = newer || err != nil || at > s.guard.point.Load()
@@ -186,7 +186,7 @@ func (s *Service) uploadAlone(ctx context.Context) error {
 	}
 	led := s.askLeaders(ctx, PeerRequest{Report: true})
 	var refs []partition.Ref
-	s.Broker().Partitions(func(ref partition.Ref) {
+	s.Broker().Catalog.Partitions(func(ref partition.Ref) {
 		_, elsewhere := led[place{ref.TopicID(), ref.ID().Index}]
 		stored := !controller.InternalTopic(ref.ID().Topic) && !routeOf(ref, v.BackedUp()).exempt(true) && !v.restoring(ref.TopicID())
 		if stored && (ref.Leading() || !elsewhere) && ref.Tier().Next() < ref.HighWatermark() {
@@ -214,7 +214,7 @@ func (s *Service) recordStop(ctx context.Context) {
 	}
 	stop := catalog.Stop{Ends: map[controller.TopicID]map[int32]record.Offset{}, Unsaved: s.stop.unsaved}
 	var hosts []placedHost
-	s.Broker().Partitions(func(ref partition.Ref) {
+	s.Broker().Catalog.Partitions(func(ref partition.Ref) {
 		if ref.Config().Tiering.Enabled { // before the end is read, which must cover them
 			for _, h := range ref.Tier().HostPositions() {
 				hosts = append(hosts, placedHost{place{ref.TopicID(), ref.ID().Index}, h})

@@ -88,7 +88,7 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (r PeerReport, e
 	}
 	if q.CatchUp {
 		if _, err = s.freshView(ctx); err == nil {
-			err = s.Broker().AwaitTopics(ctx)
+			err = s.Broker().Progress.AwaitTopics(ctx)
 		}
 	}
 	if err = cmp.Or(err, s.checkDeleted(q.Deleted)); err != nil {
@@ -130,7 +130,7 @@ func (e *env) leading(at place) (ref partition.Ref, ok bool) {
 	if !ok {
 		return ref, false
 	}
-	ref, err := e.Broker().Partition(partition.ID{Topic: t.Name, Index: at.Index})
+	ref, err := e.Broker().Catalog.Partition(partition.ID{Topic: t.Name, Index: at.Index})
 	return ref, err == nil && ref.TopicID() == at.Topic && ref.Leading()
 }
 

@@ -44,7 +44,7 @@ func (e *env) mayHaveRecords(ctx context.Context, t *controller.Topic) bool {
 	}
 	var ends []record.Offset
 	err := persist(ctx, stuckMax, func() error {
-		if ends = e.Broker().Ends(ctx, ids); slices.Contains(ends, -1) { // a client may just have created it
+		if ends = e.Broker().LagReader.Ends(ctx, ids); slices.Contains(ends, -1) { // a client may just have created it
 			return partition.ErrNotLeader
 		}
 		return nil
@@ -100,7 +100,7 @@ func (r *restorer) deleteExisting(ctx context.Context, here *controller.Topic) e
 
 // hasWritten reports whether this node has records of a topic, committed or not.
 func (e *env) hasWritten(id controller.TopicID) (written bool) {
-	e.Broker().Partitions(func(ref partition.Ref) { written = written || ref.TopicID() == id && ref.LogEnd() > 0 })
+	e.Broker().Catalog.Partitions(func(ref partition.Ref) { written = written || ref.TopicID() == id && ref.LogEnd() > 0 })
 	return written
 }
 

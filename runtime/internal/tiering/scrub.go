@@ -20,7 +20,7 @@ type scrubSource struct{ *env }
 func (scrubSource) Name() string { return "tier-scrub" }
 
 func (s scrubSource) Logs() (names []string) {
-	s.Broker().Partitions(func(ref partition.Ref) {
+	s.Broker().Catalog.Partitions(func(ref partition.Ref) {
 		if ref.Leading() && !ref.Tier().Head().Empty() {
 			names = append(names, ref.ID().String())
 		}
@@ -31,7 +31,7 @@ func (s scrubSource) Logs() (names []string) {
 func (s scrubSource) Find(ctx context.Context, name string) scrub.Log {
 	at := strings.LastIndexByte(name, '-')
 	index, _ := strconv.ParseInt(name[at+1:], 10, 32) // Logs made the name
-	ref, err := s.Broker().Partition(partition.ID{Topic: name[:max(at, 0)], Index: int32(index)})
+	ref, err := s.Broker().Catalog.Partition(partition.ID{Topic: name[:max(at, 0)], Index: int32(index)})
 	if err != nil {
 		return nil
 	}

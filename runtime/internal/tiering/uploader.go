@@ -87,7 +87,7 @@ func (u *uploader) scan() {
 	u.busy = nil
 	var pause time.Duration
 	backup := u.view().BackedUp()
-	u.Broker().Partitions(func(ref partition.Ref) {
+	u.Broker().Catalog.Partitions(func(ref partition.Ref) {
 		pause += scanPausePerPartition
 		stored := ref.Tier().Enabled() || ref.Tier().Lost() || ref.Tier().Head().Lineage != 0 || backup && !controller.InternalTopic(ref.ID().Topic)
 		if !ref.Leading() || !stored {
@@ -166,7 +166,7 @@ func (u *uploader) reports(final bool) (list []leaderReport) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	v := u.view()
-	u.Broker().Partitions(func(ref partition.Ref) {
+	u.Broker().Catalog.Partitions(func(ref partition.Ref) {
 		if !ref.Leading() || ref.Tier().Lost() || controller.InternalTopic(ref.ID().Topic) {
 			return
 		}

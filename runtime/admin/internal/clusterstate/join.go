@@ -16,12 +16,13 @@ import (
 
 // join builds one snapshot from the nodes' reports and this node's metadata.
 type join struct {
-	s        *Snapshot
-	previous *Snapshot // fills in what no node reports
-	baseline *Snapshot // for rates
-	answers  []answer  // in the order of s.Nodes
-	broker   *broker.Broker
-	image    *controller.Image // nil without a broker
+	s         *Snapshot
+	previous  *Snapshot // fills in what no node reports
+	baseline  *Snapshot // for rates
+	answers   []answer  // in the order of s.Nodes
+	leaders   *broker.Leaders
+	lagReader *broker.LagReader
+	image     *controller.Image // nil without a broker
 }
 
 func (j *join) run(lagTimes *lagTimer) {
@@ -99,7 +100,7 @@ func (j *join) silence(a answer) Condition {
 
 func (j *join) addController() {
 	j.s.Cluster = j.image.ClusterID
-	if n := j.node(j.broker.ControllerNode()); n != nil {
+	if n := j.node(j.leaders.ControllerNode()); n != nil {
 		n.Controller, j.s.Controller = true, n.Name
 	} else {
 		j.fail(Error, "no active controller: there is no quorum, or this node cannot reach it")

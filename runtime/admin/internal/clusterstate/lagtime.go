@@ -94,7 +94,7 @@ func lookUp(j *join, wanted []*GroupOffset) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
-	for i, ms := range j.broker.TimesAt(ctx, ids, offsets) {
+	for i, ms := range j.lagReader.TimesAt(ctx, ids, offsets) {
 		wanted[i].written = max(ms, 0)
 	}
 }

@@ -60,18 +60,18 @@ func (c *Collector) report(ctx context.Context) *report {
 	r := &report{Node: local.Node}
 	r.Agents, r.Failures = describeAgents(local, time.Now())
 	if b := c.o.Broker(); b != nil {
-		r.addPartitions(b)
-		r.addGroups(ctx, b)
+		r.addPartitions(b.Catalog)
+		r.addGroups(ctx, b.Coordination)
 	}
 	return r
 }
 
-func (r *report) addPartitions(b *broker.Broker) {
+func (r *report) addPartitions(catalog *broker.Catalog) {
 	deadline := time.Now().Add(tierGapsTimeout)
-	for _, t := range b.Controller().Image().Topics() {
+	for _, t := range catalog.Controller().Image().Topics() {
 		topic := topicReport{Name: t.Name}
 		for i := range t.Partitions {
-			ref, err := b.Partition(partition.ID{Topic: t.Name, Index: int32(i)})
+			ref, err := catalog.Partition(partition.ID{Topic: t.Name, Index: int32(i)})
 			if err != nil {
 				continue
 			}
@@ -97,10 +97,10 @@ func (r *report) addPartitions(b *broker.Broker) {
 	}
 }
 
-func (r *report) addGroups(ctx context.Context, b *broker.Broker) {
+func (r *report) addGroups(ctx context.Context, coordination *broker.Coordination) {
 	ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
 	defer cancel()
-	for _, coordinator := range b.Groups() {
+	for _, coordinator := range coordination.Groups() {
 		if groups, err := coordinator.Summaries(ctx); err == nil {
 			r.Coordinates, r.Groups = append(r.Coordinates, coordinator.Index()), append(r.Groups, groups...)
 		}

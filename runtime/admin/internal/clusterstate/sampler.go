@@ -45,7 +45,7 @@ func (s *Sampler) Sample(lags map[string]int64) map[string]Figures {
 		s.addHosts(figures)
 	}
 	if b := s.o.Broker(); b != nil {
-		node.In = s.addTopics(figures, b, lags, seconds)
+		node.In = s.addTopics(figures, b.Catalog, b.Leaders, lags, seconds)
 	}
 	node.Bytes = float32(max(0, local.Node.DiskTotal-local.Node.DiskFree))
 	figures[nodeID(local.Node.Name)] = node
@@ -107,16 +107,16 @@ func (s *Sampler) addHosts(figures map[string]Figures) {
 
 // addTopics returns the rate of the partitions that the node leads. A partition has no rate in the
 // interval in which its leader changes.
-func (s *Sampler) addTopics(figures map[string]Figures, b *broker.Broker, lags map[string]int64, seconds float32) (written float32) {
+func (s *Sampler) addTopics(figures map[string]Figures, catalog *broker.Catalog, leaders *broker.Leaders, lags map[string]int64, seconds float32) (written float32) {
 	ends := make(map[ledPartition]int64, len(s.ends))
-	for _, t := range b.Controller().Image().Topics() {
+	for _, t := range catalog.Controller().Image().Topics() {
 		f, uuid, leads := Figures{Backlog: float32(lags[t.Name])}, t.ID.String(), false
 		for i := range t.Partitions {
 			id := partition.ID{Topic: t.Name, Index: int32(i)}
-			if leader, _, inSync, _ := b.Leadership(id); leader < 0 || len(inSync) < len(t.Partitions[i].Replicas) {
+			if leader, _, inSync, _ := leaders.Leadership(id); leader < 0 || len(inSync) < len(t.Partitions[i].Replicas) {
 				f.Errors++
 			}
-			ref, err := b.Partition(id)
+			ref, err := catalog.Partition(id)
 			if err != nil || !ref.Leading() {
 				continue
 			}

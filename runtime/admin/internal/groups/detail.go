@@ -89,7 +89,7 @@ func ParseDetailQuery(v url.Values) (DetailQuery, error) {
 	return DetailQuery{v.Get("name"), page, paging.Query{Text: page.Text, Offset: offset, Limit: page.Limit}}, cmp.Or(err, bad)
 }
 
-// TimesAt is broker.Broker.TimesAt.
+// TimesAt is broker.LagReader.TimesAt.
 type TimesAt func(ctx context.Context, ids []partition.ID, from []int64) []int64
 
 // Describe joins a group's offsets in s with the members that its coordinator names. If that

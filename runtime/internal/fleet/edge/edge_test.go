@@ -56,7 +56,7 @@ func serve(t *testing.T) func(name string, hello fleet.Hello) (*conn, error) {
 func serveBehind(t *testing.T, link func(address string) string) func(name string, hello fleet.Hello) (*conn, error) {
 	b, log := brokertest.Start(t), slog.New(slog.DiscardHandler)
 	_, err := b.Controller().CreateTopics(t.Context(), []controller.NewTopic{{Name: "t", Partitions: 1, Factor: 1}}, false)
-	must(t, errors.Join(err, b.AwaitTopics(t.Context(), "t")))
+	must(t, errors.Join(err, b.Progress.AwaitTopics(t.Context(), "t")))
 	peers := peerhttp.New(peerhttp.Options{Members: func() []peerhttp.Member { return []peerhttp.Member{{Name: "n1", Self: true, Up: true}} }})
 	s := fleet.New(fleet.Node{
 		Name: "n1", Version: "2", Log: log, Broker: func() (*broker.Broker, error) { return b, nil }, Current: func() bool { return true },

@@ -79,7 +79,7 @@ func (t topic) create(ctx context.Context) error {
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("create topic %s: %w", registry.Topic, err)
 	}
-	return t.Broker().AwaitLeaders(ctx, registry.Topic)
+	return t.Broker().Progress.AwaitLeaders(ctx, registry.Topic)
 }
 
 // adopt gives the configs to a topic that somebody else has created.
@@ -109,7 +109,7 @@ func (t topic) led() (partition.Ref, error) {
 	if b == nil {
 		return partition.Ref{}, errStarting
 	}
-	ref, err := b.Partition(partitionID)
+	ref, err := b.Catalog.Partition(partitionID)
 	if err == nil && !ref.Leading() {
 		err = partition.ErrNotLeader
 	}
@@ -121,7 +121,7 @@ func (t topic) askLeader(ctx context.Context, caller httpauth.Caller, path strin
 	if err != nil {
 		return nil, err
 	}
-	node, _, known := t.Broker().Leader(partitionID)
+	node, _, known := t.Broker().Leaders.Leader(partitionID)
 	for _, m := range t.Peers.Members() {
 		if known && m.ID == node && !m.Self {
 			response, err := t.Peers.Do(ctx, m, peerhttp.Request{Caller: caller, Method: http.MethodPost, Path: path, Body: body})
