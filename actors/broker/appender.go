@@ -171,7 +171,6 @@ func awaitCommit(ctx context.Context, ref partition.Ref, epoch int32, to record.
 	return nil
 }
 
-// AppendTo implements Broker.AppendTo.
 func (ap *appender) AppendTo(id partition.ID, a partition.Append) {
 	node, epoch, ok := ap.leaders.Leader(id)
 	if !ok {
@@ -213,7 +212,6 @@ func (ap *appender) appendAt(node, epoch int32, id partition.ID, a partition.App
 	})
 }
 
-// Target implements Broker.Target.
 func (ap *appender) Target(id partition.ID) (producer.Target, error) {
 	if ref, err := ap.catalog.Partition(id); err == nil && ref.Leading() {
 		return producer.Local(ref), nil

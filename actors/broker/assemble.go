@@ -26,7 +26,7 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	held.loop = newLoop("salvage", held.salvage)
 
 	co := &Coordination{env: e, catalog: c, leaders: l, minProducerID: int64(restored.Incarnation)}
-	co.appender, co.progress = &appender{env: e, catalog: c, leaders: l}, &Progress{env: e, catalog: c, leaders: l}
+	co.appender, co.progress = &appender{env: e, catalog: c, leaders: l}, &Progress{catalog: c, leaders: l}
 	co.groups.prepare(l, groupTopic, env.Settings.OffsetsPartitions, co.startGroups)
 	co.txns.prepare(l, txn.Topic, env.Settings.TransactionsPartitions, co.startTxns)
 	sc := &scaler{env: e, catalog: c, coordination: co, lagReader: &LagReader{e, c, l, co}}
@@ -39,7 +39,6 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	disks.peers.Store(new([]uint64))
 	w := &watchdog{env: e, catalog: c, leaders: l, disks: disks, probations: map[partition.ID]*probation{}, reports: map[int32]heardHealth{}}
 	w.isolation = newIsolation(l)
-	w.service = service.New(watchdogPath, w.run)
 	bal := &balancer{e, c, l, disks, w}
 	re := &reassignment{env: e, catalog: c, leaders: l, disks: disks, balancer: bal}
 	re.loop = newLoop("reassignment", re.reassign)
@@ -64,7 +63,7 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	}
 	b.lifecycle = &lifecycle{
 		env: e, catalog: c, leaders: l, progress: co.progress, coordination: co, registrar: reg,
-		recovery: pl.recovery, disks: disks, watchdog: w, peer: Peer{b},
+		recovery: pl.recovery, disks: disks, watchdog: service.New(watchdogPath, w.run), peer: Peer{b},
 		startOrder: []*loop{l.loop, re.loop, sc.loop, pl.loop, held.loop, disks.loop, skipper.loop},
 		stopOrder:  []*loop{skipper.loop, disks.loop, pl.loop, held.loop, re.loop, sc.loop, reg.loop, l.loop},
 	}

@@ -13,7 +13,6 @@ import (
 // Progress is how far this node has applied the metadata, for those who wait for topics.
 // It has no lock: only placement advances it, and wakes the waiters after each pass.
 type Progress struct {
-	env        *nodeEnv
 	catalog    *Catalog
 	leaders    *Leaders
 	applied    atomic.Int64 // the epoch that the broker looks like

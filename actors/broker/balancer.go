@@ -91,7 +91,6 @@ func (b *balancer) transferController() bool {
 	return r != nil && r.Leading() && !b.disks.isFull(int32(b.heir(*r))) && b.handOverMetadata()
 }
 
-// Elect implements Broker.Elect.
 func (b *balancer) Elect(ctx context.Context, id partition.ID, to int32) error {
 	node, epoch, ok := b.leaders.Leader(id)
 	if !ok {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -97,7 +96,7 @@ func markRecovery(store *persistence.Store) error {
 
 // lastMetadataChange is the last time at which store is known to have followed its cluster; zero if none is.
 func lastMetadataChange(store *persistence.Store) (at time.Time) {
-	if log := raftLogs(store)[partition.LogName(metadataTopicID, 0)]; log != nil {
+	if log := raftLogs(store)[metadataLogName]; log != nil {
 		eachBatch(log, func(b record.Batch, err error) bool {
 			if err == nil && b.MaxTimestamp() > 0 {
 				at = time.UnixMilli(b.MaxTimestamp())

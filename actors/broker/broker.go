@@ -119,7 +119,6 @@ type Broker struct {
 	LagReader    *LagReader
 	DeletedLogs  *DeletedLogs
 
-	// Other packages reach these through forwarders.go.
 	env          *nodeEnv
 	lifecycle    *lifecycle
 	registrar    *registrar
@@ -137,6 +136,7 @@ type Broker struct {
 var (
 	metadataID      = partition.ID{Topic: "__cluster_metadata"}
 	metadataTopicID = controller.TopicID{15: 1}
+	metadataLogName = partition.LogName(metadataTopicID, 0)
 )
 
 // Start starts the broker of a node. A node that is alone has its metadata when
@@ -174,14 +174,6 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 		return nil, err
 	}
 	return b, nil
-}
-
-// raftIDs are nodes as partitions know them.
-func raftIDs(nodes []int32) (ids []uint64) {
-	for _, n := range nodes {
-		ids = append(ids, uint64(n))
-	}
-	return ids
 }
 
 // SpawnProducer starts the producer actor of one client below the broker. It

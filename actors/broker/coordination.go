@@ -68,7 +68,7 @@ func (c *Coordination) GroupPartition(groupID string) (partition.ID, error) {
 	return partition.ID{Topic: groupTopic, Index: index}, err
 }
 
-func (c *Coordination) startGroups(_ int32, log partition.Ref) (group.Ref, error) {
+func (c *Coordination) startGroups(log partition.Ref) (group.Ref, error) {
 	return group.Start(c.env.under, group.Env{
 		Tree: c.env.Tree, Logger: c.env.Log, Log: log, Wall: c.env.Tree.Faults().Now, Config: c.env.Settings.Groups.OrDefaults(),
 		World: func() group.World { return group.OfImage(c.catalog.image()) }, SyncWorld: c.catalog.Controller().CatchUp, Memory: c.env.Memory.Groups,
@@ -83,7 +83,7 @@ func (c *Coordination) Txn(transactionalID string) (txn.Ref, error) {
 // Txns are all coordinators of transactions on this node.
 func (c *Coordination) Txns() []txn.Ref { return c.txns.here() }
 
-func (c *Coordination) startTxns(_ int32, log partition.Ref) (txn.Ref, error) {
+func (c *Coordination) startTxns(log partition.Ref) (txn.Ref, error) {
 	return txn.Start(c.env.under, txn.Env{
 		Tree: c.env.Tree, Logger: c.env.Log, Log: log, Wall: c.env.Tree.Faults().Now,
 		Config: txn.Config{

@@ -22,7 +22,7 @@ type coordinators[R coordinator] struct {
 	catalog *Catalog
 	leaders *Leaders
 	topic   controller.NewTopic
-	start   func(index int32, log partition.Ref) (R, error)
+	start   func(log partition.Ref) (R, error)
 	all     atomic.Pointer[[]coordinating[R]] // by partition
 	making  atomic.Bool
 }
@@ -49,22 +49,35 @@ func (e *NotCoordinatorError) Error() string {
 // Is makes it ErrNotCoordinator.
 func (e *NotCoordinatorError) Is(target error) bool { return target == ErrNotCoordinator }
 
-func (c *coordinators[R]) prepare(l *Leaders, topic string, partitions int32, start func(int32, partition.Ref) (R, error)) {
+func (c *coordinators[R]) prepare(l *Leaders, topic string, partitions int32, start func(partition.Ref) (R, error)) {
 	c.env, c.catalog, c.leaders, c.start = l.env, l.catalog, l, start
 	// The latest value of each key is all that counts.
 	configs := map[string]*string{"cleanup.policy": new("compact"), "segment.bytes": new("104857600")}
 	c.topic = controller.NewTopic{Name: topic, Partitions: partitions, Factor: -1, Configs: configs}
 }
 
-// find is the coordinator of id, if it is on this node. The topic is made when it
+// find is the coordinator of key, if it is on this node. The topic is made when it
 // is first needed.
-func (c *coordinators[R]) find(id string) (R, error) {
+func (c *coordinators[R]) find(key string) (R, error) {
 	var none R
-	index, err := c.slot(id)
+	index, err := c.slot(key)
 	if err != nil {
 		return none, err
 	}
-	return c.at(index)
+	id := partition.ID{Topic: c.topic.Name, Index: index}
+	node, _, ok := c.leaders.Leader(id)
+	switch {
+	case ok && node != c.env.Settings.Node:
+		return none, &NotCoordinatorError{node}
+	case !ok && c.catalog.alone(id):
+		return none, ErrCoordinatorLoading
+	case !ok:
+		return none, ErrNoCoordinator
+	}
+	if all := c.all.Load(); all != nil && int(index) < len(*all) && (*all)[index].ref != none {
+		return (*all)[index].ref, nil
+	}
+	return none, ErrCoordinatorLoading
 }
 
 // made says whether the topic is there.
@@ -81,25 +94,6 @@ func (c *coordinators[R]) slot(id string) (int32, error) {
 		return 0, ErrCoordinatorLoading
 	}
 	return int32(Slot(id, len(t.Partitions))), nil
-}
-
-// at is the coordinator whose log is a partition.
-func (c *coordinators[R]) at(index int32) (R, error) {
-	var none R
-	id := partition.ID{Topic: c.topic.Name, Index: index}
-	node, _, ok := c.leaders.Leader(id)
-	switch {
-	case ok && node != c.env.Settings.Node:
-		return none, &NotCoordinatorError{node}
-	case !ok && c.catalog.alone(id):
-		return none, ErrCoordinatorLoading
-	case !ok:
-		return none, ErrNoCoordinator
-	}
-	if all := c.all.Load(); all != nil && int(index) < len(*all) && (*all)[index].ref != none {
-		return (*all)[index].ref, nil
-	}
-	return none, ErrCoordinatorLoading
 }
 
 // here are the coordinators that coordinate on this node.
@@ -126,18 +120,15 @@ func (c *coordinators[R]) make() {
 	if control == nil { // this node has hardly begun, and another one asks it already
 		return
 	}
-	if _, there := c.catalog.image().Topic(c.topic.Name); there || !c.making.CompareAndSwap(false, true) {
+	if c.made() || !c.making.CompareAndSwap(false, true) {
 		return
 	}
 	c.env.goFor(peerPath, func() {
 		defer c.making.Store(false)
 		ctx, cancel := context.WithTimeout(context.Background(), makeMax)
 		defer cancel()
-		results, err := control.CreateTopics(ctx, []controller.NewTopic{c.catalog.asConfigured(c.topic)}, false)
-		if err == nil && results[0].Err != nil {
-			err = results[0].Err
-		}
-		if _, there := c.catalog.image().Topic(c.topic.Name); err != nil && !there {
+		err := controller.FirstError(control.CreateTopics(ctx, []controller.NewTopic{c.catalog.asConfigured(c.topic)}, false))
+		if err != nil && !c.made() {
 			c.env.Log.Error("cannot create internal topic", "topic", c.topic.Name, "err", err)
 		}
 	})
@@ -171,7 +162,7 @@ func (c *coordinators[R]) follow(ctx context.Context, image *controller.Image) e
 		if *x != (coordinating[R]{}) || log == (partition.Ref{}) {
 			continue
 		}
-		ref, err := c.start(int32(n), log)
+		ref, err := c.start(log)
 		if err != nil {
 			failed = cmp.Or(failed, fmt.Errorf("start the coordinator of %s-%d: %w", c.topic.Name, n, err))
 			continue

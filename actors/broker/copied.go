@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -104,7 +103,7 @@ func (e *nodeEnv) guardCopiedMetadata() (waits bool, err error) {
 	}
 	waits = e.Exchange != nil && state&vouched == 0
 	soleFounder := slices.Equal(e.Founders, []int32{e.Node()})
-	log := raftLogs(store)[partition.LogName(metadataTopicID, 0)]
+	log := raftLogs(store)[metadataLogName]
 	if log == nil {
 		return waits && soleFounder, nil
 	}
@@ -120,7 +119,6 @@ func (e *nodeEnv) guardCopiedMetadata() (waits bool, err error) {
 	return false, store.Do(replica.Unmark(log))
 }
 
-// CopyWaits implements Broker.CopyWaits.
 func (r *registrar) CopyWaits() string {
 	if !r.copyWaits || r.registered() || r.stale.Load() {
 		return ""

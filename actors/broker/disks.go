@@ -111,7 +111,7 @@ func (d *diskMonitor) expire() {
 
 // publish is called with d.mu held.
 func (d *diskMonitor) publish() {
-	nodes := raftIDs(slices.Collect(maps.Keys(d.reports)))
+	nodes := numbers[uint64](slices.Collect(maps.Keys(d.reports)))
 	d.peers.Store(&nodes)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // StopFollowing lets the metadata change without anything following it.
@@ -45,7 +46,11 @@ func (b *Broker) PanicIn(name, reason string) bool {
 	if !b.Works(name) {
 		return false
 	}
-	b.loop(name).service.Current().Start(func() { parallel([]func(){func() { panic(reason) }}) })
+	b.loop(name).service.Current().Start(func() {
+		var tasks task.Group
+		tasks.Start(func() { panic(reason) })
+		tasks.Wait()
+	})
 	return true
 }
 
@@ -66,9 +71,9 @@ func (b *Broker) InterruptedPass() {
 // PanicAfterCoordinatorStart makes the held reconciler panic once, when it has just
 // started a group coordinator.
 func (b *Broker) PanicAfterCoordinatorStart() {
-	b.Coordination.groups.start = func(index int32, log partition.Ref) (group.Ref, error) {
+	b.Coordination.groups.start = func(log partition.Ref) (group.Ref, error) {
 		b.Coordination.groups.start = b.Coordination.startGroups
-		_, _ = b.Coordination.startGroups(index, log)
+		_, _ = b.Coordination.startGroups(log)
 		panic("in the middle of a pass")
 	}
 }

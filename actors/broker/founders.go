@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/persistence"
@@ -47,7 +46,7 @@ func (r *registrar) foundersOf(ctx context.Context) ([]int32, error) {
 }
 
 // anew says whether this node's disk knows nothing of the metadata.
-func (e *nodeEnv) anew() bool { return !e.logs()[partition.LogName(metadataTopicID, 0)] }
+func (e *nodeEnv) anew() bool { return !e.logs()[metadataLogName] }
 
 // couldFoundAgain reports whether the cluster exists, while a majority of its founders may be empty.
 func (e *nodeEnv) couldFoundAgain(founders []int32) bool {
@@ -203,7 +202,7 @@ func (r *registrar) keepFounders(founders []int32) error {
 // What one of several founders has there does not count before the cluster has known
 // the node: the others may have begun without it.
 func ClusterOf(store *persistence.Store) (string, error) {
-	log := raftLogs(store)[partition.LogName(metadataTopicID, 0)]
+	log := raftLogs(store)[metadataLogName]
 	if log == nil {
 		return "", nil
 	}

@@ -31,7 +31,6 @@ type handover struct {
 	reassignWake bell
 }
 
-// HandOver implements Broker.HandOver.
 func (h *handover) HandOver(ctx context.Context) (left int, err error) {
 	err = h.depart(ctx)
 	if left = h.leadsWithOthers(); err != nil {
@@ -103,7 +102,6 @@ func (h *handover) leadsWithOthers() (n int) {
 	return n
 }
 
-// Release implements Broker.Release.
 func (h *handover) Release(ctx context.Context, runs func(agent string) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, drainMax)
 	defer cancel()

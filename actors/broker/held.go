@@ -276,7 +276,6 @@ func wanted(p *controller.Partition) []int32 {
 // heldListMax is how many partitions HeldPartitions names.
 const heldListMax = 20
 
-// HeldPartitions implements Broker.HeldPartitions.
 func (h *heldLogs) HeldPartitions() (list []string) {
 	image := h.catalog.image()
 	h.mu.Lock()

@@ -149,7 +149,6 @@ func (r *registrar) outdatedAt() time.Time {
 	return r.old
 }
 
-// AwaitCluster implements Broker.AwaitCluster.
 func (r *registrar) AwaitCluster(ctx context.Context) error {
 	want, _ := r.pending()
 	if err := r.told.until(ctx, func() bool {
@@ -162,7 +161,6 @@ func (r *registrar) AwaitCluster(ctx context.Context) error {
 	return nil
 }
 
-// RegisterListeners implements Broker.RegisterListeners.
 func (r *registrar) RegisterListeners(ctx context.Context, host string, port int32, listeners string) error {
 	r.mu.Lock()
 	r.endpoints = Endpoints{host, port, listeners}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -37,16 +38,11 @@ func (lr *LagReader) Lags(ctx context.Context) (lags []Lag) {
 	var ids []partition.ID
 	var from, done []int64
 	for _, ref := range lr.coordination.Groups() {
-		groups, _ := ref.Summaries(ctx)
+		groups, _ := fetchCommits(ctx, ref, lr.catalog.image())
 		for _, g := range groups {
-			for _, t := range g.Topics {
-				for _, p := range t.Offsets {
-					if p.Offset >= 0 {
-						id := partition.ID{Topic: t.Topic, Index: p.Partition}
-						lags = append(lags, Lag{Group: g.ID, ID: id})
-						ids, from, done = append(ids, id), append(from, p.Offset), append(done, int64(p.Done))
-					}
-				}
+			for i, p := range g.positions {
+				lags = append(lags, Lag{Group: g.name, ID: p.id})
+				ids, from, done = append(ids, p.id), append(from, p.offset), append(done, int64(g.done[i]))
 			}
 		}
 	}
@@ -70,7 +66,7 @@ func (lr *LagReader) Lags(ctx context.Context) (lags []Lag) {
 // Ends are the high watermarks of partitions, whichever nodes lead them; -1 where
 // that cannot be found out now. It blocks.
 func (lr *LagReader) Ends(ctx context.Context, ids []partition.ID) []record.Offset {
-	return lr.ends(ctx, Ends{IDs: ids}).offsets()
+	return numbers[record.Offset](lr.ends(ctx, Ends{IDs: ids}).Offsets)
 }
 
 // ShareLags returns the lag in each partition of a share group that starts at from[i], and is done
@@ -95,15 +91,7 @@ const onlyFinalGaps = math.MaxInt64 - 2
 
 // finalEnds is Ends with -1 for each partition that may yet acknowledge a record.
 func (lr *LagReader) finalEnds(ctx context.Context, ids []partition.ID) []record.Offset {
-	return lr.ends(ctx, Ends{IDs: ids, From: slices.Repeat([]int64{onlyIfFinal}, len(ids))}).offsets()
-}
-
-func (m EndsAt) offsets() []record.Offset {
-	out := make([]record.Offset, len(m.Offsets))
-	for i, o := range m.Offsets {
-		out[i] = record.Offset(o)
-	}
-	return out
+	return numbers[record.Offset](lr.ends(ctx, Ends{IDs: ids, From: slices.Repeat([]int64{onlyIfFinal}, len(ids))}).Offsets)
 }
 
 const (
@@ -123,9 +111,9 @@ func (lr *LagReader) ends(ctx context.Context, q Ends) EndsAt {
 			places[node] = append(places[node], i)
 		}
 	}
-	var queries []func()
+	var queries task.Group
 	for node, places := range places {
-		queries = append(queries, func() {
+		queries.Start(func() {
 			for some := range slices.Chunk(places, lagQueryMax) {
 				if !out.fill(some, lr.endsOn(ctx, node, q.only(some))) {
 					return
@@ -133,7 +121,7 @@ func (lr *LagReader) ends(ctx context.Context, q Ends) EndsAt {
 			}
 		})
 	}
-	parallel(queries)
+	queries.Wait()
 	return out
 }
 

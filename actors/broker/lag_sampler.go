@@ -134,7 +134,7 @@ func (s *commitCache) read(ctx context.Context, lr *LagReader, image *controller
 		c, known := s.commits[ref.Index()]
 		if !known || c.highWatermark != highWatermark {
 			c = coordinatorCommits{highWatermark: highWatermark}
-			if c.groups, known = s.fetch(ctx, ref); !known {
+			if c.groups, known = fetchCommits(ctx, ref, image); !known {
 				continue
 			}
 		}
@@ -144,13 +144,13 @@ func (s *commitCache) read(ctx context.Context, lr *LagReader, image *controller
 	return all
 }
 
-// fetch asks a coordinator for its offsets in the topics that exist.
-func (s *commitCache) fetch(ctx context.Context, ref group.Ref) (groups []groupCommits, ok bool) {
+// fetchCommits asks a coordinator for its offsets in the topics that exist.
+func fetchCommits(ctx context.Context, ref group.Ref, image *controller.Image) (groups []groupCommits, ok bool) {
 	summaries, err := ref.Summaries(ctx)
 	for _, g := range summaries {
 		c := groupCommits{name: g.ID, coordinator: ref}
 		for _, t := range g.Topics {
-			_, exists := s.image.Topic(t.Topic)
+			_, exists := image.Topic(t.Topic)
 			for _, o := range t.Offsets {
 				if exists && o.Offset >= 0 {
 					c.positions = append(c.positions, position{partition.ID{Topic: t.Topic, Index: o.Partition}, o.Offset})

@@ -163,10 +163,7 @@ func (l *Leaders) tell() {
 			delete(l.told, at)
 			continue
 		}
-		lead := Lead{Topic: at.topic, Index: at.index, Epoch: r.LeaderEpoch()}
-		for _, n := range r.InSync() {
-			lead.InSync = append(lead.InSync, int32(n))
-		}
+		lead := Lead{Topic: at.topic, Index: at.index, Epoch: r.LeaderEpoch(), InSync: numbers[int32](r.InSync())}
 		// A replica that was deposed meanwhile has the next leader's epoch; it is touched again.
 		if was, known := l.told[at]; (!known || !same(was, lead)) && r.Leading() {
 			l.told[at], news = lead, append(news, lead)
@@ -202,10 +199,7 @@ func (l *Leaders) peers() (nodes []int32) {
 // tellAll tells one node all.
 func (l *Leaders) tellAll(node int32) {
 	l.mu.Lock()
-	m := LeaderNews{Node: l.env.Settings.Node, Run: l.run, Version: l.version, All: true}
-	for _, lead := range l.told {
-		m.Leads = append(m.Leads, lead)
-	}
+	m := LeaderNews{Node: l.env.Settings.Node, Run: l.run, Version: l.version, All: true, Leads: slices.Collect(maps.Values(l.told))}
 	l.mu.Unlock()
 	l.env.tellPeer(node, m)
 }
@@ -302,9 +296,7 @@ func (l *Leaders) Leader(id partition.ID) (node, epoch int32, ok bool) {
 // Leadership is Leader with the replicas that have what is committed.
 func (l *Leaders) Leadership(id partition.ID) (node, epoch int32, inSync []int32, ok bool) {
 	if ref, err := l.catalog.replica(id); err == nil && ref.Leading() {
-		for _, n := range ref.InSync() {
-			inSync = append(inSync, int32(n))
-		}
+		inSync = numbers[int32](ref.InSync())
 		return l.env.Settings.Node, ref.LeaderEpoch(), inSync, true
 	}
 	at, known := l.catalog.place(id)

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -28,7 +28,7 @@ type lifecycle struct {
 	recovery              *recovery
 	unmet                 *unmetPeers
 	disks                 *diskMonitor
-	watchdog              *watchdog
+	watchdog              *service.Service
 	peer                  Peer
 	startOrder, stopOrder []*loop // the registrar's loop starts before the others
 
@@ -66,7 +66,7 @@ func (lc *lifecycle) start(ctx context.Context) error {
 	err = lc.startParts(ctx)
 	lc.starting.Unlock()
 	if err == nil {
-		err = lc.watchdog.start()
+		err = lc.watchdog.Start(lc.env.Tree, nil)
 	}
 	if err != nil {
 		lc.stop() // what has been started reads the store
@@ -136,7 +136,7 @@ func (lc *lifecycle) startMetadata(ctx context.Context, founders []int32) error 
 	metadata, err := partition.Start(lc.env.under, partition.Env{
 		Store: lc.env.Store, Tree: lc.env.Tree, Log: lc.env.Log, Node: uint64(lc.env.Settings.Node),
 		ID: metadataID, TopicID: metadataTopicID, Config: config,
-		Founders: raftIDs(founders), Exchange: lc.env.Exchange, Leads: lc.leaders.leads, ISRChanged: lc.leaders.touch, Unclean: lost || stale,
+		Founders: numbers[uint64](founders), Exchange: lc.env.Exchange, Leads: lc.leaders.leads, ISRChanged: lc.leaders.touch, Unclean: lost || stale,
 		Priority: persistence.PriorityCritical, ElectedUnclean: lc.registrar.branch.electedUnclean,
 	})
 	if err != nil {
@@ -146,7 +146,7 @@ func (lc *lifecycle) startMetadata(ctx context.Context, founders []int32) error 
 		return err
 	}
 	status := metadata.Status()
-	lc.decidedAlone = !stale && !status.Unclean && len(status.Learners) == 0 && slices.Equal(status.Voters, raftIDs([]int32{lc.env.Settings.Node}))
+	lc.decidedAlone = !stale && !status.Unclean && len(status.Learners) == 0 && slices.Equal(status.Voters, []uint64{uint64(lc.env.Settings.Node)})
 	if stale {
 		lc.catalog.Controller().Forget()
 	}
@@ -209,9 +209,9 @@ func (lc *lifecycle) stop() {
 	lc.stopFollowing()
 	ctx, cancel := context.WithTimeout(context.Background(), stopMax)
 	defer cancel()
-	err := lc.watchdog.stop(ctx)
+	lc.watchdog.Stop()
 	lc.env.under.system.Root.Stop(lc.env.under.broker)
-	if err = errors.Join(err, lc.env.Tree.AwaitGone(ctx, lc.env.under.broker.Id)); err != nil {
+	if err := lc.env.Tree.AwaitGone(ctx, lc.env.under.broker.Id); err != nil {
 		lc.env.Log.Error("timed out waiting for the broker to stop", "err", err)
 	}
 	lc.gate.close()

@@ -79,15 +79,6 @@ func awaitReply[A any](ctx context.Context, call func(done func(A))) (answer A, 
 	}
 }
 
-// parallel runs tasks concurrently and waits for them. A panic in one is raised in the caller.
-func parallel(tasks []func()) {
-	var all task.Group
-	for _, fn := range tasks {
-		all.Start(fn)
-	}
-	all.Wait()
-}
-
 // goFor runs a short task in a goroutine. If it panics, the actor at path fails.
 func (e *nodeEnv) goFor(path string, fn func()) { task.Go(e.Tree.Owner(path), fn) }
 

@@ -31,10 +31,7 @@ func (pl *placement) recoverTopics(ctx context.Context, image *controller.Image)
 		default:
 			continue
 		}
-		if err == nil {
-			err = results[0].Err
-		}
-		if err != nil {
+		if err := controller.FirstError(results, err); err != nil {
 			return fmt.Errorf("keep the records of topic %s after a repair: %w", name, err)
 		}
 		pl.env.Log.Warn("a repair has lost metadata of a topic; its records are kept", "topic", name, "partitions", partitions)

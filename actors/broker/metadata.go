@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -68,11 +69,11 @@ func (l metadataLog) SetMembers(voters, learners []int32, done func(error)) {
 	l.ref.TargetMembers(numbers[uint64](voters), numbers[uint64](learners), done)
 }
 
-// numbers are nodes as others count them.
-func numbers[To, From int32 | uint64](list []From) []To {
-	out := make([]To, len(list))
-	for i, n := range list {
-		out[i] = To(n)
+// numbers converts node ids or offsets. An empty list becomes nil.
+func numbers[To, From int32 | uint64 | ~int64](list []From) []To {
+	out := slices.Grow([]To(nil), len(list))
+	for _, n := range list {
+		out = append(out, To(n))
 	}
 	return out
 }

@@ -29,7 +29,7 @@ func (lc *lifecycle) identify() {
 	store := lc.env.Store
 	id := replica.Identity{
 		Sequence: store.Sequence, Opened: store.OpenedAt(), Settled: lc.registrar.registered, First: replica.GroupOf(metadataTopicID, 0),
-		Heard: lc.env.heard, Remember: lc.unmet.remember, Told: lc.unmet.told,
+		Heard: lc.unmet.heard, Remember: lc.unmet.remember, Told: lc.unmet.told,
 		Outdated: func(uint64, uint64) { lc.outdated() },
 	}
 	if _, err := hex.Decode(id.Store[:], []byte(store.ID())); err != nil {
@@ -76,7 +76,7 @@ func (r *registrar) untold() bool {
 		return false
 	}
 	s := r.catalog.metadata.Load().Status()
-	return len(s.Learners) > 0 && slices.Equal(s.Voters, raftIDs([]int32{r.env.Settings.Node}))
+	return len(s.Learners) > 0 && slices.Equal(s.Voters, []uint64{uint64(r.env.Settings.Node)})
 }
 
 // electors are the other nodes that decide who leads the metadata, by name.
@@ -95,7 +95,6 @@ func (r *registrar) electors(voters []uint64) (here, away []string) {
 	return here, away
 }
 
-// Obstacle implements Broker.Obstacle.
 func (r *registrar) Obstacle() string {
 	metadata := r.catalog.metadata.Load()
 	if metadata == nil {
@@ -150,15 +149,6 @@ func heardKey(node uint64) []byte {
 	return persistence.NodeKey("heard/" + strconv.FormatUint(node, 10))
 }
 
-// heard is what was heard of another node's store.
-func (e *nodeEnv) heard(node uint64) (h replica.Heard) {
-	v, _, err := e.Store.Get(heardKey(node))
-	if err != nil {
-		return h
-	}
-	return heardOf(v)
-}
-
 func heardOf(v []byte) (h replica.Heard) {
 	if len(v) != 24 {
 		return h
@@ -166,23 +156,11 @@ func heardOf(v []byte) (h replica.Heard) {
 	return replica.Heard{Store: binary.BigEndian.Uint64(v), Sequence: binary.BigEndian.Uint64(v[8:]), Session: binary.BigEndian.Uint64(v[16:])}
 }
 
-func (e *nodeEnv) rememberHeard(node uint64, h replica.Heard) {
-	var v []byte
-	for _, n := range []uint64{h.Store, h.Sequence, h.Session} {
-		v = binary.BigEndian.AppendUint64(v, n)
-	}
-	e.Store.Submit(&persistence.Write{Sets: []persistence.KV{{Key: heardKey(node), Value: v}}, Done: func(err error) {
-		if err != nil {
-			e.Log.Debug("cannot record a peer's store sequence", "node", node, "err", err)
-		}
-	}})
-}
-
 // had says whether this node may have had a replica in a life before this one,
 // if it was made at an offset of the metadata.
-func (r *registrar) had(image *controller.Image, node int32, incarnation uint64, made record.Offset) bool {
+func (r *registrar) had(image *controller.Image, made record.Offset) bool {
 	if r.lives == 0 {
-		if me, _ := image.Broker(node); me.Incarnation < incarnation {
+		if me, _ := image.Broker(r.env.Node()); me.Incarnation < r.env.Incarnation {
 			return true // the image is from before
 		}
 		r.lives = image.Epoch

@@ -236,7 +236,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 	env := partition.Env{
 		Store: pl.env.Store, Tree: pl.env.Tree, Log: pl.env.Log, Node: uint64(pl.env.Settings.Node),
 		ID: partition.ID{Topic: t.Name, Index: index}, TopicID: t.ID, Config: config, SyncConfig: pl.configSync.sync,
-		Exchange: pl.env.Exchange, Founders: raftIDs(p.Founders), Leads: pl.leaders.leads, ISRChanged: pl.leaders.touch,
+		Exchange: pl.env.Exchange, Founders: numbers[uint64](p.Founders), Leads: pl.leaders.leads, ISRChanged: pl.leaders.touch,
 		Disks: pl.disks, Throttle: pl.throttle, Cleaners: pl.cleaners, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
 		Tier: pl.env.Tier, Restored: restoredHead(image, t, index),
 		Stats: pl.catalog.stats.Topic(t.ID), ElectedUnclean: func() { pl.catalog.uncleanElections.Add(1) },
@@ -248,7 +248,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 	me, _ := image.Broker(pl.env.Settings.Node)
 	lateFounder := p.FirstMove && slices.Contains(p.Founders, me.Node)
 	lost := pl.env.Exchange != nil && (me.Since > p.Created || p.Moved && !lateFounder) && !logs()[partition.LogName(t.ID, index)]
-	env.Unclean = lost || pl.registrar.stale.Load() && pl.registrar.had(image, pl.env.Settings.Node, pl.env.Incarnation, p.Created)
+	env.Unclean = lost || pl.registrar.stale.Load() && pl.registrar.had(image, p.Created)
 	env.InStore = func() bool { return inStore(pl.catalog.image(), env.TopicID) }
 	if lost && pl.registrar.only(env.ID) && !env.InStore() {
 		pl.env.Log.Error("the only replica of the partition was lost with this node's data directory; it starts empty", "partition", env.ID)
@@ -257,7 +257,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 	id := env.ID
 	env.Assigned = func() []uint64 {
 		if _, p := pl.catalog.described(id); p != nil {
-			return raftIDs(p.Nodes())
+			return numbers[uint64](p.Nodes())
 		}
 		return nil
 	}
@@ -323,7 +323,7 @@ func (pl *placement) deleteLogs(ctx context.Context, names []string) {
 // topics that are gone, and of partitions that have moved. The node was stopped
 // before it had deleted them.
 func (pl *placement) sweep(ctx context.Context, image *controller.Image) {
-	known := map[string]bool{partition.LogName(metadataTopicID, 0): true}
+	known := map[string]bool{metadataLogName: true}
 	for _, t := range image.Topics() {
 		for n := range t.Partitions {
 			known[partition.LogName(t.ID, int32(n))] = pl.env.belongs(&t.Partitions[n]) || pl.heldLogs.holds(place{t.ID, int32(n)})

@@ -182,7 +182,7 @@ func (s *shepherd) send(at place, ref partition.Ref, epoch int32, p *controller.
 		return p.Target != nil && s.toTell(at)
 	}
 	// No lock is held: a partition that has stopped answers at once.
-	ref.Target(raftIDs(nodes), func(err error) {
+	ref.Target(numbers[uint64](nodes), func(err error) {
 		if err != nil {
 			s.done(at, w, err)
 			return

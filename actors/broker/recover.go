@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -48,7 +47,7 @@ func Examine(store *persistence.Store, nodes []int32) (b Bereft, err error) {
 			continue
 		}
 		b.Groups = append(b.Groups, BereftGroup{log.Name(), voters, left})
-		b.Metadata = b.Metadata || log.Name() == partition.LogName(metadataTopicID, 0)
+		b.Metadata = b.Metadata || log.Name() == metadataLogName
 	}
 	return b, nil
 }

@@ -23,7 +23,7 @@ func (r *recovery) adoptRestored(image *controller.Image) error {
 	if !r.restored.Adopting {
 		return nil
 	}
-	if err := r.env.Store.AdoptLogs(r.env.expectedLogs(image)); err != nil {
+	if err := r.env.Store.AdoptLogs(r.expectedLogs(image)); err != nil {
 		return fmt.Errorf("prepare the replicas of a restored node: %w", err)
 	}
 	r.restored.Adopting = false
@@ -31,10 +31,10 @@ func (r *recovery) adoptRestored(image *controller.Image) error {
 }
 
 // expectedLogs names the logs of the replicas that image places on this node.
-func (e *nodeEnv) expectedLogs(image *controller.Image) (names []string) {
+func (r *recovery) expectedLogs(image *controller.Image) (names []string) {
 	for _, t := range image.Topics() {
 		for n := range t.Partitions {
-			if e.belongs(&t.Partitions[n]) {
+			if r.env.belongs(&t.Partitions[n]) {
 				names = append(names, partition.LogName(t.ID, int32(n)))
 			}
 		}
@@ -51,7 +51,7 @@ func (r *recovery) recreateMetadataLog(founders []int32) error {
 	if !r.repaired.Load() || r.env.Exchange == nil || slices.Equal(founders, []int32{r.env.Node()}) {
 		return nil
 	}
-	if err := r.env.Store.RecreateLogs([]string{partition.LogName(metadataTopicID, 0)}); err != nil {
+	if err := r.env.Store.RecreateLogs([]string{metadataLogName}); err != nil {
 		return fmt.Errorf("prepare the metadata of a repaired node: %w", err)
 	}
 	return nil
@@ -64,7 +64,7 @@ func (r *recovery) recreatePartitionLogs(image *controller.Image) error {
 	}
 	var err error
 	if r.env.Exchange != nil {
-		err = r.env.Store.RecreateLogs(r.env.expectedLogs(image))
+		err = r.env.Store.RecreateLogs(r.expectedLogs(image))
 	}
 	if err == nil {
 		err = r.env.Store.Do(&persistence.Write{Deletes: [][]byte{persistence.RepairedKey()}})

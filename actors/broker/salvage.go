@@ -268,9 +268,5 @@ func (h *heldLogs) recovered(at place) bool {
 func (h *heldLogs) move(ctx context.Context, to controller.Placement) error {
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
-	results, err := h.catalog.Controller().MoveReplicas(ctx, []controller.Placement{to})
-	if err != nil || len(results) == 0 {
-		return err
-	}
-	return results[0].Err
+	return controller.FirstError(h.catalog.Controller().MoveReplicas(ctx, []controller.Placement{to}))
 }

@@ -55,10 +55,7 @@ func (d deadLetterTopics) create(ctx context.Context, name string) error {
 		Name: name, Partitions: -1, Factor: -1,
 		Configs: map[string]*string{deadLetterEnable: new("true"), "message.timestamp.type": new("CreateTime")},
 	}}, false)
-	if err == nil {
-		err = results[0].Err
-	}
-	if err != nil {
+	if err := controller.FirstError(results, err); err != nil {
 		return fmt.Errorf("create topic %s: %w", name, err)
 	}
 	return d.progress.AwaitTopics(ctx, name)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -16,7 +15,7 @@ import (
 func StoredMetadata(store *persistence.Store) (image *controller.Image, clustered bool, err error) {
 	if _, clustered, err = store.Get(foundersKey); err == nil {
 		image, err = controller.Replay(func(yield func(record.Batch, error) bool) {
-			if log := raftLogs(store)[partition.LogName(metadataTopicID, 0)]; log != nil {
+			if log := raftLogs(store)[metadataLogName]; log != nil {
 				eachBatch(log, yield)
 			}
 		})
@@ -40,7 +39,7 @@ func eachBatch(log *persistence.Log, yield func(record.Batch, error) bool) {
 
 // storedMetadataLog is zero if store has none that can be read, which the start of that log reports.
 func storedMetadataLog(store *persistence.Store, self int32) (has replica.Stored) {
-	if log := raftLogs(store)[partition.LogName(metadataTopicID, 0)]; log != nil {
+	if log := raftLogs(store)[metadataLogName]; log != nil {
 		has, _ = replica.Inspect(log, uint64(self))
 	}
 	return has

@@ -80,7 +80,24 @@ func (u *unmetPeers) told(node uint64) (sequence, opened uint64) {
 // remember implements replica.Identity.Remember.
 func (u *unmetPeers) remember(node uint64, h replica.Heard) {
 	u.meet(node)
-	u.env.rememberHeard(node, h)
+	var v []byte
+	for _, n := range []uint64{h.Store, h.Sequence, h.Session} {
+		v = binary.BigEndian.AppendUint64(v, n)
+	}
+	u.env.Store.Submit(&persistence.Write{Sets: []persistence.KV{{Key: heardKey(node), Value: v}}, Done: func(err error) {
+		if err != nil {
+			u.env.Log.Debug("cannot record a peer's store sequence", "node", node, "err", err)
+		}
+	}})
+}
+
+// heard is what was heard of another node's store.
+func (u *unmetPeers) heard(node uint64) (h replica.Heard) {
+	v, _, err := u.env.Store.Get(heardKey(node))
+	if err != nil {
+		return h
+	}
+	return heardOf(v)
 }
 
 // meetAll is for a store that is known to be old: peers that return after it has caught up need not say so again.

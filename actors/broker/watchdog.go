@@ -13,7 +13,6 @@ import (
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
-	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -31,12 +30,11 @@ const (
 type watchdog struct {
 	env       *nodeEnv
 	catalog   *Catalog
-	service   *service.Service
 	leaders   *Leaders
 	disks     *diskMonitor
 	isolation *isolation
 
-	// These belong to the service.
+	// These belong to run.
 	disk          slowDisk
 	diskProbation probation
 	probations    map[partition.ID]*probation // of replicas that were unfit lately
@@ -48,15 +46,6 @@ type watchdog struct {
 type heardHealth struct {
 	HealthReport
 	at time.Time
-}
-
-func (w *watchdog) start() error { return w.service.Start(w.env.Tree, nil) }
-
-func (w *watchdog) stop(ctx context.Context) error {
-	w.service.Stop()
-	system := w.env.Tree.System()
-	system.Root.Stop(system.NewLocalPID(watchdogPath))
-	return w.env.Tree.AwaitGone(ctx, watchdogPath)
 }
 
 func (w *watchdog) run(r *service.Run) {
@@ -84,7 +73,6 @@ func (w *watchdog) check() {
 	w.publishHealth(report)
 }
 
-// ReportActors implements Broker.ReportActors.
 func (w *watchdog) ReportActors(found []supervise.Problem) {
 	w.publishHealth(HealthReport{Node: w.env.Node(), Problems: ActorProblems(found)})
 }
@@ -109,7 +97,7 @@ func (w *watchdog) publishHealth(report HealthReport) {
 
 // log does not wait: the log may be on the stalled disk.
 func (w *watchdog) log(level slog.Level, text string, args ...any) {
-	task.Go(w.env.Tree.Owner(watchdogPath), func() { w.env.Log.Log(context.Background(), level, text, args...) })
+	w.env.goFor(watchdogPath, func() { w.env.Log.Log(context.Background(), level, text, args...) })
 }
 
 func (w *watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool) {
@@ -249,7 +237,6 @@ func (w *watchdog) avoids(id partition.ID, node int32) bool {
 	return !w.fit(id, uint64(node)) || r.Probation || slices.Contains(r.ProbationFor, id)
 }
 
-// Problems implements Broker.Problems.
 func (w *watchdog) Problems(node int32) []Problem {
 	reported := w.report(node).Problems
 	if node != w.env.Node() {

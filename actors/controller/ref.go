@@ -399,3 +399,11 @@ func (r Ref) one(ctx context.Context, request any) error {
 
 // Peer tells whether this node hears of another one. It does not wait.
 func (r Ref) Peer(node int32, up bool) { r.system.Root.Send(r.pid, Peer{node, up}) }
+
+// FirstError is the error of a request, or else that of its first part that failed.
+func FirstError(results []Result, err error) error {
+	for _, r := range results {
+		err = cmp.Or(err, r.Err)
+	}
+	return err
+}

@@ -30,11 +30,7 @@ func (r Ref) ServeStreamsGroups(ctx context.Context) error {
 	if err := r.confirmSupport(ctx, featureStreams); err != nil {
 		return err
 	}
-	results, err := r.ask(ctx, UpdateFeatures{Features: []FeatureLevel{{Name: streamsVersion, Level: 1}}})
-	if err != nil {
-		return err
-	}
-	return results[0].Err
+	return r.one(ctx, UpdateFeatures{Features: []FeatureLevel{{Name: streamsVersion, Level: 1}}})
 }
 
 // pinStreamsVersion records that an operator chooses the level, if a valid update names it.

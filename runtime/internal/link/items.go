@@ -266,7 +266,7 @@ func (c itemChange) apply(ctx context.Context, control controller.Ref) error {
 		if c.value == nil {
 			q.Create, q.Delete = nil, q.Create
 		}
-		return firstError(control.AlterACLs(ctx, q))
+		return controller.FirstError(control.AlterACLs(ctx, q))
 	case linkapi.Quota:
 		values, removed, err := decodeChange[*float64](c)
 		q := controller.QuotaAlteration{Values: values}
@@ -276,13 +276,13 @@ func (c itemChange) apply(ctx context.Context, control controller.Ref) error {
 		for _, name := range removed {
 			q.Values[name] = nil
 		}
-		return firstError(control.AlterQuotas(ctx, []controller.QuotaAlteration{q}, false))
+		return controller.FirstError(control.AlterQuotas(ctx, []controller.QuotaAlteration{q}, false))
 	case linkapi.User:
 		set, removed, err := decodeChange[controller.Credential](c)
 		if err = cmp.Or(err, checkCredentials(set)); err != nil {
 			return err
 		}
-		return firstError(control.AlterUsers(ctx, controller.AlterUsers{Users: []controller.UserAlteration{{Name: name, Set: set, Delete: removed}}, DecoyKey: rand.Text()}))
+		return controller.FirstError(control.AlterUsers(ctx, controller.AlterUsers{Users: []controller.UserAlteration{{Name: name, Set: set, Delete: removed}}, DecoyKey: rand.Text()}))
 	case linkapi.Standby:
 		return control.AlterObjects(ctx, controller.ObjectChange{Kind: linkmeta.StandbyKind, Name: name, Value: c.value})
 	case inventory.BrokerConfig:
@@ -294,7 +294,7 @@ func (c itemChange) apply(ctx context.Context, control controller.Ref) error {
 			}
 		}
 		all := controller.Resource{Kind: controller.BrokerResource}
-		return firstError(control.AlterConfigs(ctx, []controller.Alteration{{Resource: all, Ops: []controller.ConfigOp{op}}}, false))
+		return controller.FirstError(control.AlterConfigs(ctx, []controller.Alteration{{Resource: all, Ops: []controller.ConfigOp{op}}}, false))
 	default:
 		return putItem(ctx, control, inventory.Item{Kind: kind, Name: name, Value: c.value})
 	}

@@ -261,12 +261,12 @@ func deleteTopics(ctx context.Context, s *session, mirrors []mirror) error {
 				Resource: controller.Resource{Kind: controller.TopicResource, Name: t.Name},
 				Ops:      []controller.ConfigOp{{Name: configs.RegistryGuard, Op: controller.Set, Value: new("false")}},
 			}
-			if err := firstError(s.control().AlterConfigs(ctx, []controller.Alteration{lift}, false)); err != nil {
+			if err := controller.FirstError(s.control().AlterConfigs(ctx, []controller.Alteration{lift}, false)); err != nil {
 				return err
 			}
 		}
 	}
-	return firstError(s.control().DeleteTopics(ctx, refs))
+	return controller.FirstError(s.control().DeleteTopics(ctx, refs))
 }
 
 // remove deletes the link last, so that it can be run again.

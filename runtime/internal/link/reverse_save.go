@@ -93,7 +93,7 @@ func (f *failback) createCutTopic(ctx context.Context, name string, partitions i
 		"retention.bytes":   new("-1"),
 		"max.message.bytes": new(strconv.Itoa(recordBytesMax)),
 	}}
-	return firstError(f.s.control().CreateTopics(ctx, []controller.NewTopic{t}, false))
+	return controller.FirstError(f.s.control().CreateTopics(ctx, []controller.NewTopic{t}, false))
 }
 
 // offsetHeader is the last header of a saved record.

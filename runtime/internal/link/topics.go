@@ -121,7 +121,7 @@ func grow(ctx context.Context, s *session, more controller.MorePartitions) error
 			return err
 		}
 	}
-	return firstError(s.control().CreatePartitions(ctx, []controller.MorePartitions{more}, false))
+	return controller.FirstError(s.control().CreatePartitions(ctx, []controller.MorePartitions{more}, false))
 }
 
 // applyShrinks removes the partitions that were gone at an applied checkpoint with these ends.
@@ -145,7 +145,7 @@ func alterConfigs(ctx context.Context, s *session, m mirror) error {
 		Resource: controller.Resource{Kind: controller.TopicResource, Name: m.Topic},
 		Ops:      configOps(s.view().mirrors[m.Topic].Configs, m.Configs),
 	}
-	if err := firstError(s.control().AlterConfigs(ctx, []controller.Alteration{change}, false)); err != nil {
+	if err := controller.FirstError(s.control().AlterConfigs(ctx, []controller.Alteration{change}, false)); err != nil {
 		return err
 	}
 	return s.put(ctx, m.Change())
@@ -236,13 +236,4 @@ func withoutLeftovers(ctx context.Context, s *session, mirrors []mirror) []mirro
 		}
 		return waits
 	})
-}
-
-func firstError(results []controller.Result, err error) error {
-	for _, r := range results {
-		if r.Err != nil {
-			return r.Err
-		}
-	}
-	return err
 }

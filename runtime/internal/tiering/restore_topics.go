@@ -39,13 +39,6 @@ func (r *restorer) mark(ctx context.Context, id controller.TopicID, created bool
 	return r.controller().AlterObjects(ctx, controller.ObjectChange{Kind: controller.TierRestoringKind, Name: id.Hex(), Value: value})
 }
 
-func only(results []controller.Result, err error) error {
-	if err != nil {
-		return err
-	}
-	return results[0].Err
-}
-
 // prepareTopics gives the cluster the source's topics, ready for their leaders to fill them.
 func (r *restorer) prepareTopics(ctx context.Context) error {
 	r.show("creating the topics", len(r.partitions()))
@@ -118,7 +111,7 @@ func (r *restorer) deleteTopic(ctx context.Context, t *controller.Topic) error {
 			return err
 		}
 	}
-	return only(r.controller().DeleteTopics(ctx, []controller.TopicRef{{ID: t.ID}}))
+	return controller.FirstError(r.controller().DeleteTopics(ctx, []controller.TopicRef{{ID: t.ID}}))
 }
 
 func (r *restorer) setConfigs(ctx context.Context, topic string, values map[string]string, full bool) error {
@@ -126,7 +119,7 @@ func (r *restorer) setConfigs(ctx context.Context, topic string, values map[stri
 	for name, value := range values {
 		change.Ops = append(change.Ops, controller.ConfigOp{Name: name, Op: controller.Set, Value: &value})
 	}
-	return only(r.controller().AlterConfigs(ctx, []controller.Alteration{change}, false))
+	return controller.FirstError(r.controller().AlterConfigs(ctx, []controller.Alteration{change}, false))
 }
 
 func (r *restorer) updateTopic(ctx context.Context, t *topicPlan, here *controller.Topic) error {
@@ -148,7 +141,7 @@ func (r *restorer) updateTopic(ctx context.Context, t *topicPlan, here *controll
 			return err
 		}
 	}
-	return only(r.controller().CreatePartitions(ctx, []controller.MorePartitions{{Name: t.Name, Count: t.Partitions}}, false))
+	return controller.FirstError(r.controller().CreatePartitions(ctx, []controller.MorePartitions{{Name: t.Name, Count: t.Partitions}}, false))
 }
 
 func (r *restorer) createTopic(ctx context.Context, t *topicPlan) error {
@@ -170,7 +163,9 @@ func (r *restorer) createTopic(ctx context.Context, t *topicPlan) error {
 			made.Configs[c.Name] = &value
 		}
 	}
-	create := func() error { return only(r.controller().CreateTopics(ctx, []controller.NewTopic{made}, false)) }
+	create := func() error {
+		return controller.FirstError(r.controller().CreateTopics(ctx, []controller.NewTopic{made}, false))
+	}
 	err := create()
 	for errors.Is(err, kerr.InvalidReplicationFactor) && made.Factor > 1 { // some nodes were declared lost
 		made.Factor--

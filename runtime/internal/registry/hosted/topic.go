@@ -75,7 +75,7 @@ func (t topic) create(ctx context.Context) error {
 	for name, value := range topicConfigs {
 		wanted.Configs[name] = &value
 	}
-	err := firstError(t.Broker().Controller().CreateTopics(ctx, []controller.NewTopic{wanted}, false))
+	err := controller.FirstError(t.Broker().Controller().CreateTopics(ctx, []controller.NewTopic{wanted}, false))
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("create topic %s: %w", registry.Topic, err)
 	}
@@ -93,14 +93,7 @@ func (t topic) adopt(ctx context.Context, is *controller.Topic) error {
 	if len(change.Ops) == 0 {
 		return nil
 	}
-	return firstError(t.Broker().Controller().AlterConfigs(ctx, []controller.Alteration{change}, false))
-}
-
-func firstError(results []controller.Result, err error) error {
-	if err != nil {
-		return err
-	}
-	return results[0].Err
+	return controller.FirstError(t.Broker().Controller().AlterConfigs(ctx, []controller.Alteration{change}, false))
 }
 
 // led returns the partition if this node leads it.
