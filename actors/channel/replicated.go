@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/topologies"
@@ -30,7 +31,7 @@ import (
 // ports of the cluster, and inside leads to brokers of this process.
 func NewLog(agent, name, servers string, s topologies.Settings, inside clientprops.Inside, log *slog.Logger) (*Remote, error) {
 	k := &Remote{
-		log: log, topic: ownTopicName("channel", agent, name), flume: true, partition: clientprops.AnyPartition, wanted: make(chan struct{}),
+		log: log, topic: ownTopicName(inventory.EventTopics, agent, name), flume: true, partition: clientprops.AnyPartition, wanted: make(chan struct{}),
 		running: make(chan struct{}, 1),
 	}
 	k.own = &ownTopic{partitions: int32(s.Int("partitions")), replicas: int16(s.Int("replicas"))}
@@ -61,8 +62,8 @@ const (
 
 // ownTopicName names a topic that a channel has to itself. Names of agents may have
 // signs that those of topics may not.
-func ownTopicName(use, agent, name string) string {
-	topic := fmt.Sprintf("sluice.%s.%s.%s", use, agent, name)
+func ownTopicName(prefix inventory.TopicPrefix, agent, name string) string {
+	topic := fmt.Sprintf("%s%s.%s", prefix, agent, name)
 	plain := strings.Map(func(c rune) rune {
 		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("._-", c) {
 			return c

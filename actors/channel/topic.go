@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/topicpattern"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -26,7 +27,7 @@ func (spec *Spec) ReadTopic(servers string, s topologies.Settings, inside client
 		s.Fail("topic", err.Error())
 	}
 	agentID, id := spec.AgentIdentity.IDOr(spec.Agent), spec.Identity.IDOr(spec.Name)
-	name := ownTopicName("state", agentID, id)
+	name := ownTopicName(inventory.PositionTopics, agentID, id)
 	group, privateGroup := s.String("group"), ""
 	if group == "" {
 		group = "sluice." + agentID + "." + id

@@ -87,7 +87,7 @@ func (m *machine) putItem(item inventory.Item, version int64, in Input) (err err
 		if kind, _ := inventory.KindOf(item.Kind); !kind.Itemized() {
 			return refuse(kerr.InvalidRequest, "a %s is not copied between clusters", item.Kind)
 		}
-		return m.alterObjects(AlterObjects{Changes: []ObjectChange{{Kind: item.Kind, Name: item.Name, Value: item.Value}}, Version: version})
+		return m.alterObjects(AlterObjects{Changes: []ObjectChange{{Kind: ObjectKind(item.Kind), Name: item.Name, Value: item.Value}}, Version: version})
 	}
 	if err == nil {
 		m.stage(c)

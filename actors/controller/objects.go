@@ -27,9 +27,12 @@ const ObjectAbsent int64 = -1
 // ErrObjectChanged reports that an object did not have the version that a change required.
 var ErrObjectChanged = errors.New("it was changed concurrently")
 
+// ObjectKind is the kind of an object. Each constant of this type in sluice must be in internal/inventory.
+type ObjectKind = string
+
 // Object is a JSON value that a feature keeps in the metadata. The controller does not interpret it.
 type Object struct {
-	Kind  string          `json:"kind"`
+	Kind  ObjectKind      `json:"kind"`
 	Name  string          `json:"name"`
 	Value json.RawMessage `json:"value,omitempty"`
 	// Version identifies the request that wrote Value. Versions are positive, and have no order.
@@ -38,17 +41,18 @@ type Object struct {
 
 // ObjectChange writes an object, or deletes it if Value is empty.
 type ObjectChange struct {
-	Kind, Name string
-	Value      json.RawMessage `json:",omitempty"`
+	Kind  ObjectKind
+	Name  string
+	Value json.RawMessage `json:",omitempty"`
 	// IfVersion is the required Object.Version, ObjectAbsent, or 0 for any.
 	IfVersion int64
 }
 
 // Objects returns the objects of a kind by name. The slice is the image's own.
-func (i *Image) Objects(kind string) []Object { return i.objects[kind] }
+func (i *Image) Objects(kind ObjectKind) []Object { return i.objects[kind] }
 
 // Object finds one object.
-func (i *Image) Object(kind, name string) (Object, bool) {
+func (i *Image) Object(kind ObjectKind, name string) (Object, bool) {
 	if at, found := findObject(i.objects[kind], name); found {
 		return i.objects[kind][at], true
 	}

@@ -23,8 +23,6 @@ const (
 type Kind struct {
 	Name  string
 	Scope Scope
-	// Secret says that its values give access to something.
-	Secret bool
 	// Feature must be enabled before it is written; "" if none.
 	Feature string
 }
@@ -61,31 +59,31 @@ const (
 // kinds are in the order in which they must be written.
 var kinds = []Kind{
 	{Name: FeatureLevel},
-	{Name: BrokerConfig, Secret: true},
-	{Name: NodeConfig, Scope: RestoreOnly, Secret: true},
+	{Name: BrokerConfig},
+	{Name: NodeConfig, Scope: RestoreOnly},
 	{Name: GroupConfig},
 	{Name: Quota},
-	{Name: User, Secret: true},
+	{Name: User},
 	{Name: ACL},
-	{Name: "delegation-token", Secret: true, Feature: "delegation-tokens"},
+	{Name: "delegation-token", Feature: "delegation-tokens"},
 	{Name: Scaling, Feature: "recovery"},
 
-	{Name: "fleet-certificate", Scope: AtFailover, Secret: true, Feature: "fleet"},
-	{Name: "fleet-token", Scope: AtFailover, Secret: true, Feature: "fleet"},
-	{Name: Host, Scope: AtFailover, Secret: true, Feature: "fleet"},
-	{Name: "fleet-rollout", Scope: AtFailover, Secret: true, Feature: "fleet"},
+	{Name: "fleet-certificate", Scope: AtFailover, Feature: "fleet"},
+	{Name: "fleet-token", Scope: AtFailover, Feature: "fleet"},
+	{Name: Host, Scope: AtFailover, Feature: "fleet"},
+	{Name: "fleet-rollout", Scope: AtFailover, Feature: "fleet"},
 
-	{Name: Topology, Scope: AtFailover, Secret: true},
+	{Name: Topology, Scope: AtFailover},
 	{Name: SinkScale, Scope: AtFailover},
 	{Name: Pause, Scope: AtFailover},
 
 	{Name: "link-standby", Feature: "links"},
 	{Name: "mirror", Scope: AtFailover, Feature: "links"},
-	{Name: "link-item", Scope: AtFailover, Secret: true, Feature: "links"},
+	{Name: "link-item", Scope: AtFailover, Feature: "links"},
 	{Name: "link-finding", Scope: AtFailover, Feature: "links"},
 	{Name: "link-copy-back", Scope: RestoreOnly, Feature: "cut-over"},
 	{Name: "link-source", Scope: RestoreOnly, Feature: "links"},
-	{Name: "link", Scope: AtFailover, Secret: true, Feature: "links"},
+	{Name: "link", Scope: AtFailover, Feature: "links"},
 
 	{Name: Topic, Scope: Separately},
 	{Name: Lineage, Scope: Separately},
@@ -97,8 +95,8 @@ var kinds = []Kind{
 	{Name: Drain, Scope: Local},
 	{Name: Placement, Scope: Local},
 	{Name: "link-contact", Scope: Local},
-	{Name: "link-rehearsal", Scope: Local, Secret: true},
-	{Name: "tier", Scope: Local, Secret: true},
+	{Name: "link-rehearsal", Scope: Local},
+	{Name: "tier", Scope: Local},
 	{Name: "tier-topic", Scope: Local},
 	{Name: "tier-restored", Scope: Local},
 	{Name: "tier-deleted", Scope: Local}, // the catalog lists them beside the topics
@@ -112,10 +110,10 @@ func rank(kind string) int {
 	return len(kinds)
 }
 
-// KindOf finds a kind. One that is not declared, such as an embedder's, is carried as a secret.
+// KindOf finds a kind. One that is not declared, such as an embedder's, is carried everywhere.
 func KindOf(name string) (k Kind, declared bool) {
 	if at := rank(name); at < len(kinds) {
 		return kinds[at], true
 	}
-	return Kind{Name: name, Secret: true, Feature: "recovery"}, false
+	return Kind{Name: name, Feature: "recovery"}, false
 }

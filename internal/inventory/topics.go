@@ -27,8 +27,22 @@ var ownTopics = map[string]Role{
 	"__share_group_state":   Internal,
 	"__remote_log_metadata": Internal, // Kafka's
 	"_schemas":              Schemas,
-	"sluice.state.":         Positions,
-	"sluice.channel.":       Events,
+}
+
+// TopicPrefix begins the names of topics with one role. Only this package can make one.
+type TopicPrefix struct{ text string }
+
+func (p TopicPrefix) String() string { return p.text }
+
+// The prefixes of the topics that channels have to themselves.
+var (
+	PositionTopics = declarePrefix("sluice.state.", Positions)
+	EventTopics    = declarePrefix("sluice.channel.", Events)
+)
+
+func declarePrefix(text string, role Role) TopicPrefix {
+	ownTopics[text] = role
+	return TopicPrefix{text}
 }
 
 // RoleOf returns the role of a topic.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/deploy"
 )
@@ -27,7 +28,7 @@ type Registry struct {
 
 func newRegistry(n Node) *Registry {
 	r := &Registry{node: n}
-	r.certificates.kind, r.tokens.kind, r.hosts.kind, r.rollouts.kind = "fleet-certificate", "fleet-token", "fleet-host", "fleet-rollout"
+	r.certificates.kind, r.tokens.kind, r.hosts.kind, r.rollouts.kind = "fleet-certificate", "fleet-token", inventory.Host, "fleet-rollout"
 	r.observer.peers, r.observer.started = n.Peers, time.Now()
 	return r
 }

@@ -11,7 +11,7 @@ import (
 // table is one kind of object in the cluster's metadata. It decodes each version once, so the
 // values are shared and must not be changed.
 type table[T any] struct {
-	kind string
+	kind controller.ObjectKind
 
 	mu      sync.Mutex
 	decoded map[string]row[T]

@@ -126,7 +126,7 @@ func (p *purger) deletedTopic(ctx context.Context, v *view, name string) error {
 	}
 	delete(p.deleted, name)
 	var changes []controller.ObjectChange
-	for _, kind := range []string{controller.TierTopicKind, controller.TierRestoredKind, controller.TierDeletedKind} {
+	for _, kind := range []controller.ObjectKind{controller.TierTopicKind, controller.TierRestoredKind, controller.TierDeletedKind} {
 		changes = append(changes, controller.ObjectChange{Kind: kind, Name: name})
 	}
 	return p.controller().AlterObjects(ctx, changes...)

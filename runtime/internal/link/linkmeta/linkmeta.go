@@ -180,7 +180,7 @@ func FindMirror(image *controller.Image, id controller.TopicID) (m Mirror, ok bo
 }
 
 // Owned returns a link's objects of a kind.
-func Owned(image *controller.Image, kind, link string) (list []controller.Object) {
+func Owned(image *controller.Image, kind controller.ObjectKind, link string) (list []controller.Object) {
 	for _, o := range image.Objects(kind) {
 		if strings.HasPrefix(o.Name, link+"/") {
 			list = append(list, o)
