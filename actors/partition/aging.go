@@ -11,11 +11,10 @@ import (
 // Every replica tracks when it stored its batches, because it may lead next. So does a mirror,
 // which may be promoted.
 
-const (
-	keyKafkaSegments = 'k'
-	// keepAgedMin is the least time between two snapshots of a partition with little traffic.
-	keepAgedMin = time.Minute
-)
+// keepAgedMin is the least time between two snapshots of a partition with little traffic.
+const keepAgedMin = time.Minute
+
+var kafkaSegmentsKey = stateKey{persistence.KeyTimes, 'k'}
 
 func (c *Config) aging() partitionlog.Aging {
 	a := partitionlog.Aging{Retention: Unlimited, SegmentBytes: c.SegmentBytes, SegmentAge: c.SegmentAge, CheckEvery: c.Timing.RetentionCheck}
@@ -32,13 +31,11 @@ func (s *shared) agingIndex() *partitionlog.Index {
 	return index
 }
 
-func (c *core) kafkaSegmentsKey() []byte {
-	return c.log.StateKey(persistence.KeyTimes, keyKafkaSegments)
-}
+func (c *core) encodeSegments() []byte { return c.index.Load().AppendSegments(nil) }
 
 // restoreAging completes an index that was decoded, of a log that is committed up to hw.
 func (c *core) restoreAging(index *partitionlog.Index, hw record.Offset) error {
-	stored, _, err := c.log.Get(c.kafkaSegmentsKey())
+	stored, _, err := c.log.Get(kafkaSegmentsKey.in(c.log))
 	if err != nil {
 		return err
 	}

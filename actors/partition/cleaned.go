@@ -11,6 +11,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Each replica removes expired tombstones and transaction markers ("deletes") by itself. A follower
@@ -31,8 +33,9 @@ type cleaned struct {
 	version uint64 // a hash; it has no order
 }
 
+var cleanedKey = stateKey{persistence.KeySnapshot, 'e'}
+
 const (
-	keyCleaned = 'e'
 	// cleanedKind tells an encoded value from a fullHint, which may precede it in a message.
 	cleanedKind  = 2
 	cleanedBytes = 17
@@ -59,8 +62,8 @@ func (c *core) nextCleaned(index uint64) cleaned {
 	return cleaned{index, h.Sum64()}
 }
 
-func (c *core) loadCleaned() error {
-	v, stored, err := c.log.Get(c.log.StateKey(persistence.KeySnapshot, keyCleaned))
+func (c *core) loadCleaned(*partitionlog.Index, record.Offset) error {
+	v, stored, err := c.log.Get(cleanedKey.in(c.log))
 	if err != nil {
 		return err
 	}
@@ -83,7 +86,7 @@ func (c *core) loadCleaned() error {
 
 func (c *core) setCleaned(w *persistence.Write, x cleaned) {
 	c.cleaned, c.cleanedStored = x, true
-	w.Sets = append(w.Sets, persistence.KV{Key: c.log.StateKey(persistence.KeySnapshot, keyCleaned), Value: x.encode()})
+	w.Sets = append(w.Sets, persistence.KV{Key: cleanedKey.in(c.log), Value: x.encode()})
 }
 
 // storeCleaned records that a compaction removes deletes up to the entry at index; 0: none.

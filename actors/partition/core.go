@@ -130,9 +130,6 @@ func openCore(s *shared, b begin) (*core, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.loadCleaned(); err != nil {
-		return nil, err
-	}
 	if c.member, err = b.member(c, applied); err != nil {
 		return nil, err
 	}

@@ -13,13 +13,13 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-const keyGaps = 'g'
+var gapsKey = stateKey{persistence.KeyTimes, 'g'}
 
-func (c *core) gapsKey() []byte { return c.log.StateKey(persistence.KeyTimes, keyGaps) }
+func (c *core) encodeGaps() []byte { return c.index.Load().AppendGaps(nil) }
 
 // restoreGaps completes an index that was decoded, of a log that is committed up to hw.
 func (c *core) restoreGaps(index *partitionlog.Index, hw record.Offset) error {
-	stored, _, err := c.log.Get(c.gapsKey())
+	stored, _, err := c.log.Get(gapsKey.in(c.log))
 	if err == nil {
 		index.LoadGaps(c.log, stored, hw)
 	}

@@ -83,9 +83,6 @@ func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error)
 		return 0, 0, err
 	}
 	c.kept.next = state.Next()
-	if err := c.restoreBlanks(); err != nil {
-		return 0, 0, err
-	}
 	index, err := load(c, persistence.KeyTimes, partitionlog.DecodeIndex, partitionlog.NewIndex)
 	if err != nil {
 		return 0, 0, err
@@ -116,17 +113,18 @@ func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error)
 	start := c.log.Start()
 	c.trimState(state, start)
 	index.Trim(start)
-	if err := c.restoreAging(index, hw); err != nil {
-		return 0, 0, err
-	}
-	if err := c.restoreGaps(index, hw); err != nil {
-		return 0, 0, err
+	for _, kind := range stateKinds {
+		if kind.load == nil {
+			continue
+		}
+		if err := kind.load(c, index, hw); err != nil {
+			return 0, 0, err
+		}
 	}
 	if err := index.LoadTo(c.log, hw, c.now); err != nil {
 		return 0, 0, fmt.Errorf("time index: %w", err)
 	}
 	c.restored(state, index)
-	c.setMeter(loadMeter(c.log, hw))
 	return applied, hw, nil
 }
 
@@ -189,20 +187,20 @@ func (c *core) snapshotDue(batches, bytes int) bool {
 	return c.kept.batches >= scale*batches || c.kept.bytes >= min(scale, keepScaleMax)*bytes
 }
 
-// family is what is kept under one family of keys.
-type family struct {
-	family byte
-	bytes  []byte
-	beside []persistence.KV // set with the head
-}
-
-func (c *core) toKeep() [2]family {
-	index := c.index.Load()
-	segments := persistence.KV{Key: c.kafkaSegmentsKey(), Value: index.AppendSegments(nil)}
-	gaps := persistence.KV{Key: c.gapsKey(), Value: index.AppendGaps(nil)}
-	return [...]family{
-		{persistence.KeySnapshot, c.snapshot(), c.storedBlanks()},
-		{persistence.KeyTimes, index.Append(nil), []persistence.KV{segments, gaps, c.meter.stored(c.log)}},
+// toKeep returns the writes of a snapshot, for each family of keys.
+func (c *core) toKeep() [][]*persistence.Write {
+	beside := map[byte][]persistence.KV{}
+	for _, kind := range stateKinds {
+		if kind.encode == nil {
+			continue
+		}
+		if value := kind.encode(c); value != nil {
+			beside[kind.key.family] = append(beside[kind.key.family], persistence.KV{Key: kind.key.in(c.log), Value: value})
+		}
+	}
+	return [][]*persistence.Write{
+		c.kept.writes(c.log, persistence.KeySnapshot, c.snapshot(), beside[persistence.KeySnapshot]...),
+		c.kept.writes(c.log, persistence.KeyTimes, c.index.Load().Append(nil), beside[persistence.KeyTimes]...),
 	}
 }
 
@@ -211,8 +209,8 @@ func (c *core) keepNow() {
 	c.kept.completeAt = c.now
 	told, next := c.kept.then, c.state.Next()
 	c.kept.then = nil
-	for _, x := range c.toKeep() {
-		for _, w := range c.kept.writes(c.log, x.family, x.bytes, x.beside...) {
+	for _, list := range c.toKeep() {
+		for _, w := range list {
 			c.kept.writing++
 			c.host.write(w, func(now *core, err error) {
 				if now != c {
@@ -238,8 +236,7 @@ func (c *core) keepNow() {
 // neither is. Of a large one the parts go ahead.
 func (c *core) keepWith(w *persistence.Write) {
 	c.kept.batches, c.kept.bytes = 0, 0
-	for _, x := range c.toKeep() {
-		list := c.kept.writes(c.log, x.family, x.bytes, x.beside...)
+	for _, list := range c.toKeep() {
 		head := len(list) - 1
 		for _, part := range list[:head] {
 			c.host.write(part, func(*core, error) {})

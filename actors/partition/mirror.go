@@ -136,15 +136,11 @@ func (c *core) forgetProducers(mode MirrorMode, done func(error)) {
 	c.proposeForget(forgetEntry, mode, done)
 }
 
-// proposeForget first proposes the positions of hosts, so that the same snapshot stores them.
-func (c *core) proposeForget(kind byte, mode MirrorMode, done func(error), hosts ...partitionlog.HostPosition) {
+// proposeForget first proposes entries, so that the same snapshot stores them.
+func (c *core) proposeForget(kind byte, mode MirrorMode, done func(error), entries ...[]byte) {
 	if !c.settledAs(mode) || c.forgetting.done != nil {
 		done(errMirrorBusy)
 		return
-	}
-	var entries [][]byte
-	for _, h := range hosts {
-		entries = append(entries, encodeHost(h))
 	}
 	next := c.next
 	if mode == MirrorStopped {
@@ -164,10 +160,14 @@ func (c *core) proposeForget(kind byte, mode MirrorMode, done func(error), hosts
 
 // applyForget is called with stateMu held.
 func (c *core) applyForget(entry []byte) {
-	if at := record.Offset(binary.BigEndian.Uint64(entry[1:])); entry[0] == forgetHostsEntry {
-		c.state.ForgetProducers(at)
-	} else {
-		c.state.ForgetClients(at)
+	end := record.Offset(binary.BigEndian.Uint64(entry[1:]))
+	for _, kind := range stateKinds {
+		if kind.forget != nil {
+			kind.forget(c.state, end)
+		}
+		if kind.forgetAtCut != nil && entry[0] == forgetHostsEntry {
+			kind.forgetAtCut(c.state, end)
+		}
 	}
 	c.forgetting.applied = true
 }

@@ -100,25 +100,14 @@ func (m MirrorRef) SealForCut(ctx context.Context) error {
 }
 
 func (m MirrorRef) await(ctx context.Context, step func(c *core, done func(error))) error {
-	result := make(chan error, 1)
-	done := func(err error) {
-		select {
-		case result <- err:
-		default: // a call that panics after its answer is also failed
-		}
-	}
-	m.call(call{fail: done, do: func(a *Actor) {
+	_, err := askActor(ctx, m.Ref, func(a *Actor, answer func(struct{}, error)) {
+		done := func(err error) { answer(struct{}{}, err) }
 		if err := cmp.Or(a.full, a.checkLeader(m.Epoch, partitionlog.Mirror)); err != nil {
 			done(err)
 			return
 		}
 		step(a.core, done)
 		a.drive()
-	}})
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	})
+	return err
 }

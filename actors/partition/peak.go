@@ -15,7 +15,6 @@ import (
 )
 
 const (
-	keyPeak = 'p'
 	// peakEntry is the Raft entry that gives all replicas the peak of the log that they have copied; see FORMAT.md.
 	peakEntry      = 5
 	peakEntryBytes = 9
@@ -63,18 +62,22 @@ func assumedMeter(end record.Offset) peakMeter {
 	return peakMeter{Current: int64(lineage.PeakOf(int64(end))), Next: end}
 }
 
-func peakKey(log journal) []byte { return log.StateKey(persistence.KeyTimes, keyPeak) }
+var peakKey = stateKey{persistence.KeyTimes, 'p'}
 
-// stored is set with each snapshot of the time index.
-func (m *peakMeter) stored(log journal) persistence.KV {
-	value, _ := binary.Append(nil, binary.BigEndian, m) // its size is fixed
-	return persistence.KV{Key: peakKey(log), Value: value}
+func (c *core) encodePeak() []byte {
+	value, _ := binary.Append(nil, binary.BigEndian, &c.meter) // its size is fixed
+	return value
+}
+
+func (c *core) restorePeak(_ *partitionlog.Index, hw record.Offset) error {
+	c.setMeter(loadMeter(c.log, hw))
+	return nil
 }
 
 // loadMeter returns the stored meter, with the later batches below end. An estimate replaces what
 // cannot be read: other reads report that damage.
 func loadMeter(log journal, end record.Offset) (m peakMeter) {
-	value, found, err := log.Get(peakKey(log))
+	value, found, err := log.Get(peakKey.in(log))
 	if found {
 		_, err = binary.Decode(value, binary.BigEndian, &m)
 	} else if _, earlierRelease, _ := log.Get(log.StateKey(persistence.KeyTimes)); earlierRelease {

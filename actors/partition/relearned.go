@@ -4,23 +4,25 @@ import (
 	"encoding/binary"
 
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-func (c *core) blanksKey() []byte { return c.log.StateKey(persistence.KeySnapshot, 'b') }
+var blanksKey = stateKey{persistence.KeySnapshot, 'b'}
 
-// storedBlanks is set with a state snapshot, since a start does not apply the batches below that again.
-func (c *core) storedBlanks() []persistence.KV {
+// encodeBlanks is needed because a start does not apply the batches below the state snapshot again.
+func (c *core) encodeBlanks() []byte {
 	if c.blanksTo == 0 {
 		return nil
 	}
-	return []persistence.KV{{Key: c.blanksKey(), Value: binary.BigEndian.AppendUint64(nil, uint64(c.blanksTo))}}
+	return binary.BigEndian.AppendUint64(nil, uint64(c.blanksTo))
 }
 
-func (c *core) restoreBlanks() error {
-	value, _, err := c.log.Get(c.blanksKey())
+func (c *core) restoreBlanks(*partitionlog.Index, record.Offset) error {
+	value, _, err := c.log.Get(blanksKey.in(c.log))
 	if len(value) == 8 {
-		c.blanksTo = min(record.Offset(binary.BigEndian.Uint64(value)), c.log.Next())
+		stored := min(record.Offset(binary.BigEndian.Uint64(value)), c.log.Next())
+		c.blanksTo = max(c.blanksTo, stored) // the replay may have found later ones
 	}
 	return err
 }

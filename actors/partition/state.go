@@ -95,11 +95,10 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 			cut = max(cut, c.applyHead(data))
 		case len(data) == forgetBytes && (data[0] == forgetEntry || data[0] == forgetHostsEntry):
 			c.applyForget(data)
-		case len(data) == hostEntryBytes && data[0] == hostEntry:
-			c.state.RestoreHost(decodeHost(data))
-		case len(data) == peakEntryBytes && data[0] == peakEntry:
-			c.applyPeak(data)
 		case len(data) < record.HeaderSize:
+			if c.applyStateEntry(data) {
+				break
+			}
 			to, err := parseTrim(data)
 			if err != nil {
 				c.slog.Warn("cannot decode Raft entry", "partition", c.id.String(), "index", e.GetIndex(), "err", err)

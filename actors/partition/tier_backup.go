@@ -93,13 +93,13 @@ func (l TierLog) precedes(from record.Offset, index uint64) (bool, error) {
 	return before.Index < index, err
 }
 
-// EndTransactions aborts the open transactions of a partition that is being restored, whose
-// coordinators will not, and forgets its producers. Edge hosts stay, at least at the given positions.
-func (m MirrorRef) EndTransactions(ctx context.Context, hosts ...partitionlog.HostPosition) error {
+// EndRestore aborts the open transactions of a partition that is being restored, whose
+// coordinators will not, forgets its producers, and puts the saved state back.
+func (m MirrorRef) EndRestore(ctx context.Context, saved SavedState) error {
 	if err := m.AbortTransactions(ctx, math.MaxInt64); err != nil {
 		return err
 	}
-	return m.await(ctx, func(c *core, done func(error)) { c.proposeForget(forgetEntry, MirrorCopying, done, hosts...) })
+	return m.await(ctx, func(c *core, done func(error)) { c.proposeForget(forgetEntry, MirrorCopying, done, saved.Entries()...) })
 }
 
 // AbortTransactions appends a marker for each open transaction, as far as there are offsets below limit.

@@ -15,19 +15,17 @@ const (
 	hostEntryBytes = 25
 )
 
-func encodeHost(h partitionlog.HostPosition) []byte {
-	entry, _ := binary.Append([]byte{hostEntry}, binary.BigEndian, [...]int64{h.ID, h.Position, h.Time}) // its size is fixed
-	return entry
+func (s *shared) saveHosts(saved *SavedState) { saved.Hosts = s.state.HostPositions() }
+
+func hostEntries(saved SavedState) (entries [][]byte) {
+	for _, h := range saved.Hosts {
+		entry, _ := binary.Append([]byte{hostEntry}, binary.BigEndian, [...]int64{h.ID, h.Position, h.Time}) // its size is fixed
+		entries = append(entries, entry)
+	}
+	return entries
 }
 
-func decodeHost(entry []byte) partitionlog.HostPosition {
+func (c *core) applyHost(entry []byte) {
 	field := func(i int) int64 { return int64(binary.BigEndian.Uint64(entry[1+8*i:])) }
-	return partitionlog.HostPosition{ID: field(0), Position: field(1), Time: field(2)}
-}
-
-// HostPositions returns how far the sinks of edge hosts have written.
-func (l TierLog) HostPositions() []partitionlog.HostPosition {
-	l.ref.p.stateMu.RLock()
-	defer l.ref.p.stateMu.RUnlock()
-	return l.ref.p.state.HostPositions()
+	c.state.RestoreHost(partitionlog.HostPosition{ID: field(0), Position: field(1), Time: field(2)})
 }

@@ -27,7 +27,7 @@ func Stopped(log *persistence.Log, id ID, topic [16]byte) StoppedLog {
 // LostDeletes implements tiered.BackupLog.
 func (l StoppedLog) LostDeletes(_ context.Context, from record.Offset) (bool, error) {
 	c := core{shared: &l.ref.p.shared, log: l.ref.p.log.Load()}
-	if err := c.loadCleaned(); err != nil {
+	if err := c.loadCleaned(nil, 0); err != nil {
 		return false, err
 	}
 	return l.precedes(from, c.cleaned.index)

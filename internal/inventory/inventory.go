@@ -1,8 +1,8 @@
 // Package inventory declares the state of a cluster, once. Backups, the tier and a standby all
 // carry what it lists, so a feature needs no code in any of them.
 //
-// The state has three parts: items of the metadata ([Kind]), topics ([RoleOf]), and what
-// coordinators keep, which package coordinated reads and writes.
+// The state has four parts: items of the metadata ([Kind]), topics ([RoleOf]), what coordinators keep
+// (package coordinated), and each partition's own state (actors/partition/inventory.go).
 package inventory
 
 import (

@@ -24,22 +24,23 @@ type Reader interface {
 // The partition adds every entry when it commits, and trims it with the log.
 // Its lines may promise more than the log holds, after a trim or a compaction;
 // they never promise less, so whoever looks finds out by reading.
+// Each field names its kinds in actors/partition/inventory.go, or "-" if no recovery needs it.
 type Index struct {
-	mu    sync.Mutex
-	lines []line
-	start record.Offset
-	bytes int64
-	rough bool // a trim has cut the first line
+	mu    sync.Mutex    `state:"-"`
+	lines []line        `state:"times"`
+	start record.Offset `state:"times"`
+	bytes int64         `state:"times"`
+	rough bool          `state:"times"` // a trim has cut the first line
 	// oldest is the batch at which Retain stopped last; zero: it is not known.
-	oldest oldest
+	oldest oldest `state:"-"`
 	// split is the line in which Retain stopped last, and what it would keep of it. A Trim to
 	// there is exact without reading the rest of the line.
-	split struct{ whole, rest line }
+	split struct{ whole, rest line } `state:"-"`
 
-	aging     Aging
-	lineBegan int64 // when the last line got its first batch; 0 after a restart
-	segments  kafkaSegments
-	gaps      offsetgap.Tracker
+	aging     Aging             `state:"-"`
+	lineBegan int64             `state:"-"` // when the last line got its first batch; 0 after a restart
+	segments  kafkaSegments     `state:"segments"`
+	gaps      offsetgap.Tracker `state:"gaps"`
 }
 
 // line tells of the batches in [base, next).

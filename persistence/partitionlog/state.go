@@ -35,26 +35,27 @@ type Guard int64
 
 // State is what one partition knows beside its batches. It belongs to one
 // goroutine.
+// Each field names its kinds in actors/partition/inventory.go, or "-" if no recovery needs it.
 type State struct {
-	producers map[int64]*producer // committed, but for those in packed
-	packed    packedProducers
-	packable  int                 // about how many of producers could be packed
-	proposed  map[int64]*proposal // of producers with batches on their way
-	spare     []*proposal
+	producers map[int64]*producer `state:"producers,transactions,hosts"` // committed, but for those in packed
+	packed    packedProducers     `state:"producers"`
+	packable  int                 `state:"-"` // about how many of producers could be packed
+	proposed  map[int64]*proposal `state:"-"` // of producers with batches on their way
+	spare     []*proposal         `state:"-"`
 	// The committed producers with open transactions, in the order in which
 	// those began.
-	firstOpen, lastOpen *producer
+	firstOpen, lastOpen *producer `state:"transactions"`
 
-	aborted []Aborted // by their markers
-	epochs  []Epoch
-	start   record.Offset // of the log
-	next    record.Offset // one past the last committed record
+	aborted []Aborted     `state:"transactions"` // by their markers
+	epochs  []Epoch       `state:"epochs"`
+	start   record.Offset `state:"offsets"` // of the log
+	next    record.Offset `state:"offsets"` // one past the last committed record
 	// forgot says that a producer was dropped: one that nobody knows may have
 	// been known.
-	forgot bool
-	behind *State // what the log has, while s is ahead of it
+	forgot bool   `state:"producers"`
+	behind *State `state:"-"` // what the log has, while s is ahead of it
 	// ahead: it was stored when it was ahead of its log, which may have more by now.
-	ahead bool
+	ahead bool `state:"offsets"`
 }
 
 // proposal is a producer as it will be.

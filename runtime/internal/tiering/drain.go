@@ -205,7 +205,7 @@ func (s *Service) uploadAlone(ctx context.Context) error {
 }
 
 // recordStop tells a later restore where the node's logs have ended, so that it knows what it lacks,
-// and how far edge hosts had written.
+// and the state that it cannot rebuild.
 func (s *Service) recordStop(ctx context.Context) {
 	v := s.view()
 	in := v.state.current().ID
@@ -213,12 +213,10 @@ func (s *Service) recordStop(ctx context.Context) {
 		return
 	}
 	stop := catalog.Stop{Ends: map[controller.TopicID]map[int32]record.Offset{}, Unsaved: s.stop.unsaved}
-	var hosts []placedHost
+	states := map[catalog.Partition]partition.SavedState{}
 	s.Broker().Catalog.Partitions(func(ref partition.Ref) {
-		if ref.Config().Tiering.Enabled { // before the end is read, which must cover them
-			for _, h := range ref.Tier().HostPositions() {
-				hosts = append(hosts, placedHost{place{ref.TopicID(), ref.ID().Index}, h})
-			}
+		if ref.Config().Tiering.Enabled { // before the end is read, which must cover it
+			states[catalog.Partition{Topic: ref.TopicID(), Index: ref.ID().Index}] = ref.Tier().SaveState()
 		}
 		last, err := ref.Tier().LastRecords()
 		if err != nil {
@@ -232,7 +230,7 @@ func (s *Service) recordStop(ctx context.Context) {
 		}
 		stop.Ends[ref.TopicID()][ref.ID().Index] = last.End
 	})
-	saveHosts(&stop, hosts, hostPositionsMax)
+	stop.SavedStates = catalog.SaveStates(states, catalog.SavedEntriesMax)
 	err := s.useStore(ctx, s.stop.finalTimeout(), func(ctx context.Context) error {
 		s.guard.mu.Lock() // or a look would take it for that of an earlier run
 		defer s.guard.mu.Unlock()

@@ -14,7 +14,6 @@ import (
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -110,8 +109,7 @@ type refill struct {
 	Mirror bool
 	// Peak is that of the source's log; 0 keeps its own.
 	Peak lineage.Peak `json:",omitempty"`
-	// Hosts are the positions of edge hosts in the tier.
-	Hosts []partitionlog.HostPosition `json:",omitempty"`
+	partition.SavedState
 }
 
 // refilled answers a refill, which is done unless it has a Failure.
@@ -197,11 +195,11 @@ func (r *refiller) fill(ctx context.Context) error {
 	if err == nil && r.Peak > 0 {
 		err = r.log.Tier().SetPeak(ctx, r.Peak)
 	}
-	if r.problem != "" { // a host may have the only copy
-		r.Hosts = nil
+	if r.problem != "" { // the state may count the lost records as written
+		r.SavedState = partition.SavedState{}
 	}
 	if err == nil && !r.Mirror {
-		err = r.log.EndTransactions(ctx, r.Hosts...)
+		err = r.log.EndRestore(ctx, r.SavedState)
 	}
 	if err != nil {
 		return err

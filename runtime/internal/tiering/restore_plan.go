@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
@@ -50,7 +50,7 @@ type partitionPlan struct {
 	highest record.Offset
 	// endKnown says that the source gave out no offset from lastEnd on, so that no gap is needed.
 	endKnown bool
-	hosts    []partitionlog.HostPosition
+	saved    partition.SavedState
 
 	standing standing
 	local    compared
@@ -164,7 +164,7 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 		return
 	case !kept || p.standing == behind && p.inPlace():
 		job.Start, job.Tiered, job.TierEnd, job.End = start, t.Tiered(), p.tier.Next, store.Next
-		job.Hosts, job.Peak = p.hosts, p.peak()
+		job.SavedState, job.Peak = p.saved, p.peak()
 		if p.isTrimmed() && !t.Tiered() {
 			job.Start, job.StagedEnd, job.Hole = p.trimmed.First, start, p.trimmed.End < start
 			start = job.Start

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
@@ -33,7 +34,7 @@ func (r *restorer) checkStops(context.Context) error {
 		for _, p := range t.parts {
 			compared := p.reached
 			s.describe(t, p)
-			p.reached, p.hosts = max(p.reached, compared), nil
+			p.reached, p.saved = max(p.reached, compared), partition.SavedState{}
 			p.local.Reached = p.local.Reached && p.reached == compared
 		}
 	}

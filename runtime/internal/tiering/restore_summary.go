@@ -62,8 +62,8 @@ func (r *restorer) unknown(whole bool) (list []string) {
 	case unsaved >= 0:
 		addf(&list, "groups and channels continue from %s, and repeat what they had read since: a node stopped without a restore point (%s)", positions, s.stops[unsaved].Unsaved)
 	}
-	if r.Whole && s.hostsMayRepeat(whole) {
-		addf(&list, "an edge host may repeat, in a tiered topic, the batches that were not acknowledged to it")
+	if r.Whole {
+		list = append(list, s.MissingState(s.stops, whole)...)
 	}
 	for _, c := range s.family {
 		if c.Written.IsZero() && slices.Contains(c.Replaces, s.In) && c.Dir != r.before.state.current().ID {

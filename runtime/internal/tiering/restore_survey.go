@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
 // survey finds what the store and the cluster have of each partition, and plans the restore.
@@ -185,9 +186,17 @@ func (r *restorer) findPartitions(ctx context.Context) error {
 		err = p.find(ctx, store, t, r.source.holders(p.place, sources))
 		r.source.describe(t, p)
 		p.describeDeleted(t.deleted, r.before.lineage.Current().ID)
-		p.hosts = r.source.hosts(p)
+		p.saved = r.source.savedState(p)
 		return err
 	})
+}
+
+// savedState is empty if the store lacks records of p: their writers then have to send what they still have.
+func (s *source) savedState(p *partitionPlan) partition.SavedState {
+	if p.row.Problem != "" || p.reached > p.newest().Next {
+		return partition.SavedState{}
+	}
+	return catalog.MergeStates(s.stops, catalog.Partition(p.place))
 }
 
 // holders returns those of dirs, newest first, that may have a partition's records. One that was empty at

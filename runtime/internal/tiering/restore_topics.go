@@ -14,10 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -198,9 +200,9 @@ func (r *restorer) runRefills(ctx context.Context, step string, parts []*partiti
 	for movedAt := time.Now(); len(waiting) > 0; {
 		q := PeerRequest{CatchUp: true, Sources: idsOf(r.source.Incarnations)}
 		var failure error
-		hosts := 0
+		entries := 0
 		for _, p := range waiting {
-			if hosts += len(p.refill.Hosts); len(q.Refills) == refillsMax || hosts > hostPositionsMax && len(q.Refills) > 0 {
+			if entries += len(p.refill.Entries()); len(q.Refills) == refillsMax || entries > catalog.SavedEntriesMax && len(q.Refills) > 0 {
 				break
 			}
 			q.Refills = append(q.Refills, *p.refill)
@@ -218,7 +220,7 @@ func (r *restorer) runRefills(ctx context.Context, step string, parts []*partiti
 				}
 				p.row.Problem, p.row.Next = cmp.Or(p.row.Problem, result.Problem), int64(result.End)
 				if result.Problem != "" { // the next turn does not know of it
-					p.refill.Hosts = nil
+					p.refill.SavedState = partition.SavedState{}
 				}
 				if result.Failure != "" {
 					failure = fmt.Errorf("%s-%d: %s", p.row.Topic, p.Index, result.Failure)

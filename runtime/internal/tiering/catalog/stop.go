@@ -10,7 +10,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -28,9 +27,7 @@ type Stop struct {
 	Ends map[controller.TopicID]map[int32]record.Offset `json:"ends"`
 	// Unsaved says why it could not make a restore point although its cluster had a controller.
 	Unsaved string `json:"unsaved,omitempty"`
-	// Hosts are the positions of edge hosts in its tiered partitions. MoreHosts says that it has left out the oldest.
-	Hosts     map[controller.TopicID]map[int32][]partitionlog.HostPosition `json:"hosts,omitempty"`
-	MoreHosts bool                                                         `json:"moreHosts,omitempty"`
+	SavedStates
 }
 
 const stopFormat = "stopped-%d"

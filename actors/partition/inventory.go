@@ -1,0 +1,102 @@
+package partition
+
+import (
+	"github.com/sluicehq/sluice/persistence/partitionlog"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// stateKind declares one kind of a partition's own state, and what each recovery does with it.
+// A kind that sets only its name is part of a snapshot, and follows from the batches: a backup file
+// has it, a link and a restore from the tier rebuild it as they copy, and a cut-over keeps it.
+type stateKind struct {
+	// name is what the fields of partitionlog.State, partitionlog.Index and SavedState are tagged with.
+	name string
+
+	// A restart and a backup file: the value of encode, unless nil, is stored under key with each
+	// snapshot. load reads it for a log that is committed up to hw, before index is in use.
+	key    stateKey
+	encode func(*core) []byte
+	load   func(c *core, index *partitionlog.Index, hw record.Offset) error
+
+	// Replicas: apply takes a Raft entry with this first byte and length, with stateMu held.
+	entry      byte
+	entryBytes int
+	apply      func(c *core, entry []byte)
+
+	// A restore from the tier, which does not read tiered batches: save runs at a clean stop, with
+	// stateMu held, and restore returns the entries that put the state back.
+	save    func(*shared, *SavedState)
+	restore func(SavedState) [][]byte
+
+	// forget runs where a copy ends: at a cut-over, a failover and the end of a restore. forgetAtCut
+	// follows it if the log's last batches will not count; see MirrorRef.SealForCut.
+	forget, forgetAtCut func(s *partitionlog.State, end record.Offset)
+}
+
+// stateKinds are in the order in which they are loaded.
+var stateKinds = []stateKind{
+	{name: "producers", forget: (*partitionlog.State).ForgetClients},
+	{name: "transactions"}, // markers abort the open ones where a copy ends; tiered objects list the aborted ones
+	{name: "epochs"},
+	{name: "offsets"},
+	{name: "times"},
+	{
+		name:  "hosts",
+		entry: hostEntry, entryBytes: hostEntryBytes, apply: (*core).applyHost,
+		save: (*shared).saveHosts, restore: hostEntries,
+		forgetAtCut: (*partitionlog.State).ForgetProducers,
+	},
+	{name: "blanks", key: blanksKey, encode: (*core).encodeBlanks, load: (*core).restoreBlanks},
+	{name: "segments", key: kafkaSegmentsKey, encode: (*core).encodeSegments, load: (*core).restoreAging},
+	{name: "gaps", key: gapsKey, encode: (*core).encodeGaps, load: (*core).restoreGaps}, // manifests list the tier's
+	{
+		name: "peak", // a recovery sizes its offset gap by it, so manifests and restore points have it too
+		key:  peakKey, encode: (*core).encodePeak, load: (*core).restorePeak,
+		entry: peakEntry, entryBytes: peakEntryBytes, apply: (*core).applyPeak,
+	},
+	{name: "cleaned", key: cleanedKey, load: (*core).loadCleaned}, // compaction stores it
+}
+
+// stateKey is a key beside the snapshot of a family; see FORMAT.md.
+type stateKey struct{ family, suffix byte }
+
+func (k stateKey) in(log journal) []byte { return log.StateKey(k.family, k.suffix) }
+
+// SavedState is what a restore cannot rebuild of a tiered partition. It holds only for a log that
+// has all the records. Nodes send it to each other, and earlier releases refuse unknown fields.
+type SavedState struct {
+	Hosts []partitionlog.HostPosition `json:",omitempty" state:"hosts"`
+}
+
+// SaveState returns the state that MirrorRef.EndRestore puts back.
+func (l TierLog) SaveState() (saved SavedState) {
+	l.ref.p.stateMu.RLock()
+	defer l.ref.p.stateMu.RUnlock()
+	for _, kind := range stateKinds {
+		if kind.save != nil {
+			kind.save(&l.ref.p.shared, &saved)
+		}
+	}
+	return saved
+}
+
+// Entries returns the Raft entries that restore s.
+func (s SavedState) Entries() (entries [][]byte) {
+	for _, kind := range stateKinds {
+		if kind.restore != nil {
+			entries = append(entries, kind.restore(s)...)
+		}
+	}
+	return entries
+}
+
+// applyStateEntry reports whether entry belongs to a kind.
+func (c *core) applyStateEntry(entry []byte) bool {
+	for _, kind := range stateKinds {
+		if len(entry) == kind.entryBytes && entry[0] == kind.entry {
+			kind.apply(c, entry)
+			return true
+		}
+	}
+	return false
+}
