@@ -1,11 +1,12 @@
 package avrorpc
 
 import (
-	"compress/zlib"
 	"encoding/binary"
 	"io"
 	"net"
 	"strings"
+
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 // Deflates says whether that is what a compression-type asks for; case does not count.
@@ -23,7 +24,7 @@ type deflated struct {
 
 // Deflate is what a client makes of its connection. level is zlib's, 0 to 9.
 func Deflate(conn net.Conn, level int) (net.Conn, error) {
-	out, err := zlib.NewWriterLevel(conn, level)
+	out, err := compression.NewStdZlibWriter(conn, level)
 	return &deflated{Conn: conn, out: flushing{out}}, err
 }
 
@@ -35,7 +36,7 @@ func Inflate(conn net.Conn) net.Conn {
 
 func (d *deflated) Read(b []byte) (n int, err error) {
 	if d.in == nil {
-		if d.in, err = zlib.NewReader(d.Conn); err != nil {
+		if d.in, err = compression.NewStdZlibReader(d.Conn); err != nil {
 			return 0, err
 		}
 	}
@@ -45,10 +46,10 @@ func (d *deflated) Read(b []byte) (n int, err error) {
 func (d *deflated) Write(b []byte) (int, error) { return d.out.Write(b) }
 
 // flushing ends a block with every write.
-type flushing struct{ *zlib.Writer }
+type flushing struct{ *compression.StdZlibWriter }
 
 func (f flushing) Write(b []byte) (int, error) {
-	n, err := f.Writer.Write(b)
+	n, err := f.StdZlibWriter.Write(b)
 	if err == nil {
 		err = f.Flush()
 	}

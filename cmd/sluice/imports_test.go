@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,6 +43,22 @@ func TestImportsGoDownTheLayers(t *testing.T) {
 			full, _ := strconv.Unquote(i.Path.Value)
 			if imported, ours := strings.CutPrefix(full, module+"/"); ours && !importAllowed(path.Dir(name), imported) {
 				t.Errorf("%s: imports %s, against the layers in CONTRIBUTING.md", at(i), imported)
+			}
+		}
+	})
+}
+
+// Tests may use the libraries, as a check that is independent of the table.
+func TestOnlyTheCodecTableImportsCompressionLibraries(t *testing.T) {
+	const table = "internal/compression"
+	library := regexp.MustCompile(`\b(compress|p?gzip|zlib|snappy|lz4|zstd|bzip2|brotli|xz|lzo)\b`)
+	sources(t, func(name string, file *ast.File, at func(ast.Node) token.Position) {
+		if pkg := path.Dir(name); pkg == table || forTests(pkg) || strings.HasSuffix(name, "_test.go") {
+			return
+		}
+		for _, i := range file.Imports {
+			if library.MatchString(i.Path.Value) {
+				t.Errorf("%s: imports %s; use or add a codec in %s", at(i), i.Path.Value, table)
 			}
 		}
 	})

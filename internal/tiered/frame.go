@@ -7,10 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"sync"
 
-	"github.com/klauspost/compress/zstd"
-
+	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -30,15 +28,7 @@ var ErrDamaged = errors.New("damaged")
 
 var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-	encoder = sync.OnceValue(func() *zstd.Encoder {
-		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(4), zstd.WithWindowSize(1<<20), zstd.WithEncoderCRC(false)) // the options are valid
-		return e
-	})
-	decoder = sync.OnceValue(func() *zstd.Decoder {
-		d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxDocumentBytes)) // the options are valid
-		return d
-	})
+	decompress = compression.SharedZstdDecoder(compression.ZstdLimits{Bytes: maxDocumentBytes, Concurrency: 4})
 )
 
 // framer makes and reads the frames of one file.
@@ -60,7 +50,7 @@ func checksum(place, payload []byte) uint32 {
 func (f framer) seal(file []byte, at int, compress bool) []byte {
 	flags, size := byte(frameVersion), len(file)-at
 	if compress && size <= maxDocumentBytes {
-		packed := encoder().EncodeAll(file[at:], record.GetBuffer(size))
+		packed := compression.TierZstd(record.GetBuffer(size), file[at:])
 		if len(packed) < size {
 			file, flags = append(file[:at], packed...), flags|flagZstd
 		}
@@ -98,7 +88,7 @@ func (f framer) open(frame []byte, position int64, size int) (payload []byte, er
 	}
 	if err == nil && flags&flagZstd != 0 {
 		defer record.PutBuffer(payload)
-		payload, err = decoder().DecodeAll(payload, record.GetBuffer(size))
+		payload, err = decompress(record.GetBuffer(size), payload)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: frame at byte %d: %w", ErrDamaged, position, err)

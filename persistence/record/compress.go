@@ -2,16 +2,13 @@ package record
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"sync"
+	"slices"
 
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/s2"
-	"github.com/klauspost/compress/snappy"
-	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 // Codec is how the records of a batch are compressed, by Kafka's numbers.
@@ -79,41 +76,11 @@ func (l Limits) outputMax(compressed int) int {
 // byte. It is what RFC 8878 wants every decoder to accept.
 const zstdWindowMax = 8 << 20
 
-// Each codec's writers and readers are kept for re-use: they hold tables of
-// some hundred KiB.
-var (
-	gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
-	gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
-	lz4Writers  = sync.Pool{New: func() any {
-		w := lz4.NewWriter(nil)
-		// One block size and no content checksum, as Kafka's clients write; one
-		// goroutine, the caller's.
-		_ = w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false), lz4.ConcurrencyOption(1))
-		return w
-	}}
-	lz4Readers  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
-	zstdWriters = sync.Pool{New: func() any {
-		w, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20), zstd.WithEncoderCRC(false))
-		if err != nil {
-			panic(err) // the options are constant
-		}
-		return w
-	}}
-	zstdReaders = sync.Pool{New: func() any {
-		r, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdWindowMax))
-		if err != nil {
-			panic(err) // the options are constant
-		}
-		return r
-	}}
-)
-
-// sliceWriter appends what is written to b.
-type sliceWriter struct{ b []byte }
-
-func (w *sliceWriter) Write(p []byte) (int, error) {
-	w.b = append(w.b, p...)
-	return len(p), nil
+// decoders lacks Snappy, whose blocks are decoded one by one.
+var decoders = [...]compression.Decoder{
+	Gzip: compression.OpenPooledGzip,
+	LZ4:  compression.OpenPooledLZ4,
+	Zstd: compression.PooledZstdDecoder(zstdWindowMax),
 }
 
 // compress appends src to dst, compressed.
@@ -122,35 +89,13 @@ func (c Codec) compress(dst, src []byte) ([]byte, error) {
 	case Snappy:
 		return xerialEncode(dst, src), nil
 	case Zstd:
-		w := zstdWriters.Get().(*zstd.Encoder)
-		defer zstdWriters.Put(w)
-		return w.EncodeAll(src, dst), nil
+		return compression.BatchZstd.Append(dst, src), nil
 	case Gzip:
-		w := gzipWriters.Get().(*gzip.Writer)
-		defer gzipWriters.Put(w)
-		return throughWriter(w, dst, src)
+		return compression.Gzip.Append(dst, src), nil
 	case LZ4:
-		w := lz4Writers.Get().(*lz4.Writer)
-		defer lz4Writers.Put(w)
-		return throughWriter(w, dst, src)
+		return compression.LZ4.Append(dst, src), nil
 	}
 	return nil, fmt.Errorf("unknown compression %d", c)
-}
-
-func throughWriter(w interface {
-	io.WriteCloser
-	Reset(io.Writer)
-}, dst, src []byte) ([]byte, error) {
-	out := &sliceWriter{b: dst}
-	w.Reset(out)
-	if _, err := w.Write(src); err != nil {
-		return dst, err
-	}
-	if err := w.Close(); err != nil {
-		return dst, err
-	}
-	w.Reset(nil)
-	return out.b, nil
 }
 
 // decompress returns src, decompressed, in a buffer of GetBuffer.
@@ -170,24 +115,12 @@ func (c Codec) expand(src []byte, limit int) ([]byte, error) {
 	switch c {
 	case Snappy:
 		return xerialDecode(src, limit)
-	case Gzip:
-		r := gzipReaders.Get().(*gzip.Reader)
-		defer gzipReaders.Put(r)
-		if err := r.Reset(bytes.NewReader(src)); err != nil {
+	case Gzip, LZ4, Zstd:
+		r, err := decoders[c](bytes.NewReader(src))
+		if err != nil {
 			return nil, err
 		}
-		return readAll(r, 4*len(src), limit)
-	case LZ4:
-		r := lz4Readers.Get().(*lz4.Reader)
-		defer lz4Readers.Put(r)
-		r.Reset(bytes.NewReader(src))
-		return readAll(r, 4*len(src), limit)
-	case Zstd:
-		r := zstdReaders.Get().(*zstd.Decoder)
-		defer zstdReaders.Put(r)
-		if err := r.Reset(bytes.NewReader(src)); err != nil {
-			return nil, err
-		}
+		defer func() { _ = r.Close() }()
 		return readAll(r, 4*len(src), limit)
 	}
 	return nil, fmt.Errorf("unknown compression %d", c)
@@ -230,18 +163,10 @@ const (
 
 func xerialEncode(dst, src []byte) []byte {
 	dst = append(dst, xerialHeader...)
-	for len(src) > 0 {
-		block := src[:min(len(src), xerialBlock)]
-		src = src[len(block):]
+	for block := range slices.Chunk(src, xerialBlock) {
 		at := len(dst)
-		dst = append(dst, 0, 0, 0, 0)
-		need := s2.MaxEncodedLen(len(block))
-		if cap(dst)-len(dst) < need {
-			dst = append(dst, make([]byte, need)...)[:len(dst)]
-		}
-		n := len(s2.EncodeSnappy(dst[len(dst):len(dst)+need], block))
-		dst = dst[:len(dst)+n]
-		dst[at], dst[at+1], dst[at+2], dst[at+3] = byte(n>>24), byte(n>>16), byte(n>>8), byte(n)
+		dst = compression.AppendSnappy(append(dst, 0, 0, 0, 0), block)
+		binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
 	}
 	return dst
 }
@@ -271,7 +196,7 @@ func xerialDecode(src []byte, limit int) ([]byte, error) {
 
 // snappyBlock appends one block to dst, which on an error it gives back.
 func snappyBlock(dst, block []byte, limit int) ([]byte, error) {
-	size, err := snappy.DecodedLen(block)
+	size, err := compression.SnappyLen(block)
 	if err == nil && size > limit-len(dst) {
 		err = ErrTooLarge
 	}
@@ -284,7 +209,7 @@ func snappyBlock(dst, block []byte, limit int) ([]byte, error) {
 		PutBuffer(dst)
 		dst = bigger
 	}
-	if _, err := snappy.Decode(dst[len(dst):len(dst)+size], block); err != nil {
+	if _, err := compression.DecodeSnappy(dst[len(dst):], block, size); err != nil {
 		PutBuffer(dst)
 		return nil, err
 	}

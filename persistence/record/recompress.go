@@ -1,15 +1,13 @@
 package record
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"io"
-	"sync"
 
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 // Recompress appends b to dst with its records compressed by codec at a level
@@ -20,9 +18,9 @@ import (
 func (b Batch) Recompress(dst []byte, codec Codec, level, limit int) ([]byte, error) {
 	start := len(dst)
 	out := &boundedWriter{b: append(dst, b[:HeaderSize]...), max: start + limit}
-	kind := encoderFor(codec, level)
-	err := b.Codec().stream(b[HeaderSize:], streamChunk+kind.memory(), func(r io.Reader) error {
-		return kind.encode(out, r)
+	encoder, memoryBytes := codec.encoderAt(level)
+	err := b.Codec().stream(b[HeaderSize:], streamChunk+memoryBytes, func(r io.Reader) error {
+		return codec.encode(encoder, out, r)
 	})
 	if out.full {
 		err = fmt.Errorf("%w: more than %d bytes with compression %s", ErrTooLarge, limit, codec)
@@ -52,99 +50,46 @@ func (w *boundedWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// encoderKind is a codec with a level on the scale of its Go library.
-type encoderKind struct {
-	codec Codec
-	level int
-}
-
 // kafkaLZ4Default is the level at which Kafka uses the fast compressor; any other
 // selects the high-compression one.
 const kafkaLZ4Default = 9
 
-func encoderFor(codec Codec, level int) encoderKind {
+// encoderAt returns the encoder for a level of Kafka's scale, if c needs one, and about what
+// encoding allocates.
+func (c Codec) encoderAt(level int) (encoder *compression.Encoder, memoryBytes int) {
 	switch {
-	case codec == Gzip && (level < gzip.BestSpeed || level > gzip.BestCompression):
-		return encoderKind{Gzip, 6}
-	case codec == Gzip:
-		return encoderKind{Gzip, level}
-	case codec == LZ4 && level > 0 && level != kafkaLZ4Default:
-		return encoderKind{LZ4, int(lz4.Level1) << (min(level, 9) - 1)}
-	case codec == Zstd && level == 0:
-		return encoderKind{Zstd, int(zstd.SpeedDefault)}
-	case codec == Zstd:
-		return encoderKind{Zstd, int(zstd.EncoderLevelFromZstd(level))}
+	case c == None:
+		return nil, 0
+	case c == Zstd:
+		return compression.ZstdLevel(cmp.Or(level, 3))
+	case c == Gzip && (level < 1 || level > 9):
+		encoder = compression.GzipLevels[6]
+	case c == Gzip:
+		encoder = compression.GzipLevels[level]
+	case c == LZ4 && level > 0 && level != kafkaLZ4Default:
+		encoder = compression.LZ4Levels[min(level, 9)]
+	case c == LZ4:
+		encoder = compression.LZ4
 	}
-	return encoderKind{codec: codec}
+	return encoder, 1 << 20
 }
 
-// memory is about what an encoder of this kind allocates.
-func (k encoderKind) memory() int {
-	switch {
-	case k.codec == None:
-		return 0
-	case k.codec != Zstd:
-		return 1 << 20
-	case k.level == int(zstd.SpeedBestCompression):
-		return 40 << 20
-	}
-	return 8 << 20
-}
-
-type encoder interface {
-	io.WriteCloser
-	Reset(io.Writer)
-}
-
-// encoders has a *sync.Pool of encoders for each encoderKind in use.
-var encoders sync.Map
-
-func (k encoderKind) newEncoder() (encoder, error) {
-	switch k.codec {
-	case Gzip:
-		return gzip.NewWriterLevel(nil, k.level)
-	case LZ4:
-		w := lz4.NewWriter(nil)
-		return w, w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false), lz4.ConcurrencyOption(1),
-			lz4.CompressionLevelOption(lz4.CompressionLevel(k.level)))
-	case Zstd:
-		return zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.EncoderLevel(k.level)), zstd.WithEncoderConcurrency(1),
-			zstd.WithWindowSize(1<<20), zstd.WithEncoderCRC(false))
-	}
-	return nil, fmt.Errorf("unknown compression %d", k.codec)
-}
-
-func (k encoderKind) encode(out io.Writer, r io.Reader) error {
-	switch k.codec {
+func (c Codec) encode(encoder *compression.Encoder, out io.Writer, r io.Reader) error {
+	switch c {
 	case None:
 		return copyChunks(out, r)
 	case Snappy:
 		w := &xerialWriter{out: out, buf: GetBuffer(2 * streamChunk)}
 		defer PutBuffer(w.buf)
 		return copyChunks(w, r)
-	}
-	kept, ok := encoders.Load(k)
-	if !ok {
-		kept, _ = encoders.LoadOrStore(k, new(sync.Pool))
-	}
-	pool := kept.(*sync.Pool)
-	w, ok := pool.Get().(encoder)
-	if !ok {
-		var err error
-		if w, err = k.newEncoder(); err != nil {
+	case Gzip, LZ4, Zstd:
+		w := encoder.NewWriter(out)
+		if err := copyChunks(w, r); err != nil {
 			return err
 		}
+		return w.Close()
 	}
-	w.Reset(out)
-	if err := copyChunks(w, r); err != nil {
-		return err
-	}
-	if err := w.Close(); err != nil {
-		return err
-	}
-	w.Reset(nil)
-	pool.Put(w)
-	return nil
+	return fmt.Errorf("unknown compression %d", c)
 }
 
 // copyChunks copies in writes of at most streamChunk bytes, which io.Copy does

@@ -7,11 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/snappy"
-	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
-
+	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/internal/membudget"
 )
 
@@ -50,12 +46,7 @@ func (c Codec) stream(src []byte, extra int, use func(io.Reader) error) error {
 		return use(bytes.NewReader(src))
 	case Gzip:
 		reserve(0)
-		r := gzipReaders.Get().(*gzip.Reader)
-		defer gzipReaders.Put(r)
-		if err := r.Reset(bytes.NewReader(src)); err != nil {
-			return c.invalid(err)
-		}
-		return limited(r)
+		return c.decode(decoders[c], bytes.NewReader(src), limited)
 	case Snappy:
 		r, largest, err := newSnappyReader(src)
 		if err != nil {
@@ -71,11 +62,7 @@ func (c Codec) stream(src []byte, extra int, use func(io.Reader) error) error {
 			return c.invalid(err)
 		}
 		reserve(2 * block)
-		r := lz4Readers.Get().(*lz4.Reader)
-		defer lz4Readers.Put(r)
-		defer r.Reset(nil)
-		r.Reset(bytes.NewReader(src))
-		return limited(r)
+		return c.decode(decoders[c], bytes.NewReader(src), limited)
 	case Zstd:
 		window, err := zstdWindow(src)
 		if err != nil {
@@ -85,6 +72,15 @@ func (c Codec) stream(src []byte, extra int, use func(io.Reader) error) error {
 		return streamZstd(src, window, limited)
 	}
 	return corrupt("unknown compression %d", c)
+}
+
+func (c Codec) decode(open compression.Decoder, in io.Reader, use func(io.Reader) error) error {
+	r, err := open(in)
+	if err != nil {
+		return c.invalid(err)
+	}
+	defer func() { _ = r.Close() }()
+	return use(r)
 }
 
 func (c Codec) invalid(err error) error {
@@ -134,7 +130,7 @@ func newSnappyReader(src []byte) (r *snappyReader, largest int, err error) {
 		if err != nil {
 			return nil, 0, err
 		}
-		size, err := snappy.DecodedLen(block)
+		size, err := compression.SnappyLen(block)
 		switch {
 		case err != nil:
 			return nil, 0, err
@@ -168,8 +164,8 @@ func (r *snappyReader) Read(p []byte) (int, error) {
 		}
 		block, err := r.block()
 		if err == nil {
-			// Decode would accept S2's extensions, which other clients cannot read.
-			r.unread, err = snappy.DecodeStrict(r.buf[:cap(r.buf)], block)
+			// DecodeSnappy would accept S2's extensions, which other clients cannot read.
+			r.unread, err = compression.DecodeSnappyStrict(r.buf[:cap(r.buf)], block)
 		}
 		if err != nil {
 			return 0, err
@@ -230,7 +226,7 @@ const (
 // up to 128 MiB at high levels however little they then write, so a large window
 // is believed only if a trial run shows that a small one does not do.
 func zstdWindow(src []byte) (int, error) {
-	var h zstd.Header
+	var h compression.ZstdHeader
 	switch err := h.Decode(src); {
 	case err != nil:
 		return 0, err
@@ -261,27 +257,16 @@ func zstdWindow(src []byte) (int, error) {
 // streamZstd decodes src with the window that zstdWindow chose.
 func streamZstd(src []byte, window int, use func(io.Reader) error) error {
 	var in io.Reader = bytes.NewReader(src)
-	var h zstd.Header
+	var h compression.ZstdHeader
 	if h.Decode(src) == nil && h.WindowSize > uint64(window) {
 		header := bytes.Clone(src[:zstdWindowAt+1])
 		header[zstdWindowAt] = byte(classFor(window)-10) << 3
 		in = io.MultiReader(bytes.NewReader(header), bytes.NewReader(src[len(header):]))
 	}
 	if window > zstdWindowMax { // too large to be kept in the pool
-		r, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(expandedMax))
-		if err != nil {
-			return Zstd.invalid(err)
-		}
-		defer r.Close()
-		return use(r)
+		return Zstd.decode(compression.ZstdDecoder(expandedMax), in, use)
 	}
-	r := zstdReaders.Get().(*zstd.Decoder)
-	defer zstdReaders.Put(r)
-	defer func() { _ = r.Reset(nil) }() // drops the reference to src
-	if err := r.Reset(in); err != nil {
-		return Zstd.invalid(err)
-	}
-	return use(r)
+	return Zstd.decode(decoders[Zstd], in, use)
 }
 
 // DecompressedSize checks that src is valid data of the codec and returns what

@@ -12,8 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/klauspost/compress/snappy"
-
+	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/internal/pb"
 )
 
@@ -178,10 +177,10 @@ func (x *xerialReader) Read(p []byte) (int, error) {
 		}
 		block := make([]byte, min(size, xerialBlockMax))
 		_, err := io.ReadFull(x.from, block)
-		if n, _ := snappy.DecodedLen(block); err != nil || n > xerialBlockMax {
+		if err != nil {
 			return 0, errSnappy
 		}
-		if x.plain, err = snappy.Decode(nil, block); err != nil {
+		if x.plain, err = compression.DecodeSnappy(nil, block, xerialBlockMax); err != nil {
 			return 0, errSnappy
 		}
 	}

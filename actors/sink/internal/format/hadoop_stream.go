@@ -4,38 +4,7 @@ import (
 	"encoding/binary"
 	"hash/adler32"
 	"io"
-	"sync"
-
-	"github.com/dsnet/compress/bzip2"
 )
-
-var bzip2Pool = sync.Pool{New: func() any {
-	w, err := bzip2.NewWriter(nil, &bzip2.WriterConfig{Level: bzip2.BestCompression})
-	if err != nil {
-		panic(err) // the options are constant
-	}
-	return &bzip2Writer{w}
-}}
-
-// bzip2Writer is a resetWriter.
-type bzip2Writer struct{ *bzip2.Writer }
-
-func (w bzip2Writer) Reset(out io.Writer) { _ = w.Writer.Reset(out) } // never fails
-
-// bzip2Stream writes one stream: Hadoop before 3.1 stops at the end of the first.
-func bzip2Stream(out io.Writer) io.WriteCloser {
-	w := bzip2Pool.Get().(*bzip2Writer)
-	w.Reset(out)
-	return pooledBzip2{w}
-}
-
-type pooledBzip2 struct{ *bzip2Writer }
-
-func (p pooledBzip2) Close() error {
-	defer bzip2Pool.Put(p.bzip2Writer)
-	defer p.Reset(nil)
-	return p.bzip2Writer.Close()
-}
 
 // lzoBlock fits, also if it does not compress, into the 64 KiB that are Hadoop's default
 // for io.compression.codec.lzo.buffersize.

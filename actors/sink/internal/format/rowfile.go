@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
+	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -65,7 +66,7 @@ func (r *rowFile) grow(size int) {
 
 func (r *rowFile) Flush(dst []byte) []byte {
 	if r.count > 0 {
-		packed := snappyChunk(record.GetBuffer(len(r.block)+len(r.block)/6+32), r.block)
+		packed := compression.AppendSnappy(record.GetBuffer(len(r.block)+len(r.block)/6+32), r.block)
 		packed = binary.BigEndian.AppendUint32(packed, crc32.ChecksumIEEE(r.block))
 		dst = appendAvroBlock(dst, r.sync, r.count, packed)
 		record.PutBuffer(packed)

@@ -10,7 +10,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/klauspost/compress/snappy"
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 // converter writes the file that a row file stands for.
@@ -142,10 +142,7 @@ func (r *rowReader) block() ([]byte, error) {
 		return nil, err
 	}
 	packed := piece[:max(0, len(piece)-4)]
-	if size, err := snappy.DecodedLen(packed); err != nil || size > snappyExpansion*len(packed) {
-		return nil, errBadRowFile
-	}
-	r.rows, err = snappy.Decode(r.rows[:cap(r.rows)], packed)
+	r.rows, err = compression.DecodeSnappy(r.rows, packed, snappyExpansion*len(packed))
 	if err != nil || crc32.ChecksumIEEE(r.rows) != binary.BigEndian.Uint32(piece[len(packed):]) {
 		return nil, errBadRowFile
 	}

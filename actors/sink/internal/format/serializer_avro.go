@@ -1,8 +1,6 @@
 package format
 
 import (
-	"bytes"
-	"compress/flate"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -15,10 +13,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/klauspost/compress/snappy"
-	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/avro"
 
+	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -32,25 +29,28 @@ const flumeEventSchema = `{"type":"record","name":"Event","fields":[{"name":"hea
 // marker behind it.
 type avroBlocks struct {
 	codec    string
-	interval int // bytes after which a block ends
+	compress compression.AppendFunc // nil for the codec null
+	interval int                    // bytes after which a block ends
 
-	sync    [16]byte
-	block   []byte // of records, not yet written
-	count   int64
-	packed  bytes.Buffer
-	deflate *flate.Writer
-	zstd    *zstd.Encoder
+	sync   [16]byte
+	block  []byte // of records, not yet written
+	count  int64
+	packed []byte
 }
 
 func newAvroBlocks(settings topologies.Settings) (*avroBlocks, error) {
 	b := &avroBlocks{codec: strings.ToLower(settings.String("compressionCodec")), interval: settings.Int("syncIntervalBytes")}
 	var err error
 	switch b.codec {
-	case "null", "snappy", "bzip2":
+	case "null":
+	case "snappy":
+		b.compress = avroSnappy
+	case "bzip2":
+		b.compress = compression.Bzip2.Append
 	case "deflate":
-		b.deflate, err = flate.NewWriter(nil, flate.DefaultCompression)
+		b.compress = compression.Deflate.Dedicated()
 	case "zstandard":
-		b.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20))
+		b.compress = compression.FileZstd.Dedicated()
 	case "xz":
 		err = fmt.Errorf("codec %s is not supported: use deflate, snappy, bzip2 or zstandard", b.codec)
 	default:
@@ -94,8 +94,8 @@ func (b *avroBlocks) forget() {
 	if b.block, b.count = b.block[:0], 0; cap(b.block) > plainKept {
 		b.block = nil
 	}
-	if b.packed.Cap() > plainKept {
-		b.packed = bytes.Buffer{}
+	if cap(b.packed) > plainKept {
+		b.packed = nil
 	}
 }
 
@@ -118,26 +118,17 @@ func (b *avroBlocks) flush(dst []byte) []byte {
 	return dst
 }
 
-// pack is the block, compressed. Writers into memory do not fail.
+// pack is the block, compressed.
 func (b *avroBlocks) pack() []byte {
-	b.packed.Reset()
-	switch b.codec {
-	case "deflate":
-		b.deflate.Reset(&b.packed)
-		_, _ = b.deflate.Write(b.block)
-		_ = b.deflate.Close()
-		return b.packed.Bytes()
-	case "bzip2":
-		return throughPool(&bzip2Pool)(b.packed.AvailableBuffer(), b.block)
-	case "zstandard":
-		return b.zstd.EncodeAll(b.block, b.packed.AvailableBuffer())
-	case "snappy":
-		b.packed.Grow(snappy.MaxEncodedLen(len(b.block)) + 4)
-		out := b.packed.AvailableBuffer()
-		out = snappy.Encode(out[:cap(out)-4], b.block)
-		return binary.BigEndian.AppendUint32(out, crc32.ChecksumIEEE(b.block))
+	if b.compress == nil {
+		return b.block
 	}
-	return b.block
+	b.packed = b.compress(b.packed[:0], b.block)
+	return b.packed
+}
+
+func avroSnappy(dst, src []byte) []byte {
+	return binary.BigEndian.AppendUint32(compression.AppendSnappyBetter(dst, src), crc32.ChecksumIEEE(src))
 }
 
 // avroEvents is avro_event: headers and body of every record.

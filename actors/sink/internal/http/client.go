@@ -2,7 +2,6 @@ package http
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,10 +12,9 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/klauspost/compress/gzip"
-
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
+	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/internal/trust"
@@ -30,11 +28,11 @@ type client struct {
 	httpSettings
 	env  api.Env
 	http *http.Client
-	zip  *gzip.Writer // nil without compression
+	zip  compression.AppendFunc
 }
 
 func newClient(settings httpSettings, env api.Env) *client {
-	c := &client{httpSettings: settings, env: env, http: &http.Client{
+	return &client{httpSettings: settings, env: env, zip: compression.Gzip.Dedicated(), http: &http.Client{
 		Transport: trust.Transport(&http.Transport{
 			TLSClientConfig:     settings.tls,
 			DialContext:         (&net.Dialer{Timeout: settings.connect}).DialContext,
@@ -43,10 +41,6 @@ func newClient(settings httpSettings, env api.Env) *client {
 		// Following would carry events and credentials to a host that is not configured.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
-	if settings.gzip {
-		c.zip = gzip.NewWriter(nil)
-	}
-	return c
 }
 
 // response is what a server has said to a request.
@@ -64,9 +58,8 @@ func (r response) success() bool { return r.status/100 == 2 }
 
 // post sends body, which the transport may still read after post has returned.
 func (c *client) post(ctx context.Context, body []byte) (response, error) {
-	body, err := c.compress(body)
-	if err != nil {
-		return response{}, err
+	if c.gzip {
+		body = c.zip(make([]byte, 0, len(body)/4), body)
 	}
 	ctx, cancel := stall.WithTimeout(ctx, c.connect+c.request)
 	defer cancel()
@@ -76,7 +69,7 @@ func (c *client) post(ctx context.Context, body []byte) (response, error) {
 	}
 	request.Header.Set("Content-Type", c.contentType)
 	request.Header.Set("Accept", c.accept)
-	if c.zip != nil {
+	if c.gzip {
 		request.Header.Set("Content-Encoding", "gzip")
 	}
 	maps.Copy(request.Header, c.header)
@@ -95,19 +88,6 @@ func (c *client) post(ctx context.Context, body []byte) (response, error) {
 	r.badRow = r.status == http.StatusInternalServerError && clickHouseBadRow.Match(text)
 	r.retryAfter = httpheader.RetryAfter(answer.Header)
 	return r, nil
-}
-
-func (c *client) compress(body []byte) ([]byte, error) {
-	if c.zip == nil {
-		return body, nil
-	}
-	packed := bytes.NewBuffer(make([]byte, 0, len(body)/4))
-	c.zip.Reset(packed)
-	_, err := c.zip.Write(body)
-	if err := cmp.Or(err, c.zip.Close()); err != nil {
-		return nil, fmt.Errorf("compress a request: %w", err)
-	}
-	return packed.Bytes(), nil
 }
 
 func (c *client) unreachable(err error) error {

@@ -13,10 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klauspost/compress/gzip"
-
 	"github.com/sluicehq/sluice/actors/internal/otlp"
 	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
+	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/internal/trust"
@@ -27,11 +26,11 @@ const responseBytesMax = 64 << 10
 type client struct {
 	settings
 	http *http.Client
-	zip  *gzip.Writer
+	zip  compression.AppendFunc
 }
 
 func newClient(c settings) *client {
-	return &client{settings: c, zip: gzip.NewWriter(nil), http: &http.Client{
+	return &client{settings: c, zip: compression.Gzip.Dedicated(), http: &http.Client{
 		Transport: trust.Transport(&http.Transport{
 			DialContext: (&net.Dialer{Timeout: c.connectTimeout}).DialContext, TLSClientConfig: c.tls,
 			TLSHandshakeTimeout: c.connectTimeout, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
@@ -44,12 +43,7 @@ func newClient(c settings) *client {
 // post sends an encoded request. A response other than success is a *statusError.
 func (c *client) post(ctx context.Context, body []byte) (otlp.Partial, error) {
 	if c.gzip {
-		var packed bytes.Buffer // a new one: the transport may still read the last
-		c.zip.Reset(&packed)
-		if _, err := c.zip.Write(body); cmp.Or(err, c.zip.Close()) != nil {
-			return otlp.Partial{}, errors.New("cannot compress the request")
-		}
-		body = packed.Bytes()
+		body = c.zip(nil, body) // a new buffer: the transport may still read the last
 	}
 	ctx, cancel := stall.WithTimeout(ctx, c.requestTimeout)
 	defer cancel()

@@ -5,10 +5,8 @@ import (
 	"hash/crc32"
 	"math/bits"
 	"slices"
-	"sync"
 
-	"github.com/klauspost/compress/s2"
-	"github.com/klauspost/compress/zstd"
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 // Codec is the compression of pages, by its number in parquet.thrift.
@@ -23,22 +21,12 @@ const (
 // Codecs are the codecs by name.
 var Codecs = map[string]Codec{"snappy": Snappy, "zstd": Zstd}
 
-var zstdEncoders = sync.Pool{New: func() any {
-	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(pageBytes), zstd.WithEncoderCRC(false), zstd.WithZeroFrames(true))
-	if err != nil {
-		panic(err) // the options are constant
-	}
-	return e
-}}
-
 // compress overwrites buf.
 func (c Codec) compress(buf, src []byte) []byte {
 	if c == Snappy {
-		return s2.EncodeSnappy(buf[:cap(buf)], src)
+		return compression.AppendSnappy(buf[:0], src)
 	}
-	e := zstdEncoders.Get().(*zstd.Encoder)
-	defer zstdEncoders.Put(e)
-	return e.EncodeAll(src, buf[:0])
+	return compression.ParquetZstd.Append(buf[:0], src)
 }
 
 // Encodings and page types.

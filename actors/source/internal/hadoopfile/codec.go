@@ -4,7 +4,6 @@ package hadoopfile
 
 import (
 	"bufio"
-	"compress/bzip2"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,11 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/s2"
-	"github.com/klauspost/compress/zlib"
-	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 // maxBlock bounds what is held in memory at once: a compressed block, a zstd window,
@@ -25,19 +20,19 @@ import (
 const maxBlock = 256 << 20
 
 // Codec decompresses a stream of one or more concatenated members.
-type Codec func(*bufio.Reader) (io.ReadCloser, error)
+type Codec = compression.Decoder
 
 var codecs = []struct {
 	extension string
 	classes   []string
 	open      Codec
 }{
-	{".gz", []string{"GzipCodec"}, func(r *bufio.Reader) (io.ReadCloser, error) { return gzip.NewReader(r) }},
+	{".gz", []string{"GzipCodec"}, compression.OpenGzip},
 	{".deflate", []string{"DefaultCodec", "DeflateCodec"}, openZlib},
-	{".bz2", []string{"BZip2Codec"}, func(r *bufio.Reader) (io.ReadCloser, error) { return io.NopCloser(bzip2.NewReader(r)), nil }},
-	{".zst", []string{"ZStandardCodec"}, openZstd},
+	{".bz2", []string{"BZip2Codec"}, compression.OpenBzip2},
+	{".zst", []string{"ZStandardCodec"}, compression.ZstdDecoder(maxBlock)},
 	{".snappy", []string{"SnappyCodec"}, blocks(snappyChunk)},
-	{".lz4", []string{"Lz4Codec"}, blocks(lz4Chunk)},
+	{".lz4", []string{"Lz4Codec"}, blocks(compression.DecodeLZ4Block)},
 	{".lzo", []string{"LzopCodec"}, refuseLZO},
 	{".lzo_deflate", []string{"LzoCodec"}, refuseLZO},
 }
@@ -61,16 +56,8 @@ func codecOfClass(class string) (Codec, error) {
 	return nil, fmt.Errorf("codec %.100q is not supported", class)
 }
 
-func refuseLZO(*bufio.Reader) (io.ReadCloser, error) {
+func refuseLZO(io.Reader) (io.ReadCloser, error) {
 	return nil, errors.New("LZO cannot be read; decompress the file first")
-}
-
-func openZstd(r *bufio.Reader) (io.ReadCloser, error) {
-	d, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxBlock))
-	if err != nil {
-		return nil, err
-	}
-	return d.IOReadCloser(), nil
 }
 
 // zlibMembers continues after the end of a zlib stream, where the library stops.
@@ -79,8 +66,9 @@ type zlibMembers struct {
 	source *bufio.Reader
 }
 
-func openZlib(r *bufio.Reader) (io.ReadCloser, error) {
-	member, err := zlib.NewReader(r)
+func openZlib(in io.Reader) (io.ReadCloser, error) {
+	r := bufio.NewReader(in) // in itself, if that is buffered
+	member, err := compression.OpenZlib(r)
 	return zlibMembers{member, r}, err
 }
 
@@ -91,7 +79,7 @@ func (z zlibMembers) Read(p []byte) (int, error) {
 			return n, err
 		}
 		if _, err = z.source.Peek(1); err == nil {
-			err = z.ReadCloser.(zlib.Resetter).Reset(z.source, nil)
+			err = z.ReadCloser.(compression.ZlibResetter).Reset(z.source, nil)
 		}
 		if n > 0 || err != nil {
 			return n, err
@@ -102,7 +90,7 @@ func (z zlibMembers) Read(p []byte) (int, error) {
 // blockStream reads the framing of Hadoop's BlockCompressorStream: a block is its
 // uncompressed length, then compressed chunks, each with its own length.
 type blockStream struct {
-	source        *bufio.Reader
+	source        io.Reader
 	decode        func(dst, chunk []byte) (int, error)
 	left          int // uncompressed bytes of the block that are still to be decoded
 	packed, plain []byte
@@ -110,7 +98,7 @@ type blockStream struct {
 }
 
 func blocks(decode func(dst, chunk []byte) (int, error)) Codec {
-	return func(r *bufio.Reader) (io.ReadCloser, error) {
+	return func(r io.Reader) (io.ReadCloser, error) {
 		return io.NopCloser(&blockStream{source: r, decode: decode}), nil
 	}
 }
@@ -149,14 +137,9 @@ func (b *blockStream) nextChunk() (err error) {
 }
 
 func snappyChunk(dst, chunk []byte) (int, error) {
-	if n, err := s2.DecodedLen(chunk); err != nil || n > len(dst) {
-		return 0, s2.ErrCorrupt
-	}
-	plain, err := s2.Decode(dst, chunk)
+	plain, err := compression.DecodeSnappy(dst, chunk, len(dst))
 	return len(plain), err
 }
-
-func lz4Chunk(dst, chunk []byte) (int, error) { return lz4.UncompressBlock(chunk, dst) }
 
 // readLength reads a 32-bit length. It returns io.EOF only before its first byte.
 func readLength(r io.Reader) (int, error) {

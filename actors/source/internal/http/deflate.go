@@ -5,8 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 
-	"github.com/klauspost/compress/flate"
-	"github.com/klauspost/compress/zlib"
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 // inflate reads a body with Content-Encoding: deflate. The standard means zlib, and many
@@ -19,7 +18,7 @@ func inflate(body io.Reader) (io.Reader, error) {
 	}
 	// RFC 1950: method 8, a window of at most 32 KiB, and check bits.
 	if head[0]&0x8f == 8 && binary.BigEndian.Uint16(head)%31 == 0 {
-		return zlib.NewReader(r)
+		return compression.OpenZlib(r)
 	}
-	return flate.NewReader(r), nil
+	return compression.OpenDeflate(r)
 }

@@ -16,11 +16,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/klauspost/compress/gzip"
-
 	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
+	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -53,7 +52,6 @@ type httpSource struct {
 	running context.Context // Run's
 	gate    sync.RWMutex    // held by requests; locked for good when Run ends
 	memory  netio.Budget    // of the requests that are being read
-	gzips   sync.Pool       // of *gzip.Reader
 }
 
 func New(s topologies.Settings, env api.Env) (api.Source, error) {
@@ -201,11 +199,11 @@ func (h *httpSource) read(w http.ResponseWriter, r *http.Request, batch *netio.C
 	switch encoding {
 	case "", "identity":
 	case "gzip", "x-gzip":
-		unpack, err := h.gunzip(body)
+		unpack, err := compression.OpenPooledGzip(body)
 		if err != nil {
 			return readError(err, limit)
 		}
-		defer h.gzips.Put(unpack)
+		defer func() { _ = unpack.Close() }()
 		body = unpack
 	case "deflate":
 		var err error
@@ -231,13 +229,6 @@ func (h *httpSource) read(w http.ResponseWriter, r *http.Request, batch *netio.C
 			return readError(err, limit)
 		}
 	}
-}
-
-func (h *httpSource) gunzip(body io.Reader) (*gzip.Reader, error) {
-	if z, ok := h.gzips.Get().(*gzip.Reader); ok {
-		return z, z.Reset(body)
-	}
-	return gzip.NewReader(body)
 }
 
 // readError gives a failed read its status.

@@ -11,12 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klauspost/compress/gzip"
-
 	"github.com/sluicehq/sluice/actors/internal/otlp"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
+	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -73,7 +72,7 @@ func (s *source) read(r *http.Request, into *netio.Charged) (err error) {
 	switch strings.ToLower(r.Header.Get("Content-Encoding")) {
 	case "", "identity":
 	case "gzip":
-		body, err = gzip.NewReader(body)
+		body, err = compression.OpenGzip(body)
 	default:
 		return refuse(http.StatusUnsupportedMediaType, "the Content-Encoding must be gzip or none")
 	}

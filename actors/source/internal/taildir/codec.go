@@ -2,16 +2,13 @@ package taildir
 
 import (
 	"bufio"
-	"compress/bzip2"
 	"errors"
 	"io"
 	"math"
 	"os"
 	"regexp"
 
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 // zstdWindowMax is that of zstd --long.
@@ -21,7 +18,7 @@ const zstdWindowMax = 128 << 20
 type codec struct {
 	name  string
 	magic string
-	open  func(io.Reader) (io.ReadCloser, error)
+	open  compression.Decoder
 }
 
 func notRead(io.Reader) (io.ReadCloser, error) {
@@ -29,18 +26,12 @@ func notRead(io.Reader) (io.ReadCloser, error) {
 }
 
 var (
-	gzipCodec = &codec{"gzip", "\x1f\x8b\x08", func(r io.Reader) (io.ReadCloser, error) { return gzip.NewReader(r) }}
+	gzipCodec = &codec{"gzip", "\x1f\x8b\x08", compression.OpenGzip}
 	codecs    = []*codec{
 		gzipCodec,
-		{"bzip2", "BZh", func(r io.Reader) (io.ReadCloser, error) { return io.NopCloser(bzip2.NewReader(r)), nil }},
-		{"lz4", "\x04\x22\x4d\x18", func(r io.Reader) (io.ReadCloser, error) { return io.NopCloser(lz4.NewReader(r)), nil }},
-		{"zstd", "\x28\xb5\x2f\xfd", func(r io.Reader) (io.ReadCloser, error) {
-			d, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(zstdWindowMax))
-			if err != nil {
-				return nil, err
-			}
-			return d.IOReadCloser(), nil
-		}},
+		{"bzip2", "BZh", compression.OpenBzip2},
+		{"lz4", "\x04\x22\x4d\x18", compression.OpenLZ4},
+		{"zstd", "\x28\xb5\x2f\xfd", compression.ZstdDecoder(zstdWindowMax)},
 		{"xz", "\xfd7zXZ\x00", notRead},
 		{"zip", "PK\x03\x04", notRead},
 	}

@@ -3,9 +3,8 @@ package mux
 import (
 	"encoding/binary"
 	"fmt"
-	"sync"
 
-	"github.com/klauspost/compress/zstd"
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 const (
@@ -16,30 +15,15 @@ const (
 	skippableFrame = 0x184D2A50
 )
 
-// One encoder and one decoder serve all connections of a process.
-var (
-	encoder = sync.OnceValue(func() *zstd.Encoder {
-		e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(256<<10), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
-		if err != nil {
-			panic(err) // the options are constant
-		}
-		return e
-	})
-	decoder = sync.OnceValue(func() *zstd.Decoder {
-		d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(MaxMessageBytes), zstd.WithDecodeAllCapLimit(true))
-		if err != nil {
-			panic(err) // the options are constant
-		}
-		return d
-	})
-)
+// decompress serves all connections of a process.
+var decompress = compression.SharedZstdDecoder(compression.ZstdLimits{Bytes: MaxMessageBytes, Concurrency: 1, WithinCap: true})
 
 // pack returns the message compressed and its former size, or itself and 0 if that saves nothing.
 func pack(message []byte) (packed []byte, expanded uint32) {
 	if len(message) < minCompressBytes {
 		return message, 0
 	}
-	packed = encoder().EncodeAll(message, nil)
+	packed = compression.FleetZstd(nil, message)
 	if missing := len(message)/maxRatio + 1 - len(packed); missing > 0 {
 		packed = binary.LittleEndian.AppendUint32(packed, skippableFrame)
 		packed = binary.LittleEndian.AppendUint32(packed, uint32(missing))
@@ -55,7 +39,7 @@ func unpack(packed []byte, expanded uint32) ([]byte, error) {
 	if limit := min(len(packed)*maxRatio, MaxMessageBytes); int64(expanded) > int64(limit) {
 		return nil, fmt.Errorf("%d compressed bytes expand to %d, and the limit is %d", len(packed), expanded, limit)
 	}
-	message, err := decoder().DecodeAll(packed, make([]byte, 0, expanded))
+	message, err := decompress(make([]byte, 0, expanded), packed)
 	if err != nil {
 		return nil, fmt.Errorf("decompress a message: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 // wire is one direction of a link with an endless queue, which any number of ends share.
@@ -284,7 +285,7 @@ func part(h header, data []byte) []byte {
 }
 
 func TestBadPartsAreRefused(t *testing.T) {
-	bomb := encoder().EncodeAll(make([]byte, 1<<20), nil)
+	bomb := compression.FleetZstd(nil, make([]byte, 1<<20))
 	var many [][]byte
 	for i := range uint32(maxIncomplete + 1) {
 		many = append(many, part(header{Number: i, ID: i, Size: 2}, []byte{1}))

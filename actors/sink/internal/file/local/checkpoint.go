@@ -3,7 +3,6 @@ package local
 import (
 	"bytes"
 	"cmp"
-	"compress/flate"
 	"context"
 	"errors"
 	"io/fs"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 // attributeMax is Linux's limit. That of ext4 is 4 KiB, for all attributes of a directory.
@@ -22,7 +22,7 @@ const attributeMax = 64 << 10
 
 // Checkpoint implements file.Checkpointer.
 func (b *backend) Checkpoint(name string) checkpoint.Store {
-	return &checkpointAttribute{backend: b, name: "user.sluice." + name, files: checkpoint.NewFiles(checkpointFS{b}, "/", name)}
+	return &checkpointAttribute{pack: compression.Deflate.Dedicated(), backend: b, name: "user.sluice." + name, files: checkpoint.NewFiles(checkpointFS{b}, "/", name)}
 }
 
 // checkpointAttribute is an extended attribute of the lake's directory, which no reader of files
@@ -31,7 +31,7 @@ type checkpointAttribute struct {
 	backend *backend
 	name    string
 	files   *checkpoint.Files
-	packer  *flate.Writer
+	pack    compression.AppendFunc
 	// Of the last Header:
 	inFiles bool
 	header  string
@@ -66,7 +66,7 @@ func (c *checkpointAttribute) Body(ctx context.Context) ([]byte, error) {
 	if c.inFiles {
 		return c.files.Body(ctx)
 	}
-	return checkpoint.Read(flate.NewReader(bytes.NewReader(c.packed)))
+	return checkpoint.Read(compression.NewStdDeflateReader(bytes.NewReader(c.packed)))
 }
 
 func (c *checkpointAttribute) Replace(ctx context.Context, header string, body []byte) error {
@@ -84,7 +84,7 @@ func (c *checkpointAttribute) Replace(ctx context.Context, header string, body [
 	if now, err := c.Header(ctx); err != nil || now != before {
 		return cmp.Or(err, checkpoint.ErrConflict)
 	}
-	if !c.inFiles && unix.Fsetxattr(int(dir.Fd()), c.name, checkpoint.Join(header, c.pack(body)), 0) == nil {
+	if !c.inFiles && unix.Fsetxattr(int(dir.Fd()), c.name, checkpoint.Join(header, c.pack(nil, body)), 0) == nil {
 		return dir.Sync()
 	}
 	if err := c.files.Replace(ctx, header, body); err != nil {
@@ -92,18 +92,6 @@ func (c *checkpointAttribute) Replace(ctx context.Context, header string, body [
 	}
 	_ = unix.Fremovexattr(int(dir.Fd()), c.name) // the files count first
 	return nil
-}
-
-// pack has no errors: the level is valid, and it writes to memory.
-func (c *checkpointAttribute) pack(body []byte) []byte {
-	var packed bytes.Buffer
-	if c.packer == nil {
-		c.packer, _ = flate.NewWriter(nil, flate.DefaultCompression)
-	}
-	c.packer.Reset(&packed)
-	_, _ = c.packer.Write(body)
-	_ = c.packer.Close()
-	return packed.Bytes()
 }
 
 // lockWait is when the holder of the lock counts as frozen.

@@ -2,12 +2,13 @@ package standin
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/binary"
 	"io"
 	"strings"
 
 	"github.com/twmb/avro/ocf"
+
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 // decoder returns the whole events of a file. It stops silently at anything else, since the
@@ -66,7 +67,7 @@ func decodeAvroEvents(data []byte) (all []Arrival) {
 
 func gunzipped(inner decoder) decoder {
 	return func(data []byte) []Arrival {
-		r, err := gzip.NewReader(bytes.NewReader(data))
+		r, err := compression.OpenGzip(bytes.NewReader(data))
 		if err != nil {
 			return nil
 		}

@@ -2,7 +2,6 @@ package standin
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -44,7 +44,7 @@ func (c *component) serveHTTP(greeting string, handle func(body []byte) (answer 
 func readBody(w http.ResponseWriter, r *http.Request) (_ []byte, err error) {
 	body := r.Body
 	if r.Header.Get("Content-Encoding") == "gzip" {
-		if body, err = gzip.NewReader(body); err != nil {
+		if body, err = compression.OpenGzip(body); err != nil {
 			return nil, err
 		}
 	}
