@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/sluicehq/sluice/internal/jsonscan"
 )
 
 // The scalars of OTLP's JSON. A number may come with or without quotes; those of 64 bits
@@ -123,11 +125,7 @@ func countElements(data []byte) (n int) {
 	for i := 0; i < len(data); i++ {
 		switch c := data[i]; c {
 		case '"':
-			for i++; i < len(data) && data[i] != '"'; i++ {
-				if data[i] == '\\' {
-					i++
-				}
-			}
+			i = jsonscan.StringEnd(data, i) - 1
 		case '[', '{':
 			open = append(open, c)
 			fallthrough

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"unicode/utf8"
+
+	"github.com/sluicehq/sluice/internal/jsonscan"
 )
 
 // FromAvro returns data as a Value if it is one datum of t, within the limits.
@@ -19,7 +21,7 @@ func FromAvro(t *Type, data []byte) (Value, error) {
 
 // FromJSON returns text as a Value if it is JSON. It need not fit t.
 func FromJSON(t *Type, text []byte) (Value, error) {
-	if !json.Valid(text) {
+	if !jsonscan.Valid(text) {
 		return Value{}, fmt.Errorf("not JSON: %w", json.Unmarshal(text, new(struct{})))
 	}
 	return Value{Type: t, Data: bytes.TrimSpace(text), IsJSON: true}, nil

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/sluicehq/sluice/internal/jsonscan"
 )
 
 // Loss is a set of ways in which a datum can hold less than its JSON.
@@ -153,11 +155,11 @@ func (e *Encoder) unwrap(t *Type, value []byte) (branch int, wrapped []byte) {
 	if value[0] != '{' || e.inDefault || e.Keep&Mismatch != 0 {
 		return -1, nil
 	}
-	c := open(value)
-	if key := c.next(); key != nil {
+	c := jsonscan.Open(value)
+	if key := c.Next(); key != nil {
 		tag, _ := unquote(key) // no tag is empty
 		if branch = slices.IndexFunc(t.Branches, func(b *Type) bool { return b.Tag() == string(tag) }); branch >= 0 {
-			if wrapped = c.next(); c.next() == nil {
+			if wrapped = c.Next(); c.Next() == nil {
 				return branch, wrapped
 			}
 		}
@@ -192,13 +194,13 @@ func (e *Encoder) record(dst []byte, t *Type, object []byte, depth int) (_ []byt
 
 // findMembers puts the JSON of each field of t into members.
 func (e *Encoder) findMembers(members [][]byte, t *Type, object []byte) error {
-	c, i := open(object), -1
-	for key := c.next(); key != nil; key = c.next() {
+	c, i := jsonscan.Open(object), -1
+	for key := c.Next(); key != nil; key = c.Next() {
 		name, err := unquote(key)
 		if err != nil {
 			return err
 		}
-		value, known := c.next(), true
+		value, known := c.Next(), true
 		if i++; i >= len(t.Fields) || t.Fields[i].Name != string(name) { // most are in order
 			i, known = t.index[string(name)]
 		}
@@ -236,8 +238,8 @@ func (e *Encoder) missing(dst []byte, f *Field, depth int) (_ []byte, err error)
 // items encodes an array or map as one block.
 func (e *Encoder) items(dst []byte, t *Type, container []byte, depth int) (_ []byte, err error) {
 	start, count := len(dst), 0
-	c := open(container)
-	for item := c.next(); item != nil; item = c.next() {
+	c := jsonscan.Open(container)
+	for item := c.Next(); item != nil; item = c.Next() {
 		var key []byte
 		first := e.Unmapped.Len()
 		if t.Kind == Array {
@@ -246,7 +248,7 @@ func (e *Encoder) items(dst []byte, t *Type, container []byte, depth int) (_ []b
 			}
 		} else if key, err = unquote(item); err != nil {
 			return dst, err
-		} else if dst, err = e.value(AppendBytes(dst, key), t.Items, c.next(), depth); err != nil {
+		} else if dst, err = e.value(AppendBytes(dst, key), t.Items, c.Next(), depth); err != nil {
 			return dst, InEntry(key, err)
 		}
 		e.Unmapped.InItem(first, t, count, key)

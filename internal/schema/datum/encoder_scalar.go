@@ -1,13 +1,17 @@
 package datum
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
 	"slices"
 	"strconv"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
+
+	"github.com/sluicehq/sluice/internal/jsonscan"
 )
 
 func (e *Encoder) scalar(dst []byte, t *Type, value []byte) ([]byte, error) {
@@ -134,3 +138,33 @@ func mismatch(t *Type, value []byte) error {
 	}
 	return fmt.Errorf("want %s, got %s", want, describe(value))
 }
+
+// unquote returns the content of a string.
+func unquote(text []byte) ([]byte, error) {
+	if !utf8.Valid(text) {
+		return nil, ErrNotUTF8
+	}
+	content := text[1 : len(text)-1]
+	if bytes.IndexByte(content, '\\') < 0 {
+		return content, nil
+	}
+	return jsonscan.Unescape(make([]byte, 0, len(content)), content), nil
+}
+
+// describe names a value for an error.
+func describe(value []byte) string {
+	switch value[0] {
+	case '{':
+		return "an object"
+	case '[':
+		return "an array"
+	case '"':
+		return "the string " + Quote(value[1:len(value)-1])
+	case 't', 'f', 'n':
+		return string(value)
+	}
+	quoted := Quote(value)
+	return "the number " + string(bytes.ReplaceAll([]byte(quoted), []byte(`"`), nil))
+}
+
+func isNumber(value []byte) bool { return value[0] == '-' || '0' <= value[0] && value[0] <= '9' }

@@ -10,13 +10,15 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/sluicehq/sluice/internal/jsonscan"
 )
 
 // AppendJSON appends v on one line. Times are text and decimals are numbers, so that people can
 // filter by them. Map keys are sorted.
 func (v Value) AppendJSON(dst []byte) ([]byte, error) {
 	if v.IsJSON {
-		return appendCompact(dst, v.Data), nil
+		return jsonscan.AppendCompact(dst, v.Data), nil
 	}
 	p := printer{out: dst, start: len(dst), growth: GrowthOf(len(v.Data))}
 	defer p.growth.End()

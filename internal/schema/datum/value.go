@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/sluicehq/sluice/internal/jsonscan"
 )
 
 // Value is a record or a part of one. Data is exactly one well-formed datum of Type or, with
@@ -222,9 +224,9 @@ func (v Value) jsonMember(name string) (member Value, found bool) {
 	if member.Type, member.IsJSON = v.Type.Target().FieldType(name), true; member.Type == nil {
 		member.Type = Any
 	}
-	c := open(v.Data)
-	for key := c.next(); key != nil; key = c.next() {
-		value := c.next()
+	c := jsonscan.Open(v.Data)
+	for key := c.Next(); key != nil; key = c.Next() {
+		value := c.Next()
 		if text, err := unquote(key); err == nil && string(text) == name {
 			member.Data = value
 		}

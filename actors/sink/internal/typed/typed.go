@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 	"unique"
 
-	"github.com/sluicehq/sluice/actors/internal/jsonscan"
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
+	"github.com/sluicehq/sluice/internal/jsonscan"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -1,6 +1,8 @@
 package http
 
-import "bytes"
+import (
+	"github.com/sluicehq/sluice/internal/jsonscan"
+)
 
 // compactEvent reads {"headers":{"k":"v",…},"body":"…"} as most encoders write it, without
 // white space or escapes. If ok is false, it leaves j.at on the { or the comma after which
@@ -23,11 +25,11 @@ func (j *jsonEvents) compactEvent() (body piece, ok bool) {
 			}
 			at++
 		}
-		end := closingQuote(b, at+1)
+		end := jsonscan.NextQuote(b, at+1)
 		if h.start = end + len(`":"`); h.start > len(b) || b[at] != '"' || string(b[end:h.start]) != `":"` || string(b[at+1:end]) != h.name {
 			return piece{}, false
 		}
-		if h.end = closingQuote(b, h.start); h.end == len(b) {
+		if h.end = jsonscan.NextQuote(b, h.start); h.end == len(b) {
 			return piece{}, false
 		}
 		at = h.end + 1
@@ -37,23 +39,10 @@ func (j *jsonEvents) compactEvent() (body piece, ok bool) {
 		return piece{}, false
 	}
 	j.headers, j.at = headers, at+1
-	end := closingQuote(b, start)
+	end := jsonscan.NextQuote(b, start)
 	if end+1 >= len(b) || b[end+1] != '}' {
 		return piece{}, false
 	}
 	j.at = end + 2
 	return piece{start, end}, true
-}
-
-// closingQuote is the position of the first " from start on, or len(b).
-func closingQuote(b []byte, start int) int {
-	if start+8 <= len(b) {
-		if n := indexInWord(b[start:], '"'); n < 8 {
-			return start + n
-		}
-	}
-	if n := bytes.IndexByte(b[min(start, len(b)):], '"'); n >= 0 {
-		return start + n
-	}
-	return len(b)
 }

@@ -1,14 +1,18 @@
 // Package jsonscan validates a JSON text (RFC 8259) and finds fields in it, in one pass and
-// without allocating. encoding/json does neither.
+// without allocating. encoding/json does neither. Readers with a grammar of their own, such as
+// the http source, use its functions for strings.
 package jsonscan
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 )
 
 // DepthMax is how deeply arrays and objects may nest.
 const DepthMax = 512
+
+const byteOrderMark = "\ufeff"
 
 // Span is where a value stands in the text, with its quotes if it is a string. The zero Span
 // is a value that is not there.
@@ -67,8 +71,8 @@ func (s *Scanner) Scan(text []byte) bool {
 	clear(s.fields)
 	s.text, s.tooDeep, s.root.field = text, false, -1
 	start := 0
-	if bytes.HasPrefix(text, []byte("\xef\xbb\xbf")) {
-		start = 3
+	if bytes.HasPrefix(text, []byte(byteOrderMark)) {
+		start = len(byteOrderMark)
 	}
 	start = skipSpace(text, start)
 	end := s.value(start, &s.root, 0)
@@ -77,6 +81,15 @@ func (s *Scanner) Scan(text []byte) bool {
 	}
 	s.top, s.errAt = Span{start, end}, skipSpace(text, end)
 	return s.errAt == len(text)
+}
+
+// Valid is a faster json.Valid: unlike Scan it refuses a byte order mark, and goes beyond DepthMax.
+func Valid(text []byte) bool {
+	var s Scanner
+	if s.Scan(text) {
+		return !bytes.HasPrefix(text, []byte(byteOrderMark))
+	}
+	return s.tooDeep && json.Valid(text)
 }
 
 // Problem says why the last text was invalid, without quoting it.
