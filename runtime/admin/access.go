@@ -40,6 +40,13 @@ func callerOf(w http.ResponseWriter) httpauth.Caller {
 	return httpauth.Caller{}
 }
 
+// auditAs sets what the audit log says of a request.
+func auditAs(w http.ResponseWriter, request any) {
+	if w, ok := w.(*response); ok {
+		w.request = request
+	}
+}
+
 // checked serves a route to callers with its role, and audits what needs an admin.
 func (s *Server) checked(to route) http.HandlerFunc {
 	guard := s.o.Access
@@ -49,16 +56,13 @@ func (s *Server) checked(to route) http.HandlerFunc {
 			s.deny(w, r, refused)
 			return
 		}
-		out := &response{ResponseWriter: w, caller: caller}
+		out, finished := &response{ResponseWriter: w, caller: caller}, false
 		if to.role == httpauth.Admin && to.pattern != tapPoll {
 			// Deferred, so that a request whose handler panics is recorded too.
-			finished := false
 			defer func() { guard.Audit.Record(out.event(to.pattern, finished)) }()
-			to.handler(out, r)
-			finished = true
-			return
 		}
 		to.handler(out, r)
+		finished = true
 	}
 }
 
@@ -98,13 +102,7 @@ type AuditStatus struct {
 }
 
 // AuditReport describes an audit log whose hash chain is intact.
-type AuditReport struct {
-	Files int    `json:"files"`
-	First uint64 `json:"firstSeq"` // above 1 if older lines have been rotated out
-	Last  uint64 `json:"lastSeq"`
-	Hash  string `json:"hash"` // of the last line
-	Gaps  int    `json:"gaps"` // lines that say that events are missing
-}
+type AuditReport audit.Report
 
 // VerifyAuditLog checks the hash chain of the audit log at path, with its rotated files.
 // Each of the anchors must be the hash of one of its lines.

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/access"
@@ -29,22 +28,14 @@ func (s *Server) accessRoutes() []route {
 	aclQuery := func(v url.Values) (paging.Query, error) { return paging.Parse(v, access.ACLOrders) }
 	return []route{
 		{"GET /api/v1/users", httpauth.Reader, withQuery(userQuery, a.users)},
-		{"POST /api/v1/user/create", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, u access.NewUser) error {
-			return access.CreateUser(ctx, kadm.NewClient(c), u)
-		})},
-		{"POST /api/v1/user/password", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, u access.UserPassword) error {
-			return access.ChangePassword(ctx, kadm.NewClient(c), u)
-		})},
+		{"POST /api/v1/user/create", httpauth.Admin, kafkaChange(s, access.CreateUser)},
+		{"POST /api/v1/user/password", httpauth.Admin, kafkaChange(s, access.ChangePassword)},
 		{"POST /api/v1/user/delete", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, n named) error {
-			return access.DeleteUser(ctx, kadm.NewClient(c), n.Name)
+			return access.DeleteUser(ctx, c, n.Name)
 		})},
 		{"GET /api/v1/acls", httpauth.Reader, withQuery(aclQuery, a.acls)},
-		{"POST /api/v1/acl/create", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, rule ACL) error {
-			return access.CreateACL(ctx, c.SeedBrokers()[0], rule)
-		})},
-		{"POST /api/v1/acl/delete", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, rule ACL) error {
-			return access.DeleteACL(ctx, c.SeedBrokers()[0], rule)
-		})},
+		{"POST /api/v1/acl/create", httpauth.Admin, kafkaChange(s, access.CreateACL)},
+		{"POST /api/v1/acl/delete", httpauth.Admin, kafkaChange(s, access.DeleteACL)},
 		{access.AuditRoute, httpauth.Admin, withQuery(access.ParseAuditQuery, a.audit)},
 		{access.AuditRoute + "/verify", httpauth.Admin, a.verifyAudit},
 	}
@@ -55,14 +46,14 @@ func (a accessAPI) users(w http.ResponseWriter, r *http.Request, q paging.Query)
 		return a.o.Authorizer.Decide(acl.Client{Principal: p}, acl.Alter, acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}).Reason == acl.SuperUser
 	}}
 	a.withKafka(w, func(c *kgo.Client) (any, error) {
-		page, err := access.Users(r.Context(), kadm.NewClient(c), roles, q)
+		page, err := access.Users(r.Context(), c, roles, q)
 		return access.UserList{Page: page, LoginRequired: a.o.Access.Required}, err
 	})
 }
 
 func (a accessAPI) acls(w http.ResponseWriter, r *http.Request, q paging.Query) {
 	a.withKafka(w, func(c *kgo.Client) (any, error) {
-		return access.ACLs(r.Context(), c.SeedBrokers()[0], q, r.URL.Query().Get("type"))
+		return access.ACLs(r.Context(), c, q, r.URL.Query().Get("type"))
 	})
 }
 
@@ -72,7 +63,7 @@ func (a accessAPI) audit(w http.ResponseWriter, r *http.Request, q audit.Query) 
 		refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	for _, m := range a.peers.Members() {
+	for _, m := range a.node.Peers.Members() {
 		if page.Nodes = append(page.Nodes, m.Name); m.Self {
 			page.Node = m.Name
 		}

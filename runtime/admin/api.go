@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -36,17 +37,11 @@ type Outcome struct {
 	Hosts *HostPlan `json:"hosts,omitempty"`
 }
 
-func (s *Server) plan(w http.ResponseWriter, r *http.Request) {
-	var d Definition
-	if !read(w, r, &d) {
-		return
+func (s *Server) plan(ctx context.Context, d Definition) (out Outcome, err error) {
+	if out.Plan, out.Faults, err = s.o.Deployments.Plan(d); err == nil {
+		out.Hosts, err = s.fleet().plan(ctx, d)
 	}
-	plan, faults, err := s.o.Deployments.Plan(d)
-	out := Outcome{Plan: plan, Faults: faults}
-	if err == nil {
-		out.Hosts, err = s.fleet().plan(r.Context(), d)
-	}
-	conclude(w, out, err)
+	return out, err
 }
 
 func (s *Server) deploy(w http.ResponseWriter, r *http.Request) {
@@ -54,7 +49,7 @@ func (s *Server) deploy(w http.ResponseWriter, r *http.Request) {
 	if !read(w, r, &d) {
 		return
 	}
-	if o, ok := deployOptions(w, r, s.peers); ok {
+	if o, ok := deployOptions(w, r, s.node.Peers); ok {
 		plan, faults, err := s.o.Deployments.Apply(r.Context(), d, o)
 		conclude(w, Outcome{plan, faults, s.fleet().changed(r)}, err)
 	}
@@ -65,11 +60,8 @@ type named struct {
 	Name string `json:"name"`
 }
 
-func (s *Server) undeploy(w http.ResponseWriter, r *http.Request) {
-	var n named
-	if read(w, r, &n) {
-		conclude(w, struct{}{}, s.o.Deployments.Undeploy(r.Context(), n.Name))
-	}
+func (s *Server) undeploy(ctx context.Context, n named) error {
+	return s.o.Deployments.Undeploy(ctx, n.Name)
 }
 
 // Sinks is how many instances of a sink are to run.
@@ -79,11 +71,8 @@ type Sinks struct {
 	Instances int    `json:"instances"`
 }
 
-func (s *Server) scaleSink(w http.ResponseWriter, r *http.Request) {
-	var n Sinks
-	if read(w, r, &n) {
-		conclude(w, struct{}{}, s.o.Deployments.ScaleSink(r.Context(), n.Agent, n.Sink, n.Instances))
-	}
+func (s *Server) scaleSink(ctx context.Context, n Sinks) error {
+	return s.o.Deployments.ScaleSink(ctx, n.Agent, n.Sink, n.Instances)
 }
 
 // Back is the version of a definition to go back to; 0 is the one before.
@@ -97,7 +86,7 @@ func (s *Server) rollback(w http.ResponseWriter, r *http.Request) {
 	if !read(w, r, &b) {
 		return
 	}
-	if o, ok := deployOptions(w, r, s.peers); ok {
+	if o, ok := deployOptions(w, r, s.node.Peers); ok {
 		back, err := s.o.Deployments.Revert(r.Context(), b.Name, b.Version, o)
 		if hosts := s.fleet().changed(r); hosts != nil {
 			back.Rollout = hosts.Version
@@ -111,13 +100,9 @@ func (s *Server) history(w http.ResponseWriter, r *http.Request) {
 	conclude(w, versions, err)
 }
 
-func (s *Server) reload(w http.ResponseWriter, r *http.Request) {
-	var n named
-	if !read(w, r, &n) {
-		return
-	}
-	plan, err := s.o.Deployments.Reload(r.Context(), n.Name)
-	conclude(w, Outcome{Plan: plan}, err)
+func (s *Server) reload(ctx context.Context, n named) (Outcome, error) {
+	plan, err := s.o.Deployments.Reload(ctx, n.Name)
+	return Outcome{Plan: plan}, err
 }
 
 func (s *Server) actors(w http.ResponseWriter, _ *http.Request) {
@@ -129,19 +114,24 @@ func (s *Server) actor(w http.ResponseWriter, r *http.Request) {
 	conclude(w, n, err)
 }
 
-func (s *Server) restartActor(w http.ResponseWriter, r *http.Request) {
-	s.disturb(w, r, s.node.Actors.RestartActor)
+func disturb(do func(path string) error) http.HandlerFunc {
+	return command(func(_ context.Context, n named) error { return do(n.Name) })
 }
 
-func (s *Server) killActor(w http.ResponseWriter, r *http.Request) {
-	s.disturb(w, r, s.node.Actors.KillActor)
-}
-
-func (s *Server) disturb(w http.ResponseWriter, r *http.Request, do func(path string) error) {
-	var n named
-	if read(w, r, &n) {
-		conclude(w, struct{}{}, do(n.Name))
+// withBody answers a request with what do makes of its body. finish is conclude, or one that knows the errors of do.
+func withBody[Body, Answer any](do func(context.Context, Body) (Answer, error), finish func(http.ResponseWriter, any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var body Body
+		if read(w, r, &body) {
+			v, err := do(r.Context(), body)
+			finish(w, v, err)
+		}
 	}
+}
+
+// command is withBody for a change whose answer is empty.
+func command[Body any](do func(context.Context, Body) error) http.HandlerFunc {
+	return withBody(func(ctx context.Context, body Body) (struct{}, error) { return struct{}{}, do(ctx, body) }, conclude)
 }
 
 // read takes the request's body, exactly one JSON value of v's form.
@@ -155,18 +145,19 @@ func read(w http.ResponseWriter, r *http.Request, v any) bool {
 		}
 	}
 	if err == nil {
-		if w, ok := w.(*response); ok {
-			w.request = v
-		}
+		auditAs(w, v)
 		return true
 	}
-	code := http.StatusBadRequest
-	var large *http.MaxBytesError
-	if errors.As(err, &large) {
-		code = http.StatusRequestEntityTooLarge
-	}
-	refuse(w, code, fmt.Errorf("request body: %w", err))
+	refuseBody(w, err)
 	return false
+}
+
+func refuseBody(w http.ResponseWriter, err error) {
+	status := http.StatusBadRequest
+	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+		status = http.StatusRequestEntityTooLarge
+	}
+	refuse(w, status, fmt.Errorf("request body: %w", err))
 }
 
 func answer(w http.ResponseWriter, code int, v any) {

@@ -75,9 +75,7 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 		return nil, err
 	}
 	r.Header.Set(backupHolesHeader, "true")
-	unlimited := *c.http
-	unlimited.Timeout = 0
-	res, err := unlimited.Do(r)
+	res, err := c.withTimeout(0).http.Do(r)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, ctx.Err()

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 
@@ -58,19 +59,16 @@ var chaosProblems = map[int]error{
 }
 
 func serveChaos[Request, Response any](do func(Request) (Response, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		var request Request
-		if !read(w, r, &request) {
-			return
-		}
-		response, err := do(request)
-		if err != nil {
-			status := faults.HTTPStatus(err)
-			refuse(w, status, &remoteError{err.Error(), chaosProblems[status]})
-			return
-		}
-		answer(w, http.StatusOK, response)
+	return withBody(func(_ context.Context, q Request) (Response, error) { return do(q) }, concludeChaos)
+}
+
+func concludeChaos(w http.ResponseWriter, v any, err error) {
+	if err != nil {
+		status := faults.HTTPStatus(err)
+		refuse(w, status, &remoteError{err.Error(), chaosProblems[status]})
+		return
 	}
+	answer(w, http.StatusOK, v)
 }
 
 var faultsActive = desc("sluice_chaos_faults_active", "Faults of `sluice chaos` that are in effect on the node; absent while there are none.", "node", "kind")

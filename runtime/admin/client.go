@@ -117,8 +117,7 @@ func (c *Client) Deploy(ctx context.Context, d Definition) (Outcome, error) {
 
 // Undeploy stops and forgets the definition called name.
 func (c *Client) Undeploy(ctx context.Context, name string) error {
-	_, err := post[struct{}](ctx, c, "/api/v1/undeploy", named{name})
-	return err
+	return c.command(ctx, "/api/v1/undeploy", named{name})
 }
 
 // Reload makes the node read the files of the definition called name again.
@@ -128,8 +127,7 @@ func (c *Client) Reload(ctx context.Context, name string) (Outcome, error) {
 
 // ScaleSink has so many instances of a sink run; 0 is what its definition says.
 func (c *Client) ScaleSink(ctx context.Context, s Sinks) error {
-	_, err := post[struct{}](ctx, c, "/api/v1/scale/sink", s)
-	return err
+	return c.command(ctx, "/api/v1/scale/sink", s)
 }
 
 // Rollback deploys an earlier version anew, and says as which one.
@@ -154,14 +152,12 @@ func (c *Client) InspectActor(ctx context.Context, path string) (ActorNode, erro
 
 // RestartActor makes the actor at path start anew.
 func (c *Client) RestartActor(ctx context.Context, path string) error {
-	_, err := post[struct{}](ctx, c, "/api/v1/actor/restart", named{path})
-	return err
+	return c.command(ctx, "/api/v1/actor/restart", named{path})
 }
 
 // KillActor makes the actor at path fail.
 func (c *Client) KillActor(ctx context.Context, path string) error {
-	_, err := post[struct{}](ctx, c, "/api/v1/actor/kill", named{path})
-	return err
+	return c.command(ctx, "/api/v1/actor/kill", named{path})
 }
 
 func get[T any](ctx context.Context, c *Client, path string) (T, error) {
@@ -170,6 +166,19 @@ func get[T any](ctx context.Context, c *Client, path string) (T, error) {
 
 func post[T any](ctx context.Context, c *Client, path string, body any) (T, error) {
 	return ask[T](ctx, c, http.MethodPost, path, body)
+}
+
+// command posts a change whose answer is empty.
+func (c *Client) command(ctx context.Context, path string, body any) error {
+	_, err := post[struct{}](ctx, c, path, body)
+	return err
+}
+
+// withTimeout returns a copy of c with another limit for each request; 0 is none.
+func (c *Client) withTimeout(limit time.Duration) *Client {
+	copied, client := *c, *c.http
+	copied.http, client.Timeout = &client, limit
+	return &copied
 }
 
 func ask[T any](ctx context.Context, c *Client, method, path string, body any) (T, error) {

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/netip"
-	"net/url"
 
 	"github.com/sluicehq/sluice/internal/trust"
 )
@@ -55,7 +53,7 @@ func (t loginTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return t.send(r, r.URL.Scheme)
 	}
 	res, err := t.send(r, "https")
-	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain && isLoopback(r.URL) {
+	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain && isLoopback(r.URL.Hostname()) {
 		return t.send(r, "http")
 	}
 	return res, err
@@ -65,7 +63,7 @@ func (t loginTransport) send(r *http.Request, scheme string) (_ *http.Response, 
 	r = r.Clone(r.Context())
 	r.URL.Scheme = scheme
 	// Any local user may hold a loopback port, and answer that it has no TLS.
-	safe := scheme == "https" || !t.noScheme && isLoopback(r.URL)
+	safe := scheme == "https" || !t.noScheme && isLoopback(r.URL.Hostname())
 	wanted := t.authorization != nil && r.Header.Get("Authorization") == ""
 	if wanted && safe {
 		header, err := t.authorization(r.Context())
@@ -85,11 +83,6 @@ func (t loginTransport) send(r *http.Request, scheme string) (_ *http.Response, 
 		return nil, errWithheld
 	}
 	return res, err
-}
-
-func isLoopback(u *url.URL) bool {
-	ip, err := netip.ParseAddr(u.Hostname())
-	return u.Hostname() == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
 // explainTLS says what to do about a request that failed over TLS or for want of it, or returns nil.

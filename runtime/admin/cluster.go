@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/persistence"
@@ -153,6 +154,11 @@ type DrainNode struct {
 	Off     bool   `json:"off,omitempty"`
 }
 
+// Throttle limits what each node sends to, and receives for, the replicas that reassignments add.
+type Throttle struct {
+	BytesPerSecond int64 `json:"bytesPerSecond"` // 0: no limit
+}
+
 // ScaleReplicas is how many replicas each partition of a topic shall have.
 type ScaleReplicas struct {
 	Topic    string `json:"topic"`
@@ -198,13 +204,9 @@ func (s ClusterStatus) Problems() (list []string) {
 	}
 	some := func(one, many string, names []string) {
 		const most = 5
-		text := ""
-		for i, name := range names {
-			if i == most {
-				text += fmt.Sprintf(" and %d more", len(names)-most)
-				break
-			}
-			text += " " + name
+		text := " " + strings.Join(names[:min(len(names), most)], " ")
+		if len(names) > most {
+			text += fmt.Sprintf(" and %d more", len(names)-most)
 		}
 		switch len(names) {
 		case 0:
@@ -231,23 +233,9 @@ func (s ClusterStatus) Problems() (list []string) {
 func (s *Server) cluster(w http.ResponseWriter, r *http.Request) {
 	c, err := s.node.Cluster.Cluster()
 	if err == nil && r.URL.Query().Has("confirm") && len(c.Nodes) > 1 && len(c.StopBlockers()) == 0 {
-		c.Unconfirmed = unconfirmed(r.Context(), s.peers, c.Epoch)
+		c.Unconfirmed = unconfirmed(r.Context(), s.node.Peers, c.Epoch)
 	}
 	conclude(w, c, err)
-}
-
-func (s *Server) clusterDrain(w http.ResponseWriter, r *http.Request) {
-	var d DrainNode
-	if read(w, r, &d) {
-		conclude(w, struct{}{}, s.node.Cluster.Drain(r.Context(), d))
-	}
-}
-
-func (s *Server) clusterMove(w http.ResponseWriter, r *http.Request) {
-	var moves []Move
-	if read(w, r, &moves) {
-		conclude(w, struct{}{}, s.node.Cluster.Move(r.Context(), moves))
-	}
 }
 
 // balancing is the request to spread everything evenly.
@@ -255,23 +243,12 @@ type balancing struct {
 	DryRun bool `json:"dryRun,omitempty"`
 }
 
-func (s *Server) clusterBalance(w http.ResponseWriter, r *http.Request) {
-	var b balancing
-	if !read(w, r, &b) {
-		return
-	}
-	moves, err := s.node.Cluster.Balance(r.Context(), b.DryRun)
+func (s *Server) clusterBalance(ctx context.Context, b balancing) ([]Move, error) {
+	moves, err := s.node.Cluster.Balance(ctx, b.DryRun)
 	if moves == nil {
 		moves = []Move{}
 	}
-	conclude(w, moves, err)
-}
-
-func (s *Server) scaleReplicas(w http.ResponseWriter, r *http.Request) {
-	var q ScaleReplicas
-	if read(w, r, &q) {
-		conclude(w, struct{}{}, s.node.Cluster.ScaleReplicas(r.Context(), q))
-	}
+	return moves, err
 }
 
 // Cluster is what the node knows of all nodes.
@@ -281,14 +258,12 @@ func (c *Client) Cluster(ctx context.Context) (ClusterStatus, error) {
 
 // Drain has a node hand over what it leads; see DrainNode.
 func (c *Client) Drain(ctx context.Context, d DrainNode) error {
-	_, err := post[struct{}](ctx, c, "/api/v1/cluster/drain", d)
-	return err
+	return c.command(ctx, "/api/v1/cluster/drain", d)
 }
 
 // Move puts replicas of partitions on other nodes.
 func (c *Client) Move(ctx context.Context, moves []Move) error {
-	_, err := post[struct{}](ctx, c, "/api/v1/cluster/move", moves)
-	return err
+	return c.command(ctx, "/api/v1/cluster/move", moves)
 }
 
 // Balance spreads replicas and leaders evenly; the answer is what moves.
@@ -298,8 +273,12 @@ func (c *Client) Balance(ctx context.Context, dryRun bool) ([]Move, error) {
 
 // ScaleReplicas gives all partitions of a topic so many replicas.
 func (c *Client) ScaleReplicas(ctx context.Context, q ScaleReplicas) error {
-	_, err := post[struct{}](ctx, c, "/api/v1/scale/replicas", q)
-	return err
+	return c.command(ctx, "/api/v1/scale/replicas", q)
+}
+
+// Throttle sets the rate of all reassignments, also of those under way.
+func (c *Client) Throttle(ctx context.Context, t Throttle) error {
+	return c.command(ctx, "/api/v1/cluster/throttle", t)
 }
 
 // AwaitCluster calls see with what the node knows of all nodes, again and again,

@@ -63,9 +63,7 @@ func (a componentAPI) agentOf(path string) (_ *agent.Agent, component string, ok
 
 func (a componentAPI) details(w http.ResponseWriter, r *http.Request) {
 	path := r.URL.Query().Get("path")
-	if w, ok := w.(*response); ok {
-		w.request = componentPath{fmt.Sprintf("%.200s", path)} // for the audit log
-	}
+	auditAs(w, componentPath{fmt.Sprintf("%.200s", path)})
 	if running, component, ok := a.agentOf(path); ok {
 		if details, ok := cmp.Or(a.o.Diagnostics, new(diagnostics.Node)).Component(running.Definition(), component); ok {
 			answer(w, http.StatusOK, details)

@@ -42,9 +42,7 @@ func (c *Client) Raw(ctx context.Context, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	unlimited := *c.http
-	unlimited.Timeout = 0
-	res, err := unlimited.Do(r)
+	res, err := c.withTimeout(0).http.Do(r)
 	if err != nil {
 		return nil, c.noAnswer(ctx, err)
 	}

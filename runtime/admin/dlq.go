@@ -12,7 +12,6 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 	"github.com/sluicehq/sluice/runtime/internal/dlq"
-	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
@@ -69,13 +68,6 @@ func (s *Server) withDeadLetters(w http.ResponseWriter, fn func(*dlq.Service) (a
 	}
 }
 
-// dlqAuditAs replaces what the audit log says of a request.
-func dlqAuditAs(w http.ResponseWriter, what DeadLetterSelection) {
-	if w, ok := w.(*response); ok {
-		w.request = what
-	}
-}
-
 func (s *Server) dlqQueues(w http.ResponseWriter, r *http.Request) {
 	s.withDeadLetters(w, func(d *dlq.Service) (any, error) {
 		if r.URL.Query().Has("node") || callerOf(w).Via != "" {
@@ -83,7 +75,7 @@ func (s *Server) dlqQueues(w http.ResponseWriter, r *http.Request) {
 		}
 		all := DeadLetterQueues{Queues: []DeadLetterQueue{}, Unreachable: map[string]string{}}
 		request := peerhttp.Request{Caller: peerhttp.AsNode, Path: dlqPath + "?node="}
-		for _, reply := range peerhttp.AskAll[DeadLetterQueues](r.Context(), s.peers, dlqGatherTimeout, request) {
+		for _, reply := range peerhttp.AskAll[DeadLetterQueues](r.Context(), s.node.Peers, dlqGatherTimeout, request) {
 			all.Queues = append(all.Queues, reply.Value.Queues...)
 			if reply.Err != nil {
 				all.Unreachable[reply.Node.Name] = reply.Err.Error()
@@ -107,7 +99,7 @@ func (s *Server) dlqLetters(w http.ResponseWriter, r *http.Request) {
 	s.withDeadLetters(w, func(d *dlq.Service) (any, error) {
 		query := r.URL.Query()
 		selection := DeadLetterSelection{Queue: query.Get("queue"), Code: query.Get("code"), Where: query.Get("where")}
-		dlqAuditAs(w, DeadLetterSelection{Queue: selection.Queue})
+		auditAs(w, DeadLetterSelection{Queue: selection.Queue})
 		limit, badLimit := dlqCount(query, "limit")
 		maxBody, badMax := dlqCount(query, "maxBody")
 		if err := errors.Join(badLimit, badMax); err != nil {
@@ -120,7 +112,7 @@ func (s *Server) dlqLetters(w http.ResponseWriter, r *http.Request) {
 func (s *Server) dlqLetter(w http.ResponseWriter, r *http.Request) {
 	s.withDeadLetters(w, func(d *dlq.Service) (any, error) {
 		query := r.URL.Query()
-		dlqAuditAs(w, DeadLetterSelection{Queue: query.Get("queue"), IDs: []string{query.Get("id")}})
+		auditAs(w, DeadLetterSelection{Queue: query.Get("queue"), IDs: []string{query.Get("id")}})
 		maxBody, err := dlqCount(query, "maxBody")
 		if err != nil {
 			return nil, err
@@ -132,7 +124,7 @@ func (s *Server) dlqLetter(w http.ResponseWriter, r *http.Request) {
 func (s *Server) dlqEdit(w http.ResponseWriter, r *http.Request) {
 	var edit DeadLetterEdit
 	if read(w, r, &edit) {
-		dlqAuditAs(w, DeadLetterSelection{Queue: edit.Queue, IDs: []string{edit.ID}}) // not the event
+		auditAs(w, DeadLetterSelection{Queue: edit.Queue, IDs: []string{edit.ID}}) // not the event
 		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Edit(r.Context(), edit) })
 	}
 }
@@ -146,20 +138,15 @@ func (s *Server) dlqRedrive(w http.ResponseWriter, r *http.Request) {
 			}
 			return s.o.Kafka.ForCaller(callerOf(w), opts...)
 		}
-		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Redrive(r.Context(), request, dial, s.peers) })
+		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Redrive(r.Context(), request, dial, s.node.Peers) })
 	}
 }
 
-// dlqForPeers adds what only nodes may ask.
-func (s *Server) dlqForPeers(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var q dlq.PeerRequest
-		if caller, _ := httpauth.ForwardedCaller(r); r.URL.Path != dlq.PeerPath || caller.Principal != peerhttp.AsNode.Principal {
-			next.ServeHTTP(w, r)
-		} else if read(w, r, &q) {
-			s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.ServePeer(r.Context(), q) })
-		}
-	})
+func (s *Server) dlqForPeer(w http.ResponseWriter, r *http.Request) {
+	var q dlq.PeerRequest
+	if read(w, r, &q) {
+		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.ServePeer(r.Context(), q) })
+	}
 }
 
 func (s *Server) dlqPurge(w http.ResponseWriter, r *http.Request) {

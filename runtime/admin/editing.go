@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io/fs"
 	"net/http"
@@ -39,7 +40,7 @@ type editingHandlers struct {
 	peers       *peerhttp.Network
 }
 
-func (s *Server) editing() editingHandlers { return editingHandlers{s.o.Deployments, s.peers} }
+func (s *Server) editing() editingHandlers { return editingHandlers{s.o.Deployments, s.node.Peers} }
 
 func (h editingHandlers) list(w http.ResponseWriter, r *http.Request) {
 	replies := peerhttp.AskAll[[]Deployed](r.Context(), h.peers, askNodesMax, peerhttp.Request{Caller: callerOf(w), Path: "/api/v1/topologies"})
@@ -76,9 +77,7 @@ func (h editingHandlers) definition(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, errors.New("version is a number from the topology's history"))
 		return
 	}
-	if w, ok := w.(*response); ok {
-		w.request = Back{name, version} // for the audit log
-	}
+	auditAs(w, Back{name, version})
 	def, version, err := h.deployments.Definition(name, version)
 	source := TopologySource{Definition: def, Version: version, Revision: def.Digest()}
 	for _, f := range def.Files {
@@ -87,12 +86,8 @@ func (h editingHandlers) definition(w http.ResponseWriter, r *http.Request) {
 	conclude(w, source, err)
 }
 
-func (h editingHandlers) planRollback(w http.ResponseWriter, r *http.Request) {
-	var b Back
-	if read(w, r, &b) {
-		back, err := h.deployments.PlanRollback(b.Name, b.Version)
-		conclude(w, back, err)
-	}
+func (h editingHandlers) planRollback(_ context.Context, b Back) (deploy.RolledBack, error) {
+	return h.deployments.PlanRollback(b.Name, b.Version)
 }
 
 func serveExamples(w http.ResponseWriter, _ *http.Request) {

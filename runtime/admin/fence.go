@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-	"net/http"
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
@@ -46,14 +45,6 @@ func (q Unfence) check(fence Fence) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %s; %s", ErrBadConfig, fence, next)
-}
-
-func (s *Server) clusterUnfence(w http.ResponseWriter, r *http.Request) {
-	var q Unfence
-	if read(w, r, &q) {
-		generation, err := s.unfence(r.Context(), q)
-		conclude(w, generation, err)
-	}
 }
 
 func (s *Server) unfence(ctx context.Context, q Unfence) (Generation, error) {

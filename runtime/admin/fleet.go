@@ -45,7 +45,7 @@ type fleetAPI struct {
 }
 
 func (s *Server) fleet() fleetAPI {
-	return fleetAPI{s.o.Fleet, s.o.EdgeHost, s.o.Deployments, s.peers, s.closing}
+	return fleetAPI{s.o.Fleet, s.o.EdgeHost, s.o.Deployments, s.node.Peers, s.closing}
 }
 
 func (f fleetAPI) routes() []route {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -13,10 +14,7 @@ func (c *Client) On(node string) *Client {
 		return c
 	}
 	directed, client := *c, *c.http
-	client.Transport = directing{node, client.Transport}
-	if c.http.Transport == nil {
-		client.Transport = directing{node, http.DefaultTransport}
-	}
+	client.Transport = directing{node, cmp.Or(client.Transport, http.DefaultTransport)}
 	directed.http = &client
 	return &directed
 }
@@ -44,7 +42,7 @@ func (c *Client) Fleet(ctx context.Context, q FleetQuery) (Fleet, error) {
 
 // RemoveHost forgets an edge host, and cuts it off.
 func (c *Client) RemoveHost(ctx context.Context, name string) error {
-	return c.changeFleet(ctx, "/remove", name)
+	return c.command(ctx, fleetPath+"/remove", named{name})
 }
 
 // JoinTokens lists the tokens, without their secrets.
@@ -59,17 +57,12 @@ func (c *Client) CreateJoinToken(ctx context.Context, q JoinTokenRequest) (JoinT
 
 // ExpireJoinToken lets no further host join with a token.
 func (c *Client) ExpireJoinToken(ctx context.Context, id string) error {
-	return c.changeFleet(ctx, "/token/expire", id)
+	return c.command(ctx, fleetPath+"/token/expire", named{id})
 }
 
 // RevokeJoinToken also cuts off the hosts that have joined with it.
 func (c *Client) RevokeJoinToken(ctx context.Context, id string) error {
-	return c.changeFleet(ctx, "/token/revoke", id)
-}
-
-func (c *Client) changeFleet(ctx context.Context, path, name string) error {
-	_, err := post[struct{}](ctx, c, fleetPath+path, named{name})
-	return err
+	return c.command(ctx, fleetPath+"/token/revoke", named{id})
 }
 
 // DeployInStages is DeployAndWait with the stages and the soak time of the rollout to edge

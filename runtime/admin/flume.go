@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
@@ -97,21 +99,16 @@ var flumeGauges = []string{"OpenConnectionCount", "ChannelSize", "ChannelCapacit
 
 func writeFlumePrometheus(w io.Writer, st Status) error {
 	type sample struct{ component, text string }
-	var names []string
 	samples := map[string][]sample{}
 	for _, c := range allFlumeComponents(st) {
 		for _, n := range c.counts {
 			if _, err := strconv.ParseFloat(n.text, 64); err != nil {
 				continue // "Open" is a word
 			}
-			if samples[n.name] == nil {
-				names = append(names, n.name)
-			}
 			samples[n.name] = append(samples[n.name], sample{c.name, n.text})
 		}
 	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(samples)) {
 		typ := "counter"
 		if slices.Contains(flumeGauges, name) {
 			typ = "gauge"
@@ -234,15 +231,13 @@ func channelCounts(c agent.ChannelStatus) []flumeCount {
 }
 
 func lifetime(p agent.Part) []flumeCount {
-	stop := int64(0)
-	if !p.Stopped.IsZero() {
-		stop = p.Stopped.UnixMilli()
+	millis := func(t time.Time) int64 {
+		if t.IsZero() {
+			return 0
+		}
+		return t.UnixMilli()
 	}
-	start := int64(0)
-	if !p.Started.IsZero() {
-		start = p.Started.UnixMilli()
-	}
-	return []flumeCount{number("StartTime", start), number("StopTime", stop)}
+	return []flumeCount{number("StartTime", millis(p.Started)), number("StopTime", millis(p.Stopped))}
 }
 
 func number(name string, n int64) flumeCount {
@@ -260,10 +255,8 @@ func javaDouble(f float64) string {
 }
 
 func withPoint(digits string) string {
-	for _, r := range digits {
-		if r == '.' {
-			return digits
-		}
+	if strings.Contains(digits, ".") {
+		return digits
 	}
 	return digits + ".0"
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -55,16 +54,10 @@ func forwardable(closing context.Context, peers *peerhttp.Network, to route) rou
 }
 
 func forward(closing context.Context, w http.ResponseWriter, r *http.Request, to string, do func(context.Context, peerhttp.Request) (*http.Response, error)) {
-	if w, ok := w.(*response); ok {
-		w.request = forwarding{to}
-	}
+	auditAs(w, forwarding{to})
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
-		status := http.StatusBadRequest
-		if _, large := errors.AsType[*http.MaxBytesError](err); large {
-			status = http.StatusRequestEntityTooLarge
-		}
-		refuse(w, status, fmt.Errorf("request body: %w", err))
+		refuseBody(w, err)
 		return
 	}
 	ctx, cancel := context.WithCancel(r.Context())

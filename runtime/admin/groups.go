@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/admin/internal/groups"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
-	"github.com/sluicehq/sluice/runtime/internal/localclient"
 )
 
 const (
@@ -25,7 +25,7 @@ type groupAPI struct{ *Server }
 func (s *Server) groupRoutes() []route {
 	a := groupAPI{s}
 	return []route{
-		{"GET /api/v1/groups", httpauth.Reader, withQuery(groups.ParseListQuery, a.list)},
+		{"GET /api/v1/groups", httpauth.Reader, fromSnapshot(s, groups.ParseListQuery, listGroups)},
 		{"GET /api/v1/group", httpauth.Reader, withQuery(groups.ParseDetailQuery, a.describe)},
 		{"GET " + groupLagPath, httpauth.Reader, a.lag},
 		{"GET /api/v1/group/reset/preview", httpauth.Reader, withQuery(groups.ParsePreviewQuery, a.preview)},
@@ -63,14 +63,8 @@ func kafkaChange[B any](s *Server, apply func(context.Context, *kgo.Client, B) e
 	}
 }
 
-func (a groupAPI) list(w http.ResponseWriter, r *http.Request, q groups.ListQuery) {
-	if a.o.Kafka == nil {
-		concludeKafka(w, nil, localclient.ErrNoBroker)
-	} else if snapshot, err := a.state.Snapshot(r.Context()); err != nil {
-		concludeKafka(w, nil, err)
-	} else {
-		concludeKafka(w, groups.List(snapshot, q), nil)
-	}
+func listGroups(now *clusterstate.Snapshot, q groups.ListQuery) (any, error) {
+	return groups.List(now, q), nil
 }
 
 // describe asks as the node: like /metrics and the actor tree, it shows a reader every group.
@@ -99,7 +93,7 @@ func (a groupAPI) lag(w http.ResponseWriter, r *http.Request) {
 	if q := r.URL.Query(); q.Get("local") == "true" {
 		concludeKafka(w, a.lags.Local(q.Get("name")), nil)
 	} else {
-		concludeKafka(w, a.lags.Gather(r.Context(), a.peers, groupLagPath, q.Get("name")), nil)
+		concludeKafka(w, a.lags.Gather(r.Context(), a.node.Peers, groupLagPath, q.Get("name")), nil)
 	}
 }
 

@@ -27,14 +27,16 @@ func CheckBind(what, addr string, insecure bool) error {
 	if err != nil {
 		return fmt.Errorf("%s: %q is not HOST:PORT: %w", what, addr, err)
 	}
-	if insecure || host == "localhost" {
-		return nil
-	}
-	if ip, err := netip.ParseAddr(host); err == nil && ip.Unmap().IsLoopback() {
+	if insecure || isLoopback(host) {
 		return nil
 	}
 	return fmt.Errorf("%s: %s can be reached from other machines and has no authentication; "+
 		"bind 127.0.0.1, put an authenticating proxy in front, or pass --insecure-public", what, addr)
+}
+
+func isLoopback(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
 // local marks requests that came over the Unix socket, whose file mode has
@@ -97,15 +99,11 @@ func (s *Server) hostAllowed(hostport string) bool {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return ip.Unmap().IsLoopback() || s.mayBePublic()
 	}
-	if host == "localhost" || strings.HasSuffix(host, ".localhost") {
-		return true
-	}
-	for _, h := range s.o.Hosts {
-		if strings.EqualFold(h, host) {
-			return true
-		}
-	}
-	return false
+	return host == "localhost" || strings.HasSuffix(host, ".localhost") || s.isOwnName(host)
+}
+
+func (s *Server) isOwnName(host string) bool {
+	return slices.ContainsFunc(s.o.Hosts, func(h string) bool { return strings.EqualFold(h, host) })
 }
 
 // probeAllowed lets monitoring read a public node under its fully qualified name,
@@ -114,7 +112,7 @@ func (s *Server) hostAllowed(hostport string) bool {
 func (s *Server) probeAllowed(r *http.Request) bool {
 	short, _, _ := strings.Cut(r.Host, ".")
 	return s.mayBePublic() && r.Method == http.MethodGet && slices.Contains([]string{"/metrics", "/livez", "/readyz", "/readyz/broker"}, r.URL.Path) &&
-		slices.ContainsFunc(s.o.Hosts, func(h string) bool { return strings.EqualFold(h, short) })
+		s.isOwnName(short)
 }
 
 func sameHost(origin, host string) bool {

@@ -36,6 +36,6 @@ func (a historyAPI) serve(w http.ResponseWriter, r *http.Request) {
 	case q.Has("node"):
 		answer(w, http.StatusOK, a.figures.Local(q.Get("of")))
 	default:
-		answer(w, http.StatusOK, clusterstate.GatherHistory(r.Context(), a.peers, q.Get("of")))
+		answer(w, http.StatusOK, clusterstate.GatherHistory(r.Context(), a.node.Peers, q.Get("of")))
 	}
 }

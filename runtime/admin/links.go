@@ -36,7 +36,9 @@ func (l linkAPI) routes() []route {
 func (l linkAPI) atCoordinator(local http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if to, elsewhere := l.s.o.Links.Coordinator(); elsewhere && callerOf(w).Via == "" {
-			forward(l.s.closing, w, r, to.Name, func(ctx context.Context, q peerhttp.Request) (*http.Response, error) { return l.s.peers.Do(ctx, to, q) })
+			forward(l.s.closing, w, r, to.Name, func(ctx context.Context, q peerhttp.Request) (*http.Response, error) {
+				return l.s.node.Peers.Do(ctx, to, q)
+			})
 			return
 		}
 		local(w, r)
@@ -85,19 +87,6 @@ func concludeLink(w http.ResponseWriter, v any, err error) {
 		return
 	}
 	answer(w, http.StatusOK, v)
-}
-
-// forPeers adds what only nodes may ask.
-func (l linkAPI) forPeers(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var q link.PeerRequest
-		if caller, _ := httpauth.ForwardedCaller(r); r.URL.Path != link.PeerPath || caller.Principal != peerhttp.AsNode.Principal {
-			next.ServeHTTP(w, r)
-		} else if read(w, r, &q) {
-			report, err := l.s.o.Links.ServePeer(r.Context(), q)
-			concludeLink(w, report, err)
-		}
-	})
 }
 
 var (

@@ -50,7 +50,7 @@ type NodeDetails struct {
 
 func newCollector(s *Server) *clusterstate.Collector {
 	n := s.node.Reporter
-	return clusterstate.NewCollector(clusterstate.Options{Peers: s.peers, Broker: n.Broker, Fleet: s.o.Fleet, Local: func() clusterstate.Local {
+	return clusterstate.NewCollector(clusterstate.Options{Peers: s.node.Peers, Broker: n.Broker, Fleet: s.o.Fleet, Local: func() clusterstate.Local {
 		status := n.BriefStatus()
 		status.Deployed = s.o.Deployments.List()
 		local := localState(status, n.Details())
@@ -104,17 +104,6 @@ func appendWaitingLetters(failures []clusterstate.Failure, queues []DeadLetterQu
 func isError(r Reason) bool {
 	inTransition := r.State == agent.Starting || r.State == agent.Stopping
 	return r.Blocks && !inTransition || r.State == agent.Backoff || r.State == agent.Failed || strings.HasPrefix(r.Reason, "the ledger does not balance")
-}
-
-// forPeers is the API as other nodes see it.
-func forPeers(api http.Handler, state *clusterstate.Collector) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if caller, _ := httpauth.ForwardedCaller(r); r.URL.Path == clusterstate.ReportPath && caller.Role >= httpauth.Reader {
-			state.ServeReport(w, r)
-			return
-		}
-		api.ServeHTTP(w, r)
-	})
 }
 
 // invalidating lets a client read what it has just changed.

@@ -57,9 +57,7 @@ func (s *Server) produceRecord(w http.ResponseWriter, r *http.Request) {
 	if !read(w, r, &record) {
 		return
 	}
-	if w, ok := w.(*response); ok {
-		w.request = record.Summary()
-	}
+	auditAs(w, record.Summary())
 	s.withTopic(w, record.Topic, "WRITE", func(client *kgo.Client) (any, error) {
 		if err := record.Encode(r.Context(), s.o.Schemas.Registry.Client(callerOf(w)), s.o.Schemas.Decoder); err != nil {
 			return nil, err

@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -84,7 +83,8 @@ func (w rolloutWatch) confirm(ctx context.Context, r deploy.Rollout) error {
 			return nil
 		case len(p.problems) > 0 && (p.failed || now.Sub(lastHope) >= w.limit/3 || now.Sub(start) >= w.limit):
 			lines := slices.Concat([]string{fmt.Sprintf("not running after %s:", now.Sub(start).Round(time.Second))}, p.problems, p.held)
-			return notRunning{errors.New(strings.Join(lines, "\n  "))}
+			// The text does not blame the configuration: the cause may be a port or a peer.
+			return &remoteError{strings.Join(lines, "\n  "), ErrBadConfig}
 		}
 		select {
 		case <-time.After(rolloutPoll):
@@ -93,11 +93,6 @@ func (w rolloutWatch) confirm(ctx context.Context, r deploy.Rollout) error {
 		}
 	}
 }
-
-// notRunning is an ErrBadConfig whose text does not say so: the cause may be a port or a peer.
-type notRunning struct{ error }
-
-func (notRunning) Unwrap() error { return ErrBadConfig }
 
 // progress is how far a rollout is at one moment.
 type progress struct {
@@ -311,8 +306,5 @@ func (c *Client) RollbackAndWait(ctx context.Context, b Back, wait time.Duration
 
 // waiting is c with the time for a change and for undoing it.
 func (c *Client) waiting(wait time.Duration) *Client {
-	patient, client := *c, *c.http
-	client.Timeout = 2 * (client.Timeout + wait)
-	patient.http = &client
-	return &patient
+	return c.withTimeout(2 * (c.http.Timeout + wait))
 }

@@ -29,7 +29,6 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/link"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
-	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/socketpath"
 	"github.com/sluicehq/sluice/runtime/internal/tiering"
 )
@@ -88,7 +87,6 @@ type Server struct {
 	o       Options
 	node    Parts
 	handler http.Handler
-	peers   *peerhttp.Network
 	chaos   chaosAPI
 	// state is the whole cluster, for all routes that list its topics, groups or nodes.
 	state      *clusterstate.Collector
@@ -117,14 +115,14 @@ func (s *Server) init(o Options, node Parts) {
 		o.Access = &httpauth.Guard{}
 	}
 	s.o, s.node, s.addrs = o, node, map[string]string{}
-	s.peers, s.chaos = node.Peers, chaosAPI{node.Chaos}
+	s.chaos = chaosAPI{node.Chaos}
 	s.state, s.figures = newCollector(s), clusterstate.NewRecorder()
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	if o.Kafka != nil || o.Agent != nil {
 		task.Keep(s.closing.Done(), task.Logged(o.Log, "history"), historyAPI{s}.record)
 	}
 	s.handler = s.guard(s.routes())
-	s.peers.Serve(s.fleet().forPeers(forPeers(linkAPI{s}.forPeers(o.Schemas.Registry.ForPeers(tierForPeers(o.Tier, s.dlqForPeers(s.handler)))), s.state)), cmp.Or(o.Log, slog.Default()))
+	s.node.Peers.Serve(s.fleet().forPeers(s.peerRoutes()), cmp.Or(o.Log, slog.Default()))
 	s.chaos.servePeers(s.checked, cmp.Or(o.Log, slog.Default()))
 }
 
@@ -247,7 +245,7 @@ func shutDown(ctx context.Context, h *http.Server) error {
 // Close ends all listeners; requests on their way end until ctx does.
 func (s *Server) Close(ctx context.Context) error {
 	s.beginClose()
-	errs := []error{s.peers.Close(), s.chaos.cluster.Peers.Close()}
+	errs := []error{s.node.Peers.Close(), s.chaos.cluster.Peers.Close()}
 	for _, h := range s.servers {
 		errs = append(errs, shutDown(ctx, h))
 	}

@@ -37,7 +37,7 @@ type tapHandlers struct {
 	closing context.Context
 }
 
-func (s *Server) taps() tapHandlers { return tapHandlers{s.o.Taps, s.peers, s.closing} }
+func (s *Server) taps() tapHandlers { return tapHandlers{s.o.Taps, s.node.Peers, s.closing} }
 
 func (h tapHandlers) components(w http.ResponseWriter, r *http.Request) {
 	all := TapComponents{Components: append([]tap.Component{}, h.hub.Components()...)}
@@ -55,12 +55,8 @@ func (h tapHandlers) components(w http.ResponseWriter, r *http.Request) {
 	answer(w, http.StatusOK, all)
 }
 
-func (h tapHandlers) open(w http.ResponseWriter, r *http.Request) {
-	var q tap.Request
-	if read(w, r, &q) {
-		opened, err := h.hub.Open(h.closing, q)
-		concludeTap(w, opened, err)
-	}
+func (h tapHandlers) open(_ context.Context, q tap.Request) (tap.Opened, error) {
+	return h.hub.Open(h.closing, q)
 }
 
 func (h tapHandlers) events(w http.ResponseWriter, r *http.Request) {
@@ -75,12 +71,9 @@ func (h tapHandlers) events(w http.ResponseWriter, r *http.Request) {
 	concludeTap(w, page, err)
 }
 
-func (h tapHandlers) close(w http.ResponseWriter, r *http.Request) {
-	var q tapID
-	if read(w, r, &q) {
-		h.hub.Close(q.ID)
-		answer(w, http.StatusOK, struct{}{})
-	}
+func (h tapHandlers) close(_ context.Context, q tapID) error {
+	h.hub.Close(q.ID)
+	return nil
 }
 
 func concludeTap(w http.ResponseWriter, v any, err error) {
@@ -114,6 +107,5 @@ func (c *Client) ReadTap(ctx context.Context, t tap.Opened, cursor int64, wait t
 
 // CloseTap ends a tap.
 func (c *Client) CloseTap(ctx context.Context, t tap.Opened) error {
-	_, err := post[struct{}](ctx, c, "/api/v1/tap/close?node="+url.QueryEscape(t.Component.Node), tapID{t.ID})
-	return err
+	return c.command(ctx, "/api/v1/tap/close?node="+url.QueryEscape(t.Component.Node), tapID{t.ID})
 }

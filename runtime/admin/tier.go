@@ -8,7 +8,6 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
-	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/tiering"
 )
 
@@ -44,27 +43,8 @@ func tierRoutes(tier *tiering.Service) []route {
 				concludeTier(w, restored, err)
 			}
 		}},
-		{"POST " + tierPath + "/take-over", httpauth.Admin, func(w http.ResponseWriter, r *http.Request) {
-			var q TierTakeOver
-			if read(w, r, &q) {
-				taken, err := tier.TakeOver(r.Context(), q)
-				concludeTier(w, taken, err)
-			}
-		}},
+		{"POST " + tierPath + "/take-over", httpauth.Admin, withBody(tier.TakeOver, concludeTier)},
 	}
-}
-
-// tierForPeers adds what only nodes may ask.
-func tierForPeers(tier *tiering.Service, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var q tiering.PeerRequest
-		if caller, _ := httpauth.ForwardedCaller(r); r.URL.Path != tiering.PeerPath || caller.Principal != peerhttp.AsNode.Principal {
-			next.ServeHTTP(w, r)
-		} else if read(w, r, &q) {
-			report, err := tier.ServePeer(r.Context(), q)
-			concludeTier(w, report, err)
-		}
-	})
 }
 
 func concludeTier(w http.ResponseWriter, v any, err error) {
@@ -79,20 +59,14 @@ func (c *Client) Tier(ctx context.Context) (TierStatus, error) {
 	return get[TierStatus](ctx, c, tierPath)
 }
 
-func (c *Client) withoutTimeout() *Client {
-	patient, unlimited := *c, *c.http
-	patient.http, unlimited.Timeout = &unlimited, 0
-	return &patient
-}
-
 // RestoreFromTier restores topics into the node's cluster, for as long as that takes.
 func (c *Client) RestoreFromTier(ctx context.Context, q TierRestore) (TierRestored, error) {
-	return post[TierRestored](ctx, c.withoutTimeout(), tierPath+"/restore", q)
+	return post[TierRestored](ctx, c.withTimeout(0), tierPath+"/restore", q)
 }
 
 // TakeOverTier lets a restored cluster delete the files that it has inherited.
 func (c *Client) TakeOverTier(ctx context.Context, q TierTakeOver) (TierTakenOver, error) {
-	return post[TierTakenOver](ctx, c.withoutTimeout(), tierPath+"/take-over", q)
+	return post[TierTakenOver](ctx, c.withTimeout(0), tierPath+"/take-over", q)
 }
 
 var (

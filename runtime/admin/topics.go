@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,25 +18,26 @@ import (
 
 func (s *Server) topicRoutes() []route {
 	return append([]route{
-		{"GET /api/v1/topics", httpauth.Reader, s.topicsFromSnapshot(listTopics)},
-		{"GET /api/v1/topic", httpauth.Reader, s.topicsFromSnapshot(describeTopic)},
+		{"GET /api/v1/topics", httpauth.Reader, fromSnapshot(s, topics.ParseQuery, listTopics)},
+		{"GET /api/v1/topic", httpauth.Reader, fromSnapshot(s, topics.ParseQuery, describeTopic)},
 		{"GET /api/v1/topic/configs", httpauth.Reader, s.topicConfigs},
-		{"POST /api/v1/topic/configs", httpauth.Admin, toItsEnd(s.alterTopicConfigs)},
-		{"POST /api/v1/topic/create", httpauth.Admin, toItsEnd(s.createTopic)},
-		{"POST /api/v1/topic/delete", httpauth.Admin, toItsEnd(s.deleteTopic)},
-		{"POST /api/v1/scale/partitions", httpauth.Admin, toItsEnd(s.scalePartitions)},
+		{"POST /api/v1/topic/configs", httpauth.Admin, changeTopic(s, "ALTER_CONFIGS", (*topics.AlterTopicConfigs).Apply, func(c topics.AlterTopicConfigs) string { return c.Topic })},
+		{"POST /api/v1/topic/create", httpauth.Admin, changeTopic(s, "CREATE", (*topics.NewTopic).Create, func(c topics.NewTopic) string { return c.Topic })},
+		{"POST /api/v1/topic/delete", httpauth.Admin, changeTopic(s, "DELETE", (*topics.DeleteTopic).Apply, func(c topics.DeleteTopic) string { return c.Topic })},
+		{"POST /api/v1/scale/partitions", httpauth.Admin, changeTopic(s, "ALTER", (*topics.ScalePartitions).Apply, func(c topics.ScalePartitions) string { return c.Topic })},
 	}, s.recordRoutes()...)
 }
 
-// topicsFromSnapshot answers from the cluster's shared state, to which ACLs do not apply.
-func (s *Server) topicsFromSnapshot(fn func(*clusterstate.Snapshot, topics.Query) (any, error)) http.HandlerFunc {
-	return withQuery(topics.ParseQuery, func(w http.ResponseWriter, r *http.Request, q topics.Query) {
+// fromSnapshot answers from the cluster's shared state, to which ACLs do not apply.
+func fromSnapshot[Q any](s *Server, parse func(url.Values) (Q, error), fn func(*clusterstate.Snapshot, Q) (any, error)) http.HandlerFunc {
+	return withQuery(parse, func(w http.ResponseWriter, r *http.Request, q Q) {
+		if s.o.Kafka == nil {
+			concludeKafka(w, nil, localclient.ErrNoBroker)
+			return
+		}
 		var page any
 		now, err := s.state.Snapshot(r.Context())
-		switch {
-		case s.o.Kafka == nil:
-			err = localclient.ErrNoBroker
-		case err == nil:
+		if err == nil {
 			page, err = fn(now, q)
 		}
 		concludeKafka(w, page, err)
@@ -63,36 +65,14 @@ func (s *Server) topicConfigs(w http.ResponseWriter, r *http.Request) {
 	s.withTopic(w, name, "DESCRIBE_CONFIGS", func(client *kgo.Client) (any, error) { return topics.Configs(r.Context(), client, name) })
 }
 
-func (s *Server) alterTopicConfigs(w http.ResponseWriter, r *http.Request) {
-	var change topics.AlterTopicConfigs
-	if read(w, r, &change) {
-		s.changeTopic(w, r, change.Topic, "ALTER_CONFIGS", change.Apply)
-	}
-}
-
-func (s *Server) createTopic(w http.ResponseWriter, r *http.Request) {
-	var topic topics.NewTopic
-	if read(w, r, &topic) {
-		s.changeTopic(w, r, topic.Topic, "CREATE", topic.Create)
-	}
-}
-
-func (s *Server) deleteTopic(w http.ResponseWriter, r *http.Request) {
-	var change topics.DeleteTopic
-	if read(w, r, &change) {
-		s.changeTopic(w, r, change.Topic, "DELETE", change.Apply)
-	}
-}
-
-func (s *Server) scalePartitions(w http.ResponseWriter, r *http.Request) {
-	var change topics.ScalePartitions
-	if read(w, r, &change) {
-		s.changeTopic(w, r, change.Topic, "ALTER", change.Apply)
-	}
-}
-
-func (s *Server) changeTopic(w http.ResponseWriter, r *http.Request, topic, operation string, apply func(context.Context, *kgo.Client) error) {
-	s.withTopic(w, topic, operation, func(client *kgo.Client) (any, error) { return struct{}{}, apply(r.Context(), client) })
+// changeTopic applies a request's body, which needs one ACL operation on its topic.
+func changeTopic[Change any](s *Server, operation string, apply func(*Change, context.Context, *kgo.Client) error, topicOf func(Change) string) http.HandlerFunc {
+	return toItsEnd(func(w http.ResponseWriter, r *http.Request) {
+		var change Change
+		if read(w, r, &change) {
+			s.withTopic(w, topicOf(change), operation, func(client *kgo.Client) (any, error) { return struct{}{}, apply(&change, r.Context(), client) })
+		}
+	})
 }
 
 // withTopic is withKafka for a request that needs one ACL operation on one topic.

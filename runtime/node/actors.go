@@ -14,7 +14,6 @@ import (
 // actorView shows and disturbs the supervision tree for the admin API. It has no state.
 type actorView struct{ env *environment }
 
-// ActorTree is the supervision tree.
 func (v actorView) ActorTree() admin.ActorNode {
 	root := admin.ActorNode{Name: v.env.Config.Name, Path: "", Kind: "node", State: agent.Running, Since: v.env.started}
 	at := map[string]int{}
@@ -63,7 +62,6 @@ func actorNode(p supervise.Part) admin.ActorNode {
 	return node
 }
 
-// InspectActor is the part of the tree at path.
 func (v actorView) InspectActor(path string) (admin.ActorNode, error) {
 	found, ok := v.ActorTree().Find(path)
 	if !ok {
@@ -72,12 +70,10 @@ func (v actorView) InspectActor(path string) (admin.ActorNode, error) {
 	return found, nil
 }
 
-// RestartActor starts the actor at path anew, also one that was given up.
 func (v actorView) RestartActor(path string) error {
 	return v.disturb(func() error { return v.env.tree.Restart(path) })
 }
 
-// KillActor makes the actor at path fail; its supervisor heals that.
 func (v actorView) KillActor(path string) error {
 	return v.disturb(func() error { return v.env.tree.Kill(path, "killed on purpose") })
 }

@@ -5,15 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
@@ -23,7 +20,7 @@ import (
 // CheckAdminAccess finds the mistakes in the admin API's security settings, and reports
 // whether they make it safe on a public address. It creates nothing.
 func CheckAdminAccess(c config.Node) (safeInPublic bool, err error) {
-	guard, err := newGuard(c, newSASL(func() *controller.Image { return nil }, slog.New(slog.DiscardHandler)))
+	guard, err := newGuard(c, offlineSASL())
 	return err == nil && guard.SafeInPublic(), err
 }
 
@@ -44,11 +41,11 @@ func asksForCertificates(p security.Props) bool {
 }
 
 func newGuard(c config.Node, users sasl.Node) (*httpauth.Guard, error) {
-	g := &httpauth.Guard{Required: hasUsers(c), DistrustOwner: c.HTTPAccess.DistrustOwner, FailureDelay: failureDelay}
-	var err error
-	if g.Roles, err = httpRoles(c); err != nil {
+	named, err := newPrivileged(c)
+	if err != nil {
 		return nil, err
 	}
+	g := &httpauth.Guard{Required: hasUsers(c), Roles: named.roles, DistrustOwner: c.HTTPAccess.DistrustOwner, FailureDelay: failureDelay}
 	if c.HTTPAccess.TLS {
 		if g.TLS, err = certs.NewServer(httpTLSProps(c.Kafka), security.SSL); err != nil {
 			return nil, fmt.Errorf("--http-tls: %w", err)
@@ -93,27 +90,6 @@ func newGuard(c config.Node, users sasl.Node) (*httpauth.Guard, error) {
 
 // failureDelay is Kafka's default for connection.failed.authentication.delay.ms, which can raise it.
 const failureDelay = 100 * time.Millisecond
-
-func httpRoles(c config.Node) (map[security.Principal]httpauth.Role, error) {
-	authorizer, err := acl.ParseConfig(c.Kafka.Configs)
-	if err != nil {
-		return nil, err
-	}
-	roles := map[security.Principal]httpauth.Role{}
-	for _, p := range c.HTTPAccess.Readers {
-		roles[security.Principal(p)] = httpauth.Reader
-	}
-	for _, p := range c.HTTPAccess.Admins {
-		roles[security.Principal(p)] = httpauth.Admin
-	}
-	for p := range authorizer.SuperUsers {
-		// Kafka's files name ANONYMOUS for a PLAINTEXT controller listener, and * is no wildcard there.
-		if p != security.Anonymous && p != httpauth.AnyUser {
-			roles[p] = httpauth.Admin
-		}
-	}
-	return roles, nil
-}
 
 // httpTLSProps are the ssl.* configs of the first TLS listener, unless listener.name.http
 // has a keystore of its own. Client certificates are optional unless it requires them:

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -126,7 +127,7 @@ func (a *agentAccess) accept(from int32, greeting []byte) net.Conn {
 		return a.kafka.peers.Accept()
 	}
 	id, server := inprocess.Identity{Origin: from}, a.serverForPeers()
-	if server == nil || json.Unmarshal(identityIn(greeting), &id) != nil {
+	if server == nil || json.Unmarshal(bytes.TrimPrefix(greeting, []byte(callerGreeting)), &id) != nil {
 		return nil
 	}
 	server.SetAutoCreate(a.kafka.autoCreate.Load())

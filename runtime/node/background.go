@@ -1,8 +1,11 @@
 package node
 
 import (
+	"log/slog"
 	"slices"
 	"sync"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // A startFunc starts a background service, and returns what stops it and waits for its end:
@@ -35,4 +38,15 @@ func (b *background) stop() {
 		stop()
 	}
 	b.services, b.stops = nil, nil
+}
+
+// startLoop runs loop, again after a panic, until stop closes done. stop waits for its end.
+func startLoop(log *slog.Logger, name string, loop func(done <-chan struct{})) (stop func()) {
+	done := make(chan struct{})
+	var running task.Group
+	running.Start(func() { task.Retry(done, task.Logged(log, name), func() { loop(done) }) })
+	return func() {
+		close(done)
+		running.Wait()
+	}
 }

@@ -25,7 +25,6 @@ type clusterAdmin struct {
 	stopping func() bool
 }
 
-// Cluster is what this node knows of all nodes.
 func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 	b, err := ca.cluster.clustered()
 	if err != nil {
@@ -122,7 +121,6 @@ func peer(image *controller.Image, name string) (controller.Broker, error) {
 	return controller.Broker{}, fmt.Errorf("%w: no node %q in the cluster", admin.ErrNotFound, name)
 }
 
-// Drain has a node hand over what it leads; see admin.DrainNode.
 func (ca clusterAdmin) Drain(ctx context.Context, d admin.DrainNode) error {
 	b, err := ca.cluster.clustered()
 	if err != nil {
@@ -138,7 +136,6 @@ func (ca clusterAdmin) Drain(ctx context.Context, d admin.DrainNode) error {
 	return told(b.Controller().Drain(ctx, controller.Drain{Node: of.Node, Remove: d.Remove, Abandon: d.Abandon, Off: d.Off, Lasting: !d.Remove}))
 }
 
-// Move puts replicas of partitions on other nodes.
 func (ca clusterAdmin) Move(ctx context.Context, moves []admin.Move) error {
 	b, err := ca.cluster.clustered()
 	if err != nil {
@@ -157,7 +154,6 @@ func (ca clusterAdmin) Move(ctx context.Context, moves []admin.Move) error {
 	return told(err)
 }
 
-// Balance spreads replicas and leaders evenly.
 func (ca clusterAdmin) Balance(ctx context.Context, dryRun bool) ([]admin.Move, error) {
 	b, err := ca.cluster.clustered()
 	if err != nil {
@@ -191,7 +187,6 @@ func (ca clusterAdmin) Balance(ctx context.Context, dryRun bool) ([]admin.Move, 
 	return moves, nil
 }
 
-// ScaleReplicas gives all partitions of a topic so many replicas.
 func (ca clusterAdmin) ScaleReplicas(ctx context.Context, s admin.ScaleReplicas) error {
 	b, err := ca.cluster.clustered()
 	if err != nil {

@@ -20,8 +20,20 @@ func newPrivileged(c config.Node) (privileged, error) {
 	if err != nil {
 		return privileged{}, err
 	}
-	roles, err := httpRoles(c)
-	return privileged{roles, authorizer.SuperUsers}, err
+	roles := map[security.Principal]httpauth.Role{}
+	for _, p := range c.HTTPAccess.Readers {
+		roles[security.Principal(p)] = httpauth.Reader
+	}
+	for _, p := range c.HTTPAccess.Admins {
+		roles[security.Principal(p)] = httpauth.Admin
+	}
+	for p := range authorizer.SuperUsers {
+		// Kafka's files name ANONYMOUS for a PLAINTEXT controller listener, and * is no wildcard there.
+		if p != security.Anonymous && p != httpauth.AnyUser {
+			roles[p] = httpauth.Admin
+		}
+	}
+	return privileged{roles, authorizer.SuperUsers}, nil
 }
 
 // MayAlter reports whether by may create, change or delete the credentials of user.

@@ -76,21 +76,20 @@ func (d deployments) commit(ctx context.Context, t *topologies.Topology, text st
 	if err := fleet.Prepare(ctx, d.control(), t, text); err != nil {
 		return 0, err
 	}
-	kept, err := d.store(ctx, controller.Deployment{Name: t.Name, Text: text, By: d.env.Config.Name, Agents: agents}, 0, ifVersion)
-	if err != nil {
-		return 0, err
-	}
-	return kept.Version, nil
+	return d.store(ctx, controller.Deployment{Name: t.Name, Text: text, By: d.env.Config.Name, Agents: agents}, 0, ifVersion)
 }
 
 // store makes next, or else version back, the newest of its topology.
-func (d deployments) store(ctx context.Context, next controller.Deployment, back, ifVersion int) (*controller.Deployment, error) {
+func (d deployments) store(ctx context.Context, next controller.Deployment, back, ifVersion int) (version int, err error) {
 	next.At = time.Now().UnixMilli()
 	kept, err := fleet.Store(ctx, d.control(), next, back, ifVersion)
 	if refusal, ok := errors.AsType[*controller.Refusal](err); ok && errors.Is(refusal, kerr.InvalidUpdateVersion) {
 		err = fmt.Errorf("%w: %s", deploy.ErrConflict, refusal.Why)
 	}
-	return kept, err
+	if err != nil {
+		return 0, err
+	}
+	return kept.Version, nil
 }
 
 // agentsOf are the agents of a topology as far as it matters where they run.
@@ -152,11 +151,7 @@ func (d deployments) Rollback(ctx context.Context, name string, version int) (in
 
 // Undo is Rollback, or Forget for version 0, with mark after the author's name.
 func (d deployments) Undo(ctx context.Context, name string, version int, mark string) (int, error) {
-	kept, err := d.store(ctx, controller.Deployment{Name: name, By: d.env.Config.Name + mark}, version, 0)
-	if err != nil {
-		return 0, err
-	}
-	return kept.Version, nil
+	return d.store(ctx, controller.Deployment{Name: name, By: d.env.Config.Name + mark}, version, 0)
 }
 
 func (d deployments) ScaleSink(ctx context.Context, agent, sink string, instances int) error {
@@ -242,16 +237,10 @@ func (d deployments) Watch(fn func()) (stop func()) {
 	if d.cluster.meeting == nil {
 		return unwatch
 	}
-	end, ended := make(chan struct{}), make(chan struct{})
-	owner := task.Logged(d.env.Log, "lease watcher")
-	task.Go(owner, func() {
-		defer close(ended)
-		task.Retry(end, owner, func() { d.watchLease(end, fn) })
-	})
+	stopLoop := startLoop(d.env.Log, "lease watcher", func(end <-chan struct{}) { d.watchLease(end, fn) })
 	return func() {
 		unwatch()
-		close(end)
-		<-ended
+		stopLoop()
 	}
 }
 
@@ -393,7 +382,7 @@ func (d deployments) Released(ctx context.Context, s admin.Share) error {
 		}
 		is := controller.AgentReleased{Topology: a.Topology, Agent: a.Agent, Instance: a.Instance, Node: self}
 		if slices.Contains(s.Ending, a.Agent) {
-			is.Held, _ = d.host.held(a.Agent)
+			is.Held = d.host.held(a.Agent)
 			if is.Held == 0 || is.Held == a.Held {
 				continue
 			}
@@ -407,13 +396,12 @@ func (d deployments) Released(ctx context.Context, s admin.Share) error {
 	return nil
 }
 
-// held is how many events an agent of this node has yet to deliver.
-func (h *agentHost) held(agent string) (int64, error) {
-	a, runs := h.agent(agent)
-	if !runs {
-		return 0, fmt.Errorf("agent %s does not run", agent)
+// held is how many events an agent of this node has yet to deliver; 0 if that is unknown.
+func (h *agentHost) held(agent string) (events int64) {
+	if a, runs := h.agent(agent); runs {
+		events, _ = a.Held()
 	}
-	return a.Held()
+	return events
 }
 
 // emptied says whether an agent takes nothing new and has delivered all it held.

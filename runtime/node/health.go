@@ -7,7 +7,6 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -15,20 +14,12 @@ import (
 // monitorHealth has the actors checked while no watchdog does that. It is no actor, so that the
 // failure of any actor is reported.
 func (r *reporter) monitorHealth() (stop func()) {
-	done := make(chan struct{})
 	report := func(found []supervise.Problem) {
 		if b := r.cluster.Broker(); b != nil {
 			b.ReportActors(found)
 		}
 	}
-	var monitor task.Group
-	monitor.Start(func() {
-		task.Retry(done, task.Logged(r.env.Log, "health monitor"), func() { r.env.tree.Monitor(done, report) })
-	})
-	return func() {
-		close(done)
-		monitor.Wait()
-	}
+	return startLoop(r.env.Log, "health monitor", func(done <-chan struct{}) { r.env.tree.Monitor(done, report) })
 }
 
 // problems are what is wrong with this node.

@@ -26,11 +26,3 @@ func linkWarnings(links *link.Service) (warnings []admin.Reason) {
 	}
 	return warnings
 }
-
-// standbyWarnings are about standbys that are ahead of this cluster.
-func (ks *kafkaService) standbyWarnings() (warnings []admin.Reason) {
-	for _, text := range ks.standbys.Warnings() {
-		warnings = append(warnings, admin.Reason{Part: "standby", State: agent.Backoff, Reason: text})
-	}
-	return warnings
-}

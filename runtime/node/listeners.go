@@ -55,7 +55,8 @@ func checkListener(l config.Listener, p security.Props) error {
 	}
 
 	if l.Protocol.SASL() {
-		return checkSASL(p)
+		_, err := offlineSASL().Listener(p)
+		return err
 	}
 	return nil
 }

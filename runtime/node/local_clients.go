@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -77,6 +76,3 @@ func (ks *kafkaService) dialAs(address string, id inprocess.Identity) (net.Conn,
 	tunnel.Join(end, brokers[at].Node, func() []byte { return greeting })
 	return client, nil
 }
-
-// identityIn returns the JSON of a tunnel's greeting.
-func identityIn(greeting []byte) []byte { return bytes.TrimPrefix(greeting, []byte(callerGreeting)) }

@@ -22,7 +22,6 @@ import (
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/keyfile"
-	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
@@ -40,8 +39,7 @@ type meeting struct {
 	exchange  *replica.Exchange
 	network   *faults.Network
 	unwatch   func()
-	ticks     chan struct{} // closed: no further tick
-	ticked    chan struct{}
+	stopTicks func()
 
 	firstContacts firstContacts
 }
@@ -89,9 +87,7 @@ func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Clus
 	if err != nil {
 		return nil, err
 	}
-	met := &meeting{
-		transport: t, network: network, exchange: replica.NewExchange(uint64(o.Node), t, m.env.Log), ticks: make(chan struct{}), ticked: make(chan struct{}),
-	}
+	met := &meeting{transport: t, network: network, exchange: replica.NewExchange(uint64(o.Node), t, m.env.Log)}
 	t.Deliver(func(from uint64, _ replica.Lane, frame []byte) { met.exchange.Receive(from, frame) }, met.exchange.Room)
 	met.unwatch = t.Watch(func(p transport.Peer) {
 		if p.Up {
@@ -101,11 +97,7 @@ func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Clus
 			met.exchange.Down(uint64(p.Node))
 		}
 	})
-	owner := task.Logged(m.env.Log, "Raft ticker")
-	task.Go(owner, func() {
-		defer close(met.ticked)
-		task.Retry(met.ticks, owner, met.tick)
-	})
+	met.stopTicks = startLoop(m.env.Log, "Raft ticker", met.tick)
 	return met, nil
 }
 
@@ -172,14 +164,14 @@ func clusterKey(path string) (string, error) {
 const keyLeast = 16
 
 // tick lets time pass for all replicas of the node.
-func (m *meeting) tick() {
+func (m *meeting) tick(done <-chan struct{}) {
 	tick := time.NewTicker(tickEvery)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
 			m.exchange.Tick()
-		case <-m.ticks:
+		case <-done:
 			return
 		}
 	}
@@ -197,8 +189,7 @@ func (m *membership) leave(ctx context.Context) error {
 	if met == nil {
 		return nil
 	}
-	close(met.ticks)
-	<-met.ticked
+	met.stopTicks()
 	met.unwatch()
 	err := met.transport.Close(ctx)
 	met.exchange.Close()

@@ -77,11 +77,9 @@ func (ks *kafkaService) checkTransactions(ctx context.Context) error {
 }
 
 // heldPartitions are the partitions that stay offline after a restore.
-func (m *membership) heldPartitions() (reasons []admin.Reason) {
+func (m *membership) heldPartitions() []admin.Reason {
 	if b := m.Broker(); b != nil {
-		for _, why := range b.HeldPartitions() {
-			reasons = append(reasons, admin.Reason{Part: "store", State: agent.Backoff, Reason: why})
-		}
+		return reasonsOf("store", agent.Backoff, b.HeldPartitions())
 	}
-	return reasons
+	return nil
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
-	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
 // initialUsersTimeout bounds the wait for the controller to store the initial users.
@@ -27,10 +26,9 @@ func newSASL(image func() *controller.Image, log *slog.Logger) sasl.Node {
 	return sasl.Node{Users: sasl.NewUsers(image), Stats: &sasl.Stats{}, System: jaas.FromEnvironment(os.Getenv), Log: log}
 }
 
-// checkSASL builds a listener's mechanisms and discards them.
-func checkSASL(p security.Props) error {
-	_, err := newSASL(func() *controller.Image { return nil }, slog.New(slog.DiscardHandler)).Listener(p)
-	return err
+// offlineSASL knows no stored users. It is for checking settings.
+func offlineSASL() sasl.Node {
+	return newSASL(func() *controller.Image { return nil }, slog.New(slog.DiscardHandler))
 }
 
 // initialUsers reads the file of the setting initial-users, if there is one.

@@ -41,7 +41,6 @@ func (r *reporter) Details() admin.NodeDetails {
 	return d
 }
 
-// Status is how the node is now.
 func (r *reporter) Status() admin.Status { return r.statusWith(r.kafka.kafkaStatus(true)) }
 
 // BriefStatus is Status without topics and partitions, which are most of its cost.
@@ -85,10 +84,17 @@ func (r *reporter) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	s.Warnings = slices.Concat(
 		faultWarnings(r.faults), r.kafka.accessWarnings(), r.cluster.heldPartitions(), r.kafka.tierWarnings(), linkWarnings(r.links),
 		deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents, r.agents.identities),
-		r.kafka.standbyWarnings(), r.kafka.schemas.warnings(), r.agents.notResumed(), r.drainWarnings(),
+		reasonsOf("standby", agent.Backoff, r.kafka.standbys.Warnings()), r.kafka.schemas.warnings(), r.agents.notResumed(), r.drainWarnings(),
 	)
 	r.cluster.reportFence(&s)
 	return s
+}
+
+func reasonsOf(part string, state agent.State, texts []string) (reasons []admin.Reason) {
+	for _, text := range texts {
+		reasons = append(reasons, admin.Reason{Part: part, State: state, Reason: text})
+	}
+	return reasons
 }
 
 // accessWarnings reports where the node's settings do not match the stored users and ACLs.

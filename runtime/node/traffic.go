@@ -10,7 +10,6 @@ import (
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
-// Traffic is what the node exchanges with clients and with other nodes.
 func (r *reporter) Traffic(ctx context.Context) (t admin.Traffic) {
 	t.Logins, t.Scrub = r.security.loginCounts(), r.scrub.status(r.kafka.tiering.ScrubStats())
 	t.Tier = r.kafka.tiering.Status()

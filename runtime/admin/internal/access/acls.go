@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
@@ -64,7 +65,7 @@ func operationNames(t acl.ResourceType) (names []string) {
 }
 
 // ACLs returns q's page of the ACLs for one type of resource, or for all if that is "".
-func ACLs(ctx context.Context, broker kmsg.Requestor, q paging.Query, resourceType string) (ACLList, error) {
+func ACLs(ctx context.Context, c *kgo.Client, q paging.Query, resourceType string) (ACLList, error) {
 	req := kmsg.DescribeACLsRequest{
 		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
 		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
@@ -75,7 +76,7 @@ func ACLs(ctx context.Context, broker kmsg.Requestor, q paging.Query, resourceTy
 			return ACLList{}, localclient.Invalid("type=%.32q: want TOPIC, GROUP, CLUSTER or TRANSACTIONAL_ID", resourceType)
 		}
 	}
-	resp, err := req.RequestWith(ctx, broker)
+	resp, err := req.RequestWith(ctx, c.SeedBrokers()[0])
 	if err != nil {
 		return ACLList{}, fmt.Errorf("list ACLs: %w", err)
 	}
@@ -123,7 +124,7 @@ func checkEffect(r acl.Rule) error {
 }
 
 // CreateACL adds an ACL. One that exists stays as it is.
-func CreateACL(ctx context.Context, broker kmsg.Requestor, a ACL) error {
+func CreateACL(ctx context.Context, c *kgo.Client, a ACL) error {
 	r, err := a.rule()
 	if err := cmp.Or(err, checkEffect(r)); err != nil {
 		return err
@@ -132,7 +133,7 @@ func CreateACL(ctx context.Context, broker kmsg.Requestor, a ACL) error {
 		ResourceType: r.Type, ResourceName: r.Name, ResourcePatternType: r.Pattern,
 		Principal: r.Principal, Host: r.Host, Operation: r.Operation, PermissionType: r.Permission,
 	}}}
-	resp, err := req.RequestWith(ctx, broker)
+	resp, err := req.RequestWith(ctx, c.SeedBrokers()[0])
 	if err != nil {
 		return fmt.Errorf("add the ACL: %w", err)
 	}
@@ -140,7 +141,7 @@ func CreateACL(ctx context.Context, broker kmsg.Requestor, a ACL) error {
 }
 
 // DeleteACL removes exactly this ACL.
-func DeleteACL(ctx context.Context, broker kmsg.Requestor, a ACL) error {
+func DeleteACL(ctx context.Context, c *kgo.Client, a ACL) error {
 	r, err := a.rule()
 	if err != nil {
 		return err
@@ -149,7 +150,7 @@ func DeleteACL(ctx context.Context, broker kmsg.Requestor, a ACL) error {
 		ResourceType: r.Type, ResourceName: &r.Name, ResourcePatternType: r.Pattern,
 		Principal: &r.Principal, Host: &r.Host, Operation: r.Operation, PermissionType: r.Permission,
 	}}}
-	resp, err := req.RequestWith(ctx, broker)
+	resp, err := req.RequestWith(ctx, c.SeedBrokers()[0])
 	if err != nil {
 		return fmt.Errorf("remove the ACL: %w", err)
 	}

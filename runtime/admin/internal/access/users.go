@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
@@ -57,8 +58,8 @@ type UserList struct {
 }
 
 // Users returns q's page of the SCRAM users and the others that have a role, by name.
-func Users(ctx context.Context, c *kadm.Client, roles Roles, q paging.Query) (paging.Page[User], error) {
-	stored, err := c.DescribeUserSCRAMs(ctx)
+func Users(ctx context.Context, c *kgo.Client, roles Roles, q paging.Query) (paging.Page[User], error) {
+	stored, err := kadm.NewClient(c).DescribeUserSCRAMs(ctx)
 	if err != nil {
 		return paging.Page[User]{}, explain("list users", err, "", "Describe")
 	}
@@ -109,7 +110,7 @@ type NewUser struct {
 }
 
 // CreateUser adds a user that does not exist yet.
-func CreateUser(ctx context.Context, c *kadm.Client, u NewUser) error {
+func CreateUser(ctx context.Context, c *kgo.Client, u NewUser) error {
 	var credentials []kadm.CredInfo
 	for _, m := range mechanisms {
 		if len(u.Mechanisms) == 0 || slices.Contains(u.Mechanisms, m.String()) {
@@ -129,7 +130,7 @@ func CreateUser(ctx context.Context, c *kadm.Client, u NewUser) error {
 }
 
 // ChangePassword replaces every credential of a user, so that the old password works for none.
-func ChangePassword(ctx context.Context, c *kadm.Client, u UserPassword) error {
+func ChangePassword(ctx context.Context, c *kgo.Client, u UserPassword) error {
 	credentials, err := existing(ctx, c, u.Name)
 	if err != nil {
 		return err
@@ -138,23 +139,23 @@ func ChangePassword(ctx context.Context, c *kadm.Client, u UserPassword) error {
 }
 
 // DeleteUser removes all credentials of a user. Its ACLs stay.
-func DeleteUser(ctx context.Context, c *kadm.Client, name string) error {
+func DeleteUser(ctx context.Context, c *kgo.Client, name string) error {
 	credentials, err := existing(ctx, c, name)
 	for i := 0; err == nil && i < len(credentials); i++ {
 		m := credentials[i].Mechanism
-		answers, failed := c.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: name, Mechanism: m}}, nil)
+		answers, failed := kadm.NewClient(c).AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: name, Mechanism: m}}, nil)
 		err = explain(fmt.Sprintf("delete the %s credential of %q", m, name), cmp.Or(failed, answers[name].Err), answers[name].ErrMessage, "Alter")
 	}
 	return err
 }
 
 // setPassword sends a request for each credential: Kafka refuses a user named twice in one.
-func setPassword(ctx context.Context, c *kadm.Client, u UserPassword, credentials []kadm.CredInfo) error {
+func setPassword(ctx context.Context, c *kgo.Client, u UserPassword, credentials []kadm.CredInfo) error {
 	if err := u.Password.check(); err != nil {
 		return err
 	}
 	for i, to := range credentials {
-		answers, err := c.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: u.Name, Mechanism: to.Mechanism, Iterations: to.Iterations, Password: string(u.Password)}})
+		answers, err := kadm.NewClient(c).AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: u.Name, Mechanism: to.Mechanism, Iterations: to.Iterations, Password: string(u.Password)}})
 		what := fmt.Sprintf("set the %s credential of %q", to.Mechanism, u.Name)
 		if i > 0 {
 			what += fmt.Sprintf(" (that for %s is set)", credentials[0].Mechanism)
@@ -167,11 +168,11 @@ func setPassword(ctx context.Context, c *kadm.Client, u UserPassword, credential
 }
 
 // credentialsOf returns none for a user that does not exist.
-func credentialsOf(ctx context.Context, c *kadm.Client, name string) ([]kadm.CredInfo, error) {
+func credentialsOf(ctx context.Context, c *kgo.Client, name string) ([]kadm.CredInfo, error) {
 	if name == "" || len(name) > nameMax {
 		return nil, localclient.Invalid("the user's name must have 1 to %d bytes", nameMax)
 	}
-	found, err := c.DescribeUserSCRAMs(ctx, name)
+	found, err := kadm.NewClient(c).DescribeUserSCRAMs(ctx, name)
 	u := found[name]
 	if err == nil && !errors.Is(u.Err, kerr.ResourceNotFound) {
 		err = u.Err
@@ -179,7 +180,7 @@ func credentialsOf(ctx context.Context, c *kadm.Client, name string) ([]kadm.Cre
 	return u.CredInfos, explain(fmt.Sprintf("look up user %q", name), err, u.ErrMessage, "Describe")
 }
 
-func existing(ctx context.Context, c *kadm.Client, name string) ([]kadm.CredInfo, error) {
+func existing(ctx context.Context, c *kgo.Client, name string) ([]kadm.CredInfo, error) {
 	credentials, err := credentialsOf(ctx, c, name)
 	if err == nil && len(credentials) == 0 {
 		err = localclient.Invalid("user %q has no stored credentials; create it first", name)

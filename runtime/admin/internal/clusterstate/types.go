@@ -11,6 +11,7 @@ package clusterstate
 
 import (
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -303,16 +304,8 @@ func (s *Snapshot) Group(name string) (*Group, bool) {
 
 // search is slices.BinarySearchFunc without copies of large elements.
 func search[T any](list []T, name string, nameOf func(*T) string) (*T, bool) {
-	for low, high := 0, len(list); low < high; {
-		mid := (low + high) / 2
-		switch order := strings.Compare(nameOf(&list[mid]), name); {
-		case order == 0:
-			return &list[mid], true
-		case order < 0:
-			low = mid + 1
-		default:
-			high = mid
-		}
+	if i, found := sort.Find(len(list), func(i int) int { return strings.Compare(name, nameOf(&list[i])) }); found {
+		return &list[i], true
 	}
 	return nil, false
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/runtime/internal/localclient"
 )
 
 // changeTimeout is how long a change waits for the controller, and for new leaders.
@@ -21,21 +23,13 @@ const changeTimeout = int32(30 * time.Second / time.Millisecond)
 // it answers.
 func here(client *kgo.Client) kmsg.Requestor { return client.SeedBrokers()[0] }
 
-// refusal is a Kafka error in the broker's own words.
-type refusal struct {
-	code    error
-	message string
-}
-
-func (r *refusal) Error() string { return r.message }
-func (r *refusal) Unwrap() error { return r.code }
-
+// errorOf returns a Kafka error in the broker's own words.
 func errorOf(code int16, message *string) error {
 	err := kerr.ErrorForCode(code)
 	if err == nil || message == nil || *message == "" {
 		return err
 	}
-	return &refusal{err, *message}
+	return localclient.Reword(err, "%s", *message)
 }
 
 // NewTopic is a topic to create. A count of 0 is the cluster's default.
