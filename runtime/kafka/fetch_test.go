@@ -1,8 +1,11 @@
 package kafka
 
 import (
+	"context"
+	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -36,19 +39,54 @@ func TestAParkedFetchIsAnsweredByTheNextProduce(t *testing.T) {
 	}
 }
 
-// A client that goes away leaves nothing parked behind: the clean-up of the
-// server waits for every connection.
-func TestAParkedFetchEndsWithItsConnection(t *testing.T) {
-	w := startWhole(t)
-	id := w.topic("orders", 1)
-	c := w.client()
-	req := fetchRequest("orders", id, 0, 0)
-	req.MaxWaitMillis = 1 << 30
+// parkFetch returns the server's side of a fetch that waits for minutes. c is the only client.
+func parkFetch(w *whole, c *asker) *request {
+	w.t.Helper()
+	req := fetchRequest("orders", w.topic("orders", 1), 0, 0)
+	req.SessionEpoch, req.MaxWaitMillis = initialEpoch, 1<<30
 	c.write(12, req)
-	c.Close()
-	other := w.client()
-	req.MaxWaitMillis = 1 << 30
-	other.write(12, req) // and this one with the server
+	// The consumer actor opens the session and parks the fetch in one step.
+	if !within(func() bool { return w.memory.sessions.Stats().Used > 0 }) {
+		w.t.Fatal("the fetch has not reached its actor")
+	}
+	w.mu.Lock()
+	conn := slices.Collect(maps.Keys(w.conns))[0]
+	w.mu.Unlock()
+	conn.mu.Lock()
+	defer conn.mu.Unlock()
+	if len(conn.queue) != 1 || conn.queue[0].answered {
+		w.t.Fatal("the fetch is not parked")
+	}
+	return conn.queue[0]
+}
+
+func TestAParkedFetchEndsWithItsConnection(t *testing.T) {
+	for name, end := range map[string]func(context.Context, *whole, *asker) error{
+		"the client closes": func(_ context.Context, _ *whole, c *asker) error { return c.Close() },
+		"the server closes": func(ctx context.Context, w *whole, _ *asker) error { return w.Close(ctx) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := startWhole(t)
+			c := w.client()
+			parked := parkFetch(w, c)
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			if err := end(ctx, w, c); err != nil {
+				t.Fatalf("close: %v", err)
+			}
+			released := func() bool {
+				parked.conn.mu.Lock()
+				defer parked.conn.mu.Unlock()
+				return parked.answered && parked.conn.memory == 0
+			}
+			if !within(released) {
+				t.Fatal("the fetch is still parked, or holds its memory")
+			}
+			if !within(func() bool { return w.Figures().Connections == 0 && w.memory.sessions.Stats().Used == 0 }) {
+				t.Errorf("%+v, sessions %+v; want no connection and no session", w.Figures(), w.memory.sessions.Stats())
+			}
+		})
+	}
 }
 
 func TestASessionTellsWhatIsNew(t *testing.T) {
