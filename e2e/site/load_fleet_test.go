@@ -70,7 +70,7 @@ func startFleet(s *site) workload {
 	return workload{
 		name:    "edge hosts",
 		probes:  []*probe{f.lake.probe()},
-		changes: []change{{"deploy to the hosts", f.deploy}, {"kill a host, and start it", f.killHost}, f.lake.change()},
+		changes: []change{{"deploy to the hosts", f.deploy}, {"kill a host, and start it", f.killHost}, {"kill the fleet's actors on a host", f.killActors}, f.lake.change()},
 		upgrade: f.upgrade,
 		drain:   func(ctx context.Context) error { return eventually(ctx, f.verify) },
 		verify:  f.verify,
@@ -108,6 +108,24 @@ func (f *fleet) killHost(rnd *rand.Rand) error {
 	h.process.Kill()
 	backoff.Sleep(f.site.ctx, time.Duration(rnd.IntN(3000))*time.Millisecond)
 	return h.start(f.site.current)
+}
+
+// killActors asks the host itself: an answer through the cluster would need the link that it kills.
+func (f *fleet) killActors(rnd *rand.Rand) error {
+	api, err := admin.NewClient(f.site.path(pick(rnd, f.hosts...).name))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := f.site.deadline()
+	defer cancel()
+	tree, err := api.ActorTree(ctx)
+	for _, a := range tree.Children {
+		if strings.HasPrefix(a.Path, "fleet-") { // an earlier release has none
+			f.site.note("  kill the actor %s", a.Path)
+			err = errors.Join(err, api.KillActor(ctx, a.Path))
+		}
+	}
+	return err
 }
 
 func (f *fleet) upgrade() {
@@ -161,7 +179,7 @@ func (h *host) join(binary string, tokenFlags ...string) error {
 
 func (h *host) start(binary string, moreAddresses ...string) error {
 	s := h.site
-	h.process = harness.Start(s.t, s.path(h.name+".stderr"), harness.Command(runAs(binary), "agent", "--ready-json", "--host-name", h.name,
+	h.process = harness.Start(s.t, s.path(h.name+".stderr"), harness.Command(runAs(binary), "agent", "--ready-json", "--allow-chaos", "--host-name", h.name,
 		"--join", strings.Join(append(s.cluster.addresses(fleetPort), moreAddresses...), ","), "--token-file", s.path(h.name+".token"),
 		"--data", s.path(h.name), "--allow-read", s.path("logs", h.name)))
 	if !h.process.IsReady() {

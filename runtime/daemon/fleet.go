@@ -56,7 +56,7 @@ func (d *Daemon) startFleet(ctx context.Context) error {
 		agents := func() []agent.Status { return d.node.BriefStatus().Agents }
 		err = d.fleet.edge.Start(ctx, edge.Node{
 			Deployments: d.deploys, Describe: d.server.HostReport, Observe: d.server.HostSnapshot, Agents: agents, Agent: d.node.Agent, Peers: d.node.Peers(),
-			Drain: d.o.Config.Drain, Policy: fleet.Digest(fmt.Append(nil, d.o.Join.AllowRead, d.o.Join.AllowWrite, d.o.Config.AllowExec))[:8],
+			Tree: d.node.FleetNode().Tree, Drain: d.o.Config.Drain, Policy: fleet.Digest(fmt.Append(nil, d.o.Join.AllowRead, d.o.Join.AllowWrite, d.o.Config.AllowExec))[:8],
 		})
 	}
 	if fleet.IsRefusal(err) {

@@ -11,7 +11,7 @@ import (
 // FleetNode is what serving edge hosts needs of the node.
 func (n *Node) FleetNode() fleet.Node {
 	return fleet.Node{
-		Name: n.env.Config.Name, Version: n.env.Version, Log: n.env.Log, Audit: n.security.audit, Peers: n.kafka.peers,
+		Name: n.env.Config.Name, Version: n.env.Version, Log: n.env.Log, Audit: n.security.audit, Peers: n.kafka.peers, Tree: n.env.tree,
 		Broker: n.cluster.clustered, Topic: n.agents.topics.topic, CheckWrite: n.agents.topics.checkWrite, Schema: n.kafka.schemas.registry.Relay,
 		Current: func() bool {
 			return n.cluster.currentMetadata() != nil && n.cluster.leased() && !n.cluster.Broker().Isolated()

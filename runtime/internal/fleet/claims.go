@@ -60,7 +60,7 @@ func (b *claimBatcher) ask(ctx context.Context, c claim) (holder string, err err
 
 func (b *claimBatcher) sendOpen(ctx context.Context, due time.Time) []peerhttp.Reply[[]string] {
 	if wait := time.Until(due); wait > 0 {
-		_ = backoff.Policy{Min: wait, Max: wait}.Wait(ctx, 0) // the request fails too
+		backoff.Sleep(ctx, wait) // the request fails too
 	}
 	b.mu.Lock()
 	claims := b.open.claims

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -26,6 +27,12 @@ type coordinator struct {
 	// The first and the latest look for ephemeral hosts, since the node became the controller.
 	firstLook, lastLook time.Time
 	tokensChecked       time.Time
+}
+
+// coordinate starts from the metadata alone, as on a new controller.
+func (s *Service) coordinate(run *service.Run) {
+	c := &coordinator{Service: s, timers: map[string]*timers{}, withoutHosts: map[string]int{}}
+	Every(coordinateEvery, c.pass)(run)
 }
 
 func (c *coordinator) pass(ctx context.Context) {

@@ -43,6 +43,7 @@ const (
 type gateway struct {
 	*Registry
 	ctx       context.Context
+	cancel    context.CancelFunc // refuses new hosts, and ends the calls in flight
 	port      port
 	started   time.Time
 	sessions  sessions
@@ -58,8 +59,9 @@ type gateway struct {
 	nextSweep time.Time
 }
 
-func newGateway(ctx context.Context, r *Registry) *gateway {
-	g := &gateway{Registry: r, ctx: ctx, started: time.Now(), admission: newAdmission(), claims: claimBatcher{peers: r.node.Peers}, writer: writer{r.node}, memory: membudget.NewPool(maxCallBytes)}
+func newGateway(r *Registry) *gateway {
+	g := &gateway{Registry: r, started: time.Now(), admission: newAdmission(), claims: claimBatcher{peers: r.node.Peers}, writer: writer{r.node}, memory: membudget.NewPool(maxCallBytes)}
+	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.sessions.byClient, g.sessions.byHost = map[int32]*session{}, map[string][]*session{}
 	g.port = port{log: r.node.Log, certificate: g.certificate, queue: g.queue, admit: g.admit, receive: g.receive}
 	g.tunnel = tunnel.New(tunnel.Options{
@@ -314,7 +316,7 @@ func ownAgents(agents []Agent, local bool, assigned []Assignment) []Agent {
 }
 
 // sweep ends the sessions that are dead or no longer allowed, and tells hosts of new assignments.
-func (g *gateway) sweep() {
+func (g *gateway) sweep(context.Context) {
 	image, current, now := g.image(), g.node.Current(), time.Now()
 	if current && image == g.swept && now.Before(g.nextSweep) {
 		return

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -15,9 +16,8 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/sink"
-	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/schema"
-	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
@@ -35,6 +35,7 @@ type Node struct {
 	Log           *slog.Logger
 	Audit         *audit.Log // may be nil
 	Peers         *peerhttp.Network
+	Tree          *supervise.Tree
 	// Broker fails until the node serves.
 	Broker func() (*broker.Broker, error)
 	// Current reports whether the node hears from the controller, and so would learn of a revocation.
@@ -54,17 +55,13 @@ type Service struct {
 	*Registry
 	deployments *deploy.Deployments
 	gateway     *gateway
-	ctx         context.Context
-	cancel      context.CancelFunc
-	loops       task.Group
+	loops       Loops
 }
 
 // New returns a service that does nothing until Start.
 func New(n Node, deployments *deploy.Deployments) *Service {
-	s := &Service{Registry: newRegistry(n), deployments: deployments}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.gateway = newGateway(s.ctx, s.Registry)
-	return s
+	r := newRegistry(n)
+	return &Service{Registry: r, deployments: deployments, gateway: newGateway(r)}
 }
 
 // Start drives rollouts, and serves hosts on addr unless that is empty. It returns the bound address.
@@ -73,28 +70,18 @@ func (s *Service) Start(addr string) (bound string, err error) {
 		if bound, err = s.gateway.port.listen(addr); err != nil {
 			return "", fmt.Errorf("--fleet %s: %w", addr, err)
 		}
-		s.repeat("fleet sessions", sweepEvery, s.gateway.sweep)
-		s.repeat("stopped hosts", recordStopsEvery, s.gateway.recordStops)
+		err = errors.Join(
+			s.loops.Start(s.node.Tree, "fleet-sessions", Every(sweepEvery, s.gateway.sweep)),
+			s.loops.Start(s.node.Tree, "fleet-stops", Every(recordStopsEvery, s.gateway.recordStops)),
+		)
 	}
-	c := &coordinator{Service: s, timers: map[string]*timers{}, withoutHosts: map[string]int{}}
-	s.repeat("rollout coordinator", coordinateEvery, func() { c.pass(s.ctx) })
-	return bound, nil
-}
-
-func (s *Service) repeat(what string, every time.Duration, fn func()) {
-	s.loops.Start(func() {
-		task.Retry(s.ctx.Done(), task.Logged(s.node.Log, what), func() {
-			for (backoff.Policy{Min: every, Max: every}).Wait(s.ctx, 0) == nil {
-				fn()
-			}
-		})
-	})
+	return bound, errors.Join(err, s.loops.Start(s.node.Tree, "fleet-coordinator", s.coordinate))
 }
 
 // Close disconnects the hosts, which turn to other nodes.
 func (s *Service) Close() {
-	s.cancel()
-	s.loops.Wait()
+	s.gateway.cancel()
+	s.loops.Stop()
 	s.gateway.close()
 }
 

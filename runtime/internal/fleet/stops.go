@@ -88,8 +88,8 @@ func (g *gateway) storeFinalReport(ctx context.Context, s *session) error {
 }
 
 // recordStops stores the last reports of hosts that went in the middle of a clean stop, and deletes those of hosts that are back.
-func (g *gateway) recordStops() {
-	if err := g.updateFinalReports(g.ctx, g.sessions.list(""), false); err != nil {
+func (g *gateway) recordStops(ctx context.Context) {
+	if err := g.updateFinalReports(ctx, g.sessions.list(""), false); err != nil {
 		g.node.Log.Debug("cannot store which hosts are stopped; retrying", "err", err)
 	}
 }

@@ -53,7 +53,7 @@ func (w writer) serve(ctx context.Context, h *storedHost, address string, f Fram
 	case f.Op == OpAppend:
 		throttle, err := w.append(h, target, p, f.Data)
 		until := time.Now().Add(throttle)
-		_ = backoff.Policy{Min: throttle, Max: throttle}.Wait(ctx, 0) // the batch is written all the same
+		backoff.Sleep(ctx, throttle) // the batch is written all the same
 		return max(time.Until(until), 0), err
 	case !h.owns(p.Producer): // it has rejoined; a position that it never reached makes its sink take a new id
 		return partitionlog.PositionMax, nil

@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -28,6 +29,7 @@ type Node struct {
 	// Observe returns what a deployment is checked against.
 	Observe func() verdict.Snapshot
 	Peers   *peerhttp.Network
+	Tree    *supervise.Tree
 	// Drain is how long a removed agent may deliver nothing before it is stopped.
 	Drain time.Duration
 	// Policy is for fleet.HostSummary.
@@ -41,8 +43,7 @@ type Agent struct {
 	Ledger *Ledger
 	reconciler
 	rates     rates
-	cancel    context.CancelFunc
-	loops     task.Group
+	loops     fleet.Loops
 	started   atomic.Bool
 	departure atomic.Pointer[departure] // nil until it stops
 }
@@ -50,7 +51,7 @@ type Agent struct {
 // NewAgent returns an agent that does nothing until Open and Start.
 func NewAgent(c Config, version string, log *slog.Logger) *Agent {
 	l, ledger := NewLink(c, version, log), newLedger(log)
-	return &Agent{Link: l, Topics: NewTopics(l, ledger), Ledger: ledger, cancel: func() {}, reconciler: reconciler{
+	return &Agent{Link: l, Topics: NewTopics(l, ledger), Ledger: ledger, reconciler: reconciler{
 		link: l, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 		running: map[string]revision{}, saved: map[string]revision{}, deployed: map[string]deploy.Definition{}, refusals: map[string]string{},
 		retiring: retiring{link: l, byTopology: map[string]revision{}, drains: map[string]*drain{}, abandoned: map[string]abandonedInput{}},
@@ -61,20 +62,15 @@ func NewAgent(c Config, version string, log *slog.Logger) *Agent {
 // joined under its name waits for the cluster: it has nothing to run, or may be a clone.
 func (a *Agent) Start(ctx context.Context, n Node) error {
 	a.node, a.retiring.node = n, n
-	running, cancel := context.WithCancel(context.Background())
-	a.cancel = cancel
-	keep := func(what string, loop func(context.Context)) {
-		a.loops.Start(func() { task.Retry(running.Done(), task.Logged(a.log, what), func() { loop(running) }) })
-	}
 	if err := a.Ledger.open(a.store, n.Agents); err != nil {
 		return err
 	}
-	keep("fleet ledger", a.Ledger.run)
-	connect := func(ctx context.Context) { a.Run(ctx, a) }
+	if err := a.loops.Start(n.Tree, "fleet-ledger", fleet.Every(checkpointEvery, a.Ledger.refresh)); err != nil {
+		return err
+	}
 	if a.config.Local {
 		a.started.Store(true)
-		keep("fleet link", connect)
-		return nil
+		return a.startLink()
 	}
 	if err := cmp.Or(restore(a.store, topologiesKey, &a.saved), restore(a.store, stoppedKey, &a.stopped), restore(a.store, retiringKey, &a.retiring.byTopology)); err != nil {
 		return err
@@ -85,7 +81,9 @@ func (a *Agent) Start(ctx context.Context, n Node) error {
 	} else {
 		a.pass(ctx)
 	}
-	keep("fleet link", connect)
+	if err := a.startLink(); err != nil {
+		return err
+	}
 	select {
 	case err := <-a.Joined():
 		if err != nil {
@@ -98,15 +96,15 @@ func (a *Agent) Start(ctx context.Context, n Node) error {
 		a.pass(ctx)
 	}
 	a.started.Store(true)
-	keep("fleet reconciler", a.run)
-	return nil
+	return a.loops.Start(n.Tree, "fleet-reconciler", a.reconcile)
+}
+
+func (a *Agent) startLink() error {
+	return a.loops.Start(a.node.Tree, "fleet-link", func(run *service.Run) { a.Run(run.Ctx, a, run.Proceed) })
 }
 
 // Stop disconnects. It comes after the node has stopped, as its sinks drain through the link.
-func (a *Agent) Stop() {
-	a.cancel()
-	a.loops.Wait()
-}
+func (a *Agent) Stop() { a.loops.Stop() }
 
 // Idle reports whether the host has nothing to run until the cluster gives it something.
 func (a *Agent) Idle() bool { return !a.config.Local && len(a.Topologies()) == 0 }

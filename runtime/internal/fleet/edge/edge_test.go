@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/service/servicetest"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -52,32 +53,38 @@ func serve(t *testing.T) func(name string, hello fleet.Hello) (*conn, error) {
 	return serveBehind(t, func(address string) string { return address })
 }
 
-// serveBehind is serve for hosts that dial what link makes of the node's address.
-func serveBehind(t *testing.T, link func(address string) string) func(name string, hello fleet.Hello) (*conn, error) {
+// startNode starts a node with the topic t.
+func startNode(t *testing.T) (address, joinToken string) {
 	b, log := brokertest.Start(t), slog.New(slog.DiscardHandler)
 	_, err := b.Controller().CreateTopics(t.Context(), []controller.NewTopic{{Name: "t", Partitions: 1, Factor: 1}}, false)
 	must(t, errors.Join(err, b.Progress.AwaitTopics(t.Context(), "t")))
 	peers := peerhttp.New(peerhttp.Options{Members: func() []peerhttp.Member { return []peerhttp.Member{{Name: "n1", Self: true, Up: true}} }})
 	s := fleet.New(fleet.Node{
 		Name: "n1", Version: "2", Log: log, Broker: func() (*broker.Broker, error) { return b, nil }, Current: func() bool { return true },
-		Peers: peers, CheckBatch: kafka.New(kafka.Options{Broker: b, Log: log}).CheckBatch,
+		Peers: peers, Tree: servicetest.Tree(), CheckBatch: kafka.New(kafka.Options{Broker: b, Log: log}).CheckBatch,
 		Topic: func(context.Context, inprocess.Identity, string) (sink.Topic, error) {
 			return sink.Topic{Partitions: 1}, nil
 		},
 	}, nil)
 	peers.Serve(s, log)
 	t.Cleanup(func() { s.Close(); must(t, peers.Close()) })
-	address, err := s.Start("127.0.0.1:0")
+	address, err = s.Start("127.0.0.1:0")
 	must(t, err)
-	address = link(address)
 	created, err := s.CreateToken(t.Context(), fleet.JoinTokenRequest{}, "")
 	must(t, err)
-	token, err := fleet.ParseToken(created.Token)
+	return address, created.Token
+}
+
+// serveBehind is serve for hosts that dial what link makes of the node's address.
+func serveBehind(t *testing.T, link func(address string) string) func(name string, hello fleet.Hello) (*conn, error) {
+	address, joinToken := startNode(t)
+	address = link(address)
+	token, err := fleet.ParseToken(joinToken)
 	must(t, err)
 	return func(name string, hello fleet.Hello) (*conn, error) {
 		socket, err := awaitGreeting(t.Context(), address, dialTCP)
 		must(t, err)
-		c, err := dial(t.Context(), socket, address, credentials{name, crand.Text(), created.Token, token.Pin}, 0, func() {}, nil)
+		c, err := dial(t.Context(), socket, address, credentials{name, crand.Text(), joinToken, token.Pin}, 0, func() {}, nil)
 		must(t, err)
 		t.Cleanup(c.close)
 		return c, c.call(t.Context(), fleet.OpHello, hello, nil, &c.welcome)

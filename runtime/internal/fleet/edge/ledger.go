@@ -65,12 +65,8 @@ func (l *Ledger) open(store Store, running func() []agent.Status) error {
 	return nil
 }
 
-// run keeps the checkpoint fresh between reports, and while the cluster is away.
-func (l *Ledger) run(ctx context.Context) {
-	for sleep(ctx, checkpointEvery) {
-		l.addTo(new(fleet.Report))
-	}
-}
+// refresh keeps the checkpoint fresh between reports, and while the cluster is away.
+func (l *Ledger) refresh(context.Context) { l.addTo(new(fleet.Report)) }
 
 // Account is for agent.Env.
 func (l *Ledger) Account(status func() agent.Status) {

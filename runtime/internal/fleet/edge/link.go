@@ -175,15 +175,17 @@ func (l *Link) set(c *conn, err error) {
 	}
 }
 
-// Run connects, and again after each failure, until ctx ends.
-func (l *Link) Run(ctx context.Context, host Host) {
+// Run connects, and again after each failure, until ctx ends. It calls proceed, which is as
+// service.Run.Proceed, before each attempt and each report.
+func (l *Link) Run(ctx context.Context, host Host, proceed func() bool) {
+	defer l.set(nil, errClosed) // also after a panic, the host must not pass for connected
 	lastUp, refusals := time.Now(), 0
 	var logged time.Time
-	for attempt := 0; ; attempt++ {
+	for attempt := 0; proceed(); attempt++ {
 		c, err := l.connectAny(ctx, host)
 		if err == nil {
 			began := time.Now()
-			err = l.serve(ctx, c, host)
+			err = l.serve(ctx, c, host, proceed)
 			if lastUp, logged, refusals = time.Now(), (time.Time{}), 0; lastUp.Sub(began) > time.Second {
 				attempt = 0
 			}
@@ -206,14 +208,10 @@ func (l *Link) Run(ctx context.Context, host Host) {
 		if time.Since(lastUp) > fleet.SilentAfter {
 			host.Offline()
 		}
-		if half := reconnect.Delay(attempt) / 2; !sleep(ctx, half+rand.N(half)) {
+		if half := reconnect.Delay(attempt) / 2; !backoff.Sleep(ctx, half+rand.N(half)) {
 			return
 		}
 	}
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	return backoff.Policy{Min: d, Max: d}.Wait(ctx, 0) == nil
 }
 
 // connectAny tries the addresses in random order, which spreads the hosts over the nodes.
@@ -309,11 +307,11 @@ func (l *Link) remember(id identity) error {
 }
 
 // serve reports and takes orders until the connection ends.
-func (l *Link) serve(ctx context.Context, c *conn, host Host) error {
+func (l *Link) serve(ctx context.Context, c *conn, host Host, proceed func() bool) error {
 	defer c.close()
 	l.set(c, nil)
 	var flushed chan struct{}
-	for last := (fleet.Orders{}); ; {
+	for last := (fleet.Orders{}); proceed(); {
 		report, orders := host.Report(), fleet.Orders{}
 		report.Assigned = last.Assigned
 		if err := c.call(ctx, fleet.OpReport, fit(report), nil, &orders); err != nil {
@@ -333,7 +331,7 @@ func (l *Link) serve(ctx context.Context, c *conn, host Host) error {
 			}
 		}
 		last = orders
-		sleep(ctx, fleet.MinReportGap)
+		backoff.Sleep(ctx, fleet.MinReportGap)
 		select {
 		case <-time.After(max(orders.Interval, c.reportGap()) - fleet.MinReportGap):
 		case <-l.changed:
@@ -344,6 +342,7 @@ func (l *Link) serve(ctx context.Context, c *conn, host Host) error {
 			return ctx.Err()
 		}
 	}
+	return ctx.Err()
 }
 
 // fit cuts a report down to the limits, keeping errors before warnings and totals before details.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
@@ -104,8 +105,10 @@ func (r *reconciler) Topologies() []fleet.HostTopology {
 	return r.status
 }
 
-func (r *reconciler) run(ctx context.Context) {
-	for {
+// reconcile begins with a pass, as the previous run may have taken a wake-up and not acted on it.
+func (r *reconciler) reconcile(run *service.Run) {
+	for run.Proceed() {
+		r.pass(context.WithoutCancel(run.Ctx)) // a change drains memory channels
 		every := retryEvery
 		if len(r.retiring.byTopology) > 0 {
 			every = drainEvery
@@ -113,10 +116,8 @@ func (r *reconciler) run(ctx context.Context) {
 		select {
 		case <-r.wake:
 		case <-time.After(every):
-		case <-ctx.Done():
-			return
+		case <-run.Ctx.Done():
 		}
-		r.pass(context.WithoutCancel(ctx)) // a change drains memory channels
 	}
 }
 

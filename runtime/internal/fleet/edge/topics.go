@@ -77,7 +77,7 @@ func (t *Topics) Topic(ctx context.Context, name string) (sink.Topic, error) {
 	if err := controller.CheckName(name); err != nil {
 		return sink.Topic{}, fmt.Errorf("%w: %w", sink.ErrNoTopic, err)
 	}
-	if wait := t.throttled(); wait > 0 && !sleep(ctx, wait) {
+	if wait := t.throttled(); wait > 0 && !backoff.Sleep(ctx, wait) {
 		return sink.Topic{}, ctx.Err()
 	}
 	c, err := t.link.current(ctx)

@@ -43,7 +43,7 @@ func main() {
 		if err := h.link.Open(noStore{}); err != nil {
 			log.Fatal(err)
 		}
-		all.Start(func() { h.link.Run(context.Background(), h) })
+		all.Start(func() { h.link.Run(context.Background(), h, func() bool { return true }) })
 	}
 	all.Wait()
 }
