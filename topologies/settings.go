@@ -59,7 +59,6 @@ type Settings struct {
 	kind   *kinds.Kind
 	name   string // "source r1", for errors
 	values map[string]Value
-	prefix string // of Sub
 	failed *[]*Failure
 	policy ReadPolicy // may be nil
 }
@@ -149,9 +148,8 @@ func (s Settings) Afresh() Settings {
 
 // With returns a copy of s in which a property has another value.
 func (s Settings) With(name string, v Value) Settings {
-	values := map[string]Value{}
-	maps.Copy(values, s.values)
-	values[s.prefix+name] = v
+	values := s.Values()
+	values[name] = v
 	s.values = values
 	return s
 }
@@ -176,11 +174,11 @@ func (s Settings) CheckRead(path string) error {
 }
 
 // Has says whether the property stands in the file.
-func (s Settings) Has(name string) bool { _, ok := s.values[s.prefix+name]; return ok }
+func (s Settings) Has(name string) bool { _, ok := s.values[name]; return ok }
 
 // Value is the property as it stands in the file.
 func (s Settings) Value(name string) (Value, bool) {
-	v, ok := s.values[s.prefix+name]
+	v, ok := s.values[name]
 	return v, ok
 }
 
@@ -188,18 +186,14 @@ func (s Settings) Value(name string) (Value, bool) {
 // copy.
 func (s Settings) Values() map[string]Value {
 	values := map[string]Value{}
-	for k, v := range s.values {
-		if rest, ok := strings.CutPrefix(k, s.prefix); ok {
-			values[rest] = v
-		}
-	}
+	maps.Copy(values, s.values)
 	return values
 }
 
 // String is the property's text, or that of an old name of it, or its default.
 func (s Settings) String(name string) string {
 	if written := s.Written(name); written != "" {
-		return s.values[s.prefix+written].Text
+		return s.values[written].Text
 	}
 	if p := s.property(name); p != nil {
 		return p.Default
@@ -258,7 +252,7 @@ func (s Settings) Int64(name string) int64 {
 
 // shown is text as a message may show it.
 func (s Settings) shown(name, text string) string {
-	if s.values[s.prefix+name].Secret {
+	if s.values[name].Secret {
 		return "***"
 	}
 	return text
@@ -269,7 +263,7 @@ func (s Settings) property(name string) *kinds.Property {
 	if s.kind == nil {
 		return nil
 	}
-	p, _ := s.kind.Property(s.prefix + name)
+	p, _ := s.kind.Property(name)
 	return p
 }
 
@@ -320,7 +314,7 @@ func (s Settings) List(name string) []string { return strings.Fields(s.String(na
 func (s Settings) Sub(prefix string, kind *kinds.Kind) Settings {
 	values := map[string]Value{}
 	for k, v := range s.values {
-		if rest, ok := strings.CutPrefix(k, s.prefix+prefix); ok {
+		if rest, ok := strings.CutPrefix(k, prefix); ok {
 			values[rest] = v
 		}
 	}
@@ -333,7 +327,7 @@ func (s Settings) Sub(prefix string, kind *kinds.Kind) Settings {
 func (s Settings) Keys(prefix string) []string {
 	var keys []string
 	for k := range s.values {
-		if rest, ok := strings.CutPrefix(k, s.prefix+prefix); ok {
+		if rest, ok := strings.CutPrefix(k, prefix); ok {
 			keys = append(keys, rest)
 		}
 	}
@@ -346,11 +340,11 @@ func (s Settings) Fail(name, why string) { s.fail(name, why) }
 
 func (s Settings) fail(name, why string) {
 	for _, f := range *s.failed {
-		if f.Of == s.name && f.Property == s.prefix+name && f.Why == why {
+		if f.Of == s.name && f.Property == name && f.Why == why {
 			return
 		}
 	}
-	v, p := s.values[s.prefix+name], s.property(name)
+	v, p := s.values[name], s.property(name)
 	missing := p != nil && p.Required && strings.TrimSpace(v.Text) == ""
-	*s.failed = append(*s.failed, &Failure{s.name, s.prefix + name, v, why, missing})
+	*s.failed = append(*s.failed, &Failure{s.name, name, v, why, missing})
 }

@@ -27,17 +27,6 @@ func newEdit(from *Image) *edit {
 	return &edit{image: &image}
 }
 
-// after is the image with changes that end at an offset of the log.
-func (i *Image) after(changes []change, end record.Offset) *Image {
-	e := newEdit(i)
-	for n, c := range changes {
-		e.at = end - record.Offset(len(changes)-n)
-		e.apply(c)
-	}
-	e.image.Epoch = end
-	return e.image
-}
-
 // emptyImage is the metadata before the first entry.
 func emptyImage() *Image { return &Image{Controller: -1} }
 

@@ -124,9 +124,9 @@ func (b *balancing) addRack(p *place) bool {
 		return cmp.Or(cmp.Compare(load[x], load[y]), cmp.Compare(b.total[x], b.total[y]))
 	}
 	from := slices.MaxFunc(sources, byLoad)
-	for _, at := range b.nodes {
-		if !slices.Contains(p.replicas, at.node) && !b.sharesRack(p.replicas, from, at.node) && b.mayMove(p, from, at.node) {
-			targets = append(targets, at.node)
+	for _, node := range b.nodes {
+		if !slices.Contains(p.replicas, node) && !b.sharesRack(p.replicas, from, node) && b.mayMove(p, from, node) {
+			targets = append(targets, node)
 		}
 	}
 	if len(targets) > 0 {

@@ -9,7 +9,7 @@ import (
 
 // candidates are the nodes that may hold the replicas of a new partition, in tiers. A
 // tier is used only when the better ones have too few nodes for the replication factor.
-type candidates [tiers][]spot
+type candidates [tiers][]int32
 
 const (
 	tierLive     = iota
@@ -35,11 +35,11 @@ func newCandidates(image *Image, in Input) (c candidates) {
 		case !b.Live():
 			tier = tierDraining
 		}
-		c[tier] = append(c[tier], spot{b.Node, b.Rack})
+		c[tier] = append(c[tier], b.Node)
 	}
 	for _, node := range image.Founders {
 		if _, registered := image.Broker(node); !registered && !image.dedicatedControllers() {
-			c[tierDown] = append(c[tierDown], spot{node: node})
+			c[tierDown] = append(c[tierDown], node)
 		}
 	}
 	return c
@@ -68,8 +68,8 @@ func (c candidates) check(factor int) error {
 		return nil
 	}
 	var down []string
-	for _, s := range c[tierDown] {
-		down = append(down, fmt.Sprint(s.node))
+	for _, node := range c[tierDown] {
+		down = append(down, fmt.Sprint(node))
 	}
 	return refuse(kerr.InvalidReplicationFactor, "a replication factor of %d needs %d running brokers to elect a leader, and there are %d (down: %s)",
 		factor, factor/2+1, c.running(), listed(down))
@@ -97,7 +97,7 @@ func (c candidates) place(image *Image, id TopicID, from, count, factor int) (re
 
 // only restricts the spread to nodes; it treats the others as down.
 func (s *spread) only(nodes []int32) *spread {
-	s.nodes = slices.DeleteFunc(s.nodes, func(at spot) bool { return !slices.Contains(nodes, at.node) })
+	s.nodes = slices.DeleteFunc(s.nodes, func(node int32) bool { return !slices.Contains(nodes, node) })
 	return s
 }
 
@@ -109,5 +109,5 @@ func (s *spread) within(usage map[int32]DiskUsage) *spread {
 
 // usable reports whether node may get replicas.
 func (s *spread) usable(node int32) bool {
-	return slices.ContainsFunc(s.nodes, func(at spot) bool { return at.node == node })
+	return slices.Contains(s.nodes, node)
 }

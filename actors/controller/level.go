@@ -6,7 +6,7 @@ import "slices"
 // by passing partitions from node to node. Racks can keep the fullest node from giving to
 // the emptiest, so it tries every node, and also chains: a gives to b, and b to c.
 type leveler struct {
-	nodes []spot
+	nodes []int32
 	parts []*place
 	load  map[int32]int // pass keeps it current
 	// counted are the nodes in whose load a partition is.
@@ -54,10 +54,10 @@ func (l *leveler) round() (changed bool) {
 // fullest is the most loaded node that is not stuck, and whether another has two fewer.
 func (l *leveler) fullest() (node int32, uneven bool) {
 	most, least := -1, -1
-	for _, at := range l.nodes {
-		n := l.load[at.node]
-		if n > most && !l.stuck[at.node] {
-			node, most = at.node, n
+	for _, other := range l.nodes {
+		n := l.load[other]
+		if n > most && !l.stuck[other] {
+			node, most = other, n
 		}
 		if least < 0 || n < least {
 			least = n
@@ -82,13 +82,13 @@ func (l *leveler) relieve(source int32) bool {
 			chain[to] = link{from, p}
 			return l.follow(chain, source, to)
 		}
-		for _, at := range l.nodes {
-			if _, seen := chain[at.node]; seen || l.stuck[at.node] {
+		for _, node := range l.nodes {
+			if _, seen := chain[node]; seen || l.stuck[node] {
 				continue
 			}
-			if p := l.candidate(from, at.node); p != nil {
-				chain[at.node] = link{from, p}
-				queue = append(queue, at.node)
+			if p := l.candidate(from, node); p != nil {
+				chain[node] = link{from, p}
+				queue = append(queue, node)
 			}
 		}
 	}
@@ -100,10 +100,10 @@ func (l *leveler) relieve(source int32) bool {
 
 // emptiest is the least loaded node under the load below that from can give to, and what.
 func (l *leveler) emptiest(from int32, below int) (to int32, part *place) {
-	for _, at := range l.nodes {
-		if n := l.load[at.node]; n < below {
-			if p := l.candidate(from, at.node); p != nil {
-				to, part, below = at.node, p, n
+	for _, node := range l.nodes {
+		if n := l.load[node]; n < below {
+			if p := l.candidate(from, node); p != nil {
+				to, part, below = node, p, n
 			}
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // the same metadata leads to the same replicas.
 type spread struct {
 	image *Image
-	nodes []spot // those that may get replicas
+	nodes []int32 // those that may get replicas
 	// total and leaders are of all topics, wanted of nodes that are alive.
 	total, leaders map[int32]int
 	topics         map[TopicID]*share
@@ -23,12 +23,6 @@ type spread struct {
 	room           *room
 	// noRoom says why a partition got too few replicas, if that was for lack of space.
 	noRoom error
-}
-
-// spot is a node that may get replicas.
-type spot struct {
-	node int32
-	rack string
 }
 
 // share is what each node has of one topic.
@@ -39,7 +33,7 @@ func newSpread(image *Image) *spread {
 	for _, b := range image.Brokers {
 		s.rackOf[b.Node] = b.Rack
 		if b.Live() && image.Stores(b) {
-			s.nodes = append(s.nodes, spot{b.Node, b.Rack})
+			s.nodes = append(s.nodes, b.Node)
 		}
 	}
 	return s
@@ -113,8 +107,8 @@ func (s *spread) place(id TopicID, from, count, factor int) [][]int32 {
 // bound is how many replicas of all topics one node has before others are
 // preferred: a quarter above the average.
 func (s *spread) bound(more int) int {
-	for _, spot := range s.nodes {
-		more += s.total[spot.node]
+	for _, node := range s.nodes {
+		more += s.total[node]
 	}
 	n := max(len(s.nodes), 1)
 	return (5*more + 4*n - 1) / (4 * n)
@@ -147,27 +141,26 @@ type choice struct {
 // next chooses one more replica, if there is a node for it.
 func (c *choice) next() bool {
 	best := -1
-	for n := range c.s.nodes {
-		at := c.s.nodes[n]
-		if !slices.Contains(c.chosen, at.node) && (best < 0 || c.better(at, c.s.nodes[best])) && c.s.room.fits(c.id, c.part, at.node) {
+	for n, node := range c.s.nodes {
+		if !slices.Contains(c.chosen, node) && (best < 0 || c.better(node, c.s.nodes[best])) && c.s.room.fits(c.id, c.part, node) {
 			best = n
 		}
 	}
 	if best < 0 {
 		return false
 	}
-	c.chosen = append(c.chosen, c.s.nodes[best].node)
+	c.chosen = append(c.chosen, c.s.nodes[best])
 	return true
 }
 
 // better says whether a is a better place than b.
-func (c *choice) better(a, b spot) bool {
+func (c *choice) better(a, b int32) bool {
 	return cmp.Or(
-		first(!c.s.sharesRack(c.chosen, a.node, a.node), !c.s.sharesRack(c.chosen, b.node, b.node)),
-		cmp.Compare(c.sh.load[a.node], c.sh.load[b.node]),
-		first(c.s.total[a.node] < c.bound, c.s.total[b.node] < c.bound),
-		-cmp.Compare(weight(c.id, c.index, a.node), weight(c.id, c.index, b.node)),
-		cmp.Compare(a.node, b.node),
+		first(!c.s.sharesRack(c.chosen, a, a), !c.s.sharesRack(c.chosen, b, b)),
+		cmp.Compare(c.sh.load[a], c.sh.load[b]),
+		first(c.s.total[a] < c.bound, c.s.total[b] < c.bound),
+		-cmp.Compare(weight(c.id, c.index, a), weight(c.id, c.index, b)),
+		cmp.Compare(a, b),
 	) < 0
 }
 
@@ -220,9 +213,9 @@ func (s *spread) filled(t *Topic, p *Partition, replicas []int32, factor int) []
 	c := choice{s: s, sh: sh, id: t.ID, index: p.Index, part: p, chosen: replicas, bound: s.bound(factor)}
 	for len(c.chosen) < factor && c.next() {
 	}
-	for _, at := range s.nodes {
-		if len(c.chosen) < factor && s.noRoom == nil && !slices.Contains(c.chosen, at.node) {
-			s.noRoom = s.room.check(t, p, []int32{at.node})
+	for _, node := range s.nodes {
+		if len(c.chosen) < factor && s.noRoom == nil && !slices.Contains(c.chosen, node) {
+			s.noRoom = s.room.check(t, p, []int32{node})
 		}
 	}
 	return c.chosen

@@ -388,3 +388,14 @@ func lists(text string) [][]int32 {
 	}
 	return out
 }
+
+// after is the image with changes that end at an offset of the log.
+func (i *Image) after(changes []change, end record.Offset) *Image {
+	e := newEdit(i)
+	for n, c := range changes {
+		e.at = end - record.Offset(len(changes)-n)
+		e.apply(c)
+	}
+	e.image.Epoch = end
+	return e.image
+}

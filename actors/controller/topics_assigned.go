@@ -10,9 +10,9 @@ import (
 func (c candidates) checkAssigned(partitions [][]int32) error {
 	for _, replicas := range partitions {
 		var down []int32
-		for _, s := range c[tierDown] {
-			if slices.Contains(replicas, s.node) {
-				down = append(down, s.node)
+		for _, node := range c[tierDown] {
+			if slices.Contains(replicas, node) {
+				down = append(down, node)
 			}
 		}
 		if len(down) > 0 && 2*len(down) >= len(replicas) {

@@ -242,10 +242,7 @@ type host struct {
 	unheard bool          // the others know that, and do not listen before it does
 }
 
-const (
-	appliedKey   = "s"
-	appliedBytes = 24
-)
+const appliedKey = "s"
 
 // start opens the member from its disk.
 func (h *host) start() {

@@ -35,8 +35,6 @@ type part struct {
 	which []int
 }
 
-func (p *part) empty() bool { return !p.all && len(p.which) == 0 }
-
 // reset makes room for n channels that get nothing.
 func (r *routes) reset(n int) {
 	r.required, r.optional, r.dropped = resetParts(r.required, n), resetParts(r.optional, n), 0

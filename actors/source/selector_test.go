@@ -59,7 +59,7 @@ func written(mark string, p *part) []string {
 	switch {
 	case p.all:
 		return []string{mark + "all"}
-	case p.empty():
+	case !p.all && len(p.which) == 0:
 		return nil
 	}
 	return []string{mark + fmt.Sprint(p.which)}

@@ -15,8 +15,8 @@ import (
 
 // File is the content of a Parquet file.
 type File struct {
-	Rows, RowGroups int
-	Columns         map[string]*Column // by dotted path
+	Rows    int
+	Columns map[string]*Column // by dotted path
 }
 
 // Column is a column over all row groups.
@@ -60,7 +60,7 @@ func Read(t testing.TB, data []byte) File {
 	}
 	end := len(data) - 8
 	footer, _ := readStruct(t, data[end-int(binary.LittleEndian.Uint32(data[end:])):end])
-	f := File{Rows: footer.int(3), RowGroups: len(footer.structs(4)), Columns: map[string]*Column{}}
+	f := File{Rows: footer.int(3), Columns: map[string]*Column{}}
 	var columns []*Column
 	elements := footer.structs(2)
 	var walk func(prefix string, children, rep, def int)

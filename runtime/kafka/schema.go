@@ -171,20 +171,14 @@ func parseRange(text string) (low, high int16, err error) {
 	return int16(a), int16(b), err
 }
 
-// lookAt says whether body holds what fields say, and nothing that would make
-// its decoder work for more than it is.
-func lookAt(body []byte, fields []field, key, version int16, flexible bool) error {
-	_, err := decodedSize(body, fields, key, version, flexible)
-	return err
-}
-
 // What an element of a request takes while it is decoded, served and answered.
 const (
 	structBytes = 256
 	scalarBytes = 64
 )
 
-// decodedSize is lookAt that also estimates the memory of the decoded request.
+// decodedSize estimates the memory of the decoded request. It fails unless body holds what
+// fields say, and nothing that would make its decoder work for more than it is.
 func decodedSize(body []byte, fields []field, key, version int16, flexible bool) (int64, error) {
 	w := walker{b: body, flexible: flexible}
 	w.fields(fields, version)

@@ -116,3 +116,9 @@ func TestMoreTaggedFieldsThanBytesAreRefused(t *testing.T) {
 		t.Error("Fetch: tagged fields inside of a tagged field are let through")
 	}
 }
+
+// lookAt is decodedSize without the size.
+func lookAt(body []byte, fields []field, key, version int16, flexible bool) error {
+	_, err := decodedSize(body, fields, key, version, flexible)
+	return err
+}

@@ -8,12 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/jaas"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
@@ -23,7 +21,7 @@ import (
 const initialUsersTimeout = 20 * time.Second
 
 func newSASL(image func() *controller.Image, log *slog.Logger) sasl.Node {
-	return sasl.Node{Users: sasl.NewUsers(image), Stats: &sasl.Stats{}, System: jaas.FromEnvironment(os.Getenv), Log: log}
+	return sasl.Node{Users: sasl.NewUsers(image), Stats: &sasl.Stats{}, Log: log}
 }
 
 // offlineSASL knows no stored users. It is for checking settings.

@@ -90,9 +90,6 @@ func (c *Client) locate(ctx context.Context, name string, offset int64) (found *
 	return found, size, pathError("open", name, located.Err())
 }
 
-// Size is the size of the whole file.
-func (r *Reader) Size() int64 { return r.size }
-
 func (r *Reader) Read(p []byte) (int, error) {
 	if r.offset >= r.size {
 		return 0, io.EOF

@@ -41,7 +41,6 @@ type setup struct {
 	name   string
 	props  security.Props
 	entry  jaas.Entry // of the mechanism's login module; zero if there is none
-	system jaas.Properties
 	users  *Users
 	tokens *delegation.Tokens
 	log    *slog.Logger
@@ -52,7 +51,6 @@ type Node struct {
 	Users  *Users
 	Tokens *delegation.Tokens // nil refuses them
 	Stats  *Stats
-	System jaas.Properties // Java's -D options
 	Log    *slog.Logger
 }
 
@@ -174,7 +172,7 @@ func (n Node) offer(p security.Props, name string) (Offer, error) {
 	if err != nil {
 		return Offer{}, fmt.Errorf("%s: %w", name, err)
 	}
-	m, err := builders[name].build(setup{name: name, props: p, entry: entry, system: n.System, users: n.Users, tokens: n.Tokens, log: n.Log})
+	m, err := builders[name].build(setup{name: name, props: p, entry: entry, users: n.Users, tokens: n.Tokens, log: n.Log})
 	if err != nil {
 		return Offer{}, fmt.Errorf("%s: %w", name, err)
 	}

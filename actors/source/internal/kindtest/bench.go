@@ -42,14 +42,13 @@ func BodyOf(i int) string {
 
 // Counting drops what it is given and ends the run after so many bytes.
 type Counting struct {
-	Bytes, Batches, Records int
-	End                     int
-	Done                    context.CancelFunc
+	Bytes, Batches int
+	End            int
+	Done           context.CancelFunc
 }
 
 func (c *Counting) Emit(ctx context.Context, batch *record.Slab, _ source.Checkpoint) error {
 	c.Bytes += batch.BodyBytes() + batch.Len()
-	c.Records += batch.Len()
 	c.Batches++
 	batch.Release()
 	if c.Bytes >= c.End {
