@@ -100,10 +100,3 @@ func CountFaults(faults []topologies.Fault) (errors, warnings, notes int) {
 	}
 	return errors, warnings, notes
 }
-
-func Plural(n int, word string) string {
-	if n == 1 {
-		return "1 " + word
-	}
-	return fmt.Sprintf("%d %ss", n, word)
-}
