@@ -10,9 +10,10 @@ import (
 
 // appendQueue is one log's place in the writeQueue. The invariants:
 //
-//   - Parts leave it in the order of Submit, each after the fsync that it needs.
-//   - At most one sync worker has the log, and only that one writes its own segments.
-//   - handed is the log's Next, plus the records of the appends in flight.
+//   - Parts leave it in the order of Submit: after the fsync that they need, or when a lazy log
+//     acknowledges them.
+//   - At most one sync worker has the log, and only that one appends to its own segments.
+//   - Once the store is open, handed is what the log's Next will be after the writes in flight.
 type appendQueue struct {
 	// Under writeQueue.mu.
 	flush       Policy

@@ -69,7 +69,7 @@ func (c *catalogue) create(batch []*creation) {
 			w.Sets = append(w.Sets, KV{Key: keys.Unclean(l.index.GID), Value: []byte("the replica was recreated empty and has lost its entries")})
 		}
 		if p := l.index.Segs.End(); p.Segment != 0 {
-			w.Sets = append(w.Sets, KV{Key: keys.Log(gid, 'p'), Value: layout.AppendPosition(nil, p)})
+			w.Sets = append(w.Sets, KV{Key: keys.Log(gid, keys.Position), Value: layout.AppendPosition(nil, p)})
 		}
 	}
 	if len(made) == 0 {

@@ -7,7 +7,7 @@
 // committer that folds everything that waits into one fsync.
 //
 // This package is the API, the wiring (wiring.go, open.go), the catalogue of logs, and the
-// write path. That knows the rest of the store through writeEnv:
+// write path. That knows the rest of the store through writeEnv and the parts of each Log:
 //
 //	writeQueue   queue.go      orders the writes of each log, and acknowledges them
 //	syncPool     syncpool.go   runs the goroutines that write and fsync segments
@@ -29,9 +29,17 @@
 //	compaction.Log  the running compaction    one at a time
 //	tender.Log      what waits to be freed    the tender's pass
 //
-// Locks nest in this order: the tender's pass, sharedlog's Deleting, index.Editor or catalogue.openMu,
-// the witness or the purger, writeQueue.mu, space.Gate or bundleList, and last one of catalogue.mu,
-// syncPool.mu, committer.mu and index.Memory.
+// Locks nest in this order:
+//
+//  1. a Snapshot, a drain or a purge
+//  2. the tender's pass, then sharedlog's Deleting
+//  3. index.Editor or catalogue.openMu
+//  4. the witness, the purger's count or index.Cuts
+//  5. writeQueue.mu
+//  6. space.Gate or bundleList
+//  7. index.Memory, unflushedSet, or the mu of the catalogue, syncPool, committer, packer or tender
+//
+// The first three are held while waiting for a commit, so the committer must never take them.
 //
 // FORMAT.md describes every key and every byte.
 package persistence

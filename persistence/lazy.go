@@ -1,7 +1,14 @@
 package persistence
 
+import (
+	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/health"
+)
+
 // Under a lazy policy a write is acknowledged once the operating system has
-// its frames; its changes wait here, copied, until those are synced.
+// its frames; its changes wait in the log's bundleList until those are synced.
 
 // acknowledge tells the callers of as many parts as may be told after the
 // write: those before the first that needs a commit.
@@ -83,18 +90,23 @@ func (g *group) syncBeside(q *writeQueue) {
 		if err != nil {
 			q.health.Fail(err)
 		}
-		for b := bundle; b != nil; b = b.next {
-			q.commit(item{b: b})
-		}
-		if len(flushed) > 0 {
-			q.commit(item{flushed: flushed})
-		}
+		q.commitSynced(bundle, flushed)
 		l.appends.syncing = nil
 		close(done)
 		if l.appends.flushDue { // also when the store is being closed: what came meanwhile is due
 			q.schedule(l)
 		}
 	})
+}
+
+// commitSynced commits the bundles from first on, and then answers flushed; q.mu is held.
+func (q *writeQueue) commitSynced(first *bundle, flushed []chan error) {
+	for b := first; b != nil; b = b.next {
+		q.commit(item{b: b})
+	}
+	if len(flushed) > 0 {
+		q.commit(item{flushed: flushed})
+	}
 }
 
 // awaitSync waits for the sync that runs beside the writes.
@@ -127,4 +139,32 @@ func (q *writeQueue) FlushLazy() error {
 		}
 	}
 	return nil
+}
+
+// arm makes sure that what was written is synced in time. Half of the
+// interval is left for the sync itself. All logs of an interval are synced at
+// the same moments: a journaling file system writes out the new data of every
+// file with the first sync of any, and a sync each at its own time would have it
+// do so without end.
+func (q *writeQueue) arm(l *Log) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.health.Closed.Load() {
+		l.appends.flushDue = true
+		return
+	}
+	if l.appends.armed {
+		return
+	}
+	l.appends.armed = true
+	half := max(l.appends.flush.Every()/2, 1)
+	time.AfterFunc(half-time.Duration(time.Now().UnixNano())%half, task.Guard(health.StopNode, func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		l.appends.armed = false
+		if q.health.Refusal() == nil {
+			l.appends.flushDue = true
+			q.schedule(l)
+		}
+	}))
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/writes"
 )
 
-// writeEnv is all that the writeQueue and the committer know of the rest of the store. Its functions
-// may be called under writeQueue.mu, and must not write.
+// writeEnv is all that the writeQueue and the committer know of the store, besides its logs.
+// Its functions may be called under writeQueue.mu, and must not write.
 type writeEnv struct {
 	opt    *Options
 	dir    *datadir.Dir

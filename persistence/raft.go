@@ -23,7 +23,7 @@ const TypeAfterGap = logindex.AfterGap
 // does not: under a lazy policy too it is on disk before it is answered for.
 var orderedKeys = []byte{KeyConfState, KeyMark, KeySnapshot, KeyTimes}
 
-// StateKey is a key that belongs to the log, of one of the families above.
+// StateKey is a key that belongs to the log, of a family such as KeyHardState.
 func (l *Log) StateKey(family byte, more ...byte) []byte {
 	return append(keys.Log(l.index.GID, family), more...)
 }

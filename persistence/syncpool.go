@@ -16,7 +16,7 @@ type syncPool struct {
 
 	mu          sync.Mutex
 	ready       sync.Cond
-	first, last *Log // linked by Log.readyNext
+	first, last *Log // linked by appendQueue.readyNext
 	workers     int
 	idle        int
 	stopping    bool

@@ -173,7 +173,7 @@ func (t *txn) position(l *Log, p segment.Position) {
 		return // nothing of it lies in a segment
 	}
 	from := len(t.arena)
-	t.arena = keys.AppendLog(t.arena, l.index.GID, 'p')
+	t.arena = keys.AppendLog(t.arena, l.index.GID, keys.Position)
 	mid := len(t.arena)
 	t.arena = layout.AppendPosition(t.arena, p)
 	t.db.Set(t.arena[from:mid:mid], t.arena[mid:len(t.arena):len(t.arena)])
@@ -186,7 +186,7 @@ func (t *txn) first(l *Log, to record.Offset) {
 	}
 	l.appends.stored = to
 	from := len(t.arena)
-	t.arena = keys.AppendLog(t.arena, l.index.GID, 'f')
+	t.arena = keys.AppendLog(t.arena, l.index.GID, keys.Start)
 	mid := len(t.arena)
 	t.arena = binary.BigEndian.AppendUint64(t.arena, uint64(to))
 	t.db.Set(t.arena[from:mid:mid], t.arena[mid:len(t.arena):len(t.arena)])

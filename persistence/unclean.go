@@ -5,7 +5,6 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
-	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
 	"github.com/sluicehq/sluice/persistence/internal/writes"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -62,10 +61,7 @@ func (l *Log) Fresh() bool { return l.fresh }
 
 // Unclean implements Store.Unclean.
 func (c *catalogue) Unclean() (all []Unclean, err error) {
-	for _, l := range c.sortedLogs() {
-		if !l.index.IsRaft() {
-			continue
-		}
+	for _, l := range c.RaftLogs() {
 		why, err := l.Unclean()
 		if err != nil {
 			return nil, err
@@ -82,27 +78,17 @@ func (c *catalogue) DoubtAll(why string) error {
 	if err := c.queue.FlushLazy(); err != nil {
 		return err
 	}
-	var w Write
+	var marks []KV
 	for _, l := range c.sortedLogs() {
 		several, err := l.index.Several()
 		if err != nil {
 			return err
 		}
-		if !several {
-			continue
-		}
-		w.Sets = append(w.Sets, KV{Key: keys.Unclean(l.index.GID), Value: []byte(why)})
-		if len(w.Sets) == layout.TendKeys {
-			if err := c.queue.Do(&w); err != nil {
-				return err
-			}
-			w.Sets = w.Sets[:0]
+		if several {
+			marks = append(marks, KV{Key: keys.Unclean(l.index.GID), Value: []byte(why)})
 		}
 	}
-	if err := c.queue.Do(&w); err != nil {
-		return err
-	}
-	return c.queue.FlushLazy()
+	return writes.SetAll(c.queue, marks)
 }
 
 // emptyLogs returns those of the named raft logs that have no entry. Missing ones are created, unclean.

@@ -2,10 +2,7 @@ package persistence
 
 import (
 	"slices"
-	"time"
 
-	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -74,9 +71,7 @@ func (g *group) gather() {
 			continue
 		}
 		g.parts = append(g.parts, p)
-		for i := range p.w.Appends {
-			g.bytes += len(p.w.Appends[i].Payload)
-		}
+		g.bytes += p.w.payloadBytes()
 	}
 	for p != nil && p.synced {
 		p = p.next
@@ -219,44 +214,11 @@ func (g *group) place(p *part, at int) int {
 
 // hand gives what is safe to the committer; q.mu is held.
 func (g *group) hand(q *writeQueue) {
-	for b := g.bundle; b != nil; b = b.next {
-		q.commit(item{b: b})
-	}
-	if len(g.flushed) > 0 {
-		q.commit(item{flushed: g.flushed})
-	}
+	q.commitSynced(g.bundle, g.flushed)
 	for _, p := range g.parts[g.acked:] {
 		p.synced = true
 	}
 	q.release(g.log)
 	clear(g.frames)
 	clear(g.parts)
-}
-
-// arm makes sure that what was written is synced in time. Half of the
-// interval is left for the sync itself. All logs of an interval are synced at
-// the same moments: a journaling file system writes out the new data of every
-// file with the first sync of any, and a sync each at its own time would have it
-// do so without end.
-func (q *writeQueue) arm(l *Log) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.health.Closed.Load() {
-		l.appends.flushDue = true
-		return
-	}
-	if l.appends.armed {
-		return
-	}
-	l.appends.armed = true
-	half := max(l.appends.flush.Every()/2, 1)
-	time.AfterFunc(half-time.Duration(time.Now().UnixNano())%half, task.Guard(health.StopNode, func() {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		l.appends.armed = false
-		if q.health.Refusal() == nil {
-			l.appends.flushDue = true
-			q.schedule(l)
-		}
-	}))
 }

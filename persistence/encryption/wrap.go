@@ -5,9 +5,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strings"
+
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 )
 
 // Wrapped is the data keys of a Cipher, encrypted with a key of a Keyring. It is not secret.
@@ -20,12 +21,9 @@ type Wrapped struct {
 
 const wrappedFormat = "sluice keys %d %s %s"
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // String returns one line that ParseWrapped reads. Its checksum tells damage from a wrong key.
 func (w Wrapped) String() string {
-	line := fmt.Sprintf(wrappedFormat, w.Count, w.KeyID, base64.StdEncoding.EncodeToString([]byte(w.sealed)))
-	return fmt.Sprintf("%s %08x\n", line, crc32.Checksum([]byte(line), castagnoli))
+	return checksum.Line(fmt.Sprintf(wrappedFormat, w.Count, w.KeyID, base64.StdEncoding.EncodeToString([]byte(w.sealed))))
 }
 
 // ParseWrapped is the inverse of Wrapped.String.

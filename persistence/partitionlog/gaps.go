@@ -2,11 +2,11 @@ package partitionlog
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 
 	"github.com/sluicehq/sluice/internal/binread"
 	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -34,15 +34,14 @@ func (x *Index) AppendGaps(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(x.gaps.Next))
 	b = binary.BigEndian.AppendUint64(b, uint64(x.gaps.RecordsEnd))
 	b = x.gaps.Gaps.Append(b)
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[from:], castagnoli))
+	return checksum.Append(b, from)
 }
 
 func decodeGaps(b []byte) (t offsetgap.Tracker, ok bool) {
-	end := len(b) - crc32.Size
-	if end < 0 || crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]) {
+	if !checksum.Valid(b) {
 		return t, false
 	}
-	r := binread.New(b[:end])
+	r := binread.New(b[:len(b)-checksum.Size])
 	version := r.Uint8()
 	t.Next = int64(r.Uint64())
 	t.RecordsEnd = int64(r.Uint64())

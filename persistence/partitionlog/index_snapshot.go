@@ -3,9 +3,9 @@ package partitionlog
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 
 	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -20,17 +20,15 @@ func (x *Index) Append(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(lines)))
 	at := record.Offset(0)
 	for _, l := range lines {
-		for _, v := range [...]int64{int64(l.base - at), int64(l.next - l.base), int64(l.count), l.bytes, l.maxTime, l.added} {
-			b = binary.AppendVarint(b, v)
-		}
+		b = appendVarints(b, int64(l.base-at), int64(l.next-l.base), int64(l.count), l.bytes, l.maxTime, l.added)
 		at = l.next
 	}
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[from:], castagnoli))
+	return checksum.Append(b, from)
 }
 
 // DecodeIndex reads what Append wrote. Nothing in b is trusted.
 func DecodeIndex(b []byte) (*Index, error) {
-	if len(b) < 4 || crc32.Checksum(b[:len(b)-4], castagnoli) != binary.BigEndian.Uint32(b[len(b)-4:]) {
+	if !checksum.Valid(b) {
 		return nil, fmt.Errorf("%w: time index of %d bytes is truncated or fails its checksum", ErrSnapshot, len(b))
 	}
 	r := &reader{binread.New(b[:len(b)-4])}

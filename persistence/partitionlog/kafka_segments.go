@@ -3,11 +3,11 @@ package partitionlog
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"math"
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -85,11 +85,9 @@ func (x *Index) AppendSegments(b []byte) []byte {
 	b = binary.AppendVarint(b, x.segments.bytes)
 	b = binary.AppendUvarint(b, uint64(len(x.segments.list)))
 	for _, s := range x.segments.list {
-		for _, v := range [...]int64{int64(s.next), s.maxTime, s.added} {
-			b = binary.AppendVarint(b, v)
-		}
+		b = appendVarints(b, int64(s.next), s.maxTime, s.added)
 	}
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[from:], castagnoli))
+	return checksum.Append(b, from)
 }
 
 // RestoreSegments takes what AppendSegments wrote of a log that now ends at end, after SetAging.
@@ -108,8 +106,8 @@ func (x *Index) RestoreSegments(b []byte, end record.Offset) (err error) {
 }
 
 func decodeSegments(b []byte) (kafkaSegments, error) {
-	body := len(b) - crc32.Size
-	if body < 1 || b[0] != snapshotVersion || crc32.Checksum(b[:body], castagnoli) != binary.BigEndian.Uint32(b[body:]) {
+	body := len(b) - checksum.Size
+	if body < 1 || b[0] != snapshotVersion || !checksum.Valid(b) {
 		return kafkaSegments{}, fmt.Errorf("%w: segment list of %d bytes has a wrong version or checksum", ErrSnapshot, len(b))
 	}
 	r := &reader{binread.New(b[1:body])}

@@ -4,17 +4,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // ErrSnapshot says that bytes are no snapshot of a State.
 var ErrSnapshot = errors.New("invalid partition state snapshot")
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 const (
 	snapshotVersion = 1
@@ -51,29 +49,23 @@ func (s *State) Append(b []byte) []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(len(s.aborted)))
 	for _, a := range s.aborted {
-		for _, v := range [...]int64{a.Producer, int64(a.First), int64(a.Last), int64(a.LastStable)} {
-			b = binary.AppendVarint(b, v)
-		}
+		b = appendVarints(b, a.Producer, int64(a.First), int64(a.Last), int64(a.LastStable))
 	}
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[from:], castagnoli))
+	return checksum.Append(b, from)
 }
 
 func (p *producer) append(b []byte) []byte {
-	for _, v := range [...]int64{p.id, int64(p.epoch), int64(p.coordinatorEpoch), int64(p.txnFirst), int64(p.lastMarker), p.lastTime} {
-		b = binary.AppendVarint(b, v)
-	}
+	b = appendVarints(b, p.id, int64(p.epoch), int64(p.coordinatorEpoch), int64(p.txnFirst), int64(p.lastMarker), p.lastTime)
 	b = append(b, p.count)
 	for _, r := range p.batches[:p.count] {
-		for _, v := range [...]int64{int64(r.FirstSeq), int64(r.LastSeq), int64(r.Base), r.Time} {
-			b = binary.AppendVarint(b, v)
-		}
+		b = appendVarints(b, int64(r.FirstSeq), int64(r.LastSeq), int64(r.Base), r.Time)
 	}
 	return b
 }
 
 // Decode reads what Append wrote. Nothing in b is trusted.
 func Decode(b []byte) (*State, error) {
-	if len(b) < 4 || crc32.Checksum(b[:len(b)-4], castagnoli) != binary.BigEndian.Uint32(b[len(b)-4:]) {
+	if !checksum.Valid(b) {
 		return nil, fmt.Errorf("%w: %d bytes, truncated or with a checksum mismatch", ErrSnapshot, len(b))
 	}
 	r := &reader{binread.New(b[:len(b)-4])}

@@ -48,7 +48,7 @@ type snapshotSegment struct {
 func (p *Snapshot) pin(l *index.Log) error {
 	x := newSnapshotLog(l, l.GID)
 	p.logs[l.GID] = x
-	start, err := p.txn.Get(keys.Log(l.GID, 'f'))
+	start, err := p.txn.Get(keys.Log(l.GID, keys.Start))
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (p *Snapshot) pin(l *index.Log) error {
 }
 
 func (p *Snapshot) pinToPosition(x *snapshotLog, dir string) error {
-	v, err := p.txn.Get(keys.Log(x.gid, 'p'))
+	v, err := p.txn.Get(keys.Log(x.gid, keys.Position))
 	if err != nil || v == nil {
 		return err
 	}

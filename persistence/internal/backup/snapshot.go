@@ -71,18 +71,14 @@ type Env struct {
 // Snapshotter takes snapshots of a running store, one at a time.
 type Snapshotter struct {
 	Env
-	snapshotSlot
-}
 
-// snapshotSlot holds the one snapshot that a store may have open.
-type snapshotSlot struct {
 	mu   sync.Mutex
 	open *Snapshot
 	shut bool // the store is closing
 }
 
-// take claims the slot for p.
-func (x *snapshotSlot) take(p *Snapshot) error {
+// take makes p the open snapshot.
+func (x *Snapshotter) take(p *Snapshot) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	switch {
@@ -96,7 +92,7 @@ func (x *snapshotSlot) take(p *Snapshot) error {
 }
 
 // Close ends the open snapshot, if there is one, and refuses new ones.
-func (x *snapshotSlot) Close() {
+func (x *Snapshotter) Close() {
 	x.mu.Lock()
 	p := x.open
 	x.shut = true

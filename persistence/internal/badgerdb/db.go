@@ -1,5 +1,5 @@
 // Package badgerdb holds what the store knows of Badger: its options, files, versions and failures.
-// No other package imports Badger, but for compactguard, which this one uses.
+// No other package imports Badger, but for compactguard.
 package badgerdb
 
 import (
@@ -28,7 +28,7 @@ type DB struct {
 	dir    *datadir.Dir
 	health *health.State
 	logger badgerLog
-	db     *badger.DB // nil until open
+	db     *badger.DB // nil until Open
 	// versions and wal are set with db.
 	versions *versions
 	wal      *wal
@@ -137,7 +137,7 @@ func openBadger(dir string, key []byte, logger badgerLog) (*badger.DB, error) {
 	return badger.Open(o)
 }
 
-// badgerOptions are those that make Badger a store to rely on (DB.open takes over the sync);
+// badgerOptions are those that make Badger a store to rely on (DB.Open takes over the sync);
 // each of them answers a hazard that was measured. key is nil without encryption.
 func badgerOptions(dir string, key []byte, logger badgerLog) (badger.Options, error) {
 	guard, err := compactguard.Watch(dir, logger)

@@ -55,7 +55,7 @@ func (s *DB) Offset(key []byte) (record.Offset, error) {
 
 // Position reads up to where the frames of log gid are accounted for.
 func (s *DB) Position(gid uint32) (segment.Position, error) {
-	v, ok, err := s.Get(keys.Log(gid, 'p'))
+	v, ok, err := s.Get(keys.Log(gid, keys.Position))
 	if err != nil || !ok {
 		return segment.Position{}, err
 	}
@@ -91,4 +91,42 @@ func (s *DB) LastKeyTo(prefix, to []byte) (key, value []byte, err error) {
 	view := s.versions.read()
 	defer view.Close()
 	return view.LastKeyTo(prefix, to)
+}
+
+func (t *ReadTxn) Scan(prefix, from []byte, fn func(key, value []byte) error) error {
+	it := t.txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
+	defer it.Close()
+	var item *badger.Item
+	value := func(v []byte) error { return fn(item.Key(), v) }
+	for it.Seek(from); it.ValidForPrefix(prefix); it.Next() {
+		item = it.Item()
+		if err := item.Value(value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *ReadTxn) LastKeyTo(prefix, to []byte) (key, value []byte, err error) {
+	it := t.txn.NewIterator(badger.IteratorOptions{Reverse: true})
+	defer it.Close()
+	it.Seek(to)
+	if !it.ValidForPrefix(prefix) {
+		return nil, nil, nil
+	}
+	key = it.Item().KeyCopy(nil)
+	value, err = it.Item().ValueCopy(nil)
+	return key, value, err
+}
+
+// Get returns nil for a key that is not there.
+func (t *ReadTxn) Get(key []byte) ([]byte, error) {
+	item, err := t.txn.Get(key)
+	if errors.Is(err, badger.ErrKeyNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return item.ValueCopy(nil)
 }

@@ -1,6 +1,7 @@
 package batchio
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -51,8 +52,8 @@ func (r *run) read(l *index.Log, buf []byte) ([]byte, error) {
 	return out, err
 }
 
-// ReadBatches is ReadBatches, and notes in entries what it has read; nil: nobody
-// wants to know.
+// ReadBatches implements persistence.Log.ReadBatches. entries, unless nil, gets what was read;
+// files, unless nil, gets the large batches in place of buf.
 func ReadBatches(l *index.Log, from, to record.Offset, max int, buf []byte, entries *[]layout.Entry, files *FileBatches) ([]byte, error) {
 	before, filesBefore := len(buf), files.Len()
 	for {
@@ -109,8 +110,7 @@ func readOnce(l *index.Log, from, to record.Offset, max int, buf []byte, entries
 		}
 		buf, err = r.read(l, buf)
 	}
-	var d *health.ErrDamaged
-	if errors.As(err, &d) && from < l.Start() {
+	if health.IsDamage(err) && from < l.Start() {
 		err = fmt.Errorf("read %s at %d: %w", l.Name, from, ErrTrimmed)
 	}
 	return buf, err
@@ -153,11 +153,6 @@ func readStored(l *index.Log, from, to record.Offset, limit int, buf *[]byte, r 
 	if failed != nil {
 		return from, failed
 	}
-	if out, err := r.read(l, *buf); err != nil {
-		*buf = out
-		return from, err
-	} else {
-		*buf = out
-	}
-	return from, err
+	*buf, failed = r.read(l, *buf)
+	return from, cmp.Or(failed, err)
 }

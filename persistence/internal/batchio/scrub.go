@@ -45,7 +45,7 @@ func scrubOnce(l *index.Log, from, to record.Offset, limit int) (next record.Off
 	var r run
 	var inline error
 	next = to
-	// walk would take damage that fn returns for certain, so that is kept aside.
+	// Walk would take damage that fn returns for certain, so that is kept aside.
 	take := func(e layout.Entry, v []byte) (bool, error) {
 		switch {
 		case e.At.Segment != 0:

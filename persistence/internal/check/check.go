@@ -161,12 +161,9 @@ func (in *inspector) inspectLogs(r Report, w witness.Testimony) (Report, error) 
 	if err := in.LoadLogs(); err != nil {
 		return r, err
 	}
-	if err := in.Examine(w); err != nil {
-		var d *health.ErrDamaged
-		if !errors.As(err, &d) {
-			return r, err
-		}
-		r.Doubts = append(r.Doubts, d.Doubts...)
+	err := in.Examine(w)
+	if r.take(&err); err != nil {
+		return r, err
 	}
 	var shared map[uint32][]segment.Frame
 	tails := len(r.Doubts) == 0 || in.TailsKnown(r.Sequence, w)
@@ -190,11 +187,9 @@ func (in *inspector) inspectLogs(r Report, w witness.Testimony) (Report, error) 
 		}
 		t, err := recovery.ReadTail(l, shared[l.GID])
 		if err != nil {
-			var d *health.ErrDamaged
-			if !errors.As(err, &d) {
+			if r.take(&err); err != nil {
 				return r, err
 			}
-			r.Doubts = append(r.Doubts, d.Doubts...)
 			continue
 		}
 		r.Logs[len(r.Logs)-1].addTail(t)

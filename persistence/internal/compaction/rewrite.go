@@ -114,7 +114,7 @@ func (l *Log) RewriteIn(scratch *space.Scratch, bytes int64, to record.Offset) (
 		err = l.index.OpenGeneration(g, last)
 	}
 	if err == nil {
-		err = l.index.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Unfinished(l.index.GID), Value: binary.BigEndian.AppendUint32(nil, g.Number)}}})
+		err = l.index.Queue.Apply(writes.Set(keys.Unfinished(l.index.GID), binary.BigEndian.AppendUint32(nil, g.Number)))
 	}
 	if err != nil {
 		l.rewriting.Store(false)

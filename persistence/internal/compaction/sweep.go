@@ -92,7 +92,7 @@ func (l *Log) SweepGenerations(start record.Offset) error {
 
 // firstGeneration is the lowest number of a generation that has entries.
 func (l *Log) firstGeneration() (number uint32, ok bool, err error) {
-	prefix := keys.Log(l.index.GID, 'w')
+	prefix := keys.Log(l.index.GID, keys.Compacted)
 	err = l.index.KV.Scan(prefix, prefix, func(k, _ []byte) error {
 		number, ok = binary.BigEndian.Uint32(k[len(prefix):]), true
 		return badgerdb.ErrStop

@@ -54,7 +54,7 @@ func WrappedKeys(dir string) ([]encryption.Wrapped, error) {
 	return copies, nil
 }
 
-// LoadKeys sets dd.cipher if the store is encrypted or is to be created so. It writes
+// LoadKeys sets dd.Cipher if the store is encrypted or is to be created so. It writes
 // nothing, so a missing or wrong key leaves the directory as it was.
 func (dd *Dir) LoadKeys() error {
 	if err := dd.checkRestoreFinished(); err != nil {

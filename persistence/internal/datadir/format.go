@@ -2,12 +2,11 @@ package datadir
 
 import (
 	"fmt"
-	"hash/crc32"
 	"os"
 	"path/filepath"
 
 	"github.com/sluicehq/sluice/persistence/encryption"
-	"github.com/sluicehq/sluice/persistence/segment"
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 )
 
 // Format is the version in the file "format". A release refuses versions that it does not know.
@@ -37,8 +36,7 @@ func (f Format) Plain() Format {
 
 // line is the content of the file. Its checksum tells another version from a flipped bit.
 func (f Format) line() string {
-	line := fmt.Sprintf("sluice store %d", f)
-	return fmt.Sprintf("%s %08x\n", line, crc32.Checksum([]byte(line), segment.Table))
+	return checksum.Line(fmt.Sprintf("sluice store %d", f))
 }
 
 func parseFormat(text []byte) (f Format, ok bool) {

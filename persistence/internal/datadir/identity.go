@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -18,8 +19,7 @@ import (
 // of the same name.
 
 func idLine(id string) string {
-	line := "sluice id " + id
-	return fmt.Sprintf("%s %08x\n", line, crc32.Checksum([]byte(line), segment.Table))
+	return checksum.Line("sluice id " + id)
 }
 
 // ReadID reads the name of the store; it is empty when it has none yet.

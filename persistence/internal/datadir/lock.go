@@ -43,7 +43,7 @@ func Lock(dir string) (*os.File, error) {
 	return nil, fmt.Errorf("lock: %w", err)
 }
 
-// orphanMax is how long lock waits for the child of a process that was killed
+// orphanMax is how long Lock waits for the child of a process that was killed
 // while the child looked at Badger: it holds the lock too, and ends at once.
 const orphanMax = 10 * time.Second
 

@@ -138,7 +138,7 @@ func (dd *Dir) CheckSums() ([]health.Doubt, error) {
 	var doubts []health.Doubt
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		if strings.HasPrefix(name, endName) {
-			continue // for checkEnds
+			continue // for LastEnds
 		}
 		path := filepath.Join(dd.Path, name)
 		if sum, there := got[name]; !there {

@@ -13,7 +13,7 @@ type latency struct {
 	worst   time.Duration
 }
 
-// Begin and end bracket one operation: defer l.end(l.begin()).
+// Begin and End bracket one operation: defer l.End(l.Begin()).
 func (l *latency) Begin() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// bounds are where a log begins and ends. Anyone may read them. Only who acknowledges a write moves
-// them; the setters are for a store that is being opened.
+// bounds are where a log begins and ends. Anyone may read them. They move when a write is
+// acknowledged or the log is deleted. Outside this package, only a start or a repair calls the setters.
 type bounds struct {
 	start, next atomic.Int64
 	// lastIndex and lastTerm are of the last acknowledged raft entry.
@@ -68,6 +68,6 @@ func (b *bounds) Removed() bool { return b.Start() == removedStart }
 
 // DurableStart is the offset below which neither a reader nor the next start looks.
 func (l *Log) DurableStart() (record.Offset, error) {
-	start, err := l.KV.Offset(keys.Log(l.GID, 'f'))
+	start, err := l.KV.Offset(keys.Log(l.GID, keys.Start))
 	return min(start, l.Start()), err
 }

@@ -92,7 +92,7 @@ func (c *Truncation) Prepare(limit int, shorten func(writes.Changes) error) (cha
 		return change, err
 	}
 	change.Deletes = keysOf(losers)
-	err = l.KV.Scan(keys.Log(l.GID, 'v'), keys.Log(l.GID, 'v'), func(k, v []byte) error {
+	err = l.KV.Scan(keys.Log(l.GID, keys.Voids), keys.Log(l.GID, keys.Voids), func(k, v []byte) error {
 		if keys.OffsetOf(k) >= voids || c.Anew && len(v) >= 8 && keys.OffsetOf(v[:8]) > voids {
 			change.Deletes = append(change.Deletes, slices.Clone(k))
 		}
@@ -164,7 +164,7 @@ func wholeSuffix(losers []loser, n int) int {
 // survivors are the changes that keep the beginning of a run which the cut splits.
 func (c *Truncation) survivors() (sets []layout.KV, err error) {
 	l, from := c.Log, c.Base
-	err = l.KV.Scan(keys.Log(l.GID, 'o'), keys.Entry(l.GID, c.Base), func(k, v []byte) error {
+	err = l.KV.Scan(keys.Log(l.GID, keys.Batches), keys.Entry(l.GID, c.Base), func(k, v []byte) error {
 		x, err := layout.DecodeValue(k, v)
 		if err == nil && x.Base < c.Base && x.Last >= l.Rewritten() {
 			from = x.Base
@@ -190,10 +190,10 @@ func (c *Truncation) losers() (all []loser, err error) {
 		all = append(all, loser{x.FirstIndex, x.LastIndex, slices.Clone(k)})
 		return nil
 	}
-	if err := l.KV.Scan(keys.Log(l.GID, 'o'), keys.Entry(l.GID, c.Base), take); err != nil {
+	if err := l.KV.Scan(keys.Log(l.GID, keys.Batches), keys.Entry(l.GID, c.Base), take); err != nil {
 		return nil, err
 	}
-	if err := l.KV.Scan(keys.Log(l.GID, 'n'), keys.AppendRecordless(nil, l.GID, c.Index), take); err != nil {
+	if err := l.KV.Scan(keys.Log(l.GID, keys.Recordless), keys.AppendRecordless(nil, l.GID, c.Index), take); err != nil {
 		return nil, err
 	}
 	slices.SortFunc(all, func(a, b loser) int { return cmp.Compare(a.index, b.index) })
@@ -216,7 +216,7 @@ func (l *Log) BeforeIndex(index uint64) (id layout.EntryID, next record.Offset, 
 	} else if ok && e.Index > id.Index {
 		id, next = layout.EntryID{Index: e.Index, Term: e.Term}, e.Last+1
 	}
-	k, v, err := l.KV.LastKeyTo(keys.Log(l.GID, 'n'), keys.AppendRecordless(nil, l.GID, index-1))
+	k, v, err := l.KV.LastKeyTo(keys.Log(l.GID, keys.Recordless), keys.AppendRecordless(nil, l.GID, index-1))
 	if err != nil || k == nil {
 		return id, next, err
 	}

@@ -3,8 +3,8 @@ package index
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
@@ -17,16 +17,10 @@ import (
 type Generation struct {
 	Number uint32
 	To     record.Offset // entries below lie in it
-	Segs   *segment.Log  // of its payloads; numbered from generationSegments on
+	Segs   *segment.Log  // of its payloads; numbered from logindex.GenerationSegments on
 }
 
-const (
-	// generationSegments is added to the numbers of segments that belong to a
-	// generation: a place says so which of the two logs of segments it is in.
-	generationSegments = logindex.GenerationSegments
-
-	generationSize = 21
-)
+const generationSize = 21
 
 func (g *Generation) EntryKey(gid uint32, last record.Offset) []byte {
 	return keys.AppendOffset(keys.GenerationPrefix(gid, g.Number), last)
@@ -36,11 +30,11 @@ func (g *Generation) Encode() []byte {
 	b := binary.BigEndian.AppendUint32([]byte{1}, g.Number)
 	b = keys.AppendOffset(b, g.To)
 	b = binary.BigEndian.AppendUint32(b, max(g.Segs.Last(), g.Segs.End().Segment))
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, segment.Table))
+	return checksum.Append(b, 0)
 }
 
 func DecodeGeneration(v []byte) (g Generation, last uint32, err error) {
-	if len(v) != generationSize || v[0] != 1 || crc32.Checksum(v[:generationSize-4], segment.Table) != binary.BigEndian.Uint32(v[generationSize-4:]) {
+	if len(v) != generationSize || v[0] != 1 || !checksum.Valid(v) {
 		return g, 0, fmt.Errorf("the record of the current compaction generation is corrupt (%d bytes)", len(v))
 	}
 	g.Number, g.To = binary.BigEndian.Uint32(v[1:]), keys.OffsetOf(v[5:13])
@@ -55,7 +49,7 @@ func (l *Log) GenerationDir(number uint32) string {
 // OpenGeneration opens the segments of generation number; new ones come behind
 // last.
 func (l *Log) OpenGeneration(g *Generation, last uint32) (err error) {
-	g.Segs, err = l.openRuns(l.GenerationDir(g.Number), max(last, generationSegments))
+	g.Segs, err = l.openRuns(l.GenerationDir(g.Number), max(last, logindex.GenerationSegments))
 	if err == nil {
 		g.Segs.SetLimits(segment.Limits{Bytes: l.Segs.Limits().Bytes})
 	}
@@ -79,7 +73,7 @@ func (g *Generation) end() record.Offset {
 }
 
 // RewrittenSegment says whether the segment with this number is a generation's.
-func RewrittenSegment(id uint32) bool { return id >= generationSegments }
+func RewrittenSegment(id uint32) bool { return id >= logindex.GenerationSegments }
 
 // ScanStored gives the index values from the one that holds from on, those of generation g first.
 // With each comes the offset from which it counts: a run may begin in what a generation has replaced.
@@ -95,7 +89,7 @@ func (l *Log) ScanStored(g *Generation, from record.Offset, fn func(kv layout.KV
 		}
 		from = g.To
 	}
-	return l.KV.Scan(keys.Log(l.GID, 'o'), keys.Entry(l.GID, from), take)
+	return l.KV.Scan(keys.Log(l.GID, keys.Batches), keys.Entry(l.GID, from), take)
 }
 
 // Holds says whether the entry that holds offset lies in g.

@@ -33,9 +33,9 @@ type Env struct {
 //
 //   - Each offset from Start to Next is in one batch or in a void. Anything else is damage.
 //   - An acknowledged batch is in memory before Next passes it, and in Badger before it leaves memory.
-//   - Stored values change only in an Edit, a Truncation or with a new Generation. Readers take no
-//     lock against those: a read that fails is repeated if the Version has changed.
-//   - The exported fields never change.
+//   - Once the store is open, live values change only in an Edit, a Truncation or with a new Generation.
+//     Readers take no lock against those: a read that fails is repeated if the Version has changed.
+//   - Memory, Editor and Cuts have their own locks. The other exported fields never change.
 type Log struct {
 	*Env
 	Name  string

@@ -27,7 +27,7 @@ func (l *Log) Recordless(fn func(layout.Entry) error) error {
 	if err := l.Queue.FlushState(); err != nil {
 		return err
 	}
-	return l.KV.Scan(keys.Log(l.GID, 'n'), keys.Log(l.GID, 'n'), func(k, v []byte) error {
+	return l.KV.Scan(keys.Log(l.GID, keys.Recordless), keys.Log(l.GID, keys.Recordless), func(k, v []byte) error {
 		e, _, err := layout.DecodeEntry(k, v)
 		if err != nil {
 			return l.Damaged(e.Base, e.Base, err.Error())

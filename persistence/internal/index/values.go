@@ -46,7 +46,7 @@ func (l *Log) Expand(kv layout.KV, from record.Offset, fn func(e layout.Entry, v
 
 const BadDirectory = "the directory of their run is unreadable: "
 
-// expandLive is expand for readers, under whom retention may delete a run's directory.
+// expandLive is Expand for readers, under whom retention may delete a run's directory.
 func (l *Log) expandLive(kv layout.KV, from record.Offset, fn func(e layout.Entry, value []byte) error) error {
 	err := l.Expand(kv, from, fn)
 	if health.IsDamage(err) && logindex.IsRun(kv.Value) && keys.OffsetOf(kv.Key) < l.Start() {
@@ -55,7 +55,7 @@ func (l *Log) expandLive(kv layout.KV, from record.Offset, fn func(e layout.Entr
 	return err
 }
 
-// ScanEntries calls fn for the stored batches from the one that holds from on, as expand does.
+// ScanEntries calls fn for the stored batches from the one that holds from on, as Expand does.
 func (l *Log) ScanEntries(g *Generation, from record.Offset, fn func(e layout.Entry, value []byte) error) error {
 	return l.ScanStored(g, from, func(kv layout.KV, from record.Offset) error { return l.expandLive(kv, from, fn) })
 }
@@ -121,7 +121,7 @@ func (l *Log) EntryAt(offset record.Offset) (e layout.Entry, kv layout.KV, err e
 func (l *Log) lastBatch(to record.Offset, index uint64) (last layout.Entry, ok bool, err error) {
 	for {
 		g, moves := l.gen.Load(), l.Editor.moves.Load()
-		last, ok, err = l.lastUnder(keys.Log(l.GID, 'o'), layout.Span{First: g.end(), Next: to}, index)
+		last, ok, err = l.lastUnder(keys.Log(l.GID, keys.Batches), layout.Span{First: g.end(), Next: to}, index)
 		if !ok && err == nil && g != nil {
 			last, ok, err = l.lastUnder(keys.GenerationPrefix(l.GID, g.Number), layout.Span{First: 0, Next: to}, index)
 		}

@@ -1,7 +1,6 @@
 package index
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -68,7 +67,7 @@ func (l *Log) Walk(from, end record.Offset, cut uint64, fn func(e layout.Entry, 
 	}
 }
 
-// walkIn is walk as long as g counts.
+// walkIn is Walk as long as g counts.
 func (l *Log) walkIn(g *Generation, from, end record.Offset, fn func(e layout.Entry, value []byte) (bool, error)) (want record.Offset, err error) {
 	if from >= end {
 		return end, nil
@@ -127,9 +126,9 @@ func (l *Log) Voids() (v layout.Voids, err error) {
 	if known := l.lost.Load(); known != nil {
 		return *known, nil
 	}
-	prefix := keys.Log(l.GID, 'v')
+	prefix := keys.Log(l.GID, keys.Voids)
 	err = l.KV.Scan(prefix, prefix, func(k, value []byte) error {
-		if len(value) < 8 || !bytes.HasPrefix(k, prefix) {
+		if len(value) < 8 {
 			return fmt.Errorf("log %s: corrupt offset gap record (%d bytes)", l.Name, len(value))
 		}
 		v = append(v, layout.Void{Span: layout.Span{First: keys.OffsetOf(k), Next: keys.OffsetOf(value[:8])}, Why: string(value[8:])})

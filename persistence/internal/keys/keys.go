@@ -39,22 +39,22 @@ func AppendLog(b []byte, gid uint32, what byte) []byte {
 
 func Log(gid uint32, what byte) []byte { return AppendLog(nil, gid, what) }
 
-// EntryKey is keyed by the last offset of the batch: one seek finds the batch
+// AppendEntry uses the last offset of the batch: one seek finds the batch
 // that holds an offset.
 func AppendEntry(b []byte, gid uint32, last record.Offset) []byte {
-	return binary.BigEndian.AppendUint64(AppendLog(b, gid, 'o'), uint64(last))
+	return binary.BigEndian.AppendUint64(AppendLog(b, gid, Batches), uint64(last))
 }
 
-// recordlessKey is that of a raft entry without records.
+// AppendRecordless appends the key of a raft entry without records.
 func AppendRecordless(b []byte, gid uint32, index uint64) []byte {
-	return binary.BigEndian.AppendUint64(AppendLog(b, gid, 'n'), index)
+	return binary.BigEndian.AppendUint64(AppendLog(b, gid, Recordless), index)
 }
 
 func Entry(gid uint32, last record.Offset) []byte { return AppendEntry(nil, gid, last) }
 
 // Void says that no records lie from base on, up to the offset in its value.
 func Void(gid uint32, base record.Offset) []byte {
-	return binary.BigEndian.AppendUint64(Log(gid, 'v'), uint64(base))
+	return binary.BigEndian.AppendUint64(Log(gid, Voids), uint64(base))
 }
 
 // AppendName appends s with its length, so that no name is the beginning of another.
@@ -81,6 +81,16 @@ func Channel(agent, channel, what string) []byte {
 	return append(AppendName(AppendName([]byte{spaceChannel}, agent), channel), what...)
 }
 
+// Families of keys of every log, for Log.
+const (
+	Batches    = 'o' // index values, by their last offset
+	Compacted  = 'w' // those of a generation
+	Recordless = 'n' // raft entries without records, by index
+	Voids      = 'v' // offset gaps
+	Start      = 'f' // the log start offset
+	Position   = 'p' // up to where Badger knows the log's frames
+)
+
 // Families of keys of a raft log, besides its entries.
 const (
 	HardState = 'h' // raft's term, vote and commit
@@ -104,7 +114,7 @@ func Unfinished(gid uint32) []byte { return Log(gid, 'u') }
 
 // GenerationPrefix is that of the entries of a generation.
 func GenerationPrefix(gid, number uint32) []byte {
-	return binary.BigEndian.AppendUint32(Log(gid, 'w'), number)
+	return binary.BigEndian.AppendUint32(Log(gid, Compacted), number)
 }
 
 // Unclean holds why a replica may lack what it has acknowledged.
@@ -145,14 +155,14 @@ func OffsetOf(key []byte) record.Offset {
 }
 
 // IsRecordless says that k is the key of an entry without records.
-func IsRecordless(k []byte) bool { return k[5] == 'n' }
+func IsRecordless(k []byte) bool { return k[5] == Recordless }
 
 // IsCompacted says that k is the key of a generation's index value.
-func IsCompacted(k []byte) bool { return k[5] == 'w' }
+func IsCompacted(k []byte) bool { return k[5] == Compacted }
 
 // IsIndex reports whether k is that of an index value.
 func IsIndex(k []byte) bool {
-	return len(k) >= 14 && k[0] == SpaceLog && (k[5] == 'o' || IsCompacted(k) || IsRecordless(k))
+	return len(k) >= 14 && k[0] == SpaceLog && (k[5] == Batches || IsCompacted(k) || IsRecordless(k))
 }
 
 // IsSinkFile reports whether key is the record of a file that a sink is writing.

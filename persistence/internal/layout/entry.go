@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -94,7 +95,7 @@ func AppendEntry(e Entry, b, inline []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, e.At.CRC)
 	b = binary.BigEndian.AppendUint32(b, e.At.Segment)
 	b = binary.BigEndian.AppendUint64(b, uint64(e.At.Offset))
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[from:], segment.Table))
+	return checksum.Append(b, from)
 }
 
 // Intact says whether the checksum of the entry v, which holds its payload, is
@@ -131,7 +132,7 @@ func DecodeEntry(k, v []byte) (e Entry, inline []byte, err error) {
 	case kind == entryInline && len(rest) == e.Bytes:
 		inline = rest
 	case kind == entrySegment && len(rest) == entryPlace:
-		if crc32.Checksum(v[:len(v)-4], segment.Table) != binary.BigEndian.Uint32(rest[12:]) {
+		if !checksum.Valid(v) {
 			return e, nil, fmt.Errorf("index entry checksum mismatch")
 		}
 		e.At.Segment = binary.BigEndian.Uint32(rest)
@@ -162,11 +163,11 @@ func AppendPosition(b []byte, p segment.Position) []byte {
 	b = binary.BigEndian.AppendUint64(b, p.Index)
 	b = binary.BigEndian.AppendUint32(b, p.CRC)
 	b = binary.BigEndian.AppendUint64(b, p.Write)
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[from:], segment.Table))
+	return checksum.Append(b, from)
 }
 
 func DecodePosition(v []byte) (segment.Position, error) {
-	if len(v) != positionSize || crc32.Checksum(v[:32], segment.Table) != binary.BigEndian.Uint32(v[32:]) {
+	if len(v) != positionSize || !checksum.Valid(v) {
 		return segment.Position{}, fmt.Errorf("the stored segment position is corrupt (%d bytes)", len(v))
 	}
 	return segment.Position{
@@ -180,5 +181,5 @@ func DecodePosition(v []byte) (segment.Position, error) {
 
 // SharedPosition says up to where Badger has the frames of the shared segments.
 func SharedPosition(p segment.Position) []KV {
-	return []KV{{keys.Log(sharedlog.GID, 'p'), AppendPosition(nil, p)}}
+	return []KV{{keys.Log(sharedlog.GID, keys.Position), AppendPosition(nil, p)}}
 }

@@ -36,7 +36,7 @@ func ParsePolicy(s string) (Policy, error) {
 	case lazy:
 		every, err := time.ParseDuration(d)
 		if err != nil || every <= 0 {
-			return Policy{}, fmt.Errorf("flush policy %q: want a duration above zero after interval:", s)
+			return Policy{}, fmt.Errorf("flush policy %q: want a duration above zero after interval:", s) //nolint:staticcheck // the colon is syntax
 		}
 		return Interval(every), nil
 	}

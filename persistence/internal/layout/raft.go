@@ -3,12 +3,11 @@ package layout
 import (
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // EntryID names a raft entry.
@@ -32,12 +31,12 @@ func (m Mark) Encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, m.Index)
 	b = binary.BigEndian.AppendUint64(b, m.Term)
 	b = keys.AppendOffset(b, m.Next)
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, segment.Table))
+	return checksum.Append(b, 0)
 }
 
 // DecodeMark reads what Encode wrote.
 func DecodeMark(v []byte) (m Mark, err error) {
-	if len(v) != markSize || crc32.Checksum(v[:markSize-4], segment.Table) != binary.BigEndian.Uint32(v[markSize-4:]) {
+	if len(v) != markSize || !checksum.Valid(v) {
 		return m, errors.New("the record of the last trimmed raft entry is corrupt")
 	}
 	m.Index, m.Term = binary.BigEndian.Uint64(v), binary.BigEndian.Uint64(v[8:])

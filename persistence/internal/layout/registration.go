@@ -4,13 +4,12 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // Registration is what the store keeps of a log in its list of logs.
@@ -37,11 +36,11 @@ func (r Registration) Encode() []byte {
 	for _, p := range r.State {
 		b = append(binary.AppendUvarint(b, uint64(len(p))), p...)
 	}
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, segment.Table))
+	return checksum.Append(b, 0)
 }
 
 func DecodeRegistration(b []byte) (r Registration, err error) {
-	if len(b) < 6 || crc32.Checksum(b[:len(b)-4], segment.Table) != binary.BigEndian.Uint32(b[len(b)-4:]) {
+	if len(b) < 6 || !checksum.Valid(b) {
 		return r, errors.New("log registration checksum mismatch")
 	}
 	r.Deleted = b[0] == logDeleted

@@ -14,10 +14,10 @@ package logindex
 import (
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -118,7 +118,7 @@ func (r *Run) Encode() []byte {
 		b = appendUvarints(b, uint64(x.Segment), uint64(x.From), uint64(x.To), uint64(x.Last))
 	}
 	b = append(b, r.Rows...)
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, segment.Table))
+	return checksum.Append(b, 0)
 }
 
 func appendUvarints(b []byte, numbers ...uint64) []byte {
@@ -130,8 +130,8 @@ func appendUvarints(b []byte, numbers ...uint64) []byte {
 
 // Decode reads the value that is stored under the offset last. Rows points into it.
 func Decode(value []byte, last record.Offset) (Run, error) {
-	end := len(value) - crc32.Size
-	if !IsRun(value) || end < 1 || crc32.Checksum(value[:end], segment.Table) != binary.BigEndian.Uint32(value[end:]) {
+	end := len(value) - checksum.Size
+	if !IsRun(value) || end < 1 || !checksum.Valid(value) {
 		return Run{}, ErrCorrupt
 	}
 	in := binread.New(value[1:end])

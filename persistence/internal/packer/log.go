@@ -30,7 +30,7 @@ type Log struct {
 	// shared segment. In a conversion its newest batches would be packed first, and keep retention
 	// from freeing the files after theirs.
 	unshared atomic.Bool
-	// damaged are the batches that packing leaves where they are, under editor.
+	// damaged are the batches that packing leaves where they are, under the editor's lock.
 	damaged []layout.Span
 }
 

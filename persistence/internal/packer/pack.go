@@ -43,7 +43,7 @@ func newPackJob(l *Log) *packJob {
 }
 
 // step handles the next group of index values, and reports whether more follow. It needs
-// editor. Without room it only evicts.
+// the editor's lock. Without room it only evicts.
 func (j *packJob) step(room bool) (more bool, err error) {
 	l := j.log
 	edit := l.index.BeginEdit()

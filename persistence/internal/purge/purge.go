@@ -289,11 +289,8 @@ func (p *Purger) DeleteKeys(prefix, from []byte, wanted func(k []byte) bool) err
 			w.Deletes = append(w.Deletes, keys[at:len(keys):len(keys)])
 			return nil
 		})
-		if err != nil && !errors.Is(err, badgerdb.ErrStop) {
+		if err := badgerdb.IgnoreStop(err); err != nil || len(w.Deletes) == 0 {
 			return err
-		}
-		if len(w.Deletes) == 0 {
-			return nil
 		}
 		from = w.Deletes[len(w.Deletes)-1]
 		if err := p.Commit(w, int64(garbage), nil); err != nil {

@@ -38,7 +38,7 @@ func (p *Purger) Purge() error {
 }
 
 func (p *Purger) compact() error {
-	// Reads and writes go on beside Flatten, but wait for flush, so that gets little to do.
+	// Reads and writes go on beside Flatten, but wait for Flush, so that gets little to do.
 	if p.KV.SlowToFlush() {
 		if err := p.flatten(); err != nil {
 			return err

@@ -47,7 +47,7 @@ func SkipDoubtful(logs []*index.Log, w witness.Testimony) (doubts []health.Doubt
 		}
 		if several {
 			l.Dir.Log.Warn("the machine stopped before an interval fsync: this replica may lack acknowledged records and will catch up from its leader", "log", d.Log, "first", int64(d.First), "what", d.What)
-			if err := l.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Unclean(l.GID), Value: []byte(d.What)}}}); err != nil {
+			if err := l.Queue.Apply(writes.Set(keys.Unclean(l.GID), []byte(d.What))); err != nil {
 				return nil, err
 			}
 			continue

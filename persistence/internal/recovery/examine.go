@@ -179,8 +179,7 @@ func examineIndexes(l *index.Log) (doubts []health.Doubt, err error) {
 	for _, e := range others {
 		next(e)
 	}
-	var d *health.ErrDamaged
-	if errors.As(err, &d) {
+	if health.IsDamage(err) {
 		err = nil // examine has said so
 	}
 	return doubts, err

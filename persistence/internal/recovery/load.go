@@ -116,7 +116,7 @@ func (ld *Loader) strangers() error {
 
 // load reads where l begins and ends, and what its segments hold.
 func (ld *Loader) load(l *index.Log) error {
-	start, err := ld.KV.Offset(keys.Log(l.GID, 'f'))
+	start, err := ld.KV.Offset(keys.Log(l.GID, keys.Start))
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (ld *Loader) load(l *index.Log) error {
 			next = m.Next // the log may start inside the batch that comes next
 		}
 	}
-	if k, _, err := ld.KV.LastKey(keys.Log(l.GID, 'o')); err != nil {
+	if k, _, err := ld.KV.LastKey(keys.Log(l.GID, keys.Batches)); err != nil {
 		return err
 	} else if k != nil {
 		next = max(next, keys.OffsetOf(k)+1)
@@ -164,7 +164,7 @@ func (ld *Loader) load(l *index.Log) error {
 // TailsKnown reports whether Badger can say where a replay of the segments would begin. If not,
 // every frame would be taken for part of a tail, and be kept in memory.
 func (ld *Loader) TailsKnown(sequence uint64, w witness.Testimony) bool {
-	_, interrupted, _ := ld.KV.Get(keys.Repairing()) // examine reports the error
+	_, interrupted, _ := ld.KV.Get(keys.Repairing()) // Examine reports the error
 	return !interrupted && sequence > 0 && sequence >= w.Sequence
 }
 
@@ -233,7 +233,7 @@ func LoadLast(l *index.Log) error {
 		return err
 	}
 	last := m.EntryID
-	prefixes := [][]byte{keys.Log(l.GID, 'o'), keys.Log(l.GID, 'n')}
+	prefixes := [][]byte{keys.Log(l.GID, keys.Batches), keys.Log(l.GID, keys.Recordless)}
 	if g := l.Generation(); g != nil {
 		prefixes = append(prefixes, keys.GenerationPrefix(l.GID, g.Number))
 	}

@@ -89,24 +89,17 @@ const copiesAtOnce = 4
 // copyTails copies several at a time: most of it is waiting for the disk. None is
 // begun after one has failed: the disk may be full.
 func copyTails(tails []*Tail) error {
-	errs := make([]error, len(tails))
-	slots := make(chan struct{}, copiesAtOnce)
-	var wg task.Group
 	var failed atomic.Bool
-	for i, t := range tails {
-		if slots <- struct{}{}; failed.Load() {
-			break
+	return task.All(tails, copiesAtOnce, func(t *Tail) error {
+		if failed.Load() {
+			return nil
 		}
-		wg.Start(func() {
-			defer func() { <-slots }()
-			if err := copyTail(t); err != nil {
-				errs[i] = fmt.Errorf("log %s: %w", t.Log.Name, err)
-				failed.Store(true)
-			}
-		})
-	}
-	wg.Wait()
-	return errors.Join(errs...)
+		if err := copyTail(t); err != nil {
+			failed.Store(true)
+			return fmt.Errorf("log %s: %w", t.Log.Name, err)
+		}
+		return nil
+	})
 }
 
 // ReadTail collects the frames behind the position of l, and puts its shared ones between them.

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"slices"
 	"time"
@@ -18,13 +17,11 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
-	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/internal/purge"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
 	"github.com/sluicehq/sluice/persistence/internal/survey"
 	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/internal/writes"
-	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -257,7 +254,7 @@ func (r *Repair) readopt(v *survey.Log) error {
 	if err != nil {
 		return err
 	}
-	return r.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Registry(v.GID), Value: v.Reg.Encode()}, {Key: keys.Log(v.GID, 'f'), Value: keys.AppendOffset(nil, v.Start)}}})
+	return r.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Registry(v.GID), Value: v.Reg.Encode()}, {Key: keys.Log(v.GID, keys.Start), Value: keys.AppendOffset(nil, v.Start)}}})
 }
 
 // restoreState sets what the segments know of the state of the logs: all of it for
@@ -297,62 +294,6 @@ func (r *Repair) restoreState(all []*survey.Log, readopted map[uint32]bool) erro
 	return r.Queue.Apply(w)
 }
 
-// findGaps drops the entries that lead nowhere, and notes what the index lacks then.
-func (r *Repair) findGaps(m *logRepair, p *datadir.Pass) (err error) {
-	l := m.log
-	if err := r.Queue.Apply(writes.Changes{Deletes: [][]byte{keys.Cursor(l.GID)}}); err != nil {
-		return err
-	}
-	if err := r.adoptGeneration(l, m.survey); err != nil {
-		return err
-	}
-	if m.several, err = l.Several(); err != nil {
-		return err
-	}
-	at := l.Start()
-	err = r.dropBad(l, p, m.several && r.KeepReplicated, func(e layout.Entry) {
-		if logindex.Own(e.At.Segment) {
-			m.lastOwn = max(m.lastOwn, e.At.Segment)
-		}
-		if e.Base > at {
-			m.gaps = append(m.gaps, layout.Span{First: at, Next: e.Base})
-		}
-		at = max(at, e.Last+1)
-	})
-	m.gaps = append(m.gaps, layout.Span{First: at, Next: math.MaxInt64})
-	return err
-}
-
-// mendIndex takes in frames that have no entry, and gives up what is still missing.
-func (r *Repair) mendIndex(m *logRepair, p *datadir.Pass, c *candidates, w witness.Testimony) error {
-	l := m.log
-	end := max(l.Next(), m.survey.Next, m.gaps[len(m.gaps)-1].First)
-	lost, err := m.fillGaps(p, c, end)
-	if err != nil {
-		return err
-	}
-	known, err := l.Voids()
-	if err != nil {
-		return err
-	}
-	if high := record.Offset(w.High); r.behind && end < high {
-		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: end, Next: high, What: "permanently lost, if they were assigned"})
-	} else if l.Policy().Lazy() && witness.MachineStopped(r.Dir, w) {
-		r.doubts = append(r.doubts, recovery.LazyDoubt(l, end, w))
-	}
-	for _, gap := range lost {
-		if known.Past(gap.First) >= gap.Next {
-			continue
-		}
-		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: gap.First, Next: gap.Next, What: "permanently lost"})
-		if err := r.Queue.Apply(writes.Changes{Sets: []layout.KV{layout.VoidOf(l.GID, gap, "permanently lost; accepted in a repair")}}); err != nil {
-			return err
-		}
-	}
-	l.SetEnd(end)
-	return nil
-}
-
 // finishLog has a log continue behind all that it may have held, in a new segment.
 func (r *Repair) finishLog(m *logRepair, p *datadir.Pass, w witness.Testimony) (err error) {
 	l, v, end := m.log, m.survey, m.log.Next()
@@ -379,63 +320,7 @@ func (r *Repair) finishLog(m *logRepair, p *datadir.Pass, w witness.Testimony) (
 	if err := l.Segs.Sync(); err != nil {
 		return err
 	}
-	return r.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Log(l.GID, 'p'), Value: layout.AppendPosition(nil, l.Segs.End())}}})
-}
-
-// dropBad deletes the entries whose batch cannot be read, and tells stays of the
-// others. With keep, only an entry that is itself damaged is deleted.
-func (r *Repair) dropBad(l *index.Log, p *datadir.Pass, keep bool, stays func(layout.Entry)) error {
-	var good []layout.Entry // of one index value
-	index := reindexer{l: l}
-	kept := health.Doubt{Log: l.Name, What: "damaged batches are kept: the node replaces them from the other replicas once it runs"}
-	var buf []byte
-	take := func(e layout.Entry, v []byte) error {
-		p.Read(e.Bytes)
-		var err error
-		if e.At.Segment != 0 {
-			buf, err = l.SegsOf(e.At.Segment).Read(e.At, buf[:0])
-		} else if !layout.Intact(v) {
-			err = errors.New("checksum")
-		}
-		switch {
-		case err == nil:
-		case !keep:
-			return nil
-		case e.Last < l.Start():
-		case kept.Next == 0:
-			kept.First, kept.Next = e.Base, e.Last+1
-		default:
-			kept.Next = e.Last + 1
-		}
-		good = append(good, e)
-		return nil
-	}
-	err := l.ScanStored(l.Generation(), 0, func(kv layout.KV, from record.Offset) error {
-		if good = good[:0]; l.Expand(kv, from, take) != nil {
-			good = good[:0]
-		}
-		for _, e := range good {
-			stays(e)
-		}
-		if x, _ := layout.DecodeValue(kv.Key, kv.Value); len(good) > 0 && x.Batches == len(good) {
-			return nil
-		}
-		return index.replace(kv, func() error {
-			for _, e := range good {
-				if err := index.add(e, nil); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	})
-	if err != nil {
-		return err
-	}
-	if kept.Next > 0 {
-		r.doubts = append(r.doubts, kept)
-	}
-	return index.finish()
+	return r.Queue.Apply(writes.Set(keys.Log(l.GID, keys.Position), layout.AppendPosition(nil, l.Segs.End())))
 }
 
 // restartSequence drops the numbers of all transactions but the newest, so
@@ -457,7 +342,7 @@ func (r *Repair) adoptGeneration(l *index.Log, v *survey.Log) error {
 		if err := l.OpenGeneration(g, 0); err != nil {
 			return err
 		}
-		if err := r.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Generation(l.GID), Value: g.Encode()}}}); err != nil {
+		if err := r.Queue.Apply(writes.Set(keys.Generation(l.GID), g.Encode())); err != nil {
 			return err
 		}
 		l.SetGeneration(g)

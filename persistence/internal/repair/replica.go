@@ -30,7 +30,7 @@ func (r *Repair) mendSeveral(l *index.Log) error {
 			return err
 		}
 		g.To = next
-		if err := r.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Generation(l.GID), Value: g.Encode()}}}); err != nil {
+		if err := r.Queue.Apply(writes.Set(keys.Generation(l.GID), g.Encode())); err != nil {
 			return err
 		}
 	}

@@ -70,7 +70,7 @@ func (r *Restore) reencryptSegment(name, path string, content io.Reader) error {
 
 // movePosition updates the log's position if it is in this segment: a snapshot ends there.
 func (r *Restore) movePosition(gid uint32, end segment.Position) error {
-	return r.db.Update(keys.Log(gid, 'p'), func(_, value []byte) ([]byte, error) {
+	return r.db.Update(keys.Log(gid, keys.Position), func(_, value []byte) ([]byte, error) {
 		p, err := layout.DecodePosition(value)
 		if err != nil || p.Segment != end.Segment {
 			return nil, err

@@ -50,7 +50,7 @@ type Env struct {
 // Gate admits writes by priority, so that the volume never fills up. The invariants:
 //
 //   - Admitted bytes count as used until the volume is measured again.
-//   - No priority takes the free space below its floor, and a more urgent one has a lower floor.
+//   - No priority takes the free space below its floor, and a more urgent one never has a higher floor.
 //   - Once records are refused, they stay so until a margin above the reserve is free.
 type Gate struct {
 	Env

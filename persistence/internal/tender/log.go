@@ -15,7 +15,7 @@ import (
 // Log is what the tender keeps of one log. Only a pass touches it, but for the atomics. The invariants:
 //
 //   - Nothing is freed at or after the start that Badger has, or from the segment on where a replay begins.
-//   - Files are freed under the editor's lock.
+//   - Until the log is deleted, its files are freed under the editor's lock.
 type Log struct {
 	tender     *Tender
 	index      *index.Log

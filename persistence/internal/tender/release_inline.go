@@ -32,7 +32,7 @@ func (t *Tender) inlineRecordless(l *Log, before segment.Place) error {
 	}
 	oldest := l.index.Segs.Segments()[0].ID
 	var list []layout.Entry
-	err = t.kv.Scan(keys.Log(l.index.GID, 'n'), keys.AppendRecordless(nil, l.index.GID, mark.Index+1), func(k, v []byte) error {
+	err = t.kv.Scan(keys.Log(l.index.GID, keys.Recordless), keys.AppendRecordless(nil, l.index.GID, mark.Index+1), func(k, v []byte) error {
 		e, _, err := layout.DecodeEntry(k, v)
 		early := e.At.Segment < before.Segment || e.At.Segment == before.Segment && e.At.Offset < before.Offset
 		if err == nil && e.At.Segment >= oldest && early {

@@ -193,7 +193,7 @@ func (t *Tender) sweep(l *Log) (nextStep, error) {
 	}
 	to := max(start, l.index.Rewritten())
 	if to > l.swept {
-		err = t.purger.DeleteKeys(keys.Log(l.index.GID, 'o'), keys.Entry(l.index.GID, l.swept), func(k []byte) bool { return keys.OffsetOf(k) < to })
+		err = t.purger.DeleteKeys(keys.Log(l.index.GID, keys.Batches), keys.Entry(l.index.GID, l.swept), func(k []byte) bool { return keys.OffsetOf(k) < to })
 	}
 	switch {
 	case err == nil:
@@ -211,7 +211,7 @@ func (t *Tender) sweep(l *Log) (nextStep, error) {
 	if l.index.IsRaft() {
 		m, err := l.index.Mark()
 		if err == nil {
-			prefix := keys.Log(l.index.GID, 'n')
+			prefix := keys.Log(l.index.GID, keys.Recordless)
 			err = t.purger.DeleteKeys(prefix, prefix, func(k []byte) bool { return uint64(keys.OffsetOf(k)) <= m.Index })
 		}
 		if err != nil {
@@ -229,6 +229,6 @@ func (t *Tender) erase(gid uint32) error {
 	if err != nil {
 		return err
 	}
-	prefix := keys.Log(gid, 0)[:5]
+	prefix := keys.Log(gid, 0)[:keys.LogPrefixBytes]
 	return t.purger.DeleteKeys(prefix, prefix, func([]byte) bool { return true })
 }

@@ -4,16 +4,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // Testimony is what the witness says. It lies beside Badger, so that a Badger
@@ -89,7 +88,7 @@ func (w Testimony) Encode() []byte {
 		b = binary.BigEndian.AppendUint32(b, e.GID)
 		b = binary.BigEndian.AppendUint64(b, uint64(e.Next))
 	}
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, segment.Table))
+	return checksum.Append(b, 0)
 }
 
 func btoi(b bool) int {
@@ -104,7 +103,7 @@ func decodeTestimony(b []byte) (w Testimony, ok bool) {
 		return w, false
 	}
 	end := witnessHead + 12*int(binary.BigEndian.Uint16(b[witnessHead-2:]))
-	if len(b) < end+4 || crc32.Checksum(b[:end], segment.Table) != binary.BigEndian.Uint32(b[end:]) {
+	if len(b) < end+4 || !checksum.Valid(b[:end+4]) {
 		return w, false
 	}
 	w.NextGID = binary.BigEndian.Uint32(b[4:])

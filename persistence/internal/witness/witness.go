@@ -2,6 +2,7 @@
 package witness
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,14 +19,14 @@ import (
 const OpWitness = "witness.sync"
 
 // Witness keeps the testimony up to date: two slots by turns, so that a torn
-// write leaves the other. Its numbers never fall, and it names no transaction before its fsync.
+// write leaves the other. Sequence and High never fall, and it names no transaction before its fsync.
 type Witness struct {
 	dir    *datadir.Dir
 	health *health.State
-	// progress returns how far the store is now: NextGID, ends, sequence and high.
+	// progress returns how far the store is now: NextGID, Ends, Sequence and High.
 	progress func() Testimony
 
-	f     *os.File // nil until start
+	f     *os.File // nil until Start
 	mu    sync.Mutex
 	now   Testimony
 	names *names
@@ -49,8 +50,7 @@ func (w *Witness) Start(from Testimony) error {
 	}
 	names, err := openNames(w.dir.Path)
 	if err != nil {
-		f.Close()
-		return err
+		return errors.Join(err, f.Close())
 	}
 	from.Starting = from.Starting || from.Clean
 	w.f, w.now, w.names = f, from, names
@@ -58,8 +58,7 @@ func (w *Witness) Start(from Testimony) error {
 		err = segment.SyncDir(w.dir.Faults, w.dir.Path)
 	}
 	if err != nil {
-		f.Close()
-		names.f.Close()
+		w.closeFiles()
 		w.f = nil
 		return err
 	}
@@ -83,9 +82,7 @@ func (w *Witness) Name(gid uint32, name string) error {
 }
 
 // Touch has the testimony written soon.
-func (w *Witness) Touch() {
-	task.Notify(w.dirty)
-}
+func (w *Witness) Touch() { task.Notify(w.dirty) }
 
 func (w *Witness) run() {
 	defer close(w.done)
@@ -114,8 +111,7 @@ func (w *Witness) Stop(clean bool) error {
 	}
 	close(w.quit)
 	<-w.done
-	defer w.f.Close()
-	defer w.names.f.Close()
+	defer w.closeFiles()
 	if !clean {
 		return nil
 	}
@@ -124,6 +120,9 @@ func (w *Witness) Stop(clean bool) error {
 	}
 	return os.RemoveAll(w.names.f.Name())
 }
+
+// closeFiles ignores errors: what counts was fsynced.
+func (w *Witness) closeFiles() { _, _ = w.f.Close(), w.names.f.Close() }
 
 func (w *Witness) write(clean bool) error {
 	defer w.health.Latency.End(w.health.Latency.Begin())

@@ -14,6 +14,9 @@ type Changes struct {
 	Deletes [][]byte
 }
 
+// Set is the change of one key.
+func Set(key, value []byte) Changes { return Changes{Sets: []layout.KV{{Key: key, Value: value}}} }
+
 // Queue orders changes with the store's appends. All methods but Maintain wait for the committer,
 // and must not be called from its goroutine.
 type Queue interface {
