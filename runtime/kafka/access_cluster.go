@@ -21,14 +21,7 @@ func onCluster(op acl.Operation) check {
 
 // orCluster waives c for a client that may do op on the cluster.
 func (c check) orCluster(op acl.Operation) check {
-	enforce := c.enforce
-	c.enforce = func(r *request, own acl.Operation) kmsg.Response {
-		if r.mayOnCluster(op) {
-			return nil
-		}
-		return enforce(r, own)
-	}
-	return c.noted(joinNotes("or "+acl.Title(op)+" on Cluster", c.note))
+	return c.when("or "+acl.Title(op)+" on Cluster", func(r *request) bool { return !r.mayOnCluster(op) })
 }
 
 // when limits c to the requests for which applies is true.
@@ -40,14 +33,10 @@ func (c check) when(note string, applies func(*request) bool) check {
 		}
 		return enforce(r, op)
 	}
-	return c.noted(joinNotes(note, c.note))
-}
-
-func joinNotes(first, second string) string {
-	if second == "" {
-		return first
+	if c.note != "" {
+		note += "; " + c.note
 	}
-	return first + "; " + second
+	return c.noted(note)
 }
 
 // clusterOperationsField fills in the cluster's authorized operations. A client without

@@ -138,23 +138,28 @@ func refusedShareGroup(id *string, code int16) kmsg.ShareGroupDescribeResponseGr
 
 // subscribedTopics refuses a heartbeat that subscribes to a topic by name without op on it.
 func subscribedTopics(op acl.Operation) check {
-	return check{op, acl.Topic, "on each topic subscribed to by name", func(r *request, op acl.Operation) kmsg.Response {
-		var names []string
-		switch b := r.body.(type) {
-		case *kmsg.ConsumerGroupHeartbeatRequest:
-			names = b.SubscribedTopicNames
-		case *kmsg.ShareGroupHeartbeatRequest:
-			names = b.SubscribedTopicNames
-		default:
-			panic(unchecked(r.body))
+	return check{op, acl.Topic, "on each topic subscribed to by name", requireMemberTopics}
+}
+
+// requireMemberTopics refuses a heartbeat that names a topic on which op is denied.
+func requireMemberTopics(r *request, op acl.Operation) kmsg.Response {
+	var names []string
+	switch b := r.body.(type) {
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		names = b.SubscribedTopicNames
+	case *kmsg.ShareGroupHeartbeatRequest:
+		names = b.SubscribedTopicNames
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		names = topicsOfTopology(b.Topology)
+	default:
+		panic(unchecked(r.body))
+	}
+	for _, name := range names {
+		if code := r.require(op, acl.Topic, name); code != 0 {
+			return r.refuseIf(code)
 		}
-		for _, name := range names {
-			if code := r.require(op, acl.Topic, name); code != 0 {
-				return r.refuseIf(code)
-			}
-		}
-		return nil
-	}}
+	}
+	return nil
 }
 
 // matchedTopics limits a subscription by regular expression to the topics with op.

@@ -16,14 +16,7 @@ var internalTopicCreation = check{acl.Create, acl.Topic, "only to create a missi
 
 // topologyTopics refuses a member that joins without op on a topic of its topology.
 func topologyTopics(op acl.Operation) check {
-	return check{op, acl.Topic, "on each topic of the topology", func(r *request, op acl.Operation) kmsg.Response {
-		for _, name := range topicsOfTopology(r.body.(*kmsg.StreamsGroupHeartbeatRequest).Topology) {
-			if code := r.require(op, acl.Topic, name); code != 0 {
-				return r.refuseIf(code)
-			}
-		}
-		return nil
-	}}
+	return check{op, acl.Topic, "on each topic of the topology", requireMemberTopics}
 }
 
 // describedTopologyTopics refuses to describe a group without op on a topic of its topology.

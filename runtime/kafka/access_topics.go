@@ -55,11 +55,7 @@ func (r *request) checkOffsetForLeaderEpoch(b *kmsg.OffsetForLeaderEpochRequest,
 	type result = kmsg.OffsetForLeaderEpochResponseTopic
 	return partial(r, &b.Topics,
 		func(q *kmsg.OffsetForLeaderEpochRequestTopic) int16 { return r.require(op, acl.Topic, q.Topic) },
-		func(q *kmsg.OffsetForLeaderEpochRequestTopic, code int16) result {
-			return result{Topic: q.Topic, Partitions: mapped(q.Partitions, func(p kmsg.OffsetForLeaderEpochRequestTopicPartition) kmsg.OffsetForLeaderEpochResponseTopicPartition {
-				return kmsg.OffsetForLeaderEpochResponseTopicPartition{Partition: p.Partition, ErrorCode: code, LeaderEpoch: -1, EndOffset: -1}
-			})}
-		},
+		refusedEpochs,
 		func(resp *kmsg.OffsetForLeaderEpochResponse) *[]result { return &resp.Topics })
 }
 

@@ -16,46 +16,41 @@ import (
 // IncrementalAlterConfigs.
 func (h *configHandler) alterConfigs(r *request) {
 	req := r.body.(*kmsg.AlterConfigsRequest)
-	list := make([]alteration, len(req.Resources))
+	list := make([]controller.Alteration, len(req.Resources))
 	for i := range req.Resources {
 		q := &req.Resources[i]
-		list[i] = alteration{kind: q.ResourceType, name: q.ResourceName, full: true}
+		list[i] = controller.Alteration{Resource: resourceOf(q.ResourceType, q.ResourceName), Full: true}
 		for _, c := range q.Configs {
-			list[i].ops = append(list[i].ops, controller.ConfigOp{Name: c.Name, Op: controller.Set, Value: c.Value})
+			list[i].Ops = append(list[i].Ops, controller.ConfigOp{Name: c.Name, Op: controller.Set, Value: c.Value})
 		}
 	}
 	failed := h.alter(r.whileConnected(), list, req.ValidateOnly)
 	resp := kmsg.NewPtrAlterConfigsResponse()
-	for i, a := range list {
+	for i, q := range req.Resources {
 		to := kmsg.NewAlterConfigsResponseResource()
-		to.ResourceType, to.ResourceName = a.kind, a.name
+		to.ResourceType, to.ResourceName = q.ResourceType, q.ResourceName
 		to.ErrorCode, to.ErrorMessage = codeOf(failed[i]), explain(failed[i])
 		resp.Resources = append(resp.Resources, to)
 	}
 	r.answer(resp)
 }
 
-// alteration is what a client wants changed in the configs of one resource.
-type alteration struct {
-	kind kmsg.ConfigResourceType
-	name string
-	full bool
-	ops  []controller.ConfigOp
+// resourceOf gives a type without configs a name for the controller's refusal.
+func resourceOf(kind kmsg.ConfigResourceType, name string) controller.Resource {
+	known, ok := resourceKinds[kind]
+	if !ok {
+		known = controller.ResourceKind(fmt.Sprintf("type %d", kind))
+	}
+	return controller.Resource{Kind: known, Name: name}
 }
 
 // alter changes configs, and waits until partitions go by them. It answers why
 // each could not be changed.
-func (h *configHandler) alter(ctx context.Context, list []alteration, validateOnly bool) []error {
+func (h *configHandler) alter(ctx context.Context, resources []controller.Alteration, validateOnly bool) []error {
 	ctx, cancel := context.WithTimeout(ctx, changeMax)
 	defer cancel()
-	failed := make([]error, len(list))
-	resources := make([]controller.Alteration, len(list))
-	for i, a := range list {
-		kind, ok := resourceKinds[a.kind]
-		if !ok {
-			kind = controller.ResourceKind(fmt.Sprintf("type %d", a.kind))
-		}
-		resources[i] = controller.Alteration{Resource: controller.Resource{Kind: kind, Name: a.name}, Full: a.full, Ops: a.ops}
+	failed := make([]error, len(resources))
+	for i := range resources {
 		if resources[i].Ops, failed[i] = h.reloadStores(resources[i]); failed[i] == nil {
 			failed[i] = h.checkGroupBounds(resources[i])
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // DescribeClientQuotas (48), versions 0 and 1: the quotas of clients that fit
@@ -126,11 +127,7 @@ func (h *configHandler) alterClientQuotas(r *request) {
 func quotaAlteration(q *kmsg.AlterClientQuotasRequestEntry) controller.QuotaAlteration {
 	a := controller.QuotaAlteration{Values: map[string]*float64{}}
 	for _, e := range q.Entity {
-		entity := controller.QuotaEntity{Type: e.Type, Default: e.Name == nil}
-		if e.Name != nil {
-			entity.Name = *e.Name
-		}
-		a.Entity = append(a.Entity, entity)
+		a.Entity = append(a.Entity, controller.QuotaEntity{Type: e.Type, Name: nullable.OrEmpty(e.Name), Default: e.Name == nil})
 	}
 	for i := range q.Ops {
 		op := &q.Ops[i]

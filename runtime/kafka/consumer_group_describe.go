@@ -6,14 +6,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // their members, what they have and what they should have. Version 1 says which of
 // them still speak the classic protocol.
 func (h *groupHandler) consumerGroupDescribe(r *request) {
-	b := r.body.(*kmsg.ConsumerGroupDescribeRequest)
-	spread(h, r, b.Groups,
-		func(places []int) kmsg.Request {
-			q := kmsg.NewPtrConsumerGroupDescribeRequest()
-			q.Groups = pick(b.Groups, places)
-			q.IncludeAuthorizedOperations = b.IncludeAuthorizedOperations
-			return q
-		},
+	spread(h, r, func(b *kmsg.ConsumerGroupDescribeRequest) *[]string { return &b.Groups }, itself,
 		func(resp *kmsg.ConsumerGroupDescribeResponse) *[]kmsg.ConsumerGroupDescribeResponseGroup {
 			return &resp.Groups
 		},

@@ -5,13 +5,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // DeleteGroups (42), versions 0 to 3: forget groups that have no members, of any
 // type, with their offsets.
 func (h *groupHandler) deleteGroups(r *request) {
-	b := r.body.(*kmsg.DeleteGroupsRequest)
-	spread(h, r, b.Groups,
-		func(places []int) kmsg.Request {
-			q := kmsg.NewPtrDeleteGroupsRequest()
-			q.Groups = pick(b.Groups, places)
-			return q
-		},
+	spread(h, r, func(b *kmsg.DeleteGroupsRequest) *[]string { return &b.Groups }, itself,
 		func(resp *kmsg.DeleteGroupsResponse) *[]kmsg.DeleteGroupsResponseGroup { return &resp.Groups },
 		func(resp kmsg.Response) {
 			for _, g := range resp.(*kmsg.DeleteGroupsResponse).Groups {

@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // DeleteTopics (20), versions 0 to 6: topics with all their records, by name or,
@@ -18,11 +19,7 @@ func (h *topicHandler) deleteTopics(r *request) {
 	var refs []controller.TopicRef
 	resp := kmsg.NewPtrDeleteTopicsResponse()
 	add := func(name *string, id [16]byte) {
-		ref := controller.TopicRef{ID: id}
-		if name != nil {
-			ref.Name = *name
-		}
-		refs = append(refs, ref)
+		refs = append(refs, controller.TopicRef{Name: nullable.OrEmpty(name), ID: id})
 		t := kmsg.NewDeleteTopicsResponseTopic()
 		t.Topic, t.TopicID = name, id
 		resp.Topics = append(resp.Topics, t)

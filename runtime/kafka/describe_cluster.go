@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/kafkatag"
+	"github.com/sluicehq/sluice/internal/nullable"
 	"github.com/sluicehq/sluice/internal/schema"
 )
 
@@ -37,7 +38,7 @@ func (h *clusterHandler) describeCluster(r *request) {
 			continue
 		}
 		broker := kmsg.NewDescribeClusterResponseBroker()
-		broker.NodeID, broker.Host, broker.Port, broker.Rack = b.Node, b.Host, b.Port, rack(b)
+		broker.NodeID, broker.Host, broker.Port, broker.Rack = b.Node, b.Host, b.Port, nullable.UnlessEmpty(b.Rack)
 		broker.IsFenced = !up
 		resp.Brokers = append(resp.Brokers, broker)
 	}

@@ -7,14 +7,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // (GROUP_ID_NOT_FOUND). What members said and have is shown while the group is
 // Stable.
 func (h *groupHandler) describeGroups(r *request) {
-	b := r.body.(*kmsg.DescribeGroupsRequest)
-	spread(h, r, b.Groups,
-		func(places []int) kmsg.Request {
-			q := kmsg.NewPtrDescribeGroupsRequest()
-			q.Groups = pick(b.Groups, places)
-			q.IncludeAuthorizedOperations = b.IncludeAuthorizedOperations
-			return q
-		},
+	spread(h, r, func(b *kmsg.DescribeGroupsRequest) *[]string { return &b.Groups }, itself,
 		func(resp *kmsg.DescribeGroupsResponse) *[]kmsg.DescribeGroupsResponseGroup { return &resp.Groups },
 		r.answer)
 }

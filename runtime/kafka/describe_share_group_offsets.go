@@ -12,17 +12,9 @@ import (
 // first offset that is not done with, -1 before the group has looked at the
 // partition; from version 1 on how many records it has to do from there on.
 func (h *groupHandler) describeShareGroupOffsets(r *request) {
-	b := r.body.(*kmsg.DescribeShareGroupOffsetsRequest)
-	ids := make([]string, len(b.Groups))
-	for i := range b.Groups {
-		ids[i] = b.Groups[i].GroupID
-	}
-	spread(h, r, ids,
-		func(places []int) kmsg.Request {
-			q := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-			q.Groups = pick(b.Groups, places)
-			return q
-		},
+	type entry = kmsg.DescribeShareGroupOffsetsRequestGroup
+	spread(h, r, func(b *kmsg.DescribeShareGroupOffsetsRequest) *[]entry { return &b.Groups },
+		func(g entry) string { return g.GroupID },
 		func(resp *kmsg.DescribeShareGroupOffsetsResponse) *[]kmsg.DescribeShareGroupOffsetsResponseGroup {
 			return &resp.Groups
 		},

@@ -60,22 +60,12 @@ func (r *request) fenceRefusal() kmsg.Response {
 		}
 	case *kmsg.OffsetForLeaderEpochRequest:
 		if r.restoring() {
-			return refuseEpochs(body, kerr.ReplicaNotAvailable.Code)
+			resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+			for i := range body.Topics {
+				resp.Topics = append(resp.Topics, refusedEpochs(&body.Topics[i], kerr.ReplicaNotAvailable.Code))
+			}
+			return resp
 		}
 	}
 	return nil
-}
-
-func refuseEpochs(req *kmsg.OffsetForLeaderEpochRequest, code int16) kmsg.Response {
-	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
-	for _, t := range req.Topics {
-		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
-		for _, p := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, kmsg.OffsetForLeaderEpochResponseTopicPartition{
-				Partition: p.Partition, ErrorCode: code, LeaderEpoch: -1, EndOffset: -1,
-			})
-		}
-		resp.Topics = append(resp.Topics, topic)
-	}
-	return resp
 }

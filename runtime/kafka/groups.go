@@ -43,21 +43,28 @@ func (r *request) ofGroup(body kmsg.Request, done func(kmsg.Response)) group.Req
 	}
 }
 
-// spread asks the coordinators of several groups. part is the question about
-// some of ids, by their places; entries are what an answer says of each of
-// them, in order; done gets one answer with all of it in the order of ids.
-func spread[E any, R kmsg.Response](h *groupHandler, r *request, ids []string, part func(places []int) kmsg.Request,
+// spread asks the coordinators of several groups, each with a copy of the request that lists
+// only its own groups. entries are what an answer says of each of them, in order; done gets
+// one answer with all of it in the order of the request.
+func spread[Q, G, E any, R kmsg.Response](h *groupHandler, r *request, groups func(*Q) *[]G, id func(G) string,
 	entries func(R) *[]E, done func(kmsg.Response)) {
+	whole := any(r.body).(*Q)
+	list := *groups(whole)
+	part := func(places []int) kmsg.Request {
+		q := *whole
+		*groups(&q) = mapped(places, func(i int) G { return list[i] })
+		return any(&q).(kmsg.Request)
+	}
 	places := map[group.Ref][]int{}
 	failed := map[int16][]int{}
-	for i, id := range ids {
-		if ref, err := h.coordination.Group(id); err != nil {
+	for i, g := range list {
+		if ref, err := h.coordination.Group(id(g)); err != nil {
 			failed[codeOf(err)] = append(failed[codeOf(err)], i)
 		} else {
 			places[ref] = append(places[ref], i)
 		}
 	}
-	joined, all := r.body.ResponseKind().(R), make([]E, len(ids))
+	joined, all := r.body.ResponseKind().(R), make([]E, len(list))
 	*entries(joined) = all
 	answered := countdown(len(places)+len(failed), func() { done(joined) })
 	take := func(mine []int, resp kmsg.Response) {
@@ -88,13 +95,4 @@ func countdown(n int, done func()) func() {
 			done()
 		}
 	}
-}
-
-// pick are the elements of list at the places.
-func pick[T any](list []T, places []int) []T {
-	out := make([]T, len(places))
-	for n, i := range places {
-		out[n] = list[i]
-	}
-	return out
 }

@@ -11,19 +11,19 @@ import (
 // For each resource all of it happens or none.
 func (h *configHandler) incrementalAlterConfigs(r *request) {
 	req := r.body.(*kmsg.IncrementalAlterConfigsRequest)
-	list := make([]alteration, len(req.Resources))
+	list := make([]controller.Alteration, len(req.Resources))
 	for i := range req.Resources {
 		q := &req.Resources[i]
-		list[i] = alteration{kind: q.ResourceType, name: q.ResourceName}
+		list[i] = controller.Alteration{Resource: resourceOf(q.ResourceType, q.ResourceName)}
 		for _, c := range q.Configs {
-			list[i].ops = append(list[i].ops, controller.ConfigOp{Name: c.Name, Op: controller.Op(c.Op), Value: c.Value})
+			list[i].Ops = append(list[i].Ops, controller.ConfigOp{Name: c.Name, Op: controller.Op(c.Op), Value: c.Value})
 		}
 	}
 	failed := h.alter(r.whileConnected(), list, req.ValidateOnly)
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
-	for i, a := range list {
+	for i, q := range req.Resources {
 		to := kmsg.NewIncrementalAlterConfigsResponseResource()
-		to.ResourceType, to.ResourceName = a.kind, a.name
+		to.ResourceType, to.ResourceName = q.ResourceType, q.ResourceName
 		to.ErrorCode, to.ErrorMessage = codeOf(failed[i]), explain(failed[i])
 		resp.Resources = append(resp.Resources, to)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/txn"
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // Metadata (3), versions 0 to 13: the brokers, and topics with where their
@@ -117,7 +118,7 @@ func (h *topicHandler) metadataFor(req *kmsg.MetadataRequest, version int16, fai
 	resp.ControllerID = h.controllerNode()
 	for _, b := range h.brokers(image) {
 		broker := kmsg.NewMetadataResponseBroker()
-		broker.NodeID, broker.Host, broker.Port, broker.Rack = b.Node, b.Host, b.Port, rack(b)
+		broker.NodeID, broker.Host, broker.Port, broker.Rack = b.Node, b.Host, b.Port, nullable.UnlessEmpty(b.Rack)
 		resp.Brokers = append(resp.Brokers, broker)
 	}
 	if req.IncludeClusterAuthorizedOperations {
@@ -141,13 +142,6 @@ const (
 	topicOperations   = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
 	clusterOperations = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
 )
-
-func rack(b controller.Broker) *string {
-	if b.Rack == "" {
-		return nil
-	}
-	return &b.Rack
-}
 
 // askedTopic is one topic as it was asked for: by name, or by id.
 func (h *topicHandler) askedTopic(image *controller.Image, q *kmsg.MetadataRequestTopic, req *kmsg.MetadataRequest, failed map[string]error) kmsg.MetadataResponseTopic {

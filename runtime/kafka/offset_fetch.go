@@ -16,16 +16,8 @@ func (h *groupHandler) offsetFetch(r *request) {
 		h.toGroup(r, b.Group)
 		return
 	}
-	ids := make([]string, len(b.Groups))
-	for i := range b.Groups {
-		ids[i] = b.Groups[i].Group
-	}
-	spread(h, r, ids,
-		func(places []int) kmsg.Request {
-			q := kmsg.NewPtrOffsetFetchRequest()
-			q.RequireStable, q.Groups = b.RequireStable, pick(b.Groups, places)
-			return q
-		},
+	spread(h, r, func(b *kmsg.OffsetFetchRequest) *[]kmsg.OffsetFetchRequestGroup { return &b.Groups },
+		func(g kmsg.OffsetFetchRequestGroup) string { return g.Group },
 		func(resp *kmsg.OffsetFetchResponse) *[]kmsg.OffsetFetchResponseGroup { return &resp.Groups },
 		r.answer)
 }

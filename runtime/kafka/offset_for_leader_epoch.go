@@ -46,3 +46,11 @@ func (h *partitionHandler) epochEnds(req *kmsg.OffsetForLeaderEpochRequest, c *c
 	}
 	return resp
 }
+
+// refusedEpochs answers every partition of q with code and no epoch.
+func refusedEpochs(q *kmsg.OffsetForLeaderEpochRequestTopic, code int16) kmsg.OffsetForLeaderEpochResponseTopic {
+	type result = kmsg.OffsetForLeaderEpochResponseTopicPartition
+	return kmsg.OffsetForLeaderEpochResponseTopic{Topic: q.Topic, Partitions: mapped(q.Partitions, func(p kmsg.OffsetForLeaderEpochRequestTopicPartition) result {
+		return result{Partition: p.Partition, ErrorCode: code, LeaderEpoch: -1, EndOffset: -1}
+	})}
+}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"maps"
 	"math"
 	"strings"
 	"sync"
@@ -149,11 +150,7 @@ func (q *Quotas) shared(by quotaKey, now time.Time) *account {
 		return a
 	}
 	if len(q.account) >= accountsMax {
-		for k, other := range q.account {
-			if other.left(now) == 0 {
-				delete(q.account, k)
-			}
-		}
+		maps.DeleteFunc(q.account, func(_ quotaKey, other *account) bool { return other.left(now) == 0 })
 		if len(q.account) >= accountsMax { // a flood of names: that is a matter of other limits
 			clear(q.account)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/share"
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // ShareFetch (78), versions 1 and 2: records for a member of a share group, each
@@ -70,7 +71,7 @@ func (h *fetchHandler) nameLeaders(resp kmsg.Response) {
 		}
 		for _, b := range h.brokers(image) {
 			if named[b.Node] {
-				resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: b.Node, Host: b.Host, Port: b.Port, Rack: rack(b)})
+				resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: b.Node, Host: b.Host, Port: b.Port, Rack: nullable.UnlessEmpty(b.Rack)})
 			}
 		}
 	case *kmsg.ShareAcknowledgeResponse:
@@ -82,7 +83,7 @@ func (h *fetchHandler) nameLeaders(resp kmsg.Response) {
 		}
 		for _, b := range h.brokers(image) {
 			if named[b.Node] {
-				resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: b.Node, Host: b.Host, Port: b.Port, Rack: rack(b)})
+				resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: b.Node, Host: b.Host, Port: b.Port, Rack: nullable.UnlessEmpty(b.Rack)})
 			}
 		}
 	}

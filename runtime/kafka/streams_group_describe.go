@@ -8,13 +8,8 @@ import (
 // StreamsGroupDescribe (89), versions 0 and 1: streams groups with their topologies, and the
 // tasks that their members have and should have.
 func (h *groupHandler) streamsGroupDescribe(r *request) {
-	b := r.body.(*kmsg.StreamsGroupDescribeRequest)
-	part := func(places []int) kmsg.Request {
-		q := *b
-		q.Groups = pick(b.Groups, places)
-		return &q
-	}
-	spread(h, r, b.Groups, part, describedStreamsGroups, r.answer)
+	spread(h, r, func(b *kmsg.StreamsGroupDescribeRequest) *[]string { return &b.Groups }, itself,
+		describedStreamsGroups, r.answer)
 }
 
 func describedStreamsGroups(resp *kmsg.StreamsGroupDescribeResponse) *[]kmsg.StreamsGroupDescribeResponseGroup {

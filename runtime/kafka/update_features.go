@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -43,14 +42,10 @@ func (h *clusterHandler) updateFeatures(r *request) {
 		}
 	}
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
-	var results []controller.Result
 	err := bad
 	if bad == nil {
 		stored := slices.DeleteFunc(slices.Clone(levels), func(f controller.FeatureLevel) bool { return f.Name == metadataVersion })
-		results, err = h.catalog.Controller().UpdateFeatures(ctx, stored, req.ValidateOnly)
-	}
-	for i := range results {
-		err = cmp.Or(err, results[i].Err)
+		err = controller.FirstError(h.catalog.Controller().UpdateFeatures(ctx, stored, req.ValidateOnly))
 	}
 	resp.ErrorCode, resp.ErrorMessage = codeOf(err), explain(err)
 	if err == nil {
