@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -25,23 +26,8 @@ func TableOf(kind ResourceKind) configs.Table {
 }
 
 func (m *machine) alterConfigs(q AlterConfigs) []Result {
-	results := make([]Result, len(q.Resources))
-	double := twice(q.Resources, func(a Alteration) string { return string(a.Kind) + "/" + a.Name })
-	alter := func() {
-		for n, a := range q.Resources {
-			if double[string(a.Kind)+"/"+a.Name] {
-				results[n].Err = refuse(kerr.InvalidRequest, "%s %q appears twice in the request", a.Kind, a.Name)
-				continue
-			}
-			results[n].Err = m.alter(a)
-		}
-	}
-	if q.ValidateOnly {
-		m.trial(alter)
-	} else {
-		alter()
-	}
-	return results
+	name := func(a Alteration) string { return fmt.Sprintf("%s %q", a.Kind, a.Name) }
+	return decideEach(m, q.Resources, q.ValidateOnly, name, func(a Alteration) (*Topic, error) { return nil, m.alter(a) })
 }
 
 func (m *machine) alter(a Alteration) error {

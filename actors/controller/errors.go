@@ -57,11 +57,7 @@ func (f *farError) near() error {
 	case f == nil:
 		return nil
 	case f.Code != 0:
-		var code *kerr.Error
-		if !errors.As(kerr.ErrorForCode(f.Code), &code) {
-			code = kerr.UnknownServerError
-		}
-		return &Refusal{code, f.Text}
+		return &Refusal{kerr.TypedErrorForCode(f.Code), f.Text}
 	}
 	return &said{f.Text, kinds[f.Kind]}
 }

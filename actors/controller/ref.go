@@ -373,11 +373,8 @@ func (r Ref) DeployIf(ctx context.Context, d Deployment, version int) (*Deployme
 
 func (r Ref) deploy(ctx context.Context, q DeployTopology) (*Deployment, error) {
 	results, err := r.ask(ctx, q)
-	switch {
-	case err != nil:
+	if err = FirstError(results, err); err != nil {
 		return nil, err
-	case results[0].Err != nil:
-		return nil, results[0].Err
 	}
 	return results[0].Deployment, nil
 }

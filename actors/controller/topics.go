@@ -54,25 +54,31 @@ func twice[T any](list []T, name func(T) string) map[string]bool {
 	return more
 }
 
-func (m *machine) createTopics(q CreateTopics, in Input) []Result {
-	results := make([]Result, len(q.Topics))
-	double := twice(q.Topics, func(t NewTopic) string { return t.Name })
-	room := partitionsMax
-	create := func() {
-		for n, t := range q.Topics {
-			if double[t.Name] {
-				results[n].Err = refuse(kerr.InvalidRequest, "topic %s appears twice in the request", t.Name)
+// decideEach decides the entries of a request in order, and refuses those whose name appears twice.
+func decideEach[T any](m *machine, entries []T, validateOnly bool, name func(T) string, decide func(T) (*Topic, error)) []Result {
+	results := make([]Result, len(entries))
+	double := twice(entries, name)
+	all := func() {
+		for n, entry := range entries {
+			if double[name(entry)] {
+				results[n].Err = refuse(kerr.InvalidRequest, "%s appears twice in the request", name(entry))
 				continue
 			}
-			results[n].Topic, results[n].Err = m.createTopic(t, q.Again.Again, &room, in)
+			results[n].Topic, results[n].Err = decide(entry)
 		}
 	}
-	if q.ValidateOnly {
-		m.trial(create)
+	if validateOnly {
+		m.trial(all)
 	} else {
-		create()
+		all()
 	}
 	return results
+}
+
+func (m *machine) createTopics(q CreateTopics, in Input) []Result {
+	room := partitionsMax
+	name := func(t NewTopic) string { return "topic " + t.Name }
+	return decideEach(m, q.Topics, q.ValidateOnly, name, func(t NewTopic) (*Topic, error) { return m.createTopic(t, q.Again.Again, &room, in) })
 }
 
 // createTopic stages one topic. room is how many partitions the request may
@@ -278,24 +284,9 @@ func (m *machine) topic(name string) (*Topic, error) {
 }
 
 func (m *machine) createPartitions(q CreatePartitions, in Input) []Result {
-	results := make([]Result, len(q.Topics))
-	double := twice(q.Topics, func(t MorePartitions) string { return t.Name })
 	room := partitionsMax
-	grow := func() {
-		for n, t := range q.Topics {
-			if double[t.Name] {
-				results[n].Err = refuse(kerr.InvalidRequest, "topic %s appears twice in the request", t.Name)
-				continue
-			}
-			results[n].Topic, results[n].Err = m.grow(t, q.Again.Again, &room, in)
-		}
-	}
-	if q.ValidateOnly {
-		m.trial(grow)
-	} else {
-		grow()
-	}
-	return results
+	name := func(t MorePartitions) string { return "topic " + t.Name }
+	return decideEach(m, q.Topics, q.ValidateOnly, name, func(t MorePartitions) (*Topic, error) { return m.grow(t, q.Again.Again, &room, in) })
 }
 
 func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topic, error) {

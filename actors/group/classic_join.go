@@ -162,15 +162,20 @@ func (c *classic) rejoin(m *member, r *Request, b *kmsg.JoinGroupRequest) {
 
 // find is the member that a request speaks of.
 func (c *classic) find(id string, instance *string) (*member, int16) {
+	return findMember(c.members, c.static, id, instance)
+}
+
+// findMember looks up id, which must be the current holder of the instance id, if there is one.
+func findMember[M any](members map[string]*M, static map[string]string, id string, instance *string) (*M, int16) {
 	if instance != nil {
-		switch current, known := c.static[*instance]; {
+		switch current, known := static[*instance]; {
 		case !known:
 			return nil, kerr.UnknownMemberID.Code
 		case current != id:
 			return nil, kerr.FencedInstanceID.Code
 		}
 	}
-	m := c.members[id]
+	m := members[id]
 	if m == nil {
 		return nil, kerr.UnknownMemberID.Code
 	}

@@ -3,6 +3,8 @@ package group
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // consumerDescribe serves ConsumerGroupDescribe.
@@ -40,9 +42,7 @@ func (c *consumer) describe(e *kmsg.ConsumerGroupDescribeResponseGroup) {
 		if m.Classic != nil {
 			d.MemberType = 0
 		}
-		if m.Regex != "" {
-			d.SubscribedTopicRegex = ptr(m.Regex)
-		}
+		d.SubscribedTopicRegex = nullable.UnlessEmpty(m.Regex)
 		d.Assignment, d.TargetAssignment = c.shown(m.Assigned), c.shown(m.Target)
 		e.Members = append(e.Members, d)
 	}

@@ -227,19 +227,11 @@ func (c *consumer) room() bool { return len(c.members) < c.s.config.ConsumerMaxS
 
 // classicMember is the member of the classic protocol that a request names.
 func (c *consumer) classicMember(id string, instance *string) (*consumerMember, int16) {
-	if instance != nil {
-		switch holder, known := c.static[*instance]; {
-		case !known:
-			return nil, kerr.UnknownMemberID.Code
-		case holder != id:
-			return nil, kerr.FencedInstanceID.Code
-		}
-	}
-	m := c.members[id]
-	if m == nil || m.Classic == nil {
+	m, code := findMember(c.members, c.static, id, instance)
+	if m != nil && m.Classic == nil {
 		return nil, kerr.UnknownMemberID.Code
 	}
-	return m, 0
+	return m, code
 }
 
 func (c *consumer) syncClassic(r *Request, b *kmsg.SyncGroupRequest) {

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"maps"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -45,16 +47,7 @@ func (s *State) fetchOne(resp *kmsg.OffsetFetchResponse, b *kmsg.OffsetFetchRequ
 		resp.Topics = append(resp.Topics, rt)
 	}
 	if resp.Version < 2 && resp.ErrorCode != 0 { // there is no place for it but the partitions
-		for _, t := range b.Topics {
-			rt := kmsg.NewOffsetFetchResponseTopic()
-			rt.Topic = t.Topic
-			for _, p := range t.Partitions {
-				rt.Partitions = append(rt.Partitions, kmsg.OffsetFetchResponseTopicPartition{
-					Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: ptr(""), ErrorCode: resp.ErrorCode,
-				})
-			}
-			resp.Topics = append(resp.Topics, rt)
-		}
+		resp.Topics = refuseFetch(b, resp.ErrorCode).Topics
 	}
 }
 
@@ -104,14 +97,10 @@ func (g *Group) fetchAll(requireStable bool) []kmsg.OffsetFetchResponseGroupTopi
 		return topics
 	}
 	all := make(map[topicPartition]*commit, len(g.offsets))
-	for tp, c := range g.offsets {
-		all[tp] = c
-	}
+	maps.Copy(all, g.offsets)
 	if requireStable {
 		for _, set := range g.pending {
-			for tp, c := range set {
-				all[tp] = c
-			}
+			maps.Copy(all, set)
 		}
 	}
 	for _, tp := range partitions(all) {

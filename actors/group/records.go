@@ -79,12 +79,7 @@ func groupKey(group string) []byte {
 func groupRecord(c *classic, leader string) Record {
 	v := kmsg.NewGroupMetadataValue()
 	v.Version, v.ProtocolType, v.Generation, v.CurrentStateTimestamp = 3, c.protocolType, c.generation, c.since+c.s.ahead
-	if c.protocol != "" {
-		v.Protocol = ptr(c.protocol)
-	}
-	if leader != "" {
-		v.Leader = ptr(leader)
-	}
+	v.Protocol, v.Leader = nullable.UnlessEmpty(c.protocol), nullable.UnlessEmpty(leader)
 	for _, id := range c.order {
 		m := c.members[id]
 		if !m.noted {
@@ -247,7 +242,7 @@ func (s *State) replayGroup(key, value []byte) error {
 	}
 	if len(c.members) > 0 {
 		c.state = stable
-		c.protocol = deref(v.Protocol)
+		c.protocol = nullable.OrEmpty(v.Protocol)
 		c.topics = c.subscriptions()
 		if v.Leader != nil {
 			c.leader = *v.Leader
@@ -256,8 +251,6 @@ func (s *State) replayGroup(key, value []byte) error {
 	}
 	return nil
 }
-
-func deref(p *string) string { return nullable.OrEmpty(p) }
 
 // Loaded says that the log has been read to its end: from now on members have
 // to be heard of.

@@ -41,7 +41,7 @@ func refuse(body kmsg.Request, code int16) kmsg.Response {
 	return refusePlain(body, code)
 }
 
-func refuseFetch(b *kmsg.OffsetFetchRequest, code int16) kmsg.Response {
+func refuseFetch(b *kmsg.OffsetFetchRequest, code int16) *kmsg.OffsetFetchResponse {
 	resp := b.ResponseKind().(*kmsg.OffsetFetchResponse)
 	resp.ErrorCode = code
 	for _, t := range b.Topics {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -166,10 +167,4 @@ func (c *coordinator) putConfirmed(x any, refuse func(code int16)) {
 // refuse answers a with one code for all its partitions.
 func (a *Add) refuse(code int16) { a.Done(a.codes(code)) }
 
-func (a *Add) codes(code int16) []int16 {
-	codes := make([]int16, len(a.Partitions))
-	for i := range codes {
-		codes[i] = code
-	}
-	return codes
-}
+func (a *Add) codes(code int16) []int16 { return slices.Repeat([]int16{code}, len(a.Partitions)) }
