@@ -13,6 +13,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/binread"
 	"github.com/sluicehq/sluice/internal/sparse"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -141,18 +142,11 @@ func appendKeys(b []byte, page []persistence.KV) []byte {
 
 // parseKeys is the inverse of appendKeys. The result points into b.
 func parseKeys(b []byte) (page []persistence.KV, ok bool) {
-	for len(b) > 0 {
-		var fields [2][]byte
-		for i := range fields {
-			size, n := binary.Uvarint(b)
-			if n <= 0 || size > uint64(len(b)-n) {
-				return nil, false
-			}
-			fields[i], b = b[n:n+int(size)], b[n+int(size):]
-		}
-		page = append(page, persistence.KV{Key: fields[0], Value: fields[1]})
+	r := binread.New(b)
+	for r.Len() > 0 {
+		page = append(page, persistence.KV{Key: r.VarBytes(), Value: r.VarBytes()})
 	}
-	return page, true
+	return page, !r.Failed()
 }
 
 // reader reads and verifies records. kind and payload are those of the current one.

@@ -2,9 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"errors"
-	"io/fs"
-	"os"
 	"regexp"
 
 	"github.com/sluicehq/sluice/persistence"
@@ -31,13 +28,5 @@ func (s stagedFiles) note(page []persistence.KV) {
 
 // staging copies the files. Each has at least its committed length, or is uploaded and gone.
 func (c *copier) staging(dir string, files stagedFiles) error {
-	return fs.WalkDir(os.DirFS(dir), stagingDir, func(name string, d fs.DirEntry, err error) error {
-		if err == nil && d.Type().IsRegular() && files[d.Name()] {
-			err = c.plaintextFile(dir, name)
-		}
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		return err
-	})
+	return c.tree(dir, stagingDir, func(file string) bool { return files[file] })
 }

@@ -95,7 +95,10 @@ func (c *copier) node(store *persistence.Store, dir string, h Header) error {
 	// Dead letters are synced before their events count as done, so files that are read
 	// after the snapshot lack nothing that it relies on.
 	for _, name := range nodeFiles {
-		if err := c.tree(dir, name); err != nil {
+		permanent := func(file string) bool {
+			return name != deadletter.Dir || !strings.HasSuffix(file, deadletter.TempSuffix)
+		}
+		if err := c.tree(dir, name, permanent); err != nil {
 			return err
 		}
 	}
@@ -116,10 +119,10 @@ func (c *copier) node(store *persistence.Store, dir string, h Header) error {
 	return snapshot.Segments(c.file)
 }
 
-// tree copies the regular files at or below dir/top. Only top may be a symbolic link.
-func (c *copier) tree(dir, top string) error {
+// tree copies the wanted regular files at or below dir/top. Only top may be a symbolic link.
+func (c *copier) tree(dir, top string, wanted func(file string) bool) error {
 	return fs.WalkDir(os.DirFS(dir), top, func(name string, d fs.DirEntry, err error) error {
-		if err == nil && d.Type().IsRegular() && (top != deadletter.Dir || !strings.HasSuffix(name, deadletter.TempSuffix)) {
+		if err == nil && d.Type().IsRegular() && wanted(d.Name()) {
 			err = c.plaintextFile(dir, name)
 		}
 		if errors.Is(err, fs.ErrNotExist) {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // Group is a described group. FetchOffsets and Measure fill in Lag and Total.
@@ -163,9 +165,7 @@ func newGroup(name, kind, state, protocol string, coordinator kadm.BrokerDetail)
 }
 
 func (g *Group) add(m Member, instance *string, assigned kadm.TopicsSet) {
-	if instance != nil {
-		m.Instance = *instance
-	}
+	m.Instance = nullable.OrEmpty(instance)
 	m.Assigned, m.Current = map[string][]int32{}, assigned
 	assigned.EachPartitions(func(topic string, partitions []int32) {
 		slices.Sort(partitions)

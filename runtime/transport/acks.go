@@ -2,11 +2,7 @@ package transport
 
 import (
 	"encoding/binary"
-
-	"github.com/sluicehq/sluice/actors/replica"
 )
-
-func replicaLane(l Lane) replica.Lane { return replica.Lane(l) }
 
 // acknowledge tells a peer how far each lane has been read. An ack may get
 // lost: a probe asks for another.

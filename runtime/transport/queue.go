@@ -29,11 +29,9 @@ func (q *queue[T]) put(item T) {
 	}
 	q.items = append(q.items, item)
 	if len(q.items) == 1 {
-		q.ring()
+		task.Notify(q.wake)
 	}
 }
-
-func (q *queue[T]) ring() { task.Notify(q.wake) }
 
 // all yields what waits, as often as something does, until the queue is closed
 // and empty.
@@ -86,5 +84,5 @@ func (q *queue[T]) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
-	q.ring()
+	task.Notify(q.wake)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/transport/internal/paths"
 )
@@ -395,6 +396,6 @@ func (t *Transport) take(p *peer, lane Lane, payload []byte) {
 	if lane == Actors {
 		t.message(p, payload)
 	} else if deliver := t.deliver.Load(); deliver != nil {
-		(*deliver)(uint64(p.node), replicaLane(lane), payload)
+		(*deliver)(uint64(p.node), replica.Lane(lane), payload)
 	}
 }

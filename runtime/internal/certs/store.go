@@ -2,10 +2,12 @@ package certs
 
 import (
 	"crypto/sha256"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -154,11 +156,5 @@ func (c *content) expiry() time.Time {
 	if c.crls != nil {
 		return c.crls.NextUpdate()
 	}
-	first := c.certificates[0].NotAfter
-	for _, certificate := range c.certificates {
-		if certificate.NotAfter.Before(first) {
-			first = certificate.NotAfter
-		}
-	}
-	return first
+	return slices.MinFunc(c.certificates, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/sluicehq/sluice/internal/kdcwait"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/nullable"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/consistent"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
@@ -141,9 +142,7 @@ func (c *cluster) topics(ctx context.Context) (all map[string]sourceTopic, clust
 	if err != nil {
 		return nil, "", kdcwait.Explain(c.Client, err)
 	}
-	if resp.ClusterID != nil {
-		clusterID = *resp.ClusterID
-	}
+	clusterID = nullable.OrEmpty(resp.ClusterID)
 	if c.id != "" && clusterID != c.id {
 		return nil, clusterID, fmt.Errorf("the address leads to cluster %.40q, and the link is to %q; correct it with sluice link update --from", clusterID, c.id)
 	}
@@ -242,6 +241,24 @@ var (
 
 const readUncommitted, readCommitted int8 = 0, 1
 
+// request asks for the bound of each partition, with the given empty tags.
+func (b bound) request(ids []partition.ID, tags ...uint32) *kmsg.ListOffsetsRequest {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.IsolationLevel = b.isolation
+	for _, id := range ids {
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != id.Topic {
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: id.Topic})
+		}
+		t, p := &req.Topics[len(req.Topics)-1], kmsg.NewListOffsetsRequestTopicPartition()
+		p.Partition, p.Timestamp = id.Index, b.timestamp
+		for _, tag := range tags {
+			p.UnknownTags.Set(tag, nil)
+		}
+		t.Partitions = append(t.Partitions, p)
+	}
+	return req
+}
+
 // list returns the offsets that it could get, and an error unless those are all.
 func (c *cluster) list(ctx context.Context, which bound, ids []partition.ID) (offsets, error) {
 	return listOffsets(which, ids, func(req kmsg.Request) []kgo.ResponseShard { return c.RequestSharded(ctx, req) })
@@ -258,17 +275,7 @@ func (c *cluster) listAt(ctx context.Context, leader int32, which bound, ids []p
 func listOffsets(which bound, ids []partition.ID, send func(kmsg.Request) []kgo.ResponseShard) (found offsets, err error) {
 	found = offsets{}
 	for some := range slices.Chunk(ids, requestPartitions) {
-		req := kmsg.NewPtrListOffsetsRequest()
-		req.IsolationLevel = which.isolation
-		for _, id := range some {
-			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != id.Topic {
-				req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: id.Topic})
-			}
-			t, p := &req.Topics[len(req.Topics)-1], kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = id.Index, which.timestamp
-			t.Partitions = append(t.Partitions, p)
-		}
-		for _, shard := range send(req) {
+		for _, shard := range send(which.request(some)) {
 			if shard.Err != nil {
 				err = shard.Err
 				continue

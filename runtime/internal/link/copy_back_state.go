@@ -104,13 +104,10 @@ func (b *backState) lastCommit(at groupPartition) int64 {
 
 // forgetCommits drops those of mirrors that groups no longer have.
 func (b *backState) forgetCommits(mirrors []mirror, groups map[string]*group) {
-	topics := map[string]bool{}
-	for _, m := range mirrors {
-		topics[m.Topic] = true
-	}
+	named := namedIn(mirrors)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	maps.DeleteFunc(b.committed, func(at groupPartition, _ int64) bool { return topics[at.id.Topic] && !groups[at.group].has(at.id) })
+	maps.DeleteFunc(b.committed, func(at groupPartition, _ int64) bool { return named(at.id.Topic) && !groups[at.group].has(at.id) })
 }
 
 func (m mirror) copiesBack() bool { return m.State == linkapi.Promoted && m.CopyBack && !m.Rehearsal }

@@ -43,6 +43,14 @@ func (g *group) empty() *group {
 	return &group{name: g.name, protocol: g.protocol, commits: map[partition.ID]commit{}}
 }
 
+func emptyGroups(groups map[string]*group) map[string]*group {
+	empty := map[string]*group{}
+	for name, g := range groups {
+		empty[name] = g.empty()
+	}
+	return empty
+}
+
 // groupFilter selects the link's groups. A standby also has those of log channels.
 func groupFilter(l linkmeta.Link) func(string) bool {
 	wanted, _ := linkapi.Filter(l.Groups, nil) // checkSettings has compiled them
@@ -216,10 +224,7 @@ func copyCommits(ctx context.Context, s *session, groups map[string]*group) erro
 	if len(groups) == 0 {
 		return nil
 	}
-	here := map[string]*group{}
-	for name, g := range groups {
-		here[name] = g.empty()
-	}
+	here := emptyGroups(groups)
 	failed := fetchCommits(ctx, s.local, here)
 	reports, _ := s.askLeaders(ctx, PeerRequest{Link: s.link.Name})
 	if err := s.control().CatchUp(ctx); err != nil { // another coordinator may have promoted them

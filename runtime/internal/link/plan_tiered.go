@@ -9,7 +9,6 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/kafkatag"
@@ -88,7 +87,7 @@ func tieredPartitions(ctx context.Context, source side, ids []partition.ID, star
 	byTopic := map[string][]tieredPartition{}
 	ends, failed := source.list(ctx, highWatermark, ids)
 	for some := range slices.Chunk(ids, requestPartitions) {
-		resp, err := localStartsRequest(some).RequestWith(ctx, source.Client)
+		resp, err := bound{earliestLocal, readUncommitted}.request(some, tiered.UsageTag).RequestWith(ctx, source.Client)
 		if failed = cmp.Or(failed, err); resp == nil || resp.Version < earliestLocalVersion {
 			continue
 		}
@@ -107,21 +106,6 @@ func tieredPartitions(ctx context.Context, source side, ids []partition.ID, star
 		}
 	}
 	return byTopic, failed
-}
-
-func localStartsRequest(ids []partition.ID) *kmsg.ListOffsetsRequest {
-	byTopic := map[string][]kmsg.ListOffsetsRequestTopicPartition{}
-	for _, id := range ids {
-		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp = id.Index, earliestLocal
-		p.UnknownTags.Set(tiered.UsageTag, nil)
-		byTopic[id.Topic] = append(byTopic[id.Topic], p)
-	}
-	req := kmsg.NewPtrListOffsetsRequest()
-	for topic, partitions := range byTopic {
-		req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: topic, Partitions: partitions})
-	}
-	return req
 }
 
 // sampleTier returns the mean bytes for each tiered offset, or 0 if it can read none.

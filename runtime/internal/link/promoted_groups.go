@@ -96,10 +96,7 @@ func fetchCommitsFor(ctx context.Context, s *session, c *cluster, groups map[str
 
 // dropMovedIn removes the groups that have moved in, and have no offset here for a needed topic.
 func dropMovedIn(ctx context.Context, s *session, groups map[string]*group, needed func(topic string) bool) {
-	ours := map[string]*group{}
-	for name, g := range groups {
-		ours[name] = g.empty()
-	}
+	ours := emptyGroups(groups)
 	_ = fetchCommits(ctx, s.local, ours) // without an answer, a group has not moved in
 	maps.DeleteFunc(groups, func(name string, _ *group) bool {
 		return ours[name].movedIn(s.link, s.view().mirrors) && !ours[name].reads(needed)

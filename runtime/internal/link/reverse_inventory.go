@@ -43,10 +43,7 @@ func (f *failback) dropOwnOffsets(ctx context.Context) error {
 	var ours, theirs map[string]*group
 	err := retry(ctx, cutoverWait, func() (err error) {
 		ours, err = readGroups(ctx, s, s.local, s.mirrors(linkapi.Mirroring))
-		theirs = map[string]*group{}
-		for name, g := range ours {
-			theirs[name] = g.empty()
-		}
+		theirs = emptyGroups(ours)
 		return cmp.Or(err, atSource("read group offsets", fetchCommits(ctx, s.source, theirs)))
 	})
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/nullable"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -105,7 +106,7 @@ func (g Groups) describe(ctx context.Context, client kmsg.Requestor, names []str
 		values := map[string]string{}
 		for _, c := range resource.Configs {
 			if c.Source == kmsg.ConfigSourceGroupConfig {
-				values[c.Name] = textOf(c)
+				values[c.Name] = nullable.OrEmpty(c.Value)
 			}
 		}
 		g.Configs[resource.ResourceName] = values

@@ -53,11 +53,4 @@ func describeRequest(kind kmsg.ConfigResourceType, names []string) *kmsg.Describ
 	return req
 }
 
-func textOf(c kmsg.DescribeConfigsResponseResourceConfig) string {
-	if c.Value == nil {
-		return ""
-	}
-	return *c.Value
-}
-
 func distinct(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }

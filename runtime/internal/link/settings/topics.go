@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/nullable"
 	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -60,7 +61,7 @@ func WithoutOverridden(described []kmsg.DescribeConfigsResponseResourceConfig, s
 	return slices.DeleteFunc(slices.Clone(described), func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
 		own, isSet := setHere[c.Name]
 		_, isCopied := copied[c.Name]
-		return c.Source != kmsg.ConfigSourceDynamicTopicConfig && isSet && !isCopied && own != textOf(c)
+		return c.Source != kmsg.ConfigSourceDynamicTopicConfig && isSet && !isCopied && own != nullable.OrEmpty(c.Value)
 	})
 }
 

@@ -2,6 +2,8 @@ package settings
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 const maxLong = "9223372036854775807"
@@ -35,7 +37,7 @@ type values map[string]value
 func valuesOf(described []kmsg.DescribeConfigsResponseResourceConfig) values {
 	all := values{}
 	for _, c := range described {
-		v := value{text: textOf(c), source: c.Source}
+		v := value{text: nullable.OrEmpty(c.Value), source: c.Source}
 		v.hidden = c.IsSensitive && v.isSet()
 		all[c.Name] = v
 	}
