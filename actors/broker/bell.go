@@ -3,6 +3,8 @@ package broker
 import (
 	"context"
 	"sync"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // bell wakes a goroutine. It is made once, with the broker: others ring it before
@@ -12,12 +14,7 @@ type bell chan struct{}
 func newBell() bell { return make(bell, 1) }
 
 // ring has the goroutine look once more, however often it is called before.
-func (b bell) ring() {
-	select {
-	case b <- struct{}{}:
-	default: // it will look anyway
-	}
-}
+func (b bell) ring() { task.Notify(b) }
 
 // broadcast wakes all who wait, again and again.
 type broadcast struct {

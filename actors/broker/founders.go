@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -105,7 +106,7 @@ func (r *registrar) join(ctx context.Context) ([]int32, error) {
 		if ctx.Err() == nil {
 			r.env.Log.Warn("cannot join the cluster; retrying", "err", err, "retry_in", joinPause)
 		}
-		if pause(ctx, joinPause); ctx.Err() != nil {
+		if !backoff.Sleep(ctx, joinPause) {
 			return nil, err
 		}
 	}
@@ -130,9 +131,7 @@ func (r *registrar) register(in *service.Run) (stale bool, err error) {
 	ctx, cancel := context.WithCancel(in.Life)
 	defer cancel()
 	in.Start(func() {
-		select {
-		case <-time.After(knockAfter):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, knockAfter) {
 			return
 		}
 		if node, _ := r.catalog.metadata.Load().Leader(); node != 0 || r.env.Exchange == nil {

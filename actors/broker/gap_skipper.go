@@ -8,6 +8,7 @@ import (
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/offsetgap"
 )
 
@@ -34,7 +35,7 @@ func (s *gapSkipper) run(in *service.Run) {
 	for wait := skipPauseMin; s.loop.proceed(in.Ctx); {
 		began := time.Now()
 		s.pass(in.Ctx, &commits)
-		pause(in.Ctx, min(skipPauseMin+pausePerPass*time.Since(began), peerMax))
+		backoff.Sleep(in.Ctx, min(skipPauseMin+pausePerPass*time.Since(began), peerMax))
 		select {
 		case <-s.loop.wake:
 			wait = skipPauseMin

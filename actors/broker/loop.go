@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -38,7 +39,7 @@ func (l *loop) every(ctx context.Context, interval time.Duration, pass func()) {
 		began := time.Now()
 		pass()
 		if took := time.Since(began); took > longPass {
-			pause(ctx, min(pausePerPass*took, pauseMax))
+			backoff.Sleep(ctx, min(pausePerPass*took, pauseMax))
 		}
 		select {
 		case <-l.wake:
@@ -53,14 +54,6 @@ const (
 	pausePerPass = 20
 	pauseMax     = 100 * time.Millisecond
 )
-
-// pause sleeps for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}
 
 // proceed waits while the loop is paused, and reports whether ctx is still alive.
 func (l *loop) proceed(ctx context.Context) bool {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -36,6 +37,6 @@ func (p *startPacer) after(ctx context.Context, started partition.Ref, x *replic
 	}
 	p.last = started
 	for x != nil && x.Overloaded() && ctx.Err() == nil {
-		pause(ctx, overloadPoll)
+		backoff.Sleep(ctx, overloadPoll)
 	}
 }

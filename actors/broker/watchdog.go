@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 const (
@@ -54,10 +55,7 @@ func (w *watchdog) run(r *service.Run) {
 		checking.Begin()
 		w.check()
 		checking.Done()
-		select {
-		case <-time.After(checkEvery): // a ticker would make up for a late check with an early one
-		case <-r.Ctx.Done():
-		}
+		backoff.Sleep(r.Ctx, checkEvery) // a ticker would make up for a late check with an early one
 	}
 }
 

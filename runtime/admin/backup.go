@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/sparse"
 )
 
@@ -80,7 +81,7 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 	case err != nil && ctx.Err() != nil:
 		return nil, ctx.Err()
 	case err != nil:
-		return nil, fmt.Errorf("%w at %s (%w)", ErrUnreachable, c.server, cause(err))
+		return nil, fmt.Errorf("%w at %s (%w)", ErrUnreachable, c.server, servertext.WithoutURL(err))
 	case res.StatusCode == http.StatusOK:
 		return res.Body, nil
 	}

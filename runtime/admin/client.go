@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/socketpath"
 	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
@@ -223,7 +224,7 @@ func (c *Client) noAnswer(ctx context.Context, err error) error {
 	if explained := c.explainTLS(err); explained != nil {
 		return explained
 	}
-	return fmt.Errorf("%w at %s (%w); is `sluice serve` running there? Choose another node with --server", ErrUnreachable, c.server, cause(err))
+	return fmt.Errorf("%w at %s (%w); is `sluice serve` running there? Choose another node with --server", ErrUnreachable, c.server, servertext.WithoutURL(err))
 }
 
 // err is the error that the node answered with, as far as it has a name.
@@ -248,12 +249,3 @@ type remoteError struct {
 
 func (e *remoteError) Error() string { return e.text }
 func (e *remoteError) Unwrap() error { return e.is }
-
-// cause is err without the URL that http puts before it.
-func cause(err error) error {
-	var u *url.Error
-	if errors.As(err, &u) {
-		return u.Err
-	}
-	return err
-}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/trust"
 )
 
@@ -92,7 +93,7 @@ func (c *Client) explainTLS(err error) error {
 	var advice string
 	switch {
 	case errors.Is(err, errCredentials):
-		return cause(err)
+		return servertext.WithoutURL(err)
 	case errors.Is(err, errWithheld):
 		return &remoteError{fmt.Sprintf("%s asks for a login, and %v: use --server https://HOST:PORT with a node that has --http-tls, "+
 			"or on loopback allow clear text with --server http://127.0.0.1:PORT", c.server, errWithheld), ErrUnauthenticated}
@@ -105,5 +106,5 @@ func (c *Client) explainTLS(err error) error {
 	default:
 		return nil
 	}
-	return &remoteError{fmt.Sprintf("cannot connect to %s (%v); %s", c.server, cause(err), advice), ErrUnreachable}
+	return &remoteError{fmt.Sprintf("cannot connect to %s (%v); %s", c.server, servertext.WithoutURL(err), advice), ErrUnreachable}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/verdict"
@@ -86,9 +87,7 @@ func (w rolloutWatch) confirm(ctx context.Context, r deploy.Rollout) error {
 			// The text does not blame the configuration: the cause may be a port or a peer.
 			return &remoteError{strings.Join(lines, "\n  "), ErrBadConfig}
 		}
-		select {
-		case <-time.After(rolloutPoll):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, rolloutPoll) {
 			return ctx.Err()
 		}
 	}

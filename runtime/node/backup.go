@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/backup"
 )
 
@@ -17,9 +18,7 @@ const markersWait = time.Second
 // sluice restore reads. The node serves meanwhile. One backup runs at a time.
 func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	if b := n.cluster.withOthers(); b != nil && b.Coordination.HasTxns() {
-		select {
-		case <-time.After(markersWait):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, markersWait) {
 			return ctx.Err()
 		}
 	}

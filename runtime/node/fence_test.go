@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/backup"
@@ -31,9 +32,7 @@ func noError(t *testing.T, errs ...error) {
 func awaitAgents(t *testing.T, n *node.Node, want int) {
 	t.Helper()
 	for ctx := soon(t); len(n.Status().Agents) != want; {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 10*time.Millisecond) {
 			t.Fatalf("%d agents run, want %d", len(n.Status().Agents), want)
 		}
 	}

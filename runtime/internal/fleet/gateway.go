@@ -146,10 +146,7 @@ func (g *gateway) receive(client uint64, payload []byte) {
 	lease := g.memory.Lease()
 	switch f, ok := DecodeFrame(payload); {
 	case ok && f.Op == OpPing:
-		select {
-		case s.pong <- struct{}{}:
-		default:
-		}
+		task.Notify(s.pong)
 	case !ok, s.member.Load() == nil && (f.Op != OpHello || s.greeted.Swap(true)):
 		g.drop(s)
 	case f.Op == OpSegment && segment.UnmarshalBinary(f.Data) == nil:

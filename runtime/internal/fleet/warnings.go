@@ -3,8 +3,9 @@ package fleet
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/plural"
 )
 
 // namedMax is how many names a warning lists.
@@ -32,10 +33,7 @@ func (f Fleet) Warnings() (warnings []string) {
 
 func someOf(names []string) string {
 	slices.Sort(names)
-	if names = slices.Compact(names); len(names) > namedMax {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:namedMax], ", "), len(names)-namedMax)
-	}
-	return strings.Join(names, ", ")
+	return plural.Some(slices.Compact(names), namedMax)
 }
 
 // Warnings are those of the hosts that turn to this node. It asks no other.

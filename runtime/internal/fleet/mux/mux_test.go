@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/compression"
 )
 
@@ -34,10 +35,8 @@ func newWire(t *testing.T, rate int, delay time.Duration) *wire {
 		for {
 			select {
 			case p := <-w.queue:
-				select {
-				case <-time.After(time.Until(p.due)):
+				if backoff.Sleep(t.Context(), time.Until(p.due)) {
 					p.deliver()
-				case <-t.Context().Done():
 				}
 			case <-t.Context().Done():
 				return
