@@ -3,8 +3,10 @@
 package gen
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
+	"io"
 	"strconv"
 	"time"
 )
@@ -26,6 +28,7 @@ type Lines struct {
 	Syslog bool
 	random uint64
 	next   int
+	text   []byte
 }
 
 // New begins at line 0.
@@ -113,4 +116,16 @@ func (l *Lines) below(n int) int {
 	z = (z ^ z>>27) * 0x94d049bb133111eb
 	z ^= z >> 31
 	return int(z >> 33 % uint64(n))
+}
+
+// WriteTo writes the next count lines to w.
+func (l *Lines) WriteTo(w io.Writer, count int) error {
+	b := bufio.NewWriterSize(w, 1<<20)
+	for range count {
+		l.text = l.Next(l.text[:0])
+		if _, err := b.Write(l.text); err != nil {
+			return fmt.Errorf("write line %d: %w", l.next-1, err)
+		}
+	}
+	return b.Flush()
 }

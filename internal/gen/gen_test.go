@@ -1,6 +1,7 @@
 package gen_test
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"regexp"
@@ -63,12 +64,11 @@ func TestSyslogLinesBeginWithTheirHeader(t *testing.T) {
 
 // Published figures name the seed and not the bytes, so these may not change.
 func TestTheSameSeedGivesTheSameBytes(t *testing.T) {
-	var text []byte
-	lines := gen.New(gen.Seed)
-	for range 10_000 {
-		text = lines.Next(text)
+	var b bytes.Buffer
+	if err := gen.New(gen.Seed).WriteTo(&b, 10_000); err != nil {
+		t.Fatal(err)
 	}
-	sum := sha256.Sum256(text)
+	sum := sha256.Sum256(b.Bytes())
 	if got, want := hex.EncodeToString(sum[:8]), "96f4b4b9054b6c44"; got != want {
 		t.Fatalf("the first 10,000 lines have digest %s, want %s", got, want)
 	}
