@@ -1,6 +1,7 @@
 package topologies
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"slices"
@@ -124,15 +125,7 @@ func orderedBy(nodes, before []*node) []*node {
 		}
 	}
 	out := slices.Clone(nodes)
-	slices.SortStableFunc(out, func(a, b *node) int {
-		switch {
-		case middle[a] < middle[b]:
-			return -1
-		case middle[a] > middle[b]:
-			return 1
-		}
-		return 0
-	})
+	slices.SortStableFunc(out, func(a, b *node) int { return cmp.Compare(middle[a], middle[b]) })
 	return out
 }
 

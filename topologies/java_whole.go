@@ -69,7 +69,7 @@ func classesWanted(k *kinds.Kind, name, text string) []string {
 		}
 	case name == "hdfs.codeC", name == "hdfs.writeFormat",
 		strings.HasPrefix(name, "kafka.") && slices.ContainsFunc([]string{".class", ".classes", "serializer", ".assignment.strategy"}, hasSuffix):
-		return slices.DeleteFunc(strings.Fields(strings.ReplaceAll(text, ",", " ")), func(class string) bool {
+		return slices.DeleteFunc(commaList(text), func(class string) bool {
 			native := func(pkg string) bool { return strings.HasPrefix(class, pkg) }
 			return !strings.Contains(class, ".") || slices.ContainsFunc(nativePackages, native)
 		})

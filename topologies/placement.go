@@ -155,7 +155,7 @@ func (v *validator) placement(a *Agent) {
 		v.atValue("SL0157", Error, a.Placement, "agent %q: placement %q is not known", a.Name, a.Placement.Shown()).
 			Hint = "write any, every, or node=NAME; for edge agents, hosts KEY=VALUE"
 	}
-	v.instances(a.Instances, fmt.Sprintf("agent %q", a.Name))
+	v.count("SL0157", fmt.Sprintf("agent %q", a.Name), "instances", a.Instances, instancesMax)
 	if countOf(a.Instances) > 1 && (text == placeEvery || pinned || edge) {
 		v.atValue("SL0157", Error, a.Instances, "agent %q: %d instances need placement any, not %s", a.Name, countOf(a.Instances), text)
 	}
@@ -169,7 +169,7 @@ func (v *validator) placement(a *Agent) {
 			continue
 		}
 		who := title(kinds.Sink, c.Name)
-		v.instances(c.Instances, who)
+		v.count("SL0157", who, "instances", c.Instances, instancesMax)
 		n := countOf(c.Instances)
 		if n == 1 {
 			continue
@@ -182,15 +182,5 @@ func (v *validator) placement(a *Agent) {
 				v.atValue("SL0157", Error, c.Instances, "%s: instance %d would be named %s, which another sink already is", who, number, name)
 			}
 		}
-	}
-}
-
-func (v *validator) instances(value Value, who string) {
-	if value.Text == "" {
-		return
-	}
-	n, err := strconv.Atoi(strings.TrimSpace(value.Text))
-	if err != nil || n < 1 || n > instancesMax {
-		v.atValue("SL0157", Error, value, "%s: instances must be a number from 1 to %d, not %q", who, instancesMax, value.Shown())
 	}
 }

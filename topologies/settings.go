@@ -245,7 +245,7 @@ func (s Settings) Int64(name string) int64 {
 		return n
 	}
 	if why != "" {
-		s.fail(name, why)
+		s.Fail(name, why)
 	}
 	return n
 }
@@ -275,7 +275,7 @@ func (s Settings) Float(name string) float64 {
 	}
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil {
-		s.fail(name, fmt.Sprintf("%q is not a number", s.shown(name, text)))
+		s.Fail(name, fmt.Sprintf("%q is not a number", s.shown(name, text)))
 	}
 	return f
 }
@@ -336,9 +336,7 @@ func (s Settings) Keys(prefix string) []string {
 }
 
 // Fail notes that a property cannot be used, for Err.
-func (s Settings) Fail(name, why string) { s.fail(name, why) }
-
-func (s Settings) fail(name, why string) {
+func (s Settings) Fail(name, why string) {
 	for _, f := range *s.failed {
 		if f.Of == s.name && f.Property == name && f.Why == why {
 			return

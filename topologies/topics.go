@@ -1,7 +1,7 @@
 package topologies
 
 import (
-	"fmt"
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -59,8 +59,8 @@ func (t *Topic) Settings() map[string]string {
 // topic looks at one topic.
 func (v *validator) topic(t *Topic) {
 	v.topicName(t)
-	v.topicNumber(t, "partitions", t.Partitions, partitionsMax)
-	v.topicNumber(t, "replicas", t.Replicas, 1000)
+	v.count("SL0161", title(TopicCategory, t.Name), "partitions", t.Partitions, partitionsMax)
+	v.count("SL0161", title(TopicCategory, t.Name), "replicas", t.Replicas, 1000)
 	if t.Scale.Text != "" && t.Scale.Text != "ordered" {
 		v.atValue("SL0161", Error, t.Scale, "topic %q: scale %q is not known", t.Name, t.Scale.Shown()).Hint = "write scale: ordered, or remove the line"
 	}
@@ -70,10 +70,7 @@ func (v *validator) topic(t *Topic) {
 		values[name] = value.Text
 		if _, known := configs.Topic.Find(name); !known {
 			f := v.add("SL0162", Error, value.Key, len(name), "topic %q: unknown config %q", t.Name, name)
-			f.Hint = "the names are Kafka's: retention.ms, cleanup.policy, …"
-			if near, ok := Nearest(name, configs.Topic.Names()); ok {
-				f.Hint = fmt.Sprintf("did you mean %q?", near)
-			}
+			f.Hint = cmp.Or(didYouMean(name, configs.Topic.Names()), "the names are Kafka's: retention.ms, cleanup.policy, …")
 			delete(values, name)
 			continue
 		}
@@ -118,16 +115,6 @@ func plainTopic(name string) bool {
 		}
 	}
 	return name != ""
-}
-
-func (v *validator) topicNumber(t *Topic, what string, value Value, most int) {
-	if value.Text == "" {
-		return
-	}
-	n, err := strconv.Atoi(strings.TrimSpace(value.Text))
-	if err != nil || n < 1 || n > most {
-		v.atValue("SL0161", Error, value, "topic %q: %s must be a number from 1 to %d, not %q", t.Name, what, most, value.Shown())
-	}
 }
 
 // topics compares the topics of two topologies. A topic that is left out stays:

@@ -254,3 +254,14 @@ func (v *validator) filegroup(who, name string, value Value) {
 			Hint = `write .*\.log for *.log`
 	}
 }
+
+// count checks a number of instances, partitions or replicas, which may be left out.
+func (v *validator) count(code, who, name string, value Value, most int) {
+	if value.Text == "" {
+		return
+	}
+	n, err := strconv.Atoi(strings.TrimSpace(value.Text))
+	if err != nil || n < 1 || n > most {
+		v.atValue(code, Error, value, "%s: %s must be a number from 1 to %d, not %q", who, name, most, value.Shown())
+	}
+}

@@ -143,7 +143,7 @@ func TestKillingTheActorsOfInProcessClientsLosesAndRepeatsNothing(t *testing.T) 
 	r := harness.NewRelay(t, harness.WorkDir(t), harness.FreeAddr(t))
 	// As in Flume, a Kafka channel's producer is not idempotent by default.
 	conf := strings.ReplaceAll(harness.RelayConf, "ADDR", r.Addr) + "a.channels.c.kafka.producer.enable.idempotence = true\n"
-	r.Must(os.WriteFile(filepath.Join(r.Dir, "relay.conf"), []byte(conf), 0o600))
+	harness.Must(t, os.WriteFile(filepath.Join(r.Dir, "relay.conf"), []byte(conf), 0o600))
 	r.StartAgent("--kafka", r.Addr, "--auto-create-topics=false", "--allow-chaos")
 	r.Create(2, "in", "mid", "out")
 	r.AwaitReady()
@@ -167,7 +167,7 @@ func TestKillingTheActorsOfInProcessClientsLosesAndRepeatsNothing(t *testing.T) 
 		r.Arrive("after the kills", r.Send(partition, 1))
 	}
 	seen, records := map[string]bool{}, 0
-	r.Must(r.With(func(ctx context.Context, c *kgo.Client) error {
+	harness.Must(t, r.With(func(ctx context.Context, c *kgo.Client) error {
 		for len(seen) < r.Sent && ctx.Err() == nil {
 			c.PollFetches(ctx).EachRecord(func(record *kgo.Record) {
 				seen[string(record.Value)] = true

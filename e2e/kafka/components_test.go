@@ -59,7 +59,7 @@ func TestJavaKafkaComponentsSurviveTheBadDaysOfApacheKafka(t *testing.T) {
 	for _, partition := range []string{"in-0", "mid-0"} { // their disk is lost
 		segments, _ := filepath.Glob(filepath.Join(j.Dir, "kafka", partition, "0*"))
 		for _, file := range append(segments, filepath.Join(j.Dir, "kafka", partition, "leader-epoch-checkpoint")) {
-			r.Must(os.Remove(file))
+			harness.Must(t, os.Remove(file))
 		}
 	}
 	r.StartApacheKafka(j)
@@ -103,13 +103,13 @@ func TestJavaKafkaComponentsShareTheirGroupsWithFlume(t *testing.T) {
 	share("Flume alone", 1)
 	r.StartAgent()
 	share("Flume leads", 2)
-	r.Must(flume.Process.Signal(os.Interrupt))
+	harness.Must(t, flume.Process.Signal(os.Interrupt))
 	// A JVM that lingers in its shutdown keeps sending heartbeats.
 	lingers := time.AfterFunc(30*time.Second, func() { _ = flume.Process.Kill() })
 	_, _ = flume.Process.Wait()
 	lingers.Stop()
 	share("Flume has left", 1)
-	r.Must(r.With(func(ctx context.Context, c *kgo.Client) error {
+	harness.Must(t, r.With(func(ctx context.Context, c *kgo.Client) error {
 		ends, err := kadm.NewClient(c).ListEndOffsets(ctx, "out")
 		total := 0
 		ends.Each(func(o kadm.ListedOffset) { total += int(o.Offset) })

@@ -46,13 +46,6 @@ func principals(field func(*Node) *[]string) func(*Node, string) error {
 	}
 }
 
-func trustOwner(n *Node, v string) error {
-	var trust bool
-	err := truth(func(*Node) *bool { return &trust })(n, v)
-	n.HTTPAccess.DistrustOwner = !trust
-	return err
-}
-
 // auditBytesMin leaves each file of the audit log room for a few hundred lines.
 const auditBytesMin = 1 << 20
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -102,7 +103,7 @@ var settings = []setting{
 	{"http-tls", "false", "serve the admin API over HTTPS, with the node's certificate", truth(func(n *Node) *bool { return &n.HTTPAccess.TLS })},
 	{"http-admins", "", "principals that may change the node over the admin API, besides super.users: \"User:alice;User:bob\"", principals(func(n *Node) *[]string { return &n.HTTPAccess.Admins })},
 	{"http-readers", "", "principals that may read status and metrics; User:* is everyone who logs in, User:ANONYMOUS everyone", principals(func(n *Node) *[]string { return &n.HTTPAccess.Readers })},
-	{"http-trust-owner", "true", "let local programs of the node's user and of root use the admin API over loopback without logging in; turn it off behind a local proxy", trustOwner},
+	{"http-trust-owner", "true", "let local programs of the node's user and of root use the admin API over loopback without logging in; turn it off behind a local proxy", negated(func(n *Node) *bool { return &n.HTTPAccess.DistrustOwner })},
 	{"audit-log", "", "file of the audit log, stderr, or off; empty: audit/audit.log in the data directory if there is authentication or an authorizer", text(func(n *Node) *string { return &n.Audit.Log })},
 	{"audit-log-size", "256MiB", "disk space for the audit log and its rotated files", auditLogSize},
 	{"kafka", "", "HOST:PORT to listen on for Kafka clients (port 0: any free one); SASL_SSL://HOST:PORT for a secured listener; inside=HOST:PORT,outside=HOST:PORT for several; empty: no listener",
@@ -159,8 +160,8 @@ var settings = []setting{
 	{"encryption-key-file", "", "file with the keys that encrypt the data directory and its backups; see sluice encryption init", text(func(n *Node) *string { return &n.EncryptionKeyFile })},
 	{"memory-limit", "0", "memory that the process may use, such as 2GiB; 0: the cgroup's limit, else the machine's memory", memoryLimit},
 	{"memory-budget", "0", "memory for clients' requests, responses and decompression; 0: a quarter of --memory-limit, at most 512MiB", memoryBudget},
-	{"validate-batches", "true", "read the records of each produced batch and refuse a broken one, as Kafka does", validateBatches},
-	{"zero-copy-fetch", "true", "send large batches to plaintext consumers straight from the page cache, by sendfile (Linux)", zeroCopyFetch},
+	{"validate-batches", "true", "read the records of each produced batch and refuse a broken one, as Kafka does", negated(func(n *Node) *bool { return &n.Kafka.SkipValidation })},
+	{"zero-copy-fetch", "true", "send large batches to plaintext consumers straight from the page cache, by sendfile (Linux)", negated(func(n *Node) *bool { return &n.Kafka.NoZeroCopy })},
 	{"partition-metrics", "auto", "whether /metrics has series for each partition: on, off, or auto (on up to 1000 partitions in the cluster)", partitionMetrics},
 	{"jmx-exporter-metrics", "false", "also serve broker metrics under the kafka_* names that Strimzi's JMX exporter rules give", truth(func(n *Node) *bool { return &n.JMXExporterMetrics })},
 	{"tier", "", "where topics with remote.storage.enable keep their older records, the same on every node: s3://BUCKET/PREFIX, hdfs://NAMENODE/DIR or file:///DIR", text(func(n *Node) *string { return &n.Tier.URL })},
@@ -206,12 +207,7 @@ func Variable(name string) string {
 }
 
 func known(name string) bool {
-	for _, s := range settings {
-		if s.name == Canonical(name) {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(Names(), Canonical(name))
 }
 
 func text(field func(*Node) *string) func(*Node, string) error {
@@ -324,6 +320,15 @@ func truth(field func(*Node) *bool) func(*Node, string) error {
 		}
 		*field(n) = b
 		return nil
+	}
+}
+
+// negated is truth for a field that says the opposite of its setting.
+func negated(field func(*Node) *bool) func(*Node, string) error {
+	return func(n *Node, v string) error {
+		err := truth(field)(n, v)
+		*field(n) = !*field(n)
+		return err
 	}
 }
 

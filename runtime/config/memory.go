@@ -66,9 +66,3 @@ func memorySize(text string, least uint64) (int64, error) {
 	}
 	return int64(n), nil
 }
-
-func validateBatches(n *Node, text string) error {
-	err := truth(func(n *Node) *bool { return &n.Kafka.SkipValidation })(n, text)
-	n.Kafka.SkipValidation = !n.Kafka.SkipValidation
-	return err
-}

@@ -42,9 +42,3 @@ func scrubRate(n *Node, text string) (err error) {
 	}
 	return nil
 }
-
-func zeroCopyFetch(n *Node, text string) error {
-	err := truth(func(n *Node) *bool { return &n.Kafka.NoZeroCopy })(n, text)
-	n.Kafka.NoZeroCopy = !n.Kafka.NoZeroCopy
-	return err
-}

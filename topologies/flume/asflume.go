@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf16"
 
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
@@ -138,13 +139,8 @@ func roomFor(n int) int {
 func javaOrder(keys []string, size int) []string {
 	bucket := func(s string) int {
 		var h uint32
-		for _, r := range s {
-			if r > 0xffff { // Java counts UTF-16 units
-				r -= 0x10000
-				h = 31*h + uint32(0xd800+r>>10)
-				r = 0xdc00 + r&0x3ff
-			}
-			h = 31*h + uint32(r)
+		for _, unit := range utf16.Encode([]rune(s)) { // Java counts UTF-16 units
+			h = 31*h + uint32(unit)
 		}
 		return int(h^h>>16) & (size - 1)
 	}

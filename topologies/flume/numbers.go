@@ -2,26 +2,10 @@ package flume
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
-
-// javaNumber reads an int or a long as Java does: digits with a sign, and
-// nothing else.
-func javaNumber(t kinds.Type, s string) (int64, bool) {
-	bits := 64
-	if t == kinds.Int {
-		bits = 32
-	}
-	if strings.Contains(s, "_") {
-		return 0, false
-	}
-	n, err := strconv.ParseInt(s, 10, bits)
-	return n, err == nil
-}
 
 // refusedByFlume are the codes of values for which a component's configure fails
 // in Flume, so that the component is dropped.

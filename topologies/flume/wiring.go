@@ -3,6 +3,7 @@ package flume
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/sluicehq/sluice/topologies"
@@ -210,8 +211,8 @@ func (b *builder) priorities(g *survivor, out topologies.Group) {
 				b.didYouMean(sink, out.Sinks), "ignore this line")
 			continue
 		}
-		n, ok := javaNumber(kinds.Int, s.value())
-		if !ok {
+		n, err := strconv.ParseInt(s.value(), 10, 32) // as Java reads an int
+		if err != nil {
 			b.fault(b.a.name, "SL0141", topologies.Warning, s.valueSpan(), fmt.Sprintf("%s: the priority %q is not a whole number", g.title(), s.value()),
 				"", "give the sink a priority below all others, as sluice does")
 			continue

@@ -51,10 +51,7 @@ type mapping struct{ node *yaml.Node }
 func newMapping() mapping { return mapping{&yaml.Node{Kind: yaml.MappingNode}} }
 
 func (m mapping) add(key string, value *yaml.Node, comments []string) {
-	k := &yaml.Node{Kind: yaml.ScalarNode, Value: key}
-	if ambiguous(key) {
-		k.Style = yaml.DoubleQuotedStyle
-	}
+	k := scalar(key)
 	for _, line := range comments {
 		k.HeadComment += "# " + redact.URLs(strings.TrimSpace(line)) + "\n"
 	}

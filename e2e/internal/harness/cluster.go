@@ -252,10 +252,7 @@ func (c *Cluster) Others(but ...*Member) (list []*Member) {
 // Describe logs what each node that runs says of the partitions.
 func (c *Cluster) Describe() {
 	for _, m := range c.Nodes[1:] {
-		m.mu.Lock()
-		up := m.run != nil
-		m.mu.Unlock()
-		if up {
+		if m.Is() != nil {
 			out, errs, _ := Call(c.T, "topic", "describe", "orders", "--bootstrap-server", m.Kafka)
 			info, more, _ := Call(c.T, "cluster", "info", "--server", "http://"+m.HTTP)
 			c.T.Logf("%s says:\n%s%s\n%s%s", m.Name(), out, errs, info, more)

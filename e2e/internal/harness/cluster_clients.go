@@ -15,11 +15,15 @@ import (
 // NewClient is a client of its own, which knows nothing of the cluster's past.
 func (c *Cluster) NewClient(opts ...kgo.Opt) *kgo.Client {
 	c.T.Helper()
-	client, err := kgo.NewClient(slices.Concat(Patient(), opts, []kgo.Opt{kgo.SeedBrokers(c.Seeds()...), kgo.RecordPartitioner(kgo.ManualPartitioner())})...)
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	c.T.Cleanup(client.Close)
+	return newClient(c.T, slices.Concat(Patient(), opts, []kgo.Opt{kgo.SeedBrokers(c.Seeds()...), kgo.RecordPartitioner(kgo.ManualPartitioner())})...)
+}
+
+// newClient returns a client that is closed when the test ends.
+func newClient(t *testing.T, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	client, err := kgo.NewClient(opts...)
+	Must(t, err)
+	t.Cleanup(client.Close)
 	return client
 }
 
@@ -69,11 +73,7 @@ func Patient() []kgo.Opt {
 func (c *Cluster) Client() *kgo.Client {
 	c.T.Helper()
 	c.Call.Do(func() {
-		var err error
-		if c.One, err = kgo.NewClient(append(Patient(), kgo.SeedBrokers(c.Seeds()...))...); err != nil {
-			c.T.Fatal(err)
-		}
-		c.T.Cleanup(c.One.Close)
+		c.One = newClient(c.T, append(Patient(), kgo.SeedBrokers(c.Seeds()...))...)
 	})
 	return c.One
 }

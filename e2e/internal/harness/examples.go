@@ -36,9 +36,7 @@ func Here(t *testing.T, dir, text string) (moved, port string) {
 		}
 	}
 	order := `{"id": 1, "placed": "2026-01-31T12:00:00Z", "total": 9.99, "items": [{"sku": "A1", "count": 2}]}` + "\n"
-	if err := os.WriteFile(filepath.Join(dir, "var/log/app/orders.json"), []byte(order), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	WriteFile(t, filepath.Join(dir, "var/log/app/orders.json"), order)
 	lines := []byte(nil)
 	for id := range 100 {
 		lines = AppendLine(lines, id, 100)

@@ -46,9 +46,7 @@ func (j *Java) Properties(name string, p map[string]string) string {
 		fmt.Fprintf(&b, "%s=%s\n", k, p[k])
 	}
 	path := filepath.Join(j.Dir, name)
-	if err := os.WriteFile(path, []byte(b.String()), 0o600); err != nil {
-		j.T.Fatal(err)
-	}
+	WriteFile(j.T, path, b.String())
 	return path
 }
 

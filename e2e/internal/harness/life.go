@@ -54,9 +54,7 @@ func NewLifeIn(t *testing.T, dir string, rnd *rand.Rand, s LifeSettings) *Life {
 	}
 	l.Conf = filepath.Join(dir, "flume.conf")
 	text := l.flumeConf(s)
-	if err := os.WriteFile(l.Conf, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	WriteFile(t, l.Conf, text)
 	l.Feed = &Feed{Dir: l.in(), Rnd: rand.New(rand.NewPCG(rnd.Uint64(), 1)), Rotates: s.Rotates}
 	return l
 }
@@ -129,9 +127,7 @@ func (l *Life) Configure(lines ...string) {
 	if err != nil {
 		l.T.Fatal(err)
 	}
-	if err := os.WriteFile(l.Conf, append(text, strings.Join(lines, "\n")+"\n"...), 0o600); err != nil {
-		l.T.Fatal(err)
-	}
+	WriteFile(l.T, l.Conf, string(text)+strings.Join(lines, "\n")+"\n")
 }
 
 // RunAndKill starts the agent and kills it at a random moment: one in four
@@ -219,9 +215,7 @@ func (l *Life) Replace(component string, properties ...string) {
 	for _, p := range properties {
 		fmt.Fprintf(&b, "a1.%s.%s\n", component, p)
 	}
-	if err := os.WriteFile(l.Conf, []byte(b.String()), 0o600); err != nil {
-		l.T.Fatal(err)
-	}
+	WriteFile(l.T, l.Conf, b.String())
 }
 
 const TailConf = `a.sources = r

@@ -42,12 +42,7 @@ func ScrubProduce(t *testing.T, seeds []string, count, size int) {
 
 func ScrubConsumer(t *testing.T, seeds []string, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(seeds...), kgo.ConsumeTopics(ScrubTopic))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(client.Close)
-	return client
+	return newClient(t, append(options, kgo.SeedBrokers(seeds...), kgo.ConsumeTopics(ScrubTopic))...)
 }
 
 // ScrubConsume expects what ScrubProduce wrote.

@@ -45,15 +45,8 @@ type Relay struct {
 
 func NewRelay(t *testing.T, dir, addr string) *Relay {
 	r := &Relay{t: t, Dir: dir, Addr: addr}
-	r.Must(os.WriteFile(filepath.Join(dir, "relay.conf"), []byte(strings.ReplaceAll(RelayConf, "ADDR", addr)), 0o600))
+	Must(r.t, os.WriteFile(filepath.Join(dir, "relay.conf"), []byte(strings.ReplaceAll(RelayConf, "ADDR", addr)), 0o600))
 	return r
-}
-
-func (r *Relay) Must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
 }
 
 func (r *Relay) StartAgent(more ...string) {
@@ -72,7 +65,7 @@ func (r *Relay) StartAgent(more ...string) {
 func (r *Relay) With(do func(context.Context, *kgo.Client) error, options ...kgo.Opt) error {
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(r.Addr), kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
-	r.Must(err)
+	Must(r.t, err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(r.t.Context(), StillMax)
 	defer cancel()
@@ -93,7 +86,7 @@ func (r *Relay) Create(partitions int32, topics ...string) {
 
 func (r *Relay) Delete(topic string) {
 	r.t.Helper()
-	r.Must(r.With(func(ctx context.Context, c *kgo.Client) error {
+	Must(r.t, r.With(func(ctx context.Context, c *kgo.Client) error {
 		_, err := kadm.NewClient(c).DeleteTopic(ctx, topic)
 		return err
 	}))
@@ -166,7 +159,7 @@ func (r *Relay) SurvivesTopicChanges() {
 		r.Create(1, topic)
 		r.Arrive("after "+topic+" was recreated", r.Send(0, 2))
 	}
-	r.Must(r.With(func(ctx context.Context, c *kgo.Client) error {
+	Must(r.t, r.With(func(ctx context.Context, c *kgo.Client) error {
 		answers, err := kadm.NewClient(c).UpdatePartitions(ctx, 2, "in")
 		return errors.Join(err, answers.Error())
 	}))
@@ -193,7 +186,7 @@ func (r *Relay) StartApacheKafka(j *Java) (kill func()) {
 	}
 	kafka := j.App("tools", "kafka.Kafka", file)
 	return func() {
-		r.Must(kafka.Process.Kill())
+		Must(r.t, kafka.Process.Kill())
 		_, _ = kafka.Process.Wait()
 	}
 }

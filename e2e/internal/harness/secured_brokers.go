@@ -38,9 +38,7 @@ type SecuredBrokers struct {
 
 func (b SecuredBrokers) Must(err error) {
 	b.T.Helper()
-	if err != nil {
-		b.T.Fatal(err)
-	}
+	Must(b.T, err)
 }
 
 // File writes a file for the test and returns its path.
