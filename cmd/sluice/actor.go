@@ -94,15 +94,11 @@ func newDisturb(verb, short string, do func(*admin.Client, context.Context, stri
 		if err := do(c, cmd.Context(), path); err != nil {
 			return err
 		}
-		if *form == "json" {
-			return cli.WriteJSON(cmd.OutOrStdout(), map[string]string{verb: path})
-		}
+		next := "`sluice actor tree` shows the restart"
 		if inspect.IsClient(path) {
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s %s: done; its connection is closed, and the client gets a new actor when it reconnects\n", verb, path)
-			return err
+			next = "its connection is closed, and the client gets a new actor when it reconnects"
 		}
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s %s: done; `sluice actor tree` shows the restart\n", verb, path)
-		return err
+		return cli.Report(cmd.OutOrStdout(), *form, map[string]string{verb: path}, "%s %s: done; %s\n", verb, path, next)
 	})
 	return cmd
 }

@@ -29,9 +29,7 @@ Without --accept-loss it only says why the cluster is fenced.`,
 		if err != nil {
 			return err
 		}
-		o := cli.Outcomes(cmd, *form)
-		o.Did(generation, "the cluster is not fenced, and is in %s", generation)
-		return o.End()
+		return cli.Did(cmd, *form, generation, "the cluster is not fenced, and is in %s", generation)
 	})
 	return cmd
 }

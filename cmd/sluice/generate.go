@@ -2,7 +2,6 @@ package main
 
 import (
 	_ "embed"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -46,10 +45,7 @@ directory only. The comment at the top of the unit explains how to install it.`,
 		Example: `  sluice generate systemd
   sluice generate systemd > /etc/systemd/system/sluice.service`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := io.WriteString(cmd.OutOrStdout(), systemdUnit)
-			return err
-		},
+		RunE: printGenerated(func() ([]byte, error) { return []byte(systemdUnit), nil }),
 	})
 	cmd.AddCommand(newGenerateMan())
 	return cmd

@@ -40,13 +40,11 @@ instance number. --instances 0 returns to the configured number.`,
 		if err := c.ScaleSink(cmd.Context(), admin.Sinks{Agent: agent, Sink: sink, Instances: *instances}); err != nil {
 			return err
 		}
-		o := cli.Outcomes(cmd, *form)
 		many := "its configured number of instances"
 		if *instances > 0 {
 			many = plural.Count(*instances, "instance")
 		}
-		o.Did(map[string]any{"agent": agent, "sink": sink, "instances": *instances}, "%s has %s", args[0], many)
-		return o.End()
+		return cli.Did(cmd, *form, map[string]any{"agent": agent, "sink": sink, "instances": *instances}, "%s has %s", args[0], many)
 	}
 	return cmd
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -37,11 +36,7 @@ channels are empty; the command waits for that, and exits with 1 if events stay.
 		if err != nil {
 			return err
 		}
-		if *form == "json" {
-			return cli.WriteJSON(cmd.OutOrStdout(), map[string]string{"undeployed": args[0]})
-		}
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is undeployed\n", args[0])
-		return err
+		return cli.Report(cmd.OutOrStdout(), *form, map[string]string{"undeployed": args[0]}, "%s is undeployed\n", args[0])
 	})
 	return cmd
 }

@@ -75,11 +75,7 @@ func newVersion() *cobra.Command {
 	form := cli.WithOutput(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		b := thisBuild()
-		if *form == "json" {
-			return cli.WriteJSON(cmd.OutOrStdout(), b)
-		}
-		_, err := fmt.Fprintln(cmd.OutOrStdout(), b)
-		return err
+		return cli.Report(cmd.OutOrStdout(), *form, b, "%s\n", b)
 	}
 	return cmd
 }

@@ -1,4 +1,4 @@
-// Package javalocale has the names of days and months that a JVM writes in a locale.
+// Package javalocale has the names of days and months that a JVM writes in a locale, and its form of a double.
 package javalocale
 
 import (

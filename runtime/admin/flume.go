@@ -12,10 +12,10 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/javalocale"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
@@ -199,7 +199,7 @@ func channelCounts(c agent.ChannelStatus) []flumeCount {
 	// capacity to fill.
 	fill := "1.7976931348623157E308"
 	if c.Capacity > 0 {
-		fill = javaDouble(float64(c.Size) / float64(c.Capacity) * 100)
+		fill = javalocale.Double(float64(c.Size) / float64(c.Capacity) * 100)
 	}
 	counts := append(lifetime(c.Part),
 		number("ChannelSize", c.Size),
@@ -242,28 +242,4 @@ func lifetime(p agent.Part) []flumeCount {
 
 func number(name string, n int64) flumeCount {
 	return flumeCount{name, strconv.FormatInt(n, 10)}
-}
-
-// javaDouble writes f as Java's Double.toString does for values from 0 to 100:
-// always with a decimal point, in scientific form below a thousandth.
-func javaDouble(f float64) string {
-	if f != 0 && f < 1e-3 {
-		mantissa, exponent := cutExponent(strconv.FormatFloat(f, 'e', -1, 64))
-		return withPoint(mantissa) + "E" + exponent
-	}
-	return withPoint(strconv.FormatFloat(f, 'f', -1, 64))
-}
-
-func withPoint(digits string) string {
-	if strings.Contains(digits, ".") {
-		return digits
-	}
-	return digits + ".0"
-}
-
-// cutExponent parts "1.5e-05" into "1.5" and "-5".
-func cutExponent(s string) (mantissa, exponent string) {
-	i := slices.Index([]byte(s), 'e')
-	n, _ := strconv.Atoi(s[i+1:])
-	return s[:i], strconv.Itoa(n)
 }

@@ -41,11 +41,7 @@ func newCheck() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if *form == "json" {
-			err = cli.WriteJSON(cmd.OutOrStdout(), d)
-		} else {
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), terminal.Escape(verdict(asked, d)))
-		}
+		err = cli.Report(cmd.OutOrStdout(), *form, d, "%s\n", terminal.Escape(verdict(asked, d)))
 		if err == nil && !d.Allowed {
 			return &cli.ExitError{Code: cli.ExitFailed}
 		}

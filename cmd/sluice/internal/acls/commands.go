@@ -177,14 +177,11 @@ func newList() *cobra.Command {
 }
 
 func printRules(w io.Writer, form string, rules []Rule) error {
-	if form == "json" {
-		return cli.WriteJSON(w, rules)
-	}
 	var rows [][]string
 	for _, r := range rules {
 		rows = append(rows, []string{Word(r.Type), r.Name, Word(r.Pattern), Word(r.Permission), r.Principal, Word(r.Operation), r.Host})
 	}
-	return cli.Table(w, "TYPE NAME PATTERN PERMISSION PRINCIPAL OPERATION HOST", rows)
+	return cli.TableOrJSON(w, form, rules, "TYPE NAME PATTERN PERMISSION PRINCIPAL OPERATION HOST", rows)
 }
 
 func newDelete() *cobra.Command {

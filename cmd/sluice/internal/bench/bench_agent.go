@@ -115,15 +115,12 @@ func Agent(cmd *cobra.Command, f *AgentFlags, form string) error {
 		}
 		results = append(results, medians(runs))
 	}
-	if form == "json" {
-		return cli.WriteJSON(cmd.OutOrStdout(), results)
-	}
 	var rows [][]string
 	for _, m := range results {
 		rows = append(rows, []string{m.Workload, fmt.Sprint(m.Runs), fmt.Sprint(m.Lines), fmt.Sprintf("%.2f", m.Seconds), fmt.Sprintf("%.0f", m.PerSec/1000),
 			fmt.Sprintf("%.0f", m.MBPerSec), fmt.Sprintf("%.2f", m.CPUPerGB), fmt.Sprintf("%.0f", m.PeakMB), fmt.Sprint(m.Twice)})
 	}
-	return cli.Table(cmd.OutOrStdout(), "WORKLOAD RUNS LINES SECONDS KLINES/S MB/S CPU-S/GB PEAK-MB DUPLICATES", rows)
+	return cli.TableOrJSON(cmd.OutOrStdout(), form, results, "WORKLOAD RUNS LINES SECONDS KLINES/S MB/S CPU-S/GB PEAK-MB DUPLICATES", rows)
 }
 
 func benchOnce(ctx context.Context, name, dir, input string, f *AgentFlags) (measured, error) {

@@ -71,10 +71,7 @@ func Produce(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, form string, b
 	if err != nil {
 		return err
 	}
-	if form == "json" {
-		return cli.WriteJSON(cmd.OutOrStdout(), r)
-	}
-	return cli.Table(cmd.OutOrStdout(), rateHead, [][]string{r.row()})
+	return cli.TableOrJSON(cmd.OutOrStdout(), form, r, rateHead, [][]string{r.row()})
 }
 
 type Producer struct {
@@ -139,10 +136,7 @@ func Consume(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, form, topic st
 	if err != nil {
 		return err
 	}
-	if form == "json" {
-		return cli.WriteJSON(cmd.OutOrStdout(), r)
-	}
-	return cli.Table(cmd.OutOrStdout(), rateHead, [][]string{r.row()})
+	return cli.TableOrJSON(cmd.OutOrStdout(), form, r, rateHead, [][]string{r.row()})
 }
 
 func benchConsume(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, topic string) (rateRow, error) {

@@ -49,12 +49,12 @@ func writeStatus(out io.Writer, s chaos.Status) error {
 		rows = append(rows, []string{a.ID, a.Summary, nodesOf(a), roundUp(a.Left()).String()})
 	}
 	if len(rows) == 0 {
-		say(out, "no faults")
+		cli.Say(out, "no faults")
 	} else if err := cli.Table(out, "ID FAULT NODES LEFT", rows); err != nil {
 		return err
 	}
 	if len(s.Unreachable) > 0 {
-		say(out, "no answer from %s", strings.Join(s.Unreachable, ", "))
+		cli.Say(out, "no answer from %s", strings.Join(s.Unreachable, ", "))
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func heal(ctx context.Context, n node, id string, notes io.Writer) (chaos.HealRe
 	if a, ok := n.stopped(ctx); ok && (id == "" || id == a.ID) {
 		// A killed node has lost its other faults, and cannot be asked before it has started.
 		if woken = wake(ctx, a).Healed; len(woken) > 0 && a.Fault.Kind == chaos.KillNode {
-			say(notes, "%s is starting; if other nodes have faults, run this command again once it answers", nodesOf(a))
+			cli.Say(notes, "%s is starting; if other nodes have faults, run this command again once it answers", nodesOf(a))
 			return chaos.HealResult{Healed: woken}, nil
 		}
 	}
@@ -141,13 +141,13 @@ func wake(ctx context.Context, a chaos.Active) (result chaos.HealResult) {
 // reportHealing prints what was healed, and returns what remains as an error.
 func reportHealing(out io.Writer, result chaos.HealResult) error {
 	for _, a := range result.Healed {
-		say(out, "%s: healed %s", a.ID, describe(a))
+		cli.Say(out, "%s: healed %s", a.ID, describe(a))
 	}
 	if len(result.Healed)+len(result.Remaining) == 0 {
-		say(out, "no faults")
+		cli.Say(out, "no faults")
 	}
 	if len(result.Unreachable) > 0 {
-		say(out, "no answer from %s; any fault there ends when its time is up", strings.Join(result.Unreachable, ", "))
+		cli.Say(out, "no answer from %s; any fault there ends when its time is up", strings.Join(result.Unreachable, ", "))
 	}
 	var remaining []error
 	for _, a := range result.Remaining {

@@ -48,17 +48,17 @@ func withInjection(cmd *cobra.Command, detach *bool) func(chaos.Fault) error {
 			err, out = cli.WriteJSON(out, a), io.Discard
 		}
 		if f.Kind.Instant() {
-			say(out, "%s: injected %s", a.ID, describe(a))
+			cli.Say(out, "%s: injected %s", a.ID, describe(a))
 			return err
 		}
-		say(out, "%s: injected %s for %v", a.ID, describe(a), a.Fault.For)
+		cli.Say(out, "%s: injected %s for %v", a.ID, describe(a), a.Fault.For)
 		if *detach || err != nil {
-			say(out, "to end it early: sluice chaos heal %s", a.ID)
+			cli.Say(out, "to end it early: sluice chaos heal %s", a.ID)
 			return err
 		}
 		if err := await(ctx, n, a, cmd.ErrOrStderr()); ctx.Err() == nil {
 			if err == nil {
-				say(out, "%s: ended", a.ID)
+				cli.Say(out, "%s: ended", a.ID)
 			}
 			return err
 		}
@@ -183,8 +183,4 @@ func nodesOf(a chaos.Active) string { return terminal.Escape(strings.Join(a.Node
 
 func roundUp(d time.Duration) chaos.Duration {
 	return chaos.Duration((d + time.Second - 1).Truncate(time.Second))
-}
-
-func say(w io.Writer, format string, args ...any) {
-	_, _ = fmt.Fprintln(w, terminal.Escape(fmt.Sprintf(format, args...)))
 }

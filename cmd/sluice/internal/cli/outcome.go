@@ -2,12 +2,9 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
-
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 )
 
 // Outcome tells what came of one thing of several: with -o json as a value, else
@@ -27,7 +24,7 @@ func (o *Outcome) Failed(err error) { o.errs = append(o.errs, err) }
 
 func (o *Outcome) Did(value any, format string, args ...any) {
 	if o.done = append(o.done, value); o.form != "json" {
-		_, _ = fmt.Fprintln(o.out, terminal.Escape(fmt.Sprintf(format, args...)))
+		Say(o.out, format, args...)
 	}
 }
 
@@ -38,13 +35,12 @@ func (o *Outcome) End() error {
 			return err
 		}
 	}
-	return Together(o.errs)
+	return errors.Join(o.errs...)
 }
 
-// Together is all the errors as one, each on its line.
-func Together(errs []error) error {
-	if len(errs) == 1 {
-		return errs[0]
-	}
-	return errors.Join(errs...)
+// Did is the Outcome of a command that does one thing.
+func Did(cmd *cobra.Command, form string, value any, format string, args ...any) error {
+	o := Outcomes(cmd, form)
+	o.Did(value, format, args...)
+	return o.End()
 }

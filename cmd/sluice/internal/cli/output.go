@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,10 +24,8 @@ func WithOutput(cmd *cobra.Command, forms ...string) *string {
 	}
 	form := cmd.Flags().StringP("output", "o", forms[0], "output format: "+strings.Join(forms, ", "))
 	checkFirst(cmd, func() error {
-		for _, f := range forms {
-			if *form == f {
-				return nil
-			}
+		if slices.Contains(forms, *form) {
+			return nil
 		}
 		return &UsageError{fmt.Errorf("-o %s: want one of %s", *form, strings.Join(forms, ", "))}
 	})
@@ -46,10 +45,13 @@ func checkFirst(cmd *cobra.Command, check func() error) {
 	}
 }
 
-func WriteJSON(w io.Writer, v any) error {
+func WriteJSON(w io.Writer, v any) error { return WriteJSONIndent(w, v, "  ") }
+
+// WriteJSONIndent is WriteJSON with another indent; "" writes one line.
+func WriteJSONIndent(w io.Writer, v any, indent string) error {
 	var document strings.Builder
 	e := json.NewEncoder(&document)
-	e.SetIndent("", "  ")
+	e.SetIndent("", indent)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
 		return err
@@ -99,4 +101,18 @@ func CountFaults(faults []topologies.Fault) (errors, warnings, notes int) {
 		}
 	}
 	return errors, warnings, notes
+}
+
+// Report writes value with -o json, and otherwise the text, which it does not escape.
+func Report(w io.Writer, form string, value any, format string, args ...any) error {
+	if form == "json" {
+		return WriteJSON(w, value)
+	}
+	_, err := fmt.Fprintf(w, format, args...)
+	return err
+}
+
+// Say writes one line, escaped for a terminal. A failed write does not fail the command.
+func Say(w io.Writer, format string, args ...any) {
+	_, _ = fmt.Fprintln(w, terminal.Escape(fmt.Sprintf(format, args...)))
 }

@@ -3,10 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
-	"os"
 	"time"
-
-	"golang.org/x/term"
 
 	"github.com/sluicehq/sluice/internal/plural"
 )
@@ -26,8 +23,7 @@ type Pace struct {
 }
 
 func NewPace(w io.Writer, what string) *Pace {
-	f, ok := w.(*os.File)
-	return &Pace{w: w, what: what, Unit: "partition", live: ok && term.IsTerminal(int(f.Fd())), began: time.Now(), first: -1}
+	return &Pace{w: w, what: what, Unit: "partition", live: IsTerminal(w), began: time.Now(), first: -1}
 }
 
 // toldEvery is how often a line is written at most where it stays.

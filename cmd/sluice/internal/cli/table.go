@@ -28,15 +28,20 @@ func TableWidth(w io.Writer) int {
 	if b, ok := w.(*Buffer); ok {
 		w = b.For
 	}
-	f, ok := w.(*os.File)
-	if !ok || !IsTerminal(f) {
+	if !IsTerminal(w) {
 		return 0
 	}
-	width, _, err := term.GetSize(int(f.Fd()))
-	if err != nil || width == 0 {
-		return terminal.StandardWidth
+	return max(Columns(w, terminal.StandardWidth), tableWidthMin)
+}
+
+// Columns returns the width of the terminal w, or otherwise if it has none.
+func Columns(w io.Writer, otherwise int) int {
+	if f, ok := w.(*os.File); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+			return width
+		}
 	}
-	return max(width, tableWidthMin)
+	return otherwise
 }
 
 // Table writes rows under the titles in head. On a terminal it fits the width, and elsewhere it is
@@ -88,4 +93,12 @@ func Field(w io.Writer, label, text string) error {
 	}
 	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
 	return err
+}
+
+// TableOrJSON writes value with -o json, and otherwise the table.
+func TableOrJSON(w io.Writer, form string, value any, head string, rows [][]string) error {
+	if form == "json" {
+		return WriteJSON(w, value)
+	}
+	return Table(w, head, rows)
 }

@@ -3,12 +3,10 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/backoff"
 )
 
@@ -50,7 +48,7 @@ func (w Wait) Until(ctx context.Context, try func(context.Context) error) error 
 	var noted sync.Once
 	note := func(reason string) {
 		noted.Do(func() {
-			_, _ = fmt.Fprintln(w.Notes, terminal.Escape(fmt.Sprintf("waiting%s for %s: %s", upTo, w.For, reason)))
+			Say(w.Notes, "waiting%s for %s: %s", upTo, w.For, reason)
 		})
 	}
 	defer noted.Do(func() {}) // the timer must not write after the return

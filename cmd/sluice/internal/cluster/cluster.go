@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -42,11 +43,7 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 	}
 	if len(s.Moves) > 0 {
 		_, _ = fmt.Fprintf(w, "\n%s being reassigned:\n", plural.Count(len(s.Moves), "partition"))
-		rows = nil
-		for _, m := range s.Moves {
-			rows = append(rows, []string{m.String(), nodeList(m.From), nodeList(m.To)})
-		}
-		if err := cli.Table(w, "PARTITION FROM TO", rows); err != nil {
+		if err := writeMoves(w, "table", s.Moves); err != nil {
 			return err
 		}
 	}
@@ -64,12 +61,12 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 	return nil
 }
 
-func nodeList(nodes []int32) string {
-	var words []string
-	for _, n := range nodes {
-		words = append(words, fmt.Sprint(n))
+func writeMoves(w io.Writer, form string, moves []admin.Move) error {
+	var rows [][]string
+	for _, m := range moves {
+		rows = append(rows, []string{m.String(), cli.OrDash(kafkaclient.Numbers(m.From)), cli.OrDash(kafkaclient.Numbers(m.To))})
 	}
-	return cli.OrDash(strings.Join(words, ","))
+	return cli.TableOrJSON(w, form, moves, "PARTITION FROM TO", rows)
 }
 
 // awaitMoves waits until left says that nothing is left, and shows how far it is.
@@ -107,10 +104,8 @@ func Drain(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Dur
 	if err := c.Drain(cmd.Context(), admin.DrainNode{Node: node, Off: off}); err != nil {
 		return err
 	}
-	o := cli.Outcomes(cmd, form)
 	if off {
-		o.Did(map[string]any{"node": node, "draining": false}, "node %s is no longer draining", node)
-		return o.End()
+		return cli.Did(cmd, form, map[string]any{"node": node, "draining": false}, "node %s is no longer draining", node)
 	}
 	sole, err := currentSoleReplicas(cmd.Context(), c, node)
 	if err != nil {
@@ -126,8 +121,7 @@ func Drain(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Dur
 	if len(sole) > 0 {
 		return soleReplicasError(node, sole)
 	}
-	o.Did(map[string]any{"node": node, "draining": true}, "node %s is drained: it leads no partitions and gets no new ones", node)
-	return o.End()
+	return cli.Did(cmd, form, map[string]any{"node": node, "draining": true}, "node %s is drained: it leads no partitions and gets no new ones", node)
 }
 
 func nodeNames(s admin.ClusterStatus) string {
@@ -173,20 +167,11 @@ func Balance(cmd *cobra.Command, c *admin.Client, form string, wait time.Duratio
 		return err
 	}
 	if dry {
-		if form == "json" {
-			return cli.WriteJSON(cmd.OutOrStdout(), moves)
-		}
-		rows := [][]string{}
-		for _, m := range moves {
-			rows = append(rows, []string{m.String(), nodeList(m.From), nodeList(m.To)})
-		}
-		return cli.Table(cmd.OutOrStdout(), "PARTITION FROM TO", rows)
+		return writeMoves(cmd.OutOrStdout(), form, moves)
 	}
 	moved, err := awaitBalance(cmd, c, wait, moves)
 	if err != nil || wait == 0 {
 		return err
 	}
-	o := cli.Outcomes(cmd, form)
-	o.Did(map[string]any{"moved": moved}, "%s: %s moved", done, plural.Count(moved, "partition"))
-	return o.End()
+	return cli.Did(cmd, form, map[string]any{"moved": moved}, "%s: %s moved", done, plural.Count(moved, "partition"))
 }

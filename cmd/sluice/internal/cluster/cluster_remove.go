@@ -33,21 +33,17 @@ func Remove(cmd *cobra.Command, c *admin.Client, form, name string, wait time.Du
 	if err != nil && (off || !removed(cmd.Context(), c, name)) {
 		return err
 	}
-	o := cli.Outcomes(cmd, form)
 	if off {
-		o.Did(map[string]any{"node": node.Name, "removed": false}, "removal of node %s cancelled", node.Name)
-		return o.End()
+		return cli.Did(cmd, form, map[string]any{"node": node.Name, "removed": false}, "removal of node %s cancelled", node.Name)
 	}
 	if err := awaitRemoval(cmd, c, wait, node); err != nil || wait == 0 {
 		return err
 	}
 	if abandon && len(node.Pinned) > 0 {
-		o.Did(map[string]any{"node": node.Name, "removed": true, "abandoned": node.Pinned},
+		return cli.Did(cmd, form, map[string]any{"node": node.Name, "removed": true, "abandoned": node.Pinned},
 			"node %s is removed from the cluster; stop it. Undelivered events remain on its disk: %s", node.Name, pinnedList(node.Pinned))
-		return o.End()
 	}
-	o.Did(map[string]any{"node": node.Name, "removed": true}, "node %s is removed from the cluster; stop it", node.Name)
-	return o.End()
+	return cli.Did(cmd, form, map[string]any{"node": node.Name, "removed": true}, "node %s is removed from the cluster; stop it", node.Name)
 }
 
 // removed reports whether a node is gone: an earlier removal can end at any moment.

@@ -8,17 +8,16 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // WriteInventory prints the lineage, the fence, and for each kind a count and a digest of its items.
 func WriteInventory(w io.Writer, inventory admin.Inventory) error {
 	for _, g := range inventory.Lineage {
-		_, _ = fmt.Fprintln(w, terminal.Escape(fmt.Sprintf("%v: %s", g, g.ID)))
+		cli.Say(w, "%v: %s", g, g.ID)
 	}
 	if f := inventory.Fence; f.Set() {
-		_, _ = fmt.Fprintln(w, terminal.Escape(fmt.Sprintf("fenced (%s): %s", f.Kind, f.Why)))
+		cli.Say(w, "fenced (%s): %s", f.Kind, f.Why)
 	}
 	digests := map[string][]string{}
 	for _, item := range inventory.Items {

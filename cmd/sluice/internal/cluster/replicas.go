@@ -35,7 +35,5 @@ func ScaleReplicas(cmd *cobra.Command, c *admin.Client, form string, topic strin
 	if err != nil || wait == 0 {
 		return err
 	}
-	o := cli.Outcomes(cmd, form)
-	o.Did(map[string]any{"topic": topic, "replicas": replicas}, "%s has %s per partition", topic, plural.Count(replicas, "replica"))
-	return o.End()
+	return cli.Did(cmd, form, map[string]any{"topic": topic, "replicas": replicas}, "%s has %s per partition", topic, plural.Count(replicas, "replica"))
 }

@@ -44,7 +44,7 @@ func RestoreFromTier(cmd *cobra.Command, c *admin.Client, form string, q admin.T
 		problems = append(problems, errors.New(terminal.Escape(loss)))
 	}
 	if len(problems) > 0 {
-		return cli.Together(problems)
+		return errors.Join(problems...)
 	}
 	return err
 }
@@ -188,11 +188,7 @@ func TakeOverTier(cmd *cobra.Command, c *admin.Client, form string, q admin.Tier
 	for _, unused := range taken.Unused {
 		text += fmt.Sprintf("\nit %s %s", deletes, terminal.Escape(unused))
 	}
-	if form == "json" {
-		err = cli.WriteJSON(cmd.OutOrStdout(), taken)
-	} else {
-		_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
-	}
+	err = cli.Report(cmd.OutOrStdout(), form, taken, "%s\n", text)
 	if !q.Confirm && !dryRun && len(taken.Sources) > 0 {
 		return &cli.UsageError{Err: errors.New("this cannot be undone; confirm with --yes")}
 	}

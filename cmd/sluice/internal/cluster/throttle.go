@@ -42,9 +42,7 @@ func Throttle(cmd *cobra.Command, c *admin.Client, form, text string) error {
 	if err != nil {
 		return err
 	}
-	o := cli.Outcomes(cmd, form)
-	o.Did(admin.Throttle{BytesPerSecond: rate}, "%s", throttleText(rate))
-	return o.End()
+	return cli.Did(cmd, form, admin.Throttle{BytesPerSecond: rate}, "%s", throttleText(rate))
 }
 
 // Throttled calls run, which starts reassignments, with the throttle in text if there is one.

@@ -33,11 +33,7 @@ func Backup(cmd *cobra.Command, form, dir, file, version string) error {
 	if err != nil {
 		return backupError("back up "+dir, err)
 	}
-	if form == "json" {
-		return cli.WriteJSON(report, backupJSON{s, dir, file})
-	}
-	_, err = fmt.Fprintf(report, "backed up %s to %s: %s\n", dir, file, describeBackup(s))
-	return err
+	return cli.Report(report, form, backupJSON{s, dir, file}, "backed up %s to %s: %s\n", dir, file, describeBackup(s))
 }
 
 func runBackup(cmd *cobra.Command, dir, file, version string) (s backup.Summary, err error) {

@@ -27,7 +27,7 @@ func InitKeyFile(cmd *cobra.Command, form, path string, keys *encryption.Keyring
 	if err := encryption.CreateKeyFile(path, keys); err != nil {
 		return err
 	}
-	err := report(cmd, form, map[string]string{"file": path, "active": keys.Active()}, "created %s; the active key is %s\n", path, keys.Active())
+	err := cli.Report(cmd.OutOrStdout(), form, map[string]string{"file": path, "active": keys.Active()}, "created %s; the active key is %s\n", path, keys.Active())
 	_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "start the node with --encryption-key-file %s, and keep a copy of the file elsewhere: without it the data and its backups cannot be read\n", path)
 	return err
 }
@@ -44,7 +44,7 @@ func RotateKeyFile(cmd *cobra.Command, form, path string) error {
 	if err != nil {
 		return err
 	}
-	err = report(cmd, form, map[string]string{"file": path, "active": active, "previous": previous}, "the active key of %s is now %s; it was %s\n", path, active, previous)
+	err = cli.Report(cmd.OutOrStdout(), form, map[string]string{"file": path, "active": active, "previous": previous}, "the active key of %s is now %s; it was %s\n", path, active, previous)
 	_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "update your copy of the file. A running node switches within seconds, a stopped one at its next start; sluice encryption status shows it")
 	return err
 }
@@ -76,16 +76,7 @@ func RetireKey(cmd *cobra.Command, form, path, id string, users []string) error 
 	if err != nil {
 		return err
 	}
-	return report(cmd, form, map[string]string{"file": path, "removed": id}, "removed key %s from %s\n", id, path)
-}
-
-// report prints what became of a key file, as JSON or as a sentence.
-func report(cmd *cobra.Command, form string, fields map[string]string, format string, args ...any) error {
-	if form == "json" {
-		return cli.WriteJSON(cmd.OutOrStdout(), fields)
-	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), format, args...)
-	return err
+	return cli.Report(cmd.OutOrStdout(), form, map[string]string{"file": path, "removed": id}, "removed key %s from %s\n", id, path)
 }
 
 // neededKeys returns the ids of the keys that a data directory or a backup needs: none if
@@ -133,18 +124,14 @@ func KeyStatus(cmd *cobra.Command, form, path string, users []string) error {
 	if err != nil {
 		return err
 	}
-	if form == "json" {
-		err = cli.WriteJSON(cmd.OutOrStdout(), status)
-	} else {
-		var rows [][]string
-		for _, k := range status.Keys {
-			rows = append(rows, []string{k.ID, k.State, strings.Join(k.NeededBy, ", ")})
-		}
-		if len(status.Unencrypted) > 0 {
-			rows = append(rows, []string{"-", "not encrypted", strings.Join(status.Unencrypted, ", ")})
-		}
-		err = cli.Table(cmd.OutOrStdout(), "KEY STATE NEEDED-BY", rows)
+	var rows [][]string
+	for _, k := range status.Keys {
+		rows = append(rows, []string{k.ID, k.State, strings.Join(k.NeededBy, ", ")})
 	}
+	if len(status.Unencrypted) > 0 {
+		rows = append(rows, []string{"-", "not encrypted", strings.Join(status.Unencrypted, ", ")})
+	}
+	err = cli.TableOrJSON(cmd.OutOrStdout(), form, status, "KEY STATE NEEDED-BY", rows)
 	for _, k := range status.Keys {
 		if k.State == "missing" {
 			err = errors.Join(err, encryption.KeyErrorf("%s does not have key %s, which %s needs", path, k.ID, k.NeededBy[0]))

@@ -2,7 +2,6 @@ package datadir
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"strings"
 
@@ -37,11 +36,7 @@ func CheckBackups(cmd *cobra.Command, form string, files []string) error {
 	if complete {
 		text.WriteString("the backups are intact, and hold every node and partition\n")
 	}
-	if form == "json" {
-		err = cli.WriteJSON(cmd.OutOrStdout(), map[string]any{"missingNodes": nodes, "missingPartitions": partitions})
-	} else {
-		_, err = fmt.Fprint(cmd.OutOrStdout(), text.String())
-	}
+	err = cli.Report(cmd.OutOrStdout(), form, map[string]any{"missingNodes": nodes, "missingPartitions": partitions}, "%s", text.String())
 	if err != nil || complete {
 		return err
 	}

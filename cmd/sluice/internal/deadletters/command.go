@@ -125,7 +125,7 @@ func (s *session) letter(id string) (admin.DeadLetterQueue, admin.DeadLetter, er
 
 // note writes a line that is not part of the command's result.
 func (s *session) note(format string, args ...any) {
-	_, _ = fmt.Fprintln(s.cmd.ErrOrStderr(), terminal.Escape(fmt.Sprintf(format, args...)))
+	cli.Say(s.cmd.ErrOrStderr(), format, args...)
 }
 
 // print writes a line of the result.

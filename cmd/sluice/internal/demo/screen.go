@@ -9,6 +9,8 @@ import (
 	"sync"
 
 	"golang.org/x/term"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 // screen shows lines, and on a terminal a last line that is drawn anew. Keys
@@ -26,12 +28,11 @@ type screen struct {
 // as it was; it may be called twice.
 func newScreen(w io.Writer, in *os.File) (s *screen, restore func()) {
 	s = &screen{w: w}
-	out, ok := w.(*os.File)
-	if !ok || !term.IsTerminal(int(out.Fd())) || os.Getenv("TERM") == "dumb" {
+	if !cli.IsTerminal(w) || os.Getenv("TERM") == "dumb" {
 		return s, func() {}
 	}
 	s.live = true
-	if !term.IsTerminal(int(in.Fd())) {
+	if !cli.IsTerminal(in) {
 		return s, func() {}
 	}
 	before, err := term.MakeRaw(int(in.Fd()))
@@ -93,12 +94,7 @@ func (s *screen) redraw(fields ...field) {
 		s.line("%s", fit(fields, 1<<20))
 		return
 	}
-	width := 80
-	if out, ok := s.w.(*os.File); ok {
-		if w, _, err := term.GetSize(int(out.Fd())); err == nil && w > 0 {
-			width = w
-		}
-	}
+	width := cli.Columns(s.w, 80)
 	// A line that fills the last column could make the terminal begin a new one.
 	s.write("\r\x1b[K" + fit(fields, width-1))
 	s.drawn = true

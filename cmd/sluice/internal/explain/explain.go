@@ -52,11 +52,7 @@ func explainCode(w io.Writer, form, code string) error {
 	if !ok {
 		return fmt.Errorf("unknown error code %s; known codes: %s", code, strings.Join(topologies.Codes(), " "))
 	}
-	if form == "json" {
-		return cli.WriteJSON(w, map[string]string{"code": strings.ToUpper(code), "text": text})
-	}
-	_, err := fmt.Fprintf(w, "%s: %s\n", strings.ToUpper(code), text)
-	return err
+	return cli.Report(w, form, map[string]string{"code": strings.ToUpper(code), "text": text}, "%s: %s\n", strings.ToUpper(code), text)
 }
 
 // The verdicts on a property.

@@ -46,14 +46,6 @@ func withSession(cmd *cobra.Command, run func(s session, args []string) error) *
 	return cmd
 }
 
-// show writes value as JSON, or else the table.
-func (s session) show(value any, head string, rows [][]string) error {
-	if s.form == "json" {
-		return cli.WriteJSON(s.OutOrStdout(), value)
-	}
-	return cli.Table(s.OutOrStdout(), head, rows)
-}
-
 func (s session) host(name string) (admin.FleetHost, error) {
 	f, err := s.client.Fleet(s.Context(), admin.FleetQuery{Name: name})
 	if err != nil || name == "" || len(f.Hosts) == 0 {
@@ -87,7 +79,7 @@ func newList() *cobra.Command {
 				hostRate(h, h.InRate), hostRate(h, h.OutRate)}
 			rows = append(rows, slices.Concat(row, columns.cells(&h), []string{h.Reason}))
 		}
-		if err := s.show(f, "HOST STATE LABELS VERSION TOPOLOGIES SEEN IN/S OUT/S "+columns.titles()+" PROBLEM", rows); err != nil || s.form == "json" {
+		if err := cli.TableOrJSON(s.OutOrStdout(), s.form, f, "HOST STATE LABELS VERSION TOPOLOGIES SEEN IN/S OUT/S "+columns.titles()+" PROBLEM", rows); err != nil || s.form == "json" {
 			return err
 		}
 		t := f.Totals
@@ -198,7 +190,7 @@ func newDescribe() *cobra.Command {
 		for _, p := range h.Problems {
 			rows = append(rows, []string{"problem", p.Path + ": " + p.Reason})
 		}
-		return s.show(h, "FIELD VALUE", rows)
+		return cli.TableOrJSON(s.OutOrStdout(), s.form, h, "FIELD VALUE", rows)
 	})
 }
 

@@ -58,11 +58,7 @@ choose their own labels, and so can get any edge agent's definition with its sec
 		if node, err := s.client.Status(s.Context()); err == nil && node.Addresses["fleet"] == "" {
 			s.PrintErrf("warning: node %s has no --fleet port; hosts can join only at a node that has one\n", node.Node)
 		}
-		if s.form == "json" {
-			return cli.WriteJSON(s.OutOrStdout(), t)
-		}
-		_, err = fmt.Fprintln(s.OutOrStdout(), t.Token)
-		return err
+		return cli.Report(s.OutOrStdout(), s.form, t, "%s\n", t.Token)
 	})
 	l := cmd.Flags()
 	l.StringVar(&q.TTL, "ttl", "24h", "how long hosts can join with the token; 0: no limit")
@@ -94,7 +90,7 @@ func newTokenList() *cobra.Command {
 		for _, t := range tokens {
 			rows = append(rows, []string{t.ID, t.State, expiry(t), fmt.Sprint(t.Hosts), cli.OrDash(topologies.FormatLabels(t.Labels)), cli.OrDash(t.Principal), t.Author})
 		}
-		return s.show(tokens, "ID STATE EXPIRES HOSTS LABELS PRINCIPAL AUTHOR", rows)
+		return cli.TableOrJSON(s.OutOrStdout(), s.form, tokens, "ID STATE EXPIRES HOSTS LABELS PRINCIPAL AUTHOR", rows)
 	})
 }
 
@@ -106,8 +102,6 @@ func newTokenEnd(verb, short, consequence string, end func(*admin.Client, contex
 		if err := end(s.client, s.Context(), args[0]); err != nil {
 			return err
 		}
-		o := cli.Outcomes(s.Command, s.form)
-		o.Did(map[string]string{"state": verb + "d"}, "the token is %sd; %s", verb, consequence)
-		return o.End()
+		return cli.Did(s.Command, s.form, map[string]string{"state": verb + "d"}, "the token is %sd; %s", verb, consequence)
 	})
 }

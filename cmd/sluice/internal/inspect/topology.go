@@ -194,9 +194,6 @@ func PrintHistory(cmd *cobra.Command, c *admin.Client, form, name string) error 
 	if err != nil {
 		return err
 	}
-	if form == "json" {
-		return cli.WriteJSON(cmd.OutOrStdout(), versions)
-	}
 	var rows [][]string
 	const columns = "VERSION WHAT SINCE NODE AGENTS"
 	head := columns
@@ -213,5 +210,5 @@ func PrintHistory(cmd *cobra.Command, c *admin.Client, form, name string) error 
 			head, rows[len(rows)-1] = columns+" AUTHOR", append(rows[len(rows)-1], v.Author)
 		}
 	}
-	return cli.Table(cmd.OutOrStdout(), head, rows)
+	return cli.TableOrJSON(cmd.OutOrStdout(), form, versions, head, rows)
 }

@@ -135,11 +135,16 @@ func (f *BrokerFlags) Read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 
 // Dial makes a client and waits until a broker answers.
 func Dial(ctx context.Context, servers []string, options ...kgo.Opt) (*kgo.Client, error) {
+	return connect(options, func(cl *kgo.Client) error { return reach(ctx, servers, cl) })
+}
+
+// connect makes a client, and closes it again if await fails.
+func connect(options []kgo.Opt, await func(*kgo.Client) error) (*kgo.Client, error) {
 	cl, err := kgo.NewClient(options...)
 	if err != nil {
 		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
-	if err := reach(ctx, servers, cl); err != nil {
+	if err := await(cl); err != nil {
 		cl.Close()
 		return nil, err
 	}

@@ -56,15 +56,7 @@ func blockTimeout(c *clientprops.Client) time.Duration {
 
 // dial is Dial, but for Kafka's tools it waits up to limit; 0 is for ever.
 func (f *BrokerFlags) dial(cmd *cobra.Command, servers []string, limit time.Duration, options []kgo.Opt) (*kgo.Client, error) {
-	cl, err := kgo.NewClient(options...)
-	if err != nil {
-		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
-	}
-	if err := f.awaitBroker(cmd, servers, limit, cl); err != nil {
-		cl.Close()
-		return nil, err
-	}
-	return cl, nil
+	return connect(options, func(cl *kgo.Client) error { return f.awaitBroker(cmd, servers, limit, cl) })
 }
 
 func (f *BrokerFlags) awaitBroker(cmd *cobra.Command, servers []string, limit time.Duration, cl *kgo.Client) error {

@@ -23,14 +23,11 @@ func PrintGroupList(cmd *cobra.Command, broker *BrokerFlags, form string, states
 	return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 		listed, failed := ListGroups(ctx, kadm.NewClient(cl), states...)
 		found := withLag(ctx, cl, cmd.ErrOrStderr(), listed)
-		if form == "json" {
-			return errors.Join(cli.WriteJSON(cmd.OutOrStdout(), found), failed)
-		}
 		var rows [][]string
 		for _, g := range found {
 			rows = append(rows, []string{g.Group, cli.OrDash(g.State), g.Type, fmt.Sprint(g.Coordinator), Known(g.Lag)})
 		}
-		return errors.Join(cli.Table(cmd.OutOrStdout(), "NAME STATE TYPE COORDINATOR LAG", rows), failed)
+		return errors.Join(cli.TableOrJSON(cmd.OutOrStdout(), form, found, "NAME STATE TYPE COORDINATOR LAG", rows), failed)
 	})
 }
 
@@ -126,14 +123,11 @@ func SeekGroup(cmd *cobra.Command, broker *BrokerFlags, form, group, to string, 
 		if err != nil {
 			return err
 		}
-		if form == "json" {
-			return cli.WriteJSON(cmd.OutOrStdout(), rows)
-		}
 		var lines [][]string
 		for _, r := range rows {
 			lines = append(lines, []string{r.Topic, fmt.Sprint(r.Partition), Known(r.Before), fmt.Sprint(r.After)})
 		}
-		return cli.Table(cmd.OutOrStdout(), "TOPIC PARTITION BEFORE AFTER", lines)
+		return cli.TableOrJSON(cmd.OutOrStdout(), form, rows, "TOPIC PARTITION BEFORE AFTER", lines)
 	})
 }
 

@@ -32,11 +32,7 @@ type (
 func Assignment(set kadm.TopicsSet) string {
 	var all []string
 	for _, t := range set.Sorted() {
-		var list []string
-		for _, p := range t.Partitions {
-			list = append(list, fmt.Sprint(p))
-		}
-		all = append(all, t.Topic+":"+strings.Join(list, ","))
+		all = append(all, t.Topic+":"+Numbers(t.Partitions))
 	}
 	return strings.Join(all, ";")
 }
@@ -67,7 +63,7 @@ func Groups(ctx context.Context, cl *kgo.Client, warn io.Writer, names []string,
 			rows[i].MeasureIn(kafkaadmin.Bounds{Starts: starts, Ends: ends, Gaps: gaps})
 		}
 	}
-	return rows, cli.Together(errs)
+	return rows, errors.Join(errs...)
 }
 
 // describeGroups leaves out share and streams groups unless anyType is set, as kafka-consumer-groups does.

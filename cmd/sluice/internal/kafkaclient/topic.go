@@ -97,6 +97,14 @@ type PartitionRow struct {
 	Gaps offsetgap.List `json:"gaps,omitempty"`
 }
 
+// TopicNames returns the name of each topic.
+func TopicNames(topics []TopicRow) (names []string) {
+	for _, t := range topics {
+		names = append(names, t.Name)
+	}
+	return names
+}
+
 // TopicID is an id as Kafka prints it: fit for URLs, and without padding.
 func TopicID(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
@@ -132,7 +140,7 @@ func Topics(ctx context.Context, c *kadm.Client, names ...string) ([]TopicRow, e
 		}
 	}
 	if len(errs) > 0 {
-		return nil, cli.Together(errs)
+		return nil, errors.Join(errs...)
 	}
 	var starts, ends kadm.ListedOffsets
 	if len(known) > 0 {
@@ -224,11 +232,7 @@ func PrintTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names []s
 
 // AddConfigs adds the configs that were set, or all.
 func AddConfigs(ctx context.Context, c *kadm.Client, to []TopicRow, all bool) error {
-	var names []string
-	for _, t := range to {
-		names = append(names, t.Name)
-	}
-	configs, err := c.DescribeTopicConfigs(ctx, names...)
+	configs, err := c.DescribeTopicConfigs(ctx, TopicNames(to)...)
 	if err != nil {
 		return Refusal("describe configs", err, "")
 	}

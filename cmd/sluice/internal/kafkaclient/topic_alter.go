@@ -13,10 +13,11 @@ import (
 
 // AlterTopics sets and unsets configs of the named topics.
 func AlterTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names, set, unset []string, dry bool) error {
-	changes, err := alterations(set, unset)
+	values, err := Pairs("config", set)
 	if err != nil {
 		return err
 	}
+	changes := alterations(values, unset)
 	if len(changes) == 0 {
 		return &cli.UsageError{Err: fmt.Errorf("nothing to change; give --config name=value or --unset name")}
 	}
@@ -37,17 +38,12 @@ func AlterTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names, se
 			}
 			o.Did(map[string]any{"topic": a.Name}, "%s %s", a.Name, done)
 		}
-		values, _ := Pairs("config", set) // parsed above
 		RemarkNoEffect(cmd.ErrOrStderr(), "topics", values)
 		return o.End()
 	})
 }
 
-func alterations(set, unset []string) ([]kadm.AlterConfig, error) {
-	values, err := Pairs("config", set)
-	if err != nil {
-		return nil, err
-	}
+func alterations(values map[string]*string, unset []string) []kadm.AlterConfig {
 	var changes []kadm.AlterConfig
 	for name, value := range values {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: value})
@@ -55,7 +51,7 @@ func alterations(set, unset []string) ([]kadm.AlterConfig, error) {
 	for _, name := range unset {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: strings.TrimSpace(name)})
 	}
-	return changes, nil
+	return changes
 }
 
 // TrimTopic deletes the records below an offset, in one partition or (-1) in all.

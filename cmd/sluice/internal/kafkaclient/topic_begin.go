@@ -56,14 +56,12 @@ func (r Reading) noteBegin(ctx context.Context, cl *kgo.Client, c *clientprops.C
 // begins are where the group begins in those partitions of topics for which it has
 // committed nothing.
 func (r Reading) begins(ctx context.Context, ac *kadm.Client, c *clientprops.Client, topics []string) (kadm.Offsets, error) {
-	list := ac.ListEndOffsets
+	list := readableEnds(ac, c)
 	switch {
 	case r.At.Kind == ToStart:
 		list = ac.ListStartOffsets
 	case r.At.Kind != ToEnd:
 		return nil, nil // no position that Kafka's consumer could have
-	case c.Value("isolation.level") == "read_committed":
-		list = ac.ListCommittedOffsets
 	}
 	known, err := ac.FetchOffsetsForTopics(kadm.RequireStable(ctx), c.Group, topics...)
 	if err != nil {

@@ -34,9 +34,7 @@ func ScalePartitions(cmd *cobra.Command, broker *BrokerFlags, form, topic string
 			_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "partitions from %d on stay in use until all of them are empty: stop the producers, then wait for retention, "+
 				"or delete the records of each with sluice topic trim %s --partition N --before end --yes\n", partitions, topic)
 		}
-		o := cli.Outcomes(cmd, form)
-		o.Did(map[string]any{"topic": topic, "partitions": partitions, "before": len(before[0].Partitions)},
+		return cli.Did(cmd, form, map[string]any{"topic": topic, "partitions": partitions, "before": len(before[0].Partitions)},
 			"%s %s %s (before: %d)", topic, done, plural.Count(partitions, "partition"), len(before[0].Partitions))
-		return o.End()
 	})
 }

@@ -15,11 +15,7 @@ import (
 
 // addScaling says of topics that were scaled in order what waits, and for what.
 func addScaling(ctx context.Context, c *kadm.Client, to []TopicRow) error {
-	var names []string
-	for _, t := range to {
-		names = append(names, t.Name)
-	}
-	all, err := c.DescribeTopicConfigs(ctx, names...)
+	all, err := c.DescribeTopicConfigs(ctx, TopicNames(to)...)
 	if err != nil {
 		return Refusal("describe configs", err, "")
 	}

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/term"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
@@ -62,7 +60,7 @@ func newKafkaConsoleProducer() *cobra.Command {
 		broker.SetFromFlag(cmd, "timeout", "linger.ms")
 		setTimeout(cmd, broker, "max-block-ms", "max.block.ms")
 		var prompt func()
-		if in, ok := cmd.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
+		if cli.IsTerminal(cmd.InOrStdin()) {
 			prompt = func() { fmt.Fprint(cmd.OutOrStdout(), ">") }
 		}
 		_, err = kafkaclient.ProduceLines(cmd, broker, *topic, -1, cmd.InOrStdin(), format, nil, prompt)

@@ -187,7 +187,7 @@ func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, cl *kgo.Client
 	if members || state {
 		var why map[string]error
 		found, why = kafkaadmin.DescribeGroups(ctx, kadm.NewClient(cl), names, false)
-		failed = cli.Together(kafkaclient.Refusals(why))
+		failed = errors.Join(kafkaclient.Refusals(why)...)
 	} else {
 		found, failed = kafkaclient.Groups(ctx, cl, cmd.ErrOrStderr(), names, false)
 	}
@@ -303,7 +303,7 @@ func kafkaReset(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, names, 
 		fmt.Fprintln(cmd.OutOrStdout())
 		err = cli.PlainTable(cmd.OutOrStdout(), "GROUP TOPIC PARTITION NEW-OFFSET", lines)
 	}
-	return errors.Join(err, cli.Together(errs))
+	return errors.Join(err, errors.Join(errs...))
 }
 
 // resetTarget is where the flags of --reset-offsets say.

@@ -104,10 +104,7 @@ func parseSpan(text string) (s span, err error) {
 }
 
 func writeOffsets(ctx context.Context, w, warn io.Writer, c *kadm.Client, found []kafkaclient.TopicRow, at string) error {
-	var names []string
-	for _, t := range found {
-		names = append(names, t.Name)
-	}
+	names := kafkaclient.TopicNames(found)
 	if len(names) == 0 {
 		return fmt.Errorf("could not match any topic-partitions with the specified filters")
 	}

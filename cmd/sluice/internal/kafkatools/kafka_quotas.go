@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/javalocale"
 )
 
 // quotaTypes are the entities that have quotas and no configs, by their names in
@@ -72,7 +73,7 @@ func describeQuotas(ctx context.Context, c *kadm.Client, w io.Writer, of *entiti
 	for _, q := range found {
 		var values []string
 		for _, v := range q.Values {
-			values = append(values, v.Key+"="+javaDouble(v.Value))
+			values = append(values, v.Key+"="+javalocale.Double(v.Value))
 		}
 		fmt.Fprintf(w, "Quota configs for %s are %s\n", terminal.Escape(quotaOwner(q.Entity)), strings.Join(values, ", "))
 	}
@@ -94,21 +95,4 @@ func quotaOwner(e kadm.ClientQuotaEntity) string {
 		}
 	}
 	return strings.Join(parts, ", ")
-}
-
-// javaDouble writes a number as Java does: 1024.0, and 1.0E7 from there on.
-func javaDouble(v float64) string {
-	if v != 0 && (v < 1e-3 || v >= 1e7) { // quotas are not negative
-		digits, exponent, _ := strings.Cut(strconv.FormatFloat(v, 'E', -1, 64), "E")
-		n, _ := strconv.Atoi(exponent)
-		return withPoint(digits) + "E" + strconv.Itoa(n)
-	}
-	return withPoint(strconv.FormatFloat(v, 'f', -1, 64))
-}
-
-func withPoint(digits string) string {
-	if strings.Contains(digits, ".") {
-		return digits
-	}
-	return digits + ".0"
 }

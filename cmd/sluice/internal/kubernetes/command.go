@@ -30,6 +30,17 @@ func Command() *cobra.Command {
 	return cmd
 }
 
+// withAPI returns the RunE of a command that needs the Kubernetes API.
+func withAPI(run func(cmd *cobra.Command, a *api, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		a, err := inCluster()
+		if err != nil {
+			return err
+		}
+		return run(cmd, a, args)
+	}
+}
+
 func newPrepare() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "prepare DIR",
@@ -100,11 +111,7 @@ If the StatefulSet does not shrink, it contacts no node, so a broken cluster can
 	}
 	client, replicas := nodeflags.WithServer(cmd), withReplicas(cmd)
 	record := cmd.Flags().Bool("record", false, "then annotate the StatefulSet, so that the chart's scale guard lets it shrink")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		a, err := inCluster()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = withAPI(func(cmd *cobra.Command, a *api, args []string) error {
 		set, err := a.statefulSet(cmd.Context(), args[0])
 		if err != nil && !errors.Is(err, errNotFound) {
 			return err
@@ -121,7 +128,7 @@ If the StatefulSet does not shrink, it contacts no node, so a broken cluster can
 			return err
 		}
 		return recordDrain(cmd.Context(), a, args[0], *replicas)
-	}
+	})
 	return cmd
 }
 
@@ -136,11 +143,7 @@ func newSettle() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	client, replicas := nodeflags.WithServer(cmd), withReplicas(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		a, err := inCluster()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = withAPI(func(cmd *cobra.Command, a *api, args []string) error {
 		c, err := client()
 		if err != nil {
 			return err
@@ -157,7 +160,7 @@ func newSettle() *cobra.Command {
 			return err
 		}
 		return cluster.Balance(cmd, c, "table", balanceWait, false, "balanced")
-	}
+	})
 	return cmd
 }
 

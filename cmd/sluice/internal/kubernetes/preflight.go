@@ -32,14 +32,10 @@ from the StatefulSet the record of an earlier drain, and the options of a Rollin
 	flags.StringVar(&u.app, "app", "sluice", "the pods' label "+nameLabel)
 	flags.IntVar(&u.bootstrapNodes, "bootstrap-nodes", 3, "how many pods started the cluster")
 	flags.BoolVar(&u.insecure, "insecure", false, "the cluster has no TLS and no logins")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		a, err := inCluster()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = withAPI(func(cmd *cobra.Command, a *api, args []string) error {
 		u.name, u.replicas = args[0], int(*replicas)
 		return u.preflight(cmd.Context(), a)
-	}
+	})
 	return cmd
 }
 

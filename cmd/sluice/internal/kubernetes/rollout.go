@@ -33,14 +33,10 @@ Port 8484 answers a readiness probe with 200 while all pods are updated and read
 		Example: `  sluice kubernetes rollout sluice
   sluice kubernetes rollout shop-sluice`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			a, err := inCluster()
-			if err != nil {
-				return err
-			}
+		RunE: withAPI(func(cmd *cobra.Command, a *api, args []string) error {
 			r := &rollout{api: a, name: args[0], probe: probeBroker}
 			return r.serve(cmd.Context(), slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
-		},
+		}),
 	}
 }
 

@@ -22,13 +22,9 @@ func newSecrets() *cobra.Command {
 		Example: `  sluice kubernetes secrets shop-secrets "$properties"
   sluice kubernetes secrets sluice-secrets 'sasl.password={password}'`,
 		Args: cobra.ExactArgs(2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			a, err := inCluster()
-			if err != nil {
-				return err
-			}
+		RunE: withAPI(func(cmd *cobra.Command, a *api, args []string) error {
 			return ensureSecrets(cmd.Context(), a, args[0], args[1])
-		},
+		}),
 	}
 }
 

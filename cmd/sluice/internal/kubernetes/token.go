@@ -25,17 +25,13 @@ ephemeral, have the label role=ROLE, and write as User:ROLE.`,
 		Args: cobra.ExactArgs(2),
 	}
 	client := nodeflags.WithServer(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		a, err := inCluster()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = withAPI(func(cmd *cobra.Command, a *api, args []string) error {
 		c, err := client()
 		if err != nil {
 			return err
 		}
 		return keepToken(cmd.Context(), a, c, args[0], args[1])
-	}
+	})
 	return cmd
 }
 

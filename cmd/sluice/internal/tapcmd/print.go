@@ -1,7 +1,6 @@
 package tapcmd
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -12,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 )
 
@@ -29,7 +29,7 @@ type printer struct {
 }
 
 func (p *printer) note(format string, args ...any) {
-	_, _ = fmt.Fprintln(p.notes, terminal.Escape(fmt.Sprintf(format, args...)))
+	cli.Say(p.notes, format, args...)
 }
 
 func (p *printer) page(page page) error {
@@ -67,10 +67,10 @@ func skipped(c tap.Counts) int64 { return c.Seen - c.Shown }
 
 func (p *printer) event(e tap.Event, at *place) error {
 	if p.json {
-		return writeJSON(p.events, struct {
+		return cli.WriteJSONIndent(p.events, struct {
 			tap.Event
 			*place
-		}{e, at})
+		}{e, at}, "")
 	}
 	words := []string{e.Time.Local().Format("15:04:05.000")}
 	if at != nil {
@@ -98,20 +98,9 @@ func (p *printer) event(e tap.Event, at *place) error {
 	return err
 }
 
-func writeJSON(w io.Writer, v any) error {
-	var line strings.Builder
-	encoder := json.NewEncoder(&line)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(v); err != nil {
-		return err
-	}
-	_, err := io.WriteString(w, terminal.EscapeJSON(line.String()))
-	return err
-}
-
 func (p *printer) summary() error {
 	if p.json {
-		return writeJSON(p.notes, p.counts)
+		return cli.WriteJSONIndent(p.notes, p.counts, "")
 	}
 	p.note("(%s)", p.describe())
 	return nil

@@ -4,13 +4,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"time"
-
-	"golang.org/x/term"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
@@ -76,20 +73,11 @@ func (p *progress) show() {
 		case <-tick.C:
 		}
 		if inPlace {
-			_, _ = fmt.Fprintf(p.w, "\r\x1b[K%.*s", p.columns()-1, p.line())
+			_, _ = fmt.Fprintf(p.w, "\r\x1b[K%.*s", cli.Columns(p.w, 80)-1, p.line())
 		} else {
 			_, _ = fmt.Fprintln(p.w, p.line())
 		}
 	}
-}
-
-func (p *progress) columns() int {
-	if f, ok := p.w.(*os.File); ok {
-		if columns, _, err := term.GetSize(int(f.Fd())); err == nil && columns > 0 {
-			return columns
-		}
-	}
-	return 80
 }
 
 func (p *progress) end() {

@@ -152,10 +152,7 @@ func List(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, form string) erro
 			}
 			all, rows = append(all, u), append(rows, []string{u.Name, strings.Join(mechanisms, ","), strings.Join(iterations, ",")})
 		}
-		if form == "json" {
-			return cli.WriteJSON(cmd.OutOrStdout(), all)
-		}
-		return cli.Table(cmd.OutOrStdout(), "USER MECHANISMS ITERATIONS", rows)
+		return cli.TableOrJSON(cmd.OutOrStdout(), form, all, "USER MECHANISMS ITERATIONS", rows)
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -153,27 +153,24 @@ func (t *Target) fault() topologies.Fault {
 
 // writeTargets lists each target with what was and was not checked.
 func writeTargets(w io.Writer, v Result) {
-	line := func(format string, args ...any) {
-		_, _ = fmt.Fprintln(w, terminal.Escape(fmt.Sprintf(format, args...)))
-	}
 	switch {
 	case len(v.Targets) > 0:
 	case len(v.Agents) == 0:
-		line("%s: no target was tried, as no agent would run", v.File)
+		cli.Say(w, "%s: no target was tried, as no agent would run", v.File)
 	default:
-		line("%s: no remote target to try", v.File)
+		cli.Say(w, "%s: no remote target to try", v.File)
 	}
 	for _, t := range v.Targets {
 		status := "ok    "
 		if !t.OK {
 			status = "FAILED"
 		}
-		line("%s %s %s.%s: %s %s", status, t.Category, t.Agent, t.Name, t.Type, t.Address)
+		cli.Say(w, "%s %s %s.%s: %s %s", status, t.Category, t.Agent, t.Name, t.Type, t.Address)
 		if t.Checked != "" {
-			line("       checked: %s", t.Checked)
+			cli.Say(w, "       checked: %s", t.Checked)
 		}
 		if t.Unchecked != "" {
-			line("       not checked: %s", t.Unchecked)
+			cli.Say(w, "       not checked: %s", t.Unchecked)
 		}
 	}
 }

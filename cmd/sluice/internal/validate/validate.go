@@ -35,11 +35,7 @@ func AsFlume(w io.Writer, form string, base admin.Definition, f *Flags) error {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	lines := flume.AsFlume(d.Inputs(f.Commands))
-	if form == "json" {
-		return cli.WriteJSON(w, lines)
-	}
-	_, err = fmt.Fprintln(w, strings.Join(lines, "\n"))
-	return err
+	return cli.Report(w, form, lines, "%s\n", strings.Join(lines, "\n"))
 }
 
 // Result is what there is to say about one file.

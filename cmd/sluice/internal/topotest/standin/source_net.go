@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const loopback = "127.0.0.1"
@@ -157,10 +159,8 @@ func newLineFeeder(address string, format lineFormat, encode func(string) []byte
 }
 
 func (f *lineFeeder) send(ctx context.Context, events []Event, outcomes []Outcome) error {
-	select {
-	case <-f.gone:
+	if task.Closed(f.gone) {
 		_ = f.close() // the source has closed it
-	default:
 	}
 	return f.use(ctx, func(conn net.Conn, deadline time.Time) error {
 		var text []byte
