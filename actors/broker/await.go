@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -17,13 +18,13 @@ type Progress struct {
 	leaders    *Leaders
 	applied    atomic.Int64 // the epoch that the broker looks like
 	configured atomic.Int64 // the epoch whose configs the partitions have; behind applied after some failures
-	advanced   broadcast
+	advanced   task.Broadcast
 }
 
 // reached wakes those who wait for the broker to look like some image.
 func (g *Progress) reached(epoch record.Offset) {
 	g.applied.Store(int64(epoch))
-	g.advanced.wake()
+	g.advanced.Wake()
 }
 
 // AwaitTopics returns when the partitions of these topics have a leader, on
@@ -36,14 +37,14 @@ func (g *Progress) AwaitTopics(ctx context.Context, names ...string) error {
 // awaitTopics is AwaitTopics without the partitions that skip, if not nil, names.
 func (g *Progress) awaitTopics(ctx context.Context, names []string, skip func(*controller.Image, *controller.Partition) bool) error {
 	from, waits := 0, ""
-	if err := g.leaders.news.until(ctx, func() bool {
+	if err := g.leaders.news.Until(ctx, func() bool {
 		waits = g.waitsFor(&names, &from, skip)
 		return waits == ""
 	}); err != nil {
 		return fmt.Errorf("%s: %w", waits, err)
 	}
 	epoch := int64(g.catalog.image().Epoch)
-	return g.advanced.until(ctx, func() bool { return g.applied.Load() >= epoch })
+	return g.advanced.Until(ctx, func() bool { return g.applied.Load() >= epoch })
 }
 
 // waitsFor is what is missing of topics, "" when nothing is. It moves names and from, an

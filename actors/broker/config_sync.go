@@ -52,7 +52,7 @@ func (g *Progress) awaitConfigs(ctx context.Context) error {
 		return fmt.Errorf("nothing is deleted until the controller confirms the topic's configs; start or reconnect the missing nodes: %w", err)
 	}
 	epoch := int64(g.catalog.image().Epoch)
-	if err := g.advanced.until(ctx, func() bool { return g.configured.Load() >= epoch }); err != nil {
+	if err := g.advanced.Until(ctx, func() bool { return g.configured.Load() >= epoch }); err != nil {
 		return fmt.Errorf("nothing is deleted until this node has applied the newest metadata; see its log: %w", err)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -39,7 +40,7 @@ type registrar struct {
 	known     int       // of what has been told
 	since     int       // what was told before counts for nothing
 	old       time.Time // see outdatedAt
-	told      broadcast
+	told      task.Broadcast
 }
 
 // broker is this node as the metadata has it.
@@ -119,7 +120,7 @@ func (r *registrar) keepRegistered(in *service.Run) {
 }
 
 func (r *registrar) announceRegistered() {
-	r.told.wake()
+	r.told.Wake()
 	r.placementWake.ring() // partitions wait for it
 	r.remember(r.catalog.image().Founders)
 }
@@ -151,7 +152,7 @@ func (r *registrar) outdatedAt() time.Time {
 
 func (r *registrar) AwaitCluster(ctx context.Context) error {
 	want, _ := r.pending()
-	if err := r.told.until(ctx, func() bool {
+	if err := r.told.Until(ctx, func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return r.known >= want

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // Leaders is who leads which partition, as far as it is known on this node. Those
@@ -20,9 +21,9 @@ type Leaders struct {
 	loop    *loop
 	env     *nodeEnv
 	catalog *Catalog
-	run     uint64    // of this broker, from start to end
-	news    broadcast // of whatever AwaitTopics waits for
-	wakes   []bell    // of the loops that look at what this node leads
+	run     uint64         // of this broker, from start to end
+	news    task.Broadcast // of whatever AwaitTopics waits for
+	wakes   []bell         // of the loops that look at what this node leads
 
 	mu    sync.RWMutex
 	known map[place]leading
@@ -234,7 +235,7 @@ func (l *Leaders) hear(m LeaderNews) {
 		}
 	}
 	if moved {
-		l.news.wake()
+		l.news.Wake()
 	}
 	if missed {
 		l.env.tellPeer(m.Node, WantNews{l.env.Settings.Node})
@@ -261,7 +262,7 @@ func (l *Leaders) peer(node int32, up bool) {
 	if c := l.catalog.control.Load(); c != nil {
 		c.Peer(node, up)
 	}
-	l.news.wake()
+	l.news.Wake()
 }
 
 // doubt takes back that a node is in sync: it may come back with less than it had.
@@ -280,7 +281,7 @@ func (l *Leaders) doubt(node int32) map[int32]bool {
 
 // led says that a partition of this node has another leader.
 func (l *Leaders) led() {
-	l.news.wake()
+	l.news.Wake()
 	for _, w := range l.wakes {
 		w.ring()
 	}

@@ -316,7 +316,7 @@ type Spawner interface {
 func Spawn(under Spawner, env Env) (Ref, error) {
 	s, lives := env.Before.shared, new(int)
 	if s == nil {
-		s = &shared{changed: make(chan struct{}), diskFull: env.DiskFull, hasTier: env.Settings.HasTier}
+		s = &shared{diskFull: env.DiskFull, hasTier: env.Settings.HasTier}
 		s.image.Store(emptyImage())
 	}
 	s.log.Store(&env.Metadata)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -42,7 +43,7 @@ type shared struct {
 
 	mu       sync.Mutex
 	watchers []*watcher
-	changed  chan struct{} // is closed with the next image
+	changed  task.Broadcast // with each image
 	// registered is what this node has told of itself last.
 	registered *Broker
 }
@@ -53,8 +54,7 @@ func (s *shared) publish(i *Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.image.Store(i)
-	close(s.changed)
-	s.changed = make(chan struct{})
+	s.changed.Wake()
 	for _, w := range s.watchers {
 		w.fn(i)
 	}
@@ -62,19 +62,10 @@ func (s *shared) publish(i *Image) {
 
 // await returns when the image of this node has what was appended below epoch.
 func (s *shared) await(ctx context.Context, epoch record.Offset) error {
-	for {
-		s.mu.Lock()
-		changed := s.changed
-		s.mu.Unlock()
-		if s.image.Load().Epoch >= epoch {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return fmt.Errorf("the change is committed, but this node has not applied it yet: %w", context.Cause(ctx))
-		}
+	if s.changed.UntilLocked(ctx, &s.mu, func() bool { return s.image.Load().Epoch >= epoch }) != nil {
+		return fmt.Errorf("the change is committed, but this node has not applied it yet: %w", context.Cause(ctx))
 	}
+	return nil
 }
 
 // Image is the metadata now.

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/internal/fifo"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // flights are the batches of a source that are on their way: emitted and not
@@ -13,9 +14,9 @@ type flights struct {
 	mu    sync.Mutex
 	first uint64 // number of the first in out
 	out   fifo.List[flight]
-	empty chan struct{} // closed when out becomes empty; nil while nobody waits
-	bytes int           // of the batches in out
-	room  chan struct{} // closed when bytes shrinks; nil while nobody waits
+	empty task.Broadcast // when out becomes empty
+	bytes int            // of the batches in out
+	room  task.Broadcast // when bytes shrinks
 	// settled are those that have come to their end, in order, and that the
 	// actor has not taken note of.
 	settled []flight
@@ -73,32 +74,13 @@ func (f *flights) writeLags() {
 
 // awaitRoom returns when less than flightBytesMax is on its way, or ctx ends.
 func (f *flights) awaitRoom(ctx context.Context) error {
-	for {
-		f.mu.Lock()
-		if f.bytes < flightBytesMax {
-			f.mu.Unlock()
-			return nil
-		}
-		if f.room == nil {
-			f.room = make(chan struct{})
-		}
-		room := f.room
-		f.mu.Unlock()
-		select {
-		case <-room:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	return f.room.UntilLocked(ctx, &f.mu, func() bool { return f.bytes < flightBytesMax })
 }
 
 // shrink takes n bytes off and wakes who waits for that. f.mu is held.
 func (f *flights) shrink(n int) {
 	f.bytes -= n
-	if f.room != nil {
-		close(f.room)
-		f.room = nil
-	}
+	f.room.Wake()
 }
 
 // add notes a batch of so many bytes with open shares and returns its number.
@@ -186,10 +168,7 @@ func (f *flights) emptied() {
 	if f.left {
 		f.writeLags()
 	}
-	if f.empty != nil {
-		close(f.empty)
-		f.empty = nil
-	}
+	f.empty.Wake()
 }
 
 func (f *flights) none() bool {
@@ -200,21 +179,5 @@ func (f *flights) none() bool {
 
 // wait returns when nothing is on its way, or ctx ends.
 func (f *flights) wait(ctx context.Context) error {
-	for {
-		f.mu.Lock()
-		if f.out.Len() == 0 {
-			f.mu.Unlock()
-			return nil
-		}
-		if f.empty == nil {
-			f.empty = make(chan struct{})
-		}
-		empty := f.empty
-		f.mu.Unlock()
-		select {
-		case <-empty:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	return f.empty.UntilLocked(ctx, &f.mu, func() bool { return f.out.Len() == 0 })
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -82,34 +83,17 @@ const writingBytesMax = 32 << 20
 type byteWindow struct {
 	mu    sync.Mutex
 	bytes int
-	room  chan struct{} // closed when bytes changes; nil while nobody waits
+	room  task.Broadcast // when bytes changes
 }
 
 func (w *byteWindow) add(n int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.bytes += n
-	if w.room != nil {
-		close(w.room)
-		w.room = nil
-	}
+	w.room.Wake()
 }
 
 // await returns when less than writingBytesMax waits, or ctx ends.
 func (w *byteWindow) await(ctx context.Context) error {
-	for {
-		w.mu.Lock()
-		if w.bytes < writingBytesMax {
-			w.mu.Unlock()
-			return nil
-		}
-		room := make(chan struct{})
-		w.room = room
-		w.mu.Unlock()
-		select {
-		case <-room:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	return w.room.UntilLocked(ctx, &w.mu, func() bool { return w.bytes < writingBytesMax })
 }

@@ -106,7 +106,7 @@ func (h *Hub) Open(ctx context.Context, q Request) (Opened, error) {
 	}
 	t := &tap{
 		place: place{c.Path(), side}, point: h.Point(c.Agent, c.Category, c.Name, side), sampler: newSampler(copied, where != nil),
-		schemas: h.Schemas, filter: where, matches: rate.NewLimiter(rate.Limit(shown), shown), limit: q.Limit, lastRead: time.Now(), changed: make(chan struct{}),
+		schemas: h.Schemas, filter: where, matches: rate.NewLimiter(rate.Limit(shown), shown), limit: q.Limit, lastRead: time.Now(),
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

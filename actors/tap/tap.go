@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/filter"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -46,7 +47,7 @@ type tap struct {
 	sizes    []int // of page.Events
 	bytes    int   // their sum
 	lastRead time.Time
-	changed  chan struct{} // closed and replaced when there is news for a Read
+	changed  task.Broadcast // when there is news for a Read
 }
 
 // run examines the sample until ctx ends or the client has gone. A filter runs only while it holds
@@ -164,8 +165,7 @@ func (t *tap) wakeIfNews() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.hasNews() {
-		close(t.changed)
-		t.changed = make(chan struct{})
+		t.changed.Wake()
 	}
 }
 
@@ -185,7 +185,7 @@ func (t *tap) read(ctx context.Context, cursor int64, wait time.Duration) Page {
 		t.page.Events, t.bytes, t.sizes = t.page.Events[1:], t.bytes-t.sizes[0], t.sizes[1:]
 	}
 	if !t.hasNews() {
-		changed := t.changed
+		changed := t.changed.Next()
 		t.mu.Unlock()
 		select {
 		case <-changed:

@@ -82,7 +82,7 @@ type Consumer struct {
 	oldOffsets   map[Partition]int64 // from ZooKeeper, until a partition has started at its own
 	jumps        []Batch             // to be announced before any more records
 	interrupt    context.CancelFunc  // ends the poll in progress
-	settled      chan struct{}       // closed and replaced when nothing is pending any more
+	settled      task.Broadcast      // when nothing is pending any more
 }
 
 // leaveTimeout bounds the last commit of a client, and its leaving the group.
@@ -90,7 +90,7 @@ const leaveTimeout = 3 * time.Second
 
 // NewConsumer prepares a Consumer, which can be run once. It does not connect.
 func NewConsumer(cfg Config) *Consumer {
-	c := &Consumer{cfg: cfg, partitions: map[Partition]*progress{}, interrupt: func() {}, settled: make(chan struct{}), running: make(chan struct{})}
+	c := &Consumer{cfg: cfg, partitions: map[Partition]*progress{}, interrupt: func() {}, running: make(chan struct{})}
 	c.subscription.known = make(chan struct{})
 	c.health.log = cfg.Log
 	c.commits.init(cfg.CommitLog, cfg.Log)
@@ -304,8 +304,7 @@ func (c *Consumer) Settle(partition Partition, at Position) {
 	}
 	c.commits.wakeUp()
 	if len(p.pending) == 0 {
-		close(c.settled)
-		c.settled = make(chan struct{})
+		c.settled.Wake()
 	}
 }
 

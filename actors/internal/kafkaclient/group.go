@@ -160,7 +160,7 @@ func (c *Consumer) awaitSettled(ctx context.Context) {
 	defer cancel()
 	for {
 		c.mu.Lock()
-		pending, settled := false, c.settled
+		pending, settled := false, c.settled.Next()
 		for _, p := range c.partitions {
 			pending = pending || p.owned && len(p.pending) > 0
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -34,7 +35,7 @@ type Batch struct {
 // its own and is never full.
 type Out struct {
 	mu      sync.Mutex
-	changed chan struct{} // closed and replaced when anything changes
+	changed task.Broadcast // when anything changes
 	batches []Batch
 	records int
 	settled int // batches
@@ -50,9 +51,9 @@ func (o *Out) Emit(ctx context.Context, batch *record.Slab, at source.Checkpoint
 	defer batch.Release()
 	o.mu.Lock()
 	o.waiting++
-	o.notify()
+	o.changed.Wake()
 	for o.full && ctx.Err() == nil {
-		wait := o.wait()
+		wait := o.changed.Next()
 		o.mu.Unlock()
 		select {
 		case <-ctx.Done():
@@ -79,7 +80,7 @@ func (o *Out) Store(ctx context.Context, batch *record.Slab) error {
 		return ctx.Err()
 	case o.full:
 		o.refused++
-		o.notify()
+		o.changed.Wake()
 		return api.ErrChannelFull
 	}
 	o.keep(batch, source.Checkpoint{}, true)
@@ -97,7 +98,7 @@ func (o *Out) keep(batch *record.Slab, at source.Checkpoint, stored bool) {
 	}
 	o.batches = append(o.batches, b)
 	o.records += len(b.Records)
-	o.notify()
+	o.changed.Wake()
 }
 
 // SetFull says whether the channel is full.
@@ -105,7 +106,7 @@ func (o *Out) SetFull(full bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.full = full
-	o.notify()
+	o.changed.Wake()
 }
 
 // Batches are all batches so far.
@@ -160,9 +161,7 @@ func (o *Out) Settle(src source.Source, n int) {
 // SettleAlways settles every batch as it comes, until ctx ends.
 func (o *Out) SettleAlways(ctx context.Context, src source.Source) {
 	for ctx.Err() == nil {
-		o.mu.Lock()
-		wait := o.wait()
-		o.mu.Unlock()
+		wait := o.changed.Next()
 		o.Settle(src, -1)
 		select {
 		case <-ctx.Done():
@@ -191,9 +190,7 @@ func (o *Out) Wait(t testing.TB, what string, done func() bool) {
 	t.Helper()
 	timeout := time.After(patience)
 	for {
-		o.mu.Lock()
-		wait := o.wait()
-		o.mu.Unlock()
+		wait := o.changed.Next()
 		if done() {
 			return
 		}
@@ -220,20 +217,4 @@ func (o *Out) WaitBlocked(t testing.TB) {
 		defer o.mu.Unlock()
 		return o.waiting > 0 || o.refused > 0
 	})
-}
-
-// wait is a channel that is closed at the next change. The caller holds mu.
-func (o *Out) wait() <-chan struct{} {
-	if o.changed == nil {
-		o.changed = make(chan struct{})
-	}
-	return o.changed
-}
-
-// notify wakes all who wait. The caller holds mu.
-func (o *Out) notify() {
-	if o.changed != nil {
-		close(o.changed)
-		o.changed = nil
-	}
 }

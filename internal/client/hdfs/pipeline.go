@@ -34,10 +34,10 @@ type pipeline struct {
 
 	mu       sync.Mutex
 	unacked  []packet
-	acked    int64         // bytes of the block that every DataNode has
-	ackedSeq int64         // packets before this one are acknowledged
-	reading  bool          // readAcks runs, as it does only while there are unacked packets
-	changed  chan struct{} // closed at the next ack or failure; nil if nobody waits
+	acked    int64          // bytes of the block that every DataNode has
+	ackedSeq int64          // packets before this one are acknowledged
+	reading  bool           // readAcks runs, as it does only while there are unacked packets
+	changed  task.Broadcast // at each ack or failure
 	err      error
 }
 
@@ -144,7 +144,7 @@ func (p *pipeline) accept(ack pb.Message) (more bool, err error) {
 	p.client.buffers.release(pk.data)
 	p.unacked = slices.Delete(p.unacked, 0, 1)
 	p.reading = len(p.unacked) > 0
-	p.notify()
+	p.changed.Wake()
 	return p.reading, nil
 }
 
@@ -155,14 +155,7 @@ func (p *pipeline) fail(err error) {
 	if p.err == nil {
 		p.err = err
 		_ = p.conn.Close()
-		p.notify()
-	}
-}
-
-func (p *pipeline) notify() {
-	if p.changed != nil {
-		close(p.changed)
-		p.changed = nil
+		p.changed.Wake()
 	}
 }
 
@@ -178,10 +171,7 @@ func (p *pipeline) wait(ctx context.Context, seqno int64) error {
 			}
 			return err
 		}
-		if p.changed == nil {
-			p.changed = make(chan struct{})
-		}
-		changed := p.changed
+		changed := p.changed.Next()
 		p.mu.Unlock()
 		select {
 		case <-changed:

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -30,11 +32,11 @@ type converter struct {
 	queued   int64 // bytes in queue
 	workers  int
 	failures map[*file]error // until the file is converted
-	changed  chan struct{}   // closed and replaced when the queue shrinks or a worker ends
+	changed  task.Broadcast  // when the queue shrinks or a worker ends
 }
 
 func newConverter(s *files) *converter {
-	c := &converter{set: s, failures: map[*file]error{}, changed: make(chan struct{})}
+	c := &converter{set: s, failures: map[*file]error{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
@@ -60,8 +62,7 @@ func (c *converter) work() {
 func (c *converter) next() (f *file) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	close(c.changed)
-	c.changed = make(chan struct{})
+	c.changed.Wake()
 	if len(c.queue) == 0 || c.ctx.Err() != nil {
 		c.workers--
 		return nil
@@ -108,27 +109,11 @@ func (c *converter) problem() error {
 }
 
 func (c *converter) awaitRoom(ctx context.Context) error {
-	return c.await(ctx, func() bool { return len(c.queue) < backlogFiles && c.queued < backlogBytes })
+	return c.changed.UntilLocked(ctx, &c.mu, func() bool { return len(c.queue) < backlogFiles && c.queued < backlogBytes })
 }
 
 func (c *converter) awaitIdle(ctx context.Context) error {
-	return c.await(ctx, func() bool { return c.workers == 0 })
-}
-
-func (c *converter) await(ctx context.Context, done func() bool) error {
-	for {
-		c.mu.Lock()
-		ok, changed := done(), c.changed
-		c.mu.Unlock()
-		if ok {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	return c.changed.UntilLocked(ctx, &c.mu, func() bool { return c.workers == 0 })
 }
 
 // stop interrupts the conversions and waits for their end. The next run repeats them.

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/client/s3"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // filesAtOnce is how many files of one sink are uploaded concurrently.
@@ -64,12 +65,12 @@ type uploadQueue struct {
 	failing   int   // jobs whose last attempt failed
 	refused   int   // those of them that have refusals
 	lastErr   error // of the latest of those attempts
-	changed   chan struct{}
+	changed   task.Broadcast
 }
 
 func newUploadQueue(background *file.Background, log *slog.Logger, limit backlog, patience time.Duration, uploading func() bool, attempt func(context.Context, *upload) error) *uploadQueue {
 	q := &uploadQueue{background: background, log: log, limit: limit, patience: patience, uploading: uploading, attempt: attempt,
-		jobs: map[string]*job{}, recovered: map[string]bool{}, changed: make(chan struct{})}
+		jobs: map[string]*job{}, recovered: map[string]bool{}}
 	q.ctx, q.cancel = context.WithCancel(background.Context())
 	return q
 }
@@ -199,7 +200,7 @@ func (q *uploadQueue) finish(j *job, err error) (done bool, refusals int) {
 	} else {
 		q.lastErr = err
 	}
-	q.signal()
+	q.changed.Wake()
 	q.background.Wake()
 	return j.done, j.refusals
 }
@@ -212,12 +213,7 @@ func (q *uploadQueue) sent(j *job, n int64) {
 	n = min(n, j.unsent) // an upload may start over
 	j.unsent -= n
 	q.backlog.bytes -= n
-	q.signal()
-}
-
-func (q *uploadQueue) signal() {
-	close(q.changed)
-	q.changed = make(chan struct{})
+	q.changed.Wake()
 }
 
 // problem is why uploads fail, or nil.
@@ -246,7 +242,7 @@ func (q *uploadQueue) outage() error {
 func (q *uploadQueue) awaitRoom(ctx context.Context) error {
 	for {
 		q.mu.Lock()
-		now, changed := q.backlog, q.changed
+		now, changed := q.backlog, q.changed.Next()
 		q.mu.Unlock()
 		if now.files < q.limit.files && now.bytes < q.limit.bytes {
 			return nil
