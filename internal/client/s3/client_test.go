@@ -171,10 +171,9 @@ func TestSettingsReachBothKindsOfUpload(t *testing.T) {
 		must(t, c.Put(t.Context(), "put", "", body("x")))
 		u, err := c.CreateUpload(t.Context(), "parts", "")
 		must(t, err)
-		_, err = c.UploadPart(t.Context(), u, 1, body("x"))
+		part, err := c.UploadPart(t.Context(), u, 1, body("x"))
 		must(t, err)
-		parts, err := c.Parts(t.Context(), u)
-		must(t, errors.Join(err, c.Complete(t.Context(), u, parts)))
+		must(t, c.Complete(t.Context(), u, []Part{part}))
 		name, value, _ := strings.Cut(want, ": ")
 		for _, key := range []string{"put", "parts"} {
 			if got := server.Header(key).Get(name); got != value {

@@ -47,23 +47,6 @@ func (c *Client) UploadPart(ctx context.Context, u Upload, number int, body *io.
 	return Part{number, body.Size(), part.ETag}, nil
 }
 
-// Parts lists the parts of an upload by number.
-func (c *Client) Parts(ctx context.Context, u Upload) (parts []Part, err error) {
-	for marker := 0; ; {
-		page, err := c.core.ListObjectParts(ctx, c.Bucket, u.Key, u.ID, marker, pageSize)
-		if err != nil {
-			return nil, c.wrap("ListMultipartUploadParts", u.Key, err)
-		}
-		for _, p := range page.ObjectParts {
-			parts = append(parts, Part{p.PartNumber, p.Size, p.ETag})
-		}
-		if !page.IsTruncated || page.NextPartNumberMarker <= marker {
-			return parts, nil
-		}
-		marker = page.NextPartNumberMarker
-	}
-}
-
 // Complete makes the object appear. It fails with fs.ErrExist if the key is taken. After
 // a lost response it fails with that or with ErrNoUpload: Stat tells whether it worked.
 func (c *Client) Complete(ctx context.Context, u Upload, parts []Part) error {

@@ -7,8 +7,12 @@ import (
 	"io"
 	"maps"
 	"net"
+	"net/netip"
 	"sync"
 	"testing"
+
+	"github.com/sluicehq/sluice/internal/client/zookeeper/zktest"
+	"github.com/sluicehq/sluice/internal/pb"
 )
 
 // Faults are what a Cluster does wrong.
@@ -56,8 +60,16 @@ func Start(t testing.TB) *Cluster {
 	for i := range c.servers {
 		c.servers[i] = listen(t, func(conn net.Conn) { c.serveRegions(conn, i) })
 	}
-	c.ZooKeeper = listen(t, c.serveZooKeeper)
+	zooKeeper := zktest.Start(t)
+	zooKeeper.Set("/hbase/meta-region-server", string(metaZnode(c.servers[0])))
+	c.ZooKeeper = zooKeeper.Addr
 	return c
+}
+
+// metaZnode says that the server at address has hbase:meta.
+func metaZnode(address string) []byte {
+	server := pb.Builder{}.String(1, "127.0.0.1").Uint(2, uint64(netip.MustParseAddrPort(address).Port()))
+	return pb.Builder(append(appendFrame([]byte{0xff}, []byte("master")), "PBUF"...)).Message(1, server)
 }
 
 func listen(t testing.TB, serve func(net.Conn)) string {

@@ -3,11 +3,8 @@ package s3test
 import (
 	"bytes"
 	"encoding/xml"
-	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -61,12 +58,6 @@ func (s *Server) serveUpload(w http.ResponseWriter, r *http.Request, body []byte
 		number, _ := strconv.Atoi(r.URL.Query().Get("partNumber"))
 		u.parts[number] = body
 		w.Header().Set("ETag", etag(body))
-	case r.Method == http.MethodGet:
-		var entries string
-		for _, n := range slices.Sorted(maps.Keys(u.parts)) {
-			entries += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><Size>%d</Size><ETag>%s</ETag></Part>", n, len(u.parts[n]), etag(u.parts[n]))
-		}
-		reply(w, entries)
 	default:
 		if data, code := u.join(body); code != "" {
 			Refuse(w, http.StatusBadRequest, code)
