@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/internal/task"
 )
@@ -86,7 +87,7 @@ func (o *outlet) commit(asker *ask.Asker, p uncommitted) error {
 }
 
 // crashed owns the goroutines of an outlet: their panics restart its sink.
-func (o *outlet) crashed(err error) { o.fail(newCrash(err)) }
+func (o *outlet) crashed(err error) { o.fail((*runloop.Crash)(err.(*task.Failure))) }
 
 // fly begins a commit that may have to wait for other sinks. This one goes on:
 // it may have to deliver what another one could not, before which nothing of

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/deadletter"
+	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/internal/task"
@@ -128,7 +129,7 @@ func (o *outlet) make(ctx context.Context) error {
 		Log: o.d.Log.With("sink", o.Name), Agent: o.d.Agent, Name: o.Name, Compat: o.d.Compat, State: state, Replays: o.Replays,
 		Counters: &o.Counters, Sole: o.Sole, Portable: portable, Schemas: o.d.Schemas,
 		StagingDir: o.d.stagingDir(o.StateName()), AdmitStaging: o.d.admitStaging, StagingCipher: o.d.cipher(),
-		OnPanic:     func(value any, stack []byte) { o.d.end(&crash{value, stack}) },
+		OnPanic:     func(value any, stack []byte) { o.d.end(&runloop.Crash{Reason: value, Stack: stack}) },
 		Keep:        o.taker.keep,
 		Checkpoints: checkpointsOf(ctx, o.taker),
 		Draining:    o.d.draining,

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -138,17 +139,14 @@ func (s *Spec) AwaitRun() { s.runs.Await() }
 // run is one run of a sink.
 func (s *Spec) run(ctx context.Context, end context.CancelCauseFunc, self *actor.PID) (err error) {
 	d := &drain{Spec: s, self: self, end: end}
-	defer func() {
-		if r := recover(); r != nil {
-			c := newCrash(r)
-			err = &supervise.Failure{Reason: c.reason, Stack: c.stack}
-			end(fmt.Errorf("panic: %v", r))
-			d.drop()
-		}
-	}()
+	defer task.Recover(func(failure error) {
+		err = failure
+		end(fmt.Errorf("panic: %v", failure))
+		d.drop()
+	})
 	err = d.run(ctx)
-	if c := (*crash)(nil); errors.As(err, &c) {
-		return &supervise.Failure{Reason: c.reason, Stack: c.stack}
+	if crash, ok := errors.AsType[*runloop.Crash](err); ok {
+		return (*supervise.Failure)(crash)
 	}
 	return err
 }

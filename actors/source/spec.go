@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
@@ -135,13 +136,18 @@ func (s *Spec) run(ctx context.Context, end context.CancelCauseFunc, self *actor
 	ctx = jvm.WithObserver(withCrashes(ctx, end), supervise.ChildObserver{Tree: s.Tree, PID: self})
 	ctx = jvm.WithCounters(ctx, &s.java)
 	err := s.once(ctx, end, self)
-	if poison := crashOf(ctx); poison != nil {
-		return &supervise.Failure{Reason: poison.reason, Stack: poison.stack}
+	if crash, ok := errors.AsType[*runloop.Crash](context.Cause(ctx)); ok {
+		return (*supervise.Failure)(crash)
 	}
 	if cause := context.Cause(ctx); err == nil && !errors.Is(cause, runloop.ErrHalted) {
 		return cause
 	}
 	return err
+}
+
+// withCrashes lets the goroutines of a run that ctx belongs to end it.
+func withCrashes(ctx context.Context, end context.CancelCauseFunc) context.Context {
+	return api.WithPanicHandler(ctx, func(reason any, stack []byte) { end(&runloop.Crash{Reason: reason, Stack: stack}) })
 }
 
 // once makes the source and lets it read to its end. When it returns nothing

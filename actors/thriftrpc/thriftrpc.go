@@ -50,9 +50,6 @@ const lengthSize = 4
 // aMoment is the timeout for writing a response.
 const aMoment = time.Minute
 
-// aPart is how much of a frame is read before more memory is taken.
-const aPart = 256 << 10
-
 // readFrame appends the next frame, of at most limit bytes, to into and returns its
 // length. A server passes setDeadline, which then follows the frame's progress.
 func readFrame(in io.Reader, into calls.Memory, limit int, setDeadline func(time.Time) error) (int, error) {
@@ -67,12 +64,8 @@ func readFrame(in io.Reader, into calls.Memory, limit int, setDeadline func(time
 	if setDeadline != nil {
 		in = stall.NewReader(in, setDeadline)
 	}
-	for left := size; left > 0; {
-		part := min(left, aPart)
-		if err := calls.Read(in, into, part); err != nil {
-			return 0, fmt.Errorf("incomplete frame: %w", err)
-		}
-		left -= part
+	if err := calls.Read(in, into, size); err != nil {
+		return 0, fmt.Errorf("incomplete frame: %w", err)
 	}
 	return size, nil
 }

@@ -1,6 +1,7 @@
 package stall
 
 import (
+	"context"
 	"io"
 	"time"
 )
@@ -38,4 +39,19 @@ func (r *reader) Read(p []byte) (int, error) {
 		r.renew()
 	}
 	return n, err
+}
+
+// Interruptible makes r end with ctx, however far a few compressed bytes expand.
+func Interruptible(ctx context.Context, r io.Reader) io.Reader { return interruptible{ctx, r} }
+
+type interruptible struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (i interruptible) Read(p []byte) (int, error) {
+	if err := i.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return i.r.Read(p)
 }

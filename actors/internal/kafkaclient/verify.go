@@ -39,6 +39,21 @@ func (c Config) ReadAccess() Access {
 	return a
 }
 
+// Verifier makes the source or sink that embeds it an api.PartialVerifier.
+type Verifier struct {
+	Access             Access
+	checked, unchecked string
+}
+
+// Verify tries the Access.
+func (v *Verifier) Verify(ctx context.Context) (err error) {
+	v.checked, v.unchecked, err = v.Access.Verify(ctx)
+	return err
+}
+
+// Verified describes the last Verify.
+func (v *Verifier) Verified() (checked, unchecked string) { return v.checked, v.unchecked }
+
 const checkServers = "check kafka.bootstrap.servers and the security settings, and that the brokers are running"
 
 // Verify tries the cluster with metadata requests: it produces nothing, creates no topic

@@ -6,6 +6,7 @@ package runloop
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -18,6 +19,11 @@ import (
 
 // ErrHalted is the cause of a run's context when the run was ended on purpose.
 var ErrHalted = errors.New("halted")
+
+// Crash is the cause of a run's context after a panic in another goroutine of the run.
+type Crash supervise.Failure
+
+func (c *Crash) Error() string { return fmt.Sprintf("panic: %v", c.Reason) }
 
 // Func is one run. It may block until ctx ends, and may end ctx itself. It returns a
 // *supervise.Failure for a panic that it recovered.

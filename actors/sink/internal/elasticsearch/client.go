@@ -9,16 +9,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/httpclient"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/stall"
-	"github.com/sluicehq/sluice/internal/trust"
 )
 
 const (
@@ -50,14 +49,7 @@ type client struct {
 }
 
 func newClient(c connection) *client {
-	return &client{connection: c, failed: map[string]time.Time{}, http: &http.Client{
-		Transport: trust.Transport(&http.Transport{
-			DialContext: (&net.Dialer{Timeout: c.connectTimeout}).DialContext, TLSClientConfig: c.tls,
-			TLSHandshakeTimeout: c.connectTimeout, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
-		}),
-		// A redirect would carry events and credentials to a host that is not configured.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+	return &client{connection: c, failed: map[string]time.Time{}, http: httpclient.New(c.tls, c.connectTimeout, time.Minute)}
 }
 
 func (c *client) close() { c.http.CloseIdleConnections() }

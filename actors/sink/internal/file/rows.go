@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
+	"github.com/sluicehq/sluice/internal/stall"
 )
 
 // For Parquet, bzip2 and LZO a sink commits events to a hidden row file (see
@@ -188,22 +189,10 @@ func copyRows(ctx context.Context, dst io.Writer, r Rereader, rows Record, commi
 		committed = 0
 	}
 	buffered := bufio.NewWriterSize(dst, 256<<10)
-	if empty, err = format.Convert(buffered, contextReader{ctx, src}, rows.Length, committed); err != nil {
+	if empty, err = format.Convert(buffered, stall.Interruptible(ctx, src), rows.Length, committed); err != nil {
 		return false, err
 	}
 	return empty, buffered.Flush()
-}
-
-type contextReader struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (c contextReader) Read(p []byte) (int, error) {
-	if err := c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.r.Read(p)
 }
 
 // outputWriter keeps the Length and Head of a record up to date.

@@ -1,11 +1,11 @@
 package format
 
 import (
-	"encoding/binary"
 	"errors"
 	"io"
 	"strconv"
 
+	"github.com/sluicehq/sluice/internal/binread"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
@@ -46,8 +46,9 @@ func newStreamConverter(dst io.Writer, metadata map[string]string) (converter, e
 }
 
 func (c streamConverter) WriteRows(rows []byte) error {
-	plain, rest, ok := cutAvroBytes(rows)
-	if !ok || len(rest) > 0 {
+	r := binread.New(rows)
+	plain := r.Take(int(r.Varint()))
+	if r.Failed() || r.Len() > 0 {
 		return errBadRowFile
 	}
 	_, err := c.Write(plain)
@@ -75,13 +76,13 @@ func newSequenceConverter(dst io.Writer, metadata map[string]string) (converter,
 }
 
 func (c *sequenceConverter) WriteRows(rows []byte) error {
-	for len(rows) > 0 {
-		key, n := binary.Varint(rows)
-		body, rest, ok := cutAvroBytes(rows[max(0, n):])
-		if n <= 0 || !ok {
+	for r := binread.New(rows); r.Len() > 0; {
+		key := r.Varint()
+		body := r.Take(int(r.Varint()))
+		if r.Failed() {
 			return errBadRowFile
 		}
-		c.out, rows = c.file.appendToBlock(c.out, uint64(key), body), rest
+		c.out = c.file.appendToBlock(c.out, uint64(key), body)
 	}
 	_, err := c.dst.Write(c.out)
 	c.out = c.out[:0]
@@ -99,12 +100,4 @@ func deferredCodec(metadata map[string]string) (*HadoopCodec, error) {
 		err = errors.New("its codec needs no conversion")
 	}
 	return codec, err
-}
-
-func cutAvroBytes(data []byte) (value, rest []byte, ok bool) {
-	size, n := binary.Varint(data)
-	if n <= 0 || size < 0 || size > int64(len(data)-n) {
-		return nil, nil, false
-	}
-	return data[n:][:size], data[n:][size:], true
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -77,8 +78,7 @@ func appendAvroHeader(dst []byte, sync [16]byte, metadata ...string) []byte {
 	dst = append(dst, avroMagic...)
 	dst = binary.AppendVarint(dst, int64(len(metadata)/2))
 	for _, s := range metadata {
-		dst = binary.AppendVarint(dst, int64(len(s)))
-		dst = append(dst, s...)
+		dst = datum.AppendBytes(dst, s)
 	}
 	dst = append(dst, 0) // end of the map
 	return append(dst, sync[:]...)
@@ -146,15 +146,12 @@ func (a *avroEvents) Append(dst []byte, s *record.Slab, i int) ([]byte, error) {
 	if n > 0 {
 		b.block = binary.AppendVarint(b.block, int64(n))
 		for k, v := range s.Headers(i) {
-			b.block = binary.AppendVarint(b.block, int64(len(k)))
-			b.block = append(b.block, k...)
-			b.block = binary.AppendVarint(b.block, int64(len(v)))
-			b.block = append(b.block, v...)
+			b.block = datum.AppendBytes(b.block, k)
+			b.block = datum.AppendBytes(b.block, v)
 		}
 	}
 	b.block = append(b.block, 0) // end of the map
-	b.block = binary.AppendVarint(b.block, int64(len(s.Body(i))))
-	b.block = append(b.block, s.Body(i)...)
+	b.block = datum.AppendBytes(b.block, s.Body(i))
 	return b.added(dst), nil
 }
 

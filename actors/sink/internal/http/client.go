@@ -7,17 +7,16 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"regexp"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/httpclient"
 	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
 	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/stall"
-	"github.com/sluicehq/sluice/internal/trust"
 )
 
 // answerMax is how much of an answer is read so that its connection can be used again.
@@ -32,15 +31,7 @@ type client struct {
 }
 
 func newClient(settings httpSettings, env api.Env) *client {
-	return &client{httpSettings: settings, env: env, zip: compression.Gzip.Dedicated(), http: &http.Client{
-		Transport: trust.Transport(&http.Transport{
-			TLSClientConfig:     settings.tls,
-			DialContext:         (&net.Dialer{Timeout: settings.connect}).DialContext,
-			TLSHandshakeTimeout: settings.connect, MaxIdleConnsPerHost: 1,
-		}),
-		// Following would carry events and credentials to a host that is not configured.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+	return &client{httpSettings: settings, env: env, zip: compression.Gzip.Dedicated(), http: httpclient.New(settings.tls, settings.connect, 0)}
 }
 
 // response is what a server has said to a request.

@@ -170,29 +170,21 @@ func (k *kafkaHere) prefetch(ctx context.Context, t *fedTopic) error {
 	}
 	known := len(t.feeds)
 	k.addFeeds(t)
-	for feeds := range slices.Chunk(t.feeds[known:], prefetchAtOnce) {
-		failures := make([]error, len(feeds))
-		var all task.Group
-		for i, f := range feeds {
-			all.Start(func() {
-				ref, err := k.cluster.Target(f.id)
-				if err == nil {
-					f.last, err = ref.Fed(ctx, k.feeder)
-				}
-				if err != nil {
-					failures[i] = fmt.Errorf("produce to %s: %w", f.id, err)
-					return
-				}
-				f.prefetched = ref
-			})
+	err := task.Each(t.feeds[known:], prefetchAtOnce, func(_ int, f *feed) error {
+		ref, err := k.cluster.Target(f.id)
+		if err == nil {
+			f.last, err = ref.Fed(ctx, k.feeder)
 		}
-		all.Wait()
-		if err := cmp.Or(failures...); err != nil {
-			t.feeds = t.feeds[:known]
-			return err
+		if err != nil {
+			return fmt.Errorf("produce to %s: %w", f.id, err)
 		}
+		f.prefetched = ref
+		return nil
+	})
+	if err != nil {
+		t.feeds = t.feeds[:known]
 	}
-	return nil
+	return err
 }
 
 // addFeeds gives t a feed for each partition.

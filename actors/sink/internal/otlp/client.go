@@ -8,17 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/otlp"
+	"github.com/sluicehq/sluice/actors/sink/internal/httpclient"
 	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
 	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/stall"
-	"github.com/sluicehq/sluice/internal/trust"
 )
 
 const responseBytesMax = 64 << 10
@@ -30,14 +29,7 @@ type client struct {
 }
 
 func newClient(c settings) *client {
-	return &client{settings: c, zip: compression.Gzip.Dedicated(), http: &http.Client{
-		Transport: trust.Transport(&http.Transport{
-			DialContext: (&net.Dialer{Timeout: c.connectTimeout}).DialContext, TLSClientConfig: c.tls,
-			TLSHandshakeTimeout: c.connectTimeout, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
-		}),
-		// A redirect would carry events and credentials to a host that is not configured.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+	return &client{settings: c, zip: compression.Gzip.Dedicated(), http: httpclient.New(c.tls, c.connectTimeout, time.Minute)}
 }
 
 // post sends an encoded request. A response other than success is a *statusError.

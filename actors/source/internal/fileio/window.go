@@ -1,7 +1,6 @@
 package fileio
 
 import (
-	"context"
 	"io"
 	"slices"
 )
@@ -79,19 +78,4 @@ func (w *Window) closeStream() {
 		_ = w.stream.Close() // it was only read
 		w.stream = nil
 	}
-}
-
-// Interruptible makes r end with ctx, however far a few compressed bytes expand.
-func Interruptible(ctx context.Context, r io.Reader) io.Reader { return interruptible{ctx, r} }
-
-type interruptible struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (i interruptible) Read(p []byte) (int, error) {
-	if err := i.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return i.r.Read(p)
 }

@@ -32,7 +32,7 @@ import (
 // offset is still what this source committed last, and at the group's offset
 // when somebody else has moved it since.
 type kafka struct {
-	verifier
+	kafkaclient.Verifier
 	opt      kafkaOptions
 	env      api.Env
 	consumer *kafkaclient.Consumer
@@ -79,7 +79,7 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 	if err := config.Validate(); err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
 	}
-	k.access = config.ReadAccess()
+	k.Access = config.ReadAccess()
 	k.consumer = kafkaclient.NewConsumer(config)
 	return k, nil
 }

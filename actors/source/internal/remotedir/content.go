@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/actors/source/internal/hadoopfile"
+	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -83,7 +84,7 @@ func (c *content) decompressWith(codec hadoopfile.Codec) (int64, error) {
 		if err != nil {
 			return nil, errors.Join(err, raw.Close())
 		}
-		stream := decompressed{fileio.Interruptible(c.ctx, plain), plain, raw}
+		stream := decompressed{stall.Interruptible(c.ctx, plain), plain, raw}
 		if _, err := io.CopyN(io.Discard, stream, offset); err != nil {
 			return nil, errors.Join(err, stream.Close())
 		}

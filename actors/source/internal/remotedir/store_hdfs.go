@@ -12,7 +12,7 @@ import (
 	"github.com/sluicehq/sluice/internal/client/hdfs"
 )
 
-type hdfsStore struct{ client *hdfs.Client }
+type hdfsStore struct{ *hdfs.Client }
 
 func openHDFS(at location) (Store, error) {
 	cfg, err := hdfs.Configure(at.hadoop, at.Host)
@@ -31,7 +31,7 @@ func hdfsEntry(name string, info hdfs.FileInfo) Entry {
 }
 
 func (s hdfsStore) List(ctx context.Context, dir string, visit func(Entry) error) error {
-	return s.client.List(ctx, dir, func(info hdfs.FileInfo) error {
+	return s.Client.List(ctx, dir, func(info hdfs.FileInfo) error {
 		if info.Type == fs.ModeSymlink {
 			return nil
 		}
@@ -41,24 +41,19 @@ func (s hdfsStore) List(ctx context.Context, dir string, visit func(Entry) error
 
 func (s hdfsStore) Stat(ctx context.Context, name string) (Entry, error) {
 	// First, so that the size is that of the closed file.
-	closed, err := s.client.IsClosed(ctx, name)
+	closed, err := s.IsClosed(ctx, name)
 	if err != nil {
 		return Entry{}, err
 	}
 	if !closed {
 		return Entry{}, ErrBeingWritten
 	}
-	info, err := s.client.Stat(ctx, name)
+	info, err := s.Client.Stat(ctx, name)
 	return hdfsEntry(name, info), err
 }
 
 func (s hdfsStore) Open(ctx context.Context, file Entry, offset int64) (io.ReadCloser, error) {
-	return s.client.Open(ctx, file.Path, offset)
+	return s.Client.Open(ctx, file.Path, offset)
 }
 
-func (s hdfsStore) Rename(ctx context.Context, from, to string) error {
-	return s.client.Rename(ctx, from, to)
-}
-
-func (s hdfsStore) Delete(ctx context.Context, name string) error { return s.client.Remove(ctx, name) }
-func (s hdfsStore) Close()                                        { s.client.Close() }
+func (s hdfsStore) Delete(ctx context.Context, name string) error { return s.Remove(ctx, name) }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/wait"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 )
@@ -38,10 +39,7 @@ func (c *statusCopier) signal() { task.Notify(c.wake) }
 
 // start copies until ctx ends or stop is called; stop writes what is left.
 func (c *statusCopier) start(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() {
-		defer api.Recover(ctx)
+	stopCopying := wait.Background(ctx, func(ctx context.Context) {
 		for ok := true; ok; ok = backoff.Sleep(ctx, statusEvery) {
 			select {
 			case <-c.wake:
@@ -51,8 +49,7 @@ func (c *statusCopier) start(ctx context.Context) (stop func()) {
 		}
 	})
 	return func() {
-		cancel()
-		running.Wait()
+		stopCopying()
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.stopped = true; c.pending != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/internal/stall"
 )
 
 // gzipPatience is how long a file that cannot be decompressed may stay unchanged before
@@ -45,7 +46,7 @@ func newGzipContent(ctx context.Context, f *tailFile, c *codec) *gzipContent {
 		if err != nil {
 			return nil, err
 		}
-		plain := fileio.Interruptible(ctx, z)
+		plain := stall.Interruptible(ctx, z)
 		_, err = io.CopyN(io.Discard, plain, offset)
 		return struct {
 			io.Reader
