@@ -58,18 +58,19 @@ func (e *Encoder) NewWriter(out io.Writer) io.WriteCloser {
 type writer struct {
 	stream
 	pool *sync.Pool
+	out  bytes.Buffer // of append; clearing it is cheaper than a second Reset
 }
 
 func (w *writer) append(dst, src []byte) []byte {
 	if z, ok := w.stream.(*zstd.Encoder); ok {
 		return z.EncodeAll(src, dst)
 	}
-	out := bytes.NewBuffer(dst)
-	w.Reset(out)
+	w.out = *bytes.NewBuffer(dst)
+	w.Reset(&w.out)
 	_, _ = w.Write(src) // writing to memory does not fail
 	_ = w.stream.Close()
-	w.Reset(nil)
-	return out.Bytes()
+	dst, w.out = w.out.Bytes(), bytes.Buffer{}
+	return dst
 }
 
 func (w *writer) Close() error {

@@ -23,7 +23,7 @@ var (
 	Zlib    = newEncoder(func() (stream, error) { return zlib.NewWriter(nil), nil })
 	Deflate = newEncoder(func() (stream, error) { return stdflate.NewWriter(nil, stdflate.DefaultCompression) })
 	Bzip2   = newEncoder(newBzip2Writer)
-	LZ4     = lz4Encoder(0)
+	LZ4     = LZ4Levels[0]
 
 	// Only FileZstd writes a checksum.
 	FileZstd    = zstdEncoder(zstd.SpeedDefault, 1<<20, zstd.WithEncoderCRC(true))
