@@ -191,7 +191,7 @@ func (j *javaChannel) put(ctx context.Context, s *record.Slab, patient bool) err
 		case !patient:
 			return ErrFull
 		default:
-			if backoff.Sleep(ctx, javaFullPause); ctx.Err() != nil {
+			if !backoff.Sleep(ctx, javaFullPause) {
 				return ctx.Err()
 			}
 		}

@@ -77,7 +77,7 @@ func (k *Remote) awaitOwnTopic(ctx context.Context) bool {
 // deleteSettled trims the topic of a log channel at intervals, until ctx ends.
 func (r *remoteReader) deleteSettled(ctx context.Context) {
 	var deleted map[kafkaclient.Partition]int64
-	for backoff.Sleep(ctx, clearEvery); ctx.Err() == nil; backoff.Sleep(ctx, clearEvery) {
+	for backoff.Sleep(ctx, clearEvery) {
 		settled := r.consumer.Committed()
 		if maps.Equal(settled, deleted) {
 			continue
@@ -120,7 +120,7 @@ func (r *remoteReader) arrive(ctx context.Context, b kafkaclient.Batch) error {
 	bytes := room(slab)
 	// Giving up on one batch and going on with the next would commit past it.
 	for r.to.reserve(ctx, r.asker, new(Reserve), slab.Len(), bytes, 0) != nil {
-		if backoff.Sleep(ctx, remotePause); ctx.Err() != nil {
+		if !backoff.Sleep(ctx, remotePause) {
 			slab.Release()
 			return ctx.Err()
 		}

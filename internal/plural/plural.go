@@ -4,6 +4,8 @@ package plural
 import (
 	"fmt"
 	"strings"
+
+	"github.com/dustin/go-humanize"
 )
 
 // Count returns "1 topic" or "2 topics".
@@ -17,6 +19,14 @@ func Irregular[N int | int16 | int32 | int64 | uint64](n N, one, many string) st
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %s", n, many)
+}
+
+// WithCommas is Count for large numbers: "1,204 records".
+func WithCommas(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return humanize.Comma(n) + " " + noun
 }
 
 // Some names the first few: "a, b and 3 more".

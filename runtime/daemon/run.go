@@ -95,9 +95,7 @@ func (r runner) run(ctx context.Context) error {
 	// A reload may wait for a sink or a registry, and must not delay the signal to stop.
 	reloads, stopping := make(chan struct{}, 1), make(chan struct{})
 	task.Keep(stopping, task.Logged(r.o.Log, "reload"), func() { r.reloadOn(context.WithoutCancel(ctx), reloads, stopping) })
-	why := r.awaitStop(ctx, func() {
-		task.Notify(reloads) // one is waiting already
-	})
+	why := r.awaitStop(ctx, func() { task.Notify(reloads) })
 	close(stopping)
 	asked := time.Now()
 	select {

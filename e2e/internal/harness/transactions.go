@@ -45,7 +45,7 @@ func Disturb(every int, do func(number int)) *Disturber {
 // Ended is called when a transaction has ended.
 func (d *Disturber) Ended() {
 	if n := d.ends.Add(1); d.every > 0 && n%d.every == 0 {
-		task.Notify(d.kicks) // one is at work
+		task.Notify(d.kicks) // dropped while one is at work
 	}
 }
 

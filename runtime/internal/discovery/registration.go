@@ -24,9 +24,9 @@ const (
 // idZnode is ephemeral, and held by the broker with that id.
 func idZnode(id int32) string { return fmt.Sprint("sluice-id-", id) }
 
-var (
-	startPoll   = backoff.Policy{Min: 250 * time.Millisecond, Max: 250 * time.Millisecond}
-	runningPoll = backoff.Policy{Min: time.Second, Max: time.Second}
+const (
+	startPoll   = 250 * time.Millisecond
+	runningPoll = time.Second
 )
 
 // Registration is a broker's presence in ZooKeeper. After Keep, only its goroutine uses the fields
@@ -83,8 +83,8 @@ func (r *Registration) awaitDecision(ctx context.Context) error {
 			r.warn("waiting: ZooKeeper: %v", obstacle)
 			told[isConflict] = true
 		}
-		if err := startPoll.Wait(ctx, 0); err != nil {
-			return err
+		if !backoff.Sleep(ctx, startPoll) {
+			return ctx.Err()
 		}
 	}
 }
@@ -218,7 +218,7 @@ func (r *Registration) Keep(fatal func(error), restart func()) {
 	r.save()
 	task.Go(task.Logged(nil, "ZooKeeper registration", fatal), func() {
 		defer close(done)
-		for runningPoll.Wait(ctx, 0) == nil {
+		for backoff.Sleep(ctx, runningPoll) {
 			before := r.view.own.encode()
 			_, err := r.poll(ctx) // an outage does not concern a running broker
 			if _, isConflict := errors.AsType[conflict](err); isConflict {

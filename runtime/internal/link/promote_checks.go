@@ -56,9 +56,7 @@ func watchSource(ctx context.Context, p *promotion) error {
 
 // checkClients waits for the rest of quietFor, and names each sign of a client at the source.
 func checkClients(ctx context.Context, p *promotion) error {
-	if rest := quietFor - time.Since(p.before.since); rest > 0 {
-		backoff.Sleep(ctx, rest)
-	}
+	backoff.Sleep(ctx, quietFor-time.Since(p.before.since))
 	after, err := p.lookAtSource(ctx)
 	if err != nil {
 		return err

@@ -131,10 +131,7 @@ func await(ctx context.Context, n node, a chaos.Active, progress io.Writer) erro
 
 // poll returns true when the fault is over, and false if ctx ends first.
 func poll(ctx context.Context, n node, a chaos.Active, ends time.Time) bool {
-	for {
-		if !backoff.Sleep(ctx, min(time.Second, max(time.Until(ends), 100*time.Millisecond))) {
-			return false
-		}
+	for backoff.Sleep(ctx, min(time.Second, max(time.Until(ends), 100*time.Millisecond))) {
 		if !a.Fault.Kind.StopsNode() && time.Now().After(ends) {
 			return true
 		}
@@ -144,6 +141,7 @@ func poll(ctx context.Context, n node, a chaos.Active, ends time.Time) bool {
 			return true
 		}
 	}
+	return false
 }
 
 // interrupt heals a fault after Ctrl-C.

@@ -74,10 +74,7 @@ func showRestoreProgress(cmd *cobra.Command, c *admin.Client) (stop func()) {
 	ctx, cancel := context.WithCancel(cmd.Context())
 	var progress task.Group
 	progress.Start(func() {
-		for {
-			if !backoff.Sleep(ctx, 3*time.Second) {
-				return
-			}
+		for backoff.Sleep(ctx, 3*time.Second) {
 			switch s, _ := c.Tier(ctx); {
 			case s.RestoreTotal > 0:
 				_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "%s: %d of %d partitions; this node has downloaded %s\n",

@@ -2,7 +2,6 @@ package verify
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -109,10 +108,4 @@ func (r *run) write(ctx, stop context.Context, w *writer, watch *watcher) {
 	w.flush(flushing)
 }
 
-// records is a count for people: "1,204 records".
-func records(n int64) string {
-	if n == 1 {
-		return "1 record"
-	}
-	return fmt.Sprintf("%s records", humanize.Comma(n))
-}
+func records(n int64) string { return plural.WithCommas(n, "record") }

@@ -42,10 +42,7 @@ type History struct {
 // Run records what measure returns, until ctx ends. It samples at multiples of timeseries.Interval,
 // so that the series of two coordinators join up.
 func (h *History) Run(ctx context.Context, measure func(context.Context) []broker.GroupLag) {
-	for {
-		if !backoff.Sleep(ctx, time.Until(time.Now().Truncate(timeseries.Interval).Add(timeseries.Interval))) {
-			return
-		}
+	for backoff.Sleep(ctx, time.Until(time.Now().Truncate(timeseries.Interval).Add(timeseries.Interval))) {
 		now := time.Now()
 		limited, cancel := context.WithTimeout(ctx, timeseries.Interval/2)
 		h.record(now, measure(limited))

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/report"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -166,12 +167,7 @@ func (j *judge) notes(want testfile.Guarantees) (notes []string) {
 
 const offsetReset = "kafka.consumer.auto.offset.reset"
 
-func events(n int) string {
-	if n == 1 {
-		return "1 event"
-	}
-	return humanize.Comma(int64(n)) + " events"
-}
+func events(n int) string { return plural.WithCommas(int64(n), "event") }
 
 func atMost(n int) string {
 	if n == 0 {
