@@ -113,10 +113,7 @@ func (p channelPart) awaitRemote(ctx context.Context, log *slog.Logger) {
 		defer close(left)
 		p.spec.Remote.AwaitEnd()
 	})
-	select {
-	case <-left:
-	case <-ctx.Done():
-	}
+	_ = task.Wait(ctx, left)
 }
 
 type sinkPart struct {

@@ -88,10 +88,7 @@ func (r *registrar) keepRegistered(in *service.Run) {
 	for r.loop.proceed(ctx) {
 		version, pending := r.pending()
 		if !pending {
-			select {
-			case <-r.loop.wake:
-			case <-ctx.Done():
-			}
+			_ = task.Wait(ctx, r.loop.wake)
 			continue
 		}
 		stale, err := r.register(in)

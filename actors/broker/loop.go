@@ -60,18 +60,6 @@ func (l *loop) proceed(ctx context.Context) bool {
 	return l.service.Current().Proceed() && ctx.Err() == nil
 }
 
-// awaitReply returns what call hands to its callback, or the error of ctx.
-func awaitReply[A any](ctx context.Context, call func(done func(A))) (answer A, err error) {
-	done := make(chan A, 1)
-	call(func(a A) { done <- a })
-	select {
-	case answer = <-done:
-		return answer, nil
-	case <-ctx.Done():
-		return answer, ctx.Err()
-	}
-}
-
 // goFor runs a short task in a goroutine. If it panics, the actor at path fails.
 func (e *nodeEnv) goFor(path string, fn func()) { task.Go(e.Tree.Owner(path), fn) }
 

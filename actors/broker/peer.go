@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -38,7 +39,7 @@ func askPeer[A any](ctx context.Context, e *nodeEnv, node int32, m any) (A, erro
 // askNode is askPeer, or asks local if node is this one.
 func askNode[A any](ctx context.Context, e *nodeEnv, node int32, m any, local func(done func(A))) (A, error) {
 	if node == e.Node() {
-		return awaitReply(ctx, local)
+		return task.Reply(ctx, local)
 	}
 	return askPeer[A](ctx, e, node, m)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -223,7 +224,7 @@ func confirmed(ctx context.Context, ref partition.Ref) (record.Offset, error) {
 		hw  record.Offset
 		err error
 	}
-	a, err := awaitReply(ctx, func(done func(answer)) {
+	a, err := task.Reply(ctx, func(done func(answer)) {
 		ref.Confirm(func(hw record.Offset, err error) { done(answer{hw, err}) })
 	})
 	return a.hw, cmp.Or(err, a.err)
@@ -301,7 +302,7 @@ func coordinatedIn(index, partitions int) string {
 
 // coordinate asks the coordinator of a group, on whichever node it is.
 func coordinate[R kmsg.Response](ctx context.Context, c *Coordination, group string, body kmsg.Request) (R, bool) {
-	resp, _ := awaitReply(ctx, func(done func(kmsg.Response)) { c.Coordinate(group, body, done) })
+	resp, _ := task.Reply(ctx, func(done func(kmsg.Response)) { c.Coordinate(group, body, done) })
 	got, ok := resp.(R) // nil if ctx has ended
 	return got, ok
 }

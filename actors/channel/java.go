@@ -126,10 +126,7 @@ func (j *javaChannel) run(ctx context.Context, k *Remote, to Ref) {
 	defer plugin.Close()
 	asker := ask.NewAsker(to.system)
 	defer asker.Close()
-	select {
-	case <-k.wanted:
-	case <-ctx.Done():
-	}
+	_ = task.Wait(ctx, k.wanted)
 	for ctx.Err() == nil {
 		if err := j.forward(ctx, plugin, to, asker); err != nil && ctx.Err() == nil {
 			j.spec.Log.Warn("cannot take from the channel", "err", err, "retry", remotePause)
@@ -162,12 +159,7 @@ func (j *javaChannel) start(ctx context.Context, observer javaObserver) *jvm.Plu
 }
 
 func (j *javaChannel) awaitStart(ctx context.Context) error {
-	select {
-	case <-j.tried:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return task.Wait(ctx, j.tried)
 }
 
 // put stores s in transactions of the channel's size. After an error the channel may have a part.
@@ -266,10 +258,7 @@ func (j *javaChannel) forward(ctx context.Context, plugin *jvm.Plugin, to Ref, a
 		j.inside = max(0, j.inside) // the others are from an earlier run
 	}
 	j.mu.Unlock()
-	select {
-	case <-settled.Done():
-	case <-ctx.Done():
-	}
+	_ = task.Wait(ctx, settled.Done())
 	if settled.Err() == nil {
 		return nil // closing rolls back
 	}

@@ -200,9 +200,7 @@ func (k *Remote) run(ctx context.Context, to Ref, owner task.Owner) {
 		return
 	}
 	defer k.closeProducer()
-	select {
-	case <-k.wanted:
-	case <-ctx.Done():
+	if task.Wait(ctx, k.wanted) != nil {
 		return
 	}
 	// The run outlives restarts of the actor. A new consumer begins at the committed offsets.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -40,9 +41,7 @@ func PutAndSettle(ctx context.Context, store *persistence.Store, shares []Share,
 		stored()
 	}
 	for range inMemory {
-		select {
-		case <-settled:
-		case <-ctx.Done():
+		if task.Wait(ctx, settled) != nil {
 			return fmt.Errorf("wait for the sinks of a memory channel: %w", context.Cause(ctx))
 		}
 	}

@@ -140,12 +140,8 @@ func (c *coordinator) awaitCommit(epoch int32, to record.Offset) error {
 		if c.Log.HighWatermark() >= to {
 			return nil
 		}
-		select {
-		case <-woken:
-		case <-time.After(closedLook):
-			if c.inbox.Closed() {
-				return partition.ErrNotLeader
-			}
+		if !task.WaitAtMost(woken, closedLook) && c.inbox.Closed() {
+			return partition.ErrNotLeader
 		}
 	}
 	return partition.ErrNotLeader

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // Summary is a group as monitoring shows it.
@@ -40,15 +42,11 @@ func (r Ref) Summaries(ctx context.Context) ([]Summary, error) {
 	if !r.c.put(summarize(answer)) {
 		return nil, errors.New("the group coordinator has stopped")
 	}
-	select {
-	case list := <-answer:
-		if list == nil {
-			return nil, errors.New("the group coordinator is loading its log")
-		}
-		return list, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	list, err := task.Receive(ctx, answer)
+	if err == nil && list == nil {
+		return nil, errors.New("the group coordinator is loading its log")
 	}
+	return list, err
 }
 
 func (a *Actor) summaries() []Summary {

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -133,12 +134,8 @@ func askActor[T any](ctx context.Context, r Ref, do func(*Actor, func(T, error))
 		do:   func(a *Actor) { do(a, func(v T, err error) { answer <- result{v, err} }) },
 		fail: func(err error) { answer <- result{zero, err} },
 	})
-	select {
-	case got := <-answer:
-		return got.value, got.err
-	case <-ctx.Done():
-		return zero, ctx.Err()
-	}
+	got, err := task.Receive(ctx, answer)
+	return got.value, cmp.Or(err, got.err)
 }
 
 // evict applies local.retention.*, in a goroutine: that may read.

@@ -6,6 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // Ref is the address of a sink, or of a group of sinks that take turns.
@@ -26,12 +27,7 @@ func (r Ref) Members() []*Member { return r.spec.Members }
 
 // AwaitOpen returns when the sinks have started, or their state tells why not.
 func (r Ref) AwaitOpen(ctx context.Context) error {
-	select {
-	case <-r.spec.opened:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return task.Wait(ctx, r.spec.opened)
 }
 
 // Halt stops taking and returns when everything delivered is committed and the

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/outcome"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 )
 
@@ -47,17 +48,13 @@ func (in *redriveInbox) redrive(ctx context.Context, letters []deadletter.Letter
 		position, read := committed[id.partition]
 		return in.lake == nil || !read || id.offset < position
 	})
-	select {
-	case in.batches <- b:
-	case <-ctx.Done():
+	if task.Send(ctx, in.batches, b) != nil {
 		return nil, context.Cause(ctx)
 	}
 	if wake := in.wake.Load(); wake != nil {
 		(*wake)()
 	}
-	select {
-	case <-b.committed:
-	case <-ctx.Done():
+	if task.Wait(ctx, b.committed) != nil {
 		return nil, context.Cause(ctx)
 	}
 	if err := in.awaitPublished(ctx); err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // Ref is the address of a source.
@@ -33,12 +34,7 @@ func (r Ref) Dropped() map[string]int64 { return r.spec.droppedByRule() }
 // AwaitOpen returns when whoever connects to the source is heard: it listens, or
 // does not have to, or its first run has already failed.
 func (r Ref) AwaitOpen(ctx context.Context) error {
-	select {
-	case <-r.spec.opened:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return task.Wait(ctx, r.spec.opened)
 }
 
 // Halt stops reading and returns when everything read is in its channels.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -74,12 +76,7 @@ func (t *Tree) Check() []Problem {
 // no watchdog, and a watchdog cannot report its own failure. It returns when done is closed.
 func (t *Tree) Monitor(done <-chan struct{}, report func([]Problem)) {
 	missed := 0
-	for {
-		select {
-		case <-time.After(checkEvery):
-		case <-done:
-			return
-		}
+	for !task.WaitAtMost(done, checkEvery) {
 		missed++
 		if t.checked.Swap(false) {
 			missed = 0

@@ -146,12 +146,10 @@ func (t *Tree) AwaitGone(ctx context.Context, path string) error {
 	if err != nil {
 		return nil
 	}
-	select {
-	case <-p.gone:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("stop %s: %w", path, ctx.Err())
+	if err := task.Wait(ctx, p.gone); err != nil {
+		return fmt.Errorf("stop %s: %w", path, err)
 	}
+	return nil
 }
 
 // failed notes a panic, and calls again after a time unless the part is given up.

@@ -29,10 +29,8 @@ func readLog(ctx context.Context, log partition.Ref) (map[string][]byte, error) 
 			return nil, err
 		}
 		if next == at {
-			select {
-			case <-woken:
-			case <-ctx.Done():
-				return nil, ctx.Err()
+			if err := task.Wait(ctx, woken); err != nil {
+				return nil, err
 			}
 		}
 		at = next

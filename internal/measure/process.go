@@ -46,10 +46,7 @@ func Start(command []string, dir, logFile string, fail context.CancelCauseFunc) 
 // Stop sends SIGTERM, kills what is left of the group after grace, and returns how the process exited.
 func (p *Process) Stop(grace time.Duration) error {
 	_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have exited
-	select {
-	case <-p.exited:
-	case <-time.After(grace):
-	}
+	task.WaitAtMost(p.exited, grace)
 	p.Kill()
 	return p.err
 }
@@ -70,7 +67,6 @@ const sampleEvery = 20 * time.Millisecond
 
 // watch samples the process and all below it until stop is called.
 func (p *Process) watch() (stop func() Usage) {
-	ctx, cancel := context.WithCancel(context.Background())
 	var u Usage
 	cpu := map[int]float64{} // a child that has exited keeps its last sample
 	sample := func() {
@@ -81,16 +77,14 @@ func (p *Process) watch() (stop func() Usage) {
 			cpu[pid], u.CPU = cpu[pid]+more, u.CPU+more
 		}
 	}
-	var sampler task.Group
-	sampler.Start(func() {
+	stopSampling := task.Background(context.Background(), func(ctx context.Context) {
 		for backoff.Sleep(ctx, sampleEvery) {
 			sample()
 		}
 		sample()
 	})
 	return func() Usage {
-		cancel()
-		sampler.Wait()
+		stopSampling()
 		return u
 	}
 }

@@ -42,13 +42,7 @@ func split(text []byte, n int) [][]byte {
 }
 
 func inParallel(parts [][]byte, send func(part []byte) error) error {
-	errs := make([]error, len(parts))
-	var senders task.Group
-	for i, part := range parts {
-		senders.Start(func() { errs[i] = send(part) })
-	}
-	senders.Wait()
-	return errors.Join(errs...)
+	return errors.Join(task.Map(parts, send)...)
 }
 
 // SendSyslog sends the lines of text over TCP, a consecutive part on each connection.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -36,7 +37,7 @@ type Decoder struct {
 	client  *Client
 	parse   ParseFunc
 	cache   *cache
-	loading chan struct{}
+	loading task.Semaphore
 	outage  atomic.Pointer[outage]
 }
 
@@ -79,7 +80,7 @@ func NewDecoder(client *Client, parse ParseFunc) *Decoder {
 
 // NewDecoderIn is NewDecoder with a pool for its cache.
 func NewDecoderIn(pool *membudget.Pool, client *Client, parse ParseFunc) *Decoder {
-	return &Decoder{client: client, parse: parse, cache: newCache(pool), loading: make(chan struct{}, maxLoading)}
+	return &Decoder{client: client, parse: parse, cache: newCache(pool), loading: make(task.Semaphore, maxLoading)}
 }
 
 // Retryable reports whether err is the registry's fault, and not the record's.
@@ -96,12 +97,10 @@ func (d *Decoder) get(ctx context.Context, q query) (*answer, error) {
 	if fresh || old != nil && old.err == nil && len(d.loading) == maxLoading {
 		return old, old.err
 	}
-	select {
-	case d.loading <- struct{}{}:
-		defer func() { <-d.loading }()
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", ErrUnavailable, ctx.Err())
+	if err := d.loading.Acquire(ctx); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
+	defer d.loading.Release()
 	if old, fresh = d.cache.get(q); fresh {
 		return old, old.err
 	}

@@ -35,10 +35,8 @@ func (b *Broadcast) Wake() {
 // Until returns nil once done is true, which it asks now and after each Wake; or the error of ctx.
 func (b *Broadcast) Until(ctx context.Context, done func() bool) error {
 	for next := b.Next(); !done(); next = b.Next() {
-		select {
-		case <-next:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := Wait(ctx, next); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -50,10 +48,8 @@ func (b *Broadcast) UntilLocked(ctx context.Context, mu *sync.Mutex, done func()
 	for !done() {
 		next := b.Next()
 		mu.Unlock()
-		select {
-		case <-next:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := Wait(ctx, next); err != nil {
+			return err
 		}
 		mu.Lock()
 	}

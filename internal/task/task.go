@@ -5,6 +5,7 @@ package task
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -106,16 +107,25 @@ func Retry(done <-chan struct{}, owner Owner, fn func()) {
 		if time.Since(began) >= retryMax {
 			wait = retryMin
 		}
-		select {
-		case <-done:
+		if WaitAtMost(done, wait) {
 			return
-		case <-time.After(wait):
 		}
 	}
 }
 
 // Keep is Retry in a goroutine.
 func Keep(done <-chan struct{}, owner Owner, fn func()) { go Retry(done, owner, fn) }
+
+// Background calls run in a Group of its own. stop cancels its context and waits for it.
+func Background(ctx context.Context, run func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running Group
+	running.Start(func() { run(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
 
 // Group is a sync.WaitGroup whose goroutines belong to the caller of Wait. They must not
 // depend on each other to end. The zero value is ready.

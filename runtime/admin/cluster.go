@@ -1,12 +1,14 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -285,20 +287,13 @@ func (c *Client) Throttle(ctx context.Context, t Throttle) error {
 // until see says that it is done or ctx ends. A node that does not answer for a
 // moment is asked again.
 func (c *Client) AwaitCluster(ctx context.Context, see func(ClusterStatus) (done bool)) error {
-	look := time.NewTicker(200 * time.Millisecond)
-	defer look.Stop()
-	for {
+	var last error
+	for range task.NowAndTicks(ctx.Done(), 200*time.Millisecond) {
 		s, err := c.Cluster(ctx)
 		if err == nil && see(s) {
 			return nil
 		}
-		select {
-		case <-look.C:
-		case <-ctx.Done():
-			if err == nil {
-				err = ctx.Err()
-			}
-			return err
-		}
+		last = err
 	}
+	return cmp.Or(last, ctx.Err())
 }

@@ -27,11 +27,7 @@ func (f fleetAPI) addHostQueues(ctx context.Context, all *DeadLetterQueues) {
 	ctx, cancel := context.WithTimeout(ctx, dlqGatherTimeout)
 	defer cancel()
 	queues, errs := make([][]DeadLetterQueue, len(hosts)), make([]error, len(hosts))
-	var asking task.Group
-	for i, h := range hosts {
-		asking.Start(func() { queues[i], errs[i] = f.hostQueues(ctx, h) })
-	}
-	asking.Wait()
+	task.Parallel(hosts, func(i int, h string) { queues[i], errs[i] = f.hostQueues(ctx, h) })
 	for i, h := range hosts {
 		all.Queues = append(all.Queues, queues[i]...)
 		if errs[i] != nil {

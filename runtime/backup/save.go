@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,12 +85,8 @@ func Copy(ctx context.Context, w io.Writer, from io.Reader, progress Progress) (
 		s, err := Verify(ctx, io.TeeReader(from, w), progress)
 		done <- result{s, err}
 	})
-	select {
-	case r := <-done:
-		return r.s, r.err
-	case <-ctx.Done():
-		return Summary{}, ctx.Err()
-	}
+	r, err := task.Receive(ctx, done)
+	return r.s, cmp.Or(err, r.err)
 }
 
 // nodeReserve is what a backup leaves free on the volume of its own node, which would

@@ -68,8 +68,7 @@ func (d *Daemon) currentKeys() (*encryption.Keyring, error) {
 // keyFollower rotates the store's key when the configured active key changes.
 type keyFollower struct {
 	deployed chan struct{} // a topology has changed, and with it perhaps encryption.activeKey
-	cancel   context.CancelFunc
-	done     chan struct{}
+	end      func()
 	failure  atomic.Pointer[admin.Reason] // nil while the keys are usable
 }
 
@@ -79,11 +78,10 @@ func (d *Daemon) followKeys() *keyFollower {
 		return nil
 	}
 	d.o.Log.Info("encryption at rest is on", "key", d.node.Cipher().Wrapped().KeyID)
-	ctx, cancel := context.WithCancel(context.Background())
-	f := &keyFollower{deployed: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{})}
+	f := &keyFollower{deployed: make(chan struct{}, 1)}
 	owner := task.Logged(d.o.Log, "key watcher")
-	task.Go(owner, func() {
-		defer close(f.done)
+	f.end = task.Background(context.Background(), func(ctx context.Context) {
+		defer task.Recover(owner)
 		ticker := time.NewTicker(keyPollInterval)
 		defer ticker.Stop()
 		if d.o.Config.EncryptionKeyFile == "" {
@@ -126,8 +124,7 @@ func (f *keyFollower) noteDeployment() {
 
 func (f *keyFollower) stop() {
 	if f != nil {
-		f.cancel()
-		<-f.done
+		f.end()
 	}
 }
 

@@ -98,10 +98,8 @@ func (r runner) run(ctx context.Context) error {
 	why := r.awaitStop(ctx, func() { task.Notify(reloads) })
 	close(stopping)
 	asked := time.Now()
-	select {
-	case <-r.done:
+	if task.Closed(r.done) {
 		return r.stopErr
-	default:
 	}
 	if why == nil && errors.Is(context.Cause(ctx), errRestart) {
 		return r.stopForRestart()

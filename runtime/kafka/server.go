@@ -219,10 +219,7 @@ func (s *Server) accept(l net.Listener) {
 		case err == nil:
 			failures = 0
 			if delay := s.acceptDelay(time.Now()); delay > 0 {
-				select {
-				case <-time.After(delay): // later connections wait in the listen backlog
-				case <-s.stopping:
-				}
+				task.WaitAtMost(s.stopping, delay) // later connections wait in the listen backlog
 			}
 			s.admit(socket, hostOf(socket))
 		case errors.Is(err, net.ErrClosed):
@@ -231,9 +228,7 @@ func (s *Server) accept(l net.Listener) {
 			wait := retry.Delay(failures)
 			failures++
 			s.log.Warn("cannot accept connections: out of file descriptors or memory", "err", err, "retry", wait)
-			select {
-			case <-time.After(wait):
-			case <-s.stopping:
+			if task.WaitAtMost(s.stopping, wait) {
 				return
 			}
 		default: // of one connection that ended before it began

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"sync"
@@ -42,11 +43,7 @@ func (b *background) stop() {
 
 // startLoop runs loop, again after a panic, until stop closes done. stop waits for its end.
 func startLoop(log *slog.Logger, name string, loop func(done <-chan struct{})) (stop func()) {
-	done := make(chan struct{})
-	var running task.Group
-	running.Start(func() { task.Retry(done, task.Logged(log, name), func() { loop(done) }) })
-	return func() {
-		close(done)
-		running.Wait()
-	}
+	return task.Background(context.Background(), func(ctx context.Context) {
+		task.Retry(ctx.Done(), task.Logged(log, name), func() { loop(ctx.Done()) })
+	})
 }

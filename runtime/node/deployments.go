@@ -361,12 +361,8 @@ func while(ctx context.Context, log *slog.Logger, so func() bool) (context.Conte
 	ctx, cancel := context.WithCancel(ctx)
 	task.Go(task.Logged(log, "condition watcher"), func() {
 		defer cancel()
-		look := time.NewTicker(leaseEvery)
-		defer look.Stop()
-		for so() {
-			select {
-			case <-look.C:
-			case <-ctx.Done():
+		for range task.NowAndTicks(ctx.Done(), leaseEvery) {
+			if !so() {
 				return
 			}
 		}

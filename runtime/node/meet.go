@@ -22,6 +22,7 @@ import (
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/keyfile"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
@@ -165,15 +166,8 @@ const keyLeast = 16
 
 // tick lets time pass for all replicas of the node.
 func (m *meeting) tick(done <-chan struct{}) {
-	tick := time.NewTicker(tickEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			m.exchange.Tick()
-		case <-done:
-			return
-		}
+	for range task.Ticks(done, tickEvery) {
+		m.exchange.Tick()
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"net"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -31,17 +30,12 @@ func (ks *kafkaService) startAfterRestore() (stop func()) {
 	if ks.insideAddr() == "" {
 		return nil
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var work sync.WaitGroup
-	work.Go(task.Guard(task.Logged(ks.env.Log, "check for hanging transactions"), func() {
+	return task.Background(context.Background(), func(ctx context.Context) {
+		defer task.Recover(task.Logged(ks.env.Log, "check for hanging transactions"))
 		if err := ks.checkTransactions(ctx); err != nil && !errors.Is(err, context.Canceled) {
 			ks.env.Log.Warn("cannot check for hanging transactions after the restore or repair; the next start tries again", "err", err)
 		}
-	}))
-	return func() {
-		cancel()
-		work.Wait()
-	}
+	})
 }
 
 func (ks *kafkaService) checkTransactions(ctx context.Context) error {

@@ -37,11 +37,7 @@ func (h *agentHost) suspend(ctx context.Context, t *topologies.Topology) {
 	ctx, cancel := context.WithTimeout(ctx, stopMax)
 	defer cancel()
 	if old, _ := h.topology(t.Name); old != nil {
-		var wait task.Group
-		for _, a := range old.Agents {
-			wait.Start(func() { h.remove(ctx, a.Name) })
-		}
-		wait.Wait()
+		task.Parallel(old.Agents, func(_ int, a topologies.Agent) { h.remove(ctx, a.Name) })
 	}
 	h.runs(&topologies.Topology{Name: t.Name})
 	h.setLocal(localTopology{Topology: t, suspended: true})

@@ -103,14 +103,7 @@ func (r *redialer) hear(data []byte) {
 }
 
 func (r *redialer) run() {
-	tick := time.NewTicker(redialEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-r.t.done:
-			return
-		case <-tick.C:
-		}
+	for range task.Ticks(r.t.done, redialEvery) {
 		routes := routesByNode(r.server)
 		before := maps.Clone(r.addresses)
 		r.learn(routes)

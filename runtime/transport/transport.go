@@ -352,9 +352,7 @@ func (t *Transport) Close(ctx context.Context) error {
 // drain waits until what was sent is with the carrier.
 func (t *Transport) drain(ctx context.Context) error {
 	for _, q := range t.out {
-		select {
-		case <-q.drained():
-		case <-ctx.Done():
+		if task.Wait(ctx, q.drained()) != nil {
 			return fmt.Errorf("transport: close: %w", context.Cause(ctx))
 		}
 	}

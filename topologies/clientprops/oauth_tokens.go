@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/oauthprops"
 )
 
@@ -31,7 +32,7 @@ type tokenCache struct {
 	timeout, minBackoff, maxBackoff time.Duration
 	refused                         atomic.Bool // a broker has refused a token since the last fetch
 
-	lock             chan struct{} // held during a fetch; guards the rest
+	lock             task.Semaphore // held during a fetch; guards the rest
 	token            string
 	fetched, expires time.Time
 	due              time.Time // of the next fetch
@@ -41,12 +42,10 @@ type tokenCache struct {
 
 // get fails only if no valid token remains, so a short outage of the provider goes unnoticed.
 func (t *tokenCache) get(ctx context.Context) (string, error) {
-	select {
-	case t.lock <- struct{}{}:
-		defer func() { <-t.lock }()
-	case <-ctx.Done():
+	if t.lock.Acquire(ctx) != nil {
 		return "", context.Cause(ctx)
 	}
+	defer t.lock.Release()
 	if !time.Now().Before(t.due) || t.refused.Load() && time.Since(t.fetched) >= refusedTokenPause {
 		t.refresh(ctx)
 	}

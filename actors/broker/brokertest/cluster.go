@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/storetest"
 	"github.com/sluicehq/sluice/runtime/transport"
@@ -197,15 +198,8 @@ func (c *Cluster) awaitHeard(is *Node) {
 const tickEvery = 50 * time.Millisecond
 
 func (is *Node) tick(end <-chan struct{}) {
-	tick := time.NewTicker(tickEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			is.exchange.Tick()
-		case <-end:
-			return
-		}
+	for range task.Ticks(end, tickEvery) {
+		is.exchange.Tick()
 	}
 }
 

@@ -68,7 +68,7 @@ func Supervise(ctx context.Context, spec Spec) (*Plugin, error) {
 	var life context.Context
 	life, p.stop = context.WithCancel(context.Background())
 	p.unbind = context.AfterFunc(ctx, task.Guard(owner, func() {
-		await(p.done, stopMax)
+		task.WaitAtMost(p.done, stopMax)
 		p.stop()
 	}))
 	task.Go(owner, func() {
@@ -184,7 +184,7 @@ func (p *Plugin) supervise(ctx context.Context, object *Object, owner task.Owner
 		}
 		p.health.down(err, wait)
 		p.spec.Log.Warn("Java plugin failed; restarting its JVM", "err", err, "retry", wait, "stack", stackOf(err))
-		if await(ctx.Done(), wait); ctx.Err() != nil {
+		if !backoff.Sleep(ctx, wait) {
 			return
 		}
 		object = nil

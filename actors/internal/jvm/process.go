@@ -145,7 +145,7 @@ func (p *Process) run() {
 	case <-p.child.exited:
 	case <-p.failing.Done():
 		if errors.Is(context.Cause(p.failing), errExited) {
-			await(p.child.exited, exitMax) // for its own exit status
+			task.WaitAtMost(p.child.exited, exitMax) // for its own exit status
 		}
 	}
 	p.child.kill()
@@ -157,13 +157,6 @@ func (p *Process) run() {
 	p.output.flush()
 	if p.err = context.Cause(p.failing); errors.Is(p.err, errExited) {
 		p.err = p.exitError()
-	}
-}
-
-func await(done <-chan struct{}, limit time.Duration) {
-	select {
-	case <-done:
-	case <-time.After(limit):
 	}
 }
 

@@ -29,7 +29,7 @@ const (
 type committer struct {
 	file string // "": nothing is kept over a restart
 	wake chan struct{}
-	turn chan struct{} // full during a commit
+	turn task.Semaphore // full during a commit
 
 	mu      sync.Mutex
 	commits map[string]commitment // by partition, as in file
@@ -153,12 +153,10 @@ func (c *Consumer) commitOrWarn(ctx context.Context, client *kgo.Client) {
 func (c *Consumer) commit(ctx context.Context, client *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	select {
-	case c.commits.turn <- struct{}{}:
-		defer func() { <-c.commits.turn }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := c.commits.turn.Acquire(ctx); err != nil {
+		return err
 	}
+	defer c.commits.turn.Release()
 	offsets := c.uncommitted()
 	if len(offsets) == 0 {
 		return nil

@@ -123,10 +123,7 @@ func (c *Consumer) Run(ctx context.Context, limit int, handle func(Batch) error)
 	close(c.running)
 	monitor.start(c.probe)
 	defer monitor.Close()
-	select {
-	case <-c.subscription.known:
-	case <-ctx.Done():
-	}
+	_ = task.Wait(ctx, c.subscription.known)
 	c.retry(ctx, c.migrateOffsets)
 	for err == nil && ctx.Err() == nil {
 		err = c.runClient(ctx, limit, handle)
@@ -320,9 +317,7 @@ func (c *Consumer) Problem() *Problem {
 	if p := c.health.problem(); p != nil && !c.isRunning() { // the brokers are not found yet
 		return p
 	}
-	select {
-	case <-c.running:
-	case <-time.After(firstProbeWait):
+	if !task.WaitAtMost(c.running, firstProbeWait) {
 		return cmp.Or(c.health.problem(), &Problem{"connecting to Kafka", time.Now()})
 	}
 	if p := c.monitor.Problem(); p != nil {

@@ -201,10 +201,7 @@ func (m *Monitor) writesMoved() (moved bool) {
 // Problem is nil while the cluster answers and acknowledges writes.
 func (m *Monitor) Problem() *Problem {
 	if !m.hasProbed() {
-		select {
-		case <-m.probed:
-		case <-time.After(time.Until(m.started.Add(firstProbeWait))):
-		}
+		task.WaitAtMost(m.probed, time.Until(m.started.Add(firstProbeWait)))
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

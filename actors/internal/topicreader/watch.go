@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -23,11 +25,10 @@ const (
 
 // watch follows the topic's partitions and publishes the lag until the Session ends.
 func (s *Session) watch() {
-	tick := time.NewTicker(watchEvery)
-	defer tick.Stop()
 	var mirrored Position
 	var mirroredAt time.Time
-	for failures := 0; ; {
+	failures := 0
+	for range task.NowAndTicks(s.ctx.Done(), watchEvery) {
 		ctx, cancel := context.WithTimeout(s.ctx, watchTimeout)
 		err := s.refresh(ctx)
 		if done := s.progress.position((*offsets).done); !maps.Equal(done, mirrored) || time.Since(mirroredAt) > mirrorRefresh {
@@ -42,11 +43,6 @@ func (s *Session) watch() {
 		}
 		if failures != 1 && s.ctx.Err() == nil { // one failure may be a leader change
 			s.reader.report(err)
-		}
-		select {
-		case <-tick.C:
-		case <-s.ctx.Done():
-			return
 		}
 	}
 }

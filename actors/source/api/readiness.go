@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"sync"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // ReadyWaiter is a Source that needs time to start, for example to bind a port.
@@ -30,10 +32,5 @@ func (r *Readiness) SetReady() { r.set.Do(func() { close(r.signal()) }) }
 
 // WaitReady returns nil once SetReady has been called, or ctx's error.
 func (r *Readiness) WaitReady(ctx context.Context) error {
-	select {
-	case <-r.signal():
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return task.Wait(ctx, r.signal())
 }

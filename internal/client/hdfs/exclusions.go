@@ -149,12 +149,7 @@ func (c *Client) findDead(ctx context.Context, b *block) *nodeError {
 	if i := c.excluded.firstDead(b.nodes); i >= 0 {
 		return &nodeError{b.nodes[i], errSilent, true}
 	}
-	errs := make([]error, len(b.nodes))
-	var probes task.Group
-	for i, node := range b.nodes {
-		probes.Start(func() { errs[i] = c.probe(ctx, node, b) })
-	}
-	probes.Wait()
+	errs := task.Map(b.nodes, func(node datanode) error { return c.probe(ctx, node, b) })
 	for i, err := range errs {
 		if err != nil {
 			return &nodeError{b.nodes[i], err, true}

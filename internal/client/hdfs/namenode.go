@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -35,8 +36,8 @@ type namenodes struct {
 	cfg      *Config
 	clientID []byte
 	lastCall atomic.Int32
-	active   atomic.Int32  // index of the NameNode that answered last
-	slots    chan struct{} // of maxCalls
+	active   atomic.Int32   // index of the NameNode that answered last
+	slots    task.Semaphore // of maxCalls
 
 	mu      sync.Mutex
 	idle    []idleConn
@@ -52,7 +53,7 @@ type idleConn struct {
 }
 
 func newNameNodes(cfg *Config) *namenodes {
-	n := &namenodes{cfg: cfg, clientID: make([]byte, 16), slots: make(chan struct{}, maxCalls)}
+	n := &namenodes{cfg: cfg, clientID: make([]byte, 16), slots: make(task.Semaphore, maxCalls)}
 	_, _ = rand.Read(n.clientID) // never fails
 	return n
 }
@@ -116,12 +117,10 @@ func (n *namenodes) unavailable() error {
 }
 
 func (n *namenodes) attempt(ctx context.Context, node int, c *call) (reply pb.Message, err error) {
-	select {
-	case n.slots <- struct{}{}:
-		defer func() { <-n.slots }()
-	case <-ctx.Done():
-		return reply, ctx.Err()
+	if err := n.slots.Acquire(ctx); err != nil {
+		return reply, err
 	}
+	defer n.slots.Release()
 	if count := len(n.cfg.NameNodes); count > 1 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, min(failoverAfter, n.cfg.Timeout/time.Duration(count)))

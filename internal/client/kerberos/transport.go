@@ -151,10 +151,7 @@ func (t *transport) start(ctx context.Context, a attempt, r kdcRequest, outcomes
 			o.err = errorIn(o.reply, a.endpoint)
 		}
 		o.took = time.Since(began)
-		select {
-		case outcomes <- o:
-		case <-ctx.Done():
-		}
+		_ = task.Send(ctx, outcomes, o)
 	})
 }
 

@@ -42,10 +42,7 @@ func (a Address) Dial(ctx context.Context) (*Conn, error) {
 				return err
 			}
 			opened <- conn
-			select {
-			case <-c.closing:
-			case <-session.Done():
-			}
+			_ = task.Wait(session, c.closing)
 			return nil
 		})
 	})

@@ -148,15 +148,8 @@ func (l *Log) recordBatch(events []Event, patience time.Duration) bool {
 			changes, written = append(changes, next), w
 		}
 	}
-	if written == nil {
+	if written == nil || task.WaitAtMost(written, patience) {
 		return true
-	}
-	timeout := time.NewTimer(patience)
-	defer timeout.Stop()
-	select {
-	case <-written:
-		return true
-	case <-timeout.C:
 	}
 	for _, e := range changes {
 		l.divert(e)
@@ -292,10 +285,8 @@ func (l *Log) Close() error {
 		return nil
 	}
 	l.closing.Do(func() { task.Go(task.Logged(l.log, "audit log"), l.finish) })
-	select {
-	case <-l.stopped:
+	if task.WaitAtMost(l.stopped, closeWait) {
 		return nil
-	case <-time.After(closeWait):
 	}
 	return fmt.Errorf("the audit log has not been written within %s; its last events may be missing", closeWait)
 }

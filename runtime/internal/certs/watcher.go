@@ -65,15 +65,8 @@ func (w *Watcher) Add(name string, e Endpoint) {
 }
 
 func (w *Watcher) poll() {
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			w.refresh(false)
-		case <-w.stop:
-			return
-		}
+	for range task.Ticks(w.stop, pollInterval) {
+		w.refresh(false)
 	}
 }
 

@@ -94,10 +94,7 @@ func (j *job) status() DeadLetterJob {
 
 // await returns the status at the job's end, or after limit.
 func (j *job) await(limit time.Duration) DeadLetterJob {
-	select {
-	case <-j.ended:
-	case <-time.After(limit):
-	}
+	task.WaitAtMost(j.ended, limit)
 	return j.status()
 }
 

@@ -54,21 +54,17 @@ func (m method[Request, Response]) call(ctx context.Context, peers *peerhttp.Net
 	defer cancel()
 	body, _ := json.Marshal(request) // plain data
 	replies := make([]peerhttp.Reply[Response], len(nodes))
-	var wg task.Group
-	for i, node := range nodes {
+	task.Parallel(nodes, func(i int, node peerhttp.Member) {
 		r := &replies[i]
 		r.Node = node
-		wg.Start(func() {
-			if node.Self {
-				r.Value, r.Err = m.local(request)
-				return
-			}
-			var answer []byte
-			if answer, r.Err = peers.Read(ctx, node, peerhttp.Request{Caller: as, Method: http.MethodPost, Path: m.path, Body: body}); r.Err == nil {
-				r.Err = json.Unmarshal(answer, &r.Value)
-			}
-		})
-	}
-	wg.Wait()
+		if node.Self {
+			r.Value, r.Err = m.local(request)
+			return
+		}
+		var answer []byte
+		if answer, r.Err = peers.Read(ctx, node, peerhttp.Request{Caller: as, Method: http.MethodPost, Path: m.path, Body: body}); r.Err == nil {
+			r.Err = json.Unmarshal(answer, &r.Value)
+		}
+	})
 	return replies
 }

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/segment"
 	"github.com/sluicehq/sluice/runtime/chaos"
@@ -57,10 +58,7 @@ func (d *SlowDisk) delay(op string) {
 	}
 	switch op {
 	case persistence.OpCommit, persistence.OpWitness, segment.OpWrite, segment.OpSync, segment.OpDir:
-		select {
-		case <-time.After(s.delay):
-		case <-s.healed:
-		}
+		task.WaitAtMost(s.healed, s.delay)
 	}
 }
 

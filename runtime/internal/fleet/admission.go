@@ -27,15 +27,15 @@ var errBusy = errors.New("the node is busy with other hosts")
 // A host that waits costs nothing, while one that times out and retries costs another handshake.
 type admission struct {
 	// lanes, chosen by IP address, take turns, so that one busy address keeps no other out.
-	lanes  [64]semaphore
+	lanes  [64]task.Semaphore
 	pace   *rate.Limiter
-	logins semaphore
+	logins task.Semaphore
 }
 
 func newAdmission() *admission {
-	a := &admission{pace: rate.NewLimiter(minAdmitRate, minAdmitRate), logins: make(semaphore, maxLogins)}
+	a := &admission{pace: rate.NewLimiter(minAdmitRate, minAdmitRate), logins: make(task.Semaphore, maxLogins)}
 	for i := range a.lanes {
-		a.lanes[i] = make(semaphore, 1)
+		a.lanes[i] = make(task.Semaphore, 1)
 	}
 	return a
 }
@@ -45,31 +45,18 @@ func (a *admission) wait(ctx, handshake context.Context, ip string, hostsPerNode
 	ctx, cancel := context.WithTimeout(ctx, maxAdmitWait)
 	defer cancel()
 	lane := a.lanes[crc32.ChecksumIEEE([]byte(ip))%uint32(len(a.lanes))]
-	if !lane.acquire(ctx) {
+	if lane.Acquire(ctx) != nil {
 		return errBusy
 	}
-	defer lane.release()
+	defer lane.Release()
 	a.pace.SetLimit(rate.Limit(max(minAdmitRate, float64(hostsPerNode)/admitFleetIn.Seconds())))
-	if a.pace.Wait(ctx) != nil || !a.logins.acquire(ctx) {
+	if a.pace.Wait(ctx) != nil || a.logins.Acquire(ctx) != nil {
 		return errBusy
 	}
 	held, end := context.WithTimeout(handshake, stalledAfter)
 	context.AfterFunc(held, task.Guard(task.Logged(nil, "fleet handshake"), func() {
 		end()
-		a.logins.release()
+		a.logins.Release()
 	}))
 	return nil
 }
-
-type semaphore chan struct{}
-
-func (s semaphore) acquire(ctx context.Context) bool {
-	select {
-	case s <- struct{}{}:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-func (s semaphore) release() { <-s }

@@ -105,13 +105,7 @@ func (g *gateway) claim(s *session, host string) error {
 }
 
 func (g *gateway) yieldAll(claims []claim) (holders []string) {
-	holders = make([]string, len(claims))
-	var all task.Group
-	for i, c := range claims {
-		all.Start(func() { holders[i] = g.yield(c.Host, c.ID, c.Address) })
-	}
-	all.Wait()
-	return holders
+	return task.Map(claims, func(c claim) string { return g.yield(c.Host, c.ID, c.Address) })
 }
 
 // yield ends the other sessions of a host and waits for their appends. If one of them still
@@ -139,10 +133,5 @@ func (g *gateway) answers(s *session) bool {
 		return false
 	}
 	g.port.send(s.client, Frame{Op: OpPing})
-	select {
-	case <-s.pong:
-		return true
-	case <-time.After(pingTimeout):
-		return false
-	}
+	return task.WaitAtMost(s.pong, pingTimeout)
 }

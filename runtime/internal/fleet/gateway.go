@@ -214,10 +214,10 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting
 	if err = cmp.Or(err, topologies.CheckLabels(hello.Labels)); err != nil {
 		return nil, Refuse("%v", err)
 	}
-	if !g.admission.logins.acquire(ctx) {
+	if g.admission.logins.Acquire(ctx) != nil {
 		return nil, errBusy
 	}
-	defer g.admission.logins.release()
+	defer g.admission.logins.Release()
 	generation := g.standing().generation()
 	known, token := g.verify(g.image(), s.login)
 	if err := checkGeneration(generation, hello.Generation, token.value); err != nil {

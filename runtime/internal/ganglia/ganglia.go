@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -64,10 +66,8 @@ func New(properties map[string]string) (*Reporter, error) {
 // Run sends what metrics returns, at once and then at intervals, until ctx ends. It logs
 // each server's failure once.
 func (r *Reporter) Run(ctx context.Context, metrics func() map[string]string, log *slog.Logger) {
-	ticker := time.NewTicker(r.interval)
-	defer ticker.Stop()
 	failing := map[string]bool{}
-	for {
+	for range task.NowAndTicks(ctx.Done(), r.interval) {
 		var packets [][]byte
 		values := metrics()
 		for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -79,11 +79,6 @@ func (r *Reporter) Run(ctx context.Context, metrics func() map[string]string, lo
 				log.Warn("cannot send metrics to Ganglia; retrying", "server", server, "every", r.interval, "err", err)
 			}
 			failing[server] = err != nil
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
 		}
 	}
 }

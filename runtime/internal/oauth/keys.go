@@ -59,10 +59,7 @@ func (s *keySet) find(ctx context.Context, id string) ([]jose.JSONWebKey, error)
 	// Stale keys wait for the fetch, since one may be revoked. During an outage they do not.
 	if done := s.fetching; due && (!known || s.failure == nil) {
 		s.mu.Unlock()
-		select {
-		case <-done:
-		case <-ctx.Done():
-		}
+		_ = task.Wait(ctx, done)
 		s.mu.Lock()
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("waiting for the JWKS: %w", context.Cause(ctx))

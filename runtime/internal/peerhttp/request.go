@@ -127,18 +127,12 @@ func AskAll[T any](ctx context.Context, n *Network, limit time.Duration, q Reque
 func AskEach[T any](ctx context.Context, n *Network, members []Member, limit time.Duration, q Request) []Reply[T] {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	replies := make([]Reply[T], len(members))
-	var wg task.Group
-	for i, m := range members {
-		wg.Start(func() {
-			reply := &replies[i]
-			body, err := n.Read(ctx, m, q)
-			if err == nil {
-				err = json.Unmarshal(body, &reply.Value)
-			}
-			reply.Node, reply.Err = m, err
-		})
-	}
-	wg.Wait()
-	return replies
+	return task.Map(members, func(m Member) (reply Reply[T]) {
+		body, err := n.Read(ctx, m, q)
+		if err == nil {
+			err = json.Unmarshal(body, &reply.Value)
+		}
+		reply.Node, reply.Err = m, err
+		return reply
+	})
 }

@@ -26,13 +26,7 @@ func Start(log *slog.Logger, name string, work func()) Step {
 
 // Wait returns when the step is done, or with a warning when ctx ends.
 func (s Step) Wait(ctx context.Context) {
-	select {
-	case <-s.done:
-	case <-ctx.Done():
-	}
-	select {
-	case <-s.done:
-	default:
+	if task.Wait(ctx, s.done) != nil && !task.Closed(s.done) {
 		s.log.Warn("a step of the stop has not finished in time; stopping without it", "step", s.name)
 	}
 }

@@ -83,12 +83,10 @@ func (s *files) inProgress(f *file, err error) bool {
 // store that fails. Under closing, after the closer has ended.
 func (s *files) awaitPublished(ctx context.Context, draining bool) {
 	for s.anyProgressing(draining) {
-		select {
-		case <-s.wake:
-			s.closeUploading()
-		case <-ctx.Done():
+		if task.Wait(ctx, s.wake) != nil {
 			return
 		}
+		s.closeUploading()
 	}
 }
 

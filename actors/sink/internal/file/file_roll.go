@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
 	"github.com/sluicehq/sluice/actors/sink/internal/probe"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -220,15 +221,8 @@ func (f *fileRoll) roller(ctx context.Context, interval time.Duration) {
 	if interval <= 0 {
 		return
 	}
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			f.roll(ctx)
-		}
+	for range task.Ticks(ctx.Done(), interval) {
+		f.roll(ctx)
 	}
 }
 

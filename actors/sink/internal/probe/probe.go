@@ -32,10 +32,7 @@ type Probe struct {
 // Problem implements api.ProblemReporter.
 func (p *Probe) Problem() *api.Problem {
 	if done := p.start(); done != nil {
-		select {
-		case <-done:
-		case <-time.After(probeWait):
-		}
+		task.WaitAtMost(done, probeWait)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/multiline"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/charsets"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -185,16 +186,12 @@ type execProcess struct {
 // those who still wait for it.
 func (p *execProcess) stopWith(ctx context.Context, cut func()) {
 	defer close(p.stopped)
-	select {
-	case <-p.ended:
+	if task.Wait(ctx, p.ended) == nil {
 		return
-	case <-ctx.Done():
 	}
 	p.signal(syscall.SIGTERM)
-	select {
-	case <-p.ended:
+	if task.WaitAtMost(p.ended, execGrace) {
 		return
-	case <-time.After(execGrace):
 	}
 	p.signal(syscall.SIGKILL)
 	cut()

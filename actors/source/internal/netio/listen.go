@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -44,12 +45,10 @@ func (e *Endpoint) Bind(addr net.Addr) {
 
 // Addr waits until the source listens and says where.
 func (e *Endpoint) Addr(ctx context.Context) (net.Addr, error) {
-	select {
-	case <-e.bound:
-		return e.addr, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := task.Wait(ctx, e.bound); err != nil {
+		return nil, err
 	}
+	return e.addr, nil
 }
 
 // WaitReady returns once the source listens.

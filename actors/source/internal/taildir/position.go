@@ -239,12 +239,7 @@ func (b *positionBook) run(stop <-chan struct{}) {
 		if !b.write() {
 			continue
 		}
-		pause := time.NewTimer(max(b.interval, fileio.RestAfter(time.Since(begun))))
-		select {
-		case <-stop:
-		case <-pause.C:
-		}
-		pause.Stop()
+		task.WaitAtMost(stop, max(b.interval, fileio.RestAfter(time.Since(begun))))
 	}
 }
 

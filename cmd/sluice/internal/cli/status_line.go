@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -33,13 +34,8 @@ func NewStatusLine(out io.Writer, redrawEvery time.Duration) *StatusLine {
 		every = redrawEvery
 	}
 	go func() {
-		for tick := time.Tick(every); ; {
-			select {
-			case <-tick:
-				p.draw()
-			case <-p.done:
-				return
-			}
+		for range task.Ticks(p.done, every) {
+			p.draw()
 		}
 	}()
 	return p

@@ -71,9 +71,7 @@ func commandLine(cmd *cobra.Command) string {
 }
 
 func showRestoreProgress(cmd *cobra.Command, c *admin.Client) (stop func()) {
-	ctx, cancel := context.WithCancel(cmd.Context())
-	var progress task.Group
-	progress.Start(func() {
+	return task.Background(cmd.Context(), func(ctx context.Context) {
 		for backoff.Sleep(ctx, 3*time.Second) {
 			switch s, _ := c.Tier(ctx); {
 			case s.RestoreTotal > 0:
@@ -84,10 +82,6 @@ func showRestoreProgress(cmd *cobra.Command, c *admin.Client) (stop func()) {
 			}
 		}
 	})
-	return func() {
-		cancel()
-		progress.Wait()
-	}
 }
 
 func writeRestored(w io.Writer, r admin.TierRestored, dryRun bool) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/gen"
 	"github.com/sluicehq/sluice/internal/loadgen"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // appLog appends numbered lines to logs in turn, as applications do.
@@ -38,11 +39,9 @@ func startLoad(paths []string, rate int) (*appLog, error) {
 const loadTick = 20 * time.Millisecond
 
 func (l *appLog) run() error {
-	tick := time.NewTicker(loadTick)
-	defer tick.Stop()
 	pacer := loadgen.NewPacer(time.Now(), float64(l.rate), loadgen.CatchUp)
 	texts := make([][]byte, len(l.files))
-	for {
+	for range task.NowAndTicks(l.stop, loadTick) {
 		due := l.written.Load() + int64(pacer.Take(time.Now(), math.MaxInt))
 		for n := l.written.Load(); n < due; n++ {
 			i := n % int64(len(texts))
@@ -55,12 +54,8 @@ func (l *appLog) run() error {
 			texts[i] = texts[i][:0]
 		}
 		l.written.Store(due)
-		select {
-		case <-l.stop:
-			return l.close()
-		case <-tick.C:
-		}
 	}
+	return l.close()
 }
 
 // finish ends the load and returns how many lines it wrote.

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/localnode"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // demoCluster is the nodes of a demo with several: each a process of this same
@@ -137,10 +138,7 @@ func (c *demoCluster) watch(admin *kadm.Client, n *localnode.Node, at time.Time,
 
 // tell has a line shown, while somebody shows lines.
 func (c *demoCluster) tell(format string, args ...any) {
-	select {
-	case c.news <- fmt.Sprintf(format, args...):
-	case <-c.over.Done():
-	}
+	_ = task.Send(c.over, c.news, fmt.Sprintf(format, args...))
 }
 
 // leaders counts the partitions of the topic that each node leads.

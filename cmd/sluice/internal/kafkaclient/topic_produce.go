@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -258,10 +259,7 @@ func (r *untilDone) Read(p []byte) (int, error) {
 			n, err = r.in.Read(block)
 			close(read)
 		}()
-		select {
-		case <-read:
-		case <-r.ctx.Done():
-		}
+		_ = task.Wait(r.ctx, read)
 	}
 	select {
 	case <-read:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -43,17 +44,8 @@ func watch(ctx context.Context, interval time.Duration, ask func(context.Context
 	}
 	updates := make(chan update)
 	go func() {
-		tick := time.NewTicker(interval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				return
-			}
-			select {
-			case updates <- once():
-			case <-ctx.Done():
+		for range task.Ticks(ctx.Done(), interval) {
+			if task.Send(ctx, updates, once()) != nil {
 				return
 			}
 		}

@@ -1,6 +1,7 @@
 package topotest
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // How often progress is shown: on a terminal in place, and in a log as a new line.
@@ -21,9 +23,9 @@ const (
 
 // progress shows what one test is doing.
 type progress struct {
-	w           io.Writer
-	name        string
-	stop, ended chan struct{}
+	w    io.Writer
+	name string
+	end  func()
 
 	mu     sync.Mutex
 	text   string
@@ -31,8 +33,8 @@ type progress struct {
 }
 
 func startProgress(w io.Writer, name string) *progress {
-	p := &progress{w: w, name: name, stop: make(chan struct{}), ended: make(chan struct{}), text: "starting", faults: map[string]int{}}
-	go p.show()
+	p := &progress{w: w, name: name, text: "starting", faults: map[string]int{}}
+	p.end = task.Background(context.Background(), p.show)
 	return p
 }
 
@@ -57,30 +59,17 @@ func (p *progress) line() string {
 	return terminal.Escape(fmt.Sprintf("  ...    %.40s: %s", p.name, strings.Join(parts, ", ")))
 }
 
-func (p *progress) show() {
-	defer close(p.ended)
+func (p *progress) show(ctx context.Context) {
 	interval, inPlace := progressLog, cli.IsTerminal(p.w)
 	if inPlace {
 		interval = progressTerminal
 		defer func() { _, _ = io.WriteString(p.w, "\r\x1b[K") }()
 	}
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-p.stop:
-			return
-		case <-tick.C:
-		}
+	for range task.Ticks(ctx.Done(), interval) {
 		if inPlace {
 			_, _ = fmt.Fprintf(p.w, "\r\x1b[K%.*s", cli.Columns(p.w, 80)-1, p.line())
 		} else {
 			_, _ = fmt.Fprintln(p.w, p.line())
 		}
 	}
-}
-
-func (p *progress) end() {
-	close(p.stop)
-	<-p.ended
 }

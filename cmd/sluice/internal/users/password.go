@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/textfile"
 )
 
@@ -128,10 +130,6 @@ func interruptible(ctx context.Context, read func() (string, error)) (string, er
 		text, err := read()
 		done <- result{text, err}
 	}()
-	select {
-	case r := <-done:
-		return r.text, r.err
-	case <-ctx.Done():
-		return "", ctx.Err()
-	}
+	r, err := task.Receive(ctx, done)
+	return r.text, cmp.Or(err, r.err)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 )
@@ -38,12 +39,12 @@ type AuditChain struct {
 // AuditReader reads a node's audit log.
 type AuditReader struct {
 	log       *audit.Log
-	verifying chan struct{} // one at a time: a check hashes the whole log
+	verifying task.Semaphore // one at a time: a check hashes the whole log
 }
 
 // NewAuditReader returns the reader of log, which is nil on a node without one.
 func NewAuditReader(log *audit.Log) *AuditReader {
-	return &AuditReader{log: log, verifying: make(chan struct{}, 1)}
+	return &AuditReader{log: log, verifying: make(task.Semaphore, 1)}
 }
 
 // ParseAuditQuery reads the parameters q, type, reads, limit and cursor.
@@ -92,12 +93,10 @@ func (a *AuditReader) Verify(ctx context.Context) (AuditChain, error) {
 	if a.log == nil || a.log.Path() == "" {
 		return AuditChain{}, ErrNoAuditFile
 	}
-	select {
-	case a.verifying <- struct{}{}:
-		defer func() { <-a.verifying }()
-	case <-ctx.Done():
-		return AuditChain{}, ctx.Err()
+	if err := a.verifying.Acquire(ctx); err != nil {
+		return AuditChain{}, err
 	}
+	defer a.verifying.Release()
 	report, err := audit.Verify(a.log.Path())
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
 		return AuditChain{}, err

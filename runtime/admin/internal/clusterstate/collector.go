@@ -94,10 +94,8 @@ func (c *Collector) Snapshot(ctx context.Context) (*Snapshot, error) {
 		}
 		r := c.running
 		c.mu.Unlock()
-		select {
-		case <-r.done:
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := task.Wait(ctx, r.done); err != nil {
+			return nil, err
 		}
 		if r.changes >= wanted {
 			return r.result, r.err
@@ -196,10 +194,7 @@ func (c *Collector) ask() []answer {
 	ctx, cancel := context.WithTimeout(context.Background(), reportWait)
 	defer cancel()
 	for _, done := range pending {
-		select {
-		case <-done:
-		case <-ctx.Done():
-		}
+		_ = task.Wait(ctx, done)
 	}
 	answers := make([]answer, len(members))
 	for i, m := range members {

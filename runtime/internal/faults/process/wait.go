@@ -77,10 +77,7 @@ func pauseParent(o order) int {
 	}
 	err := send(syscall.SIGSTOP)
 	if err == nil {
-		select {
-		case <-w.over.Done():
-		case <-ctx.Done():
-		}
+		_ = task.Wait(ctx, w.over.Done())
 		err = send(syscall.SIGCONT)
 	}
 	if err != nil {

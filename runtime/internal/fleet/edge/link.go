@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -119,17 +120,10 @@ func (l *Link) flush(ctx context.Context) error {
 		return err
 	}
 	done := make(chan struct{})
-	select {
-	case l.flushes <- done:
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := task.Send(ctx, l.flushes, done); err != nil {
+		return err
 	}
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return task.Wait(ctx, done)
 }
 
 // Joined yields nil once the host has credentials, or why the cluster gives it none.
@@ -154,10 +148,8 @@ func (l *Link) Failure() error {
 
 // current waits only for the first attempt to connect.
 func (l *Link) current(ctx context.Context) (*conn, error) {
-	select {
-	case <-l.attempted:
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := task.Wait(ctx, l.attempted); err != nil {
+		return nil, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

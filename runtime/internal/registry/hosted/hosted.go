@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
@@ -58,12 +59,12 @@ type Registry struct {
 	topic   topic
 	replica *replica
 	writer  *writer
-	serving chan struct{}
+	serving task.Semaphore
 }
 
 // New returns a Registry that has read nothing yet.
 func New(o Options) *Registry {
-	r := &Registry{o: &o, topic: topic{&o}, serving: make(chan struct{}, servingMax)}
+	r := &Registry{o: &o, topic: topic{&o}, serving: make(task.Semaphore, servingMax)}
 	r.replica = newReplica(r.topic)
 	r.writer = newWriter(r.topic, r.replica)
 	return r
@@ -160,12 +161,10 @@ func (r *Registry) read(ctx context.Context, caller httpauth.Caller, q registry.
 		return registry.Result{}, behind
 	}
 	if path, _, _ := strings.Cut(q.URI, "?"); q.Method == http.MethodPost || strings.HasSuffix(strings.TrimRight(path, "/"), "/schemas") || strings.Contains(q.URI, "format=") {
-		select {
-		case r.serving <- struct{}{}:
-			defer func() { <-r.serving }()
-		case <-ctx.Done():
+		if r.serving.Acquire(ctx) != nil {
 			return registry.Result{}, errors.New("it is busy")
 		}
+		defer r.serving.Release()
 	}
 	result, err := state.Serve(q, r.authorize(caller))
 	refusal, _ := errors.AsType[*schema.Error](err)

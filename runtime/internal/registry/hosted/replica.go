@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/logscan"
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/registry"
 )
@@ -22,7 +23,7 @@ type replica struct {
 	last     atomic.Pointer[syncResult]
 	complete atomic.Bool // see page
 
-	turn    chan struct{} // the lock of what follows
+	turn    task.Semaphore // the lock of what follows
 	state   *registry.State
 	at      position
 	readAt  time.Time
@@ -37,7 +38,7 @@ type syncResult struct {
 }
 
 func newReplica(t topic) *replica {
-	r := &replica{topic: t, turn: make(chan struct{}, 1)}
+	r := &replica{topic: t, turn: make(task.Semaphore, 1)}
 	r.last.Store(new(syncResult))
 	return r
 }
@@ -46,13 +47,11 @@ func newReplica(t topic) *replica {
 // older one, or nil. Callers that wait together share one read.
 func (r *replica) sync(ctx context.Context) (*registry.State, error) {
 	called := time.Now()
-	select {
-	case r.turn <- struct{}{}:
-		defer func() { <-r.turn }()
-	case <-ctx.Done():
+	if r.turn.Acquire(ctx) != nil {
 		last := r.last.Load()
 		return last.state, errors.Join(errors.New("it has not caught up in time"), last.err)
 	}
+	defer r.turn.Release()
 	last := *r.last.Load()
 	if !last.began.After(called) {
 		last.began = time.Now()

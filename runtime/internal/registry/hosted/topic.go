@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -200,14 +201,11 @@ func (t topic) readHere(ctx context.Context, from position) (page, error) {
 
 // await waits for the callback of a partition.
 func await(ctx context.Context, start func(done func(error))) error {
-	done := make(chan error, 1)
-	start(func(err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
+	result, err := task.Reply(ctx, start)
+	if err != nil {
 		return fmt.Errorf("a majority of the replicas of %s did not answer in time", registry.Topic)
 	}
+	return result
 }
 
 // checkFence refuses a write to a fenced cluster.

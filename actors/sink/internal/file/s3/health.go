@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/client/s3"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // A frozen store shows within pingEvery plus pingSilence, or within requestSilence if it
@@ -78,10 +79,8 @@ func (h *storeHealth) ping(ctx context.Context) (noAccess, err error) {
 // ready is the result of the last ping, for which it waits at first. It does not count
 // noAccess: a policy may allow only the directories that events choose.
 func (h *storeHealth) ready(ctx context.Context) error {
-	select {
-	case <-h.pinged:
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := task.Wait(ctx, h.pinged); err != nil {
+		return err
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -2,6 +2,7 @@ package standin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,9 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // pollInterval is the resolution of the arrival times of files.
@@ -54,15 +58,8 @@ func newWatchedFile(name string) *watchedFile {
 // watch polls w for the sake of arrival times, with at most a fifth of a CPU.
 func (c *component) watch(w *fileWatcher) {
 	w.files = map[string]*watchedFile{}
-	stop := make(chan struct{})
-	var running sync.WaitGroup
-	running.Go(func() {
-		for pause := pollInterval; ; {
-			select {
-			case <-stop:
-				return
-			case <-time.After(pause):
-			}
+	stop := task.Background(context.Background(), func(ctx context.Context) {
+		for pause := pollInterval; backoff.Sleep(ctx, pause); {
 			w.mu.Lock()
 			start := time.Now()
 			_ = w.update() // arrivals reports an error that lasts
@@ -71,8 +68,7 @@ func (c *component) watch(w *fileWatcher) {
 		}
 	})
 	c.onClose(func() error {
-		close(stop)
-		running.Wait()
+		stop()
 		return nil
 	})
 	c.collect(w)
