@@ -70,7 +70,7 @@ func (v *validator) topic(t *Topic) {
 		values[name] = value.Text
 		if _, known := configs.Topic.Find(name); !known {
 			f := v.add("SL0162", Error, value.Key, len(name), "topic %q: unknown config %q", t.Name, name)
-			f.Hint = cmp.Or(didYouMean(name, configs.Topic.Names()), "the names are Kafka's: retention.ms, cleanup.policy, …")
+			f.Hint = cmp.Or(DidYouMean(name, configs.Topic.Names()), "the names are Kafka's: retention.ms, cleanup.policy, …")
 			delete(values, name)
 			continue
 		}

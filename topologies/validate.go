@@ -196,7 +196,8 @@ func names(components []Component) []string {
 	return out
 }
 
-func didYouMean(word string, candidates []string) string {
+// DidYouMean is a hint with the [Nearest] of candidates, or "".
+func DidYouMean(word string, candidates []string) string {
 	if near, ok := Nearest(word, candidates); ok {
 		return fmt.Sprintf("did you mean %q?", near)
 	}
@@ -246,7 +247,7 @@ func (v *validator) channels(category kinds.Category, c *Component) {
 		channel, ok := v.a.Channel(name)
 		if !ok {
 			v.add("SL0112", Error, c.place(property), 0, "%s names channel %q, which agent %q does not have", title(category, c.Name), name, v.a.Name).
-				Hint = didYouMean(name, names(v.a.Channels))
+				Hint = DidYouMean(name, names(v.a.Channels))
 			continue
 		}
 		if channel.Kind != nil && (channel.Kind.Name == "kafka" || channel.Kind.Name == "log") {
@@ -289,7 +290,7 @@ func (v *validator) selector(c *Component) {
 				code, severity, flume = "SL0128", Error, "drop this source"
 			}
 			f := v.atValue(code, severity, value, "%s: the selector names channel %q, which the source does not have", who, channel)
-			f.Hint, f.Flume = didYouMean(channel, c.Channels), flume
+			f.Hint, f.Flume = DidYouMean(channel, c.Channels), flume
 		}
 	}
 	if kind.Name == "multiplexing" && !c.Settings.Has("selector.default") {
@@ -298,19 +299,20 @@ func (v *validator) selector(c *Component) {
 	}
 }
 
+// ChannelsOf is the set of channels that sources or sinks use.
+func ChannelsOf(components []Component) map[string]bool {
+	used := map[string]bool{}
+	for _, c := range components {
+		for _, name := range c.Channels {
+			used[name] = true
+		}
+	}
+	return used
+}
+
 // idleChannels looks for channels that nothing fills or drains.
 func (v *validator) idleChannels(a *Agent) {
-	filled, drained := map[string]bool{}, map[string]bool{}
-	for _, s := range a.Sources {
-		for _, name := range s.Channels {
-			filled[name] = true
-		}
-	}
-	for _, s := range a.Sinks {
-		for _, name := range s.Channels {
-			drained[name] = true
-		}
-	}
+	filled, drained := ChannelsOf(a.Sources), ChannelsOf(a.Sinks)
 	for _, c := range a.Channels {
 		switch {
 		case !filled[c.Name] && !drained[c.Name]:
@@ -331,7 +333,7 @@ func (v *validator) groups(a *Agent) {
 			switch first, taken := groupOf[sink]; {
 			case !slices.Contains(names(a.Sinks), sink):
 				v.add("SL0120", Error, g.place("sinks"), 0, "%s names sink %q, which agent %q does not have", who, sink, a.Name).
-					Hint = didYouMean(sink, names(a.Sinks))
+					Hint = DidYouMean(sink, names(a.Sinks))
 			case taken && first != g.Name:
 				v.add("SL0121", Error, g.place("sinks"), 0, "sink %q is in group %q and in group %q", sink, first, g.Name)
 			default:
@@ -377,7 +379,7 @@ func (v *validator) processor(g *Group, who string) {
 			own[rest] = value
 		} else if name != "sinks" {
 			f := v.add("SL0104", Warning, value.Key, len(name), "unknown property %q for %s", name, who)
-			f.Hint, f.Flume = didYouMean(name, []string{"sinks", "processor." + name, "processor.type"}), "ignore this line"
+			f.Hint, f.Flume = DidYouMean(name, []string{"sinks", "processor." + name, "processor.type"}), "ignore this line"
 		}
 	}
 	for _, u := range UnknownProperties(g.Processor, own) {
@@ -409,7 +411,7 @@ func nearestKind(set *kinds.Set, category kinds.Category, typ string) string {
 		all = append(all, k.Name)
 		words = append(append(words, k.Name, k.Class), k.Aliases...)
 	}
-	if hint := didYouMean(typ, words); hint != "" {
+	if hint := DidYouMean(typ, words); hint != "" {
 		return hint
 	}
 	return "one of: " + strings.Join(all, " ")

@@ -131,7 +131,7 @@ func (v *validator) value(who, name string, p *kinds.Property, value Value) {
 	case kinds.Charset:
 		if _, err := charsets.Lookup(text); err != nil {
 			f := v.atValue("SL0307", Error, value, "%s: %s: character set %s is not supported", who, name, quoted(value))
-			f.Hint = didYouMean(text, charsets.Names())
+			f.Hint = DidYouMean(text, charsets.Names())
 			if f.Hint == "" {
 				f.Hint = "use a name such as " + charsets.Common
 			}
@@ -199,7 +199,7 @@ func (v *validator) enum(who, name string, p *kinds.Property, value Value, text 
 	}
 	f := v.atValue("SL0305", severity, value, "%s: %s cannot be %s%s", who, name, quoted(value), effect)
 	f.Flume = flume
-	if f.Hint = didYouMean(text, p.Values); f.Hint == "" {
+	if f.Hint = DidYouMean(text, p.Values); f.Hint == "" {
 		f.Hint = "one of: " + strings.Join(p.Values, ", ")
 	}
 }

@@ -1,13 +1,12 @@
 package agent
 
 import (
-	"fmt"
-	"io"
 	"maps"
 	"os"
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/client/jceks"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/topologies"
@@ -75,7 +74,7 @@ func addChannelKeys(keys *encryption.Keyring, s topologies.Settings, older bool)
 	if err != nil {
 		return err
 	}
-	data, err := readSmallFile(s.Path(keyStoreFile))
+	data, err := bounded.ReadFile(s.Path(keyStoreFile), maxKeyStoreBytes)
 	if err != nil {
 		return err
 	}
@@ -148,19 +147,6 @@ func keyPassword(s topologies.Settings, alias, storePassword string) (string, er
 }
 
 func readPassword(path string) (string, error) {
-	text, err := readSmallFile(path)
+	text, err := bounded.ReadFile(path, maxKeyStoreBytes)
 	return strings.TrimFunc(string(text), func(c rune) bool { return c <= ' ' }), err // as Java's trim
-}
-
-func readSmallFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // read only
-	data, err := io.ReadAll(io.LimitReader(f, maxKeyStoreBytes+1))
-	if len(data) > maxKeyStoreBytes {
-		return nil, fmt.Errorf("%s has more than %d bytes", path, maxKeyStoreBytes)
-	}
-	return data, err
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/internal/flumelog"
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/client/jceks"
 	"github.com/sluicehq/sluice/internal/shellword"
 	"github.com/sluicehq/sluice/topologies"
@@ -53,7 +54,7 @@ func flumeKeys(s topologies.Settings) func(alias string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		data, err := readSmallFile(s.Path(keyStoreFile))
+		data, err := bounded.ReadFile(s.Path(keyStoreFile), maxKeyStoreBytes)
 		if err != nil {
 			return nil, err
 		}

@@ -222,7 +222,7 @@ func (h *heldLogs) carryOut(image *controller.Image, at place, v verdict, log *p
 	case p == nil, v != takeOver && !h.env.belongs(p):
 		return true, store.DeleteLog(log.Name())
 	case v == takeOver:
-		return slices.Equal(wanted(p), []int32{self}), h.beginTakeover(image, at, p, log)
+		return slices.Equal(controller.WantedReplicas(p), []int32{self}), h.beginTakeover(image, at, p, log)
 	case v == startEmpty:
 		h.env.Log.Warn("partition is in no backup, and starts empty", "partition", id)
 		return true, nil
@@ -253,24 +253,16 @@ func (h *heldLogs) beginTakeover(image *controller.Image, at place, p *controlle
 	if err != nil {
 		return err
 	}
-	to, _ := json.Marshal(wanted(p)) // numbers
+	to, _ := json.Marshal(controller.WantedReplicas(p)) // numbers
 	w.Sets = append(w.Sets, persistence.KV{Key: at.takeoverKey(), Value: to})
 	if err := h.env.Store.Do(w); err != nil {
 		return err
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.takeovers[at] = wanted(p)
+	h.takeovers[at] = controller.WantedReplicas(p)
 	h.loop.nudge()
 	return nil
-}
-
-// wanted are the replicas that p has, or is moving to.
-func wanted(p *controller.Partition) []int32 {
-	if p.Target != nil {
-		return p.Target
-	}
-	return p.Replicas
 }
 
 // heldListMax is how many partitions HeldPartitions names.

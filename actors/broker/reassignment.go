@@ -176,7 +176,7 @@ func (s *shepherd) forget(at place) {
 // send has a partition go to where the metadata has it. It answers true when it is
 // there and the metadata has to be told.
 func (s *shepherd) send(at place, ref partition.Ref, epoch int32, p *controller.Partition) (settled bool) {
-	nodes := wanted(p)
+	nodes := controller.WantedReplicas(p)
 	w := way{epoch: epoch, at: p.TargetAt, nodes: nodes}
 	if !s.begin(at, w) {
 		return p.Target != nil && s.toTell(at)

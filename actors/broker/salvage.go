@@ -226,7 +226,7 @@ func (h *heldLogs) advance(ctx context.Context, held map[place]heldLog, takeover
 		_, waiting := held[at]
 		var target []int32
 		switch {
-		case p == nil, !waiting && !slices.Equal(wanted(p), alone): // deleted, or moved on
+		case p == nil, !waiting && !slices.Equal(controller.WantedReplicas(p), alone): // deleted, or moved on
 		case waiting:
 			target = alone
 		case p.Target != nil || !h.recovered(at):
@@ -235,7 +235,7 @@ func (h *heldLogs) advance(ctx context.Context, held map[place]heldLog, takeover
 			target = to
 		}
 		var err error
-		if target != nil && !slices.Equal(target, wanted(p)) {
+		if target != nil && !slices.Equal(target, controller.WantedReplicas(p)) {
 			err = h.move(ctx, controller.Placement{Topic: id.Topic, Index: id.Index, Replicas: target})
 		}
 		if err == nil && (!waiting || p == nil) {

@@ -120,7 +120,7 @@ func (e *edit) ownTopics() {
 func (e *edit) tally(partitions []Partition, n int) {
 	e.ownTopics()
 	for p := range partitions {
-		for at, node := range wantedReplicas(&partitions[p]) {
+		for at, node := range WantedReplicas(&partitions[p]) {
 			if e.image.replicas[node] += n; at == 0 {
 				e.image.leaders[node] += n
 			}

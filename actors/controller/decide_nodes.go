@@ -152,7 +152,7 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 	for _, t := range m.now().sorted {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
-			if wanted := wantedReplicas(p); slices.Contains(wanted, node) && len(wanted) > len(stay) {
+			if wanted := WantedReplicas(p); slices.Contains(wanted, node) && len(wanted) > len(stay) {
 				if err := m.now().checkDrains(len(wanted), node); err != nil {
 					return err
 				}
@@ -185,7 +185,7 @@ func (m *machine) checkRoomWithout(b Broker, in Input) error {
 	s := newSpread(m.now()).only(slices.DeleteFunc(m.now().liveStores(), leaves)).within(in.usage)
 	for _, t := range m.now().sorted {
 		for n := range t.Partitions {
-			if p := &t.Partitions[n]; slices.ContainsFunc(wantedReplicas(p), leaves) {
+			if p := &t.Partitions[n]; slices.ContainsFunc(WantedReplicas(p), leaves) {
 				if _, ok := s.replace(t, p, leaves); !ok && s.noRoom != nil {
 					return s.noRoom
 				}
@@ -195,8 +195,8 @@ func (m *machine) checkRoomWithout(b Broker, in Input) error {
 	return nil
 }
 
-// wantedReplicas are where a partition is, or is on its way to be.
-func wantedReplicas(p *Partition) []int32 {
+// WantedReplicas are where a partition is, or is on its way to be.
+func WantedReplicas(p *Partition) []int32 {
 	if p.Target != nil {
 		return p.Target
 	}
@@ -257,7 +257,7 @@ func (m *machine) scale(c ReplicaCount, in Input) (*Topic, error) {
 		}
 	}
 	for n, next := range plan {
-		if !slices.Equal(next, wantedReplicas(&t.Partitions[n])) {
+		if !slices.Equal(next, WantedReplicas(&t.Partitions[n])) {
 			m.send(t, int32(n), next)
 		}
 	}

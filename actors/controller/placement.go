@@ -46,7 +46,7 @@ func (s *spread) share(id TopicID) *share {
 		s.topics[id] = sh
 		if t, ok := s.image.byID[id]; ok {
 			for n := range t.Partitions {
-				for at, node := range wantedReplicas(&t.Partitions[n]) {
+				for at, node := range WantedReplicas(&t.Partitions[n]) {
 					if sh.load[node]++; at == 0 {
 						sh.leaders[node]++
 					}
@@ -178,7 +178,7 @@ func first(a, b bool) int {
 // resize is where a partition goes to have factor replicas. Those that are on
 // living nodes stay as far as they can; the shares are those afterwards.
 func (s *spread) resize(t *Topic, p *Partition, factor int) []int32 {
-	wanted, sh := wantedReplicas(p), s.share(t.ID)
+	wanted, sh := WantedReplicas(p), s.share(t.ID)
 	s.count(sh, wanted, -1)
 	next := slices.Clone(wanted)
 	for len(next) > factor {
@@ -194,7 +194,7 @@ func (s *spread) resize(t *Topic, p *Partition, factor int) []int32 {
 // replace is where a partition goes when its replicas on some nodes are given
 // up; ok is false when there is no place for them.
 func (s *spread) replace(t *Topic, p *Partition, lost func(int32) bool) (next []int32, ok bool) {
-	wanted, sh := wantedReplicas(p), s.share(t.ID)
+	wanted, sh := WantedReplicas(p), s.share(t.ID)
 	s.count(sh, wanted, -1)
 	next = slices.DeleteFunc(slices.Clone(wanted), lost)
 	next = s.filled(t, p, next, len(wanted))

@@ -27,7 +27,7 @@ func newRoom(image *Image, usage map[int32]DiskUsage) *room {
 	for _, t := range image.sorted {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
-			for _, node := range wantedReplicas(p) {
+			for _, node := range WantedReplicas(p) {
 				u, known := usage[node]
 				has, runs := u.Replicas[t.ID][p.Index]
 				if known && (!runs || has.Filling || !slices.Contains(p.Replicas, node)) {

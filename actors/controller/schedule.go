@@ -85,17 +85,17 @@ func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input, now tim
 	for _, t := range m.now().sorted {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
-			spare := func(node int32) bool { return !slices.Contains(wantedReplicas(p), node) }
+			spare := func(node int32) bool { return !slices.Contains(WantedReplicas(p), node) }
 			if !slices.ContainsFunc(targets, spare) {
 				continue // first, because it is cheap and may hold for as long as the node is lost
 			}
 			e := endangered{t, p.Index, 0}
-			for _, node := range wantedReplicas(p) {
+			for _, node := range WantedReplicas(p) {
 				if !lost(node) {
 					e.live++
 				}
 			}
-			if e.live < len(wantedReplicas(p)) && in.hasLeader(t, p) {
+			if e.live < len(WantedReplicas(p)) && in.hasLeader(t, p) {
 				list = append(list, e)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -80,7 +81,7 @@ func (a *Actor) takes(m *raftpb.Message) bool {
 		a.core.trimApplied(hint.start)
 	}
 	entries := m.GetEntries()
-	if len(entries) == 0 || a.admit(a.Priority, dataBytes(entries)) == nil {
+	if len(entries) == 0 || a.admit(a.Priority, replica.DataBytes(entries)) == nil {
 		return true
 	}
 	if a.full != nil {
@@ -92,7 +93,7 @@ func (a *Actor) takes(m *raftpb.Message) bool {
 		if m.GetCommit() <= last {
 			priority = persistence.PriorityProgress
 		}
-		if a.admit(priority, dataBytes(entries)) == nil {
+		if a.admit(priority, replica.DataBytes(entries)) == nil {
 			return true
 		}
 	}
@@ -115,13 +116,6 @@ func (a *Actor) takes(m *raftpb.Message) bool {
 	}
 	a.lastAck = lastAck{m.GetTerm(), m.GetIndex(), a.core.ticks}
 	return true
-}
-
-func dataBytes(entries []*raftpb.Entry) (n int) {
-	for _, e := range entries {
-		n += len(e.GetData())
-	}
-	return n
 }
 
 // trimApplied trims a follower up to the leader's log start, as far as it has

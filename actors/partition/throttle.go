@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicehq/sluice/actors/replica"
 )
 
 // Throttle limits what a node's leaders send to followers that are not in sync. Its methods must not block.
@@ -93,7 +95,7 @@ func (c *core) charge(messages []*raftpb.Message) {
 	c.throttle.granted = 0
 	for _, m := range messages {
 		if m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0 && c.mayThrottle(m.GetTo()) {
-			c.throttle.Sent(c.id, m.GetTo(), dataBytes(m.GetEntries()))
+			c.throttle.Sent(c.id, m.GetTo(), replica.DataBytes(m.GetEntries()))
 		}
 	}
 }

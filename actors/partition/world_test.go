@@ -357,7 +357,7 @@ func framed(m *raftpb.Message) received {
 	if m.GetType() != raftpb.MsgApp || len(m.GetEntries()) == 0 {
 		return received{Message: m}
 	}
-	buf := record.GetBuffer(dataBytes(m.GetEntries()))
+	buf := record.GetBuffer(replica.DataBytes(m.GetEntries()))
 	for _, e := range m.GetEntries() {
 		buf = append(buf, e.GetData()...)
 		e.Data = buf[len(buf)-len(e.GetData()):]

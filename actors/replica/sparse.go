@@ -131,9 +131,9 @@ func (m *Member) gapPolicyAt(index uint64) (policy gapPolicy, followers []uint64
 
 // extendSparse adds entries below hi to a sparse append while they fit.
 func (m *Member) extendSparse(entries []*raftpb.Entry, hi uint64) []*raftpb.Entry {
-	for lastIndex(entries)+1 < hi && len(entries) < catchUpEntries && dataBytes(entries)+messageBytes <= sparseBytes {
+	for lastIndex(entries)+1 < hi && len(entries) < catchUpEntries && DataBytes(entries)+messageBytes <= sparseBytes {
 		more, err := m.state.SparseEntries(lastIndex(entries)+1, hi, messageBytes)
-		if err != nil || dataBytes(entries)+dataBytes(more) > sparseBytes {
+		if err != nil || DataBytes(entries)+DataBytes(more) > sparseBytes {
 			break // the next append begins there, and reports the error
 		}
 		entries = append(entries, more...)
@@ -141,7 +141,8 @@ func (m *Member) extendSparse(entries []*raftpb.Entry, hi uint64) []*raftpb.Entr
 	return entries
 }
 
-func dataBytes(entries []*raftpb.Entry) (n int) {
+// DataBytes is the size of the entries' data.
+func DataBytes(entries []*raftpb.Entry) (n int) {
 	for _, e := range entries {
 		n += len(e.GetData())
 	}

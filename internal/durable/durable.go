@@ -90,3 +90,28 @@ func SyncDir(dir string) error {
 	}
 	return errors.Join(d.Sync(), d.Close())
 }
+
+// LockDir takes an advisory lock on dir, for processes that change its files. how is as for flock(2).
+func LockDir(dir string, how int) (unlock func(), err error) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	for err = syscall.EINTR; errors.Is(err, syscall.EINTR); {
+		err = syscall.Flock(int(f.Fd()), how)
+	}
+	if err != nil {
+		return nil, errors.Join(&fs.PathError{Op: "lock", Path: dir, Err: err}, f.Close())
+	}
+	return func() { _ = f.Close() }, nil
+}
+
+// WithDirLock calls do under an exclusive [LockDir].
+func WithDirLock(dir string, do func() error) error {
+	unlock, err := LockDir(dir, syscall.LOCK_EX)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return do()
+}

@@ -10,15 +10,16 @@ import (
 // returns the zero value for a field that is absent or has another wire type, and the
 // last value of a field that occurs more than once.
 type Message struct {
-	fields []field
+	fields []Field
 	err    *error // shared with nested messages
 }
 
-type field struct {
-	number    Number
+// Field has the scalar or the bytes, by its wire type.
+type Field struct {
+	Number    Number
 	delimited bool
-	scalar    uint64
-	bytes     []byte
+	Scalar    uint64
+	Bytes     []byte
 }
 
 // Parse reads the top level of a message. Nested messages are parsed when they are
@@ -54,7 +55,7 @@ func malformed(code int) error {
 func (m Message) nested(b []byte) Message {
 	inner := Message{err: m.err}
 	for len(b) > 0 {
-		f, n := consumeField(b)
+		f, n := ConsumeField(b)
 		if n < 0 {
 			*m.err = malformed(n)
 			return Message{err: m.err}
@@ -65,41 +66,41 @@ func (m Message) nested(b []byte) Message {
 	return inner
 }
 
-// consumeField returns a field and its encoded size, or a negative protowire code.
-func consumeField(b []byte) (field, int) {
+// ConsumeField returns a field and its encoded size, or a negative protowire code.
+func ConsumeField(b []byte) (Field, int) {
 	number, wireType, tagSize := protowire.ConsumeTag(b)
 	if tagSize < 0 {
-		return field{}, tagSize
+		return Field{}, tagSize
 	}
-	f, n := field{number: number}, 0
+	f, n := Field{Number: number}, 0
 	switch b = b[tagSize:]; wireType {
 	case protowire.VarintType:
-		f.scalar, n = protowire.ConsumeVarint(b)
+		f.Scalar, n = protowire.ConsumeVarint(b)
 	case protowire.Fixed64Type:
-		f.scalar, n = protowire.ConsumeFixed64(b)
+		f.Scalar, n = protowire.ConsumeFixed64(b)
 	case protowire.Fixed32Type:
 		var v uint32
 		v, n = protowire.ConsumeFixed32(b)
-		f.scalar = uint64(v)
+		f.Scalar = uint64(v)
 	case protowire.BytesType:
 		f.delimited = true
-		f.bytes, n = protowire.ConsumeBytes(b)
+		f.Bytes, n = protowire.ConsumeBytes(b)
 	default:
 		n = protowire.ConsumeFieldValue(number, wireType, b)
 	}
 	if n < 0 {
-		return field{}, n
+		return Field{}, n
 	}
 	return f, tagSize + n
 }
 
-func (m Message) last(number Number) (field, bool) {
+func (m Message) last(number Number) (Field, bool) {
 	for i := len(m.fields) - 1; i >= 0; i-- {
-		if m.fields[i].number == number {
+		if m.fields[i].Number == number {
 			return m.fields[i], true
 		}
 	}
-	return field{}, false
+	return Field{}, false
 }
 
 // Has reports whether the field is present.
@@ -111,7 +112,7 @@ func (m Message) Has(number Number) bool {
 // Uint returns an unsigned, enum or fixed-size field.
 func (m Message) Uint(number Number) uint64 {
 	f, _ := m.last(number)
-	return f.scalar
+	return f.Scalar
 }
 
 // Int returns an int32 or int64 field.
@@ -126,7 +127,7 @@ func (m Message) Bool(number Number) bool { return m.Uint(number) != 0 }
 // Bytes returns a bytes field without copying it.
 func (m Message) Bytes(number Number) []byte {
 	f, _ := m.last(number)
-	return f.bytes
+	return f.Bytes
 }
 
 // String returns a string field.
@@ -146,8 +147,8 @@ func (m Message) Strings(number Number) []string {
 func repeated[T any](m Message, number Number, convert func([]byte) T) []T {
 	var all []T
 	for _, f := range m.fields {
-		if f.number == number && f.delimited {
-			all = append(all, convert(f.bytes))
+		if f.Number == number && f.delimited {
+			all = append(all, convert(f.Bytes))
 		}
 	}
 	return all
@@ -157,13 +158,13 @@ func repeated[T any](m Message, number Number, convert func([]byte) T) []T {
 func (m Message) Uints(number Number) []uint64 {
 	var all []uint64
 	for _, f := range m.fields {
-		if f.number != number {
+		if f.Number != number {
 			continue
 		}
 		if !f.delimited {
-			all = append(all, f.scalar)
+			all = append(all, f.Scalar)
 		}
-		for b := f.bytes; len(b) > 0; {
+		for b := f.Bytes; len(b) > 0; {
 			v, n := protowire.ConsumeVarint(b)
 			if n < 0 {
 				*m.err = malformed(n)

@@ -9,6 +9,8 @@ import (
 	"os"
 
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/sluicehq/sluice/internal/bounded"
 )
 
 // Clean returns text without a byte order mark and with LF at the end of each line, where
@@ -29,12 +31,8 @@ func Clean(text []byte) []byte {
 
 // Read returns the [Clean] text of a file of at most limit bytes. The file may be a pipe.
 func Read(path string, limit int) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // read only
-	return ReadAll(f, path, limit)
+	text, err := bounded.ReadFile(path, limit)
+	return Clean(text), err
 }
 
 // ReadRegular is [Read] for a running node, which must not wait for a pipe's writer.
@@ -47,12 +45,6 @@ func ReadRegular(path string, limit int) ([]byte, error) {
 
 // ReadAll is [Read] for an open file. Errors call it name.
 func ReadAll(r io.Reader, name string, limit int) ([]byte, error) {
-	text, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(text) > limit {
-		return nil, fmt.Errorf("%s has more than %d bytes", name, limit)
-	}
-	return Clean(text), nil
+	text, err := bounded.ReadAll(r, name, limit)
+	return Clean(text), err
 }

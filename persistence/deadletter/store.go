@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
@@ -125,7 +126,7 @@ func (s *Store) RemoveLeftovers() {
 // A backup needs that between its snapshot of the channels and its copy of the queues, or a
 // redriven event could be in neither.
 func Pin(dataDir string) (unpin func(), err error) {
-	unpin, err = lockDir(filepath.Join(dataDir, Dir), syscall.LOCK_SH)
+	unpin, err = durable.LockDir(filepath.Join(dataDir, Dir), syscall.LOCK_SH)
 	if errors.Is(err, fs.ErrNotExist) {
 		return func() {}, nil
 	}
@@ -145,7 +146,7 @@ const (
 // backup may hold the lock for as long as its client reads.
 func lockUnpinned(ctx context.Context, dir string) (unlock func(), err error) {
 	for began := time.Now(); ; time.Sleep(lockPoll) {
-		unlock, err = lockDir(dir, syscall.LOCK_EX|syscall.LOCK_NB)
+		unlock, err = durable.LockDir(dir, syscall.LOCK_EX|syscall.LOCK_NB)
 		if !errors.Is(err, syscall.EWOULDBLOCK) {
 			return unlock, err
 		}
@@ -153,18 +154,4 @@ func lockUnpinned(ctx context.Context, dir string) (unlock func(), err error) {
 			return nil, ErrPinned
 		}
 	}
-}
-
-func lockDir(dir string, how int) (unlock func(), err error) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	for err = syscall.EINTR; errors.Is(err, syscall.EINTR); {
-		err = syscall.Flock(int(f.Fd()), how)
-	}
-	if err != nil {
-		return nil, errors.Join(&fs.PathError{Op: "lock", Path: dir, Err: err}, f.Close())
-	}
-	return func() { _ = f.Close() }, nil
 }

@@ -118,15 +118,7 @@ func EditKeyFile(path string, edit func(*Keyring) error) error {
 // inLockedDir runs change under a lock on the directory of path. Without it one of
 // two concurrent rotations would lose a key that a node may already use.
 func inLockedDir(path string, change func() error) error {
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer func() { _ = dir.Close() }() // read only
-	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
-		return fmt.Errorf("lock %s: %w", dir.Name(), err)
-	}
-	return change()
+	return durable.WithDirLock(filepath.Dir(path), change)
 }
 
 // replaceFile keeps the owner, so that a node can still read a file that root has edited.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -21,10 +22,7 @@ const (
 // Follow returns the path in the pointer at path, or path itself if that is no pointer.
 func Follow(path string) string {
 	for range pointerHopsMax {
-		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > pointerBytesMax {
-			break
-		}
-		text, _ := os.ReadFile(path) // whoever opens path reports the error
+		text, _ := bounded.ReadRegular(path, pointerBytesMax) // whoever opens path reports the error
 		to, ok := strings.CutPrefix(strings.TrimSuffix(string(text), "\n"), pointerPrefix)
 		if !ok {
 			break

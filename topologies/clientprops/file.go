@@ -3,9 +3,9 @@ package clientprops
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"regexp"
 
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
@@ -41,14 +41,7 @@ func (s Setting) Warning() string {
 // plain or in blocks "producer.properties {" … "}" and "consumer.properties {"
 // … "}". Of a file with blocks only the side's own are read.
 func ReadFile(path string, side Side) ([]Setting, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() || info.Size() > fileMax {
-		return nil, fmt.Errorf("%s: want a file of at most %d bytes", path, fileMax)
-	}
-	text, err := os.ReadFile(path)
+	text, err := bounded.ReadRegular(path, fileMax)
 	if err != nil {
 		return nil, err
 	}

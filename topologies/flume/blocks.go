@@ -123,7 +123,7 @@ func (b *blocks) begin(l *lexer, rest string) bool {
 	at := l.here()
 	if len(words) > 1 && !ofList {
 		l.fault("SL0137", topologies.Error, at, at.Column+len(m[1]), fmt.Sprintf("there are no %s in an agent", words[1]),
-			didYouMean(words[1], listNames), "")
+			topologies.DidYouMean(words[1], listNames), "")
 	}
 	if len(b.open) == blockDepthMax {
 		l.fault("SL0137", topologies.Error, at, 0, fmt.Sprintf("blocks are nested more than %d deep", blockDepthMax), "", "")
@@ -343,11 +343,3 @@ func (b *blocks) sinkChannels(l *lexer) {
 var listNames = []string{"sources", "sinks", "channels", "sinkgroups", "configfilters"}
 
 func isList(word string) bool { return slices.Contains(listNames, word) }
-
-// didYouMean is a hint with the nearest of names, or none.
-func didYouMean(word string, names []string) string {
-	if near, ok := topologies.Nearest(word, names); ok {
-		return fmt.Sprintf("did you mean %q?", near)
-	}
-	return ""
-}

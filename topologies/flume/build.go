@@ -197,7 +197,7 @@ func nearestKind(set *kinds.Set, category kinds.Category, typ string) string {
 		names = append(names, k.Name, k.Class)
 		names = append(names, k.Aliases...)
 	}
-	if hint := didYouMean(typ, names); hint != "" {
+	if hint := topologies.DidYouMean(typ, names); hint != "" {
 		return hint
 	}
 	for _, other := range []kinds.Category{kinds.Source, kinds.Channel, kinds.Sink} {
@@ -358,17 +358,7 @@ func (b *builder) idleChannels(s survivors) {
 			named[channel.s] = true
 		}
 	}
-	sources, sinks := map[string]bool{}, map[string]bool{}
-	for _, s := range b.out.Sources {
-		for _, name := range s.Channels {
-			sources[name] = true
-		}
-	}
-	for _, s := range b.out.Sinks {
-		for _, name := range s.Channels {
-			sinks[name] = true
-		}
-	}
+	sources, sinks := topologies.ChannelsOf(b.out.Sources), topologies.ChannelsOf(b.out.Sinks)
 	b.out.Channels = slices.DeleteFunc(b.out.Channels, func(ch topologies.Component) bool {
 		at := b.a.index["channels."+ch.Name].span()
 		switch {

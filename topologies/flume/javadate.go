@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/javalocale"
 )
 
 // javaDate is now in the form that pattern, one of Java's SimpleDateFormat,
@@ -13,10 +15,11 @@ func javaDate(pattern string, now time.Time) (string, bool) {
 	for i := 0; i < len(pattern); {
 		c := pattern[i]
 		if c == '\'' {
-			n, ok := quoted(&b, pattern[i:])
+			text, n, ok := javalocale.Quoted(pattern[i:])
 			if !ok {
 				return "", false
 			}
+			b.WriteString(text)
 			i += n
 			continue
 		}
@@ -37,27 +40,6 @@ func javaDate(pattern string, now time.Time) (string, bool) {
 }
 
 func isLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }
-
-// quoted writes the text in quotes that s begins with and says how long that
-// is; two quotes are one.
-func quoted(b *strings.Builder, s string) (int, bool) {
-	if strings.HasPrefix(s, "''") {
-		b.WriteByte('\'')
-		return 2, true
-	}
-	for i := 1; i < len(s); i++ {
-		switch {
-		case s[i] != '\'':
-			b.WriteByte(s[i])
-		case i+1 < len(s) && s[i+1] == '\'':
-			b.WriteByte('\'')
-			i++
-		default:
-			return i + 1, true
-		}
-	}
-	return 0, false
-}
 
 // dateField is the part of t that n letters c stand for.
 func dateField(c byte, n int, t time.Time) (string, bool) {

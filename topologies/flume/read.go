@@ -169,7 +169,7 @@ func (r *reader) didYouMean(word string, names []string) string {
 	if r.hints--; r.hints < 0 {
 		return ""
 	}
-	return didYouMean(word, names)
+	return topologies.DidYouMean(word, names)
 }
 
 // nearest is didYouMean for a set of names.

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -171,11 +172,7 @@ func (r *yamlReader) document(f flume.File) {
 
 func (r *yamlReader) unknown(key *yaml.Node, where string, known ...string) {
 	f := r.fault("SL0150", key, "%q is not known in %s", key.Value, where)
-	if near, ok := topologies.Nearest(key.Value, known); ok {
-		f.Hint = fmt.Sprintf("did you mean %q?", near)
-	} else {
-		f.Hint = "valid keys: " + strings.Join(known, ", ")
-	}
+	f.Hint = cmp.Or(topologies.DidYouMean(key.Value, known), "valid keys: "+strings.Join(known, ", "))
 }
 
 // fields calls each for the pairs of a mapping. Whatever is no mapping, and
@@ -337,9 +334,7 @@ func (r *yamlReader) unknownType(category kinds.Category, who string, typ topolo
 	}
 	f := topologies.Fault{Code: "SL0125", Severity: topologies.Error, Agent: r.agent, Pos: typ.Pos,
 		Message: fmt.Sprintf("%s: there is no %s %q", who, category, typ.Shown()), Hint: "one of: " + strings.Join(known, " ")}
-	if near, ok := topologies.Nearest(typ.Text, words); ok {
-		f.Hint = fmt.Sprintf("did you mean %q?", near)
-	}
+	f.Hint = cmp.Or(topologies.DidYouMean(typ.Text, words), f.Hint)
 	if why := topologies.ClassRefusal(r.o.Kinds, category, strings.TrimSpace(typ.Text)); why != nil && !typ.Secret {
 		f.Code, f.Message, f.Hint = why.Code, who+": "+why.Message, why.Hint
 	}

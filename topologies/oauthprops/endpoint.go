@@ -9,7 +9,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net"
 	"net/http"
@@ -19,6 +18,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/jaas"
 	"github.com/sluicehq/sluice/internal/keystores"
 	"github.com/sluicehq/sluice/internal/servertext"
@@ -125,17 +125,7 @@ func (e *Endpoint) Get(ctx context.Context) ([]byte, error) {
 	if !e.IsFile() {
 		return e.do(ctx, http.MethodGet, http.Header{}, "")
 	}
-	path := e.url.Path + e.url.Opaque
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
-		return nil, fmt.Errorf("%s is not a regular file", path)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	text, err := e.read(f)
-	return textfile.Clean(text), err
+	return textfile.ReadRegular(e.url.Path+e.url.Opaque, maxBytes)
 }
 
 // Post sends a form to an endpoint that is no file. It follows no redirect. If the status
@@ -160,20 +150,12 @@ func (e *Endpoint) do(ctx context.Context, method string, header http.Header, bo
 		return nil, fmt.Errorf("%s: %w", e, err)
 	}
 	defer func() { _ = response.Body.Close() }()
-	content, err := e.read(response.Body)
+	content, err := bounded.ReadAll(response.Body, "the response", maxBytes)
+	if err != nil {
+		err = fmt.Errorf("%s: %w", e, err)
+	}
 	if response.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s answered %d %s", e, response.StatusCode, http.StatusText(response.StatusCode))
 	}
 	return content, err
-}
-
-func (e *Endpoint) read(r io.Reader) ([]byte, error) {
-	content, err := io.ReadAll(io.LimitReader(r, maxBytes+1))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", e, err)
-	}
-	if len(content) > maxBytes {
-		return nil, fmt.Errorf("%s has more than %d bytes", e, maxBytes)
-	}
-	return content, nil
 }

@@ -7,6 +7,8 @@ import (
 	"math"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/sluicehq/sluice/internal/pb"
 )
 
 // decoder reads protobuf. Unlike pb.Parse it allocates nothing for a field that it skips.
@@ -16,34 +18,15 @@ type decoder struct {
 	err      error
 }
 
-// field has the scalar or the bytes, by its wire type.
-type field struct {
-	scalar uint64
-	bytes  []byte
-}
-
-func (d *decoder) fields(b []byte) iter.Seq2[protowire.Number, field] {
-	return func(yield func(protowire.Number, field) bool) {
+func (d *decoder) fields(b []byte) iter.Seq2[protowire.Number, pb.Field] {
+	return func(yield func(protowire.Number, pb.Field) bool) {
 		for len(b) > 0 && d.err == nil {
-			number, wireType, size := protowire.ConsumeField(b)
+			f, size := pb.ConsumeField(b)
 			if size < 0 {
 				d.err = fmt.Errorf("malformed protobuf: %w", protowire.ParseError(size))
 				return
 			}
-			_, _, tagSize := protowire.ConsumeTag(b)
-			var f field
-			switch content := b[tagSize:size]; wireType {
-			case protowire.VarintType:
-				f.scalar, _ = protowire.ConsumeVarint(content)
-			case protowire.Fixed64Type:
-				f.scalar, _ = protowire.ConsumeFixed64(content)
-			case protowire.Fixed32Type:
-				v, _ := protowire.ConsumeFixed32(content)
-				f.scalar = uint64(v)
-			case protowire.BytesType:
-				f.bytes, _ = protowire.ConsumeBytes(content)
-			}
-			if b = b[size:]; !yield(number, f) {
+			if b = b[size:]; !yield(f.Number, f) {
 				return
 			}
 		}
@@ -62,7 +45,7 @@ func decodeProtobuf(data []byte) (*Request, error) {
 	d, r := new(decoder), new(Request)
 	for number, f := range d.fields(data) {
 		if number == 1 {
-			add(d, &r.ResourceLogs, d.resourceLogs(f.bytes))
+			add(d, &r.ResourceLogs, d.resourceLogs(f.Bytes))
 		}
 	}
 	return r, d.err
@@ -72,11 +55,11 @@ func (d *decoder) resourceLogs(b []byte) (r resourceLogs) {
 	for number, f := range d.fields(b) {
 		switch number {
 		case 1:
-			d.resource(&r.Resource, f.bytes)
+			d.resource(&r.Resource, f.Bytes)
 		case 2:
-			add(d, &r.ScopeLogs, d.scopeLogs(f.bytes))
+			add(d, &r.ScopeLogs, d.scopeLogs(f.Bytes))
 		case 3:
-			r.SchemaURL = string(f.bytes)
+			r.SchemaURL = string(f.Bytes)
 		}
 	}
 	return r
@@ -86,9 +69,9 @@ func (d *decoder) resource(r *resource, b []byte) {
 	for number, f := range d.fields(b) {
 		switch number {
 		case 1:
-			add(d, &r.Attributes, d.keyValue(f.bytes, 0))
+			add(d, &r.Attributes, d.keyValue(f.Bytes, 0))
 		case 2:
-			r.Dropped = count(f.scalar)
+			r.Dropped = count(f.Scalar)
 		}
 	}
 }
@@ -97,11 +80,11 @@ func (d *decoder) scopeLogs(b []byte) (s scopeLogs) {
 	for number, f := range d.fields(b) {
 		switch number {
 		case 1:
-			d.scope(&s.Scope, f.bytes)
+			d.scope(&s.Scope, f.Bytes)
 		case 2:
-			add(d, &s.LogRecords, d.logRecord(f.bytes))
+			add(d, &s.LogRecords, d.logRecord(f.Bytes))
 		case 3:
-			s.SchemaURL = string(f.bytes)
+			s.SchemaURL = string(f.Bytes)
 		}
 	}
 	return s
@@ -111,13 +94,13 @@ func (d *decoder) scope(s *scope, b []byte) {
 	for number, f := range d.fields(b) {
 		switch number {
 		case 1:
-			s.Name = string(f.bytes)
+			s.Name = string(f.Bytes)
 		case 2:
-			s.Version = string(f.bytes)
+			s.Version = string(f.Bytes)
 		case 3:
-			add(d, &s.Attributes, d.keyValue(f.bytes, 0))
+			add(d, &s.Attributes, d.keyValue(f.Bytes, 0))
 		case 4:
-			s.Dropped = count(f.scalar)
+			s.Dropped = count(f.Scalar)
 		}
 	}
 }
@@ -126,27 +109,27 @@ func (d *decoder) logRecord(b []byte) (r logRecord) {
 	for number, f := range d.fields(b) {
 		switch number {
 		case 1:
-			r.Time = nanos(f.scalar)
+			r.Time = nanos(f.Scalar)
 		case 2:
-			r.SeverityNumber = severity(f.scalar)
+			r.SeverityNumber = severity(f.Scalar)
 		case 3:
-			r.SeverityText = string(f.bytes)
+			r.SeverityText = string(f.Bytes)
 		case 5:
-			r.Body = d.value(f.bytes, 0)
+			r.Body = d.value(f.Bytes, 0)
 		case 6:
-			add(d, &r.Attributes, d.keyValue(f.bytes, 0))
+			add(d, &r.Attributes, d.keyValue(f.Bytes, 0))
 		case 7:
-			r.Dropped = count(f.scalar)
+			r.Dropped = count(f.Scalar)
 		case 8:
-			r.Flags = count(f.scalar)
+			r.Flags = count(f.Scalar)
 		case 9:
-			r.TraceID = bytes.Clone(f.bytes)
+			r.TraceID = bytes.Clone(f.Bytes)
 		case 10:
-			r.SpanID = bytes.Clone(f.bytes)
+			r.SpanID = bytes.Clone(f.Bytes)
 		case 11:
-			r.ObservedTime = nanos(f.scalar)
+			r.ObservedTime = nanos(f.Scalar)
 		case 12:
-			r.EventName = string(f.bytes)
+			r.EventName = string(f.Bytes)
 		}
 	}
 	return r
@@ -156,9 +139,9 @@ func (d *decoder) keyValue(b []byte, depth int) (kv keyValue) {
 	for number, f := range d.fields(b) {
 		switch number {
 		case 1:
-			kv.Key = string(f.bytes)
+			kv.Key = string(f.Bytes)
 		case 2:
-			kv.Value = d.value(f.bytes, depth)
+			kv.Value = d.value(f.Bytes, depth)
 		}
 	}
 	return kv
@@ -173,19 +156,19 @@ func (d *decoder) value(b []byte, depth int) (v value) {
 	for number, f := range d.fields(b) {
 		switch number {
 		case 1:
-			v = value{String: new(string(f.bytes))}
+			v = value{String: new(string(f.Bytes))}
 		case 2:
-			v = value{Bool: new(f.scalar != 0)}
+			v = value{Bool: new(f.Scalar != 0)}
 		case 3:
-			v = value{Int: new(integer(f.scalar))}
+			v = value{Int: new(integer(f.Scalar))}
 		case 4:
-			v = value{Double: new(double(math.Float64frombits(f.scalar)))}
+			v = value{Double: new(double(math.Float64frombits(f.Scalar)))}
 		case 5:
-			v = value{Array: decodeList(d, f.bytes, depth+1, (*decoder).value)}
+			v = value{Array: decodeList(d, f.Bytes, depth+1, (*decoder).value)}
 		case 6:
-			v = value{Map: decodeList(d, f.bytes, depth+1, (*decoder).keyValue)}
+			v = value{Map: decodeList(d, f.Bytes, depth+1, (*decoder).keyValue)}
 		case 7:
-			v = value{Bytes: new(append([]byte{}, f.bytes...))}
+			v = value{Bytes: new(append([]byte{}, f.Bytes...))}
 		}
 	}
 	return v
@@ -195,7 +178,7 @@ func decodeList[T any](d *decoder, b []byte, depth int, element func(*decoder, [
 	l := new(list[T])
 	for number, f := range d.fields(b) {
 		if number == 1 {
-			add(d, &l.Values, element(d, f.bytes, depth))
+			add(d, &l.Values, element(d, f.Bytes, depth))
 		}
 	}
 	return l

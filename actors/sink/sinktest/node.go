@@ -358,3 +358,11 @@ func firstDifference(got, want []string) string {
 }
 
 func ahead(list []string, at int) []string { return list[at:min(at+3, len(list))] }
+
+// finish delivers the rest and closes the sink.
+func (n *node) finish() {
+	for !n.done() {
+		n.step()
+	}
+	n.close()
+}

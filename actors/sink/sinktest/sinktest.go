@@ -65,10 +65,7 @@ func Run(t *testing.T, open func(t *testing.T) Target) {
 func inOrder(t *testing.T, target Target) {
 	n := newNode(t, target, 600)
 	n.open()
-	for !n.done() {
-		n.step()
-	}
-	n.close()
+	n.finish()
 	n.expectOnce()
 }
 
@@ -108,10 +105,7 @@ func stops(t *testing.T, target Target) {
 		t.Fatal("Deliver did not return after its context had ended")
 	}
 	release()
-	for !n.done() {
-		n.step()
-	}
-	n.close()
+	n.finish()
 	n.expectOnce()
 }
 
@@ -126,10 +120,7 @@ func failedBatch(t *testing.T, target Target) {
 	n.open()
 	n.step()
 	n.failTwice()
-	for !n.done() {
-		n.step()
-	}
-	n.close()
+	n.finish()
 	n.expectOnce()
 }
 
@@ -149,10 +140,7 @@ func failureThenCrash(t *testing.T, target Target) {
 	n.deliver()
 	n.crash()
 	n.open()
-	for !n.done() {
-		n.step()
-	}
-	n.close()
+	n.finish()
 	n.expectDelivered()
 }
 
@@ -178,10 +166,7 @@ func crashEverywhere(t *testing.T, target Target) {
 		n.crash()
 		n.stopBefore(0)
 		n.open()
-		for !n.done() {
-			n.step()
-		}
-		n.close()
+		n.finish()
 		if stopAt > 1000 {
 			t.Fatal("no end of the steps: does every Deliver of this sink keep state?")
 		}
@@ -204,10 +189,7 @@ func crashWithoutReplay(t *testing.T, target Target) {
 	}
 	n.open()
 	n.add(30)
-	for !n.done() {
-		n.step()
-	}
-	n.close()
+	n.finish()
 	n.expectDelivered()
 }
 

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/javalocale"
 )
 
 // Dialect says whose letters a date pattern uses.
@@ -49,7 +51,7 @@ func ParseDateFormat(pattern string, d Dialect, zone *time.Location) (*DateForma
 		c := pattern[i]
 		switch {
 		case c == '\'':
-			text, n, ok := quoted(pattern[i:])
+			text, n, ok := javalocale.Quoted(pattern[i:])
 			if !ok {
 				return nil, fmt.Errorf("date pattern %q: the quote at character %d is not closed", pattern, i+1)
 			}
@@ -74,25 +76,6 @@ func ParseDateFormat(pattern string, d Dialect, zone *time.Location) (*DateForma
 		f.parts[i].joined = f.parts[i].numeric(d) && f.parts[i+1].numeric(d)
 	}
 	return f, nil
-}
-
-// quoted reads a 'text', in which two quotes are one, or two quotes alone.
-func quoted(s string) (text string, used int, ok bool) {
-	if strings.HasPrefix(s, "''") {
-		return "'", 2, true
-	}
-	for i := 1; i < len(s); i++ {
-		if s[i] != '\'' {
-			text += s[i : i+1]
-			continue
-		}
-		if i+1 == len(s) || s[i+1] != '\'' {
-			return text, i + 1, true
-		}
-		text += "'"
-		i++
-	}
-	return "", 0, false
 }
 
 func (f *DateFormat) text(s string) {

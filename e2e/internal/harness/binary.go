@@ -8,7 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
+
+	"github.com/sluicehq/sluice/internal/durable"
 )
 
 // Root is the repository, seen from a folder of tests.
@@ -49,7 +50,7 @@ func BuildTo(path string, flags ...string) error {
 	if os.Getenv("SLUICE_RACE") != "" {
 		env, flags = append(env, "CGO_ENABLED=1"), append(flags, "-race")
 	}
-	return locked(filepath.Join(Root, "cmd", "sluice"), func() error { return build(Root, path, env, flags...) })
+	return durable.WithDirLock(filepath.Join(Root, "cmd", "sluice"), func() error { return build(Root, path, env, flags...) })
 }
 
 // build copies the binary of a source tree to path. Unlike go build, go run keeps what it links in
@@ -61,17 +62,4 @@ func build(tree, path string, env []string, flags ...string) error {
 		return fmt.Errorf("build the binary: %w\n%s", err, out)
 	}
 	return nil
-}
-
-// locked calls do while no other process does so for the directory.
-func locked(dir string, do func() error) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }()
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
-		return fmt.Errorf("lock %s: %w", dir, err)
-	}
-	return do()
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/durable"
 )
 
 // Release is a commit that .ci/released lists.
@@ -52,7 +53,7 @@ func (r Release) build() (string, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
-	return path, locked(dir, func() error {
+	return path, durable.WithDirLock(dir, func() error {
 		source := filepath.Join(dir, r.commit)
 		defer func() { _ = os.RemoveAll(source) }()
 		unpack := exec.Command("sh", "-ec", `mkdir -p "$1"; git archive "$0" | tar -x -C "$1"`, r.commit, source)

@@ -135,7 +135,7 @@ func TestErrorsNameTheFileAndLineAndNoValue(t *testing.T) {
 		site(`<xi:include href="http://127.0.0.1/x"/>`):            "only local files",
 		site(strings.Repeat(`<xi:include href="empty.xml"/>`, 70)): "more than 64 files",
 		site(strings.Repeat("<a>", 40)):                            "nested more than 32 deep",
-		strings.Repeat(" ", maxFileBytes+1):                        "larger than 4 MiB",
+		strings.Repeat(" ", maxFileBytes+1):                        "has more than 4194304 bytes",
 	} {
 		_, err := load(t, map[string]string{"core-site.xml": text, "empty.xml": site()})
 		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "SECRET") {

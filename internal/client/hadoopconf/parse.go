@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/text/encoding/ianaindex"
 
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/textfile"
 )
 
@@ -39,26 +40,13 @@ func (p *parser) parseFile(path string) error {
 	if p.files++; p.files > maxFiles {
 		return fmt.Errorf("%s: more than %d files are included", path, maxFiles)
 	}
-	text, err := readFile(path)
+	text, err := bounded.ReadRegular(path, maxFileBytes)
 	if err != nil {
 		return err
 	}
 	p.stack = append(p.stack, path)
 	defer func() { p.stack = p.stack[:len(p.stack)-1] }()
 	return p.parse(path, text)
-}
-
-func readFile(path string) ([]byte, error) {
-	info, err := os.Stat(path)
-	switch {
-	case err != nil:
-		return nil, err
-	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%s is not a regular file", path)
-	case info.Size() > maxFileBytes:
-		return nil, fmt.Errorf("%s is larger than %d MiB", path, maxFileBytes>>20)
-	}
-	return os.ReadFile(path)
 }
 
 func (p *parser) parse(path string, text []byte) error {

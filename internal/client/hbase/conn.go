@@ -11,6 +11,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/pb"
 	"github.com/sluicehq/sluice/internal/stall"
 )
@@ -79,20 +80,6 @@ func appendFrame(dst, payload []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(dst, uint32(len(payload))), payload...)
 }
 
-func readFrame(r io.Reader) ([]byte, error) {
-	var size [4]byte
-	if _, err := io.ReadFull(r, size[:]); err != nil {
-		return nil, err
-	}
-	n := binary.BigEndian.Uint32(size[:])
-	if n > maxResponseBytes {
-		return nil, fmt.Errorf("a response of %d bytes exceeds the limit of %d MiB", n, maxResponseBytes>>20)
-	}
-	frame := make([]byte, n)
-	_, err := io.ReadFull(r, frame)
-	return frame, err
-}
-
 // send starts a call.
 func (c *conn) send(ctx context.Context, method string, request pb.Builder) error {
 	c.callID = (c.callID + 1) % math.MaxInt32
@@ -110,7 +97,7 @@ func (c *conn) send(ctx context.Context, method string, request pb.Builder) erro
 func (c *conn) receive(ctx context.Context) (response pb.Message, err error) {
 	var thrown *exception
 	err = c.io(ctx, func() error {
-		frame, err := readFrame(c.socket)
+		frame, err := bounded.ReadFrame(c.socket, maxResponseBytes)
 		if err == nil {
 			response, thrown, err = parseResponse(frame, c.callID)
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/internal/pb"
 )
@@ -62,7 +63,7 @@ func listen(t *testing.T, serve func(net.Conn)) net.Listener {
 func (n *fakeNameNode) serve(conn net.Conn, handle func(net.Conn, request)) {
 	_, _ = io.ReadFull(conn, make([]byte, 7))
 	for {
-		body, err := readFrame(conn)
+		body, err := bounded.ReadFrame(conn, maxResponse)
 		if err != nil {
 			return
 		}

@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/pb"
 )
 
@@ -52,10 +52,12 @@ func (c *call) exchange(conn net.Conn, clientID []byte) (reply pb.Message, reusa
 	method := pb.Builder{}.String(1, c.method).String(2, clientProtocol).Uint(3, 1)
 	// A server that rejects the connection says why before it closes it.
 	_, writeErr := conn.Write(frame(rpcHeader(clientID, c.id, c.retries), method, c.request))
-	body, err := readFrame(conn)
+	body, err := bounded.ReadFrame(conn, maxResponse)
 	if err != nil {
 		if writeErr != nil {
 			err = writeErr
+		} else if errors.As(err, new(bounded.RefusedError)) {
+			err = errNotRPC
 		}
 		return reply, false, err
 	}
@@ -75,20 +77,6 @@ func (c *call) exchange(conn net.Conn, clientID []byte) (reply pb.Message, reusa
 	}
 	reply, _, err = pb.ParseDelimited(body)
 	return reply, err == nil, err
-}
-
-func readFrame(r io.Reader) ([]byte, error) {
-	var length [4]byte
-	if _, err := io.ReadFull(r, length[:]); err != nil {
-		return nil, err
-	}
-	n := binary.BigEndian.Uint32(length[:])
-	if n > maxResponse {
-		return nil, errNotRPC
-	}
-	body := make([]byte, n)
-	_, err := io.ReadFull(r, body)
-	return body, err
 }
 
 // during runs I/O on conn. If ctx ends first, it closes conn and returns the cause.

@@ -54,11 +54,11 @@ type Failure struct {
 // textMax bounds text that a client has chosen.
 const textMax = 256
 
-func bounded(text string) string {
+func shorten(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), textMax)], "")
 }
 
-func (f *Failure) Error() string { return bounded(f.err.Error()) }
+func (f *Failure) Error() string { return shorten(f.err.Error()) }
 
 // Hint says what to do.
 func (f *Failure) Hint() string { return hints[f.Reason] }
@@ -128,7 +128,7 @@ func subjectOf(chain []*x509.Certificate) string {
 		return ""
 	}
 	subject, _ := distinguishedName(chain[0].RawSubject) // it only adorns a report
-	return bounded(subject)
+	return shorten(subject)
 }
 
 // failures has every reason, so that a counter exists before it first rises.

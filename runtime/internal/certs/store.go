@@ -4,14 +4,13 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -34,7 +33,7 @@ func (s source) wrap(err error) error { return fmt.Errorf("%s: %w", s, err) }
 func (s source) read() ([]byte, error) {
 	text := s.inline
 	for i, path := range s.paths {
-		content, err := readFile(path)
+		content, err := bounded.ReadRegular(path, fileMax)
 		if err != nil {
 			return nil, err
 		}
@@ -44,24 +43,6 @@ func (s source) read() ([]byte, error) {
 		text = append(text, content...)
 	}
 	return text, nil
-}
-
-func readFile(path string) ([]byte, error) {
-	if info, err := os.Stat(path); err != nil {
-		return nil, err
-	} else if !info.Mode().IsRegular() { // opening a pipe would block
-		return nil, fmt.Errorf("%s is not a regular file", path)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	content, err := io.ReadAll(io.LimitReader(f, fileMax+1))
-	if len(content) > fileMax {
-		return nil, fmt.Errorf("%s is larger than %d MiB", path, fileMax>>20)
-	}
-	return content, err
 }
 
 // store is a keystore, a truststore or a file of revocation lists that can be loaded again.

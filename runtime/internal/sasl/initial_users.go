@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"regexp"
@@ -17,6 +16,7 @@ import (
 	"unicode"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/textfile"
 )
 
@@ -46,12 +46,9 @@ func ReadInitialUsers(path string) ([]controller.UserAlteration, error) {
 }
 
 func readInitial(f *os.File) (users []controller.UserAlteration, text string, err error) {
-	b, err := io.ReadAll(io.LimitReader(f, maxInitialBytes+1))
+	b, err := bounded.ReadAll(f, f.Name(), maxInitialBytes)
 	if err != nil {
 		return nil, "", err
-	}
-	if len(b) > maxInitialBytes {
-		return nil, "", fmt.Errorf("%s: more than %d bytes", f.Name(), maxInitialBytes)
 	}
 	users, err = parseInitial(f.Name(), string(b))
 	return users, string(b), err

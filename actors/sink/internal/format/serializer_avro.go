@@ -6,15 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"io/fs"
 	"net/url"
-	"os"
 	"strings"
 	"syscall"
 
 	"github.com/twmb/avro"
 
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/compression"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/textfile"
@@ -139,20 +138,8 @@ func (a *avroEvents) Flush(dst []byte) []byte { return a.blocks.flush(dst) }
 func (a *avroEvents) End(dst []byte) []byte   { return a.blocks.flush(dst) }
 
 func (a *avroEvents) Append(dst []byte, s *record.Slab, i int) ([]byte, error) {
-	b, n := a.blocks, 0
-	for range s.Headers(i) {
-		n++
-	}
-	if n > 0 {
-		b.block = binary.AppendVarint(b.block, int64(n))
-		for k, v := range s.Headers(i) {
-			b.block = datum.AppendBytes(b.block, k)
-			b.block = datum.AppendBytes(b.block, v)
-		}
-	}
-	b.block = append(b.block, 0) // end of the map
-	b.block = datum.AppendBytes(b.block, s.Body(i))
-	return b.added(dst), nil
+	a.blocks.block = s.AppendFlumeEvent(a.blocks.block, i)
+	return a.blocks.added(dst), nil
 }
 
 // The headers that tell the schema of a body that is Avro already.
@@ -267,7 +254,8 @@ func (a *avroBodies) load(where string) (string, error) {
 		return "", err
 	}
 	defer func() { _ = r.Close() }()
-	return readSchema(r, where)
+	text, err := textfile.ReadAll(r, where, schemaBytesMax)
+	return string(text), notNowUnlessBad(err)
 }
 
 // loadSchema reads a schema from a file: a path or a file: URL. Where the name
@@ -283,35 +271,17 @@ func loadSchema(where string, policy topologies.ReadPolicy) (string, error) {
 	if err := policy.CheckRead(path); err != nil {
 		return "", err
 	}
-	// Before it is opened: a named pipe would never answer.
-	if info, err := os.Stat(path); err != nil {
-		return "", notNowUnlessBad(err)
-	} else if !info.Mode().IsRegular() {
-		return "", fmt.Errorf("%s is not a regular file", path)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return "", notNowUnlessBad(err)
-	}
-	defer f.Close()
-	return readSchema(f, path)
-}
-
-func readSchema(r io.Reader, path string) (string, error) {
-	text, err := io.ReadAll(io.LimitReader(r, schemaBytesMax+1))
-	if err != nil {
-		return "", notNowUnlessBad(err)
-	}
-	if len(text) > schemaBytesMax {
-		return "", fmt.Errorf("%s has more than %d bytes", path, schemaBytesMax)
-	}
-	return string(textfile.Clean(text)), nil
+	text, err := bounded.ReadRegular(path, schemaBytesMax)
+	return string(textfile.Clean(text)), notNowUnlessBad(err)
 }
 
 // notNowUnlessBad tells a name that no file has, or none that may be read, from
 // a disk or a network that fails: a record's header can hold anything, and one
 // must not hold up all others.
 func notNowUnlessBad(err error) error {
+	if err == nil || errors.As(err, new(bounded.RefusedError)) {
+		return err
+	}
 	for _, bad := range []error{fs.ErrNotExist, fs.ErrPermission, fs.ErrInvalid, syscall.ENAMETOOLONG, syscall.ENOTDIR, syscall.ELOOP} {
 		if errors.Is(err, bad) {
 			return err

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -51,10 +52,7 @@ func (c *choice) positionFileEvidence(store string, state *persistence.AgentStat
 
 func firstWithHash(paths []string, hashes []byte) string {
 	for _, path := range paths {
-		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > positionFileBytesMax {
-			continue
-		}
-		text, _ := os.ReadFile(path)
+		text, _ := bounded.ReadRegular(path, positionFileBytesMax)
 		// Any source may have written the empty list.
 		if len(text) > len("[]") && bytes.Contains(hashes, fmt.Appendf(nil, "%x", sha256.Sum256(text))) {
 			return path

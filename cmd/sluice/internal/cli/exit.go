@@ -4,10 +4,11 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/internal/bounded"
 )
 
 // Exit codes that scripts rely on.
@@ -51,14 +52,7 @@ func IsQuiet(err error) bool {
 
 // FileText is the text of a file for a snippet; nil when it cannot be read.
 func FileText(name string) []byte {
-	info, err := os.Stat(name)
-	if err != nil || !info.Mode().IsRegular() || info.Size() > 8<<20 {
-		return nil
-	}
-	text, err := os.ReadFile(name)
-	if err != nil {
-		return nil
-	}
+	text, _ := bounded.ReadRegular(name, 8<<20)
 	return text
 }
 

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -88,31 +88,14 @@ func (f *editFlags) read(cmd *cobra.Command) (admin.DeadLetterEdit, error) {
 	case hasBody && f.file != "":
 		return edit, &cli.UsageError{Err: errors.New("give --body or --body-file, not both")}
 	case f.file == "-":
-		body, err = readBody(cmd.InOrStdin())
+		body, err = bounded.ReadAll(cmd.InOrStdin(), "the new body", bodyMax)
 	case f.file != "":
-		body, err = readBodyFile(f.file)
+		body, err = bounded.ReadFile(f.file, bodyMax)
 	case !hasBody:
 		return edit, nil
 	}
 	edit.Body = &body
 	return edit, err
-}
-
-func readBodyFile(path string) ([]byte, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	body, err := readBody(file)
-	return body, errors.Join(err, file.Close())
-}
-
-func readBody(r io.Reader) ([]byte, error) {
-	body, err := io.ReadAll(io.LimitReader(r, bodyMax+1))
-	if len(body) > bodyMax {
-		return nil, fmt.Errorf("the new body is larger than %d MiB", bodyMax>>20)
-	}
-	return body, err
 }
 
 // runEditor returns the body as the user saved it.
@@ -135,7 +118,7 @@ func runEditor(cmd *cobra.Command, body []byte) (_ []byte, err error) {
 	if err := run.Run(); err != nil {
 		return nil, fmt.Errorf("editor %s: %w; the letter is unchanged", editor, err)
 	}
-	edited, err := readBodyFile(path)
+	edited, err := bounded.ReadFile(path, bodyMax)
 	if !bytes.HasSuffix(body, []byte("\n")) {
 		edited = bytes.TrimSuffix(edited, []byte("\n")) // editors add one
 	}

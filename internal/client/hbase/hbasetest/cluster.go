@@ -4,7 +4,6 @@ package hbasetest
 
 import (
 	"encoding/binary"
-	"io"
 	"maps"
 	"net"
 	"net/netip"
@@ -143,16 +142,6 @@ func (c *Cluster) Calls(method string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.calls[method]
-}
-
-func readFrame(r io.Reader) ([]byte, error) {
-	var size uint32
-	if err := binary.Read(r, binary.BigEndian, &size); err != nil {
-		return nil, err
-	}
-	frame := make([]byte, size)
-	_, err := io.ReadFull(r, frame)
-	return frame, err
 }
 
 func appendFrame(dst, payload []byte) []byte {

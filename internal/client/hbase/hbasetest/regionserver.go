@@ -5,10 +5,12 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/pb"
 )
 
@@ -24,11 +26,11 @@ func (c *Cluster) serveRegions(conn net.Conn, server int) {
 	if _, err := io.CopyN(io.Discard, conn, 6); err != nil { // the preamble
 		return
 	}
-	if _, err := readFrame(conn); err != nil { // the connection header
+	if _, err := bounded.ReadFrame(conn, math.MaxUint32); err != nil { // the connection header
 		return
 	}
 	for {
-		frame, err := readFrame(conn)
+		frame, err := bounded.ReadFrame(conn, math.MaxUint32)
 		if err != nil {
 			return
 		}

@@ -4,12 +4,14 @@ package zktest
 
 import (
 	"encoding/binary"
-	"io"
+	"math"
 	"net"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/sluicehq/sluice/internal/bounded"
 )
 
 // ZooKeeper's numbers.
@@ -86,12 +88,12 @@ func (s *Server) Disconnect() {
 
 func (s *Server) serve(conn net.Conn) {
 	defer func() { _ = conn.Close() }()
-	if _, err := readFrame(conn); err != nil {
+	if _, err := bounded.ReadFrame(conn, math.MaxUint32); err != nil {
 		return
 	}
 	_, _ = conn.Write(appendString(nil, string(appendInts(nil, 0, 10000, 0, 1, 0)))) // version, timeout, id, no password
 	for op := int32(0); op != opClose; {
-		request, err := readFrame(conn)
+		request, err := bounded.ReadFrame(conn, math.MaxUint32)
 		if err != nil {
 			return
 		}
@@ -167,16 +169,6 @@ func dataIn(request []byte, path string) string {
 
 func send(conn net.Conn, xid, code int32, body []byte) {
 	_, _ = conn.Write(appendString(nil, string(append(appendInts(nil, xid, 0, 1, code), body...)))) // the zxid takes two
-}
-
-func readFrame(r io.Reader) ([]byte, error) {
-	var size uint32
-	if err := binary.Read(r, binary.BigEndian, &size); err != nil {
-		return nil, err
-	}
-	frame := make([]byte, size)
-	_, err := io.ReadFull(r, frame)
-	return frame, err
 }
 
 func appendInts(b []byte, numbers ...int32) []byte {
