@@ -39,21 +39,19 @@ type (
 // New is [NewServer] for a program that has o.Node in one piece. It finds the parts by type
 // assertions, so sluice itself does not use it.
 func New(o Options) *Server {
-	s := new(Server)
-	n, basic := o.Node, basicNode{o.Node, s.snapshot}
+	n, basic := o.Node, basicNode{o.Node}
 	whole := completedNode{n, partOr[detailer](n, basic), partOr[throttler](n, basic)}
-	s.init(o, Parts{
-		Reporter:    whole,
-		Problems:    func() []NodeProblem { return nil },
-		Actors:      n,
-		AllowsChaos: partOr[chaosPolicy](n, basic).AllowsChaos,
-		Cluster:     whole,
-		Broker:      partOr[brokerHost](n, basic).Broker,
-		DeadLetters: partOr[deadLetterHost](n, basic).DeadLetters,
-		Peers:       partOr[peerHost](n, basic).Peers(),
-		Chaos:       partOr[chaosHost](n, basic).Chaos(),
-	})
-	return s
+	return NewServer(Parts{
+		whole, // Reporter
+		func() []NodeProblem { return nil },
+		n, // Actors
+		partOr[chaosPolicy](n, basic).AllowsChaos,
+		whole, // Cluster
+		partOr[brokerHost](n, basic).Broker,
+		partOr[deadLetterHost](n, basic).DeadLetters,
+		partOr[peerHost](n, basic).Peers(),
+		partOr[chaosHost](n, basic).Chaos(),
+	}, o)
 }
 
 type completedNode struct {
@@ -70,16 +68,13 @@ func partOr[Part any](n Node, fallback Part) Part {
 }
 
 // basicNode is the fallback that FullNode describes.
-type basicNode struct {
-	Node
-	status func() Status
-}
+type basicNode struct{ Node }
 
 func (basicNode) AllowsChaos() bool         { return false }
 func (basicNode) DeadLetters() *dlq.Service { return nil }
 func (basicNode) Broker() *broker.Broker    { return nil }
 func (basicNode) Details() NodeDetails      { return NodeDetails{} }
-func (n basicNode) BriefStatus() Status     { return n.status() }
+func (n basicNode) BriefStatus() Status     { return n.Status() }
 
 func (basicNode) Throttle(context.Context, Throttle) error {
 	return fmt.Errorf("%w: this node cannot throttle reassignments", ErrNotFound)

@@ -59,6 +59,7 @@ type detailer interface {
 }
 
 // Parts are what the server asks of a node; no field may be nil. A service that a node may lack is a field of Options.
+// Its literals in sluice have no field names, so that one which leaves a part out does not compile.
 type Parts struct {
 	Reporter Reporter
 	// Problems are for /livez, and must not wait for the disk.

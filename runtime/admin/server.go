@@ -105,17 +105,10 @@ type Server struct {
 
 // NewServer makes a server for the parts of a node. It does not listen yet.
 func NewServer(node Parts, o Options) *Server {
-	s := new(Server)
-	s.init(o, node)
-	return s
-}
-
-func (s *Server) init(o Options, node Parts) {
 	if o.Access == nil {
 		o.Access = &httpauth.Guard{}
 	}
-	s.o, s.node, s.addrs = o, node, map[string]string{}
-	s.chaos = chaosAPI{node.Chaos}
+	s := &Server{o: o, node: node, chaos: chaosAPI{node.Chaos}, addrs: map[string]string{}}
 	s.state, s.figures = newCollector(s), clusterstate.NewRecorder()
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	if o.Kafka != nil || o.Agent != nil {
@@ -124,6 +117,7 @@ func (s *Server) init(o Options, node Parts) {
 	s.handler = s.guard(s.routes())
 	s.node.Peers.Serve(s.fleet().forPeers(s.peerRoutes()), cmp.Or(o.Log, slog.Default()))
 	s.chaos.servePeers(s.checked, cmp.Or(o.Log, slog.Default()))
+	return s
 }
 
 // Announce makes addr part of the node's status, as the address of what.

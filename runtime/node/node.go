@@ -180,10 +180,11 @@ func assemble(env *environment, cluster *membership, sec *nodeSecurity, kafka *k
 
 // AdminParts returns the parts that the admin API shows and steers.
 func (n *Node) AdminParts() admin.Parts {
-	return admin.Parts{
-		Reporter: n.reporter, Problems: n.reporter.liveness, Actors: n.actors, AllowsChaos: n.AllowsChaos,
-		Cluster: n.clusterAdmin, Broker: n.cluster.Broker, DeadLetters: n.DeadLetters, Peers: n.kafka.peers, Chaos: n.chaos,
-	}
+	type allParts admin.Parts // vet allows a literal without field names only for a local type
+	return admin.Parts(allParts{
+		n.reporter, n.reporter.liveness, n.actors, n.AllowsChaos,
+		n.clusterAdmin, n.cluster.Broker, n.DeadLetters, n.kafka.peers, n.chaos,
+	})
 }
 
 var incarnationKey = persistence.NodeKey("incarnation")

@@ -49,7 +49,7 @@ func checkTier(c config.Node) error {
 // newTiering returns nil for a node without a tier.
 func newTiering(ks *kafkaService) (*tiering.Service, error) {
 	c := ks.env.Config
-	if c.Tier.URL == "" || !runsBroker(ks.env.Config) {
+	if c.Tier.URL == "" || !runsBroker(c) {
 		return nil, nil
 	}
 	store, err := openTierStore(c.Tier)
