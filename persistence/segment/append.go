@@ -286,9 +286,10 @@ func (l *Log) Sync() error {
 	return u.Sync()
 }
 
-// SyncSmall is Sync for a few pages. It keeps its processor, because handing that to another thread
-// would take a good part of the time. So only one goroutine of a store should use it.
-func (l *Log) SyncSmall() error { return l.Unsynced().sync(fdatasyncSmall) }
+// SyncSmall is Sync.
+//
+// Deprecated: use Sync.
+func (l *Log) SyncSmall() error { return l.Sync() }
 
 // Unsynced is what was appended and not yet synced at one moment.
 type Unsynced struct {
@@ -309,11 +310,9 @@ func (l *Log) Unsynced() Unsynced {
 }
 
 // Sync makes it durable.
-func (u Unsynced) Sync() error { return u.sync(Fdatasync) }
-
-func (u Unsynced) sync(fsync func(*os.File) error) error {
+func (u Unsynced) Sync() error {
 	for _, id := range u.files {
-		if err := u.log.syncFile(id, id == u.direct, fsync); err != nil {
+		if err := u.log.syncFile(id, id == u.direct); err != nil {
 			return fmt.Errorf("fsync %s: %w", u.log.path(id), err)
 		}
 	}
@@ -329,7 +328,7 @@ func (u Unsynced) sync(fsync func(*os.File) error) error {
 // Dirty says whether anything waits for Sync.
 func (l *Log) Dirty() bool { return len(l.dirty) > 0 }
 
-func (l *Log) syncFile(id uint32, direct bool, fsync func(*os.File) error) error {
+func (l *Log) syncFile(id uint32, direct bool) error {
 	if err := l.before(OpSync, id); err != nil {
 		return err
 	}
@@ -338,7 +337,7 @@ func (l *Log) syncFile(id uint32, direct bool, fsync func(*os.File) error) error
 		return err
 	}
 	defer l.files.release(f)
-	return fsync(f.File)
+	return Fdatasync(f.File)
 }
 
 // SyncDir makes the names in dir durable.

@@ -93,8 +93,8 @@ func (l *Log) stageAndWrite(vec [][]byte) error {
 			if last := len(b) == 0 && i == len(vec)-1; !last && filled < len(stage) {
 				continue
 			}
-			if err := writeBlocks(f.File, stage[:filled], at); err != nil {
-				return fmt.Errorf("write %s at %d: %w", f.Name(), at, err)
+			if _, err := f.WriteAt(stage[:filled], at); err != nil {
+				return fmt.Errorf("%w, at byte %d", err, at)
 			}
 			at, filled = at+int64(filled), 0
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/bits"
 	"os"
-	"runtime"
 	"slices"
 	"sync"
 	"syscall"
@@ -90,23 +89,4 @@ func mapHugePage() ([]byte, error) {
 	}
 	page := room[-uintptr(unsafe.Pointer(&room[0]))%hugePage:][:hugePage]
 	return page, syscall.Madvise(page, syscall.MADV_HUGEPAGE)
-}
-
-// writeBlocks writes a part of a stage, which is not of Go's heap and so does not move.
-// Other goroutines have the processor meanwhile.
-func writeBlocks(f *os.File, b []byte, at int64) error {
-	defer runtime.KeepAlive(f)
-	for len(b) > 0 {
-		n, errno := blocking(syscall.SYS_PWRITE64, f.Fd(), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), uintptr(at))
-		switch {
-		case errno == syscall.EINTR:
-		case errno != 0:
-			return errno
-		case n == 0:
-			return syscall.EIO
-		default:
-			b, at = b[n:], at+int64(n)
-		}
-	}
-	return nil
 }

@@ -6,5 +6,3 @@ import "os"
 
 // Fdatasync makes the content of f durable.
 func Fdatasync(f *os.File) error { return f.Sync() }
-
-func fdatasyncSmall(f *os.File) error { return Fdatasync(f) }

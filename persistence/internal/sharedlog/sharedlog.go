@@ -83,7 +83,7 @@ func (l *Log) Commit(at []segment.Place) ([]segment.Place, error) {
 	err := l.Segments.Append(l.frames)
 	if err == nil {
 		l.writeZeros()
-		err = l.sync()
+		err = l.Segments.Sync()
 	}
 	if err == nil {
 		l.durable.Store(l.Segments.End().Index)
@@ -94,13 +94,6 @@ func (l *Log) Commit(at []segment.Place) ([]segment.Place, error) {
 	clear(l.frames)
 	l.frames, l.owners = l.frames[:0], l.owners[:0]
 	return at, err
-}
-
-func (l *Log) sync() error {
-	if l.prefill.small() {
-		return l.Segments.SyncSmall()
-	}
-	return l.Segments.Sync()
 }
 
 // Durable is the number of the last frame that was fsynced.
