@@ -64,12 +64,8 @@ func TestCommandsSkipAHungBootstrapServer(t *testing.T) {
 func TestCommandsGetPastAHungBrokerInTheMetadata(t *testing.T) {
 	tier.Long(t)
 	c := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "doomed"), kfake.MaxVersions(kversion.V4_1_0()))
-	defer c.Close()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
+	t.Cleanup(c.Close)
+	cl := newKafkaClient(t, kgo.SeedBrokers(c.ListenAddrs()...))
 	healthy, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl)
 	if err != nil {
 		t.Fatal(err)

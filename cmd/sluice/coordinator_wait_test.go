@@ -18,13 +18,9 @@ import (
 func TestCommandsWaitForACoordinatorThatDoesNotExistYet(t *testing.T) {
 	tier.Long(t)
 	c := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
-	defer c.Close()
+	t.Cleanup(c.Close)
 	t.Setenv("SLUICE_BOOTSTRAP_SERVER", c.ListenAddrs()[0])
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(c.ListenAddrs()...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer admin.Close()
+	admin := kadm.NewClient(newKafkaClient(t, kgo.SeedBrokers(c.ListenAddrs()...)))
 	if err := admin.CommitAllOffsets(t.Context(), "billing", kadm.Offsets{"orders": {0: {}}}); err != nil {
 		t.Fatal(err)
 	}

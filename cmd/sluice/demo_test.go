@@ -24,11 +24,7 @@ func TestClientsMayTryTopicsOfTheirOwnWithTheDemo(t *testing.T) {
 		run([]string{"demo", "--seconds", "2", "--kafka", addr}, &out, &errs)
 		over <- out.String() + errs.String()
 	}()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(100*time.Millisecond), kgo.RecordDeliveryTimeout(30*time.Second))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
+	cl := newKafkaClient(t, kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(100*time.Millisecond), kgo.RecordDeliveryTimeout(30*time.Second))
 	err = cl.ProduceSync(t.Context(), &kgo.Record{Topic: "mine", Value: []byte("x")}).FirstErr()
 	if said := <-over; err != nil {
 		t.Errorf("%v\n%s", err, said)

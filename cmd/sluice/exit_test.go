@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -19,9 +18,7 @@ import (
 
 func TestExitCodesAreThoseThatScriptsRelyOn(t *testing.T) {
 	bad := filepath.Join(t.TempDir(), "bad.conf")
-	if err := os.WriteFile(bad, []byte("a1.sources = r1\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	writeFile(t, bad, "a1.sources = r1\n")
 	for _, c := range []struct {
 		args string
 		want int

@@ -30,9 +30,7 @@ func TestTheSystemdUnitIsOneThatSystemdTakesAndKeepsClosed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(path, []byte(strings.ReplaceAll(systemdUnit, "/usr/local/bin/sluice", self)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	writeFile(t, path, strings.ReplaceAll(systemdUnit, "/usr/local/bin/sluice", self))
 	out, err := exec.Command("systemd-analyze", "verify", path).CombinedOutput()
 	if err != nil || strings.Contains(string(out), path) {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)

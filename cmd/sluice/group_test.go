@@ -73,11 +73,17 @@ func (g *grouped) soon() context.Context {
 
 func (g *grouped) client(opts ...kgo.Opt) *kgo.Client {
 	g.t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(g.addr)}, opts...)...)
+	return newKafkaClient(g.t, append([]kgo.Opt{kgo.SeedBrokers(g.addr)}, opts...)...)
+}
+
+// newKafkaClient returns a client that is closed when the test ends.
+func newKafkaClient(t *testing.T, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	c, err := kgo.NewClient(opts...)
 	if err != nil {
-		g.t.Fatal(err)
+		t.Fatal(err)
 	}
-	g.t.Cleanup(c.Close)
+	t.Cleanup(c.Close)
 	return c
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,9 +18,7 @@ func TestServeReadsTheSettingsFileThatTheSystemdUnitNames(t *testing.T) {
 		t.Errorf("without a file: got %q, want none", got)
 	}
 	path := filepath.Join(dir, "sluice.yaml")
-	if err := os.WriteFile(path, []byte("flush: sometimes\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	writeFile(t, path, "flush: sometimes\n")
 	var out strings.Builder
 	// The invalid --log-level ends the command even if the file is not read.
 	code := run([]string{"serve", "--data", t.TempDir(), "--log-level", "none"}, &out, &out)

@@ -57,13 +57,9 @@ func widestLine(text string) (n int) {
 func TestTablesFitATerminalButNotAPipe(t *testing.T) {
 	topic := strings.Repeat("orders.", 8) + "v1"
 	c := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, topic))
-	defer c.Close()
+	t.Cleanup(c.Close)
 	t.Setenv("SLUICE_BOOTSTRAP_SERVER", c.ListenAddrs()[0])
-	client, err := kadm.NewOptClient(kgo.SeedBrokers(c.ListenAddrs()...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	client := kadm.NewClient(newKafkaClient(t, kgo.SeedBrokers(c.ListenAddrs()...)))
 	committed := kadm.Offsets{}
 	committed.AddOffset(topic, 0, 0, -1)
 	if err := client.CommitAllOffsets(t.Context(), "billing", committed); err != nil {

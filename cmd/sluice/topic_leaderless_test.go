@@ -17,13 +17,9 @@ import (
 // One of two partitions has no leader: the other one's numbers are told.
 func TestTopicsAreToldOfWhereAPartitionHasNoLeader(t *testing.T) {
 	c := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"))
-	defer c.Close()
+	t.Cleanup(c.Close)
 	t.Setenv("SLUICE_BOOTSTRAP_SERVER", c.ListenAddrs()[0])
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
+	cl := newKafkaClient(t, kgo.SeedBrokers(c.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for range 7 {
 		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
 			t.Fatal(err)

@@ -22,9 +22,7 @@ func TestAvroClientSendsEachLineOnce(t *testing.T) {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		harness.WriteFile(t, path, text)
 		return path
 	}
 	host, number, _ := strings.Cut(harness.FreeAddr(t), ":")

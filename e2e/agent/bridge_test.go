@@ -44,9 +44,7 @@ a1.sinks.k1.kafka.bootstrap.servers = %s
 a1.sinks.k1.kafka.topic = lines
 a1.sinks.k1.flumeBatchSize = %d
 `, b.kafka, 1+b.Rnd.IntN(200))
-	if err := os.WriteFile(b.Conf, []byte(conf), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, b.Conf, conf)
 	return b
 }
 

@@ -29,9 +29,7 @@ func TestOnlyTheKilledPartComesBackAndTheLedgerBalances(t *testing.T) {
 				}
 			})
 			kill := func(victim string) {
-				if _, errs, code := harness.Call(t, "actor", "kill", victim, "--server", l.Data()); code != 0 {
-					t.Fatalf("actor kill %s: exit code %d: %s", victim, code, errs)
-				}
+				harness.ExpectExit(t, 0, "", "actor", "kill", victim, "--server", l.Data())
 				want[victim]++
 				harness.Until(t, victim+" is back", func() bool {
 					p := harness.Parts(t, l.Data())[victim]
@@ -56,14 +54,7 @@ func TestOnlyTheKilledPartComesBackAndTheLedgerBalances(t *testing.T) {
 				t.Error("no part was ever seen waiting for its restart")
 			}
 			l.Feed.End(t)
-			harness.Until(t, "every part runs and no message waits", func() bool {
-				for _, p := range harness.Parts(t, l.Data()) {
-					if p.State != "RUNNING" || p.Mailbox != 0 {
-						return false
-					}
-				}
-				return true
-			})
+			awaitIdleParts(t, l)
 			// What a killed part had not committed is cut from its files when it is back.
 			harness.UntilStill(t, "everything is out", func() (done, moved bool) {
 				before := out
@@ -121,4 +112,16 @@ func mustBalance(l *harness.Life, n *harness.Node) {
 			return
 		}
 	}
+}
+
+func awaitIdleParts(t *testing.T, l *harness.Life) {
+	t.Helper()
+	harness.Until(t, "every part runs and no message waits", func() bool {
+		for _, p := range harness.Parts(t, l.Data()) {
+			if p.State != "RUNNING" || p.Mailbox != 0 {
+				return false
+			}
+		}
+		return true
+	})
 }

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -32,9 +31,7 @@ func TestTheCheckerFindsWhatIsLostTwiceAndWrong(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
 			for i, text := range c.files {
-				if err := os.WriteFile(filepath.Join(dir, strconv.Itoa(i)), []byte(text), 0o600); err != nil {
-					t.Fatal(err)
-				}
+				harness.WriteFile(t, filepath.Join(dir, strconv.Itoa(i)), text)
 			}
 			v := harness.Judge(t, 3, dir)
 			if got := strings.ReplaceAll(v.String(), dir, "DIR"); got != c.want {

@@ -245,9 +245,7 @@ func newRest(t *testing.T, rnd *rand.Rand, clean bool, batch int) *rest {
 	if err := os.Rename(out, away); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(out, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, out, "")
 	put()
 	n = l.Start("--drain", "1s")
 	n.MustBeReady()

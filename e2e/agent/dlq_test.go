@@ -136,9 +136,7 @@ func dlqKillRedrives(t *testing.T, channel string) {
 	}
 
 	server.accept(10 * events)
-	if out, errs, code := harness.Call(t, "dlq", "redrive", "k", "--server", data); code != 0 {
-		t.Fatalf("exit code %d\n%s%s", code, out, errs)
-	}
+	harness.ExpectExit(t, 0, "", "dlq", "redrive", "k", "--server", data)
 	harness.Until(t, "the queue and the channel are empty", func() bool { letters, held := state(); return letters+held == 0 })
 	if got, _ := server.counts(); got != events {
 		t.Errorf("%d of %d events were delivered", got, events)

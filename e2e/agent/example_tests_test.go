@@ -79,11 +79,7 @@ func TestExampleTestFailsAndSaysHowManyWhyAndWhatToChange(t *testing.T) {
 	if !strings.HasPrefix(strings.ReplaceAll(f.Message, ",", ""), fmt.Sprintf("%d events lost", v.Counts.Lost)) {
 		t.Errorf("%d were lost, and the report says: %s", v.Counts.Lost, f.Message)
 	}
-	for _, cause := range []string{"memory channel a1.c1", "kill-node", "no acknowledgements"} {
-		if !strings.Contains(f.Why, cause) {
-			t.Errorf("the explanation lacks %q:\n%s", cause, f.Why)
-		}
-	}
+	harness.MustContain(t, f.Why, "memory channel a1.c1", "kill-node", "no acknowledgements")
 	durable, err := os.ReadFile(filepath.Join(harness.Examples, "tests", "syslog-durable.conf"))
 	if err != nil {
 		t.Fatal(err)

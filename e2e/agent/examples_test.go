@@ -130,9 +130,7 @@ func runExample(t *testing.T, file, compat string) {
 	dir := harness.WorkDir(t)
 	moved, port := harness.Here(t, dir, string(text))
 	conf := filepath.Join(dir, name)
-	if err := os.WriteFile(conf, []byte(moved), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, conf, moved)
 	c := harness.Command(nil, "agent", "-n", e.agent, "-f", conf, "-Ddemo.dir="+dir, "--data", filepath.Join(dir, "data"),
 		"--http", "127.0.0.1:0", "--ready-json", "--compat", compat)
 	if e.kafka {

@@ -82,9 +82,7 @@ func TestOnlyThePartThatPanicsRestartsAndTheLedgerBalances(t *testing.T) {
 				n.MustBeReady()
 				l.Feed.Begin()
 				harness.Until(t, "lines come out", func() bool { return harness.BytesIn(l.Outs()...) > 10_000 })
-				if err := os.WriteFile(fuse+bomb.name, nil, 0o600); err != nil {
-					t.Fatal(err)
-				}
+				harness.WriteFile(t, fuse+bomb.name, "")
 				waits := false
 				harness.Until(t, bomb.path+" has panicked again and again", func() bool {
 					p := harness.Parts(t, l.Data())[bomb.path]
@@ -95,14 +93,7 @@ func TestOnlyThePartThatPanicsRestartsAndTheLedgerBalances(t *testing.T) {
 					t.Fatal(err)
 				}
 				l.Feed.End(t)
-				harness.Until(t, "every part runs and no message waits", func() bool {
-					for _, p := range harness.Parts(t, l.Data()) {
-						if p.State != "RUNNING" || p.Mailbox != 0 {
-							return false
-						}
-					}
-					return true
-				})
+				awaitIdleParts(t, l)
 				l.Await(n)
 				for path, p := range harness.Parts(t, l.Data()) {
 					if path != bomb.path && p.Restarts != 0 {

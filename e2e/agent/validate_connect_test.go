@@ -3,7 +3,6 @@ package agent
 import (
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -29,9 +28,7 @@ func TestValidateConnectPassesAgainstARunningNodeAndWritesNothing(t *testing.T) 
 			}
 		}
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, fmt.Appendf(nil, "%sa1.sources =%s\na1.sinks =%s\n", text, lists["sources"], lists["sinks"]), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		harness.WriteFile(t, path, fmt.Sprintf("%sa1.sources =%s\na1.sinks =%s\n", text, lists["sources"], lists["sinks"]))
 		return path
 	}
 	collector := conf("collector.conf", "sources.a type=avro bind=127.0.0.1 compression-type=deflate port="+avro,
@@ -41,9 +38,7 @@ func TestValidateConnectPassesAgainstARunningNodeAndWritesNothing(t *testing.T) 
 	n.MustBeReady()
 	n.UntilReady()
 	defer n.Stop()
-	if _, stderr, code := harness.Call(t, "topic", "create", "t", "--bootstrap-server", kafka); code != 0 {
-		t.Fatal(stderr)
-	}
+	harness.ExpectExit(t, 0, "", "topic", "create", "t", "--bootstrap-server", kafka)
 
 	source := "sources.r1 type=org.apache.flume.source.kafka.KafkaSource batchSize=10 kafka.topics=t kafka.bootstrap.servers=" + kafka
 	out, _, code := harness.Call(t, "validate", "--connect", conf("good.conf", source,

@@ -20,9 +20,7 @@ func block(t *testing.T, dir string) (undo func()) {
 	if err := os.Rename(dir, away); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(dir, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, dir, "")
 	return func() {
 		if err := os.Remove(dir); err != nil {
 			t.Fatal(err)
@@ -141,9 +139,7 @@ func TestABadFileOrNoneLeavesTheOldConfigurationRunning(t *testing.T) {
 		t.Fatal(err)
 	}
 	write := func(text string) {
-		if err := os.WriteFile(l.Conf, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		harness.WriteFile(t, l.Conf, text)
 	}
 	l.Feed.Begin()
 	n := l.Start()

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -59,9 +58,7 @@ func TestAdministrationGoesOnRightAfterTheControllerFails(t *testing.T) {
 				t.Fatal(errs)
 			}
 			topology := filepath.Join(c.Dir, "topics.yaml")
-			if err := os.WriteFile(topology, []byte("version: 1\nname: topics\ntopics:\n  deployed: {partitions: 6}\n  declared: {partitions: 3}\n"), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			harness.WriteFile(t, topology, "version: 1\nname: topics\ntopics:\n  deployed: {partitions: 6}\n  declared: {partitions: 3}\n")
 
 			fault.begin(victim)
 			var all sync.WaitGroup

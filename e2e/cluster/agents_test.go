@@ -60,12 +60,8 @@ agents:
       files: {type: file_roll, channel: events, sink.directory: %s}
 `, filepath.Join(c.Dir, "positions.json"), r.feed.Dir, channel, r.out)
 	file := filepath.Join(c.Dir, "roaming.yaml")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		c.T.Fatal(err)
-	}
-	if out, errs, code := harness.Call(c.T, "deploy", "--no-wait", file, "--server", "http://"+c.Nodes[1].HTTP); code != 0 {
-		c.T.Fatalf("deploy: exit code %d: %s%s", code, out, errs)
-	}
+	harness.WriteFile(c.T, file, text)
+	harness.ExpectExit(c.T, 0, "", "deploy", "--no-wait", file, "--server", "http://"+c.Nodes[1].HTTP)
 	return r
 }
 
@@ -240,9 +236,7 @@ func TestANodeIsRemovedOnceItsAgentsHaveDeliveredWhatTheyHold(t *testing.T) {
 	if err := os.Mkdir(r.out, 0o700); err != nil { // now the sink can deliver
 		t.Fatal(err)
 	}
-	if out, errs, code := harness.Call(t, "cluster", "remove", was.Name(), "--server", server, "--wait", "60s"); code != 0 {
-		t.Fatalf("remove: exit code %d: %s%s", code, out, errs)
-	}
+	harness.ExpectExit(t, 0, "", "cluster", "remove", was.Name(), "--server", server, "--wait", "60s")
 	if v := harness.Judge(t, r.feed.Next, r.out); len(v.Lost) > 0 {
 		t.Errorf("when the node is removed: %v", v)
 	}

@@ -52,9 +52,7 @@ func TestAStandaloneNodeComesBackFromItsBackup(t *testing.T) {
 	m.Listen = ""
 	m.Start()
 	write := func(name, text string) {
-		if err := os.WriteFile(filepath.Join(c.Dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		harness.WriteFile(t, filepath.Join(c.Dir, name), text)
 	}
 	delivered := func(lines ...string) func() bool {
 		return func() bool {

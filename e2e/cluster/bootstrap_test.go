@@ -27,8 +27,7 @@ func untilOutput(t *testing.T, succeeds bool, text string, args ...string) {
 // untilVoters waits until the broker at address reports so many voters of the metadata.
 func untilVoters(t *testing.T, address string, want int) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(address))
-	harness.Must(t, err)
+	client := harness.NewClient(t, kgo.SeedBrokers(address))
 	defer client.Close()
 	request := kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},

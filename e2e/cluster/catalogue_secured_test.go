@@ -68,8 +68,7 @@ func (c *catalogueSecuredCluster) login(user, password string) []kgo.Opt {
 
 // describeAs asks one node for a topic, on a new connection.
 func (c *catalogueSecuredCluster) describeAs(m *harness.Member, user, password, topic string) error {
-	client, err := kgo.NewClient(append(c.login(user, password), kgo.SeedBrokers(m.Kafka), kgo.DialTimeout(harness.StillMax))...)
-	harness.Must(c.T, err)
+	client := harness.NewClient(c.T, append(c.login(user, password), kgo.SeedBrokers(m.Kafka), kgo.DialTimeout(harness.StillMax))...)
 	defer client.Close()
 	answer, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(c.T.Context(), client.SeedBrokers()[0])
 	if err != nil {

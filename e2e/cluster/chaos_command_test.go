@@ -153,16 +153,14 @@ func TestChaosKillOfAnAgentIsACrashThatLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	dir := harness.WorkDir(t)
 	conf, data, pids := filepath.Join(dir, "flume.conf"), filepath.Join(dir, "data"), filepath.Join(dir, "pids")
-	if err := os.WriteFile(conf, fmt.Appendf(nil, `a1.sources = r1
+	harness.WriteFile(t, conf, fmt.Sprintf(`a1.sources = r1
 a1.channels = c1
 a1.sources.r1.type = exec
 a1.sources.r1.shell = /bin/sh -c
 a1.sources.r1.command = echo $$ >> %s; exec sleep 120
 a1.sources.r1.channels = c1
 a1.channels.c1.type = memory
-`, pids), 0o600); err != nil {
-		t.Fatal(err)
-	}
+`, pids))
 	n := harness.Start(t, filepath.Join(dir, "stderr"), harness.Command(nil, "agent", "-n", "a1", "-f", conf, "--data", data, "--allow-chaos", "--ready-json"))
 	n.MustBeReady()
 	chaos := func(want string, args ...string) {

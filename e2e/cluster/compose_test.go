@@ -232,10 +232,7 @@ func (c *composed) run(options ...kgo.Opt) {
 			seeds = append(seeds, c.at(name, way.port))
 		}
 		for _, seed := range seeds { // each of them alone leads to all
-			client, err := kgo.NewClient(append(options, kgo.SeedBrokers(seed))...)
-			if err != nil {
-				t.Fatal(err)
-			}
+			client := harness.NewClient(t, append(options, kgo.SeedBrokers(seed))...)
 			defer client.Close()
 			meta, err := kadm.NewClient(client).Metadata(ctx)
 			if err != nil {
@@ -250,10 +247,7 @@ func (c *composed) run(options ...kgo.Opt) {
 			}
 		}
 		topic := "compose-" + way.name
-		client, err := kgo.NewClient(append(options, kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(topic), kgo.ConsumeTopics(topic))...)
-		if err != nil {
-			t.Fatal(err)
-		}
+		client := harness.NewClient(t, append(options, kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(topic), kgo.ConsumeTopics(topic))...)
 		defer client.Close()
 		answer, err := kadm.NewClient(client).CreateTopic(ctx, 6, 3, nil, topic)
 		if err != nil || answer.Err != nil {

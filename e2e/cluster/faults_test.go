@@ -221,10 +221,7 @@ func TestANodeThatLostItsDirectoryIsFilledAgain(t *testing.T) {
 	tr := c.Begin(rnd, "orders", 3, 3)
 	for range harness.Times(1, 1, 10) {
 		m := c.Leader("orders", rnd.Int32N(3))
-		m.Kill()
-		if err := os.RemoveAll(m.Data); err != nil {
-			t.Fatal(err)
-		}
+		m.LoseDisk()
 		tr.Flows(300)
 		m.Start()
 		took := c.AwaitInSync("orders", 3, 3)

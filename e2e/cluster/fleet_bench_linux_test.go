@@ -9,13 +9,13 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -110,16 +110,13 @@ func produceLatency(f *edgeFleet, wait func()) string {
 	}
 	produce() // it logs in
 	times := []time.Duration{produce()}
-	ctx, stop := context.WithCancel(f.T.Context())
-	var producing sync.WaitGroup
-	producing.Go(func() {
+	stop := task.Background(f.T.Context(), func(ctx context.Context) {
 		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 			times = append(times, produce())
 		}
 	})
 	wait()
 	stop()
-	producing.Wait()
 	slices.Sort(times)
 	return fmt.Sprintf("median %v, p99 %v", times[len(times)/2], times[len(times)*99/100])
 }

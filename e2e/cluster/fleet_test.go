@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -40,17 +40,14 @@ func hostsDeliverEveryLineOnce(f *edgeFleet, count int, outage time.Duration, ma
 	}
 	web, other := f.hosts[:count], f.host("db-1", "--label", "role=db").start()
 	f.awaitConnected(count + 1)
-	writing, stop := context.WithCancel(t.Context())
-	var writer sync.WaitGroup
-	defer writer.Wait()
-	defer stop()
-	writer.Go(func() {
+	stop := task.Background(t.Context(), func(writing context.Context) {
 		for ; writing.Err() == nil; time.Sleep(100 * time.Millisecond) {
 			for _, h := range web {
 				h.write(10)
 			}
 		}
 	})
+	defer stop()
 
 	f.run(0, fmt.Sprintf("done, %d of %[1]d hosts updated", count), "deploy", f.topology(), "--rollout", "1,10%,100%", "--soak", "2s", "--timeout", "2m")
 	bad := f.topology("topic: lines", "topic: '${host:label.none}'")
@@ -86,7 +83,6 @@ func hostsDeliverEveryLineOnce(f *edgeFleet, count int, outage time.Duration, ma
 	f.Nodes[3].Kill()
 	web[count-1].start()
 	stop()
-	writer.Wait()
 	if duplicates := f.awaitLines(); duplicates != 0 {
 		t.Errorf("%d lines are in the topic twice", duplicates)
 	}

@@ -18,11 +18,7 @@ import (
 func openTransaction(c *harness.Cluster, topic string) (commit func()) {
 	t := c.T
 	t.Helper()
-	client, err := kgo.NewClient(append(harness.Patient(), kgo.SeedBrokers(c.Seeds()...), kgo.TransactionalID("open"))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(client.Close)
+	client := harness.NewClient(t, append(harness.Patient(), kgo.SeedBrokers(c.Seeds()...), kgo.TransactionalID("open"))...)
 	if err := client.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
@@ -69,10 +65,7 @@ func TestANodeOnAVolumeWithNoByteLeftCanBeEmptied(t *testing.T) {
 			commit()
 			harness.MustContain(t, m.Do("topic", "consume", "small", "-g", "first-group", "-n", "1"), "in a transaction")
 			// A new client: the cluster's may still hold a connection from before the restart.
-			client, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.RequestRetries(0))
-			if err != nil {
-				t.Fatal(err)
-			}
+			client := harness.NewClient(t, kgo.SeedBrokers(c.Seeds()...), kgo.RequestRetries(0))
 			defer client.Close()
 			offsets, err := kadm.NewClient(client).FetchOffsets(t.Context(), "first-group")
 			if o, _ := offsets.Lookup("small", 0); err != nil || o.At != 1 {

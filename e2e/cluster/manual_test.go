@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"crypto/rand"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -49,11 +48,7 @@ func prints(m *harness.Member, line string, words ...string) {
 	t.Helper()
 	out := m.Do(strings.Fields(line)...)
 	t.Logf("sluice %s\n%s", line, out)
-	for _, want := range words {
-		if !strings.Contains(out, want) {
-			t.Errorf("%s does not say %q", line, want)
-		}
-	}
+	harness.MustContain(t, out, words...)
 }
 
 // The manual's cluster commands, while records are written to nodes that share a secret.
@@ -62,9 +57,7 @@ func TestTheManualsClusterCommandsWorkUnderLoad(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(key, []byte(rand.Text()+rand.Text()+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, key, rand.Text()+rand.Text()+"\n")
 	c := harness.PrepareCluster(t, harness.ClusterSettings{Args: []string{"--cluster-key", key}})
 	harness.Describes.Store(t.Name(), c.Describe)
 	for _, m := range c.Nodes[1:] {

@@ -22,12 +22,8 @@ func TestByDefaultNodesUseThreePortsAndReplicateOverNATS(t *testing.T) {
 	c.Create("large", 3, 3, "max.message.bytes", strconv.Itoa(2*batchBytes))
 	away := c.Nodes[3]
 	away.Stop()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Nodes[1].Kafka), kgo.ProducerBatchMaxBytes(2*batchBytes),
+	client := harness.NewClient(t, kgo.SeedBrokers(c.Nodes[1].Kafka), kgo.ProducerBatchMaxBytes(2*batchBytes),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordDeliveryTimeout(harness.StillMax))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
 	for i := range batches {
 		record := &kgo.Record{Topic: "large", Key: []byte{byte(i)}, Value: make([]byte, batchBytes)}
 		if err := client.ProduceSync(t.Context(), record).FirstErr(); err != nil {

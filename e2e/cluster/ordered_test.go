@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // numberedKeys are enough for each partition to have some.
@@ -38,18 +39,12 @@ func (n *numbered) repeat(step func(context.Context, *kgo.Client), more ...kgo.O
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, stop := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() {
+	return task.Background(t.Context(), func(ctx context.Context) {
 		defer client.Close()
 		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 			step(ctx, client)
 		}
 	})
-	return func() {
-		stop()
-		running.Wait()
-	}
 }
 
 // writes starts the producer.

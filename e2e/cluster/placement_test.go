@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -80,9 +79,7 @@ func deployIdle(c *harness.Cluster, placements map[string]string) {
 `, agent, placement)
 	}
 	file := filepath.Join(c.Dir, "idle.yaml")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		c.T.Fatal(err)
-	}
+	harness.WriteFile(c.T, file, text)
 	c.Nodes[1].Do("deploy", file)
 }
 

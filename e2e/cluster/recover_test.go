@@ -56,9 +56,7 @@ func TestTheLastOfThreeNodesGoesOnWhenAnOperatorSaysSo(t *testing.T) {
 	}
 	recover := func(want int, more ...string) {
 		t.Helper()
-		if out, errs, code := harness.Call(t, append([]string{"cluster", "recover", left.Data}, more...)...); code != want {
-			t.Fatalf("cluster recover %v: exit code %d, want %d\n%s%s", more, code, want, out, errs)
-		}
+		harness.ExpectExit(t, want, "", append([]string{"cluster", "recover", left.Data}, more...)...)
 	}
 	recover(harness.ExitDisk, "--lost", "n2,n3")
 	recover(1, "--lost", "n2,n4")
@@ -80,11 +78,7 @@ func TestTheLastOfThreeNodesGoesOnWhenAnOperatorSaysSo(t *testing.T) {
 	write()
 
 	seen := map[string]int{}
-	reader, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer reader.Close()
+	reader := harness.NewClient(t, kgo.SeedBrokers(c.Seeds()...), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	for len(seen) < written && ctx.Err() == nil {
 		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { seen[string(r.Value)]++ })
 	}

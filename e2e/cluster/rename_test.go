@@ -7,12 +7,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -22,16 +22,13 @@ func TestRenamesOnHostsSendNothingAgain(t *testing.T) {
 	f, random := newEdgeFleet(t, 1, "127.0.0.1"), harness.Choices(t, 0)
 	killed, away := f.host("killed", "--label", "role=web").start(), f.host("away", "--label", "role=web").start()
 	f.awaitConnected(2)
-	writing, stop := context.WithCancel(t.Context())
-	var writer sync.WaitGroup
-	defer writer.Wait()
-	defer stop()
-	writer.Go(func() {
+	stop := task.Background(t.Context(), func(writing context.Context) {
 		for ; writing.Err() == nil; time.Sleep(10 * time.Millisecond) {
 			killed.write(20)
 			away.write(1)
 		}
 	})
+	defer stop()
 	f.run(0, "done", "deploy", f.topology(), "--soak", "2s")
 
 	everything := []string{"  web:", "  front:", "log: {", "nginx: {", "disk", "spool", "out:", "kafka:"}
@@ -73,7 +70,6 @@ func TestRenamesOnHostsSendNothingAgain(t *testing.T) {
 	f.run(0, "renamed from app of agent edge", "deploy", moved, "--soak", "2s")
 
 	stop()
-	writer.Wait()
 	if duplicates := f.awaitLines(); duplicates != 0 {
 		t.Errorf("%d lines are in the topic twice", duplicates)
 	}

@@ -47,13 +47,8 @@ func textsIn(dir string, texts []string) (found []string) {
 // plainProducer sends batches of at most batchBytes, uncompressed.
 func plainProducer(c *harness.Cluster, batchBytes int32) *kgo.Client {
 	c.T.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.ProducerBatchCompression(kgo.NoCompression()),
+	return harness.NewClient(c.T, kgo.SeedBrokers(c.Seeds()...), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ProducerBatchMaxBytes(batchBytes), kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	c.T.Cleanup(client.Close)
-	return client
 }
 
 // deployDrain deploys an agent that discards what it gets on the returned connection,
@@ -75,9 +70,7 @@ agents:
       out: {type: "null", channel: events}
 `, name, host, port, channel)
 	file := filepath.Join(c.Dir, name+".yaml")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		c.T.Fatal(err)
-	}
+	harness.WriteFile(c.T, file, text)
 	c.Nodes[1].Do("deploy", file)
 	var conn net.Conn
 	harness.Until(c.T, "the source listens", func() bool {

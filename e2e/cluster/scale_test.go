@@ -29,9 +29,7 @@ func TestPartitionsAreAddedUnderLoad(t *testing.T) {
 		tr.Load.Mark()
 		more := tr.Partitions + 6
 		began := time.Now()
-		if out, errs, code := harness.Call(t, "scale", "topic", "orders", "--partitions", strconv.Itoa(int(more)), "--bootstrap-server", c.Nodes[1].Kafka); code != 0 {
-			t.Fatalf("scale topic: exit code %d: %s%s", code, out, errs)
-		}
+		harness.ExpectExit(t, 0, "", "scale", "topic", "orders", "--partitions", strconv.Itoa(int(more)), "--bootstrap-server", c.Nodes[1].Kafka)
 		tr.Load.Grow(more)
 		tr.Partitions = more
 		tr.Heals()
@@ -56,9 +54,7 @@ func TestReplicasAreTakenAwayAndAddedUnderLoad(t *testing.T) {
 	for range harness.Times(1, 1, 10) {
 		for _, n := range []int{1, 3} {
 			tr.Load.Mark()
-			if out, errs, code := harness.Call(t, "scale", "topic", "orders", "--replicas", strconv.Itoa(n), "--server", "http://"+c.Nodes[2].HTTP); code != 0 {
-				t.Fatalf("scale topic --replicas %d: exit code %d: %s%s", n, code, out, errs)
-			}
+			harness.ExpectExit(t, 0, "", "scale", "topic", "orders", "--replicas", strconv.Itoa(n), "--server", "http://"+c.Nodes[2].HTTP)
 			took := c.AwaitInSync("orders", 3, n)
 			tr.Heals()
 			t.Logf("%d replicas after %d ms", n, took.Milliseconds())
@@ -143,9 +139,7 @@ func TestANodeJoinsAndAnotherIsRemoved(t *testing.T) {
 	fourth := c.Add()
 	fourth.Start()
 	server := "http://" + fourth.HTTP
-	if out, errs, code := harness.Call(t, "cluster", "remove", "n1", "--server", server, "--wait", "60s"); code != 0 {
-		t.Fatalf("cluster remove n1: exit code %d: %s%s", code, out, errs)
-	}
+	harness.ExpectExit(t, 0, "", "cluster", "remove", "n1", "--server", server, "--wait", "60s")
 	c.Nodes[1].Stop()
 	a := c.Admin()
 	harness.Until(t, "no replica is on the removed node", func() bool {

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -57,9 +56,7 @@ func (n *kraftNode) begin(t *testing.T, dir, shared string, flags ...string) {
 	}
 	path := filepath.Join(dir, fmt.Sprint(n.id))
 	text := fmt.Sprintf("process.roles=%s\nnode.id=%d\nlisteners=%s\ncontroller.listener.names=CONTROLLER\nlog.dirs=%s\n", n.roles, n.id, strings.Join(listeners, ","), path)
-	if err := os.WriteFile(path+".properties", []byte(text+shared+n.more), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, path+".properties", text+shared+n.more)
 	args := append([]string{"serve", "--server-properties", path + ".properties", "--http", "127.0.0.1:0", "--ready-json"}, flags...)
 	n.Node = harness.Start(t, path+".stderr", harness.Command(nil, args...))
 }
@@ -88,10 +85,7 @@ func TestKRaftFilesFormACluster(t *testing.T) {
 				n.MustBeReady()
 			}
 			last := nodes[len(nodes)-1]
-			client, err := kgo.NewClient(kgo.SeedBrokers(last.client), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"), kgo.RecordDeliveryTimeout(harness.StillMax))
-			if err != nil {
-				t.Fatal(err)
-			}
+			client := harness.NewClient(t, kgo.SeedBrokers(last.client), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"), kgo.RecordDeliveryTimeout(harness.StillMax))
 			defer client.Close()
 			if err := client.ProduceSync(t.Context(), kgo.StringRecord("before")).FirstErr(); err != nil {
 				t.Fatal(err)

@@ -42,10 +42,7 @@ func newTieredNode(t *testing.T, store tierStore, args ...string) *tieredNode {
 }
 
 func (n *tieredNode) newClient(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(append(harness.Patient(), kgo.SeedBrokers(n.Addr), kgo.RequestTimeoutOverhead(20*time.Second)), opts...)...)
-	harness.Must(n.T, err)
-	n.T.Cleanup(client.Close)
-	return client
+	return harness.NewClient(n.T, append(append(harness.Patient(), kgo.SeedBrokers(n.Addr), kgo.RequestTimeoutOverhead(20*time.Second)), opts...)...)
 }
 
 func (n *tieredNode) topic(code int, says string, args ...string) {

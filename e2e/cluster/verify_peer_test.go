@@ -14,11 +14,7 @@ import (
 func TestVerifyJudgesApacheKafka(t *testing.T) {
 	tier.Full(t)
 	kafka := peers.Start(t, "kafka")
-	client, err := kgo.NewClient(append(harness.Patient(), kgo.SeedBrokers(kafka.Values["plaintext"]))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	client := harness.NewClient(t, append(harness.Patient(), kgo.SeedBrokers(kafka.Values["plaintext"]))...)
 	admin := kadm.NewClient(client)
 	login := []string{"--command-config", harness.SecuredBrokers{T: t, Dir: harness.WorkDir(t), Values: kafka.Values}.ClientProperties("admin")}
 

@@ -159,16 +159,14 @@ func TestOpenSearchGetsEachRecordOfATopicOnce(t *testing.T) {
 	s := newSearchIndexes(t)
 	dir, kafka := harness.WorkDir(t), harness.FreeAddr(t)
 	conf := filepath.Join(dir, "search.yaml")
-	if err := os.WriteFile(conf, fmt.Appendf(nil, `version: 1
+	harness.WriteFile(t, conf, fmt.Sprintf(`version: 1
 agents:
   a1:
     channels:
       c1: {type: topic, topic: t}
     sinks:
       k1: {type: opensearch, channel: c1, hostNames: %q, indexName: %s}
-`, s.peer.Values["url"], s.prefix), 0o600); err != nil {
-		t.Fatal(err)
-	}
+`, s.peer.Values["url"], s.prefix))
 	serve := func() *harness.Node {
 		n := harness.Start(t, filepath.Join(dir, "stderr"), harness.Command(nil, "serve", conf, "--data", filepath.Join(dir, "data"),
 			"--http", "127.0.0.1:0", "--kafka", kafka, "--ready-json"))

@@ -226,9 +226,7 @@ func TestImportLeavesNoPlaintextInAnEncryptedStore(t *testing.T) {
 		c := newImportCase(t, unpackFlumeChannel(t, name, t.TempDir()))
 		if name == "clean" {
 			key := filepath.Join(c.own, "key")
-			if _, errs, code := harness.Call(t, "encryption", "init", key); code != 0 {
-				t.Fatal(errs)
-			}
+			harness.ExpectExit(t, 0, "", "encryption", "init", key)
 			c.flags = []string{"--encryption-key-file", key}
 		}
 		c.mustImport(len(c.flumeDelivered()), 0)

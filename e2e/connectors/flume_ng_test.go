@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -124,14 +123,12 @@ func TestBrokersAndOffsetsFromARealZooKeeper(t *testing.T) {
 	broker := harness.Start(t, filepath.Join(dir, "broker.log"),
 		harness.Command(nil, "serve", "--data", filepath.Join(dir, "broker"), "--http", "127.0.0.1:0", "--kafka", "127.0.0.1:0", "--ready-json"))
 	broker.MustBeReady()
-	if _, errs, code := harness.Call(t, "topic", "create", "logs", "flume-channel", "--partitions", "1", "--bootstrap-server", broker.Kafka); code != 0 {
-		t.Fatal(errs)
-	}
+	harness.ExpectExit(t, 0, "", "topic", "create", "logs", "flume-channel", "--partitions", "1", "--bootstrap-server", broker.Kafka)
 	if _, errs, code := harness.CallWith(t, "zero\none\ntwo\n", "kafka-console-producer", "--bootstrap-server", broker.Kafka, "--topic", "logs"); code != 0 {
 		t.Fatal(errs)
 	}
 	conf := filepath.Join(dir, "flume.conf")
-	if err := os.WriteFile(conf, fmt.Appendf(nil, `a.sources = r
+	harness.WriteFile(t, conf, fmt.Sprintf(`a.sources = r
 a.channels = c
 a.sinks = k
 a.sources.r.type = org.apache.flume.source.kafka.KafkaSource
@@ -143,9 +140,7 @@ a.channels.c.type = org.apache.flume.channel.kafka.KafkaChannel
 a.channels.c.zookeeperConnect = %[1]s/kafka
 a.sinks.k.type = logger
 a.sinks.k.channel = c
-`, address), 0o600); err != nil {
-		t.Fatal(err)
-	}
+`, address))
 	setZnode(t, address, "/kafka/consumers/old/offsets/logs/0", "1")
 	n := harness.Launch(t, dir, "-f", conf)
 	n.MustBeReady()
@@ -198,9 +193,7 @@ func TestGangliaPacketsAreThoseOfRealFlume(t *testing.T) {
 	conf := filepath.Join(dir, "flume.conf")
 	text := "a.sources = r\na.sources.r.type = spooldir\na.sources.r.spoolDir = " + t.TempDir() + "\na.sources.r.channels = c\n" + sinkCalled("k") +
 		"a.sinks.k.type = file_roll\na.sinks.k.sink.directory = " + dir + "\n"
-	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, conf, text)
 	for _, isGanglia3 := range []string{"false", "true"} {
 		want := gangliaRound(t, isGanglia3, func(options ...string) func() { return flume.Start(t, "a", conf, options...) })
 		got := gangliaRound(t, isGanglia3, func(options ...string) func() { return harness.Launch(t, dir, append(options, "-f", conf)...).Stop })
@@ -216,9 +209,7 @@ func TestGangliaPacketsAreThoseOfRealFlume(t *testing.T) {
 func TestARealGmondShowsTheMetrics(t *testing.T) {
 	address, dir := peers.Start(t, "gmond").Values["address"], harness.WorkDir(t)
 	conf := filepath.Join(dir, "flume.conf")
-	if err := os.WriteFile(conf, []byte(sinkCalled("k")), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, conf, sinkCalled("k"))
 	harness.Launch(t, dir, "-f", conf, "-Dflume.monitoring.type=ganglia", "-Dflume.monitoring.pollFrequency=1", "-Dflume.monitoring.hosts="+address).MustBeReady()
 	harness.Until(t, "gmond has the channel's capacity", func() bool {
 		conn, err := net.Dial("tcp", address)

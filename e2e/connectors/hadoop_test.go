@@ -56,9 +56,7 @@ func (a *hadoopAgent) configure(t *testing.T, store string, sinks map[string]str
 		}
 	}
 	conf += fmt.Sprintf("a.sinks = %[1]s\na.channels = %[1]s\na.sources.r.channels = %[1]s\n", strings.Join(names, " "))
-	if err := os.WriteFile(a.conf, []byte(conf), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, a.conf, conf)
 }
 
 func (a *hadoopAgent) start(t *testing.T, args ...string) *harness.Node {
@@ -76,14 +74,7 @@ func (a *hadoopAgent) append(t *testing.T, lines int) {
 	for id := range lines {
 		a.log = harness.AppendLine(a.log, from+id, lineFill)
 	}
-	f, err := os.OpenFile(filepath.Join(a.dir, "app.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = f.Write(a.log[from:])
-	if err := errors.Join(err, f.Close()); err != nil {
-		t.Fatal(err)
-	}
+	appendToFile(t, filepath.Join(a.dir, "app.log"), string(a.log[from:]))
 }
 
 func awaitLedger(t *testing.T, n *harness.Node, account string, events int) {
@@ -142,9 +133,7 @@ func everyFileType(t *testing.T, h *peers.HDFS, store string) {
 	}
 	a := newHadoopAgent(t, h)
 	schema := fmt.Sprintf(`{"type":"fixed","name":"Line","size":%d}`, len(harness.AppendLine(nil, 0, lineFill))-1)
-	if err := os.WriteFile(a.dir+"/line.avsc", []byte(schema), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, a.dir+"/line.avsc", schema)
 	inHDFS := "/" + filepath.Base(a.dir) + ".avsc"
 	h.Run(t, "dfs", "-put", a.dir+"/line.avsc", inHDFS)
 	sinks["datums"] = "hdfs.fileType=DataStream serializer=org.apache.flume.sink.hdfs.AvroEventSerializer$Builder serializer.schemaURL=hdfs://" + inHDFS

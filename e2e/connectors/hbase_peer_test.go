@@ -3,7 +3,6 @@ package connectors
 import (
 	"bufio"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -117,9 +116,7 @@ a.sinks.k.columnFamily = f
 	for _, property := range properties {
 		text += "a.sinks.k." + property + "\n"
 	}
-	if err := os.WriteFile(a.conf, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, a.conf, text)
 	return a
 }
 
@@ -151,14 +148,7 @@ func (a *hbaseAgent) log(t *testing.T, count int) {
 
 func (a *hbaseAgent) logText(t *testing.T, text string) {
 	t.Helper()
-	file, err := os.OpenFile(filepath.Join(a.dir, "app.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err == nil {
-		_, err = file.WriteString(text)
-		err = errors.Join(err, file.Close())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	appendToFile(t, filepath.Join(a.dir, "app.log"), text)
 }
 
 // awaitHealth waits until the node gives cause as a reason for not being ready.

@@ -106,9 +106,7 @@ a.sinks.k.table = %s
 a.sinks.k.columnFamily = f
 a.sinks.k.%s
 `, a.table, h.quorum())
-	if err := os.WriteFile(a.conf, []byte(conf), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, a.conf, conf)
 	for range 4 {
 		a.start(t)
 		producer, err := kgo.NewClient(kgo.SeedBrokers(kafka), kgo.DefaultProduceTopic("lines"), kgo.AllowAutoTopicCreation())

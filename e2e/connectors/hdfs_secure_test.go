@@ -1,7 +1,6 @@
 package connectors
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -115,14 +114,7 @@ func (a *secureAgent) log(t *testing.T) {
 		a.h.lines, a.logged = append(a.h.lines, line), a.logged+1
 		text.WriteString(line + "\n")
 	}
-	file, err := os.OpenFile(filepath.Join(a.dir, "app.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err == nil {
-		_, err = file.WriteString(text.String())
-		err = errors.Join(err, file.Close())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	appendToFile(t, filepath.Join(a.dir, "app.log"), text.String())
 }
 
 var deliveredMetric = regexp.MustCompile(`sluice_ledger_events\{account="delivered",[^}]*\} (\d+)`)

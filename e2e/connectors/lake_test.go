@@ -65,9 +65,7 @@ func newLake(t *testing.T) *lake {
 			"hdfs.rollInterval: 2, hdfs.rollSize: 0, hdfs.rollCount: 0, %[3]s}\n", name, store, format)
 	}
 	file := filepath.Join(l.Dir, "lake.yaml")
-	if err := os.WriteFile(file, []byte("version: 1\nagents:\n  web:\n    channels:\n"+channels+"    sinks:\n"+sinks), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, file, "version: 1\nagents:\n  web:\n    channels:\n"+channels+"    sinks:\n"+sinks)
 	l.Nodes[1].Do("deploy", file)
 	return l
 }
@@ -231,10 +229,7 @@ func TestATopicLandsOnceThoughItsNodeIsPausedCutOffAndLost(t *testing.T) {
 	l.rejoins(cutOff)
 
 	l.fails("killed and wiped", func(m *harness.Member) {
-		m.Kill()
-		if err := os.RemoveAll(m.Data); err != nil {
-			t.Fatal(err)
-		}
+		m.LoseDisk()
 	})
 	stop()
 	l.catchesUp()

@@ -168,10 +168,7 @@ func (f *pluginFlow) mustBeComplete() {
 }
 
 func appendToLog(f *pluginFlow, lines []string) {
-	log, err := os.OpenFile(filepath.Join(f.dir, "in", "log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	harness.Must(f.t, err)
-	_, err = log.WriteString(strings.Join(lines, "\n") + "\n")
-	harness.Must(f.t, cmp.Or(err, log.Close()))
+	appendToFile(f.t, filepath.Join(f.dir, "in", "log"), strings.Join(lines, "\n")+"\n")
 }
 
 // spoolWith moves a complete file into the flow's directory.

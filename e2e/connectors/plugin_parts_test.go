@@ -230,9 +230,7 @@ func TestJavaPluginsOfAStoredTopologyWaitForTheirJar(t *testing.T) {
 		return n
 	}
 	n := serve("--allow-exec")
-	if stdout, stderr, code := harness.Call(t, "deploy", "--lenient", a.conf, "--server", a.data()); code != 0 {
-		t.Fatalf("deploy: exit code %d\n%s%s", code, stdout, stderr)
-	}
+	harness.ExpectExit(t, 0, "", "deploy", "--lenient", a.conf, "--server", a.data())
 	n.Stop()
 	spoolNumbers(a, 0, 10)
 	for want, flags := range map[string][]string{"start the node with --allow-exec": nil, "not found; looked in": {"--allow-exec", "--plugins-path", a.dir}} {

@@ -27,9 +27,7 @@ func TestJavaPluginsWarehousePair(t *testing.T) {
 
 func testWarehouse(t *testing.T, h *peers.HDFS, env []string, moreFiles ...string) {
 	dir, broker := harness.WorkDir(t), harness.NewKafkaNode(t)
-	if _, stderr, code := harness.Call(t, "topic", "create", "topic_log", "--partitions", "3", "--bootstrap-server", broker.Addr); code != 0 {
-		t.Fatal(stderr)
-	}
+	harness.ExpectExit(t, 0, "", "topic", "create", "topic_log", "--partitions", "3", "--bootstrap-server", broker.Addr)
 	local := strings.NewReplacer("hadoop102:9092,hadoop103:9092", broker.Addr, "/opt/module", dir)
 	for _, name := range append(moreFiles, "file_to_kafka.conf", "kafka_to_hdfs.conf") {
 		text, err := os.ReadFile(filepath.Join("..", "testdata", "warehouse", name))

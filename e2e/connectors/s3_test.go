@@ -3,9 +3,7 @@ package connectors
 import (
 	"bytes"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -48,9 +46,7 @@ func newS3Agent(t *testing.T, rollCount int) *s3Agent {
 	tier.Full(t)
 	a := &s3Agent{t: t, store: peers.StartS3(t), dir: harness.WorkDir(t), prefix: rand.Text()}
 	conf := fmt.Sprintf(s3Conf, a.dir, a.store.URL(a.prefix), rollCount)
-	if err := os.WriteFile(filepath.Join(a.dir, "a.conf"), []byte(conf), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, filepath.Join(a.dir, "a.conf"), conf)
 	return a
 }
 
@@ -68,14 +64,7 @@ func (a *s3Agent) add(lines int) {
 		text = harness.AppendLine(text, a.lines, s3LineBytes)
 		a.lines++
 	}
-	f, err := os.OpenFile(filepath.Join(a.dir, "in.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	if err == nil {
-		_, err = f.Write(text)
-		err = errors.Join(err, f.Close())
-	}
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	appendToFile(a.t, filepath.Join(a.dir, "in.log"), string(text))
 }
 
 func (a *s3Agent) expectEachLineOnce(data string) {
@@ -158,9 +147,7 @@ func TestABackupHoldsWhatIsStagedForS3(t *testing.T) {
 	n := a.start("data")
 	n.UntilReason("holds 100 events that are staged")
 	for _, args := range [][]string{{"backup", a.dir + "/data", a.dir + "/backup"}, {"restore", a.dir + "/backup", a.dir + "/restored"}} {
-		if _, stderr, code := harness.Call(t, args...); code != 0 {
-			t.Fatalf("%s: %s", args[0], stderr)
-		}
+		harness.ExpectExit(t, 0, "", args...)
 	}
 	n.Kill()
 	a.start("restored").Stop()

@@ -20,9 +20,7 @@ import (
 func tailWithKills(t *testing.T, dir, conf string, sinks []string, lines [][]byte, kills int, env ...string) {
 	t.Helper()
 	conf = strings.NewReplacer("SINKS", strings.Join(sinks, " "), "DIR/", dir+"/").Replace(harness.TailConf + conf)
-	if err := os.WriteFile(filepath.Join(dir, "a.conf"), []byte(conf), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, filepath.Join(dir, "a.conf"), conf)
 	in, err := os.Create(filepath.Join(dir, "in"))
 	if err != nil {
 		t.Fatal(err)

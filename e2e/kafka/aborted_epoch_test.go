@@ -35,10 +35,7 @@ func TestAReaderPastAnAbortedTransactionLosesNothingWithTheNextLife(t *testing.T
 	defer cancel()
 	transaction := func(id string, records int, end kgo.TransactionEndTry) {
 		t.Helper()
-		c, err := kgo.NewClient(kgo.SeedBrokers(k.Addr), kgo.TransactionalID(id), kgo.DefaultProduceTopic("orders"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := harness.NewClient(t, kgo.SeedBrokers(k.Addr), kgo.TransactionalID(id), kgo.DefaultProduceTopic("orders"))
 		defer c.Close()
 		if err := c.BeginTransaction(); err != nil {
 			t.Fatal(err)
@@ -53,12 +50,8 @@ func TestAReaderPastAnAbortedTransactionLosesNothingWithTheNextLife(t *testing.T
 		}
 	}
 	seen := &passed{}
-	reader, err := kgo.NewClient(kgo.SeedBrokers(k.Addr), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	reader := harness.NewClient(t, kgo.SeedBrokers(k.Addr), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond), kgo.WithHooks(seen))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer reader.Close()
 	got, sent := 0, int64(0)
 	read := func(want int, more int64) {
 		t.Helper()
@@ -96,10 +89,7 @@ func TestAReaderPastAnAbortedTransactionLosesNothingWithTheNextLife(t *testing.T
 
 func ends(k *harness.KafkaNode, ctx context.Context, name string, want map[int32]int64) {
 	k.T.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(k.Addr))
-	if err != nil {
-		k.T.Fatal(err)
-	}
+	c := harness.NewClient(k.T, kgo.SeedBrokers(k.Addr))
 	defer c.Close()
 	for epoch, end := range want {
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()

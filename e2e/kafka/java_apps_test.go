@@ -24,13 +24,8 @@ import (
 // client is one of franz-go's, for what the test itself writes and reads.
 func client(j *harness.Java, addr string, opts ...kgo.Opt) *kgo.Client {
 	j.T.Helper()
-	c, err := kgo.NewClient(append(append(harness.Patient(), opts...), kgo.SeedBrokers(strings.Split(addr, ",")...), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	return harness.NewClient(j.T, append(append(harness.Patient(), opts...), kgo.SeedBrokers(strings.Split(addr, ",")...), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
-	if err != nil {
-		j.T.Fatal(err)
-	}
-	j.T.Cleanup(c.Close)
-	return c
 }
 
 // read calls each with every record until done.

@@ -3,7 +3,6 @@ package kafka
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -96,9 +95,7 @@ func TestJavaToolsThrottleAReassignmentAndAreToldWhatIsRefused(t *testing.T) {
 	j := newJava(t)
 	j.CreateTopic("orders", 1)
 	plan := filepath.Join(j.Dir, "plan.json")
-	if err := os.WriteFile(plan, []byte(`{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1]}]}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, plan, `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1]}]}`)
 	j.Has("execute", j.Tool(harness.ReassignTool, "--execute", "--reassignment-json-file", plan, "--throttle", "1000000"), "Successfully started")
 	j.Has("verify", j.Tool(harness.ReassignTool, "--verify", "--reassignment-json-file", plan), "orders-0")
 	out, errs, err := j.Try("tools", "", harness.ConfigsTool, "--bootstrap-server", j.Addr, "--alter", "--entity-type", "brokers", "--entity-name", "1",

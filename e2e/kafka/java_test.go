@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -116,9 +115,7 @@ func TestJavaToolsAdministerGroupsAndOffsets(t *testing.T) {
 	}
 
 	list := filepath.Join(j.Dir, "records.json")
-	if err := os.WriteFile(list, []byte(`{"partitions":[{"topic":"orders","partition":0,"offset":100}],"version":1}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, list, `{"partitions":[{"topic":"orders","partition":0,"offset":100}],"version":1}`)
 	j.Has("delete records", j.Tool("DeleteRecordsCommand", "--offset-json-file", list), "partition: orders-0 low_watermark: 100")
 	for at, want := range map[string]string{"earliest": "orders:0:100", "latest": "orders:0:1000", "-2": "orders:0:100", "earliest-local": "orders:0:100", "1": "orders:0:100"} {
 		if got := strings.TrimSpace(j.Tool(harness.OffsetsTool, "--topic", "orders", "--time", at)); got != want {

@@ -24,10 +24,7 @@ const shareFetch = 78
 // serves says whether a node says that it serves an API.
 func serves(s harness.Served, t *testing.T, key int16) bool {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(s.Addr, ",")...))
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := harness.NewClient(t, kgo.SeedBrokers(strings.Split(s.Addr, ",")...))
 	defer client.Close()
 	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(t.Context(), client)
 	if err != nil {

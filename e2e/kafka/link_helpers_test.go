@@ -43,12 +43,9 @@ func siteAt(t *testing.T, addr string) *site {
 }
 
 func (s *site) client(opts ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(slices.Concat(harness.Patient(), []kgo.Opt{
+	return harness.NewClient(s.t, slices.Concat(harness.Patient(), []kgo.Opt{
 		kgo.SeedBrokers(strings.Split(s.addr, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1), kgo.DisableClientMetrics(),
 	}, opts)...)
-	harness.Must(s.t, err)
-	s.t.Cleanup(c.Close)
-	return c
 }
 
 // sluice runs a command, given with spaces, against the admin API.

@@ -111,24 +111,18 @@ func (p docPage) script() string {
 func runPage(t *testing.T, p docPage) []error {
 	t.Helper()
 	dir := harness.WorkDir(t)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	in := func(name string) string { return filepath.Join(dir, name) }
 	for _, name := range []string{"bin", "w", "tmp"} {
-		must(os.Mkdir(in(name), 0o700))
+		harness.Must(t, os.Mkdir(in(name), 0o700))
 	}
 	sluice, err := filepath.Abs(harness.Binary())
-	must(err)
+	harness.Must(t, err)
 	here, err := os.Getwd()
-	must(err)
-	must(os.Symlink(sluice, in("bin/sluice")))
-	must(os.WriteFile(in("script"), []byte(p.script()), 0o600))
+	harness.Must(t, err)
+	harness.Must(t, os.Symlink(sluice, in("bin/sluice")))
+	harness.Must(t, os.WriteFile(in("script"), []byte(p.script()), 0o600))
 	log, err := os.OpenFile(in("output"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	must(err)
+	harness.Must(t, err)
 	defer func() { _ = log.Close() }()
 
 	demoFlags := ""
@@ -144,7 +138,7 @@ func runPage(t *testing.T, p docPage) []error {
 	cmd.Dir, cmd.Stdout, cmd.Stderr = in("w"), log, log
 	failure := cmd.Run()
 	printed, err := os.ReadFile(in("output"))
-	must(err)
+	harness.Must(t, err)
 	if failure == nil {
 		return missingOutput(p, string(printed))
 	}

@@ -59,10 +59,7 @@ func TestClusterEnforcesAnACLOnEveryNode(t *testing.T) {
 // describeTopicAt returns the error that the node at addr reports for a topic.
 func describeTopicAt(t *testing.T, addr, topic string) error {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
-	if err != nil {
-		t.Fatal(err)
-	}
+	cl := harness.NewClient(t, kgo.SeedBrokers(addr))
 	defer cl.Close()
 	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(t.Context(), cl.SeedBrokers()[0])
 	if err != nil {

@@ -18,9 +18,7 @@ func securedNode(t *testing.T) (*harness.Node, string) {
 	t.Helper()
 	work := harness.WorkDir(t)
 	dir := filepath.Join(work, "secure")
-	if _, errs, code := harness.Call(t, "security", "init", dir); code != 0 {
-		t.Fatal(errs)
-	}
+	harness.ExpectExit(t, 0, "", "security", "init", dir)
 	n := harness.Start(t, filepath.Join(work, "stderr"), harness.Command(nil, "serve", "--settings", filepath.Join(dir, "n1", "sluice.yaml"),
 		"--data", filepath.Join(work, "data"), "--kafka", "SASL_SSL://127.0.0.1:0", "--http", "127.0.0.1:0", "--ready-json"))
 	n.MustBeReady()
@@ -62,9 +60,7 @@ func TestKcatTakesTheFileOfSecurityInitAlsoAfterABrokenRenewal(t *testing.T) {
 	})
 
 	keystore := filepath.Join(dir, "n1", "node.pem")
-	if err := os.WriteFile(keystore, []byte("broken"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, keystore, "broken")
 	// Polling reports a broken file once for each listener, and SIGHUP each time.
 	harness.Until(t, "SIGHUP tries the file", func() bool {
 		return n.Cmd.Process.Signal(syscall.SIGHUP) == nil && n.Said("cannot reload the TLS keystore") > 2
@@ -72,9 +68,7 @@ func TestKcatTakesTheFileOfSecurityInitAlsoAfterABrokenRenewal(t *testing.T) {
 	if out, err := list("-F", filepath.Join(dir, "kcat.conf")); err != nil || !strings.Contains(string(out), "1 brokers") {
 		t.Errorf("kcat: %v: %s", err, out)
 	}
-	if _, errs, code := harness.Call(t, "security", "renew", dir); code != 0 {
-		t.Fatal(errs)
-	}
+	harness.ExpectExit(t, 0, "", "security", "renew", dir)
 	harness.Until(t, "both listeners have the new certificate", func() bool { return n.Said("reloaded the TLS keystore") == 2 })
 	n.Stop()
 }

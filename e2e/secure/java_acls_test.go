@@ -20,9 +20,7 @@ func newSecuredJava(t *testing.T) (j *harness.Java, admin string) {
 	k := &harness.KafkaNode{T: t, Dir: harness.WorkDir(t), Addr: harness.FreeAddr(t)}
 	j = &harness.Java{Served: harness.Served{Addr: k.Addr, Dir: k.Dir, Nodes: 1, Brokers: k}, T: t, Jars: harness.JavaJars(t)}
 	secure := filepath.Join(k.Dir, "secure")
-	if out, errs, code := harness.Call(t, "security", "init", secure); code != 0 {
-		t.Fatalf("security init: %s%s", out, errs)
-	}
+	harness.ExpectExit(t, 0, "", "security", "init", secure)
 	k.Args = []string{"--settings", filepath.Join(secure, "n1", "sluice.yaml"), "--kafka", "SASL_SSL://" + k.Addr}
 	k.Start()
 	return j, filepath.Join(secure, "client.properties")

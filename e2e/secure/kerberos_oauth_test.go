@@ -185,10 +185,7 @@ func TestKerberosLoginsToAListener(t *testing.T) {
 
 func pingWithToken(t *testing.T, addr, token string) error {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.SASL(oauth.Auth{Token: token}.AsMechanism()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := harness.NewClient(t, kgo.SeedBrokers(addr), kgo.SASL(oauth.Auth{Token: token}.AsMechanism()))
 	defer client.Close()
 	return client.Ping(t.Context())
 }

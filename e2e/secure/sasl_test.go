@@ -42,12 +42,7 @@ func startSASLCluster(t *testing.T, nodes int, args ...string) *harness.Cluster 
 
 func scramClient(m *harness.Member, user, password string) *kgo.Client {
 	m.C.T.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(m.Kafka), kgo.AllowAutoTopicCreation(), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
-	if err != nil {
-		m.C.T.Fatal(err)
-	}
-	m.C.T.Cleanup(cl.Close)
-	return cl
+	return harness.NewClient(m.C.T, kgo.SeedBrokers(m.Kafka), kgo.AllowAutoTopicCreation(), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
 }
 
 // saslCount is the value of the one metric whose line holds text.
@@ -169,9 +164,7 @@ func TestJavaClientsLogInAndReauthenticate(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "client.properties")
 		text := fmt.Sprintf("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=%s\nsasl.jaas.config=org.apache.kafka.common.security.%s required username=%q password=%q;\n",
 			mechanism, module, user, password)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		harness.WriteFile(t, path, text)
 		return path
 	}
 	admin := login("PLAIN", "plain.PlainLoginModule", "admin", initialPassword)

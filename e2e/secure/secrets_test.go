@@ -37,9 +37,7 @@ func newCanaryHunt(t *testing.T) *canaryHunt {
 
 func (h *canaryHunt) write(name, text string) string {
 	h.t.Helper()
-	if err := os.WriteFile(filepath.Join(h.dir, name), []byte(text), 0o600); err != nil {
-		h.t.Fatal(err)
-	}
+	harness.WriteFile(h.t, filepath.Join(h.dir, name), text)
 	return name
 }
 

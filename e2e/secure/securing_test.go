@@ -22,9 +22,7 @@ func TestTwoRollingRestartsSecureAnOpenClusterAndLoseNothing(t *testing.T) {
 	open := harness.NewCluster(t, harness.ClusterSettings{})
 	rnd := harness.Choices(t, 1800)
 	dir := filepath.Join(open.Dir, "secure")
-	if _, errs, code := harness.Call(t, "security", "init", dir, "n1", "n2", "n3"); code != 0 {
-		t.Fatal(errs)
-	}
+	harness.ExpectExit(t, 0, "", "security", "init", dir, "n1", "n2", "n3")
 	// secured is the same nodes as clients of their new ports see them.
 	secured := &harness.Cluster{T: t, Dir: open.Dir, Nodes: []*harness.Member{nil}}
 	var oldRoutes, newRoutes []string
@@ -33,11 +31,7 @@ func TestTwoRollingRestartsSecureAnOpenClusterAndLoseNothing(t *testing.T) {
 	}
 	options := append(harness.Patient(), harness.AsInitialAdmin(t, dir)...)
 	secured.Call.Do(func() {
-		var err error
-		if secured.One, err = kgo.NewClient(append(options, kgo.SeedBrokers(secured.Seeds()...))...); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(secured.One.Close)
+		secured.One = harness.NewClient(t, append(options, kgo.SeedBrokers(secured.Seeds()...))...)
 	})
 	roll := func(tr *harness.Trial, more func(old, next *harness.Member) []string) {
 		for _, i := range rnd.Perm(3) {

@@ -86,9 +86,7 @@ func TestKafkaGosOwnSecurityTestsPass(t *testing.T) {
 		}
 	}
 	script := filepath.Join(dir, "run.sh")
-	if err := os.WriteFile(script, []byte(kafkaGoScript), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, script, kafkaGoScript)
 	ctx, cancel := context.WithTimeout(t.Context(), suiteMax)
 	defer cancel()
 	c := harness.Sandboxed(ctx, t, script, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "SLUICE=" + harness.Binary(), "KAFKA_VERSION=4.0.0"})
@@ -121,9 +119,7 @@ func runRdkafka(b harness.SecuredBrokers, numbers, protocol string, conf []strin
 	t := b.T
 	t.Helper()
 	b.Must(os.MkdirAll(filepath.Join(b.Dir, "bin"), 0o700))
-	if _, errs, code := harness.Call(t, "install-links", filepath.Join(b.Dir, "bin")); code != 0 { // the tests call kafka-acls.sh
-		t.Fatal(errs)
-	}
+	harness.ExpectExit(t, 0, "", "install-links", filepath.Join(b.Dir, "bin")) // the tests call kafka-acls.sh
 	conf = append([]string{"bootstrap.servers=" + b.Values[protocol], "security.protocol=" + protocol, "ssl.ca.location=" + b.Values["truststore"]}, conf...)
 	ctx, cancel := context.WithTimeout(t.Context(), suiteMax)
 	defer cancel()

@@ -56,10 +56,7 @@ func checkTokenRules(t *testing.T, values map[string]string) {
 type tokenBrokers struct{ harness.SecuredBrokers }
 
 func (b tokenBrokers) connect(listener string, options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(b.Values[listener], ",")...))...)
-	b.Must(err)
-	b.T.Cleanup(client.Close)
-	return client
+	return harness.NewClient(b.T, append(options, kgo.SeedBrokers(strings.Split(b.Values[listener], ",")...))...)
 }
 
 func (b tokenBrokers) logIn(auth scram.Auth) *kgo.Client {

@@ -176,9 +176,7 @@ type upgradedNode struct {
 
 func (u *upgradedNode) must(err error) {
 	u.t.Helper()
-	if err != nil {
-		u.t.Fatal(err)
-	}
+	harness.Must(u.t, err)
 }
 
 func (u *upgradedNode) deadline() context.Context {
@@ -259,10 +257,7 @@ func (u *upgradedNode) checkSinks(n *harness.Node) {
 }
 
 func (u *upgradedNode) client(options ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append(append(harness.Patient(), kgo.SeedBrokers(u.kafka), kgo.ProducerBatchCompression(kgo.NoCompression())), options...)...)
-	u.must(err)
-	u.t.Cleanup(c.Close)
-	return c
+	return harness.NewClient(u.t, append(append(harness.Patient(), kgo.SeedBrokers(u.kafka), kgo.ProducerBatchCompression(kgo.NoCompression())), options...)...)
 }
 
 func (u *upgradedNode) send(c *kgo.Client, topic, value string) {

@@ -15,11 +15,11 @@ import (
 // NewClient is a client of its own, which knows nothing of the cluster's past.
 func (c *Cluster) NewClient(opts ...kgo.Opt) *kgo.Client {
 	c.T.Helper()
-	return newClient(c.T, slices.Concat(Patient(), opts, []kgo.Opt{kgo.SeedBrokers(c.Seeds()...), kgo.RecordPartitioner(kgo.ManualPartitioner())})...)
+	return NewClient(c.T, slices.Concat(Patient(), opts, []kgo.Opt{kgo.SeedBrokers(c.Seeds()...), kgo.RecordPartitioner(kgo.ManualPartitioner())})...)
 }
 
-// newClient returns a client that is closed when the test ends.
-func newClient(t *testing.T, opts ...kgo.Opt) *kgo.Client {
+// NewClient returns a client that is closed when the test ends.
+func NewClient(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	client, err := kgo.NewClient(opts...)
 	Must(t, err)
@@ -73,7 +73,7 @@ func Patient() []kgo.Opt {
 func (c *Cluster) Client() *kgo.Client {
 	c.T.Helper()
 	c.Call.Do(func() {
-		c.One = newClient(c.T, append(Patient(), kgo.SeedBrokers(c.Seeds()...))...)
+		c.One = NewClient(c.T, append(Patient(), kgo.SeedBrokers(c.Seeds()...))...)
 	})
 	return c.One
 }

@@ -42,7 +42,7 @@ func ScrubProduce(t *testing.T, seeds []string, count, size int) {
 
 func ScrubConsumer(t *testing.T, seeds []string, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	return newClient(t, append(options, kgo.SeedBrokers(seeds...), kgo.ConsumeTopics(ScrubTopic))...)
+	return NewClient(t, append(options, kgo.SeedBrokers(seeds...), kgo.ConsumeTopics(ScrubTopic))...)
 }
 
 // ScrubConsume expects what ScrubProduce wrote.
