@@ -73,9 +73,7 @@ func TestASuffixThatLostGivesWayToItsSuccessor(t *testing.T) {
 				}
 				check()
 				if end == "killed" {
-					crashed := t.TempDir()
-					copyTree(t, dir, crashed)
-					dir = crashed
+					dir = copyOf(t, dir)
 				}
 				closeStore(t, s)
 				s = open(t, dir)
@@ -111,8 +109,7 @@ func TestAnEntryOfALowerTermMayTakeThePlaceOfALaterOne(t *testing.T) {
 	}
 	r.term = 5
 	r.lead()
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	closeStore(t, s)
 	s = open(t, crashed)
 	defer closeStore(t, s)
@@ -135,8 +132,7 @@ func TestStateThatIsSetBetweenEntriesDoesNotEndTheReplay(t *testing.T) {
 	r.put(small)
 	want := listing(t, r.l)
 	r.put(small)
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	closeStore(t, s)
 	s = open(t, crashed)
 	defer closeStore(t, s)

@@ -11,12 +11,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sort"
 	"strings"
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/storetest"
 )
@@ -29,10 +29,7 @@ type tap struct {
 
 func (w *tap) Before(op, _ string) error {
 	if op == w.op {
-		select {
-		case w.ch <- struct{}{}:
-		default:
-		}
+		task.Notify(w.ch)
 	}
 	return nil
 }
@@ -79,8 +76,7 @@ func history(t testing.TB, clean bool) (dir string, acks []ack) {
 		submit(t, s, &persistence.Write{Sets: []persistence.KV{{Key: []byte{0x20, 1}, Value: []byte{1}}}})
 		<-heard.ch
 	}
-	to := t.TempDir()
-	copyTree(t, dir, to)
+	to := copyOf(t, dir)
 	closeStore(t, s)
 	return to, acks
 }
@@ -250,9 +246,7 @@ func TestALogThatIsInBadgerAloneIsNamed(t *testing.T) {
 				submit(t, s, &persistence.Write{Sets: []persistence.KV{{Key: []byte{0x20, 1}, Value: []byte{1}}}})
 				<-heard.ch
 			}
-			crashed := t.TempDir()
-			copyTree(t, dir, crashed)
-			dir = crashed
+			dir = copyOf(t, dir)
 		}
 		closeStore(t, s)
 		if err := os.WriteFile(filepath.Join(dir, "badger", "MANIFEST"), []byte("scribble"), 0o600); err != nil {
@@ -281,8 +275,7 @@ func TestATornNameDoesNotCostTheNextOne(t *testing.T) {
 	}
 	s = open(t, dir)
 	openLog(t, s, "new", persistence.LogOptions{Raft: true})
-	killed := t.TempDir()
-	copyTree(t, dir, killed)
+	killed := copyOf(t, dir)
 	closeStore(t, s)
 	if err := os.WriteFile(filepath.Join(killed, "badger", "MANIFEST"), []byte("scribble"), 0o600); err != nil {
 		t.Fatal(err)
@@ -305,11 +298,7 @@ func TestDamageIsNeverSilent(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		dir, acks := history(t, clean)
 		kinds := filesOf(t, dir)
-		var names []string
-		for k := range kinds {
-			names = append(names, k)
-		}
-		sort.Strings(names)
+		names := slices.Sorted(maps.Keys(kinds))
 		t.Logf("clean %t: %v", clean, names)
 		for _, kind := range names {
 			odds := 4 // one in so many is tried

@@ -66,8 +66,7 @@ func TestDirectWritesThatNoTransactionKnowsAreReplayed(t *testing.T) {
 		torn, left int
 	}{{"whole", 0, 3}, {"torn behind padding", directSize(2) + 80, 2}, {"torn in padding", written - 100, 2}} {
 		t.Run(c.name, func(t *testing.T) {
-			dir := t.TempDir()
-			copyTree(t, crashed, dir)
+			dir := copyOf(t, crashed)
 			if err := os.Truncate(segment.Path(segment.Dir(filepath.Join(dir, "segments"), 1), 1), int64(3*written-c.torn)); err != nil {
 				t.Fatal(err)
 			}

@@ -44,8 +44,7 @@ func stopped(t *testing.T, onDisk int) (dir string) {
 		submit(t, s, &persistence.Write{Sets: []persistence.KV{{Key: []byte{0x20, 1}, Value: []byte{1}}}})
 		<-heard.ch
 	}
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	closeStore(t, s)
 	if onDisk < 5 { // the page cache is gone
 		if err := os.Truncate(segment.Path(segment.Dir(filepath.Join(crashed, "segments"), 1), 1), size); err != nil {
@@ -146,8 +145,7 @@ func TestALazyLogSkipsWhatTheMachineMayHaveLost(t *testing.T) {
 		if _, _, err := s.Get([]byte{0}); err != nil {        // brings everything to disk
 			t.Fatal(err)
 		}
-		crashed := t.TempDir()
-		copyTree(t, dir, crashed)
+		crashed := copyOf(t, dir)
 		closeStore(t, s)
 		dir = crashed
 	}
@@ -165,8 +163,7 @@ func TestALazyLogSkipsWhatTheWitnessHasNotHeardOf(t *testing.T) {
 	submit(t, s, appendOf(l, 0, small, 50))
 	<-g.held
 	submit(t, s, appendOf(l, 1, small, 1000))
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	release()
 	closeStore(t, s)
 	if err := os.Truncate(filepath.Join(crashed, path), size); err != nil {

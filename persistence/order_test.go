@@ -81,8 +81,7 @@ func TestALazyLogAcknowledgesAfterTheWriteAndServesWhatItHas(t *testing.T) {
 		t.Fatalf("%v before the interval was over", got)
 	}
 	expect(t, l, seeds(10), mixed)
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 
 	v, ok, err := s.Get([]byte{0x30, 'a', 2}) // asks for everything to be in Badger
 	if err != nil || !ok || v[0] != 7 {
@@ -132,8 +131,7 @@ func TestNothingOvertakesWhatAnotherPolicyHasAcknowledged(t *testing.T) {
 	}
 	submit(t, s, appendOf(l, 1, small, 1))
 	c.wg.Wait()
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	closeStore(t, s)
 	s = open(t, crashed)
 	defer closeStore(t, s)
@@ -194,8 +192,7 @@ func TestThePolicyChangesWhileALogIsWrittenTo(t *testing.T) {
 	if want := (answered/5)*5 - 1; err != nil || !ok || int(binary.BigEndian.Uint64(v)) != want {
 		t.Errorf("state %x %v %v, want %d: an older write came last", v, ok, err, want)
 	}
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	closeStore(t, s)
 	s = open(t, crashed)
 	defer closeStore(t, s)

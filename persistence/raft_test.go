@@ -92,8 +92,7 @@ func TestARaftLogKeepsIndexesAndTermsAndEntriesWithoutRecords(t *testing.T) {
 				r.put(60<<10, small)
 				want := []string{"1/1@0 none", "2/1@0 batch", "3/1@1 batch", "4/1@2 batch", "5/2@3 none", "6/2@3 batch", "7/2@4 batch"}
 				if end == "killed" {
-					crashed := t.TempDir()
-					copyTree(t, dir, crashed)
+					crashed := copyOf(t, dir)
 					closeStore(t, s)
 					dir = crashed
 				} else {
@@ -252,8 +251,7 @@ func TestARepairedRaftLogBeginsAnewBehindAllItsEntries(t *testing.T) {
 		} else if blank, next := record.Batch(got[20<<10:]), record.Batch(got[20<<10+record.HeaderSize:]); blank.LeaderEpoch() != next.LeaderEpoch() {
 			t.Errorf("%s: epoch %d stands before epoch %d", end, blank.LeaderEpoch(), next.LeaderEpoch())
 		}
-		crashed := t.TempDir()
-		copyTree(t, dir, crashed)
+		crashed := copyOf(t, dir)
 		closeStore(t, s)
 		dir = crashed
 	}
@@ -312,11 +310,9 @@ func TestAMissingEntryOfARaftLogIsFoundAfterAKill(t *testing.T) {
 	if err := r.l.Recordless(func(e persistence.Entry) error { second = e; return nil }); err != nil {
 		t.Fatal(err)
 	}
-	whole := t.TempDir()
-	copyTree(t, dir, whole)
+	whole := copyOf(t, dir)
 	submit(t, s, &persistence.Write{Deletes: [][]byte{r.l.ForgetRecordless(second)}})
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	closeStore(t, s)
 	closeStore(t, open(t, whole))
 	_, err := tryOpen(t, crashed)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -326,10 +327,8 @@ func TestReadersNeverSeeAHoleWhileALogIsRewritten(t *testing.T) {
 		go func() {
 			defer wg.Done()
 			for {
-				select {
-				case <-stop:
+				if task.Closed(stop) {
 					return
-				default:
 				}
 				if err := once(); err != nil {
 					t.Error(err)
@@ -400,8 +399,7 @@ func TestAStoreWithARewritingToGiveUpOpensOnAFullVolume(t *testing.T) {
 	if _, err := l.Rewrite(60); err != nil {
 		t.Fatal(err)
 	}
-	killed := t.TempDir()
-	copyTree(t, dir, killed)
+	killed := copyOf(t, dir)
 	closeStore(t, s)
 	s = open(t, killed, smallSegments, func(o *persistence.Options) { o.MinFree = 1 << 60 })
 	defer closeStore(t, s)

@@ -170,8 +170,7 @@ func TestZeroLengthFilesOfBadgerDoNotStopTheStore(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
 	submit(t, s, appendOf(openLog(t, s, "a", persistence.LogOptions{}), 0, small, 1))
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	closeStore(t, s)
 	for _, name := range []string{"00007.mem", "000009.vlog"} {
 		if err := os.WriteFile(filepath.Join(crashed, "badger", name), nil, 0o600); err != nil {

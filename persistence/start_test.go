@@ -36,8 +36,7 @@ func TestAShareWithoutItsPartnerNeverAppears(t *testing.T) {
 	s.Submit(w)
 	<-g.held
 	waitForStep(t, g, segment.OpSync, 7)
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	release()
 	committed()
 	<-done
@@ -48,8 +47,7 @@ func TestAShareWithoutItsPartnerNeverAppears(t *testing.T) {
 		a := openLog(t, s, "a", persistence.LogOptions{})
 		openLog(t, s, "b", persistence.LogOptions{})
 		expect(t, a, []int{0, 1, 2}, mixedLarge)
-		again := t.TempDir()
-		copyTree(t, crashed, again)
+		again := copyOf(t, crashed)
 		closeStore(t, s)
 		crashed = again
 	}
@@ -59,8 +57,7 @@ func TestAShareWithoutItsPartnerNeverAppears(t *testing.T) {
 	openLog(t, s, "a", persistence.LogOptions{})
 	b = openLog(t, s, "b", persistence.LogOptions{})
 	submit(t, s, appendOf(b, 9, large, 1))
-	again := t.TempDir()
-	copyTree(t, crashed, again)
+	again := copyOf(t, crashed)
 	closeStore(t, s)
 	s = open(t, again)
 	defer closeStore(t, s)
@@ -76,13 +73,11 @@ func TestABadgerFromBeforeTheLastOpeningIsRefused(t *testing.T) {
 	g := newGate()
 	s := open(t, dir, withFaults(g))
 	closeStore(t, s)
-	older := t.TempDir()
-	copyTree(t, filepath.Join(dir, "badger"), older)
+	older := copyOf(t, filepath.Join(dir, "badger"))
 	s = open(t, dir, withFaults(g))
 	release := g.block(persistence.OpWitness) // it hears nothing more
 	submit(t, s, appendOf(openLog(t, s, "a", persistence.LogOptions{}), 1, small, 1))
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	release()
 	closeStore(t, s)
 	if err := os.RemoveAll(filepath.Join(crashed, "badger")); err != nil {
@@ -187,8 +182,7 @@ func TestARepairPutsAWholeBadgerBackThatWasSetAside(t *testing.T) {
 	submit(t, s, w)
 	closeStore(t, s)
 	s = open(t, dir) // a process that is killed when the next one has begun
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	closeStore(t, s)
 	copyTree(t, filepath.Join(crashed, "badger"), filepath.Join(crashed, "aside"))
 	if err := os.RemoveAll(filepath.Join(crashed, "badger")); err != nil {
@@ -230,8 +224,7 @@ func TestWhatATransactionHoldsIsNotTakenAgain(t *testing.T) {
 			if _, _, err := s.Get([]byte{0}); err != nil { // brings everything into Badger
 				t.Fatal(err)
 			}
-			crashed := t.TempDir()
-			copyTree(t, dir, crashed)
+			crashed := copyOf(t, dir)
 			closeStore(t, s)
 			s = open(t, crashed)
 			defer closeStore(t, s)
@@ -254,8 +247,7 @@ func TestFramesBehindADamagedOneNeverComeBack(t *testing.T) {
 	for n := range 10 {
 		submit(t, s, appendOf(l, n, small, 1))
 	}
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	closeStore(t, s)
 	seg := segment.Path(segment.Dir(filepath.Join(crashed, "segments"), 1), 1)
 	if err := rewrite(seg, func(b []byte) []byte { b[len(b)-5*small] ^= 1; return b }); err != nil {
@@ -274,8 +266,7 @@ func TestFramesBehindADamagedOneNeverComeBack(t *testing.T) {
 		expect(t, l, kept, func(int) int { return small })
 		submit(t, s, appendOf(l, 100+round, small, 1))
 		kept = append(kept, 100+round)
-		again := t.TempDir()
-		copyTree(t, crashed, again)
+		again := copyOf(t, crashed)
 		closeStore(t, s)
 		crashed = again
 	}
@@ -330,8 +321,7 @@ func TestAMissingNewestSegmentIsDamageAlsoWhenItHeldNoBatch(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
 	openLog(t, s, "a", persistence.LogOptions{})
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	closeStore(t, s)
 	path := segment.Path(segment.Dir(filepath.Join(crashed, "segments"), 1), 1)
 	if err := os.Remove(path); err != nil {
@@ -362,8 +352,7 @@ func TestAGapInTheTransactionsIsDamage(t *testing.T) {
 	if err := s.DropSequenceForTest(2); err != nil {
 		t.Fatal(err)
 	}
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	closeStore(t, s)
 	_, err = tryOpen(t, crashed)
 	var d *persistence.ErrDamaged
@@ -393,8 +382,7 @@ func TestALazyLogThatWasTrimmedAndKilledKeepsWhatIsBehind(t *testing.T) {
 		if err := s.TendForTest(); err != nil {
 			t.Fatal(err)
 		}
-		crashed := t.TempDir()
-		copyTree(t, dir, crashed)
+		crashed := copyOf(t, dir)
 		closeStore(t, s)
 		s = open(t, crashed)
 		l = openLog(t, s, "a", lazy)
@@ -428,8 +416,7 @@ func TestATrimmedSegmentStaysWhileAReplayBeginsInIt(t *testing.T) {
 	if err := errors.Join(<-asked, s.TendForTest()); err != nil {
 		t.Fatal(err)
 	}
-	killed := t.TempDir()
-	copyTree(t, dir, killed)
+	killed := copyOf(t, dir)
 	closeStore(t, s)
 	s = open(t, killed)
 	defer closeStore(t, s)

@@ -35,8 +35,7 @@ func (r *raftLog) members(voters ...uint64) {
 // written behind the given ends of files is gone.
 func powerCut(t *testing.T, dir string, synced map[string]int64) string {
 	t.Helper()
-	crashed := t.TempDir()
-	copyTree(t, dir, crashed)
+	crashed := copyOf(t, dir)
 	for path, size := range synced {
 		if err := os.Truncate(filepath.Join(crashed, path), size); err != nil {
 			t.Fatal(err)
@@ -150,8 +149,7 @@ func TestACopyThatWasPutBackIsStale(t *testing.T) {
 	submit(t, s, &persistence.Write{Each: true, Appends: []persistence.Append{{Log: alone, Index: 1, Term: 1}}})
 	id := s.ID()
 	closeStore(t, s)
-	old := t.TempDir()
-	copyTree(t, dir, old)
+	old := copyOf(t, dir)
 
 	s = open(t, dir)
 	if s.ID() != id || len(id) != 32 {

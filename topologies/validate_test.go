@@ -2,6 +2,7 @@ package topologies_test
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -100,9 +101,7 @@ func TestValidateWarnsOfWhatWorksAndIsLikelyNotMeant(t *testing.T) {
 	type texts = map[string]string
 	hdfs := func(more texts) texts {
 		out := texts{"type": "hdfs", "channel": "c", "hdfs.path": "file:///data/x", "hdfs.rollCount": "0", "hdfs.rollSize": "0"}
-		for k, v := range more {
-			out[k] = v
-		}
+		maps.Copy(out, more)
 		return out
 	}
 	rpc := func(kind string) texts {

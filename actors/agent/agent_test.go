@@ -47,11 +47,23 @@ a1.sinks.k1.sink.directory = %s
 a1.sinks.k1.channel = c1
 %s
 `, dir, more)
+	return readAgent(t, conf)
+}
+
+func readAgent(t *testing.T, conf string) *topologies.Agent {
+	t.Helper()
 	p, err := flume.Read([]flume.File{{Name: "flume.conf", Data: []byte(conf)}}, flume.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return &p.Topology.Agents[0]
+}
+
+func mkdir(t *testing.T, path string) {
+	t.Helper()
+	if err := os.Mkdir(path, 0o755); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func start(t *testing.T, n *channeltest.Node, a *topologies.Agent) *agent.Agent {
@@ -107,9 +119,7 @@ func appendTo(t *testing.T, file, text string) {
 func TestAChannelKeepsWhatItHoldsOverAReloadOfItsSink(t *testing.T) {
 	tier.Long(t)
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "out"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	mkdir(t, filepath.Join(dir, "out"))
 	n := channeltest.Open(t, filepath.Join(dir, "data"))
 	defer n.Close()
 	if err := os.WriteFile(filepath.Join(dir, "blocked"), nil, 0o600); err != nil {
@@ -151,9 +161,7 @@ func TestAReloadOfASourceRepeatsNothingThatAMemoryChannelHolds(t *testing.T) {
 	text := func(name, s string) { appendTo(t, filepath.Join(dir, name), s) }
 	text("blocked", "")
 	text("log", strings.Repeat("x\n", 100))
-	if err := os.Mkdir(filepath.Join(dir, "out"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	mkdir(t, filepath.Join(dir, "out"))
 	tailing := func(out, batch string) *topologies.Agent {
 		return defined(t, filepath.Join(dir, out), fmt.Sprintf(`
 a1.sources = r2
@@ -195,9 +203,7 @@ func TestNoLineComesTwiceThroughTwoMemoryChannelsWhereNothingWasKilled(t *testin
 	tier.Long(t)
 	dir := t.TempDir()
 	out := filepath.Join(dir, "out")
-	if err := os.Mkdir(out, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	mkdir(t, out)
 	balanced := func(batch int) *topologies.Agent {
 		return defined(t, out, fmt.Sprintf(`
 a1.sources = r2
@@ -240,9 +246,7 @@ a1.sinks.k2.channel = c2
 func TestStopDrainsMemoryChannels(t *testing.T) {
 	tier.Slow(t)
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "out"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	mkdir(t, filepath.Join(dir, "out"))
 	n := channeltest.Open(t, filepath.Join(dir, "data"))
 	defer n.Close()
 	g := start(t, n, defined(t, filepath.Join(dir, "out"), ""))

@@ -43,9 +43,7 @@ func TestEventsOfAFileChannelThatIsRenamedStayInTheLedgerUntilItIsBack(t *testin
 	tier.Long(t)
 	dir := t.TempDir()
 	out := filepath.Join(dir, "out")
-	if err := os.Mkdir(out, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	mkdir(t, out)
 	n := channeltest.Open(t, filepath.Join(dir, "data"))
 	defer n.Close()
 	const file = "a1.channels.c1.type = file\na1.channels.c1.transactionCapacity = 100"
@@ -84,9 +82,7 @@ func TestEventsOfAFileChannelThatIsRenamedStayInTheLedgerUntilItIsBack(t *testin
 func TestEventsLostWithAMemoryChannelAreInTheLedger(t *testing.T) {
 	tier.Long(t)
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "out"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	mkdir(t, filepath.Join(dir, "out"))
 	n := channeltest.Open(t, filepath.Join(dir, "data"))
 	defer n.Close()
 	g, log := filled(t, n, defined(t, dir, ""))
@@ -114,9 +110,7 @@ func TestNoNumberIsLostWithAMemoryChannel(t *testing.T) {
 		t.Run(fmt.Sprintf("compat %t", compat), func(t *testing.T) {
 			dir := t.TempDir()
 			out := filepath.Join(dir, "out")
-			if err := os.Mkdir(out, 0o755); err != nil {
-				t.Fatal(err)
-			}
+			mkdir(t, out)
 			counting := func(more string) *topologies.Agent {
 				a := defined(t, out, "a1.sources.r1.type = seq\na1.sources.r1.totalEvents = 500\n"+more)
 				a.Compat = compat

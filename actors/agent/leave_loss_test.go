@@ -16,10 +16,7 @@ func TestALeavingAgentReportsInputThatFoundNoRoom(t *testing.T) {
 	tier.Slow(t)
 	for _, kind := range []string{"syslogtcp", "netcat"} {
 		t.Run(kind, func(t *testing.T) {
-			free, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
+			free := listen(t)
 			_ = free.Close()
 			_, port, _ := net.SplitHostPort(free.Addr().String())
 			a := defined(t, t.TempDir(), fmt.Sprintf(`a1.sources.r1.type = %s
@@ -35,6 +32,7 @@ a1.channels.c1.keep-alive = 60`, kind, port))
 			defer stop(g)
 			var conn net.Conn
 			n.Until("the source listens", func() bool {
+				var err error
 				conn, err = net.Dial("tcp", free.Addr().String())
 				return err == nil
 			})

@@ -12,28 +12,30 @@ import (
 	"github.com/sluicehq/sluice/actors/thriftrpc"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/topologies/flume"
 )
 
 // free returns a port that nobody listens on.
 func free(t *testing.T) int {
 	t.Helper()
+	ln := listen(t)
+	defer ln.Close()
+	return ln.Addr().(*net.TCPAddr).Port
+}
+
+func listen(t testing.TB) net.Listener {
+	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ln.Close()
-	return ln.Addr().(*net.TCPAddr).Port
+	return ln
 }
 
 // Who is told that an agent runs may connect to its sources at once; one that
 // cannot listen holds nobody up.
 func TestWhenAnAgentHasStartedItsSourcesListen(t *testing.T) {
 	tier.Long(t)
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	taken := listen(t)
 	defer taken.Close()
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()
@@ -49,11 +51,7 @@ func TestWhenAnAgentHasStartedItsSourcesListen(t *testing.T) {
 			fmt.Fprintf(&conf, "a1.sources.r%[1]d.type = %[2]s\na1.sources.r%[1]d.%[3]s = 127.0.0.1\na1.sources.r%[1]d.port = %[4]d\na1.sources.r%[1]d.channels = c1\n",
 				i, kind, bind, ports[i])
 		}
-		p, err := flume.Read([]flume.File{{Name: "flume.conf", Data: []byte(conf.String())}}, flume.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		g := start(t, n, &p.Topology.Agents[0])
+		g := start(t, n, readAgent(t, conf.String()))
 		for i, port := range ports[:3] {
 			conn, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 			if err != nil {

@@ -40,10 +40,7 @@ func (w *walk) run(more string) *agent.Agent {
 
 // closedPort is one that was free a moment ago.
 func closedPort(t *testing.T) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ln := listen(t)
 	defer func() { _ = ln.Close() }()
 	_, port, _ := net.SplitHostPort(ln.Addr().String())
 	return port
@@ -96,9 +93,7 @@ func TestReadinessFollowsADirectoryThatGoesAndComesBack(t *testing.T) {
 		{"k", "sinks.k.type=file_roll sinks.k.sink.directory=THERE"},
 	} {
 		dir := filepath.Join(t.TempDir(), "d")
-		if err := os.Mkdir(dir, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		mkdir(t, dir)
 		g := w.run(strings.ReplaceAll(c.conf, "THERE", dir))
 		if got := reasonOf(g, c.part); got != "" {
 			t.Errorf("%s: with its directory it is %s", c.conf, got)

@@ -12,7 +12,6 @@ import (
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/s3/s3test"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/flume"
 )
 
 // renamer runs versions of one agent, as a node does.
@@ -71,11 +70,7 @@ a1.sinks.k1.type = file_roll
 a1.sinks.k1.sink.directory = DIR/out
 a1.sinks.k1.channel = c1
 `)
-	p, err := flume.Read([]flume.File{{Name: "flume.conf", Data: []byte(conf)}}, flume.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &p.Topology.Agents[0]
+	return readAgent(t, conf)
 }
 
 func TestPositionsEventsAndPausesFollowARename(t *testing.T) {

@@ -233,10 +233,7 @@ type walk struct {
 }
 
 func newWalk(t *testing.T) *walk {
-	peer, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	peer := listen(t)
 	w := &walk{t: t, node: channeltest.Open(t, t.TempDir()), dir: t.TempDir(), hbase: hbasetest.Start(t)}
 	w.search = httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
 		_, _ = rw.Write([]byte(`{"version":{"number":"8.17.4"}}`))

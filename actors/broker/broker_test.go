@@ -257,10 +257,7 @@ func TestAPartitionOfADeletedTopicDoesNotServeTheNextOne(t *testing.T) {
 	id := partition.ID{Topic: "orders"}
 	n.StopFollowing()
 	remove(t, n, "orders")
-	made, err := n.Controller().CreateTopics(within(t), []controller.NewTopic{newTopic("orders", 1)}, false)
-	if err != nil || made[0].Err != nil {
-		t.Fatal(err, made)
-	}
+	announce(t, n.Broker, newTopic("orders", 1))
 	if ref, err := n.Catalog.Partition(id); !errors.Is(err, broker.ErrUnknownPartition) {
 		t.Errorf("the partition of the new topic is %v, %v; want that none runs", ref.TopicID(), err)
 	}

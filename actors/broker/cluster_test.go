@@ -21,10 +21,7 @@ import (
 // leaders.
 func makeTopic(t *testing.T, c *brokertest.Cluster, name string, partitions int32) {
 	t.Helper()
-	results, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{{Name: name, Partitions: partitions, Factor: 3}}, false)
-	if err != nil || results[0].Err != nil {
-		t.Fatal(err, results)
-	}
+	announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: name, Partitions: partitions, Factor: 3})
 	for n, is := range c.Nodes {
 		if err := is.Progress.AwaitTopics(within(t), name); err != nil {
 			t.Fatalf("node %d: %v", n, err)
@@ -174,10 +171,7 @@ func TestANodeOnANewDiskUndoesNothing(t *testing.T) {
 	tier.Long(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	c.Stop(3)
-	made, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{{Name: "orders", Partitions: 1, Factor: 3}}, false)
-	if err != nil || made[0].Err != nil { // as 1 and 2 have decided
-		t.Fatal(err, made)
-	}
+	announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: "orders", Partitions: 1, Factor: 3}) // as 1 and 2 have decided
 	c.Stop(1)
 	c.Stop(2)
 	c.Replace(2)
@@ -276,10 +270,7 @@ func TestTheFounderOfAClusterThatHasGrownUndoesNothingWithAnOldCopy(t *testing.T
 		t.Run(fmt.Sprint("alone at first: ", alone), func(t *testing.T) {
 			const parts = 8
 			c := brokertest.StartCluster(t, "")
-			made, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{{Name: "orders", Partitions: parts, Factor: 1}}, false)
-			if err != nil || made[0].Err != nil {
-				t.Fatal(err, made)
-			}
+			announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: "orders", Partitions: parts, Factor: 1})
 			write := func(n int32, text string) {
 				for i := range int32(parts) {
 					appendTo(t, c.Nodes[n], partition.ID{Topic: "orders", Index: i}, text)
@@ -336,10 +327,7 @@ func TestTheFounderOfAClusterThatHasGrownUndoesNothingWithAnOldCopy(t *testing.T
 func founded(t *testing.T) (*brokertest.Cluster, partition.ID) {
 	t.Helper()
 	c, id := brokertest.StartCluster(t, ""), partition.ID{Topic: "orders"}
-	made, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{{Name: id.Topic, Partitions: 1, Factor: 1}}, false)
-	if err != nil || made[0].Err != nil {
-		t.Fatal(err, made)
-	}
+	announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: id.Topic, Partitions: 1, Factor: 1})
 	appendTo(t, c.Nodes[1], id, "first")
 	return c, id
 }
@@ -455,10 +443,7 @@ func TestAPartitionThatIsOnANodeWithAnOldCopyAloneGoesOn(t *testing.T) {
 	tier.Slow(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	id := partition.ID{Topic: "orders"}
-	made, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {1}}}}, false)
-	if err != nil || made[0].Err != nil {
-		t.Fatal(err, made)
-	}
+	announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {1}}})
 	appendTo(t, c.Nodes[1], id, "first")
 	c.Stop(1)
 	old := c.Copy(1)
@@ -552,12 +537,7 @@ func TestANodeThatStartsAloneKeepsTheLogsOfTopicsItHasYetToHearOf(t *testing.T) 
 	tier.Long(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	here := func(name string) {
-		made, err := c.Nodes[2].Controller().CreateTopics(within(t), []controller.NewTopic{
-			{Name: name, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {1}}},
-		}, false)
-		if err != nil || made[0].Err != nil {
-			t.Fatal(err, made)
-		}
+		announce(t, c.Nodes[2].Broker, controller.NewTopic{Name: name, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {1}}})
 	}
 	here("early")
 	eventually(t, "node 1 knows the first topic", func() bool {
@@ -598,12 +578,7 @@ func TestANodeThatStartsAloneKeepsTheLogsOfTopicsItHasYetToHearOf(t *testing.T) 
 func TestAPartitionOfANodeOnANewDiskIsReachedThroughTheOthers(t *testing.T) {
 	tier.Long(t)
 	c := brokertest.StartCluster(t, "", "", "")
-	made, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{
-		{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {3}}},
-	}, false)
-	if err != nil || made[0].Err != nil {
-		t.Fatal(err, made)
-	}
+	announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {3}}})
 	id := partition.ID{Topic: "orders"}
 	appendTo(t, c.Nodes[1], id, "before")
 	_, first, _ := c.Nodes[1].Leaders.Leader(id)

@@ -141,10 +141,7 @@ func TestAFullNodeGivesUpLeadershipIsTrimmedAndRejoins(t *testing.T) {
 		_, ok := c.Nodes[control].FullDisk(3)
 		return ok
 	})
-	results, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{{Name: "pairs", Partitions: 3, Factor: 2}}, false)
-	if err != nil || results[0].Err != nil {
-		t.Fatal(err, results)
-	}
+	announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: "pairs", Partitions: 3, Factor: 2})
 	pairs, _ := c.Nodes[1].Controller().Image().Topic("pairs")
 	for _, p := range pairs.Partitions {
 		if slices.Contains(p.Replicas, 3) {

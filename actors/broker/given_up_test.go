@@ -42,10 +42,7 @@ func TestWhatIsLeftOfALogMovesToANodeThatJoins(t *testing.T) {
 			c.Stop(1)
 			c.Flush = persistence.Interval(time.Hour)
 			c.Start(1)
-			results, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{{Name: "orders", Partitions: 1, Factor: 1}}, false)
-			if err != nil || results[0].Err != nil {
-				t.Fatal(err, results)
-			}
+			announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: "orders", Partitions: 1, Factor: 1})
 			id := partition.ID{Topic: "orders"}
 			appendTo(t, c.Nodes[1], id, "a")
 			appendTo(t, c.Nodes[1], id, "b")

@@ -30,7 +30,7 @@ func awaitRestarts(t *testing.T, b *broker.Broker, name string, n int) (part sup
 func announce(t *testing.T, b *broker.Broker, topics ...controller.NewTopic) {
 	t.Helper()
 	results, err := b.Controller().CreateTopics(within(t), topics, false)
-	if err != nil || slices.ContainsFunc(results, func(r controller.Result) bool { return r.Err != nil }) {
+	if err != nil || len(results) < len(topics) || slices.ContainsFunc(results, func(r controller.Result) bool { return r.Err != nil }) {
 		t.Fatal(err, results)
 	}
 }

@@ -118,9 +118,7 @@ func TestADrainDoesNotWaitForAPreferredReplicaThatIsBehind(t *testing.T) {
 	// Node 2 is alive, and starts no replica.
 	defer c.Nodes[2].Hold("metadata-reconciler")()
 	late := controller.NewTopic{Name: id.Topic, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {2, 1, 3}}}
-	if results, err := asked.Controller().CreateTopics(within(t), []controller.NewTopic{late}, false); err != nil || results[0].Err != nil {
-		t.Fatal(err, results)
-	}
+	announce(t, asked.Broker, late)
 	var first int32
 	eventually(t, "a node leads", func() (ok bool) {
 		first, _, ok = asked.Leaders.Leader(id)

@@ -25,12 +25,7 @@ func TestAnEmptyOrStaleReplicaIsRefilledAfterItsPartitionMoved(t *testing.T) {
 			c := brokertest.StartCluster(t, "", "", "")
 			c.Add(4, "")
 			id := partition.ID{Topic: "orders"}
-			made, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{
-				{Name: id.Topic, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {1, 4}}},
-			}, false)
-			if err != nil || made[0].Err != nil {
-				t.Fatal(err, made)
-			}
+			announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: id.Topic, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {1, 4}}})
 			appendTo(t, c.Nodes[1], id, "deleted")
 			old := c.Copy(4)
 			send(t, c, id.Topic, 2, 3, 4)

@@ -30,10 +30,7 @@ func loseBadger(t *testing.T, c *brokertest.Cluster, node int32) {
 
 func createOrdersOn(t *testing.T, c *brokertest.Cluster, replicas ...int32) partition.ID {
 	t.Helper()
-	made, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: replicas}}}, false)
-	if err != nil || made[0].Err != nil {
-		t.Fatal(err, made)
-	}
+	announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: replicas}})
 	return partition.ID{Topic: "orders"}
 }
 

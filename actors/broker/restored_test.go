@@ -75,10 +75,7 @@ func TestBackupsAcrossMovesComeBackOrAreNamed(t *testing.T) {
 	c := brokertest.StartCluster(t, "", "", "")
 	c.Add(4, "")
 	create := func(name string, nodes ...int32) partition.ID {
-		made, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{{Name: name, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: nodes}}}, false)
-		if err != nil || made[0].Err != nil {
-			t.Fatal(err, made)
-		}
+		announce(t, c.Nodes[1].Broker, controller.NewTopic{Name: name, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: nodes}})
 		id := partition.ID{Topic: name}
 		appendTo(t, c.Nodes[1], id, "acknowledged")
 		awaitTexts(t, c, id, "acknowledged", nodes...)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"os"
 	"os/exec"
 	"slices"
@@ -107,9 +108,7 @@ func (c *cluster) read(topic string, n int) (all []*kgo.Record) {
 func (c *cluster) spec(name string, settings map[string]string) *channel.Spec {
 	c.t.Helper()
 	all := map[string]string{"kafka.bootstrap.servers": c.servers}
-	for k, v := range settings {
-		all[k] = v
-	}
+	maps.Copy(all, settings)
 	remote, err := channel.NewRemote(topologies.SettingsOf(kinds.Channel, "kafka", all), c.inside, slog.New(slog.DiscardHandler))
 	if err != nil {
 		c.t.Fatal(err)

@@ -25,12 +25,9 @@ func TestADeletedKeyDoesNotReturnWithAReplica(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			config, err := partition.ParseConfig(map[string]string{
+			config := parseConfig(t, map[string]string{
 				"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "0", "flush": test.flush,
 			})
-			if err != nil {
-				t.Fatal(err)
-			}
 			table := func(e *partition.Env) {
 				e.Config, e.TendEvery, e.Founders = config, tick, []uint64{1, 2, 3}
 			}
@@ -86,10 +83,7 @@ func TestAnExpiredProducerGoesOnAfterBatchesThatAreGone(t *testing.T) {
 
 func TestARefilledReplicaTakesAnExpiredProducerAfterARestart(t *testing.T) {
 	tier.Medium(t)
-	config, err := partition.ParseConfig(map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	config := parseConfig(t, map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
 	compactsEvery := func(pause time.Duration) func(*partition.Env) {
 		return func(e *partition.Env) {
 			e.Config, e.TendEvery, e.Founders = config, pause, []uint64{1, 2, 3}

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -40,13 +41,8 @@ func compacted(t *testing.T, n *node, id partition.ID, settings map[string]strin
 	t.Helper()
 	h := heard{slog.DiscardHandler, make(chan string, 1000)}
 	config := map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "0"}
-	for k, v := range settings {
-		config[k] = v
-	}
-	c, err := partition.ParseConfig(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	maps.Copy(config, settings)
+	c := parseConfig(t, config)
 	r := n.start(id, func(env *partition.Env) {
 		env.Config, env.TendEvery, env.Log = c, time.Millisecond, slog.New(h)
 	})

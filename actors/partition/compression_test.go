@@ -9,10 +9,7 @@ import (
 )
 
 func TestBatchesOfSinksGetTheTopicsCompression(t *testing.T) {
-	config, err := partition.ParseConfig(map[string]string{"compression.type": "gzip", "compression.gzip.level": "9", "message.timestamp.type": "LogAppendTime"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	config := parseConfig(t, map[string]string{"compression.type": "gzip", "compression.gzip.level": "9", "message.timestamp.type": "LogAppendTime"})
 	r := newNode(t, t.TempDir()).start(partition.ID{Topic: "orders"})
 	r.Configure(config)
 	done := make(chan partition.Appended, 1)

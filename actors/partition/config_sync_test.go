@@ -24,11 +24,7 @@ func eagerConfig(t *testing.T, changes string) partition.Config {
 		name, value, _ := strings.Cut(change, "=")
 		settings[name] = value
 	}
-	c, err := partition.ParseConfig(settings)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
+	return parseConfig(t, settings)
 }
 
 func pollUntil(t *testing.T, what string, is func() bool) {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -18,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -168,9 +170,7 @@ func TestNothingAcknowledgedIsLostWhenTheProcessIsKilledAtAnyStep(t *testing.T) 
 				for range rounds {
 					at := 1 + rnd.IntN(map[string]int{segment.OpCreate: 5, segment.OpWrite: 12, segment.OpSync: 12, persistence.OpCommit: 20}[op])
 					more, killed := writer(t, dir, op, at, next, flush)
-					for seq, base := range more {
-						acks[seq] = base
-					}
+					maps.Copy(acks, more)
 					if killed {
 						kills++
 						totals.Add(totals.Kills, 1)
@@ -226,12 +226,7 @@ func TestAPartitionThatWasKilledAnswersWhoeverWaited(t *testing.T) {
 	n := newNode(t, t.TempDir(), func(o *persistence.Options) { o.Faults = g })
 	r := n.start(orders)
 	woken := make(chan struct{}, 100)
-	w := &partition.Watcher{Wake: func() {
-		select {
-		case woken <- struct{}{}:
-		default:
-		}
-	}}
+	w := &partition.Watcher{Wake: func() { task.Notify(woken) }}
 	r.Watch(w)
 	defer r.Unwatch(w)
 	release := g.block(persistence.OpCommit)

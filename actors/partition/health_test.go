@@ -48,10 +48,7 @@ func TestCompactionThatFailsIsStalledWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	setPolicy := func(policy string) {
-		c, err := partition.ParseConfig(map[string]string{"cleanup.policy": policy, "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := parseConfig(t, map[string]string{"cleanup.policy": policy, "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
 		r.Configure(c)
 	}
 	setPolicy("compact")

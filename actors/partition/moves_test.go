@@ -144,10 +144,7 @@ func TestTheFirstReplicaDoesNotLeadWhenItComesBackWithNothing(t *testing.T) {
 func TestANewReplicaOfACompactedPartitionHasWhatIsLeftOfIt(t *testing.T) {
 	c := newCluster(t, 2)
 	id := partition.ID{Topic: "table"}
-	config, err := partition.ParseConfig(map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "0"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	config := parseConfig(t, map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "0"})
 	c.start(id, c.nodes[:1], func(e *partition.Env) { e.Config, e.TendEvery = config, time.Millisecond })
 	_, r := c.leader(id)
 	for i := range 12 {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -22,11 +23,17 @@ import (
 
 func withConfig(t testing.TB, settings map[string]string) func(*partition.Env) {
 	t.Helper()
+	c := parseConfig(t, settings)
+	return func(e *partition.Env) { e.Config = c }
+}
+
+func parseConfig(t testing.TB, settings map[string]string) partition.Config {
+	t.Helper()
 	c, err := partition.ParseConfig(settings)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return func(e *partition.Env) { e.Config = c }
+	return c
 }
 
 func at(b record.Batch, ms int64) record.Batch {
@@ -256,12 +263,7 @@ func TestAnOpenTransactionHoldsTheLastStableOffset(t *testing.T) {
 	n := newNode(t, t.TempDir())
 	r := n.start(orders)
 	woken := make(chan struct{}, 1)
-	w := &partition.Watcher{Wake: func() {
-		select {
-		case woken <- struct{}{}:
-		default:
-		}
-	}}
+	w := &partition.Watcher{Wake: func() { task.Notify(woken) }}
 	r.Watch(w)
 	defer r.Unwatch(w)
 	mustProduce(t, r, transactional(by(batch("a"), 7, 1, 0)))

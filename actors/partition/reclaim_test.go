@@ -58,14 +58,7 @@ func TestSegmentSettingsOfATopicRollItsSegments(t *testing.T) {
 
 func segmentSettingsRollSegments(t *testing.T) {
 	n := newNode(t, t.TempDir())
-	config := func(settings map[string]string) partition.Config {
-		c, err := partition.ParseConfig(settings)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return c
-	}
-	r := n.start(partition.ID{Topic: "t"}, func(env *partition.Env) { env.Config = config(map[string]string{"segment.bytes": "100000"}) })
+	r := n.start(partition.ID{Topic: "t"}, func(env *partition.Env) { env.Config = parseConfig(t, map[string]string{"segment.bytes": "100000"}) })
 	segmentsAfter := func(batches int) int {
 		for i := range batches {
 			mustProduce(t, r, batch(strings.Repeat(fmt.Sprint(i), 40_000)))
@@ -83,7 +76,7 @@ func segmentSettingsRollSegments(t *testing.T) {
 	if disk, live := r.DiskBytes(), r.Size(); disk <= live {
 		t.Errorf("the partition reports %d bytes on disk for %d of batches", disk, live)
 	}
-	r.Configure(config(map[string]string{"segment.ms": "1"}))
+	r.Configure(parseConfig(t, map[string]string{"segment.ms": "1"}))
 	if got := segmentsAfter(4); got != 7 {
 		t.Errorf("4 more batches, each after segment.ms, made %d segments in all, want 7", got)
 	}

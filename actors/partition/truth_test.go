@@ -3,6 +3,7 @@ package partition
 import (
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"slices"
 
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -186,12 +187,7 @@ func (x *truth) check() {
 }
 
 func sorted[V any](m map[string]V) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
+	return slices.Sorted(maps.Keys(m))
 }
 
 // checkTransactions reads as a client does that wants what is committed.

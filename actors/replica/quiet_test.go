@@ -21,12 +21,7 @@ func (w *world) quiet() bool {
 // all tick for seconds.
 func TestAReadDoesNotWakeAQuietGroup(t *testing.T) {
 	w := newWorld(t, 1, 3, false, replica.NoBug)
-	for _, id := range w.ids {
-		w.hosts[id].start()
-	}
-	if !w.until(30*second, w.quiet) {
-		t.Fatal("the group does not fall quiet")
-	}
+	startUntilQuiescent(t, w)
 	lead := w.leader()
 	lead.ask()
 	w.run(tick / 2)
@@ -49,12 +44,7 @@ func TestAReadDoesNotWakeAQuietGroup(t *testing.T) {
 // A message may be late, and come after the word that nothing happens any more.
 func TestALateMessageElectsNobody(t *testing.T) {
 	w := newWorld(t, 1, 3, false, replica.NoBug)
-	for _, id := range w.ids {
-		w.hosts[id].start()
-	}
-	if !w.until(30*second, w.quiet) {
-		t.Fatal("the group does not fall quiet")
-	}
+	startUntilQuiescent(t, w)
 	lead := w.leader()
 	term := lead.member.Status().Term
 	for _, id := range w.ids {

@@ -116,12 +116,7 @@ func TestOnlyInACrowdFollowersGetFewerTicks(t *testing.T) {
 
 func TestAMemberWithoutAQuorumIsQuiescentUntilAPeerReturns(t *testing.T) {
 	w := newWorld(t, 1, 3, false, replica.NoBug)
-	for _, id := range w.ids {
-		w.hosts[id].start()
-	}
-	if !w.until(30*second, w.quiet) {
-		t.Fatal("the group does not become quiescent")
-	}
+	startUntilQuiescent(t, w)
 	w.hosts[2].stop("kill")
 	w.hosts[3].stop("kill")
 	w.run(10 * second)
@@ -137,12 +132,7 @@ func TestAMemberWithoutAQuorumIsQuiescentUntilAPeerReturns(t *testing.T) {
 func TestInACrowdAnIdleGroupIsQuiescentWithinASecond(t *testing.T) {
 	w := newWorld(t, 1, 3, false, replica.NoBug)
 	w.crowded = true
-	for _, id := range w.ids {
-		w.hosts[id].start()
-	}
-	if !w.until(30*second, w.quiet) {
-		t.Fatal("the group does not become quiescent")
-	}
+	startUntilQuiescent(t, w)
 	if err := w.leader().propose("a"); err != nil {
 		t.Fatal(err)
 	}

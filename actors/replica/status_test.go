@@ -12,14 +12,19 @@ import (
 func atRest(t *testing.T) (w *world, lead, other *host) {
 	t.Helper()
 	w = newWorld(t, 1, 3, false, replica.NoBug)
+	startUntilQuiescent(t, w)
+	lead = w.leader()
+	return w, lead, w.hosts[lead.id%3+1]
+}
+
+func startUntilQuiescent(t *testing.T, w *world) {
+	t.Helper()
 	for _, id := range w.ids {
 		w.hosts[id].start()
 	}
 	if !w.until(30*second, w.quiet) {
-		t.Fatal("the group does not fall quiet")
+		t.Fatal("the group does not become quiescent")
 	}
-	lead = w.leader()
-	return w, lead, w.hosts[lead.id%3+1]
 }
 
 func TestWhoDoesNotTakeOverIsToldAgain(t *testing.T) {

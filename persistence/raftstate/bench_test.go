@@ -7,7 +7,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/raftstate"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -19,14 +18,8 @@ func BenchmarkEntriesFromDisk(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer s.Close()
-	l, err := s.OpenLog("r", persistence.LogOptions{Raft: true})
-	if err != nil {
-		b.Fatal(err)
-	}
-	state, err := raftstate.Open(l, 1, []uint64{1})
-	if err != nil {
-		b.Fatal(err)
-	}
+	l := mustOpenLog(b, s, "r", persistence.LogOptions{Raft: true})
+	state := openState(b, l, 1)
 	const entries, message = 20_000, 256 << 10
 	for index := uint64(1); index <= entries; {
 		var some []*raftpb.Entry
@@ -46,9 +39,7 @@ func BenchmarkEntriesFromDisk(b *testing.B) {
 		}
 		state.Stored(w, some)
 	}
-	if state, err = raftstate.Open(l, 1, []uint64{1}); err != nil { // with nothing in memory
-		b.Fatal(err)
-	}
+	state = openState(b, l, 1) // with nothing in memory
 	b.ReportAllocs()
 	for lo := uint64(1); b.Loop(); {
 		got, err := state.Entries(lo, entries/2, message)

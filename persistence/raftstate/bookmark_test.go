@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/raftstate"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -30,10 +29,7 @@ func TestMembersThatCatchUpDoNotHaveTheLogSearchedForEachMessage(t *testing.T) {
 	}
 	p.append(entries...)
 	log := &searched{Log: p.store.RaftLogs()[0]}
-	state, err := raftstate.Open(log, 1, []uint64{1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	state := openState(t, log, 1)
 	next := []uint64{100, 100, 600}
 	for round := range 5 {
 		for member, from := range next {
@@ -67,10 +63,7 @@ func TestACompactedLogIsNotSearchedForEachEntry(t *testing.T) {
 	}
 	leader.compact(p.offset-3, gone...)
 	log := &searched{Log: leader.log}
-	state, err := raftstate.Open(log, 1, []uint64{1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	state := openState(t, log, 1)
 	for _, from := range []uint64{1, 50} {
 		log.finds = 0
 		got, err := state.Entries(from, p.index+1, 1<<20)

@@ -42,14 +42,8 @@ func TestWhatComesBehindACutIsNotThereWithoutIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l, err := s.OpenLog("r", persistence.LogOptions{Raft: true, Flush: persistence.Always})
-		if err != nil {
-			t.Fatal(err)
-		}
-		state, err := raftstate.Open(l, 1, []uint64{1, 2, 3})
-		if err != nil {
-			t.Fatal(err)
-		}
+		l := mustOpenLog(t, s, "r", persistence.LogOptions{Raft: true, Flush: persistence.Always})
+		state := openState(t, l, 1, 2, 3)
 		return s, state
 	}
 	store, state := open()

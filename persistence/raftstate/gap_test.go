@@ -24,14 +24,8 @@ type replicaLog struct {
 
 func openReplica(t *testing.T, s *persistence.Store, name string) *replicaLog {
 	t.Helper()
-	l, err := s.OpenLog(name, persistence.LogOptions{Raft: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	state, err := raftstate.Open(l, 1, []uint64{1, 2, 3})
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := mustOpenLog(t, s, name, persistence.LogOptions{Raft: true})
+	state := openState(t, l, 1, 2, 3)
 	return &replicaLog{t, s, l, state}
 }
 

@@ -29,12 +29,27 @@ func open(t *testing.T, dir string) (*persistence.Store, *persistence.Log) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := s.OpenLog("r", persistence.LogOptions{Raft: true})
+	l := mustOpenLog(t, s, "r", persistence.LogOptions{Raft: true})
+	t.Cleanup(func() { s.Close() })
+	return s, l
+}
+
+func mustOpenLog(t testing.TB, s *persistence.Store, name string, o persistence.LogOptions) *persistence.Log {
+	t.Helper()
+	l, err := s.OpenLog(name, o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { s.Close() })
-	return s, l
+	return l
+}
+
+func openState(t testing.TB, l raftstate.Log, voters ...uint64) *raftstate.State {
+	t.Helper()
+	state, err := raftstate.Open(l, 1, voters)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return state
 }
 
 // pair is our storage and the one that raft brings, given the same entries.
@@ -49,10 +64,7 @@ type pair struct {
 
 func newPair(t *testing.T, dir string) *pair {
 	store, log := open(t, dir)
-	ours, err := raftstate.Open(log, 1, []uint64{1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	ours := openState(t, log, 1)
 	return &pair{t: t, store: store, ours: ours, theirs: raft.NewMemoryStorage()}
 }
 

@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/raftstate"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/storetest"
 )
@@ -25,10 +25,7 @@ type heard chan struct{}
 
 func (h heard) Before(op, _ string) error {
 	if op == persistence.OpWitness {
-		select {
-		case h <- struct{}{}:
-		default:
-		}
+		task.Notify(h)
 	}
 	return nil
 }
@@ -47,10 +44,7 @@ func TestABlankBatchTakesOthersOverWhatWasGivenUp(t *testing.T) {
 	if err := old.take([]*raftpb.Entry{makeEntry(1, 1, 0, 0, 0), makeEntry(2, 1, 0, 3, 100)}); err != nil {
 		t.Fatal(err)
 	}
-	long, err := s.OpenLog("long", persistence.LogOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	long := mustOpenLog(t, s, "long", persistence.LogOptions{})
 	for range 3 {
 		if err := s.Do(&persistence.Write{Appends: []persistence.Append{{Log: long, Count: math.MaxInt32, Payload: make([]byte, 100)}}}); err != nil {
 			t.Fatal(err)
@@ -118,10 +112,7 @@ func TestThereIsNoSnapshotThatLeavesRecordsOut(t *testing.T) {
 	if err := s.Do(&persistence.Write{Sets: []persistence.KV{mark.Set(r.log)}}); err != nil {
 		t.Fatal(err)
 	}
-	state, err := raftstate.Open(r.log, 1, []uint64{1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	state := openState(t, r.log, 1)
 	if _, err := state.Snapshot(); !errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable) {
 		t.Errorf("a snapshot behind records that are there: %v", err)
 	}

@@ -146,7 +146,12 @@ func dial(t *testing.T, n *node) *admin.Client {
 	s, _ := setup(t, n)
 	web := httptest.NewServer(s.Handler())
 	t.Cleanup(web.Close)
-	c, err := admin.NewClient(web.URL)
+	return newClient(t, web.URL)
+}
+
+func newClient(t testing.TB, server string) *admin.Client {
+	t.Helper()
+	c, err := admin.NewClient(server)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -542,10 +547,7 @@ func TestTheSocketIsItsOwnersAndAnswersTheClient(t *testing.T) {
 			t.Errorf("got %v, %v; want a socket of mode 0600", info, err)
 		}
 		for _, name := range []string{dir, filepath.Join(dir, admin.SocketName), "unix:" + dir} {
-			c, err := admin.NewClient(name)
-			if err != nil {
-				t.Fatal(err)
-			}
+			c := newClient(t, name)
 			if st, err := c.Status(t.Context()); err != nil || st.Node != "n1" {
 				t.Errorf("%s: got %+v, %v; want the status of n1", name, st, err)
 			}
@@ -562,10 +564,7 @@ func TestTheSocketIsItsOwnersAndAnswersTheClient(t *testing.T) {
 
 func TestAClientSaysThatNoNodeAnswers(t *testing.T) {
 	for _, server := range []string{"http://127.0.0.1:1", filepath.Join(t.TempDir(), "admin.sock")} {
-		c, err := admin.NewClient(server)
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := newClient(t, server)
 		if _, err := c.Status(t.Context()); !errors.Is(err, admin.ErrUnreachable) || !strings.Contains(err.Error(), server) {
 			t.Errorf("%s: got %v, want %v with the place", server, err, admin.ErrUnreachable)
 		}
@@ -580,10 +579,7 @@ func TestAClientSaysThatNoNodeAnswers(t *testing.T) {
 func TestAClientKnowsWhenTheOtherSideIsNoSluice(t *testing.T) {
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()
-	c, err := admin.NewClient(web.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newClient(t, web.URL)
 	if _, err := c.Status(t.Context()); err == nil || !strings.Contains(err.Error(), "not a sluice node") {
 		t.Errorf("got %v, want an error that says so", err)
 	}

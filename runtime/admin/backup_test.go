@@ -54,10 +54,7 @@ func TestAStalledBackupDoesNotHoldUpClose(t *testing.T) {
 	if err := s.ListenUnix(dir); err != nil {
 		t.Fatal(err)
 	}
-	c, err := admin.NewClient(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newClient(t, dir)
 	unread, err := c.Backup(t.Context())
 	if err != nil {
 		t.Fatal(err)

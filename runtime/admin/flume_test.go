@@ -3,6 +3,7 @@ package admin_test
 import (
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -45,12 +46,8 @@ func TestFlumesJSONHasFlumesKeysAndOnlyStrings(t *testing.T) {
 		"SINK.k1": always + "ConnectionCreatedCount ConnectionClosedCount ConnectionFailedCount BatchEmptyCount " +
 			"BatchUnderflowCount BatchCompleteCount EventDrainAttemptCount EventDrainSuccessCount EventWriteFail ChannelReadFail",
 	} {
-		var have []string
-		for k := range got[component] {
-			have = append(have, k)
-		}
+		have := slices.Sorted(maps.Keys(got[component]))
 		want := strings.Fields(keys)
-		slices.Sort(have)
 		slices.Sort(want)
 		if !slices.Equal(have, want) {
 			t.Errorf("%s: got keys %v, want %v", component, have, want)

@@ -6,7 +6,6 @@ import (
 	"go/parser"
 	"go/token"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -113,13 +112,5 @@ func TestMetricsReferenceIsCurrent(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		want += rows[name]
 	}
-	const page = "../../docs/reference/metrics.md"
-	if os.Getenv("SLUICE_ACCEPT") == "1" {
-		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got, err := os.ReadFile(page); err != nil || string(got) != want {
-		t.Errorf("%s is out of date (%v); run SLUICE_ACCEPT=1 go test ./runtime/admin", page, err)
-	}
+	checkGenerated(t, "../../docs/reference/metrics.md", want)
 }

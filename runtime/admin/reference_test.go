@@ -228,7 +228,7 @@ func checkGenerated(t *testing.T, path, want string) {
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
-		t.Errorf("%s is out of date (%v); run SLUICE_ACCEPT=1 go test ./runtime/admin -run Reference", path, err)
+		t.Errorf("%s is out of date (%v); run SLUICE_ACCEPT=1 go test ./runtime/admin -run 'Reference|Metric'", path, err)
 	}
 }
 

@@ -59,12 +59,7 @@ func stoppedNode(t *testing.T) string {
 
 func backupOf(t *testing.T, dir string) []byte {
 	t.Helper()
-	from, err := backup.OpenStopped(dir, backup.Header{}, quiet)
-	must(t, err)
-	var b bytes.Buffer
-	_, err = backup.Copy(t.Context(), &b, from, nil)
-	must(t, errors.Join(err, from.Close()))
-	return b.Bytes()
+	return backupWithKeys(t, dir, nil)
 }
 
 func restore(t *testing.T, from io.Reader, dir string) error {

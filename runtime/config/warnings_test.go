@@ -1,8 +1,6 @@
 package config_test
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -10,10 +8,7 @@ import (
 )
 
 func TestAnInvisibleCharacterInASettingIsNamed(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "settings.yaml")
-	if err := os.WriteFile(path, []byte("\ufeffnode: n1\r\ndata: store\u00a0\r\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := writeFile(t, "settings.yaml", "\ufeffnode: n1\r\ndata: store\u00a0\r\n")
 	want := []string{path + `: "data" has the invisible character U+00A0 (no-break space); retype the line`}
 	if got := config.FileWarnings(path); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -30,10 +30,7 @@ func TestKafkaConfigsReloadsAKeystoreAndClientsCheckIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cl, err := kgo.NewClient(c.Options...)
-		if err != nil {
-			t.Fatal(err)
-		}
+		cl := newKafkaClient(t, c.Options...)
 		t.Cleanup(cl.Close)
 		return cl
 	}

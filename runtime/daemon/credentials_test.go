@@ -25,10 +25,7 @@ func TestAKafkaClientCannotGiveItselfARoleInTheAdminAPI(t *testing.T) {
 	}
 	addr := start(t, o).Status().Addresses["kafka"]
 	as := func(name string) *kadm.Client {
-		c, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.SASL(scram.Auth{User: name, Pass: "first"}.AsSha256Mechanism()))
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := newKafkaClient(t, kgo.SeedBrokers(addr), kgo.SASL(scram.Auth{User: name, Pass: "first"}.AsSha256Mechanism()))
 		t.Cleanup(c.Close)
 		return kadm.NewClient(c)
 	}

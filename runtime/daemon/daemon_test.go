@@ -83,11 +83,8 @@ func TestAStoreThatCannotWriteStopsTheDaemonAndNotTheProcess(t *testing.T) {
 	o := options(t)
 	o.Config.Kafka.Listen, o.Config.Kafka.AutoCreateTopics = "127.0.0.1:0", true
 	d := start(t, o)
-	client, err := kgo.NewClient(kgo.SeedBrokers(d.Node().KafkaAddr()), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"),
+	client := newKafkaClient(t, kgo.SeedBrokers(d.Node().KafkaAddr()), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer client.Close()
 	if err := client.ProduceSync(t.Context(), kgo.StringRecord("small")).FirstErr(); err != nil {
 		t.Fatal(err)

@@ -178,10 +178,7 @@ func TestDLQASourcesLettersResumeAtTheirInterceptorAndAreRedacted(t *testing.T) 
 		t.Errorf("came back as %+v", back)
 	}
 
-	client, err := kgo.NewClient(kgo.SeedBrokers(n.d.Node().KafkaAddr()), kgo.ConsumeTopics("rejected"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := newKafkaClient(t, kgo.SeedBrokers(n.d.Node().KafkaAddr()), kgo.ConsumeTopics("rejected"))
 	defer client.Close()
 	configs := map[string]*string{"max.message.bytes": new("1000"), "compression.type": new("uncompressed")}
 	if _, err := kadm.NewClient(client).CreateTopic(ctx, 1, 1, configs, "rejected"); err != nil {

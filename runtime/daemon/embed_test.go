@@ -134,10 +134,7 @@ func launch(t *testing.T, program, dir string) (*kgo.Client, func()) {
 	if err != nil {
 		t.Fatalf("the program did not get ready: %v", err)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(strings.TrimSpace(addr)), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := newKafkaClient(t, kgo.SeedBrokers(strings.TrimSpace(addr)), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"))
 	t.Cleanup(client.Close)
 	return client, kill
 }

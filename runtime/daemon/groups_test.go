@@ -75,10 +75,7 @@ func (n groupsNode) call(user, route, body string, status int, want string) []by
 }
 
 func (n groupsNode) client(opts ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(n.kafka), kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))...)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	c := newKafkaClient(n.t, append(opts, kgo.SeedBrokers(n.kafka), kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))...)
 	n.t.Cleanup(c.Close)
 	return c
 }

@@ -187,10 +187,7 @@ func (c *openAPIClient) populate(kafka string) map[string]string {
 	} {
 		c.call("admin", "/api/v1/"+post[0], post[1], http.StatusOK)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(kafka))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	client := newKafkaClient(c.t, kgo.SeedBrokers(kafka))
 	defer client.Close()
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 0, -1)

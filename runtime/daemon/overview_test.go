@@ -143,10 +143,7 @@ agents:
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(n1.Node().KafkaAddr()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := newKafkaClient(t, kgo.SeedBrokers(n1.Node().KafkaAddr()))
 	defer client.Close()
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("orders", 0, 0, -1)

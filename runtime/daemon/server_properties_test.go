@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -62,11 +60,8 @@ func TestSecuredServerPropertiesFormACluster(t *testing.T) {
 	}
 	nodes := startFromProperties(ctx, t, files)
 	for user, want := range map[string]error{"admin": nil, "alice": kerr.TopicAuthorizationFailed} {
-		client, err := kgo.NewClient(kgo.SeedBrokers(nodes[2].Node().KafkaAddr()), kgo.DialTLSConfig(ca.Client()), kgo.AllowAutoTopicCreation(),
+		client := newKafkaClient(t, kgo.SeedBrokers(nodes[2].Node().KafkaAddr()), kgo.DialTLSConfig(ca.Client()), kgo.AllowAutoTopicCreation(),
 			kgo.DisableIdempotentWrite(), kgo.SASL(plain.Auth{User: user, Pass: user + "-secret"}.AsMechanism()))
-		if err != nil {
-			t.Fatal(err)
-		}
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr(); !errors.Is(err, want) {
 			t.Errorf("%s produces: %v, want %v", user, err, want)
 		}
@@ -83,10 +78,7 @@ func startFromProperties(ctx context.Context, t *testing.T, files []string) []*d
 	nodes := make([]*daemon.Daemon, len(files))
 	var started sync.WaitGroup
 	for i, text := range files {
-		path := filepath.Join(t.TempDir(), "server.properties")
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		path := writeFile(t, "server.properties", text)
 		c, _, err := config.Read(config.Input{Flags: map[string]string{"server-properties": path}, Standard: map[string]string{"http": "127.0.0.1:0"}})
 		if err != nil {
 			t.Fatal(err)
@@ -128,10 +120,7 @@ func TestBrokersBesideAControllerReachEachOtherByTheNamesInTheirCertificates(t *
 	})
 	dial := ca.Client(ca.Issue("client"))
 	dial.ServerName = "localhost"
-	client, err := kgo.NewClient(kgo.SeedBrokers(nodes[1].Node().KafkaAddr()), kgo.DialTLSConfig(dial), kgo.AllowAutoTopicCreation())
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := newKafkaClient(t, kgo.SeedBrokers(nodes[1].Node().KafkaAddr()), kgo.DialTLSConfig(dial), kgo.AllowAutoTopicCreation())
 	defer client.Close()
 	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
 		t.Errorf("produce to both brokers: %v", err)

@@ -207,11 +207,8 @@ func TestRecordRoutesHideAbortedTransactionsAndCutLargeValues(t *testing.T) {
 	o.Config.HTTPAccess.Admins = []string{"User:ANONYMOUS"}
 	c := topicsCaller{t, start(t, o), ""}
 	c.expect("topic/create", `{"topic":"orders","partitions":1}`, 200, "")
-	producer, err := kgo.NewClient(kgo.SeedBrokers(c.d.Node().KafkaAddr()), kgo.TransactionalID("t"), kgo.DefaultProduceTopic("orders"),
+	producer := newKafkaClient(t, kgo.SeedBrokers(c.d.Node().KafkaAddr()), kgo.TransactionalID("t"), kgo.DefaultProduceTopic("orders"),
 		kgo.ProducerBatchMaxBytes(16<<20), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer producer.Close()
 	c.expect("topic/configs", `{"topic":"orders","set":{"max.message.bytes":"16000000"}}`, 200, "")
 	large := bytes.Repeat([]byte{0xff, 0}, 5<<20)

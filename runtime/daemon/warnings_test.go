@@ -70,10 +70,7 @@ func TestSettingsThatDoNotMatchTheStoredUsersAndACLsAreWarnedOf(t *testing.T) {
 	o.Config.InitialUsers = usersFile("admin")
 	health, log := startAndStop(t, o, func(d *daemon.Daemon) {
 		login := scram.Auth{User: "admin", Pass: o.Config.InitialUsers}.AsSha256Mechanism()
-		c, err := kgo.NewClient(kgo.SeedBrokers(d.Status().Addresses["kafka"]), kgo.SASL(login))
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := newKafkaClient(t, kgo.SeedBrokers(d.Status().Addresses["kafka"]), kgo.SASL(login))
 		defer c.Close()
 		acl := kadm.NewACLs().Allow("User:shop").AllowHosts().Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead)
 		if done, err := kadm.NewClient(c).CreateACLs(t.Context(), acl); err != nil || done[0].Err != nil {

@@ -1,14 +1,11 @@
 package kafka
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -61,19 +58,15 @@ type aclBroker struct {
 	principal           string // of the user
 	apache              bool   // it is Apache Kafka, which has none of the rest
 	server              *Server
-	audit               *auditBuffer
+	audit               *transcript
 	scenes              int
 }
 
 func dialAsker(t *testing.T, addr string) *asker {
 	t.Helper()
-	c, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	_ = c.SetDeadline(time.Now().Add(2 * time.Minute))
-	return &asker{peer: newPeer(t, c)}
+	p := dial(t, addr)
+	_ = p.SetDeadline(time.Now().Add(2 * time.Minute))
+	return &asker{peer: p}
 }
 
 // startWithACLs serves one broker twice. On the user's listener, ACLs decide about
@@ -83,7 +76,7 @@ func startWithACLs(t *testing.T) *aclBroker {
 		return acl.New(acl.Config{Enabled: true, SuperUsers: map[security.Principal]bool{super: true}}, o.Broker.Controller().Image)
 	}
 	w := startWhole(t, func(o *Options) { o.Authorizer = authorizer(o, security.Anonymous) })
-	b := &aclBroker{principal: string(security.Anonymous), audit: &auditBuffer{}}
+	b := &aclBroker{principal: string(security.Anonymous), audit: &transcript{}}
 	o := Options{Broker: w.o.Broker, AutoCreateTopics: true, Audit: audit.New(b.audit)}
 	o.Authorizer = authorizer(&o, "User:admin")
 	b.server = New(o)
@@ -101,22 +94,11 @@ func startWithACLs(t *testing.T) *aclBroker {
 	return b
 }
 
-type auditBuffer struct {
-	mu    sync.Mutex
-	lines bytes.Buffer
-}
-
-func (b *auditBuffer) Write(line []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.lines.Write(line)
-}
-
-// take returns the events since the last call.
-func (b *auditBuffer) take() (events []audit.Event) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for in := json.NewDecoder(&b.lines); ; {
+// take returns the audit events since the last call.
+func (l *transcript) take() (events []audit.Event) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for in := json.NewDecoder(&l.text); ; {
 		var e audit.Event
 		if in.Decode(&e) != nil {
 			return events

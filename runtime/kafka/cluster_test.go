@@ -95,10 +95,7 @@ func (c *nodes) kgo(o ...kgo.Opt) *kgo.Client {
 			seeds = append(seeds, addr)
 		}
 	}
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(100 * time.Millisecond)}, o...)...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	cl := newKafkaClient(c.t, append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(100 * time.Millisecond)}, o...)...)
 	c.t.Cleanup(cl.Close)
 	return cl
 }

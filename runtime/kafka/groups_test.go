@@ -29,12 +29,19 @@ func (w *whole) fill(topic string, n int) {
 
 func (w *whole) kgo(o ...kgo.Opt) *kgo.Client {
 	w.t.Helper()
-	cl, err := kgo.NewClient(append(o, kgo.SeedBrokers(w.addr))...)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	cl := newKafkaClient(w.t, append(o, kgo.SeedBrokers(w.addr))...)
 	w.t.Cleanup(cl.Close)
 	return cl
+}
+
+// newKafkaClient returns a client that the caller must close.
+func newKafkaClient(t testing.TB, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	c, err := kgo.NewClient(opts...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
 }
 
 // consume polls until n records have come, commits, and returns their values.

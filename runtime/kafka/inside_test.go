@@ -44,10 +44,7 @@ func (w *joint) within(opts ...kgo.Opt) *kgo.Client {
 		}
 		return w.inside.Connect()
 	})
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(InsideAddr), way.Option(time.Second)}, opts...)...)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	c := newKafkaClient(w.t, append([]kgo.Opt{kgo.SeedBrokers(InsideAddr), way.Option(time.Second)}, opts...)...)
 	w.t.Cleanup(c.Close)
 	return c
 }
@@ -63,10 +60,7 @@ func TestAClientWithinTheProcessIsAMemberLikeAnyOther(t *testing.T) {
 	options := []kgo.Opt{kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.DisableAutoCommit(), kgo.HeartbeatInterval(50 * time.Millisecond)}
 	inside := w.within(options...)
-	outside, err := kgo.NewClient(append(options, kgo.SeedBrokers(w.addr))...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	outside := newKafkaClient(t, append(options, kgo.SeedBrokers(w.addr))...)
 	defer outside.Close()
 	p := w.within(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for n := 0; ; n++ { // until each of them has got something of its own
@@ -154,11 +148,7 @@ func BenchmarkConsume(b *testing.B) {
 	for name, client := range map[string]func(...kgo.Opt) *kgo.Client{
 		"inside": w.within,
 		"socket": func(opts ...kgo.Opt) *kgo.Client {
-			c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(w.addr))...)
-			if err != nil {
-				b.Fatal(err)
-			}
-			return c
+			return newKafkaClient(b, append(opts, kgo.SeedBrokers(w.addr))...)
 		},
 	} {
 		b.Run(name, func(b *testing.B) {

@@ -54,11 +54,7 @@ func (n *numbers) produce(enough func() bool) {
 
 func (n *numbers) client(more ...kgo.Opt) *kgo.Client {
 	n.t.Helper()
-	c, err := kgo.NewClient(append(more, kgo.SeedBrokers(n.w.addr), kgo.MetadataMinAge(50*time.Millisecond), kgo.MetadataMaxAge(500*time.Millisecond))...)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	return c
+	return newKafkaClient(n.t, append(more, kgo.SeedBrokers(n.w.addr), kgo.MetadataMinAge(50*time.Millisecond), kgo.MetadataMaxAge(500*time.Millisecond))...)
 }
 
 // consume reads as a member of the group until ctx ends. A record may come again

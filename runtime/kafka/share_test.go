@@ -154,14 +154,21 @@ func untilShared(c *asker, topic [16]byte, member string) (p kmsg.ShareFetchResp
 	return p, epoch
 }
 
+// startShareGroup starts a broker with records in "orders", and member "m" in share group "g".
+func startShareGroup(t *testing.T, records int) (w *whole, topic [16]byte) {
+	t.Helper()
+	w = startWhole(t)
+	topic = w.topic("orders", 1)
+	w.shareFromStart("g")
+	w.fill("orders", records)
+	w.shareMember("g", "m", 0)
+	return w, topic
+}
+
 // A member that leaves while its fetch waits takes nothing with it: librdkafka
 // closes its session behind such a fetch.
 func TestAFetchOfAShareSessionThatEndsTakesNoRecords(t *testing.T) {
-	w := startWhole(t)
-	id := w.topic("orders", 1)
-	w.shareFromStart("g")
-	w.fill("orders", 1)
-	w.shareMember("g", "m", 0)
+	w, id := startShareGroup(t, 1)
 	c := w.client()
 	got, epoch := untilShared(c, id, "m")
 	shareFetch(c, id, "m", epoch, got.AcquiredRecords[0].LastOffset)
@@ -221,11 +228,7 @@ func TestWhatAMemberHadIsHandedOutAgainWhenItsConnectionEnds(t *testing.T) {
 }
 
 func TestAcknowledgementsThatMeanNothingAreRefusedAsSuch(t *testing.T) {
-	w := startWhole(t)
-	id := w.topic("orders", 1)
-	w.shareFromStart("g")
-	w.fill("orders", 3)
-	w.shareMember("g", "m", 0)
+	w, id := startShareGroup(t, 3)
 	c := w.client()
 	_, epoch := untilShared(c, id, "m")
 	type batch = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
@@ -252,11 +255,7 @@ func TestAcknowledgementsThatMeanNothingAreRefusedAsSuch(t *testing.T) {
 
 // A member must be able to tell a topic that is gone from records that it has lost.
 func TestRecordsOfADeletedTopicAreAcknowledgedAsUnknown(t *testing.T) {
-	w := startWhole(t)
-	id := w.topic("orders", 1)
-	w.shareFromStart("g")
-	w.fill("orders", 1)
-	w.shareMember("g", "m", 0)
+	w, id := startShareGroup(t, 1)
 	c := w.client()
 	got, epoch := untilShared(c, id, "m")
 	remove := kmsg.NewPtrDeleteTopicsRequest()
@@ -299,11 +298,7 @@ func TestAShareFetchKeepsToItsMaximumOfBytes(t *testing.T) {
 
 // The Java client cannot read null records.
 func TestAShareFetchThatOnlyAcknowledgesHasRecordsWithNothingInThem(t *testing.T) {
-	w := startWhole(t)
-	id := w.topic("orders", 1)
-	w.shareFromStart("g")
-	w.fill("orders", 3)
-	w.shareMember("g", "m", 0)
+	w, id := startShareGroup(t, 3)
 	c := w.client()
 	got, epoch := untilShared(c, id, "m")
 	last := got.AcquiredRecords[len(got.AcquiredRecords)-1].LastOffset

@@ -39,7 +39,7 @@ func tlsOptions(t testing.TB, configs map[string]string) *TLS {
 // transcript is a log that a test reads while the server writes.
 type transcript struct {
 	mu   sync.Mutex
-	text strings.Builder
+	text bytes.Buffer
 }
 
 func (l *transcript) Write(p []byte) (int, error) {
@@ -174,11 +174,8 @@ func TestCertificatesReloadUnderLoadWithoutAFailedRequest(t *testing.T) {
 	watcher.Add("SSL", o.Certs)
 
 	var ended disconnects
-	producer, err := kgo.NewClient(kgo.SeedBrokers(w.addr), kgo.DialTLSConfig(ca.Client()), kgo.DefaultProduceTopic("orders"), kgo.ProducerLinger(0),
+	producer := newKafkaClient(t, kgo.SeedBrokers(w.addr), kgo.DialTLSConfig(ca.Client()), kgo.DefaultProduceTopic("orders"), kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.WithHooks(&ended))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer producer.Close()
 	for i := range 100 {
 		producer.Produce(t.Context(), &kgo.Record{Value: make([]byte, 700*i)}, func(_ *kgo.Record, err error) {

@@ -127,12 +127,9 @@ func TestCompressionTypeDecidesWhatIsStored(t *testing.T) {
 func TestRecompressedBatchesStayInTheirTransaction(t *testing.T) {
 	w := startWhole(t, func(o *Options) { o.Limits.Memory = 1 << 20 })
 	w.topic("orders", 8, "compression.type", "zstd")
-	cl, err := kgo.NewClient(kgo.SeedBrokers(w.addr), kgo.TransactionalID("t"), kgo.ProducerBatchCompression(kgo.Lz4Compression()),
+	cl := newKafkaClient(t, kgo.SeedBrokers(w.addr), kgo.TransactionalID("t"), kgo.ProducerBatchCompression(kgo.Lz4Compression()),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer cl.Close()
 	for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
 		value := map[kgo.TransactionEndTry]string{kgo.TryAbort: "a", kgo.TryCommit: "c"}[end]

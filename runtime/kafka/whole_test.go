@@ -100,13 +100,7 @@ type asker struct {
 
 func (w *whole) client() *asker {
 	w.t.Helper()
-	c, err := net.Dial("tcp", w.addr)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(time.Minute))
-	return &asker{peer: newPeer(w.t, c)}
+	return &asker{peer: dial(w.t, w.addr)}
 }
 
 func (c *asker) write(version int16, req kmsg.Request) {

@@ -1,13 +1,11 @@
 package node_test
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -30,9 +28,7 @@ type configured struct {
 	*node.Node
 	t     *testing.T
 	admin *kadm.Client
-
-	mu  sync.Mutex
-	log bytes.Buffer
+	log   lockedBuffer
 }
 
 func startConfigured(t *testing.T, text string) *configured {
@@ -43,7 +39,7 @@ func startConfigured(t *testing.T, text string) *configured {
 	}
 	c := &configured{t: t}
 	cfg := config.Node{Name: "n1", Dir: t.TempDir(), Flush: "os", Kafka: config.Kafka{Listen: "127.0.0.1:0", Configs: given}}
-	if c.Node, err = node.Start(node.Options{Config: cfg, Log: slog.New(slog.NewTextHandler(c, nil)), Fatal: func(err error) { t.Errorf("fatal: %v", err) }}); err != nil {
+	if c.Node, err = node.Start(node.Options{Config: cfg, Log: slog.New(slog.NewTextHandler(&c.log, nil)), Fatal: func(err error) { t.Errorf("fatal: %v", err) }}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { stop(t, c.Node) })
@@ -52,18 +48,6 @@ func startConfigured(t *testing.T, text string) *configured {
 		t.Fatal(err)
 	}
 	return c
-}
-
-func (c *configured) Write(line []byte) (int, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.log.Write(line)
-}
-
-func (c *configured) logged(text string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return strings.Contains(c.log.String(), text)
 }
 
 func (c *configured) ask(req kmsg.Request) kmsg.Response {
@@ -142,7 +126,7 @@ func TestAConfigWithoutEffectSaysSo(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"num.io.threads", "preallocate", "remote.copy.disable"} {
-		if !c.logged(name + " has no effect here") {
+		if len(c.log.lines(name+" has no effect here")) == 0 {
 			t.Errorf("the log says nothing of %s", name)
 		}
 	}

@@ -182,9 +182,7 @@ func TestLinesArriveOnceOverEveryChannelAndARestart(t *testing.T) {
 			appendLines(t, in, 0, 5000)
 			for round := range 2 {
 				n := start(t, filepath.Join(dir, "data"))
-				if _, err := n.Deploy(t.Context(), topology(t, tailToFile(dir, kind))); err != nil {
-					t.Fatal(err)
-				}
+				deploy(t, n, tailToFile(dir, kind))
 				want := 5000 + 5000*round
 				until(t, fmt.Sprintf("%d lines delivered", want), func() bool { return len(output(t, dir)) >= want })
 				until(t, "a ledger that balances", func() bool {
@@ -207,9 +205,7 @@ func TestKilledPartsComeBackAndNothingIsLost(t *testing.T) {
 			dir := place(t)
 			in := filepath.Join(dir, "in", "app.log")
 			n := start(t, filepath.Join(dir, "data"))
-			if _, err := n.Deploy(t.Context(), topology(t, tailToFile(dir, kind))); err != nil {
-				t.Fatal(err)
-			}
+			deploy(t, n, tailToFile(dir, kind))
 			parts := []string{"agent/a1/source/r1", "agent/a1/channel/c1", "agent/a1/sink/k1", "agent/a1"}
 			sent := 0
 			for round := range 12 {

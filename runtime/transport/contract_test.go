@@ -98,9 +98,9 @@ func (n *node) see(t testing.TB, other int32, up bool) transport.Peer {
 	}
 }
 
-func pair(t testing.TB, w world) (*node, *node) {
+func pair(t testing.TB, w world, change ...func(*transport.Options)) (*node, *node) {
 	t.Helper()
-	a, b := join(t, w, 1), join(t, w, 2)
+	a, b := join(t, w, 1, change...), join(t, w, 2, change...)
 	a.see(t, 2, true)
 	b.see(t, 1, true)
 	return a, b

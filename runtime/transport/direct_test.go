@@ -40,9 +40,7 @@ func TestRecordsPassNATSByAsLongAsALineHolds(t *testing.T) {
 			t.Parallel()
 			w := &embeddedWorld{}
 			change := func(o *transport.Options) { o.TLS, o.Key = secured, "key" }
-			a, b := join(t, w, 1, change), join(t, w, 2, change)
-			a.see(t, 2, true)
-			b.see(t, 1, true)
+			a, b := pair(t, w, change)
 			until(t, "there is a line", func() bool { return lined(a) })
 			for _, size := range []int{1, 70_000, 3 << 20} { // the last is more than NATS takes at once
 				crosses(t, a, b, bytes.Repeat([]byte("x"), size))

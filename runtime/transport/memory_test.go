@@ -130,9 +130,7 @@ func TestAWatchOutlivesMessagesThatAreLost(t *testing.T) {
 			}
 		}
 		w := memoryWorld{net}
-		a, b := join(t, w, 1, filter), join(t, w, 2, filter)
-		a.see(t, 2, true)
-		b.see(t, 1, true)
+		a, b := pair(t, w, filter)
 		b.spawn(t, "first", func(actor.Context) {})
 		b.spawn(t, "second", func(actor.Context) {})
 		told := make(chan string, 10)

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -177,10 +178,7 @@ func TestBulkThatStandsStillDelaysNothingElse(t *testing.T) {
 				control <- struct{}{}
 				return
 			}
-			select {
-			case stuck <- struct{}{}:
-			default:
-			}
+			task.Notify(stuck)
 			<-release
 			came <- len(frame)
 		}, nil)

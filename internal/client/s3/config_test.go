@@ -3,6 +3,7 @@ package s3
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -47,9 +48,7 @@ func (s setup) configure(t *testing.T, endpoint string) (Config, error) {
 
 func (s setup) with(pairs ...string) setup {
 	more := setup{}
-	for key, value := range s {
-		more[key] = value
-	}
+	maps.Copy(more, s)
 	for i := 0; i < len(pairs); i += 2 {
 		more[pairs[i]] = pairs[i+1]
 	}

@@ -2,6 +2,7 @@ package serverprops
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -44,9 +45,7 @@ func container(t *testing.T, variables string, files words) (r *Result, got word
 	for name, s := range r.Settings {
 		got[name] = s.Value
 	}
-	for name, value := range r.Configs {
-		got[name] = value
-	}
+	maps.Copy(got, r.Configs)
 	for name, value := range got {
 		got[name] = strings.ReplaceAll(value, in.Root, "")
 	}

@@ -14,6 +14,15 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
+func mustCompile(t testing.TB, pattern string, o EscapeOptions) *Escaper {
+	t.Helper()
+	e, err := NewEscaper(pattern, o)
+	if err != nil {
+		t.Fatalf("compile %q: %v", pattern, err)
+	}
+	return e
+}
+
 // roundedUp are Flume's answers that sluice repairs: in the hour before clocks
 // go back, "rounding down" leads to the second time that clocks show the
 // result, almost an hour later than the record.
@@ -32,10 +41,7 @@ func TestEscapesAnswerAsFlume(t *testing.T) {
 				t.Fatalf("time zone %s: %v", zone, err)
 			}
 			n, _ := strconv.Atoi(value)
-			e, err := NewEscaper(pattern, EscapeOptions{Location: location, Round: unit != "none", Unit: unit, Value: n, Compat: compat})
-			if err != nil {
-				t.Fatalf("compile %q: %v", pattern, err)
-			}
+			e := mustCompile(t, pattern, EscapeOptions{Location: location, Round: unit != "none", Unit: unit, Value: n, Compat: compat})
 			if fix, ok := roundedUp[unit+" "+value]; ok && !compat && stamp == "1730624399999" && zone == "America/Los_Angeles" {
 				want = fix
 				repaired++
@@ -55,10 +61,7 @@ func TestEscapesAnswerAsFlume(t *testing.T) {
 func TestATimeEscapeWithoutATimestampIsAnErrorOfItsOwn(t *testing.T) {
 	for _, row := range fixture.Vectors(t, "bucket-no-timestamp") {
 		pattern, want := row[0], row[1]
-		e, err := NewEscaper(pattern, EscapeOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		e := mustCompile(t, pattern, EscapeOptions{})
 		got, err := e.Expand(nil, fixture.OneRecord(t), 0, time.Now())
 		var missing *TimestampError
 		if strings.HasPrefix(want, "EXC ") {
@@ -102,10 +105,7 @@ func TestAPercentSignNeedsNoTimeUnlessFlumesDefectsAreWanted(t *testing.T) {
 }
 
 func TestLocalTimeTakesTheClockAndNotTheHeader(t *testing.T) {
-	e, err := NewEscaper("%Y-%m-%d %t", EscapeOptions{Location: time.UTC, UseLocalTime: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	e := mustCompile(t, "%Y-%m-%d %t", EscapeOptions{Location: time.UTC, UseLocalTime: true})
 	got, err := e.Expand(nil, fixture.OneRecord(t, "timestamp", "1"), 0, time.UnixMilli(1340433896123))
 	if want := "2012-06-23 1340433896123"; err != nil || string(got) != want {
 		t.Fatalf("got %q, %v, want %q", got, err, want)
@@ -120,10 +120,7 @@ func TestNamesOfTheHostAreFilledInWhateverTheirCase(t *testing.T) {
 		}
 		return systemHostName(which)
 	}}
-	e, err := NewEscaper("%[localhost]/%[IP]/%[FQDN]", o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	e := mustCompile(t, "%[localhost]/%[IP]/%[FQDN]", o)
 	got, err := e.Expand(nil, fixture.OneRecord(t), 0, time.Now())
 	if want := "web07/10.0.0.7/web07.example.org"; err != nil || string(got) != want {
 		t.Fatalf("got %q, %v, want %q", got, err, want)
@@ -164,10 +161,7 @@ func TestRememberedTimesAnswerAsFreshOnes(t *testing.T) {
 		for _, pattern := range []string{"%Y-%m-%d", "%H", "%M%z", "%S", "%s", "%p %l", "%t", "x"} {
 			for _, o := range []EscapeOptions{{}, {Round: true, Unit: "minute", Value: 7}, {Round: true, Unit: "hour", Value: 5}, {Round: true, Unit: "second", Value: 3}} {
 				o.Location = location
-				used, err := NewEscaper(pattern, o)
-				if err != nil {
-					t.Fatal(err)
-				}
+				used := mustCompile(t, pattern, o)
 				for _, base := range []int64{0, 1730624399999, 1712415599000, -1500000000000, 253402214399000} {
 					for _, step := range []int64{0, 1, 999, 1000, 59_999, 60_000, -1, 1_800_000, 3_599_999, 3_600_000, 7_200_000, -86_400_000} {
 						base += step
@@ -199,10 +193,7 @@ func TestCleanedHeadersStayInsideTheirFolder(t *testing.T) {
 	patterns := []string{"data/%{a}/x", "data/%{a}", "data/%{a}%{b}/x", "data/.%{a}/x", "data/%{a}./x", "data/.%{a}%{b}./x", "data/%{a}/%{b}", "data/.%{a}.", "data/x%{a}y"}
 	for _, slash := range []bool{false, true} {
 		for _, pattern := range patterns {
-			e, err := NewEscaper(pattern, EscapeOptions{Clean: true, AllowSlash: slash})
-			if err != nil {
-				t.Fatal(err)
-			}
+			e := mustCompile(t, pattern, EscapeOptions{Clean: true, AllowSlash: slash})
 			for _, a := range hostileNames {
 				for _, b := range hostileNames {
 					got, err := e.Expand(nil, fixture.OneRecord(t, "a", a, "b", b), 0, time.Now())
@@ -284,10 +275,7 @@ func FuzzEscapePath(f *testing.F) {
 			Compat: compat, Clean: true, AllowSlash: pick&8 != 0,
 			hostName: func(which string) (string, error) { return "h-" + which, nil },
 		}
-		e, err := NewEscaper(pattern, o)
-		if err != nil {
-			t.Fatalf("compile %q: %v", pattern, err)
-		}
+		e := mustCompile(t, pattern, o)
 		s := fixture.OneRecord(t, "timestamp", strconv.FormatInt(stamp, 10), "a", value)
 		got, err := e.Expand(nil, s, 0, time.Time{})
 		if err != nil {
@@ -313,10 +301,7 @@ func FuzzEscapePath(f *testing.F) {
 }
 
 func benchPath(t testing.TB) (*Escaper, *record.Slab) {
-	e, err := NewEscaper("/logs/%{host}/%Y-%m-%d/%H%M", EscapeOptions{Location: time.UTC, Clean: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	e := mustCompile(t, "/logs/%{host}/%Y-%m-%d/%H%M", EscapeOptions{Location: time.UTC, Clean: true})
 	s := record.NewSlab(64 << 10)
 	t.Cleanup(s.Release)
 	for i := range 1000 {

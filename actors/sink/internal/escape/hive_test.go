@@ -10,10 +10,7 @@ import (
 
 func expandWith(t *testing.T, pattern string, o EscapeOptions, header, value string) string {
 	t.Helper()
-	e, err := NewEscaper(pattern, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	e := mustCompile(t, pattern, o)
 	s := record.NewSlab(0)
 	defer s.Release()
 	s.Append(nil)

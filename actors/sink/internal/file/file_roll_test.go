@@ -51,21 +51,14 @@ func TestFileRollThatOpensEarlyKeepsThePromisesOfASink(t *testing.T) {
 // and by number.
 func files(t *testing.T, dir string) []string {
 	t.Helper()
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var names []string
-	for _, e := range entries {
-		names = append(names, e.Name())
-	}
-	slices.SortFunc(names, func(a, b string) int {
+	all := names(t, dir)
+	slices.SortFunc(all, func(a, b string) int {
 		if len(a) != len(b) {
 			return len(a) - len(b)
 		}
 		return strings.Compare(a, b)
 	})
-	return names
+	return all
 }
 
 func linesOf(t *testing.T, dir string) []string {
@@ -98,10 +91,7 @@ func rolling(t *testing.T, env sink.Env, texts map[string]string) (sink.Durable,
 	if texts["sink.directory"] == "" {
 		texts["sink.directory"] = t.TempDir()
 	}
-	s, err := kindtest.Maker("file_roll", texts)(env)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := makeSink(t, "file_roll", texts, env)
 	return s.(sink.Durable), texts["sink.directory"]
 }
 
@@ -354,10 +344,7 @@ func TestFileRollRefusesSettingsThatCannotWork(t *testing.T) {
 // what is pending, without the sync.
 func BenchmarkFileRoll(b *testing.B) {
 	const lines, length = 1000, 207
-	s, err := kindtest.Maker("file_roll", map[string]string{"sink.directory": b.TempDir(), "sink.rollInterval": "0"})(envOf(b))
-	if err != nil {
-		b.Fatal(err)
-	}
+	s := makeSink(b, "file_roll", map[string]string{"sink.directory": b.TempDir(), "sink.rollInterval": "0"}, envOf(b))
 	slab := record.NewSlab(lines * length)
 	for range lines {
 		slab.Append(bytes.Repeat([]byte("x"), length-1))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
+	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -59,9 +61,7 @@ type world struct {
 
 func (w *world) env(replays bool) sink.Env {
 	state := sink.State{}
-	for k, v := range w.state {
-		state[k] = v
-	}
+	maps.Copy(state, w.state)
 	return sink.Env{
 		Log: slog.New(slog.NewTextHandler(&w.log, nil)), Name: "k1", State: state, Replays: replays, Counters: &sink.Counters{},
 		Keep: func(_ context.Context, s sink.State) error { w.merge(s); return nil },
@@ -109,6 +109,15 @@ func batchOf(bodies ...string) *sink.Batch {
 		slab.Append([]byte(b))
 	}
 	return &sink.Batch{Views: []record.View{slab.View()}}
+}
+
+func makeSink(t testing.TB, kind string, texts map[string]string, env sink.Env) sink.Sink {
+	t.Helper()
+	s, err := kindtest.Maker(kind, texts)(env)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
 }
 
 func lineSink(t *testing.T, env sink.Env, dir, suffix string) sink.Sink {

@@ -414,10 +414,7 @@ func stamped(headers ...string) *sink.Batch {
 
 func hdfsSink(t *testing.T, env sink.Env, texts map[string]string) sink.Sink {
 	t.Helper()
-	s, err := kindtest.Maker("hdfs", texts)(env)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := makeSink(t, "hdfs", texts, env)
 	t.Cleanup(func() { _ = s.Close() })
 	return s
 }
@@ -507,9 +504,7 @@ func TestHDFSFilesAreNamedAndRolledAsByFlume(t *testing.T) {
 	} {
 		w, dir := &world{}, t.TempDir()
 		texts := hdfsTexts(dir, "DataStream", "", "", "")
-		for k, v := range c.texts {
-			texts[k] = v
-		}
+		maps.Copy(texts, c.texts)
 		s := hdfsSink(t, w.env(true), texts)
 		deliverAndCommit(t, w, s, stamped("", "", "", "", ""))
 		if got := onDisk(t, dir); !slices.Equal(got, c.want) {
@@ -531,10 +526,7 @@ func TestHDFSClosesFilesByTheClock(t *testing.T) {
 			w, dir := &world{}, t.TempDir()
 			texts := hdfsTexts(dir, "DataStream", "", "", "")
 			texts[c.property] = "10"
-			s, err := kindtest.Maker("hdfs", texts)(w.env(true))
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := makeSink(t, "hdfs", texts, w.env(true))
 			defer func() { _ = s.Close() }()
 			begin := time.Now()
 			until := func(seconds int) []string {
@@ -769,10 +761,7 @@ func TestHDFSClosesWhatAKilledFlumeLeft(t *testing.T) {
 	write("2024/ev.1700000000005", "before", time.Hour)
 	texts := hdfsTexts(dir+"/%Y", "DataStream", "", "", "")
 	texts["hdfs.filePrefix"] = "ev"
-	s, err := kindtest.Maker("hdfs", texts)((&world{}).env(true))
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := makeSink(t, "hdfs", texts, (&world{}).env(true))
 	file.WaitForOrphans(s)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -826,10 +815,7 @@ func TestRecordsWaitForTheSchemaThatTheSinkIsToldToUse(t *testing.T) {
 				texts = map[string]string{"sink.directory": dir, "sink.rollInterval": "0", "lazyOpen": "true", "sink.serializer": "org.apache.flume.sink.hdfs.AvroEventSerializer$Builder"}
 			}
 			texts[c.serializer+".schemaURL"] = schema
-			s, err := kindtest.Maker(c.kind, texts)(env)
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := makeSink(t, c.kind, texts, env)
 			slab := record.NewSlab(0)
 			for i := range 3 {
 				slab.Append([]byte("\x02x"))
@@ -897,10 +883,7 @@ func BenchmarkHDFSDeliver(b *testing.B) {
 		b.Run(f.name, func(b *testing.B) {
 			texts := hdfsTexts(b.TempDir()+f.path, f.fileType, f.codec, "", "")
 			texts["hdfs.rollCount"] = "0"
-			s, err := kindtest.Maker("hdfs", texts)((&world{}).env(true))
-			if err != nil {
-				b.Fatal(err)
-			}
+			s := makeSink(b, "hdfs", texts, (&world{}).env(true))
 			defer func() { _ = s.Close() }()
 			slab := record.NewSlab(256 << 10)
 			for i := range 1000 {
@@ -934,10 +917,7 @@ func TestHDFSTriesAgainToCloseAFile(t *testing.T) {
 			w, dir := &world{}, t.TempDir()
 			texts := hdfsTexts(dir+"/%S", "DataStream", "", "", "")
 			texts["hdfs.rollInterval"], texts["hdfs.retryInterval"], texts["hdfs.closeTries"] = "10", "60", c.tries
-			s, err := kindtest.Maker("hdfs", texts)(w.env(true))
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := makeSink(t, "hdfs", texts, w.env(true))
 			defer func() { _ = s.Close() }()
 			deliverAndCommit(t, w, s, stamped("1000"))
 			away := filepath.Join(t.TempDir(), "away")
@@ -965,10 +945,7 @@ func TestHDFSTriesAgainToCloseAFile(t *testing.T) {
 					t.Errorf("log of two tries: %s", log)
 				}
 				// The next start tries again.
-				again, err := kindtest.Maker("hdfs", texts)(w.env(true))
-				if err != nil {
-					t.Fatal(err)
-				}
+				again := makeSink(t, "hdfs", texts, w.env(true))
 				if err := again.Close(); err != nil {
 					t.Fatal(err)
 				}
@@ -988,10 +965,7 @@ func TestAnAbandonedSinkLeavesItsFilesToTheNext(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, dir := &world{}, t.TempDir()
 			texts["hdfs.path"], texts["sink.directory"] = dir, dir
-			s, err := kindtest.Maker(kind, texts)(w.env(true))
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := makeSink(t, kind, texts, w.env(true))
 			deliverAndCommit(t, w, s, stamped(""))
 			s.(sink.Abandoner).Abandon()
 			files, state := onDisk(t, dir), fmt.Sprint(w.state)
@@ -1000,10 +974,7 @@ func TestAnAbandonedSinkLeavesItsFilesToTheNext(t *testing.T) {
 			if got := onDisk(t, dir); !slices.Equal(got, files) || fmt.Sprint(w.state) != state {
 				t.Errorf("%s: files %v became %v, state %s became %v", kind, files, got, state, w.state)
 			}
-			next, err := kindtest.Maker(kind, texts)(w.env(true))
-			if err != nil {
-				t.Fatal(err)
-			}
+			next := makeSink(t, kind, texts, w.env(true))
 			if err := next.Close(); err != nil {
 				t.Fatal(err)
 			}

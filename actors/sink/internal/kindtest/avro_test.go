@@ -126,10 +126,7 @@ func TestAvroKeepsThePromisesOfASink(t *testing.T) {
 func TestAnAvroSinkConnectsAgainAfterAFailure(t *testing.T) {
 	a := newAgent(t)
 	env := sink.Env{Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters)}
-	s, err := kindtest.Maker("avro", a.settings("reset-connection-interval", "1"))(env)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := makeSink(t, "avro", a.settings("reset-connection-interval", "1"), env)
 	a.full = true
 	if err := kindtest.DeliverTo(t, s, "x"); err == nil || !strings.Contains(err.Error(), "answered FAILED") {
 		t.Fatalf("a full channel: %v", err)
@@ -182,10 +179,7 @@ func TestAnAvroSinkFindsTheOrderOfCompressionAndTLS(t *testing.T) {
 func TestALargeBatchGoesInSeveralCalls(t *testing.T) {
 	tier.Medium(t)
 	a := newAgent(t)
-	s, err := kindtest.Maker("avro", a.settings())(sink.Env{Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := makeSink(t, "avro", a.settings(), sink.Env{Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters)})
 	defer s.Close()
 	slab := record.NewSlab(80 << 20)
 	defer slab.Release()

@@ -19,10 +19,7 @@ func TestEachBinaryKeyHasADocumentOfItsOwn(t *testing.T) {
 	for i, key := range keys {
 		batch.Views[0].Slab.SetHeader(i, "key", []byte(key))
 	}
-	s, err := tryNewSink(t, api.Env{}, f.URL, props{"serializer": "body", "documentId": "key", "indexNameBuilder": "simple"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newSink(t, f.URL, props{"serializer": "body", "documentId": "key", "indexNameBuilder": "simple"})
 	s.mustDeliver(batch)
 	if docs, _ := f.stored(); len(docs) != len(keys) || !slices.Contains(docs, document{"index", "flume", "\x000x00000000000000c8", "{}"}) {
 		t.Errorf("the index has %q, and the dead letters are %q", docs, s.dead)

@@ -340,10 +340,7 @@ func TestHBaseSiteSuppliesWhatThePropertiesLeaveOpen(t *testing.T) {
 				{"hbase", "znodeParent=/hbase", "<nil>"},
 				{"asynchbase", "zookeeperQuorum=" + cluster.ZooKeeper, "<nil>"},
 			} {
-				s, err := kindtest.Maker(test.kind, properties("", test.setting))(sink.Env{})
-				if err != nil {
-					t.Fatal(err)
-				}
+				s := makeSink(t, test.kind, properties("", test.setting), sink.Env{})
 				if got := fmt.Sprint(s.(api.Verifier).Verify(t.Context())); !strings.Contains(got, test.want) {
 					t.Errorf("%s with %s: got %s, want %s", test.kind, test.setting, got, test.want)
 				}

@@ -40,12 +40,9 @@ func TestAnHTTPSinkWaitsWhileASlowLinkMovesBytes(t *testing.T) {
 	for _, format := range []string{"none", "lines"} {
 		server := newService(t)
 		link := stalltest.NewProxy(t, server.Listener.Addr().String(), 256<<10)
-		s, err := kindtest.Maker("http", map[string]string{
+		s := makeSink(t, "http", map[string]string{
 			"endpoint": "http://" + link.Addr, "batchFormat": format, "connectTimeout": "500", "requestTimeout": "500",
-		})(sink.Env{Counters: new(sink.Counters)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		}, sink.Env{Counters: new(sink.Counters)})
 		if err := kindtest.DeliverTo(t, s, strings.Repeat("x", 512<<10)); err != nil {
 			t.Errorf("%s, on a slow link: %v", format, err)
 		}

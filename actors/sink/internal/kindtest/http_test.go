@@ -5,6 +5,7 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -98,17 +99,12 @@ func TestTheStatusSaysWhatBecomesOfAnEvent(t *testing.T) {
 			server := newService(t)
 			server.answer(c.status)
 			texts := map[string]string{"endpoint": server.URL}
-			for k, v := range c.texts {
-				texts[k] = v
-			}
+			maps.Copy(texts, c.texts)
 			letter := ""
-			s, err := kindtest.Maker("http", texts)(sink.Env{
+			s := makeSink(t, "http", texts, sink.Env{
 				Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters), Compat: c.compat,
 				DeadLetter: func(_ *record.Slab, _ int, code, _ string) { letter = code },
 			})
-			if err != nil {
-				t.Fatal(err)
-			}
 			defer s.Close()
 			if err := kindtest.DeliverTo(t, s, "x"); (err != nil) != c.again || letter != c.letter {
 				t.Errorf("%v, letter %q", err, letter)
@@ -127,10 +123,7 @@ func TestAnHTTPSinkTrustsTheAuthoritiesOfItsTruststore(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, trusted := range map[string]bool{truststore: true, "../../../source/testdata/keystores/java.p12": false, "": false} {
-		s, err := kindtest.Maker("http", map[string]string{"endpoint": server.URL, "truststore": path, "truststore-password": "changeit"})(sink.Env{Counters: new(sink.Counters)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := makeSink(t, "http", map[string]string{"endpoint": server.URL, "truststore": path, "truststore-password": "changeit"}, sink.Env{Counters: new(sink.Counters)})
 		if err := kindtest.DeliverTo(t, s, "x"); (err == nil) != trusted || err != nil && !strings.Contains(err.Error(), "unknown authority") {
 			t.Errorf("truststore %q: %v", path, err)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -91,12 +92,7 @@ func (b *broker) grow(name string, n int, config partition.Config) *localTopic {
 
 func (b *broker) awaitLeader(r partition.Ref) {
 	moved := make(chan struct{}, 100)
-	w := &partition.Watcher{Wake: func() {
-		select {
-		case moved <- struct{}{}:
-		default:
-		}
-	}}
+	w := &partition.Watcher{Wake: func() { task.Notify(moved) }}
 	r.Watch(w)
 	defer r.Unwatch(w)
 	for !r.Leading() {

@@ -126,11 +126,8 @@ func send(t *testing.T, headers, settings map[string]string, topics ...string) (
 	c := newCluster(t)
 	settings["kafka.bootstrap.servers"] = c.servers
 	var letters []string
-	s, err := kindtest.Maker("kafka", settings)(sink.Env{Log: slog.New(slog.DiscardHandler), Agent: "a1", Name: "k1", Counters: &sink.Counters{},
+	s := makeSink(t, "kafka", settings, sink.Env{Log: slog.New(slog.DiscardHandler), Agent: "a1", Name: "k1", Counters: &sink.Counters{},
 		DeadLetter: func(_ *record.Slab, _ int, code, reason string) { letters = append(letters, code+": "+reason) }})
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer s.Close()
 	slab := record.NewSlab(100)
 	defer slab.Release()
@@ -207,13 +204,10 @@ func TestEventsThatAClusterNeverTakesAreDeadLetters(t *testing.T) {
 	tier.Slow(t)
 	c := newCluster(t)
 	var letters []string
-	s, err := kindtest.Maker("kafka", map[string]string{"kafka.bootstrap.servers": c.servers, "kafka.topic": "t", "kafka.producer.compression.type": "none"})(sink.Env{
+	s := makeSink(t, "kafka", map[string]string{"kafka.bootstrap.servers": c.servers, "kafka.topic": "t", "kafka.producer.compression.type": "none"}, sink.Env{
 		Log: slog.New(slog.DiscardHandler), Counters: &sink.Counters{},
 		DeadLetter: func(_ *record.Slab, i int, code, _ string) { letters = append(letters, fmt.Sprint(i, " ", code)) },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer s.Close()
 	if err := kindtest.DeliverTo(t, s, "first"); err != nil { // that the topic is no news
 		t.Fatal(err)
@@ -265,12 +259,9 @@ func TestADeliveryToAClusterThatIsDownFailsInTheEnd(t *testing.T) {
 	for _, acks := range []string{"1", "all"} {
 		c := newCluster(t)
 		synctest.Test(t, func(t *testing.T) {
-			s, err := kindtest.Maker("kafka", map[string]string{"kafka.bootstrap.servers": c.servers, "kafka.topic": "t", "kafka.producer.acks": acks})(sink.Env{
+			s := makeSink(t, "kafka", map[string]string{"kafka.bootstrap.servers": c.servers, "kafka.topic": "t", "kafka.producer.acks": acks}, sink.Env{
 				Log: slog.New(slog.DiscardHandler), Counters: &sink.Counters{},
 			})
-			if err != nil {
-				t.Fatal(err)
-			}
 			defer s.Close()
 			if err := kindtest.DeliverTo(t, s, "an event of 1970"); err != nil {
 				t.Fatalf("acks=%s, while the cluster is up: %v", acks, err)

@@ -21,13 +21,19 @@ func nullBatch(records int) *sink.Batch {
 	return &sink.Batch{Views: []record.View{{Slab: record.NewSlab(1), Count: records}}}
 }
 
+func makeSink(t testing.TB, kind string, texts map[string]string, env sink.Env) sink.Sink {
+	t.Helper()
+	s, err := kindtest.Maker(kind, texts)(env)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
 func TestNullSaysWhenItPassesAMultipleOfLogEveryNEvents(t *testing.T) {
 	for records, want := range map[int]string{1: "", 2: "events=2\n", 5: "events=4\n"} {
 		var log strings.Builder
-		s, err := kindtest.Maker("null", map[string]string{"logEveryNEvents": "2"})(sink.Env{Log: slog.New(slog.NewTextHandler(&log, nil))})
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := makeSink(t, "null", map[string]string{"logEveryNEvents": "2"}, sink.Env{Log: slog.New(slog.NewTextHandler(&log, nil))})
 		if err := s.Deliver(t.Context(), nullBatch(records)); err != nil {
 			t.Fatal(err)
 		}
@@ -44,10 +50,7 @@ func TestSettingsThatMakeNoSenseAreRefused(t *testing.T) {
 }
 
 func BenchmarkNull(b *testing.B) {
-	s, err := kindtest.Maker("null", nil)(sink.Env{Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		b.Fatal(err)
-	}
+	s := makeSink(b, "null", nil, sink.Env{Log: slog.New(slog.DiscardHandler)})
 	batch := nullBatch(1000)
 	b.ReportAllocs()
 	for b.Loop() {

@@ -58,13 +58,10 @@ func TestAnEventCrossesASlowLinkWhateverTheTimeout(t *testing.T) {
 	} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			s, err := kindtest.Maker(kind, start(t))(sink.Env{
+			s := makeSink(t, kind, start(t), sink.Env{
 				Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters),
 				DeadLetter: func(_ *record.Slab, _ int, _, reason string) { t.Errorf("a dead letter: %s", reason) },
 			})
-			if err != nil {
-				t.Fatal(err)
-			}
 			defer func() { _ = s.Close() }()
 			noise := make([]byte, size/2)
 			_, _ = rand.Read(noise)

@@ -80,10 +80,7 @@ func TestThriftKeepsThePromisesOfASink(t *testing.T) {
 func TestAThriftSinkSaysWhatItWasAnswered(t *testing.T) {
 	c := newCollector(t)
 	c.status = thriftrpc.Failed
-	s, err := kindtest.Maker("thrift", c.settings())(sink.Env{Counters: new(sink.Counters)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := makeSink(t, "thrift", c.settings(), sink.Env{Counters: new(sink.Counters)})
 	defer s.Close()
 	if err := kindtest.DeliverTo(t, s, "x"); err == nil || !strings.Contains(err.Error(), "answered FAILED") {
 		t.Errorf("a full channel: %v", err)

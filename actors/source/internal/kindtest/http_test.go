@@ -1,8 +1,6 @@
 package kindtest_test
 
 import (
-	"bytes"
-	"compress/gzip"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -152,24 +150,16 @@ func TestHTTPBoundsARequest(t *testing.T) {
 	var out sourcetest.Out
 	src, _ := kindtest.Running(t, "http", &out, "maxRequestBytes", "1000")
 	big := `[{"body":"` + strings.Repeat("x", 2000) + `"}]`
-	var packed bytes.Buffer
-	z := gzip.NewWriter(&packed)
-	_, _ = io.WriteString(z, big)
-	z.Close()
 	small := `[{"body":"small"}]`
-	var fits bytes.Buffer
-	z = gzip.NewWriter(&fits)
-	_, _ = io.WriteString(z, small)
-	z.Close()
 	for _, c := range []struct {
 		body    string
 		headers []string
 		status  int
 	}{
 		{big, nil, 413},
-		{packed.String(), []string{"Content-Encoding: gzip"}, 413},
+		{zipped(big), []string{"Content-Encoding: gzip"}, 413},
 		{small, nil, 200},
-		{fits.String(), []string{"Content-Encoding: gzip"}, 200},
+		{zipped(small), []string{"Content-Encoding: gzip"}, 200},
 	} {
 		if status, text, err := ask(t.Context(), src, "POST", "/", c.body, c.headers...); status != c.status || err != nil {
 			t.Errorf("%d bytes %v: got %d %q, %v, want %d", len(c.body), c.headers, status, text, err, c.status)
