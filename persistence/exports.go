@@ -31,7 +31,7 @@ type (
 	Policy = layout.Policy
 	// Doubt is one thing that was promised and is not there, or not whole.
 	Doubt = health.Doubt
-	// ErrDamaged says that the disk has not kept what was written, and what is in doubt.
+	// ErrDamaged says that the disk has not kept what was written, and which ranges may be lost.
 	ErrDamaged = health.ErrDamaged
 	// Priority says how much of the last Options.MinFree bytes of the volume a write may use.
 	Priority = space.Priority

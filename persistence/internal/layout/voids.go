@@ -8,8 +8,8 @@ import (
 
 type Span struct{ First, Next record.Offset }
 
-// Voids are the ranges in which no records lie: given up, or skipped after
-// doubt. They ascend.
+// Voids are the ranges in which no records lie: lost in a repair, or skipped after
+// a crash or a restore. They ascend.
 type Voids []Void
 
 type Void struct {
