@@ -27,6 +27,8 @@ const (
 	FeatureRecovery Feature = "recovery"
 	// FeatureRefill says that no node serves a log while it is refilled from the tier.
 	FeatureRefill Feature = "refill"
+	// FeatureTierMerge says that every node reads tiered objects across a merge, and finds a manifest in an object's footer.
+	FeatureTierMerge Feature = "tier-merge"
 	// FeatureDelegationTokens says that every node can check a login with a delegation token.
 	FeatureDelegationTokens Feature = "delegation-tokens"
 	// FeatureOffsetsV3 says that every node reads the topic id that follows a committed offset of version 3.
@@ -38,7 +40,7 @@ const (
 // understood are the features of this version.
 var understood = []Feature{
 	FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery, FeatureRefill, FeatureDelegationTokens, FeatureOffsetsV3, featureStreams,
-	FeatureCutover,
+	FeatureCutover, FeatureTierMerge,
 }
 
 // featureKind is the kind of the objects that record enabled features.

@@ -51,7 +51,7 @@ func (l layout) uses(p *period.Period) bool {
 		return l.hosts
 	case period.RegistryReload:
 		return l.schemas
-	case period.LocalRetention, period.TierUpload, period.TierSweep, period.BackupGrace:
+	case period.LocalRetention, period.TierUpload, period.TierMerge, period.TierSweep, period.BackupGrace:
 		return l.tier
 	}
 	return true

@@ -85,6 +85,10 @@ var (
 		Name: "TierSweep", Default: time.Hour, Floor: 15 * time.Second,
 		Effect: "a partition's objects are compared with its manifest",
 	})
+	TierMerge = add(&Period{
+		Name: "TierMerge", Default: 24 * time.Hour, Floor: 8 * time.Second,
+		Effect: "a partition's small objects are merged",
+	})
 	BackupGrace = add(&Period{
 		Name: "BackupGrace", Default: 24 * time.Hour, Floor: 10 * time.Second,
 		Setting: "--tier-backup-grace",

@@ -37,6 +37,8 @@ type Backup struct {
 	// anew is the copy that will replace that of head, or nil. anewEnd is where it is complete.
 	anew    *Manifest
 	anewEnd record.Offset
+	// lastUpload has the manifest that the next upload extends, or is nil.
+	lastUpload *Writer
 }
 
 func (t *Tier) backupFiles(p Partition, identity string) files {
@@ -100,16 +102,20 @@ func (l headInMemory) Commit(ctx context.Context, _ uint32, next Head) (Head, er
 	return next, err
 }
 
-func (b *Backup) writer(ctx context.Context) (*Writer, error) {
+func (b *Backup) writer(ctx context.Context) (*Writer, error) { return b.writerAfter(ctx, nil) }
+
+// writerAfter returns a Writer that has the backup's manifest, from previous or else from the store.
+func (b *Backup) writerAfter(ctx context.Context, previous *Writer) (*Writer, error) {
 	leader, err := b.confirm(ctx)
 	if err != nil {
 		return nil, err
 	}
 	w := &Writer{Reader: Reader{files: b.files, head: b.head, ctx: ctx}, log: headInMemory{b.log, b}, leader: leader, checked: true}
-	if b.head.Manifest == (FileID{}) {
+	w.Continue(previous)
+	if w.current != nil || b.head.Manifest == (FileID{}) {
 		return w, nil
 	}
-	if w.current, err = b.getManifest(ctx, b.head.Manifest, manifestSuffix); lost(err) {
+	if w.current, err = b.findManifest(ctx, b.head.Manifest); lost(err) {
 		b.head = Head{Sequence: b.head.Sequence} // so that it is uploaded again
 	}
 	return w, err
@@ -118,31 +124,38 @@ func (b *Backup) writer(ctx context.Context) (*Writer, error) {
 // Upload adds one object with at most limit bytes of what the partition's tier does not have.
 // It reports that the backup was replaced, so that Sweep has files to delete.
 func (b *Backup) Upload(ctx context.Context, limit int64, buf []byte) (replaced bool, err error) {
-	w, err := b.writer(ctx)
+	w, err := b.writerAfter(ctx, b.lastUpload)
 	if err != nil {
 		return false, err
 	}
+	b.lastUpload = w
 	from, to := max(w.leader.LocalStart, w.leader.Head.End), w.leader.HighWatermark
 	if b.anew == nil && (w.current == nil || w.current.Start > from || wasteful(w.current, from, b.log.Size())) {
 		b.anew, b.anewEnd = &Manifest{Start: from, End: from}, to
 	}
 	m := *cmp.Or(b.anew, w.current)
 	m.End = max(m.End, from) // what retention has deleted meanwhile becomes a gap
-	first := m.End
-	var added []string
+	var next draft
 	if m.End < to {
-		if m, added, err = w.extend(m, to, limit, buf); err != nil {
+		if next, err = w.buildNext(&m, to, limit, buf); err != nil {
 			return false, err
 		}
 	}
 	if b.anew == nil {
 		// Asked after the read. Without a tombstone, a restore would bring back what it has deleted.
-		if missed, err := b.log.LostDeletes(ctx, first); missed || err != nil {
-			w.discard(added...)
+		if missed, err := b.log.LostDeletes(ctx, m.End); missed || err != nil {
 			b.anew, b.anewEnd = &Manifest{Start: from, End: from}, to
 			return false, err
 		}
-		return false, w.publish(m, added...)
+		if m.End >= to {
+			return false, w.publish(m)
+		}
+		return false, w.publishWith(m, next)
+	}
+	if m.End < to {
+		if m, _, err = w.attach(m, next); err != nil {
+			return false, err
+		}
 	}
 	b.anew = &m
 	if m.End < b.anewEnd {

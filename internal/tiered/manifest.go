@@ -71,12 +71,23 @@ type Manifest struct {
 	Peak          lineage.Peak  `json:"peak,omitempty"`
 	// Last is its last batch with records or a marker. Earlier releases do not write it.
 	Last *BatchID `json:"last,omitempty"`
+
+	// onlyInFooter says that it was read from its last object, as its own file is missing or damaged.
+	onlyInFooter bool
 }
 
 // pageObjects is how many objects move to a page at once, which keeps each new manifest small.
 const pageObjects = 256
 
 func (m *Manifest) extents() []Extent { return slices.Concat(m.Pages, m.Objects) }
+
+// with returns m with one more object.
+func (m *Manifest) with(o Extent) Manifest {
+	next := *m
+	next.End, next.Bytes, next.Objects = o.End, m.Bytes+o.Bytes, append(slices.Clip(m.Objects), o)
+	next.HighWatermark = max(m.HighWatermark, o.End)
+	return next
+}
 
 // last is Last, or what is known of it.
 func (m *Manifest) last() BatchID {
@@ -100,7 +111,11 @@ func lost(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(e
 
 func (f files) putManifest(ctx context.Context, id FileID, suffix string, m *Manifest) error {
 	in, err := f.tier.incarnation(id.Incarnation)
-	for _, name := range f.copies(id, suffix) {
+	names := f.copies(id, suffix)
+	if suffix == manifestSuffix {
+		names = f.manifestFiles(id, m)
+	}
+	for _, name := range names {
 		if err == nil {
 			err = f.tier.PutDocument(ctx, name, in.Cipher, m)
 		}
@@ -117,13 +132,17 @@ func (f files) getManifest(ctx context.Context, id FileID, suffix string) (m *Ma
 	if err != nil {
 		return nil, err
 	}
+	var damage error // says more than that the other copy is missing
 	for _, name := range f.copies(id, suffix) {
 		m = new(Manifest)
 		if err = f.tier.GetDocument(ctx, name, in.Cipher, m); !lost(err) {
-			break
+			return m, err
+		}
+		if errors.Is(err, ErrDamaged) {
+			damage = err
 		}
 	}
-	return m, err
+	return m, cmp.Or(damage, err)
 }
 
 // located is a manifest that was found without a Head.
@@ -143,6 +162,17 @@ func (l located) after(other located) bool {
 	return cmp.Or(cmp.Compare(l.id.Term, other.id.Term), cmp.Compare(l.Sequence, other.Sequence), cmp.Compare(l.Written, other.Written)) > 0
 }
 
+// serves reports whether l is the manifest of h, or a successor.
+func (l located) serves(h Head) bool {
+	switch {
+	case l.Manifest == nil:
+		return false
+	case l.onlyInFooter: // footers also keep the manifests that were replaced
+		return l.id == h.Manifest || l.End > h.End
+	}
+	return l.End >= h.End
+}
+
 // newestManifest searches an incarnation; all lineages if f has none. The result may never have
 // been committed, but its records were.
 func (f files) newestManifest(ctx context.Context, in IncarnationID) (newest located, err error) {
@@ -160,7 +190,7 @@ func (f files) newestListed(ctx context.Context, in IncarnationID) (newest locat
 		return newest, err
 	}
 	var unreadable error
-	seen := map[FileID]bool{}
+	seen, ends := map[FileID]bool{}, map[uint32]record.Offset{}
 	for _, file := range list {
 		lineage, id, suffix := parseName(in, file.Name)
 		if strings.TrimSuffix(suffix, copySuffix) != manifestSuffix || f.lineage != 0 && lineage != f.lineage || seen[id] {
@@ -174,11 +204,19 @@ func (f files) newestListed(ctx context.Context, in IncarnationID) (newest locat
 		case err != nil:
 			return newest, err
 		case found.after(newest):
-			newest = found
+			newest, ends[lineage] = found, m.End
+		default:
+			ends[lineage] = cmp.Or(ends[lineage], m.End)
 		}
 	}
-	if newest.Manifest == nil {
+	found, err := f.newestInFooters(ctx, in, list, ends)
+	switch {
+	case err != nil:
+		return located{}, err
+	case newest.Manifest == nil && unreadable != nil && !seen[found.id]: // the unreadable one may be later
 		return newest, unreadable
+	case found.Manifest != nil && found.after(newest):
+		return found, nil
 	}
 	return newest, nil
 }
@@ -191,7 +229,7 @@ func (f files) manifestOf(ctx context.Context, h Head) (located, error) {
 		return located{m, h.Manifest, f.lineage}, err
 	}
 	for _, in := range f.tier.Settings().Incarnations {
-		if found, err := f.newestManifest(ctx, in.ID); err != nil || found.Manifest != nil && found.End >= h.End {
+		if found, err := f.newestManifest(ctx, in.ID); err != nil || found.serves(h) {
 			return found, err
 		}
 	}

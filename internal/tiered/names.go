@@ -71,6 +71,8 @@ const (
 	manifestSuffix = ".manifest"
 	pageSuffix     = ".page"
 	copySuffix     = ".copy" // after either: losing one small file must not cost all records
+
+	objectSuffixFormat = ".%d-%d.records" // its first and last offset
 )
 
 const idFormat, idLength = "%08x-%08x-%08x", 3*8 + 2
@@ -86,7 +88,7 @@ func (f files) name(id FileID, suffix string) string {
 }
 
 func (f files) objectName(o Extent) string {
-	return f.name(o.ID, fmt.Sprintf(".%d-%d.records", o.First, o.End-1))
+	return f.name(o.ID, fmt.Sprintf(objectSuffixFormat, o.First, o.End-1))
 }
 
 // parseName splits the name of a file in a partition's directory. lineage is 0 for a foreign file.

@@ -64,19 +64,32 @@ func (f files) objectFramer(id FileID) (framer, error) {
 	return framer{f.name(id, ""), in.Cipher}, err
 }
 
-// buildObject appends to buf an object with at most limit bytes of the batches in [from, to).
+// batchSource is what an object is built from.
+type batchSource interface {
+	Read(from, to record.Offset, limit int, buf []byte) ([]byte, error)
+	Aborted(from, to record.Offset) []Aborted
+}
+
+// draft is an object whose footer is not written yet, so it has no Size.
+type draft struct {
+	Extent
+	blocks []byte
+	index  footer
+}
+
+// buildObject appends to buf the blocks of at most limit bytes of the batches in [from, to).
 // It updates Last and Gaps of m.
-func (f files) buildObject(buf []byte, id FileID, log Log, from, to record.Offset, limit int64, m *Manifest) (_ []byte, o Extent, err error) {
-	o = Extent{ID: id, Span: Span{First: from, End: from, MaxTime: -1}}
+func (f files) buildObject(buf []byte, id FileID, log batchSource, from, to record.Offset, limit int64, m *Manifest) (draft, error) {
+	o := Extent{ID: id, Span: Span{First: from, End: from, MaxTime: -1}}
 	frames, err := f.objectFramer(id)
 	if err != nil {
-		return buf, o, err
+		return draft{}, err
 	}
 	var index footer
 	for o.End < to && o.Bytes < limit {
 		at := len(buf)
 		if buf, err = log.Read(o.End, to, int(min(blockBytes, limit-o.Bytes)), buf); err != nil {
-			return buf, o, err
+			return draft{}, err
 		}
 		b := block{Span: Span{First: o.End, Bytes: int64(len(buf) - at), MaxTime: -1}, At: int64(at)}
 		if b.Bytes == 0 || o.Bytes > 0 && o.Bytes+b.Bytes > limit {
@@ -104,16 +117,32 @@ func (f files) buildObject(buf []byte, id FileID, log Log, from, to record.Offse
 		o.add(b.Span)
 	}
 	if o.Bytes == 0 {
-		return buf, o, fmt.Errorf("the log has no batch between offsets %d and %d", from, to)
+		return draft{}, fmt.Errorf("the log has no batch between offsets %d and %d", from, to)
 	}
 	if dated, ok := log.(DatedLog); ok {
 		o.Stored = dated.StoredAt(o.End - 1)
 	}
 	index.Aborted, o.FooterAt, o.Age = log.Aborted(o.First, o.End), int64(len(buf)), max(o.Age, o.MaxTime)
-	buf, err = frames.appendDocument(buf, index)
-	buf = append(binary.BigEndian.AppendUint64(buf, uint64(o.FooterAt)), objectMagic...)
-	o.Size = int64(len(buf))
-	return buf, o, err
+	return draft{o, buf, index}, nil
+}
+
+// storeObject adds the footer to d, and uploads it. inFooter may be nil.
+func (f files) storeObject(ctx context.Context, d draft, inFooter *Manifest) (Extent, error) {
+	o := d.Extent
+	frames, err := f.objectFramer(o.ID)
+	if err != nil {
+		return o, err
+	}
+	data, err := frames.appendDocument(d.blocks, storedFooter{d.index, inFooter})
+	if err != nil {
+		return o, err
+	}
+	data = append(binary.BigEndian.AppendUint64(data, uint64(o.FooterAt)), objectMagic...)
+	o.Size = int64(len(data))
+	if err := throttle(ctx, f.tier.copyRate, len(data)); err != nil {
+		return o, err
+	}
+	return o, f.tier.put(ctx, f.objectName(o), data)
 }
 
 func (f files) getFooter(ctx context.Context, o Extent) (*footer, error) {

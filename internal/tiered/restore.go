@@ -97,7 +97,7 @@ func (r Recoverable) Replay(ctx context.Context, from, to record.Offset, use fun
 			return err
 		}
 		// A cluster that still runs deletes the manifest before the objects that it has replaced.
-		_, err = r.files.getManifest(ctx, r.manifest.id, manifestSuffix)
+		_, err = r.files.findManifest(ctx, r.manifest.id)
 		if err == nil {
 			unreadable = append(unreadable, o.Span)
 		}

@@ -55,6 +55,8 @@ type Incarnation struct {
 type Settings struct {
 	// Incarnations are those that the cluster reads, the newest first. It writes to that one.
 	Incarnations []Incarnation
+	// AllUpgraded says that every node finds a manifest in a footer, and the records of a merged object.
+	AllUpgraded bool
 	// CopyRate and FetchRate limit uploads and downloads, in bytes a second; 0: no limit.
 	CopyRate, FetchRate int64
 	// FetchWait is the least that a fetch waits for the store, and LookupTimeout the most that a lookup does.

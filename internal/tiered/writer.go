@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -105,6 +105,9 @@ func (w *Writer) load() error {
 		return w.adopt(found)
 	}
 	w.current = found.Manifest
+	if found.onlyInFooter {
+		return w.publish(*found.Manifest) // so that there are two copies again
+	}
 	return nil
 }
 
@@ -173,9 +176,20 @@ func (w *Writer) remember(id FileID, suffix string, value cached) {
 
 // publish stores and commits m, and deletes its predecessor. added are the files that only m names.
 func (w *Writer) publish(m Manifest, added ...string) error {
-	id, previous := w.newID(w.leader.Term), w.head.Manifest
+	w.stamp(&m)
+	return w.publishAs(w.newID(w.leader.Term), m, added...)
+}
+
+// stamp makes m the successor of the Head's manifest.
+func (w *Writer) stamp(m *Manifest) {
 	m.Sequence, m.Written, m.HighWatermark = w.head.Sequence+1, time.Now().UnixMilli(), max(w.leader.HighWatermark, m.End)
-	m.Peak = w.leader.Peak
+	m.Peak, m.onlyInFooter = w.leader.Peak, false
+}
+
+// publishAs is publish for a manifest that is stamped.
+func (w *Writer) publishAs(id FileID, m Manifest, added ...string) error {
+	previous := w.head.Manifest
+	superseded := w.manifestFiles(previous, w.current)
 	err := w.putManifest(w.ctx, id, manifestSuffix, &m)
 	if err == nil {
 		if err = w.commit(w.head.with(id, &m)); err != nil && !errors.Is(err, ErrNotProposed) {
@@ -183,12 +197,16 @@ func (w *Writer) publish(m Manifest, added ...string) error {
 		}
 	}
 	if err != nil {
-		w.discard(append(w.copies(id, manifestSuffix), added...)...)
+		w.discard(append(w.manifestFiles(id, &m), added...)...)
 		return err
 	}
 	w.current, w.checked = &m, true
 	w.remember(id, manifestSuffix, located{&m, id, w.lineage})
-	return w.delete(previous, w.copies(previous, manifestSuffix)...)
+	if in, _ := w.tier.incarnation(previous.Incarnation); !in.Owned {
+		return nil
+	}
+	// This cannot wait: an old copy of the log learns that it is old by missing its manifest.
+	return task.Each(superseded, len(superseded), func(_ int, name string) error { return w.tier.Delete(w.ctx, name) })
 }
 
 // discard tries to delete files that no Head will name. The next leader may have swept before they appeared.
@@ -213,55 +231,6 @@ func (w *Writer) delete(id FileID, names ...string) error {
 		}
 	}
 	return nil
-}
-
-// Upload adds one object with at most limit bytes of the batches below to, which is at most the last
-// stable offset. The object is built in buf.
-func (w *Writer) Upload(to record.Offset, limit int64, buf []byte) error {
-	if err := w.load(); err != nil || w.current.End >= to {
-		return err
-	}
-	m := *w.current
-	if m.End < w.leader.LocalStart {
-		return fmt.Errorf("offsets %d to %d are neither tiered nor local; to go on without them, trim the partition to %d", m.End, w.leader.LocalStart-1, w.leader.LocalStart)
-	}
-	m, added, err := w.extend(m, to, limit, buf)
-	if err != nil {
-		return err
-	}
-	return w.publish(m, added...)
-}
-
-// extend uploads the object that follows m, and returns m with it, and the new files.
-func (w *Writer) extend(m Manifest, to record.Offset, limit int64, buf []byte) (_ Manifest, added []string, err error) {
-	m.Last = new(m.last())
-	m.Gaps.Clip(m.Start, m.End)
-	data, o, err := w.buildObject(buf[:0], w.newID(w.leader.Term), w.log, m.End, to, limit, &m)
-	if err == nil {
-		err = throttle(w.ctx, w.tier.copyRate, len(data))
-	}
-	if err != nil {
-		return m, nil, err
-	}
-	added = []string{w.objectName(o)}
-	// The store has checked the bytes as they arrived. The footer shows that the object can be read, to its end.
-	if err = w.tier.put(w.ctx, added[0], data); err == nil {
-		_, err = w.footer(o)
-	}
-	m.End, m.Bytes, m.Objects = o.End, m.Bytes+o.Bytes, append(slices.Clip(m.Objects), o)
-	if err == nil && len(m.Objects) >= pageObjects {
-		page := summarize(m.Objects)
-		page.ID = w.newID(w.leader.Term)
-		added = append(added, w.copies(page.ID, pageSuffix)...)
-		err = w.putManifest(w.ctx, page.ID, pageSuffix, &Manifest{Objects: m.Objects})
-		w.remember(page.ID, pageSuffix, &Manifest{Objects: m.Objects})
-		m.Pages, m.Objects = append(slices.Clip(m.Pages), page), nil
-	}
-	if err != nil {
-		w.discard(added...)
-		return m, nil, fmt.Errorf("upload offsets %d to %d: %w", o.First, o.End-1, err)
-	}
-	return m, added, nil
 }
 
 // Retention says which objects have expired.

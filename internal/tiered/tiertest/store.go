@@ -57,7 +57,7 @@ type Store struct {
 // Tier returns a Tier on s with an empty cache, which owns Incarnation.
 func (s *Store) Tier(cacheBytes int64) *tiered.Tier {
 	t := tiered.New(tiered.Options{Store: s, Log: slog.New(slog.DiscardHandler), CacheBytes: cacheBytes})
-	t.Configure(tiered.Settings{Incarnations: []tiered.Incarnation{{ID: Incarnation, Owned: true}}})
+	t.Configure(tiered.Settings{Incarnations: []tiered.Incarnation{{ID: Incarnation, Owned: true}}, AllUpgraded: true})
 	return t
 }
 

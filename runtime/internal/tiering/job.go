@@ -32,6 +32,8 @@ type job struct {
 	start    record.Offset // of the tier, at the last trim
 	oldest   tiered.Extent
 	backup   *tiered.Backup // that of backupRange
+	// lastUpload has the manifest that the next upload extends, or is nil.
+	lastUpload *tiered.Writer
 	// unrefilled is what refillLost could not read.
 	unrefilled string
 }

@@ -101,9 +101,11 @@ func (j *job) upload(w *tiered.Writer, to record.Offset) error {
 	return j.withBuffer(size, func(buf []byte) error {
 		j.log.Uploads().Begin()
 		defer j.log.Uploads().End()
+		w.Continue(j.lastUpload)
 		if err := w.Upload(to, limit, buf); err != nil {
 			return err
 		}
+		j.lastUpload = w
 		period.TierUpload.FiredIf(size < limit)
 		j.schedule.tier.uploaded(time.Now())
 		return nil

@@ -189,6 +189,7 @@ func (k *keeper) purgePass(ctx context.Context) {
 	}
 	if time.Since(k.probedAt) >= k.heartbeatPeriod() {
 		_ = k.controller().Enable(ctx, controller.FeatureRefill) // refused until all nodes are upgraded
+		_ = k.controller().Enable(ctx, controller.FeatureTierMerge)
 		k.probedAt = time.Now()
 	}
 	if k.purger == nil {

@@ -136,6 +136,7 @@ func (e *env) settings(image *controller.Image) tiered.Settings {
 	}
 	return tiered.Settings{
 		Incarnations: usable(stateOf(image).Incarnations),
+		AllUpgraded:  image.Enabled(controller.FeatureTierMerge),
 		CopyRate:     number("remote.log.manager.copy.max.bytes.per.second"), FetchRate: number("remote.log.manager.fetch.max.bytes.per.second"),
 		FetchWait: millis("remote.fetch.max.wait.ms"), LookupTimeout: millis("remote.list.offsets.request.timeout.ms"),
 	}

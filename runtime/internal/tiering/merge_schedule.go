@@ -1,0 +1,47 @@
+package tiering
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// uploadsPerMerge small uploads make a merge due before period.TierMerge is over.
+const uploadsPerMerge = 32
+
+// mergeRecheck is how long merges wait after an election, and between reads of a damaged object.
+var mergeRecheck = period.Wait(time.Minute, 5*time.Second)
+
+// tierChanges are the changes of a partition's tier that can give a merge work.
+type tierChanges struct {
+	smallUploads int64 // by this leader
+	start        record.Offset
+}
+
+// mergeSchedule decides when a leader looks for objects to merge. After its first look, it leaves
+// a tier alone that does not change.
+type mergeSchedule struct {
+	// looked says that a look has ended, and seen is the state at the beginning of the last.
+	looked bool
+	seen   tierChanges
+	// at is the time of the next look; zero if none is needed.
+	at time.Time
+}
+
+func (s *mergeSchedule) due(is tierChanges, now time.Time) bool {
+	switch {
+	case !s.looked:
+		s.at = cmp.Or(s.at, now.Add(mergeRecheck))
+	case is != s.seen:
+		s.at = cmp.Or(s.at, now.Add(period.TierMerge.Duration()))
+	}
+	return is.smallUploads-s.seen.smallUploads >= uploadsPerMerge || !s.at.IsZero() && !now.Before(s.at)
+}
+
+// finished notes that nothing was left to merge in the state was.
+func (s *mergeSchedule) finished(was tierChanges) {
+	period.TierMerge.FiredIf(s.looked)
+	*s = mergeSchedule{looked: true, seen: was}
+}
