@@ -15,6 +15,7 @@ type bundle struct {
 	changes []byte  // as in frames, behind each other
 	bytes   int     // of a transaction
 	pos     segment.Position
+	lazy    bool // its writes were acknowledged before their fsync
 	next    *bundle
 	also    []*bundle // entries in other logs, of the same write
 }
@@ -54,7 +55,7 @@ func (s *bundleList) keep(p *part, unflushed *unflushedSet) {
 	if b == nil || b.bytes+w.size > lazyBytes || len(b.entries) > layout.TxnKeys/2 || w.cuts() {
 		s.made++
 		unflushed.add(p.log)
-		b = &bundle{log: p.log, number: s.made}
+		b = &bundle{log: p.log, number: s.made, lazy: true}
 		if s.last == nil {
 			s.first = b
 		} else {

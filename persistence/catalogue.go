@@ -62,7 +62,7 @@ func (c *catalogue) OpenLog(name string, o LogOptions) (*Log, error) {
 		return nil, x.err
 	}
 	state := o.statePrefixes(l.index.GID)
-	if l.appends.flush == o.Flush && slices.EqualFunc(l.appends.state, state, bytes.Equal) {
+	if l.Offline() != nil || l.appends.flush == o.Flush && slices.EqualFunc(l.appends.state, state, bytes.Equal) {
 		return l, nil
 	}
 	if err := c.queue.change(l, layout.Registration{Name: name, Flush: o.Flush, State: state}); err != nil {

@@ -67,7 +67,8 @@ func (it *item) size() int {
 // further ones only after indexLagMax. Transactions never overlap.
 type committer struct {
 	*writeEnv
-	finish func(items []item, failed error) // acknowledges items, in order
+	finish      func(items []item, failed error) // acknowledges items, in order
+	dropOffline func(items []item)
 
 	early        earlyAcks
 	unindexed    unindexed
@@ -87,8 +88,8 @@ type committer struct {
 	stopping    bool
 }
 
-func newCommitter(env *writeEnv, finish func([]item, error)) *committer {
-	c := &committer{writeEnv: env, finish: finish, cutKeys: cutKeysNormal}
+func newCommitter(env *writeEnv, finish func([]item, error), dropOffline func([]item)) *committer {
+	c := &committer{writeEnv: env, finish: finish, dropOffline: dropOffline, cutKeys: cutKeysNormal}
 	c.early = earlyAcks{c: c, held: map[*Log]bool{}}
 	c.unindexed = unindexed{c: c, bundles: map[*Log][]*bundle{}, own: map[*Log]bool{}}
 	c.ready.L = &c.mu
@@ -175,6 +176,7 @@ func (c *committer) handle(txn *txn, items []item, due indexScope) (waited int) 
 	if time.Since(c.indexerBegan) > indexLagMax {
 		c.indexer.Wait()
 	}
+	c.dropOffline(items)
 	c.try(func() (err error) {
 		items, err = c.early.acknowledgeShared(c.early.acknowledgeOwn(items))
 		return err
@@ -223,6 +225,7 @@ func (c *committer) try(step func() error) {
 
 func (c *committer) commit(txn *txn, items []item) {
 	for len(items) > 0 {
+		c.dropOffline(items) // again: a truncation may have found a disk failed
 		n := fill(items)
 		c.try(func() error { return txn.run(items[:n]) })
 		c.finish(items[:n], c.health.Failure())

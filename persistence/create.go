@@ -65,6 +65,9 @@ func (c *catalogue) create(batch []*creation) {
 		}
 		x.log, l.fresh, made = l, true, append(made, x)
 		w.Sets = append(w.Sets, KV{Key: keys.Registry(gid), Value: r.Encode()})
+		if home := l.index.Placement.Unsaved(); home != nil {
+			w.Sets = append(w.Sets, KV{Key: keys.Home(gid), Value: home})
+		}
 		if x.options.Unclean {
 			w.Sets = append(w.Sets, KV{Key: keys.Unclean(l.index.GID), Value: []byte("the replica was recreated empty and has lost its entries")})
 		}

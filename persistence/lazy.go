@@ -81,22 +81,18 @@ func (g *group) syncBeside(q *writeQueue) {
 	q.mu.Unlock()
 	unsynced, bundle, flushed := l.index.Segs.Unsynced(), l.bundles.take(), g.flushed
 	g.flushed = nil
-	q.pool.beside(func() {
-		began := q.health.Latency.Begin()
-		err := unsynced.Sync()
-		q.health.Latency.End(began)
+	q.workers.Go(task.Guard(health.StopNode, func() {
+		err := q.timed(l, unsynced.Sync)
 		q.mu.Lock()
 		defer q.dispatch()
-		if err != nil {
-			q.health.Fail(err)
-		}
+		q.failUnlessOffline(l, err)
 		q.commitSynced(bundle, flushed)
 		l.appends.syncing = nil
 		close(done)
 		if l.appends.flushDue { // also when the store is being closed: what came meanwhile is due
 			q.schedule(l)
 		}
-	})
+	}))
 }
 
 // commitSynced commits the bundles from first on, and then answers flushed; q.mu is held.

@@ -24,9 +24,9 @@ type Log struct {
 	compaction *compaction.Log
 	reclaim    *tender.Log
 
-	queue *writeQueue
-	space *space.Gate
-	fresh bool // made since the store was opened
+	queue   *writeQueue
+	lenders []*space.Gate // by disk
+	fresh   bool          // made since the store was opened
 }
 
 // Name of the log.
@@ -110,7 +110,7 @@ func (l *Log) VoidBefore(to record.Offset) (from record.Offset) {
 func (l *Log) SetSegmentLimits(limits segment.Limits) { l.index.Segs.SetLimits(limits) }
 
 // Scratch returns an empty claim on the log's volume.
-func (l *Log) Scratch() *Scratch { return l.space.Scratch() }
+func (l *Log) Scratch() *Scratch { return l.lenders[l.homeIndex()].Scratch() }
 
 // Rewrite begins to write the batches below to anew. Every entry below to is
 // given to Keep or Drop, in order, and then Finish or Cancel is called. To is

@@ -7,8 +7,10 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
 	"github.com/sluicehq/sluice/persistence/internal/repair"
+	"github.com/sluicehq/sluice/persistence/internal/space"
 	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
@@ -23,6 +25,9 @@ type opening struct {
 // run brings the store up: the lock, the witness, Badger, the logs, and what
 // lies behind them. Every step that finds something in doubt refuses.
 func (rc *opening) run() (err error) {
+	if main, ok := disks.MainOf(rc.dir.Path); ok {
+		return fmt.Errorf("this is a data disk of the store that was in %s: name that directory, or check which disk is mounted where", main)
+	}
 	if err := os.MkdirAll(rc.dir.Path, 0o700); err != nil {
 		return err
 	}
@@ -34,10 +39,13 @@ func (rc *opening) run() (err error) {
 			rc.abandon()
 		}
 	}()
+	old := datadir.Exists(rc.dir.Path)
+	if err := rc.loadDisks(old); err != nil {
+		return err
+	}
 	if err := rc.dir.RemoveSnapshotLinks(); err != nil { // left by a crash during a backup
 		return err
 	}
-	old := datadir.Exists(rc.dir.Path)
 	if err := rc.dir.CheckFormat(old); err != nil {
 		if !rc.repair.Accepts(err) {
 			return err
@@ -98,6 +106,9 @@ func (rc *opening) run() (err error) {
 	if err := rc.recover(old, w); err != nil {
 		return err
 	}
+	if err := rc.dir.Disks.Activate(); err != nil {
+		return err
+	}
 	rc.queue.resume(rc.catalogue.sortedLogs())
 	if err := rc.stamp(); err != nil {
 		return err
@@ -112,6 +123,21 @@ func (rc *opening) run() (err error) {
 	return rc.repair.KeepAside(rc.dir)
 }
 
+// loadDisks finds the data disks, and gives each its own sync workers and its own space to lend.
+func (rc *opening) loadDisks(old bool) error {
+	if err := rc.dir.Disks.Load(old); err != nil {
+		return err
+	}
+	for _, d := range rc.dir.Disks.All()[1:] {
+		rc.queue.addPool()
+		rc.lenders = append(rc.lenders, space.New(space.Env{
+			Dir: d.Path, Health: rc.health, Pending: func() int64 { return 0 },
+			Stat: func(string) (size, free int64, err error) { return d.Space() },
+		}, rc.opt.MinFree))
+	}
+	return nil
+}
+
 // startBackground also takes up what the last run had not reclaimed when it stopped.
 func (rc *opening) startBackground() {
 	for _, l := range rc.catalogue.sortedLogs() {
@@ -122,6 +148,10 @@ func (rc *opening) startBackground() {
 	rc.purger.Start(rc.tender.Pending())
 	rc.packer.Start()
 	rc.tender.Start()
+	if rc.dir.Disks.Several() && !rc.opt.Offline {
+		rc.dir.Disks.Monitor()
+		rc.mover.Start()
+	}
 }
 
 // stamp commits a transaction of which the witness hears before anything else
@@ -145,6 +175,7 @@ func (rc *opening) abandon() {
 	}
 	rc.witness.Stop(false)
 	rc.dir.CloseSegments()
+	rc.dir.Disks.Close()
 	rc.dir.Lock.Close()
 }
 

@@ -20,11 +20,16 @@ type Options struct {
 	// behind twice as much of the same log that is still on its way. 0: 16 KiB.
 	Threshold    int
 	SegmentBytes int64 // 0: 128 MiB
-	SyncWorkers  int   // segments synced at the same time; 0: 64
+	SyncWorkers  int   // segments synced at the same time on one disk; 0: 64
 	OpenFiles    int   // segments kept open; 0: a sixteenth of the limit of open files, from 256 to 4,096
 	// MinFree is how much of the volume must stay free for writes to be
 	// taken. 0: 500 MiB as Flume has it, less on a small volume.
 	MinFree int64
+	// Disks are up to 128 more directories for the segments of Raft logs. MinFree applies to each.
+	// With Offline, none means those of the last start.
+	Disks []string
+	// MainDiskLogs are the names of Raft logs that stay beside Badger, as all other logs do.
+	MainDiskLogs []string
 	// Keys encrypt a new store, and are needed to open it again. With keys an existing
 	// store without encryption is refused.
 	Keys *encryption.Keyring
@@ -120,5 +125,6 @@ func (o Options) forDir() datadir.Options {
 	return datadir.Options{
 		Log: o.Log, Faults: o.Faults, Keys: o.Keys, Progress: o.Progress, SegmentBytes: o.SegmentBytes,
 		OpenFiles: o.OpenFiles, Offline: o.Offline, SkipChild: o.SkipChild, BootID: o.BootID,
+		DataDisks: o.Disks, MainDiskLogs: o.MainDiskLogs, MinFree: o.MinFree,
 	}
 }

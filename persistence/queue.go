@@ -40,7 +40,8 @@ type writeEnv struct {
 type writeQueue struct {
 	*writeEnv
 	committer *committer
-	pool      *syncPool
+	pools     []*syncPool    // by disk, so that a slow one takes no workers from the others
+	workers   sync.WaitGroup // of all pools: a log may pass from one to another
 
 	writing atomic.Int32 // logs with appends in flight
 	high    atomic.Int64 // no offset above was handed out
@@ -62,9 +63,14 @@ type writeQueue struct {
 func newWriteQueue(env *writeEnv) *writeQueue {
 	q := &writeQueue{writeEnv: env}
 	q.inTime.L, q.pacer.q = &q.mu, q
-	q.pool = newSyncPool(env.opt.SyncWorkers, q.work)
-	q.committer = newCommitter(env, q.finish)
+	q.addPool()
+	q.committer = newCommitter(env, q.finish, q.dropOffline)
 	return q
+}
+
+// addPool adds the sync workers of the next disk, before the first write.
+func (q *writeQueue) addPool() {
+	q.pools = append(q.pools, newSyncPool(q.opt.SyncWorkers, &q.workers, q.work))
 }
 
 // commit puts it behind all that waits for the committer; q.mu is held, and is
@@ -96,7 +102,10 @@ func (q *writeQueue) close() bool {
 	}
 	q.pacer.releaseAll()
 	q.dispatch()
-	q.pool.stop()
+	for _, pool := range q.pools {
+		pool.stop()
+	}
+	q.workers.Wait()
 	return true
 }
 
@@ -117,7 +126,7 @@ func (q *writeQueue) Do(w *Write) error {
 
 // Apply implements writes.Queue.
 func (q *writeQueue) Apply(c writes.Changes) error {
-	return q.Do(&Write{Sets: c.Sets, Deletes: c.Deletes})
+	return q.Do(&Write{Sets: c.Sets, Deletes: c.Deletes, internal: true})
 }
 
 // Maintain implements writes.Queue.
@@ -130,6 +139,15 @@ func (q *writeQueue) Maintain(c writes.Changes, stale func() bool, done func(err
 func (q *writeQueue) roll(l *Log, done func(error)) {
 	// The empty trim has the write refused if the log is deleted.
 	q.Submit(&Write{Trims: []Trim{{Log: l}}, behind: l, roll: true, Done: done})
+}
+
+// rollDurably is roll, and returns after the fsync under every policy.
+func (q *writeQueue) rollDurably(gid uint32) error {
+	l := q.byGID(gid)
+	if l == nil {
+		return ErrDeleted
+	}
+	return q.Do(&Write{Trims: []Trim{{Log: l}}, behind: l, roll: true, Strict: true})
 }
 
 // registration returns how l is registered now, and the number of the newest write.

@@ -3,6 +3,7 @@ package persistence
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"runtime"
@@ -14,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
+	"github.com/sluicehq/sluice/persistence/internal/mover"
 	"github.com/sluicehq/sluice/persistence/internal/packer"
 	"github.com/sluicehq/sluice/persistence/internal/purge"
 	"github.com/sluicehq/sluice/persistence/internal/repair"
@@ -32,16 +34,18 @@ type Store struct {
 	kv        *badgerdb.DB
 	health    *health.State
 	space     *space.Gate
+	lenders   []*space.Gate // of scratch space, by disk; the first is space
 	catalogue *catalogue
 	queue     *writeQueue
 	witness   *witness.Witness
 	purger    *purge.Purger
 	packer    *packer.Packer
 	tender    *tender.Tender
+	mover     *mover.Mover
 	snapshots *backup.Snapshotter
 	indexEnv  index.Env
 
-	stopBackground context.CancelFunc // stops the purger, the packer and the tender
+	stopBackground context.CancelFunc // stops the purger, the packer, the tender and the mover
 
 	openedAt uint64  // the last transaction before this opening
 	doubts   []Doubt // of this start
@@ -73,6 +77,7 @@ func (s *Store) Close() error {
 	s.snapshots.Close()
 	s.purger.BeforeStop()
 	s.stopBackground()
+	s.mover.Wait()
 	s.tender.Wait()
 	s.packer.Wait()
 	if !s.queue.close() {
@@ -100,7 +105,8 @@ func (s *Store) shut(failed error) error {
 	if err == nil {
 		err = s.kv.Close()
 	}
-	clean := err == nil && failed == nil && !s.health.Doubted.Load()
+	offline := errors.Join(partsOf(s.catalogue, (*Log).Offline)...)
+	clean := err == nil && failed == nil && offline == nil && !s.health.Doubted.Load()
 	if clean {
 		err = s.dir.WriteSums(partsOf(s.catalogue, func(l *Log) datadir.Ended {
 			return datadir.Ended{GID: l.index.GID, Next: l.Next(), Name: l.index.Name}
@@ -110,6 +116,7 @@ func (s *Store) shut(failed error) error {
 		err = e
 	}
 	s.dir.CloseSegments()
+	s.dir.Disks.Close()
 	s.dir.Lock.Close()
 	return cmp.Or(err, damage)
 }
@@ -193,7 +200,7 @@ func (s *Store) Admit(size int) error { return s.AdmitAs(PriorityRecords, size) 
 // AdmitAs is Admit for a write of priority p.
 func (s *Store) AdmitAs(p Priority, size int) error { return s.space.AdmitAs(p, size) }
 
-// Disk measures the volume now.
+// Disk measures the main volume now. The store is full only when that is; see Disks for the others.
 func (s *Store) Disk() (DiskStatus, error) { return s.space.Disk() }
 
 // ID is the name of the store: 32 hexadecimal digits, drawn when its directory

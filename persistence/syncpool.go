@@ -12,7 +12,7 @@ import (
 type syncPool struct {
 	limit int
 	work  func(*Log, *group) // called without mu; the group is the worker's own buffer
-	wg    sync.WaitGroup
+	wg    *sync.WaitGroup
 
 	mu          sync.Mutex
 	ready       sync.Cond
@@ -22,8 +22,8 @@ type syncPool struct {
 	stopping    bool
 }
 
-func newSyncPool(limit int, work func(*Log, *group)) *syncPool {
-	p := &syncPool{limit: limit, work: work}
+func newSyncPool(limit int, wg *sync.WaitGroup, work func(*Log, *group)) *syncPool {
+	p := &syncPool{limit: limit, wg: wg, work: work}
 	p.ready.L = &p.mu
 	return p
 }
@@ -72,14 +72,10 @@ func (p *syncPool) next() *Log {
 	return l
 }
 
-// beside lets a worker run an fsync in the background, outside the limit.
-func (p *syncPool) beside(fsync func()) { p.wg.Go(task.Guard(health.StopNode, fsync)) }
-
-// stop returns when all work is done, including what that work adds.
+// stop has the workers end when all work is done, including what that work adds.
 func (p *syncPool) stop() {
 	p.mu.Lock()
 	p.stopping = true
 	p.ready.Broadcast()
 	p.mu.Unlock()
-	p.wg.Wait()
 }

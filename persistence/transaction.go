@@ -2,9 +2,11 @@ package persistence
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
+	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
@@ -33,6 +35,10 @@ func (t *txn) run(items []item) error {
 	}
 	defer t.c.health.Latency.End(t.c.health.Latency.Begin())
 	cut, err := t.cut(&items[0])
+	if health.IsDamage(err) && items[0].cut().Log.Placement.Verify() != nil || errors.Is(err, ErrOffline) {
+		t.c.dropOffline(items) // the truncation had to read from that disk
+		cut, err = writes.Changes{}, nil
+	}
 	if err == nil {
 		err = t.commit(cut, items)
 	}

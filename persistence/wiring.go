@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/mover"
 	"github.com/sluicehq/sluice/persistence/internal/packer"
 	"github.com/sluicehq/sluice/persistence/internal/purge"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
@@ -33,6 +34,7 @@ func newStore(path string, o Options) *Store {
 		Pending: func() int64 { return s.kv.SpaceNeeded() + s.catalogue.inFlight() },
 		Holds:   func() string { return s.catalogue.holds() },
 	}, o.MinFree)
+	s.lenders = []*space.Gate{s.space}
 	s.witness = witness.New(s.dir, s.health, func() witness.Testimony {
 		return witness.Testimony{NextGID: s.catalogue.unusedGID(), Ends: s.queue.lazyEnds(), Sequence: s.kv.Sequence(), High: s.queue.high.Load()}
 	})
@@ -59,13 +61,17 @@ func newStore(path string, o Options) *Store {
 		opt: s.opt, kv: s.kv, queue: s.queue, witness: s.witness, tender: s.tender, attach: s.newLog,
 		logs: map[string]*Log{}, gids: map[uint32]*Log{}, raft: map[uint32]bool{}, nextGID: 1,
 	}
+	s.mover = mover.New(ctx, mover.Env{
+		Log: o.Log, Queue: s.queue, Logs: s.catalogue.Indexes, PauseTender: s.tender.Pause,
+		Roll: func(l *index.Log) error { return s.queue.rollDurably(l.GID) },
+	})
 	s.snapshots = &backup.Snapshotter{Env: backup.Env{Dir: s.dir, KV: s.kv, Space: s.space, PauseTender: s.tender.Pause, Freeze: s.catalogue.freeze}}
 	return s
 }
 
 // newLog connects the parts of a log that is, or will be, on disk.
 func (s *Store) newLog(gid uint32, r layout.Registration) (_ *Log, err error) {
-	l := &Log{queue: s.queue, space: s.space, appends: appendQueue{flush: r.Flush, state: r.State}}
+	l := &Log{queue: s.queue, lenders: s.lenders, appends: appendQueue{flush: r.Flush, state: r.State}}
 	l.index, err = index.Open(&s.indexEnv, gid, r, func() (layout.Registration, uint64) { return s.queue.registration(l) })
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 func (q *writeQueue) schedule(l *Log) {
 	if !l.appends.working {
 		l.appends.working = true
-		q.pool.add(l)
+		q.pools[l.homeIndex()].add(l)
 	}
 }
 
@@ -22,13 +22,14 @@ func (q *writeQueue) work(l *Log, g *group) {
 	q.mu.Lock()
 	defer q.dispatch()
 	g.take(l)
-	if !q.health.Stopped() {
+	if !q.health.Stopped() && l.Offline() == nil {
 		q.mu.Unlock()
-		err := g.store(q)
+		err := q.timed(l, func() error { return g.store(q) })
 		q.mu.Lock()
-		if err != nil {
-			q.health.Fail(err)
-		}
+		q.failUnlessOffline(l, err)
+	}
+	if l.Offline() != nil && g.bundle == nil {
+		g.bundle = l.bundles.take() // for dropOffline
 	}
 	g.hand(q)
 	l.appends.working = false
@@ -81,7 +82,6 @@ func (g *group) gather() {
 
 // store writes and syncs; no lock is held.
 func (g *group) store(q *writeQueue) error {
-	defer q.health.Latency.End(q.health.Latency.Begin())
 	l := g.log
 	if err := g.write(q); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -55,6 +56,8 @@ type Write struct {
 	id      uint64      // its place in the order of all writes
 	// maintenance: it depends on no write that is still on its way, and no client waits for it.
 	maintenance bool
+	// internal: it is the store's own, and may change the state of an offline log.
+	internal bool
 }
 
 // Append adds a batch to the end of a log.
@@ -167,7 +170,7 @@ func (q *writeQueue) place(w *Write) {
 
 // check says why w cannot be taken, and measures it.
 func (q *writeQueue) check(w *Write) error {
-	if err := q.health.Refusal(); err != nil {
+	if err := cmp.Or(q.health.Refusal(), w.offline()); err != nil {
 		return err
 	}
 	inline, same := 0, 0 // same: of the log of the append before

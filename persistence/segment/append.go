@@ -2,6 +2,7 @@ package segment
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,10 +10,12 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/record"
-	"golang.org/x/sys/unix"
 )
 
 // mark is one line of a footer's sparse index.
@@ -29,23 +32,35 @@ const (
 // Append writes frames behind each other, in as few writes as can be, and
 // says in each where it lies. They are safe after the next Sync, not before.
 func (l *Log) Append(frames []Frame) error {
+	l.takeSpace(frames)
+	return l.appendCached(frames)
+}
+
+func (l *Log) appendCached(frames []Frame) error {
 	for len(frames) > 0 {
-		if l.rollDue() || l.end.Offset+l.storedSize(&frames[0]) > l.maxBytes() {
-			if err := l.roll(); err != nil {
-				return err
-			}
-		}
-		n, bytes, limit := 1, l.storedSize(&frames[0]), l.maxBytes()
-		for n < len(frames) && l.end.Offset+bytes+l.storedSize(&frames[n]) <= limit {
-			bytes += l.storedSize(&frames[n])
-			n++
-		}
-		if err := l.write(frames[:n], false); err != nil {
+		n, err := l.appendSome(frames)
+		if err == nil {
+			frames = frames[n:]
+		} else if !errors.Is(err, disks.ErrFull) { // after that, the next segment goes to another disk
 			return err
 		}
-		frames = frames[n:]
 	}
 	return nil
+}
+
+// appendSome writes as many of frames as fit into one segment.
+func (l *Log) appendSome(frames []Frame) (int, error) {
+	if l.rollDue() || l.end.Offset+l.storedSize(&frames[0]) > l.maxBytes() {
+		if err := l.roll(); err != nil {
+			return 0, err
+		}
+	}
+	n, bytes, limit := 1, l.storedSize(&frames[0]), l.maxBytes()
+	for n < len(frames) && l.end.Offset+bytes+l.storedSize(&frames[n]) <= limit {
+		bytes += l.storedSize(&frames[n])
+		n++
+	}
+	return n, l.write(frames[:n], false)
 }
 
 // writeScratch is the memory of one write, which thousands of logs must not each keep.
@@ -71,10 +86,8 @@ func (l *Log) write(frames []Frame, direct bool) error {
 		}
 		heads += len(frames) * encryption.Overhead
 		sealed = record.GetBuffer(size)
-		defer record.PutBuffer(sealed)
 	}
 	scratch := writeScratches.Get().(*writeScratch)
-	defer writeScratches.Put(scratch)
 	scratch.heads = slices.Grow(scratch.heads[:0], heads)
 	b := scratch.heads // never grows below: the vector points into it
 	vec := slices.Grow(scratch.vec[:0], 2*len(frames))
@@ -116,11 +129,12 @@ func (l *Log) write(frames []Frame, direct bool) error {
 		f.End = end
 	}
 	scratch.vec = vec
-	err := l.writev(vec, direct)
-	clear(vec) // payloads belong to others again
-	if err != nil {
-		return err
+	if err := l.store(vec, direct); err != nil {
+		return err // a write that hangs may still read the buffers
 	}
+	clear(vec) // payloads belong to others again
+	writeScratches.Put(scratch)
+	record.PutBuffer(sealed)
 	l.end = end
 	l.touched(end.Segment)
 	l.wrote(end, last)
@@ -177,6 +191,9 @@ func (l *Log) before(op string, id uint32) error {
 	if l.opt.Faults == nil {
 		return nil
 	}
+	if d := l.dataDisk(id); d != nil {
+		return l.opt.Faults.Before(op, d.File(l.gid, id))
+	}
 	return l.opt.Faults.Before(op, l.path(id))
 }
 
@@ -194,13 +211,21 @@ func (l *Log) roll() error {
 	if err := l.Seal(); err != nil {
 		return err
 	}
+	before := l.end
 	if err := l.create(max(l.Last(), l.end.Segment) + 1); err != nil {
 		return err
 	}
 	meta, write := l.opt.State()
 	state := []Frame{{Kind: State, Meta: meta, Write: write}}
 	l.active = activeSegment{stateBytes: l.storedSize(&state[0])}
-	return l.write(state, false)
+	if err := l.write(state, false); !errors.Is(err, disks.ErrFull) {
+		return err
+	}
+	if err := l.Delete(l.end.Segment); err != nil {
+		return err
+	}
+	l.end = before
+	return l.roll() // on another disk
 }
 
 // create makes the empty file of segment id the one that is written.
@@ -212,11 +237,9 @@ func (l *Log) create(id uint32) error {
 	if err := l.makeDir(); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
-	if err != nil {
+	if err := l.opt.Placement.Create(id, path); err != nil {
 		return err
 	}
-	f.Close()
 	l.mu.Lock()
 	l.segs = append(l.segs, l.newInfo(id))
 	l.mu.Unlock()
@@ -247,7 +270,8 @@ func (l *Log) Seal() error {
 	if l.fresh {
 		return nil
 	}
-	if err := l.seal(); err != nil {
+	// Only a generation needs its footer.
+	if err := l.seal(); err != nil && (l.opt.Stateless || !errors.Is(err, disks.ErrFull)) {
 		return err
 	}
 	l.fresh = true
@@ -312,7 +336,7 @@ func (l *Log) Unsynced() Unsynced {
 // Sync makes it durable.
 func (u Unsynced) Sync() error {
 	for _, id := range u.files {
-		if err := u.log.syncFile(id, id == u.direct); err != nil {
+		if err := u.log.sync(id, id == u.direct); err != nil {
 			return fmt.Errorf("fsync %s: %w", u.log.path(id), err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 )
 
 // Frames that are synced at once and that nobody is about to read gain nothing from the
@@ -20,7 +21,7 @@ const (
 	directMin = 32 << 10
 	// stageBytes is what goes to the disk with one call.
 	stageBytes = 1 << 20
-	stagesMax  = 16 // in use by one store
+	stagesMax  = 16 // in use for one disk
 	paddingMax = headerSize + blockBytes - 1
 )
 
@@ -39,6 +40,7 @@ func (l *Log) noteRead() {
 // AppendDirect is Append past the page cache, and waits for the disk; the frames still need
 // their Sync. Small writes, and those at either end of a segment, go the ordinary way.
 func (l *Log) AppendDirect(frames []Frame) error {
+	l.takeSpace(frames)
 	bytes := int64(0)
 	for i := range frames {
 		bytes += l.storedSize(&frames[i])
@@ -46,7 +48,7 @@ func (l *Log) AppendDirect(frames []Frame) error {
 	end := l.end.Offset + bytes
 	l.usual = (l.usual + bytes) / 2 // a small write among large ones keeps to the blocks
 	if l.usual < directMin || l.rollDue() || end+paddingMax > l.maxBytes() {
-		return l.Append(frames)
+		return l.appendCached(frames)
 	}
 	cachedUntil := time.Duration(l.cachedUntil.Load())
 	period.UnreadLog.FiredOnceIf(cachedUntil != 0, l.files.made.Add(cachedUntil))
@@ -54,6 +56,9 @@ func (l *Log) AppendDirect(frames []Frame) error {
 	padded := append(append(make([]Frame, 0, 1+len(frames)), padding), frames...)
 	// Behind frames that were not padded this write only brings the next to the start of a block.
 	err := l.write(padded, l.end.Offset%blockBytes == 0)
+	if errors.Is(err, disks.ErrFull) {
+		return l.appendCached(frames)
+	}
 	copy(frames, padded[1:])
 	return err
 }
@@ -73,8 +78,9 @@ func (l *Log) writeDirect(vec [][]byte) (done bool, err error) {
 }
 
 func (l *Log) stageAndWrite(vec [][]byte) error {
-	l.files.staging <- struct{}{}
-	defer func() { <-l.files.staging }()
+	staging := l.files.stagingOf(l.dataDisk(l.end.Segment))
+	staging <- struct{}{}
+	defer func() { <-staging }()
 	stage, err := takeStage()
 	if err != nil {
 		return err

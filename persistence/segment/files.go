@@ -6,6 +6,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
+	"github.com/sluicehq/sluice/persistence/internal/health"
 )
 
 // Faults is asked before everything that changes the disk; an error makes the
@@ -43,11 +47,12 @@ type Files struct {
 	zeroCopy   atomic.Bool
 	verified   atomic.Int64 // bytes, by Pin
 
-	staging chan struct{} // a token for each direct write in progress
-
-	mu   sync.Mutex
-	open map[fileKey]*file
-	lru  *list.List // of *file, the least lately used in front
+	mu    sync.Mutex
+	open  map[fileKey]*file
+	lru   *list.List // of *file, the least lately used in front
+	drops uint64     // counts the calls of drop and Forget
+	// staging has a token for each direct write in progress, by data disk; nil is the main one.
+	staging map[*disks.Disk]chan struct{}
 }
 
 type fileKey struct {
@@ -61,12 +66,22 @@ type file struct {
 	refs    int
 	place   *list.Element
 	dropped bool // deleted: close when the last user is done
+	placed  bool // it may be on a data disk
 	view    view
 }
 
 // NewFiles keeps at most max files open, more only while more are in use.
 func NewFiles(max int) *Files {
-	return &Files{max: max, made: time.Now(), open: map[fileKey]*file{}, lru: list.New(), staging: make(chan struct{}, stagesMax)}
+	return &Files{max: max, made: time.Now(), open: map[fileKey]*file{}, lru: list.New(), staging: map[*disks.Disk]chan struct{}{}}
+}
+
+func (s *Files) stagingOf(d *disks.Disk) chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.staging[d] == nil {
+		s.staging[d] = make(chan struct{}, stagesMax)
+	}
+	return s.staging[d]
 }
 
 // acquire opens the file or finds it open; the caller gives it back.
@@ -75,23 +90,54 @@ func (s *Files) acquire(l *Log, segment uint32) (*file, error) {
 }
 
 func (s *Files) acquireAs(l *Log, key fileKey) (*file, error) {
+	if err := l.opt.Placement.Failure(); err != nil {
+		return nil, err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f := s.open[key]; f != nil {
-		f.refs++
-		return f, nil
+	for s.open[key] == nil {
+		if err := s.openFile(l, key); err != nil {
+			return nil, err
+		}
 	}
+	f := s.open[key]
+	f.refs++
+	return f, nil
+}
+
+// openFile adds a file to those that are open. One that may be on a data disk is opened without s.mu,
+// since that may hang, and is not added if it may have been deleted or moved meanwhile.
+func (s *Files) openFile(l *Log, key fileKey) (err error) {
 	flags := os.O_RDWR
 	if key.direct {
 		flags |= openDirect
 	}
-	h, err := os.OpenFile(l.path(key.segment), flags, 0)
-	if err != nil {
-		return nil, err
+	f, drops := &file{key: key, placed: l.opt.Placement != nil}, s.drops
+	if f.placed {
+		s.mu.Unlock()
 	}
-	f := &file{File: h, key: key, refs: 1}
-	s.open[key], f.place = f, s.lru.PushBack(f)
-	return f, nil
+	f.File, err = os.OpenFile(l.path(key.segment), flags, 0)
+	if f.placed {
+		s.mu.Lock()
+	}
+	switch {
+	case s.drops != drops || s.open[key] != nil:
+		f.discard()
+	case err != nil:
+		return err
+	default:
+		s.open[key], f.place = f, s.lru.PushBack(f)
+	}
+	return nil
+}
+
+// discard closes f, without waiting for a data disk.
+func (f *file) discard() {
+	if f.placed {
+		task.Go(health.StopNode, func() { _ = f.Close() })
+	} else {
+		_ = f.Close()
+	}
 }
 
 func (s *Files) release(f *file) {
@@ -102,7 +148,7 @@ func (s *Files) release(f *file) {
 		return
 	}
 	if f.dropped {
-		f.Close()
+		f.discard()
 		return
 	}
 	s.lru.MoveToBack(f.place)
@@ -118,7 +164,7 @@ func (s *Files) release(f *file) {
 func (s *Files) close(f *file) {
 	s.lru.Remove(f.place)
 	delete(s.open, f.key)
-	f.Close()
+	f.discard()
 }
 
 // drop forgets a file that is about to be unlinked. Who reads it goes on: the
@@ -126,6 +172,7 @@ func (s *Files) close(f *file) {
 func (s *Files) drop(gid, segment uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.drops++
 	for _, direct := range []bool{false, true} {
 		if f := s.open[fileKey{gid, segment, direct}]; f != nil {
 			s.dropFile(f)
@@ -147,6 +194,7 @@ func (s *Files) dropFile(f *file) {
 func (s *Files) Forget(gid uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.drops++
 	for key, f := range s.open {
 		if key.gid == gid {
 			s.dropFile(f)

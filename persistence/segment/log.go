@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -29,6 +30,8 @@ type Options struct {
 	Cipher *encryption.Cipher
 	// Stateless segments are not kept for their state frames: the newest may be punched and unlinked too.
 	Stateless bool
+	// Placement spreads the segments over the disks of a store; nil: they are all in the folder.
+	Placement *disks.Placement
 }
 
 // Log is the segments of one log. Append and Sync are called by one goroutine
@@ -56,6 +59,8 @@ type Log struct {
 
 	// sent is the newest segment of which a socket may hold pages, also an earlier process's.
 	sent atomic.Uint32
+	// moving is the segment that is being copied to another disk, if any.
+	moving atomic.Uint32
 
 	mu    sync.Mutex
 	segs  []Info // ascending
@@ -97,6 +102,7 @@ func OpenFolder(files *Files, dir string, gid uint32, opt Options) (*Log, error)
 	}
 	for _, id := range ids {
 		l.segs = append(l.segs, l.newInfo(id))
+		opt.Placement.Found(id, l.path(id))
 	}
 	l.measureFiles()
 	l.sent.Store(l.Last())
@@ -237,7 +243,7 @@ func (l *Log) Delete(id uint32) error {
 		return err
 	}
 	// Not under l.mu: unlinking a large file is slow, and appends need the lock.
-	if err := os.Remove(l.path(id)); err != nil && !os.IsNotExist(err) {
+	if err := l.opt.Placement.Remove(l.path(id)); err != nil {
 		return err
 	}
 	l.forget(id)
@@ -276,9 +282,9 @@ func (l *Log) forget(id uint32) {
 
 // Remove deletes the whole folder.
 func (l *Log) Remove() error {
+	err := l.opt.Placement.Remove(l.dir)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	err := os.RemoveAll(l.dir)
 	for _, s := range l.segs {
 		l.files.drop(l.gid, s.ID)
 	}

@@ -13,6 +13,7 @@ func (l *Log) Overwrite(p Place, payload []byte) (crc uint32, err error) {
 		var context messageContext
 		payload = l.opt.Cipher.Seal(nil, payload, context.of(partPayload, l.gid, p.Segment, p.end()))
 	}
+	l.moving.CompareAndSwap(p.Segment, 0)
 	path := l.path(p.Segment)
 	if err := errors.Join(Before(l.opt.Faults, OpWrite, path), os.MkdirAll(l.dir, 0o700)); err != nil {
 		return 0, err

@@ -26,6 +26,13 @@ func (l *Log) Punch(live Place) error {
 	if !sealed {
 		return nil
 	}
+	if l.moving.Load() == live.Segment {
+		return ErrSending
+	}
+	return l.onDisk(live.Segment, func() error { return l.punch(live) })
+}
+
+func (l *Log) punch(live Place) error {
 	f, err := l.files.acquire(l, live.Segment)
 	if err != nil {
 		return err

@@ -22,6 +22,9 @@ const verifyBytes = 256 << 10
 // many are intact. If the next is damaged the error is an ErrFrame; any other error says
 // nothing about the data.
 func (l *Log) Scrub(places []Place) (intact int, err error) {
+	if err := l.opt.Placement.Failure(); err != nil {
+		return 0, err
+	}
 	path := l.path(places[0].Segment)
 	intact, err = l.scrub(path, openDirect, places)
 	if errors.Is(err, syscall.EINVAL) { // no direct I/O here

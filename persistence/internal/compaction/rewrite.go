@@ -273,6 +273,9 @@ func (l *Log) finishRewrite(g *index.Generation, sets []layout.KV) error {
 	if err := l.index.Queue.FlushLazy(); err != nil {
 		return err
 	}
+	if err := l.index.Placement.Failure(); err != nil {
+		return err
+	}
 	w := writes.Changes{
 		Sets:    append([]layout.KV{{Key: keys.Generation(l.index.GID), Value: g.Encode()}}, sets...),
 		Deletes: [][]byte{keys.Unfinished(l.index.GID)},

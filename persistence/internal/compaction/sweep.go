@@ -30,7 +30,7 @@ func (l *Log) removeFolder(dir string) error {
 	if err := segment.Before(l.index.Dir.Faults, segment.OpUnlink, dir); err != nil {
 		return err
 	}
-	if err := os.RemoveAll(dir); err != nil {
+	if err := l.index.Placement.Remove(dir); err != nil {
 		return err
 	}
 	l.index.Dir.Files.Forget(l.index.GID) // or their space stays taken

@@ -3,6 +3,7 @@ package datadir
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,8 +15,10 @@ import (
 
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
+	"github.com/sluicehq/sluice/persistence/internal/space"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -30,6 +33,9 @@ type Options struct {
 	Offline      bool
 	SkipChild    bool
 	BootID       string
+	DataDisks    []string
+	MainDiskLogs []string
+	MinFree      int64
 }
 
 // Dir is the store's directory: its layout, its lock, and the small files beside
@@ -39,6 +45,7 @@ type Dir struct {
 	Path string
 	Options
 	Files     *segment.Files // open segments of all logs
+	Disks     *disks.Set
 	Shared    *sharedlog.Log
 	Cipher    *encryption.Cipher // nil: the store is not encrypted
 	Lock      *os.File
@@ -53,7 +60,14 @@ type Dir struct {
 }
 
 func New(path string, opt Options) *Dir {
-	return &Dir{Path: path, Options: opt, Files: segment.NewFiles(opt.OpenFiles), Shared: new(sharedlog.Log), Boot: bootID(opt.BootID)}
+	dd := &Dir{Path: path, Options: opt, Files: segment.NewFiles(opt.OpenFiles), Shared: new(sharedlog.Log), Boot: bootID(opt.BootID)}
+	dd.Disks = disks.New(disks.Env{
+		Main: path, Listed: opt.DataDisks, Offline: opt.Offline, Log: opt.Log, Stat: space.Statfs,
+		Reserve:       func(size int64) int64 { return cmp.Or(opt.MinFree, space.DefaultReserve(size)) },
+		Before:        func(op, path string) error { return segment.Before(opt.Faults, op, path) },
+		UpgradeFormat: func() error { return dd.UpgradeFormat(DisksFormat) },
+	})
+	return dd
 }
 
 func (dd *Dir) BadgerDir() string  { return filepath.Join(dd.Path, "badger") }

@@ -19,8 +19,10 @@ const (
 	extendedEncryptedFormat
 	PackedFormat
 	packedEncryptedFormat
+	DisksFormat
+	disksEncryptedFormat
 
-	NewestFormat = packedEncryptedFormat
+	NewestFormat = disksEncryptedFormat
 )
 
 func (f Format) Known() bool     { return f >= plainFormat && f <= NewestFormat }

@@ -87,7 +87,7 @@ func (dd *Dir) sumFiles(skipMissing bool) (map[string]uint32, error) {
 			continue
 		}
 		err := filepath.WalkDir(filepath.Join(dd.Path, folder), func(path string, d fs.DirEntry, err error) error {
-			if err != nil || !d.Type().IsRegular() || d.Name() == "LOCK" {
+			if err != nil || !d.Type().IsRegular() && (folder != "segments" || d.Type() != fs.ModeSymlink) || d.Name() == "LOCK" {
 				return err
 			}
 			name, err := filepath.Rel(dd.Path, path)
@@ -95,7 +95,7 @@ func (dd *Dir) sumFiles(skipMissing bool) (map[string]uint32, error) {
 				return err
 			}
 			if folder == "segments" {
-				st, err := d.Info()
+				st, err := d.Info() // of a link itself: its disk may be offline
 				if err == nil {
 					sums[name] = uint32(st.Size())
 				}

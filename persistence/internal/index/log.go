@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
@@ -42,6 +43,8 @@ type Log struct {
 	GID   uint32
 	Segs  *segment.Log // its own segments, which appends go to
 	Packs *segment.Log
+	// Placement is nil for a log that stays on the main disk.
+	Placement *disks.Placement
 
 	bounds
 	Memory Memory
@@ -60,8 +63,11 @@ type Log struct {
 func Open(env *Env, gid uint32, r layout.Registration, registered func() (layout.Registration, uint64)) (l *Log, err error) {
 	l = &Log{Env: env, Name: r.Name, GID: gid, registered: registered}
 	l.Reregister(r)
+	if l.IsRaft() && !slices.Contains(l.Dir.MainDiskLogs, r.Name) {
+		l.Placement = l.Dir.Disks.Place(gid)
+	}
 	l.Segs, err = segment.Open(l.Dir.Files, l.Dir.SegmentDir(), gid, segment.Options{
-		Bytes: l.Dir.SegmentBytes, Faults: l.Dir.Faults, Log: l.Dir.Log, State: l.stateFrame, Cipher: l.Dir.Cipher,
+		Bytes: l.Dir.SegmentBytes, Faults: l.Dir.Faults, Log: l.Dir.Log, State: l.stateFrame, Cipher: l.Dir.Cipher, Placement: l.Placement,
 	})
 	if err == nil {
 		l.Packs, err = l.openRuns(datadir.PackFolder(l.Segs.Folder()), logindex.PackSegments)
@@ -111,7 +117,7 @@ func (l *Log) MayHaveMoved(e layout.Entry) bool {
 // openRuns opens a folder of l's packed runs, whose next segment follows the number last.
 func (l *Log) openRuns(dir string, last uint32) (*segment.Log, error) {
 	segs, err := segment.OpenFolder(l.Dir.Files, dir, l.GID, segment.Options{
-		Cipher: l.Dir.Cipher, Bytes: l.Dir.SegmentBytes, Faults: l.Dir.Faults, State: l.stateFrame, Stateless: true,
+		Cipher: l.Dir.Cipher, Bytes: l.Dir.SegmentBytes, Faults: l.Dir.Faults, State: l.stateFrame, Stateless: true, Placement: l.Placement,
 	})
 	if err == nil {
 		segs.Continue(segment.Position{Segment: max(last, segs.Last())}, true)
@@ -155,10 +161,13 @@ func (l *Log) SegsOf(id uint32) *segment.Log {
 	return l.Segs
 }
 
-// SyncFailed stops the store, unless the file went with its log. A failed fsync is never repeated.
+// SyncFailed stops the store, unless the file went with its log or its data disk. A failed fsync is never repeated.
 func (l *Log) SyncFailed(err error) error {
 	if l.Removed() {
 		return fmt.Errorf("%w: %w", health.ErrDeleted, err)
+	}
+	if offline := l.Placement.Failure(); offline != nil {
+		return offline
 	}
 	l.Health.Fail(err)
 	return l.Health.Failure()
@@ -176,10 +185,14 @@ func (l *Log) Lacks(first, next record.Offset, what string) error {
 	return &health.ErrDamaged{Dir: l.Dir.Path, Doubts: []health.Doubt{{Log: l.Name, First: first, Next: next, What: what}}}
 }
 
-// Lasting notes that what err says is so: it was read again.
+// Lasting notes that what err says is so: it was read again. On a running node, what a failed disk
+// explains is no damage.
 func (l *Log) Lasting(err error) error {
 	var d *health.ErrDamaged
 	if errors.As(err, &d) {
+		if l.Health.Live.Load() && l.Placement.Verify() != nil {
+			return l.Placement.Failure()
+		}
 		l.Health.Doubted.Store(true)
 		if fn := l.onDamage.Load(); fn != nil {
 			(*fn)(d)

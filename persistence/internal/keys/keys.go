@@ -109,6 +109,12 @@ func Cursor(gid uint32) []byte { return Log(gid, 'k') }
 // Generation is where the log says which generation counts.
 func Generation(gid uint32) []byte { return Log(gid, 'r') }
 
+// Home names the disk that gets the log's new segments.
+func Home(gid uint32) []byte { return Log(gid, 'x') }
+
+// Unsynced says that the log went offline with records that it had acknowledged before their fsync.
+func Unsynced(gid uint32) []byte { return Log(gid, 'y') }
+
 // Unfinished is there while a generation is being written, and names it.
 func Unfinished(gid uint32) []byte { return Log(gid, 'u') }
 

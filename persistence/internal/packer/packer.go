@@ -219,6 +219,9 @@ func (p *Packer) pack(j *packJob, steps int) (more bool, err error) {
 		p.Erase(l.index.GID) // again: the step may have written after the first time
 		return false, nil
 	}
+	if l.index.Placement.Failure() != nil { // its batches stay where they are
+		return false, nil
+	}
 	if err != nil {
 		return false, fmt.Errorf("log %s: %w", l.index.Name, err)
 	}
@@ -230,7 +233,7 @@ func (p *Packer) step(j *packJob) (more bool, err error) {
 	l := j.log
 	l.index.Editor.Lock()
 	defer l.index.Editor.Unlock()
-	if l.index.Removed() {
+	if l.index.Removed() || l.index.Placement.Failure() != nil {
 		return false, nil
 	}
 	if len(l.damaged) >= damagedMax {

@@ -36,9 +36,15 @@ func LazyDoubt(l *index.Log, end record.Offset, w witness.Testimony) health.Doub
 // know offsets that the log has lost, and would take new records for old.
 // It returns the ranges that may be lost. Replay must have run.
 func SkipDoubtful(logs []*index.Log, w witness.Testimony) (doubts []health.Doubt, err error) {
+	var settled []*index.Log
 	for _, l := range logs {
-		if !witness.MachineStopped(l.Dir, w) || !l.Policy().Lazy() {
+		if lost, err := lostUnsynced(l, w); err != nil {
+			return nil, err
+		} else if !lost {
 			continue
+		}
+		if l.Placement != nil {
+			settled = append(settled, l)
 		}
 		d := LazyDoubt(l, l.Next(), w)
 		several, err := l.Several()
@@ -63,7 +69,7 @@ func SkipDoubtful(logs []*index.Log, w witness.Testimony) (doubts []health.Doubt
 			return nil, err
 		}
 	}
-	return doubts, nil
+	return doubts, forgetUnsynced(settled)
 }
 
 // BehindAll is an offset that was never handed out.

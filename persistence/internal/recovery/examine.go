@@ -48,8 +48,10 @@ func (ld *Loader) Examine(w witness.Testimony) error {
 			if err != nil {
 				return err
 			}
-			if several, _ := l.Several(); several && ld.Starting { // the node repairs these as it runs
-				more = slices.DeleteFunc(more, func(d health.Doubt) bool { return strings.HasSuffix(d.What, segmentMissing) })
+			if several, _ := l.Several(); ld.Starting { // the node repairs these as it runs, or does without the log
+				more = slices.DeleteFunc(more, func(d health.Doubt) bool {
+					return strings.HasSuffix(d.What, segmentMissing) && (several || !ld.Repairing && takeOffline(l, errors.New(d.What)))
+				})
 			}
 			doubts = append(doubts, more...)
 			if l.IsRaft() {

@@ -120,6 +120,13 @@ func (ld *Loader) load(l *index.Log) error {
 	if err != nil {
 		return err
 	}
+	if l.Placement != nil {
+		home, _, err := ld.KV.Get(keys.Home(l.GID))
+		if err != nil {
+			return err
+		}
+		l.Placement.Restore(home)
+	}
 	next := start
 	if l.IsRaft() {
 		m, err := l.Mark()

@@ -27,6 +27,25 @@ type Tail struct {
 	Frames []segment.Frame // that would go on from there, without payloads
 	Behind bool            // there is anything at all
 	why    error           // what ended the frames
+
+	// The log's end and last entry after the frames so far.
+	end    record.Offset
+	newest layout.EntryID
+}
+
+// takeShared adds the shared frames that continue t, and returns the rest.
+func (t *Tail) takeShared(shared []segment.Frame) []segment.Frame {
+	for ; len(shared) > 0; shared = shared[1:] {
+		f := shared[0]
+		if f.Entry <= t.newest.Index {
+			continue
+		}
+		if f.Base != t.end || !layout.Follows(t.newest.Index, f.Entry, f.Type) {
+			break
+		}
+		t.Frames, t.end, t.newest = append(t.Frames, f), f.Base+record.Offset(f.Count), layout.EntryID{Index: f.Entry, Term: f.Term}
+	}
+	return shared
 }
 
 // Replay takes the frames that Badger does not know as if they had just been
@@ -42,7 +61,7 @@ func Replay(ld *Loader, q writes.Queue, w witness.Testimony, commit func([]*Tail
 	tails := map[uint32]*Tail{}
 	var order []*Tail
 	for _, l := range ld.Catalogue.Indexes() {
-		t, err := ReadTail(l, shared.Batches[l.GID])
+		t, err := startTail(l, shared.Batches[l.GID])
 		if err != nil {
 			return fmt.Errorf("log %s: %w", l.Name, err)
 		}
@@ -52,7 +71,7 @@ func Replay(ld *Loader, q writes.Queue, w witness.Testimony, commit func([]*Tail
 	if err := dropUnpaired(tails, order); err != nil {
 		return err
 	}
-	if err := copyTails(order); err != nil {
+	if err := copyTails(order, shared); err != nil {
 		return err
 	}
 	if err := ld.Dir.Shared.Resume(shared); err != nil {
@@ -88,13 +107,20 @@ const copiesAtOnce = 4
 
 // copyTails copies several at a time: most of it is waiting for the disk. None is
 // begun after one has failed: the disk may be full.
-func copyTails(tails []*Tail) error {
+func copyTails(tails []*Tail, shared *sharedlog.Tail) error {
 	var failed atomic.Bool
 	return task.All(tails, copiesAtOnce, func(t *Tail) error {
 		if failed.Load() {
 			return nil
 		}
-		if err := copyTail(t); err != nil {
+		err := copyTail(t)
+		if err != nil && t.Log.Placement.Verify() != nil {
+			var rest *Tail
+			if rest, err = offlineTail(t.Log, shared.Batches[t.Log.GID]); err == nil {
+				*t = *rest
+			}
+		}
+		if err != nil {
 			failed.Store(true)
 			return fmt.Errorf("log %s: %w", t.Log.Name, err)
 		}
@@ -108,25 +134,12 @@ func ReadTail(l *index.Log, shared []segment.Frame) (*Tail, error) {
 	if err != nil {
 		return nil, &health.ErrDamaged{Dir: l.Dir.Path, Doubts: []health.Doubt{{Log: l.Name, What: err.Error()}}}
 	}
-	t := &Tail{Log: l, Pos: pos}
-	end, newest := l.Next(), l.LastEntry()
+	t := &Tail{Log: l, Pos: pos, end: l.Next(), newest: l.LastEntry()}
 	sharing := len(shared) > 0
-	takeShared := func() {
-		for ; len(shared) > 0; shared = shared[1:] {
-			f := shared[0]
-			if f.Entry <= newest.Index {
-				continue
-			}
-			if f.Base != end || !layout.Follows(newest.Index, f.Entry, f.Type) {
-				return
-			}
-			t.Frames, end, newest = append(t.Frames, f), f.Base+record.Offset(f.Count), layout.EntryID{Index: f.Entry, Term: f.Term}
-		}
-	}
-	takeShared()
+	shared = t.takeShared(shared)
 	at := pos
 	if pos.Segment > l.Segs.Last() {
-		return nil, l.Damaged(end, end, l.Segs.Path(pos.Segment)+" is missing")
+		return nil, l.Damaged(t.end, t.end, l.Segs.Path(pos.Segment)+" is missing")
 	}
 	for _, info := range l.Segs.Segments() {
 		if info.ID < pos.Segment {
@@ -142,14 +155,14 @@ func ReadTail(l *index.Log, shared []segment.Frame) (*Tail, error) {
 			return nil, err
 		}
 		if st.Size() < from.Offset {
-			return nil, l.Damaged(end, end, fmt.Sprintf("segment %s ends at %d, before %d", l.Segs.Path(info.ID), st.Size(), from.Offset))
+			return nil, l.Damaged(t.end, t.end, fmt.Sprintf("segment %s ends at %d, before %d", l.Segs.Path(info.ID), st.Size(), from.Offset))
 		}
 		t.Behind = t.Behind || st.Size() > from.Offset
 		take := func(f *segment.Frame) error {
 			if f.Kind == segment.State || f.Kind == segment.Footer || f.Kind == segment.Padding {
 				return nil
 			}
-			next, last := end, newest
+			next, last := t.end, t.newest
 			if f.Cut {
 				if last, next, err = t.before(f.Entry); err != nil {
 					return fmt.Errorf("%w: %w", errTail, err)
@@ -173,18 +186,18 @@ func ReadTail(l *index.Log, shared []segment.Frame) (*Tail, error) {
 				t.cut(f.Entry)
 			}
 			if f.Kind == segment.Batch {
-				end, newest = f.Base+record.Offset(f.Count), layout.EntryID{Index: f.Entry, Term: f.Term}
+				t.end, t.newest = f.Base+record.Offset(f.Count), layout.EntryID{Index: f.Entry, Term: f.Term}
 			}
 			kept := *f
 			kept.Meta, kept.Payload = bytes.Clone(f.Meta), nil
 			kept.Shares = slices.Clone(f.Shares)
 			t.Frames = append(t.Frames, kept)
-			takeShared()
+			shared = t.takeShared(shared)
 			return nil
 		}
 		to, why, err := segment.ScanFile(l.Segs.Folder(), from, segment.Decrypting(l.Dir.Cipher, take, func(why error) error { return why }))
 		if err != nil && !errors.Is(err, errTail) && !errors.Is(err, segment.ErrFrame) {
-			return nil, l.Damaged(end, end, err.Error()) // what cannot be read may have been acknowledged
+			return nil, l.Damaged(t.end, t.end, err.Error()) // what cannot be read may have been acknowledged
 		}
 		if why == nil {
 			why = err
@@ -196,7 +209,7 @@ func ReadTail(l *index.Log, shared []segment.Frame) (*Tail, error) {
 		}
 	}
 	if len(shared) > 0 { // its predecessor was durable before it was written
-		return nil, l.Damaged(end, max(end, shared[0].Base), "missing before a batch in a shared segment")
+		return nil, l.Damaged(t.end, max(t.end, shared[0].Base), "missing before a batch in a shared segment")
 	}
 	return t, nil
 }

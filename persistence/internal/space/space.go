@@ -3,6 +3,7 @@
 package space
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -91,14 +92,14 @@ func (g *Gate) Init() error {
 		return err
 	}
 	if g.min == 0 {
-		g.min = minFreeOf(size)
+		g.min = DefaultReserve(size)
 	}
 	g.ballast = findBallast(g.Dir)
 	return nil
 }
 
-// minFreeOf is what stays free on a volume of size bytes.
-func minFreeOf(size int64) int64 { return min(minFree, max(size/20, minFreeLeft)) }
+// DefaultReserve is what stays free on a volume of size bytes.
+func DefaultReserve(size int64) int64 { return min(minFree, max(size/20, minFreeLeft)) }
 
 // take counts size bytes that will be written, or refuses them; g.mu is held.
 func (g *Gate) take(p Priority, size int64) error {
@@ -209,10 +210,11 @@ func (g *Gate) Ensure(need int64) error {
 }
 
 func (g *Gate) read() error {
-	_, free, err := g.Stat(g.Dir)
+	size, free, err := g.Stat(g.Dir)
 	if err != nil {
 		return err
 	}
+	g.min = cmp.Or(g.min, DefaultReserve(size)) // a gate that only lends has had no Init
 	free = g.visible(free)
 	g.free, g.needs, g.handed, g.checked = free, 0, 0, time.Now()
 	if free < g.min {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
@@ -163,7 +164,7 @@ func (t *Tender) roll(logs []*Log) (err error) {
 		l.roll(func(err error) { done <- err })
 	}
 	for range logs {
-		if failed := <-done; !errors.Is(failed, health.ErrDeleted) {
+		if failed := <-done; !errors.Is(failed, health.ErrDeleted) && !errors.Is(failed, disks.ErrOffline) {
 			err = cmp.Or(err, failed)
 		}
 	}

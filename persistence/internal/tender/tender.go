@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -148,7 +147,7 @@ func (t *Tender) Tend() (err error) {
 func (t *Tender) sweepAll(logs []*Log) (rolls []*Log, err error) {
 	var mu sync.Mutex
 	err = task.All(logs, tendWorkers, func(l *Log) error {
-		if t.ctx.Err() != nil || l.index.IsDeleted() {
+		if t.ctx.Err() != nil || l.index.IsDeleted() || l.index.Placement.Failure() != nil {
 			return nil
 		}
 		next, failed := t.sweep(l)
@@ -160,7 +159,7 @@ func (t *Tender) sweepAll(logs []*Log) (rolls []*Log, err error) {
 		case next == lookAgain || failed != nil:
 			t.requeue(l)
 		}
-		if failed != nil && !errors.Is(failed, writes.ErrStale) {
+		if failed != nil && !errors.Is(failed, writes.ErrStale) && l.index.Placement.Failure() == nil {
 			return fmt.Errorf("log %s: %w", l.index.Name, failed)
 		}
 		return nil
@@ -224,7 +223,7 @@ func (t *Tender) sweep(l *Log) (nextStep, error) {
 // erase deletes the segments of a log that is no more, which takes no free space,
 // and then its keys. The registration stays: a gid is never used again.
 func (t *Tender) erase(gid uint32) error {
-	err := os.RemoveAll(segment.Dir(t.dir.SegmentDir(), gid))
+	err := t.dir.Disks.Erase(gid, segment.Dir(t.dir.SegmentDir(), gid))
 	t.dir.Files.Forget(gid) // or their space stays taken
 	if err != nil {
 		return err

@@ -1,0 +1,159 @@
+package disks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/health"
+)
+
+// OpProbe is the step that tests a disk, for fault injection.
+const OpProbe = "disk.probe"
+
+// Segments leave the main disk a tenth of its size besides the reserve, up to headroomMax, while
+// another disk has room. It is for Badger, the shared segments and file channels.
+const (
+	headroomShare = 10
+	headroomMax   = 8 << 30
+)
+
+// Monitor watches the disks, and directs the logs to those with room, until Close. A store that is
+// closing still needs it, to stop waiting for a hung disk.
+func (s *Set) Monitor() {
+	s.stopMonitor = task.Background(context.Background(), func(ctx context.Context) {
+		defer task.Recover(health.StopNode)
+		for range task.Ticks(ctx.Done(), tick) {
+			for _, d := range s.step() {
+				d.Fail(errHung)
+			}
+		}
+	})
+}
+
+var errHung = fmt.Errorf("a write has not returned for %s", hungAfter)
+
+// step is one tick. It returns the disks that hang.
+func (s *Set) step() (hung []*Disk) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	mainStalled := s.all[0].waited >= slowTicks
+	for _, d := range s.all {
+		if d.Failure() != nil {
+			continue
+		}
+		if d.stepProbe(mainStalled) {
+			hung = append(hung, d)
+		}
+		d.stepSpace(d.room())
+		if !d.Main() {
+			d.stepSpeed(s.latenciesBeside(d))
+			d.logChanges()
+		}
+		if !d.probing {
+			d.probing = true
+			task.Go(health.StopNode, d.timeProbe)
+		}
+	}
+	s.steer()
+	return hung
+}
+
+func (s *Set) latenciesBeside(d *Disk) (others []time.Duration) {
+	for _, other := range s.all {
+		if other != d && other.Failure() == nil {
+			others = append(others, other.latency)
+		}
+	}
+	return others
+}
+
+// logChanges says when a data disk becomes full or slow, and when that ends; Set.mu is held.
+func (d *Disk) logChanges() {
+	state := ""
+	switch {
+	case d.full:
+		state = "full"
+	case d.slow:
+		state = "slow"
+	}
+	switch state {
+	case d.logged:
+	case "":
+		d.set.Log.Info("a data disk takes records again", "dir", d.Path)
+	default:
+		d.set.Log.Warn("a data disk is "+state+": new records go to the other disks", "dir", d.Path, "free", d.free.Load(), "latency", d.latency)
+	}
+	d.logged = state
+}
+
+func (d *Disk) timeProbe() {
+	began := time.Now()
+	_ = d.Write(d.probe) // has marked a data disk; the store's own writes find the main disk's errors
+	d.set.mu.Lock()
+	defer d.set.mu.Unlock()
+	d.probed(time.Since(began))
+}
+
+// probe measures the volume, and makes a small write with an fsync.
+func (d *Disk) probe() error {
+	f := d.lock.Load()
+	if err := errors.Join(d.inPlace(), d.measure()); err != nil || f == nil || d.set.Offline {
+		return err
+	}
+	err := d.set.Before(OpProbe, f.Name())
+	if err == nil {
+		_, err = f.WriteAt([]byte{'\n'}, 0)
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if errors.Is(err, os.ErrClosed) { // with the store
+		return nil
+	}
+	return err
+}
+
+// inPlace checks that the path of a data disk still leads to the directory that was locked.
+func (d *Disk) inPlace() error {
+	f := d.lock.Load()
+	if f == nil || d.Main() {
+		return nil
+	}
+	locked, err := f.Stat()
+	if errors.Is(err, os.ErrClosed) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	found, err := os.Stat(f.Name())
+	if err == nil {
+		_, err = os.Stat(d.folder())
+	}
+	if errors.Is(err, os.ErrNotExist) || err == nil && !os.SameFile(locked, found) {
+		return errors.New("it was unmounted, or its files were deleted")
+	}
+	return err
+}
+
+func (d *Disk) measure() error {
+	size, free, err := d.set.Stat(d.Path)
+	if err != nil {
+		return err
+	}
+	floor := d.set.Reserve(size)
+	if d.Main() && d.set.Several() {
+		floor += min(size/headroomShare, headroomMax)
+	}
+	d.size.Store(size)
+	d.floor.Store(floor)
+	d.free.Store(free)
+	if info, err := os.Stat(d.Path); err == nil {
+		d.device.Store(uint64(info.Sys().(*syscall.Stat_t).Dev)) //nolint:unconvert // narrower on macOS
+	}
+	return nil
+}

@@ -1,0 +1,251 @@
+package disks
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"sync/atomic"
+)
+
+// Placement is where one log's segments are, and where its next one goes. A log that never leaves the
+// main disk has none; the methods that say so work on nil.
+type Placement struct {
+	set     *Set
+	gid     uint32
+	failure atomic.Pointer[error] // set once
+
+	// Under Set.mu.
+	on       map[uint32]*Disk // by segment
+	count    []int            // of those, by Disk.Index
+	home     *Disk            // nil until it is asked for
+	assigned bool             // an operator has chosen home, and all segments belong there
+	unsaved  bool             // those two have changed
+	recent   float64          // bytes written, decayed
+	active   bool             // some of them since the last tick
+}
+
+// Place returns the placement of log gid; nil if the store has one disk.
+func (s *Set) Place(gid uint32) *Placement {
+	if !s.Several() {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.placements[gid] == nil {
+		s.placements[gid] = &Placement{set: s, gid: gid, on: map[uint32]*Disk{}, count: make([]int, len(s.all))}
+	}
+	return s.placements[gid]
+}
+
+// Failure returns why the log is offline, or nil. It works on nil.
+func (p *Placement) Failure() error {
+	if p == nil || p.failure.Load() == nil {
+		return nil
+	}
+	return *p.failure.Load()
+}
+
+// Fail takes this log alone offline, for a file on a data disk that is missing or unreadable.
+func (p *Placement) Fail(why error) {
+	err := fmt.Errorf("the log is %w: %s", ErrOffline, why.Error())
+	if p.failure.CompareAndSwap(nil, &err) {
+		p.set.Log.Error("a replica is offline because of its files on a data disk", "err", why)
+	}
+}
+
+// Verify probes the log's data disks, which tells a failed disk from a damaged file, and returns
+// Failure. It works on nil.
+func (p *Placement) Verify() error {
+	for _, d := range p.DataDisks() {
+		if p.Failure() == nil {
+			_ = d.Write(d.probe) // an error has taken the log offline, unless the disk is only full
+		}
+	}
+	return p.Failure()
+}
+
+// DataDisks returns those that have a segment of the log. It works on nil.
+func (p *Placement) DataDisks() (used []*Disk) {
+	if p == nil {
+		return nil
+	}
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	for _, d := range p.set.all[1:] {
+		if p.count[d.Index] > 0 {
+			used = append(used, d)
+		}
+	}
+	return used
+}
+
+// OnSlowDisk reports whether a segment of the log is on one. It works on nil.
+func (p *Placement) OnSlowDisk() bool {
+	if p == nil {
+		return false
+	}
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	return slices.ContainsFunc(p.set.all, func(d *Disk) bool { return d.slow && p.count[d.Index] > 0 })
+}
+
+// DiskOf returns the disk of a segment; the main one if there is no such segment.
+func (p *Placement) DiskOf(segment uint32) *Disk {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	if d := p.on[segment]; d != nil {
+		return d
+	}
+	return p.set.all[0]
+}
+
+// note records that a segment is on d; nil: it is gone.
+func (p *Placement) note(segment uint32, d *Disk) {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	if was := p.on[segment]; was != nil {
+		was.segments--
+		p.count[was.Index]--
+		delete(p.on, segment)
+	}
+	if d == nil || p.set.placements[p.gid] != p { // or the log was erased meanwhile
+		return
+	}
+	p.on[segment] = d
+	d.segments++
+	p.count[d.Index]++
+	if err := d.Failure(); err != nil {
+		p.failure.CompareAndSwap(nil, &err)
+	}
+}
+
+// Home returns the disk that the log writes to.
+func (p *Placement) Home() *Disk { return p.Take(0) }
+
+// Take returns the disk for so many more bytes of the log, and counts them as written.
+func (p *Placement) Take(bytes int64) *Disk {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	if p.home == nil || p.home.rankFor(true) != usable {
+		p.chooseHome()
+	}
+	p.recent, p.active = p.recent+float64(bytes), p.active || bytes > 0
+	p.home.load += float64(bytes)
+	p.home.take(bytes)
+	return p.home
+}
+
+// take counts bytes that are about to be written; Set.mu is held.
+func (d *Disk) take(bytes int64) {
+	d.free.Add(-bytes)
+	d.full = d.full || d.room() < 0
+}
+
+// Assign makes d the home of the log, and the place of all its segments. That holds until d is full,
+// slow, draining or offline. bytes have to be copied there.
+func (p *Placement) Assign(d *Disk, bytes int64) error {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	switch {
+	case p.Failure() != nil:
+		return p.Failure()
+	case d.Failure() != nil:
+		return d.Failure()
+	case d.draining || d.cordoned && d != p.home:
+		return fmt.Errorf("%s: %w", d.Path, ErrCordoned)
+	case d.full || bytes > 0 && d.room() < bytes+resumeBytes:
+		return fmt.Errorf("%s: %w", d.Path, ErrFull)
+	}
+	p.setHome(d, true)
+	return nil
+}
+
+// Moving reports whether the log was assigned to a disk that does not have all its segments yet.
+func (p *Placement) Moving() bool {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	return p.assigned && p.count[p.home.Index] < len(p.on)
+}
+
+// Misplaced returns the segments that should move to the log's home, ascending.
+func (p *Placement) Misplaced() (segments []uint32) {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	if !slices.ContainsFunc(p.set.all, p.leaves) {
+		return nil
+	}
+	for segment, d := range p.on {
+		if p.leaves(d) {
+			segments = append(segments, segment)
+		}
+	}
+	slices.Sort(segments)
+	return segments
+}
+
+// leaves reports whether the log has segments on d that belong at its home; Set.mu is held.
+func (p *Placement) leaves(d *Disk) bool {
+	if p.count[d.Index] == 0 || p.home == nil || p.home == d || p.Failure() != nil {
+		return false
+	}
+	relieves := (d.full || d.slowFor >= evacuateTicks) && d.device.Load() != p.home.device.Load()
+	return p.assigned || d.draining || relieves
+}
+
+// Destination returns the disk for a misplaced segment of this size, and counts it as written there.
+// It is nil if the segment may stay, or no disk has room.
+func (p *Placement) Destination(segment uint32, bytes int64) *Disk {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	from := p.on[segment]
+	if from == nil || !p.leaves(from) {
+		return nil
+	}
+	// With resumeBytes to spare, a move does not fill its destination and cause the next one.
+	fits := func(d *Disk) bool { return d.rankFor(d == p.home) == usable && d.room() >= bytes+resumeBytes }
+	if !fits(p.home) {
+		i := slices.IndexFunc(p.set.all, fits)
+		if i < 0 {
+			return nil
+		}
+		p.setHome(p.set.all[i], false)
+		if !p.leaves(from) {
+			return nil
+		}
+	}
+	p.home.take(bytes)
+	return p.home
+}
+
+// Unsaved returns the value for Restore, once after each change; otherwise nil. It works on nil.
+func (p *Placement) Unsaved() []byte {
+	if p == nil {
+		return nil
+	}
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	if p.home == nil {
+		p.chooseHome()
+	}
+	if !p.unsaved {
+		return nil
+	}
+	p.unsaved = false
+	value := binary.BigEndian.AppendUint32(nil, p.home.Number)
+	if p.assigned {
+		return append(value, 1)
+	}
+	return append(value, 0)
+}
+
+// Restore sets the home that Unsaved has returned. A log without one has been on the main disk.
+func (p *Placement) Restore(value []byte) {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	if len(value) != 5 {
+		p.setHome(p.set.all[0], false)
+	} else if d := p.set.byNumber(binary.BigEndian.Uint32(value)); d != nil {
+		p.setHome(d, value[4] == 1)
+	}
+	p.unsaved = false
+}

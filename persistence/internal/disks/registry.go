@@ -1,0 +1,110 @@
+package disks
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
+)
+
+// registry is the main directory's list of its data disks.
+type registry struct {
+	// ID is not the store's, which a restore keeps: the old disks do not belong to a restored store.
+	ID    string  `json:"id"`
+	Main  string  `json:"main"`
+	Last  uint32  `json:"last"` // the highest number given out
+	Disks []entry `json:"disks"`
+}
+
+type entry struct {
+	Number   uint32 `json:"number"`
+	Path     string `json:"path"`
+	Stamps   stamps `json:"stamps"`
+	Draining bool   `json:"draining,omitempty"`
+}
+
+// stamps are what a disk's marker may say. Each start gives it a new random stamp, and lists both the
+// old and the new one meanwhile. Any other shows that the disk or the main directory is an old copy.
+type stamps []string
+
+// marker is a data disk's own record of what it is.
+type marker struct {
+	Registry string `json:"registry"`
+	Main     string `json:"main"`
+	Number   uint32 `json:"number"`
+	Stamp    string `json:"stamp"`
+}
+
+// registryNames are written in this order, and the first whole one counts.
+var registryNames = []string{"list", "list.copy"}
+
+// readRegistry returns the zero registry for a store that never had a data disk.
+func readRegistry(main string) (r registry, err error) {
+	for _, name := range registryNames {
+		failed := readLine(filepath.Join(main, Folder, name), &r)
+		if failed == nil {
+			return r, nil
+		}
+		if !errors.Is(failed, fs.ErrNotExist) {
+			err = failed
+		}
+	}
+	return r, err
+}
+
+// save writes the registry as the disks are now.
+func (s *Set) save() error {
+	s.saving.Lock()
+	defer s.saving.Unlock()
+	s.registry.Disks = s.entries()
+	for _, name := range registryNames {
+		if err := writeLine(filepath.Join(s.Main, Folder, name), s.registry); err != nil {
+			return fmt.Errorf("save the list of disks: %w", err)
+		}
+	}
+	return nil
+}
+
+func (s *Set) entries() (all []entry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.all {
+		if d.registered {
+			all = append(all, entry{Number: d.Number, Path: d.Path, Stamps: d.stamps, Draining: d.draining})
+		}
+	}
+	return all
+}
+
+// MainOf returns the main directory of the store to which the data disk in dir belongs.
+func MainOf(dir string) (main string, ok bool) {
+	var m marker
+	err := readLine(filepath.Join(dir, markerName), &m)
+	return m.Main, err == nil
+}
+
+func writeLine(path string, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return durable.File{Path: path, Temp: path + ".new"}.Replace([]byte(checksum.Line(string(text))))
+}
+
+func readLine(path string, value any) error {
+	line, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	text := line[:max(strings.LastIndexByte(string(line), ' '), 0)]
+	if checksum.Line(string(text)) != string(line) {
+		return fmt.Errorf("%s is corrupt", path)
+	}
+	return json.Unmarshal(text, value)
+}

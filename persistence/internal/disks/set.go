@@ -1,0 +1,163 @@
+// Package disks spreads a store's segments over several directories, and keeps the failure of one
+// from the others.
+//
+// The main disk has Badger, and the name of every segment. A segment on a data disk is a symbolic
+// link there. So whatever only reads a store needs to know nothing of disks, and the logs that need
+// a disk are known while it is absent. The invariants:
+//
+//   - A file is durable before its link is made, and is removed only after its link is durably gone.
+//   - Links lead through disks/NUMBER, which exists only if the last start recognized that disk.
+//   - A disk that fails stays offline until a restart, and so does each log with a segment on it.
+//   - New segments can always go to the main disk, so a store is full only when that is.
+package disks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/sluicehq/sluice/internal/plural"
+)
+
+// Max is the most data disks that a store takes.
+const Max = 128
+
+var (
+	// ErrOffline is wrapped by the error of a failed or missing disk, and of each log that needs it.
+	ErrOffline = errors.New("offline")
+	// ErrFull says that a data disk had no space for a write, which may be repeated in a new segment.
+	ErrFull = errors.New("the disk is full")
+	// ErrUnknown answers a path that is none of the store's directories.
+	ErrUnknown = errors.New("not a data directory of this node")
+	// ErrCordoned refuses a move to a disk that is cordoned or draining.
+	ErrCordoned = errors.New("the directory is cordoned")
+)
+
+// Env is what a Set knows of the store.
+type Env struct {
+	Main   string   // the store's directory
+	Listed []string // the data disks that the operator has named
+	// Offline is for a command on a stopped node. It adds, forgets and probes no disk.
+	Offline bool
+	Log     *slog.Logger
+
+	Stat          func(dir string) (size, free int64, err error)
+	Reserve       func(size int64) int64      // what stays free on a volume of that size
+	Before        func(op, path string) error // asks the injected faults
+	UpgradeFormat func() error                // before the first link
+}
+
+// Set is the disks of one store.
+type Set struct {
+	Env
+	all         []*Disk // the main disk first; fixed after Load
+	stopMonitor func()
+
+	saving   sync.Mutex // taken before mu
+	registry registry
+
+	mu         sync.Mutex // also guards parts of each Disk and Placement; never held during I/O
+	placements map[uint32]*Placement
+}
+
+// New returns a set of the main disk alone. Load adds the others.
+func New(env Env) *Set {
+	s := &Set{Env: env, stopMonitor: func() {}, placements: map[uint32]*Placement{}}
+	s.add(0, env.Main)
+	return s
+}
+
+func (s *Set) add(number uint32, path string) *Disk {
+	d := &Disk{Number: number, Path: path, Index: len(s.all), set: s, listed: true}
+	d.life, d.end = context.WithCancelCause(context.Background())
+	s.all = append(s.all, d)
+	return d
+}
+
+// All returns the disks by their Index, offline ones included. The slice is read-only.
+func (s *Set) All() []*Disk { return s.all }
+
+// Several reports whether there is a data disk.
+func (s *Set) Several() bool { return len(s.all) > 1 }
+
+func (s *Set) byNumber(number uint32) *Disk {
+	if i := slices.IndexFunc(s.all, func(d *Disk) bool { return d.Number == number }); i >= 0 {
+		return s.all[i]
+	}
+	return nil
+}
+
+// Find returns the disk with this path.
+func (s *Set) Find(path string) (*Disk, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.all {
+		if d.Path == filepath.Clean(path) && d.present() {
+			return d, nil
+		}
+	}
+	return nil, fmt.Errorf("%q is %w", path, ErrUnknown)
+}
+
+// Cordon keeps logs from going to exactly these disks. Those that are there stay.
+func (s *Set) Cordon(paths []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.all {
+		d.cordoned = slices.ContainsFunc(paths, func(path string) bool { return filepath.Clean(path) == d.Path })
+	}
+}
+
+// Drain has all segments moved off d, or ends that. It lasts through a restart.
+func (s *Set) Drain(d *Disk, on bool) error {
+	if d.Main() {
+		return fmt.Errorf("%s has the node's index and state, and cannot be emptied; drain the node instead", d.Path)
+	}
+	if err := d.Failure(); err != nil && on {
+		return err
+	}
+	s.mu.Lock()
+	d.draining = on
+	s.mu.Unlock()
+	return s.save()
+}
+
+// Forget removes a data disk that has no segment. A start that lists its path takes it for a new disk.
+func (s *Set) Forget(d *Disk) error {
+	if err := s.unlist(d); err != nil {
+		return err
+	}
+	if err := s.save(); err != nil {
+		return err
+	}
+	_ = d.Do(d.erase) // a start also takes a disk with these files for a new one
+	d.fail(errors.New("it was removed"))
+	return d.point(false)
+}
+
+func (s *Set) unlist(d *Disk) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case d.Main():
+		return fmt.Errorf("%s has the node's index and state, and cannot be removed", d.Path)
+	case d.segments > 0:
+		return fmt.Errorf("%s still has %s", d.Path, plural.Count(d.segments, "segment"))
+	}
+	d.listed, d.registered = false, false
+	return nil
+}
+
+// Close stops the monitor and unlocks the disks.
+func (s *Set) Close() {
+	s.stopMonitor()
+	for _, d := range s.all {
+		if d.Failure() == nil {
+			d.unlock()
+		}
+	}
+}

@@ -1,0 +1,183 @@
+// Package mover copies segments between a store's disks, as package disks decides, and stores where
+// each log writes. Reads and appends go on meanwhile. A stop at any step leaves one whole file of
+// each segment, and the next start continues.
+package mover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
+	"github.com/sluicehq/sluice/persistence/internal/index"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
+	"github.com/sluicehq/sluice/persistence/internal/writes"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+const (
+	passEvery = 500 * time.Millisecond
+	retry     = 10 * time.Second
+	// A pass moves passSegments of each log, so that none waits for all of a large one.
+	passSegments = 16
+	// A throttled copy looks this often whether it may go on, or the rate has changed.
+	throttleEvery = 10 * time.Millisecond
+	// throttleBurst lets rates of up to 800 MiB/s be reached at that interval.
+	throttleBurst = 8 * disks.CopyChunk
+)
+
+// Env is what a Mover knows of the store.
+type Env struct {
+	Log   *slog.Logger
+	Queue writes.Queue
+	Logs  func() []*index.Log
+	// Roll returns once the log's own segments have a new, durable last one.
+	Roll func(*index.Log) error
+	// PauseTender keeps segments from being deleted, and a backup from linking them.
+	PauseTender func() (resume func())
+}
+
+// Mover moves one segment at a time.
+type Mover struct {
+	Env
+	ctx     context.Context // ends when the store stops
+	loop    sync.WaitGroup
+	limiter *rate.Limiter
+	saving  sync.Mutex // orders the writes of homes
+}
+
+// New returns a mover that works from Start until ctx ends.
+func New(ctx context.Context, env Env) *Mover {
+	return &Mover{Env: env, ctx: ctx, limiter: rate.NewLimiter(rate.Inf, throttleBurst)}
+}
+
+func (m *Mover) Start() {
+	m.loop.Go(func() { task.Retry(m.ctx.Done(), task.Logged(m.Log, "moving segments"), m.run) })
+}
+
+// Wait returns when the mover has stopped.
+func (m *Mover) Wait() { m.loop.Wait() }
+
+// SetRate limits the bytes copied in a second; 0 or less is no limit.
+func (m *Mover) SetRate(bytes int64) {
+	if bytes <= 0 {
+		m.limiter.SetLimit(rate.Inf)
+	} else {
+		m.limiter.SetLimit(rate.Limit(bytes))
+	}
+}
+
+func (m *Mover) run() {
+	for rest := passEvery; backoff.Sleep(m.ctx, rest); {
+		rest = passEvery
+		if err := m.pass(); err != nil && m.ctx.Err() == nil {
+			m.Log.Warn("cannot move a segment to another disk; retrying", "err", err)
+			rest = retry
+		}
+	}
+}
+
+func (m *Mover) pass() error {
+	logs := slices.DeleteFunc(m.Logs(), func(l *index.Log) bool { return l.Placement == nil })
+	err := m.Save(logs...)
+	for _, l := range logs {
+		misplaced := l.Placement.Misplaced()
+		// The newest first: retention may delete the oldest before their turn.
+		for _, id := range misplaced[max(len(misplaced)-passSegments, 0):] {
+			if m.ctx.Err() != nil {
+				return nil
+			}
+			failed := m.move(l, id)
+			if failed != nil && !errors.Is(failed, fs.ErrNotExist) && !l.IsDeleted() {
+				err = cmp.Or(err, fmt.Errorf("log %s: %w", l.Name, failed))
+			}
+		}
+	}
+	return err
+}
+
+// Save stores the homes of logs that have changed.
+func (m *Mover) Save(logs ...*index.Log) error {
+	m.saving.Lock()
+	defer m.saving.Unlock()
+	var sets []layout.KV
+	for _, l := range logs {
+		if home := l.Placement.Unsaved(); home != nil && !l.IsDeleted() {
+			sets = append(sets, layout.KV{Key: keys.Home(l.GID), Value: home})
+		}
+	}
+	for chunk := range slices.Chunk(sets, layout.TendKeys) {
+		if err := m.Queue.Apply(writes.Changes{Sets: chunk}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *Mover) move(l *index.Log, id uint32) error {
+	segs := l.SegsOf(id)
+	all := segs.Segments()
+	i := slices.IndexFunc(all, func(info segment.Info) bool { return info.ID == id })
+	if i < 0 { // of a generation that does not count, or not yet
+		return nil
+	}
+	to := l.Placement.Destination(id, all[i].Bytes)
+	if to == nil {
+		return nil
+	}
+	// Until a later segment is durable, this one may get appends or owe an fsync.
+	if logindex.Own(id) && (i == len(all)-1 || !all[i+1].Safe) {
+		if err := m.Roll(l); err != nil {
+			return err
+		}
+	}
+	c, err := l.Placement.BeginCopy(id, segs.Path(id), to)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	end := freeze(l, segs, id)
+	if err := m.copy(c); err != nil {
+		return errors.Join(err, end(nil))
+	}
+	defer m.PauseTender()()
+	l.Editor.Lock()
+	defer l.Editor.Unlock()
+	return end(c)
+}
+
+// freeze ends the changes that are made to a segment under the editor's lock.
+func freeze(l *index.Log, segs *segment.Log, id uint32) (end func(*disks.Copy) error) {
+	l.Editor.Lock()
+	defer l.Editor.Unlock()
+	if logindex.Pack(id) && segs.End().Segment == id {
+		segs.Continue(segs.End(), true)
+	}
+	return segs.BeginMove(id)
+}
+
+func (m *Mover) copy(c *disks.Copy) error {
+	for {
+		written, last, err := c.Step()
+		for err == nil && !m.limiter.AllowN(time.Now(), written) {
+			if !backoff.Sleep(m.ctx, throttleEvery) {
+				break
+			}
+		}
+		if err = cmp.Or(err, m.ctx.Err()); err != nil || last {
+			return err
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package segment
+
+import (
+	"errors"
+	"os"
+	"slices"
+
+	"github.com/sluicehq/sluice/persistence/internal/disks"
+)
+
+// The segments of a log with a Placement may be on data disks. A change to one of those goes through
+// its disks.Disk, so that an error or a hung call costs only that disk.
+
+// dataDisk returns the disk of segment id; nil for the main one.
+func (l *Log) dataDisk(id uint32) *disks.Disk {
+	if l.opt.Placement == nil {
+		return nil
+	}
+	if d := l.opt.Placement.DiskOf(id); !d.Main() {
+		return d
+	}
+	return nil
+}
+
+// takeSpace counts frames against the log's disk. If that has changed, they begin a new segment. The
+// old one gets no footer, since its disk may be full or slow.
+func (l *Log) takeSpace(frames []Frame) {
+	p := l.opt.Placement
+	if p == nil || len(frames) == 0 {
+		return
+	}
+	bytes := int64(0)
+	for i := range frames {
+		bytes += l.storedSize(&frames[i])
+	}
+	if p.Take(bytes) != p.DiskOf(l.end.Segment) {
+		l.fresh = true
+	}
+}
+
+// store writes vec at the end of the open segment. After disks.ErrFull that segment is as it was
+// before, and has ended.
+func (l *Log) store(vec [][]byte, direct bool) error {
+	end, d := l.end, l.dataDisk(l.end.Segment)
+	if d == nil {
+		return l.writev(vec, direct)
+	}
+	own := slices.Clone(vec)
+	err := d.Write(func() error { return l.writev(own, direct) })
+	if !errors.Is(err, disks.ErrFull) {
+		return l.unlessMissing(err)
+	}
+	if err := d.Sync(func() error { return os.Truncate(l.path(end.Segment), end.Offset) }); err != nil {
+		return err
+	}
+	if l.fresh = true; end.Offset > 0 {
+		l.touched(end.Segment)
+	}
+	return err
+}
+
+func (l *Log) sync(id uint32, direct bool) error {
+	if d := l.dataDisk(id); d != nil {
+		return l.unlessMissing(d.Sync(func() error { return l.syncFile(id, direct) }))
+	}
+	return l.syncFile(id, direct)
+}
+
+// unlessMissing takes the log offline if err says that a file is gone from its data disk.
+func (l *Log) unlessMissing(err error) error {
+	if !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if _, erased := os.Stat(l.dir); erased != nil {
+		return err
+	}
+	l.opt.Placement.Fail(err)
+	return l.opt.Placement.Failure()
+}
+
+// onDisk runs op on segment id, but does not wait for a disk that has gone offline.
+func (l *Log) onDisk(id uint32, op func() error) error {
+	if d := l.dataDisk(id); d != nil {
+		return d.Do(op)
+	}
+	return op()
+}
+
+// BeginMove keeps Punch from changing segment id while it is copied to another disk. end must be called
+// once. It commits the copy, unless that is nil or Overwrite has changed the segment.
+func (l *Log) BeginMove(id uint32) (end func(*disks.Copy) error) {
+	l.moving.Store(id)
+	return func(c *disks.Copy) error {
+		if l.moving.Swap(0) != id || c == nil {
+			return nil
+		}
+		defer l.files.drop(l.gid, id)
+		return c.Commit()
+	}
+}
