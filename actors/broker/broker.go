@@ -139,6 +139,9 @@ var (
 	metadataLogName = partition.LogName(metadataTopicID, 0)
 )
 
+// MainDiskLogs is the value for persistence.Options: the metadata must outlast any data disk.
+func MainDiskLogs() []string { return []string{metadataLogName} }
+
 // Start starts the broker of a node. A node that is alone has its metadata when
 // Start returns, and one that joins knows the cluster; where it takes several to
 // have a cluster, see AwaitCluster. The partitions start behind its back, many at

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -49,9 +50,12 @@ func withNodeFlags(cmd *cobra.Command, standard map[string]string, names ...stri
 			usual = v
 		}
 		meaning += " (" + config.Variable(name) + ")"
-		if usual == "true" || usual == "false" {
+		switch {
+		case usual == "true" || usual == "false":
 			cmd.Flags().Bool(name, usual == "true", meaning)
-		} else {
+		case name == "disk":
+			cmd.Flags().StringArray(name, nil, meaning)
+		default:
 			cmd.Flags().String(name, usual, meaning)
 		}
 		for valueType, settings := range settingsByType {
@@ -78,6 +82,9 @@ func (f *nodeFlags) read() (config.Node, error) {
 	f.cmd.Flags().Visit(func(l *pflag.Flag) {
 		if meaning, _ := config.Meaning(l.Name); meaning != "" {
 			in.Flags[l.Name] = l.Value.String()
+			if repeated, ok := l.Value.(pflag.SliceValue); ok {
+				in.Flags[l.Name] = strings.Join(repeated.GetSlice(), ",")
+			}
 		}
 	})
 	if f.cmd.Flags().Lookup("kafka-env") == nil {

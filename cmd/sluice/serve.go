@@ -49,7 +49,7 @@ if that file exists and --settings is not given.`,
 	cli.WithCompat(cmd, &compat)
 	cli.WithProperties(cmd, &properties)
 	cli.WithJVM(cmd)
-	flags := withNodeFlags(cmd, map[string]string{"http": "127.0.0.1:8484", "kafka": "127.0.0.1:9092"}, "server-properties", "kafka-env", "node", "data", "http", "http-hosts",
+	flags := withNodeFlags(cmd, map[string]string{"http": "127.0.0.1:8484", "kafka": "127.0.0.1:9092"}, "server-properties", "kafka-env", "node", "data", "disk", "http", "http-hosts",
 		"http-tls", "http-admins", "http-readers", "http-trust-owner", "audit-log", "audit-log-size",
 		"kafka", "kafka-advertise", "cluster", "cluster-advertise", "cluster-direct", "cluster-lost-after", "routes", "bootstrap", "bootstrap-expect", "nats-url", "nats-credentials", "cluster-key", "cluster-cert", "cluster-cert-key", "cluster-ca", "cluster-crl",
 		"cluster-previous", "cluster-previous-routes", "cluster-previous-key", "tls-cert", "tls-key", "tls-client-auth", "tls-ca", "tls-crl",

@@ -34,6 +34,8 @@ type Node struct {
 	InitialUsers   string   // a file of SCRAM verifiers, see AddInitialUser
 	HTTPAccess     HTTPAccess
 	Audit          Audit
+	// Disks are more directories for the segments of partitions, besides Dir.
+	Disks []string
 	// ServerProperties is nil unless Read was given such a file, or the variables of Kafka's images.
 	ServerProperties *ServerProperties
 	// InitialPasswords are further initial users, by name.
@@ -97,6 +99,7 @@ var settings = []setting{
 	{"kafka-env", "false", "take the settings from KAFKA_* and KAFKA_CFG_* variables, if there are any, as the Kafka images of Apache, Confluent and Bitnami do; the image turns this on", truth(func(*Node) *bool { return new(bool) })},
 	{"node", "n1", "the node's name", text(func(n *Node) *string { return &n.Name })},
 	{"data", "", "the node's data directory", text(func(n *Node) *string { return &n.Dir })},
+	{"disk", "", "a directory on another disk, for partitions; repeat the flag, or separate several with commas", dataDisks},
 	{"http", "", "HOST:PORT of the admin API (port 0: any free one); empty: only the socket in the data directory",
 		text(func(n *Node) *string { return &n.HTTP })},
 	{"http-hosts", "", "extra host names that the admin API answers under, besides the node's and the machine's: a.example.com,b.example.com", httpHosts},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -35,7 +36,7 @@ func readKeys(cmd *cobra.Command) (*encryption.Keyring, error) {
 // storeOptions has keys only if the store in dir is encrypted, so that the environment
 // can name a key file while an unencrypted store is checked or backed up.
 func storeOptions(cmd *cobra.Command, dir string) (persistence.Options, error) {
-	o := persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")}
+	o := persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn"), MainDiskLogs: broker.MainDiskLogs()}
 	wrapped, err := persistence.WrappedKeys(dir)
 	if len(wrapped) > 0 {
 		o.Keys, err = readKeys(cmd)
