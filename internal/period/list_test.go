@@ -35,6 +35,9 @@ var exemptions = map[string][]string{
 		"actors/partition peakMemory",
 		"runtime/internal/verdict Recent",
 	},
+	"the expiry of a bounded cache, which a unit test ages": {
+		"internal/tiered idleTimeout",
+	},
 	"how long a past loss is shown, which changes nothing else": {
 		"actors/source/internal/journald gapReportTime",
 	},

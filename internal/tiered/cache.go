@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // ErrPending is the answer of a Reader that does not wait, while the store is being asked.
@@ -19,8 +18,8 @@ var ErrPending = errors.New("the records are being loaded from the tier")
 type Waker interface{ Wake() }
 
 const (
-	// An entry that has not been read to its end is safe from eviction for a while. Otherwise
-	// more readers than fit would evict each other's blocks, and none would advance.
+	// An entry that has not been read is safe from eviction for a while. Otherwise
+	// more readers than fit would evict each other's entries, and none would advance.
 	unreadGrace     = time.Second
 	unreadGraceLong = 10 * time.Second // against read-ahead
 	// failureLifetime is the backoff after a failed load.
@@ -59,10 +58,10 @@ func newEntry() *entry { return &entry{loaded: make(chan struct{}), wakers: map[
 
 // cache is an LRU cache that loads each value once for all its readers. Loads count against its limit.
 type cache struct {
-	limit int64
 	owner task.Owner
 
 	mu      sync.Mutex
+	limit   int64
 	entries map[cacheKey]*entry
 	order   list.List // the least recently used first
 	bytes   int64
@@ -80,11 +79,21 @@ func (c *cache) size() int64 {
 	return c.bytes
 }
 
+// resize sets the limit, and evicts what it can of the excess.
+func (c *cache) resize(limit int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.limit = limit
+	c.makeRoom(0, limit, unreadGrace)
+}
+
 // request asks for a value of about so many bytes.
 type request struct {
 	key   cacheKey
 	bytes int64
 	load  func() (cached, error)
+	// evictable says that the value need not be kept until it is read.
+	evictable bool
 }
 
 // get returns a loaded entry, which the caller releases. With a waker it does not wait.
@@ -142,17 +151,13 @@ func (c *cache) release(e *entry, consumed bool) {
 }
 
 // prefetch starts a load if that leaves room for those that readers wait for.
-func (c *cache) prefetch(r request) bool {
+func (c *cache) prefetch(r request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.entries[r.key] != nil {
-		return true
+	if c.entries[r.key] == nil && c.loads < maxLoads/2 && c.makeRoom(r.bytes, c.limit, unreadGraceLong) {
+		r.evictable = true
+		c.start(r)
 	}
-	if c.loads >= maxLoads/2 || !c.makeRoom(r.bytes, c.limit*3/4, unreadGraceLong) {
-		return false
-	}
-	c.start(r)
-	return true
 }
 
 // add caches a value that nobody has asked for, if there is room.
@@ -180,9 +185,6 @@ func (c *cache) remove(e *entry) {
 	delete(c.entries, e.key)
 	c.order.Remove(e.element)
 	c.bytes -= e.bytes
-	if buffer, ok := e.value.(batches); ok {
-		record.PutBuffer(buffer)
-	}
 }
 
 func (c *cache) start(r request) *entry {
@@ -199,7 +201,7 @@ func (c *cache) start(r request) *entry {
 			c.bytes, c.loads = c.bytes-e.bytes, c.loads-1
 			e.err, e.users, e.touched, e.bytes = err, 0, time.Now(), 1<<10
 			if err == nil {
-				e.value, e.bytes = value, value.memory()
+				e.value, e.bytes, e.consumed = value, value.memory(), r.evictable
 			}
 			c.bytes += e.bytes
 		})

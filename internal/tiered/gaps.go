@@ -24,13 +24,9 @@ func (r Reader) TrackGaps(t offsetgap.Tracker) (offsetgap.Tracker, error) {
 		t.Records(s.End)
 		return true
 	}
-	err = r.blocks(selection{record.Offset(t.Next), end, explained}, func(o Extent, b block) error {
-		return r.withBlock(o, b, func(data batches) bool {
-			for batch := range data.all {
-				t.Batch(batch)
-			}
-			return true
-		})
+	err = r.eachBatch(selection{record.Offset(t.Next), end, explained}, func(b record.Batch) bool {
+		t.Batch(b)
+		return true
 	})
 	if err != nil {
 		return t, err

@@ -33,8 +33,8 @@ func TestGapsAreFoundInTheTier(t *testing.T) {
 		cold := New(f.tier.o)
 		cold.Configure(Settings{Incarnations: f.tier.Settings().Incarnations})
 		got, err := cold.Reader(t.Context(), orders, f.leader.Head, nil).TrackGaps(offsetgap.Tracker{})
-		if err != nil || !slices.Equal(got.Gaps, want) || cold.blocks.size() > 0 != loadsBlocks {
-			t.Errorf("%s: got %v (%v) with %d bytes of blocks, want %v", what, got.Gaps, err, cold.blocks.size(), want)
+		if err != nil || !slices.Equal(got.Gaps, want) || cold.pieces.size() > 0 != loadsBlocks {
+			t.Errorf("%s: got %v (%v) with %d bytes of blocks, want %v", what, got.Gaps, err, cold.pieces.size(), want)
 		}
 	}
 	check("listed", offsetgap.List{{From: 1, To: 5}, {From: 6, To: wide}}, false)

@@ -15,7 +15,8 @@ const (
 	// MaxObjectBytes bounds the batches of an object, unless one is larger. An object is built in
 	// memory; this and blockBytes leave room in the buffer pool's sizes.
 	MaxObjectBytes = 30 << 20
-	blockBytes     = 4<<20 - 4<<10
+	// blockBytes is what a consumer takes of a partition in one fetch, by default. Earlier releases wrote 4 MiB.
+	blockBytes = 1<<20 - 4<<10
 
 	objectMagic  = "SLT1"
 	trailerBytes = 8 + len(objectMagic)
@@ -145,19 +146,31 @@ func (f files) storeObject(ctx context.Context, d draft, inFooter *Manifest) (Ex
 	return o, f.tier.put(ctx, f.objectName(o), data)
 }
 
+func (f files) checkFooterSize(o Extent) error {
+	if size := o.Size - o.FooterAt; o.FooterAt < 0 || size <= int64(trailerBytes) || size > maxDocumentBytes {
+		return fmt.Errorf("%s: %w: a footer of %d bytes", f.objectName(o), ErrDamaged, size)
+	}
+	return nil
+}
+
 func (f files) getFooter(ctx context.Context, o Extent) (*footer, error) {
+	if err := f.checkFooterSize(o); err != nil {
+		return nil, err
+	}
+	data := make([]byte, o.Size-o.FooterAt)
+	if err := f.tier.readAt(ctx, f.objectName(o), data, o.FooterAt); err != nil {
+		return nil, err
+	}
+	return f.openFooter(o, data)
+}
+
+// openFooter decodes the bytes of o from FooterAt on. It takes over their buffer.
+func (f files) openFooter(o Extent, data []byte) (*footer, error) {
 	frames, err := f.objectFramer(o.ID)
 	if err != nil {
 		return nil, err
 	}
-	name, size := f.objectName(o), o.Size-o.FooterAt
-	if size <= int64(trailerBytes) || size > maxDocumentBytes {
-		return nil, fmt.Errorf("%s: %w: a footer of %d bytes", name, ErrDamaged, size)
-	}
-	data, index := make([]byte, size), new(footer)
-	if err := f.tier.readAt(ctx, name, data, o.FooterAt); err != nil {
-		return nil, err
-	}
+	name, index := f.objectName(o), new(footer)
 	if err := frames.openDocument(data[:len(data)-trailerBytes], o.FooterAt, index); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -179,19 +192,34 @@ func (f *footer) covers(o Extent) bool {
 	return offset == o.End && at == o.FooterAt
 }
 
-func (f files) getBlock(ctx context.Context, o Extent, b block) (batches, error) {
-	frames, err := f.objectFramer(o.ID)
-	if err == nil {
-		err = throttle(ctx, f.tier.fetchRate, int(b.Size))
-	}
-	if err != nil {
+// getRange downloads a part of o into a pooled buffer, within the rate limit.
+func (f files) getRange(ctx context.Context, o Extent, at, size int64) ([]byte, error) {
+	if err := throttle(ctx, f.tier.fetchRate, int(size)); err != nil {
 		return nil, err
 	}
-	name, data := f.objectName(o), record.GetBuffer(int(b.Size))[:b.Size]
-	if err := f.tier.readAt(ctx, name, data, b.At); err != nil {
+	data := record.GetBuffer(int(size))[:size]
+	if err := f.tier.readAt(ctx, f.objectName(o), data, at); err != nil {
 		record.PutBuffer(data)
 		return nil, err
 	}
+	return data, nil
+}
+
+func (f files) getBlock(ctx context.Context, o Extent, b block) (batches, error) {
+	data, err := f.getRange(ctx, o, b.At, b.Size)
+	if err != nil {
+		return nil, err
+	}
+	return f.openBlock(o, b, data)
+}
+
+// openBlock verifies and decodes the frame of b. It takes over its buffer.
+func (f files) openBlock(o Extent, b block, data []byte) (batches, error) {
+	frames, err := f.objectFramer(o.ID)
+	if err != nil {
+		return nil, err
+	}
+	name := f.objectName(o)
 	if data, err = frames.open(data, b.At, int(b.Bytes)); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -4,15 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/bits"
-	"sort"
+	"slices"
 
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 const (
-	// readAhead is how many blocks are loaded beyond the one that is being read.
-	readAhead = 8
+	// pagesAhead is the most pages that a walk requests before it needs them.
+	pagesAhead = 16
 	// indexGuess is what a manifest or footer counts for until it is loaded.
 	indexGuess = 16 << 10
 )
@@ -50,16 +49,21 @@ func (r Reader) report(err error) error {
 	switch {
 	case err == nil, errors.Is(err, errStop):
 		return nil
+	case errors.Is(err, ErrGap):
 	case !errors.Is(err, ErrPending) && !errors.Is(err, errUnknownIncarnation) && !errors.Is(err, context.Canceled):
 		r.tier.noteReadFailure(err)
 	}
 	return err
 }
 
-// index returns a manifest, page or footer.
-func index[T cached](r Reader, e Extent, suffix string, load func(context.Context) (T, error)) (value T, err error) {
-	key := cacheKey{r.TopicID, r.Index, e.ID, e.FooterAt, suffix}
-	found, err := r.tier.indexes.get(r.ctx, r.waker, request{key, indexGuess, func() (cached, error) { return load(r.tier.life) }})
+// indexRequest asks for a manifest, page or footer.
+func (r Reader) indexRequest(e Extent, suffix string, load func() (cached, error)) request {
+	return request{key: cacheKey{r.TopicID, r.Index, e.ID, e.FooterAt, suffix}, bytes: indexGuess, load: load}
+}
+
+// index returns the manifest, page or footer that describes e.
+func index[T cached](r Reader, e Extent, wanted request) (value T, err error) {
+	found, err := r.tier.indexes.get(r.ctx, r.waker, wanted)
 	if err != nil {
 		return value, r.unavailable(e.Span, err)
 	}
@@ -69,29 +73,20 @@ func index[T cached](r Reader, e Extent, suffix string, load func(context.Contex
 
 func (r Reader) manifest() (located, error) {
 	all := Extent{ID: r.head.Manifest, Span: Span{First: r.head.Start, End: r.head.End}}
-	return index(r, all, manifestSuffix, func(ctx context.Context) (located, error) { return r.manifestOf(ctx, r.head) })
+	return index[located](r, all, r.indexRequest(all, manifestSuffix, func() (cached, error) { return r.manifestOf(r.tier.life, r.head) }))
 }
 
-func (r Reader) footer(o Extent) (*footer, error) {
-	return index(r, o, "", func(ctx context.Context) (*footer, error) { return r.getFooter(ctx, o) })
+func (r Reader) pageRequest(e Extent) request {
+	return r.indexRequest(e, pageSuffix, func() (cached, error) { return r.getManifest(r.tier.life, e.ID, pageSuffix) })
 }
 
-func (r Reader) blockRequest(o Extent, b block) request {
-	pooled := int64(1) << bits.Len64(uint64(b.Bytes))
-	return request{cacheKey{r.TopicID, r.Index, o.ID, b.At, ""}, pooled, func() (cached, error) { return r.getBlock(r.tier.life, o, b) }}
+func (r Reader) page(e Extent) (*Manifest, error) { return index[*Manifest](r, e, r.pageRequest(e)) }
+
+func (r Reader) footerRequest(o Extent) request {
+	return r.indexRequest(o, "", func() (cached, error) { return r.getFooter(r.tier.life, o) })
 }
 
-// withBlock lends the batches of b to use, which says whether it is done with them for good.
-func (r Reader) withBlock(o Extent, b block, use func(batches) (consumed bool)) error {
-	e, err := r.tier.blocks.get(r.ctx, r.waker, r.blockRequest(o, b))
-	if err != nil {
-		return r.unavailable(b.Span, err)
-	}
-	consumed := true
-	defer func() { r.tier.blocks.release(e, consumed) }()
-	consumed = use(e.value.(batches))
-	return nil
-}
+func (r Reader) footer(o Extent) (*footer, error) { return index[*footer](r, o, r.footerRequest(o)) }
 
 // selection is what a walk visits: all that overlaps [from, to), unless skip is set and refuses it.
 type selection struct {
@@ -106,13 +101,17 @@ func (s selection) skips(span Span) bool {
 // walk visits the objects of m in order.
 func (r Reader) walk(m *Manifest, s selection, visit func(Extent) error) error {
 	for _, list := range [...][]Extent{m.Pages, m.Objects} {
-		for _, e := range within(list, s.from, s.to) {
+		list = within(list, s.from, s.to)
+		for i, e := range list {
 			var err error
 			switch {
 			case s.skips(e.Span):
 			case e.isPage():
+				if s.skip == nil { // the longer a walk has gone on, the further it is likely to go
+					r.prefetchPages(list[i+1:], min(i-1, pagesAhead))
+				}
 				var page *Manifest
-				page, err = index(r, e, pageSuffix, func(ctx context.Context) (*Manifest, error) { return r.getManifest(ctx, e.ID, pageSuffix) })
+				page, err = r.page(e)
 				if err == nil {
 					err = r.walk(&Manifest{Objects: page.Objects}, selection{s.from, min(s.to, e.End), s.skip}, visit)
 				}
@@ -127,7 +126,14 @@ func (r Reader) walk(m *Manifest, s selection, visit func(Extent) error) error {
 	return nil
 }
 
-func (r Reader) footers(s selection, visit func(Extent, *footer) error) error {
+func (r Reader) prefetchPages(pages []Extent, count int) {
+	for i := range min(count, len(pages)) {
+		r.tier.indexes.prefetch(r.pageRequest(pages[i]))
+	}
+}
+
+// objects walks the manifest of the Head.
+func (r Reader) objects(s selection, visit func(Extent) error) error {
 	m, err := r.manifest()
 	if err != nil {
 		return err
@@ -135,7 +141,11 @@ func (r Reader) footers(s selection, visit func(Extent, *footer) error) error {
 	if s.from < m.Start {
 		return r.unavailable(Span{First: s.from, End: m.Start}, errors.New("they were deleted, and this replica has not learned of it yet"))
 	}
-	return r.walk(m.Manifest, s, func(o Extent) error {
+	return r.walk(m.Manifest, s, visit)
+}
+
+func (r Reader) footers(s selection, visit func(Extent, *footer) error) error {
+	return r.objects(s, func(o Extent) error {
 		f, err := r.footer(o)
 		if err != nil {
 			return err
@@ -144,80 +154,31 @@ func (r Reader) footers(s selection, visit func(Extent, *footer) error) error {
 	})
 }
 
-func (r Reader) blocks(s selection, visit func(Extent, block) error) error {
-	return r.footers(s, func(o Extent, f *footer) error {
-		for _, b := range f.Blocks {
-			if s.skips(b.Span) {
+func (r Reader) pieces(s selection, visit func(piece) error) error {
+	return r.objects(s, func(o Extent) error {
+		pieces, err := piecesOf(o, r.footer)
+		for _, p := range pieces {
+			if s.skips(p.Span) {
 				continue
 			}
-			if err := visit(o, b); err != nil {
+			if err := visit(p); err != nil {
 				return err
 			}
 		}
-		return nil
+		return err
 	})
 }
 
-// Read appends to buf the batches from the one that holds from, as far as they are below to
-// and in one block: at most limit bytes, but at least one batch.
-func (r Reader) Read(from, to record.Offset, limit int, buf []byte) ([]byte, error) {
-	before := len(buf)
-	err := r.blocks(selection{from: from, to: min(to, r.head.End)}, func(o Extent, b block) error {
-		err := r.withBlock(o, b, func(data batches) bool {
-			for batch := range data.all {
-				switch n := len(buf) - before; {
-				case batch.LastOffset() < from:
-				case batch.LastOffset() >= to, n > 0 && n+len(batch) > limit:
-					return false
-				default:
-					buf = append(buf, batch...)
-				}
-			}
-			return true
-		})
-		if err != nil {
-			return err
-		}
-		r.prefetch(b.End, to)
-		return errStop
-	})
-	if err == nil {
-		return buf, ErrGap
+// Aborted lists the aborted transactions that overlap [from, to). One may appear several times.
+// It needs no request for what was just read.
+func (r Reader) Aborted(from, to record.Offset) ([]Aborted, error) {
+	to = min(to, r.head.End)
+	list, from := r.tier.pieces.aborted(r.cursor(from), to)
+	if from >= to {
+		return list, nil
 	}
-	return buf, r.report(err)
-}
-
-type nobody struct{}
-
-func (nobody) Wake() {}
-
-func (r Reader) prefetch(from, to record.Offset) {
-	r.waker = nobody{}
-	left := readAhead
-	_ = r.blocks(selection{from: from, to: min(to, r.head.End)}, func(o Extent, b block) error { // the read that gets there reports errors
-		if left--; !r.tier.blocks.prefetch(r.blockRequest(o, b)) || left == 0 {
-			return errStop
-		}
-		return nil
-	})
-}
-
-// Ready reports that a Read at from would not be pending.
-func (r Reader) Ready(from record.Offset) bool {
-	return !errors.Is(r.blocks(selection{from: from, to: r.head.End}, func(o Extent, b block) error {
-		return errors.Join(errStop, r.withBlock(o, b, func(batches) bool { return false }))
-	}), ErrPending)
-}
-
-// Aborted lists the aborted transactions that overlap [from, to). One may appear twice.
-func (r Reader) Aborted(from, to record.Offset) (list []Aborted, err error) {
-	err = r.footers(selection{from: from, to: min(to, r.head.End)}, func(_ Extent, f *footer) error {
-		at := sort.Search(len(f.Aborted), func(i int) bool { return f.Aborted[i].Last >= from })
-		for _, a := range f.Aborted[at:] {
-			if a.First < to {
-				list = append(list, a)
-			}
-		}
+	err := r.footers(selection{from: from, to: to}, func(_ Extent, f *footer) error {
+		list = appendAborted(list, f.Aborted, from, to)
 		return nil
 	})
 	return list, r.report(err)
@@ -225,19 +186,7 @@ func (r Reader) Aborted(from, to record.Offset) (list []Aborted, err error) {
 
 // scan visits batches until visit returns false.
 func (r Reader) scan(s selection, visit func(record.Batch) bool) error {
-	return r.report(r.blocks(s, func(o Extent, b block) error {
-		var stop error
-		err := r.withBlock(o, b, func(data batches) bool {
-			for batch := range data.all {
-				if batch.LastOffset() >= s.from && !visit(batch) {
-					stop = errStop
-					break
-				}
-			}
-			return true
-		})
-		return errors.Join(err, stop)
-	}))
+	return r.report(r.eachBatch(s, visit))
 }
 
 // Since visits the batches that have a timestamp of at least ts, up to about to, until visit returns false.
@@ -269,8 +218,10 @@ func (r Reader) MaxTime() (int64, error) {
 // TimeAt estimates the timestamp at an offset by the first of its block; -1 if it is not known now.
 func (r Reader) TimeAt(from record.Offset) int64 {
 	ts := int64(-1)
-	_ = r.blocks(selection{from: from, to: r.head.End}, func(_ Extent, b block) error {
-		ts = b.FirstTime
+	_ = r.footers(selection{from: from, to: r.head.End}, func(_ Extent, f *footer) error {
+		if i := slices.IndexFunc(f.Blocks, func(b block) bool { return b.End > from }); i >= 0 {
+			ts = f.Blocks[i].FirstTime
+		}
 		return errStop
 	})
 	return ts

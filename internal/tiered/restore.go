@@ -84,54 +84,6 @@ func (r Recoverable) Has(ctx context.Context, id BatchID, compacted bool) (bool,
 	return id.In(Reader{files: r.files, head: r.Head(), ctx: ctx}.Read, r.Next, compacted)
 }
 
-// Replay passes the batches that end in (from, to] to use, a block at a time; use may keep them.
-// It goes on after an object that is missing or damaged, and returns those.
-func (r Recoverable) Replay(ctx context.Context, from, to record.Offset, use func([]record.Batch) error) (unreadable []Span, err error) {
-	if !r.Found() {
-		return nil, nil
-	}
-	wanted := selection{from: from, to: to}
-	err = Reader{files: r.files, ctx: ctx}.walk(r.manifest.Manifest, wanted, func(o Extent) error {
-		err := r.replayObject(ctx, o, wanted, use)
-		if !lost(err) {
-			return err
-		}
-		// A cluster that still runs deletes the manifest before the objects that it has replaced.
-		_, err = r.files.findManifest(ctx, r.manifest.id)
-		if err == nil {
-			unreadable = append(unreadable, o.Span)
-		}
-		return err
-	})
-	return unreadable, err
-}
-
-func (r Recoverable) replayObject(ctx context.Context, o Extent, wanted selection, use func([]record.Batch) error) error {
-	index, err := r.files.getFooter(ctx, o)
-	if err != nil && !lost(err) && r.isTruncated(ctx, o) {
-		return ErrDamaged
-	}
-	if err != nil {
-		return err
-	}
-	for _, b := range index.Blocks {
-		if wanted.skips(b.Span) {
-			continue
-		}
-		data, err := r.files.getBlock(ctx, o, b)
-		if err != nil {
-			return err
-		}
-		list := slices.DeleteFunc(slices.Collect(data.all), func(b record.Batch) bool {
-			return IsGap(b) || b.LastOffset() < wanted.from || b.LastOffset() >= wanted.to
-		})
-		if err := use(list); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // isTruncated goes by the listing, because a short read may also be a broken connection.
 func (r Recoverable) isTruncated(ctx context.Context, o Extent) bool {
 	name := r.files.objectName(o)

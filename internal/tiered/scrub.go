@@ -8,26 +8,19 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// Scrub verifies the first block that ends after from, and with an object's first block its footer,
+// Scrub verifies the first few pieces that overlap [from, to), and with an object's first block its footer,
 // past the cache. It returns the offsets that it has covered, and the bytes that it has read. The
 // error matches ErrDamaged if the store has answered, and those offsets cannot be read.
-func (r Reader) Scrub(from record.Offset) (covered Span, err error) {
-	from = max(from, r.head.Start)
-	if covered = (Span{First: from, End: r.head.End}); from >= r.head.End {
-		return covered, nil
+func (r Reader) Scrub(from, to record.Offset) (covered Span, err error) {
+	from, to = max(from, r.head.Start), min(to, r.head.End)
+	if from >= to {
+		return Span{First: from, End: to}, nil
 	}
-	m, err := r.manifest()
-	if err == nil {
-		err = r.walk(m.Manifest, selection{from: from, to: r.head.End}, func(o Extent) (err error) {
-			if covered, err = r.scrubObject(o, from); err == nil {
-				return errStop
-			}
-			return err
-		})
+	group, covered, err := r.nextToScrub(selection{from: from, to: to})
+	if len(group) > 0 { // an error beyond them is the next step's
+		covered, err = r.scrubGroup(group)
 	}
 	switch {
-	case errors.Is(err, errStop):
-		err = nil
 	case errors.Is(err, ErrDamaged):
 	case lost(err), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -35,19 +28,44 @@ func (r Reader) Scrub(from record.Offset) (covered Span, err error) {
 	return covered, err
 }
 
-func (r Reader) scrubObject(o Extent, from record.Offset) (covered Span, err error) {
-	var f *footer
-	if from <= max(o.First, r.head.Start) {
-		f, err = r.getFooter(r.ctx, o)
-	} else {
-		f, err = r.footer(o)
+// nextToScrub returns the first pieces of s. If there are none, err applies to the offsets of rest.
+func (r Reader) nextToScrub(s selection) (group pieceGroup, rest Span, err error) {
+	rest = Span{First: s.from, End: s.to}
+	m, err := r.manifest()
+	if err != nil {
+		return nil, rest, err
 	}
-	for i := 0; err == nil && i < len(f.Blocks); i++ {
-		if b := f.Blocks[i]; b.End > from {
-			data, err := r.getBlock(r.ctx, o, b)
-			record.PutBuffer(data)
-			return Span{First: b.First, End: b.End, Bytes: b.Size}, err
+	footerOf := func(o Extent) (*footer, error) {
+		if s.from <= max(o.First, r.head.Start) {
+			return r.getFooter(r.ctx, o)
+		}
+		return r.footer(o)
+	}
+	err = r.walk(m.Manifest, s, func(o Extent) error {
+		rest = Span{First: o.First, End: o.End}
+		pieces, err := piecesOf(o, footerOf)
+		for _, p := range pieces {
+			if s.skips(p.Span) {
+				continue
+			}
+			if group = append(group, p); group.full() {
+				return errStop
+			}
+		}
+		return err
+	})
+	return group, rest, err
+}
+
+// scrubGroup returns the first piece that fails, or else all of them.
+func (r Reader) scrubGroup(group pieceGroup) (covered Span, err error) {
+	covered = Span{First: group[0].First, End: group[len(group)-1].End}
+	for _, d := range r.getGroup(r.ctx, group) {
+		record.PutBuffer(d.batches)
+		covered.Bytes += d.piece.Size
+		if d.err != nil && err == nil {
+			covered.First, covered.End, err = d.piece.First, d.piece.End, d.err
 		}
 	}
-	return Span{First: o.First, End: o.End}, err
+	return covered, err
 }

@@ -68,6 +68,7 @@ type Options struct {
 	Store      Store
 	Log        *slog.Logger
 	CacheBytes int64
+	Spill      SpillOptions
 	Compress   bool
 }
 
@@ -84,7 +85,8 @@ type Tier struct {
 	life     context.Context // of the cache's loads
 	end      context.CancelFunc
 
-	blocks, indexes     *cache
+	pieces              *pieceCache
+	indexes, lookups    *cache
 	copyRate, fetchRate *rate.Limiter
 	readFailure         atomic.Pointer[failure]
 }
@@ -104,7 +106,8 @@ const (
 func New(o Options) *Tier {
 	t := &Tier{o: o, copyRate: rate.NewLimiter(rate.Inf, rateBurst), fetchRate: rate.NewLimiter(rate.Inf, rateBurst)}
 	t.life, t.end = context.WithCancel(context.Background())
-	t.blocks, t.indexes = newCache(o.CacheBytes-o.CacheBytes/8, o.Log), newCache(o.CacheBytes/8, o.Log)
+	t.indexes, t.lookups = newCache(o.CacheBytes/8, o.Log), newCache(lookupCacheBytes, o.Log)
+	t.pieces = newPieceCache(t)
 	t.settings.Store(&Settings{})
 	return t
 }
@@ -112,6 +115,7 @@ func New(o Options) *Tier {
 // Close cancels the loads of the cache, and closes the store.
 func (t *Tier) Close() {
 	t.end()
+	t.pieces.loader.spiller.reclaim(true)
 	t.o.Store.Close()
 }
 
@@ -131,7 +135,7 @@ func (t *Tier) Configure(s Settings) {
 func (t *Tier) Settings() *Settings { return t.settings.Load() }
 
 // CachedBytes is the memory that the cache holds.
-func (t *Tier) CachedBytes() int64 { return t.blocks.size() + t.indexes.size() }
+func (t *Tier) CachedBytes() int64 { return t.pieces.size() + t.indexes.size() }
 
 // ReadFailure returns why a read has failed within the last minute, or nil.
 func (t *Tier) ReadFailure() error {

@@ -232,8 +232,8 @@ func TestReadersShareLoadsAndNeedNotWait(t *testing.T) {
 		close(f.gate)
 		readers.Wait()
 		synctest.Wait()
-		if n := f.tier.Requests.Load(); n != 3 || waker.Load() != 1 || !f.reader(&waker).Ready(0) {
-			t.Errorf("%d requests and %d wake-ups; want the manifest, the footer and the block, and one", n, waker.Load())
+		if n := f.tier.Requests.Load(); n != 2 || waker.Load() != 1 || !f.reader(&waker).Ready(0) {
+			t.Errorf("%d requests and %d wake-ups; want the manifest and the object, and one", n, waker.Load())
 		}
 	})
 }
@@ -302,7 +302,7 @@ func TestTheScrubFindsEveryDamagedByteThatReadersNeed(t *testing.T) {
 	for at := range len(object) - trailerBytes {
 		object[at] ^= 1
 		for from := record.Offset(0); from < 6; from += 2 {
-			if s, err := f.reader(nil).Scrub(from); s.First != from || s.End != from+2 || errors.Is(err, ErrDamaged) != (from == 2) {
+			if s, err := f.reader(nil).Scrub(from, from+2); s.First != from || s.End != from+2 || errors.Is(err, ErrDamaged) != (from == 2) {
 				t.Fatalf("byte %d: the scrub from %d covers %+v, %v", at, from, s, err)
 			}
 		}

@@ -57,8 +57,12 @@ func newTiering(ks *kafkaService) (*tiering.Service, error) {
 		return nil, err
 	}
 	budget := c.Memory.WithDefaults().Budget
+	spill := tiered.SpillOptions{Dir: c.Dir, Space: ks.env.store.Scratch()}
+	if cipher := ks.env.store.Cipher(); cipher != nil {
+		spill.Cipher = cipher
+	}
 	return tiering.New(tiering.Options{
-		Options:  tiered.Options{Store: store, Log: ks.env.Log, CacheBytes: max(budget/8, 16<<20), Compress: c.Tier.Compress},
+		Options:  tiered.Options{Store: store, Log: ks.env.Log, CacheBytes: max(budget/8, 16<<20), Spill: spill, Compress: c.Tier.Compress},
 		Interval: max(period.TierUpload.Of(cmp.Or(c.Tier.Interval, period.TierUpload.Default)), time.Second), UploadBytes: max(budget/4, 4<<20),
 		URL: c.Tier.URL, Backup: c.Tier.Backup, Grace: period.BackupGrace.Of(c.Tier.BackupGrace), GraceOmitted: c.Tier.BackupGraceOmitted, Dir: c.Dir, Mount: mountID(c.Dir), Peers: ks.peers,
 		ScrubInterval: c.Tier.ScrubInterval, ScrubRate: c.Scrub.WithDefaults().Rate,

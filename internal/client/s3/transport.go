@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	maxIdleConnections = 32
+	maxIdleConnections = 256 // as many as a replay from the tier uses at once
 	bodyWriteBytes     = 256 << 10
 )
 

@@ -172,7 +172,9 @@ func (at place) in(topic string, backup bool) tiered.Partition {
 
 func (r *restorer) findPartitions(ctx context.Context) error {
 	// The node's own Tier does not know the source's incarnations yet.
-	store, sources := tiered.New(r.Options.Options), idsOf(r.source.Incarnations)
+	options := r.Options.Options
+	options.Spill = tiered.SpillOptions{} // that disk space has one owner
+	store, sources := tiered.New(options), idsOf(r.source.Incarnations)
 	store.Configure(tiered.Settings{Incarnations: usable(r.source.Incarnations)})
 	topics := map[controller.TopicID]*topicPlan{}
 	for _, t := range r.topics {

@@ -52,7 +52,7 @@ func (l scrubbedLog) Scrub(from, to record.Offset, _ int) (record.Offset, int, e
 	if max(from, head.Start) >= min(to, head.End) {
 		return to, 0, nil
 	}
-	s, err := l.tier.Reader(l.ctx, log.Partition(), head, nil).Scrub(from)
+	s, err := l.tier.Reader(l.ctx, log.Partition(), head, nil).Scrub(from, to)
 	switch now := log.Head(); {
 	case !errors.Is(err, tiered.ErrDamaged):
 	case s.End <= now.Start || s.First >= now.End: // deleted meanwhile
