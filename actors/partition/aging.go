@@ -18,6 +18,7 @@ var kafkaSegmentsKey = stateKey{persistence.KeyTimes, 'k'}
 
 func (c *Config) aging() partitionlog.Aging {
 	a := partitionlog.Aging{Retention: Unlimited, SegmentBytes: c.SegmentBytes, SegmentAge: c.SegmentAge, CheckEvery: c.Timing.RetentionCheck}
+	a.Tiered = c.Tiering.Enabled
 	if c.Delete {
 		a.Retention = c.Retention.Age
 	}

@@ -121,6 +121,7 @@ func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error)
 			return 0, 0, err
 		}
 	}
+	index.ExpectReplay(c.log.Next())
 	if err := index.LoadTo(c.log, hw, c.now); err != nil {
 		return 0, 0, fmt.Errorf("time index: %w", err)
 	}

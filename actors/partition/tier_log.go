@@ -62,7 +62,7 @@ func (l TierLog) Uploadable(now time.Time) (record.Offset, error) {
 	if !l.Delayed() {
 		return stable, nil
 	}
-	return p.index.Load().Retain(p.log.Load(), p.config.Load().copyLag(), stable, now.UnixMilli())
+	return p.index.Load().RetainLocal(p.log.Load(), p.config.Load().copyLag(), stable, now.UnixMilli())
 }
 
 // Retention is the tier's share of the topic's retention.
@@ -83,6 +83,16 @@ func (l TierLog) Retention(now time.Time) tiered.Retention {
 
 // StoredAt implements tiered.DatedLog.
 func (l TierLog) StoredAt(o record.Offset) int64 { return l.ref.p.index.Load().StoredAt(o) }
+
+// ArrivedAt estimates when the partition got a committed local offset, also before a restart or an election.
+func (l TierLog) ArrivedAt(o record.Offset) time.Time {
+	if log := l.ref.p.log.Load(); log != nil {
+		if ms := l.ref.p.index.Load().ArrivedAt(log, o); ms > 0 {
+			return time.UnixMilli(ms)
+		}
+	}
+	return time.Now()
+}
 
 // Read implements tiered.Log.
 func (l TierLog) Read(from, to record.Offset, limit int, buf []byte) ([]byte, error) {
@@ -138,6 +148,9 @@ func askActor[T any](ctx context.Context, r Ref, do func(*Actor, func(T, error))
 	return got.value, cmp.Or(err, got.err)
 }
 
+// clockSkew is how far a timestamp may be ahead before it counts as one in the future.
+const clockSkew = time.Minute
+
 // evict applies local.retention.*, in a goroutine: that may read.
 func (a *Actor) evict(now time.Time) {
 	if a.evicting {
@@ -150,13 +163,15 @@ func (a *Actor) evict(now time.Time) {
 		return
 	}
 	r, index, log, ref := c.localRetention(), a.index.Load(), a.log.Load(), Ref{a.part}
-	if r == c.retention() && !a.copiedHold(c, now).keepsTier() || !index.Due(r, log.Start(), now.UnixMilli()) {
+	// A timestamp in the future stops the total retention, which otherwise frees the disk too.
+	future := !c.Tiering.CopyDisabled && !a.tierHead().OlderThan(now.Add(clockSkew).UnixMilli())
+	if r == c.retention() && !future && !a.copiedHold(c, now).keepsTier() || !index.DueLocal(r, log.Start(), now.UnixMilli()) {
 		eviction.Done()
 		return
 	}
 	eviction.Begin()
 	a.evicting = a.whileAlive(func() {
-		to, err := index.Retain(log, r, end, now.UnixMilli()) // after an error, as far as it got
+		to, err := index.RetainLocal(log, r, end, now.UnixMilli()) // after an error, as far as it got
 		var unconfirmed error
 		if to > log.Start() {
 			unconfirmed = ref.p.syncConfig(ref.p.life)

@@ -39,6 +39,7 @@ type Index struct {
 
 	aging     Aging             `state:"-"`
 	lineBegan int64             `state:"-"` // when the last line got its first batch; 0 after a restart
+	replayed  replay            `state:"-"`
 	segments  kafkaSegments     `state:"segments"`
 	gaps      offsetgap.Tracker `state:"gaps"`
 }

@@ -29,6 +29,29 @@ type Retention struct {
 // where a bound falls within a line), submits the answer as a Trim together with
 // what raft must know of it, and then trims State and Index.
 func (x *Index) Retain(l Reader, r Retention, hw record.Offset, now int64) (record.Offset, error) {
+	return x.retain(l, expiry{Retention: r}, hw, now)
+}
+
+// RetainLocal is Retain for what moves to a tier and is not deleted. A batch with a time in the
+// future ages from when it was added, or it would keep all that follow it on the disk.
+func (x *Index) RetainLocal(l Reader, r Retention, hw record.Offset, now int64) (record.Offset, error) {
+	return x.retain(l, expiry{Retention: r, local: true}, hw, now)
+}
+
+// expiry is a Retention as Retain or RetainLocal applies it.
+type expiry struct {
+	Retention
+	local bool
+}
+
+func (e expiry) expired(maxTime, added, now int64) bool {
+	if e.local {
+		maxTime = min(maxTime, added)
+	}
+	return e.Retention.expired(maxTime, added, now)
+}
+
+func (x *Index) retain(l Reader, r expiry, hw record.Offset, now int64) (record.Offset, error) {
 	if err := x.exact(l); err != nil {
 		return l.Start(), err
 	}
@@ -79,6 +102,15 @@ type oldest struct {
 
 // Due says, without reading, whether Retain could move the start of the log.
 func (x *Index) Due(r Retention, start record.Offset, now int64) bool {
+	return x.due(expiry{Retention: r}, start, now)
+}
+
+// DueLocal is Due for RetainLocal.
+func (x *Index) DueLocal(r Retention, start record.Offset, now int64) bool {
+	return x.due(expiry{Retention: r, local: true}, start, now)
+}
+
+func (x *Index) due(r expiry, start record.Offset, now int64) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	o := x.oldest

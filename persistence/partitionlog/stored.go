@@ -5,6 +5,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -18,6 +19,8 @@ type Aging struct {
 	SegmentAge   time.Duration // segment.ms; Unlimited
 	// CheckEvery (log.retention.check.interval.ms) is how long Kafka may take to notice a batch.
 	CheckEvery time.Duration
+	// Tiered asks for the times that RetainLocal and ArrivedAt need, whatever the Retention.
+	Tiered bool
 }
 
 // linesPerRetention is how many lines the passing of time adds to an index, at most.
@@ -41,8 +44,57 @@ func (x *Index) SetAging(a Aging, logStart record.Offset) {
 
 // lineAged says that the last line began too long ago to take another batch.
 func (x *Index) lineAged(now int64) bool {
-	precision := x.aging.Precision()
-	return precision >= 0 && now-x.lineBegan >= precision.Milliseconds()
+	precision, age := x.aging.Precision(), now-x.lineBegan
+	return precision >= 0 && age >= precision.Milliseconds() || x.aging.Tiered && age >= x.tieredPrecisionMs(now)
+}
+
+// tieredPrecisionMs grows with the age of the local log, so that a year adds fewer than 1,000 lines.
+func (x *Index) tieredPrecisionMs(now int64) int64 {
+	return max((now-x.lines[0].added)/linesPerRetention, time.Second.Milliseconds())
+}
+
+// ArrivedAt estimates when a tiered partition got the batch at an offset, in ms since the epoch: at its
+// timestamp, as far as the index allows that. It reads one entry, and returns 0 if the index ends before it.
+func (x *Index) ArrivedAt(l Reader, o record.Offset) int64 {
+	earliest, latest := x.arrivalBounds(o)
+	at := latest
+	_ = l.Entries(o, func(e persistence.Entry) bool { // other reads report the error
+		if e.MaxTime >= 0 {
+			at = min(max(e.MaxTime, earliest), latest)
+		}
+		return false
+	})
+	return at
+}
+
+func (x *Index) arrivalBounds(o record.Offset) (earliest, latest int64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	i := sort.Search(len(x.lines), func(i int) bool { return x.lines[i].next > o })
+	if i == len(x.lines) {
+		return 0, 0
+	}
+	latest = x.lines[i].added
+	if x.replayed.from <= o && o < x.replayed.to {
+		return x.replayed.after, latest
+	}
+	return latest - x.tieredPrecisionMs(latest), latest
+}
+
+// replay describes the batches in [from, to), which a start has read from the log. Their lines
+// have the time of that start; they arrived at any time after that of the line before.
+type replay struct {
+	from, to record.Offset
+	after    int64
+}
+
+// ExpectReplay says that the batches from Next up to an offset were stored before this start.
+func (x *Index) ExpectReplay(to record.Offset) {
+	from := x.Next()
+	after := x.StoredAt(from - 1)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.replayed = replay{from, to, after}
 }
 
 // StoredAt is a time, in ms since the epoch, at which the batch at an offset was stored here; 0 if
