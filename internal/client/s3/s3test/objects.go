@@ -3,6 +3,7 @@ package s3test
 import (
 	"bytes"
 	"encoding/xml"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -32,6 +33,20 @@ func (s *Server) serveObject(w http.ResponseWriter, r *http.Request, key string,
 		w.Header().Set("ETag", etag(o.data))
 		http.ServeContent(w, r, "", o.modified, bytes.NewReader(o.data))
 	}
+}
+
+func (s *Server) deleteObjects(w http.ResponseWriter, request []byte) {
+	var list struct{ Object []struct{ Key string } }
+	if err := xml.Unmarshal(request, &list); err != nil || len(list.Object) == 0 || len(list.Object) > 1000 {
+		Refuse(w, http.StatusBadRequest, "MalformedXML")
+		return
+	}
+	var deleted strings.Builder
+	for _, o := range list.Object {
+		delete(s.objects, o.Key)
+		deleted.WriteString("<Deleted><Key>" + escaped(o.Key) + "</Key></Deleted>")
+	}
+	_, _ = io.WriteString(w, "<DeleteResult>"+deleted.String()+"</DeleteResult>")
 }
 
 func (s *Server) create(w http.ResponseWriter, r *http.Request, key string, o object) bool {

@@ -154,6 +154,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		Refuse(w, http.StatusNotFound, "NoSuchBucket")
 	case key == "" && query.Has("uploads"):
 		s.listUploads(w, query.Get("prefix"))
+	case key == "" && query.Has("delete"):
+		s.deleteObjects(w, body)
 	case key == "":
 		s.listObjects(w, query.Get("prefix"), query.Get("delimiter"))
 	case query.Has("uploads"):
