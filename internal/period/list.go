@@ -82,8 +82,8 @@ var (
 		Effect:  "records that do not fill an object are uploaded",
 	})
 	TierSweep = add(&Period{
-		Name: "TierSweep", Default: time.Hour, Floor: 15 * time.Second,
-		Effect: "a partition's objects are compared with its manifest",
+		Name: "TierSweep", Default: 24 * time.Hour, Floor: 15 * time.Second,
+		Effect: "an active partition's objects are compared with its manifest, after one period for each 1,000 files",
 	})
 	TierMerge = add(&Period{
 		Name: "TierMerge", Default: 24 * time.Hour, Floor: 8 * time.Second,

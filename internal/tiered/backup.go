@@ -3,8 +3,10 @@ package tiered
 import (
 	"cmp"
 	"context"
+	"errors"
 	"hash/crc32"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/lineage"
@@ -39,6 +41,9 @@ type Backup struct {
 	anewEnd record.Offset
 	// lastUpload has the manifest that the next upload extends, or is nil.
 	lastUpload *Writer
+	// replacements counts the copies that were completed.
+	replacements int
+	closed       bool
 }
 
 func (t *Tier) backupFiles(p Partition, identity string) files {
@@ -165,6 +170,7 @@ func (b *Backup) Upload(ctx context.Context, limit int64, buf []byte) (replaced 
 		return false, err
 	}
 	b.anew = nil
+	b.replacements++
 	return true, nil
 }
 
@@ -194,31 +200,62 @@ func wasteful(m *Manifest, from record.Offset, size int64) bool {
 // Replacing reports that a new copy is incomplete. Trim and Sweep must wait, as they would delete its objects.
 func (b *Backup) Replacing() bool { return b.anew != nil }
 
-// Trim deletes the objects below start.
-func (b *Backup) Trim(ctx context.Context, start record.Offset) error {
-	w, err := b.writer(ctx)
-	if err != nil || w.current == nil {
-		return err
-	}
-	if start >= b.head.End {
-		if err := w.publish(Manifest{Start: b.head.End, End: b.head.End}); err != nil {
-			return err
+// Close ends a trim or sweep that runs, which would take the files of the partition's next Backup for garbage.
+func (b *Backup) Close() { b.closed = true }
+
+// exclusive returns the Exclusive of one trim or sweep. uploads is the lock under which all other methods are called.
+func (b *Backup) exclusive(ctx context.Context, uploads sync.Locker) Exclusive {
+	began := sync.OnceValue(func() int { return b.replacements })
+	return func(step func(*Writer) error) error {
+		uploads.Lock()
+		defer uploads.Unlock()
+		if b.closed || b.Replacing() || b.replacements != began() {
+			return ErrReplaced
 		}
-		_, err = w.Sweep()
-		return err
+		w, err := b.writer(ctx)
+		if err != nil || w.current == nil {
+			return cmp.Or(err, errNoBackup)
+		}
+		return step(w)
 	}
-	w.head.Start = start
-	_, err = w.Trim(Retention{Bytes: math.MaxInt64})
+}
+
+var errNoBackup = errors.New("the backup has no manifest")
+
+func ignoreNoBackup(err error) error {
+	if errors.Is(err, errNoBackup) {
+		return nil
+	}
 	return err
 }
 
-// Sweep is Writer.Sweep. It also deletes the backups of earlier generations that this cluster owns.
-func (b *Backup) Sweep(ctx context.Context) error {
-	w, err := b.writer(ctx)
-	if err == nil && w.current != nil {
-		_, err = w.Sweep() // what is missing and not uploaded again has left the log too
+// Trim deletes the objects below start. It holds uploads only for short steps.
+func (b *Backup) Trim(ctx context.Context, uploads sync.Locker, start record.Offset) error {
+	lock := b.exclusive(ctx, uploads)
+	var emptied bool
+	var fromStart Exclusive = func(step func(*Writer) error) error {
+		return lock(func(w *Writer) error {
+			if end := w.head.End; start < end {
+				w.head.Start = start
+			} else if err := w.publish(Manifest{Start: end, End: end}); err != nil {
+				return err
+			}
+			emptied = w.head.Empty()
+			return step(w)
+		})
 	}
-	return err
+	_, err := fromStart.Trim(Retention{Bytes: math.MaxInt64})
+	if err == nil && emptied {
+		_, err = Sweep(lock)
+	}
+	return ignoreNoBackup(err)
+}
+
+// Sweep is the package's Sweep. It also deletes the backups of earlier generations that this cluster owns.
+func (b *Backup) Sweep(ctx context.Context, uploads sync.Locker) (Findings, error) {
+	found, err := Sweep(b.exclusive(ctx, uploads))
+	found.Missing = nil // what is not uploaded again has left the log too
+	return found, ignoreNoBackup(err)
 }
 
 // DropBackup deletes the backups of p that this cluster owns and that end at or below end.

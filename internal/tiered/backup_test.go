@@ -8,6 +8,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/sluicehq/sluice/persistence/record"
@@ -43,12 +44,13 @@ func (l *backedUp) backUp(end record.Offset, limit int64) error {
 		_, err = b.Upload(l.t.Context(), limit, nil)
 	}
 	if err == nil && l.leader.LocalStart > b.Head().Start {
-		err = b.Trim(l.t.Context(), l.leader.LocalStart)
+		err = b.Trim(l.t.Context(), new(sync.Mutex), l.leader.LocalStart)
 	}
 	if err != nil {
 		return err
 	}
-	return b.Sweep(l.t.Context())
+	_, err = b.Sweep(l.t.Context(), new(sync.Mutex))
+	return err
 }
 
 // wantBackup checks that a restore gets the batches in [from, to).

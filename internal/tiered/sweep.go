@@ -1,16 +1,11 @@
 package tiered
 
 import (
-	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
-
-	"github.com/sluicehq/sluice/internal/task"
 )
-
-// parallelDeletes is how many files of a directory are deleted at once.
-const parallelDeletes = 8
 
 // Findings are what is wrong with a partition's files.
 type Findings struct {
@@ -18,6 +13,10 @@ type Findings struct {
 	// Abandoned counts the objects of other lineages: the partition has lost its log, and started over.
 	// Earlier incarnations do not count: the restore that has left them has reported what it lacks.
 	Abandoned int
+	// Truncated says that a sweep has moved the end back, which leaves files for the next.
+	Truncated bool
+	// Files is how many were listed, which is what the search has cost.
+	Files int
 }
 
 // String is "" if nothing is wrong.
@@ -37,97 +36,134 @@ func (f Findings) String() string {
 
 // Sweep deletes the files that the Head does not need. Those of later terms stay: this leader may have
 // been deposed. If a missing object's records are still local, the tier ends before it, so that they are uploaded again.
-func (w *Writer) Sweep() (found Findings, err error) {
-	if err := w.load(); err != nil {
-		return found, err
+//
+// It lists first and takes the manifest afterwards, so the upload of each listed file has ended by then.
+func Sweep(lock Exclusive) (Findings, error) {
+	before, err := lock.snapshot()
+	if err != nil {
+		return Findings{}, err
 	}
-	found, unlisted, err := w.compare(w.current)
+	listed, err := before.listFiles()
+	if err != nil {
+		return Findings{}, err
+	}
+	after, err := lock.snapshot()
+	if err != nil {
+		return Findings{}, err
+	}
+	if after.lineage != before.lineage {
+		return Findings{}, ErrReplaced
+	}
+	if err := after.match(after.current, listed); err != nil {
+		return Findings{}, err
+	}
+	found := listed.found
+	found.Missing = slices.DeleteFunc(found.Missing, func(s Span) bool { return s.End > before.current.End }) // uploaded since
+	indexes, objects := after.garbage(listed)
+	if len(found.Missing)+len(indexes)+len(objects) == 0 {
+		return found, nil
+	}
+	// This also confirms the term just before the deletes, which a backup relies on.
+	err = lock.loaded(func(w *Writer) (err error) {
+		end := w.head.End
+		found.Missing, err = w.uploadAgain(found.Missing)
+		found.Truncated = w.head.End < end
+		return err
+	})
 	if err != nil {
 		return found, err
 	}
-	for i, s := range found.Missing {
-		if max(s.First, w.head.Start) >= w.leader.LocalStart {
+	// Manifests go first: a restore must not find one whose objects are gone.
+	if err := after.tier.deleteOwned(after.ctx, indexes); err != nil {
+		return found, err
+	}
+	return found, after.tier.deleteOwned(after.ctx, objects)
+}
+
+// uploadAgain ends the tier before the first missing object whose records are local, and returns those before it.
+func (w *Writer) uploadAgain(missing []Span) (lost []Span, err error) {
+	for _, s := range missing {
+		switch {
+		case s.End <= w.head.Start: // deleted meanwhile
+		case max(s.First, w.head.Start) < w.leader.LocalStart:
+			lost = append(lost, s)
+		default:
 			w.tier.o.Log.Warn("a tiered object is missing; uploading it again", "partition", w.Name, "offset", s.First)
-			found.Missing = found.Missing[:i]
-			return found, w.truncate(*w.current, s.First)
+			return lost, w.truncate(*w.current, s.First)
 		}
 	}
-	needed := map[FileID]bool{w.head.Manifest: true}
-	for _, page := range w.current.Pages {
+	return lost, nil
+}
+
+// garbage returns the files that match has left, and that this leader may delete.
+func (s snapshot) garbage(listed *listing) (indexes, objects []string) {
+	needed := map[FileID]bool{s.head.Manifest: true}
+	for _, page := range s.current.Pages {
 		needed[page.ID] = true
 	}
-	var indexes, objects []string
-	for name, id := range unlisted {
-		switch in, _ := w.tier.incarnation(id.Incarnation); {
-		case !in.Owned || id.Term > w.leader.Term:
+	for name, file := range listed.files {
+		switch in, _ := s.tier.incarnation(file.id.Incarnation); {
+		case !in.Owned || file.id.Term > s.leader.Term:
 		case path.Ext(name) == ".records":
 			objects = append(objects, name)
-		case !needed[id]:
+		case !needed[file.id]:
 			indexes = append(indexes, name)
 		}
 	}
-	// Manifests go first: a restore must not find one whose objects are gone.
-	if err := w.tier.DeleteAll(w.ctx, indexes); err != nil {
-		return found, err
-	}
-	return found, w.tier.DeleteAll(w.ctx, objects)
+	return indexes, objects
 }
 
-// compare returns what is wrong with the objects of m, and all other files of the lineage.
-func (r Reader) compare(m *Manifest) (found Findings, others map[string]FileID, err error) {
-	others, sizes := map[string]FileID{}, map[string]int64{}
+// listing has the files of a lineage, by name.
+type listing struct {
+	files map[string]listedFile
+	found Findings
+}
+
+type listedFile struct {
+	id   FileID
+	size int64
+}
+
+func (r Reader) listFiles() (*listing, error) {
+	listed := &listing{files: map[string]listedFile{}}
 	for n, in := range r.tier.Settings().Incarnations {
 		dir := r.dir(in.ID)
 		list, err := r.tier.List(r.ctx, dir)
 		if err != nil {
-			return found, nil, err
+			return nil, err
 		}
+		listed.found.Files += len(list)
 		for _, file := range list {
 			if lineage, id, _ := parseName(in.ID, file.Name); lineage == r.lineage {
-				name := dir + "/" + file.Name
-				others[name], sizes[name] = id, file.Size
+				listed.files[dir+"/"+file.Name] = listedFile{id, file.Size}
 			} else if lineage != 0 && r.Backup { // of an earlier generation, whose terms say nothing
-				others[dir+"/"+file.Name] = FileID{Incarnation: in.ID}
+				listed.files[dir+"/"+file.Name] = listedFile{id: FileID{Incarnation: in.ID}}
 			} else if lineage != 0 && n == 0 && path.Ext(file.Name) == ".records" {
-				found.Abandoned++
+				listed.found.Abandoned++
 			}
 		}
 	}
-	err = r.walk(m, selection{from: max(m.Start, r.head.Start), to: m.End}, func(o Extent) error {
+	return listed, nil
+}
+
+// match takes the objects of m out of a listing, and notes those that it lacks.
+func (r Reader) match(m *Manifest, listed *listing) error {
+	return r.walk(m, selection{from: max(m.Start, r.head.Start), to: m.End}, func(o Extent) error {
 		name := r.objectName(o)
-		delete(others, name)
-		if sizes[name] != o.Size {
-			found.Missing = append(found.Missing, o.Span)
+		if listed.files[name].size != o.Size {
+			listed.found.Missing = append(listed.found.Missing, o.Span)
 		}
+		delete(listed.files, name)
 		return nil
 	})
-	return found, others, err
 }
 
-// DeleteAll deletes files, several at a time.
-func (t *Tier) DeleteAll(ctx context.Context, names []string) error {
-	return task.Each(names, parallelDeletes, func(_ int, name string) error { return t.Delete(ctx, name) })
-}
-
-// Purge deletes dir and all below it. It stops if confirm, which it calls after each listing, returns an error.
-func (t *Tier) Purge(ctx context.Context, dir string, confirm func() error) error {
-	list, err := t.List(ctx, dir)
-	if err == nil {
-		err = confirm()
-	}
-	var names []string
-	for _, file := range list {
-		if !file.Dir {
-			names = append(names, dir+"/"+file.Name)
-		} else if err == nil {
-			err = t.Purge(ctx, dir+"/"+file.Name, confirm)
-		}
-	}
-	if err == nil {
-		err = t.DeleteAll(ctx, names)
-	}
+// compare returns what is wrong with the objects of m.
+func (r Reader) compare(m *Manifest) (Findings, error) {
+	listed, err := r.listFiles()
 	if err != nil {
-		return err
+		return Findings{}, err
 	}
-	return t.Delete(ctx, dir)
+	err = r.match(m, listed)
+	return listed.found, err
 }

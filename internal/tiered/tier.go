@@ -57,6 +57,8 @@ type Settings struct {
 	Incarnations []Incarnation
 	// AllUpgraded says that every node finds a manifest in a footer, and the records of a merged object.
 	AllUpgraded bool
+	// Paused says that the cluster is fenced or being restored, so that partitions delete nothing.
+	Paused bool
 	// CopyRate and FetchRate limit uploads and downloads, in bytes a second; 0: no limit.
 	CopyRate, FetchRate int64
 	// FetchWait is the least that a fetch waits for the store, and LookupTimeout the most that a lookup does.
@@ -89,6 +91,7 @@ type Tier struct {
 	indexes, lookups    *cache
 	copyRate, fetchRate *rate.Limiter
 	readFailure         atomic.Pointer[failure]
+	deletes             deleteQueue
 }
 
 type failure struct {
@@ -122,6 +125,7 @@ func (t *Tier) Close() {
 // Configure replaces the settings.
 func (t *Tier) Configure(s Settings) {
 	t.settings.Store(&s)
+	t.dropDeletesIfPaused()
 	for limiter, bytes := range map[*rate.Limiter]int64{t.copyRate: s.CopyRate, t.fetchRate: s.FetchRate} {
 		if bytes > 0 {
 			limiter.SetLimit(rate.Limit(bytes))

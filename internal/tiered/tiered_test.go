@@ -313,7 +313,7 @@ func TestTheScrubFindsEveryDamagedByteThatReadersNeed(t *testing.T) {
 func TestRetentionThatNoLongerHoldsDeletesNothing(t *testing.T) {
 	f := newFixture(t, 8, 60)
 	f.must(f.upload(8))
-	_, err := f.writer().TrimIf(Retention{}, func(context.Context) (bool, error) { return false, nil })
+	_, err := Trim(f.writer().Alone, func() Retention { return Retention{} }, func(context.Context) (bool, error) { return false, nil })
 	f.must(err)
 	f.wantRecords(0, 8)
 }

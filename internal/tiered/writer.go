@@ -104,12 +104,18 @@ func (w *Writer) load() error {
 	if found.id != w.head.Manifest || found.End > w.head.End {
 		return w.adopt(found)
 	}
-	w.current = found.Manifest
+	w.current, w.checked = found.Manifest, true
 	if found.onlyInFooter {
 		return w.publish(*found.Manifest) // so that there are two copies again
 	}
 	return nil
 }
+
+// Checked reports that the store is known to have nothing newer than the Head. That holds for the rest of the term.
+func (w *Writer) Checked() bool { return w.checked }
+
+// SetChecked saves w the listing that finds this out for an empty tier.
+func (w *Writer) SetChecked() { w.checked = true }
 
 // checkEmpty fails if the tier is empty only because the log has lost the entries that filled it.
 func (w *Writer) checkEmpty() error {
@@ -231,84 +237,6 @@ func (w *Writer) delete(id FileID, names ...string) error {
 		}
 	}
 	return nil
-}
-
-// Retention says which objects have expired.
-type Retention struct {
-	Before int64 // those whose Age and Stored are less
-	// ExpirableTo is the offset below which Age alone decides.
-	ExpirableTo record.Offset
-	// Bytes is how many the tier keeps at least; math.MaxInt64: all.
-	Bytes int64
-}
-
-// Expires reports whether the oldest object of a tier with so many bytes is to be deleted.
-func (r Retention) Expires(oldest Extent, bytes int64) bool {
-	aged := oldest.Age < r.Before && (oldest.Stored < r.Before || oldest.End <= r.ExpirableTo)
-	return oldest.Bytes > 0 && (aged || bytes-oldest.Bytes >= r.Bytes)
-}
-
-// Trim deletes the objects that have expired or lie below the Head's start, and returns the oldest that is left.
-func (w *Writer) Trim(r Retention) (oldest Extent, err error) {
-	return w.TrimIf(r, func(context.Context) (bool, error) { return true, nil })
-}
-
-// TrimIf is Trim, but asks whether r still holds before records expire: finding them may take long.
-// If not, it changes nothing and returns no object.
-func (w *Writer) TrimIf(r Retention, holds func(context.Context) (bool, error)) (oldest Extent, err error) {
-	if err := w.load(); err != nil {
-		return oldest, err
-	}
-	was, m := w.current, *w.current
-	if w.head.Empty() {
-		if w.head.Bytes == 0 {
-			return oldest, nil
-		}
-		// Without reading the old manifest, so that this is also the way out when that is lost.
-		if _, err := w.Sweep(); err != nil {
-			return oldest, err
-		}
-		return oldest, w.publish(m)
-	}
-	var dead []Extent
-	m.Start = max(m.Start, w.head.Start)
-	err = w.walk(was, selection{from: was.Start, to: was.End}, func(o Extent) error {
-		if o.End > m.Start && !r.Expires(o, m.Bytes) {
-			oldest = o
-			return errStop
-		}
-		m.Start, m.Bytes, dead = max(m.Start, o.End), m.Bytes-o.Bytes, append(dead, o)
-		return nil
-	})
-	if err != nil && !errors.Is(err, errStop) {
-		return oldest, err
-	}
-	if m.Start == was.Start {
-		return oldest, nil
-	}
-	if next := w.head; next.Start < m.Start {
-		if ok, err := holds(w.ctx); err != nil || !ok {
-			return Extent{}, err
-		}
-		next.Start = m.Start
-		if err := w.commit(next); err != nil {
-			return oldest, err
-		}
-	}
-	m.Pages, m.Objects = within(m.Pages, m.Start, m.End), within(m.Objects, m.Start, m.End)
-	// The start is committed, so the objects go even if a full store refuses the manifest.
-	err = w.publish(m)
-	for _, o := range dead {
-		if err := w.delete(o.ID, w.objectName(o)); err != nil {
-			return oldest, err
-		}
-	}
-	for _, page := range was.Pages[:len(was.Pages)-len(m.Pages)] {
-		if err == nil {
-			err = w.delete(page.ID, w.copies(page.ID, pageSuffix)...)
-		}
-	}
-	return oldest, err
 }
 
 // Clear empties the tier, so that the log starts at its local start. Sweep then deletes the files.

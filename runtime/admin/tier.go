@@ -75,7 +75,7 @@ var (
 	tierUploaded   = desc("sluice_tier_uploaded_bytes_total", "Bytes written to the tier.", "node")
 	tierDownloaded = desc("sluice_tier_downloaded_bytes_total", "Bytes read from the tier.", "node")
 	tierCached     = desc("sluice_tier_cache_bytes", "Memory in the tier's read cache.", "node")
-	tierLag        = desc("sluice_tier_upload_lag_seconds", "The longest that a partition led by this node has had records to upload without uploading any.", "node")
+	tierLag        = desc("sluice_tier_upload_lag_seconds", "Age of the oldest record that waits for its upload, in the partitions that this node leads.", "node")
 	tierFailing    = desc("sluice_tier_failing", "Partitions, and steps for the whole cluster, whose last change in the tier has failed.", "node")
 	tierUnreadable = desc("sluice_tier_unreadable", "1 if tiered objects are missing, or a read has failed within the last minute.", "node")
 	tierPointAge   = desc("sluice_tier_restore_point_age_seconds", "Age of the last complete restore point in the tier.", "node")

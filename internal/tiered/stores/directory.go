@@ -51,7 +51,7 @@ func (d directory) Put(_ context.Context, name string, data []byte) error {
 	if err := d.mkdirAll(filepath.Dir(name), strings.Count(name, "/") == 1); err != nil {
 		return err
 	}
-	return durable.File{Path: d.path(name), Temp: d.path(name) + tempSuffix}.Replace(data)
+	return durable.File{Path: d.path(name), Temp: d.path(name) + TempSuffix}.Replace(data)
 }
 
 func (d directory) Open(_ context.Context, name string, offset, _ int64) (io.ReadCloser, error) {

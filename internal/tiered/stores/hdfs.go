@@ -31,7 +31,7 @@ func openHDFS(at hadoopconf.Path, conf hadoopconf.Conf, login kerberos.Config) (
 
 func (d hdfsDir) Put(ctx context.Context, name string, data []byte) error {
 	name = path.Join(d.root, name)
-	w, err := d.client.Create(ctx, name+tempSuffix)
+	w, err := d.client.Create(ctx, name+TempSuffix)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (d hdfsDir) Put(ctx context.Context, name string, data []byte) error {
 		w.Abort()
 		return err
 	}
-	return d.client.Rename(ctx, name+tempSuffix, name)
+	return d.client.Rename(ctx, name+TempSuffix, name)
 }
 
 func (d hdfsDir) Open(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {

@@ -40,7 +40,7 @@ func (b bucket) verifiesCRC(ctx context.Context, name string) bool {
 	if known := b.crc.Load(); known != nil {
 		return *known
 	}
-	verifies, err := b.client.VerifiesCRC(ctx, b.key(name+tempSuffix))
+	verifies, err := b.client.VerifiesCRC(ctx, b.key(name+TempSuffix))
 	if err == nil {
 		b.crc.Store(&verifies)
 	}
@@ -74,6 +74,22 @@ func (b bucket) List(ctx context.Context, dir string) (files []tiered.File, err 
 
 func (b bucket) Delete(ctx context.Context, name string) error {
 	return b.client.Delete(ctx, b.key(name))
+}
+
+// DeleteBatch implements tiered.BatchDeleter. It tries each batch, since a refusal may be about the credentials.
+func (b bucket) DeleteBatch(ctx context.Context, names []string) (map[string]error, error) {
+	keys := make([]string, len(names))
+	for i, name := range names {
+		keys[i] = b.key(name)
+	}
+	byKey, err := b.client.DeleteObjects(ctx, keys)
+	failed := map[string]error{}
+	for i, key := range keys {
+		if cause := byKey[key]; cause != nil {
+			failed[names[i]] = cause
+		}
+	}
+	return failed, err
 }
 
 func (b bucket) Close() { b.client.Close() }

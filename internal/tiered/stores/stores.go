@@ -5,15 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"path"
 
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/internal/client/kerberos"
+	"github.com/sluicehq/sluice/internal/client/s3"
 	"github.com/sluicehq/sluice/internal/tiered"
 )
 
-// tempSuffix marks a file until it is complete.
-const tempSuffix = ".tmp"
+// TempSuffix marks a file until it is complete.
+const TempSuffix = ".tmp"
 
 // Open returns the store at a URL, with the Hadoop and AWS settings that sinks use. It opens no
 // connection, and its errors do not quote the URL.
@@ -47,6 +49,19 @@ func Open(url string, login kerberos.Config) (tiered.Store, error) {
 		return openHDFS(at, conf, login)
 	}
 	return openS3(at, conf)
+}
+
+// Refused reports whether a store has rejected the credentials, their permissions or the bucket.
+// Unlike an outage, that does not pass by itself.
+func Refused(err error) bool {
+	if response, ok := errors.AsType[*s3.Error](err); ok {
+		switch response.Status {
+		case http.StatusMovedPermanently, http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden:
+			return true
+		}
+		return response.Code == "NoSuchBucket"
+	}
+	return errors.Is(err, fs.ErrPermission)
 }
 
 func ignoreMissing(err error) error {

@@ -179,5 +179,14 @@ func (s *Store) Delete(ctx context.Context, name string) error {
 	return s.request(ctx, &s.counts.Deletes, func() { s.remove(name) })
 }
 
+// DeleteBatch implements tiered.BatchDeleter.
+func (s *Store) DeleteBatch(ctx context.Context, names []string) (map[string]error, error) {
+	return nil, s.request(ctx, &s.counts.Deletes, func() {
+		for _, name := range names {
+			s.remove(name)
+		}
+	})
+}
+
 // Close does nothing, so s outlives its Tiers.
 func (s *Store) Close() {}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,30 +13,68 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// job is the tiering of one partition for one leader epoch. Its plain fields belong to work while that runs, else to pass.
+// job is the tiering of one partition for one leader epoch. Its lanes run at the same time.
+//
+// Locks are taken in this order: maintenance, writing or backingUp, mu. Only mu is never held during a request.
 type job struct {
-	u       *uploader
-	ref     partition.Ref
-	log     partition.TierLog
-	epoch   int32
-	ctx     context.Context
-	cancel  context.CancelFunc
-	running atomic.Bool
+	u      *uploader
+	ref    partition.Ref
+	log    partition.TierLog
+	epoch  int32
+	ctx    context.Context
+	cancel context.CancelFunc
+	// firstEnd is the end of the log when the job began.
+	firstEnd record.Offset
+	running  [laneCount]atomic.Bool
 
-	uploads, upkeep, backups retry
-	demanded                 atomic.Pointer[demand] // never nil
-	pendingSince             atomic.Pointer[time.Time]
-	missing                  atomic.Pointer[string]
-	backupRange              atomic.Pointer[backupRange]
+	uploads, upkeep, sweeps, backups retry
+	demanded                         atomic.Pointer[demand] // never nil
+	missing                          atomic.Pointer[string]
+	backupRange                      atomic.Pointer[backupRange]
 
-	schedule schedule
-	start    record.Offset // of the tier, at the last trim
-	oldest   tiered.Extent
-	backup   *tiered.Backup // that of backupRange
-	// lastUpload has the manifest that the next upload extends, or is nil.
+	// maintenance keeps upkeep and sweeps apart; see tiered.Exclusive.
+	maintenance sync.Mutex
+	// writing is held while a tiered.Writer is in use, and backingUp while the backup is.
+	writing, backingUp sync.Mutex
+	// lastUpload has the manifest that the next upload extends, or is nil. checked is
+	// tiered.Writer.Checked of an earlier step. writing guards both.
 	lastUpload *tiered.Writer
-	// unrefilled is what refillLost could not read.
+	checked    bool
+	// lastOpened is the only backup that may be changed. backingUp guards it.
+	lastOpened *tiered.Backup
+	// unrefilled is what refillLost could not read. It belongs to the upload lane.
 	unrefilled string
+
+	mu       sync.Mutex // guards the rest
+	schedule schedule
+	trimmed  trimResult
+	// uploadable is what the copy lag last allowed.
+	uploadable         record.Offset
+	tierLag, backupLag lagTracker
+}
+
+func newJob(u *uploader, ref partition.Ref) *job {
+	j := &job{u: u, ref: ref, log: ref.Tier(), epoch: ref.LeaderEpoch(), firstEnd: ref.LogEnd()}
+	j.ctx, j.cancel = context.WithCancel(u.run.Ctx)
+	j.demanded.Store(&demand{})
+	j.uploads.work = u.run.Work("uploading " + ref.ID().String())
+	j.upkeep.work = u.run.Work("maintaining the objects of " + ref.ID().String())
+	j.sweeps.work = u.run.Work("checking the objects of " + ref.ID().String())
+	j.backups.work = u.run.Work("backing up " + ref.ID().String())
+	return j
+}
+
+// update runs change under mu.
+func (j *job) update(change func()) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	change()
+}
+
+func (j *job) resetFailures() {
+	for _, r := range [...]*retry{&j.uploads, &j.upkeep, &j.sweeps, &j.backups} {
+		r.reset()
+	}
 }
 
 // current reports that the job's leader epoch lasts, and cancels the job if not.
@@ -46,78 +85,57 @@ func (j *job) current() bool {
 	return j.ctx.Err() == nil
 }
 
-// poll starts work if a step is due, and reports whether there is any now or soon.
-func (j *job) poll() (busy bool) {
-	if !j.running.Load() && j.next() != nil {
-		j.running.Store(true)
-		j.u.run.Start(j.work)
-	}
-	return j.running.Load() || j.pendingSince.Load() != nil
-}
-
-func (j *job) work() {
-	defer j.running.Store(false)
-	for j.u.run.Proceed() && j.u.slots.Acquire(j.ctx, 1) == nil {
-		step := j.next()
-		if step != nil {
-			step()
-		}
-		if j.u.slots.Release(1); step == nil {
-			return
-		}
-	}
-}
-
-// next returns the step that is due, or nil.
-func (j *job) next() func() {
-	if j.log.Head().Refilling {
-		v := j.u.view()
-		if j.suspended(v) || !j.upkeep.due() {
-			return nil
-		}
-		return func() { j.tryRefill(v) }
-	}
-	step := j.schedule.step(j.situation(), time.Now())
-	if since := cmp.Or(j.schedule.tier.pendingSince, j.schedule.backup.pendingSince); since.IsZero() {
-		j.pendingSince.Store(nil)
-	} else {
-		j.pendingSince.Store(new(since))
-	}
+// perform runs a step.
+func (j *job) perform(step action) {
 	switch step {
-	case switchOff:
-		return func() { j.try(&j.upkeep, j.switchOff) }
-	case maintainTier:
-		return func() { j.try(&j.upkeep, j.maintain) }
+	case refillLog:
+		j.tryRefill(j.u.view())
+	case continueLog:
+		j.try(&j.upkeep, j.continueLog)
 	case uploadTier:
-		return j.uploadIfAllowed
+		j.uploadIfAllowed()
 	case uploadBackup:
-		return func() { j.tryBackup(j.uploadBackup) }
-	case maintainBackup:
-		return func() { j.tryBackup(j.maintainBackup) }
+		j.tryBackup(&j.backups, j.uploadBackup)
+	case openBackup:
+		j.tryBackup(&j.backups, j.openBackup)
+	case switchOff:
+		j.try(&j.upkeep, j.switchOff)
+	case trimTier:
+		j.try(&j.upkeep, j.trim)
+	case trimBackup:
+		j.tryBackup(&j.upkeep, j.trimBackup)
+	case sweepTier:
+		j.try(&j.sweeps, j.sweep)
+	case sweepBackup:
+		j.tryBackup(&j.sweeps, j.sweepBackup)
 	}
-	return nil
 }
 
 func (j *job) suspended(v *view) bool {
 	return v.paused() || j.u.halted.Load() || v.order != nil && v.restoring(j.ref.TopicID())
 }
 
+// situation is called with mu held. It also brings the lag up to date.
 func (j *job) situation() (is situation) {
 	v, head := j.u.view(), j.log.Head()
 	if j.suspended(v) {
-		j.uploads.reset()
-		j.upkeep.reset()
-		j.backups.reset()
+		j.resetFailures()
+		j.tierLag, j.backupLag = lagTracker{}, lagTracker{}
 		return is
+	}
+	if head.Refilling {
+		return situation{refilling: true, mayUpkeep: j.upkeep.due()}
 	}
 	in := uint64(v.state.current().ID)
 	is = situation{
-		writable: in != 0 && in == j.u.writable.Load(), verified: in == j.u.verified.Load(), owned: len(v.owned), wait: j.wait(),
-		hasTier: head.Lineage != 0, switchedOff: !j.log.Enabled() && head.Manifest != (tiered.FileID{}),
+		writable: in != 0 && in == j.u.writable.Load(), verified: in == j.u.verified.Load(), wait: j.wait(),
+		orphans: orphanCauses{owned: len(v.owned), drops: j.u.tier.DeleteDrops()},
+		lost:    j.log.Lost(), switchedOff: !j.log.Enabled() && head.Manifest != (tiered.FileID{}),
+		mayUpkeep: j.upkeep.due(), maySweep: j.sweeps.due(),
 	}
 	way := routeOf(j.ref, v.BackedUp())
 	is.tier = j.tierBacklog(way, j.ref.LastStable())
-	is.backup = j.backupBacklog(v, way)
+	is.backup, is.backupUnopened = j.backupBacklog(v, way)
 	if !is.tier.records {
 		j.uploads.reset()
 	}
@@ -158,7 +176,7 @@ func (j *job) demand(d demand) {
 
 // report adds what only the job knows.
 func (j *job) report(v *view, r *leaderReport) {
-	if b := j.backedUp(v); b.open {
+	if b := j.backedUp(v); b.open() {
 		r.Stored, r.BackupStart = max(r.Stored, b.end), b.start
 	}
 	if err := cmp.Or(j.uploads.err(), j.backups.err()); err != nil {
@@ -173,6 +191,8 @@ func (j *job) conclude(r *retry, in tiered.IncarnationID, err error) {
 	switch {
 	case errors.Is(err, partition.ErrNotLeader), errors.Is(err, partition.ErrInterrupted):
 		j.cancel()
+	case errors.Is(err, tiered.ErrReplaced): // the step stays due
+		err = nil
 	case errors.Is(err, tiered.ErrForked):
 		j.u.Log.Error("the store has records that the partition's log has lost; the cluster stops deleting what is there", "partition", j.ref.ID(), "source", in)
 		err = errors.Join(err, j.u.fork(j.ctx, in, recordsOf(j.ref.ID().Topic, in)))

@@ -18,12 +18,15 @@ type backupKey struct {
 	tiered     bool
 }
 
-// backupRange is the offsets that a backup has, if it is open.
+// backupRange is the state of a backup after its last step.
 type backupRange struct {
 	key        backupKey
-	open       bool
+	backup     *tiered.Backup // nil until it is open
+	replacing  bool
 	start, end record.Offset
 }
+
+func (b backupRange) open() bool { return b.backup != nil }
 
 func (v *view) backupKey(ref partition.Ref) backupKey {
 	key := backupKey{in: v.state.current().ID, generation: v.lineage.Current().ID, tiered: ref.Tier().Enabled()}
@@ -47,7 +50,8 @@ func (j *job) backedUp(v *view) backupRange {
 	return backupRange{key: key}
 }
 
-func (j *job) backupBacklog(v *view, way route) backlog {
+// backupBacklog is called with mu held.
+func (j *job) backupBacklog(v *view, way route) (_ backlog, unopened bool) {
 	d, tierEnd := j.demanded.Load(), record.Offset(0)
 	if j.log.Enabled() {
 		tierEnd = j.log.Next()
@@ -57,19 +61,26 @@ func (j *job) backupBacklog(v *view, way route) backlog {
 	if !way.backup && !heldBack || j.log.Lost() {
 		j.backupRange.Store(nil) // others may delete it now
 		j.backups.reset()
-		return backlog{}
+		j.backupLag = lagTracker{}
+		return backlog{}, false
 	}
 	b, end := j.backedUp(v), j.ref.HighWatermark()
 	if !way.backup {
 		end = min(end, d.To)
 	}
-	stored, replacing := max(b.end, tierEnd), b.open && j.backup.Replacing()
-	return backlog{
-		records:   stored < end || replacing,
-		urgent:    !b.open || replacing || stored < d.To || stored < end && j.log.BytesFrom(stored) > j.objectBytes(),
-		upkeep:    j.backupKeeps(b) > b.start,
-		mayUpload: j.backups.due(), mayMaintain: j.backups.due() && b.open && !replacing,
+	stored := max(b.end, tierEnd)
+	unopened = !b.open() && stored < end
+	if !b.open() { // only the later records are known to wait
+		stored = max(stored, j.firstEnd)
 	}
+	j.backupLag.observe(stored, end, time.Now(), j.arrivedAt)
+	return backlog{
+		records:   stored < end || b.replacing,
+		urgent:    !b.open() || b.replacing || stored < d.To || stored < end && j.log.BytesFrom(stored) > j.objectBytes(),
+		since:     j.backupLag.since,
+		trim:      j.backupKeeps(b) > b.start,
+		mayUpload: j.backups.due(), mayMaintain: b.open() && !b.replacing,
+	}, unopened
 }
 
 // backupKeeps is where a backup may begin.
@@ -77,55 +88,96 @@ func (j *job) backupKeeps(b backupRange) record.Offset {
 	return min(max(j.demanded.Load().Keep, j.log.Head().End), b.end)
 }
 
-// tryBackup runs a step, or else opens the backup.
-func (j *job) tryBackup(step func(backupRange) error) {
+// tryBackup runs a step on the backup.
+func (j *job) tryBackup(r *retry, step func(backupRange) error) {
 	b := j.backedUp(j.u.view())
-	var err error
-	if b.open {
-		err = step(b)
-	} else {
-		j.backup, err = j.u.tier.OpenBackup(j.ctx, j.log.Partition(), b.key.identity(), j.log)
-	}
-	if j.backup == nil {
-		j.backupRange.Store(nil)
-	} else {
-		j.backupRange.Store(&backupRange{b.key, true, j.backup.Head().Start, j.backup.Head().End})
+	err := step(b)
+	if b.open() {
+		j.refreshBackupRange(b.backup)
 	}
 	if err != nil {
-		j.schedule.backup.needSweep(time.Now())
+		j.needSweep(&j.schedule.backup)
 	}
-	j.conclude(&j.backups, b.key.in, err)
+	j.conclude(r, b.key.in, err)
 }
 
-func (j *job) uploadBackup(backupRange) error {
+func rangeOf(key backupKey, backup *tiered.Backup) *backupRange {
+	return &backupRange{key: key, backup: backup, replacing: backup.Replacing(), start: backup.Head().Start, end: backup.Head().End}
+}
+
+// refreshBackupRange does nothing if the job has let go of the backup.
+func (j *job) refreshBackupRange(backup *tiered.Backup) {
+	j.backingUp.Lock()
+	defer j.backingUp.Unlock()
+	if was := j.backupRange.Load(); was != nil && was.backup == backup {
+		j.backupRange.CompareAndSwap(was, rangeOf(was.key, backup))
+	}
+}
+
+func (j *job) openBackup(b backupRange) error {
+	j.backingUp.Lock()
+	defer j.backingUp.Unlock()
+	if j.backedUp(j.u.view()).open() { // by the other lane
+		return nil
+	}
+	if j.lastOpened != nil {
+		j.lastOpened.Close()
+	}
+	j.backupRange.Store(nil)
+	backup, err := j.u.tier.OpenBackup(j.ctx, j.log.Partition(), b.key.identity(), j.log)
+	if err == nil {
+		j.lastOpened = backup
+		j.backupRange.Store(rangeOf(b.key, backup))
+	}
+	return err
+}
+
+func (j *job) uploadBackup(b backupRange) error {
+	if !b.open() { // new records do not wait for the backups of idle partitions
+		return j.openBackup(b)
+	}
+	j.backingUp.Lock()
+	defer j.backingUp.Unlock()
+	if b.backup != j.lastOpened {
+		return tiered.ErrReplaced
+	}
 	limit := j.objectBytes()
 	return j.withBuffer(min(j.log.Size(), limit), func(buf []byte) error { // it may begin anew
-		replaced, err := j.backup.Upload(j.ctx, limit, buf)
+		replaced, err := b.backup.Upload(j.ctx, limit, buf)
 		if err != nil {
 			return err
 		}
-		j.schedule.backup.uploaded(time.Now())
-		if replaced {
-			j.schedule.backup.sweepAt = time.Now()
-		}
+		j.update(func() {
+			j.schedule.backup.uploaded(time.Now())
+			if replaced {
+				j.schedule.backup.sweepNow(time.Now())
+			}
+		})
 		return nil
 	})
 }
 
-func (j *job) maintainBackup(b backupRange) error {
+func (j *job) trimBackup(b backupRange) error {
 	if keep := j.backupKeeps(b); keep > b.start {
-		return j.backup.Trim(j.ctx, keep)
+		return b.backup.Trim(j.ctx, &j.backingUp, keep)
+	}
+	return nil
+}
+
+func (j *job) sweepBackup(b backupRange) error {
+	if !b.open() {
+		return nil
 	}
 	began := time.Now()
-	if err := j.backup.Sweep(j.ctx); err != nil {
-		return err
-	}
-	j.schedule.backup.swept(began, false)
-	return nil
+	found, err := b.backup.Sweep(j.ctx, &j.backingUp)
+	j.noteSweep(&j.schedule.backup, began, found, err)
+	return err
 }
 
 // dropBackup deletes a backup that the tier has overtaken.
 func (j *job) dropBackup() error {
+	j.backingUp.Lock()
+	defer j.backingUp.Unlock()
 	if j.backupRange.Load() != nil || routeOf(j.ref, j.u.view().BackedUp()).backup {
 		return nil
 	}

@@ -12,41 +12,82 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// tierBacklog describes the tier, if it may take the records below to.
+// tierBacklog describes the tier, if it may take the records below to. It is called with mu held.
 func (j *job) tierBacklog(way route, to record.Offset) backlog {
-	b := backlog{upkeep: j.log.Lost() || j.trimDue(), mayUpload: j.uploads.due() && j.log.Uploads().Open(), mayMaintain: j.upkeep.due()}
-	if b.records = way.tier && j.log.Next() < to; b.records {
-		b.urgent = j.log.PendingBytes(to) > j.objectBytes() || !way.delayed && j.demanded.Load().To > j.log.Next()
+	b := backlog{trim: j.trimDue(), mayUpload: j.uploads.due() && j.log.Uploads().Open(), mayMaintain: j.log.Head().Lineage != 0}
+	next := j.log.Next()
+	if b.records = way.tier && next < to; b.records {
+		b.urgent = j.log.PendingBytes(to) > j.objectBytes() || !way.delayed && j.demanded.Load().To > next
 	}
+	switch {
+	case !way.tier || j.log.Lost(), j.ref.HighWatermark() < j.firstEnd: // older records would seem to arrive now
+		j.tierLag = lagTracker{}
+	case way.delayed: // records wait from the end of their copy lag
+		j.tierLag.observe(next, j.uploadable, time.Now(), j.arrivedAt)
+	default: // also those behind an open transaction
+		j.tierLag.observe(next, j.ref.HighWatermark(), time.Now(), j.arrivedAt)
+	}
+	b.since = j.tierLag.since
 	return b
 }
 
-func (j *job) trimDue() bool {
-	h := j.log.Head()
-	return h.Bytes > 0 && (h.Start > j.start || j.oldest.Bytes == 0 || j.log.Retention(time.Now()).Expires(j.oldest, h.Bytes))
+// arrivedAt is when an offset began to wait. None did before the cluster had its store.
+func (j *job) arrivedAt(o record.Offset) time.Time {
+	in := j.u.view().state.current()
+	if in.ID == 0 {
+		return time.Now()
+	}
+	return latest(j.log.ArrivedAt(o), time.UnixMicro(in.Since))
 }
 
-// try runs a step with a new Writer. A log that is behind its tier continues from that first.
-func (j *job) try(r *retry, step func(*tiered.Writer) error) {
+// withWriter is the partition's tiered.Exclusive.
+func (j *job) withWriter(step func(*tiered.Writer) error) error {
+	j.writing.Lock()
+	defer j.writing.Unlock()
+	if j.log.Lost() || j.suspended(j.u.view()) { // since the step was chosen
+		return partition.ErrInterrupted
+	}
+	w, err := j.u.tier.Writer(j.ctx, j.log.Partition(), j.log)
+	if err != nil {
+		return err
+	}
+	if j.checked {
+		w.SetChecked()
+	}
+	err = step(w)
+	j.checked = w.Checked()
+	return err
+}
+
+// try runs a step on the tier. A log that proves to be behind its tier continues from that.
+func (j *job) try(r *retry, step func() error) {
 	in := j.u.view().state.current().ID
-	var w *tiered.Writer
-	var err error
-	if j.log.Lost() {
-		err = j.catchUp()
-	}
-	if err == nil {
-		w, err = j.u.tier.Writer(j.ctx, j.log.Partition(), j.log)
-	}
-	if err == nil {
-		err = step(w)
-	}
+	head := j.log.Head()
+	err := step()
 	if errors.Is(err, tiered.ErrForked) {
-		err = j.catchUp()
+		j.writing.Lock()
+		defer j.writing.Unlock()
+		if err = nil; j.log.Head() == head { // else another lane may have caught up
+			err = j.catchUp()
+		}
 	}
 	if err != nil {
-		j.schedule.tier.needSweep(time.Now())
+		j.needSweep(&j.schedule.tier)
 	}
 	j.conclude(r, in, err)
+}
+
+func (j *job) needSweep(t *timers) { j.update(func() { t.needSweep(time.Now()) }) }
+
+// continueLog gives a log that has started over the store's records, or else a new tier.
+func (j *job) continueLog() error {
+	j.writing.Lock()
+	defer j.writing.Unlock()
+	if err := j.catchUp(); err != nil {
+		return err
+	}
+	_, err := j.u.tier.Writer(j.ctx, j.log.Partition(), j.log) // it commits the first Head
+	return err
 }
 
 // catchUp continues from the tier. It fails with tiered.ErrForked if the log has records that the tier has not.
@@ -78,7 +119,7 @@ func (j *job) catchUp() error {
 	if err := j.log.ContinueFrom(j.ctx, leader.HighWatermark, head, next); err != nil {
 		return err
 	}
-	j.schedule.tier.needSweep(time.Now())
+	j.needSweep(&j.schedule.tier)
 	j.u.Log.Warn("the partition continues from the tier; records that were not uploaded are lost", "partition", j.ref.ID(), "first", found.First, "last", found.End-1, "next", next)
 	return nil
 }
@@ -88,14 +129,26 @@ func (j *job) uploadIfAllowed() {
 	switch {
 	case err != nil:
 		j.uploads.note(j.ctx, err, j.u.Log, j.ref.ID().String())
-	case !j.schedule.tier.uploadDue(j.tierBacklog(routeOf(j.ref, false), to), j.wait(), time.Now()):
-		j.uploads.at = time.Now().Add(copyLagCheck)
+	case !j.uploadDue(to):
+		j.uploads.postpone(copyLagCheck)
 	default:
-		j.try(&j.uploads, func(w *tiered.Writer) error { return j.upload(w, to) })
+		j.try(&j.uploads, func() error {
+			return j.withWriter(func(w *tiered.Writer) error { return j.upload(w, to) })
+		})
 	}
 }
 
+func (j *job) uploadDue(to record.Offset) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.uploadable = to
+	return j.schedule.tier.uploadDue(j.tierBacklog(routeOf(j.ref, false), to), j.wait(), time.Now())
+}
+
 func (j *job) upload(w *tiered.Writer, to record.Offset) error {
+	if head := w.Head(); head.Empty() && head.Bytes > 0 { // the new manifest leaves nothing for a trim to find
+		j.update(func() { j.schedule.tier.sweepNow(time.Now()) })
+	}
 	limit := j.objectBytes()
 	size := min(j.log.PendingBytes(to), limit)
 	return j.withBuffer(size, func(buf []byte) error {
@@ -107,48 +160,7 @@ func (j *job) upload(w *tiered.Writer, to record.Offset) error {
 		}
 		j.lastUpload = w
 		period.TierUpload.FiredIf(size < limit)
-		j.schedule.tier.uploaded(time.Now())
+		j.update(func() { j.schedule.tier.uploaded(time.Now()) })
 		return nil
 	})
-}
-
-func (j *job) maintain(w *tiered.Writer) (err error) {
-	start, unchanged := w.Head().Start, j.log.WatchConfig()
-	if j.oldest, err = w.TrimIf(j.log.Retention(time.Now()), unchanged); err != nil {
-		return err
-	}
-	j.start = max(start, j.oldest.First) // not the Head's start now: records may have been deleted meanwhile
-	timers, began := &j.schedule.tier, time.Now()
-	if !timers.sweepDue(began) && j.missing.Load() == nil {
-		return nil
-	}
-	found, err := w.Sweep()
-	if err == nil {
-		err = j.dropBackup()
-	}
-	if err != nil {
-		return err
-	}
-	period.TierSweep.FiredIf(timers.sweepAt.After(timers.settledAt))
-	timers.swept(began, len(found.Missing) > 0)
-	if text := found.String(); text == "" {
-		j.missing.Store(nil)
-	} else if j.missing.Swap(&text) == nil {
-		j.u.Log.Error("the tier has lost records", "partition", j.ref.ID(), "problem", text)
-	}
-	return nil
-}
-
-// switchOff deletes the tier of a topic without remote.storage.enable.
-func (j *job) switchOff(w *tiered.Writer) error {
-	// This node may not have heard yet that it was switched on.
-	if err := j.u.controller().CatchUp(j.ctx); err != nil {
-		return err
-	}
-	if t, ok := j.u.controller().Image().TopicByID(j.ref.TopicID()); !ok || t.Tiered() {
-		return partition.ErrInterrupted
-	}
-	j.schedule.tier.needSweep(time.Now())
-	j.oldest = tiered.Extent{}
-	return w.Clear()
 }

@@ -13,15 +13,20 @@ import (
 
 var retryBackoff = backoff.Policy{Min: 200 * time.Millisecond, Max: 10 * time.Second}
 
-// retry is the backoff of a step that is repeated. Other goroutines may only call err.
+// retry is the backoff of a step that is repeated. It is safe for concurrent use.
 type retry struct {
 	work     *supervise.Work // pending while the step fails
-	failures int
-	at       time.Time
+	failures atomic.Int64
+	at       atomic.Pointer[time.Time]
 	last     atomic.Pointer[error]
 }
 
-func (r *retry) due() bool { return r.at.IsZero() || time.Now().After(r.at) }
+func (r *retry) due() bool {
+	at := r.at.Load()
+	return at == nil || time.Now().After(*at)
+}
+
+func (r *retry) postpone(d time.Duration) { r.at.Store(new(time.Now().Add(d))) }
 
 func (r *retry) err() error {
 	if err := r.last.Load(); err != nil {
@@ -40,13 +45,13 @@ func (r *retry) note(ctx context.Context, err error, log *slog.Logger, what stri
 		if r.last.Swap(&err) == nil {
 			log.Warn("tiered storage fails; retrying", "step", what, "err", err)
 		}
-		r.at = time.Now().Add(retryBackoff.Delay(r.failures))
-		r.failures++
+		r.postpone(retryBackoff.Delay(int(r.failures.Add(1) - 1)))
 	}
 }
 
 func (r *retry) reset() {
-	r.failures, r.at = 0, time.Time{}
+	r.failures.Store(0)
+	r.at.Store(nil)
 	r.last.Store(nil)
 	r.work.Done()
 }

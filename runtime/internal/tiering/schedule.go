@@ -2,11 +2,13 @@ package tiering
 
 import (
 	"cmp"
+	"math"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/tiered"
 )
 
 // route says how a partition's records get into the store.
@@ -32,20 +34,27 @@ type action int
 
 const (
 	noAction action = iota
-	switchOff
-	maintainTier
+	refillLog
+	continueLog
 	uploadTier
 	uploadBackup
-	maintainBackup
+	openBackup
+	switchOff
+	trimTier
+	trimBackup
+	sweepTier
+	sweepBackup
 )
 
 // backlog is the work for a partition's tier, or for its backup.
 type backlog struct {
 	// records says that there are some to upload, and urgent that they fill an object or are demanded.
 	records, urgent bool
-	// upkeep says that objects have expired, or that the log must continue from the store.
-	upkeep bool
-	// mayUpload and mayMaintain are false during a backoff.
+	// since is when the oldest of them arrived.
+	since time.Time
+	// trim says that objects have expired.
+	trim bool
+	// mayUpload is false during a backoff, and mayMaintain while there is nothing to trim or sweep.
 	mayUpload, mayMaintain bool
 }
 
@@ -53,46 +62,87 @@ type backlog struct {
 type situation struct {
 	// writable and verified are as in env.
 	writable, verified bool
-	// owned counts the incarnations that the cluster may delete in.
-	owned int
-	// hasTier says that the partition was ever tiered, and switchedOff that its tier is to be deleted.
-	hasTier, switchedOff bool
+	orphans            orphanCauses
+	// refilling and lost say that the log must get its records from the store.
+	refilling, lost bool
+	// switchedOff says that the tier is to be deleted.
+	switchedOff bool
+	// backupUnopened says that the partition needs a backup, and has not looked for it yet.
+	backupUnopened bool
+	// mayUpkeep and maySweep are false during a backoff.
+	mayUpkeep, maySweep bool
 	// wait is how long records wait that are not urgent.
 	wait         time.Duration
 	tier, backup backlog
 }
 
+// ready reports that the log and the store can be used as usual.
+func (is situation) ready() bool { return is.writable && is.verified && !is.lost }
+
+// orphanCauses changes when any partition may have got files that only a sweep deletes.
+type orphanCauses struct {
+	owned int // the incarnations that the cluster may delete in
+	drops int // see tiered.Tier.DeleteDrops
+}
+
+// listPageFiles is how many files one request lists.
+const listPageFiles = 1000
+
 // timers are those of a partition's tier, or of its backup.
+//
+// The pauses between sweeps grow with the number of files, so their requests a day do not.
 type timers struct {
 	// pendingSince is zero unless records wait for their upload.
 	pendingSince time.Time
+	uploadedAt   time.Time
 	// sweepAt is zero if no sweep is needed. Another follows one that comes before settledAt.
 	sweepAt, settledAt time.Time
+	// neededAt is the last call of needSweep, and sweptAt when the last sweep began.
+	neededAt, sweptAt time.Time
+	// fullPages is how many that one has listed.
+	fullPages int
 }
 
-// uploadDue also starts and stops pendingSince.
-func (t *timers) uploadDue(b backlog, wait time.Duration, now time.Time) bool {
-	if !b.records {
+// notePending starts and stops pendingSince. What waited for an earlier leader does not wait again.
+func (t *timers) notePending(b backlog, now time.Time) {
+	switch {
+	case !b.records:
 		t.pendingSince = time.Time{}
-		return false
+	case t.uploadedAt.IsZero():
+		t.pendingSince = cmp.Or(b.since, t.pendingSince, now)
+	default:
+		t.pendingSince = cmp.Or(t.pendingSince, now)
 	}
-	t.pendingSince = cmp.Or(t.pendingSince, now)
-	return b.mayUpload && (b.urgent || now.Sub(t.pendingSince) >= wait)
+}
+
+func (t *timers) uploadDue(b backlog, wait time.Duration, now time.Time) bool {
+	t.notePending(b, now)
+	return b.records && b.mayUpload && (b.urgent || now.Sub(t.pendingSince) >= wait)
 }
 
 func (t *timers) uploaded(now time.Time) {
-	t.pendingSince = time.Time{}
-	t.sweepAt = cmp.Or(t.sweepAt, now.Add(period.TierSweep.Duration())) // an idle partition is not swept
+	t.pendingSince, t.uploadedAt = time.Time{}, now
+	t.sweepAt = cmp.Or(t.sweepAt, now.Add(time.Duration(t.fullPages+1)*period.TierSweep.Duration())) // an idle partition is not swept
 }
 
-func (t *timers) needSweep(now time.Time) { t.sweepAt, t.settledAt = now, now.Add(lateWrites) }
+func (t *timers) needSweep(now time.Time) {
+	t.sweepAt, t.neededAt, t.settledAt = now, now, now.Add(lateWrites)
+}
 
-func (t *timers) sweepDue(now time.Time) bool { return !t.sweepAt.IsZero() && !now.Before(t.sweepAt) }
+// sweepNow asks for one sweep without a pause.
+func (t *timers) sweepNow(now time.Time) { t.sweepAt, t.neededAt, t.fullPages = now, now, 0 }
+
+func (t *timers) sweepDue(now time.Time) bool {
+	pauseEnd := t.sweptAt.Add(time.Duration(t.fullPages) * lateWrites)
+	return !t.sweepAt.IsZero() && !now.Before(t.sweepAt) && !now.Before(pauseEnd)
+}
 
 // swept notes a sweep. It looks again for objects that were missing, as they may be put back.
-func (t *timers) swept(began time.Time, missing bool) {
+func (t *timers) swept(began time.Time, found tiered.Findings) {
+	t.sweptAt, t.fullPages = began, found.Files/listPageFiles
 	switch {
-	case missing:
+	case t.neededAt.After(began): // it may have missed that
+	case len(found.Missing) > 0 || found.Truncated:
 		t.sweepAt = began.Add(lateWrites)
 	case began.Before(t.settledAt):
 		t.sweepAt = t.settledAt
@@ -101,39 +151,88 @@ func (t *timers) swept(began time.Time, missing bool) {
 	}
 }
 
-// schedule decides what a job does next.
+// schedule decides what a job does next. It has a method for each lane.
 type schedule struct {
 	tier, backup timers
-	owned        int // of the last situation
+	orphans      orphanCauses // of the last situation
 }
 
-func (s *schedule) step(is situation, now time.Time) action {
+func (s *schedule) upload(is situation, now time.Time) action {
 	tierDue, backupDue := s.tier.uploadDue(is.tier, is.wait, now), s.backup.uploadDue(is.backup, is.wait, now)
-	if !is.writable {
-		return noAction
-	}
-	if is.owned != s.owned { // a new leader, or a take-over
-		s.owned = is.owned
-		s.backup.needSweep(now)
-		if is.hasTier {
-			s.tier.needSweep(now)
-		}
-	}
 	switch {
-	case is.switchedOff && is.tier.mayMaintain:
-		return switchOff
-	case !is.verified:
+	case is.refilling && is.mayUpkeep:
+		return refillLog
+	case is.lost && is.writable && is.verified && is.mayUpkeep:
+		return continueLog
+	case !is.ready():
 		return noAction
-	case is.tier.mayMaintain && (is.tier.upkeep || s.tier.sweepDue(now)):
-		return maintainTier
 	case tierDue:
 		return uploadTier
 	case backupDue:
 		return uploadBackup
-	case is.backup.mayMaintain && (is.backup.upkeep || s.backup.sweepDue(now)):
-		return maintainBackup
 	}
 	return noAction
+}
+
+func (*schedule) open(is situation, _ time.Time) action {
+	if is.ready() && is.backupUnopened && is.backup.mayUpload {
+		return openBackup
+	}
+	return noAction
+}
+
+func (*schedule) upkeep(is situation, _ time.Time) action {
+	switch {
+	case !is.writable || !is.mayUpkeep:
+		return noAction
+	case is.switchedOff:
+		return switchOff
+	case !is.ready():
+		return noAction
+	case is.tier.mayMaintain && is.tier.trim:
+		return trimTier
+	case is.backup.mayMaintain && is.backup.trim:
+		return trimBackup
+	}
+	return noAction
+}
+
+func (s *schedule) sweep(is situation, now time.Time) action {
+	if is.writable && is.orphans != s.orphans { // also for a new leader
+		s.orphans = is.orphans
+		s.backup.needSweep(now)
+		if is.tier.mayMaintain {
+			s.tier.needSweep(now)
+		}
+	}
+	switch {
+	case !is.ready() || !is.maySweep || is.switchedOff:
+		return noAction
+	case is.tier.mayMaintain && s.tier.sweepDue(now):
+		return sweepTier
+	case is.backup.mayMaintain && s.backup.sweepDue(now):
+		return sweepBackup
+	}
+	return noAction
+}
+
+const (
+	// For trimSlackMax after a trim, the next waits until the tier exceeds its retention by
+	// 1/trimSlackShare. Otherwise each object would cost a second manifest when it expires.
+	trimSlackShare = 100
+	trimSlackMax   = time.Hour
+)
+
+// withSlack returns the retention that makes a trim due.
+func withSlack(r tiered.Retention, trimmedAt, now time.Time) tiered.Retention {
+	if now.Sub(trimmedAt) >= trimSlackMax {
+		return r
+	}
+	r.Before -= (now.UnixMilli() - r.Before) / trimSlackShare
+	if r.Bytes > 0 {
+		r.Bytes += min(r.Bytes/trimSlackShare, math.MaxInt64-r.Bytes)
+	}
+	return r
 }
 
 // uploadWait is how long records wait that do not fill an object.

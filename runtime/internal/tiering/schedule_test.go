@@ -1,9 +1,12 @@
 package tiering
 
 import (
+	"math"
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/tiered"
 )
 
 var noon = time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
@@ -17,55 +20,62 @@ func want[T any](t *testing.T, what string, got, want T) {
 
 func idleLeader() situation {
 	free := backlog{mayUpload: true, mayMaintain: true}
-	return situation{writable: true, verified: true, wait: 5 * time.Minute, tier: free, backup: free}
+	return situation{writable: true, verified: true, mayUpkeep: true, maySweep: true, wait: 5 * time.Minute, tier: free, backup: free}
 }
 
 func TestRecordsWaitUnlessTheyAreUrgent(t *testing.T) {
 	var s schedule
 	is := idleLeader()
-	want(t, "idle", s.step(is, noon.Add(-time.Hour)), noAction)
+	want(t, "idle", s.upload(is, noon.Add(-time.Hour)), noAction)
 	is.tier.records = true
-	want(t, "new records", s.step(is, noon), noAction)
-	want(t, "almost an interval later", s.step(is, noon.Add(is.wait-1)), noAction)
-	want(t, "an interval later", s.step(is, noon.Add(is.wait)), uploadTier)
+	want(t, "new records", s.upload(is, noon), noAction)
+	want(t, "almost an interval later", s.upload(is, noon.Add(is.wait-1)), noAction)
+	want(t, "an interval later", s.upload(is, noon.Add(is.wait)), uploadTier)
 	s.tier.uploaded(noon.Add(is.wait))
-	want(t, "more records", s.step(is, noon.Add(is.wait)), noAction)
+	want(t, "more records", s.upload(is, noon.Add(is.wait)), noAction)
 	is.backup.records, is.backup.urgent = true, true
-	want(t, "a demand", s.step(is, noon.Add(is.wait)), uploadBackup)
+	want(t, "a demand", s.upload(is, noon.Add(is.wait)), uploadBackup)
 	is.backup.mayUpload = false
-	want(t, "a backoff", s.step(is, noon.Add(is.wait)), noAction)
+	want(t, "a backoff", s.upload(is, noon.Add(is.wait)), noAction)
 }
 
 func TestANodeWithAnotherStoreOnlySwitchesTieringOff(t *testing.T) {
 	var s schedule
 	is := idleLeader()
-	is.verified, is.tier.records, is.tier.urgent, is.tier.upkeep = false, true, true, true
-	want(t, "records", s.step(is, noon), noAction)
+	is.verified, is.tier.records, is.tier.urgent, is.tier.trim = false, true, true, true
+	want(t, "records", s.upload(is, noon), noAction)
+	want(t, "expired objects", s.upkeep(is, noon), noAction)
 	is.switchedOff = true
-	want(t, "switched off", s.step(is, noon), switchOff)
+	want(t, "switched off", s.upkeep(is, noon), switchOff)
 	is.writable = false
-	want(t, "fenced", s.step(is, noon), noAction)
+	want(t, "fenced", s.upkeep(is, noon), noAction)
 }
 
 func TestSweepsFollowElectionsTakeOversAndUploads(t *testing.T) {
 	var s schedule
 	is := idleLeader()
-	is.hasTier, is.owned, is.backup = true, 1, backlog{}
+	is.orphans.owned, is.backup = 1, backlog{}
 	var minutes []int
-	for minute := range 1000 {
+	for minute := range 5000 {
 		now := noon.Add(time.Duration(minute) * time.Minute)
 		switch minute {
 		case 100, 110:
 			s.tier.uploaded(now)
-		case 500:
-			is.owned++
+		case 2000:
+			is.orphans.owned++
+		case 3000:
+			is.orphans.drops++
 		}
-		if s.step(is, now) == maintainTier {
+		if s.sweep(is, now) == sweepTier {
 			minutes = append(minutes, minute)
-			s.tier.swept(now, minute == 160)
+			var found tiered.Findings
+			if minute == 1540 {
+				found.Missing = []tiered.Span{{}}
+			}
+			s.tier.swept(now, found)
 		}
 	}
-	want(t, "sweeps", minutes, []int{0, 1, 160, 161, 500, 501})
+	want(t, "sweeps", minutes, []int{0, 1, 1540, 1541, 2000, 2001, 3000, 3001})
 }
 
 func TestUploadWait(t *testing.T) {
@@ -81,4 +91,49 @@ func TestADeletedTopicIsPurgedUntilNoUploadCanArrive(t *testing.T) {
 		seconds = append(seconds, p.next.Sub(noon).Seconds())
 	}
 	want(t, "purges", seconds, []float64{0, 1, 3, 7, 15, 31, 60})
+}
+
+func TestTheRequestsOfSweepsDoNotGrowWithAge(t *testing.T) {
+	const days = 1000
+	for _, files := range []int{10, 8640, 105_120} {
+		var timers timers
+		pages, requests := files/listPageFiles+1, 0
+		for hour := range 24 * days {
+			now := noon.Add(time.Duration(hour) * time.Hour)
+			if timers.uploaded(now); timers.sweepDue(now) {
+				requests += pages
+				timers.swept(now, tiered.Findings{Files: files})
+			}
+		}
+		if requests < days*9/10 || requests > days+pages {
+			t.Errorf("%d files are listed with %d requests in %d days, want one a day", files, requests, days)
+		}
+	}
+}
+
+func TestAFailureDuringASweepGetsAnother(t *testing.T) {
+	var timers timers
+	timers.needSweep(noon.Add(time.Second))
+	timers.swept(noon, tiered.Findings{Files: 10 * listPageFiles})
+	want(t, "within the pause", timers.sweepDue(noon.Add(9*time.Minute)), false)
+	want(t, "after it", timers.sweepDue(noon.Add(10*time.Minute)), true)
+}
+
+func TestANewLeaderUploadsOverdueRecordsBesideItsOtherWork(t *testing.T) {
+	var s schedule
+	is := idleLeader()
+	is.orphans.owned, is.backupUnopened, is.tier.trim = 1, true, true
+	is.tier.records, is.tier.since = true, noon.Add(-is.wait)
+	var steps []action
+	for _, l := range newLanes() {
+		steps = append(steps, l.next(&s, is, noon))
+	}
+	want(t, "steps", steps, []action{uploadTier, openBackup, trimTier, sweepTier})
+}
+
+func TestATrimWaitsForSeveralObjects(t *testing.T) {
+	r := tiered.Retention{Before: noon.Add(-100 * time.Minute).UnixMilli(), Bytes: 1000}
+	want(t, "after a trim", withSlack(r, noon, noon), tiered.Retention{Before: r.Before - 60_000, Bytes: 1010})
+	want(t, "an hour later", withSlack(r, noon.Add(-time.Hour), noon), r)
+	want(t, "no limit", withSlack(tiered.Retention{Bytes: math.MaxInt64}, noon, noon).Bytes, math.MaxInt64)
 }

@@ -84,6 +84,8 @@ type Service struct {
 	commands *commandQueue
 	uploader atomic.Pointer[uploader]
 	keeper   atomic.Pointer[keeper]
+	access   atomic.Pointer[accessCheck]
+	deleter  atomic.Pointer[deleter]
 	scrubber atomic.Pointer[scrub.Scrubber]
 	actor    *service.Service
 	stop     stopState
@@ -145,12 +147,16 @@ func (s *Service) Stop(ctx context.Context) {
 func (s *Service) run(run *service.Run) {
 	s.store.run.Store(run)
 	u, k := newUploader(s.env, run), newKeeper(s.env, s.guard, run)
+	access, deleter := newAccessCheck(s.env, run), newDeleter(s.env, run)
+	s.access.Store(access)
+	s.deleter.Store(deleter)
 	s.uploader.Store(u)
 	s.keeper.Store(k)
 	// Each has its own goroutine: a slow purge must not delay a heartbeat.
-	for _, pass := range []func(context.Context){k.checkPass, k.catalogPass, k.pointPass, k.purgePass, u.releasePass, u.deletedPass} {
+	for _, pass := range []func(context.Context){k.checkPass, k.catalogPass, k.pointPass, k.purgePass, u.releasePass, u.deletedPass, deleter.pass} {
 		run.Start(func() { s.repeat(run, nil, pass) })
 	}
+	run.Start(func() { access.run(run.Ctx) })
 	run.Start(func() { s.repeat(run, s.commands.wake, s.drive) })
 	s.repeat(run, u.wake, func(context.Context) { u.pass() })
 }

@@ -12,7 +12,7 @@ type TierStatus struct {
 	UploadedBytes   int64 `json:"uploadedBytes"`
 	DownloadedBytes int64 `json:"downloadedBytes"`
 	CachedBytes     int64 `json:"cachedBytes"`
-	// LagSeconds is the longest that a partition has had records to upload without uploading any.
+	// LagSeconds is the age of the oldest record that waits for its upload.
 	LagSeconds float64 `json:"lagSeconds"`
 	// Failing counts the partitions, and the catalog, whose last change in the store has failed.
 	Failing int `json:"failing"`
@@ -50,6 +50,8 @@ func (s *Service) Status() *TierStatus {
 		describeDamage(status, scrubber.Damaged())
 	}
 	if k := s.keeper.Load(); k != nil {
+		s.access.Load().describe(status)
+		s.deleter.Load().describe(status)
 		k.describe(status)
 		s.uploader.Load().describe(status)
 	}

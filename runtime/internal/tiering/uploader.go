@@ -2,7 +2,6 @@ package tiering
 
 import (
 	"cmp"
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +17,7 @@ import (
 )
 
 const (
-	// parallelPartitions is how many partitions of a node work on the store at once.
+	// parallelPartitions is how many partitions of a node upload at once.
 	parallelPartitions = 16
 	minObjectBytes     = 1 << 20
 	// copyLagCheck is how often a partition that remote.copy.lag.* holds back is looked at.
@@ -33,10 +32,11 @@ var lateWrites = period.Wait(time.Minute, 15*time.Second)
 // uploader finds the partitions that have work in the store. Finding none costs no request, and wakes no Raft group.
 type uploader struct {
 	*env
-	run           *service.Run
-	slots, memory *semaphore.Weighted
-	halted        atomic.Bool // the node stops, and uploads the rest by itself
-	diskFull      atomic.Bool
+	run      *service.Run
+	lanes    [laneCount]lane
+	memory   *semaphore.Weighted
+	halted   atomic.Bool // the node stops, and uploads the rest by itself
+	diskFull atomic.Bool
 	// demanded asks for a scan now, and wake for a pass.
 	demanded atomic.Bool
 	wake     chan struct{}
@@ -51,7 +51,7 @@ type uploader struct {
 }
 
 func newUploader(e *env, run *service.Run) *uploader {
-	u := &uploader{env: e, run: run, wake: make(chan struct{}, 1), slots: semaphore.NewWeighted(parallelPartitions), memory: semaphore.NewWeighted(e.UploadBytes), jobs: map[partition.Ref]*job{}}
+	u := &uploader{env: e, run: run, wake: make(chan struct{}, 1), lanes: newLanes(), memory: semaphore.NewWeighted(e.UploadBytes), jobs: map[partition.Ref]*job{}}
 	u.deletions.work = run.Work("uploading deleted topics")
 	return u
 }
@@ -77,10 +77,8 @@ func (u *uploader) scan() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for ref, j := range u.jobs {
-		if !j.current() && !j.running.Load() { // a partition never has two writers
-			j.uploads.reset()
-			j.upkeep.reset()
-			j.backups.reset()
+		if !j.current() && j.idle() { // a partition never has two writers
+			j.resetFailures()
 			delete(u.jobs, ref)
 		}
 	}
@@ -104,12 +102,7 @@ func (u *uploader) scan() {
 func (u *uploader) jobOf(ref partition.Ref) *job {
 	j := u.jobs[ref]
 	if j == nil {
-		j = &job{u: u, ref: ref, log: ref.Tier(), epoch: ref.LeaderEpoch()}
-		j.ctx, j.cancel = context.WithCancel(u.run.Ctx)
-		j.demanded.Store(&demand{})
-		j.uploads.work = u.run.Work("uploading " + ref.ID().String())
-		j.upkeep.work = u.run.Work("maintaining the objects of " + ref.ID().String())
-		j.backups.work = u.run.Work("backing up " + ref.ID().String())
+		j = newJob(u, ref)
 		u.jobs[ref] = j
 	}
 	return j
@@ -123,12 +116,13 @@ func (u *uploader) describe(s *TierStatus) {
 		s.Failing++
 	}
 	var missing, offline int
-	var loss, waiting string
+	var loss, waiting, lagging string
+	var lag time.Duration
 	for ref, j := range u.jobs {
-		if since := j.pendingSince.Load(); since != nil {
-			s.LagSeconds = max(s.LagSeconds, time.Since(*since).Seconds())
+		if age := j.lag(); age > lag {
+			lag, lagging = age, ref.ID().String()
 		}
-		if cmp.Or(j.uploads.err(), j.upkeep.err(), j.backups.err()) != nil {
+		if cmp.Or(j.uploads.err(), j.upkeep.err(), j.sweeps.err(), j.backups.err()) != nil {
 			s.Failing++
 		}
 		if j.log.Lost() {
@@ -138,6 +132,7 @@ func (u *uploader) describe(s *TierStatus) {
 			missing, loss = missing+1, max(loss, ref.ID().String()+": "+*text)
 		}
 	}
+	describeLag(s, lagging, lag, u.Interval)
 	if offline > 0 {
 		s.Unreadable = true
 		s.warn("%s has lost its log, and is offline until it is refilled from the tier (partitions: %d)", waiting, offline)

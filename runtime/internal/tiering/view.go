@@ -44,7 +44,7 @@ func (e *env) view() *view {
 		v.order, _ = object[*order](image, orderName)
 		v.owned = v.state.withOwnership(true)
 		e.views.newest = v
-		e.tier.Configure(e.settings(image))
+		e.tier.Configure(e.settings(v))
 	}
 	return e.views.newest
 }
@@ -123,8 +123,8 @@ func (e *env) inherited(v *view) map[string]string {
 	return v.Effective(&controller.Topic{}, e.Broker().Node(), e.Broker().Settings().Configs)
 }
 
-func (e *env) settings(image *controller.Image) tiered.Settings {
-	b := e.Broker()
+func (e *env) settings(v *view) tiered.Settings {
+	b, image := e.Broker(), v.Image
 	self := controller.Resource{Kind: controller.BrokerResource, Name: strconv.Itoa(int(b.Node()))}
 	number := func(name string) int64 {
 		c, _ := configs.Broker.Find(name)
@@ -135,6 +135,7 @@ func (e *env) settings(image *controller.Image) tiered.Settings {
 		return time.Duration(min(number(name), math.MaxInt32)) * time.Millisecond
 	}
 	return tiered.Settings{
+		Paused:       v.paused(),
 		Incarnations: usable(stateOf(image).Incarnations),
 		AllUpgraded:  image.Enabled(controller.FeatureTierMerge),
 		CopyRate:     number("remote.log.manager.copy.max.bytes.per.second"), FetchRate: number("remote.log.manager.fetch.max.bytes.per.second"),

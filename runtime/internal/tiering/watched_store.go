@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +15,12 @@ import (
 
 // A request is stalled after requestLimit, and a second more for each slowestUploadBytes that it sends.
 const requestLimit, slowestUploadBytes = 15 * time.Second, 256 << 10
+
+// partitionListingLimit replaces requestLimit for a partition's directory, which may have hundreds of pages.
+const partitionListingLimit = 5 * time.Minute
+
+// deleteBatchLimit replaces it for a batch of deletes.
+const deleteBatchLimit = time.Minute
 
 // watchedStore makes each request work of the tier's actor. A store that hangs would otherwise
 // show only when the client gives up, and a hung mount never.
@@ -29,13 +36,17 @@ var errReadOnly = errors.New("the store is read-only for a rehearsal, and until 
 
 func (s *watchedStore) begin(what string, bytes int) (done func(*error)) {
 	sending := time.Duration(bytes/slowestUploadBytes) * time.Second
+	return s.watch(what, sending, requestLimit+sending)
+}
+
+func (s *watchedStore) watch(what string, sending, limit time.Duration) (done func(*error)) {
 	answered := s.silence.begin(sending)
 	run := s.run.Load()
 	if run == nil {
 		return func(err *error) { answered(*err) }
 	}
 	request := run.Work(what)
-	request.Limit = requestLimit + sending
+	request.Limit = limit
 	request.Begin()
 	return func(err *error) {
 		answered(*err)
@@ -60,7 +71,11 @@ func (s *watchedStore) Open(ctx context.Context, name string, offset, length int
 }
 
 func (s *watchedStore) List(ctx context.Context, dir string) (_ []tiered.File, err error) {
-	defer s.begin("listing "+cmp.Or(dir, "the store"), 0)(&err)
+	limit := requestLimit
+	if strings.Count(dir, "/") >= 2 {
+		limit = partitionListingLimit
+	}
+	defer s.watch("listing "+cmp.Or(dir, "the store"), 0, limit)(&err)
 	return s.Store.List(ctx, dir)
 }
 
@@ -70,4 +85,17 @@ func (s *watchedStore) Delete(ctx context.Context, name string) (err error) {
 	}
 	defer s.begin("deleting "+name, 0)(&err)
 	return s.Store.Delete(ctx, name)
+}
+
+// DeleteBatch implements tiered.BatchDeleter.
+func (s *watchedStore) DeleteBatch(ctx context.Context, names []string) (_ map[string]error, err error) {
+	store, ok := s.Store.(tiered.BatchDeleter)
+	if !ok {
+		return nil, errors.ErrUnsupported
+	}
+	if s.readOnly() {
+		return nil, errReadOnly
+	}
+	defer s.watch("deleting a batch of files", 0, deleteBatchLimit)(&err)
+	return store.DeleteBatch(ctx, names)
 }
