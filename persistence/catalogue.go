@@ -79,7 +79,7 @@ func (c *catalogue) DeleteLog(name string) error {
 	if l == nil {
 		return nil
 	}
-	if err := c.queue.FlushLazy(); err != nil {
+	if err := c.queue.FlushLazyOf(l.StateKey(0)); err != nil {
 		return err
 	}
 	c.queue.refuse(l)

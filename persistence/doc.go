@@ -10,7 +10,7 @@
 // write path. That knows the rest of the store through writeEnv and the parts of each Log:
 //
 //	writeQueue   queue.go      orders the writes of each log, and acknowledges them
-//	syncPool     syncpool.go   runs the goroutines that write and fsync segments
+//	syncPool     syncpool.go   runs the goroutines that write and fsync the segments of one disk
 //	committer    committer.go  group-commits to Badger
 //	earlyAcks    early.go      acknowledges what a start would replay, and writes shared segments
 //	unindexed    unindexed.go  keeps those writes until Badger has them
@@ -31,13 +31,13 @@
 //
 // Locks nest in this order:
 //
-//  1. a Snapshot, a drain or a purge
+//  1. a Snapshot, a drain, a purge or the mover's pass
 //  2. the tender's pass, then sharedlog's Deleting
 //  3. index.Editor or catalogue.openMu
 //  4. the witness, the purger's count or index.Cuts
 //  5. writeQueue.mu
 //  6. space.Gate or bundleList
-//  7. index.Memory, unflushedSet, or the mu of the catalogue, syncPool, committer, packer or tender
+//  7. index.Memory, unflushedSet, or the mu of the catalogue, syncPool, committer, packer, tender or disks.Set
 //
 // The first three are held while waiting for a commit, so the committer must never take them.
 //

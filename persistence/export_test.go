@@ -75,3 +75,6 @@ func (s *Store) CreationsForTest() int {
 	defer s.catalogue.creations.mu.Unlock()
 	return len(s.catalogue.creations.waiting)
 }
+
+// MoveForTest makes one pass of the mover.
+func (s *Store) MoveForTest() error { return s.mover.Pass() }

@@ -1,10 +1,13 @@
 package persistence
 
 import (
+	"bytes"
+	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
 )
 
 // Under a lazy policy a write is acknowledged once the operating system has
@@ -116,11 +119,22 @@ func (q *writeQueue) awaitSync(l *Log) {
 }
 
 // FlushLazy waits until everything that was acknowledged lazily is in Badger.
-func (q *writeQueue) FlushLazy() error {
+func (q *writeQueue) FlushLazy() error { return q.flushLazy(func(*Log) bool { return true }) }
+
+// FlushLazyOf implements writes.Queue.
+func (q *writeQueue) FlushLazyOf(prefix []byte) error {
+	prefix = prefix[:min(len(prefix), keys.LogPrefixBytes)]
+	return q.flushLazy(func(l *Log) bool {
+		return l.index.Placement == nil || bytes.HasPrefix(keys.Log(l.index.GID, 0), prefix) || slices.Contains(q.lazies.foreign, l)
+	})
+}
+
+// flushLazy asks wanted under q.mu.
+func (q *writeQueue) flushLazy(wanted func(*Log) bool) error {
 	q.mu.Lock()
 	var waits []chan error
 	for _, l := range q.unflushed.list() {
-		if l.bundles.waits() && q.health.Refusal() == nil {
+		if wanted(l) && l.bundles.waits() && q.health.Refusal() == nil {
 			done := make(chan error, 1)
 			waits = append(waits, done)
 			l.appends.flushDue = true

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -38,7 +39,7 @@ func (c childSettings) writePacking() error {
 	var kill killAtStep
 	steps, _ := strconv.ParseInt(c.kill, 10, 64)
 	kill.left.Store(steps)
-	s, err := persistence.Open(c.dir, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20, SegmentBytes: 200 << 10, SkipChild: true, Faults: &kill})
+	s, err := persistence.Open(c.dir, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20, SegmentBytes: 200 << 10, SkipChild: true, Faults: &kill, Disks: disksBeside(c.dir)})
 	if err != nil {
 		return err
 	}
@@ -56,12 +57,28 @@ func (c childSettings) writePacking() error {
 		if round%3 == 2 {
 			failed = errors.Join(s.DrainForTest(), s.ReclaimForTest(), s.PurgeForTest())
 		}
+		failed = errors.Join(failed, moveAround(s, round))
 		wg.Wait()
 		if err := errors.Join(append(errs, failed)...); err != nil {
 			return err
 		}
 	}
 	return s.Close()
+}
+
+// disksBeside returns the data disks that a test has made for the store in dir.
+func disksBeside(dir string) []string {
+	found, _ := filepath.Glob(dir + ".disk*")
+	return found
+}
+
+// moveAround moves each log to another disk in each round, if there are several.
+func moveAround(s *persistence.Store, round int) (err error) {
+	all := s.Disks()
+	for i, l := range s.RaftLogs() {
+		err = errors.Join(err, s.MoveLog(l, all[(round+i)%len(all)].Dir))
+	}
+	return errors.Join(err, s.MoveForTest())
 }
 
 func appendAndPack(s *persistence.Store, name string) error {
@@ -89,7 +106,7 @@ func appendAndPack(s *persistence.Store, name string) error {
 
 func verifyPacking(t *testing.T, dir string, acks []ack) {
 	t.Helper()
-	s := open(t, dir, skipChild)
+	s := open(t, dir, skipChild, func(o *persistence.Options) { o.Disks = disksBeside(dir) })
 	defer closeStore(t, s)
 	for _, a := range acks {
 		if l := s.FindLog(a.log); l == nil || int64(l.Next()) < a.base {
@@ -142,6 +159,36 @@ func TestSharingAndPackingLoseNothingWhenThePlugIsPulled(t *testing.T) {
 		})
 		totals.Add(totals.PowerCuts, 1)
 		remount()
+		verifyPacking(t, store, acks[:after])
+	}
+}
+
+func TestAKillWhileSegmentsMoveBetweenDisksLosesNothing(t *testing.T) {
+	tier.Slow(t)
+	rnd, store := random(t), filepath.Join(t.TempDir(), "store")
+	must(t, errors.Join(os.Mkdir(store+".disk1", 0o700), os.Mkdir(store+".disk2", 0o700)))
+	for range count(5, 300) {
+		acks, _ := startWriter(t, childSettings{dir: store, writes: 1000, kill: strconv.Itoa(1 + rnd.IntN(300)), packing: true}, func(int, *os.Process) {})
+		verifyPacking(t, store, acks)
+	}
+}
+
+func TestMovesBetweenDisksLoseNothingWhenThePlugIsPulled(t *testing.T) {
+	tier.Slow(t)
+	dir, remount := mounted(t)
+	disk, remountDisk := mounted(t)
+	rnd, store := random(t), filepath.Join(dir, "store")
+	must(t, errors.Join(os.Symlink(disk, store+".disk"), durable.SyncDir(dir)))
+	for range count(3, 300) {
+		after := 1 + rnd.IntN(80)
+		acks, _ := startWriter(t, childSettings{dir: store, writes: 1000, packing: true}, func(n int, p *os.Process) {
+			if n == after {
+				must(t, errors.Join(p.Kill(), shutdownNow(disk), shutdownNow(dir)))
+			}
+		})
+		totals.Add(totals.PowerCuts, 1)
+		remount()
+		remountDisk()
 		verifyPacking(t, store, acks[:after])
 	}
 }

@@ -19,7 +19,7 @@ func (c *catalogue) RenewLog(name string, o LogOptions, members bool, why string
 	if old == nil || !o.Raft {
 		return nil, fmt.Errorf("renew log %s: there is no raft log of this name", name)
 	}
-	if err := c.queue.FlushState(); err != nil {
+	if err := c.queue.FlushState(old.StateKey(KeyHardState)); err != nil {
 		return nil, err
 	}
 	c.queue.refuse(old)

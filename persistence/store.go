@@ -144,7 +144,7 @@ func (s *Store) Get(key []byte) (value []byte, ok bool, err error) { return s.qu
 // Scan calls fn for every key that begins with prefix, in order. The slices
 // are valid until fn returns; its error ends the scan.
 func (s *Store) Scan(prefix []byte, fn func(key, value []byte) error) error {
-	if err := s.queue.FlushState(); err != nil {
+	if err := s.queue.FlushState(prefix); err != nil {
 		return err
 	}
 	return s.kv.Scan(prefix, prefix, fn)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 )
 
@@ -154,19 +155,19 @@ func (q *writeQueue) index(scope indexScope, then func()) error {
 	return <-done
 }
 
-// FlushState waits until Badger has every change of state that was acknowledged.
-func (q *writeQueue) FlushState() error {
+// FlushState implements writes.Queue.
+func (q *writeQueue) FlushState(prefix []byte) error {
 	if q.committer.unindexed.changes.Load() && q.health.Refusal() == nil {
 		if err := q.index(indexOwn, nil); err != nil {
 			return err
 		}
 	}
-	return q.FlushLazy()
+	return q.FlushLazyOf(prefix)
 }
 
 // flushLog waits until Badger has every entry of l that was acknowledged.
 func (q *writeQueue) flushLog(l *Log) error {
-	if err := q.FlushLazy(); err != nil || !l.bundles.waits() {
+	if err := q.FlushLazyOf(keys.Log(l.index.GID, 0)); err != nil || !l.bundles.waits() {
 		return err
 	}
 	return q.Checkpoint(nil)
@@ -174,7 +175,7 @@ func (q *writeQueue) flushLog(l *Log) error {
 
 // get reads key once Badger has every acknowledged change of state.
 func (q *writeQueue) get(key []byte) (value []byte, ok bool, err error) {
-	if err := q.FlushState(); err != nil {
+	if err := q.FlushState(key); err != nil {
 		return nil, false, err
 	}
 	return q.kv.Get(key)

@@ -6,9 +6,10 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/persistence/internal/disks"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// The segments of a log with a Placement may be on data disks. A change to one of those goes through
+// The segments of a log with a Placement may be on data disks. Most I/O on one of those goes through
 // its disks.Disk, so that an error or a hung call costs only that disk.
 
 // dataDisk returns the disk of segment id; nil for the main one.
@@ -84,6 +85,30 @@ func (l *Log) onDisk(id uint32, op func() error) error {
 		return d.Do(op)
 	}
 	return op()
+}
+
+// readFrom appends to buf what read appends to an empty buffer. That one is its own, since a read from a
+// hung disk may fill it long after d has gone offline.
+func readFrom(d *disks.Disk, buf []byte, read func() ([]byte, error)) ([]byte, error) {
+	var own []byte
+	if err := d.Do(func() (err error) { own, err = read(); return err }); err != nil {
+		return buf, err
+	}
+	if buf == nil {
+		return own, nil
+	}
+	defer record.PutBuffer(own)
+	return append(buf, own...), nil
+}
+
+// SealedLast is ReadFooter for segment id. It returns false for any error.
+func (l *Log) SealedLast(id uint32) (record.Offset, bool) {
+	var last record.Offset
+	var sealed bool
+	if l.onDisk(id, func() (err error) { last, sealed, err = ReadFooter(l.path(id)); return err }) != nil {
+		return 0, false
+	}
+	return last, sealed
 }
 
 // BeginMove keeps Punch from changing segment id while it is copied to another disk. end must be called

@@ -5,10 +5,12 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
+	"slices"
 	"sync"
 
-	"github.com/sluicehq/sluice/persistence/record"
 	"golang.org/x/sys/unix"
+
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // gapMax is how many bytes between two payloads are read along rather than
@@ -28,22 +30,14 @@ var gathers = sync.Pool{New: func() any { return new(gather) }}
 // that could not be read; buf holds those before it.
 func (l *Log) ReadAll(places []Place, buf []byte) (out []byte, bad int, err error) {
 	l.noteRead()
-	size := 0
-	for _, p := range places {
-		size += int(p.Bytes)
-	}
-	if cap(buf)-len(buf) < size {
-		buf = append(record.GetBuffer(len(buf)+size), buf...)
-	}
-	g := gathers.Get().(*gather)
-	defer gathers.Put(g)
+	buf = grow(buf, places)
 	for from := 0; from < len(places); {
 		to := from + 1
 		for to < len(places) && places[to].Segment == places[from].Segment {
 			to++
 		}
 		start := len(buf)
-		if buf, err = l.readSegment(places[from:to], buf, g); err != nil {
+		if buf, err = l.readSegment(places[from:to], buf); err != nil {
 			// One by one: it must be known which it was.
 			buf = buf[:start]
 			for ; from < to; from++ {
@@ -58,13 +52,35 @@ func (l *Log) ReadAll(places []Place, buf []byte) (out []byte, bad int, err erro
 	return buf, 0, nil
 }
 
+// grow returns buf with room for the payloads at places.
+func grow(buf []byte, places []Place) []byte {
+	size := 0
+	for _, p := range places {
+		size += int(p.Bytes)
+	}
+	if cap(buf)-len(buf) < size {
+		return append(record.GetBuffer(len(buf)+size), buf...)
+	}
+	return buf
+}
+
 func adjacent(a, b Place) bool {
 	gap := b.Offset - a.Offset - int64(a.Bytes)
 	return a.Segment == b.Segment && gap >= 0 && gap <= gapMax
 }
 
 // readSegment reads places of one segment.
-func (l *Log) readSegment(places []Place, buf []byte, g *gather) ([]byte, error) {
+func (l *Log) readSegment(places []Place, buf []byte) ([]byte, error) {
+	if d := l.dataDisk(places[0].Segment); d != nil {
+		own := slices.Clone(places)
+		return readFrom(d, buf, func() ([]byte, error) { return l.readFile(own, grow(nil, own)) })
+	}
+	return l.readFile(places, buf)
+}
+
+func (l *Log) readFile(places []Place, buf []byte) ([]byte, error) {
+	g := gathers.Get().(*gather)
+	defer gathers.Put(g)
 	f, err := l.files.acquire(l, places[0].Segment)
 	if err != nil {
 		return buf, err

@@ -92,6 +92,13 @@ func ScanFile(dir string, from Position, fn func(*Frame) error) (end Position, w
 // Read appends the payload at p to buf: one pread, and its checksum.
 func (l *Log) Read(p Place, buf []byte) ([]byte, error) {
 	l.noteRead()
+	if d := l.dataDisk(p.Segment); d != nil {
+		return readFrom(d, buf, func() ([]byte, error) { return l.read(p, nil) })
+	}
+	return l.read(p, buf)
+}
+
+func (l *Log) read(p Place, buf []byte) ([]byte, error) {
 	f, err := l.files.acquire(l, p.Segment)
 	if err != nil {
 		return buf, err

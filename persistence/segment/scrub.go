@@ -7,9 +7,11 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"syscall"
 	"unsafe"
 
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -25,6 +27,16 @@ func (l *Log) Scrub(places []Place) (intact int, err error) {
 	if err := l.opt.Placement.Failure(); err != nil {
 		return 0, err
 	}
+	var verified int
+	own := slices.Clone(places)
+	err = l.onDisk(own[0].Segment, func() (err error) { verified, err = l.scrubFile(own); return err })
+	if errors.Is(err, disks.ErrOffline) {
+		return 0, err
+	}
+	return verified, err
+}
+
+func (l *Log) scrubFile(places []Place) (intact int, err error) {
 	path := l.path(places[0].Segment)
 	intact, err = l.scrub(path, openDirect, places)
 	if errors.Is(err, syscall.EINVAL) { // no direct I/O here

@@ -270,7 +270,7 @@ func (l *Log) finishRewrite(g *index.Generation, sets []layout.KV) error {
 	}
 	// What a lazy log has acknowledged, and what its owner stored before, is on
 	// disk before this is.
-	if err := l.index.Queue.FlushLazy(); err != nil {
+	if err := l.index.Queue.FlushLazyOf(keys.Generation(l.index.GID)); err != nil {
 		return err
 	}
 	if err := l.index.Placement.Failure(); err != nil {
@@ -284,7 +284,7 @@ func (l *Log) finishRewrite(g *index.Generation, sets []layout.KV) error {
 		return err
 	}
 	// Of a lazy log the acknowledgement is not yet the commit.
-	if err := l.index.Queue.FlushLazy(); err != nil {
+	if err := l.index.Queue.FlushLazyOf(keys.Generation(l.index.GID)); err != nil {
 		return err
 	}
 	l.index.SetGeneration(g)

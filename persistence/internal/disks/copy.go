@@ -18,6 +18,9 @@ const (
 	copySync = 8 * CopyChunk
 )
 
+// OpMove is each step of a Copy, for fault injection.
+const OpMove = "segment.move"
+
 // stagingPath is where a segment's new file or link waits to be renamed over the old one.
 func (s *Set) stagingPath() string { return filepath.Join(s.Main, Folder, "moving") }
 
@@ -83,6 +86,9 @@ func (c *Copy) read() ([]byte, error) {
 }
 
 func (c *Copy) write(chunk []byte, at int64, last bool) (err error) {
+	if err := c.p.set.Before(OpMove, c.file); err != nil {
+		return err
+	}
 	if c.out == nil {
 		if c.out, err = os.OpenFile(c.file, os.O_WRONLY, 0); err != nil {
 			return err
@@ -114,10 +120,13 @@ func (c *Copy) Commit() error {
 			return err
 		}
 	}
+	if err := c.p.set.Before(OpMove, c.path); err != nil {
+		return err
+	}
 	if err := os.Rename(staged, c.path); err != nil {
 		return err
 	}
-	err := durable.SyncDir(filepath.Dir(c.path))
+	err := errors.Join(c.p.set.Before(OpMove, c.path), durable.SyncDir(filepath.Dir(c.path)))
 	c.renamed, c.durable = true, err == nil
 	c.p.note(c.segment, c.to)
 	return err

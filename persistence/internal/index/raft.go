@@ -24,7 +24,7 @@ func (l *Log) Mark() (m layout.Mark, err error) {
 
 // Recordless calls fn for every entry without records, in order.
 func (l *Log) Recordless(fn func(layout.Entry) error) error {
-	if err := l.Queue.FlushState(); err != nil {
+	if err := l.Queue.FlushState(keys.Log(l.GID, keys.Mark)); err != nil {
 		return err
 	}
 	return l.KV.Scan(keys.Log(l.GID, keys.Recordless), keys.Log(l.GID, keys.Recordless), func(k, v []byte) error {

@@ -153,7 +153,7 @@ func (l *Log) Find(from record.Offset) (e layout.Entry, ok bool, err error) {
 // Before returns the last batch that ends before to; ok is false when none is
 // kept.
 func (l *Log) Before(to record.Offset) (e layout.Entry, ok bool, err error) {
-	if err := l.Queue.FlushLazy(); err != nil {
+	if err := l.Queue.FlushLazyOf(keys.Log(l.GID, keys.Batches)); err != nil {
 		return e, false, err
 	}
 	for _, e := range slices.Backward(l.Memory.From(0, math.MaxInt)) {

@@ -55,6 +55,7 @@ type Mover struct {
 	ctx     context.Context // ends when the store stops
 	loop    sync.WaitGroup
 	limiter *rate.Limiter
+	one     sync.Mutex // passes at a time
 	saving  sync.Mutex // orders the writes of homes
 }
 
@@ -82,14 +83,17 @@ func (m *Mover) SetRate(bytes int64) {
 func (m *Mover) run() {
 	for rest := passEvery; backoff.Sleep(m.ctx, rest); {
 		rest = passEvery
-		if err := m.pass(); err != nil && m.ctx.Err() == nil {
+		if err := m.Pass(); err != nil && m.ctx.Err() == nil {
 			m.Log.Warn("cannot move a segment to another disk; retrying", "err", err)
 			rest = retry
 		}
 	}
 }
 
-func (m *Mover) pass() error {
+// Pass moves some of each log's misplaced segments.
+func (m *Mover) Pass() error {
+	m.one.Lock()
+	defer m.one.Unlock()
 	logs := slices.DeleteFunc(m.Logs(), func(l *index.Log) bool { return l.Placement == nil })
 	err := m.Save(logs...)
 	for _, l := range logs {

@@ -62,7 +62,7 @@ func (f *runFiles) firstLive(l *Log, info segment.Info, start record.Offset) (pi
 	bound := info.Last
 	if bound < 0 {
 		var sealed bool
-		if bound, sealed, _ = segment.ReadFooter(f.segs.Path(info.ID)); !sealed {
+		if bound, sealed = f.segs.SealedLast(info.ID); !sealed {
 			bound = math.MaxInt64
 		}
 	}

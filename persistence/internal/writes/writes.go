@@ -27,8 +27,11 @@ type Queue interface {
 	Maintain(c Changes, stale func() bool, done func(error)) error
 	// FlushLazy returns when Badger has all that lazy logs have acknowledged.
 	FlushLazy() error
-	// FlushState returns when Badger has every acknowledged change of state.
-	FlushState() error
+	// FlushLazyOf is FlushLazy for the keys that begin with prefix, and the others of their log. It waits
+	// for no data disk on account of another log.
+	FlushLazyOf(prefix []byte) error
+	// FlushState returns when Badger has every acknowledged change of those keys.
+	FlushState(prefix []byte) error
 	// Checkpoint returns when Badger has every write that was acknowledged early. then, unless nil, is
 	// called at that moment: no write is acknowledged early or shared until it returns.
 	Checkpoint(then func()) error
