@@ -25,6 +25,9 @@ const OpProbe = disks.OpProbe
 // MainDirectoryOf returns where the store was to which the data disk in dir belongs.
 func MainDirectoryOf(dir string) (main string, ok bool) { return disks.MainOf(dir) }
 
+// DisksOf returns the data disks that the store in dir had at its last start.
+func DisksOf(dir string) []string { return disks.Of(dir) }
+
 // Disks returns the state of each directory, the main one first. It waits for no data disk.
 func (s *Store) Disks() []DiskInfo {
 	all := s.dir.Disks.Status()

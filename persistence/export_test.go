@@ -64,6 +64,9 @@ func (s *Store) HoldSnapshotForTest() (release func()) {
 	return txn.Close
 }
 
+// FillDiskForTest has the disk that l writes to count as full until it is measured again.
+func (l *Log) FillDiskForTest() { l.index.Placement.Take(1 << 50) }
+
 // CrowdForTest has Badger count as full until it is measured again.
 func (s *Store) CrowdForTest() { s.purger.Crowded.Store(true) }
 

@@ -78,14 +78,16 @@ type RestoreOptions struct {
 }
 
 // BeginRestore starts a restore into dir, which must be missing, empty, or hold only what
-// an interrupted restore left.
+// an interrupted restore left. The same holds for o.Disks, over which the Raft logs are spread.
 func BeginRestore(dir string, info SnapshotInfo, o RestoreOptions) (*Restore, error) {
 	// Nothing else has written here, so there is no crash or reboot to recover from.
-	o.Offline, o.SkipChild, o.BootID, o.MinFree = true, true, "restore", 1
+	o.SkipChild, o.BootID = true, "restore"
+	o.Offline = false // it takes new disks into use
 	return restore.Begin(dir, info, restore.Env{Options: o.withDefaults().forDir(), Extra: o.Extra, KeepOffsets: o.KeepOffsets, Source: o.Source, Open: o.openRestored})
 }
 
 func (o RestoreOptions) openRestored(dir string) (*restore.Store, error) {
+	o.Offline, o.MinFree = true, 1
 	s := newStore(dir, o.Options)
 	s.dir.Restoring = true
 	if err := s.open(nil); err != nil {

@@ -14,7 +14,8 @@ func newBackup() *cobra.Command {
 		Short: "Back up a running or stopped node to one checksummed file",
 		Long: `Writes everything the node in DIR has acknowledged to the new file FILE ("-" for standard
 output): topics, configs, group offsets, transactions, deployed topologies, file channels and
-dead letters. A running node keeps serving during the backup.
+dead letters. A running node keeps serving during the backup. The file has the records of all
+its disks; while a partition's disk is offline, the backup fails with exit code 74.
 
 Run it on the node's machine, as the node's user. In a cluster, back up every node at about
 the same time. To restore, use sluice restore.
@@ -26,6 +27,7 @@ The backup of an encrypted node is encrypted. The key file is needed only if the
 	}
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)
+	datadir.WithDisks(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return datadir.Backup(cmd, *form, storeplace.Follow(args[0]), args[1], thisBuild().Version)
 	}

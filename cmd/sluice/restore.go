@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +21,7 @@ func newRestore() *cobra.Command {
 		Long: `Restores the backup FILE ("-" for standard input) into DIR, which must be new or empty. A
 truncated or damaged backup is refused with exit code 74. Run it as the node's user, then
 start the node under its old name. Of several backups of the node it takes the newest.
+With --disk it spreads the partitions over DIR and those directories, whatever the node had.
 
 With --rehearse the node serves its topics, but runs no topologies, changes nothing outside
 its directory, and connects only to nodes that were restored with --rehearse too.
@@ -70,6 +72,12 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 		if o.OffsetGap != nil && (o.KeepOffsets || *takeOver || *check) {
 			return errors.New("--offset-gap cannot be combined with --keep-offsets, --take-over-tier or --check")
 		}
+		if len(o.Disks) > 0 && (*fromTier || *takeOver || *check) {
+			return errors.New("--disk cannot be combined with --from-tier, --take-over-tier or --check; give it to sluice serve")
+		}
+		if slices.Contains(o.Disks, "") {
+			return errors.New("--disk has an empty path")
+		}
 		if *replace && !*fromTier {
 			return errors.New("--replace-existing needs --from-tier")
 		}
@@ -78,6 +86,7 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 		}
 		return cobra.MinimumNArgs(1)(cmd, args)
 	}
+	cmd.Flags().StringSliceVar(&o.Disks, "disk", nil, "a new or empty directory on another disk, for partitions; repeat the flag for several")
 	cmd.Flags().BoolVar(&o.Rehearse, "rehearse", false, "restore a copy that runs no topologies and changes nothing outside its disks")
 	cmd.Flags().BoolVar(&o.Encrypt, "encrypt", false, "restore a plain backup into an encrypted data directory")
 	cmd.Flags().BoolVar(&o.Decrypt, "decrypt", false, "restore into a plain data directory although a key file is given")

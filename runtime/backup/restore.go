@@ -154,12 +154,15 @@ type RestoreOptions struct {
 	Rehearse bool
 	// OffsetGap, if set, is how many offsets each partition of a user's topic skips.
 	OffsetGap *int64
+	// Disks are more directories, new or empty, over which the partitions are spread.
+	Disks []string
 }
 
 // storeOptions unlocks r, and returns the options of the new store.
 func (o RestoreOptions) storeOptions(r *reader) (persistence.RestoreOptions, error) {
 	to := persistence.RestoreOptions{
-		Options: persistence.Options{Log: o.Log, Keys: o.Keys}, Extra: append([]string{stagingDir}, nodeFiles...), KeepOffsets: o.KeepOffsets,
+		Options: persistence.Options{Log: o.Log, Keys: o.Keys, Disks: o.Disks, MainDiskLogs: broker.MainDiskLogs()},
+		Extra:   append([]string{stagingDir}, nodeFiles...), KeepOffsets: o.KeepOffsets,
 	}
 	if o.Decrypt {
 		to.Keys = nil
@@ -183,6 +186,11 @@ func (o RestoreOptions) storeOptions(r *reader) (persistence.RestoreOptions, err
 func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) (Summary, error) {
 	if err := errors.Join(checkOwner(dir), lineage.CheckFixedGap(o.OffsetGap, o.KeepOffsets)); err != nil {
 		return Summary{}, err
+	}
+	for _, disk := range o.Disks {
+		if err := checkOwner(disk); err != nil {
+			return Summary{}, err
+		}
 	}
 	r, h, err := openMetered(ctx, from, o.Progress)
 	if err != nil {

@@ -10,11 +10,14 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
@@ -32,7 +35,7 @@ func OpenStopped(dir string, h Header, o persistence.Options) (io.ReadCloser, er
 	if err := checkOwner(dir); err != nil {
 		return nil, err
 	}
-	o.Offline = true
+	o.Offline, o.MainDiskLogs = true, append(broker.MainDiskLogs(), o.MainDiskLogs...)
 	store, err := persistence.Open(dir, o)
 	if err != nil {
 		return nil, err
@@ -112,6 +115,21 @@ func sameVolume(a, b string) bool {
 	return unix.Stat(a, &x) == nil && unix.Stat(b, &y) == nil && x.Dev == y.Dev
 }
 
+// diskWait is how long a data disk, which may hang, has to say which volume it is on.
+const diskWait = time.Second
+
+// onNodeVolume reports whether path is on the volume of dir, or of one of its data disks.
+func onNodeVolume(path, dir string) bool {
+	return sameVolume(path, dir) || slices.ContainsFunc(persistence.DisksOf(dir), func(disk string) bool {
+		same, done := false, make(chan struct{})
+		task.Go(task.Logged(nil, "backup"), func() {
+			defer close(done)
+			same = sameVolume(path, disk)
+		})
+		return task.WaitAtMost(done, diskWait) && same
+	})
+}
+
 // CheckTarget reports why Save would refuse path.
 func CheckTarget(path string) error {
 	switch info, err := os.Lstat(path); {
@@ -135,7 +153,7 @@ func Save(ctx context.Context, path, dir string, from io.Reader, progress Progre
 	}
 	defer func() { _ = os.Remove(f.Name()) }() // gone already after a rename
 	w := io.Writer(f)
-	if sameVolume(f.Name(), dir) {
+	if onNodeVolume(f.Name(), dir) {
 		w = sharedVolume{f}
 	}
 	s, err := Verify(ctx, io.TeeReader(from, w), progress)

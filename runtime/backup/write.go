@@ -42,7 +42,7 @@ func failureOf(err error) failure {
 	if errors.As(err, &damaged) {
 		return failure{Message: err.Error() + "; stop the node and run sluice check", Disk: true}
 	}
-	disk := errors.Is(err, persistence.ErrNoSpace) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EIO)
+	disk := errors.Is(err, persistence.ErrNoSpace) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EIO) || errors.Is(err, persistence.ErrOffline)
 	return failure{Message: err.Error(), Disk: disk}
 }
 

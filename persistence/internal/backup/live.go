@@ -3,10 +3,11 @@ package backup
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
-	"os"
 	"slices"
 
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
@@ -73,7 +74,7 @@ func (p *Snapshot) findLive() (err error) {
 			follows := len(kept) > 0 && kept[len(kept)-1].of == seg.of && logindex.Own(kept[len(kept)-1].id)
 			entire := logindex.Own(seg.id) && (follows || seg.of.liveFrom() == 0)
 			if !entire && seg.liveTo == 0 && (!logindex.Own(seg.id) || seg.id != seg.of.position) {
-				return os.Remove(seg.link)
+				return seg.release()
 			}
 			kept = append(kept, seg)
 			return p.measure(seg, entire)
@@ -92,8 +93,9 @@ func (p *Snapshot) measure(seg *snapshotSegment, entire bool) (err error) {
 		return nil // counted by its rows
 	}
 	if !entire {
+		live := seg.of.first[seg.id]
 		err = p.export(seg, func(file segment.Export) (err error) {
-			seg.hole, err = file.HoleBefore(seg.of.first[seg.id])
+			seg.hole, err = onDisk(seg.disk, func() (segment.Hole, error) { return file.HoleBefore(live) })
 			return err
 		})
 	}
@@ -153,8 +155,12 @@ func (p *Snapshot) noteRows(x *snapshotLog, value layout.IndexValue, from record
 		return x.log.Expand(value.KV, from, func(e layout.Entry, _ []byte) error { p.notePlace(x, e.At); return nil })
 	}
 	p.notePlace(x, value.Directory)
-	return p.export(p.segmentOf(x, value.Directory.Segment), func(file segment.Export) error {
-		rows, err := file.Payload(value.Directory)
+	seg := p.segmentOf(x, value.Directory.Segment)
+	return p.export(seg, func(file segment.Export) error {
+		rows, err := onDisk(seg.disk, func() ([]byte, error) { return file.Payload(value.Directory) })
+		if errors.Is(err, disks.ErrOffline) {
+			return err
+		}
 		if err == nil {
 			err = value.Each(rows, from, func(row logindex.Row) error { p.notePlace(x, row.At); return nil })
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/sparse"
 	"github.com/sluicehq/sluice/persistence/internal/batchio"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
@@ -39,9 +40,18 @@ type snapshotSegment struct {
 	of         *snapshotLog
 	id         uint32
 	path, link string
+	disk       *disks.Disk  // of link; the segment may have moved since
 	size       int64        // the part that belongs to the snapshot
 	hole       segment.Hole // its dead beginning
 	liveTo     int64        // the end of its last live payload; 0 if it has none
+}
+
+func (seg *snapshotSegment) release() error {
+	return seg.disk.Do(func() error { return os.Remove(seg.link) })
+}
+
+func (seg *snapshotSegment) stat() (os.FileInfo, error) {
+	return onDisk(seg.disk, func() (os.FileInfo, error) { return os.Stat(seg.link) })
 }
 
 // pin links the segments of l up to its position, its pack segments, and those of its current generation.
@@ -96,11 +106,11 @@ func (p *Snapshot) pinFolder(x *snapshotLog, dir string, end segment.Position) e
 			break
 		}
 		seg := &snapshotSegment{of: x, id: id, path: segment.Path(dir, id)}
-		seg.link = filepath.Join(p.s.Dir.SnapshotDir(), fmt.Sprintf("%08x-%08x", x.gid, id))
-		if err := os.Link(seg.path, seg.link); err != nil {
-			return fmt.Errorf("a backup needs hard links within the data directory: %w", err)
+		onMain := filepath.Join(p.s.Dir.SnapshotDir(), fmt.Sprintf("%08x-%08x", x.gid, id))
+		if seg.disk, seg.link, err = p.s.Dir.Disks.LinkForBackup(seg.path, onMain); err != nil {
+			return fmt.Errorf("a backup needs hard links within each data directory: %w", err)
 		}
-		info, err := os.Stat(seg.link)
+		info, err := seg.stat()
 		if err != nil {
 			return err
 		}
@@ -143,7 +153,11 @@ func (p *Snapshot) copySegment(seg *snapshotSegment, fn func(string, io.Reader) 
 		return err
 	}
 	err = p.export(seg, func(file segment.Export) error {
-		content, flaws, err := file.Content(seg.hole, p.deadShared)
+		var content io.Reader
+		flaws, err := onDisk(seg.disk, func() (flaws segment.Flaws, err error) {
+			content, flaws, err = file.Content(seg.hole, p.deadShared)
+			return flaws, err
+		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", seg.path, err)
 		}
@@ -155,23 +169,26 @@ func (p *Snapshot) copySegment(seg *snapshotSegment, fn func(string, io.Reader) 
 		if p.keepDead {
 			content = sparse.NewMask(file.File, file.Size)
 		}
+		if !seg.disk.Main() {
+			content = &diskReader{disk: seg.disk, content: content}
+		}
 		return fn(filepath.ToSlash(name), sparse.Checked(content, p.checkSpace))
 	})
 	return p.use(func() error { // ErrClosed comes first: it explains a missing link
 		if err != nil {
 			return err
 		}
-		return os.Remove(seg.link)
+		return seg.release()
 	})
 }
 
 // export opens the link of seg for fn.
 func (p *Snapshot) export(seg *snapshotSegment, fn func(segment.Export) error) error {
-	f, err := os.Open(seg.link)
+	f, err := onDisk(seg.disk, func() (*os.File, error) { return os.Open(seg.link) })
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // read only
+	defer func() { _ = seg.disk.Do(f.Close) }() // read only
 	return fn(segment.Export{File: f, GID: seg.of.gid, ID: seg.id, Size: seg.size, Cipher: p.s.Dir.Cipher})
 }
 
@@ -233,6 +250,9 @@ func verifySegment(l *index.Log, id uint32) (int64, error) {
 	})
 	if damage != nil {
 		return first, damage
+	}
+	if offline := l.Placement.Failure(); offline != nil { // nothing could be read
+		return first, offline
 	}
 	if errors.Is(err, index.ErrCut) {
 		return first, nil // raft truncated the log meanwhile

@@ -133,12 +133,15 @@ func (p *Snapshot) use(fn func() error) error {
 
 func (p *Snapshot) capture() error {
 	s := p.s
-	// No segment may be unlinked between the read transaction and the hard links.
+	// No segment may be unlinked or moved between the read transaction and the hard links.
 	defer s.PauseTender()()
 	s.Dir.Shared.Deleting.Lock()
 	defer s.Dir.Shared.Deleting.Unlock()
 	logs, err := p.begin()
 	if err != nil {
+		return err
+	}
+	if err := checkOnline(logs); err != nil {
 		return err
 	}
 	if err := errors.Join(s.Dir.RemoveSnapshotLinks(), os.Mkdir(s.Dir.SnapshotDir(), 0o700)); err != nil {
@@ -172,7 +175,7 @@ func (p *Snapshot) begin() (logs []*index.Log, err error) {
 		p.txn = s.KV.View()
 		logs = all
 		p.Info = SnapshotInfo{
-			Format: int(s.Dir.CurrentFormat()), ID: s.Dir.ID, Taken: time.Now().UTC(), High: high, NextGID: nextGID, Logs: len(logs),
+			Format: int(s.Dir.BackupFormat()), ID: s.Dir.ID, Taken: time.Now().UTC(), High: high, NextGID: nextGID, Logs: len(logs),
 			Sequence: s.KV.Sequence() + 1, // the committer counts a transaction after it is visible
 		}
 	})
@@ -238,8 +241,8 @@ func (p *Snapshot) page(from []byte) (page []layout.KV, next []byte, err error) 
 			return badgerdb.ErrStop
 		}
 		size += len(k) + len(v) + layout.ChangeBytes
-		// A restored store numbers its own transactions.
-		if !bytes.HasPrefix(k, keys.PrefixSequence) && !p.deadKey(k) {
+		// A restored store numbers its own transactions, and has its own disks.
+		if !bytes.HasPrefix(k, keys.PrefixSequence) && !keys.IsHome(k) && !p.deadKey(k) {
 			page = append(page, layout.Clone(layout.KV{Key: k, Value: v}))
 		}
 		return nil

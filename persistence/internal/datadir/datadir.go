@@ -91,7 +91,10 @@ func (dd *Dir) SpillDir() string { return filepath.Join(os.TempDir(), "sluice-as
 
 func (dd *Dir) SnapshotDir() string { return filepath.Join(dd.Path, "backup-links") }
 
-func (dd *Dir) RemoveSnapshotLinks() error { return os.RemoveAll(dd.SnapshotDir()) }
+func (dd *Dir) RemoveSnapshotLinks() error {
+	dd.Disks.RemoveBackupLinks()
+	return os.RemoveAll(dd.SnapshotDir())
+}
 
 // PackFolder is where the pack segments of the log in dir lie.
 func PackFolder(dir string) string { return filepath.Join(dir, "packs") }

@@ -60,6 +60,9 @@ func (dd *Dir) format(plain Format) Format {
 // CurrentFormat is the one in the file.
 func (dd *Dir) CurrentFormat() Format { return dd.format(Format(dd.plain.Load())) }
 
+// BackupFormat is CurrentFormat for a copy in which every segment is a file.
+func (dd *Dir) BackupFormat() Format { return min(dd.CurrentFormat(), dd.format(PackedFormat)) }
+
 // Has reports whether the store has at least this plain format.
 func (dd *Dir) Has(plain Format) bool { return Format(dd.plain.Load()) >= plain }
 

@@ -112,6 +112,9 @@ func Generation(gid uint32) []byte { return Log(gid, 'r') }
 // Home names the disk that gets the log's new segments.
 func Home(gid uint32) []byte { return Log(gid, 'x') }
 
+// IsHome reports whether k is a log's Home.
+func IsHome(k []byte) bool { return len(k) == 6 && k[0] == SpaceLog && k[5] == 'x' }
+
 // Unsynced says that the log went offline with records that it had acknowledged before their fsync.
 func Unsynced(gid uint32) []byte { return Log(gid, 'y') }
 

@@ -17,6 +17,7 @@ import (
 // left alone: it is dead, or Finish reports it.
 type indexMover struct {
 	moveTables
+	placer *placer
 	folder *segment.Log // gets new directories
 	writer logindex.Writer
 }
@@ -27,7 +28,7 @@ func (r *Restore) moveIndex() error {
 		return nil
 	}
 	defer r.dir.Files.Close()
-	m := indexMover{moveTables: moveTables{dir: r.dir, pages: map[movePage][]byte{}}}
+	m := indexMover{placer: r.placer, moveTables: moveTables{dir: r.dir, pages: map[movePage][]byte{}}}
 	err := r.db.Update([]byte{keys.SpaceLog}, func(k, v []byte) ([]byte, error) {
 		if !keys.IsIndex(k) {
 			return nil, nil
@@ -95,7 +96,7 @@ func (m *indexMover) openFolder(gid uint32, k []byte) (err error) {
 		return err
 	}
 	m.folder, err = segment.OpenFolder(m.dir.Files, dir, gid, segment.Options{
-		Bytes: m.dir.SegmentBytes, Cipher: m.dir.Cipher, State: func() ([]byte, uint64) { return nil, 0 },
+		Bytes: m.dir.SegmentBytes, Cipher: m.dir.Cipher, Placement: m.placer.logs[gid], State: func() ([]byte, uint64) { return nil, 0 },
 	})
 	m.writer.Reset(m.folder)
 	return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/internal/check"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
@@ -32,20 +33,24 @@ func (r *Restore) Cipher() *encryption.Cipher { return r.dir.Cipher }
 
 var segmentName = regexp.MustCompile(`^segments/([0-9a-f]{8})(?:/g[0-9a-f]{8}|/packs)?/([0-9a-f]{8})\.seg$`)
 
-// reencryptSegment converts each frame in memory, so that no plaintext reaches the disk.
-func (r *Restore) reencryptSegment(name, path string, content io.Reader) error {
+func parseSegmentName(name string) (segmentID, error) {
 	parts := segmentName.FindStringSubmatch(name)
 	if parts == nil {
-		return fmt.Errorf("the backup holds a file %.200q, which is not a segment", name)
+		return segmentID{}, fmt.Errorf("the backup holds a file %.200q, which is not a segment", name)
 	}
 	number := func(hex string) uint32 {
 		n, _ := strconv.ParseUint(hex, 16, 32) // segmentName has matched
 		return uint32(n)
 	}
-	gid, id := number(parts[1]), number(parts[2])
+	return segmentID{number(parts[1]), number(parts[2])}, nil
+}
+
+// reencryptSegment converts each frame in memory, so that no plaintext reaches the disk.
+func (r *Restore) reencryptSegment(seg segmentID, at *disks.Placement, path string, content io.Reader) error {
+	gid, id := seg.gid, seg.number
 	if folder := filepath.Dir(path); r.log == nil || r.log.Folder() != folder {
 		var err error
-		if r.log, err = segment.OpenFolder(r.dir.Files, folder, gid, segment.Options{Bytes: math.MaxInt64, Cipher: r.dir.Cipher}); err != nil {
+		if r.log, err = segment.OpenFolder(r.dir.Files, folder, gid, segment.Options{Bytes: math.MaxInt64, Cipher: r.dir.Cipher, Placement: at}); err != nil {
 			return err
 		}
 	}
@@ -63,7 +68,7 @@ func (r *Restore) reencryptSegment(name, path string, content io.Reader) error {
 		return err
 	})
 	if err := errors.Join(err, moves.Flush(), table.Close()); err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+		return fmt.Errorf("%s: %w", path, err)
 	}
 	return errors.Join(r.log.Sync(), r.movePosition(gid, r.log.End()))
 }

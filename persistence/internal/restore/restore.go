@@ -2,6 +2,7 @@
 package restore
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/compactguard"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
@@ -36,7 +38,7 @@ const restoreReserve = 64 << 20
 
 // storeFiles are the names that a store creates in its directory while it is restored.
 var storeFiles = []string{"badger", "segments", "aside", "format", "format.new", "id", "id.new", "witness", "sums", "sums.new", witness.NamesFile, space.BallastName, "lock",
-	"keys", "keys.new", "keys.copy", "keys.copy.new", movesFolder}
+	"keys", "keys.new", "keys.copy", "keys.copy.new", movesFolder, disks.Folder}
 
 // Env has the settings of persistence.RestoreOptions, and the way to open the result.
 type Env struct {
@@ -62,6 +64,7 @@ type Store struct {
 type Restore struct {
 	dir     *datadir.Dir
 	db      *badgerdb.Bulk
+	placer  *placer
 	info    backup.SnapshotInfo
 	opt     Env
 	marker  *os.File
@@ -90,7 +93,9 @@ func Begin(dir string, info backup.SnapshotInfo, o Env) (*Restore, error) {
 	case o.KeepOffsets && info.Clustered:
 		return nil, errors.New("offsets cannot be kept for a member of a cluster: its replicas may have gone further")
 	}
+	o.MinFree = cmp.Or(o.MinFree, restoreReserve)
 	r := &Restore{dir: datadir.New(dir, o.Options), info: info, opt: o, folders: map[string]bool{}}
+	r.placer = newPlacer(r.dir)
 	if o.Keys != nil {
 		if r.dir.Cipher, err = encryption.NewCipher(o.Keys); err != nil {
 			return nil, err
@@ -171,7 +176,10 @@ func (r *Restore) prepare() (err error) {
 	if err := r.clear(); err != nil {
 		return err
 	}
-	if err := r.checkSpace(r.info.Bytes); err != nil {
+	if err := r.dir.Disks.Claim(); err != nil {
+		return err
+	}
+	if err := r.checkSpace(max(r.info.Bytes-r.placer.roomBesideMain(), 0)); err != nil {
 		return err
 	}
 	if err := errors.Join(os.Mkdir(r.dir.BadgerDir(), 0o700), os.Mkdir(r.dir.SegmentDir(), 0o700)); err != nil {
@@ -186,6 +194,9 @@ func (r *Restore) prepare() (err error) {
 
 // clear removes everything that a restore writes, except the marker.
 func (r *Restore) clear() error {
+	if err := r.dir.Disks.Unclaim(); err != nil {
+		return err
+	}
 	for _, name := range slices.Concat(storeFiles, r.opt.Extra) {
 		if err := os.RemoveAll(filepath.Join(r.dir.Path, name)); err != nil {
 			return err
@@ -199,9 +210,9 @@ func (r *Restore) checkSpace(need int64) error {
 	switch {
 	case err != nil || free-restoreReserve >= need:
 	case need == 0:
-		err = fmt.Errorf("%w: the restore needs more than %s has, and leaves %d MiB free; use a larger volume", space.ErrNoSpace, r.dir.Path, restoreReserve>>20)
+		err = fmt.Errorf("%w: the restore needs more than %s has, and leaves %d MiB free; use a larger volume, or add one with --disk", space.ErrNoSpace, r.dir.Path, restoreReserve>>20)
 	default:
-		err = fmt.Errorf("%w: %s has %d MiB free, and the restore needs %d MiB", space.ErrNoSpace, r.dir.Path, free>>20, (need+restoreReserve)>>20)
+		err = fmt.Errorf("%w: %s has %d MiB free, and the restore needs %d MiB there; use a larger volume, or add one with --disk", space.ErrNoSpace, r.dir.Path, free>>20, (need+restoreReserve)>>20)
 	}
 	return err
 }
@@ -211,6 +222,7 @@ func (r *Restore) Set(page []layout.KV) error {
 	if err := r.checkSpace(0); err != nil {
 		return err
 	}
+	r.placer.note(page)
 	// A sink's file has grown since the snapshot. A sink that knew its committed
 	// length of then would truncate it, and destroy delivered events.
 	outdated := func(kv layout.KV) bool { return keys.IsSinkFile(kv.Key) && !isStagedFile(kv.Value) }
@@ -231,10 +243,26 @@ func (r *Restore) File(name string, content io.Reader) error {
 		return err
 	case !strings.HasPrefix(name, "segments/"):
 		return createFile(nil, path, content)
-	case r.reencrypts():
-		return r.reencryptSegment(name, path, content)
 	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	id, err := parseSegmentName(name)
+	if err != nil {
+		return err
+	}
+	return r.createSegment(id, path, content)
+}
+
+func (r *Restore) createSegment(id segmentID, path string, content io.Reader) error {
+	at, err := r.placer.place(id)
+	if err != nil {
+		return err
+	}
+	if r.reencrypts() {
+		return r.reencryptSegment(id, at, path, content)
+	}
+	if err := at.Create(id.number, path); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
@@ -298,6 +326,9 @@ func (r *Restore) Finish() (offsetGap int64, err error) {
 	if err == nil {
 		err = next.start(s.Logs, s.Queue)
 	}
+	for _, l := range s.Logs { // a store opens without a segment on a data disk
+		err = cmp.Or(err, l.Placement.Failure())
+	}
 	if err := errors.Join(err, s.Close()); err != nil {
 		return 0, err
 	}
@@ -316,8 +347,9 @@ func (r *Restore) seal(next incarnation) error {
 	if err := r.moveIndex(); err != nil {
 		return err
 	}
+	r.dir.Disks.Close()
 	err := r.db.Set(layout.KV{Key: keys.AppendSequence(nil, next.sequence)})
-	err = errors.Join(err, r.db.Close())
+	err = errors.Join(err, r.placer.saveHomes(r.db.Set), r.db.Close())
 	if r.db = nil; err != nil {
 		return err
 	}
@@ -328,7 +360,7 @@ func (r *Restore) seal(next incarnation) error {
 	}
 	w := witness.Testimony{Sequence: next.sequence, High: r.info.High + next.offsetGap, NextGID: r.info.NextGID, Boot: r.dir.Boot}
 	return errors.Join(
-		r.dir.WriteFormat(datadir.Format(r.info.Format).Plain()),
+		r.dir.WriteFormat(max(datadir.Format(r.info.Format), r.dir.CurrentFormat()).Plain()),
 		r.dir.WriteID(r.info.ID),
 		os.WriteFile(filepath.Join(r.dir.Path, "witness"), w.Encode(), 0o600), // Open rewrites and syncs it
 	)

@@ -37,6 +37,7 @@ func readKeys(cmd *cobra.Command) (*encryption.Keyring, error) {
 // can name a key file while an unencrypted store is checked or backed up.
 func storeOptions(cmd *cobra.Command, dir string) (persistence.Options, error) {
 	o := persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn"), MainDiskLogs: broker.MainDiskLogs()}
+	o.Disks, _ = cmd.Flags().GetStringSlice(diskFlag) // none without the flag
 	wrapped, err := persistence.WrappedKeys(dir)
 	if len(wrapped) > 0 {
 		o.Keys, err = readKeys(cmd)

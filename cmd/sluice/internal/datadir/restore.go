@@ -16,6 +16,8 @@ import (
 // restoreJSON is the report of a restore.
 type restoreJSON struct {
 	backupJSON
+	// Disks are the data disks that the node must be started with.
+	Disks []string `json:"disks,omitempty"`
 	// Older are the backups that were given and not used.
 	Older []string `json:"older,omitempty"`
 	// Unknown says what has not come back.
@@ -31,7 +33,7 @@ func Restore(cmd *cobra.Command, form string, args []string, dryRun bool, o back
 		if dir == "" {
 			return &cli.UsageError{Err: fmt.Errorf("name the directory to restore into, or verify the backup with --dry-run\n%s", cli.Hint(cmd))}
 		}
-		result.Dir = dir
+		result.Dir, result.Disks = dir, o.Disks
 	}
 	if result.File, result.Older, err = newestBackup(files); err != nil {
 		return err
@@ -93,6 +95,9 @@ func writeRestored(stdout, stderr io.Writer, r restoreJSON, encrypt bool) error 
 		_, _ = fmt.Fprintln(stdout, "unknown:", text)
 	}
 	next := "start the node with its old settings and --data " + r.Dir
+	for _, disk := range r.Disks {
+		next += " --disk " + disk
+	}
 	if encrypt {
 		next += ", and with --encryption-key-file"
 	}
