@@ -95,6 +95,9 @@ func (d *disasters) outside() (list []string) {
 		if len(files) == 0 {
 			d.must("list the files", fmt.Errorf("none matches %s", pattern))
 		}
+		if filepath.Ext(pattern) == ".records" { // an idle site still merges
+			files = offsetsInObjects(files)
+		}
 		list = append(list, files...)
 	}
 	for _, h := range d.hosts() {

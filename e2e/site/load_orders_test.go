@@ -86,5 +86,7 @@ func startArchive(s *site) workload {
 		})
 	}
 	w.probes = append(w.probes, &probe{name: "uploads to the tier", try: uploads})
+	verifyRecords := w.verify
+	w.verify = func(ctx context.Context) error { return errors.Join(checkMerges(ctx, s), verifyRecords(ctx)) }
 	return w
 }

@@ -175,11 +175,8 @@ func (b *Backup) Upload(ctx context.Context, limit int64, buf []byte) (replaced 
 }
 
 // A backup is replaced when it has twice the bytes of its log, or more than an object for each
-// smallObjectBytes. So neither its size nor the time of a restore grows with its age.
-const (
-	spareBytes       = 1 << 20
-	smallObjectBytes = 256 << 10
-)
+// SmallObjectBytes. So neither its size nor the time of a restore grows with its age.
+const spareBytes = 1 << 20
 
 // wasteful reports whether the objects of m from an offset on are worth replacing by a log of size bytes.
 func wasteful(m *Manifest, from record.Offset, size int64) bool {
@@ -194,7 +191,7 @@ func wasteful(m *Manifest, from record.Offset, size int64) bool {
 			objects += pageObjects - 1
 		}
 	}
-	return bytes > 2*size+spareBytes || objects > pageObjects+size/smallObjectBytes
+	return bytes > 2*size+spareBytes || objects > pageObjects+size/SmallObjectBytes
 }
 
 // Replacing reports that a new copy is incomplete. Trim and Sweep must wait, as they would delete its objects.

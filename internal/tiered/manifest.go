@@ -37,6 +37,10 @@ type Extent struct {
 	// Size and FooterAt are those of an object's file; 0 for a page.
 	Size     int64 `json:"size,omitempty"`
 	FooterAt int64 `json:"footerAt,omitempty"`
+	// Level is how an object was made; of a page, the highest of its objects.
+	Level level `json:"level,omitempty"`
+	// Delay bounds how many ms later a record of a merged object expires than in the object of its upload.
+	Delay int64 `json:"delay,omitempty"`
 }
 
 func (e Extent) isPage() bool { return e.Size == 0 }
@@ -48,7 +52,7 @@ func summarize(list []Extent) Extent {
 			sum.First = e.First
 		}
 		sum.add(e.Span)
-		sum.Age = max(sum.Age, e.Age)
+		sum.Age, sum.Level = max(sum.Age, e.Age), max(sum.Level, e.Level)
 	}
 	return sum
 }
@@ -97,7 +101,7 @@ func (m *Manifest) last() BatchID {
 	return BatchID{End: summarize(m.extents()).End}
 }
 
-func (m *Manifest) memory() int64 { return 256 + 80*int64(len(m.Pages)+len(m.Objects)) }
+func (m *Manifest) memory() int64 { return 256 + 96*int64(len(m.Pages)+len(m.Objects)) }
 
 // within returns the extents that overlap [from, to), without copying them.
 func within(list []Extent, from, to record.Offset) []Extent {

@@ -44,6 +44,14 @@ type block struct {
 	FirstTime int64 `json:"firstTime"` // of its first batch
 }
 
+// timeAt estimates the timestamp at an offset. The block of a merged object may span days, so there it interpolates.
+func (b block) timeAt(offset record.Offset, of level) int64 {
+	if of == uploaded || b.FirstTime < 0 || offset <= b.First {
+		return b.FirstTime
+	}
+	return b.FirstTime + int64(float64(b.MaxTime-b.FirstTime)*float64(offset-b.First)/float64(b.End-1-b.First))
+}
+
 // batches are the content of a block, in a pooled buffer.
 type batches []byte
 

@@ -2,6 +2,7 @@ package tiered
 
 import (
 	"context"
+	"math"
 	"math/bits"
 
 	"github.com/sluicehq/sluice/internal/task"
@@ -58,6 +59,19 @@ func appendAborted(list, all []Aborted, from, to record.Offset) []Aborted {
 
 // getPiece downloads p, past the cache.
 func (f files) getPiece(ctx context.Context, p piece) (content, error) {
+	got, err := f.getPieceInPlace(ctx, p)
+	if err == nil {
+		return got, nil
+	}
+	moved, err := f.loadMergedAway(p.object, err)
+	if err != nil {
+		return content{}, err
+	}
+	data, err := moved.Read(p.First, p.End, math.MaxInt, record.GetBuffer(int(p.Bytes)))
+	return content{data, moved.Aborted(p.First, p.End)}, err
+}
+
+func (f files) getPieceInPlace(ctx context.Context, p piece) (content, error) {
 	if readWhole(p.object) {
 		return f.getObject(ctx, p.object)
 	}

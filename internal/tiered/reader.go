@@ -77,13 +77,13 @@ func (r Reader) manifest() (located, error) {
 }
 
 func (r Reader) pageRequest(e Extent) request {
-	return r.indexRequest(e, pageSuffix, func() (cached, error) { return r.getManifest(r.tier.life, e.ID, pageSuffix) })
+	return r.indexRequest(e, pageSuffix, func() (cached, error) { return r.findPage(r.tier.life, e) })
 }
 
 func (r Reader) page(e Extent) (*Manifest, error) { return index[*Manifest](r, e, r.pageRequest(e)) }
 
 func (r Reader) footerRequest(o Extent) request {
-	return r.indexRequest(o, "", func() (cached, error) { return r.getFooter(r.tier.life, o) })
+	return r.indexRequest(o, "", func() (cached, error) { return r.findFooter(r.tier.life, o) })
 }
 
 func (r Reader) footer(o Extent) (*footer, error) { return index[*footer](r, o, r.footerRequest(o)) }
@@ -141,7 +141,7 @@ func (r Reader) objects(s selection, visit func(Extent) error) error {
 	if s.from < m.Start {
 		return r.unavailable(Span{First: s.from, End: m.Start}, errors.New("they were deleted, and this replica has not learned of it yet"))
 	}
-	return r.walk(m.Manifest, s, visit)
+	return r.walk(m.Manifest, s, func(o Extent) error { return visit(o.endingAt(r.head.End)) })
 }
 
 func (r Reader) footers(s selection, visit func(Extent, *footer) error) error {
@@ -215,12 +215,12 @@ func (r Reader) MaxTime() (int64, error) {
 	return newest, err
 }
 
-// TimeAt estimates the timestamp at an offset by the first of its block; -1 if it is not known now.
+// TimeAt estimates the timestamp at an offset by its block; -1 if it is not known now.
 func (r Reader) TimeAt(from record.Offset) int64 {
 	ts := int64(-1)
-	_ = r.footers(selection{from: from, to: r.head.End}, func(_ Extent, f *footer) error {
+	_ = r.footers(selection{from: from, to: r.head.End}, func(o Extent, f *footer) error {
 		if i := slices.IndexFunc(f.Blocks, func(b block) bool { return b.End > from }); i >= 0 {
-			ts = f.Blocks[i].FirstTime
+			ts = f.Blocks[i].timeAt(from, o.Level)
 		}
 		return errStop
 	})

@@ -85,10 +85,10 @@ func (r Recoverable) Has(ctx context.Context, id BatchID, compacted bool) (bool,
 }
 
 // isTruncated goes by the listing, because a short read may also be a broken connection.
-func (r Recoverable) isTruncated(ctx context.Context, o Extent) bool {
-	name := r.files.objectName(o)
-	list, err := r.files.tier.List(ctx, path.Dir(name))
-	return err == nil && slices.ContainsFunc(list, func(f File) bool { return f.Name == path.Base(name) && f.Size < o.Size })
+func (f files) isTruncated(ctx context.Context, o Extent) bool {
+	name := f.objectName(o)
+	list, err := f.tier.List(ctx, path.Dir(name))
+	return err == nil && slices.ContainsFunc(list, func(file File) bool { return file.Name == path.Base(name) && file.Size < o.Size })
 }
 
 // Diverged returns where p ends in an earlier incarnation, if that has records which this cluster,

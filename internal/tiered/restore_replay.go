@@ -76,7 +76,7 @@ func (r *replayer) flush() (err error) {
 
 // skip gives up the rest of o if cause shows that it is lost for good. Otherwise it fails.
 func (r *replayer) skip(o Extent, cause error) error {
-	if !lost(cause) && !r.source.isTruncated(r.ctx, o) {
+	if !lost(cause) && !r.source.files.isTruncated(r.ctx, o) {
 		return cause
 	}
 	// A cluster that still runs deletes the manifest before the objects that it has replaced.

@@ -37,7 +37,7 @@ func (r Reader) nextToScrub(s selection) (group pieceGroup, rest Span, err error
 	}
 	footerOf := func(o Extent) (*footer, error) {
 		if s.from <= max(o.First, r.head.Start) {
-			return r.getFooter(r.ctx, o)
+			return r.findFooter(r.ctx, o)
 		}
 		return r.footer(o)
 	}

@@ -13,7 +13,7 @@ type Findings struct {
 	// Abandoned counts the objects of other lineages: the partition has lost its log, and started over.
 	// Earlier incarnations do not count: the restore that has left them has reported what it lacks.
 	Abandoned int
-	// Truncated says that a sweep has moved the end back, which leaves files for the next.
+	// Truncated says that a sweep has moved the end back or relinked objects, which leaves files for the next.
 	Truncated bool
 	// Files is how many were listed, which is what the search has cost.
 	Files int
@@ -56,6 +56,9 @@ func Sweep(lock Exclusive) (Findings, error) {
 	}
 	if err := after.match(after.current, listed); err != nil {
 		return Findings{}, err
+	}
+	if changed, err := before.relink(lock, listed); changed || err != nil {
+		return Findings{Truncated: changed}, err
 	}
 	found := listed.found
 	found.Missing = slices.DeleteFunc(found.Missing, func(s Span) bool { return s.End > before.current.End }) // uploaded since
@@ -115,8 +118,9 @@ func (s snapshot) garbage(listed *listing) (indexes, objects []string) {
 
 // listing has the files of a lineage, by name.
 type listing struct {
-	files map[string]listedFile
-	found Findings
+	files   map[string]listedFile
+	found   Findings
+	missing []Extent // the objects of found.Missing
 }
 
 type listedFile struct {
@@ -152,6 +156,7 @@ func (r Reader) match(m *Manifest, listed *listing) error {
 		name := r.objectName(o)
 		if listed.files[name].size != o.Size {
 			listed.found.Missing = append(listed.found.Missing, o.Span)
+			listed.missing = append(listed.missing, o)
 		}
 		delete(listed.files, name)
 		return nil
@@ -165,5 +170,8 @@ func (r Reader) compare(m *Manifest) (Findings, error) {
 		return Findings{}, err
 	}
 	err = r.match(m, listed)
+	if err == nil && len(listed.missing) > 0 && !r.Backup && !r.Staged {
+		listed.found.Missing, err = r.stillMissing(listed.missing)
+	}
 	return listed.found, err
 }

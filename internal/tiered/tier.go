@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 )
 
@@ -77,6 +78,8 @@ type Options struct {
 // Counters begin with the process.
 type Counters struct {
 	Requests, Errors, UploadedBytes, DownloadedBytes atomic.Int64
+	// MergedObjects counts the objects that merges have replaced.
+	MergedObjects atomic.Int64
 }
 
 // Tier is one node's access to the store. It is safe for concurrent use.
@@ -90,6 +93,8 @@ type Tier struct {
 	pieces              *pieceCache
 	indexes, lookups    *cache
 	copyRate, fetchRate *rate.Limiter
+	mergeReads          *rate.Limiter
+	searches            searches
 	readFailure         atomic.Pointer[failure]
 	deletes             deleteQueue
 }
@@ -108,6 +113,8 @@ const (
 // New returns a Tier, which can read once it is configured. It makes no request.
 func New(o Options) *Tier {
 	t := &Tier{o: o, copyRate: rate.NewLimiter(rate.Inf, rateBurst), fetchRate: rate.NewLimiter(rate.Inf, rateBurst)}
+	t.mergeReads = rate.NewLimiter(mergeReadsPerSecond, parallelMergeReads)
+	t.searches.slots = semaphore.NewWeighted(parallelSearches)
 	t.life, t.end = context.WithCancel(context.Background())
 	t.indexes, t.lookups = newCache(o.CacheBytes/8, o.Log), newCache(lookupCacheBytes, o.Log)
 	t.pieces = newPieceCache(t)

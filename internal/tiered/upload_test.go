@@ -7,6 +7,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -44,6 +45,7 @@ func TestABackupsUploadTakesThreeRequests(t *testing.T) {
 }
 
 func TestOneLostOrDamagedManifestCostsNothing(t *testing.T) {
+	tier.Medium(t)
 	for _, end := range []record.Offset{2, 6, 2 * pageObjects} {
 		for _, damaged := range []bool{false, true} {
 			f := newFixture(t, int(end)+2, 60)

@@ -154,12 +154,14 @@ func (w *Writer) adopt(found located) error {
 	return w.truncate(*found.Manifest, w.head.End)
 }
 
-// truncate publishes m without the objects that reach beyond end.
+// truncate publishes m without the objects that reach beyond end. Of a merged one it keeps the part
+// below end, whose records have long left the disks.
 func (w *Writer) truncate(m Manifest, end record.Offset) error {
 	m.End, m.Bytes, m.Last = end, 0, nil
+	var last Extent
 	err := w.walk(&m, selection{from: m.Start, to: end}, func(o Extent) error {
 		if o.End > end {
-			m.End = o.First
+			m.End, last = o.First, o
 		} else {
 			m.Bytes += o.Bytes
 		}
@@ -172,7 +174,18 @@ func (w *Writer) truncate(m Manifest, end record.Offset) error {
 	for i := range m.Pages {
 		m.Pages[i].End = min(m.Pages[i].End, m.End)
 	}
-	return w.publish(m)
+	if last.Level == uploaded || end <= m.Start {
+		return w.publish(m)
+	}
+	whole, err := w.loadObject(w.ctx, last)
+	if err != nil {
+		return err
+	}
+	part, err := w.snapshot().rewrite(whole.clip(m.Start, end))
+	if err != nil {
+		return err
+	}
+	return w.publish(m.with(part), w.objectName(part))
 }
 
 // remember caches what was just written, so that lookups of recent times need no store.

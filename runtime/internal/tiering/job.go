@@ -27,13 +27,15 @@ type job struct {
 	firstEnd record.Offset
 	running  [laneCount]atomic.Bool
 
-	uploads, upkeep, sweeps, backups retry
-	demanded                         atomic.Pointer[demand] // never nil
-	missing                          atomic.Pointer[string]
-	backupRange                      atomic.Pointer[backupRange]
+	uploads, upkeep, sweeps, merges, backups retry
+	demanded                                 atomic.Pointer[demand] // never nil
+	missing                                  atomic.Pointer[string]
+	damage                                   atomic.Pointer[tiered.Damage] // that of merger
+	backupRange                              atomic.Pointer[backupRange]
 
-	// maintenance keeps upkeep and sweeps apart; see tiered.Exclusive.
+	// maintenance keeps upkeep, sweeps and merges apart; see tiered.Exclusive. It guards merger.
 	maintenance sync.Mutex
+	merger      tiered.Merger
 	// writing is held while a tiered.Writer is in use, and backingUp while the backup is.
 	writing, backingUp sync.Mutex
 	// lastUpload has the manifest that the next upload extends, or is nil. checked is
@@ -45,9 +47,10 @@ type job struct {
 	// unrefilled is what refillLost could not read. It belongs to the upload lane.
 	unrefilled string
 
-	mu       sync.Mutex // guards the rest
-	schedule schedule
-	trimmed  trimResult
+	mu           sync.Mutex // guards the rest
+	schedule     schedule
+	trimmed      trimResult
+	smallUploads int64
 	// uploadable is what the copy lag last allowed.
 	uploadable         record.Offset
 	tierLag, backupLag lagTracker
@@ -60,6 +63,7 @@ func newJob(u *uploader, ref partition.Ref) *job {
 	j.uploads.work = u.run.Work("uploading " + ref.ID().String())
 	j.upkeep.work = u.run.Work("maintaining the objects of " + ref.ID().String())
 	j.sweeps.work = u.run.Work("checking the objects of " + ref.ID().String())
+	j.merges.work = u.run.Work("merging the objects of " + ref.ID().String())
 	j.backups.work = u.run.Work("backing up " + ref.ID().String())
 	return j
 }
@@ -72,7 +76,7 @@ func (j *job) update(change func()) {
 }
 
 func (j *job) resetFailures() {
-	for _, r := range [...]*retry{&j.uploads, &j.upkeep, &j.sweeps, &j.backups} {
+	for _, r := range [...]*retry{&j.uploads, &j.upkeep, &j.sweeps, &j.merges, &j.backups} {
 		r.reset()
 	}
 }
@@ -106,6 +110,8 @@ func (j *job) perform(step action) {
 		j.tryBackup(&j.upkeep, j.trimBackup)
 	case sweepTier:
 		j.try(&j.sweeps, j.sweep)
+	case mergeTier:
+		j.try(&j.merges, j.merge)
 	case sweepBackup:
 		j.tryBackup(&j.sweeps, j.sweepBackup)
 	}
@@ -132,6 +138,7 @@ func (j *job) situation() (is situation) {
 		orphans: orphanCauses{owned: len(v.owned), drops: j.u.tier.DeleteDrops()},
 		lost:    j.log.Lost(), switchedOff: !j.log.Enabled() && head.Manifest != (tiered.FileID{}),
 		mayUpkeep: j.upkeep.due(), maySweep: j.sweeps.due(),
+		mayMerge: !head.Empty() && j.u.tier.Settings().AllUpgraded && j.merges.due(), changes: j.tierChanges(),
 	}
 	way := routeOf(j.ref, v.BackedUp())
 	is.tier = j.tierBacklog(way, j.ref.LastStable())

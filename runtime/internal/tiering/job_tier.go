@@ -154,13 +154,19 @@ func (j *job) upload(w *tiered.Writer, to record.Offset) error {
 	return j.withBuffer(size, func(buf []byte) error {
 		j.log.Uploads().Begin()
 		defer j.log.Uploads().End()
+		before := w.Head().Bytes
 		w.Continue(j.lastUpload)
 		if err := w.Upload(to, limit, buf); err != nil {
 			return err
 		}
 		j.lastUpload = w
 		period.TierUpload.FiredIf(size < limit)
-		j.update(func() { j.schedule.tier.uploaded(time.Now()) })
+		j.update(func() {
+			j.schedule.tier.uploaded(time.Now())
+			if w.Head().Bytes-before < tiered.SmallObjectBytes {
+				j.smallUploads++
+			}
+		})
 		return nil
 	})
 }

@@ -13,6 +13,7 @@ const (
 	openLane
 	upkeepLane
 	sweepLane
+	mergeLane
 	laneCount
 )
 
@@ -22,6 +23,8 @@ const (
 	parallelUpkeep = 8
 	// parallelSweeps is low, as each holds the listing of a partition in memory.
 	parallelSweeps = 4
+	// parallelMerges is low, as each holds its sources and its result in memory.
+	parallelMerges = 2
 )
 
 type lane struct {
@@ -37,6 +40,7 @@ func newLanes() [laneCount]lane {
 		openLane:   {slots: semaphore.NewWeighted(parallelOpens), next: (*schedule).open},
 		upkeepLane: {slots: semaphore.NewWeighted(parallelUpkeep), next: (*schedule).upkeep, maintains: true},
 		sweepLane:  {slots: semaphore.NewWeighted(parallelSweeps), next: (*schedule).sweep, maintains: true},
+		mergeLane:  {slots: semaphore.NewWeighted(parallelMerges), next: (*schedule).merge, maintains: true},
 	}
 }
 
@@ -66,6 +70,9 @@ func (j *job) forgetObsoleteFailures(is situation) {
 	needsSweep := is.tier.mayMaintain && !j.schedule.tier.sweepAt.IsZero() || is.backup.mayMaintain
 	if j.sweeps.err() != nil && !needsSweep {
 		j.sweeps.reset()
+	}
+	if j.merges.err() != nil && j.log.Head().Empty() {
+		j.merges.reset()
 	}
 	if j.backups.err() != nil && !is.backup.records && !is.backupUnopened {
 		j.backups.reset()

@@ -41,7 +41,17 @@ func (s *mergeSchedule) due(is tierChanges, now time.Time) bool {
 }
 
 // finished notes that nothing was left to merge in the state was.
-func (s *mergeSchedule) finished(was tierChanges) {
-	period.TierMerge.FiredIf(s.looked)
+func (s *mergeSchedule) finished(was tierChanges, damaged bool, now time.Time) {
 	*s = mergeSchedule{looked: true, seen: was}
+	if damaged {
+		s.at = now.Add(mergeRecheck)
+	}
+}
+
+// merge chooses the step of the merge lane. A trim goes first, or expired objects would be merged.
+func (s *schedule) merge(is situation, now time.Time) action {
+	if is.ready() && is.mayMerge && !is.switchedOff && s.merges.due(is.changes, now) && !is.tier.trim {
+		return mergeTier
+	}
+	return noAction
 }

@@ -28,7 +28,11 @@ func TestMergesFollowElectionsAndChanges(t *testing.T) {
 			t.Errorf("%s: due is %t", step.what, got)
 		}
 		if step.want {
-			s.finished(step.is)
+			s.finished(step.is, false, now)
 		}
+	}
+	s.finished(s.seen, true, now)
+	if s.due(s.seen, now) || !s.due(s.seen, now.Add(time.Minute)) {
+		t.Error("want a damaged object to be read again after a minute")
 	}
 }

@@ -44,6 +44,7 @@ const (
 	trimBackup
 	sweepTier
 	sweepBackup
+	mergeTier
 )
 
 // backlog is the work for a partition's tier, or for its backup.
@@ -71,6 +72,9 @@ type situation struct {
 	backupUnopened bool
 	// mayUpkeep and maySweep are false during a backoff.
 	mayUpkeep, maySweep bool
+	// mayMerge is also false while the tier is empty, or a node runs an earlier release.
+	mayMerge bool
+	changes  tierChanges
 	// wait is how long records wait that are not urgent.
 	wait         time.Duration
 	tier, backup backlog
@@ -154,6 +158,7 @@ func (t *timers) swept(began time.Time, found tiered.Findings) {
 // schedule decides what a job does next. It has a method for each lane.
 type schedule struct {
 	tier, backup timers
+	merges       mergeSchedule
 	orphans      orphanCauses // of the last situation
 }
 

@@ -12,6 +12,8 @@ type TierStatus struct {
 	UploadedBytes   int64 `json:"uploadedBytes"`
 	DownloadedBytes int64 `json:"downloadedBytes"`
 	CachedBytes     int64 `json:"cachedBytes"`
+	// MergedObjects counts the objects that this node has merged into larger ones.
+	MergedObjects int64 `json:"mergedObjects"`
 	// LagSeconds is the age of the oldest record that waits for its upload.
 	LagSeconds float64 `json:"lagSeconds"`
 	// Failing counts the partitions, and the catalog, whose last change in the store has failed.
@@ -39,7 +41,7 @@ func (s *Service) Status() *TierStatus {
 	t := s.tier
 	status := &TierStatus{
 		Requests: t.Requests.Load(), Errors: t.Errors.Load(), UploadedBytes: t.UploadedBytes.Load(), DownloadedBytes: t.DownloadedBytes.Load(),
-		CachedBytes: t.CachedBytes(),
+		CachedBytes: t.CachedBytes(), MergedObjects: t.MergedObjects.Load(),
 	}
 	s.restores.describe(status)
 	if err := t.ReadFailure(); err != nil {

@@ -122,7 +122,7 @@ func (u *uploader) describe(s *TierStatus) {
 		if age := j.lag(); age > lag {
 			lag, lagging = age, ref.ID().String()
 		}
-		if cmp.Or(j.uploads.err(), j.upkeep.err(), j.sweeps.err(), j.backups.err()) != nil {
+		if cmp.Or(j.uploads.err(), j.upkeep.err(), j.sweeps.err(), j.merges.err(), j.backups.err()) != nil {
 			s.Failing++
 		}
 		if j.log.Lost() {
@@ -133,6 +133,7 @@ func (u *uploader) describe(s *TierStatus) {
 		}
 	}
 	describeLag(s, lagging, lag, u.Interval)
+	u.describeMergeDamage(s)
 	if offline > 0 {
 		s.Unreadable = true
 		s.warn("%s has lost its log, and is offline until it is refilled from the tier (partitions: %d)", waiting, offline)

@@ -1,0 +1,112 @@
+//go:build long
+
+package tiered_test
+
+import (
+	"bytes"
+	"cmp"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tiered/tiertest"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// mergedPartition is the leader of a synthetic partition without retention.
+type mergedPartition struct {
+	t      *testing.T
+	store  *tiertest.Store
+	tier   *tiered.Tier
+	log    *tiertest.Log
+	merger tiered.Merger
+}
+
+func newMergedPartition(t *testing.T, objects int) *mergedPartition {
+	store, shape := &tiertest.Store{Latency: tiertest.Latency}, tiertest.QuietYear
+	shape.Objects = objects
+	return &mergedPartition{t: t, store: store, tier: store.Tier(64 << 20), log: store.Seed(tiered.Partition{Name: "quiet-0"}, shape)}
+}
+
+func (p *mergedPartition) withWriter(step func(*tiered.Writer) error) error {
+	w, err := p.tier.Writer(p.t.Context(), p.log.Partition, p.log)
+	if err != nil {
+		return err
+	}
+	return step(w)
+}
+
+func (p *mergedPartition) mergeAll() {
+	for more := true; more; {
+		var err error
+		more, err = p.merger.Step(p.withWriter, tiered.MergeLimitsFor(tiered.MaxObjectBytes, -1, -1))
+		if err := cmp.Or(err, p.tier.FlushDeletes(p.t.Context())); err != nil {
+			p.t.Fatal(err)
+		}
+	}
+}
+
+// replay checks every batch, with an empty cache.
+func (p *mergedPartition) replay() {
+	head := p.log.Head()
+	reader := p.store.Tier(64<<20).Reader(p.t.Context(), p.log.Partition, head, nil)
+	for next := head.Start; next < head.End; {
+		data, err := reader.Read(next, head.End, 1<<20, nil)
+		for len(data) > 0 && bytes.HasPrefix(data, p.log.Batch(next)) {
+			data, next = data[record.Batch(data).Size():], next+1
+		}
+		if err != nil || len(data) > 0 {
+			p.t.Fatalf("offset %d differs: %v", next, err)
+		}
+	}
+}
+
+func TestAQuietYearIsMergedIntoAnObjectAWeek(t *testing.T) {
+	tier.Full(t)
+	synctest.Test(t, func(t *testing.T) {
+		p, began := newMergedPartition(t, tiertest.YearObjects), time.Now()
+		p.mergeAll()
+		took, counts, files := time.Since(began), p.store.TakeCounts(), len(p.store.Names(""))
+		t.Logf("merged into %d files in %v with %+v", files, took, counts)
+		if files != 53+2 || counts.Requests() > tiertest.YearObjects*102/100 || float64(counts.Requests()) > 210*took.Seconds() {
+			t.Error("want 53 objects and a manifest, for about a request an object, at 200 a second")
+		}
+		began = time.Now()
+		p.replay()
+		t.Logf("replayed in %v with %+v", time.Since(began), p.store.TakeCounts())
+		if time.Since(began) > time.Minute {
+			t.Error("want a replay within a minute")
+		}
+	})
+}
+
+func TestRequestsOfAQuietMonth(t *testing.T) {
+	tier.Full(t)
+	synctest.Test(t, func(t *testing.T) {
+		const uploads, uploadsPerMerge = 30 * 288, 32
+		p := newMergedPartition(t, 1)
+		var previous *tiered.Writer
+		for n := 1; n <= uploads; n++ {
+			time.Sleep(tiertest.Interval)
+			err := p.withWriter(func(w *tiered.Writer) error {
+				w.Continue(previous)
+				previous = w
+				return w.Upload(p.log.Produce(1), tiered.MaxObjectBytes, nil)
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if n%uploadsPerMerge == 0 {
+				p.mergeAll()
+			}
+		}
+		counts, files := p.store.TakeCounts(), len(p.store.Names(""))
+		t.Logf("%d uploads leave %d files, after %+v", uploads, files, counts)
+		if counts.Requests() > uploads*44/10 || counts.Puts > uploads*22/10 || files > 100 {
+			t.Error("want at most 4.4 requests an upload with merges and deletes, half of them PUTs")
+		}
+		p.replay()
+	})
+}
