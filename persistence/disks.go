@@ -93,6 +93,14 @@ func (l *Log) Offline() error { return l.index.Placement.Failure() }
 // OnSlowDisk reports whether a segment of the log is on a slow data disk.
 func (l *Log) OnSlowDisk() bool { return l.index.Placement.OnSlowDisk() }
 
+// DataDisks returns the directories of the data disks that have a segment of the log.
+func (l *Log) DataDisks() (dirs []string) {
+	for _, d := range l.index.Placement.DataDisks() {
+		dirs = append(dirs, d.Path)
+	}
+	return dirs
+}
+
 // Location says where a log is.
 type Location struct {
 	Dir    string           // gets its new segments

@@ -29,7 +29,7 @@ func (g *Progress) reached(epoch record.Offset) {
 
 // AwaitTopics returns when the partitions of these topics have a leader, on
 // whichever node, and this node is as the metadata of now has it; or when ctx
-// ends.
+// ends. It does not wait for partitions that failed disks have left without a quorum.
 func (g *Progress) AwaitTopics(ctx context.Context, names ...string) error {
 	return g.awaitTopics(ctx, names, nil)
 }
@@ -58,7 +58,7 @@ func (g *Progress) waitsFor(names *[]string, from *int, skip func(*controller.Im
 		}
 		for ; *from < len(t.Partitions); *from++ {
 			id := partition.ID{Topic: t.Name, Index: int32(*from)}
-			if _, _, ok := g.leaders.Leader(id); !ok && (skip == nil || !skip(image, &t.Partitions[*from])) {
+			if _, _, ok := g.leaders.Leader(id); !ok && !g.leaders.QuorumOffline(id) && (skip == nil || !skip(image, &t.Partitions[*from])) {
 				return "partition " + id.String()
 			}
 		}

@@ -174,21 +174,21 @@ func (c *Catalog) Settings() Settings { return c.env.Settings }
 // Clustered reports whether other nodes may replicate this node's partitions.
 func (c *Catalog) Clustered() bool { return c.env.Exchange != nil }
 
-// FreeBytes is what the volume of the node's directory has left; 0 where that is
+// FreeBytes is what the volumes of the node's usable disks have left; 0 where that is
 // not known.
 func (c *Catalog) FreeBytes() int64 {
 	figures, err := c.env.Store.Figures()
 	if err != nil {
 		return 0
 	}
-	return figures.Free
+	return figures.Free + dataCapacity(c.env.Store).free
 }
 
-// VolumeBytes is the size of the volume of the node's directory; 0 if it is unknown.
+// VolumeBytes is the size of those volumes; 0 if it is unknown.
 func (c *Catalog) VolumeBytes() int64 {
 	figures, err := c.env.Store.Figures()
 	if err != nil {
 		return 0
 	}
-	return figures.Total
+	return figures.Total + dataCapacity(c.env.Store).size
 }

@@ -69,7 +69,7 @@ func (c *coordinators[R]) find(key string) (R, error) {
 	switch {
 	case ok && node != c.env.Settings.Node:
 		return none, &NotCoordinatorError{node}
-	case !ok && c.catalog.alone(id):
+	case !ok && c.catalog.alone(id) && !c.leaders.QuorumOffline(id):
 		return none, ErrCoordinatorLoading
 	case !ok:
 		return none, ErrNoCoordinator
@@ -104,7 +104,7 @@ func (c *coordinators[R]) here() (list []R) {
 		return nil
 	}
 	for _, x := range *all {
-		if x.ref != none && (x.log.Leading() || c.catalog.alone(x.log.ID())) {
+		if x.ref != none && (x.log.Leading() || c.catalog.alone(x.log.ID()) && x.log.Offline() == nil) {
 			list = append(list, x.ref)
 		}
 	}

@@ -35,6 +35,8 @@ type diskMonitor struct {
 	reassignWake       bell
 	transferController func() bool
 
+	refills  refillRoom
+	data     atomic.Pointer[[]persistence.DiskInfo] // see dataDisks
 	selfFull atomic.Bool
 	peers    atomic.Pointer[[]uint64] // the keys of reports, for the produce path
 
@@ -52,6 +54,7 @@ func (d *diskMonitor) monitor(in *service.Run) {
 	var transferred time.Time
 	d.loop.every(in.Ctx, diskPollEvery, func() {
 		d.expire()
+		d.pollDataDisks()
 		if d.poll() {
 			d.reassignWake.ring() // it transfers the partitions
 			if time.Since(transferred) > transferPause && d.transferController() {
@@ -75,6 +78,20 @@ func (d *diskMonitor) poll() (full bool) {
 	return disk.Full
 }
 
+func (d *diskMonitor) pollDataDisks() {
+	disks := d.env.Store.Disks()
+	d.data.Store(new(disks[1:]))
+	d.refills.measured(capacityOf(disks).room, refilledBytes)
+}
+
+// dataDisks is their state at the last poll. It does not wait for the main disk.
+func (d *diskMonitor) dataDisks() []persistence.DiskInfo {
+	if disks := d.data.Load(); disks != nil {
+		return *disks
+	}
+	return nil
+}
+
 // usage is what the controller needs to know before it moves replicas.
 func (d *diskMonitor) usage() (controller.DiskUsage, error) {
 	u := controller.DiskUsage{Replicas: map[controller.TopicID]map[int32]controller.ReplicaSize{}}
@@ -82,10 +99,13 @@ func (d *diskMonitor) usage() (controller.DiskUsage, error) {
 		if u.Replicas[r.TopicID()] == nil {
 			u.Replicas[r.TopicID()] = map[int32]controller.ReplicaSize{}
 		}
-		u.Replicas[r.TopicID()][r.ID().Index] = controller.ReplicaSize{Bytes: r.Size(), Filling: r.Status().Unclean}
+		u.Replicas[r.TopicID()][r.ID().Index] = controller.ReplicaSize{Bytes: refilledBytes(r), Filling: r.Status().Unclean}
 	})
 	disk, err := d.env.Store.Disk() // last: what arrives meanwhile then counts twice, and not never
 	u.FreeBytes = disk.Free - disk.ResumeAt
+	if !disk.Full { // else the node refuses records, whatever its other disks have
+		u.FreeBytes += dataCapacity(d.env.Store).room
+	}
 	return u, err
 }
 

@@ -143,6 +143,9 @@ func (h *heldLogs) review(image *controller.Image, state copyState) error {
 		for n := range t.Partitions {
 			at, p := place{t.ID, int32(n)}, &t.Partitions[n]
 			log := logs[at.logName()]
+			if log != nil && log.Offline() != nil {
+				continue // it cannot be marked, and does not vote
+			}
 			// Replicas that are all empty elect nobody. With consent, a partition goes on from the tier.
 			emptied := state&(asIs|copied) == asIs && (t.Tiered() || inStore(image, t.ID)) && h.env.belongs(p) && (log == nil || log.LastEntry().Index == 0)
 			// An only replica needs none, although it was ordered to move while its node was away.

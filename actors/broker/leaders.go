@@ -21,9 +21,10 @@ type Leaders struct {
 	loop    *loop
 	env     *nodeEnv
 	catalog *Catalog
-	run     uint64         // of this broker, from start to end
-	news    task.Broadcast // of whatever AwaitTopics waits for
-	wakes   []bell         // of the loops that look at what this node leads
+	run     uint64                                 // of this broker, from start to end
+	news    task.Broadcast                         // of whatever AwaitTopics waits for
+	wakes   []bell                                 // of the loops that look at what this node leads
+	offline func(id partition.ID, node int32) bool // see ReplicaOffline
 
 	mu    sync.RWMutex
 	known map[place]leading
@@ -305,7 +306,7 @@ func (l *Leaders) Leadership(id partition.ID) (node, epoch int32, inSync []int32
 		return -1, -1, nil, false
 	}
 	is, ok := l.of(at)
-	if !ok || is.node == l.env.Settings.Node { // it has just ceased to
+	if !ok || is.node == l.env.Settings.Node || l.deposedByDisks(id, is.node) { // it has just ceased to
 		return -1, is.epoch, nil, false
 	}
 	return is.node, is.epoch, is.inSync, true

@@ -237,7 +237,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 		Store: pl.env.Store, Tree: pl.env.Tree, Log: pl.env.Log, Node: uint64(pl.env.Settings.Node),
 		ID: partition.ID{Topic: t.Name, Index: index}, TopicID: t.ID, Config: config, SyncConfig: pl.configSync.sync,
 		Exchange: pl.env.Exchange, Founders: numbers[uint64](p.Founders), Leads: pl.leaders.leads, ISRChanged: pl.leaders.touch,
-		Disks: pl.disks, Throttle: pl.throttle, Cleaners: pl.cleaners, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
+		Disks: pl.disks, RefillRoom: &pl.disks.refills, Throttle: pl.throttle, Cleaners: pl.cleaners, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
 		Tier: pl.env.Tier, Restored: restoredHead(image, t, index),
 		Stats: pl.catalog.stats.Topic(t.ID), ElectedUnclean: func() { pl.catalog.uncleanElections.Add(1) },
 	}

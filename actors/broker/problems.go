@@ -11,11 +11,13 @@ import (
 
 // The causes of a Problem, besides those of package supervise.
 const (
-	causeDisk   = "slow_disk"
-	causeDamage = "damaged_replica"
-	causeStore  = "damaged_store"
-	causeLink   = "broken_link"
-	causePeer   = "other_cluster"
+	causeDisk     = "slow_disk"
+	causeDataDisk = "slow_data_disk"
+	causeOffline  = "offline_disk"
+	causeDamage   = "damaged_replica"
+	causeStore    = "damaged_store"
+	causeLink     = "broken_link"
+	causePeer     = "other_cluster"
 )
 
 const (
@@ -49,7 +51,9 @@ func StoreProblems(store *persistence.Store) []Problem {
 }
 
 // OfStorage says that p is a slow disk or a damaged store.
-func (p Problem) OfStorage() bool { return p.Cause == causeDisk || p.Cause == causeStore }
+func (p Problem) OfStorage() bool {
+	return p.Cause == causeDisk || p.Cause == causeDataDisk || p.Cause == causeStore
+}
 
 // costsLeadership says whether p is about an actor that a partition's leader needs. Stalled work
 // costs none: its cause is mostly in the data or outside, and would meet the next leader too.

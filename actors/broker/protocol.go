@@ -197,7 +197,11 @@ type HealthReport struct {
 	// node leads them only in place of a sick one.
 	Probation    bool
 	ProbationFor []partition.ID
-	Problems     []Problem
+	// Offline are its replicas on a failed or missing data disk, and Slow those on a slow one.
+	Offline, Slow ReplicaSet `json:",omitempty"`
+	Problems      []Problem
+	// Warnings need an operator soon, but keep the node from nothing.
+	Warnings []string `json:",omitempty"`
 }
 
 // Problem is one thing that keeps a node from doing its work.

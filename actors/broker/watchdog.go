@@ -64,6 +64,7 @@ func (w *watchdog) check() {
 	peers := w.leaders.peers()
 	report := HealthReport{Node: w.env.Node(), DiskLatency: w.env.Store.SampleLatency(len(peers) > 0)}
 	giveWay := w.checkDisk(&report, peers)
+	w.checkDataDisks(&report)
 	found := w.env.Tree.Check()
 	w.checkReplicas(&report, found, giveWay)
 	w.checkLinks(&report)
@@ -154,6 +155,7 @@ func (w *watchdog) checkReplicas(report *HealthReport, found []supervise.Problem
 		if unfit {
 			report.UnfitFor = append(report.UnfitFor, r.ID())
 		}
+		unfit = unfit || report.Slow.has(r.ID())
 		stalled := r.Stalled()
 		if stalled {
 			report.add(Problem{Cause: causeLink, Text: fmt.Sprintf("the records of %s did not reach its followers, so it has transferred leadership; check the network", r.ID())})
@@ -173,7 +175,7 @@ func (w *watchdog) checkReplicas(report *HealthReport, found []supervise.Problem
 		report.Unfit, report.UnfitFor, report.Damaged = true, nil, nil
 	}
 	for id, p := range w.probations {
-		if p.update(report.Unfit || slices.Contains(report.UnfitFor, id)) && len(report.ProbationFor) < unfitMax {
+		if p.update(report.Unfit || report.Slow.has(id) || slices.Contains(report.UnfitFor, id)) && len(report.ProbationFor) < unfitMax {
 			report.ProbationFor = append(report.ProbationFor, id)
 		}
 	}
@@ -197,6 +199,9 @@ func actorsOn(id partition.ID) []string {
 // latency, which it does not tell otherwise.
 func (w *watchdog) hear(m HealthReport) {
 	w.keep(m)
+	if len(m.Offline) > 0 {
+		w.leaders.news.Wake() // nobody need wait for their leaders
+	}
 	if own := w.report(w.env.Node()); m.DiskLatency >= reportedLatency && own.Node != 0 && !own.notable() {
 		w.env.tellPeer(m.Node, own)
 	}
@@ -221,7 +226,7 @@ func (w *watchdog) report(node int32) HealthReport {
 // works says that node's replica of a partition stores what it is sent.
 func (w *watchdog) works(id partition.ID, node uint64) bool {
 	r := w.report(int32(node))
-	return !r.Unfit && !slices.Contains(r.UnfitFor, id) && !w.disks.isFull(int32(node))
+	return !r.Unfit && !slices.Contains(r.UnfitFor, id) && !r.Offline.has(id) && !r.Slow.has(id) && !w.disks.isFull(int32(node))
 }
 
 // fit says that nothing keeps node from taking over a partition from a sick leader.
@@ -246,5 +251,5 @@ func (w *watchdog) Problems(node int32) []Problem {
 }
 
 func (r *HealthReport) notable() bool {
-	return r.DiskLatency >= reportedLatency || r.Probation || r.Unfit || len(r.Problems)+len(r.ProbationFor) > 0
+	return r.DiskLatency >= reportedLatency || r.Probation || r.Unfit || len(r.Problems)+len(r.Warnings)+len(r.ProbationFor) > 0
 }

@@ -60,6 +60,9 @@ func (a *Actor) start(in *supervise.Incarnation) {
 	a.abandonPass()
 	log, err := a.openLog()
 	if err == nil {
+		err = a.noteDiskRefill(log)
+	}
+	if err == nil && log.Offline() == nil {
 		err = a.seed(log)
 	}
 	if err != nil {
@@ -72,11 +75,23 @@ func (a *Actor) start(in *supervise.Incarnation) {
 	a.log.Store(log)
 	a.backlog.Store(nil)
 	a.limitSegments()
+	if !a.offline() {
+		a.startCore(log)
+	}
+	a.watch.wake()
+	a.abandon(&a.taken, ErrInterrupted)
+}
+
+func (a *Actor) startCore(log *persistence.Log) {
+	var err error
 	a.core, err = openCore(&a.shared, begin{
 		host: a, log: log, several: a.Exchange != nil, now: a.clock.Wall().UnixMilli(), founders: a.Founders, unclean: a.Unclean, member: a.openMember,
 		producerExpiry: a.producerExpiry,
 		needsSpace:     a.moveNeedsSpace, throttle: a.Throttle,
 	})
+	if a.offline() {
+		return
+	}
 	if errors.Is(err, errCorruptState) {
 		a.unreadable(err)
 	}
@@ -86,13 +101,11 @@ func (a *Actor) start(in *supervise.Incarnation) {
 	if a.Exchange != nil {
 		a.Exchange.Remind(a.group())
 	}
-	a.watch.wake()
-	a.abandon(&a.taken, ErrInterrupted)
 }
 
 // interrupt answers those who wait for something that the next life knows nothing of.
 func (a *Actor) interrupt() {
-	if a.core != nil {
+	if a.core != nil && !a.offline() {
 		a.core.dropAsked()
 		a.core.handedOver(ErrInterrupted)
 	}
@@ -143,7 +156,16 @@ func (a *Actor) write(w *persistence.Write, then func(*core, error)) {
 	a.inbox.handed(1)
 	p := a.part
 	w.Done = func(err error) {
-		p.wake(p.inbox.returned(call{do: func(a *Actor) { then(a.core, err) }, fail: func(error) {}}))
+		step := func(a *Actor) {
+			if a.core != nil {
+				then(a.core, err)
+			}
+		}
+		p.wake(p.inbox.returned(call{do: step, offline: step, fail: func(error) {}}))
+	}
+	if err := a.log.Load().Offline(); err != nil {
+		w.Done(err)
+		return
 	}
 	a.Store.Submit(w)
 }
@@ -178,6 +200,16 @@ func (a *Actor) turn() {
 		a.watch.wake()
 	}
 	a.taken = a.inbox.take(a.taken)
+	if !a.offline() {
+		a.turnOnline()
+	}
+	if a.offline() {
+		a.turnOffline()
+	}
+}
+
+// turnOnline returns early if the log goes offline.
+func (a *Actor) turnOnline() {
 	w := &a.taken
 	now := a.clock.Wall().UnixMilli()
 	a.core.now = now
@@ -208,6 +240,9 @@ func (a *Actor) turn() {
 	a.accept(w.appends)
 	a.drive()
 	for i, c := range w.calls {
+		if a.offline() {
+			return
+		}
 		c.do(a)
 		w.calls[i] = call{}
 	}
@@ -216,13 +251,19 @@ func (a *Actor) turn() {
 	}
 	a.Unclean = a.Unclean && a.core.unclean // else the next life would be, too
 	a.refilled = a.refilled && a.core.unclean
+	if a.diskRefill.Load() && !a.core.unclean {
+		a.endDiskRefill()
+	}
 	a.rest()
 }
 
 func (a *Actor) drive() {
+	if a.offline() {
+		return
+	}
 	if err := a.core.drive(); errors.Is(err, errMissedDeletes) {
 		a.refill()
-	} else if err != nil {
+	} else if err != nil && !a.offline() {
 		a.misplaced(err)
 		panic(err)
 	}
@@ -260,11 +301,13 @@ func (a *Actor) stop() {
 	a.abandonPass()
 	a.background.Wait() // what works on the log ends before the store may
 	a.inbox.settle()
-	if a.core != nil {
+	a.endDiskRefill()
+	online := a.core != nil && !a.offline()
+	if online {
 		a.core.close()
 	}
 	a.abandon(&left, ErrNotLeader)
-	if a.core != nil && a.core.keepLast() {
+	if online && a.core.keepLast() {
 		a.inbox.settle()
 	}
 	for _, c := range a.inbox.close(ErrNotLeader).calls { // writes that came back meanwhile

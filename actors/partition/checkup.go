@@ -29,6 +29,9 @@ type Checkup struct {
 // needs neither the actor nor the disk.
 func (r Ref) Check(c Checkup) (damage string) {
 	p := r.p
+	if r.Offline() != nil && p.outage.Load() == nil {
+		p.wake(true) // an idle replica would not notice
+	}
 	r.checkCommits()
 	damage = p.damage.Load().lasting()
 	unfit := c.Unfit || c.Down || damage != ""

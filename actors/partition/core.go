@@ -563,6 +563,11 @@ func (c *core) close() {
 	if c.member.Alone() {
 		end = c.log.Next()
 	}
+	c.closeAt(end)
+}
+
+// closeAt is close for a log that is committed up to end.
+func (c *core) closeAt(end record.Offset) {
 	for i, p := range c.pending {
 		c.pending[i] = nil
 		switch {

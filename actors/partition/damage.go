@@ -38,6 +38,10 @@ func (a *Actor) refill() {
 func (a *Actor) openLog() (*persistence.Log, error) {
 	name, options := LogName(a.TopicID, a.ID.Index), persistence.LogOptions{Flush: a.config.Load().Flush, Raft: true, Unclean: a.Unclean}
 	log, err := a.Store.OpenLog(name, options)
+	if err == nil && log.Offline() != nil { // only its outage may replace it
+		a.refillReason = ""
+		return log, nil
+	}
 	if err == nil && a.refillReason != "" {
 		if log, err = a.Store.RenewLog(name, options, true, a.refillReason); err != nil {
 			return nil, fmt.Errorf("discard the outdated replica: %w", err)

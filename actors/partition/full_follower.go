@@ -76,6 +76,9 @@ type lastAck struct {
 // takes says whether m goes on to raft. It cuts off the entries for which there
 // is no room; the leader sends them again.
 func (a *Actor) takes(m *raftpb.Message) bool {
+	if a.refillPaused() && replica.FromMember(m) {
+		return false
+	}
 	hint := hintOf(m)
 	if hint.start > 0 && a.full == nil && m.GetTerm() == a.core.term {
 		a.core.trimApplied(hint.start)

@@ -55,9 +55,9 @@ func (r Ref) checkCommits() {
 	h.committed, h.pending = committed, pending
 }
 
-// unlessOvertaken drops the error of maintenance that a trim, other configs or a stop have overtaken.
+// unlessOvertaken drops the error of maintenance that a trim, a failed disk, other configs or a stop have overtaken.
 func unlessOvertaken(err error) error {
-	if errors.Is(err, persistence.ErrTrimmed) || errors.Is(err, errReconfigured) || errors.Is(err, context.Canceled) {
+	if errors.Is(err, persistence.ErrTrimmed) || errors.Is(err, persistence.ErrOffline) || errors.Is(err, errReconfigured) || errors.Is(err, context.Canceled) {
 		return nil
 	}
 	return err

@@ -35,6 +35,8 @@ const ticksMax = 2
 type call struct {
 	do   func(*Actor)
 	fail func(error)
+	// offline, unless nil, runs in place of fail during an outage. The core is closed then, or nil.
+	offline func(*Actor)
 }
 
 func (b *inbox) init() { b.landed.L = &b.mu }

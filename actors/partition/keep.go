@@ -218,7 +218,7 @@ func (c *core) keepNow() {
 					return // a later life counts anew
 				}
 				c.kept.writing--
-				if err != nil { // the next start reads more; a store that failed says so by itself
+				if unlessOvertaken(err) != nil { // the next start reads more; a store that failed says so by itself
 					c.slog.Warn("cannot write the partition's state snapshot", "partition", c.id.String(), "err", err)
 				}
 				if c.kept.failed = errors.Join(c.kept.failed, err); c.kept.writing > 0 {

@@ -99,7 +99,7 @@ func (r Ref) read(from, to record.Offset, limit int, buf []byte, files *persiste
 	p := r.p
 	log := p.log.Load()
 	if log == nil || !p.serving.Load() || p.awaitsTier() {
-		return buf, fmt.Errorf("read %s: %w", p.ID, ErrNotLeader)
+		return buf, fmt.Errorf("read %s: %w", p.ID, p.notServing())
 	}
 	start, hw := r.LogStart(), r.HighWatermark()
 	if from > hw && !r.Leading() {
@@ -200,7 +200,7 @@ func (r Ref) TimeAt(from record.Offset) int64 {
 func (r Ref) find(look func(*persistence.Log, *partitionlog.Index, record.Offset) (partitionlog.Found, bool, error)) (record.Offset, int64, int32, error) {
 	log := r.p.log.Load()
 	if log == nil || !r.p.serving.Load() {
-		return -1, -1, -1, fmt.Errorf("look up an offset in %s: %w", r.p.ID, ErrNotLeader)
+		return -1, -1, -1, fmt.Errorf("look up an offset in %s: %w", r.p.ID, r.p.notServing())
 	}
 	f, ok, err := look(log, r.p.index.Load(), r.HighWatermark())
 	switch {

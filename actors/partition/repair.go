@@ -67,6 +67,9 @@ func (r Ref) ReportDamage(err error) {
 
 // retriable makes damage that other replicas can repair an error that Kafka's clients retry.
 func (p *part) retriable(err error) error {
+	if errors.Is(err, persistence.ErrOffline) { // the actor has yet to notice
+		return fmt.Errorf("%w: %w", ErrNotLeader, err)
+	}
 	if errors.As(err, new(*persistence.ErrDamaged)) && len(p.status.Load().Voters) > 1 {
 		return fmt.Errorf("%w: %w", err, kerr.KafkaStorageError)
 	}
@@ -85,14 +88,14 @@ func (p *part) watchLog(log *persistence.Log) {
 
 // unreadable takes a failed read for damage, unless it has another explanation.
 func (p *part) unreadable(err error) {
-	transient := []error{persistence.ErrCut, persistence.ErrTrimmed, persistence.ErrClosed, persistence.ErrStopped, persistence.ErrNoSpace}
+	transient := []error{persistence.ErrCut, persistence.ErrTrimmed, persistence.ErrClosed, persistence.ErrStopped, persistence.ErrNoSpace, persistence.ErrOffline}
 	if d := p.damage.Load(); d != nil && !slices.ContainsFunc(transient, func(t error) bool { return errors.Is(err, t) }) {
 		p.noteDamage(d, err)
 	}
 }
 
 func (p *part) noteDamage(d *damage, err error) {
-	if p.startRepair(d, err) { // logged before the reader answers its client
+	if d.log.Offline() == nil && p.startRepair(d, err) { // logged before the reader answers its client
 		p.Log.Error("partition damaged", "partition", p.ID.String(), "err", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -24,6 +25,8 @@ const (
 	askRecopy = 'r'
 	// answered has the entry, or the consenting leader's Term, or Reject.
 	answered = 'a'
+	// isOffline says that the sender's log is. It is not answered.
+	isOffline = 'o'
 )
 
 const (
@@ -37,6 +40,9 @@ const (
 
 // entryReads bounds the batches that a process reads for other replicas at a time.
 var entryReads = make(chan struct{}, 8)
+
+// verifications bounds the logs that a process reads whole at a time.
+var verifications = make(task.Semaphore, 4)
 
 var (
 	errNoAnswer = errors.New("another replica does not answer")
@@ -80,8 +86,8 @@ func (p *part) askToRecopy(log *persistence.Log) error {
 	return err
 }
 
-// askPeers sends a request to the other members, and returns the first answer that is good.
-func (p *part) askPeers(log *persistence.Log, request *raftpb.Message, good func(*raftpb.Message) bool) (*raftpb.Message, error) {
+// otherMembers are those by the log or by the metadata.
+func (p *part) otherMembers(log *persistence.Log) ([]uint64, error) {
 	conf, err := storedMembers(log, p.Founders)
 	if err != nil {
 		return nil, err
@@ -91,7 +97,15 @@ func (p *part) askPeers(log *persistence.Log, request *raftpb.Message, good func
 		peers = append(peers, p.Assigned()...)
 	}
 	slices.Sort(peers)
-	peers = without(slices.Compact(peers), []uint64{p.Node})
+	return without(slices.Compact(peers), []uint64{p.Node}), nil
+}
+
+// askPeers sends a request to the other members, and returns the first answer that is good.
+func (p *part) askPeers(log *persistence.Log, request *raftpb.Message, good func(*raftpb.Message) bool) (*raftpb.Message, error) {
+	peers, err := p.otherMembers(log)
+	if err != nil {
+		return nil, err
+	}
 	if len(peers) == 0 || p.Exchange == nil {
 		return nil, errNoPeers
 	}
@@ -161,7 +175,13 @@ func (p *part) receiveRepair(m *raftpb.Message) {
 			default: // it is asked again
 			}
 		})
+	case isOffline:
+		p.peerOffline(m.GetFrom())
 	case askRecopy:
+		if m.GetReject() {
+			p.answerOffline(log, m, answer)
+			return
+		}
 		Ref{p}.Survey(func(s Status, err error) {
 			answer.Term, answer.Reject = new(uint64(s.Epoch+1)), new(err != nil || !p.consents(log, &s, m.GetFrom()))
 			p.sendRepair(m.GetFrom(), answer)
@@ -188,22 +208,39 @@ func (p *part) consents(log *persistence.Log, s *Status, node uint64) bool {
 	if s.Joint() || !p.damage.Load().readable() {
 		return false
 	}
+	working := len(p.workingISR(s, node))
+	if working < len(without(s.Voters, []uint64{node})) && working <= len(s.Voters)/2 || !p.verified(log) {
+		return false
+	}
 	r := &p.peers
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// A sick replica stays in the ISR for a while, and in that of an idle partition for good.
-	working := slices.DeleteFunc(s.isr(), func(n uint64) bool { return n == node || r.works != nil && !r.works(p.ID, n) })
-	switch {
-	case len(working) < len(without(s.Voters, []uint64{node})) && len(working) <= len(s.Voters)/2:
-		return false
-	case time.Since(r.verifiedAt) > verifiedFor:
-		r.verifying = r.verifying || p.whileAlive(func() { p.verify(log) })
-		return false
-	case r.consentedTo != node && time.Since(r.consentedAt) < consentFor:
+	if r.consentedTo != node && time.Since(r.consentedAt) < consentFor {
 		return false
 	}
 	r.consentedTo, r.consentedAt = node, time.Now()
 	return true
+}
+
+// workingISR is the ISR without node, and without sick replicas. Those stay in it for a while, and
+// in that of an idle partition for good.
+func (p *part) workingISR(s *Status, node uint64) []uint64 {
+	r := &p.peers
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.DeleteFunc(s.isr(), func(n uint64) bool { return n == node || r.works != nil && !r.works(p.ID, n) })
+}
+
+// verified reports whether all of log was read lately. Otherwise it begins that read.
+func (p *part) verified(log *persistence.Log) bool {
+	r := &p.peers
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.verifiedAt) <= verifiedFor {
+		return true
+	}
+	r.verifying = r.verifying || p.whileAlive(func() { p.verify(log) })
+	return false
 }
 
 // verify reads the whole log from the disk. The damage that it meets is reported by the log, and
@@ -215,6 +252,10 @@ func (p *part) verify(log *persistence.Log) {
 		defer p.peers.mu.Unlock()
 		p.peers.verifying, p.peers.verifiedAt = false, at
 	}()
+	if verifications.Acquire(p.life) != nil {
+		return
+	}
+	defer verifications.Release()
 	p.Log.Info("verifying the log for a replica that has to be copied again", "partition", p.ID.String(), "bytes", p.index.Load().Size())
 	whole := log.Recordless(func(e persistence.Entry) (err error) {
 		if e.Bytes > 0 {

@@ -32,11 +32,12 @@ type shared struct {
 	localStart                                  atomic.Int64
 	epoch                                       atomic.Int32
 	leading                                     atomic.Bool
-	alone                                       atomic.Bool // it leads, and nobody else could
-	serving                                     atomic.Bool // it may be read
-	down                                        atomic.Bool // see Checkup; the watchdog sets it
-	startedOver                                 atomic.Bool // see awaitsTier
-	refillBegins                                atomic.Bool // see refillProposed
+	alone                                       atomic.Bool            // it leads, and nobody else could
+	serving                                     atomic.Bool            // it may be read
+	down                                        atomic.Bool            // see Checkup; the watchdog sets it
+	startedOver                                 atomic.Bool            // see awaitsTier
+	refillBegins                                atomic.Bool            // see refillProposed
+	outage                                      atomic.Pointer[outage] // nil unless the log is offline
 	leader                                      atomic.Pointer[leadership]
 	status                                      atomic.Pointer[Status]
 
@@ -162,6 +163,8 @@ func (s *shared) checkEpoch(current int32) error { return s.checkLeader(current,
 func (s *shared) checkLeader(current int32, origin partitionlog.Origin) error {
 	epoch := s.epoch.Load()
 	switch {
+	case s.outage.Load() != nil:
+		return fmt.Errorf("%s: %w", s.id, s.notServing())
 	case current >= 0 && current < epoch:
 		return fmt.Errorf("%s with epoch %d, now %d: %w", s.id, current, epoch, ErrFencedLeaderEpoch)
 	case current >= 0 && current > epoch:

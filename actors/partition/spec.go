@@ -52,6 +52,8 @@ type Env struct {
 	ISRChanged func(Ref)
 	// Disks tells which other nodes are full; nil: none is known to be.
 	Disks Disks
+	// RefillRoom admits the refill of a replica that has lost a disk; nil: it stays offline.
+	RefillRoom RefillRoom
 	// Throttle limits what is sent to followers that are not in sync; nil: nothing does.
 	Throttle Throttle
 	// Priority says how much of the disk reserve the partition's records may use.
@@ -115,6 +117,7 @@ type part struct {
 	unconfirmed atomic.Bool                             // the last one failed in syncConfig
 
 	unfit      atomic.Bool // see Checkup
+	diskRefill atomic.Bool // the log replaces an offline one, and has not caught up
 	stalled    atomic.Bool // see Ref.Stalled
 	uploads    tiered.UploadGate
 	tierGaps   atomic.Pointer[tierGaps]
@@ -219,7 +222,7 @@ func (p *part) joinExchange() {
 		p.Exchange.Follows(p.group(), false)
 		p.Exchange.Remind(p.group())
 	}
-	if wake, err := p.inbox.call(call{do: joined, fail: func(error) { leave() }}); err == nil {
+	if wake, err := p.inbox.call(call{do: joined, offline: joined, fail: func(error) { leave() }}); err == nil {
 		p.wake(wake)
 	} else {
 		leave()

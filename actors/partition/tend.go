@@ -13,6 +13,10 @@ import (
 // forgotten, what retention does not want is given back, and what was superseded
 // is left out.
 func (a *Actor) tend() {
+	if a.offline() {
+		a.turn()
+		return
+	}
 	a.scheduleTend()
 	now := a.clock.Wall()
 	if a.full != nil {

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -188,6 +189,11 @@ func (m *Member) begins(msg *raftpb.Message) bool {
 
 // lend notes in a vote of this unclean member that there is such a doubt.
 func (m *Member) lend(vote *raftpb.Message) {
+	if g := &m.greeting; g.discarded != nil {
+		if h := g.heard[vote.GetTo()]; upToDate(persistence.EntryID{Index: h.last, Term: h.logTerm}, *g.discarded) {
+			return // the candidate has all that was discarded
+		}
+	}
 	if g := &m.greeting; g.unclean && g.doubt && vote.GetType() == raftpb.MsgVoteResp && !vote.GetReject() {
 		vote.Context = binary.BigEndian.AppendUint64(nil, uint64(g.unused))
 	}

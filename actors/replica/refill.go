@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -16,27 +17,38 @@ import (
 // The end is stored as the reason in persistence.UncleanKey: whatever finds a real loss
 // overwrites it, and so ends the voting.
 const (
-	refillReason      = "missed deletes, and is copied again from the leader"
-	refillReasonVoter = refillReason + "; its log ended at index %d of term %d"
+	refillReason = "missed deletes, and is copied again from the leader"
+	discardedEnd = "its log ended at index %d of term %d"
 )
 
 // RefillReason is the value of persistence.UncleanKey for an empty log that replaces the member's
 // and keeps its term, vote and membership. The member must send nothing afterwards.
-func (m *Member) RefillReason() string {
+func (m *Member) RefillReason() string { return withEnd(refillReason, m.votingEnd()) }
+
+// votingEnd is how far the log of a candidate must go to get the member's vote; nil if it does not vote.
+func (m *Member) votingEnd() *persistence.EntryID {
 	end := m.end()
 	switch discarded := m.greeting.discarded; {
 	case m.greeting.unclean && discarded == nil:
-		return refillReason
+		return nil
 	case discarded != nil && !upToDate(end, *discarded):
 		end = *discarded
 	}
-	return fmt.Sprintf(refillReasonVoter, end.Index, end.Term)
+	return &end
+}
+
+func withEnd(reason string, end *persistence.EntryID) string {
+	if end == nil {
+		return reason
+	}
+	return reason + "; " + fmt.Sprintf(discardedEnd, end.Index, end.Term)
 }
 
 // loadDiscarded takes the end of the discarded log from a RefillReason.
 func (m *Member) loadDiscarded(reason []byte) {
 	var end persistence.EntryID
-	if _, err := fmt.Sscanf(string(reason), refillReasonVoter, &end.Index, &end.Term); err == nil {
+	_, rest, _ := strings.Cut(string(reason), "; ")
+	if _, err := fmt.Sscanf(rest, discardedEnd, &end.Index, &end.Term); err == nil {
 		m.greeting.discarded = &end
 	}
 	if m.conf.Unclean || len(m.givenUp) > 0 {

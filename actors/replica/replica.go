@@ -161,7 +161,8 @@ type Member struct {
 	stuck    map[uint64]int // how long a member has been waiting for a snapshot
 	// silent are the members that have not answered since their node was gone: what
 	// they had once may not be there any more.
-	silent map[uint64]bool
+	silent  map[uint64]bool
+	offline map[uint64]bool // see PeerOffline
 	// givenUp are the members whose disks will not come back, until all know that they
 	// are none any more; buried is the term in which that was proposed.
 	givenUp []uint64
@@ -375,6 +376,7 @@ func (m *Member) ProposeMembers(c *raftpb.ConfChangeV2) error {
 // Step takes a message of another member, or what the exchange has to say. Turn
 // has to be called next.
 func (m *Member) Step(msg *raftpb.Message) {
+	m.heardOf(msg.GetFrom())
 	if m.solo != nil {
 		switch t := msg.GetType(); {
 		case t == raftpb.MsgHeartbeat && msg.GetTerm() <= m.term, t == raftpb.MsgPreVote, t == msgHello && asks(msg):

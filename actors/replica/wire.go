@@ -52,6 +52,12 @@ func crosses(kind raftpb.MessageType) (ok, term bool) {
 	return false, false
 }
 
+// FromMember reports whether another member has sent m, and not this node's exchange.
+func FromMember(m *raftpb.Message) bool {
+	ok, _ := crosses(m.GetType())
+	return ok
+}
+
 // laneOf is the lane that m takes. An append without entries stays behind those with some:
 // a follower that got it first would refuse it, and be sent all of them once more.
 func laneOf(m *raftpb.Message) Lane {

@@ -14,7 +14,7 @@ var servingActors = []string{"broker", "schema-registry", "watchdog"}
 // nodes of earlier releases report too: a rolling upgrade asks them.
 func (p NodeProblem) delaysStop() bool {
 	root, _, _ := strings.Cut(p.Actor, "/")
-	return p.Blocks || p.Actor == "" || !p.Background && slices.Contains(servingActors, root)
+	return p.Blocks || !p.Background && (p.Actor == "" || slices.Contains(servingActors, root))
 }
 
 // StopBlockers are those of the Problems that must clear before the next node of a rolling
@@ -28,6 +28,7 @@ func (s ClusterStatus) StopBlockers() []string {
 }
 
 // Warnings name what an operator has ordered and may have forgotten: a rehearsal, and drains.
+// They also name the data disks that are full.
 func (s ClusterStatus) Warnings() (list []string) {
 	if s.Fence.Set() && !s.Fence.RefusesWrites() {
 		list = append(list, s.Fence.String())
@@ -35,6 +36,9 @@ func (s ClusterStatus) Warnings() (list []string) {
 	for _, n := range s.Nodes {
 		if n.State == "draining" && n.Reached && !n.Leaving && !n.UntilRestart {
 			list = append(list, n.DrainWarning())
+		}
+		for _, warning := range n.Warnings {
+			list = append(list, fmt.Sprintf("on node %s, %s", n.Name, warning))
 		}
 	}
 	return list

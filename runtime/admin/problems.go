@@ -10,7 +10,7 @@ import (
 
 // NodeProblem is something that keeps a running node from doing its work.
 type NodeProblem struct {
-	// Cause is slow_disk, actor_down, actor_crash_loop, stalled, damaged_replica, damaged_store, cluster_fenced, broken_link or other_cluster.
+	// Cause is slow_disk, slow_data_disk, offline_disk, actor_down, actor_crash_loop, stalled, damaged_replica, damaged_store, cluster_fenced, broken_link or other_cluster.
 	Cause string `json:"cause"`
 	Text  string `json:"text"`
 	// Blocks is true when the node is not ready for it.
@@ -18,7 +18,7 @@ type NodeProblem struct {
 	// Actor is the path of the actor that has the problem, and Subject what its stalled work is for, such as link/east.
 	Actor   string `json:"actor,omitempty"`
 	Subject string `json:"subject,omitempty"`
-	// Background is true for a broker's stalled work that no client or replica waits for, such as compaction.
+	// Background is true for a broker's stalled work that no client or replica waits for, such as compaction, and for an offline disk.
 	Background bool `json:"background,omitempty"`
 	// NeedsRestart is true if a restart of the node would help. It fails /livez.
 	NeedsRestart bool `json:"needsRestart,omitempty"`
@@ -62,10 +62,10 @@ func (s Status) appendAgentProblems(reasons []Reason) []Reason {
 	return reasons
 }
 
-var nodeUnhealthy = desc("sluice_node_unhealthy", "1 while this cause keeps the node from doing its work: slow_disk, actor_down, actor_crash_loop, stalled, damaged_replica, damaged_store, cluster_fenced, broken_link, other_cluster.", "node", "cause")
+var nodeUnhealthy = desc("sluice_node_unhealthy", "1 while this cause keeps the node from doing its work: slow_disk, slow_data_disk, offline_disk, actor_down, actor_crash_loop, stalled, damaged_replica, damaged_store, cluster_fenced, broken_link, other_cluster.", "node", "cause")
 
 func (m meter) problems(node string, list []NodeProblem) {
-	for _, cause := range []string{"slow_disk", "actor_down", "actor_crash_loop", "stalled", "damaged_replica", "damaged_store", CauseFenced, "broken_link", "other_cluster"} {
+	for _, cause := range []string{"slow_disk", "slow_data_disk", "offline_disk", "actor_down", "actor_crash_loop", "stalled", "damaged_replica", "damaged_store", CauseFenced, "broken_link", "other_cluster"} {
 		m.gauge(nodeUnhealthy, truth(slices.ContainsFunc(list, func(p NodeProblem) bool { return p.Cause == cause })), node, cause)
 	}
 }

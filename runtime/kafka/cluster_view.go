@@ -70,13 +70,14 @@ type state struct {
 // stateOf is how a partition is now. Who is on his way to be a replica is one, as
 // in Kafka.
 func (v *clusterView) stateOf(image *controller.Image, t *controller.Topic, p *controller.Partition) state {
-	node, epoch, inSync, ok := v.leaders.Leadership(partition.ID{Topic: t.Name, Index: p.Index})
+	id := partition.ID{Topic: t.Name, Index: p.Index}
+	node, epoch, inSync, ok := v.leaders.Leadership(id)
 	is := state{leader: node, epoch: max(epoch, -1), replicas: p.Nodes(), inSync: inSync}
 	if p.Reverting() && (!ok || slices.Contains(p.Replicas, node)) {
 		is.replicas = p.Replicas
 	}
 	for _, n := range is.replicas {
-		if !v.leaders.Reachable(image, n) {
+		if !v.leaders.Reachable(image, n) || v.leaders.ReplicaOffline(id, n) {
 			is.offline = append(is.offline, n)
 		}
 	}

@@ -28,6 +28,7 @@ var codes = []struct {
 	{producer.ErrNoTransactionalID, kerr.TransactionalIDAuthorizationFailed},
 	{producer.ErrNotVerified, kerr.NotEnoughReplicas},
 	{supervise.ErrStopped, kerr.NetworkException},
+	{persistence.ErrOffline, kerr.KafkaStorageError},
 	{partition.ErrNotLeader, kerr.NotLeaderForPartition},
 	{partition.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch},
 	{partition.ErrUnknownLeaderEpoch, kerr.UnknownLeaderEpoch},

@@ -327,7 +327,7 @@ func (ks *kafkaService) kafkaStatus(withTopics bool) *admin.KafkaStatus {
 }
 
 // partitionStatus is one partition as it is known here; starting is 1 while it
-// has a replica here and nobody is known to lead it.
+// has a replica here and nobody is known to lead it, unless failed disks are why.
 func partitionStatus(catalog *broker.Catalog, leaders *broker.Leaders, t *controller.Topic, p *controller.Partition) (s admin.PartitionStatus, starting int) {
 	id := partition.ID{Topic: t.Name, Index: p.Index}
 	leader, epoch, inSync, ok := leaders.Leadership(id)
@@ -349,7 +349,7 @@ func partitionStatus(catalog *broker.Catalog, leaders *broker.Leaders, t *contro
 	}
 	s.LogStart, s.LastStable = int64(ref.LogStart()), int64(ref.LastStable())
 	s.HighWatermark, s.LogEnd, s.Size = int64(ref.HighWatermark()), int64(ref.LogEnd()), ref.DiskBytes()
-	if !ok {
+	if !ok && !leaders.QuorumOffline(id) {
 		return s, 1
 	}
 	return s, 0

@@ -62,7 +62,8 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 			default:
 				leads[leader]++
 			}
-			if catchingUp(p.Replicas, inSync, b.Node(), ok, time.Since(ca.env.started), func(node int32) bool { return b.Leaders.Reachable(image, node) }) {
+			votes := func(node int32) bool { return b.Leaders.Reachable(image, node) && !b.Leaders.ReplicaOffline(id, node) }
+			if catchingUp(p.Replicas, inSync, b.Node(), ok, time.Since(ca.env.started), votes) && !awaitsDisk(b, id) {
 				s.CatchingUp = append(s.CatchingUp, id.String())
 			}
 			reason := obstacles.of(p, leader, inSync)
@@ -89,11 +90,17 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 			Number: peer.Node, Name: ca.cluster.displayName(peer), Kafka: net.JoinHostPort(peer.Host, strconv.Itoa(int(peer.Port))), Rack: peer.Rack,
 			State: image.ShownState(peer).String(), Reached: b.Leaders.Reachable(image, peer.Node), Leaving: peer.Remove, Leaders: leads[peer.Node], Replicas: l.Replicas, Agents: l.Agents, Pinned: pinned,
 			DiskFull: fullDisk(b, peer.Node), Problems: nodeProblems(b.Problems(peer.Node)), ControllerOnly: peer.ControllerOnly, Fallback: image.IsFallback(peer),
-			UntilRestart: peer.State == controller.Draining && !peer.Remove && !image.Drained(peer.Node),
+			UntilRestart: peer.State == controller.Draining && !peer.Remove && !image.Drained(peer.Node), Warnings: b.Warnings(peer.Node),
 		})
 	}
 	s.Stopping = ca.stopping()
 	return s, nil
+}
+
+// awaitsDisk reports that this node's replica may never catch up unless an operator provides a disk.
+func awaitsDisk(b *broker.Broker, id partition.ID) bool {
+	ref, err := b.Catalog.Partition(id)
+	return b.Leaders.QuorumOffline(id) || err == nil && ref.DiskState() == partition.AwaitsRoom
 }
 
 func fullDisk(b *broker.Broker, node int32) *admin.FullDisk {

@@ -46,6 +46,14 @@ func nodeProblems(problems []broker.Problem) (list []admin.NodeProblem) {
 	return list
 }
 
+// diskWarnings names the data disks that are full.
+func (r *reporter) diskWarnings() []admin.Reason {
+	if b := r.cluster.Broker(); b != nil {
+		return reasonsOf("node", agent.Running, b.Warnings(b.Node()))
+	}
+	return nil
+}
+
 // drainWarnings reminds of an operator's drain of this node.
 func (r *reporter) drainWarnings() []admin.Reason {
 	b, image := r.cluster.Broker(), r.cluster.metadata()

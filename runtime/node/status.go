@@ -84,7 +84,7 @@ func (r *reporter) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	s.Warnings = slices.Concat(
 		faultWarnings(r.faults), r.kafka.accessWarnings(), r.cluster.heldPartitions(), r.kafka.tierWarnings(), linkWarnings(r.links),
 		deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents, r.agents.identities),
-		reasonsOf("standby", agent.Backoff, r.kafka.standbys.Warnings()), r.kafka.schemas.warnings(), r.agents.notResumed(), r.drainWarnings(),
+		reasonsOf("standby", agent.Backoff, r.kafka.standbys.Warnings()), r.kafka.schemas.warnings(), r.agents.notResumed(), r.drainWarnings(), r.diskWarnings(),
 	)
 	r.cluster.reportFence(&s)
 	return s

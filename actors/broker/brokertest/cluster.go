@@ -54,11 +54,17 @@ type Node struct {
 	unwatch   func()
 	ticks     chan struct{} // closed: time has ended
 	up        bool
+	disk      *DataDisk // nil: it has none
 }
 
 // StartCluster runs nodes 1, 2, ... until the test ends, one in each of the racks.
 // It returns when every node knows the cluster.
 func StartCluster(t testing.TB, racks ...string) *Cluster {
+	t.Helper()
+	return startCluster(t, false, racks)
+}
+
+func startCluster(t testing.TB, dataDisks bool, racks []string) *Cluster {
 	t.Helper()
 	c := &Cluster{Net: transport.NewMemory(), Nodes: map[int32]*Node{}, t: t, log: logOnFailure(t)}
 	for i := range racks {
@@ -66,6 +72,9 @@ func StartCluster(t testing.TB, racks ...string) *Cluster {
 	}
 	for i, rack := range racks {
 		c.Nodes[int32(i+1)] = &Node{dir: t.TempDir(), rack: rack}
+		if dataDisks {
+			c.Nodes[int32(i+1)].disk = &DataDisk{Dir: t.TempDir()}
+		}
 		c.Start(int32(i + 1))
 	}
 	t.Cleanup(func() {
@@ -119,7 +128,7 @@ func (c *Cluster) Start(n int32) {
 	c.Net.Heal()
 	is := c.Nodes[n]
 	var err error
-	is.store, err = persistence.Open(is.dir, persistence.Options{
+	is.store, err = is.disk.open(is.dir, persistence.Options{
 		Flush: c.Flush, BootID: c.Boot,
 		Log: c.log, MinFree: cmp.Or(c.MinFree, 1<<20), Fatal: func(err error) { c.t.Errorf("the store of node %d stopped: %v", n, err) },
 	})

@@ -13,7 +13,7 @@ type Source interface {
 	Name() string
 	// Logs names those that a pass reads.
 	Logs() []string
-	// Find returns nil for a log that is gone.
+	// Find returns nil for a log that is gone or offline.
 	Find(ctx context.Context, name string) Log
 }
 
@@ -29,7 +29,7 @@ type disk struct{ *persistence.Store }
 func (disk) Name() string { return "scrub" }
 
 func (d disk) Find(_ context.Context, name string) Log {
-	if l := d.FindLog(name); l != nil {
+	if l := d.FindLog(name); l != nil && l.Offline() == nil {
 		return l
 	}
 	return nil

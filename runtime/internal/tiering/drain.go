@@ -189,7 +189,7 @@ func (s *Service) uploadAlone(ctx context.Context) error {
 	s.Broker().Catalog.Partitions(func(ref partition.Ref) {
 		_, elsewhere := led[place{ref.TopicID(), ref.ID().Index}]
 		stored := !controller.InternalTopic(ref.ID().Topic) && !routeOf(ref, v.BackedUp()).exempt(true) && !v.restoring(ref.TopicID())
-		if stored && (ref.Leading() || !elsewhere) && ref.Tier().Next() < ref.HighWatermark() {
+		if stored && ref.Offline() == nil && (ref.Leading() || !elsewhere) && ref.Tier().Next() < ref.HighWatermark() {
 			refs = append(refs, ref)
 		}
 	})
@@ -215,7 +215,7 @@ func (s *Service) recordStop(ctx context.Context) {
 	stop := catalog.Stop{Ends: map[controller.TopicID]map[int32]record.Offset{}, Unsaved: s.stop.unsaved}
 	states := map[catalog.Partition]partition.SavedState{}
 	s.Broker().Catalog.Partitions(func(ref partition.Ref) {
-		if ref.Config().Tiering.Enabled { // before the end is read, which must cover it
+		if ref.Config().Tiering.Enabled && ref.Offline() == nil { // before the end is read, which must cover it
 			states[catalog.Partition{Topic: ref.TopicID(), Index: ref.ID().Index}] = ref.Tier().SaveState()
 		}
 		last, err := ref.Tier().LastRecords()
