@@ -26,6 +26,9 @@ func (l TierLog) Delayed() bool {
 	return lag.Age != 0 && lag.Bytes != 0
 }
 
+// CopyLagAge is remote.copy.lag.ms; negative if only bytes count.
+func (l TierLog) CopyLagAge() time.Duration { return l.ref.p.config.Load().copyLag().Age }
+
 // Retained is where the local log would begin under the retention of c. It may wait for the disk.
 func (l TierLog) Retained(c Config, now time.Time) (record.Offset, error) {
 	log := l.ref.p.log.Load()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/client/s3/s3test"
 )
 
@@ -101,7 +102,7 @@ func TestTierRestartBenchmark(t *testing.T) {
 	const latency, yearPages = 50 * time.Millisecond, 106
 	restartWith(t, 150, func(w http.ResponseWriter, r *http.Request, server http.Handler) {
 		if listsPartition(r) {
-			time.Sleep((yearPages - 1) * latency)
+			backoff.Sleep(r.Context(), (yearPages-1)*latency)
 		}
 		time.Sleep(latency)
 		server.ServeHTTP(w, r)

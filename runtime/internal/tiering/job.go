@@ -25,6 +25,7 @@ type job struct {
 	cancel context.CancelFunc
 	// firstEnd is the end of the log when the job began.
 	firstEnd record.Offset
+	began    time.Time
 	running  [laneCount]atomic.Bool
 
 	uploads, upkeep, sweeps, merges, backups retry
@@ -51,13 +52,14 @@ type job struct {
 	schedule     schedule
 	trimmed      trimResult
 	smallUploads int64
-	// uploadable is what the copy lag last allowed.
+	// uploadable is what the copy lag allowed at uploadableAt.
 	uploadable         record.Offset
+	uploadableAt       time.Time
 	tierLag, backupLag lagTracker
 }
 
 func newJob(u *uploader, ref partition.Ref) *job {
-	j := &job{u: u, ref: ref, log: ref.Tier(), epoch: ref.LeaderEpoch(), firstEnd: ref.LogEnd()}
+	j := &job{u: u, ref: ref, log: ref.Tier(), epoch: ref.LeaderEpoch(), firstEnd: ref.LogEnd(), began: time.Now()}
 	j.ctx, j.cancel = context.WithCancel(u.run.Ctx)
 	j.demanded.Store(&demand{})
 	j.uploads.work = u.run.Work("uploading " + ref.ID().String())

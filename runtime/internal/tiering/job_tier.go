@@ -19,25 +19,9 @@ func (j *job) tierBacklog(way route, to record.Offset) backlog {
 	if b.records = way.tier && next < to; b.records {
 		b.urgent = j.log.PendingBytes(to) > j.objectBytes() || !way.delayed && j.demanded.Load().To > next
 	}
-	switch {
-	case !way.tier || j.log.Lost(), j.ref.HighWatermark() < j.firstEnd: // older records would seem to arrive now
-		j.tierLag = lagTracker{}
-	case way.delayed: // records wait from the end of their copy lag
-		j.tierLag.observe(next, j.uploadable, time.Now(), j.arrivedAt)
-	default: // also those behind an open transaction
-		j.tierLag.observe(next, j.ref.HighWatermark(), time.Now(), j.arrivedAt)
-	}
+	j.observeTierLag(way, time.Now())
 	b.since = j.tierLag.since
 	return b
-}
-
-// arrivedAt is when an offset began to wait. None did before the cluster had its store.
-func (j *job) arrivedAt(o record.Offset) time.Time {
-	in := j.u.view().state.current()
-	if in.ID == 0 {
-		return time.Now()
-	}
-	return latest(j.log.ArrivedAt(o), time.UnixMicro(in.Since))
 }
 
 // withWriter is the partition's tiered.Exclusive.
@@ -141,7 +125,6 @@ func (j *job) uploadIfAllowed() {
 func (j *job) uploadDue(to record.Offset) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.uploadable = to
 	return j.schedule.tier.uploadDue(j.tierBacklog(routeOf(j.ref, false), to), j.wait(), time.Now())
 }
 

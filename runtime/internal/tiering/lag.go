@@ -49,6 +49,42 @@ func latest(a, b time.Time) time.Time {
 	return b
 }
 
+// observeTierLag is called with mu held. It needs neither the store nor a slot.
+func (j *job) observeTierLag(way route, now time.Time) {
+	next, committed := j.log.Next(), j.ref.HighWatermark()
+	switch {
+	case !way.tier || j.log.Lost():
+		j.tierLag = lagTracker{}
+	case next >= committed && committed < j.firstEnd: // the log cannot date the older records yet
+		j.tierLag = lagTracker{}
+	case way.delayed:
+		if next < committed && now.Sub(j.uploadableAt) >= copyLagCheck {
+			j.uploadable, _ = j.log.Uploadable(now) // the upload reports the error
+			j.uploadableAt = now
+		}
+		j.tierLag.observe(next, j.uploadable, now, j.copyLagEndedAt)
+	default: // also the records behind an open transaction
+		j.tierLag.observe(next, max(committed, j.firstEnd), now, j.arrivedAt)
+	}
+}
+
+// arrivedAt is when an offset began to wait. None did before the cluster had its store.
+func (j *job) arrivedAt(o record.Offset) time.Time {
+	in := j.u.view().state.current()
+	if in.ID == 0 {
+		return time.Now()
+	}
+	return latest(j.log.ArrivedAt(o), time.UnixMicro(in.Since))
+}
+
+// copyLagEndedAt is arrivedAt for records that remote.copy.lag.* has held back on purpose.
+func (j *job) copyLagEndedAt(o record.Offset) time.Time {
+	if delay := j.log.CopyLagAge(); delay >= 0 {
+		return j.arrivedAt(o).Add(delay)
+	}
+	return latest(j.arrivedAt(o), j.began)
+}
+
 // lag is the age of the oldest record that waits for the tier or the backup.
 func (j *job) lag() time.Duration {
 	j.mu.Lock()
