@@ -14,6 +14,7 @@ type DiskInfo = disks.Status
 var (
 	ErrOffline     = disks.ErrOffline  // a data disk has failed or is missing; see Log.Offline
 	ErrUnknownDisk = disks.ErrUnknown  // the path is none of the store's directories
+	ErrDiskList    = disks.ErrList     // Options.Disks does not fit the store
 	ErrCordoned    = disks.ErrCordoned // the directory takes no more logs
 	ErrDiskFull    = disks.ErrFull     // the directory has no room for a log that is to move there
 )

@@ -36,7 +36,7 @@ overrides it. The line may stay, so that the file still works with Apache Kafka.
 A line of a server.properties works differently than in Apache Kafka.
 
 The node starts, and prints this message each time. It says what sluice does
-instead: for example, it uses one of several log.dirs, or never elects a leader
+instead: for example, it skips a directory on no volume, or never elects a leader
 that lacks acknowledged records.`,
 
 	"SL0406": `

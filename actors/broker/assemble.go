@@ -43,8 +43,12 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	re := &reassignment{env: e, catalog: c, leaders: l, disks: disks, balancer: bal}
 	re.loop = newLoop("reassignment", re.reassign)
 
+	dirs := &LogDirs{env: e, catalog: c, preferred: map[partition.ID]string{}}
+	dirs.loop = newLoop("log-dirs", dirs.run)
+
 	pl := &placement{
 		env: e, catalog: c, registrar: reg, heldLogs: held, coordination: co, progress: co.progress, leaders: l, disks: disks,
+		logDirs:    dirs,
 		recovery:   &recovery{env: e, restored: restored},
 		deleted:    &DeletedLogs{store: env.Store, logs: map[string]DeletedLog{}},
 		configSync: newConfigSync(co.progress.awaitConfigs),
@@ -57,15 +61,15 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	reg.placementWake, held.placementWake = pl.loop.wake, pl.loop.wake
 	disks.reassignWake, disks.transferController = re.loop.wake, bal.transferController
 	b := &Broker{
-		Catalog: c, Leaders: l, Progress: co.progress, Coordination: co, LagReader: sc.lagReader, DeletedLogs: pl.deleted,
+		Catalog: c, Leaders: l, Progress: co.progress, Coordination: co, LagReader: sc.lagReader, DeletedLogs: pl.deleted, LogDirs: dirs,
 		env: e, registrar: reg, appender: co.appender, watchdog: w, balancer: bal, handover: &handover{e, c, l, bal, re.loop.wake},
 		heldLogs: held, disks: disks, placement: pl, reassignment: re,
 	}
 	b.lifecycle = &lifecycle{
 		env: e, catalog: c, leaders: l, progress: co.progress, coordination: co, registrar: reg,
 		recovery: pl.recovery, disks: disks, watchdog: service.New(watchdogPath, w.run), peer: Peer{b},
-		startOrder: []*loop{l.loop, re.loop, sc.loop, pl.loop, held.loop, disks.loop, skipper.loop},
-		stopOrder:  []*loop{skipper.loop, disks.loop, pl.loop, held.loop, re.loop, sc.loop, reg.loop, l.loop},
+		startOrder: []*loop{l.loop, re.loop, sc.loop, pl.loop, held.loop, disks.loop, skipper.loop, dirs.loop},
+		stopOrder:  []*loop{dirs.loop, skipper.loop, disks.loop, pl.loop, held.loop, re.loop, sc.loop, reg.loop, l.loop},
 	}
 	return b
 }

@@ -118,6 +118,7 @@ type Broker struct {
 	Coordination *Coordination
 	LagReader    *LagReader
 	DeletedLogs  *DeletedLogs
+	LogDirs      *LogDirs
 
 	env          *nodeEnv
 	lifecycle    *lifecycle

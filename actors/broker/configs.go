@@ -114,7 +114,7 @@ func (c *Catalog) asConfigured(t controller.NewTopic) controller.NewTopic {
 	if factor, err := strconv.Atoi(given[prefix+"replication.factor"]); err == nil {
 		nodes := 0
 		for _, node := range c.image().Brokers {
-			if node.State != controller.Gone && !node.Remove && c.image().Stores(node) {
+			if node.State != controller.Gone && !node.Remove && c.image().Stores(node) && !c.image().Cordoned(node.Node) {
 				nodes++
 			}
 		}

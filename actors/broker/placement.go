@@ -38,6 +38,7 @@ type placement struct {
 	// These are handed to the partitions.
 	leaders    *Leaders
 	disks      *diskMonitor
+	logDirs    *LogDirs
 	throttle   *throttle.Throttle
 	cleaners   *logcleaner.Pool
 	configSync *configSync
@@ -84,6 +85,7 @@ func (pl *placement) reconcile(in *service.Run) {
 			err = pl.recoverTopics(ctx, image)
 			image = pl.catalog.image()
 		}
+		pl.logDirs.configure()
 		if err == nil {
 			err = pl.recovery.recreatePartitionLogs(image)
 		}

@@ -61,7 +61,7 @@ func (s *spread) balance() []move {
 // the scheduler's.
 func (s *spread) allLive(replicas []int32) bool {
 	for _, node := range replicas {
-		if b, ok := s.image.Broker(node); !ok || !b.Live() || !s.image.Stores(b) {
+		if b, ok := s.image.Broker(node); !ok || !b.Live() || !s.image.Stores(b) || s.image.Cordoned(node) {
 			return false
 		}
 	}

@@ -24,7 +24,7 @@ func newCandidates(image *Image, in Input) (c candidates) {
 	for _, b := range image.Brokers {
 		tier := tierLive
 		switch silent := slices.Contains(in.silent, b.Node); {
-		case b.State == Gone || b.Remove || !image.Stores(b):
+		case b.State == Gone || b.Remove || !image.Stores(b) || image.Cordoned(b.Node):
 			continue
 		case b.State == Fenced && (silent || !in.up(b.Node)):
 			tier = tierDown

@@ -246,6 +246,9 @@ func (m *machine) scale(c ReplicaCount, in Input) (*Topic, error) {
 		return nil, err
 	}
 	live := m.now().liveStores()
+	if err := m.now().checkUncordoned(int(c.Factor), len(live)); err != nil {
+		return nil, err
+	}
 	if c.Factor < 1 || int(c.Factor) > len(live) {
 		return nil, refuse(kerr.InvalidReplicationFactor, "%d replicas need as many nodes, and %d are alive", c.Factor, len(live))
 	}

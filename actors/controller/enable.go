@@ -40,7 +40,7 @@ const (
 // understood are the features of this version.
 var understood = []Feature{
 	FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery, FeatureRefill, FeatureDelegationTokens, FeatureOffsetsV3, featureStreams,
-	FeatureCutover, FeatureTierMerge,
+	FeatureCutover, featureCordon, FeatureTierMerge,
 }
 
 // featureKind is the kind of the objects that record enabled features.

@@ -32,7 +32,7 @@ func newSpread(image *Image) *spread {
 	s := &spread{image: image, total: cloned(image.replicas), leaders: cloned(image.leaders), topics: map[TopicID]*share{}, rackOf: map[int32]string{}}
 	for _, b := range image.Brokers {
 		s.rackOf[b.Node] = b.Rack
-		if b.Live() && image.Stores(b) {
+		if b.Live() && image.Stores(b) && !image.Cordoned(b.Node) {
 			s.nodes = append(s.nodes, b.Node)
 		}
 	}

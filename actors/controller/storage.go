@@ -18,7 +18,7 @@ func (i *Image) Stores(b Broker) bool {
 // liveStores are the live nodes that may get replicas.
 func (i *Image) liveStores() (nodes []int32) {
 	for _, b := range i.Brokers {
-		if b.Live() && i.Stores(b) {
+		if b.Live() && i.Stores(b) && !i.Cordoned(b.Node) {
 			nodes = append(nodes, b.Node)
 		}
 	}

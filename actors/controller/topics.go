@@ -175,7 +175,7 @@ func (m *machine) replicasOf(t NewTopic, id TopicID, in Input) ([][]int32, error
 	if m.settings.Clamp {
 		factor = int64(nodes.clamp(int(factor)))
 	}
-	if err := nodes.check(int(factor)); err != nil {
+	if err := cmp.Or(m.now().checkUncordoned(int(factor), nodes.all()), nodes.check(int(factor))); err != nil {
 		return nil, err
 	}
 	return nodes.place(m.now(), id, 0, int(count), int(factor)), nil
@@ -188,7 +188,7 @@ func (m *machine) replicasGiven(given map[int32][]int32) ([][]int32, error) {
 		if index < 0 || int(index) >= len(given) {
 			return nil, refuse(kerr.InvalidReplicaAssignment, "the assignment names partition %d, but %d partitions are numbered 0 to %d", index, len(given), len(given)-1)
 		}
-		if err := m.checkReplicas(given[index], len(given[0])); err != nil {
+		if err := m.checkReplicas(given[index], nil, len(given[0])); err != nil {
 			return nil, err
 		}
 		list[index] = given[index]
@@ -199,8 +199,8 @@ func (m *machine) replicasGiven(given map[int32][]int32) ([][]int32, error) {
 	return list, nil
 }
 
-// checkReplicas says why a partition cannot have these replicas.
-func (m *machine) checkReplicas(replicas []int32, factor int) error {
+// checkReplicas says why a partition cannot have these replicas in place of its current ones.
+func (m *machine) checkReplicas(replicas, current []int32, factor int) error {
 	if len(replicas) == 0 {
 		return refuse(kerr.InvalidReplicaAssignment, "a partition has no replicas")
 	}
@@ -219,7 +219,7 @@ func (m *machine) checkReplicas(replicas []int32, factor int) error {
 	if len(replicas) != factor {
 		return refuse(kerr.InvalidReplicaAssignment, "a partition has %d replicas, but the others have %d", len(replicas), factor)
 	}
-	return nil
+	return m.now().checkCordons(replicas, current)
 }
 
 func (m *machine) deleteTopics(q DeleteTopics, in Input) []Result {
@@ -323,7 +323,7 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 	replicas := q.Replicas
 	if len(replicas) == 0 {
 		nodes := newCandidates(m.now(), in)
-		if err := nodes.check(factor); err != nil {
+		if err := cmp.Or(m.now().checkUncordoned(factor, nodes.all()), nodes.check(factor)); err != nil {
 			return nil, err
 		}
 		replicas = nodes.place(m.now(), t.ID, has, more, factor)
@@ -332,7 +332,7 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 		return nil, refuse(kerr.InvalidReplicaAssignment, "%d partitions are added, and replicas are given for %d", more, len(replicas))
 	}
 	for _, r := range q.Replicas {
-		if err := m.checkReplicas(r, factor); err != nil {
+		if err := m.checkReplicas(r, nil, factor); err != nil {
 			return nil, err
 		}
 	}
@@ -369,7 +369,7 @@ func (m *machine) move(p Placement, room *room) (*Topic, error) {
 	case p.Replicas == nil:
 		return m.cancel(t, p.Index)
 	}
-	if err := m.checkReplicas(p.Replicas, len(p.Replicas)); err != nil {
+	if err := m.checkReplicas(p.Replicas, t.Partitions[p.Index].Nodes(), len(p.Replicas)); err != nil {
 		return nil, err
 	}
 	if err := room.check(t, &t.Partitions[p.Index], p.Replicas); err != nil {

@@ -94,6 +94,7 @@ var kinds = []Kind{
 	{Name: Node, Scope: Local},
 	{Name: Drain, Scope: Local},
 	{Name: Placement, Scope: Local},
+	{Name: "cordoned-node", Scope: Local},
 	{Name: "link-contact", Scope: Local},
 	{Name: "link-rehearsal", Scope: Local},
 	{Name: "tier", Scope: Local},

@@ -59,7 +59,7 @@ var (
 	insecure  = desc("sluice_insecure", "1 when the node was started with --insecure-public, or KAFKA_* variables declare a public listener without protection.", "node")
 	writable  = desc("sluice_store_writable", "0 when the store refuses writes.", "node")
 	encrypted = desc("sluice_store_encrypted", "1 when the data directory is encrypted.", "node")
-	freeBytes = desc("sluice_store_free_bytes", "Free space on the data volume.", "node")
+	freeBytes = desc("sluice_store_free_bytes", "Free space on the volume of the main disk.", "node")
 
 	badgerTables    = desc("sluice_badger_tables", "Number of Badger SSTables.", "node")
 	badgerMemtables = desc("sluice_badger_memtables", "Number of Badger memtable (write-ahead log) files.", "node")
@@ -198,6 +198,9 @@ func (m meter) traffic(node string, t Traffic) {
 	m.memory(node, t.Memory)
 	m.compaction(node, t.Compaction)
 	m.scrub(node, t.Scrub)
+	if t.Broker != nil {
+		m.disks(disksOf(node, t.Broker.LogDirs))
+	}
 	m.tier(node, t.Tier)
 	m.logins(node, t.Logins)
 	m.denials(node, t.Denials)

@@ -46,6 +46,8 @@ type NodeDetails struct {
 	FailingActors []ActorNode        // not used: Status.Problems has them
 	// OwnCluster says whether these bootstrap servers belong to the node's cluster.
 	OwnCluster func(servers string) bool
+	// DataVolumeBytes and DataFreeBytes sum the volumes other than the main disk's.
+	DataVolumeBytes, DataFreeBytes int64
 }
 
 func newCollector(s *Server) *clusterstate.Collector {
@@ -61,7 +63,8 @@ func newCollector(s *Server) *clusterstate.Collector {
 
 func localState(s Status, d NodeDetails) clusterstate.Local {
 	local := clusterstate.Local{Agents: s.Agents, Definitions: d.Agents, OwnCluster: d.OwnCluster, Node: NodeState{
-		Name: s.Node, Version: s.Version, Started: s.Started, AllowChaos: d.AllowChaos, DiskFree: s.Store.FreeBytes, DiskTotal: d.VolumeBytes,
+		Name: s.Node, Version: s.Version, Started: s.Started, AllowChaos: d.AllowChaos,
+		DiskFree: s.Store.FreeBytes + d.DataFreeBytes, DiskTotal: d.VolumeBytes + d.DataVolumeBytes,
 	}}
 	if s.Kafka != nil {
 		local.Node.Connections = s.Kafka.Connections

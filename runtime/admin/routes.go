@@ -85,7 +85,7 @@ func (s *Server) table() []route {
 		{"GET /debug/pprof/profile", httpauth.Admin, loopbackOnly(pprof.Profile)},
 		{"GET /debug/pprof/symbol", httpauth.Admin, loopbackOnly(pprof.Symbol)},
 		{"GET /debug/pprof/trace", httpauth.Admin, loopbackOnly(pprof.Trace)},
-	}, s.topicRoutes(), s.o.Schemas.routes(), s.groupRoutes(), componentAPI{s}.routes(), s.accessRoutes(), s.fleet().routes(), s.chaos.routes(), tierRoutes(s.o.Tier), linkAPI{s}.routes())
+	}, s.topicRoutes(), s.o.Schemas.routes(), s.groupRoutes(), componentAPI{s}.routes(), s.accessRoutes(), s.fleet().routes(), s.chaos.routes(), tierRoutes(s.o.Tier), linkAPI{s}.routes(), diskAPI{s.node}.routes())
 }
 
 func (s *Server) routes() http.Handler {

@@ -150,6 +150,9 @@ func open(ctx context.Context, o Options, restart func()) (_ *Daemon, err error)
 			d.zooKeeper.Close()
 		}
 	}()
+	if err := checkDisks(d.o.Config); err != nil {
+		return nil, err
+	}
 	if err := d.findBrokers(ctx, restart != nil); err != nil {
 		return nil, badConfig{d.o.Config.ServerProperties.Locate(err, "zookeeper.connect")}
 	}

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/sluicehq/sluice/internal/logdirs"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/serverprops"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -27,6 +28,12 @@ func CheckServerProperties(in config.Input) (*config.ServerProperties, error) {
 	}
 	if err := serverprops.CheckDirectories(report.Directories...); err != nil {
 		report.Warn(err, "log.dirs")
+	}
+	if err := checkMainDisk(c); err != nil {
+		report.Warn(err, "log.dirs")
+	}
+	if err := checkCordon(c); err != nil {
+		report.Fail(err, logdirs.CordonConfig)
 	}
 	if err := checkBinds(c); err != nil {
 		report.Warn(err, "listeners")

@@ -110,7 +110,7 @@ func TestReplicasMoveBetweenDirectoriesOnlyToWhereTheyAre(t *testing.T) {
 	w.topic("orders", 1)
 	for v := int16(0); v <= 2; v++ {
 		req := kmsg.NewPtrAlterReplicaLogDirsRequest()
-		for _, name := range []string{w.handlers.partitions.dir(), "/elsewhere"} {
+		for _, name := range []string{w.handlers.partitions.logDirs.Paths()[0], "/elsewhere"} {
 			d := kmsg.NewAlterReplicaLogDirsRequestDir()
 			d.Dir = name
 			q := kmsg.NewAlterReplicaLogDirsRequestDirTopic()

@@ -52,7 +52,7 @@ func (h *configHandler) alter(ctx context.Context, resources []controller.Altera
 	failed := make([]error, len(resources))
 	for i := range resources {
 		if resources[i].Ops, failed[i] = h.reloadStores(resources[i]); failed[i] == nil {
-			failed[i] = h.checkGroupBounds(resources[i])
+			failed[i] = cmp.Or(h.checkGroupBounds(resources[i]), h.checkCordon(resources[i]))
 		}
 		if failed[i] != nil {
 			resources[i].Full, resources[i].Ops = false, nil

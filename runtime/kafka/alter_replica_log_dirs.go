@@ -1,31 +1,24 @@
 package kafka
 
 import (
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/partition"
 )
 
 // AlterReplicaLogDirs (34), versions 0 to 2: moves partitions between the
-// directories of a node. A node has one, so a partition is where it shall be, or
-// there is no such place.
+// directories of a node. A move back to where it came from cancels one.
 func (h *partitionHandler) alterReplicaLogDirs(r *request) {
 	req := r.body.(*kmsg.AlterReplicaLogDirsRequest)
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
-	image := h.image()
-	for i := range req.Dirs {
-		d := &req.Dirs[i]
-		for j := range d.Topics {
-			t, _ := image.Topic(d.Topics[j].Topic)
+	for _, d := range req.Dirs {
+		for _, t := range d.Topics {
 			to := kmsg.NewAlterReplicaLogDirsResponseTopic()
-			to.Topic = d.Topics[j].Topic
-			for _, index := range d.Topics[j].Partitions {
+			to.Topic = t.Topic
+			ids := mapped(t.Partitions, func(index int32) partition.ID { return partition.ID{Topic: t.Topic, Index: index} })
+			for i, err := range h.logDirs.Move(d.Dir, ids) {
 				p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-				p.Partition = index
-				_, err := h.partition(t, index)
-				p.ErrorCode = codeOf(err)
-				if err == nil && d.Dir != h.dir() {
-					p.ErrorCode = kerr.LogDirNotFound.Code
-				}
+				p.Partition, p.ErrorCode = ids[i].Index, codeOf(err)
 				to.Partitions = append(to.Partitions, p)
 			}
 			resp.Topics = append(resp.Topics, to)

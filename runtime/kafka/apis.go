@@ -125,7 +125,7 @@ func served(h handlers) []api {
 			needs: eachConfigResource(acl.DescribeConfigs)},
 		{key: 33, min: 0, max: 2, name: "AlterConfigs", maxBytes: sizeAdmin, changes: true, waits: true, handle: h.configs.alterConfigs,
 			needs: eachConfigResource(acl.AlterConfigs)},
-		{key: 34, min: 0, max: 2, name: "AlterReplicaLogDirs", maxBytes: sizeAdmin, handle: h.partitions.alterReplicaLogDirs,
+		{key: 34, min: 0, max: 2, name: "AlterReplicaLogDirs", maxBytes: sizeAdmin, waits: true, handle: h.partitions.alterReplicaLogDirs,
 			needs: checks{onCluster(acl.Alter)}},
 		{key: 35, min: 0, max: 5, name: "DescribeLogDirs", maxBytes: sizeAdmin, waits: true, handle: h.partitions.describeLogDirs,
 			needs: checks{onCluster(acl.Describe)}},

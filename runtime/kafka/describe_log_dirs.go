@@ -1,57 +1,52 @@
 package kafka
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/partition"
 )
 
-// DescribeLogDirs (35), versions 0 to 5: how much the partitions of this node
-// take on its disk. There is one directory, and it is in the answer also where
-// no partition is asked for that lies in it. Without topics all are meant.
+// DescribeLogDirs (35), versions 0 to 5: how much the partitions of this node take in each of its
+// directories. Every directory is in the answer, also without a partition that was asked for.
+// Without topics all are meant.
 func (h *partitionHandler) describeLogDirs(r *request) {
 	req := r.body.(*kmsg.DescribeLogDirsRequest)
-	dir := kmsg.NewDescribeLogDirsResponseDir()
-	dir.Dir = h.dir()
-	if total := h.catalog.VolumeBytes(); total > 0 {
-		dir.TotalBytes, dir.UsableBytes = total, h.catalog.FreeBytes()
+	indexes := map[string][]int32{}
+	for _, t := range req.Topics {
+		indexes[t.Topic] = append(indexes[t.Topic], t.Partitions...)
 	}
-	image := h.image()
-	if req.Topics == nil {
-		for _, t := range image.Topics() {
-			dir.Topics = h.sizes(dir.Topics, t, nil)
-		}
-	}
-	for i := range req.Topics {
-		if t, ok := image.Topic(req.Topics[i].Topic); ok {
-			dir.Topics = h.sizes(dir.Topics, t, req.Topics[i].Partitions)
-		}
+	wanted := func(id partition.ID) bool {
+		list, named := indexes[id.Topic]
+		return req.Topics == nil || named && asked(list, id.Index)
 	}
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
-	resp.Dirs = append(resp.Dirs, dir)
+	for _, dir := range h.logDirs.Describe(wanted) {
+		resp.Dirs = append(resp.Dirs, describedLogDir(dir))
+	}
 	r.answer(resp)
 }
 
-// dir is the node's directory.
-func (h *partitionHandler) dir() string { return h.catalog.Settings().Configs["log.dirs"] }
-
-// sizes adds the partitions of t that lie here, those with the indexes given or
-// all.
-func (h *partitionHandler) sizes(to []kmsg.DescribeLogDirsResponseDirTopic, t *controller.Topic, indexes []int32) []kmsg.DescribeLogDirsResponseDirTopic {
-	topic := kmsg.NewDescribeLogDirsResponseDirTopic()
-	topic.Topic = t.Name
-	for n := range t.Partitions {
-		ref, err := h.catalog.Partition(partition.ID{Topic: t.Name, Index: int32(n)})
-		if err != nil || !asked(indexes, int32(n)) {
-			continue
+func describedLogDir(from broker.LogDir) kmsg.DescribeLogDirsResponseDir {
+	dir := kmsg.NewDescribeLogDirsResponseDir()
+	dir.Dir = from.Dir
+	if from.Offline != "" {
+		dir.ErrorCode = kerr.KafkaStorageError.Code
+		return dir
+	}
+	dir.IsCordoned = from.Cordoned || from.Draining
+	if from.Size > 0 {
+		dir.TotalBytes, dir.UsableBytes = from.Size, from.Free
+	}
+	for i, replica := range from.Replicas {
+		if i == 0 || from.Replicas[i-1].ID.Topic != replica.ID.Topic {
+			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{Topic: replica.ID.Topic})
 		}
-		p := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		p.Partition, p.Size = int32(n), ref.DiskBytes()
-		topic.Partitions = append(topic.Partitions, p)
+		topic := &dir.Topics[len(dir.Topics)-1]
+		topic.Partitions = append(topic.Partitions, kmsg.DescribeLogDirsResponseDirTopicPartition{
+			Partition: replica.ID.Index, Size: replica.Bytes, OffsetLag: replica.OffsetLag, IsFuture: replica.Future,
+		})
 	}
-	if len(topic.Partitions) == 0 {
-		return to
-	}
-	return append(to, topic)
+	return dir
 }

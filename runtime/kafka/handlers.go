@@ -36,8 +36,8 @@ func newHandlers(o Options, b *broker.Broker, l Limits, v *clusterView, t *throt
 		streams:    &streamsHandler{v, b.Coordination, t},
 		txns:       &txnHandler{clusterView: v, coordination: b.Coordination},
 		topics:     &topicHandler{clusterView: v, coordination: b.Coordination, progress: b.Progress, throttler: t, log: o.Log, ceilings: ceilings},
-		partitions: &partitionHandler{clusterView: v, elect: b.Elect},
-		configs:    &configHandler{v, b.Progress, o.Log, o.Certificates, ceilings},
+		partitions: &partitionHandler{clusterView: v, logDirs: b.LogDirs, elect: b.Elect},
+		configs:    &configHandler{v, b.LogDirs, b.Progress, o.Log, o.Certificates, ceilings},
 		security:   &securityHandler{v, o.Authorizer != nil, o.Credentials},
 		tokens:     &tokenHandler{cluster: v, tokens: o.Tokens, log: o.Log},
 		cluster:    &clusterHandler{v, b.Coordination},
@@ -59,6 +59,7 @@ type topicHandler struct {
 // partitionHandler serves the APIs about partitions' offsets, leaders and replicas.
 type partitionHandler struct {
 	*clusterView
+	logDirs           *broker.LogDirs
 	elect             func(ctx context.Context, id partition.ID, to int32) error
 	enablingOffsetsV3 atomic.Bool
 }
@@ -66,6 +67,7 @@ type partitionHandler struct {
 // configHandler describes and alters configs and client quotas.
 type configHandler struct {
 	*clusterView
+	logDirs  *broker.LogDirs
 	progress *broker.Progress
 	log      *slog.Logger
 	certs    *certs.Watcher

@@ -174,8 +174,12 @@ func (ks *kafkaService) brokerSettings() broker.Settings {
 	s.Groups = group.Defaults().With(k.Configs)
 	s.Groups.InitialRebalanceDelay = k.RebalanceDelay
 	node := strconv.Itoa(int(s.Node))
+	var dirs []string
+	for _, disk := range ks.env.store.Disks() {
+		dirs = append(dirs, disk.Dir)
+	}
 	s.Configs = map[string]string{
-		"broker.id": node, "node.id": node, "broker.rack": k.Rack, "log.dirs": ks.env.Config.Dir,
+		"broker.id": node, "node.id": node, "broker.rack": k.Rack, "log.dirs": strings.Join(dirs, ","),
 		"group.initial.rebalance.delay.ms":     strconv.FormatInt(k.RebalanceDelay.Milliseconds(), 10),
 		"auto.create.topics.enable":            strconv.FormatBool(k.AutoCreateTopics),
 		"num.partitions":                       strconv.Itoa(int(s.NumPartitions)),

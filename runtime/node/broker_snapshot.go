@@ -14,6 +14,7 @@ func brokerSnapshot(s *serving, requests *requeststats.Recorder) *brokermetrics.
 	snapshot := &brokermetrics.Snapshot{
 		Node: b.Node(), ControllerOnly: b.Settings().ControllerOnly, Controller: b.Leaders.ControllerNode(),
 		UncleanElections: b.Catalog.UncleanElections(), Requests: requests.Counts(), Total: b.Catalog.TotalStats(), Connections: map[string]int{},
+		LogDirs: b.LogDirs.Describe(nil),
 	}
 	for _, server := range s.kafka {
 		snapshot.Connections[server.ListenerName()] += server.Figures().Connections

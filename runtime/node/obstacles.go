@@ -66,7 +66,7 @@ func (o moveObstacles) leaves(p *controller.Partition) bool {
 
 func (o moveObstacles) hasSpare(p *controller.Partition) bool {
 	return slices.ContainsFunc(o.image.Brokers, func(b controller.Broker) bool {
-		return b.Live() && o.image.Stores(b) && !o.full(b.Node) && !slices.Contains(p.Replicas, b.Node)
+		return b.Live() && o.image.Stores(b) && !o.image.Cordoned(b.Node) && !o.full(b.Node) && !slices.Contains(p.Replicas, b.Node)
 	})
 }
 

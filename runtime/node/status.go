@@ -38,6 +38,15 @@ func (r *reporter) Details() admin.NodeDetails {
 	if figures, err := r.env.store.Figures(); err == nil { // Status logs the error
 		d.VolumeBytes = figures.Total
 	}
+	disks := r.env.store.Disks()
+	counted := map[uint64]bool{disks[0].Device: true}
+	for _, disk := range disks {
+		if disk.Offline == "" && !counted[disk.Device] {
+			counted[disk.Device] = true
+			d.DataVolumeBytes += disk.Size
+			d.DataFreeBytes += disk.Free
+		}
+	}
 	return d
 }
 

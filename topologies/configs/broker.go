@@ -4,7 +4,7 @@ import "math"
 
 // Broker is the table of the configs of brokers. Those which are not ReadOnly
 // can be set while the node runs, for one node or for all.
-var Broker = join(brokerStreams, brokerHonoured, brokerThrottles, brokerTiering, brokerSecurity, brokerNoEffect, brokerRefused)
+var Broker = join(brokerStreams, brokerHonoured, brokerThrottles, brokerLogDirs, brokerTiering, brokerSecurity, brokerNoEffect, brokerRefused)
 
 var brokerHonoured = Table{
 	{Name: "advertised.listeners", Type: String, ReadOnly: true, Flag: "--kafka-advertise", Doc: "How clients reach the node."},
@@ -67,7 +67,7 @@ var brokerHonoured = Table{
 	{Name: "log.cleaner.min.compaction.lag.ms", Type: Long, Default: "0", Max: math.MaxInt64, Doc: "min.compaction.lag.ms of topics that do not set it."},
 	{Name: "log.cleaner.threads", Type: Int, Default: "1", Max: math.MaxInt32, Doc: "How many partitions a node compacts at a time; 0 counts as 1."},
 	{Name: "log.cleanup.policy", Type: List, Default: "delete", Values: []string{"compact", "delete"}, Empty: true, Doc: "cleanup.policy of topics that do not set it."},
-	{Name: "log.dirs", Type: String, ReadOnly: true, Flag: "--data", Doc: "The node's directory."},
+	{Name: "log.dirs", Type: String, ReadOnly: true, Flag: "--data", Doc: "The node's directories: the main one, then those of --disk."},
 	{Name: "log.flush.interval.messages", Type: Long, Default: longMax, Min: 1, Max: math.MaxInt64, Doc: "flush.messages of topics that do not set it."},
 	{Name: "log.flush.interval.ms", Type: Long, Default: longMax, Max: math.MaxInt64, Doc: "flush.ms of topics that do not set it."},
 	{Name: "log.message.timestamp.after.max.ms", Type: Long, Default: "3600000", Max: math.MaxInt64, Doc: "message.timestamp.after.max.ms of topics that do not set it."},

@@ -37,10 +37,9 @@ var brokerNoEffect = join(
 		{Name: "group.share.max.assignment.interval.ms", Type: Int, Default: "15000", Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 		{Name: "group.share.min.assignment.interval.ms", Type: Int, Default: "0", Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 	}),
-	noEffect("a node has one log directory", Table{
+	noEffect("the throttle of moves between directories is a token bucket", Table{
 		{Name: "alter.log.dirs.replication.quota.window.num", Type: Int, Default: "11", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 		{Name: "alter.log.dirs.replication.quota.window.size.seconds", Type: Int, Default: "1", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "replica.alter.log.dirs.io.max.bytes.per.second", Type: Long, Default: longMax, Max: math.MaxInt64},
 	}),
 	noEffect("replication throttles are token buckets that hold half a second", Table{
 		{Name: "replication.quota.window.num", Type: Int, Default: "11", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
@@ -136,7 +135,7 @@ var brokerNoEffect = join(
 		{Name: "log.flush.scheduler.interval.ms", Type: Long, Default: longMax, ReadOnly: true, AtStart: true},
 		{Name: "log.flush.start.offset.checkpoint.interval.ms", Type: Int, Default: "60000", Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 	}),
-	noEffect("a node has one data directory, and stops when it fails", Table{
+	noEffect("replicas on a failed data disk give up leadership without the controller", Table{
 		{Name: "log.dir.failure.timeout.ms", Type: Long, Default: "30000", Min: 1, Max: math.MaxInt64, ReadOnly: true, AtStart: true},
 	}),
 	noEffect("there is no share coordinator; share state is kept by the group coordinator", Table{

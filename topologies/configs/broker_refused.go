@@ -23,12 +23,9 @@ var brokerRefused = join(
 		{Name: "kafka.metrics.reporters", Type: List},
 		{Name: "metric.reporters", Type: List},
 	}),
-	refused("a node has one data directory; set it with --data", Table{
+	refused("name the directories with --data and --disk, or in --server-properties", Table{
 		{Name: "log.dir", Type: List},
 		{Name: "metadata.log.dir", Type: String},
-	}),
-	refused("a node has one data directory; use sluice cluster drain to keep partitions off a node", Table{
-		{Name: "cordoned.log.dirs", Type: List},
 	}),
 	refused("nodes find each other with --routes and --bootstrap, or by the voters in --server-properties", Table{
 		{Name: "controller.quorum.bootstrap.servers", Type: List},

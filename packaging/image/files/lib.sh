@@ -24,8 +24,9 @@ is_stock() { cmp -s -- "$1" /usr/lib/sluice/server.properties; }
 # scram_users_file prints where "kafka-storage format --add-scram" leaves its users. That is
 # on the data volume, because an init container may run it.
 scram_users_file() {
-  local dir
-  for dir in "${KAFKA_LOG_DIRS:-}" /var/lib/kafka{/data,} /tmp/{kraft-combined,kafka}-logs /bitnami{/kafka,} /var/lib/sluice; do
+  local dir log_dirs
+  IFS=, read -ra log_dirs <<<"${KAFKA_LOG_DIRS:-}"
+  for dir in "${log_dirs[@]}" /var/lib/kafka{/data,} /tmp/{kraft-combined,kafka}-logs /bitnami{/kafka,} /var/lib/sluice; do
     if mountpoint -q "$dir"; then break; fi
   done
   echo "$dir/kafka-storage-users"

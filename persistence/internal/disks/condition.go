@@ -39,6 +39,8 @@ type condition struct {
 
 	full       bool
 	refusedFor int
+
+	noDestination bool // see Status
 }
 
 func (c *condition) probed(latency time.Duration) {

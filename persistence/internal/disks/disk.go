@@ -146,6 +146,8 @@ type Status struct {
 	Latency  time.Duration // of a small write with its fsync
 	Cordoned bool
 	Draining bool
+	// NoDestination says that no other disk had room for the last segment that was to leave.
+	NoDestination bool
 
 	Size, Free int64 // of the volume
 	Room       int64 // the part of Free that segments may take
@@ -166,7 +168,7 @@ func (s *Set) Status() (all []Status) {
 }
 
 func (d *Disk) status() Status {
-	st := Status{Dir: d.Path, Main: d.Main(), Device: d.device.Load(), Cordoned: d.cordoned, Draining: d.draining}
+	st := Status{Dir: d.Path, Main: d.Main(), Device: d.device.Load(), Cordoned: d.cordoned, Draining: d.draining, NoDestination: d.noDestination}
 	for _, p := range d.set.placements {
 		st.Logs += min(p.count[d.Index], 1)
 	}

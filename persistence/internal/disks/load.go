@@ -20,7 +20,7 @@ import (
 // missing or broken is offline; an error means that the store must not open.
 func (s *Set) Load(exists bool) (err error) {
 	if s.registry, err = readRegistry(s.Main); err != nil {
-		return fmt.Errorf("read the list of disks: %w; restore the node from a backup, or replace it", err)
+		return fmt.Errorf("the data disks are %w: read the list of disks: %w; restore the node from a backup, or replace it", ErrOffline, err)
 	}
 	paths, err := s.paths()
 	if err != nil || len(paths)+len(s.registry.Disks) == 0 {
@@ -58,14 +58,14 @@ func (s *Set) Load(exists bool) (err error) {
 // was moved or copied: the disks may then be the original's.
 func (s *Set) paths() (paths []string, err error) {
 	if len(s.Listed) > Max {
-		return nil, fmt.Errorf("%d data disks are listed; a node takes at most %d", len(s.Listed), Max)
+		return nil, fmt.Errorf("%w: %d data disks are listed; a node takes at most %d", ErrList, len(s.Listed), Max)
 	}
 	if s.Offline && len(s.Listed) == 0 {
 		for _, e := range s.registry.Disks {
 			paths = append(paths, e.Path)
 		}
 		if len(paths) > 0 && !sameDirectory(s.Main, s.registry.Main) {
-			return nil, fmt.Errorf("this store was in %s, and has the data disks %q: name each of them with --disk", s.registry.Main, paths)
+			return nil, fmt.Errorf("%w: this store was in %s, and has the data disks %q: name each of them with --disk", ErrList, s.registry.Main, paths)
 		}
 		return slices.Compact(slices.Sorted(slices.Values(paths))), nil
 	}
@@ -133,7 +133,7 @@ func (s *Set) addUnlisted(unlisted []entry) error {
 			continue
 		}
 		if f := inspect(e.Path); f.marker.Number == e.Number && s.registry.check(f) == nil {
-			return fmt.Errorf("the data disk %s has records of this node, but is not listed: name it with --disk or in log.dirs; to remove it, run sluice disk drain first, or unmount it if it is broken", e.Path)
+			return fmt.Errorf("%w: the data disk %s has records of this node, but is not listed: name it with --disk or in log.dirs; to remove it, run sluice disk drain first, or unmount it if it is broken", ErrList, e.Path)
 		}
 		s.addMatched(matched{entry: e, known: true, err: errors.New("it is missing, and not listed")}).listed = false
 	}

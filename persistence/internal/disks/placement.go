@@ -206,6 +206,7 @@ func (p *Placement) Destination(segment uint32, bytes int64) *Disk {
 	if !fits(p.home) {
 		i := slices.IndexFunc(p.set.all, fits)
 		if i < 0 {
+			from.noDestination = true
 			return nil
 		}
 		p.setHome(p.set.all[i], false)
@@ -213,6 +214,7 @@ func (p *Placement) Destination(segment uint32, bytes int64) *Disk {
 			return nil
 		}
 	}
+	from.noDestination = false
 	p.home.take(bytes)
 	return p.home
 }

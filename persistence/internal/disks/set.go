@@ -33,6 +33,8 @@ var (
 	ErrFull = errors.New("the disk is full")
 	// ErrUnknown answers a path that is none of the store's directories.
 	ErrUnknown = errors.New("not a data directory of this node")
+	// ErrList refuses a start that the operator must repeat with other directories.
+	ErrList = errors.New("wrong list of disks")
 	// ErrCordoned refuses a move to a disk that is cordoned or draining.
 	ErrCordoned = errors.New("the directory is cordoned")
 )

@@ -3,6 +3,7 @@
 package brokermetrics
 
 import (
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/internal/topicstats"
 	"github.com/sluicehq/sluice/runtime/internal/requeststats"
 )
@@ -17,6 +18,7 @@ type Snapshot struct {
 	ActiveBrokers, FencedBrokers int
 	UncleanElections             int64
 	Connections                  map[string]int // by listener
+	LogDirs                      []broker.LogDir
 	Requests                     []requeststats.Counts
 	Total                        topicstats.Counts
 	Topics                       []Topic

@@ -53,7 +53,8 @@ func CheckDirectories(dirs ...string) error {
 	return nil
 }
 
-// dataDirectory chooses one of log.dirs. Without any the usual default stays: Kafka's is in /tmp.
+// dataDirectory divides log.dirs into the main directory and data disks.
+// Without any the usual default stays: Kafka's is in /tmp.
 func (t *translation) dataDirectory() {
 	key := "log.dirs"
 	if t.values[key] == "" {
@@ -62,6 +63,10 @@ func (t *translation) dataDirectory() {
 		t.noEffect(t.Line("log.dir"), "log.dirs overrides it")
 	}
 	named := configs.Members(t.values[key])
+	for i, dir := range named {
+		named[i] = filepath.Clean(dir)
+	}
+	defer t.dropUnusedCordons(named)
 	dirs := named
 	if t.Variables {
 		dirs = containerDirectories(t.in, named, cmp.Or(t.values["node.id"], t.values["broker.id"]))
@@ -75,41 +80,49 @@ func (t *translation) dataDirectory() {
 		}
 	}
 	if len(dirs) == 0 || t.overridden("data", key) {
+		t.noEffect(t.Line(metadataDirKey), "the metadata is in the directory of --data")
 		return
 	}
 	t.Directories = dirs
 	if len(stores) > 1 {
 		t.fail(key, "several directories hold a sluice store: "+strings.Join(stores, ", "), "choose one with --data")
 	}
-	dir := append(stores, dirs...)[0]
+	dir := t.mainDirectory(stores, dirs, named)
 	switch {
 	case dir != dirs[0] && !slices.Contains(named, dir):
 		t.add(t.Line(key), Noted, codeDiffers, topologies.Warning, fmt.Sprintf("the data stays in %s, which has the node's store, and %s is not used", dir, dirs[0]), "move it while the node is stopped")
 	case len(named) > 0 && !slices.Contains(named, dir):
 		t.note(key, "%s is on no volume, so the data goes to %s", named[0], dir)
-	case len(named) > 1:
-		t.note(key, "a node has one data directory: everything goes to %s, and the others stay unused", dir)
+	default:
+		t.dataDisks(key, dir, named)
 	}
 	t.set("data", dir, key)
 }
 
-// containerDirectories are the places for data, the best first: those on a volume outlast the container.
-func containerDirectories(in Input, named []string, id string) (dirs []string) {
-	var mounts []string
+func mountPoints(in Input) (mounts []string) {
 	table, _ := os.ReadFile(filepath.Join(in.Root, "/proc/self/mountinfo")) // only Linux has it
 	for line := range strings.Lines(string(table)) {
 		if fields := strings.Fields(line); len(fields) > 4 && fields[4] != "/" {
 			mounts = append(mounts, filepath.Join(in.Root, strings.ReplaceAll(fields[4], `\040`, " ")))
 		}
 	}
+	return mounts
+}
+
+func onVolume(mounts []string, dir string) bool {
+	return slices.ContainsFunc(mounts, func(mount string) bool { return strings.HasPrefix(dir+"/", mount+"/") })
+}
+
+// containerDirectories are the places for data, the best first: those on a volume outlast the container.
+func containerDirectories(in Input, named []string, id string) (dirs []string) {
+	mounts := mountPoints(in)
 	add := func(dir string) {
 		if dir = filepath.Clean(dir); !slices.Contains(dirs, dir) {
 			dirs = append(dirs, dir)
 		}
 	}
-	for i, dir := range named {
-		named[i] = filepath.Clean(dir)
-		if slices.ContainsFunc(mounts, func(mount string) bool { return strings.HasPrefix(named[i]+"/", mount+"/") }) {
+	for _, dir := range named {
+		if onVolume(mounts, dir) {
 			add(dir)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // structural keys describe the node's place. They become settings, not broker configs.
 var structural = []string{
 	"advertised.listeners", "broker.id", "config.providers", "controller.listener.names", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
-	"inter.broker.listener.name", "listeners", "log.dir", "log.dirs", "node.id", "process.roles", "security.inter.broker.protocol",
+	"inter.broker.listener.name", "listeners", "log.dir", "log.dirs", metadataDirKey, "node.id", "process.roles", "security.inter.broker.protocol",
 	"sasl.mechanism.controller.protocol", "sasl.mechanism.inter.broker.protocol",
 	// Removed in Kafka 3.0 or 4.0:
 	"advertised.host.name", "advertised.port", "host.name", "port", "control.plane.listener.name",

@@ -110,6 +110,7 @@ func parts(cpuProfile time.Duration) []part {
 		{name: "goroutines.txt", path: "/debug/pprof/goroutine?debug=2"},
 		{name: "status.json", path: "/api/v1/status"},
 		{name: "cluster.json", path: "/api/v1/cluster"},
+		{name: "disks.json", path: "/api/v1/disks"},
 		{name: "overview.json", path: "/api/v1/overview?limit=10000"},
 		{name: "actors.json", path: "/api/v1/actors"},
 		{name: "metrics.txt", path: "/metrics"},

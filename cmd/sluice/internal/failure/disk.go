@@ -11,7 +11,7 @@ import (
 // a read-only volume.
 func isDisk(err error) bool {
 	var damaged *persistence.ErrDamaged
-	if errors.As(err, &damaged) || errors.Is(err, persistence.ErrNoSpace) {
+	if errors.As(err, &damaged) || errors.Is(err, persistence.ErrNoSpace) || errors.Is(err, persistence.ErrOffline) {
 		return true
 	}
 	for _, e := range []error{syscall.EIO, syscall.ENOSPC, syscall.EROFS, syscall.EDQUOT} {

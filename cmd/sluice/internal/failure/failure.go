@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
@@ -28,7 +29,7 @@ func ExitCode(err error) int {
 		return cli.ExitUsage
 	case errors.Is(err, admin.ErrUnreachable):
 		return cli.ExitUnreachable
-	case errors.Is(err, admin.ErrBadConfig), errors.Is(err, encryption.ErrKey):
+	case errors.Is(err, admin.ErrBadConfig), errors.Is(err, encryption.ErrKey), errors.Is(err, persistence.ErrDiskList):
 		return cli.ExitConfig
 	case errors.Is(err, context.Canceled):
 		return cli.ExitInterrupted

@@ -106,7 +106,8 @@ var sections = []section{
 	{"Nodes", []panel{
 		graph("CPU", "short", "Cores in use.", query{`rate(process_cpu_seconds_total{job="$job"}~) * on (instance) group_left (node) (0 * sluice_ready{@} + 1)`, "{{node}}"}),
 		graph("Resident memory", "bytes", "Includes mapped files.", query{`process_resident_memory_bytes{job="$job"} * on (instance) group_left (node) (0 * sluice_ready{@} + 1)`, "{{node}}"}),
-		graph("Free disk space", "bytes", "On the data volume.", query{"sluice_store_free_bytes{@}", "{{node}}"}),
+		graph("Free disk space", "bytes", "On the main disk, and on each disk of a node that has several.", query{"sluice_store_free_bytes{@}", "{{node}}"},
+			query{"sluice_disk_free_bytes{@} and on (instance) count by (instance) (sluice_disk_replicas{@}) > 1", "{{node}} {{dir}}"}),
 		graph("Kafka connections", "short", "Open client connections.", query{"sluice_kafka_connections{@}", "{{node}}"}),
 		graph("Memory budget in use", "percentunit", "Clients wait when a pool is used up.",
 			query{"sluice_memory_used_bytes{@} / sluice_memory_budget_bytes{@}", "{{node}} {{pool}}"}),

@@ -8,6 +8,7 @@ import { href } from '../../lib/router.js';
 import { sorted, table } from '../../lib/table.js';
 import { badge, errorState, loading, meter, nodeChip, nodeColor, notice, pageHeader, panel, stats } from '../../lib/ui.js';
 import { balanceButton, drainButton } from './actions.js';
+import { space } from './disks.js';
 import { mountNode } from './node.js';
 
 /** @param {import('../../lib/router.js').Page} page */
@@ -79,13 +80,6 @@ function state(n) {
 /** @param {API.NodeState} n */
 const used = (n) => (n.diskTotal ? 1 - n.diskFree / n.diskTotal : 0);
 
-/** @param {API.NodeState} n */
-function disk(n) {
-  if (!n.diskTotal) return '–';
-  return h('span', { class: 'nodes-disk', title: `${percent(used(n))} of ${bytes(n.diskTotal)} used` },
-    meter(used(n), 'Disk used'), h('span', { class: 'nowrap' }, `${bytes(n.diskFree)} free`));
-}
-
 /** @param {import('../../lib/router.js').Page} page @param {API.Overview} o @param {() => void} changed */
 function nodeTable(page, o, changed) {
   const sort = page.query.get('sort'), broker = Boolean(o.cluster), nodes = o.nodes ?? [];
@@ -100,7 +94,7 @@ function nodeTable(page, o, changed) {
     columns: [
       {
         label: 'Node', sort: 'name', class: 'nowrap', cell: (n) => [
-          h('a', { href: href(['nodes', n.name]), title: 'Show its last hour' }, nodeChip(n.name, n.number)),
+          h('a', { href: href(['nodes', n.name]), title: 'Show its disks and its last hour' }, nodeChip(n.name, n.number)),
           broker && h('div', { class: 'muted nodes-address wide' }, [`id ${n.number}`, n.kafka, n.rack && `rack ${n.rack}`].filter(Boolean).join(' · ')),
         ],
       },
@@ -108,7 +102,7 @@ function nodeTable(page, o, changed) {
       broker && { label: 'Leaders', sort: 'leaders', numeric: true, class: 'nodes-leaders', cell: (n) => count(n.leaders) },
       broker && { label: 'Replicas', sort: 'replicas', numeric: true, wide: true, cell: (n) => count(n.replicas) },
       broker && { label: 'Data', sort: 'data', numeric: true, wide: true, cell: reported((n) => bytes(n.replicaBytes)) },
-      { label: 'Disk', sort: 'disk', cell: disk },
+      { label: 'Disk', sort: 'disk', cell: (n) => space(n.diskFree, n.diskTotal) },
       broker && { label: 'Writes', sort: 'rate', numeric: true, wide: true, cell: reported((n) => rate(n.rate)) },
       broker && { label: 'Clients', numeric: true, wide: true, cell: reported((n) => count(n.connections)) },
       { label: 'Agents', numeric: true, wide: broker, cell: reported((n) => count(n.agents)) },

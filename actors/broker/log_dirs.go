@@ -1,0 +1,181 @@
+package broker
+
+import (
+	"context"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/logdirs"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/topologies/configs"
+)
+
+const (
+	logDirsEvery        = time.Second
+	cordonReportTimeout = 10 * time.Second
+	maxPreferredDirs    = 10_000
+)
+
+// LogDirs carries out what operators ask of this node's disks: moves, cordons, drains and removals.
+type LogDirs struct {
+	env     *nodeEnv
+	catalog *Catalog
+	loop    *loop
+
+	mu sync.Mutex // also held during a move, so that an earlier request never overrides a later one
+	// preferred has the directories of replicas that are not here yet. As in Kafka, it is not stored.
+	preferred map[partition.ID]string
+}
+
+// Paths returns the node's directories, the main one first.
+func (d *LogDirs) Paths() (paths []string) {
+	for _, disk := range d.env.Store.Disks() {
+		paths = append(paths, disk.Dir)
+	}
+	return paths
+}
+
+// Drain is persistence.Store.DrainDisk.
+func (d *LogDirs) Drain(dir string, drain bool) error { return d.env.Store.DrainDisk(dir, drain) }
+
+// Remove is persistence.Store.RemoveDisk.
+func (d *LogDirs) Remove(dir string) error { return d.env.Store.RemoveDisk(dir) }
+
+// Move starts to move replicas to dir, in place of any earlier move. It returns an error of
+// AlterReplicaLogDirs, or nil, for each. A replica that is not here goes to dir once it is.
+func (d *LogDirs) Move(dir string, ids []partition.ID) []error {
+	if err := d.checkDestination(dir); err != nil {
+		return slices.Repeat([]error{err}, len(ids))
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	errs := make([]error, len(ids))
+	for i, id := range ids {
+		log, err := d.findLog(id)
+		if err == nil {
+			err = d.moveLog(id, log, dir)
+		} else {
+			d.prefer(id, dir)
+		}
+		errs[i] = err
+	}
+	return errs
+}
+
+func (d *LogDirs) checkDestination(dir string) error {
+	for _, disk := range d.env.Store.Disks() {
+		switch {
+		case disk.Dir != dir:
+		case disk.Offline != "":
+			return kerr.KafkaStorageError
+		case disk.Cordoned, disk.Draining:
+			return kerr.InvalidReplicaAssignment
+		default:
+			return nil
+		}
+	}
+	return kerr.LogDirNotFound
+}
+
+func (d *LogDirs) findLog(id partition.ID) (*persistence.Log, error) {
+	t, _ := d.catalog.described(id)
+	if t == nil {
+		return nil, kerr.UnknownTopicOrPartition
+	}
+	if log := d.env.Store.FindLog(partition.LogName(t.ID, id.Index)); log != nil {
+		return log, nil
+	}
+	return nil, kerr.ReplicaNotAvailable
+}
+
+// moveLog logs the cause of a failure, for which Kafka's response has no field.
+func (d *LogDirs) moveLog(id partition.ID, log *persistence.Log, dir string) error {
+	delete(d.preferred, id)
+	if err := d.env.Store.MoveLog(log, dir); err != nil {
+		d.env.Log.Warn("cannot move a replica to another directory", "partition", id, "dir", dir, "err", err)
+		return kerr.KafkaStorageError
+	}
+	return nil
+}
+
+func (d *LogDirs) prefer(id partition.ID, dir string) {
+	if controller.CheckName(id.Topic) != nil {
+		return
+	}
+	if len(d.preferred) >= maxPreferredDirs {
+		clear(d.preferred) // kafka-reassign-partitions repeats the requests that still matter
+	}
+	d.preferred[id] = dir
+}
+
+func (d *LogDirs) moveArrivals() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for id, dir := range d.preferred {
+		if log, err := d.findLog(id); err == nil {
+			_ = d.moveLog(id, log, dir) // it has logged the error
+		}
+	}
+}
+
+// configure hands the store its broker configs. Placement calls it before it creates logs.
+func (d *LogDirs) configure() {
+	var cordoned []string
+	if entries := d.cordonEntries(); len(entries) > 0 {
+		cordoned = logdirs.Cordoned(entries, d.Paths())
+	}
+	d.env.Store.CordonDisks(cordoned)
+	d.env.Store.SetMoveRate(moveRate(d.catalog.liveConfig("replica.alter.log.dirs.io.max.bytes.per.second")))
+	d.loop.nudge()
+}
+
+// moveRate converts Kafka's throttle, in which 0 is the lowest rate, to the store's, in which it is none.
+func moveRate(config string) int64 {
+	bytes, err := strconv.ParseInt(strings.TrimSpace(config), 10, 64)
+	if err != nil || bytes == math.MaxInt64 {
+		return 0
+	}
+	return max(bytes, 1)
+}
+
+func (d *LogDirs) cordonEntries() []string {
+	return configs.Members(d.catalog.liveConfig(logdirs.CordonConfig))
+}
+
+// allCordoned reports whether the cordon covers every directory that could take a replica.
+func (d *LogDirs) allCordoned() bool {
+	entries := d.cordonEntries()
+	if len(entries) == 0 {
+		return false
+	}
+	var usable []string
+	for _, disk := range d.env.Store.Disks() {
+		if disk.Offline == "" && !disk.Draining {
+			usable = append(usable, disk.Dir)
+		}
+	}
+	return len(logdirs.Cordoned(entries, usable)) == len(usable)
+}
+
+func (d *LogDirs) run(r *service.Run) {
+	ctx, failing := r.Ctx, false
+	d.loop.every(ctx, logDirsEvery, func() {
+		d.moveArrivals()
+		limited, cancel := context.WithTimeout(ctx, cordonReportTimeout)
+		defer cancel()
+		err := d.catalog.Controller().ReportCordon(limited, d.allCordoned())
+		if err != nil && !failing && ctx.Err() == nil {
+			d.env.Log.Warn("cannot tell the controller whether all log directories are cordoned; retrying", "err", err)
+		}
+		failing = err != nil
+	})
+}

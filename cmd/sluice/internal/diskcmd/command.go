@@ -1,0 +1,102 @@
+// Package diskcmd has the sluice disk commands.
+package diskcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+// Command returns sluice disk.
+func Command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "disk",
+		Short: "List the disks of nodes; empty and remove one",
+		Long: `A node's main disk is its --data. To add a data disk, restart the node with --disk DIR, or with
+one more entry in log.dirs.`,
+		Example: `  sluice disk list
+  sluice disk drain /mnt/d2/sluice --node n2`,
+	}
+	cmd.AddCommand(newList(), newDrain(), newRemove())
+	return cmd
+}
+
+func newRemove() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "remove DIR",
+		Short: "Have a node forget an empty data disk",
+		Long: `The disk must hold no segments: drain a working one first, and for a failed one wait until its
+replicas are refilled. Then take DIR out of log.dirs or --disk, or the next start adds it again.`,
+		Example: `  sluice disk remove /mnt/d2/sluice
+  sluice disk remove /mnt/d2/sluice --node n2`,
+		Args: cobra.ExactArgs(1),
+	}
+	form := cli.WithOutput(cmd, "table", "json")
+	cmd.RunE = withDisk(cmd, func(c *admin.Client, disk admin.Disk) error {
+		if err := c.RemoveDisk(cmd.Context(), admin.RemoveDisk{Dir: disk.Dir}); err != nil {
+			return fmt.Errorf("remove a disk of %s: %w%s", disk.Node, err, removalAdvice(disk))
+		}
+		return cli.Did(cmd, *form, disk, "removed %s from %s; take it out of log.dirs or --disk, or the next start adds it as a new disk", disk.Dir, disk.Node)
+	})
+	return cmd
+}
+
+func removalAdvice(disk admin.Disk) string {
+	switch {
+	case disk.Main || disk.Replicas == 0:
+		return ""
+	case disk.State == admin.DiskOffline:
+		return fmt.Sprintf("; %s must first be refilled or deleted: see sluice cluster health", plural.Count(disk.Replicas, "replica"))
+	}
+	return "; run sluice disk drain first"
+}
+
+// withDisk gives cmd the flags that name a node, and returns a RunE for the disk in its argument.
+func withDisk(cmd *cobra.Command, run func(*admin.Client, admin.Disk) error) func(*cobra.Command, []string) error {
+	connect := nodeflags.WithNode(cmd)
+	cmd.Flag("node").Usage = "the node that has the disk (default: the one at --server)"
+	return nodeflags.Connected(connect, func(c *admin.Client, args []string) error {
+		dir, err := filepath.Abs(args[0])
+		if err != nil {
+			return err
+		}
+		disk, err := findDisk(cmd.Context(), c, dir)
+		if err != nil {
+			return err
+		}
+		return run(c, disk)
+	})
+}
+
+func findDisk(ctx context.Context, c *admin.Client, dir string) (admin.Disk, error) {
+	list, err := c.LocalDisks(ctx)
+	if err != nil {
+		return admin.Disk{}, explainOlderRelease(err)
+	}
+	var node string
+	var dirs []string
+	for _, disk := range list.Disks {
+		if disk.Dir == dir {
+			return disk, nil
+		}
+		node, dirs = disk.Node, append(dirs, disk.Dir)
+	}
+	return admin.Disk{}, fmt.Errorf("%s is not a disk of %s, which has %s; name another node with --node", dir, node, strings.Join(dirs, ", "))
+}
+
+// explainOlderRelease tells an unknown route from an unknown node, which has the same status.
+func explainOlderRelease(err error) error {
+	if errors.Is(err, admin.ErrNotFound) && strings.Contains(err.Error(), "/api/v1/disks") {
+		return errors.New("the node runs an older release, which uses one disk; upgrade it")
+	}
+	return err
+}

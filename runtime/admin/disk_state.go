@@ -1,0 +1,101 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/broker"
+)
+
+// The values of Disk.State.
+const (
+	DiskOK      = "ok"
+	DiskFull    = "full"
+	DiskSlow    = "slow"
+	DiskOffline = "offline"
+)
+
+// Disk is one directory of a node.
+type Disk struct {
+	Node   string `json:"node"`
+	Dir    string `json:"dir"`
+	Main   bool   `json:"main"`
+	State  string `json:"state"`
+	Reason string `json:"reason,omitempty"`
+
+	SizeBytes int64 `json:"sizeBytes"` // of the volume; 0 if unknown
+	FreeBytes int64 `json:"freeBytes"`
+	UsedBytes int64 `json:"usedBytes"` // by replicas
+	Replicas  int   `json:"replicas"`
+
+	Cordoned bool `json:"cordoned"`
+	Draining bool `json:"draining"`
+	// DrainBlocked says why the drain cannot finish now.
+	DrainBlocked string `json:"drainBlocked,omitempty"`
+}
+
+func disksOf(node string, dirs []broker.LogDir) (disks []Disk) {
+	for _, dir := range dirs {
+		disk := Disk{
+			Node: node, Dir: dir.Dir, Main: dir.Main, SizeBytes: dir.Size, FreeBytes: dir.Free,
+			Replicas: max(len(dir.Replicas), dir.Logs), // the logs of a deleted topic may still be there
+			Cordoned: dir.Cordoned, Draining: dir.Draining, DrainBlocked: drainObstacle(dir),
+		}
+		disk.State, disk.Reason = diskState(dir)
+		for _, replica := range dir.Replicas {
+			disk.UsedBytes += replica.Bytes
+		}
+		disks = append(disks, disk)
+	}
+	return disks
+}
+
+func diskState(dir broker.LogDir) (state, reason string) {
+	switch {
+	case dir.Offline != "":
+		return DiskOffline, dir.Offline
+	case dir.Full && dir.Main:
+		return DiskFull, "the node refuses records"
+	case dir.Full:
+		return DiskFull, "new records go to the other disks"
+	case dir.Slow:
+		return DiskSlow, fmt.Sprintf("the last fsync took %v", dir.Latency.Round(time.Millisecond))
+	}
+	return DiskOK, ""
+}
+
+func drainObstacle(dir broker.LogDir) string {
+	online := func(replica broker.LogDirReplica) bool { return !replica.Offline }
+	switch {
+	case !dir.Draining || dir.Logs == 0:
+		return ""
+	case dir.Offline != "":
+		return dir.Offline
+	case dir.NoDestination:
+		return "the node's other disks lack room; add a disk, lower retention, or move partitions to other nodes"
+	case len(dir.Replicas) > 0 && !slices.ContainsFunc(dir.Replicas, online):
+		return fmt.Sprintf("only offline replicas are left, such as %s; see sluice cluster health", dir.Replicas[0].ID)
+	}
+	return ""
+}
+
+// onlyDiskOf describes a node without a broker, or of a release that has one directory.
+func onlyDiskOf(s Status) Disk {
+	disk := Disk{Node: s.Node, Dir: s.Dir, Main: true, State: DiskOK, FreeBytes: s.Store.FreeBytes}
+	if !s.Store.Writable {
+		disk.State, disk.Reason = DiskFull, s.Store.Reason
+	}
+	if s.Kafka == nil {
+		return disk
+	}
+	for _, topic := range s.Kafka.Topics {
+		for _, p := range topic.Partitions {
+			if p.Here {
+				disk.Replicas++
+				disk.UsedBytes += p.Size
+			}
+		}
+	}
+	return disk
+}

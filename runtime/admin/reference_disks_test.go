@@ -1,0 +1,13 @@
+package admin
+
+var _ = describe(map[string]routeDoc{
+	"GET /api/v1/disks": {summary: "The disks of all nodes.", query: "`local`: `true` lists only this node's", response: DiskList{}},
+	"POST /api/v1/disk/drain": {
+		summary: "Starts to move all segments off a data disk of this node. It is empty when its `replicas` is 0.",
+		request: DrainDisk{}, response: struct{}{}, errors: "404 no such disk; 409 it is the main disk, or offline",
+	},
+	"POST /api/v1/disk/remove": {
+		summary: "Has this node forget an empty data disk.",
+		request: RemoveDisk{}, response: struct{}{}, errors: "404 no such disk; 409 it is the main disk, or has segments",
+	},
+})
