@@ -89,10 +89,9 @@ func TestRestoreIsCompleteOnlyWithTheFilesOfTheLastStop(t *testing.T) {
 		with.putBack(t, "")
 	}
 	// Each kind of file is copied or not. With none, the store is that of the first stop.
-	kinds := []string{"/stopped-", "/alive-", "/catalog-", ".manifest"}
+	kinds := []string{"/stopped-", "/alive-", "/catalog-", ".backup/"}
 	for copied := range 1 << len(kinds) {
 		fill(nil)
-		last.putBack(t, ".records")
 		for i, kind := range kinds {
 			if copied>>i&1 == 1 {
 				last.putBack(t, kind)
@@ -107,7 +106,12 @@ func TestRestoreIsCompleteOnlyWithTheFilesOfTheLastStop(t *testing.T) {
 		t.Errorf("just after a start: got %+v", r)
 	}
 	damage := func(path string) error { return os.Truncate(path, 20) }
-	for _, kind := range []string{"/stopped-", ".manifest", "/catalog-"} {
+	fill(last)
+	last.each(t, ".manifest", damage)
+	if r := fresh.dryRun(); !r.Complete {
+		t.Errorf("with the manifest only in the last object's footer: got %+v", r)
+	}
+	for _, kind := range []string{"/stopped-", ".backup/", "/catalog-"} {
 		fill(last)
 		last.each(t, kind, damage)
 		if r := fresh.dryRun(); r.Complete {

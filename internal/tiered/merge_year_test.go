@@ -5,6 +5,8 @@ package tiered_test
 import (
 	"bytes"
 	"cmp"
+	"context"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -109,4 +111,33 @@ func TestRequestsOfAQuietMonth(t *testing.T) {
 		}
 		p.replay()
 	})
+}
+
+// localLog is a synthetic log that keeps all its records on disk.
+type localLog struct{ *tiertest.Log }
+
+func (localLog) Has(tiered.BatchID) (bool, error) { return true, nil }
+
+func (localLog) LostDeletes(context.Context, record.Offset) (bool, error) { return false, nil }
+
+func (l localLog) Size() int64 { return int64(l.Produce(0)) * int64(len(l.Batch(0))) }
+
+func TestRequestsOfAQuietMonthOfBackups(t *testing.T) {
+	tier.Full(t)
+	const uploads = 30 * 288
+	p := newMergedPartition(t, 1)
+	p.store.Latency = 0
+	backup, err := p.tier.OpenBackup(t.Context(), p.log.Partition, "log", localLog{p.log})
+	for n := 0; n < uploads && err == nil; n++ {
+		p.log.Produce(1)
+		var replaced bool
+		if replaced, err = backup.Upload(t.Context(), tiered.MaxObjectBytes, nil); replaced {
+			_, err = backup.Sweep(t.Context(), new(sync.Mutex))
+		}
+	}
+	counts := p.store.TakeCounts()
+	t.Logf("%d uploads have taken %+v", uploads, counts)
+	if err != nil || counts.Requests() > uploads*31/10 {
+		t.Errorf("got %v; want at most 3.1 requests an upload", err)
+	}
 }

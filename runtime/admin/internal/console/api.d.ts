@@ -1146,6 +1146,7 @@ export interface TierStatus {
   uploadedBytes: number;
   downloadedBytes: number;
   cachedBytes: number;
+  mergedObjects: number;
   lagSeconds: number;
   failing: number;
   unreadable: boolean;
