@@ -38,6 +38,9 @@ var exemptions = map[string][]string{
 	"the expiry of a bounded cache, which a unit test ages": {
 		"internal/tiered idleTimeout",
 	},
+	"a bound on the timestamps within one object, for which nothing waits": {
+		"internal/tiered maxMergeDelay",
+	},
 	"how long a past loss is shown, which changes nothing else": {
 		"actors/source/internal/journald gapReportTime",
 	},

@@ -128,7 +128,7 @@ func TestANewLeaderUploadsOverdueRecordsBesideItsOtherWork(t *testing.T) {
 	for _, l := range newLanes() {
 		steps = append(steps, l.next(&s, is, noon))
 	}
-	want(t, "steps", steps, []action{uploadTier, openBackup, trimTier, sweepTier})
+	want(t, "steps", steps, []action{uploadTier, openBackup, trimTier, sweepTier, noAction})
 }
 
 func TestATrimWaitsForSeveralObjects(t *testing.T) {
