@@ -3,7 +3,11 @@ package controller
 import (
 	"cmp"
 	"slices"
+
+	"github.com/sluicehq/sluice/internal/level"
 )
+
+type leveler = level.Leveler[place]
 
 // move is a partition that goes to other replicas, or has them in another order.
 type move struct {
@@ -74,12 +78,12 @@ func (b *balancing) levelReplicas() (changed bool) {
 			changed = true
 		}
 	}
-	l := leveler{nodes: b.nodes, counted: func(p *place) []int32 { return p.replicas }, allowed: b.mayMove, pass: b.moveReplica}
+	l := leveler{Nodes: b.nodes, Counted: func(p *place) []int32 { return p.replicas }, Allowed: b.mayMove, Pass: b.moveReplica}
 	return b.levelTopicsThenAll(l, func(sh *share) map[int32]int { return sh.load }, b.total) || changed
 }
 
 func (b *balancing) levelLeaders(allowed func(p *place, from, to int32) bool) bool {
-	l := leveler{nodes: b.nodes, counted: leaderOf, allowed: allowed, pass: b.moveLeader}
+	l := leveler{Nodes: b.nodes, Counted: leaderOf, Allowed: allowed, Pass: b.moveLeader}
 	return b.levelTopicsThenAll(l, func(sh *share) map[int32]int { return sh.leaders }, b.leaders)
 }
 
@@ -88,22 +92,22 @@ func (b *balancing) levelLeaders(allowed func(p *place, from, to int32) bool) bo
 func (b *balancing) levelTopicsThenAll(l leveler, of func(*share) map[int32]int, sum map[int32]int) (changed bool) {
 	for _, parts := range b.byTopic {
 		if len(parts) > 0 {
-			l.parts, l.load = parts, of(b.share(parts[0].topic.ID))
-			changed = l.level() || changed
+			l.Parts, l.Load = parts, of(b.share(parts[0].topic.ID))
+			changed = l.Level() || changed
 		}
 	}
-	allowed := l.allowed
-	l.parts, l.load = b.parts, sum
-	l.allowed = func(p *place, from, to int32) bool {
+	allowed := l.Allowed
+	l.Parts, l.Load = b.parts, sum
+	l.Allowed = func(p *place, from, to int32) bool {
 		load := of(b.share(p.topic.ID))
 		return load[from] > load[to] && allowed(p, from, to)
 	}
-	return l.level() || changed
+	return l.Level() || changed
 }
 
 // evenLeaders evens out who leads parts, by leaders, without moving a replica.
 func (s *spread) evenLeaders(parts []*place, leaders map[int32]int) {
-	leveler{nodes: s.nodes, parts: parts, load: leaders, counted: leaderOf, allowed: s.mayLead, pass: s.moveLeader}.level()
+	leveler{Nodes: s.nodes, Parts: parts, Load: leaders, Counted: leaderOf, Allowed: s.mayLead, Pass: s.moveLeader}.Level()
 }
 
 func leaderOf(p *place) []int32 { return p.replicas[:1] }

@@ -126,12 +126,12 @@ func TestLevelingIsLinearInThePartitions(t *testing.T) {
 	looks := func(partitions int) (n int) {
 		i := imageOf("a", "b", "c", "a", "a", "b", "d").scattered(rand.New(rand.NewPCG(1, 1)), 4, 1, func() (int, int) { return partitions, 3 })
 		s, topic := newSpread(i), i.Topics()[0]
-		l := leveler{nodes: s.nodes, load: s.total, allowed: s.mayMove, pass: s.moveReplica}
-		l.counted = func(p *place) []int32 { n++; return p.replicas }
+		l := leveler{Nodes: s.nodes, Load: s.total, Allowed: s.mayMove, Pass: s.moveReplica}
+		l.Counted = func(p *place) []int32 { n++; return p.replicas }
 		for _, p := range topic.Partitions {
-			l.parts = append(l.parts, &place{topic, p.Index, p.Replicas})
+			l.Parts = append(l.Parts, &place{topic, p.Index, p.Replicas})
 		}
-		l.level()
+		l.Level()
 		return n
 	}
 	if small, large := looks(1000), looks(10_000); large > 15*small {

@@ -1,43 +1,46 @@
-package controller
+// Package level evens out counts of replicas or leaders between nodes.
+package level
 
 import "slices"
 
-// leveler evens out one count per node, such as the replicas or the leaders of a topic,
+// Leveler evens out one count per node, such as the replicas or the leaders of a topic,
 // by passing partitions from node to node. Racks can keep the fullest node from giving to
 // the emptiest, so it tries every node, and also chains: a gives to b, and b to c.
-type leveler struct {
-	nodes []int32
-	parts []*place
-	load  map[int32]int // pass keeps it current
-	// counted are the nodes in whose load a partition is.
-	counted func(*place) []int32
-	allowed func(p *place, from, to int32) bool
-	pass    func(p *place, from, to int32)
+type Leveler[P any] struct {
+	Nodes []int32
+	Parts []*P
+	Load  map[int32]int // Pass keeps it current
+	// Counted are the nodes in whose load a partition is.
+	Counted func(*P) []int32
+	Allowed func(p *P, from, to int32) bool
+	Pass    func(p *P, from, to int32)
+	// TriesMax is after how many rejected partitions in a row a pair of nodes is given up; 0: never.
+	TriesMax int
 
 	// The state of one round. A candidate that is rejected for a pair of nodes is not
 	// tried again before the next round, which keeps a round linear in the partitions.
-	candidates map[int32][]*place
+	candidates map[int32][]*P
 	rejected   map[[2]int32]int // how many of the giver's candidates
 	stuck      map[int32]bool
 }
 
-// level passes partitions until no chain leads from a node to one that has two fewer.
-func (l leveler) level() (changed bool) {
+// Level passes partitions until no chain leads from a node to one that has two fewer.
+func (l Leveler[P]) Level() (changed bool) {
 	for l.round() {
 		changed = true
 	}
 	return changed
 }
 
-func (l *leveler) round() (changed bool) {
+func (l *Leveler[P]) round() (changed bool) {
 	l.stuck = nil
 	from, uneven := l.fullest()
 	if !uneven {
 		return false
 	}
-	l.candidates, l.rejected, l.stuck = map[int32][]*place{}, map[[2]int32]int{}, map[int32]bool{}
-	for _, p := range l.parts {
-		for _, node := range l.counted(p) {
+	l.candidates, l.rejected, l.stuck = map[int32][]*P{}, map[[2]int32]int{}, map[int32]bool{}
+	for _, p := range l.Parts {
+		for _, node := range l.Counted(p) {
 			l.candidates[node] = append(l.candidates[node], p)
 		}
 	}
@@ -52,10 +55,10 @@ func (l *leveler) round() (changed bool) {
 }
 
 // fullest is the most loaded node that is not stuck, and whether another has two fewer.
-func (l *leveler) fullest() (node int32, uneven bool) {
+func (l *Leveler[P]) fullest() (node int32, uneven bool) {
 	most, least := -1, -1
-	for _, other := range l.nodes {
-		n := l.load[other]
+	for _, other := range l.Nodes {
+		n := l.Load[other]
 		if n > most && !l.stuck[other] {
 			node, most = other, n
 		}
@@ -67,27 +70,27 @@ func (l *leveler) fullest() (node int32, uneven bool) {
 }
 
 // link is the step of a chain by which a node receives a partition.
-type link struct {
+type link[P any] struct {
 	from int32
-	part *place
+	part *P
 }
 
 // relieve searches breadth first for the shortest chain from source to a node that has
 // two fewer, and passes partitions along it.
-func (l *leveler) relieve(source int32) bool {
-	chain := map[int32]link{source: {}}
+func (l *Leveler[P]) relieve(source int32) bool {
+	chain := map[int32]link[P]{source: {}}
 	for queue := []int32{source}; len(queue) > 0; queue = queue[1:] {
 		from := queue[0]
-		if to, p := l.emptiest(from, l.load[source]-1); p != nil {
-			chain[to] = link{from, p}
+		if to, p := l.emptiest(from, l.Load[source]-1); p != nil {
+			chain[to] = link[P]{from, p}
 			return l.follow(chain, source, to)
 		}
-		for _, node := range l.nodes {
+		for _, node := range l.Nodes {
 			if _, seen := chain[node]; seen || l.stuck[node] {
 				continue
 			}
 			if p := l.candidate(from, node); p != nil {
-				chain[node] = link{from, p}
+				chain[node] = link[P]{from, p}
 				queue = append(queue, node)
 			}
 		}
@@ -99,9 +102,9 @@ func (l *leveler) relieve(source int32) bool {
 }
 
 // emptiest is the least loaded node under the load below that from can give to, and what.
-func (l *leveler) emptiest(from int32, below int) (to int32, part *place) {
-	for _, node := range l.nodes {
-		if n := l.load[node]; n < below {
+func (l *Leveler[P]) emptiest(from int32, below int) (to int32, part *P) {
+	for _, node := range l.Nodes {
+		if n := l.Load[node]; n < below {
 			if p := l.candidate(from, node); p != nil {
 				to, part, below = node, p, n
 			}
@@ -111,14 +114,17 @@ func (l *leveler) emptiest(from int32, below int) (to int32, part *place) {
 }
 
 // candidate is a partition that from can give to to, or nil.
-func (l *leveler) candidate(from, to int32) *place {
+func (l *Leveler[P]) candidate(from, to int32) *P {
 	pair, list := [2]int32{from, to}, l.candidates[from]
 	if len(list) == 0 {
 		return nil
 	}
 	n := l.rejected[pair]
-	for n < len(list) && !l.passes(list[n], from, to) {
+	for tries := 1; n < len(list) && !l.passes(list[n], from, to); tries++ {
 		n++
+		if tries == l.TriesMax {
+			n = len(list)
+		}
 	}
 	if l.rejected[pair] = n; n == len(list) {
 		return nil
@@ -126,20 +132,20 @@ func (l *leveler) candidate(from, to int32) *place {
 	return list[n]
 }
 
-func (l *leveler) passes(p *place, from, to int32) bool {
-	counted := l.counted(p)
-	return slices.Contains(counted, from) && !slices.Contains(counted, to) && l.allowed(p, from, to)
+func (l *Leveler[P]) passes(p *P, from, to int32) bool {
+	counted := l.Counted(p)
+	return slices.Contains(counted, from) && !slices.Contains(counted, to) && l.Allowed(p, from, to)
 }
 
 // follow passes partitions along a chain, from its end. One step can rule out another
 // of the same partition; those before it have then made nothing worse.
-func (l *leveler) follow(chain map[int32]link, source, to int32) bool {
+func (l *Leveler[P]) follow(chain map[int32]link[P], source, to int32) bool {
 	for to != source {
 		step := chain[to]
 		if !l.passes(step.part, step.from, to) {
 			return false
 		}
-		l.pass(step.part, step.from, to)
+		l.Pass(step.part, step.from, to)
 		l.candidates[to] = append(l.candidates[to], step.part)
 		to = step.from
 	}
