@@ -35,12 +35,14 @@ const (
 	FeatureOffsetsV3 Feature = "offsets-v3"
 	// FeatureCutover covers what a promotion keeps for applications that move in, and for their way back.
 	FeatureCutover Feature = "cut-over"
+	// FeatureBalance says that every node reports its load, and can continue a balance as the controller.
+	FeatureBalance Feature = "balance"
 )
 
 // understood are the features of this version.
 var understood = []Feature{
 	FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery, FeatureRefill, FeatureDelegationTokens, FeatureOffsetsV3, featureStreams,
-	FeatureCutover, featureCordon, FeatureTierMerge,
+	FeatureCutover, featureCordon, FeatureTierMerge, FeatureBalance,
 }
 
 // featureKind is the kind of the objects that record enabled features.

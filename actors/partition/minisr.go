@@ -31,7 +31,7 @@ func (c *core) minISR() int {
 // answer until enough replicas have it.
 func (c *core) acknowledge(p *pending, base record.Offset) {
 	if p.end > p.base { // a producer's duplicate has no offsets of its own
-		c.stats.Add(topicstats.BytesIn, len(p.Batch))
+		c.stats.AddBytesIn(c.id.Index, len(p.Batch))
 		c.stats.Add(topicstats.RecordsIn, record.Batch(p.Batch).Count())
 	}
 	switch {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -45,6 +46,7 @@ func newClusterInfo() *cobra.Command {
 		if err := cluster.Write(cmd.OutOrStdout(), s); err != nil {
 			return err
 		}
+		cluster.WriteBalance(cmd.Context(), cmd.OutOrStdout(), c)
 		cluster.WriteFaults(cmd.Context(), cmd.OutOrStdout(), c)
 		return nil
 	})
@@ -174,7 +176,7 @@ without --bootstrap. If it has not joined yet, this prints the command that star
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	wait, throttle := withWait(cmd), withThrottle(cmd)
 	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
-		return cluster.Throttled(cmd, c, *throttle, func() error { return cluster.Add(cmd, c, *form, args[0], *wait) })
+		return cluster.Add(cmd, c, args[0], cluster.BalanceFlags{Form: *form, Wait: *wait, Throttle: *throttle})
 	})
 	return cmd
 }
@@ -182,19 +184,53 @@ without --bootstrap. If it has not joined yet, this prints the command that star
 func newClusterBalance() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "balance",
-		Short: "Spread replicas and leaders evenly across the nodes",
-		Example: `  sluice cluster balance --dry-run
-  sluice cluster balance --wait 1h`,
+		Short: "Even out bytes, traffic, replicas and leaders across the nodes",
+		Long: `Spreads each partition over racks. Then it evens out the bytes on each node, relative to its
+capacity, the traffic of the last five minutes, the counts of replicas and leaders, and last the
+disks of each node. It changes leaders where that is enough, and copies a few partitions at a time.
+
+The cluster does the work, so Ctrl-C only ends the waiting. Run the command again to follow the
+progress, or to change --throttle or --max-moves.`,
+		Example: `  sluice cluster balance --plan
+  sluice cluster balance --throttle 50MiB --wait 1h`,
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	wait, throttle := withWait(cmd), withThrottle(cmd)
-	dry := cmd.Flags().Bool("dry-run", false, "show the reassignments without starting them")
-	cmd.MarkFlagsMutuallyExclusive("dry-run", "throttle")
+	plan := cmd.Flags().Bool("plan", false, "show the moves and each node before and after them, and change nothing")
+	dry := cmd.Flags().Bool("dry-run", false, "as --plan, with only the reassignments on stdout")
+	cancel := cmd.Flags().Bool("cancel", false, "end the running balance, and cancel its reassignments in progress")
+	tolerance := withLimitedInt(cmd, "tolerance", admin.BalanceTolerancePercent, admin.BalanceTolerancePercentMax, "how far two nodes may differ, in `PERCENT` of the average")
+	maxMoves := withLimitedInt(cmd, "max-moves", admin.BalanceMaxMoves, admin.BalanceMaxMovesMax, "how many partitions to copy at a time")
+	cmd.MarkFlagsMutuallyExclusive("dry-run", "plan", "cancel", "throttle")
 	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, _ []string) error {
-		return cluster.Throttled(cmd, c, *throttle, func() error { return cluster.Balance(cmd, c, *form, *wait, *dry, "balanced") })
+		flags := cluster.BalanceFlags{Form: *form, Wait: *wait, Throttle: *throttle}
+		if err := cmp.Or(tolerance(&flags.TolerancePercent), maxMoves(&flags.MaxMoves)); err != nil {
+			return err
+		}
+		switch {
+		case *cancel:
+			return cluster.CancelBalance(cmd, c, flags)
+		case *plan || *dry:
+			return cluster.PlanBalance(cmd, c, flags, *dry)
+		}
+		return cluster.Balance(cmd, c, flags, "balanced")
 	})
 	return cmd
+}
+
+// withLimitedInt gives cmd a flag from 1 to most. read stores its value only if it was given.
+func withLimitedInt(cmd *cobra.Command, name string, byDefault, most int, usage string) (read func(into *int) error) {
+	value := cmd.Flags().Int(name, byDefault, fmt.Sprintf("%s: 1 to %d", usage, most))
+	return func(into *int) error {
+		if *value < 1 || *value > most {
+			return &cli.UsageError{Err: fmt.Errorf("--%s %d: want 1 to %d", name, *value, most)}
+		}
+		if cmd.Flags().Changed(name) {
+			*into = *value
+		}
+		return nil
+	}
 }
 
 func newClusterMove() *cobra.Command {

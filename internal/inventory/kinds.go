@@ -95,6 +95,7 @@ var kinds = []Kind{
 	{Name: Drain, Scope: Local},
 	{Name: Placement, Scope: Local},
 	{Name: "cordoned-node", Scope: Local},
+	{Name: "balance", Scope: Local},
 	{Name: "link-contact", Scope: Local},
 	{Name: "link-rehearsal", Scope: Local},
 	{Name: "tier", Scope: Local},

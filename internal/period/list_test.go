@@ -33,6 +33,7 @@ var exemptions = map[string][]string{
 	},
 	"the memory of a statistic, which a unit test ages": {
 		"actors/partition peakMemory",
+		"runtime/internal/balance rateWindow",
 		"runtime/internal/verdict Recent",
 	},
 	"the expiry of a bounded cache, which a unit test ages": {

@@ -32,6 +32,8 @@ type Counts [counterCount]int64
 type Topic struct {
 	counts [counterCount]atomic.Int64
 	total  *Topic // gets every addition too
+
+	partitions atomic.Pointer[[]*partitionCounters] // by index; replaced when it grows
 }
 
 // Add increases a counter.

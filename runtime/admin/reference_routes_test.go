@@ -102,7 +102,19 @@ var routeDocs = map[string]routeDoc{
 	},
 	"POST /api/v1/cluster/move": {summary: "Starts or cancels partition reassignments.", request: []Move{}, response: struct{}{}, errors: changeErrors},
 	"POST /api/v1/cluster/balance": {
-		summary: "Spreads replicas and leaders evenly, and lists the reassignments.", request: balancing{}, response: []Move{}, errors: changeErrors,
+		summary: "Evens out only the counts of replicas and leaders, all at once, and lists the reassignments.", request: balancing{}, response: []Move{}, errors: changeErrors,
+	},
+	"POST /api/v1/cluster/balance/plan": {
+		summary: "What a [balance](balance.md) of bytes, traffic and counts would do.", request: BalanceOptions{}, response: BalancePlan{}, errors: changeErrors,
+	},
+	"POST /api/v1/cluster/balance/start": {
+		summary: "Starts a balance, or changes the options of the running one.", request: BalanceOptions{}, response: BalanceStarted{}, errors: changeErrors,
+	},
+	"POST /api/v1/cluster/balance/cancel": {
+		summary: "Cancels the running balance, and returns the status before that.", request: struct{}{}, response: BalanceStatus{}, errors: changeErrors,
+	},
+	"GET /api/v1/cluster/balance/status": {
+		summary: "The progress of the running or last balance.", response: BalanceStatus{}, errors: "404 the node has no broker",
 	},
 	"GET /api/v1/tier":              {summary: "The state of the node's tiered storage.", response: TierStatus{}},
 	"POST /api/v1/tier/restore":     {summary: "Restores a cluster, or chosen topics, from the tier.", request: TierRestore{}, response: TierRestored{}, errors: changeErrors},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/admin/internal/console"
+	"github.com/sluicehq/sluice/runtime/internal/balance"
 	"github.com/sluicehq/sluice/runtime/internal/dlq"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/link"
@@ -74,7 +75,7 @@ func (s *Server) table() []route {
 		{"POST /api/v1/cluster/drain", httpauth.Admin, command(s.node.Cluster.Drain)},
 		{"POST /api/v1/cluster/move", httpauth.Admin, command(s.node.Cluster.Move)},
 		{"POST /api/v1/cluster/balance", httpauth.Admin, withBody(s.clusterBalance, conclude)},
-		{"POST /api/v1/cluster/throttle", httpauth.Admin, command(s.node.Cluster.Throttle)},
+		{"POST /api/v1/cluster/throttle", httpauth.Admin, command(balanceAPI{s}.throttle)},
 		{"POST /api/v1/cluster/unfence", httpauth.Admin, withBody(s.unfence, conclude)},
 		{"POST /api/v1/scale/replicas", httpauth.Admin, command(s.node.Cluster.ScaleReplicas)},
 		{"GET " + backupPath, httpauth.Admin, s.backup},
@@ -85,7 +86,7 @@ func (s *Server) table() []route {
 		{"GET /debug/pprof/profile", httpauth.Admin, loopbackOnly(pprof.Profile)},
 		{"GET /debug/pprof/symbol", httpauth.Admin, loopbackOnly(pprof.Symbol)},
 		{"GET /debug/pprof/trace", httpauth.Admin, loopbackOnly(pprof.Trace)},
-	}, s.topicRoutes(), s.o.Schemas.routes(), s.groupRoutes(), componentAPI{s}.routes(), s.accessRoutes(), s.fleet().routes(), s.chaos.routes(), tierRoutes(s.o.Tier), linkAPI{s}.routes(), diskAPI{s.node}.routes())
+	}, s.topicRoutes(), s.o.Schemas.routes(), s.groupRoutes(), componentAPI{s}.routes(), s.accessRoutes(), s.fleet().routes(), s.chaos.routes(), tierRoutes(s.o.Tier), linkAPI{s}.routes(), diskAPI{s.node}.routes(), balanceAPI{s}.routes())
 }
 
 func (s *Server) routes() http.Handler {
@@ -105,6 +106,9 @@ func (s *Server) peerRoutes() http.Handler {
 		link.PeerPath:    withBody(s.o.Links.ServePeer, concludeLink),
 		tiering.PeerPath: withBody(s.o.Tier.ServePeer, concludeTier),
 		dlq.PeerPath:     s.dlqForPeer,
+
+		balance.ReportPath:   withBody(s.o.Balancer.ServeReport, concludeBalance),
+		balance.DiskMovePath: withBody(s.o.Balancer.ServeDiskMove, concludeBalance),
 	}
 	api := s.o.Schemas.Registry.ForPeers(s.handler)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

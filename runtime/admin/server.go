@@ -23,6 +23,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin/internal/groups"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/balance"
 	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
@@ -61,6 +62,8 @@ type Options struct {
 	Metadata func(context.Context) (*controller.Image, error)
 	// Links mirrors other clusters; nil offers none.
 	Links *link.Service
+	// Balancer evens out bytes and traffic. Without it only counts are balanced.
+	Balancer *balance.Service
 	// Agent finds a running agent of Node. Without it no component can be paused.
 	Agent func(name string) (*agent.Agent, bool)
 	// Taps samples the events of Node's agents; nil offers none.

@@ -204,7 +204,7 @@ func open(ctx context.Context, o Options, restart func()) (_ *Daemon, err error)
 		Diagnostics: debug, Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(), Kafka: d.node.LocalClients(), Taps: d.node.Taps(), Agent: d.node.Agent,
 		PartitionMetrics: c.PartitionMetrics, JMXExporterMetrics: c.JMXExporterMetrics,
 		Tier: d.node.Tiering(), Links: d.node.Links(), Fleet: d.fleet.service, EdgeHost: d.o.Join, Schemas: d.node.Schemas(),
-		Metadata: d.node.Metadata,
+		Metadata: d.node.Metadata, Balancer: d.node.Balancer(),
 	})
 	return d, nil
 }

@@ -184,6 +184,7 @@ func (c *openAPIClient) populate(kafka string) map[string]string {
 		{"acl/create", allowBob("TOPIC", "orders")}, {"acl/create", allowBob("GROUP", "billing")}, {"acl/create", allowBob("CLUSTER", "kafka-cluster")},
 		{"login", `{"user": "bob", "password": "right"}`},
 		{"plan", string(definition)}, {"deploy", string(definition)}, {"cluster/balance", "{}"},
+		{"cluster/balance/plan", "{}"}, {"cluster/balance/start", "{}"}, {"cluster/balance/cancel", "{}"},
 	} {
 		c.call("admin", "/api/v1/"+post[0], post[1], http.StatusOK)
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/consumer"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/topicstats"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -49,13 +50,22 @@ func (f *fetch) count(results []consumer.Result) {
 		case !p.Told:
 		case res.Err == nil:
 			succeeded++
-			stats.Add(topicstats.BytesOut, res.Size())
+			if res.Size() > 0 && f.handler.leads(topic.Name, p.Index) {
+				stats.AddBytesOut(p.Index, res.Size())
+			} else { // reads from a follower do not move with the leader
+				stats.Add(topicstats.BytesOut, res.Size())
+			}
 			stats.Add(topicstats.RecordsOut, recordCount(res.Records, res.Files))
 		case f.request.countError(requeststats.Outcome{Code: codeOf(res.Err), Topic: topic.Name}, res.Err):
 			stats.Add(topicstats.FailedFetches, 1)
 		}
 	}
 	f.request.stats().CountCode(0, succeeded)
+}
+
+func (h *fetchHandler) leads(topic string, index int32) bool {
+	ref, err := h.catalog.Partition(partition.ID{Topic: topic, Index: index})
+	return err == nil && ref.Leading()
 }
 
 // countShareFetch counts the traffic of a response. Its error codes are counted as it is encoded.
@@ -68,7 +78,7 @@ func (h *fetchHandler) countShareFetch(resp *kmsg.ShareFetchResponse) {
 		stats := h.catalog.TopicStats(topic.Name)
 		stats.Add(topicstats.Fetches, len(t.Partitions))
 		for _, p := range t.Partitions {
-			stats.Add(topicstats.BytesOut, len(p.Records))
+			stats.AddBytesOut(p.Partition, len(p.Records))
 			stats.Add(topicstats.RecordsOut, recordCount(p.Records, nil))
 			if requeststats.IsRefusal(kmsg.ShareFetch, p.ErrorCode) {
 				stats.Add(topicstats.FailedFetches, 1)

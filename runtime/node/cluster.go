@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -34,7 +33,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 	s := admin.ClusterStatus{
 		ID: image.ClusterID, Asked: ca.env.Config.Name, Controller: b.Leaders.ControllerNode(), Headless: ca.cluster.headless(), Epoch: int64(image.Epoch),
 		Topics: len(image.Topics()), Partitions: image.Partitions(), Leaderless: []string{}, Behind: []string{}, Moves: []admin.Move{},
-		Failed: firstFailed(b.Problems(b.Node())), ThrottleBytesPerSecond: throttleOf(image),
+		Failed: firstFailed(b.Problems(b.Node())), ThrottleBytesPerSecond: image.ReassignmentThrottle(),
 		Generation: image.Lineage().Current(), Fence: image.Fence(), NoLease: ca.cluster.fencedOff() != "",
 	}
 	for _, founder := range image.Founders {
@@ -242,15 +241,6 @@ func (ca clusterAdmin) Throttle(ctx context.Context, t admin.Throttle) error {
 		err = results[0].Err
 	}
 	return told(err)
-}
-
-// throttleOf is the rate that Throttle has set; 0: none.
-func throttleOf(image *controller.Image) int64 {
-	rate, err := strconv.ParseInt(image.Configs(allBrokers)[reassignmentRate], 10, 64)
-	if err != nil || rate == math.MaxInt64 {
-		return 0
-	}
-	return rate
 }
 
 // electionWait is how long after its start a node waits for partitions that could elect a leader.

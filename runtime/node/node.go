@@ -23,6 +23,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/balance"
 	"github.com/sluicehq/sluice/runtime/internal/faults"
 	"github.com/sluicehq/sluice/runtime/internal/link"
 )
@@ -56,6 +57,7 @@ type Node struct {
 	faults       *faults.Registry
 	chaos        *faults.Cluster
 	links        *link.Service
+	balancer     *balance.Service
 	clusterAdmin clusterAdmin
 	actors       actorView
 	reporter     *reporter
@@ -170,11 +172,12 @@ func assemble(env *environment, cluster *membership, sec *nodeSecurity, kafka *k
 	n.agents = newAgentHost(env, cluster, &topics{kafka: kafka, cluster: cluster, security: sec}, kafka.schemas, kafka)
 	n.faults, n.chaos = newChaos(env, cluster, n.agents.agent, slowDisk)
 	n.links = newLinks(kafka)
+	n.balancer = balance.New(balance.Env{Broker: cluster.clustered, Store: env.store, Peers: kafka.peers, Log: env.Log})
 	n.clusterAdmin = clusterAdmin{env: env, cluster: cluster, stopping: n.agents.stopping}
 	scrub := &scrubService{env: env}
 	n.reporter = &reporter{env: env, cluster: cluster, security: sec, kafka: kafka, agents: n.agents, faults: n.chaos.Local, links: n.links, scrub: scrub}
 	n.forClients.services = []startFunc{kafka.startTier, kafka.schemas.start}
-	n.background.services = []startFunc{n.reporter.monitorHealth, n.agents.followFence, kafka.startAfterRestore, scrub.start, kafka.tiering.StartScrub, n.links.Start}
+	n.background.services = []startFunc{n.reporter.monitorHealth, n.agents.followFence, kafka.startAfterRestore, scrub.start, kafka.tiering.StartScrub, n.links.Start, startBalancer(env, n.balancer)}
 	return n
 }
 

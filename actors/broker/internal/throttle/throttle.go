@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -24,6 +25,8 @@ const (
 	followerRate     = "follower.replication.throttled.rate"
 	followerReplicas = "follower.replication.throttled.replicas"
 	reassignmentRate = "reassignment.throttled.rate"
+	// balanceRate is no config: it names the rate of a controller.BalanceThrottle.
+	balanceRate = "balance"
 
 	// burst is how much unused rate is saved up. A held follower is tried again only with its
 	// next heartbeat, so this must be longer than their interval.
@@ -51,6 +54,9 @@ type Throttle struct {
 	lists   map[[2]string]replicaList // by topic and config
 	senders map[limit]map[int32]bool
 	expires time.Time
+	// balance is parsed from the metadata at balanceEpoch.
+	balance      controller.BalanceThrottle
+	balanceEpoch record.Offset
 }
 
 // limit is one rate config of one node, for one direction.
@@ -110,6 +116,9 @@ func (t *Throttle) eachBucket(id partition.ID, follower int32, visit func(*bucke
 	if now.After(t.expires) {
 		t.lists, t.senders, t.expires = map[[2]string]replicaList{}, nil, now.Add(recountEvery)
 	}
+	if image.Epoch != t.balanceEpoch {
+		t.balance, t.balanceEpoch = image.BalanceThrottle(), image.Epoch
+	}
 	for _, l := range t.limits(topic, id.Index, t.env.Node, follower) {
 		rate, set := t.rate(image, l)
 		if !set {
@@ -137,13 +146,20 @@ func (t *Throttle) limits(topic *controller.Topic, index, leader, follower int32
 		list = append(list, limit{followerRate, follower, true})
 	}
 	if p := &topic.Partitions[index]; slices.Contains(p.Target, follower) && !slices.Contains(p.Replicas, follower) {
-		list = append(list, limit{reassignmentRate, leader, false}, limit{reassignmentRate, follower, true})
+		rate := reassignmentRate
+		if slices.Contains(t.balance.Partitions[topic.ID], index) {
+			rate = balanceRate
+		}
+		list = append(list, limit{rate, leader, false}, limit{rate, follower, true})
 	}
 	return list
 }
 
 // rate is in bytes a second.
 func (t *Throttle) rate(image *controller.Image, l limit) (rate float64, set bool) {
+	if l.config == balanceRate {
+		return float64(t.balance.BytesPerSecond), t.balance.BytesPerSecond > 0
+	}
 	text, set := image.BrokerConfig(l.node, l.config)
 	if !set {
 		if text, set = t.env.Configs[l.config]; !set {

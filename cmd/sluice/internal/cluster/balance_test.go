@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
-// balancer is a node whose balance requests each start the next number of moves in passes.
+// balancer is a node of an earlier release, whose balance requests each start the next number of moves in passes.
 type balancer struct {
 	mu     sync.Mutex
 	status admin.ClusterStatus
@@ -34,6 +34,9 @@ func (b *balancer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		var t admin.Throttle
 		_ = json.NewDecoder(r.Body).Decode(&t) // rates shows a failure
 		b.status.ThrottleBytesPerSecond, b.rates = t.BytesPerSecond, append(b.rates, t.BytesPerSecond)
+	case "/api/v1/cluster/balance/start":
+		http.Error(w, `{"error":"not found","kind":"not-found"}`, http.StatusNotFound)
+		return
 	case "/api/v1/cluster/balance":
 		if b.passes[0] < 0 {
 			http.Error(w, `{"error":"node n4 has no room"}`, http.StatusBadRequest)
@@ -73,7 +76,7 @@ func TestAThrottledBalanceSaysHowItEndedAndRestoresTheRate(t *testing.T) {
 			cmd.SetContext(t.Context())
 			cmd.SetOut(&out)
 			cmd.SetErr(&out)
-			err = Throttled(cmd, client, "2KiB/s", func() error { return Balance(cmd, client, "", c.wait, false, "balanced") })
+			err = Balance(cmd, client, BalanceFlags{Wait: c.wait, Throttle: "2KiB/s"}, "balanced")
 			if got := fmt.Sprint(out.String(), err); !strings.Contains(got, c.says) {
 				t.Errorf("got %q, want %q", got, c.says)
 			}

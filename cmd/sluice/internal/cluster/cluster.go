@@ -133,7 +133,11 @@ func nodeNames(s admin.ClusterStatus) string {
 }
 
 // Add waits for node to join and then balances the cluster.
-func Add(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Duration) error {
+func Add(cmd *cobra.Command, c *admin.Client, node string, f BalanceFlags) error {
+	if _, err := f.options(); err != nil {
+		return err
+	}
+	wait := f.Wait
 	s, err := Status(cmd.Context(), c)
 	if err != nil {
 		return err
@@ -151,17 +155,18 @@ func Add(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Durat
 	defer cancel()
 	if err := c.AwaitCluster(ctx, func(s admin.ClusterStatus) bool {
 		n, there := s.Named(node)
-		return there && n.State == "alive"
+		return there && n.State == "alive" && n.Reached
 	}); err != nil {
 		if ctx.Err() != nil && cmd.Context().Err() == nil {
 			err = fmt.Errorf("node %s has not joined within %s; check its log, its --routes and its --cluster-key", node, wait)
 		}
 		return err
 	}
-	return Balance(cmd, c, form, wait, false, fmt.Sprintf("node %s has joined", node))
+	return Balance(cmd, c, f, fmt.Sprintf("node %s has joined", node))
 }
 
-func Balance(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration, dry bool, done string) error {
+// balanceCounts is for clusters with nodes of earlier releases.
+func balanceCounts(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration, dry bool, done string) error {
 	moves, err := c.Balance(cmd.Context(), dry)
 	if err != nil {
 		return err

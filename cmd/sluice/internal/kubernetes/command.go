@@ -159,7 +159,7 @@ func newSettle() *cobra.Command {
 		if err != nil || !hasNewNode(status) {
 			return err
 		}
-		return cluster.Balance(cmd, c, "table", balanceWait, false, "balanced")
+		return cluster.Balance(cmd, c, cluster.BalanceFlags{Form: "table", Wait: balanceWait}, "balanced")
 	})
 	return cmd
 }

@@ -59,6 +59,7 @@ export interface Get {
   '/api/v1/tier': TierStatus;
   '/api/v1/links': LinkStatus[] | null;
   '/api/v1/link': LinkStatus;
+  '/api/v1/cluster/balance/status': BalanceStatus;
 }
 
 /** The body and the answer of each POST route. */
@@ -121,6 +122,9 @@ export interface Post {
   '/api/v1/link/delete': { request: Input<LinkRequest>; response: LinkResult };
   '/api/v1/link/allow-standby': { request: Input<LinkRequest>; response: LinkResult };
   '/api/v1/link/import': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/cluster/balance/plan': { request: Input<BalanceOptions>; response: BalancePlan };
+  '/api/v1/cluster/balance/start': { request: Input<BalanceOptions>; response: BalanceStarted };
+  '/api/v1/cluster/balance/cancel': { request: Input<{ [key: string]: never }>; response: BalanceStatus };
 }
 
 export type RunState = 'STARTING' | 'RUNNING' | 'BACKOFF' | 'FAILED' | 'STOPPING' | 'STOPPED' | 'DONE';
@@ -1315,6 +1319,51 @@ export interface LinkResult {
   unknown?: string[];
 }
 
+export interface BalanceOptions {
+  /** How far two nodes may differ, relative to the average: 1 to 100; 10 if absent. */
+  tolerancePercent?: number;
+  /** How many partitions are copied at a time: 1 to 100; 5 if absent. */
+  maxMoves?: number;
+  /** For each node, in place of the cluster's throttle; 0 is no limit. */
+  throttleBytesPerSecond?: number;
+}
+
+export interface BalancePlan {
+  nodes: NodePlan[] | null;
+  moves: PlannedMove[] | null;
+  /** Moves between the disks of a node. They are planned again after `moves`. */
+  diskMoves?: DiskMove[];
+  copyBytes: number;
+  tolerancePercent: number;
+  warnings?: string[];
+  /** The lack of space that keeps the moves from being enough. */
+  obstacle?: string;
+}
+
+export interface BalanceStarted {
+  /** Absent if a balance was running already. */
+  plan?: BalancePlan;
+  status: BalanceStatus;
+}
+
+export interface BalanceStatus {
+  number: number;
+  /** `none`, `running`, `done`, `incomplete` or `cancelled`. */
+  state: string;
+  started?: string;
+  options: BalanceOptions;
+  /** Why it waits, or has not finished. */
+  reason?: string;
+  warnings?: string[];
+  moved: number;
+  planned: number;
+  copiedBytes: number;
+  plannedBytes: number;
+  /** Its own throttle, or else the cluster's. */
+  throttleBytesPerSecond?: number;
+  copying?: PlannedMove[];
+}
+
 export interface Fault {
   /** Such as `SL0125`; see error codes. */
   code: string;
@@ -2331,6 +2380,49 @@ export interface LinkPlan {
   seconds: number;
 }
 
+export interface NodePlan {
+  number: number;
+  name: string;
+  capacityBytes: number;
+  before: NodeLoad;
+  after: NodeLoad;
+}
+
+export interface PlannedMove {
+  topic: string;
+  partition: number;
+  from: number[] | null;
+  /** The first is to lead. With the nodes of `from`, only the leader changes. */
+  to: number[] | null;
+  /** To copy, for all new replicas. */
+  bytes: number;
+  /** How fast `bytes` grows. */
+  writeBytesPerSecond?: number;
+}
+
+export interface DiskMove {
+  node: number;
+  topic: string;
+  partition: number;
+  dir: string;
+  bytes: number;
+}
+
+export interface BalanceProgress {
+  number: number;
+  /** `none`, `running`, `done`, `incomplete` or `cancelled`. */
+  state: string;
+  started?: string;
+  options: BalanceOptions;
+  /** Why it waits, or has not finished. */
+  reason?: string;
+  warnings?: string[];
+  moved: number;
+  planned: number;
+  copiedBytes: number;
+  plannedBytes: number;
+}
+
 export interface Related {
   file?: string;
   line?: number;
@@ -2739,6 +2831,14 @@ export interface ImportedOffset {
   offset: number;
   /** as it was committed */
   metadata?: string;
+}
+
+export interface NodeLoad {
+  bytes: number;
+  inBytesPerSecond: number;
+  outBytesPerSecond: number;
+  replicas: number;
+  leaders: number;
 }
 
 export interface Part {

@@ -1,0 +1,115 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
+	"github.com/sluicehq/sluice/runtime/internal/balance"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+)
+
+type (
+	// BalanceOptions are the settings of a balance.
+	BalanceOptions = balance.BalanceOptions
+	// BalancePlan is what a balance would do.
+	BalancePlan = balance.BalancePlan
+	// BalanceStarted answers the start of a balance.
+	BalanceStarted = balance.BalanceStarted
+	// BalanceStatus is how far a balance has come.
+	BalanceStatus = balance.BalanceStatus
+)
+
+// States of a balance, and the defaults and limits of its options.
+const (
+	BalanceRunning    = balance.Running
+	BalanceDone       = balance.Done
+	BalanceIncomplete = balance.Incomplete
+
+	BalanceTolerancePercent    = balance.DefaultTolerancePercent
+	BalanceTolerancePercentMax = balance.TolerancePercentMax
+	BalanceMaxMoves            = balance.DefaultMaxMoves
+	BalanceMaxMovesMax         = balance.MaxMovesMax
+)
+
+const balancePath = "/api/v1/cluster/balance"
+
+type balanceAPI struct{ *Server }
+
+func (a balanceAPI) routes() []route {
+	cancel := func(ctx context.Context, _ struct{}) (BalanceStatus, error) { return a.o.Balancer.Cancel(ctx) }
+	return []route{
+		{"POST " + balancePath + "/plan", httpauth.Admin, withBody(a.o.Balancer.Plan, concludeBalance)},
+		{"POST " + balancePath + "/start", httpauth.Admin, withBody(a.o.Balancer.Start, concludeBalance)},
+		{"POST " + balancePath + "/cancel", httpauth.Admin, withBody(cancel, concludeBalance)},
+		{"GET " + balancePath + "/status", httpauth.Reader, a.status},
+	}
+}
+
+func concludeBalance(w http.ResponseWriter, v any, err error) {
+	switch {
+	case errors.Is(err, balance.ErrRefused):
+		err = &remoteError{err.Error(), ErrBadConfig}
+	case errors.Is(err, balance.ErrUnsupported): // as a node of an earlier release answers
+		err = &remoteError{err.Error(), ErrNotFound}
+	}
+	conclude(w, v, err)
+}
+
+// throttle sets the cluster's throttle, which then also holds for a running balance.
+func (a balanceAPI) throttle(ctx context.Context, t Throttle) error {
+	if err := a.node.Cluster.Throttle(ctx, t); err != nil {
+		return err
+	}
+	return a.o.Balancer.UseClusterThrottle(ctx)
+}
+
+func (a balanceAPI) status(w http.ResponseWriter, r *http.Request) {
+	status, err := a.o.Balancer.Status()
+	if len(status.Copying) > 0 {
+		if snapshot, err := a.state.Snapshot(r.Context()); err == nil { // else the finished moves have to do
+			addCopyProgress(&status, snapshot)
+		}
+	}
+	concludeBalance(w, status, err)
+}
+
+// addCopyProgress adds what unfinished moves have copied, and names one that cannot catch up.
+func addCopyProgress(status *BalanceStatus, snapshot *clusterstate.Snapshot) {
+	for _, m := range status.Copying {
+		at := slices.IndexFunc(snapshot.Moves, func(s clusterstate.MoveState) bool { return s.Topic == m.Topic && s.Partition == m.Partition })
+		topic, known := snapshot.Topic(m.Topic)
+		if at < 0 || !known {
+			continue
+		}
+		status.CopiedBytes += int64(snapshot.Moves[at].Progress * float64(m.Bytes))
+		growth := topic.Partitions[m.Partition].ByteRate * float64(m.NewReplicas())
+		if limit := status.ThrottleBytesPerSecond; limit > 0 && growth >= float64(limit) && status.Reason == "" {
+			status.Reason = fmt.Sprintf("%s-%d is written faster than the throttle lets it be copied; run sluice cluster balance with a higher --throttle", m.Topic, m.Partition)
+		}
+	}
+}
+
+// PlanBalance says what StartBalance would do. Both fail with ErrNotFound while a node may run a
+// release that has only [Client.Balance].
+func (c *Client) PlanBalance(ctx context.Context, o BalanceOptions) (BalancePlan, error) {
+	return post[BalancePlan](ctx, c, balancePath+"/plan", o)
+}
+
+// StartBalance begins to even out bytes, traffic and counts, or changes the options of a running balance.
+func (c *Client) StartBalance(ctx context.Context, o BalanceOptions) (BalanceStarted, error) {
+	return post[BalanceStarted](ctx, c, balancePath+"/start", o)
+}
+
+// CancelBalance begins to end the running balance, if there is one, and returns the status before that.
+func (c *Client) CancelBalance(ctx context.Context) (BalanceStatus, error) {
+	return post[BalanceStatus](ctx, c, balancePath+"/cancel", struct{}{})
+}
+
+// BalanceStatus describes the running or last balance.
+func (c *Client) BalanceStatus(ctx context.Context) (BalanceStatus, error) {
+	return get[BalanceStatus](ctx, c, balancePath+"/status")
+}

@@ -1,0 +1,142 @@
+package balance
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/runtime/internal/balance/planner"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
+
+// plan is a BalancePlan with what a job needs besides.
+type plan struct {
+	BalancePlan
+	moves []move
+	// provisional says that other reassignments were advancing, whose partitions it leaves alone.
+	provisional bool
+	// severalDisks says that a node has disks to even out.
+	severalDisks bool
+}
+
+// measureWait is how long a plan waits for a node that is starting, or not yet known to be down.
+const measureWait = 20 * time.Second
+
+// plan measures the cluster and plans its balance.
+func (s *Service) plan(ctx context.Context, b *broker.Broker, tolerancePercent int) (plan, error) {
+	deadline := time.Now().Add(measureWait)
+	for {
+		p, err := s.tryPlan(ctx, b, tolerancePercent)
+		if err == nil || time.Now().After(deadline) || !backoff.Sleep(ctx, idleEvery) {
+			return p, err
+		}
+	}
+}
+
+func (s *Service) tryPlan(ctx context.Context, b *broker.Broker, tolerancePercent int) (plan, error) {
+	image := b.Controller().Image()
+	v := newView(b, image)
+	members := slices.DeleteFunc(s.env.Peers.Members(), func(m peerhttp.Member) bool {
+		n, known := image.Broker(m.ID)
+		return !known || !image.Stores(n) || v.unavailable[m.ID] != ""
+	})
+	reports, err := s.gather(ctx, members, tolerancePercent)
+	if err != nil {
+		return plan{}, err
+	}
+	partitions, incoming := describePartitions(image, v, sumUp(reports))
+	cluster := planner.Cluster{Partitions: partitions}
+	for _, m := range members {
+		n, _ := image.Broker(m.ID)
+		r := reports[m.ID]
+		if r.CapacityBytes == 0 {
+			v.unavailable[m.ID] = fmt.Sprintf("node %s has only cordoned or offline disks", m.Name)
+			continue
+		}
+		cluster.Nodes = append(cluster.Nodes, planner.Node{
+			ID: m.ID, Name: m.Name, Rack: n.Rack, CapacityBytes: r.CapacityBytes, FreeBytes: r.FreeBytes - incoming[m.ID], Full: v.full[m.ID],
+		})
+	}
+	result := planner.Plan(cluster, float64(tolerancePercent)/100)
+
+	p := plan{provisional: v.reassigning(image), BalancePlan: BalancePlan{
+		Nodes: result.Nodes, Moves: result.Moves, TolerancePercent: tolerancePercent,
+		Warnings: warnings(v, cluster, result, tolerancePercent), Obstacle: obstacle(cluster, result),
+	}}
+	for _, m := range result.Moves {
+		t, _ := image.Topic(m.Topic)
+		p.moves = append(p.moves, move{PlannedMove: m, TopicID: t.ID})
+		p.CopyBytes += m.Bytes
+	}
+	for _, m := range members {
+		p.severalDisks = p.severalDisks || reports[m.ID].Volumes > 1
+		p.DiskMoves = append(p.DiskMoves, reports[m.ID].DiskMoves...)
+	}
+	for _, m := range p.DiskMoves {
+		p.CopyBytes += m.Bytes
+	}
+	return p, nil
+}
+
+// describePartitions also returns the bytes that each node has yet to get of its replicas.
+func describePartitions(image *controller.Image, v view, sums map[partitionKey]measured) (list []planner.Partition, incoming map[int32]int64) {
+	incoming = map[int32]int64{}
+	for _, t := range image.Topics() {
+		for index := range int32(len(t.Partitions)) {
+			key := partitionKey{t.ID, index}
+			state, _ := v.partition(key)
+			sum, replicas := sums[key], controller.WantedReplicas(&t.Partitions[index])
+			for _, node := range replicas {
+				if !slices.Contains(state.inSync, node) {
+					incoming[node] += sum.bytes - sum.bytesOn[node]
+				}
+			}
+			list = append(list, planner.Partition{
+				Topic: t.Name, Index: index, Replicas: replicas, Bytes: sum.bytes, WriteRate: sum.writeRate, ReadRate: sum.readRate,
+				Fixed:         state.target != nil,
+				NeedsElection: state.leader != replicas[0] && slices.Contains(state.inSync, replicas[0]),
+			})
+		}
+	}
+	return list, incoming
+}
+
+// namedMax is how many partitions a warning names.
+const namedMax = 5
+
+func warnings(v view, cluster planner.Cluster, result planner.Result, tolerancePercent int) (list []string) {
+	for _, node := range slices.Sorted(maps.Keys(v.unavailable)) {
+		list = append(list, v.unavailable[node]+": it and its partitions are left out")
+	}
+	var fixed []string
+	for _, p := range cluster.Partitions {
+		if p.Fixed {
+			fixed = append(fixed, fmt.Sprintf("%s-%d", p.Topic, p.Index))
+		}
+	}
+	if fixed != nil {
+		list = append(list, "left out while another reassignment lasts: "+plural.Some(fixed, namedMax))
+	}
+	for _, load := range result.Uneven {
+		list = append(list, fmt.Sprintf("%s: nodes stay over %d%% apart, as partition sizes, racks and disks allow no better", load, tolerancePercent))
+	}
+	return list
+}
+
+func obstacle(cluster planner.Cluster, result planner.Result) string {
+	for _, n := range cluster.Nodes {
+		if n.Full {
+			return fmt.Sprintf("node %s was left out because its disk is full; free space on it, or add a disk", n.Name)
+		}
+	}
+	if result.NoRoom != "" {
+		return fmt.Sprintf("node %s has no room for its share; free space on it, or add a disk", result.NoRoom)
+	}
+	return ""
+}

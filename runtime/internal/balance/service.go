@@ -1,0 +1,156 @@
+package balance
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
+
+// Env connects a Service to its node.
+type Env struct {
+	// Broker fails while the node starts, and if it has none.
+	Broker func() (*broker.Broker, error)
+	Store  *persistence.Store
+	Peers  *peerhttp.Network
+	Log    *slog.Logger
+}
+
+// Service is a node's part in balancing. It is safe for concurrent use. A nil Service
+// answers with ErrUnsupported.
+type Service struct {
+	env     Env
+	history *history
+}
+
+// New returns a service. The caller runs its loops, Sample and Run.
+func New(env Env) *Service { return &Service{env: env, history: newHistory(time.Now())} }
+
+func (s *Service) broker() (*broker.Broker, error) {
+	if s == nil {
+		return nil, fmt.Errorf("%w: this node does not measure them", ErrUnsupported)
+	}
+	return s.env.Broker()
+}
+
+// prepare checks a request, and returns a broker with current metadata.
+func (s *Service) prepare(ctx context.Context, options BalanceOptions) (*broker.Broker, error) {
+	b, err := s.broker()
+	if err := cmp.Or(options.check(), err); err != nil {
+		return nil, err
+	}
+	if err := b.Controller().CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	if err := b.Controller().CanEnable(ctx, controller.FeatureBalance); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnsupported, err)
+	}
+	return b, nil
+}
+
+// Plan changes nothing.
+func (s *Service) Plan(ctx context.Context, options BalanceOptions) (BalancePlan, error) {
+	b, err := s.prepare(ctx, options)
+	if err != nil {
+		return BalancePlan{}, err
+	}
+	p, err := s.plan(ctx, b, options.or(defaults).TolerancePercent)
+	return p.BalancePlan, err
+}
+
+// Start begins a balance, or gives the running one these options.
+func (s *Service) Start(ctx context.Context, options BalanceOptions) (started BalanceStarted, err error) {
+	b, err := s.prepare(ctx, options)
+	if err != nil {
+		return started, err
+	}
+	err = update(ctx, b, func(j *job, v view) (bool, error) {
+		if j.Cancelling {
+			return false, fmt.Errorf("%w: the last balance is being cancelled; try again in a moment", ErrRefused)
+		}
+		if j.State == Running {
+			j.rejoin(options, v)
+			started = BalanceStarted{Status: j.status(v)}
+			return true, nil
+		}
+		*j = job{BalanceProgress: BalanceProgress{Number: j.Number + 1, State: Running, Started: time.Now().UTC(), Options: options.or(defaults)}}
+		p, err := s.plan(ctx, b, j.Options.TolerancePercent)
+		if err != nil {
+			return false, err
+		}
+		j.adopt(p)
+		started = BalanceStarted{Plan: &p.BalancePlan, Status: j.status(v)}
+		if j.State != Running && j.Number == 1 { // no reason to enable the feature
+			return false, nil
+		}
+		return true, b.Controller().Enable(ctx, controller.FeatureBalance)
+	})
+	return started, err
+}
+
+// Status describes the running or last balance.
+func (s *Service) Status() (BalanceStatus, error) {
+	b, err := s.broker()
+	if err != nil {
+		return BalanceStatus{}, err
+	}
+	j, err := loadJob(b.Controller().Image())
+	if err != nil {
+		return BalanceStatus{}, err
+	}
+	return j.status(newView(b, b.Controller().Image())), nil
+}
+
+// Cancel has a running balance take back its moves in progress, and end. It returns the status before that.
+func (s *Service) Cancel(ctx context.Context) (BalanceStatus, error) {
+	return s.changeRunning(ctx, func(j *job) { j.Cancelling, j.Reason = true, "an operator has cancelled it" })
+}
+
+// UseClusterThrottle ends the throttle that a running balance has of its own.
+func (s *Service) UseClusterThrottle(ctx context.Context) error {
+	if s == nil {
+		return nil
+	}
+	_, err := s.changeRunning(ctx, func(j *job) { j.Options.ThrottleBytesPerSecond = nil })
+	return err
+}
+
+func (s *Service) changeRunning(ctx context.Context, change func(*job)) (before BalanceStatus, err error) {
+	b, err := s.broker()
+	if err != nil {
+		return before, err
+	}
+	err = update(ctx, b, func(j *job, v view) (bool, error) {
+		before = j.status(v)
+		change(j)
+		return j.State == Running, nil
+	})
+	return before, err
+}
+
+// update changes the stored job, and starts over if another writer came first.
+func update(ctx context.Context, b *broker.Broker, change func(*job, view) (save bool, err error)) error {
+	for {
+		if err := b.Controller().CatchUp(ctx); err != nil {
+			return err
+		}
+		image := b.Controller().Image()
+		j, err := loadJob(image)
+		if err != nil {
+			return err
+		}
+		if save, err := change(j, newView(b, image)); err != nil || !save {
+			return err
+		}
+		if err := saveJob(ctx, b.Controller(), image, j); !errors.Is(err, controller.ErrObjectChanged) {
+			return err
+		}
+	}
+}
