@@ -43,8 +43,8 @@ type Copy struct {
 // BeginCopy starts to move the segment called path to a disk. The caller calls Close.
 func (p *Placement) BeginCopy(segment uint32, path string, to *Disk) (c *Copy, err error) {
 	c = &Copy{p: p, segment: segment, path: path, from: p.DiskOf(segment), to: to, file: to.File(p.gid, segment), buf: make([]byte, CopyChunk)}
-	if c.from == to {
-		return nil, fmt.Errorf("%s is on %s already", path, to.Path)
+	if c.from == to { // both are the main disk, since the segment was deleted
+		return nil, os.ErrNotExist
 	}
 	if to.Main() {
 		c.file = p.set.stagingPath()
