@@ -26,6 +26,9 @@ const OpProbe = disks.OpProbe
 // MainDirectoryOf returns where the store was to which the data disk in dir belongs.
 func MainDirectoryOf(dir string) (main string, ok bool) { return disks.MainOf(dir) }
 
+// CheckMainDirectory returns an error that says which directory to name, if dir is a data disk.
+func CheckMainDirectory(dir string) error { return disks.CheckMain(dir) }
+
 // DisksOf returns the data disks that the store in dir had at its last start.
 func DisksOf(dir string) []string { return disks.Of(dir) }
 

@@ -275,7 +275,7 @@ func TestAMissingOrSwappedDiskIsNotTakenForAnEmptyOne(t *testing.T) {
 	d.mustWork(onA, onB)
 	d.stop()
 
-	for want, dir := range map[string]string{"is empty: mount that disk": away, "this is a data disk": d.a, "is not listed": d.main} {
+	for want, dir := range map[string]string{"is empty: mount that disk": away, "is a data disk": d.a, "is not listed": d.main} {
 		_, err := tryOpen(t, dir, d.options, func(o *persistence.Options) { o.Disks = []string{d.b} })
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("opening %s: %v, want %q", dir, err, want)

@@ -64,6 +64,9 @@ func (s *Store) HoldSnapshotForTest() (release func()) {
 	return txn.Close
 }
 
+// SetHomeForTest sends the next segments of l to the disk with this index, and moves none.
+func (l *Log) SetHomeForTest(disk int) { l.index.Placement.SetHome(l.index.Dir.Disks.All()[disk]) }
+
 // FillDiskForTest has the disk that l writes to count as full until it is measured again.
 func (l *Log) FillDiskForTest() { l.index.Placement.Take(1 << 50) }
 

@@ -51,6 +51,8 @@ type (
 	Report = check.Report
 	// LogReport is one log of a Report.
 	LogReport = check.LogReport
+	// DiskReport is one directory of a Report.
+	DiskReport = check.DiskReport
 	// AgentState is what a store holds of one agent.
 	AgentState = check.AgentState
 	// Snapshot is a consistent, read-only view of a running store.

@@ -23,6 +23,7 @@ func Check(dir string, o Options) (Report, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return Report{}, fmt.Errorf("check: %w; name a node's data directory", err)
 	}
+	o.Offline = true
 	r, err := check.Run(func() *recovery.Loader { return newStore(dir, o).newLoader() })
 	if err != nil {
 		return r, fmt.Errorf("check %s: %w", dir, err)
@@ -48,7 +49,7 @@ func Repair(dir string, accept bool, o Options) (Report, error) {
 	}
 	o.Offline = true
 	s := newStore(dir, o)
-	env := repair.Env{Loader: s.newLoader(), Queue: s.queue, Purger: s.purger, ResumeAfter: s.queue.resumeAfter, KeepReplicated: o.KeepReplicated}
+	env := repair.Env{Loader: s.newLoader(), Queue: s.queue, Purger: s.purger, ResumeAfter: s.queue.resumeAfter, KeepReplicated: o.KeepReplicated, LostDisks: o.LostDisks}
 	if r, err = repair.Run(env, r, s.open); err != nil {
 		return r, fmt.Errorf("repair %s: %w", dir, err)
 	}

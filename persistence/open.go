@@ -25,8 +25,8 @@ type opening struct {
 // run brings the store up: the lock, the witness, Badger, the logs, and what
 // lies behind them. Every step that finds something in doubt refuses.
 func (rc *opening) run() (err error) {
-	if main, ok := disks.MainOf(rc.dir.Path); ok {
-		return fmt.Errorf("this is a data disk of the store that was in %s: name that directory, or check which disk is mounted where", main)
+	if err := disks.CheckMain(rc.dir.Path); err != nil {
+		return err
 	}
 	if err := os.MkdirAll(rc.dir.Path, 0o700); err != nil {
 		return err
@@ -103,6 +103,9 @@ func (rc *opening) run() (err error) {
 			return err
 		}
 	}
+	if err := rc.repair.MendDisks(); err != nil {
+		return err
+	}
 	if err := rc.recover(old, w); err != nil {
 		return err
 	}
@@ -125,7 +128,7 @@ func (rc *opening) run() (err error) {
 
 // loadDisks finds the data disks, and gives each its own sync workers and its own space to lend.
 func (rc *opening) loadDisks(old bool) error {
-	if err := rc.dir.Disks.Load(old); err != nil {
+	if err := rc.repair.LoadDisks(rc.dir, old); err != nil {
 		return err
 	}
 	for _, d := range rc.dir.Disks.All()[1:] {

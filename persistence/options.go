@@ -44,6 +44,9 @@ type Options struct {
 	// the running node to replace. Otherwise such a log is truncated at the first of them, and the
 	// batches behind it may be the last good copies.
 	KeepReplicated bool
+	// LostDisks are the offline data disks whose records Repair may discard. It refuses to run without any
+	// other that a log needs, unless one absent disk is all the damage.
+	LostDisks []string
 	// Progress is told how many bytes each step of Check and Repair has read, beginning with 0.
 	// total is an estimate.
 	Progress func(step string, done, total int64)

@@ -13,7 +13,8 @@ func newCheck() *cobra.Command {
 		Use:   "check DIR",
 		Short: "Verify every record in a stopped node's data directory",
 		Long: `Reads every batch in the data directory DIR and verifies its checksum. It changes nothing.
-The node must be stopped.
+The node must be stopped. It reads and lists the data disks too, and names the logs and offsets
+that need a missing one.
 
 If the store is damaged, it lists the records that may be lost and exits with 74. It also
 lists offset gaps, which are not damage: they come from an earlier repair, or from a machine
@@ -25,6 +26,7 @@ in the dead-letter queues.`,
 	}
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)
+	datadir.WithDisks(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return datadir.Check(cmd, *form, storeplace.Follow(args[0]))
 	}

@@ -294,6 +294,7 @@ Without --accept-loss it only shows what would be recovered.`,
 	}
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)
+	datadir.WithDisks(cmd)
 	lost := cmd.Flags().StringSlice("lost", nil, "nodes whose data directories are permanently lost")
 	asIs := cmd.Flags().Bool("as-is", false, "accept a restored, repaired or copied data directory although it may lack newer data")
 	accept := cmd.Flags().Bool("accept-loss", false, "recover, discarding the data that only the lost nodes had")

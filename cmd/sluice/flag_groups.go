@@ -17,6 +17,11 @@ var flagGroups = map[string][]help.Group{
 		{Title: "Common flags", Flags: "name conf-file conf data channel dry-run accept-loss output"},
 		{Title: "Remote configuration", Flags: "conf-uri conf-user conf-password zkConnString zkBasePath"},
 	},
+	"sluice restore": {
+		{Title: "Common flags", Flags: "disk dry-run check rehearse keep-offsets offset-gap output"},
+		{Title: "Encryption", Flags: "encryption-key-file encrypt decrypt"},
+		{Title: "From the tier", Flags: "from-tier source topics replace-existing accept-loss take-over-tier force yes"},
+	},
 	"sluice kafka-acls": {
 		{Title: "Common flags", Flags: "bootstrap-server command-config list add remove allow-principal operation topic group cluster"},
 		{Title: "Principals and hosts", Flags: "deny-principal allow-host deny-host principal"},

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/agentstore"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/linkcmd"
@@ -57,7 +58,7 @@ offset, imports nothing of that channel, and exits with 74.`,
 	l.StringVar(&o.Channel, "channel", "", "import only this channel")
 	l.BoolVar(&o.DryRun, "dry-run", false, "verify and count the events, and import nothing")
 	l.BoolVar(&o.AcceptLoss, "accept-loss", false, "skip the damaged parts of Flume's files, and list them")
-	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "store-min-free", "encryption-key-file", "allow-exec")
+	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "disk", "store-min-free", "encryption-key-file", "allow-exec")
 	cli.WithClasspath(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runImport(cmd, f, o, *form) }
 	return cmd
@@ -68,6 +69,9 @@ func runImport(cmd *cobra.Command, f *agentFlags, o agent.ImportOptions, form st
 	if err != nil {
 		return err
 	}
+	if err := persistence.CheckMainDirectory(cfg.Dir); err != nil && cfg.Dir != "" {
+		return err
+	}
 	f.dryRun, cfg.LogLevel = o.DryRun, "warn"
 	store, err := f.findStore(cmd, cfg, def, t)
 	if err != nil {
@@ -76,6 +80,9 @@ func runImport(cmd *cobra.Command, f *agentFlags, o agent.ImportOptions, form st
 	defer store.Release()
 	_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", terminal.Escape(store.Dir), terminal.Escape(store.Why))
 	o.Dir, o.Store = store.Dir, persistence.Options{MinFree: cfg.MinFree, Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")}
+	if len(persistence.DisksOf(o.Dir)) > 0 { // an import adds and forgets no disk
+		o.Store.Offline, o.Store.Disks, o.Store.MainDiskLogs = true, cfg.Disks, broker.MainDiskLogs()
+	}
 	if o.Store.Keys, err = agentstore.Keys(&t.Agents[0], cfg.EncryptionKeyFile); err != nil {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}

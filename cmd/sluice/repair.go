@@ -17,17 +17,23 @@ the store from what is readable, so that the node can start again, and keeps the
 files. An undamaged store is not changed. The node must be stopped.
 
 Damaged batches of a partition that has other replicas are kept, and the node replaces them
-from those once it runs. If no replica has them intact, --truncate-replicas discards them.`,
+from those once it runs. If no replica has them intact, --truncate-replicas discards them.
+
+Mount all data disks first. If one absent disk is the only damage, --accept-loss discards its
+records, keeps those on the other disks, and removes it from the node. In any other case, each
+lost disk must be named with --lost-disk. Replicas on it are truncated, and fetched again.`,
 		Example: `  sluice repair /var/lib/sluice
   sluice repair /var/lib/sluice --accept-loss`,
 		Args: cobra.ExactArgs(1),
 	}
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)
+	datadir.WithDisks(cmd)
 	accept := cmd.Flags().Bool("accept-loss", false, "repair the store, discarding the records that are possibly lost")
 	truncate := cmd.Flags().Bool("truncate-replicas", false, "also truncate replicated partitions at their first damaged batch")
+	lost := cmd.Flags().StringSlice("lost-disk", nil, "an offline data disk that is lost for good; repeat the flag for several")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return datadir.Repair(cmd, *form, storeplace.Follow(args[0]), *accept, *truncate)
+		return datadir.Repair(cmd, *form, storeplace.Follow(args[0]), *accept, *truncate, *lost)
 	}
 	return cmd
 }

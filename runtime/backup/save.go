@@ -29,6 +29,9 @@ func OpenStopped(dir string, h Header, o persistence.Options) (io.ReadCloser, er
 	if _, err := os.ReadDir(dir); err != nil {
 		return nil, err
 	}
+	if err := persistence.CheckMainDirectory(dir); err != nil {
+		return nil, err
+	}
 	if !persistence.Exists(dir) {
 		return nil, fmt.Errorf("%s is not a data directory: name the node's --data, which it prints as \"store:\" when it starts", dir)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/batchio"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
@@ -27,6 +28,11 @@ type Report struct {
 	// given up in an earlier repair, or lost under a lazy policy.
 	Remarks []health.Doubt
 	Kept    string // where Repair put what it replaced
+	// Disks are the directories of a store that has several, the main one first.
+	Disks []DiskReport
+	// LostDisks are those that Repair has removed from the store.
+	LostDisks  []string
+	onlyAbsent string // see OnlyAbsentDisk
 	// aside: the copy of Badger that an earlier start has set aside is whole,
 	// and the one in use is not.
 	aside bool
@@ -51,11 +57,14 @@ func (r *Report) take(err *error) {
 }
 
 // inspector reads a closed store for Check. It starts none of the store's goroutines.
-type inspector struct{ *recovery.Loader }
+type inspector struct {
+	*recovery.Loader
+	disks *diskView
+}
 
 // Run implements persistence.Check. Each call of load returns the loader of a store that is not open.
 func Run(load func() *recovery.Loader) (Report, error) {
-	r, err := (&inspector{load()}).inspect(load)
+	r, err := (&inspector{Loader: load()}).inspect(load)
 	r.take(&err)
 	return r, err
 }
@@ -64,10 +73,25 @@ func Run(load func() *recovery.Loader) (Report, error) {
 func AsideIsWhole(r Report) bool { return r.aside }
 
 func (in *inspector) inspect(load func() *recovery.Loader) (r Report, err error) {
+	if err := disks.CheckMain(in.Dir.Path); err != nil {
+		return r, err
+	}
 	if err := in.Dir.LockWithKeys(); err != nil {
 		return r, err
 	}
 	defer in.Dir.Lock.Close()
+	if in.disks, err = openDisks(load().Dir); err != nil {
+		return r, err
+	}
+	defer in.disks.Close()
+	r, err = in.inspectStore(load)
+	if r.take(&err); err == nil {
+		in.disks.describe(&r)
+	}
+	return r, err
+}
+
+func (in *inspector) inspectStore(load func() *recovery.Loader) (r Report, err error) {
 	if !datadir.Exists(in.Dir.Path) {
 		if _, err := witness.Load(in.Dir, false); err != nil {
 			return r, err
@@ -100,7 +124,7 @@ func (in *inspector) inspect(load func() *recovery.Loader) (r Report, err error)
 	// A start was killed or refused: what it has set aside is nearer to the
 	// truth where Badger has cut its logs meanwhile, or where somebody has put
 	// another Badger here.
-	other := &inspector{load()}
+	other := &inspector{Loader: load(), disks: in.disks}
 	other.Dir.Lock, other.Dir.Cipher = in.Dir.Lock, in.Dir.Cipher
 	a, err := other.inspectBadger(other.Dir.AsideDir(), Report{}, w)
 	switch a.take(&err); {
@@ -176,16 +200,22 @@ func (in *inspector) inspectLogs(r Report, w witness.Testimony) (Report, error) 
 	}
 	p := in.Dir.BeginPass("verifying")
 	for _, l := range in.Catalogue.Indexes() {
-		lr, doubts, err := Log(l, p)
+		lr, doubts, err := readLog(l, p, in.disks.whyMissing)
 		if err != nil {
 			return r, err
 		}
 		r.Logs = append(r.Logs, lr)
-		r.Doubts = append(r.Doubts, doubts...)
+		r.Doubts = append(append(r.Doubts, doubts...), in.disks.doubtDangling(l)...)
 		if !tails {
 			continue
 		}
 		t, err := recovery.ReadTail(l, shared[l.GID])
+		if errors.Is(err, os.ErrNotExist) { // a link without its file
+			if !w.Clean {
+				r.Doubts = append(r.Doubts, health.Doubt{Log: l.Name, First: l.Next(), Next: l.Next(), What: err.Error()})
+			}
+			continue
+		}
 		if err != nil {
 			if r.take(&err); err != nil {
 				return r, err
@@ -258,12 +288,20 @@ func recordsIn(e layout.Entry, payload []byte, start record.Offset) int64 {
 
 // Log reads every batch of l.
 func Log(l *index.Log, p *datadir.Pass) (r LogReport, doubts []health.Doubt, err error) {
+	return readLog(l, p, func(string) string { return "" })
+}
+
+// readLog also names the batches of each missing or truncated segment for which whyMissing has a reason.
+func readLog(l *index.Log, p *datadir.Pass, whyMissing func(path string) string) (r LogReport, doubts []health.Doubt, err error) {
 	r = LogReport{Name: l.Name, Start: l.Start(), Next: l.Next()}
 	var buf []byte
 	sizes := recovery.FileSizes{}
 	read := func(e layout.Entry) bool {
 		if e.At.Segment != 0 && !sizes.Reach(l, e.At.Segment, e.At.Offset+int64(e.At.Bytes)) {
-			return true // examine or the sums have said so
+			if why := whyMissing(l.SegsOf(e.At.Segment).Path(e.At.Segment)); why != "" {
+				doubts = appendJoined(doubts, health.Doubt{Log: l.Name, First: max(e.Base, r.Start), Next: e.Last + 1, What: why})
+			}
+			return true // of the others, examine or the sums have said so
 		}
 		p.Read(e.Bytes)
 		r.Batches++

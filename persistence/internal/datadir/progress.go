@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"io/fs"
+	"os"
 	"path/filepath"
 )
 
@@ -22,7 +23,10 @@ func (dd *Dir) BeginPass(step string) *Pass {
 		return nil
 	}
 	p := &Pass{report: dd.Progress, step: step}
-	_ = filepath.Walk(dd.SegmentDir(), func(_ string, info fs.FileInfo, err error) error {
+	_ = filepath.Walk(dd.SegmentDir(), func(path string, info fs.FileInfo, err error) error {
+		if err == nil && info.Mode()&fs.ModeSymlink != 0 {
+			info, err = os.Stat(path)
+		}
 		if err == nil && !info.IsDir() {
 			p.total += info.Size()
 		}

@@ -18,10 +18,14 @@ import (
 
 // Load finds the data disks, and locks them. It writes to none that it does not recognize. One that is
 // missing or broken is offline; an error means that the store must not open.
-func (s *Set) Load(exists bool) (err error) {
-	if s.registry, err = readRegistry(s.Main); err != nil {
-		return fmt.Errorf("the data disks are %w: read the list of disks: %w; restore the node from a backup, or replace it", ErrOffline, err)
+func (s *Set) Load(exists bool) error {
+	if err := s.loadRegistry(); err != nil {
+		return fmt.Errorf("the data disks are %w: read the list of disks: %w; see sluice check", ErrOffline, err)
 	}
+	return s.loadDisks(exists, inspect)
+}
+
+func (s *Set) loadDisks(exists bool, inspect func(path string) finding) error {
 	paths, err := s.paths()
 	if err != nil || len(paths)+len(s.registry.Disks) == 0 {
 		return err

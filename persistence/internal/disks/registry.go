@@ -44,6 +44,22 @@ type marker struct {
 // registryNames are written in this order, and the first whole one counts.
 var registryNames = []string{"list", "list.copy"}
 
+var (
+	errCorrupt    = errors.New("corrupt")
+	errNoRegistry = errors.New("missing, and segments are on data disks")
+)
+
+// loadRegistry does not take a store that has lost its list for one without data disks.
+func (s *Set) loadRegistry() (err error) {
+	if s.registry, err = readRegistry(s.Main); err != nil || s.registry.ID != "" {
+		return err
+	}
+	if links, _ := s.Links(); len(links) > 0 { // opening the logs reports the error
+		return fmt.Errorf("%s is %w", filepath.Join(s.Main, Folder, registryNames[0]), errNoRegistry)
+	}
+	return nil
+}
+
 // readRegistry returns the zero registry for a store that never had a data disk.
 func readRegistry(main string) (r registry, err error) {
 	for _, name := range registryNames {
@@ -104,7 +120,7 @@ func readLine(path string, value any) error {
 	}
 	text := line[:max(strings.LastIndexByte(string(line), ' '), 0)]
 	if checksum.Line(string(text)) != string(line) {
-		return fmt.Errorf("%s is corrupt", path)
+		return fmt.Errorf("%s is %w", path, errCorrupt)
 	}
 	return json.Unmarshal(text, value)
 }

@@ -50,7 +50,7 @@ func (ld *Loader) Examine(w witness.Testimony) error {
 			}
 			if several, _ := l.Several(); ld.Starting { // the node repairs these as it runs, or does without the log
 				more = slices.DeleteFunc(more, func(d health.Doubt) bool {
-					return strings.HasSuffix(d.What, segmentMissing) && (several || !ld.Repairing && takeOffline(l, errors.New(d.What)))
+					return strings.HasSuffix(d.What, SegmentMissing) && (several || !ld.Repairing && takeOffline(l, errors.New(d.What)))
 				})
 			}
 			doubts = append(doubts, more...)
@@ -68,7 +68,8 @@ func (ld *Loader) Examine(w witness.Testimony) error {
 	return nil
 }
 
-const segmentMissing = " is missing or truncated"
+// SegmentMissing follows the path of a segment that lacks what the index refers to.
+const SegmentMissing = " is missing or truncated"
 
 // FileSizes remembers the sizes of one log's segments; -1 for one that is missing.
 type FileSizes map[uint32]int64
@@ -91,7 +92,7 @@ func examine(l *index.Log) (doubts []health.Doubt, err error) {
 		return l.ScanValues(from, func(x layout.IndexValue, from record.Offset) error {
 			for _, e := range x.Extents {
 				if e.Last >= from && !sizes.Reach(l, e.Segment, e.To) {
-					doubts = append(doubts, health.Doubt{Log: l.Name, First: x.Base, Next: e.Last + 1, What: l.SegsOf(e.Segment).Path(e.Segment) + segmentMissing})
+					doubts = append(doubts, health.Doubt{Log: l.Name, First: x.Base, Next: e.Last + 1, What: l.SegsOf(e.Segment).Path(e.Segment) + SegmentMissing})
 				}
 			}
 			return nil

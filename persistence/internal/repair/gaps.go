@@ -152,7 +152,9 @@ func (r *Repair) findGaps(m *logRepair, p *datadir.Pass) (err error) {
 		return err
 	}
 	at := l.Start()
-	err = r.dropBad(l, p, m.several && r.KeepReplicated, func(e layout.Entry) {
+	// A whole disk's batches are too many to replace one by one.
+	keep := m.several && r.KeepReplicated && !r.onLostDisk[l.GID]
+	err = r.dropBad(l, p, keep, func(e layout.Entry) {
 		if logindex.Own(e.At.Segment) {
 			m.lastOwn = max(m.lastOwn, e.At.Segment)
 		}
@@ -202,6 +204,9 @@ func (r *Repair) dropBad(l *index.Log, p *datadir.Pass, keep bool, stays func(la
 		}
 		if x, _ := layout.DecodeValue(kv.Key, kv.Value); len(good) > 0 && x.Batches == len(good) {
 			return nil
+		}
+		if err := l.Placement.Verify(); err != nil { // a disk that goes away meanwhile is no damage
+			return err
 		}
 		return index.replace(kv, func() error {
 			for _, e := range good {

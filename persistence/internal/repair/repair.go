@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/check"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/extsort"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
@@ -32,6 +33,7 @@ type Env struct {
 	Purger         *purge.Purger
 	ResumeAfter    func(write uint64) // gives new writes higher numbers
 	KeepReplicated bool               // see persistence.Options
+	LostDisks      []string           // likewise
 }
 
 // Repair is the state of one repair. The store's opening calls it wherever it would refuse;
@@ -43,11 +45,19 @@ type Repair struct {
 	fresh  bool   // Badger begins anew
 	behind bool   // Badger may lack transactions at the end
 	kept   string // the one that was there
+
+	disks      *disks.Salvage
+	lost       []string        // the disks that are given up
+	onLostDisk map[uint32]bool // the logs that had segments there
 }
 
 // Run repairs the store in which a check has found damage. open opens it, and it stays open.
 func Run(env Env, found check.Report, open func(*Repair) error) (check.Report, error) {
-	r := &Repair{Env: env, doubts: found.Doubts}
+	lost, err := lostDisks(found, env.LostDisks)
+	if err != nil {
+		return found, err
+	}
+	r := &Repair{Env: env, lost: lost, doubts: found.Doubts}
 	r.Dir.SurveyLogs = nil // the check has listed them
 	if check.AsideIsWhole(found) {
 		if err := r.putBack(); err != nil {
@@ -57,7 +67,8 @@ func Run(env Env, found check.Report, open func(*Repair) error) (check.Report, e
 	if err := open(r); err != nil {
 		return found, err
 	}
-	out := check.Report{Sequence: r.KV.Sequence(), Doubts: r.doubts, Kept: r.kept}
+	out := check.Report{Sequence: r.KV.Sequence(), Doubts: r.doubts, Kept: r.kept, LostDisks: lost}
+	out.Disks = slices.DeleteFunc(check.ListDisks(r.Dir), func(d check.DiskReport) bool { return slices.Contains(lost, d.Dir) })
 	p := r.Dir.BeginPass("verifying the result")
 	for _, l := range r.Catalogue.Indexes() {
 		lr, _, err := check.Log(l, p)
@@ -249,6 +260,9 @@ func (r *Repair) readopt(v *survey.Log) error {
 	err := r.Catalogue.Attach(v.GID, v.Reg, func(l *index.Log) error {
 		l.SetStart(v.Start)
 		l.SetEnd(v.Next)
+		if p := l.Placement; p != nil {
+			p.SetHome(p.DiskOf(cmp.Or(l.Segs.Last(), l.Packs.Last())))
+		}
 		return nil
 	})
 	if err != nil {
@@ -320,7 +334,11 @@ func (r *Repair) finishLog(m *logRepair, p *datadir.Pass, w witness.Testimony) (
 	if err := l.Segs.Sync(); err != nil {
 		return err
 	}
-	return r.Queue.Apply(writes.Set(keys.Log(l.GID, keys.Position), layout.AppendPosition(nil, l.Segs.End())))
+	changes := writes.Set(keys.Log(l.GID, keys.Position), layout.AppendPosition(nil, l.Segs.End()))
+	if home := l.Placement.Unsaved(); home != nil {
+		changes.Sets = append(changes.Sets, layout.KV{Key: keys.Home(l.GID), Value: home})
+	}
+	return r.Queue.Apply(changes)
 }
 
 // restartSequence drops the numbers of all transactions but the newest, so

@@ -2,6 +2,8 @@ package survey
 
 import (
 	"bytes"
+	"errors"
+	"io/fs"
 	"slices"
 
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
@@ -27,7 +29,7 @@ func (v *Log) surveyGeneration(dir string) error {
 		if len(ids) == 0 || named != 0 && number != named {
 			continue
 		}
-		if _, sealed, err := segment.ReadFooter(segment.Path(folder, ids[len(ids)-1])); err != nil {
+		if _, sealed, err := segment.ReadFooter(segment.Path(folder, ids[len(ids)-1])); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		} else if !sealed && named == 0 {
 			continue

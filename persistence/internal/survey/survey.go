@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
@@ -102,10 +103,14 @@ func One(dd *datadir.Dir, p *datadir.Pass, gid, generation uint32) (*Log, error)
 // salvage is segment.Salvage with decryption. A frame that is not authentic is a hole.
 func (v *Log) salvage(dir string, id uint32, fn func(*segment.Frame) error) ([]segment.Hole, error) {
 	counted := func(f *segment.Frame) error { v.pass.Read(len(f.Payload)); return fn(f) }
-	return segment.Salvage(dir, id, segment.Decrypting(v.cipher, counted, func(why error) error {
+	holes, err := segment.Salvage(dir, id, segment.Decrypting(v.cipher, counted, func(why error) error {
 		v.holes = append(v.holes, fmt.Sprintf("%s: %v", segment.Path(dir, id), why))
 		return nil
 	}))
+	if errors.Is(err, fs.ErrNotExist) { // a link without its file or disk
+		v.holes, err = append(v.holes, segment.Path(dir, id)+" is missing"), nil
+	}
+	return holes, err
 }
 
 func (v *Log) take(f *segment.Frame) error {

@@ -38,9 +38,11 @@ func Check(cmd *cobra.Command, form, dir string) error {
 		return err
 	}
 	if len(r.Doubts) > 0 {
-		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), copyHint)
+		if !adviseMounting(cmd.ErrOrStderr(), r) {
+			_, _ = fmt.Fprintln(cmd.ErrOrStderr(), copyHint)
+		}
 		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "on a cluster member, try to start the node first: it repairs damaged batches from the other replicas")
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "to continue with the remaining data: sluice repair %s --accept-loss\n", dir)
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "to continue with the remaining data: %s\n", repairCommand(dir, o.Disks, r))
 		return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
 	}
 	return nil
@@ -55,6 +57,8 @@ type ReportJSON struct {
 	Remarks  []doubtJSON `json:"remarks"` // ranges without records that are no damage
 	Kept     string      `json:"kept,omitempty"`
 
+	Disks       []diskJSON  `json:"disks,omitempty"`
+	LostDisks   []string    `json:"lostDisks,omitempty"` // that a repair has removed
 	DeadLetters []queueJSON `json:"deadLetters,omitempty"`
 }
 
@@ -75,7 +79,10 @@ type doubtJSON struct {
 
 func writeReport(w io.Writer, form, dir string, r persistence.Report, queues ...queueJSON) error {
 	if form == "json" {
-		out := ReportJSON{Dir: dir, Sequence: r.Sequence, Logs: []logJSON{}, Doubts: []doubtJSON{}, Remarks: []doubtJSON{}, Kept: r.Kept, DeadLetters: queues}
+		out := ReportJSON{Dir: dir, Sequence: r.Sequence, Logs: []logJSON{}, Doubts: []doubtJSON{}, Remarks: []doubtJSON{}, Kept: r.Kept, DeadLetters: queues, LostDisks: r.LostDisks}
+		for _, d := range r.Disks {
+			out.Disks = append(out.Disks, diskJSON(d))
+		}
 		for _, l := range r.Logs {
 			out.Logs = append(out.Logs, logJSON{l.Name, int64(l.Start), int64(l.Next), l.Batches, l.Bytes})
 		}
@@ -92,6 +99,9 @@ func writeReport(w io.Writer, form, dir string, r persistence.Report, queues ...
 		rows = append(rows, []string{l.Name, fmt.Sprint(l.Start), fmt.Sprint(l.Next), fmt.Sprint(l.Records), fmt.Sprint(l.Batches), fmt.Sprint(l.Bytes)})
 	}
 	if err := cli.Table(w, "LOG START NEXT RECORDS BATCHES BYTES", rows); err != nil {
+		return err
+	}
+	if err := writeDisks(w, r.Disks); err != nil {
 		return err
 	}
 	writeDeadLetters(w, queues)

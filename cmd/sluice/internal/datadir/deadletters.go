@@ -60,6 +60,9 @@ func PrintDeadLetters(cmd *cobra.Command, dir string, files []string) error {
 
 // cipherOf returns nil for a data directory that is not encrypted.
 func cipherOf(cmd *cobra.Command, dir string) (*encryption.Cipher, error) {
+	if err := persistence.CheckMainDirectory(dir); err != nil {
+		return nil, err
+	}
 	if !persistence.Exists(dir) {
 		return nil, fmt.Errorf("%s is not a data directory: name the node's --data", dir)
 	}

@@ -94,6 +94,9 @@ func neededKeys(path string) (ids []string, err error) {
 		}
 		return strings.Fields(id), nil
 	}
+	if err := persistence.CheckMainDirectory(path); err != nil {
+		return nil, err
+	}
 	if !persistence.Exists(path) {
 		return nil, fmt.Errorf("%s is not a data directory: name a node's --data, or a backup file", path)
 	}

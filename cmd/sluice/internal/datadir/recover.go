@@ -27,6 +27,9 @@ func RecoverCluster(cmd *cobra.Command, form, dir string, lost []string, asIs, a
 	if err != nil {
 		return err
 	}
+	if err := persistence.CheckMainDirectory(dir); err != nil {
+		return err
+	}
 	if _, err := os.Stat(filepath.Join(dir, "id")); err != nil {
 		return fmt.Errorf("%s is not the data directory of a node: %w", dir, err)
 	}
@@ -40,6 +43,9 @@ func RecoverCluster(cmd *cobra.Command, form, dir string, lost []string, asIs, a
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
+	if err := checkOnline(store); err != nil {
+		return fmt.Errorf("recover %s: %w", dir, err)
+	}
 	found, err := broker.Examine(store, nodes)
 	if err != nil {
 		return fmt.Errorf("recover %s: %w", dir, err)

@@ -10,12 +10,12 @@ import (
 )
 
 // Repair reports the damage in dir and, if accept, rebuilds the store from what is left.
-func Repair(cmd *cobra.Command, form, dir string, accept, truncate bool) error {
+func Repair(cmd *cobra.Command, form, dir string, accept, truncate bool, lostDisks []string) error {
 	o, err := storeOptions(cmd, dir)
 	if err != nil {
 		return err
 	}
-	o.KeepReplicated = !truncate
+	o.KeepReplicated, o.LostDisks = !truncate, lostDisks
 	end := prepareScan(cmd.ErrOrStderr(), &o)
 	r, err := persistence.Repair(dir, accept, o)
 	end()
@@ -25,8 +25,12 @@ func Repair(cmd *cobra.Command, form, dir string, accept, truncate bool) error {
 	if err := writeReport(cmd.OutOrStdout(), form, dir, r); err != nil {
 		return err
 	}
+	for _, disk := range r.LostDisks {
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "removed the disk %s: take it out of --disk or log.dirs, or mount an empty one there\n", disk)
+	}
 	switch {
 	case err != nil && !accept:
+		adviseMounting(cmd.ErrOrStderr(), r)
 		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; run again with --accept-loss to discard the possibly lost records")
 		return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
 	case err != nil:

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/shellword"
 	"github.com/sluicehq/sluice/runtime/backup"
 )
 
@@ -96,7 +97,7 @@ func writeRestored(stdout, stderr io.Writer, r restoreJSON, encrypt bool) error 
 	}
 	next := "start the node with its old settings and --data " + r.Dir
 	for _, disk := range r.Disks {
-		next += " --disk " + disk
+		next += " --disk " + shellword.Quote(disk)
 	}
 	if encrypt {
 		next += ", and with --encryption-key-file"

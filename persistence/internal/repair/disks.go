@@ -1,0 +1,104 @@
+package repair
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/sluicehq/sluice/persistence/internal/check"
+	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/index"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// lostDisks returns the disks that a repair gives up. Each must be named, unless its absence is the only
+// damage: whoever repairs something else may not know that a disk is not mounted.
+func lostDisks(found check.Report, named []string) (lost []string, err error) {
+	for _, dir := range named {
+		if dir, err = filepath.Abs(dir); err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(found.Disks, func(d check.DiskReport) bool { return d.Dir == dir && d.Offline != "" }) {
+			return nil, fmt.Errorf("nothing was changed: --lost-disk %s is not an offline disk of this node; unmount a broken disk first", dir)
+		}
+		lost = append(lost, dir)
+	}
+	if only := check.OnlyAbsentDisk(found); only != "" && len(lost) == 0 {
+		lost = []string{only}
+	}
+	for _, d := range found.Disks {
+		if d.Missed() && !slices.Contains(lost, d.Dir) {
+			return nil, fmt.Errorf("nothing was changed: mount the disk %s first; if it is lost for good, add --lost-disk %[1]s", d.Dir)
+		}
+	}
+	return lost, nil
+}
+
+// LoadDisks finds the data disks; for a repair, also past damage.
+func (r *Repair) LoadDisks(dd *datadir.Dir, exists bool) (err error) {
+	if r == nil {
+		return dd.Disks.Load(exists)
+	}
+	r.disks, err = dd.Disks.Salvage()
+	return err
+}
+
+// MendDisks runs once Badger is open, and before the logs are.
+func (r *Repair) MendDisks() error {
+	if r == nil {
+		return nil
+	}
+	r.onLostDisk = map[uint32]bool{}
+	for _, link := range r.disks.Links {
+		if d := r.disks.DiskOf(link); d != nil && d.Failure() != nil {
+			r.onLostDisk[link.GID] = true
+		}
+	}
+	return r.disks.Mend(r.lost, r.segmentName)
+}
+
+// segmentName returns where the link to a segment belongs; "" if its log is gone, or its generation unknown.
+func (r *Repair) segmentName(gid, id uint32) string {
+	folder := segment.Dir(r.Dir.SegmentDir(), gid)
+	switch {
+	case !r.mayBeLive(gid, folder):
+		return ""
+	case logindex.Own(id):
+		return segment.Path(folder, id)
+	case logindex.Pack(id):
+		return segment.Path(datadir.PackFolder(folder), id)
+	}
+	value, _, _ := r.KV.Get(keys.Generation(gid)) // nil does not decode
+	g, last, err := index.DecodeGeneration(value)
+	if err != nil || id > last || inOtherGeneration(folder, g.Number, id) {
+		return ""
+	}
+	return segment.Path(datadir.GenerationFolder(folder, g.Number), id)
+}
+
+// mayBeLive asks Badger about a log. If that has lost it, a deleted log is told by its missing folder,
+// unless all folders are lost too.
+func (r *Repair) mayBeLive(gid uint32, folder string) bool {
+	value, _, _ := r.KV.Get(keys.Registry(gid)) // nil does not decode
+	if registration, err := layout.DecodeRegistration(value); err == nil {
+		return !registration.Deleted
+	}
+	if _, err := os.Stat(folder); err == nil {
+		return true
+	}
+	folders, err := os.ReadDir(r.Dir.SegmentDir())
+	return err == nil && len(folders) == 0
+}
+
+// inOtherGeneration reports whether a segment has its name in a generation that waits to be deleted.
+func inOtherGeneration(folder string, current, id uint32) bool {
+	numbers, _ := datadir.GenerationsIn(folder) // the survey reports the error
+	return slices.ContainsFunc(numbers, func(number uint32) bool {
+		_, err := os.Lstat(segment.Path(datadir.GenerationFolder(folder, number), id))
+		return number != current && err == nil
+	})
+}
