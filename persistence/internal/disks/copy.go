@@ -2,7 +2,6 @@ package disks
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
