@@ -183,6 +183,13 @@ func (p *Placement) Misplaced() (segments []uint32) {
 	return segments
 }
 
+// Leaves reports whether a segment is still misplaced.
+func (p *Placement) Leaves(segment uint32) bool {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	return p.on[segment] != nil && p.leaves(p.on[segment])
+}
+
 // leaves reports whether the log has segments on d that belong at its home; Set.mu is held.
 func (p *Placement) leaves(d *Disk) bool {
 	if p.count[d.Index] == 0 || p.home == nil || p.home == d || p.Failure() != nil {

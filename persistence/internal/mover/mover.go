@@ -77,6 +77,7 @@ func (m *Mover) SetRate(bytes int64) {
 		m.limiter.SetLimit(rate.Inf)
 	} else {
 		m.limiter.SetLimit(rate.Limit(bytes))
+		m.limiter.SetBurst(int(min(max(bytes, disks.CopyChunk), throttleBurst))) // or a low rate would not slow a small log
 	}
 }
 
@@ -104,7 +105,7 @@ func (m *Mover) Pass() error {
 				return nil
 			}
 			failed := m.move(l, id)
-			if failed != nil && !errors.Is(failed, fs.ErrNotExist) && !l.IsDeleted() {
+			if failed != nil && !errors.Is(failed, fs.ErrNotExist) && !errors.Is(failed, errCancelled) && !l.IsDeleted() {
 				err = cmp.Or(err, fmt.Errorf("log %s: %w", l.Name, failed))
 			}
 		}
@@ -153,7 +154,7 @@ func (m *Mover) move(l *index.Log, id uint32) error {
 	}
 	defer c.Close()
 	end := freeze(l, segs, id)
-	if err := m.copy(c); err != nil {
+	if err := m.copy(c, func() bool { return l.Placement.Leaves(id) }); err != nil {
 		return errors.Join(err, end(nil))
 	}
 	defer m.PauseTender()()
@@ -172,10 +173,16 @@ func freeze(l *index.Log, segs *segment.Log, id uint32) (end func(*disks.Copy) e
 	return segs.BeginMove(id)
 }
 
-func (m *Mover) copy(c *disks.Copy) error {
+var errCancelled = errors.New("the move was cancelled")
+
+// copy gives up a throttled copy that is no longer wanted: it could hold up other moves for hours.
+func (m *Mover) copy(c *disks.Copy, wanted func() bool) error {
 	for {
 		written, last, err := c.Step()
 		for err == nil && !m.limiter.AllowN(time.Now(), written) {
+			if !wanted() {
+				return errCancelled
+			}
 			if !backoff.Sleep(m.ctx, throttleEvery) {
 				break
 			}
