@@ -130,12 +130,14 @@ func estimate(ctx context.Context, s *session, source side, mirrors []mirror, fa
 		}
 	}
 	dirs, err := source.admin.DescribeAllLogDirs(ctx, nil)
-	dirs.Each(func(d kadm.DescribedLogDir) {
-		d.Topics.Each(func(replica kadm.DescribedLogDirPartition) {
+	for _, ofBroker := range dirs {
+		sums := map[partition.ID]int64{} // a replica of sluice can span directories
+		ofBroker.EachPartition(func(replica kadm.DescribedLogDirPartition) {
 			id := partition.ID{Topic: replica.Topic, Index: replica.Partition}
-			sizes[id] = max(sizes[id], replica.Size)
+			sums[id] += replica.Size
+			sizes[id] = max(sizes[id], sums[id])
 		})
-	})
+	}
 	if err != nil || len(sizes) == 0 && len(ids) > 0 {
 		s.note("the source does not tell its size; that takes Describe on the cluster")
 		return p
