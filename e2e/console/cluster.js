@@ -116,7 +116,7 @@ export class Cluster {
       this.nodes.push({ name, http, kafka, peer, registry, fleet, url: `http://${http}`, data: path.join(this.dir, name), log: path.join(this.dir, `${name}.log`) });
     }
     for (const n of this.nodes) {
-      n.args = ['serve', '--node', n.name, '--data', n.data, '--http', n.http, '--kafka', `SASL_PLAINTEXT://${n.kafka}`, '--cluster', n.peer,
+      n.args = ['serve', '--node', n.name, '--data', n.data, '--disk', `${n.data}-disk`, '--http', n.http, '--kafka', `SASL_PLAINTEXT://${n.kafka}`, '--cluster', n.peer,
         '--routes', this.nodes.filter((o) => o !== n).map((o) => `nats://${o.peer}`).join(), '--bootstrap', 'n1,n2,n3', '--fleet', n.fleet,
         '--initial-users', users, '--sasl-mechanisms', 'SCRAM-SHA-256,SCRAM-SHA-512', '--acls', '--super-users', 'User:admin',
         '--http-readers', 'User:reader', '--http-trust-owner=false', '--allow-chaos', '--registry', n.registry, '--offsets-topic-num-partitions', '3'];

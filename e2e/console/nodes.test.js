@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { checkAccessibility, eventually, scenario } from './harness.js';
+import { checkAccessibility, eventually, keepPicture, scenario } from './harness.js';
 
 const nodeRow = (page, name) => page.getByRole('table', { name: 'Nodes' }).getByRole('row').filter({ has: page.getByRole('link', { name, exact: true }) });
 const leaders = async (page, name) => Number(await nodeRow(page, name).locator('.nodes-leaders').innerText());
@@ -25,4 +25,15 @@ scenario('a killed node shows as down, and its leadership moves to the others', 
   await page.getByText('3 of 3').waitFor();
   await eventually('the node has caught up', async () => await figure(page, 'Under-replicated') === 0);
   assert.equal(await figure(page, 'Without leader'), 0);
+});
+
+scenario('a node shows each of its disks', async ({ cluster, open }) => {
+  const page = await open('#/nodes/n2', { user: 'reader' });
+  const disks = page.getByRole('table', { name: 'Disks' }), dir = `${cluster.node('n2').data}-disk`;
+  await disks.getByText('main', { exact: true }).waitFor();
+  await cluster.sluice('disk', 'drain', dir, '--node', 'n2');
+  await disks.getByRole('row').filter({ hasText: dir }).getByText('drained').waitFor();
+  await checkAccessibility(page);
+  await keepPicture(page, 'node-disks');
+  await cluster.sluice('disk', 'drain', dir, '--node', 'n2', '--undo');
 });

@@ -80,6 +80,10 @@ tests:
       - {series: 'sluice_tier_restore_point_age_seconds{node="n1"}', values: 1800+60x60}
       - {series: 'sluice_tier_restore_point_age_seconds{node="ok"}', values: 300x60}
       - {series: 'sluice_tier_unreadable{node="n1"}', values: 1x60}
+      - {series: 'sluice_disk_state{node="n1", dir="/a", state="offline"}', values: 1x60}
+      - {series: 'sluice_disk_state{node="n1", dir="/b", state="slow"}', values: 1x60}
+      - {series: 'sluice_disk_state{node="ok", dir="/a", state="ok"}', values: 1x60}
+      - {series: 'sluice_disk_state{node="ok", dir="/a", state="offline"}', values: 0x60}
       - {series: 'sluice_scrub_damaged_ranges{node="n1"}', values: 1x60}
       - {series: 'sluice_scrub_damaged_ranges{node="repaired"}', values: 1x5 0x54}
     promql_expr_test:
@@ -98,6 +102,8 @@ tests:
           - {value: 1, labels: '{alertname="SluiceRestorePointOld", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceStoreNotWritable", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceDiskFillingUp", node="n1"}'}
+          - {value: 1, labels: '{alertname="SluiceDiskOffline", node="n1", dir="/a", state="offline"}'}
+          - {value: 1, labels: '{alertname="SluiceDiskDegraded", node="n1", dir="/b", state="slow"}'}
           - {value: 1, labels: '{alertname="SluiceDataDamaged", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceStateRefused", node="n1", pool="groups"}'}
           - {value: 1, labels: '{alertname="SluicePeerDown", node="n1", peer="n2"}'}
