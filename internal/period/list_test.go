@@ -27,6 +27,7 @@ var exemptions = map[string][]string{
 		"runtime/internal/link syncTimeout",
 		"runtime/internal/peerhttp headerTimeout",
 		"runtime/internal/tiering workTimeout",
+		"runtime/internal/tiering partitionListingLimit",
 		"runtime/node electionWait",
 		"topologies/kinds hdfs.retryInterval",
 		"topologies/kinds query.timeout",
@@ -41,6 +42,7 @@ var exemptions = map[string][]string{
 	},
 	"a bound on the timestamps within one object, for which nothing waits": {
 		"internal/tiered maxMergeDelay",
+		"runtime/internal/tiering trimSlackMax",
 	},
 	"how long a past loss is shown, which changes nothing else": {
 		"actors/source/internal/journald gapReportTime",
