@@ -42,6 +42,8 @@ var exemptions = map[string][]string{
 	},
 	"a bound on the timestamps within one object, for which nothing waits": {
 		"internal/tiered maxMergeDelay",
+	},
+	"the cap on a share of a listed period, which is shortened with that": {
 		"runtime/internal/tiering trimSlackMax",
 	},
 	"how long a past loss is shown, which changes nothing else": {
