@@ -17,9 +17,17 @@ type Volume struct {
 	t     *testing.T
 	image string
 	Dir   string
+
+	mounted bool
 }
 
 func NewVolume(t *testing.T) *Volume {
+	t.Helper()
+	return NewVolumeOfSize(t, "2G")
+}
+
+// NewVolumeOfSize takes a size as truncate does, such as 512M.
+func NewVolumeOfSize(t *testing.T, size string) *Volume {
 	t.Helper()
 	if os.Getuid() != 0 {
 		t.Skip("only root can mount a volume and pull its plug")
@@ -30,23 +38,30 @@ func NewVolume(t *testing.T) *Volume {
 		t.Fatal(err)
 	}
 	for _, args := range [][]string{
-		{"truncate", "-s", "2G", v.image},
-		{"mkfs.ext4", "-q", "-F", v.image},
+		{"truncate", "-s", size, v.image},
+		{"mkfs.ext4", "-q", "-F", "-b", "4096", "-m", "0", v.image},
 		{"mount", "-o", "loop", v.image, v.Dir},
 	} {
 		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
 			t.Skipf("no ext4 on a loop device here: %v: %v %s", args, err, out)
 		}
 	}
-	t.Cleanup(func() { v.unmount() })
+	v.mounted = true
+	t.Cleanup(v.Unmount)
 	return v
 }
 
-func (v *Volume) unmount() {
+// Unmount leaves Dir an empty directory. It fails if a process keeps a file open.
+func (v *Volume) Unmount() {
+	v.t.Helper()
+	if !v.mounted {
+		return
+	}
 	var out []byte
 	var err error
 	for range 200 {
 		if out, err = exec.Command("umount", v.Dir).CombinedOutput(); err == nil {
+			v.mounted = false
 			return
 		}
 		time.Sleep(20 * time.Millisecond) // a killed process may still hold a file
@@ -72,10 +87,35 @@ func (v *Volume) Pull() {
 
 func (v *Volume) PlugIn() {
 	v.t.Helper()
-	v.unmount()
+	v.Unmount()
+	v.Mount()
+}
+
+// Mount mounts the volume again, at what Dir is now.
+func (v *Volume) Mount() {
+	v.t.Helper()
 	if out, err := exec.Command("mount", "-o", "loop", v.image, v.Dir).CombinedOutput(); err != nil {
 		v.t.Fatalf("mount again: %v: %s", err, out)
 	}
+	v.mounted = true
+}
+
+// Usage returns bytes, as df does.
+func (v *Volume) Usage() (used, size int64) {
+	v.t.Helper()
+	var st syscall.Statfs_t
+	Must(v.t, syscall.Statfs(v.Dir, &st))
+	return int64(st.Blocks-st.Bfree) * int64(st.Bsize), int64(st.Blocks) * int64(st.Bsize)
+}
+
+// Exhaust takes every free block at once, so that a node does not see it coming as with Fill.
+func (v *Volume) Exhaust() (ballast string) {
+	v.t.Helper()
+	ballast = filepath.Join(v.Dir, "ballast")
+	// ext4 keeps what a failed call has allocated.
+	out, _ := exec.Command("env", "LC_ALL=C", "fallocate", "-l", "1T", ballast).CombinedOutput()
+	MustContain(v.t, string(out), "No space left")
+	return ballast
 }
 
 // Small is a volume of its own with little room.
