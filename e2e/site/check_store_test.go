@@ -12,7 +12,7 @@ import (
 const (
 	// sharedBytesMax is the manual's bound on a node's shared segments.
 	sharedBytesMax = 1 << 30
-	// A backup may exceed its directory's disk use by a quarter and backupSlackBytes: Badger stores
+	// A backup may exceed its node's disk use by a quarter and backupSlackBytes: Badger stores
 	// keys more compactly, and the load goes on.
 	backupSlackBytes = 8 * mebibyte
 )
@@ -61,7 +61,7 @@ func (s *site) backUpNode(n *node) error {
 	if err := os.RemoveAll(n.BackupFile()); err != nil {
 		return err
 	}
-	before := allocated(n.Data)
+	before := n.diskUse()
 	if _, err := s.cluster.run(s.ctx, "backup", n.Data, n.BackupFile()); err != nil {
 		return err
 	}
@@ -69,10 +69,10 @@ func (s *site) backUpNode(n *node) error {
 	if err != nil {
 		return err
 	}
-	used := max(before, allocated(n.Data))
+	used := max(before, n.diskUse())
 	s.note("  %s uses %d KiB, and its backup %d KiB", n.Name(), used>>10, file.Size()>>10)
 	if file.Size() > used+used/4+backupSlackBytes {
-		return fmt.Errorf("the backup has %d bytes, and the data directory uses only %d", file.Size(), used)
+		return fmt.Errorf("the backup has %d bytes, and the disks have only %d", file.Size(), used)
 	}
 	return nil
 }

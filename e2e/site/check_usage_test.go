@@ -107,11 +107,14 @@ func (u *usage) sampleDisk(ctx context.Context) {
 	var keptForever int64
 	largest := map[string]int64{}
 	for broker, dir := range dirs {
+		sizes := map[logID]int64{} // a replica may span disks
 		dir.EachPartition(func(p kadm.DescribedLogDirPartition) {
 			configs := topics[p.Topic].configs
 			switch {
 			case !strings.Contains(configs, forever), strings.Contains(configs, tiered) && u.site.layout.tier:
-				largest[p.Topic] = max(largest[p.Topic], p.Size)
+				id := logID{p.Topic, p.Partition}
+				sizes[id] += p.Size
+				largest[p.Topic] = max(largest[p.Topic], sizes[id])
 			case int(broker) == u.node.Number:
 				keptForever += p.Size
 			}
@@ -121,7 +124,14 @@ func (u *usage) sampleDisk(ctx context.Context) {
 		u.add("KiB of "+topic, 64, float64(size)/1024)
 	}
 	// The manual allows a directory 32 MiB beside its live bytes.
-	u.add("disk MiB", 32, float64(allocated(u.node.Data)-keptForever)/mebibyte)
+	u.add("disk MiB", 32, float64(u.node.diskUse()-keptForever)/mebibyte)
+}
+
+func (n *node) diskUse() (bytes int64) {
+	for _, dir := range n.disks() {
+		bytes += allocated(dir)
+	}
+	return bytes
 }
 
 // allocated counts blocks, since Badger's files are sparse.

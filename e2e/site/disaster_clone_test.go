@@ -51,7 +51,7 @@ func (d *disasters) cloneDisks() *cluster {
 			d.clone.forget(n)
 			continue
 		}
-		d.must("clone a disk", d.copyVolume(originals[at].snapshot(), n.Data))
+		d.must("clone the disks", d.copyVolumes(originals[at].snapshots(), n.disks()))
 	}
 	return d.clone
 }

@@ -73,6 +73,7 @@ func (d *disasters) startRehearsal() *cluster {
 // newCopy prepares nodes with the site's flags, keys and admin.
 func (d *disasters) newCopy(firstMachine, nodes int) *cluster {
 	c := newCluster(d.journal, d.cluster.machines, firstMachine, nodes, false)
+	c.together((*node).addDataDisks)
 	c.Args = append(slices.Clone(d.cluster.Args), "--initial-users", d.cluster.secure("initial-users"))
 	properties, err := os.ReadFile(c.secure("client.properties"))
 	d.must("read the client's settings", err)

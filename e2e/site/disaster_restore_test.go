@@ -33,7 +33,7 @@ func (d *disasters) restoreFromFiles(end ending) {
 
 func (d *disasters) startSnapshots(end ending) {
 	d.perhaps(d.takeSnapshots)
-	d.replaceDisks(end, func(n *node) error { return d.copyVolume(n.snapshot(), n.Data) })
+	d.replaceDisks(end, func(n *node) error { return d.copyVolumes(n.snapshots(), n.disks()) })
 }
 
 // perhaps renews copies, which otherwise may be generations old.
@@ -106,7 +106,7 @@ func (d *disasters) startOneSnapshot(end ending) {
 	d.work()
 	n := pick(d.rnd, d.cluster.all()...)
 	end.take(n)
-	d.must("go back to a snapshot", d.copyVolume(n.snapshot(), n.Data))
+	d.must("go back to a snapshot", d.copyVolumes(n.snapshots(), n.disks()))
 	d.cluster.start(d.current, n)
 	awaitHealthy(d.cluster)
 	r := report{complete: true}
@@ -132,7 +132,7 @@ func (d *disasters) beginOnNewDisks(fill func(*node) error) {
 	}
 	d.note("  replace the disks")
 	d.cluster.together(func(n *node) {
-		d.check("empty a directory", os.RemoveAll(n.Data))
+		d.check("empty the disks", n.emptyDisks())
 		d.check("fill a new disk", fill(n))
 		n.Args = append(n.Args, "--bootstrap", strings.Join(names, ","), "--bootstrap-expect", fmt.Sprint(len(names))) // the founders may have been removed
 	})
@@ -204,7 +204,7 @@ func (d *disasters) awaitRestorePoint() {
 }
 
 func (d *disasters) restoreFile(n *node) error {
-	command := []string{"restore", n.BackupFile(), n.Data}
+	command := append([]string{"restore", n.BackupFile(), n.Data}, n.diskFlags()...)
 	if d.layout.encryption {
 		command = append(command, "--encryption-key-file", d.cluster.keyFile)
 	}
@@ -212,7 +212,12 @@ func (d *disasters) restoreFile(n *node) error {
 	return err
 }
 
-func (n *node) snapshot() string { return n.Data + ".snapshot" }
+func (n *node) snapshots() (dirs []string) {
+	for _, dir := range n.disks() {
+		dirs = append(dirs, dir+".snapshot")
+	}
+	return dirs
+}
 
 // takeSnapshots copies all disks as they are at one moment.
 func (d *disasters) takeSnapshots() {
@@ -221,24 +226,26 @@ func (d *disasters) takeSnapshots() {
 		harness.Halt(n.Is())
 	}
 	backoff.Sleep(d.ctx, 100*time.Millisecond) // for system calls that are under way
-	d.cluster.together(func(n *node) { d.check("take a snapshot", d.copyVolume(n.Data, n.snapshot())) })
+	d.cluster.together(func(n *node) { d.check("take a snapshot", d.copyVolumes(n.disks(), n.snapshots())) })
 	for _, n := range d.cluster.all() {
 		n.Resume()
 	}
 	awaitHealthy(d.cluster)
 }
 
-// copyVolume replaces a data directory as a block device's snapshot would: the file by which a
+// copyVolumes replaces a node's disks as snapshots of block devices would: the file by which a
 // node recognizes a copy keeps its identity.
-func (d *disasters) copyVolume(from, to string) error {
+func (d *disasters) copyVolumes(from, to []string) error {
 	ctx, cancel := d.deadline()
 	defer cancel()
-	if err := os.RemoveAll(to); err != nil {
-		return err
+	for i := range from {
+		if err := os.RemoveAll(to[i]); err != nil {
+			return err
+		}
+		if out, err := exec.CommandContext(ctx, "cp", "-a", from[i], to[i]).CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
 	}
-	if out, err := exec.CommandContext(ctx, "cp", "-a", from, to).CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
-	}
-	owner := filepath.Join(to, "node")
-	return errors.Join(os.Remove(owner), os.Link(filepath.Join(from, "node"), owner))
+	owner := filepath.Join(to[0], "node")
+	return errors.Join(os.Remove(owner), os.Link(filepath.Join(from[0], "node"), owner))
 }

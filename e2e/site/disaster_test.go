@@ -136,9 +136,13 @@ func (d *disasters) work(steps ...func()) {
 	}
 	d.changeMetadata()
 	d.evolveTable()
+	for _, r := range d.scans.write() {
+		d.shop.acknowledged(d.shop.sending(writeOf(r)), r)
+	}
 	d.must("the application catches up", shift.finish())
 	d.checkRecords(report{complete: true})
 	d.must("every sale has an invoice", d.known.checkInvoices())
+	checkDisks(d.active)
 	d.note("  has worked")
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -75,12 +74,15 @@ func (o *operator) work(workloads []workload, steps func(*faults)) {
 	steps(newFaults(o.site, o.services, o.veteran))
 }
 
-// takeSteps draws steps until it has taken each, and has worked for span.
+// takeSteps draws steps until it has taken each, and has worked for span. Those on data disks end each round.
 func (o *operator) takeSteps(span time.Duration, cards ...func()) {
-	steps := deck[func()]{cards: cards}
+	steps, disks := deck[func()]{cards: cards}, newDiskSteps(o)
 	for taken := 0; time.Since(o.since) < span || taken < len(cards); taken++ {
 		steps.draw(o.rnd)()
 		o.settle()
+		if len(steps.left) == 0 {
+			disks.takeAll()
+		}
 	}
 }
 
@@ -123,6 +125,7 @@ func (o *operator) upgrade(workloads []workload) {
 		n := o.cluster.all()[i]
 		o.note("upgrade %s", n.Name())
 		n.stop()
+		n.addDataDisks()
 		o.cluster.start(o.current, n)
 		awaitHealthy(o.cluster)
 	}
@@ -152,9 +155,9 @@ func (o *operator) restartAll() {
 
 func (o *operator) replaceDisk() {
 	n := o.victim()
-	o.note("replace the disk of %s", n.Name())
+	o.note("replace the disks of %s", n.Name())
 	n.kill()
-	o.must("empty a directory", os.RemoveAll(n.Data))
+	o.must("empty the disks", n.emptyDisks())
 	o.cluster.start(o.current, n)
 }
 
@@ -210,6 +213,7 @@ func (o *operator) resize() {
 
 func (o *operator) addNode() {
 	n := o.cluster.place(o.cluster.Add())
+	n.addDataDisks()
 	o.note("add %s", n.Name())
 	o.must("a new node's certificate", o.keys.issue("add-node", n.Name()+"="+n.ip))
 	o.cluster.start(o.current, n)

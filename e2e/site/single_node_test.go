@@ -15,14 +15,14 @@ func startSingleNode(s *site, name string, firstMachine int, args ...string) *si
 	c.Args = append(c.Args, args...)
 	s.logDirs = append(s.logDirs, c.Dir)
 	s.note("%s is in %s", name, c.Dir)
-	c.start(s.initial, c.all()...)
-	awaitHealthy(c)
+	s.startNew(c)
 	return &singleNode{site: s, name: name, cluster: c, node: c.all()[0]}
 }
 
 func (n *singleNode) upgrade() {
 	n.site.note("upgrade %s", n.name)
 	n.node.stop()
+	n.node.addDataDisks()
 	n.cluster.start(n.site.current, n.node)
 }
 

@@ -48,6 +48,7 @@ type site struct {
 	typed   *typed
 	index   *index
 	standby *standby
+	scans   *scans // nil until the nodes have data disks
 	ids     identities
 	rnd     *rand.Rand // only for the test's goroutine; see fork
 	// initial is the binary that the site begins on, and current the one under test.
@@ -109,6 +110,7 @@ func TestSite(t *testing.T) {
 	if s.layout.upgraded {
 		o.upgrade(workloads)
 	}
+	workloads = append(workloads, startScans(s))
 	usage := watchUsage(s, o.veteran)
 	defer usage.stop()
 	o.work(workloads, func(f *faults) {
@@ -156,6 +158,7 @@ func TestWorkloads(t *testing.T) {
 	if s.layout.upgraded {
 		o.upgrade(workloads)
 	}
+	workloads = append(workloads, startScans(s))
 	o.work(workloads, func(f *faults) { o.takeSteps(shortSpan, o.operate, f.ofProcesses, f.ofNetwork) })
 	s.must("every workload goes on", services.await(patience, false))
 	s.backUp()
@@ -174,15 +177,24 @@ func TestDisasters(t *testing.T) {
 	s := newSite(t, func(l *layout) { l.upgraded = false })
 	defer s.end("-d " + names)
 	s.start()
+	startScans(s)
 	drain(s, startPipelines(s, selection{"relay"}))
 	surviveDisasters(s, names)
 	s.notePassed()
 }
 
 func (s *site) start() {
-	s.cluster.start(s.initial, s.cluster.all()...)
-	awaitHealthy(s.cluster)
+	s.startNew(s.cluster)
 	createTopics(s)
+}
+
+// startNew starts a cluster for the first time.
+func (s *site) startNew(c *cluster) {
+	if !s.layout.upgraded {
+		c.together((*node).addDataDisks)
+	}
+	c.start(s.initial, c.all()...)
+	awaitHealthy(c)
 }
 
 // end stops all loops. After a failure it says how to repeat the run, with these flags of .ci/site.
@@ -263,6 +275,7 @@ func drain(s *site, workloads []workload) {
 // verify checks what a drained site has on its disks.
 func verify(o *operator, workloads []workload) {
 	awaitSharedEmpty(o.cluster)
+	checkDisks(o.cluster)
 	o.restartAll()
 	o.must("every replica serves the same", (&replicaAudit{o.site}).compareAll())
 	for _, w := range workloads {

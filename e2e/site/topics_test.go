@@ -56,6 +56,7 @@ var topics = map[string]struct {
 	"elastic":    {partitions, forever},
 	"events":     {1, forever},
 	"bulk":       {1, forever + " segment.ms=" + oneWeek},
+	"scans":      {scanPartitions, forever},
 	"visits":     {1, tiered},
 	"probe":      {probePartitions, ""},
 }
@@ -66,6 +67,9 @@ func isCompacted(topic string) bool {
 
 func createTopics(s *site) {
 	for name, t := range topics {
+		if name == "scans" {
+			continue // see startScans
+		}
 		if !s.layout.tier {
 			t.configs = strings.ReplaceAll(t.configs, tiered, "")
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// selection names the workloads of a run. The probes and the keys are part of each.
+// selection names the workloads of a run. The probes, the scans and the keys are part of each.
 type selection []string
 
 var allWorkloads = selection{
