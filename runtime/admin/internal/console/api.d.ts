@@ -59,6 +59,7 @@ export interface Get {
   '/api/v1/tier': TierStatus;
   '/api/v1/links': LinkStatus[] | null;
   '/api/v1/link': LinkStatus;
+  '/api/v1/disks': DiskList;
   '/api/v1/cluster/balance/status': BalanceStatus;
 }
 
@@ -122,6 +123,8 @@ export interface Post {
   '/api/v1/link/delete': { request: Input<LinkRequest>; response: LinkResult };
   '/api/v1/link/allow-standby': { request: Input<LinkRequest>; response: LinkResult };
   '/api/v1/link/import': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/disk/drain': { request: Input<DrainDisk>; response: { [key: string]: never } };
+  '/api/v1/disk/remove': { request: Input<RemoveDisk>; response: { [key: string]: never } };
   '/api/v1/cluster/balance/plan': { request: Input<BalanceOptions>; response: BalancePlan };
   '/api/v1/cluster/balance/start': { request: Input<BalanceOptions>; response: BalanceStarted };
   '/api/v1/cluster/balance/cancel': { request: Input<{ [key: string]: never }>; response: BalanceStatus };
@@ -1319,6 +1322,24 @@ export interface LinkResult {
   unknown?: string[];
 }
 
+export interface DiskList {
+  disks: Disk[] | null;
+  /** By node, why its disks are missing. */
+  unanswered?: { [key: string]: string };
+}
+
+export interface DrainDisk {
+  /** The absolute path, as the list has it. */
+  dir: string;
+  /** End the drain, and use the disk again. */
+  undo?: boolean;
+}
+
+export interface RemoveDisk {
+  /** The absolute path, as the list has it. */
+  dir: string;
+}
+
 export interface BalanceOptions {
   /** How far two nodes may differ, relative to the average: 1 to 100; 10 if absent. */
   tolerancePercent?: number;
@@ -1575,7 +1596,7 @@ export interface NodeState {
   connections: number;
   /** the address of its `--fleet` port for `--join` */
   fleet?: string;
-  /** bytes, like `diskTotal` and `replicaBytes` */
+  /** bytes on all its disks, like `diskTotal` and `replicaBytes` */
   diskFree: number;
   diskTotal: number;
   replicaBytes: number;
@@ -1882,6 +1903,7 @@ export interface ClusterNode {
   /** Present while it refuses records for lack of space. */
   diskFull?: FullDisk;
   problems?: NodeProblem[];
+  warnings?: string[];
   /** It serves no clients and holds no replicas. */
   controllerOnly?: boolean;
   /** It is drained and has restarted, and leads because another drain has nowhere else to go. */
@@ -2378,6 +2400,27 @@ export interface LinkPlan {
   freeBytes: number;
   /** an estimate for the first copy; -1: unknown */
   seconds: number;
+}
+
+export interface Disk {
+  node: string;
+  dir: string;
+  /** It has the node's index and state, and cannot be drained. */
+  main: boolean;
+  /** `ok`, `full`, `slow` or `offline` */
+  state: string;
+  reason?: string;
+  /** Of the volume, like `freeBytes`; 0 if the disk is offline, or its node runs an older release. */
+  sizeBytes: number;
+  freeBytes: number;
+  /** By replicas. */
+  usedBytes: number;
+  /** Those that have segments on it, or write to it. A replica can count on several disks. */
+  replicas: number;
+  cordoned: boolean;
+  draining: boolean;
+  /** Why its drain cannot finish now. */
+  drainBlocked?: string;
 }
 
 export interface NodePlan {
