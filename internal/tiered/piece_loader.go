@@ -111,7 +111,7 @@ func (l *pieceLoader) admit() {
 func (l *pieceLoader) lendMemory() {
 	var unused int64
 	if len(l.table.logs) > 0 {
-		unused = max(0, l.cache.limit-l.table.bytes)
+		unused = max(0, l.cache.limit*15/16-l.table.bytes) // an index may be larger than was reserved for it
 	}
 	l.tier.indexes.resize(l.tier.o.CacheBytes - l.cache.limit - l.cache.overheadLimit + unused)
 }

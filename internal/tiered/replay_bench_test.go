@@ -78,7 +78,7 @@ var benchmarkCases = []replayCase{
 	{name: "one fast reader", partitions: 1, shape: tiertest.Shape{Objects: 33, Batches: 300, ValueBytes: 100_000}, client: fastClient, within: 4 * second, wait: second},
 	{name: "one fast reader, small blocks", partitions: 1, shape: tiertest.Shape{Objects: 33, Batches: 300, ValueBytes: 100_000, BlockBytes: smallBlocks.BlockBytes}, client: fastClient, within: 4 * second, wait: second},
 	{name: "quiet year", partitions: 1, shape: tiertest.QuietYear, client: fastClient, within: time.Minute, wait: second},
-	{name: "300 quiet partitions", partitions: 300, consumers: 10, shape: tiertest.Shape{Objects: 600, Batches: 1, ValueBytes: 1000}, client: slowClient, within: 150 * second, wait: 10 * second},
+	{name: "300 quiet partitions", partitions: 300, consumers: 10, shape: tiertest.Shape{Objects: 600, Batches: 1, ValueBytes: 1000}, client: slowClient, within: 240 * second, wait: 10 * second},
 }
 
 // TestReplayAtScale has the cases of BenchmarkReplay in simulated time, where CPU and disk take none.
