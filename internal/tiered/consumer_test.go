@@ -79,6 +79,27 @@ func (n *replayNode) reader(log *tiertest.Log, waker tiered.Waker) tiered.Reader
 	return n.tier.Reader(n.t.Context(), log.Partition, log.Head(), waker)
 }
 
+// merge merges all partitions and deletes the sources, as another node.
+func (n *replayNode) merge() {
+	n.store.SetLatency(0)
+	ctx, leader := n.t.Context(), n.store.Tier(smallCacheBytes)
+	defer leader.Close()
+	for _, log := range n.logs {
+		w, err := leader.Writer(ctx, log.Partition, log)
+		lock := func(step func(*tiered.Writer) error) error { return step(w) }
+		var merger tiered.Merger
+		for more := true; more && err == nil; {
+			more, err = merger.Step(lock, tiered.MergeLimitsFor(tiered.MaxObjectBytes, -1, -1))
+			err = errors.Join(err, leader.FlushDeletes(ctx))
+		}
+		if err != nil {
+			n.t.Fatal(err)
+		}
+	}
+	n.store.SetLatency(tiertest.Latency)
+	n.store.TakeCounts()
+}
+
 // amplification is the bytes downloaded for each that was read.
 func (n *replayNode) amplification() float64 {
 	return float64(n.tier.DownloadedBytes.Load()) / float64(n.read.Load())

@@ -101,6 +101,9 @@ func (c *pieceCache) add(at cursor, found piece, demand bool) bool {
 func (c *pieceCache) trimOverhead(demand bool) bool {
 	for c.table.overhead+pieceOverheadBytes > c.overheadLimit {
 		victim := c.table.oldest(stateConsumed, stateLocated, stateFailed)
+		if victim == nil {
+			victim = c.table.oldestWith(cheapToLose, stateUnread, stateSpilled)
+		}
 		if victim == nil && demand {
 			victim = c.table.oldest(stateSpilled, stateUnread)
 		}
@@ -110,6 +113,11 @@ func (c *pieceCache) trimOverhead(demand bool) bool {
 		c.table.remove(victim)
 	}
 	return true
+}
+
+// cheapToLose matches what readers leave in great numbers when they go away, or reach the end of the tier.
+func cheapToLose(p *cachedPiece) bool {
+	return p.delivered || p.Bytes <= slotBytes && time.Since(p.usedAt) >= evictForReadAhead.dropIdle
 }
 
 // request has p loaded, unless that has begun.
@@ -137,6 +145,8 @@ func (c *pieceCache) acquire(at cursor, waker Waker) (lease, error) {
 		return lease{}, errNotLocated
 	case p.loaded():
 		return c.pin(p), nil
+	case p.state == stateFailed && p.needsSearch(at.manifest):
+		c.markOutdated(p.log, at.manifest)
 	case p.state == stateFailed:
 		return lease{piece: p}, c.failureOf(p, at)
 	}
@@ -146,6 +156,16 @@ func (c *pieceCache) acquire(at cursor, waker Waker) (lease, error) {
 	}
 	p.demanded, p.wakers[waker] = true, true
 	return lease{}, ErrPending
+}
+
+// markOutdated lets the missing pieces of a manifest be loaded again, with a search.
+func (c *pieceCache) markOutdated(log *cachedLog, manifest FileID) {
+	log.outdated = manifest
+	for _, p := range log.pieces {
+		if p.state == stateFailed && p.needsSearch(manifest) {
+			c.table.move(p, stateLocated)
+		}
+	}
 }
 
 // failureOf returns the error of p, or removes p if another attempt is due. A reader that comes late still

@@ -141,12 +141,7 @@ func (l *pieceLoader) makeRoom(bytes int64, rule evictionRule) bool {
 
 func (l *pieceLoader) victim(rule evictionRule, canSpill bool) *cachedPiece {
 	now := time.Now()
-	for e := l.table.byState[stateUnread].Front(); e != nil; e = e.Next() {
-		if p := e.Value.(*cachedPiece); rule.allows(p, canSpill, now) {
-			return p
-		}
-	}
-	return nil
+	return l.table.oldestWith(func(p *cachedPiece) bool { return rule.allows(p, canSpill, now) }, stateUnread)
 }
 
 // inBackground pins p while work runs without the lock, and then finish with it.
@@ -166,18 +161,25 @@ func (l *pieceLoader) load(p *cachedPiece) {
 	l.loads++
 	l.table.move(p, stateLoading)
 	l.table.setBytes(p, p.bufferBytes())
+	get := p.log.key.getPieceInPlace
+	if p.searched = p.manifest == p.log.outdated; p.searched {
+		get = p.log.key.getPiece
+	}
 	var got content
 	l.inBackground(p, func() (err error) {
-		got, err = p.log.key.getPiece(l.tier.life, p.piece)
+		got, err = get(l.tier.life, p.piece)
 		return err
 	}, func(err error) {
 		l.loads--
 		p.content, p.err, p.loadedAt = got, err, time.Now()
 		l.table.setBytes(p, got.batches.memory())
-		if err != nil {
-			l.table.move(p, stateFailed)
-		} else {
+		switch {
+		case err == nil:
 			l.table.move(p, stateUnread)
+		case p.needsSearch(p.log.outdated):
+			l.table.move(p, stateLocated)
+		default:
+			l.table.move(p, stateFailed)
 		}
 		l.table.wake(p)
 	})

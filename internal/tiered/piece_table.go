@@ -39,6 +39,9 @@ type cachedLog struct {
 	pieces   []*cachedPiece
 	recent   recentBytes
 	planning bool // pieces are being located for read-ahead
+	// outdated is a manifest that a reader still has, although one of its objects is gone. Only its pieces are
+	// searched for in the store, which takes a listing. Other readers find merged objects by their new Head.
+	outdated FileID
 }
 
 // search returns the index of the first piece that ends after an offset.
@@ -67,6 +70,7 @@ type cachedPiece struct {
 	content  content
 	onDisk   *spilled
 	err      error
+	searched bool // its load has looked for a merged object too
 	reported bool // err, at usedAt
 	// delivered says that the last read reached End. Its caller may yet discard the batches and read them again.
 	delivered bool
@@ -78,6 +82,11 @@ type cachedPiece struct {
 
 func (p *cachedPiece) loaded() bool {
 	return p.state == stateUnread || p.state == stateConsumed || p.state == stateSpilled
+}
+
+// needsSearch reports that the object of p is gone, and that a reader with this manifest knows no other.
+func (p *cachedPiece) needsSearch(manifest FileID) bool {
+	return !p.searched && p.manifest == manifest && p.log.key.mayBeMerged(p.err)
 }
 
 // pieceTable indexes pieces by offset, state and ticket, and counts their memory. It sets no limits.
@@ -185,9 +194,15 @@ func (t *pieceTable) nextQueued() *cachedPiece {
 
 // oldest returns the least recently used piece of the first of these states that has one, or nil.
 func (t *pieceTable) oldest(states ...pieceState) *cachedPiece {
+	return t.oldestWith(func(*cachedPiece) bool { return true }, states...)
+}
+
+func (t *pieceTable) oldestWith(matches func(*cachedPiece) bool, states ...pieceState) *cachedPiece {
 	for _, state := range states {
-		if e := t.byState[state].Front(); e != nil {
-			return e.Value.(*cachedPiece)
+		for e := t.byState[state].Front(); e != nil; e = e.Next() {
+			if p := e.Value.(*cachedPiece); matches(p) {
+				return p
+			}
 		}
 	}
 	return nil

@@ -32,12 +32,21 @@ type replayCase struct {
 	// independent consumers each read all partitions, and start seven seconds apart. Others share them.
 	independent bool
 	diskFull    bool
+	merged      bool
 	// These are upper bounds in simulated time: for all, and between two fetches that serve a partition.
 	within, wait time.Duration
 }
 
-func (c replayCase) replay(n *replayNode) (longestWait time.Duration) {
+func (c replayCase) node(t testing.TB) *replayNode {
+	n := newReplayNode(t, c.partitions, c.shape)
 	n.disk.full.Store(c.diskFull)
+	if c.merged {
+		n.merge()
+	}
+	return n
+}
+
+func (c replayCase) replay(n *replayNode) (longestWait time.Duration) {
 	waits := make([]time.Duration, max(c.consumers, 1))
 	task.Parallel(waits, func(i int, _ time.Duration) {
 		logs := n.logs
@@ -55,7 +64,7 @@ func (c replayCase) replay(n *replayNode) (longestWait time.Duration) {
 
 func (c replayCase) check(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, began := newReplayNode(t, c.partitions, c.shape), time.Now()
+		n, began := c.node(t), time.Now()
 		wait := c.replay(n)
 		took, counts := time.Since(began), n.store.TakeCounts()
 		t.Logf("%.2f times %d MB in %v; longest wait %v; %d GETs, %d at once; %d MB of disk",
@@ -78,7 +87,8 @@ var benchmarkCases = []replayCase{
 	{name: "one fast reader", partitions: 1, shape: tiertest.Shape{Objects: 33, Batches: 300, ValueBytes: 100_000}, client: fastClient, within: 4 * second, wait: second},
 	{name: "one fast reader, small blocks", partitions: 1, shape: tiertest.Shape{Objects: 33, Batches: 300, ValueBytes: 100_000, BlockBytes: smallBlocks.BlockBytes}, client: fastClient, within: 4 * second, wait: second},
 	{name: "quiet year", partitions: 1, shape: tiertest.QuietYear, client: fastClient, within: time.Minute, wait: second},
-	{name: "300 quiet partitions", partitions: 300, consumers: 10, shape: tiertest.Shape{Objects: 600, Batches: 1, ValueBytes: 1000}, client: slowClient, within: 240 * second, wait: 10 * second},
+	{name: "quiet year, merged", partitions: 1, shape: tiertest.QuietYear, merged: true, client: fastClient, within: 3 * second, wait: second},
+	{name: "300 quiet partitions", partitions: 300, consumers: 10, shape: tiertest.Shape{Objects: 600, Batches: 1, ValueBytes: 1000}, client: slowClient, within: 150 * second, wait: 10 * second},
 }
 
 // TestReplayAtScale has the cases of BenchmarkReplay in simulated time, where CPU and disk take none.
@@ -91,10 +101,13 @@ func TestReplayAtScale(t *testing.T) {
 
 func BenchmarkReplay(b *testing.B) {
 	for _, c := range benchmarkCases {
+		if c.merged || c.diskFull { // in real time, they wait for ten minutes
+			continue
+		}
 		b.Run(c.name, func(b *testing.B) {
-			for b.Loop() {
+			for range b.N {
 				b.StopTimer()
-				n := newReplayNode(b, c.partitions, c.shape)
+				n := c.node(b)
 				b.StartTimer()
 				c.replay(n)
 				b.SetBytes(n.read.Load())

@@ -103,6 +103,26 @@ func TestRecordsGetTheDiskBackAndTheReplayGoesOn(t *testing.T) {
 	})
 }
 
+func TestAReplayFollowsAMergeByTheNewHead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newReplayNode(t, 1, tiertest.Shape{Objects: 250, Batches: 1, ValueBytes: 100}) // no page: a missing one is always searched for
+		c := n.consumer(fastClient, n.logs...)
+		for c.assigned[0].next < 20 {
+			c.fetch()
+		}
+		time.Sleep(time.Second)
+		n.store.SetLatency(time.Minute) // so that read-ahead is in flight until its objects are deleted
+		c.fetch()
+		time.Sleep(time.Second)
+		n.merge()
+		time.Sleep(time.Minute)
+		c.run()
+		if counts, misses := n.store.TakeCounts(), n.tier.Errors.Load(); counts.Lists > 0 || misses == 0 {
+			t.Errorf("%d listings after %d requests for deleted objects; want none after some", counts.Lists, misses)
+		}
+	})
+}
+
 func TestSmallObjectsTakeOneRequestEachAndFewRoundTrips(t *testing.T) {
 	tier.Medium(t)
 	const objects, pages = 2560, 10

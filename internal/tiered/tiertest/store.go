@@ -45,7 +45,7 @@ type content interface {
 
 // Store is a tiered.Store in memory. The zero Store is empty, and answers at once.
 type Store struct {
-	// Latency is what each request takes. Change it only while none is in flight.
+	// Latency is what each request takes. While any is in flight, use SetLatency.
 	Latency time.Duration
 
 	mu       sync.Mutex
@@ -59,6 +59,13 @@ func (s *Store) Tier(cacheBytes int64) *tiered.Tier {
 	t := tiered.New(tiered.Options{Store: s, Log: slog.New(slog.DiscardHandler), CacheBytes: cacheBytes})
 	t.Configure(tiered.Settings{Incarnations: []tiered.Incarnation{{ID: Incarnation, Owned: true}}, AllUpgraded: true})
 	return t
+}
+
+// SetLatency applies to later requests.
+func (s *Store) SetLatency(latency time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.Latency = latency
 }
 
 // TakeCounts returns the counts since its last call.
@@ -89,11 +96,12 @@ func (s *Store) Names(suffix string) (names []string) {
 func (s *Store) request(ctx context.Context, counter *int, apply func()) error {
 	s.mu.Lock()
 	*counter++
+	latency := s.Latency
 	s.inFlight++
 	s.counts.MaxInFlight = max(s.counts.MaxInFlight, s.inFlight)
 	s.mu.Unlock()
-	if s.Latency > 0 {
-		_ = backoff.Sleep(ctx, s.Latency) // ctx is checked below
+	if latency > 0 {
+		_ = backoff.Sleep(ctx, latency) // ctx is checked below
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
