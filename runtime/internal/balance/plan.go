@@ -132,7 +132,7 @@ func warnings(v view, cluster planner.Cluster, result planner.Result, toleranceP
 func obstacle(cluster planner.Cluster, result planner.Result) string {
 	for _, n := range cluster.Nodes {
 		if n.Full {
-			return fmt.Sprintf("node %s was left out because its disk is full; free space on it, or add a disk", n.Name)
+			return fmt.Sprintf("the disk of node %s is full; free space on it, or add a disk", n.Name)
 		}
 	}
 	if result.NoRoom != "" {
