@@ -87,6 +87,8 @@ type Fault struct {
 	From []string `json:"from,omitempty"`
 	// Delay is added to each message (delay) or each write and fsync (slow-disk).
 	Delay Duration `json:"delay,omitempty"`
+	// Disk limits slow-disk and stall-disk to the data disk with this directory.
+	Disk string `json:"disk,omitempty"`
 	// Jitter is the most that is added to Delay at random, which reorders messages (delay).
 	Jitter Duration `json:"jitter,omitempty"`
 	// Percent is the share of messages that are lost (drop), or of deliveries that fail (fail-sink).
@@ -145,6 +147,7 @@ func (f Fault) String() string {
 		sides[i] = strings.Join(group, ",")
 	}
 	add(f.Actor != "", "%s", f.Actor)
+	add(f.Disk != "", "%s", f.Disk)
 	add(f.Record != nil, "%v", f.Record)
 	add(len(sides) > 0, "%s", strings.Join(sides, " | "))
 	add(f.OneWay, "(one-way)")

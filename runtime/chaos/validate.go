@@ -53,6 +53,8 @@ func (f Fault) Mistakes() []FieldError {
 	switch {
 	case f.Kind.TargetsActor() && !isName(f.Actor):
 		m.add("actor", "%s needs an actor's path of at most %d bytes, such as agent/a1/sink/k1; sluice actor tree lists them", f.Kind, MaxName)
+	case f.Disk != "" && !isName(f.Disk):
+		m.add("disk", "%.40q is not a directory of at most %d bytes; sluice disk list names them", f.Disk, MaxName)
 	case f.Kind == ShiftClock && f.Offset == 0:
 		m.add("offset", "shift-clock needs an offset, such as 1h or -30s")
 	case f.Kind == Partition && len(f.Groups) == 0:
@@ -84,6 +86,7 @@ func (m *mistakes) checkFields(f Fault) {
 		{"oneWay", f.OneWay, f.Kind == Partition},
 		{"from", len(f.From) > 0, f.Kind == Delay || f.Kind == Drop},
 		{"delay", f.Delay != 0, f.Kind == Delay || f.Kind == SlowDisk},
+		{"disk", f.Disk != "", f.Kind == SlowDisk || f.Kind == StallDisk},
 		{"jitter", f.Jitter != 0, f.Kind == Delay},
 		{"percent", f.Percent != 0, f.Kind == Drop || f.Kind == FailSink},
 		{"offset", f.Offset != 0, f.Kind == ShiftClock},

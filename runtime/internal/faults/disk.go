@@ -1,6 +1,10 @@
 package faults
 
 import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -16,19 +20,36 @@ type SlowDisk struct{ active, stalled atomic.Pointer[slowdown] }
 
 type slowdown struct {
 	delay  time.Duration
+	dir    string // of one data disk; "": all disks
 	healed chan struct{}
+}
+
+// affects works on nil.
+func (s *slowdown) affects(path string) bool {
+	return s != nil && (s.dir == "" || strings.HasPrefix(path+"/", filepath.Clean(s.dir)+"/"))
+}
+
+// OnKnownDisk refuses a fault for a directory that is no data disk of store.
+func OnKnownDisk(store *persistence.Store, inject Injector) Injector {
+	return func(f chaos.Fault) (func(), error) {
+		named := func(d persistence.DiskInfo) bool { return !d.Main && d.Dir == filepath.Clean(f.Disk) }
+		if f.Disk != "" && !slices.ContainsFunc(store.Disks(), named) {
+			return nil, fmt.Errorf("%w: %q is not a data disk of this node; sluice disk list names them", ErrInvalid, f.Disk)
+		}
+		return inject(f)
+	}
 }
 
 // Inject is the Injector of slow-disk.
 func (d *SlowDisk) Inject(f chaos.Fault) (heal func(), err error) {
-	return slowDown(&d.active, time.Duration(f.Delay)), nil
+	return slowDown(&d.active, f), nil
 }
 
 // Stall is the Injector of stall-disk.
-func (d *SlowDisk) Stall(chaos.Fault) (heal func(), err error) { return slowDown(&d.stalled, 0), nil }
+func (d *SlowDisk) Stall(f chaos.Fault) (heal func(), err error) { return slowDown(&d.stalled, f), nil }
 
-func slowDown(active *atomic.Pointer[slowdown], delay time.Duration) (heal func()) {
-	s := &slowdown{delay, make(chan struct{})}
+func slowDown(active *atomic.Pointer[slowdown], f chaos.Fault) (heal func()) {
+	s := &slowdown{time.Duration(f.Delay), f.Disk, make(chan struct{})}
 	active.Store(s)
 	return func() {
 		active.Store(nil)
@@ -43,21 +64,21 @@ func (d *SlowDisk) holdsWrites() bool {
 }
 
 // Before implements persistence.Faults. It never fails: that would stop the store.
-func (d *SlowDisk) Before(op, _ string) error {
-	d.delay(op)
-	if s := d.stalled.Load(); s != nil { // last, so that no delayed write gets past a stall
+func (d *SlowDisk) Before(op, path string) error {
+	d.delay(op, path)
+	if s := d.stalled.Load(); s.affects(path) { // last, so that no delayed write gets past a stall
 		<-s.healed
 	}
 	return nil
 }
 
-func (d *SlowDisk) delay(op string) {
+func (d *SlowDisk) delay(op, path string) {
 	s := d.active.Load()
-	if s == nil {
+	if !s.affects(path) {
 		return
 	}
 	switch op {
-	case persistence.OpCommit, persistence.OpWitness, segment.OpWrite, segment.OpSync, segment.OpDir:
+	case persistence.OpCommit, persistence.OpWitness, persistence.OpProbe, segment.OpWrite, segment.OpSync, segment.OpDir:
 		task.WaitAtMost(s.healed, s.delay)
 	}
 }

@@ -102,11 +102,14 @@ Connections of Kafka clients are not affected.`,
 		examples: [2]string{"--delay 50ms", "n2 --delay 1s --for 1m"},
 		flags: func(cmd *cobra.Command, f *chaos.Fault) {
 			withDuration(cmd, &f.Delay, "delay", chaos.DefaultDelay, chaos.MaxDelay, "time added to each write and fsync")
+			withDisk(cmd, f)
 		},
 	}, {
 		kind: chaos.StallDisk, args: nodeArgs, short: "Make a node's disk writes hang",
-		long:     "Holds every write and fsync of the node's store until the fault ends. Reads go on." + aboutNode,
+		long: "Holds every write and fsync of the node's store until the fault ends. Reads go on.\n" +
+			"With --disk, a stall of over 30 s takes that disk offline until the node restarts." + aboutNode,
 		examples: [2]string{"--for 30s", "n2 --for 1m --detach"},
+		flags:    withDisk,
 	}, {
 		kind: chaos.CorruptRecord, args: nodeArgs, short: "Flip a bit of a stored record",
 		long: `Flips one bit on disk in the batch that holds a record. The node is not told: it finds the
@@ -189,6 +192,10 @@ func (k kindCommand) command() *cobra.Command {
 
 func withDuration(cmd *cobra.Command, d *chaos.Duration, name string, otherwise, most time.Duration, usage string) {
 	cmd.Flags().DurationVar((*time.Duration)(d), name, otherwise, fmt.Sprintf("%s; at most %v", usage, chaos.Duration(most)))
+}
+
+func withDisk(cmd *cobra.Command, f *chaos.Fault) {
+	cmd.Flags().StringVar(&f.Disk, "disk", "", "act only on the data disk in `DIR`")
 }
 
 func withFrom(cmd *cobra.Command, f *chaos.Fault) {
