@@ -96,6 +96,7 @@ func (s diskSurvey) describeDisks(report *HealthReport, disks []persistence.Disk
 	report.Problems = append(report.Problems, problems...)
 }
 
+// offlineText leaves the next step for replicas to nextSteps.
 func offlineText(d persistence.DiskInfo, replicas []string) string {
 	switch {
 	case d.Logs == 0:
@@ -103,7 +104,7 @@ func offlineText(d persistence.DiskInfo, replicas []string) string {
 	case len(replicas) == 0: // they have not started, are being deleted, or have lost another disk first
 		return fmt.Sprintf("%s. It holds %s; repair or mount it, and restart the node", d.Offline, plural.Count(d.Logs, "replica"))
 	}
-	return fmt.Sprintf("%s. It holds %s; repair or mount it, and restart the node", d.Offline, someReplicas(replicas))
+	return fmt.Sprintf("%s. It holds %s", d.Offline, someReplicas(replicas))
 }
 
 // nextSteps follow the names of the replicas that are in each state.
@@ -111,17 +112,18 @@ var nextSteps = map[partition.DiskState]string{
 	partition.AwaitsCopy: "will be refilled once another replica is known to have every record; " +
 		"if this lasts, start the nodes that are down, or restart a node with its missing disk",
 	partition.AwaitsRoom: "cannot be refilled, as the other disks lack the room; add a disk, lower retention, or move replicas to other nodes",
-	partition.OnlyCopy:   "cannot be refilled, as there is no other copy; restart the node with the disk, restore a backup, or delete the topic",
-	partition.Refilling:  "will be in sync after the refill on the other disks, which is under way",
+	partition.OnlyCopy: "cannot be refilled, as there is no other copy; restart the node with the disk. " +
+		"If that is lost, delete the topic, restore a backup, or stop the node and run sluice repair",
+	partition.Refilling: "will be in sync after the refill on the other disks, which is under way",
 }
 
 func (s diskSurvey) describeReplicas(report *HealthReport) {
 	for _, state := range slices.Sorted(maps.Keys(s.inState)) {
-		report.Problems = append(report.Problems, offlineProblem(someReplicas(s.inState[state])+" "+nextSteps[state]))
+		report.Problems = append(report.Problems, Problem{Cause: causeOffline, Text: someReplicas(s.inState[state]) + " " + nextSteps[state]})
 	}
 }
 
-// offlineProblem does not hold up a rolling restart: the replicas that are out of sync do.
+// offlineProblem is about a disk. That does not hold up a rolling restart; its replicas do.
 func offlineProblem(text string) Problem {
 	return Problem{Cause: causeOffline, Text: text, Background: true}
 }

@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,7 +103,7 @@ func (d *Disk) timeProbe() {
 // probe measures the volume, and makes a small write with an fsync.
 func (d *Disk) probe() error {
 	f := d.lock.Load()
-	if err := errors.Join(d.inPlace(), d.measure()); err != nil || f == nil || d.set.Offline {
+	if err := cmp.Or(d.inPlace(), d.measure()); err != nil || f == nil || d.set.Offline {
 		return err
 	}
 	err := d.set.Before(OpProbe, f.Name())
