@@ -1110,6 +1110,8 @@ export interface ChaosFault {
   from?: string[];
   /** for `delay` and `slow-disk`: at most `10s`, `200ms` by default */
   delay?: string;
+  /** `slow-disk` and `stall-disk` act only on the data disk with this directory */
+  disk?: string;
   /** the most that `delay` adds at random, up to `10s` */
   jitter?: string;
   /** the share of messages lost by `drop` (10 by default), or of deliveries failed by `fail-sink` (100) */
