@@ -168,15 +168,19 @@ func (d *disasters) restore(c *cluster, flags ...string) (restored admin.TierRes
 	}
 	// The store is intact, so all that may be lost is what was not uploaded.
 	behind, damaged := false, len(restored.Lost) > 0
+	var incomplete []string
 	for _, p := range restored.Partitions {
+		if p.NotUploaded > 0 || p.Problem != "" {
+			incomplete = append(incomplete, fmt.Sprintf("%+v", p))
+		}
 		behind = behind || p.NotUploaded > 0
 		damaged = damaged || p.Problem != ""
 	}
-	if behind {
+	if behind && !restored.Rehearsal { // its original runs, so an agent's checkpoint may be on its way
 		err = expectExit(err, exitFailed, "")
 	}
 	if damaged || err != nil {
-		d.must("the report, and its exit code", fmt.Errorf("lost %q of %+v: %v", restored.Lost, restored.Partitions, err))
+		d.must("the report, and its exit code", fmt.Errorf("lost %q, and of partitions %q: %v", restored.Lost, incomplete, err))
 	}
 	return restored
 }
