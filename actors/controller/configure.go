@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicehq/sluice/internal/logdirs"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -126,6 +127,8 @@ func applyOp(r Resource, next map[string]string, op ConfigOp) error {
 		return nil
 	case c.Shared && r.Name != "":
 		return refuse(kerr.InvalidRequest, "config %s is cluster-wide: it cannot be set for broker %s", op.Name, r.Name)
+	case op.Name == logdirs.CordonConfig && r.Name == "":
+		return refuse(kerr.InvalidRequest, "config %s cannot be set for all brokers; give a broker id", op.Name)
 	case op.Value == nil:
 		return refuse(kerr.InvalidRequest, "config %s has no value", op.Name)
 	case op.Op == Set:

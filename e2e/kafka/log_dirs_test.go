@@ -109,6 +109,8 @@ func TestABrokerWithAllLogDirsCordonedGetsNoPartitions(t *testing.T) {
 	refused := func() bool { return errors.Is(createOnAll(), kerr.InvalidReplicationFactor) }
 	expectError(t, "an unknown directory", n2.cordon("/elsewhere"), kerr.InvalidRequest)
 	expectError(t, "* and a directory", n2.cordon("*,"+n2.Data), kerr.InvalidRequest)
+	expectExit(t, 1, "cannot be set for all brokers", "kafka-configs", "--bootstrap-server", n2.Kafka,
+		"--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "cordoned.log.dirs=*")
 
 	expectError(t, "cordon one", n2.cordon(n2.Data), nil)
 	c.Create("before", 1, 3)
@@ -227,7 +229,7 @@ func TestKafkasToolsEmptyOneOfTheLogDirs(t *testing.T) {
 	expectError(t, "delete the disk", os.RemoveAll(disk), nil)
 	n.Args = n.Args[:slices.Index(n.Args, "--disk")]
 	n.Start()
-	n.Do("health")
+	n.Is().UntilReady()
 	if read := n.Do("topic", "consume", "orders", "--offset", "0", "--exit"); !slices.Equal(strings.Fields(read), written) {
 		t.Errorf("without the disk, read %d records that are not the %d written", len(strings.Fields(read)), len(written))
 	}

@@ -16,7 +16,7 @@ import (
 func (h *configHandler) checkCordon(a controller.Alteration) error {
 	for _, op := range a.Ops {
 		adds := op.Value != nil && (op.Op == controller.Set || op.Op == controller.Add)
-		if a.Kind != controller.BrokerResource || op.Name != logdirs.CordonConfig || !adds {
+		if a.Kind != controller.BrokerResource || a.Name == "" || op.Name != logdirs.CordonConfig || !adds {
 			continue
 		}
 		entries := configs.Members(*op.Value)
@@ -33,10 +33,7 @@ func (h *configHandler) checkCordon(a controller.Alteration) error {
 
 func (h *configHandler) checkCordonEntries(brokerID string, entries []string) error {
 	hasPaths := slices.ContainsFunc(entries, func(entry string) bool { return entry != logdirs.All })
-	switch {
-	case brokerID == "":
-		return fmt.Errorf("%s cannot be set for all brokers; give a broker id", logdirs.CordonConfig)
-	case hasPaths && brokerID != strconv.Itoa(int(h.catalog.Node())):
+	if hasPaths && brokerID != strconv.Itoa(int(h.catalog.Node())) {
 		return fmt.Errorf("only broker %s can check its %s; send the request there", brokerID, logdirs.CordonConfig)
 	}
 	return logdirs.CheckCordon(entries, h.logDirs.Paths())
