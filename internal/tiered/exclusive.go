@@ -7,7 +7,7 @@ var ErrReplaced = errors.New("the partition's files are being replaced")
 
 // Exclusive runs step with a current Writer of a partition, between two of its uploads.
 //
-// Trims and sweeps use it for their short steps, and do all that grows with the tier while uploads
+// Trims, sweeps and merges use it for their short steps, and do all that grows with the tier while uploads
 // go on. They must not overlap each other, so between two steps the tier only grows at its end, or
 // has its Head's start moved.
 type Exclusive func(step func(*Writer) error) error
@@ -27,9 +27,10 @@ type snapshot struct {
 	Reader
 	current *Manifest
 	leader  Leader
+	log     Log
 }
 
-func (w *Writer) snapshot() snapshot { return snapshot{w.Reader, w.current, w.leader} }
+func (w *Writer) snapshot() snapshot { return snapshot{w.Reader, w.current, w.leader, w.log} }
 
 func (lock Exclusive) snapshot() (s snapshot, err error) {
 	err = lock.loaded(func(w *Writer) error {

@@ -85,7 +85,7 @@ func (g *Merger) candidates(s snapshot) (objects []Extent, complete bool, err er
 
 // merge carries plan out. A damaged source stays, and those on each side of it are merged apart.
 func (g *Merger) merge(s snapshot, lock Exclusive, plan mergePlan) error {
-	runs, err := g.download(s, plan.sources)
+	runs, err := g.loadSources(s, plan.sources)
 	if err != nil {
 		return err
 	}
@@ -111,10 +111,14 @@ func (g *Merger) merge(s snapshot, lock Exclusive, plan mergePlan) error {
 	return err
 }
 
-// download returns the runs of consecutive sources that are intact, and worth a merge.
-func (g *Merger) download(s snapshot, sources []Extent) ([][]loadedObject, error) {
+// loadSources returns the runs of consecutive sources that are intact, and worth a merge.
+func (g *Merger) loadSources(s snapshot, sources []Extent) ([][]loadedObject, error) {
 	contents, damage := make([]loadedObject, len(sources)), make([]error, len(sources))
 	err := task.Each(sources, parallelMergeReads, func(i int, o Extent) error {
+		if local, ok := s.loadLocal(o); ok {
+			contents[i] = local
+			return nil
+		}
 		err := s.tier.mergeReads.Wait(s.ctx)
 		if err == nil {
 			contents[i], err = s.loadObject(s.ctx, o)

@@ -86,9 +86,15 @@ func TestAQuietYearIsMergedIntoAnObjectAWeek(t *testing.T) {
 
 func TestRequestsOfAQuietMonth(t *testing.T) {
 	tier.Full(t)
+	t.Run("no local retention", func(t *testing.T) { countQuietMonth(t, 0, 4.4) })
+	t.Run("three hours", func(t *testing.T) { countQuietMonth(t, 36, 3.4) })
+}
+
+func countQuietMonth(t *testing.T, localBatches record.Offset, maxPerUpload float64) {
 	synctest.Test(t, func(t *testing.T) {
 		const uploads, uploadsPerMerge = 30 * 288, 32
 		p := newMergedPartition(t, 1)
+		p.log.LocalBatches = localBatches
 		var previous *tiered.Writer
 		for n := 1; n <= uploads; n++ {
 			time.Sleep(tiertest.Interval)
@@ -106,8 +112,8 @@ func TestRequestsOfAQuietMonth(t *testing.T) {
 		}
 		counts, files := p.store.TakeCounts(), len(p.store.Names(""))
 		t.Logf("%d uploads leave %d files, after %+v", uploads, files, counts)
-		if counts.Requests() > uploads*44/10 || counts.Puts > uploads*22/10 || files > 100 {
-			t.Error("want at most 4.4 requests an upload with merges and deletes, half of them PUTs")
+		if float64(counts.Requests()) > uploads*maxPerUpload || counts.Puts > uploads*22/10 || files > 100 {
+			t.Errorf("want at most %v requests an upload with merges and deletes, and 2.2 PUTs", maxPerUpload)
 		}
 		p.replay()
 	})

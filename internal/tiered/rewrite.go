@@ -34,6 +34,21 @@ func (f files) loadObject(ctx context.Context, o Extent) (loadedObject, error) {
 	return loadedObject{Extent: o, batches: slices.Collect(data.all), aborted: got.aborted}, nil
 }
 
+// loadLocal reads o from the local log, if that has it intact. It refuses transactional batches: an
+// eviction meanwhile would take their outcomes with it.
+func (s snapshot) loadLocal(o Extent) (_ loadedObject, ok bool) {
+	if o.First < s.leader.LocalStart {
+		return loadedObject{}, false
+	}
+	data, err := s.log.Read(o.First, o.End, int(o.Bytes), make([]byte, 0, o.Bytes))
+	if err != nil {
+		return loadedObject{}, false
+	}
+	local := loadedObject{Extent: o, batches: slices.Collect(batches(data).all)}
+	unusable := func(b record.Batch) bool { return b.Validate() != nil || b.Transactional() }
+	return local, !slices.ContainsFunc(local.batches, unusable) && local.clip(o.First, o.End).Span == o.Span
+}
+
 // join returns consecutive objects as one.
 func join(parts []loadedObject) loadedObject {
 	all := loadedObject{Extent: parts[0].Extent}

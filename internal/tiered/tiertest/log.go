@@ -12,6 +12,8 @@ import (
 // Log is the tiered.Log of a synthetic partition. It generates a batch of one record for any offset.
 type Log struct {
 	Partition tiered.Partition
+	// LocalBatches is how many batches stay local after their upload.
+	LocalBatches record.Offset
 
 	shape Shape
 	began time.Time
@@ -57,7 +59,7 @@ func (l *Log) Confirm(context.Context) (tiered.Leader, error) {
 	return l.leader, nil
 }
 
-// Commit implements tiered.Log, and trims the local log to the end of the tier.
+// Commit implements tiered.Log, and trims the local log.
 func (l *Log) Commit(_ context.Context, term uint32, next tiered.Head) (tiered.Head, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -66,7 +68,7 @@ func (l *Log) Commit(_ context.Context, term uint32, next tiered.Head) (tiered.H
 	}
 	next.Term, next.Sequence = term, l.leader.Head.Sequence+1
 	next.Start = max(next.Start, l.leader.Head.Start)
-	l.leader.Head, l.leader.LocalStart = next, next.End
+	l.leader.Head, l.leader.LocalStart = next, max(l.leader.LocalStart, next.End-l.LocalBatches)
 	return next, nil
 }
 
