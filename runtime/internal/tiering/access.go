@@ -62,8 +62,7 @@ func (a *accessCheck) report(failure *accessError) {
 	default:
 		a.Log.Warn("cannot use the tier; retrying", "err", failure)
 	}
-	// The rehearsal of a restore needs a healthy cluster, and only read access.
-	if failure != nil && failure.refused() && failure.verb == listVerb {
+	if failure != nil && failure.unhealthy(a.view().inUse()) {
 		a.work.Blocked(failure)
 	} else {
 		a.work.Done()
@@ -86,6 +85,10 @@ type accessError struct {
 }
 
 func (e *accessError) refused() bool { return stores.Refused(e.cause) }
+
+// unhealthy reports whether e is more than a warning. An empty cluster may be about to rehearse a
+// restore, which needs it healthy and only reads.
+func (e *accessError) unhealthy(inUse bool) bool { return e.refused() && (inUse || e.verb == listVerb) }
 
 func (e *accessError) Error() string {
 	return fmt.Sprintf("cannot %s files in the tier: %v. --tier must name a store in which this node may list, read, write and delete (docs/kafka/tiered-storage.md#the-store)", e.verb, e.cause)
