@@ -123,6 +123,9 @@ func (b *Backup) writerAfter(ctx context.Context, previous *Writer) (*Writer, er
 	if w.current, err = b.findManifest(ctx, b.head.Manifest); lost(err) {
 		b.head = Head{Sequence: b.head.Sequence} // so that it is uploaded again
 	}
+	if err == nil && w.current.onlyInFooter {
+		err = w.publish(*w.current) // so that there are two copies again
+	}
 	return w, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"path"
 	"reflect"
 	"slices"
 	"sync"
@@ -111,4 +112,39 @@ func TestAnOldLogDoesNotOverwriteItsBackup(t *testing.T) {
 	l.log = original
 	l.must(l.tier.ExtendBackup(t.Context(), orders, "log", l, 0, 8, 1))
 	l.wantBackup(0, 8)
+}
+
+// interrupted is a store in which a manifest's upload fails, after meanwhile has run.
+type interrupted struct {
+	Store
+	meanwhile func()
+}
+
+func (s interrupted) Put(ctx context.Context, name string, data []byte) error {
+	if path.Ext(name) != manifestSuffix {
+		return s.Store.Put(ctx, name, data)
+	}
+	s.meanwhile()
+	return context.Canceled
+}
+
+func TestADeposedLeaderLeavesTheObjectThatItsSuccessorHasFound(t *testing.T) {
+	l := &backedUp{fixture: newFixture(t, 4, 60)}
+	l.must(l.backUp(3, 1))
+	ctx, depose := context.WithCancel(t.Context())
+	defer depose()
+	b, err := l.tier.OpenBackup(ctx, orders, "log", l)
+	l.must(err)
+	l.leader.HighWatermark = 4
+	l.tier.o.Store = interrupted{l.fixture, func() {
+		depose()
+		l.must(l.backUp(4, 1))
+	}}
+	if _, err := b.Upload(ctx, 1, nil); !errors.Is(err, context.Canceled) {
+		t.Fatalf("the upload ends with %v", err)
+	}
+	l.wantBackup(0, 4)
+	if len(l.names(manifestSuffix)) != 1 {
+		t.Errorf("the store has %q; want a manifest file", l.names(""))
+	}
 }

@@ -230,6 +230,9 @@ func (w *Writer) publishAs(id FileID, m Manifest, added ...string) error {
 
 // discard tries to delete files that no Head will name. The next leader may have swept before they appeared.
 func (w *Writer) discard(names ...string) {
+	if w.Backup && w.ctx.Err() != nil { // the next leader may have continued from the manifest in the footer
+		return
+	}
 	ctx, cancel := context.WithTimeout(w.tier.life, cleanupTimeout)
 	defer cancel()
 	for _, name := range names {

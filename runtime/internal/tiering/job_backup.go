@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -88,6 +89,20 @@ func (j *job) backupKeeps(b backupRange) record.Offset {
 	return min(max(j.demanded.Load().Keep, j.log.Head().End), b.end)
 }
 
+// backupLog ends a backup's step once the job is suspended. A sweep that went on would delete what
+// a stopping node uploads by itself.
+type backupLog struct {
+	partition.TierLog
+	job *job
+}
+
+func (l backupLog) Confirm(ctx context.Context) (tiered.Leader, error) {
+	if l.job.suspended(l.job.u.view()) {
+		return tiered.Leader{}, errPaused
+	}
+	return l.TierLog.Confirm(ctx)
+}
+
 // tryBackup runs a step on the backup.
 func (j *job) tryBackup(r *retry, step func(backupRange) error) {
 	b := j.backedUp(j.u.view())
@@ -124,7 +139,7 @@ func (j *job) openBackup(b backupRange) error {
 		j.lastOpened.Close()
 	}
 	j.backupRange.Store(nil)
-	backup, err := j.u.tier.OpenBackup(j.ctx, j.log.Partition(), b.key.identity(), j.log)
+	backup, err := j.u.tier.OpenBackup(j.ctx, j.log.Partition(), b.key.identity(), backupLog{j.log, j})
 	if err == nil {
 		j.lastOpened = backup
 		j.backupRange.Store(rangeOf(b.key, backup))
