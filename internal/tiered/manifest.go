@@ -41,7 +41,13 @@ type Extent struct {
 	Level level `json:"level,omitempty"`
 	// Delay bounds how many ms later a record of a merged object expires than in the object of its upload.
 	Delay int64 `json:"delay,omitempty"`
+
+	// logStart is that of the Reader whose walk has found an object. It needs no offsets below that.
+	logStart record.Offset
 }
+
+// firstNeeded is where an object's replacement must begin. A merge drops the records that were deleted.
+func (e Extent) firstNeeded() record.Offset { return max(e.First, e.logStart) }
 
 func (e Extent) isPage() bool { return e.Size == 0 }
 
@@ -101,7 +107,7 @@ func (m *Manifest) last() BatchID {
 	return BatchID{End: summarize(m.extents()).End}
 }
 
-func (m *Manifest) memory() int64 { return 256 + 96*int64(len(m.Pages)+len(m.Objects)) }
+func (m *Manifest) memory() int64 { return 256 + 104*int64(len(m.Pages)+len(m.Objects)) }
 
 // within returns the extents that overlap [from, to), without copying them.
 func within(list []Extent, from, to record.Offset) []Extent {

@@ -241,3 +241,50 @@ func TestARestoredClusterKeepsWhatItsOriginalHasMergedSince(t *testing.T) {
 		})
 	}
 }
+
+func TestAMergeDownloadsOnlyWhatTheLogLacks(t *testing.T) {
+	f := newFixture(t, 20, 60)
+	f.must(f.upload(20))
+	f.leader.LocalStart = 15
+	delete(f.files, f.names(".16-17.records")[0])
+	f.log[18][70] ^= 1
+	f.must(f.mergeAll(new(Merger), unlimitedRetention))
+	f.log[18][70] ^= 1
+	if merged := f.tier.MergedObjects.Load(); merged != 10 {
+		t.Errorf("merged %d objects, want all 10", merged)
+	}
+	f.wantWhole(0, 20)
+}
+
+func TestASweepKeepsTheSourcesOfAMissingMergedObject(t *testing.T) {
+	f := newFixture(t, 10, 60)
+	f.must(f.upload(10))
+	_, err := new(Merger).Step(f.withNewWriter, unlimitedRetention)
+	f.must(err)
+	delete(f.files, f.names(".0-9.records")[0])
+	f.restart()
+	if found := f.tidy(keepAll); len(found.Missing) != 1 || len(f.names(".records")) != 5 {
+		t.Errorf("the sweep finds %q, and leaves %q; want the five sources", found, f.names(""))
+	}
+}
+
+func TestARestoredClusterFollowsAMergeThatDropsDeletedRecords(t *testing.T) {
+	for _, mergedBefore := range []bool{false, true} {
+		original, restored := newFixture(t, 14, 60), newFixture(t, 14, 60)
+		original.must(original.upload(12))
+		if mergedBefore {
+			original.must(original.mergeAll(new(Merger), unlimitedRetention))
+		}
+		original.leader.Head.Start = 3
+		original.tidy(keepAll)
+		restored.files, restored.leader = original.files, original.leader
+		restored.restart(Incarnation{ID: 2, Owned: true}, Incarnation{ID: 1})
+		restored.must(restored.upload(14))
+		original.must(original.mergeAll(new(Merger), unlimitedRetention))
+
+		restored.restart(Incarnation{ID: 2, Owned: true}, Incarnation{ID: 1, Owned: true})
+		for range 3 {
+			restored.wantWhole(3, 14)
+		}
+	}
+}

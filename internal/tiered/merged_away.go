@@ -88,7 +88,7 @@ func (f files) loadMergedAway(gone Extent, cause error) (loadedObject, error) {
 		return loadedObject{}, cause
 	}
 	c, err := f.partOf(objects[0], gone.Span)
-	if err == nil && (c.First != gone.First || c.End != gone.End) {
+	if err == nil && (c.First > gone.firstNeeded() || c.End != gone.End) {
 		err = cause
 	}
 	c.Extent = gone

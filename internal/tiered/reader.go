@@ -116,6 +116,7 @@ func (r Reader) walk(m *Manifest, s selection, visit func(Extent) error) error {
 					err = r.walk(&Manifest{Objects: page.Objects}, selection{s.from, min(s.to, e.End), s.skip}, visit)
 				}
 			default:
+				e.logStart = r.head.Start
 				err = visit(e)
 			}
 			if err != nil {

@@ -43,9 +43,8 @@ func (s snapshot) copyMergedAway(listed *listing) ([]Extent, error) {
 	holders := listed.holders()
 	var gone []Extent
 	for _, o := range listed.missing {
-		if holder, ok := holders.of(o); ok {
+		if holders.contain(o) {
 			gone = append(gone, o)
-			delete(listed.files, s.objectName(holder)) // it is no garbage, even if it cannot be read now
 		}
 	}
 	copies := make([]Extent, len(gone))
@@ -71,7 +70,7 @@ func (r Reader) stillMissing(missing []Extent) (spans []Span, err error) {
 	holders := listed.holders()
 	for _, o := range missing {
 		file, exists := listed.files[r.objectName(o)]
-		if _, merged := holders.of(o); file.size != o.Size && (exists || !merged) {
+		if file.size != o.Size && (exists || !holders.contain(o)) {
 			spans = append(spans, o.Span)
 		}
 	}
@@ -103,12 +102,12 @@ func (l *listing) holders() holders {
 	return all
 }
 
-// of returns the object that o may have been merged into.
-func (h holders) of(o Extent) (Extent, bool) {
+// contain reports whether there is an object that o may have been merged into.
+func (h holders) contain(o Extent) bool {
 	for _, holder := range within(h[o.ID.Incarnation], o.First, o.End) {
-		if holder.First <= o.First && holder.End >= o.End && holder.End-holder.First > o.End-o.First {
-			return holder, true
+		if holder.First <= o.firstNeeded() && holder.End >= o.End && (holder.First != o.First || holder.End != o.End) {
+			return true
 		}
 	}
-	return Extent{}, false
+	return false
 }

@@ -62,7 +62,7 @@ func (t *Tier) find(ctx context.Context, p Partition, incarnations []Incarnation
 	r.Next, r.Reached = m.End, max(m.End, m.HighWatermark)
 	r.Peak = cmp.Or(m.Peak, lineage.PeakOf(int64(r.Reached)))
 	r.Term, r.Written = m.id.Term, time.UnixMilli(m.Written)
-	found, err := Reader{files: r.files, ctx: ctx}.compare(m.Manifest)
+	found, err := Reader{files: r.files, head: r.Head(), ctx: ctx}.compare(m.Manifest)
 	r.Problem = found.String()
 	return r, err
 }

@@ -3,7 +3,6 @@ package tiered
 import (
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 )
 
@@ -57,11 +56,12 @@ func Sweep(lock Exclusive) (Findings, error) {
 	if err := after.match(after.current, listed); err != nil {
 		return Findings{}, err
 	}
+	listed.missing = within(listed.missing, 0, before.current.End) // the others were uploaded since
 	if changed, err := before.relink(lock, listed); changed || err != nil {
 		return Findings{Truncated: changed}, err
 	}
 	found := listed.found
-	found.Missing = slices.DeleteFunc(found.Missing, func(s Span) bool { return s.End > before.current.End }) // uploaded since
+	found.Missing = spansOf(listed.missing)
 	indexes, objects := after.garbage(listed)
 	if len(found.Missing)+len(indexes)+len(objects) == 0 {
 		return found, nil
@@ -108,7 +108,11 @@ func (s snapshot) garbage(listed *listing) (indexes, objects []string) {
 		switch in, _ := s.tier.incarnation(file.id.Incarnation); {
 		case !in.Owned || file.id.Term > s.leader.Term:
 		case path.Ext(name) == ".records":
-			objects = append(objects, name)
+			// The source or result of a merge may be the last copy of what is missing.
+			_, o := listedObject(in.ID, File{Name: path.Base(name)})
+			if s.Backup || len(within(listed.missing, o.First, o.End)) == 0 {
+				objects = append(objects, name)
+			}
 		case !needed[file.id]:
 			indexes = append(indexes, name)
 		}
@@ -119,8 +123,8 @@ func (s snapshot) garbage(listed *listing) (indexes, objects []string) {
 // listing has the files of a lineage, by name.
 type listing struct {
 	files   map[string]listedFile
-	found   Findings
-	missing []Extent // the objects of found.Missing
+	found   Findings // without Missing
+	missing []Extent
 }
 
 type listedFile struct {
@@ -155,7 +159,6 @@ func (r Reader) match(m *Manifest, listed *listing) error {
 	return r.walk(m, selection{from: max(m.Start, r.head.Start), to: m.End}, func(o Extent) error {
 		name := r.objectName(o)
 		if listed.files[name].size != o.Size {
-			listed.found.Missing = append(listed.found.Missing, o.Span)
 			listed.missing = append(listed.missing, o)
 		}
 		delete(listed.files, name)
@@ -170,8 +173,16 @@ func (r Reader) compare(m *Manifest) (Findings, error) {
 		return Findings{}, err
 	}
 	err = r.match(m, listed)
+	listed.found.Missing = spansOf(listed.missing)
 	if err == nil && len(listed.missing) > 0 && !r.Backup && !r.Staged {
 		listed.found.Missing, err = r.stillMissing(listed.missing)
 	}
 	return listed.found, err
+}
+
+func spansOf(objects []Extent) (spans []Span) {
+	for _, o := range objects {
+		spans = append(spans, o.Span)
+	}
+	return spans
 }
