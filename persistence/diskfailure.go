@@ -44,6 +44,11 @@ func (q *writeQueue) dropOffline(items []item) {
 			q.landed(w)
 			w.err = err
 		}
+		for j := range w.parts { // of an internal write, which is committed
+			if w.parts[j].log.Offline() != nil {
+				w.parts[j].pos = segment.Position{}
+			}
+		}
 	}
 }
 

@@ -2,10 +2,8 @@ package persistence
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/sluicehq/sluice/persistence/internal/disks"
-	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // DiskInfo is the state of one of a store's directories.
@@ -118,21 +116,8 @@ func (l *Log) Location() Location {
 	if p != nil {
 		at.Dir, at.Moving = p.Home().Path, p.Moving()
 	}
-	folders := []*segment.Log{l.index.Segs, l.index.Packs}
-	if g := l.index.Generation(); g != nil {
-		folders = append(folders, g.Segs)
-	}
-	for _, folder := range folders {
-		// From the newest on, so that a punched hole is taken off the oldest.
-		left := folder.Bytes()
-		for _, info := range slices.Backward(folder.Segments()) {
-			dir, bytes := at.Dir, min(info.Bytes, left)
-			if p != nil {
-				dir = p.DiskOf(info.ID).Path
-			}
-			at.Bytes[dir] += bytes
-			left -= bytes
-		}
+	for d, bytes := range l.index.BytesByDisk() {
+		at.Bytes[d.Path] += bytes
 	}
 	return at
 }

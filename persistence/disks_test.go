@@ -1,6 +1,7 @@
 package persistence_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ type threeDisks struct {
 	t          *testing.T
 	main, a, b string
 	listed     []string
+	boot       string
 	fault      atomic.Pointer[func(op string) error]
 }
 
@@ -39,6 +41,7 @@ func openThreeDisks(t *testing.T) *threeDisks {
 }
 
 func (d *threeDisks) options(o *persistence.Options) {
+	o.BootID = cmp.Or(d.boot, o.BootID)
 	o.Disks, o.Faults, o.SegmentBytes, o.SkipChild, o.MainDiskLogs = d.listed, d, 300<<10, true, []string{"metadata"}
 }
 
@@ -281,6 +284,79 @@ func TestAMissingOrSwappedDiskIsNotTakenForAnEmptyOne(t *testing.T) {
 			t.Errorf("opening %s: %v, want %q", dir, err, want)
 		}
 	}
+}
+
+func TestARebootWithAnOfflineDiskIsNoPowerCut(t *testing.T) {
+	tier.Medium(t)
+	d := openThreeDisks(t)
+	logs := []*modelLog{d.logOn(d.a, "a"), d.logOn(d.b, "b")}
+	for _, m := range logs {
+		m.flush = persistence.Interval(time.Hour)
+		m.open(t, d.Store)
+	}
+	d.mustWork(logs...)
+	for i, rename := range [][2]string{{d.a, d.a + "1"}, {d.a + "1", d.a + "2"}, {d.a + "2", d.a}} {
+		d.stop()
+		must(t, os.Rename(rename[0], rename[1]))
+		d.boot = fmt.Sprintf("%032d", i+1)
+		if d.start(logs...); len(d.Doubts()) > 0 {
+			t.Fatalf("start %d reports %v", i, d.Doubts())
+		}
+	}
+	d.mustWork(logs...)
+}
+
+func TestAStartKeepsTheFileOfALostLink(t *testing.T) {
+	tier.Medium(t)
+	d := openThreeDisks(t)
+	m, other := d.logOn(d.a, "a"), d.logOn(d.b, "b")
+	d.stop()
+	must(t, os.RemoveAll(d.b)) // so that the next stop is not clean
+	d.start(other)
+	d.stop()
+	links, _ := filepath.Glob(d.main + "/segments/00000001/*.seg")
+	must(t, os.Rename(links[0], d.b))
+	d.start(m)
+	mustBeOffline(t, m.l.Offline())
+	d.stop()
+	must(t, os.Rename(d.b, links[0]))
+	d.start(m)
+	d.mustWork(m)
+}
+
+func TestNoDataDiskIsPutAmongTheStoresOwnFiles(t *testing.T) {
+	tier.Medium(t)
+	main, alias := t.TempDir(), t.TempDir()+"/alias"
+	with := func(disk string) func(*persistence.Options) {
+		return func(o *persistence.Options) { o.Disks = []string{disk} }
+	}
+	if _, err := tryOpen(t, main, with(main+"/disks/1")); !errors.Is(err, persistence.ErrDiskList) {
+		t.Fatalf("a disk in the place of a link: %v", err)
+	}
+	must(t, os.Symlink(main, alias))
+	for range 2 {
+		s := open(t, main, with(alias))
+		if why := s.Disks()[1].Offline; !strings.Contains(why, "main directory") {
+			t.Errorf("the second name is offline for %q", why)
+		}
+		closeStore(t, s)
+	}
+}
+
+func TestALogReturnsToOneDiskAfterThatWasFull(t *testing.T) {
+	tier.Medium(t)
+	synctest.Test(t, func(t *testing.T) {
+		d := openThreeDisks(t)
+		m := d.logOn(d.a, "a")
+		m.l.FillDiskForTest()
+		if d.mustWork(m); len(m.l.Location().Bytes) != 2 {
+			t.Fatalf("the log is at %+v", m.l.Location())
+		}
+		time.Sleep(65 * time.Second)
+		if d.mustWork(m); len(m.l.Location().Bytes) != 1 || m.l.Location().Dir != d.a {
+			t.Fatalf("a minute later the log is at %+v", m.l.Location())
+		}
+	})
 }
 
 func TestADrainedDiskCanBeRemoved(t *testing.T) {

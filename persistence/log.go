@@ -24,9 +24,9 @@ type Log struct {
 	compaction *compaction.Log
 	reclaim    *tender.Log
 
-	queue   *writeQueue
-	lenders []*space.Gate // by disk
-	fresh   bool          // made since the store was opened
+	queue *writeQueue
+	space *space.Gate
+	fresh bool // made since the store was opened
 }
 
 // Name of the log.
@@ -109,8 +109,13 @@ func (l *Log) VoidBefore(to record.Offset) (from record.Offset) {
 // stored, and Options.SegmentBytes remains the upper bound.
 func (l *Log) SetSegmentLimits(limits segment.Limits) { l.index.Segs.SetLimits(limits) }
 
-// Scratch returns an empty claim on the log's volume.
-func (l *Log) Scratch() *Scratch { return l.lenders[l.homeIndex()].Scratch() }
+// Scratch returns an empty claim on the volumes that the log can use.
+func (l *Log) Scratch() *Scratch {
+	if l.index.Placement == nil {
+		return l.space.Scratch()
+	}
+	return l.space.ScratchBeside(l.index.Dir.Disks.DataRoom)
+}
 
 // Rewrite begins to write the batches below to anew. Every entry below to is
 // given to Keep or Drop, in order, and then Finish or Cancel is called. To is

@@ -10,7 +10,6 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
 	"github.com/sluicehq/sluice/persistence/internal/repair"
-	"github.com/sluicehq/sluice/persistence/internal/space"
 	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
@@ -126,17 +125,13 @@ func (rc *opening) run() (err error) {
 	return rc.repair.KeepAside(rc.dir)
 }
 
-// loadDisks finds the data disks, and gives each its own sync workers and its own space to lend.
+// loadDisks finds the data disks, and gives each its own sync workers.
 func (rc *opening) loadDisks(old bool) error {
 	if err := rc.repair.LoadDisks(rc.dir, old); err != nil {
 		return err
 	}
-	for _, d := range rc.dir.Disks.All()[1:] {
+	for range rc.dir.Disks.All()[1:] {
 		rc.queue.addPool()
-		rc.lenders = append(rc.lenders, space.New(space.Env{
-			Dir: d.Path, Health: rc.health, Pending: func() int64 { return 0 },
-			Stat: func(string) (size, free int64, err error) { return d.Space() },
-		}, rc.opt.MinFree))
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package persistence
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"runtime"
@@ -34,7 +33,6 @@ type Store struct {
 	kv        *badgerdb.DB
 	health    *health.State
 	space     *space.Gate
-	lenders   []*space.Gate // of scratch space, by disk; the first is space
 	catalogue *catalogue
 	queue     *writeQueue
 	witness   *witness.Witness
@@ -105,8 +103,10 @@ func (s *Store) shut(failed error) error {
 	if err == nil {
 		err = s.kv.Close()
 	}
-	offline := errors.Join(partsOf(s.catalogue, (*Log).Offline)...)
-	clean := err == nil && failed == nil && offline == nil && !s.health.Doubted.Load()
+	clean := err == nil && failed == nil && !s.health.Doubted.Load()
+	if clean && cmp.Or(partsOf(s.catalogue, (*Log).Offline)...) != nil { // the next start must examine those
+		clean, err = false, s.witness.NoteFlushed()
+	}
 	if clean {
 		err = s.dir.WriteSums(partsOf(s.catalogue, func(l *Log) datadir.Ended {
 			return datadir.Ended{GID: l.index.GID, Next: l.Next(), Name: l.index.Name}

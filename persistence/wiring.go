@@ -34,7 +34,6 @@ func newStore(path string, o Options) *Store {
 		Pending: func() int64 { return s.kv.SpaceNeeded() + s.catalogue.inFlight() },
 		Holds:   func() string { return s.catalogue.holds() },
 	}, o.MinFree)
-	s.lenders = []*space.Gate{s.space}
 	s.witness = witness.New(s.dir, s.health, func() witness.Testimony {
 		return witness.Testimony{NextGID: s.catalogue.unusedGID(), Ends: s.queue.lazyEnds(), Sequence: s.kv.Sequence(), High: s.queue.high.Load()}
 	})
@@ -71,7 +70,7 @@ func newStore(path string, o Options) *Store {
 
 // newLog connects the parts of a log that is, or will be, on disk.
 func (s *Store) newLog(gid uint32, r layout.Registration) (_ *Log, err error) {
-	l := &Log{queue: s.queue, lenders: s.lenders, appends: appendQueue{flush: r.Flush, state: r.State}}
+	l := &Log{queue: s.queue, space: s.space, appends: appendQueue{flush: r.Flush, state: r.State}}
 	l.index, err = index.Open(&s.indexEnv, gid, r, func() (layout.Registration, uint64) { return s.queue.registration(l) })
 	if err != nil {
 		return nil, err

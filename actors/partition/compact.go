@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/logcleaner"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -85,7 +86,7 @@ func (p *part) preparePass(ctx context.Context, compacting *supervise.Work, stab
 	if err != nil {
 		return nil, err
 	}
-	if c.Slot, err = p.awaitSlot(ctx, compacting, deadline); err != nil {
+	if c.Slot, err = p.awaitSlot(ctx, log, compacting, deadline); err != nil {
 		return nil, err
 	}
 	compacting.Begin() // not before: waiting for other partitions is no stall
@@ -116,9 +117,9 @@ func (p *part) preparePass(ctx context.Context, compacting *supervise.Work, stab
 }
 
 // awaitSlot queues a pass that is due, unless it is known not to fit or could not take effect.
-func (p *part) awaitSlot(ctx context.Context, compacting *supervise.Work, deadline time.Time) (*logcleaner.Slot, error) {
+func (p *part) awaitSlot(ctx context.Context, log *persistence.Log, compacting *supervise.Work, deadline time.Time) (*logcleaner.Slot, error) {
 	if b := p.backoff.Load(); b != nil {
-		noSpace := p.Store.Scratch().Fits(b.copyBytes)
+		noSpace := log.Scratch().Fits(b.copyBytes)
 		if err := b.check(p.config.Load(), noSpace, time.Now()); err != nil {
 			return nil, err
 		}

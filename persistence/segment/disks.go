@@ -111,6 +111,23 @@ func (l *Log) SealedLast(id uint32) (record.Offset, bool) {
 	return last, sealed
 }
 
+// SizeOf returns the size of segment id, if there is one.
+func (l *Log) SizeOf(id uint32) (bytes int64, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if info := l.find(id); info != nil {
+		return info.Bytes, true
+	}
+	return 0, false
+}
+
+// Superseded reports whether a segment after id is durable. Until then id may get appends, or owe an fsync.
+func (l *Log) Superseded(id uint32) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.segs, func(info Info) bool { return info.ID > id && info.Safe })
+}
+
 // BeginMove keeps Punch from changing segment id while it is copied to another disk. end must be called
 // once. It commits the copy, unless that is nil or Overwrite has changed the segment.
 func (l *Log) BeginMove(id uint32) (end func(*disks.Copy) error) {

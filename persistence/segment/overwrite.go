@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"errors"
 	"hash/crc32"
 	"os"
@@ -14,15 +15,19 @@ func (l *Log) Overwrite(p Place, payload []byte) (crc uint32, err error) {
 		payload = l.opt.Cipher.Seal(nil, payload, context.of(partPayload, l.gid, p.Segment, p.end()))
 	}
 	l.moving.CompareAndSwap(p.Segment, 0)
+	own := bytes.Clone(payload) // see disks.Disk.Do
+	return crc32.Checksum(own, Table), l.onDisk(p.Segment, func() error { return l.overwrite(p, own) })
+}
+
+func (l *Log) overwrite(p Place, stored []byte) error {
 	path := l.path(p.Segment)
 	if err := errors.Join(Before(l.opt.Faults, OpWrite, path), os.MkdirAll(l.dir, 0o700)); err != nil {
-		return 0, err
+		return err
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	_, err = f.WriteAt(payload, l.storedPlace(p).Offset)
-	err = errors.Join(err, Fdatasync(f), f.Close(), SyncDir(l.opt.Faults, l.dir))
-	return crc32.Checksum(payload, Table), err
+	_, err = f.WriteAt(stored, l.storedPlace(p).Offset)
+	return errors.Join(err, Fdatasync(f), f.Close(), SyncDir(l.opt.Faults, l.dir))
 }

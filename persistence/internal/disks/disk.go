@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -47,11 +49,6 @@ func (d *Disk) present() bool { return d.listed || d.segments > 0 }
 // Failure returns why d is offline, or nil.
 func (d *Disk) Failure() error { return context.Cause(d.life) }
 
-// Space returns the size of the volume and its free bytes, without waiting for it.
-func (d *Disk) Space() (size, free int64, err error) {
-	return d.size.Load(), d.free.Load(), d.Failure()
-}
-
 // room is what segments may still take.
 func (d *Disk) room() int64 { return d.free.Load() - d.floor.Load() }
 
@@ -68,8 +65,10 @@ func (d *Disk) fail(why error) (news bool) {
 	if d.Main() || d.Failure() != nil {
 		return false
 	}
+	// The path of a link would point the operator to the main disk.
+	reason := strings.ReplaceAll(why.Error(), filepath.Join(d.set.Main, "segments")+"/", "segment ")
 	// Not wrapped: callers must not take it for damage, or for a full disk.
-	err := fmt.Errorf("disk %s is %w: %s", d.Path, ErrOffline, why.Error())
+	err := fmt.Errorf("disk %s is %w: %s", d.Path, ErrOffline, reason)
 	for _, p := range d.set.placements {
 		if p.count[d.Index] > 0 {
 			p.failure.CompareAndSwap(nil, &err)

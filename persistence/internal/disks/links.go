@@ -67,16 +67,26 @@ func readLink(path string) (Link, bool) {
 	return link, err == nil
 }
 
-// eachFile calls fn for the files and links at or below path, which may be missing.
-func eachFile(path string, fn func(path string, entry fs.DirEntry)) error {
+// walk calls fn for everything at or below path, which may be missing.
+func walk(path string, fn func(path string, entry fs.DirEntry) error) error {
 	return filepath.WalkDir(path, func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() {
-			fn(path, entry)
+		if err == nil {
+			return fn(path, entry)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		return err
+	})
+}
+
+// eachFile is walk for files and links.
+func eachFile(path string, fn func(path string, entry fs.DirEntry)) error {
+	return walk(path, func(path string, entry fs.DirEntry) error {
+		if !entry.IsDir() {
+			fn(path, entry)
+		}
+		return nil
 	})
 }
 
@@ -234,30 +244,4 @@ func (s *Set) Erase(gid uint32, folder string) error {
 	clear(p.on)
 	delete(s.placements, gid)
 	return nil
-}
-
-// sweep deletes the files that have no link: those of an interrupted creation, move or deletion, and
-// those of replicas that were refilled while their disk was offline. Nothing else may run meanwhile.
-func (s *Set) sweep() error {
-	links, err := s.Links()
-	if err != nil {
-		return err
-	}
-	linked := map[Link]bool{}
-	for _, link := range links {
-		link.Path = ""
-		linked[link] = true
-	}
-	for _, d := range s.all[1:] {
-		if d.Failure() != nil {
-			continue
-		}
-		_ = d.blame(eachFile(d.folder(), func(path string, entry fs.DirEntry) {
-			link := Link{Disk: d.Number}
-			if _, err := fmt.Sscanf(entry.Name(), "%08x-%08x.seg", &link.GID, &link.Segment); err == nil && !linked[link] {
-				d.discard(path)
-			}
-		}))
-	}
-	return remove(s.stagingPath())
 }

@@ -77,11 +77,25 @@ func (s *Set) paths() (paths []string, err error) {
 		if path, err = filepath.Abs(path); err != nil {
 			return nil, err
 		}
+		if folder := s.ownFolderAround(path); folder != "" {
+			return nil, fmt.Errorf("%w: %s cannot be a data disk, since the node keeps its own files in %s; mount it elsewhere", ErrList, path, folder)
+		}
 		if path != s.Main && !slices.Contains(paths, path) {
 			paths = append(paths, path)
 		}
 	}
 	return paths, nil
+}
+
+// ownFolderAround returns the folder of the store in which path lies; "" if there is none.
+func (s *Set) ownFolderAround(path string) string {
+	for _, name := range []string{Folder, "segments", "badger", "aside", "backup-links"} {
+		folder := filepath.Join(s.Main, name)
+		if within, _ := filepath.Rel(folder, path); filepath.IsLocal(within) {
+			return folder
+		}
+	}
+	return ""
 }
 
 func sameDirectory(a, b string) bool {
@@ -205,7 +219,7 @@ func (s *Set) Activate() error {
 			return err
 		}
 	}
-	if err := s.save(); err != nil {
+	if err := errors.Join(s.save(), s.all[0].measure()); err != nil { // its headroom depends on the new disks
 		return err
 	}
 	return s.sweep()
@@ -216,6 +230,9 @@ func (d *Disk) mark(stamp string) error {
 	if !d.registered {
 		if _, err := os.Readlink(filepath.Join(d.set.Main, "segments")); err == nil {
 			return errors.New("the main directory's segments folder is a symbolic link; make it a directory")
+		}
+		if sameDirectory(d.Path, d.set.Main) { // inspect cannot tell at the first start
+			return errors.New("it is another name of the main directory")
 		}
 		if err := os.MkdirAll(d.folder(), 0o700); err != nil {
 			return err

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
@@ -15,13 +14,6 @@ import (
 
 // OpProbe is the step that tests a disk, for fault injection.
 const OpProbe = "disk.probe"
-
-// Segments leave the main disk a tenth of its size besides the reserve, up to headroomMax, while
-// another disk has room. It is for Badger, the shared segments and file channels.
-const (
-	headroomShare = 10
-	headroomMax   = 8 << 30
-)
 
 // Monitor watches the disks, and directs the logs to those with room, until Close. A store that is
 // closing still needs it, to stop waiting for a hung disk.
@@ -139,22 +131,4 @@ func (d *Disk) inPlace() error {
 		return errors.New("it was unmounted, or its files were deleted")
 	}
 	return err
-}
-
-func (d *Disk) measure() error {
-	size, free, err := d.set.Stat(d.Path)
-	if err != nil {
-		return err
-	}
-	floor := d.set.Reserve(size)
-	if d.Main() && d.set.Several() {
-		floor += min(size/headroomShare, headroomMax)
-	}
-	d.size.Store(size)
-	d.floor.Store(floor)
-	d.free.Store(free)
-	if info, err := os.Stat(d.Path); err == nil {
-		d.device.Store(uint64(info.Sys().(*syscall.Stat_t).Dev)) //nolint:unconvert // narrower on macOS
-	}
-	return nil
 }

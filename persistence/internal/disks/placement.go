@@ -22,6 +22,9 @@ type Placement struct {
 	unsaved  bool             // those two have changed
 	recent   float64          // bytes written, decayed
 	active   bool             // some of them since the last tick
+
+	settling      int  // ticks until it may be consolidated
+	consolidating bool // all segments belong at home, for now
 }
 
 // Place returns the placement of log gid; nil if the store has one disk.
@@ -167,11 +170,17 @@ func (p *Placement) Moving() bool {
 	return p.assigned && p.count[p.home.Index] < len(p.on)
 }
 
-// Misplaced returns the segments that should move to the log's home, ascending.
+// Misplaced returns the segments that should move to the log's home, ascending; none while no disk has room.
 func (p *Placement) Misplaced() (segments []uint32) {
 	p.set.mu.Lock()
 	defer p.set.mu.Unlock()
 	if !slices.ContainsFunc(p.set.all, p.leaves) {
+		return nil
+	}
+	if p.destination(0) == nil { // a full node need not list all its segments at each tick
+		for _, d := range p.set.all {
+			d.noDestination = d.noDestination || p.leaves(d)
+		}
 		return nil
 	}
 	for segment, d := range p.on {
@@ -196,7 +205,7 @@ func (p *Placement) leaves(d *Disk) bool {
 		return false
 	}
 	relieves := (d.full || d.slowFor >= evacuateTicks) && d.device.Load() != p.home.device.Load()
-	return p.assigned || d.draining || relieves
+	return p.assigned || p.consolidating || d.draining || relieves
 }
 
 // Destination returns the disk for a misplaced segment of this size, and counts it as written there.
@@ -208,22 +217,34 @@ func (p *Placement) Destination(segment uint32, bytes int64) *Disk {
 	if from == nil || !p.leaves(from) {
 		return nil
 	}
-	// With resumeBytes to spare, a move does not fill its destination and cause the next one.
-	fits := func(d *Disk) bool { return d.rankFor(d == p.home) == usable && d.room() >= bytes+resumeBytes }
-	if !fits(p.home) {
-		i := slices.IndexFunc(p.set.all, fits)
-		if i < 0 {
-			from.noDestination = true
-			return nil
-		}
-		p.setHome(p.set.all[i], false)
-		if !p.leaves(from) {
-			return nil
+	to := p.destination(bytes)
+	if from.noDestination = to == nil; to == nil {
+		return nil
+	}
+	if to != p.home {
+		p.setHome(to, false)
+	}
+	if !p.leaves(from) {
+		return nil
+	}
+	to.take(bytes)
+	return to
+}
+
+// destination is the home if so many bytes can move there, or else the disk with the most room that can
+// take them, or nil; Set.mu is held.
+func (p *Placement) destination(bytes int64) (best *Disk) {
+	for _, d := range p.set.all {
+		switch {
+		case d.rankFor(d == p.home) != usable:
+		case d.room() < bytes+resumeBytes: // or the move would fill it, and cause the next one
+		case d == p.home:
+			return d
+		case best == nil || d.room() > best.room():
+			best = d
 		}
 	}
-	from.noDestination = false
-	p.home.take(bytes)
-	return p.home
+	return best
 }
 
 // Unsaved returns the value for Restore, once after each change; otherwise nil. It works on nil.

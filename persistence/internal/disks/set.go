@@ -123,7 +123,7 @@ func (s *Set) Drain(d *Disk, on bool) error {
 		return err
 	}
 	s.mu.Lock()
-	d.draining = on
+	d.draining, d.noDestination = on, false
 	s.mu.Unlock()
 	return s.save()
 }

@@ -54,6 +54,11 @@ func worthLeaving(from, to candidate, weight float64) bool {
 	return to.share() > from.share()+tolerance && to.lasts(weight) > from.lasts(0)
 }
 
+// candidate is called under Set.mu.
+func (d *Disk) candidate(atHome bool) candidate {
+	return candidate{d.rankFor(atHome), float64(d.room()), float64(d.size.Load() - d.floor.Load()), d.load}
+}
+
 // rankFor is called under Set.mu. A cordon does not concern the logs that are at home.
 func (d *Disk) rankFor(atHome bool) rank {
 	switch {
@@ -73,7 +78,7 @@ func (s *Set) steer() {
 		d.load = 0
 	}
 	for _, p := range s.placements {
-		p.recent *= decay
+		p.recent, p.settling = p.recent*decay, max(p.settling-1, 0)
 		if p.home != nil {
 			p.home.load += p.weight()
 		}
@@ -109,7 +114,7 @@ func (p *Placement) chooseHome() {
 	}
 	candidates := make([]candidate, len(p.set.all))
 	for i, d := range p.set.all {
-		candidates[i] = candidate{d.rankFor(i == home), float64(d.room()), float64(d.size.Load() - d.floor.Load()), d.load}
+		candidates[i] = d.candidate(i == home)
 	}
 	if next := choose(candidates, home, p.weight()); next != home {
 		p.setHome(p.set.all[next], false)
@@ -122,4 +127,5 @@ func (p *Placement) setHome(d *Disk, assigned bool) {
 	}
 	d.load += p.weight()
 	p.home, p.assigned, p.unsaved = d, assigned, true
+	p.settling, p.consolidating = settleTicks, false
 }

@@ -1,7 +1,6 @@
 package disks
 
 import (
-	"slices"
 	"testing"
 )
 
@@ -27,7 +26,6 @@ func TestChoose(t *testing.T) {
 }
 
 func TestDisksFillEvenlyAndFewLogsChangeTheirs(t *testing.T) {
-	const gib = 1 << 30
 	for name, c := range map[string]struct {
 		sizes           []int64
 		logs, mayChange int
@@ -38,13 +36,8 @@ func TestDisksFillEvenlyAndFewLogsChangeTheirs(t *testing.T) {
 		"one log":       {[]int64{10, 10, 10}, 1, 1, func(int) int64 { return 8 << 20 }},
 		"skewed logs":   {[]int64{10, 10, 10}, 60, 30, func(log int) int64 { return 2 << 20 / int64(1+log) }},
 	} {
-		s, left := New(Env{}), int64(0)
-		for i, size := range c.sizes {
-			if i > 0 {
-				s.add(uint32(i), "").registered = true
-			}
-			s.all[i].size.Store(size * gib)
-			s.all[i].free.Store(size * gib)
+		s, left := setOf(c.sizes...), int64(0)
+		for _, size := range c.sizes {
 			left += size * gib * 7 / 10
 		}
 		first, changed := map[int]*Disk{}, map[int]bool{}
@@ -58,12 +51,8 @@ func TestDisksFillEvenlyAndFewLogsChangeTheirs(t *testing.T) {
 				}
 			}
 		}
-		var free []float64
-		for _, d := range s.all {
-			free = append(free, float64(d.room())/float64(d.size.Load()))
-		}
-		if slices.Max(free)-slices.Min(free) > 0.08 || len(changed) > c.mayChange {
-			t.Errorf("%s: %.2f free, and %d logs have changed their disk", name, free, len(changed))
+		if spread(s) > 0.08 || len(changed) > c.mayChange {
+			t.Errorf("%s: the disks are %.2f apart, and %d logs have changed theirs", name, spread(s), len(changed))
 		}
 	}
 }

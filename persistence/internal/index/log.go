@@ -161,6 +161,27 @@ func (l *Log) SegsOf(id uint32) *segment.Log {
 	return l.Segs
 }
 
+// BytesByDisk returns the size of l's segments on each disk that has one.
+func (l *Log) BytesByDisk() map[*disks.Disk]int64 {
+	sizes, folders := map[*disks.Disk]int64{}, []*segment.Log{l.Segs, l.Packs}
+	if g := l.Generation(); g != nil {
+		folders = append(folders, g.Segs)
+	}
+	for _, folder := range folders {
+		// From the newest on, so that a punched hole is taken off the oldest.
+		left := folder.Bytes()
+		for _, info := range slices.Backward(folder.Segments()) {
+			d, bytes := l.Dir.Disks.All()[0], min(info.Bytes, left)
+			if l.Placement != nil {
+				d = l.Placement.DiskOf(info.ID)
+			}
+			sizes[d] += bytes
+			left -= bytes
+		}
+	}
+	return sizes
+}
+
 // SyncFailed stops the store, unless the file went with its log or its data disk. A failed fsync is never repeated.
 func (l *Log) SyncFailed(err error) error {
 	if l.Removed() {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -32,6 +33,8 @@ const (
 	retry     = 10 * time.Second
 	// A pass moves passSegments of each log, so that none waits for all of a large one.
 	passSegments = 16
+	// Consolidation waits while it has copied more than consolidateBytes for each pass, which is 32 MiB/s.
+	consolidateBytes = 16 << 20
 	// A throttled copy looks this often whether it may go on, or the rate has changed.
 	throttleEvery = 10 * time.Millisecond
 	// throttleBurst lets rates of up to 800 MiB/s be reached at that interval.
@@ -55,13 +58,16 @@ type Mover struct {
 	ctx     context.Context // ends when the store stops
 	loop    sync.WaitGroup
 	limiter *rate.Limiter
-	one     sync.Mutex // passes at a time
 	saving  sync.Mutex // orders the writes of homes
+
+	one    sync.Mutex      // passes at a time, and guards the rest
+	budget int64           // bytes that consolidation may copy now
+	closed map[uint32]bool // offline logs whose files were closed
 }
 
 // New returns a mover that works from Start until ctx ends.
 func New(ctx context.Context, env Env) *Mover {
-	return &Mover{Env: env, ctx: ctx, limiter: rate.NewLimiter(rate.Inf, throttleBurst)}
+	return &Mover{Env: env, ctx: ctx, limiter: rate.NewLimiter(rate.Inf, throttleBurst), closed: map[uint32]bool{}}
 }
 
 func (m *Mover) Start() {
@@ -97,20 +103,62 @@ func (m *Mover) Pass() error {
 	defer m.one.Unlock()
 	logs := slices.DeleteFunc(m.Logs(), func(l *index.Log) bool { return l.Placement == nil })
 	err := m.Save(logs...)
+	m.budget = min(m.budget, 0) + consolidateBytes
 	for _, l := range logs {
-		misplaced := l.Placement.Misplaced()
-		// The newest first: retention may delete the oldest before their turn.
-		for _, id := range misplaced[max(len(misplaced)-passSegments, 0):] {
-			if m.ctx.Err() != nil {
-				return nil
-			}
-			failed := m.move(l, id)
-			if failed != nil && !errors.Is(failed, fs.ErrNotExist) && !errors.Is(failed, errCancelled) && !l.IsDeleted() {
-				err = cmp.Or(err, fmt.Errorf("log %s: %w", l.Name, failed))
-			}
-		}
+		m.closeIfOffline(l)
+		_, failed := m.moveMisplaced(l, math.MaxInt64)
+		err = cmp.Or(err, failed, m.consolidate(l))
 	}
 	return err
+}
+
+// closeIfOffline closes the files of an offline log, so that its disk can be unmounted.
+func (m *Mover) closeIfOffline(l *index.Log) {
+	if l.Placement.Failure() != nil && !m.closed[l.GID] {
+		m.closed[l.GID] = true
+		l.Dir.Files.Forget(l.GID)
+	}
+}
+
+// consolidate moves a scattered log towards one disk, as far as the budget goes.
+func (m *Mover) consolidate(l *index.Log) (err error) {
+	if m.budget <= 0 || !l.Placement.Scattered() {
+		return nil
+	}
+	l.Placement.Consolidate(l.BytesByDisk(), func() bool {
+		var cost int64
+		cost, err = m.moveMisplaced(l, m.budget)
+		m.budget -= cost
+		return cost > 0 && err == nil
+	})
+	return err
+}
+
+// moveMisplaced moves segments of l until that has cost limit. A move costs its bytes, and a chunk for its fsyncs.
+func (m *Mover) moveMisplaced(l *index.Log, limit int64) (cost int64, err error) {
+	tried := 0
+	// The newest first: retention may delete the oldest before their turn.
+	for _, id := range slices.Backward(l.Placement.Misplaced()) {
+		if m.ctx.Err() != nil || tried == passSegments || cost >= limit {
+			break
+		}
+		segs := l.SegsOf(id)
+		bytes, ok := segs.SizeOf(id)
+		if !ok { // of a generation that does not count, or not yet
+			continue
+		}
+		tried++
+		to := l.Placement.Destination(id, bytes)
+		if to == nil {
+			continue
+		}
+		cost += bytes + disks.CopyChunk
+		failed := m.move(l, segs, id, to)
+		if failed != nil && !errors.Is(failed, fs.ErrNotExist) && !errors.Is(failed, errCancelled) && !l.IsDeleted() {
+			err = cmp.Or(err, fmt.Errorf("log %s: %w", l.Name, failed))
+		}
+	}
+	return cost, err
 }
 
 // Save stores the homes of logs that have changed.
@@ -131,19 +179,8 @@ func (m *Mover) Save(logs ...*index.Log) error {
 	return nil
 }
 
-func (m *Mover) move(l *index.Log, id uint32) error {
-	segs := l.SegsOf(id)
-	all := segs.Segments()
-	i := slices.IndexFunc(all, func(info segment.Info) bool { return info.ID == id })
-	if i < 0 { // of a generation that does not count, or not yet
-		return nil
-	}
-	to := l.Placement.Destination(id, all[i].Bytes)
-	if to == nil {
-		return nil
-	}
-	// Until a later segment is durable, this one may get appends or owe an fsync.
-	if logindex.Own(id) && (i == len(all)-1 || !all[i+1].Safe) {
+func (m *Mover) move(l *index.Log, segs *segment.Log, id uint32, to *disks.Disk) error {
+	if logindex.Own(id) && !segs.Superseded(id) {
 		if err := m.Roll(l); err != nil {
 			return err
 		}

@@ -54,7 +54,7 @@ func offlineTail(l *index.Log, shared []segment.Frame) (*Tail, error) {
 // that is noted, and reported when it is back.
 func lostUnsynced(l *index.Log, w witness.Testimony) (bool, error) {
 	if l.Placement.Failure() != nil {
-		if w.Clean || !l.Policy().Lazy() {
+		if w.Clean || w.Flushed || !l.Policy().Lazy() {
 			return false, nil
 		}
 		return false, l.Queue.Apply(writes.Set(keys.Unsynced(l.GID), []byte{1}))

@@ -12,6 +12,8 @@ import "time"
 // Its methods are safe for concurrent use.
 type Scratch struct {
 	space *Gate
+	// elsewhere is the room on other volumes, which the borrower fills before it reaches the reserve; nil: none.
+	elsewhere func() int64
 	scratchBytes
 }
 
@@ -28,12 +30,17 @@ const smallScratchShare = 16
 // Scratch returns an empty claim on the volume.
 func (g *Gate) Scratch() *Scratch { return &Scratch{space: g} }
 
+// ScratchBeside is Scratch for a borrower that can also use the room that elsewhere returns.
+func (g *Gate) ScratchBeside(elsewhere func() int64) *Scratch {
+	return &Scratch{space: g, elsewhere: elsewhere}
+}
+
 // Fits returns ErrNoSpace unless so many more bytes fit beside what all borrowers have reserved.
 func (s *Scratch) Fits(bytes int64) error {
 	g := s.space
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.lends(g.scratch.reserved + bytes)
+	return s.allows(g.scratch.reserved + bytes)
 }
 
 // Reserve is Fits, and keeps the bytes from later compactions. Records may still take them.
@@ -41,7 +48,7 @@ func Reserve(s *Scratch, bytes int64) error {
 	g := s.space
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	err := g.lends(g.scratch.reserved + bytes)
+	err := s.allows(g.scratch.reserved + bytes)
 	if err == nil {
 		s.add(0, bytes)
 	}
@@ -57,7 +64,7 @@ func (s *Scratch) Take(bytes int64) error {
 	if s.used+bytes == 0 {
 		return nil
 	}
-	err := g.lends(bytes)
+	err := s.allows(bytes)
 	if err == nil {
 		g.handed += bytes
 		s.add(bytes, -min(bytes, s.reserved))
@@ -87,8 +94,9 @@ func (s *Scratch) add(used, reserved int64) {
 	}
 }
 
-// lends refuses bytes that borrowers cannot have besides those they use; g.mu is held.
-func (g *Gate) lends(bytes int64) error {
+// allows refuses bytes that s cannot have besides those that all borrowers use; Gate.mu is held.
+func (s *Scratch) allows(bytes int64) error {
+	g := s.space
 	if err := g.Health.Refusal(); err != nil {
 		return err
 	}
@@ -97,7 +105,11 @@ func (g *Gate) lends(bytes int64) error {
 			return err
 		}
 	}
-	if need := bytes + g.scratchFloor(g.scratch.used+bytes); g.free-g.handed < need {
+	need := bytes + g.scratchFloor(g.scratch.used+bytes)
+	if g.free-g.handed < need && s.elsewhere != nil {
+		need -= min(s.elsewhere(), bytes) // the index of the copy is on this volume in any case
+	}
+	if g.free-g.handed < need {
 		return g.exhausted(need + g.handed)
 	}
 	return nil

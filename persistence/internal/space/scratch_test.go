@@ -50,3 +50,23 @@ func TestCompactionsDoNotCountOnTheSameSpace(t *testing.T) {
 		t.Errorf("after the first: %v", err)
 	}
 }
+
+func TestACompactionThatOverflowsTheDataDisksSparesTheReserve(t *testing.T) {
+	g, free := gateOf(200 * mib)
+	g.Health, *free = &health.State{}, 300*mib
+	elsewhere := int64(1000 * mib)
+	s := g.ScratchBeside(func() int64 { return elsewhere })
+	if err := Reserve(s, 900*mib); err != nil {
+		t.Fatal(err)
+	}
+	for elsewhere = 400 * mib; s.Take(mib) == nil && *free > 0; { // records have taken the rest
+		if elsewhere > 0 {
+			elsewhere -= mib
+		} else {
+			*free -= mib
+		}
+	}
+	if elsewhere > 0 || *free < g.min/2 {
+		t.Errorf("it has left %d MiB of the data disks, and %d of the main one", elsewhere/mib, *free/mib)
+	}
+}

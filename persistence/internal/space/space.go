@@ -3,7 +3,6 @@
 package space
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -210,11 +209,10 @@ func (g *Gate) Ensure(need int64) error {
 }
 
 func (g *Gate) read() error {
-	size, free, err := g.Stat(g.Dir)
+	_, free, err := g.Stat(g.Dir)
 	if err != nil {
 		return err
 	}
-	g.min = cmp.Or(g.min, DefaultReserve(size)) // a gate that only lends has had no Init
 	free = g.visible(free)
 	g.free, g.needs, g.handed, g.checked = free, 0, 0, time.Now()
 	if free < g.min {

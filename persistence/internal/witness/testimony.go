@@ -27,6 +27,8 @@ type Testimony struct {
 	// Starting: it was, and no start since has come to its end. So every log must
 	// still reach the end that the stop has noted.
 	Starting bool
+	// Flushed: the stop would have been clean but for offline logs. The others were fsynced.
+	Flushed  bool
 	Boot     [16]byte
 	Manifest badgerdb.Manifest
 	Ends     []LogEnd // of logs with a lazy policy, as many as there is room for
@@ -59,7 +61,7 @@ func (w Testimony) Knows(gid uint32) bool {
 // MachineStopped says that what was written and not synced is gone.
 func MachineStopped(dd *datadir.Dir, w Testimony) bool {
 	unknown := dd.Boot == [16]byte{}
-	return !w.Clean && (w.Boot != dd.Boot || unknown)
+	return !w.Clean && !w.Flushed && (w.Boot != dd.Boot || unknown)
 }
 
 const (
@@ -81,7 +83,7 @@ func (w Testimony) Encode() []byte {
 	b = binary.BigEndian.AppendUint32(b, w.Manifest.Size)
 	b = binary.BigEndian.AppendUint32(b, w.Manifest.CRC)
 	b = binary.BigEndian.AppendUint64(b, w.Manifest.Inode)
-	b = append(b, byte(btoi(w.Clean)), byte(btoi(w.Starting)))
+	b = append(b, byte(btoi(w.Clean)+2*btoi(w.Flushed)), byte(btoi(w.Starting)))
 	b = binary.BigEndian.AppendUint64(b, w.Shared)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(w.Ends)))
 	for _, e := range w.Ends {
@@ -112,7 +114,7 @@ func decodeTestimony(b []byte) (w Testimony, ok bool) {
 	w.High = int64(binary.BigEndian.Uint64(b[24:]))
 	copy(w.Boot[:], b[32:48])
 	w.Manifest = badgerdb.Manifest{Size: binary.BigEndian.Uint32(b[48:]), CRC: binary.BigEndian.Uint32(b[52:]), Inode: binary.BigEndian.Uint64(b[56:])}
-	w.Clean, w.Starting = b[64] == 1, b[65] == 1
+	w.Clean, w.Flushed, w.Starting = b[64] == 1, b[64] == 2, b[65] == 1
 	w.Shared = binary.BigEndian.Uint64(b[66:])
 	for at := witnessHead; at < end; at += 12 {
 		w.Ends = append(w.Ends, LogEnd{binary.BigEndian.Uint32(b[at:]), record.Offset(binary.BigEndian.Uint64(b[at+4:]))})

@@ -69,7 +69,15 @@ func (w *Witness) Start(from Testimony) error {
 // Settle says that all doubt about earlier runs is dealt with.
 func (w *Witness) Settle() error {
 	w.mu.Lock()
-	w.now.Boot, w.now.Starting, w.settled = w.dir.Boot, false, true
+	w.now.Boot, w.now.Starting, w.now.Flushed, w.settled = w.dir.Boot, false, false, true
+	w.mu.Unlock()
+	return w.write(false)
+}
+
+// NoteFlushed sets Testimony.Flushed, before a Stop that is not clean.
+func (w *Witness) NoteFlushed() error {
+	w.mu.Lock()
+	w.now.Flushed = true
 	w.mu.Unlock()
 	return w.write(false)
 }
