@@ -42,6 +42,7 @@ func (b *bundle) add(w *Write, size int) {
 type bundleList struct {
 	mu              sync.Mutex
 	made, committed uint64 // the newest number, and the newest that Badger has
+	own             uint64 // the newest durable one with a frame in the log's own segment
 	first, last     *bundle
 	payloadBytes    int64 // of those
 }
@@ -79,7 +80,7 @@ func (s *bundleList) keepDurable(list []*bundle, w *Write, size int) []*bundle {
 	b := list[len(list)-1]
 	b.add(w, size)
 	if w.segs {
-		b.pos = w.parts[0].pos
+		b.pos, s.own = w.parts[0].pos, b.number
 	}
 	return list
 }
@@ -89,6 +90,13 @@ func (s *bundleList) waits() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.made > s.committed
+}
+
+// ownWaits is waits for the durable frames in the log's own segments.
+func (s *bundleList) ownWaits() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.own > s.committed
 }
 
 // heavy says that so much waits for its sync that it should not wait longer.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -304,6 +305,31 @@ func TestARebootWithAnOfflineDiskIsNoPowerCut(t *testing.T) {
 		}
 	}
 	d.mustWork(logs...)
+}
+
+func TestAStoreOpensWithoutADiskThatWasLostInACrash(t *testing.T) {
+	tier.Medium(t)
+	synctest.Test(t, func(t *testing.T) { // no timer indexes the writes
+		d := openThreeDisks(t)
+		m, other := d.logOn(d.a, "a"), d.logOn(d.b, "b")
+		must(t, d.ShareForTest(true))
+		for _, size := range []int{20_000, 16, 16, 20_000} {
+			must(t, d.Do(m.write(1, size)))
+		}
+		synctest.Wait()
+		crashed := t.TempDir() + "/main"
+		must(t, exec.Command("cp", "-a", d.main, crashed).Run())
+		d.stop()
+		d.main = crashed
+		must(t, os.Rename(d.a, d.a+".away"))
+		d.start(m, other)
+		mustBeOffline(t, m.l.Offline())
+		d.mustWork(other)
+		d.stop()
+		must(t, os.Rename(d.a+".away", d.a))
+		d.start(m, other)
+		d.mustWork(m, other)
+	})
 }
 
 func TestAStartKeepsTheFileOfALostLink(t *testing.T) {

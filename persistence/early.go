@@ -72,6 +72,7 @@ type earlyAcks struct {
 	c      *committer
 	load   sharedlog.Load
 	held   map[*Log]bool // have something in this group that waits for the transaction
+	own    map[*Log]bool // have a frame of this group in their own segment
 	shared []*Write
 	places []segment.Place
 }
@@ -135,17 +136,31 @@ func (e *earlyAcks) busy(items []item) bool {
 func (e *earlyAcks) pick(items []item) []*Write {
 	early := make([]*Write, 0, len(items))
 	clear(e.held)
+	clear(e.own)
 	for i := range items {
 		it := &items[i]
-		if !it.replays() || !it.w.shareable() || e.held[it.w.Appends[0].Log] {
+		if !it.replays() || !it.w.shareable() || e.held[it.w.Appends[0].Log] || e.replayNeedsDataDisk(it.w) {
 			it.eachLog(func(l *Log) { e.held[l] = true })
 			continue
 		}
-		if early = append(early, it.w); !it.w.segs {
+		if early = append(early, it.w); it.w.segs {
+			e.own[it.w.Appends[0].Log] = true
+		} else {
 			e.shared = append(e.shared, it.w)
 		}
 	}
 	return early
+}
+
+// replayNeedsDataDisk reports whether a start without a data disk would have to lose the only copy of
+// w, if that were shared: it would follow a frame that Badger does not know, and that cannot be read.
+func (e *earlyAcks) replayNeedsDataDisk(w *Write) bool {
+	l := w.Appends[0].Log
+	if w.segs || l.index.Placement == nil || !e.own[l] && !l.bundles.ownWaits() {
+		return false
+	}
+	several, _ := l.index.Several() // false is the safe answer
+	return !several
 }
 
 // write makes e.shared durable with one fsync.

@@ -105,7 +105,7 @@ func (l *simulatedLog) consolidate() bool {
 }
 
 func TestAFailedDiskCostsAboutItsShareAfterLastingLoad(t *testing.T) {
-	tier.Medium(t)
+	tier.Slow(t)
 	const retention, count = 3600, 60 // half an hour
 	for name, c := range map[string]struct {
 		sizes  []int64

@@ -34,7 +34,7 @@ func startTail(l *index.Log, shared []segment.Frame) (*Tail, error) {
 }
 
 // offlineTail takes the shared frames of an offline log. Those behind one of its own cannot be indexed,
-// and no later start would see them, so only a log with other replicas may lose them.
+// and no later start would see them, so only a log with other replicas writes such frames.
 func offlineTail(l *index.Log, shared []segment.Frame) (*Tail, error) {
 	pos, err := l.KV.Position(l.GID)
 	t := &Tail{Log: l, Pos: pos, end: l.Next(), newest: l.LastEntry()}
