@@ -14,7 +14,7 @@ type Leveler[P any] struct {
 	Counted func(*P) []int32
 	Allowed func(p *P, from, to int32) bool
 	Pass    func(p *P, from, to int32)
-	// TriesMax is after how many rejected partitions in a row a pair of nodes is given up; 0: never.
+	// TriesMax is after how many rejected partitions in a row a pair of nodes is skipped; 0: never.
 	TriesMax int
 
 	// The state of one round. A candidate that is rejected for a pair of nodes is not

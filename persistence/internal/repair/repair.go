@@ -47,7 +47,7 @@ type Repair struct {
 	kept   string // the one that was there
 
 	disks      *disks.Salvage
-	lost       []string        // the disks that are given up
+	lost       []string        // the disks that are declared lost
 	onLostDisk map[uint32]bool // the logs that had segments there
 }
 
