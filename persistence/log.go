@@ -6,6 +6,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/batchio"
 	"github.com/sluicehq/sluice/persistence/internal/compaction"
 	"github.com/sluicehq/sluice/persistence/internal/index"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/packer"
 	"github.com/sluicehq/sluice/persistence/internal/space"
 	"github.com/sluicehq/sluice/persistence/internal/tender"
@@ -89,6 +90,17 @@ func (l *Log) Voids(yield func(first, next record.Offset) bool) {
 			return
 		}
 	}
+}
+
+// LostBelow returns the offset after the last record below to that a repair has given up; 0 if there is none.
+func (l *Log) LostBelow(to record.Offset) (next record.Offset, err error) {
+	voids, err := l.index.Voids()
+	for _, v := range voids {
+		if v.Why == layout.LostInRepair && v.First < to {
+			next = min(v.Next, to)
+		}
+	}
+	return next, err
 }
 
 // VoidBefore is where the void begins that ends at to; to if there is none.

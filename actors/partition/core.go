@@ -90,6 +90,7 @@ type host interface {
 type journal interface {
 	raftstate.Log
 	Rewritten() record.Offset
+	LostBelow(to record.Offset) (record.Offset, error)
 	Entries(from record.Offset, fn func(persistence.Entry) bool) error
 	ReadBatches(from, to record.Offset, max int, buf []byte) ([]byte, error)
 }
@@ -144,6 +145,9 @@ func openCore(s *shared, b begin) (*core, error) {
 		}
 	}
 	if start, err = c.replayHeads(start); err != nil {
+		return nil, err
+	}
+	if start, err = c.evictLost(start); err != nil {
 		return nil, err
 	}
 	c.view = view{start: start, hw: max(hw, start), end: end, epoch: -1}

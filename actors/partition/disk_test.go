@@ -298,3 +298,5 @@ func (d *simDisk) ReadEntries(from, to record.Offset, max int) (entries []persis
 	}
 	return entries, data, nil
 }
+
+func (*simDisk) LostBelow(record.Offset) (record.Offset, error) { return 0, nil }

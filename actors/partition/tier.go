@@ -166,6 +166,17 @@ func (c *core) replayHeads(start record.Offset) (record.Offset, error) {
 	return start, nil
 }
 
+// evictLost moves the local start past the tiered records that a repair has given up. Readers would
+// otherwise skip them, although the tier has them.
+func (c *core) evictLost(start record.Offset) (record.Offset, error) {
+	head := c.tierHead()
+	if head.Empty() {
+		return start, nil
+	}
+	next, err := c.log.LostBelow(head.End)
+	return max(start, next), err
+}
+
 func mayBeHead(e persistence.Entry) bool {
 	return e.Bytes == tiered.HeadBytes && raftpb.EntryType(e.Type) == raftpb.EntryNormal
 }

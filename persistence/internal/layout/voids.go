@@ -17,6 +17,9 @@ type Void struct {
 	Why string
 }
 
+// LostInRepair is the Why of a void that once had records.
+const LostInRepair = "permanently lost; accepted in a repair"
+
 // Past is the first offset from at on that lies in no void.
 func (v Voids) Past(at record.Offset) record.Offset {
 	for _, s := range v {

@@ -248,7 +248,7 @@ func (r *Repair) mendIndex(m *logRepair, p *datadir.Pass, c *candidates, w witne
 			continue
 		}
 		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: gap.First, Next: gap.Next, What: "permanently lost"})
-		if err := r.Queue.Apply(writes.Changes{Sets: []layout.KV{layout.VoidOf(l.GID, gap, "permanently lost; accepted in a repair")}}); err != nil {
+		if err := r.Queue.Apply(writes.Changes{Sets: []layout.KV{layout.VoidOf(l.GID, gap, layout.LostInRepair)}}); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,10 @@
 package repair
 
 import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
@@ -30,11 +34,39 @@ func (r *Repair) mendEntries(l *index.Log, v *survey.Log, p *datadir.Pass, end r
 	if n.begun {
 		m.Next = n.begin
 	}
-	if err := n.index.finish(layout.KV{Key: keys.Log(l.GID, keys.Mark), Value: m.Encode()}); err != nil {
+	head, err := lastTierHead(l)
+	if err != nil {
+		return err
+	}
+	var sets []layout.KV
+	if head != nil { // it becomes the first entry
+		e := layout.Entry{Base: m.Next, Last: m.Next - 1, Bytes: len(head), Index: m.Index, Term: m.Term}
+		sets = append(sets, layout.KV{Key: layout.AppendKey(e, nil, l.GID), Value: layout.AppendEntry(e, nil, head)})
+		m.Index--
+	}
+	sets = append(sets, layout.KV{Key: keys.Log(l.GID, keys.Mark), Value: m.Encode()})
+	if err := n.index.finish(sets...); err != nil {
 		return err
 	}
 	l.SetLast(n.last)
 	return nil
+}
+
+// tierHeadKind is the first byte of the entry that says which objects of the tier are a partition's.
+const tierHeadKind = 'T'
+
+// lastTierHead returns the data of the last such entry that is intact, or nil. It may be in no
+// snapshot yet, and a partition without it would begin another tier.
+func lastTierHead(l *index.Log) (head []byte, err error) {
+	mark, _ := l.Mark() // a corrupt one excludes no entry
+	err = l.KV.Scan(keys.Log(l.GID, keys.Recordless), keys.AppendRecordless(nil, l.GID, mark.Index+1), func(k, v []byte) error {
+		e, data, err := layout.DecodeEntry(k, v)
+		if err == nil && e.Type == uint8(raftpb.EntryNormal) && len(data) > 0 && data[0] == tierHeadKind && layout.Intact(v) {
+			head = slices.Clone(data)
+		}
+		return nil
+	})
+	return head, err
 }
 
 // renumbering gives the batches of a raft log the indexes behind last, in its term, and
