@@ -4,6 +4,8 @@ import (
 	"os"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
@@ -99,5 +101,49 @@ func mustBeUnused(t *testing.T, mountPoint string) {
 	t.Helper()
 	if entries, err := os.ReadDir(mountPoint); err != nil || len(entries) > 0 {
 		t.Errorf("the bare mount point has %v, and the error %v; want it empty", entries, err)
+	}
+}
+
+func TestTheTierServesWhatARepairGivesUpWithADisk(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := harness.PrepareCluster(t, harness.ClusterSettings{Nodes: 1})
+	m := c.Nodes[1]
+	lost := mountDisks(m)[1]
+	m.Args = append(m.Args, "--tier=file://"+t.TempDir(), "--tier-interval=1s")
+	m.Start()
+	_, err := c.Admin().CreateTopic(t.Context(), diskPartitions, 1, map[string]*string{"remote.storage.enable": new("true")}, "orders")
+	harness.Must(t, err)
+	load := newLargeRecords(c, "orders")
+	for p := range int32(diskPartitions / 2) { // these keep a record on the main disk
+		harness.Must(t, load.client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: p}).FirstErr())
+	}
+	harness.Must(t, load.write(2))
+	checkRecords := rememberRecords(c, "orders")
+	awaitUploads(c, "orders")
+	m.Kill() // no snapshot has the tier's head
+
+	lost.Unmount()
+	m.Start()
+	awaitHealthNames(m, lost, "not mounted")
+	harness.ExpectExit(t, 1, "offline replica are left out: orders-", "cluster", "balance", "--server", m.Data)
+	m.Stop()
+
+	harness.ExpectExit(t, 0, "removed the disk", "repair", m.Data, "--accept-loss")
+	unlistDisk(m, lost)
+	m.Start()
+	m.Do("cluster", "health", "--wait", "60s")
+	checkRecords()
+	m.Stop()
+}
+
+func awaitUploads(c *harness.Cluster, topic string) {
+	ends, err := c.Admin().ListEndOffsets(c.T.Context(), topic)
+	harness.Must(c.T, err)
+	for p, end := range ends[topic] {
+		harness.Until(c.T, "the tier has every record", func() bool {
+			last, err := c.Admin().ListLatestRemoteOffsets(c.T.Context(), topic)
+			return err == nil && last[topic][p].Offset == end.Offset-1
+		})
 	}
 }

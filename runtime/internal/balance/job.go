@@ -177,6 +177,8 @@ func (j *job) follow(m move, v view, now time.Time) {
 	case j.Cancelling:
 	case m.Phase == pending && v.lacksSpace(partitionState{replicas: m.From, target: m.To}):
 		j.fail(m, "the disk of its new node is full")
+	case m.Phase == pending && p.offline:
+		j.fail(m, "one of its replicas is offline")
 	case atOrigin && m.Phase == pending:
 		j.Active = append(j.Active, m)
 	case atOrigin && m.Phase == copying: // a new plan would only start it again

@@ -98,6 +98,7 @@ func TestAFailedMoveLeadsToANewPlan(t *testing.T) {
 	for name, disturb := range map[string]func(*world){
 		"deleted":    func(w *world) { delete(w.partitions, 0) },
 		"reassigned": func(w *world) { w.partitions[0] = partitionState{replicas: []int32{1}, target: []int32{3}} },
+		"offline":    func(w *world) { w.partitions[0] = partitionState{replicas: []int32{1}, offline: true} },
 		"full":       func(w *world) { w.view.full[2] = true },
 		"leader": func(w *world) {
 			w.partitions[0] = partitionState{replicas: []int32{2}, leader: -1}

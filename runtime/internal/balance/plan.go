@@ -67,7 +67,7 @@ func (s *Service) tryPlan(ctx context.Context, b *broker.Broker, tolerancePercen
 
 	p := plan{provisional: v.reassigning(image), BalancePlan: BalancePlan{
 		Nodes: result.Nodes, Moves: result.Moves, TolerancePercent: tolerancePercent,
-		Warnings: warnings(v, cluster, result, tolerancePercent), Obstacle: obstacle(cluster, result),
+		Warnings: warnings(image, v, result, tolerancePercent), Obstacle: obstacle(image, v, cluster, result),
 	}}
 	for _, m := range result.Moves {
 		t, _ := image.Topic(m.Topic)
@@ -99,7 +99,7 @@ func describePartitions(image *controller.Image, v view, sums map[partitionKey]m
 			}
 			list = append(list, planner.Partition{
 				Topic: t.Name, Index: index, Replicas: replicas, Bytes: sum.bytes, WriteRate: sum.writeRate, ReadRate: sum.readRate,
-				Fixed:         state.target != nil,
+				Fixed:         state.target != nil || state.offline,
 				NeedsElection: state.leader != replicas[0] && slices.Contains(state.inSync, replicas[0]),
 			})
 		}
@@ -110,18 +110,25 @@ func describePartitions(image *controller.Image, v view, sums map[partitionKey]m
 // namedMax is how many partitions a warning names.
 const namedMax = 5
 
-func warnings(v view, cluster planner.Cluster, result planner.Result, tolerancePercent int) (list []string) {
+// namePartitions names some of the partitions that match; "" if none does.
+func namePartitions(image *controller.Image, v view, matches func(partitionState) bool) string {
+	var names []string
+	for _, t := range image.Topics() {
+		for index := range int32(len(t.Partitions)) {
+			if p, _ := v.partition(partitionKey{t.ID, index}); matches(p) {
+				names = append(names, fmt.Sprintf("%s-%d", t.Name, index))
+			}
+		}
+	}
+	return plural.Some(names, namedMax)
+}
+
+func warnings(image *controller.Image, v view, result planner.Result, tolerancePercent int) (list []string) {
 	for _, node := range slices.Sorted(maps.Keys(v.unavailable)) {
 		list = append(list, v.unavailable[node]+": it and its partitions are left out")
 	}
-	var fixed []string
-	for _, p := range cluster.Partitions {
-		if p.Fixed {
-			fixed = append(fixed, fmt.Sprintf("%s-%d", p.Topic, p.Index))
-		}
-	}
-	if fixed != nil {
-		list = append(list, "left out while another reassignment lasts: "+plural.Some(fixed, namedMax))
+	if moving := namePartitions(image, v, func(p partitionState) bool { return p.target != nil }); moving != "" {
+		list = append(list, "left out while another reassignment lasts: "+moving)
 	}
 	for _, load := range result.Uneven {
 		list = append(list, fmt.Sprintf("%s: nodes stay over %d%% apart, as partition sizes, racks and disks allow no better", load, tolerancePercent))
@@ -129,7 +136,10 @@ func warnings(v view, cluster planner.Cluster, result planner.Result, toleranceP
 	return list
 }
 
-func obstacle(cluster planner.Cluster, result planner.Result) string {
+func obstacle(image *controller.Image, v view, cluster planner.Cluster, result planner.Result) string {
+	if offline := namePartitions(image, v, func(p partitionState) bool { return p.offline }); offline != "" {
+		return fmt.Sprintf("partitions with an offline replica are left out: %s; see sluice cluster health", offline)
+	}
 	for _, n := range cluster.Nodes {
 		if n.Full {
 			return fmt.Sprintf("the disk of node %s is full; free space on it, or add a disk", n.Name)

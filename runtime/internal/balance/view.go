@@ -25,6 +25,7 @@ type view struct {
 type partitionState struct {
 	replicas, target, inSync []int32
 	leader                   int32 // -1: none
+	offline                  bool  // a replica is on a failed disk
 }
 
 func newView(b *broker.Broker, image *controller.Image) view {
@@ -35,8 +36,10 @@ func newView(b *broker.Broker, image *controller.Image) view {
 			return partitionState{}, false
 		}
 		p := &t.Partitions[key.Index]
-		leader, _, inSync, _ := b.Leaders.Leadership(partition.ID{Topic: t.Name, Index: key.Index})
-		return partitionState{p.Replicas, p.Target, inSync, leader}, true
+		id := partition.ID{Topic: t.Name, Index: key.Index}
+		leader, _, inSync, _ := b.Leaders.Leadership(id)
+		offline := slices.ContainsFunc(p.Replicas, func(node int32) bool { return b.Leaders.ReplicaOffline(id, node) })
+		return partitionState{p.Replicas, p.Target, inSync, leader, offline}, true
 	}
 	for _, n := range image.Brokers {
 		name := cmp.Or(n.Name, strconv.Itoa(int(n.Node)))

@@ -241,6 +241,9 @@ func TestStateAMoveIsAsFarAsItsSlowestNewReplica(t *testing.T) {
 	if got := j.progress(topic, p); got != 0.5 {
 		t.Errorf("got %v, want 0.5", got)
 	}
+	if got := j.progress(topic, &Partition{Leader: -1, Replicas: p.Replicas, Target: p.Target, End: -1}); got != 0 {
+		t.Errorf("got %v without a leader, want 0", got)
+	}
 	j.answers[1].report = nil
 	if got := j.progress(topic, p); got != 0 {
 		t.Errorf("got %v while a new replica's node is silent, want 0", got)

@@ -129,6 +129,9 @@ func (j *join) countOnNodes(p *Partition) {
 
 // progress is the share of p's offsets that its slowest new replica has.
 func (j *join) progress(t *Topic, p *Partition) float64 {
+	if p.Leader < 0 || p.End < 0 { // no leader has said how much there is to copy
+		return 0
+	}
 	least := 1.0
 	for _, a := range j.answers {
 		if a.ID == p.Leader || !slices.Contains(p.Target, a.ID) || slices.Contains(p.Replicas, a.ID) {
