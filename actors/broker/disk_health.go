@@ -107,13 +107,16 @@ func offlineText(d persistence.DiskInfo, replicas []string) string {
 	return fmt.Sprintf("%s. It holds %s", d.Offline, someReplicas(replicas))
 }
 
+const lostDiskHelp = "(docs/reference/log-dirs.md#replicas-that-stay-offline)"
+
 // nextSteps follow the names of the replicas that are in each state.
 var nextSteps = map[partition.DiskState]string{
 	partition.AwaitsCopy: "will be refilled once another replica is known to have every record; " +
-		"if this lasts, start the nodes that are down, or restart a node with its missing disk",
+		"if this lasts, start the nodes that are down, or restart a node with its missing disk. " +
+		"If all those disks are lost, stop each of their nodes in turn and run sluice repair " + lostDiskHelp,
 	partition.AwaitsRoom: "cannot be refilled, as the other disks lack the room; add a disk, lower retention, or move replicas to other nodes",
 	partition.OnlyCopy: "cannot be refilled, as there is no other copy; restart the node with the disk. " +
-		"If that is lost, delete the topic, restore a backup, or stop the node and run sluice repair",
+		"If that is lost, restore the topic from a backup, or else stop the node and run sluice repair " + lostDiskHelp,
 	partition.Refilling: "will be in sync after the refill on the other disks, which is under way",
 }
 

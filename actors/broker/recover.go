@@ -68,9 +68,7 @@ func GiveUp(store *persistence.Store, nodes []int32) error {
 		sets = append(sets, persistence.KV{Key: givenUpKey(id), Value: v})
 	}
 	for _, log := range store.RaftLogs() {
-		if log.Offline() == nil { // or its state cannot be written
-			sets = append(sets, replica.GiveUp(log, lost))
-		}
+		sets = append(sets, replica.GiveUp(log, lost))
 	}
 	for part := range slices.Chunk(sets, 1000) {
 		if err := store.Do(&persistence.Write{Sets: part}); err != nil {
