@@ -74,14 +74,17 @@ func (o *operator) work(workloads []workload, steps func(*faults)) {
 	steps(newFaults(o.site, o.services, o.veteran))
 }
 
-// takeSteps draws steps until it has taken each, and has worked for span. Those on data disks end each round.
+// takeSteps draws steps until it has taken each, and has worked for span. Those on data disks end each
+// round, and take no time from the others.
 func (o *operator) takeSteps(span time.Duration, cards ...func()) {
 	steps, disks := deck[func()]{cards: cards}, newDiskSteps(o)
 	for taken := 0; time.Since(o.since) < span || taken < len(cards); taken++ {
 		steps.draw(o.rnd)()
 		o.settle()
 		if len(steps.left) == 0 {
+			began := time.Now()
 			disks.takeAll()
+			span += time.Since(began)
 		}
 	}
 }

@@ -4,6 +4,7 @@ package tiered_test
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/internal/tiered/tiertest"
@@ -64,7 +66,7 @@ func newReplayNode(t testing.TB, partitions int, shape tiertest.Shape) *replayNo
 	n.tier.Configure(tiered.Settings{Incarnations: []tiered.Incarnation{{ID: tiertest.Incarnation, Owned: true}}})
 	t.Cleanup(func() {
 		n.tier.Close()
-		time.Sleep(tiertest.Latency) // for the lookups in the background to fail
+		backoff.Sleep(context.Background(), tiertest.Latency) // for the lookups in the background to fail
 	})
 	return n
 }
@@ -172,7 +174,7 @@ func (c *simulatedConsumer) fetch() {
 		c.node.t.Errorf("the cache holds %d bytes; its limit is %d", held, smallCacheBytes)
 	}
 	if total > 0 {
-		time.Sleep(c.work)
+		backoff.Sleep(c.node.t.Context(), c.work) // simulated time, except in benchmarks
 	}
 }
 
