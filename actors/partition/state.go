@@ -114,6 +114,7 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 			c.view.hw = max(c.view.hw, b.LastOffset()+1)
 			if b.Blank() {
 				c.blanksTo = max(c.blanksTo, b.LastOffset()+1)
+				cut = max(cut, c.evictSkipped(b))
 			} else {
 				c.hasRecords = true
 				if len(b) > record.HeaderSize {

@@ -177,6 +177,20 @@ func (c *core) evictLost(start record.Offset) (record.Offset, error) {
 	return max(start, next), err
 }
 
+// evictSkipped is evictLost for the gap after an unclean election, and returns the least local start.
+// If the tier ends within that gap, it has records that every replica has lost.
+func (c *core) evictSkipped(gap record.Batch) record.Offset {
+	head := c.tierHead()
+	if head.Empty() || head.End <= max(gap.BaseOffset(), c.view.start) || head.End > gap.LastOffset() {
+		return 0
+	}
+	if c.leads && !c.member.Alone() {
+		// Followers may have an older Head. If this fails, each evicts as far as its own says.
+		_ = c.member.Propose(c.newestHead().Append(nil), appendTrim(head.End))
+	}
+	return head.End
+}
+
 func mayBeHead(e persistence.Entry) bool {
 	return e.Bytes == tiered.HeadBytes && raftpb.EntryType(e.Type) == raftpb.EntryNormal
 }

@@ -112,15 +112,7 @@ func TestTheTierServesWhatARepairGivesUpWithADisk(t *testing.T) {
 	lost := mountDisks(m)[1]
 	m.Args = append(m.Args, "--tier=file://"+t.TempDir(), "--tier-interval=1s")
 	m.Start()
-	_, err := c.Admin().CreateTopic(t.Context(), diskPartitions, 1, map[string]*string{"remote.storage.enable": new("true")}, "orders")
-	harness.Must(t, err)
-	load := newLargeRecords(c, "orders")
-	for p := range int32(diskPartitions / 2) { // these keep a record on the main disk
-		harness.Must(t, load.client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: p}).FirstErr())
-	}
-	harness.Must(t, load.write(2))
-	checkRecords := rememberRecords(c, "orders")
-	awaitUploads(c, "orders")
+	checkRecords := fillTieredTopic(c, 1)
 	m.Kill() // no snapshot has the tier's head
 
 	lost.Unmount()
@@ -135,6 +127,45 @@ func TestTheTierServesWhatARepairGivesUpWithADisk(t *testing.T) {
 	m.Do("cluster", "health", "--wait", "60s")
 	checkRecords()
 	m.Stop()
+}
+
+func TestTheTierServesWhatAllReplicasHaveLostWithTheirDisks(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	c := harness.PrepareCluster(t, harness.ClusterSettings{})
+	store, disks := t.TempDir(), map[*harness.Member]*harness.Volume{}
+	for _, m := range c.Others() {
+		m.Data = harness.NewVolumeOfSize(t, "320M").Dir // so that the data disk has more room
+		disks[m] = addDisk(m)
+		m.Args = append(m.Args, "--tier=file://"+store, "--tier-interval=1s")
+	}
+	c.StartAll()
+	checkRecords := fillTieredTopic(c, 3)
+	c.StopAll() // the snapshots have the tier's head
+
+	for m, lost := range disks {
+		lost.Unmount()
+		harness.ExpectExit(t, 0, "removed the disk", "repair", m.Data, "--accept-loss")
+		unlistDisk(m, lost)
+	}
+	c.StartAll()
+	c.Nodes[1].Do("cluster", "health", "--all", "--wait", "90s")
+	checkRecords()
+	c.StopAll()
+}
+
+// fillTieredTopic makes the topic "orders", whose records are both on the disks and in the tier.
+func fillTieredTopic(c *harness.Cluster, replicas int16) (checkRecords func()) {
+	t := c.T
+	_, err := c.Admin().CreateTopic(t.Context(), diskPartitions, replicas, map[string]*string{"remote.storage.enable": new("true")}, "orders")
+	harness.Must(t, err)
+	load := newLargeRecords(c, "orders")
+	for p := range int32(diskPartitions / 2) { // these keep a record on the main disk
+		harness.Must(t, load.client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: p}).FirstErr())
+	}
+	harness.Must(t, load.write(2))
+	awaitUploads(c, "orders")
+	return rememberRecords(c, "orders")
 }
 
 func awaitUploads(c *harness.Cluster, topic string) {
