@@ -199,6 +199,7 @@ func startWithOptionalMetrics(t *testing.T, dir, source string) string {
 	kafka, store := harness.FreeAddr(t), filepath.Join(dir, "tier")
 	harness.Must(t, os.Mkdir(store, 0o700))
 	n := harness.Start(t, filepath.Join(dir, "optional.log"), harness.Command(nil, "serve", "--node", "optional", "--data", filepath.Join(dir, "optional"), "--ready-json",
+		"--disk", filepath.Join(dir, "optional-disk"),
 		"--http", "127.0.0.1:0", "--kafka", kafka, "--fleet", "127.0.0.1:0", "--tier", "file://"+store))
 	n.MustBeReady()
 	edge := filepath.Join(dir, "edge.yaml")

@@ -115,7 +115,7 @@ func TestDebugBundleHasEveryPartAndNoSecretOrEvent(t *testing.T) {
 	login := h.write("client.properties", "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=x.PlainLoginModule required username=alice password=CNRYbroker;\n")
 	out := h.run("debug", "bundle", "reader.zip", "--server", "http://"+n.HTTP, "--command-config", login)
 	files = bundleFiles(t, filepath.Join(h.dir, "reader.zip"))
-	if !strings.Contains(out, "missing sluice.log: ") || !strings.Contains(files["manifest.json"], `"part": "topologies/"`) || files["status.json"] == "" || len(files) != 6 {
+	if !strings.Contains(out, "missing sluice.log: ") || !strings.Contains(files["manifest.json"], `"part": "topologies/"`) || files["status.json"] == "" || files["disks.json"] == "" || len(files) != 7 {
 		t.Errorf("the reader's bundle has %d files: %s", len(files), out)
 	}
 

@@ -123,7 +123,7 @@ var notCompared = regexp.MustCompile("^(" + strings.Join([]string{
 	`remote\..*|log\.(local|remote|roll|flush|segment)\..*|log\.cleaner\.(backoff|dedupe|io|threads|min\.cleanable).*|compression\.\w+\.level`,
 	// Speed alone.
 	`.*\.check\.interval\.ms|socket\.\w+\.buffer\.bytes|max\.incremental\.fetch\..*|max\.request\.partition\.size\.limit`,
-	`connection\.failed\.authentication\.delay\.ms|sasl\.oauthbearer\.jwks\.endpoint\.re.*`,
+	`connection\.failed\.authentication\.delay\.ms|sasl\.oauthbearer\.jwks\.endpoint\.re.*|replica\.alter\.log\.dirs\..*`,
 }, "|") + ")$")
 
 func TestEveryBrokerConfigOfKafkaIsComparedOrConcernsNoClient(t *testing.T) {
