@@ -76,7 +76,9 @@ func TestAnOfflineLeaderIsReplacedBeforeTheElectionTimeout(t *testing.T) {
 	leader, second, third := g.roles()
 	g.members[leader.id] = nil
 	second.member.PeerOffline(leader.id)
+	second.turn()
 	third.member.PeerOffline(leader.id)
+	third.turn()
 	for range 3 {
 		for _, o := range []*owner{second, third} {
 			o.member.Tick()
