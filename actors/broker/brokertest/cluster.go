@@ -169,7 +169,7 @@ func (c *Cluster) Start(n int32) {
 		Store: is.store, Tree: supervise.NewTree(is.system, c.log), Log: c.log.With("on", n),
 		Settings: broker.Settings{
 			Node: n, Rack: is.rack, Settings: controller.Settings{NumPartitions: 4, Factor: int16(min(len(c.founders), 3))},
-			OffsetsPartitions: 2, TransactionsPartitions: 2, Groups: groups(),
+			OffsetsPartitions: 2, TransactionsPartitions: 2, Groups: groups(), Configs: is.disk.configs(is.dir),
 		},
 		Exchange: exchange, Founders: founders, Others: len(c.Nodes) > 1, Name: "n" + strconv.Itoa(int(n)), StoreID: is.store.ID(),
 		Incarnation: uint64(time.Now().UnixNano()),

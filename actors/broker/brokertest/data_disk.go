@@ -45,9 +45,13 @@ func (d *DataDisk) open(main string, o persistence.Options) (*persistence.Store,
 		return persistence.Open(main, o)
 	}
 	o.Disks, o.Faults, o.MainDiskLogs = []string{d.Dir}, d, broker.MainDiskLogs()
-	store, err := persistence.Open(main, o)
-	if err == nil {
-		store.CordonDisks([]string{main})
+	return persistence.Open(main, o)
+}
+
+// configs cordon the main disk, unless d is nil.
+func (d *DataDisk) configs(main string) map[string]string {
+	if d == nil {
+		return nil
 	}
-	return store, err
+	return map[string]string{"log.dirs": main + "," + d.Dir, "cordoned.log.dirs": main}
 }
