@@ -33,7 +33,8 @@ func (a *accessCheck) run(ctx context.Context) {
 	listed := false
 	for attempt := 0; ; attempt++ {
 		v := a.view()
-		mayWrite := a.genuine.Load() && !v.paused()
+		// An empty cluster may be about to rehearse a restore, which must not write to the store.
+		mayWrite := a.genuine.Load() && !v.paused() && v.inUse()
 		if mayWrite || !listed {
 			// The name is the same at each start, so that at most one file stays behind.
 			name := fmt.Sprintf("probe-%08x-%d", crc32.ChecksumIEEE([]byte(v.ClusterID)), a.Broker().Node())
@@ -45,6 +46,9 @@ func (a *accessCheck) run(ctx context.Context) {
 			if listed = failure == nil; listed && mayWrite {
 				return
 			}
+		}
+		if listed { // nothing has failed, and waiting makes no requests
+			attempt = 0
 		}
 		if retryBackoff.Wait(ctx, attempt) != nil {
 			return
@@ -62,7 +66,7 @@ func (a *accessCheck) report(failure *accessError) {
 	default:
 		a.Log.Warn("cannot use the tier; retrying", "err", failure)
 	}
-	if failure != nil && failure.unhealthy(a.view().inUse()) {
+	if failure != nil && failure.refused() {
 		a.work.Blocked(failure)
 	} else {
 		a.work.Done()
@@ -85,10 +89,6 @@ type accessError struct {
 }
 
 func (e *accessError) refused() bool { return stores.Refused(e.cause) }
-
-// unhealthy reports whether e is more than a warning. An empty cluster may be about to rehearse a
-// restore, which needs it healthy and only reads.
-func (e *accessError) unhealthy(inUse bool) bool { return e.refused() && (inUse || e.verb == listVerb) }
 
 func (e *accessError) Error() string {
 	return fmt.Sprintf("cannot %s files in the tier: %v. --tier must name a store in which this node may list, read, write and delete (docs/kafka/tiered-storage.md#the-store)", e.verb, e.cause)

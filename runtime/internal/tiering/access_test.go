@@ -44,10 +44,9 @@ func TestTheProbeNamesTheMissingPermission(t *testing.T) {
 	for method, verb := range map[string]string{http.MethodGet: "list", http.MethodPut: "write", http.MethodDelete: "delete"} {
 		server.SetFault(answer(method, http.StatusForbidden, accessDenied))
 		failure := probeAccess(t.Context(), tier, "probe", true)
-		if failure == nil || failure.verb != verb || !failure.unhealthy(true) {
+		if failure == nil || failure.verb != verb || !failure.refused() {
 			t.Fatalf("without %s: %v", method, failure)
 		}
-		want(t, "an empty cluster is unhealthy without "+method, failure.unhealthy(false), verb == "list")
 		want(t, "a rehearsal fails without "+method, probeAccess(t.Context(), tier, "probe", false) != nil, verb == "list")
 		server.SetFault(nil)
 		want(t, "with "+method, probeAccess(t.Context(), tier, "probe", true), nil)
