@@ -92,7 +92,7 @@ func (l *Log) Voids(yield func(first, next record.Offset) bool) {
 	}
 }
 
-// LostBelow returns the offset after the last record below to that a repair has given up; 0 if there is none.
+// LostBelow returns the offset after the last record below to that a repair has dropped; 0 if there is none.
 func (l *Log) LostBelow(to record.Offset) (next record.Offset, err error) {
 	voids, err := l.index.Voids()
 	for _, v := range voids {

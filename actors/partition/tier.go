@@ -166,7 +166,7 @@ func (c *core) replayHeads(start record.Offset) (record.Offset, error) {
 	return start, nil
 }
 
-// evictLost moves the local start past the tiered records that a repair has given up. Readers would
+// evictLost moves the local start past the tiered records that a repair has dropped. Readers would
 // otherwise skip them, although the tier has them.
 func (c *core) evictLost(start record.Offset) (record.Offset, error) {
 	head := c.tierHead()
