@@ -41,6 +41,23 @@ type probe struct {
 	err     error     // of the last try
 }
 
+// passAll repeats each probe until it has passed. They have greenFor.
+func passAll(ctx context.Context, probes []*probe) error {
+	ctx, cancel := context.WithTimeout(ctx, greenFor)
+	defer cancel()
+	failures := make([]error, len(probes))
+	var tries sync.WaitGroup
+	for i, p := range probes {
+		tries.Go(func() {
+			if err := eventually(ctx, p.try); err != nil {
+				failures[i] = fmt.Errorf("no %s: %w", p.name, err)
+			}
+		})
+	}
+	tries.Wait()
+	return errors.Join(failures...)
+}
+
 // streak is for how long a node has called its cluster healthy without a break.
 type streak struct{ since, last time.Time }
 

@@ -101,6 +101,7 @@ func (d *disasters) prepare() {
 	}
 	awaitHealthy(d.cluster)
 	d.cluster.must("topic", "alter", "table", "--config", "delete.retention.ms="+oneYear)
+	d.must("create "+checksTopic, createTopic(d.ctx, d.cluster, checksTopic, probePartitions, forever))
 	d.shop = newShop(d.site)
 	d.tokens = tokensBeforeDisasters(d.site)
 	leaveStreamsGroup(d.site)
@@ -131,6 +132,7 @@ func (s *site) hosts() []*host {
 func (d *disasters) work(steps ...func()) {
 	shift := d.shop.open(true)
 	defer shift.abandon()
+	d.checkGreen()
 	for _, step := range steps {
 		step()
 	}

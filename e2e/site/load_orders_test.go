@@ -69,7 +69,16 @@ func (o *orders) verify(ctx context.Context) error {
 
 // startArchive is that load on a tiered topic, whose records soon leave the disks.
 func startArchive(s *site) workload {
-	w, admin := startOrders(s, "archive").workload(), s.cluster.Admin()
+	w := startOrders(s, "archive").workload()
+	w.probes = append(w.probes, probeUploads(s))
+	verifyRecords := w.verify
+	w.verify = func(ctx context.Context) error { return errors.Join(checkMerges(ctx, s), verifyRecords(ctx)) }
+	return w
+}
+
+// probeUploads waits until the tier has more than the topic has now.
+func probeUploads(s *site) *probe {
+	admin := s.cluster.Admin()
 	uploads := func(ctx context.Context) error {
 		ends, err := admin.ListEndOffsets(ctx, "archive")
 		if err := errors.Join(err, ends.Error()); err != nil {
@@ -85,8 +94,5 @@ func startArchive(s *site) workload {
 			return err
 		})
 	}
-	w.probes = append(w.probes, &probe{name: "uploads to the tier", try: uploads})
-	verifyRecords := w.verify
-	w.verify = func(ctx context.Context) error { return errors.Join(checkMerges(ctx, s), verifyRecords(ctx)) }
-	return w
+	return &probe{name: "uploads to the tier", try: uploads}
 }

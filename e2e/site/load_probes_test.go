@@ -19,53 +19,66 @@ import (
 // requestMax is how long a probe waits for one answer before it asks again, perhaps another node.
 const requestMax = 3 * time.Second
 
-// kafkaServices probes the leaders of a topic, every coordinator, and the controller.
 func kafkaServices(s *site) workload {
-	probes := []*probe{
-		{name: "produce and fetch", try: probeRecords(s), direct: true},
-		{name: "metadata change", try: probeController(s), direct: true},
-	}
-	for i := range coordinators {
-		name := fmt.Sprint("probe-", i) // consecutive names hash to consecutive coordinators
-		probes = append(probes,
-			&probe{name: "offset commit of " + name, try: probeGroup(s, name), direct: true},
-			&probe{name: "transaction of " + name, try: probeTransaction(s, name), direct: true})
-	}
-	return workload{name: "Kafka's services", probes: probes, verify: func(ctx context.Context) (err error) {
-		ctx, cancel := context.WithTimeout(ctx, greenFor)
-		defer cancel()
-		for _, p := range probes {
-			if err := eventually(ctx, p.try); err != nil {
-				return fmt.Errorf("no %s after the restart: %w", p.name, err)
-			}
-		}
-		return nil
-	}}
+	probes := prober{site: s, cluster: s.cluster, topic: "probe", life: s.ctx, sending: func(*kgo.Record) {}}.all()
+	return workload{name: "Kafka's services", probes: probes, verify: func(ctx context.Context) error { return passAll(ctx, probes) }}
 }
 
-// probeRecords writes records that need several packets, and reads them back.
-func probeRecords(s *site) func(context.Context) error {
-	client := s.cluster.connect(s.ctx)
+// prober makes the probes of Kafka's services.
+type prober struct {
+	site    *site
+	cluster *cluster
+	topic   string // with probePartitions
+	// life ends the probes' connections.
+	life context.Context
+	// sending is told of each record. No two have the same value.
+	sending func(*kgo.Record)
+}
+
+// all probes the leaders of the topic, every coordinator, and the controller.
+func (k prober) all() []*probe {
+	probes := []*probe{
+		{name: "produce and fetch", try: k.records(), direct: true},
+		{name: "metadata change", try: k.controller(), direct: true},
+	}
+	for i := range coordinators {
+		name := fmt.Sprint(k.topic, "-", i) // consecutive names hash to consecutive coordinators
+		probes = append(probes,
+			&probe{name: "offset commit of " + name, try: k.group(name), direct: true},
+			&probe{name: "transaction of " + name, try: k.transaction(name), direct: true})
+	}
+	return probes
+}
+
+// newRecords returns one of random bytes for each partition.
+func (k prober) newRecords(size int) (records []*kgo.Record) {
+	for partition := range int32(probePartitions) {
+		r := &kgo.Record{Topic: k.topic, Partition: partition, Value: make([]byte, size)}
+		_, _ = rand.Read(r.Value) // never fails
+		k.sending(r)
+		records = append(records, r)
+	}
+	return records
+}
+
+// records writes records that need several packets, and reads them back.
+func (k prober) records() func(context.Context) error {
+	client := k.cluster.connect(k.life)
 	return func(ctx context.Context) error {
-		value := make([]byte, 2*mtu)
-		_, _ = rand.Read(value) // never fails
-		var records []*kgo.Record
-		for p := range int32(probePartitions) {
-			records = append(records, &kgo.Record{Topic: "probe", Partition: p, Value: value})
-		}
+		records := k.newRecords(2 * mtu)
 		if err := produce(ctx, client, records...); err != nil {
 			return err
 		}
 		ctx, cancel := context.WithTimeout(ctx, requestMax)
 		defer cancel()
-		list, err := describe(ctx, s.cluster, "probe")
+		list, err := describe(ctx, k.cluster, k.topic)
 		for i, p := range list {
 			p.client = client
 			log, err := p.read(ctx, p.Leader, readUncommitted, records[i].Offset)
 			if err != nil {
 				return err
 			}
-			if len(log.records) == 0 || !bytes.Equal(log.records[0].Value, value) {
+			if len(log.records) == 0 || !bytes.Equal(log.records[0].Value, records[i].Value) {
 				return fmt.Errorf("%v does not serve the record that it acknowledged at %d", p, records[i].Offset)
 			}
 		}
@@ -73,13 +86,13 @@ func probeRecords(s *site) func(context.Context) error {
 	}
 }
 
-func probeController(s *site) func(context.Context) error {
-	admin, size := kadm.NewClient(s.cluster.connect(s.ctx)), mebibyte
+func (k prober) controller() func(context.Context) error {
+	admin, size := kadm.NewClient(k.cluster.connect(k.life)), mebibyte
 	return func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, requestMax)
 		defer cancel()
 		size++
-		answers, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "max.message.bytes", Value: new(fmt.Sprint(size))}}, "probe")
+		answers, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "max.message.bytes", Value: new(fmt.Sprint(size))}}, k.topic)
 		if err != nil {
 			return err
 		}
@@ -87,9 +100,9 @@ func probeController(s *site) func(context.Context) error {
 	}
 }
 
-// probeGroup checks that the last commit is still there, and commits the next offset.
-func probeGroup(s *site, group string) func(context.Context) error {
-	admin := kadm.NewClient(s.cluster.connect(s.ctx))
+// group checks that the last commit is still there, and commits the next offset.
+func (k prober) group(group string) func(context.Context) error {
+	admin := kadm.NewClient(k.cluster.connect(k.life))
 	var committed int64
 	var committedAt time.Time
 	return func(ctx context.Context) error {
@@ -98,12 +111,12 @@ func probeGroup(s *site, group string) func(context.Context) error {
 			if err := cmp.Or(err, offsets.Error()); err != nil && time.Since(committedAt) < shortened(period.Offsets) {
 				return err
 			}
-			if got := offsets["probe"][0].At; got < committed && time.Since(committedAt) < shortened(period.Offsets) {
-				s.check("a committed offset lasts", fmt.Errorf("group %s is at %d, and has committed %d", group, got, committed))
+			if got := offsets[k.topic][0].At; got < committed && time.Since(committedAt) < shortened(period.Offsets) {
+				k.site.check("a committed offset lasts", fmt.Errorf("group %s is at %d, and has committed %d", group, got, committed))
 			}
 		}
 		now := time.Now()
-		if err := commitOffset(ctx, admin, group, "probe", committed+1); err != nil {
+		if err := commitOffset(ctx, admin, group, k.topic, committed+1); err != nil {
 			return err
 		}
 		committed, committedAt = committed+1, now
@@ -117,15 +130,10 @@ func commitOffset(ctx context.Context, admin *kadm.Client, group, topic string, 
 	return admin.CommitAllOffsets(ctx, group, offsets)
 }
 
-func probeTransaction(s *site, id string) func(context.Context) error {
-	p := &transactor{site: s, id: id}
-	return func(ctx context.Context) error {
-		var records []*kgo.Record
-		for partition := range int32(probePartitions) {
-			records = append(records, &kgo.Record{Topic: "probe", Partition: partition})
-		}
-		return p.write(ctx, 0, kgo.TryCommit, records...)
-	}
+func (k prober) transaction(id string) func(context.Context) error {
+	const valueSize = 16
+	p := &transactor{site: k.site, cluster: k.cluster, life: k.life, id: id}
+	return func(ctx context.Context) error { return p.write(ctx, 0, kgo.TryCommit, k.newRecords(valueSize)...) }
 }
 
 // transactionTimeout is short, so that the transaction of a client that has gone soon ends.
@@ -137,7 +145,8 @@ var errUnknownOutcome = errors.New("the commit's outcome is unknown")
 // transactor is a transactional producer that restarts after any error, as applications do.
 type transactor struct {
 	site    *site
-	cluster *cluster // nil: the site's
+	cluster *cluster        // nil: the site's
+	life    context.Context // ends its connections; nil: the site's
 	id      string
 	options []kgo.Opt
 	client  *kgo.Client // nil until the next write
@@ -148,7 +157,7 @@ type transactor struct {
 func (t *transactor) write(ctx context.Context, open time.Duration, end kgo.TransactionEndTry, records ...*kgo.Record) (err error) {
 	if t.client == nil {
 		var life context.Context
-		life, t.close = context.WithCancel(t.site.ctx)
+		life, t.close = context.WithCancel(cmp.Or(t.life, t.site.ctx))
 		t.client = cmp.Or(t.cluster, t.site.cluster).connect(life, append(t.options, kgo.TransactionalID(t.id), kgo.TransactionTimeout(transactionTimeout))...)
 	}
 	interrupt := context.AfterFunc(ctx, t.close)

@@ -55,14 +55,18 @@ func startRelay(s *site) workload {
 		s.check("produce an event", produce(s.ctx, producer, kgo.StringRecord(fmt.Sprint(round))))
 		r.written.Add(1)
 	})
-	count := func() int64 { return int64(len(r.delivered())) }
 	return workload{
 		name:     "relay",
-		probes:   []*probe{{name: "events from the relay", try: func(ctx context.Context) error { return reaches(ctx, "events", count()+1, count) }}},
+		probes:   []*probe{r.probe()},
 		routines: []routine{{change{"disrupt the relay", r.disrupt}, disruptPause}},
 		drain:    func(ctx context.Context) error { return eventually(ctx, r.verify) },
 		verify:   r.verify,
 	}
+}
+
+func (r *relay) probe() *probe {
+	count := func() int64 { return int64(len(r.delivered())) }
+	return &probe{name: "events from the relay", try: func(ctx context.Context) error { return reaches(ctx, "events", count()+1, count) }}
 }
 
 // disrupt looks at the console, crashes a component, and has a sink's destination fail. During a

@@ -29,7 +29,7 @@ func startStandby(s *site) workload {
 	s.watchers.every(2*pollPause, b.heedHealth)
 	return workload{
 		name:    "standby",
-		probes:  []*probe{{name: "copies on the standby", try: b.follows, alsoNeeds: c}},
+		probes:  []*probe{b.probe("orders")},
 		changes: []change{b.kill(), {"pause the link", b.pause}},
 		upgrade: b.upgrade,
 		verify:  b.verify,
@@ -70,17 +70,21 @@ func (b *standby) pause(rnd *rand.Rand) error {
 	return errors.Join(err, resumeErr)
 }
 
-// follows waits until the standby has more orders than the site has now.
-func (b *standby) follows(ctx context.Context) error {
-	ends, err := b.site.cluster.Admin().ListEndOffsets(ctx, "orders")
+func (b *standby) probe(topic string) *probe {
+	return &probe{name: "copies on the standby", try: func(ctx context.Context) error { return b.follows(ctx, topic) }, alsoNeeds: b.cluster}
+}
+
+// follows waits until the standby has more records than the site has now.
+func (b *standby) follows(ctx context.Context, topic string) error {
+	ends, err := b.site.cluster.Admin().ListEndOffsets(ctx, topic)
 	if err := errors.Join(err, ends.Error()); err != nil {
 		return err
 	}
 	return eventually(ctx, func(ctx context.Context) error {
-		copied, err := b.cluster.Admin().ListEndOffsets(ctx, "orders")
-		for p, end := range ends["orders"] {
-			if got := copied["orders"][p].Offset; got <= end.Offset {
-				return errors.Join(err, fmt.Errorf("orders/%d is copied up to %d of %d", p, got, end.Offset))
+		copied, err := b.cluster.Admin().ListEndOffsets(ctx, topic)
+		for p, end := range ends[topic] {
+			if got := copied[topic][p].Offset; got <= end.Offset {
+				return errors.Join(err, fmt.Errorf("%s/%d is copied up to %d of %d", topic, p, got, end.Offset))
 			}
 		}
 		return err

@@ -40,7 +40,7 @@ func startTyped(s *site) workload {
 	s.writers.every(4*writePause, func(int) { t.write(producer) })
 	return workload{
 		name:    "schemas",
-		probes:  []*probe{{name: "schema registration", try: t.probeRegistry(), direct: true}, t.lake.probe()},
+		probes:  []*probe{t.probeRegistry(), t.lake.probe()},
 		changes: []change{{"evolve the schema", t.evolve}, t.lake.change()},
 		verify:  func(ctx context.Context) error { return eventually(ctx, t.verify) },
 	}
@@ -111,9 +111,9 @@ func (t *typed) evolve(*rand.Rand) error {
 }
 
 // probeRegistry registers a new schema. It deletes it for good if it can, which leaves tombstones.
-func (t *typed) probeRegistry() func(context.Context) error {
+func (t *typed) probeRegistry() *probe {
 	round := 0
-	return func(ctx context.Context) error {
+	try := func(ctx context.Context) error {
 		round++
 		subject := fmt.Sprint("Probe", round)
 		registry, _, err := t.register(ctx, subject, avroSchema(subject, 0))
@@ -124,6 +124,7 @@ func (t *typed) probeRegistry() func(context.Context) error {
 		defer cancel()
 		return errors.Join(registry.Delete(ctx, subject, 1, false), registry.Delete(ctx, subject, 1, true))
 	}
+	return &probe{name: "schema registration", try: try, direct: true}
 }
 
 // encode returns a record of the newest schema, with the number in every field. The union
