@@ -120,7 +120,7 @@ func nameOf(b controller.Broker) string {
 // peer finds a node by its name or its number.
 func peer(image *controller.Image, name string) (controller.Broker, error) {
 	for _, b := range image.Brokers {
-		if b.Name == name || strconv.Itoa(int(b.Node)) == name {
+		if name != "" && b.Name == name || strconv.Itoa(int(b.Node)) == name {
 			return b, nil
 		}
 	}

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
@@ -81,5 +82,14 @@ func TestAStandaloneNodeHostsAgentsUnderItsName(t *testing.T) {
 		if hosts[0].Name != "n1" {
 			t.Errorf("placement %q: the agent is on %q, want n1", placement, hosts[0].Name)
 		}
+	}
+}
+
+func TestADrainThatNamesNoNodeIsRefused(t *testing.T) {
+	tier.Medium(t)
+	n := withKafka(t, t.TempDir())
+	defer stop(t, n)
+	if err := n.Drain(soon(t), admin.DrainNode{}); !errors.Is(err, admin.ErrNotFound) {
+		t.Errorf("got %v; want %v", err, admin.ErrNotFound)
 	}
 }
