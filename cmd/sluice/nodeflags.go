@@ -55,6 +55,11 @@ func withNodeFlags(cmd *cobra.Command, standard map[string]string, names ...stri
 			cmd.Flags().Bool(name, usual == "true", meaning)
 		case name == "disk":
 			cmd.Flags().StringArray(name, nil, meaning)
+			cmd.Flags().Lookup(name).DefValue = usual
+		case name == "broker-configs":
+			cmd.Flags().String(name, usual, meaning)
+			flag := cmd.Flags().Lookup(name)
+			flag.Value = lastConfigs{flag.Value, cmd}
 		default:
 			cmd.Flags().String(name, usual, meaning)
 		}
@@ -98,5 +103,21 @@ func (f *nodeFlags) read() (config.Node, error) {
 	if err != nil {
 		return n, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
+	for _, o := range n.Kafka.Replaced {
+		f.cmd.PrintErrf("warning: %s from %s does not apply: a flag or variable replaces all of broker-configs; repeat it there\n", o.Name, o.From)
+	}
 	return n, nil
+}
+
+// lastConfigs is --broker-configs. It warns when it is repeated, since the earlier one may have set retention.
+type lastConfigs struct {
+	pflag.Value
+	cmd *cobra.Command
+}
+
+func (v lastConfigs) Set(text string) error {
+	if v.String() != "" && v.String() != text {
+		v.cmd.PrintErrln("warning: only the last --broker-configs applies; put all configs into one, with spaces between them")
+	}
+	return v.Value.Set(text)
 }

@@ -63,15 +63,20 @@ func isSecret(name, value string) bool {
 
 // keepSecurity adds the security configs in the broker-configs that a stronger place
 // replaces, strongest first. Otherwise a flag for retention would turn ACLs off.
+// The others are only listed: applying a shorter retention after an upgrade would delete records.
 func (n *Node) keepSecurity(replaced []Origin) error {
 	for _, o := range replaced {
 		values, err := configs.AtStart(o.Value)
 		if err != nil {
 			return fmt.Errorf("%s (%s): %w", o.Name, o.From, err)
 		}
-		for name, value := range values {
-			if _, set := n.Kafka.Configs[name]; !set && configs.IsSecurity(name) {
-				n.Kafka.set(name, value)
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			switch _, set := n.Kafka.Configs[name]; {
+			case set:
+			case configs.IsSecurity(name):
+				n.Kafka.set(name, values[name])
+			default:
+				n.Kafka.Replaced = append(n.Kafka.Replaced, Origin{Name: name, From: o.From})
 			}
 		}
 	}

@@ -85,6 +85,8 @@ type Kafka struct {
 	NoZeroCopy bool
 	// Configs are configs of brokers, by Kafka's names.
 	Configs map[string]string
+	// Replaced are the configs that do not apply because a stronger place sets broker-configs. They have no Value.
+	Replaced []Origin
 }
 
 // setting is one of Node's fields under its name in flags, files and (in

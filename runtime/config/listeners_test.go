@@ -54,6 +54,9 @@ func TestAFlagForOtherConfigsLeavesSecurityOn(t *testing.T) {
 	if want := "map[authorizer.class.name:kafka.security.authorizer.AclAuthorizer log.retention.hours:24 super.users:User:b]"; err != nil || fmt.Sprint(n.Kafka.Configs) != want {
 		t.Errorf("%v, %v; want %s", n.Kafka.Configs, err, want)
 	}
+	if want := (config.Origin{Name: "log.retention.ms", From: "SLUICE_BROKER_CONFIGS"}); len(n.Kafka.Replaced) != 1 || n.Kafka.Replaced[0] != want {
+		t.Errorf("replaced: %v; want %v", n.Kafka.Replaced, want)
+	}
 }
 
 func TestAMistypedSecretIsNotEchoed(t *testing.T) {
