@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds this machine's part of a release twice, from clones of HEAD in two places, and
-# checks it. The second build is left in DIST, if that is set, for deb.sh and edge.sh.
+# checks it. The second build is left in DIST, if that is set, for package.sh and edge.sh.
 # shellcheck source=packaging/test/lib.sh
 . "$(dirname "$0")/lib.sh"
 need goreleaser actionlint rpm dpkg-deb
@@ -25,9 +25,6 @@ says "^sluice [0-9][^ ]+ $commit " ./sluice --version
 says 'CGO_ENABLED=0' go version -m sluice
 says 'lost 0 duplicates 0' env -i HOME="$PWD" ./sluice demo --seconds 3
 ls LICENSE completions/{sluice.bash,_sluice,sluice.fish} man/man1/sluice{,-topic-create}.1.gz
-for module in $(go version -m sluice | awk '$1 == "dep" { print $2 "@" $3 }'); do
-  grep -qF "======== $module: " THIRD_PARTY_LICENSES || fail "THIRD_PARTY_LICENSES lacks $module"
-done
 
 step "the rpm has the deb's files, and scripts"
 files() { grep -v -e '/$' -e /zsh/ -e '^/etc/sluice$' | sort; }

@@ -5,13 +5,13 @@ set -euo pipefail
 dir=${1:?usage: tools.sh DIR}
 PATH=$PATH:$dir/bin
 have() { for tool; do command -v "$tool" >/dev/null || return; done; }
-have_packages() { have podman buildah runc debootstrap rpm ip iptables containerd dnsmasq busybox jq && [ -f /usr/share/java/zookeeper.jar ]; }
+have_packages() { have podman buildah runc debootstrap rpm ip iptables containerd dnsmasq busybox jq qemu-aarch64 && [ -f /usr/share/java/zookeeper.jar ]; }
 
 if ! have_packages && have apt-get && [ "$(id -u)" = 0 ]; then
   apt-get update -qq
   DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
     podman buildah runc netavark aardvark-dns iptables iproute2 debootstrap rpm \
-    containerd containernetworking-plugins dnsmasq-base busybox-static jq libzookeeper-java
+    containerd containernetworking-plugins dnsmasq-base busybox-static jq libzookeeper-java qemu-user
 fi
 if ! have goreleaser actionlint helm kubelet && have micromamba; then
   micromamba create -y -q -p "$dir" -c conda-forge goreleaser actionlint etcd kubernetes-helm kubernetes-{server,client,node}=1.34

@@ -1,13 +1,26 @@
 #!/usr/bin/env bash
-# Installs, upgrades and removes the deb in a clean Debian that runs systemd.
+# package.sh deb|rpm: installs, upgrades and removes that package in a clean Debian that runs systemd.
 # shellcheck source=packaging/test/lib.sh
 . "$(dirname "$0")/lib.sh"
+case ${1:-} in
+  deb)
+    install='dpkg --install /files/first.deb'
+    upgrade='dpkg --force-confold --install /files/next.deb'
+    purge='dpkg --purge sluice'
+    ;;
+  rpm) # Debian's packages are not in rpm's database. A reinstall runs the scripts as an upgrade does.
+    install='rpm --install --nodeps /files/first.rpm'
+    upgrade='rpm --reinstall --nodeps /files/first.rpm'
+    purge='rpm --erase sluice'
+    ;;
+  *) fail "usage: package.sh deb|rpm" ;;
+esac
 # shellcheck source=packaging/test/debian.sh
 . packaging/test/debian.sh
 grep '^a1\.' README.md >"$work/files/flume.conf"
 
 step "install; nothing starts by itself"
-inside 'dpkg --install /files/first.deb'
+inside "$install"
 says '^inactive$' inside 'systemctl show --value --property ActiveState sluice'
 inside 'ls /usr/share/man/man1/sluice-serve.1.gz /usr/share/bash-completion/completions/sluice'
 says '^$' inside 'systemd-analyze verify --man=no sluice.service sluice-edge.service sluice-agent@a1.service'
@@ -53,7 +66,7 @@ step "an upgrade restarts the units, and keeps data and settings"
 pids() { inside 'systemctl show --value --property MainPID sluice sluice-agent@a1 | grep .'; }
 before=$(pids)
 restarted() { ! pids | grep -xF -e 0 -e "$before" && inside 'systemctl is-active sluice && systemctl is-active sluice-agent@a1'; }
-inside 'dpkg --force-confold --install /files/next.deb'
+inside "$upgrade"
 eventually restarted
 says '^hello$' inside 'sluice cluster health --wait 60s; sluice topic consume orders --group audit --exit'
 says '7 partitions' inside 'sluice topic create later'
@@ -62,8 +75,8 @@ eventually inside "grep -r again $home/out"
 says '^1$' inside "cat $home/out/* | grep -c hello"
 
 step "a purge stops and disables the units, and keeps the data"
-inside 'dpkg --purge sluice'
+inside "$purge"
 says '^0$' inside 'systemctl list-units --state=active --no-legend "sluice*.service" | wc -l'
 says '^0$' inside 'find /etc/systemd/system -name "sluice*" | wc -l'
-inside "ls /etc/sluice/flume.conf $home/out; dpkg --install /files/first.deb; systemctl start sluice"
+inside "ls /etc/sluice/flume.conf $home/out; $install; systemctl start sluice"
 says '^hello$' inside 'sluice cluster health --wait 60s; sluice topic consume orders --group again --exit'
