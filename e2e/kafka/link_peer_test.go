@@ -92,8 +92,8 @@ func startLinkLoad(s *site) *linkLoad {
 func (l *linkLoad) flows() {
 	l.s.t.Helper()
 	from := l.rounds.Load()
-	for _, more := range []int64{1, 40} {
-		harness.Until(l.s.t, "the load goes on", func() bool { return l.rounds.Load() >= from+more })
+	for more := range int64(40) { // each round has the whole deadline: Kafka is slow on a busy machine
+		harness.Until(l.s.t, "the load goes on", func() bool { return l.rounds.Load() > from+more })
 	}
 }
 

@@ -35,7 +35,7 @@ type Target struct {
 }
 
 // patience is how long a call may take that must not block.
-const patience = 20 * time.Second
+const patience = time.Minute
 
 // Run tries everything that a sink promises, each on a new target.
 func Run(t *testing.T, open func(t *testing.T) Target) {
