@@ -14,11 +14,8 @@ run() {
   echo sluice-secret >password
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=localhost \
     -addext subjectAltName=DNS:localhost -keyout key.pem -out ca.pem 2>/dev/null
-  if [ "$(id -u)" = 0 ]; then # PostgreSQL refuses to run as root
-    as=(setpriv --reuid=nobody --regid=nogroup --clear-groups)
-    chmod a+rx .
-    chown nobody data key.pem password
-  fi
+  # PostgreSQL refuses uid 0, and another user could not read its files in root's home.
+  [ "$(id -u)" != 0 ] || as=(unshare --map-user=65534 --map-group=65534)
   "${as[@]}" "$home/env/bin/initdb" -D data -U sluice --pwfile=password -A scram-sha-256 -E UTF8 --locale=C --no-sync >initdb.log
   # A killed server that nobody has reaped yet still seems to hold its lock file.
   serve db "${as[@]}" sh -c 'rm -f data/postmaster.pid; exec "$@"' sh "$home/env/bin/postgres" -D data -p "$port" \
