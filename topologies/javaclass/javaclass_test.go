@@ -197,3 +197,18 @@ func TestHomeIsInferredFromAFlumeNgLink(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheHiveSinkGetsHivesThriftFirst(t *testing.T) {
+	home := flumeHome(t)
+	t.Setenv("HIVE_HOME", home+"/hive")
+	jar(t, home+"/lib/sinks.jar", "org.apache.flume.sink.hive.HiveSink "+sinkInterface, "x.Sink "+sinkInterface)
+	jar(t, home+"/lib/libthrift-0.14.1.jar")
+	jar(t, home+"/hive/lib/libthrift-0.9.2.jar")
+	jar(t, home+"/hive/lib/hive-metastore.jar", "org.apache.hadoop.hive.metastore.HiveMetaStoreClient java.lang.Object")
+	set := allowed(javaclass.Settings{})
+	for sink, want := range map[string]string{"hive": "/hive/lib/libthrift-0.9.2.jar", "x.Sink": "/lib/*"} {
+		if got := classOf(t, set, kinds.Sink, sink).Runtime.Classpath; got[0] != home+want {
+			t.Errorf("%s has the class path %q, want %s first", sink, got, want)
+		}
+	}
+}

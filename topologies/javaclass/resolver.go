@@ -109,7 +109,7 @@ func (r *resolver) resolve(set *kinds.Set, c kinds.Category, typ string, refused
 		if why := cmp.Or(s.checkCore(name), s.checkClass(c, name, file), r.checkRuns(s, name)); why != nil {
 			return nil, why
 		}
-		kind := Kind(set, c, Class{Name: name, Runtime: s.runtime, Origin: origin, Damaged: s.damaged, Durable: s.durable(file)})
+		kind := Kind(set, c, Class{Name: name, Runtime: s.runtimeOf(name), Origin: origin, Damaged: s.damaged, Durable: s.durable(file)})
 		if refused != nil {
 			kind.BatchProperty = refused.BatchProperty
 		}
