@@ -66,6 +66,9 @@ func (d *drain) javaTurn(ctx context.Context, i int, sink *java.Sink) error {
 		d.end(fmt.Errorf("%w; %w", err, errRewind)) // as the rollback would, but with the reason
 	}
 	out.giveBack()
+	for _, s := range out.skipped { // they are offered again
+		s.Event.Slab.Release()
+	}
 	if err == nil || out.progressed && !shared {
 		d.proc.succeeded(i, time.Now())
 	}
@@ -93,6 +96,7 @@ type offered struct {
 	*outlet
 	leases     []channel.Lease // without their views
 	committed  int             // records of the first lease
+	skipped    []java.Skipped  // with positions from the start of the first lease
 	progressed bool
 }
 
@@ -100,13 +104,13 @@ type offered struct {
 func (f *offered) run(ctx context.Context, turn *java.Turn, next *channel.Lease) error {
 	for {
 		progress, err := f.offer(turn, next)
-		f.settle(progress.Committed)
+		f.settle(progress)
 		if err != nil || len(f.leases) == 0 {
 			return err
 		}
 		if ctx.Err() != nil {
 			progress, err = turn.Finish()
-			f.settle(progress.Committed)
+			f.settle(progress)
 			return err
 		}
 		if due, any := f.d.due(); any && !due.After(time.Now()) {
@@ -148,19 +152,42 @@ func (f *offered) more(ctx context.Context, patient bool) *channel.Lease {
 	return l
 }
 
-// settle notes n more committed records, and delivers the leases that they complete.
-func (f *offered) settle(n int) {
-	if n == 0 {
+// settle notes more committed records, and delivers the leases that they complete.
+func (f *offered) settle(p java.Progress) {
+	if p.Committed == 0 {
 		return
 	}
-	f.committed, f.progressed = f.committed+n, true
+	for _, s := range p.Skipped {
+		s.Position += f.committed
+		f.skipped = append(f.skipped, s)
+	}
+	f.committed, f.progressed = f.committed+p.Committed, true
 	for len(f.leases) > 0 && f.committed >= f.leases[0].Records {
 		f.committed -= f.leases[0].Records
-		f.d.delivered(f.outlet, &f.leases[0])
+		f.complete(&f.leases[0])
 		f.leases = f.leases[1:]
 	}
 	if f.pending.records > 0 {
 		f.hand()
+	}
+}
+
+// complete delivers the oldest committed records, with a dead letter for each that the sink skipped.
+func (f *offered) complete(l *channel.Lease) {
+	f.letters = f.letters[:0]
+	for ; len(f.skipped) > 0 && f.skipped[0].Position < l.Records; f.skipped = f.skipped[1:] {
+		s := f.skipped[0]
+		defer s.Event.Slab.Release()
+		f.deadLetter(s.Event.Slab, s.Event.First, "serialize", s.Reason)
+	}
+	for i := range f.skipped {
+		f.skipped[i].Position -= l.Records
+	}
+	if err := f.d.setAside(f.outlet); err != nil {
+		f.fail(err)
+	}
+	if f.failure() == nil { // else the run ends, and the records are offered again
+		f.d.delivered(f.outlet, l)
 	}
 }
 
@@ -190,7 +217,7 @@ func (f *offered) retake(whole *channel.Lease) {
 	}
 	l.Release()
 	if l.Life == whole.Life && len(l.Places) <= len(whole.Places) && slices.Equal(l.Places, whole.Places[:len(l.Places)]) {
-		f.d.delivered(f.outlet, l)
+		f.complete(l)
 	} else {
 		f.taker.Rollback(l)
 	}

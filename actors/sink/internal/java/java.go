@@ -98,6 +98,30 @@ type Progress struct {
 	WantsMore bool
 	// Patient says that this take should wait a moment if the channel is empty.
 	Patient bool
+	// Skipped are those of the committed events that the sink has not written, in order.
+	Skipped []Skipped
+}
+
+// Skipped is an event that a sink could not serialize.
+type Skipped struct {
+	// Position counts the committed events before it.
+	Position int
+	// Event is a copy. The receiver releases its slab.
+	Event  record.View
+	Reason string
+}
+
+func readSkipped(d *jvm.Decoder) (list []Skipped) {
+	if !d.Bool() {
+		return nil
+	}
+	events := d.Events()
+	defer events.Release()
+	for i := range events.Len() {
+		events.Retain()
+		list = append(list, Skipped{Position: d.Int(), Event: record.View{Slab: events, First: i, Count: 1}, Reason: d.Text()})
+	}
+	return list
 }
 
 // Begin starts a turn. shared says that the other sinks of a group could take it instead: the turn
@@ -133,6 +157,7 @@ func (t *Turn) call(op byte, args func(*jvm.Encoder)) (p Progress, err error) {
 	err = t.object.Call(context.Background(), op, args, func(d *jvm.Decoder) {
 		p = Progress{Committed: d.Int(), WantsMore: d.Bool(), Patient: d.Bool()}
 		thrown = t.object.Failure(d)
+		p.Skipped = readSkipped(d)
 	})
 	if err != nil {
 		return Progress{}, err

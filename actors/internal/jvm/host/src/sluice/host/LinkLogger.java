@@ -17,7 +17,7 @@ public final class LinkLogger extends MarkerIgnoringBase {
   }
 
   private void format(int level, String format, Object... args) {
-    if (Log.enabled(level)) {
+    if (!Hive.noteSkip(name, format, args) && Log.enabled(level)) {
       FormattingTuple text = MessageFormatter.arrayFormat(format, args);
       log(level, text.getMessage(), text.getThrowable());
     }

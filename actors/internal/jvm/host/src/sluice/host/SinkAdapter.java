@@ -29,6 +29,7 @@ final class SinkAdapter implements Adapter {
     channel.setName(channelName);
     channel.start();
     sink = component.create(Sink.class);
+    Hive.prepare(sink, queue);
     sink.setName(name);
     Configurables.configure(sink, component.context);
     sink.setChannel(channel);

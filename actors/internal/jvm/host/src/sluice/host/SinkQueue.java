@@ -3,7 +3,9 @@ package sluice.host;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import org.apache.flume.Event;
@@ -27,6 +29,8 @@ final class SinkQueue {
   private static final class Entry {
     final Event event;
     boolean committed;
+    String skipReason; // null, unless it was committed without being written
+    int position; // among the committed events of its reply
 
     Entry(Event event) {
       this.event = event;
@@ -52,6 +56,8 @@ final class SinkQueue {
   /** From the oldest event that is not committed, in the order of the offers. */
   private final Deque<Entry> window = new ArrayDeque<>();
   private final Deque<Entry> ready = new ArrayDeque<>();
+  /** By body, why the sink skips events of its open transaction. */
+  private final Map<String, String> skipReasons = new HashMap<>();
   /** Rises when the events go back to sluice, which voids open transactions. */
   private long epoch;
   private int held;
@@ -65,6 +71,7 @@ final class SinkQueue {
 
   // For the next reply.
   private int committed;
+  private final List<Entry> skipped = new ArrayList<>();
   private boolean wantsMore;
   private boolean patient;
   private Failure failure;
@@ -78,6 +85,7 @@ final class SinkQueue {
     if (first) {
       giveBack();
       committed = 0;
+      skipped.clear();
       failure = null;
       wantsMore = false;
       committedInTurn = false;
@@ -113,9 +121,26 @@ final class SinkQueue {
 
   private void reply(Encoder out) {
     Failure.writeOptional(out.putInt(committed).putBool(wantsMore).putBool(patient), failure);
+    writeSkipped(out);
     committed = 0;
     wantsMore = false;
     failure = null;
+  }
+
+  private void writeSkipped(Encoder out) {
+    out.putBool(!skipped.isEmpty());
+    if (!skipped.isEmpty()) {
+      List<Event> events = new ArrayList<>();
+      skipped.forEach(entry -> events.add(entry.event));
+      Events.write(out, events);
+      skipped.forEach(entry -> out.putInt(entry.position).putString(entry.skipReason));
+      skipped.clear();
+    }
+  }
+
+  /** Notes that a sink with one thread will commit the events with this body, in the default charset, unwritten. */
+  synchronized void skip(String body, String reason) {
+    skipReasons.put(body, Failure.cut(reason));
   }
 
   synchronized Event take(Taken taken) throws InterruptedException {
@@ -165,10 +190,16 @@ final class SinkQueue {
     if (!taken.entries.isEmpty()) {
       for (Entry entry : taken.entries) {
         entry.committed = true;
+        if (!skipReasons.isEmpty()) {
+          entry.skipReason = skipReasons.get(new String(entry.event.getBody()));
+        }
       }
       while (!window.isEmpty() && window.peek().committed) {
-        window.poll();
-        committed++;
+        Entry entry = window.poll();
+        entry.position = committed++;
+        if (entry.skipReason != null) {
+          skipped.add(entry);
+        }
       }
       commits++;
       committedInTurn = true;
@@ -189,6 +220,7 @@ final class SinkQueue {
 
   private void end(Taken taken, boolean news) {
     held -= taken.entries.size();
+    skipReasons.clear();
     taken.reset();
     runner.touch();
     if (news || finishing) {
