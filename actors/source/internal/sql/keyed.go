@@ -120,8 +120,12 @@ func (s *source) readAround(ctx context.Context, dirty bool) (ties, next page, e
 // that its checkpoint covers them all.
 func (s *source) emitLate(ctx context.Context, out api.Out, ties *page) error {
 	c := &s.cursor
-	var late page
-	if late, c.Seen = c.Seen.added(ties); len(late.rows) == 0 {
+	if s.emitted != nil {
+		c.Seen, c.Mixed, s.emitted = s.emitted.among(ties), false, nil
+	}
+	late, seen := c.Seen.added(ties, c.Mixed)
+	c.Seen, c.Mixed = seen, false
+	if len(late.rows) == 0 {
 		return nil
 	}
 	return s.emitBatch(ctx, out, &late, 0, len(late.rows))

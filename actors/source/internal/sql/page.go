@@ -7,7 +7,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/internal/servertext"
@@ -47,10 +50,21 @@ func (p *page) start(i int) int {
 	return p.rows[i-1].end
 }
 
-// mayTie reports whether the server may take two keys for equal. MySQL's default collations
-// ignore case and trailing spaces. Keeping rows together that do not tie is harmless.
-func mayTie(a, b string) bool {
-	return strings.EqualFold(strings.TrimRight(a, " "), strings.TrimRight(b, " "))
+// mayTie reports whether the server is likely to take two keys for equal. MySQL's default collations
+// ignore case, accents and trailing spaces. Other ties are found by the query for tiedRows.
+func mayTie(a, b string) bool { return a == b || strings.EqualFold(plainKey(a), plainKey(b)) }
+
+// plainKey removes accents, trailing spaces, and the trailing zeros of a fraction.
+func plainKey(key string) string {
+	if strings.Contains(key, ".") && isNumber.MatchString(key) {
+		return strings.TrimSuffix(strings.TrimRight(key, "0"), ".")
+	}
+	return strings.Map(func(r rune) rune {
+		if unicode.Is(unicode.Mn, r) {
+			return -1
+		}
+		return r
+	}, norm.NFD.String(strings.TrimRight(key, " ")))
 }
 
 // dropLastKey removes the rows with the last key, for a result that was cut short: there
@@ -126,7 +140,7 @@ func (r pageReader) read(rows *sql.Rows) (p page, err error) {
 			if key, err = r.nextKey(previous, values[r.key], types[r.key]); err != nil {
 				return p, resultError(fmt.Sprintf("the incremental column %q %v", servertext.OneLine(columns[r.key].Name()), err))
 			}
-			if previous = &key; r.after != nil && (r.tied && !mayTie(key, *r.after) || !r.tied && key == *r.after) {
+			if previous = &key; r.skips(key, p.keyType) {
 				continue
 			}
 		}
@@ -138,6 +152,17 @@ func (r pageReader) read(rows *sql.Rows) (p page, err error) {
 		p.rows = append(p.rows, row{len(p.text), key})
 	}
 	return p, nil
+}
+
+// skips reports whether a custom query has returned a row that was not asked for.
+func (r pageReader) skips(key, typ string) bool {
+	switch {
+	case r.after == nil:
+		return false
+	case r.tied: // only the server can compare texts
+		return !mayTie(key, *r.after) && ordered(key, typ)
+	}
+	return key == *r.after
 }
 
 // nextKey checks that the rows are in order; otherwise a position would skip some.

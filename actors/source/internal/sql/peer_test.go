@@ -82,6 +82,7 @@ func TestSQLAgainstRealDatabases(t *testing.T) {
 			t.Run("positions", d.positions)
 			t.Run("writers", d.writers)
 			t.Run("ties", d.ties)
+			t.Run("collations", d.collations)
 			t.Run("verify", d.verifies)
 			t.Run("timeout", d.timesOut)
 			t.Run("restart", d.restarts)
@@ -134,6 +135,37 @@ func (d *database) positions(t *testing.T) {
 			}
 			if got != "123" {
 				t.Errorf("%s with %s: read the rows %s", c.typ, pairs[0], got)
+			}
+		}
+	}
+}
+
+// collations has pages end among keys that are spelled differently, and equal for the server.
+func (d *database) collations(t *testing.T) {
+	if d.Name == "postgres" {
+		d.exec(t, "CREATE COLLATION loose (provider = icu, locale = 'und-u-ks-level1', deterministic = false)")
+	}
+	text := "varchar(9) " + d.pick("COLLATE loose", "CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci")
+	for typ, keys := range map[string][]any{
+		text:      {"a", "e", "é", "È", "ss", "ß", "ss", "ß", "ſs", "z"},
+		"numeric": {"0", "1", "1.0", "1.00", "2", "2.0", "2", "2.0", "2.00", "3"},
+	} {
+		for _, pairs := range [][]string{
+			{"table", "t", "incremental.column.name", "k", "max.rows", "3"},
+			{"table", "t", "incremental.column.name", "k"},
+			{"custom.query", "SELECT * FROM t WHERE k > '$@$' LIMIT 2", "start.from", "-1"},
+		} {
+			d.create(t, "n int, k "+typ, fmt.Sprintf("(0,'%s'), (1,'%s'), (2,'%s'), (3,'%s'), (4,'%s'), (5,'%s'), (6,'%s'), (7,'%s')", keys[:8]...))
+			out := new(sourcetest.Out)
+			run := sourcetest.Start(t, sourcetest.New(t, "sql", with(d.settings, pairs...), sourcetest.Env(t)), out)
+			for n := 8; n < len(keys); n++ {
+				out.WaitRecords(t, n)
+				d.exec(t, fmt.Sprintf("INSERT INTO t VALUES (%d, '%s')", n, keys[n]))
+			}
+			out.WaitRecords(t, len(keys))
+			run.Stop()
+			if got := slices.Compact(slices.Sorted(slices.Values(out.Bodies()))); len(got) != len(keys) || out.Len() != len(keys) {
+				t.Errorf("%s with %s: got %q, want each row once", typ, pairs, out.Bodies())
 			}
 		}
 	}

@@ -35,6 +35,8 @@ type cursorData struct {
 	Last  *string   `json:"last,omitempty"` // the key of the last row
 	Seen  rowHashes `json:"seen,omitempty"` // the rows emitted with that key
 	Ties  int       `json:"ties,omitempty"` // their number, stored in place of more than storedHashesMax
+	// Mixed says that their keys are spelled differently, so the server may not take them all for equal.
+	Mixed bool `json:"mixed,omitempty"`
 }
 
 func (c *cursor) position() position {

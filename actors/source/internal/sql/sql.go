@@ -7,6 +7,7 @@ import (
 	"database/sql"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -35,6 +36,7 @@ type source struct {
 	key     int      // the incremental column of a custom query, or -1
 	limit   int      // of the next query
 	horizon horizon
+	emitted emittedRows
 
 	nullsChecked bool
 
@@ -242,6 +244,7 @@ func (s *source) emit(ctx context.Context, out api.Out, p *page) error {
 		if _, err := s.query.at(position{Value: &p.rows[len(p.rows)-1].key}, nextRows, s.key, 0); err != nil {
 			return err
 		}
+		s.emitted = p.emittedRows()
 	}
 	for from := 0; from < len(p.rows); {
 		to := from + int(c.ahead.Limit(c.read, c.read+uint64(min(s.batchSize, len(p.rows)-from)))-c.read)
@@ -249,6 +252,7 @@ func (s *source) emit(ctx context.Context, out api.Out, p *page) error {
 			to = p.keyBoundary(from, to)
 			key := p.rows[to-1].key
 			c.Last, c.Seen = &key, p.lastHashes(from, to)
+			c.Mixed = slices.ContainsFunc(p.rows[to-len(c.Seen)/hashBytes:to], func(r row) bool { return r.key != key })
 		}
 		if err := s.emitBatch(ctx, out, p, from, to); err != nil {
 			return err

@@ -3,6 +3,7 @@ package sql
 import (
 	"encoding/binary"
 	"hash/fnv"
+	"strings"
 )
 
 // rowHashes are the 64-bit FNV-1a hashes of the bodies of rows that share a key. They tell
@@ -36,12 +37,47 @@ func (p *page) lastHashes(from, to int) rowHashes {
 	return p.hashes(first, to)
 }
 
+// emittedRows counts the rows of the last page, until the server has said which of them tie
+// with the position. Its collation may differ from mayTie in both directions.
+type emittedRows map[keyedHash]int
+
+type keyedHash struct{ key, hash string }
+
+func (p *page) keyedHash(i int) keyedHash { return keyedHash{p.rows[i].key, string(p.hashes(i, i+1))} }
+
+// emittedRows is nil where mayTie is exact.
+func (p *page) emittedRows() emittedRows {
+	if ordered(p.rows[len(p.rows)-1].key, p.keyType) {
+		return nil
+	}
+	rows := emittedRows{}
+	for i := range p.rows {
+		rows[p.keyedHash(i)]++
+	}
+	return rows
+}
+
+// among returns the hashes of those whose key is in ties.
+func (e emittedRows) among(ties *page) rowHashes {
+	tied := map[string]bool{}
+	for _, r := range ties.rows {
+		tied[r.key] = true
+	}
+	seen := rowHashes{}
+	for row, count := range e {
+		if tied[row.key] {
+			seen = append(seen, strings.Repeat(row.hash, count)...)
+		}
+	}
+	return seen
+}
+
 // added returns the rows of ties that seen lacks, and the hashes of all. If there are as many
-// rows as before, one that differs was updated and is not new. A nil seen is from a
-// checkpoint without hashes, whose rows count as emitted.
-func (seen rowHashes) added(ties *page) (late page, now rowHashes) {
+// rows as before, one that differs was updated and is not new, unless seen is of mixed keys.
+// A nil seen is from a checkpoint without hashes, whose rows count as emitted.
+func (seen rowHashes) added(ties *page, mixed bool) (late page, now rowHashes) {
 	now = ties.hashes(0, len(ties.rows))
-	if seen == nil || len(seen) == len(now) {
+	if seen == nil || len(seen) == len(now) && !mixed {
 		return late, now
 	}
 	left := map[uint64]int{}
