@@ -302,6 +302,22 @@ func TestAFileThatIsMissingAfterTheCursorIsReported(t *testing.T) {
 	}
 }
 
+func TestOneMissingEntryIsReportedAndARetriedWriteIsNot(t *testing.T) {
+	j := newJournal(t)
+	j.Log("a")
+	file, err := os.ReadFile(j.Active())
+	must(t, err)
+	file[160]++ // the last sequence number used
+	must(t, os.WriteFile(j.Active(), file, 0o600))
+	j.Rotate()
+	j.Log("b")
+	j.Rotate()
+	j.Log("x")
+	must(t, os.Remove(j.Rotate()))
+	j.Log("c")
+	start(t, j, nil, nil).expect("a", "b", "c").expectLoss(1)
+}
+
 func TestABlockedSourceEstimatesWhatIsUnread(t *testing.T) {
 	j := newJournal(t)
 	j.Log(slices.Repeat([]string{strings.Repeat("x", 100)}, 500)...)

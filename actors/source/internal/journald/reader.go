@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
@@ -16,9 +17,6 @@ const (
 	probation = time.Second
 	// flushTime is how long journald gets to finish moving the journal from /run to /var.
 	flushTime = time.Second
-	// gapEntriesMin is the least gap within a journal that counts as a loss. journald itself
-	// leaves small ones, such as when it retries a write in a new file.
-	gapEntriesMin = 100
 	// gapReportTime is how long missing entries are a problem: long enough for an alert to fire.
 	gapReportTime = 10 * time.Minute
 )
@@ -39,7 +37,7 @@ type reader struct {
 	// vanished is true from when the last entry read is found to be gone, until the next one is read.
 	vanished bool
 
-	began, nextCheck, gapReportEnd time.Time
+	began, nextCheck, nextGapLog, gapReportEnd time.Time
 }
 
 // read follows the journal until something fails or ctx ends. It never returns nil.
@@ -167,12 +165,22 @@ func (r *reader) checkSequence(ctx context.Context, last, next cursor) error {
 	case stepJump:
 		return errRestart
 	case stepGap:
-		if next.boot == last.boot && next.seqnumID == last.seqnumID && next.distance(last) > gapEntriesMin {
+		if next.boot == last.boot && next.seqnumID == last.seqnumID && !r.isRetriedWrite(last, next) {
 			r.reportGap("a journal file is damaged or was vacuumed away", last, next)
 		}
 	case stepNext:
 	}
 	return nil
+}
+
+// isRetriedWrite reports whether the gap is the sequence number that journald wastes when a file
+// fills up during a write, which it then repeats in a new file.
+func (r *reader) isRetriedWrite(last, next cursor) bool {
+	if next.distance(last) != 2 || time.Now().Before(r.nextGapLog) { // too costly for each of many gaps
+		return false
+	}
+	files, _ := r.journal.readableFiles() // checkFiles reports the error
+	return slices.ContainsFunc(files, func(path string) bool { return tailSeqnum(path) == last.seqnum+1 })
 }
 
 func (r *reader) add(ctx context.Context, e *entry) error {
@@ -201,7 +209,10 @@ func (r *reader) reportGap(cause string, last, next cursor) {
 	err := fmt.Errorf("%s: %s between %s and %s may be lost; keep more of the journal with SystemMaxUse= and Storage=persistent in journald.conf",
 		cause, missing, stamp(last), stamp(next))
 	r.env.Counters.Lost.Add(int64(count))
-	r.env.Log.Error("journal entries are missing; continuing after them", "err", err, "cursor", last)
+	if now := time.Now(); !now.Before(r.nextGapLog) {
+		r.nextGapLog = now.Add(checkInterval)
+		r.env.Log.Error("journal entries are missing; continuing after them", "err", err, "cursor", last)
+	}
 	r.Report(problemGap, err)
 	r.gapReportEnd = time.Now().Add(gapReportTime)
 }

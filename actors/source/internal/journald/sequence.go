@@ -1,6 +1,10 @@
 package journald
 
-import "time"
+import (
+	"encoding/binary"
+	"os"
+	"time"
+)
 
 // jumpInterval is how long jumps are accepted after one that a restart did not repair: some journals have many.
 const jumpInterval = time.Second
@@ -23,6 +27,7 @@ const (
 // sequence checks that journalctl neither skips nor repeats entries.
 type sequence struct {
 	restartedAt cursor    // the entry before the last jump
+	restartTime time.Time // entries from before it were complete when journalctl started
 	acceptUntil time.Time // see jumpInterval
 }
 
@@ -37,9 +42,24 @@ func (s *sequence) classify(last, next cursor) step {
 	case last == s.restartedAt:
 		s.acceptUntil = time.Now().Add(jumpInterval)
 		return stepGap
-	case time.Now().Before(s.acceptUntil):
+	case time.Now().Before(s.acceptUntil) && int64(next.realtime) < s.restartTime.UnixMicro():
 		return stepGap
 	}
-	s.restartedAt = last
+	s.restartedAt, s.restartTime = last, time.Now()
 	return stepJump
+}
+
+// tailSeqnum returns the last sequence number that a journal file has used, or 0 if it is unreadable.
+func tailSeqnum(path string) uint64 {
+	const offset = 160 // of tail_entry_seqnum; see https://systemd.io/JOURNAL_FILE_FORMAT
+	f, err := os.Open(path)
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = f.Close() }()
+	var field [8]byte
+	if _, err := f.ReadAt(field[:], offset); err != nil {
+		return 0
+	}
+	return binary.LittleEndian.Uint64(field[:])
 }

@@ -22,6 +22,7 @@ func TestJournalctlIsRestartedWhileThatRepairsItsSequence(t *testing.T) {
 			{"another one at once", 0, nth(7), nth(9), stepJump},
 			{"not found", 0, nth(7), nth(9), stepGap},
 			{"a journal with many gaps", jumpInterval / 2, nth(9), nth(11), stepGap},
+			{"an entry written since the restart", 0, nth(10), cursor{seqnum: 12, realtime: uint64(time.Now().UnixMicro()) + 1}, stepJump},
 			{"later", jumpInterval / 2, nth(11), nth(13), stepJump},
 			{"in a user's file", 0, nth(13), cursor{seqnumID: id{1}, seqnum: 14, monotonic: 14}, stepNext},
 			{"a copy in /var", 0, nth(20), cursor{seqnumID: id{1}, seqnum: 18, monotonic: 20}, stepMoved},
