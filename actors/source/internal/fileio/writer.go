@@ -1,10 +1,12 @@
 package fileio
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -14,10 +16,20 @@ import (
 // extended attribute since Flume must read the text, and since one rename must replace both.
 const writerAttribute = "user.sluice.writer"
 
+// writerInfix is in the names of the files that replace the attribute where there is none.
+// Each lies beside the shared file, and has the hashes of one writer's last versions.
+const writerInfix = ".sluice-"
+
+// setAttribute is replaced by tests.
+var setAttribute = unix.Setxattr
+
 func (w *OwnWrites) replace(path string, text []byte) error {
 	return replaceFile(path, 0o644, func(temp string) []byte {
-		// Without extended attributes, others take the text for an edit.
-		_ = unix.Setxattr(temp, writerAttribute, []byte(hashOf(text)+hashOf([]byte(w.path))), 0)
+		err := setAttribute(temp, writerAttribute, []byte(hashOf(text)+hashOf([]byte(w.path))), 0)
+		if err != nil && w.Shared {
+			// It is in the directory of the file, whose write reports a failure.
+			_ = ReplaceFile(path+writerInfix+placeOf(w.path), []byte(sealed(w.hashes)))
+		}
 		return text
 	})
 }
@@ -34,9 +46,29 @@ func (w *OwnWrites) Read(path string) (text []byte, byOtherSource bool, err erro
 		return text, false, err
 	}
 	value := make([]byte, 2*hex.EncodedLen(sha256.Size))
-	_, _ = unix.Fgetxattr(int(f.Fd()), writerAttribute, value) // zeros match no hash
+	if _, err := unix.Fgetxattr(int(f.Fd()), writerAttribute, value); err != nil {
+		return text, w.listedByOther(path, text), nil
+	}
 	writer, unchanged := strings.CutPrefix(string(value), hashOf(text))
 	return text, unchanged && writer != hashOf([]byte(w.path)), nil
+}
+
+// listedByOther reports whether another writer of path has listed text as its own.
+func (w *OwnWrites) listedByOther(path string, text []byte) bool {
+	dir, hash := filepath.Dir(path), []byte(hashOf(text))
+	entries, _ := os.ReadDir(dir) // path has just been read from it
+	for _, e := range entries {
+		writer, ok := strings.CutPrefix(e.Name(), filepath.Base(path)+writerInfix)
+		if !ok || writer == placeOf(w.path) {
+			continue
+		}
+		if hashes, _ := os.ReadFile(filepath.Join(dir, e.Name())); bytes.Contains(hashes, hash) {
+			return true
+		}
+	}
+	// A running writer may have replaced both the text and its list meanwhile.
+	now, err := os.ReadFile(path)
+	return err == nil && !bytes.Equal(now, text)
 }
 
 // Inherited reports whether we last wrote another file than path, and text is as some source left
