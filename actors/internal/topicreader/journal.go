@@ -80,7 +80,10 @@ func (j *journal) create(ctx context.Context, replicas int16) error {
 // commit applies changes atomically; a nil value deletes its key.
 func (j *journal) commit(ctx context.Context, changes map[string][]byte) error {
 	e := entry{Epoch: j.epoch, Seq: j.seq + 1, Set: changes}
-	if j.tailBytes > max(period.Bytes(snapshotAfter), 2*j.fullBytes) {
+	if j.seq == 0 {
+		e.Previous = j.counted
+	}
+	if j.gapBefore > 0 || j.tailBytes > max(period.Bytes(snapshotAfter), 2*j.fullBytes) {
 		e.Snapshot, e.Set = true, maps.Clone(j.values)
 		merge(e.Set, changes)
 	}

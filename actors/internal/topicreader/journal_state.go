@@ -1,6 +1,7 @@
 package topicreader
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ type entry struct {
 	// Any other entry counts only if it has the current epoch and the next sequence number.
 	Epoch int64 `json:"epoch,omitempty"`
 	Seq   int64 `json:"seq,omitempty"`
+	// Previous, in the first commit of an epoch, is the offset of the last entry that counted before it.
+	Previous int64 `json:"previous,omitempty"`
 	// Snapshot says that Set is the whole state. Otherwise a null value deletes its key.
 	Snapshot bool              `json:"snapshot,omitempty"`
 	Set      map[string][]byte `json:"set,omitempty"`
@@ -56,6 +59,9 @@ type journalState struct {
 	tailBytes  int   // of the entries after the last snapshot
 	fullBytes  int   // of the last snapshot
 	delivered  bool  // a position has moved together with a sink's state
+	counted    int64 // offset of the last entry that counted, other than a claim
+	// gapBefore is an offset before which an entry is missing, unless a snapshot has counted since; or 0.
+	gapBefore int64
 
 	parts      map[string][]byte // of the entries with More since the last one without
 	partBytes  int
@@ -87,10 +93,14 @@ func (s *journalState) apply(offset int64, value []byte) error {
 		s.parts, s.partBytes = nil, 0
 		return nil
 	}
+	if s.followsGap(e) {
+		s.gapBefore = cmp.Or(s.gapBefore, offset)
+	}
 	if e.Epoch != s.epoch || e.Seq != s.seq+1 {
-		return nil // from a fenced owner
+		return nil // from a fenced owner, or after a gap
 	}
 	s.seq++
+	s.counted = offset
 	if s.parts == nil {
 		s.parts = map[string][]byte{}
 	}
@@ -102,11 +112,17 @@ func (s *journalState) apply(offset int64, value []byte) error {
 	s.delivered = s.delivered || s.delivers(s.parts)
 	if e.Snapshot {
 		clear(s.values)
+		s.gapBefore = 0
 		s.tailBytes, s.fullBytes = 0, s.partBytes
 	}
 	merge(s.values, s.parts)
 	s.parts, s.partBytes, s.incomplete = nil, 0, false
 	return nil
+}
+
+// followsGap reports whether the writer of e had seen an entry that the topic now lacks.
+func (s *journalState) followsGap(e entry) bool {
+	return e.Epoch > s.epoch || e.Epoch == s.epoch && (e.Seq > s.seq+1 || e.Previous > s.counted)
 }
 
 // delivers tells a lake's commit from one that only says where to start, or passes over a gap.

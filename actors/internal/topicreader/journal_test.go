@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/tier"
 )
@@ -47,6 +50,49 @@ func TestACommitOfSeveralEntriesCountsWholeOrNotAtAll(t *testing.T) {
 		}
 		if got := fmt.Sprint(s.values, failed); got != c.want {
 			t.Errorf("%s: state and failure are %s, want %s", c.entries, got, c.want)
+		}
+	}
+}
+
+func TestAMissingEntryIsNoticedUntilASnapshotReplacesIt(t *testing.T) {
+	const claim = `{"v":1,"claim":true}`
+	entries := []string{
+		claim, `{"v":1,"seq":1}`, `{"v":1,"seq":2}`,
+		claim, `{"v":1,"seq":3}`, `{"v":1,"epoch":3,"seq":1,"previous":2}`,
+		claim,
+	}
+	for missing, want := range map[int]int64{1: 2, 2: 5, 3: 5, 4: 0} { // 4 is from a fenced owner
+		s := journalState{values: map[string][]byte{}}
+		for offset, e := range entries {
+			if offset != missing && s.apply(int64(offset), []byte(e)) != nil {
+				t.Fatalf("offset %d is refused", offset)
+			}
+		}
+		if s.gapBefore != want {
+			t.Errorf("without offset %d: a gap before %d, want %d", missing, s.gapBefore, want)
+		}
+		if err := s.apply(7, []byte(`{"v":1,"epoch":6,"seq":1,"snapshot":true}`)); err != nil || s.gapBefore != 0 {
+			t.Errorf("after a snapshot: a gap before %d, error %v", s.gapBefore, err)
+		}
+	}
+}
+
+func TestAMissingEntryIsReportedAndSkipsNoRecord(t *testing.T) {
+	c := newCluster(t)
+	for _, e := range []string{`{"v":1,"claim":true}`, `{"v":1,"seq":1,"set":{"checkpoint":"e30="}}`, `{"v":1,"seq":3}`} {
+		c.check(c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "state", Value: []byte(e)}).FirstErr())
+	}
+	c.produce(0, "a")
+	for _, reported := range []bool{true, false} {
+		r := c.node()
+		r.cfg.Latest = true
+		s := c.open(r)
+		if got := r.Stats().Skipped; strings.Contains(got, "lost an entry") != reported {
+			t.Fatalf("it reports %q, want a report: %t", got, reported)
+		}
+		c.deliver(s, "a")
+		if s.Close(); s.journal.values[stampKey] != nil {
+			t.Error("the state still claims to match the lake's checkpoint")
 		}
 	}
 }

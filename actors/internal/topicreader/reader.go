@@ -126,3 +126,12 @@ func (r *Reader) standsBack() bool {
 	defer r.mu.Unlock()
 	return time.Now().Before(r.notBefore)
 }
+
+// noteStateGap reports that the state topic lacks an entry before offset.
+func (r *Reader) noteStateGap(offset int64) {
+	const outcome = "reading resumes at the lake's checkpoint or an earlier position, so records can repeat"
+	r.cfg.Log.Error("the state topic has lost an entry; "+outcome, "topic", r.cfg.StateTopic, "before", offset)
+	r.update(func(s *Stats) {
+		s.Skipped = fmt.Sprintf("state topic %s has lost an entry before offset %d; %s", r.cfg.StateTopic, offset, outcome)
+	})
+}

@@ -156,9 +156,14 @@ func (s *Session) beginTopics(ctx context.Context, topics kadm.TopicDetails) err
 			names, changes[first] = append(names, name), []byte("0")
 		}
 	}
+	gap := s.journal.gapBefore > 0
+	if gap {
+		s.reader.noteStateGap(s.journal.gapBefore)
+		changes[stampKey] = nil // so that the lake's checkpoint replaces this state
+	}
 	list := admin.ListStartOffsets
 	if !cfg.isPattern() || s.journal.values[begunKey] == nil {
-		if cfg.Latest {
+		if cfg.Latest && !gap { // the missing entry may have said where to start
 			list = admin.ListCommittedOffsets
 		}
 		if cfg.isPattern() {
