@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/storeplace"
+	"github.com/sluicehq/sluice/topologies"
 )
 
 // candidate is a store of some agent with the name, or a directory that one has reserved.
@@ -46,7 +47,7 @@ func newChoice(r Request, own *storeplace.Places, shared storeplace.Shared) *cho
 		}
 		s := &candidate{Entry: e, owned: owned, owner: o, where: locate(o.Config, c.me.Config), running: inUse(e.Dir)}
 		s.used = modified(filepath.Join(e.Dir, "witness")) // each start and stop writes it
-		s.state = sync.OnceValues(func() (*persistence.AgentState, error) { return c.readState(e.Dir) })
+		s.state = sync.OnceValues(func() (*persistence.AgentState, error) { return c.readState(e.Dir, r.Agent) })
 		c.candidates = append(c.candidates, s)
 	}
 	return c
@@ -61,7 +62,7 @@ func modified(path string) time.Time {
 	return info.ModTime()
 }
 
-func (c *choice) readState(dir string) (_ *persistence.AgentState, err error) {
+func (c *choice) readState(dir string, a *topologies.Agent) (_ *persistence.AgentState, err error) {
 	if !persistence.Exists(dir) {
 		return &persistence.AgentState{}, nil
 	}
@@ -71,7 +72,7 @@ func (c *choice) readState(dir string) (_ *persistence.AgentState, err error) {
 			return nil, err
 		}
 	}
-	return persistence.ReadAgentState(dir, agent.StateNameIn(dir, c.Agent), o)
+	return persistence.ReadAgentState(dir, agent.StateNameIn(dir, a), o)
 }
 
 // choose returns the agent's store, or the place for a new one. It changes nothing, unless

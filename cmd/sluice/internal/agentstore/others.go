@@ -26,6 +26,9 @@ func (c *choice) warnOfOtherStores(ctx context.Context, chosen string) {
 			c.warnOfBacklog(s)
 		}
 	}
+	if isNew && c.Log.Enabled(ctx, slog.LevelWarn) {
+		c.warnOfVanishedAgents(chosen)
+	}
 }
 
 func (c *choice) warnOfBacklog(s *candidate) {

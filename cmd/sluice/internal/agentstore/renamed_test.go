@@ -3,8 +3,10 @@
 package agentstore
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/agent"
@@ -44,6 +46,22 @@ func TestARenamedAgentFindsItsStore(t *testing.T) {
 		must(t, ownerOf(r).write(first, "web"))
 		if got := run(t, r); got != first || agent.StateNameIn(got, r.Agent) != "a1" {
 			t.Errorf("web has the state %s in %s, want a1 in %s", agent.StateNameIn(got, r.Agent), got, first)
+		}
+	})
+	t.Run("or is warned, when its file has moved", func(t *testing.T) {
+		for words, same := range map[string]bool{"b/f /in h": true, "b/f /in2 h": false} {
+			home := enterHome(t)
+			old := named(t, home, "a1", "a/f /in h")
+			first := run(t, old)
+			must(t, os.Remove(old.Definition.Paths[0]))
+			must(t, os.MkdirAll(filepath.Join(first, "staging"), 0o700))
+			must(t, os.WriteFile(filepath.Join(first, "staging", "events"), nil, 0o600))
+			var log strings.Builder
+			r := named(t, home, "web", words)
+			r.Log = slog.New(slog.NewTextHandler(&log, nil))
+			if got := run(t, r); (got == first) != same || strings.Contains(log.String(), "undelivered events") == same {
+				t.Errorf("%s: a1 has %s, and web %s; log: %s", words, first, got, &log)
+			}
 		}
 	})
 	t.Run("in dataDirs", func(t *testing.T) {
