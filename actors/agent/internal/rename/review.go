@@ -69,6 +69,8 @@ func (r review) warn(old, next []*Agent) {
 		if len(rivals) > 0 {
 			r.warnings[o.String()] = fmt.Sprintf("it is not recognized as renamed to %s, so its events stay undelivered until it is deployed again", list(rivals)) + advice +
 				", or let the channel drain"
+		} else if r.agents.to[o.agent] != nil {
+			r.warnings[o.String()] = "any events in it stay undelivered until it is deployed again; to drain it, first remove it only from its sources"
 		}
 	}
 }
