@@ -320,6 +320,9 @@ func TestTaildirGoesOnWhereItWasInAFileThatComesBack(t *testing.T) {
 		tl.wants("one", "two", "later")
 		tl.do(os.Remove(tl.path("d.log")))
 		tl.waitForgotten(2)
+		if c.born == 0 { // a.old is forgotten too
+			tl.waitForgotten(3)
+		}
 		born.Store(c.back)
 		tl.do(os.Rename(tl.path("a.old"), tl.path(c.name)))
 		tl.write(c.name, "three\n")
