@@ -55,7 +55,7 @@ type Env struct {
 	// Account, unless nil, is called while Status has the final counts of a component that
 	// stops, and again when it is gone, before another takes its name.
 	Account func(status func() Status)
-	// Lost, if set, is told of the events that Apply loses with a memory channel.
+	// Lost, if set, is told of the events that Apply loses, or moves from a memory channel to the dead letters.
 	Lost func(error)
 	// Pauses, unless nil, carries pauses to the node that runs the agent next.
 	Pauses SharedPauses
@@ -87,8 +87,9 @@ type Agent struct {
 	leftBehind error // by its stop
 	losses     stagingLosses
 
-	afterDrain map[string]sourcePart // the sources that Drain has left running, under changing; nil before it
-	stopped    bool                  // under changing
+	afterDrain  map[string]sourcePart // the sources that Drain has left running, under changing; nil before it
+	lostInDrain error                 // by the other sources, under changing
+	stopped     bool                  // under changing
 
 	lastSnapshots map[string]channel.Snapshot // by path, under mu; see snapshot
 
@@ -284,9 +285,11 @@ func (g *Agent) haltParts(ctx context.Context, fate map[kinds.Category]map[strin
 	g.mu.Unlock()
 	for name, p := range sources {
 		if ends(fate[kinds.Source][name]) {
-			if err := g.end(ctx, p.ref.Halt, p.ref.PID()); err != nil {
+			events, err := g.endSource(ctx, p)
+			if err != nil {
 				return fmt.Errorf("stop source %s: %w", name, err)
 			}
+			g.reportLoss(g.inputLoss(events))
 			forget(g, g.sources, name)
 		}
 	}
@@ -311,10 +314,8 @@ func (g *Agent) haltParts(ctx context.Context, fate map[kinds.Category]map[strin
 	}
 	for name, p := range channels {
 		if ends(fate[kinds.Channel][name]) {
-			events := g.loses(name, p)
-			if events > 0 && g.env.Lost != nil {
-				g.env.Lost(g.memoryLoss(name, events))
-			}
+			events, left := g.emptyMemory(name, p)
+			g.reportLoss(left)
 			g.account()
 			if err := g.end(ctx, nil, p.ref.PID()); err != nil {
 				return fmt.Errorf("stop channel %s: %w", name, err)
@@ -328,6 +329,12 @@ func (g *Agent) haltParts(ctx context.Context, fate map[kinds.Category]map[strin
 		}
 	}
 	return nil
+}
+
+func (g *Agent) reportLoss(loss error) {
+	if loss != nil && g.env.Lost != nil {
+		g.env.Lost(loss)
+	}
 }
 
 // forget takes a part that has ended out of parts.
@@ -447,19 +454,21 @@ func (g *Agent) stop(ctx context.Context, drain func(context.Context, map[string
 	}
 	g.stopped = true
 	sources, sinks, channels := g.halt()
+	var left error
 	if g.afterDrain != nil {
-		g.endSources(ctx, g.afterDrain)
+		left = errors.Join(g.lostInDrain, g.endSources(ctx, g.afterDrain))
 	} else {
-		g.endSources(ctx, sources)
+		left = g.endSources(ctx, sources)
 		drain(ctx, channels, sinks)
 		g.endSinks(ctx, context.WithoutCancel(ctx), sinks)
 	}
-	g.account()
-	left := g.leftStaged()
 	for name, p := range channels {
-		if events := g.loses(name, p); events > 0 {
-			left = errors.Join(left, g.memoryLoss(name, events))
-		}
+		_, undelivered := g.emptyMemory(name, p)
+		left = errors.Join(left, undelivered)
+	}
+	g.account()
+	left = errors.Join(left, g.leftStaged())
+	for _, p := range channels {
 		_ = g.end(ctx, nil, p.ref.PID())
 		p.awaitRemote(ctx, g.env.Log)
 	}

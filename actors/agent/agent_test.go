@@ -69,7 +69,7 @@ func mkdir(t *testing.T, path string) {
 func start(t *testing.T, n *channeltest.Node, a *topologies.Agent) *agent.Agent {
 	t.Helper()
 	g, err := agent.Start(t.Context(), agent.Env{
-		Topology: "test", Store: n.Store, Tree: n.Tree, Log: n.Log, Dir: n.Dir, Fatal: func(err error) { t.Error(err) },
+		Topology: "test", Store: n.Store, Tree: n.Tree, Log: n.Log, Dir: n.Dir, AllowExec: true, Fatal: func(err error) { t.Error(err) },
 	}, a)
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
@@ -26,14 +27,14 @@ func (g *Agent) Drain(ctx, grace context.Context, alone bool) (serving bool) {
 	sources, sinks, channels := g.halt()
 	ending, kept := map[string]sourcePart{}, map[string]sourcePart{}
 	for name, p := range sources {
-		if g.servesWhileDraining(name, channels, alone) {
+		if g.servesWhileDraining(name, channels, alone) && !hasBacklog(p, channels) {
 			kept[name] = p
 		} else {
 			ending[name] = p
 		}
 	}
-	g.endSources(ctx, ending)
-	g.drainMemory(ctx, channels, sinks)
+	g.lostInDrain = g.endSources(ctx, ending)
+	g.drainBeforeExit(ctx, channels, sinks)
 	g.endSinks(ctx, grace, sinks)
 	g.afterDrain = kept
 	return len(kept) > 0
@@ -55,6 +56,15 @@ func (g *Agent) servesWhileDraining(source string, channels map[string]channelPa
 	return false
 }
 
+// hasBacklog reports whether input piles up in a source's sockets. Stop has too little time to read it.
+func hasBacklog(p sourcePart, channels map[string]channelPart) bool {
+	full := func(name string) bool {
+		s, err := channels[name].inspect()
+		return err != nil || s.Waiting > 0
+	}
+	return unacknowledged(p) && (p.spec.Paused.Load() || slices.ContainsFunc(p.to, full))
+}
+
 // halt keeps the components from being restarted, and returns them.
 func (g *Agent) halt() (map[string]sourcePart, map[string]sinkPart, map[string]channelPart) {
 	g.mu.Lock()
@@ -63,12 +73,54 @@ func (g *Agent) halt() (map[string]sourcePart, map[string]sinkPart, map[string]c
 	return g.sources, g.sinks, g.channels
 }
 
-func (g *Agent) endSources(ctx context.Context, sources map[string]sourcePart) {
+// endSources returns an error if the sources lose input as they stop.
+func (g *Agent) endSources(ctx context.Context, sources map[string]sourcePart) error {
+	var lost atomic.Int64
 	var wait task.Group
 	for _, p := range sources {
-		wait.Start(func() { _ = g.end(ctx, p.ref.Halt, p.ref.PID()) })
+		wait.Start(func() {
+			events, _ := g.endSource(ctx, p) // it ends with the agent's actor at the latest
+			lost.Add(events)
+		})
 	}
 	wait.Wait()
+	return g.inputLoss(lost.Load())
+}
+
+// endSource returns a lower bound of the events that the source loses as it stops.
+func (g *Agent) endSource(ctx context.Context, p sourcePart) (lost int64, err error) {
+	before := p.ref.Counters().Lost.Load()
+	halt := func(ctx context.Context) error {
+		err := p.ref.Halt(ctx)
+		lost = p.ref.Counters().Lost.Load() - before
+		if err != nil && unacknowledged(p) { // it counts these only after its actor has stopped
+			lost += p.ref.Tally().Held
+		}
+		return err
+	}
+	err = g.end(ctx, halt, p.ref.PID())
+	if lost > 0 {
+		g.env.Log.Error("source stopped before it had stored its input; at least these events are lost", "agent", g.name, "source", p.ref.Name(), "events", lost)
+	}
+	return lost, err
+}
+
+// unacknowledged reports whether a source's input is neither resent nor read again.
+func unacknowledged(p sourcePart) bool {
+	switch p.kind {
+	case "exec", "syslogtcp", "multiport_syslogtcp", "syslogudp", "netcatudp":
+		return true
+	case "netcat":
+		return !p.spec.Settings.Bool("ack-every-event")
+	}
+	return false
+}
+
+func (g *Agent) inputLoss(events int64) error {
+	if events == 0 {
+		return nil
+	}
+	return fmt.Errorf("the sources of agent %s lost at least %d events as they stopped; stop their senders first, or raise --drain", g.name, events)
 }
 
 func (g *Agent) endSinks(ctx, grace context.Context, sinks map[string]sinkPart) {
@@ -90,8 +142,4 @@ func (g *Agent) endSinks(ctx, grace context.Context, sinks map[string]sinkPart) 
 		})
 	}
 	wait.Wait()
-}
-
-func (g *Agent) memoryLoss(channel string, events int64) error {
-	return fmt.Errorf("%d events in memory channel %s.%s are lost; use a file channel, or raise --drain", events, g.name, channel)
 }

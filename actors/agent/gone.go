@@ -29,6 +29,8 @@ func (g *Agent) Holds(name string) string {
 		return fmt.Sprintf("holds %d events, which are kept", held)
 	case g.replays(g.now, name):
 		return fmt.Sprintf("holds %d events: what is not delivered within %s is read again", held, haltMax)
+	case !p.ref.Java():
+		return fmt.Sprintf("holds %d events: what is not delivered within %s becomes dead letters", held, haltMax)
 	}
 	return fmt.Sprintf("holds %d events: what is not delivered within %s is lost", held, haltMax)
 }

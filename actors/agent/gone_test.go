@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -86,8 +87,11 @@ func TestEventsLostWithAMemoryChannelAreInTheLedger(t *testing.T) {
 	n := channeltest.Open(t, filepath.Join(dir, "data"))
 	defer n.Close()
 	g, log := filled(t, n, defined(t, dir, ""))
-	if got := g.Holds("c1"); !strings.Contains(got, "500 events") || !strings.Contains(got, "lost") {
-		t.Errorf("before: %q, want that 500 events may be lost", got)
+	if got := g.Holds("c1"); !strings.Contains(got, "500 events") || !strings.Contains(got, "dead letters") {
+		t.Errorf("before: %q, want that 500 events may become dead letters", got)
+	}
+	if err := os.WriteFile(filepath.Join(n.Dir, "dead-letters"), nil, 0o600); err != nil { // no letter can be written
+		t.Fatal(err)
 	}
 	if err := g.Apply(t.Context(), defined(t, filepath.Join(dir, "out"), "a1.channels.c1.type = file")); err != nil {
 		t.Fatal(err)
@@ -120,9 +124,9 @@ func TestNoNumberIsLostWithAMemoryChannel(t *testing.T) {
 			defer n.Close()
 			g, _ := filled(t, n, counting(""))
 			defer stop(g)
-			word, lost := "read again", int64(0)
+			word, dead := "read again", int64(0)
 			if compat {
-				word, lost = "lost", 500
+				word, dead = "dead letters", 500
 			}
 			if got := g.Holds("c1"); !strings.Contains(got, word) {
 				t.Errorf("before: %q, want %q", got, word)
@@ -131,8 +135,8 @@ func TestNoNumberIsLostWithAMemoryChannel(t *testing.T) {
 				t.Fatal(err)
 			}
 			n.Until("everything is delivered", func() bool { return g.Status().Ledger.Delivered == 500 })
-			if got := g.Status().Ledger.Unaccounted; got != lost {
-				t.Errorf("%d events are not accounted for, want %d", got, lost)
+			if got := g.Status().Ledger.Unaccounted; got != 0 || letters(t, n, "c1") != dead {
+				t.Errorf("%d events are not accounted for and %d are dead letters, want 0 and %d", got, letters(t, n, "c1"), dead)
 			}
 		})
 	}
@@ -141,7 +145,7 @@ func TestNoNumberIsLostWithAMemoryChannel(t *testing.T) {
 // A group without offsets begins at the end unless it is told otherwise.
 func TestWhatAKafkaSourceHasReadComesAgainWhereItsGroupBeginsAtTheStart(t *testing.T) {
 	tier.Long(t)
-	for reset, want := range map[string]string{"earliest": "read again", "latest": "lost"} {
+	for reset, want := range map[string]string{"earliest": "read again", "latest": "dead letters"} {
 		dir := t.TempDir()
 		n := channeltest.Open(t, filepath.Join(dir, "data"))
 		defer n.Close()
@@ -179,5 +183,38 @@ func TestAnAgentIsRemovedThoughItsSinkCannotDeliver(t *testing.T) {
 		if g.Remove(ctx); ctx.Err() != nil {
 			t.Error("after an hour it still waits for its memory channel to be empty")
 		}
+		if got := letters(t, n, "k1"); got != 500 || g.LeftBehind() == nil {
+			t.Errorf("%d dead letters, and it reports %v; want 500, reported", got, g.LeftBehind())
+		}
 	})
+}
+
+func TestAStopLeavesTimeToWriteDeadLetters(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		n := channeltest.Open(t, dir)
+		defer n.Close()
+		n.Log = slog.New(slog.DiscardHandler)
+		g := start(t, n, defined(t, filepath.Join(os.DevNull, "out"), ""))
+		n.Until("the channel holds everything", func() bool { return g.Status().Channels[0].Size == 500 })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		g.Drain(ctx, t.Context(), true)
+		if end, _ := ctx.Deadline(); ctx.Err() != nil || time.Until(end) > time.Second {
+			t.Errorf("the sink is given up %s before the deadline, want shortly before it", time.Until(end))
+		}
+		if g.Stop(ctx); letters(t, n, "k1") != 500 {
+			t.Errorf("%d dead letters, want 500", letters(t, n, "k1"))
+		}
+	})
+}
+
+// letters counts the dead letters in a queue of a1.
+func letters(t *testing.T, n *channeltest.Node, component string) int64 {
+	t.Helper()
+	s, err := deadletter.NewStore(n.Dir, n.Store.Cipher()).InFile(deadletter.Name{Agent: "a1", Component: component}).Stats()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s.Letters
 }

@@ -176,6 +176,16 @@ func TestAStoppingSourceThatCannotReadAgainWaitsForItsInterceptor(t *testing.T) 
 	}
 }
 
+func TestWhatAHangingInterceptorHoldsAtAStopBecomesDeadLetters(t *testing.T) {
+	r := runAgent(t, echoing+"sources.r.batchSize=1 sources.r.command=echo,hang;echo,last;sleep,60")
+	eventually(t, "the source has read", func() bool { return r.Status().Ledger.Received == 2 })
+	r.stop()
+	letters, err := os.ReadFile(filepath.Join(r.node.Dir, "dead-letters", "a", "r.source.jsonl"))
+	if strings.Count(string(letters), `"stopped"`) != 2 || r.LeftBehind() != nil {
+		t.Errorf("the dead letters are %s (%v), and the stop reports %v", letters, err, r.LeftBehind())
+	}
+}
+
 func TestASinkGetsTransactionsOfItsOwnSize(t *testing.T) {
 	tier.Full(t)
 	for name, c := range map[string]struct {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -40,29 +41,23 @@ func (g *Agent) Leave(ctx context.Context) (unreadBytes int64, err error) {
 		reading, cancel = context.WithTimeout(ctx, time.Until(end)*3/4)
 		defer cancel()
 	}
-	unreadBytes, _ = g.FinishReading(reading)
+	if unreadBytes, _ = g.FinishReading(reading); unreadBytes > 0 && reading.Err() == nil {
+		for _, p := range sources {
+			g.env.Tree.System().Root.Send(p.ref.PID(), finish.FlushLines{})
+		}
+		unreadBytes, _ = g.FinishReading(reading)
+	}
 	for _, s := range g.Status().Sources {
 		if s.cannotListFiles() {
 			err = fmt.Errorf("source %s fails, so its files may be unread: %s", s.Name, s.Reason)
 		}
 	}
-	lost := g.WatchLostInput()
-	g.endSources(ctx, sources)
-	var events int64
-	for _, p := range sources {
-		if p.kind == "exec" { // its command's time to exit may outlast ctx
-			events += p.ref.Tally().Held
-		}
-	}
-	events = max(events, lost())
+	err = errors.Join(err, g.endSources(ctx, sources))
 	for _, name := range slices.Collect(maps.Keys(sources)) {
 		forget(g, g.sources, name)
 	}
 	for g.Deliverable() > 0 && backoff.Sleep(ctx, leavePollEvery) {
 		g.UploadNow()
-	}
-	if events > 0 {
-		err = errors.Join(err, fmt.Errorf("the sources of agent %s lost at least %d events that waited for a channel; raise its capacity or --drain", g.name, events))
 	}
 	return unreadBytes, err
 }

@@ -28,6 +28,8 @@ var (
 type Reserve struct {
 	Records, Bytes int
 	Wait           time.Duration
+
+	overflow bool // granted even if the channel is full; see package finish
 }
 
 // Withdraw takes back a Reserve that still waits; it is answered only then.

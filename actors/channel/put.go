@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -231,8 +232,9 @@ func (r Ref) reserve(ctx context.Context, a *ask.Asker, want *Reserve, records, 
 			left = max(time.Until(deadline), time.Millisecond)
 			patience = left + time.Second
 		}
-		*want = Reserve{records, bytes, left}
-		got, late, err := ask.Withdraw[Reserved](ctx, a, patience, r.pid, want, Withdraw{})
+		waiting, overflow := finish.Admit(ctx, bytes)
+		*want = Reserve{records, bytes, left, overflow}
+		got, late, err := ask.Withdraw[Reserved](waiting, a, patience, r.pid, want, Withdraw{})
 		if err != nil {
 			a.GiveUp(r.returns(records, bytes))
 			want = new(Reserve) // the channel may still have that one

@@ -38,7 +38,7 @@ func (a *Actor) reserve(ctx actor.Context, m *Reserve) {
 	case m.Records > a.Capacity:
 		a.count.PutError++
 		ctx.Respond(Reserved{fmt.Errorf("%w: %d records, capacity %d", ErrTooLarge, m.Records, a.Capacity)})
-	case len(a.waiting) == 0 && a.fits(m):
+	case m.overflow, len(a.waiting) == 0 && a.fits(m):
 		a.keepRoom(m)
 		ctx.Respond(granted)
 	default:

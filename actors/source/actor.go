@@ -5,6 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
@@ -48,7 +49,12 @@ func (a *Actor) Receive(ctx actor.Context) {
 		panic(&supervise.Failure{Reason: m.reason, Stack: m.stack})
 	case runloop.Ended:
 		a.ended(ctx, m)
+	case finish.FlushLines:
+		if f, ok := a.source.(lineFlusher); ok {
+			f.FlushLines()
+		}
 	case Halt:
+		a.halted.Store(true)
 		a.loop.Halt(ctx, Halted{})
 	case *actor.Stopping, *actor.Restarting:
 		a.stop()

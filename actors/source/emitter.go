@@ -68,22 +68,30 @@ func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) e
 // shapeAndEmit takes over a batch and its plan, and retries until they are taken or ctx ends.
 func (e *emitter) shapeAndEmit(ctx context.Context, p *plan, batch *record.Slab, at Checkpoint) error {
 	defer p.free()
-	for attempt := 0; ; attempt++ {
-		batch.Retain() // for another try
-		err := e.shape(p, batch)
-		if err == nil {
-			batch.Release()
-			return e.emit(ctx, p, at)
-		}
-		e.Counters.GenericProcessingFail.Add(1)
-		if !errors.Is(err, errPoisoned) {
-			if err = e.pause(ctx, err, putBackoff.Delay(attempt)); err == nil {
-				continue
-			}
-		}
-		batch.Release()
+	err := e.shapeWithRetries(ctx, p, batch)
+	batch.Release()
+	if err != nil {
 		e.ledger.undo(p.records)
 		return err
+	}
+	return e.emit(ctx, p, at)
+}
+
+// shapeWithRetries retries until ctx ends. The caller keeps its reference to batch.
+func (e *emitter) shapeWithRetries(ctx context.Context, p *plan, batch *record.Slab) error {
+	for attempt := 0; ; attempt++ {
+		batch.Retain()
+		err := e.shape(p, batch)
+		if err == nil {
+			return nil
+		}
+		e.Counters.GenericProcessingFail.Add(1)
+		if errors.Is(err, errPoisoned) {
+			return err
+		}
+		if err := e.pause(ctx, err, putBackoff.Delay(attempt)); err != nil {
+			return err
+		}
 	}
 }
 

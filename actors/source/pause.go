@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/internal/backoff"
 )
 
@@ -18,7 +19,7 @@ var errPaused = fmt.Errorf("the source is paused: %w", channel.ErrFull)
 
 // waitWhilePaused blocks the goroutine that reads, as a full channel would.
 func (s *Spec) waitWhilePaused(ctx context.Context) error {
-	for s.Paused.Load() {
+	for s.Paused.Load() && !finish.Begun(ctx) {
 		if !backoff.Sleep(ctx, pausePoll) {
 			return ctx.Err()
 		}

@@ -9,6 +9,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/sluicehq/sluice/actors/internal/deadletter"
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
@@ -21,7 +23,8 @@ const (
 	pipelineBytes   = 8 << 20
 	// pipelineFlush is how long those batches may still take when the source stops.
 	pipelineFlush = time.Second
-	// onlyCopyFlush is that time for batches that cannot be read again. The JVM is stopped after it.
+	// onlyCopyFlush is that time for batches that cannot be read again. The JVM is stopped after it,
+	// and the rest become dead letters.
 	onlyCopyFlush = 5 * time.Second
 )
 
@@ -35,6 +38,8 @@ type pipeline struct {
 	queue chan inTransit
 	ctx   context.Context // ends when the queued batches are discarded
 	abort context.CancelFunc
+	// finishing is for the puts of batches that cannot be read again.
+	finishing context.Context
 
 	onlyCopy atomic.Bool // the source cannot read again
 	lost     int         // of its events
@@ -49,15 +54,15 @@ type inTransit struct {
 	call   *jvm.Pending // nil if the batch was not sent ahead
 }
 
-// startPipeline gives e a pipeline if it has Java interceptors. finish returns when that is empty.
-func (e *emitter) startPipeline(run context.Context) (finish func()) {
+// startPipeline gives e a pipeline if it has Java interceptors. drain returns when that is empty.
+func (e *emitter) startPipeline(run context.Context) (drain func()) {
 	first := slices.IndexFunc(e.chain, func(in interceptor.Interceptor) bool { _, ok := in.(*interceptor.Java); return ok })
 	if first < 0 {
 		return func() {}
 	}
 	q := &pipeline{
 		emitter: e, first: first, java: e.chain[first].(*interceptor.Java),
-		room: semaphore.NewWeighted(pipelineBytes), queue: make(chan inTransit, pipelineBatches),
+		room: semaphore.NewWeighted(pipelineBytes), queue: make(chan inTransit, pipelineBatches), finishing: finish.Context(run),
 	}
 	q.ctx, q.abort = context.WithCancel(context.WithoutCancel(run))
 	unbind := context.AfterFunc(run, func() {
@@ -99,7 +104,7 @@ func (q *pipeline) add(ctx context.Context, p *plan, batch *record.Slab, at Chec
 	err := q.room.Acquire(ctx, t.weight)
 	if err == nil {
 		if err = q.interceptBefore(p, batch); !errors.Is(err, errPoisoned) {
-			if err == nil { // otherwise complete retries it
+			if err == nil && q.ctx.Err() == nil { // otherwise complete retries it
 				t.call = q.java.Send(batch, p.java)
 			}
 			q.queue <- t
@@ -130,9 +135,12 @@ func (q *pipeline) complete(t inTransit) {
 		q.receive(t)
 	}
 	err := q.ctx.Err()
-	if err == nil {
+	switch {
+	case t.at.Stream == "":
+		err = q.completeOnlyCopy(t)
+	case err == nil:
 		err = q.shapeAndEmit(q.ctx, t.plan, t.batch, t.at)
-	} else {
+	default:
 		q.discard(t)
 	}
 	if err != nil {
@@ -142,6 +150,37 @@ func (q *pipeline) complete(t inTransit) {
 			q.lost += records
 		}
 	}
+}
+
+// completeOnlyCopy takes a batch that cannot be read again to its channels, or else to the dead letters.
+func (q *pipeline) completeOnlyCopy(t inTransit) error {
+	defer t.plan.free()
+	defer t.batch.Release()
+	if q.ctx.Err() != nil || q.shapeWithRetries(q.ctx, t.plan, t.batch) != nil {
+		return q.rejectAll(t.plan, t.batch)
+	}
+	if q.finishing.Err() != nil { // the source has failed
+		return q.emit(q.ctx, t.plan, t.at)
+	}
+	return q.emit(q.finishing, t.plan, t.at)
+}
+
+// rejectAll makes dead letters of a batch that has not passed all interceptors.
+func (q *pipeline) rejectAll(p *plan, batch *record.Slab) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	var rest rejected
+	q.letters.collect(&rest, min(p.intercepted, len(q.chain)-1))
+	for i := range batch.Len() {
+		q.letters.Add(batch, i, deadletter.CodeStopped, "the source stopped before the event had passed its interceptors")
+	}
+	if err := errors.Join(q.letters.write(&p.dead), q.letters.write(&rest)); err != nil {
+		q.ledger.undo(p.records)
+		return err
+	}
+	p.dead.letters = append(p.dead.letters, rest.letters...)
+	q.ledger.routePlan(p, 0)
+	return nil
 }
 
 // receive applies the JVM's reply. Without one, the batch is still to be intercepted.

@@ -8,6 +8,12 @@ type poller interface {
 	PollNow()
 }
 
+// lineFlusher is a source that acts on finish.FlushLines.
+type lineFlusher interface {
+	// FlushLines is called concurrently with Run, and must not block.
+	FlushLines()
+}
+
 // PollNow has a source of files look for input without waiting for its poll interval, and emit
 // the multiline events that have stopped growing. It is for a source that will not run again.
 func (r Ref) PollNow() {

@@ -62,6 +62,7 @@ type Spec struct {
 	runs     runloop.History
 	opened   chan struct{} // closed when the first run listens, or needs not, or has ended
 	opening  sync.Once
+	halted   atomic.Bool                // it has received Halt
 	watched  atomic.Pointer[watched]    // the running source, if it reports its own trouble
 	lister   atomic.Pointer[fileLister] // likewise, if it lists its files
 
@@ -135,6 +136,8 @@ func (s *Spec) Follow(before *Spec) {
 func (s *Spec) run(ctx context.Context, end context.CancelCauseFunc, self *actor.PID) error {
 	ctx = jvm.WithObserver(withCrashes(ctx, end), supervise.ChildObserver{Tree: s.Tree, PID: self})
 	ctx = jvm.WithCounters(ctx, &s.java)
+	ctx, abort := s.allowFinish(ctx, self)
+	defer abort()
 	err := s.once(ctx, end, self)
 	if crash, ok := errors.AsType[*runloop.Crash](context.Cause(ctx)); ok {
 		return (*supervise.Failure)(crash)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -16,7 +17,7 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 	if err := e.awaitResume(ctx, batch); err != nil {
 		return err
 	}
-	if e.Paused.Load() {
+	if e.Paused.Load() && !finish.Begun(ctx) {
 		batch.Release()
 		return errPaused
 	}

@@ -77,7 +77,7 @@ func TestARemovedAgentDeliversItsBacklogAcrossAKill(t *testing.T) {
 	}
 }
 
-func TestAnUndeployFailsIfItLosesEventsOrLeavesLinesUnread(t *testing.T) {
+func TestAnUndeployFailsIfItLeavesEventsUndeliveredOrLinesUnread(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
 	f := newEdgeFleet(t, 1, "127.0.0.1")
@@ -86,7 +86,7 @@ func TestAnUndeployFailsIfItLosesEventsOrLeavesLinesUnread(t *testing.T) {
 	f.run(0, "", "deploy", f.topology("topic: lines", "topic: secret", "{type: file}", "{type: memory, capacity: 100}"))
 	h.write(5000)
 	f.await("it is behind", func(v admin.Fleet) bool { return v.Hosts[0].UnreadBytes > 0 && v.Ledger.Held >= 100 })
-	harness.MustContain(t, f.run(1, "", "undeploy", "web"), "events became unaccounted", "of files stayed unread")
+	harness.MustContain(t, f.run(1, "", "undeploy", "web"), "events became dead letters", "of files stayed unread")
 	f.run(0, "bytes of its files unread", "fleet", "describe", "web-1")
 }
 
@@ -175,7 +175,7 @@ func TestAPlanFindsWhatHostsWouldRefuse(t *testing.T) {
 	f.run(0, "acl allow User:edge write --topic for-web-3", "plan", f.topology("topic: lines", "topic: 'for-${host:name}'"))
 }
 
-func TestUndeployReportsInputThatFoundNoRoom(t *testing.T) {
+func TestUndeployKeepsInputThatFoundNoRoom(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
 	f := newEdgeFleet(t, 1, "127.0.0.1")
@@ -184,7 +184,7 @@ func TestUndeployReportsInputThatFoundNoRoom(t *testing.T) {
 	f.run(0, "", "deploy", "--no-wait", f.topology("topic: lines", "topic: forbidden", "{type: file}", "{type: memory, capacity: 100}",
 		`taildir, filegroups: {app: "LOGS/${host:name}/app.log"}`, "exec, command: seq 130"))
 	f.await("the command's output is read", func(v admin.Fleet) bool { return v.Ledger.Received >= 100 })
-	f.run(1, "30 events or more were lost by sources", "undeploy", "web")
+	f.run(1, "130 events became dead letters", "undeploy", "web")
 }
 
 func TestPlanChecksTheACLsOfAgentsOnNodes(t *testing.T) {

@@ -166,7 +166,7 @@ agents:
     sinks: {k: {type: http, channel: %[3]s, endpoint: %[4]q}}
 `
 
-func TestAStopThatInterruptsAReloadReportsWhatThatLoses(t *testing.T) {
+func TestAStopThatInterruptsAReloadReportsWhatIsUndelivered(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	for renamed, next := range map[string][2]string{"agent": {"b", "c"}, "channel": {"a", "d"}} {
@@ -186,8 +186,8 @@ func TestAStopThatInterruptsAReloadReportsWhatThatLoses(t *testing.T) {
 			harness.Must(t, n.Cmd.Process.Signal(syscall.SIGHUP))
 			harness.Until(t, "the reload has stopped the source", func() bool { return !acknowledgesLine(source) })
 			harness.Must(t, n.Cmd.Process.Signal(syscall.SIGTERM))
-			if code := n.ExitCode(); code != 1 || n.Said("in memory channel a.c are lost") == 0 {
-				t.Errorf("exit code %d, want 1 and the loss named\n%s", code, n.Messages())
+			if code := n.ExitCode(); code != 1 || n.Said("in memory channel a.c were not delivered") == 0 {
+				t.Errorf("exit code %d, want 1 and the events named\n%s", code, n.Messages())
 			}
 		})
 	}

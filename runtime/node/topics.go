@@ -71,8 +71,11 @@ func (h *agentHost) tellHeld(p topologies.Plan) {
 		}
 		if held := a.Holds(name); held != "" {
 			c.Why = strings.TrimPrefix(c.Why+"; "+held, "; ")
-			if strings.HasSuffix(held, " is lost") {
+			switch {
+			case strings.HasSuffix(held, " is lost"):
 				c.Warning = "the events in this memory channel are lost unless its sinks deliver them in time"
+			case strings.HasSuffix(held, " dead letters"):
+				c.Warning = "the events in this memory channel become dead letters unless its sinks deliver them in time; see sluice dlq list"
 			}
 		}
 	}

@@ -22,6 +22,9 @@ type (
 	Queue = deadletter.Queue
 )
 
+// CodeStopped is the code of an event that was only in the memory of a component that stopped.
+const CodeStopped = "stopped"
+
 // NewLetter copies record i of batch.
 func NewLetter(from Origin, batch *record.Slab, i int, code, reason string) Letter {
 	return deadletter.New(from, batch, i, code, reason)

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/multiline"
@@ -26,6 +27,10 @@ import (
 
 // execGrace is how long a command may take to end after SIGTERM.
 const execGrace = 2 * time.Second
+
+// execQuiet is how long the pipe of a killed command must be empty. A child that has left its
+// process group may keep it open.
+const execQuiet = 250 * time.Millisecond
 
 // execProbation is how long a command has to run before the source counts as working:
 // a shell starts even if its command is missing.
@@ -146,14 +151,18 @@ func (s *execSource) runOnce(ctx context.Context, out api.Out) error {
 	go func() { defer api.Recover(ctx); defer close(errorsRead); s.readErrors(stderr) }()
 
 	// What is on its way when the source is stopped may still be stored.
-	storing, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	storing, cancel := context.WithCancel(context.WithoutCancel(finish.Context(ctx)))
 	p := &execProcess{pid: cmd.Process.Pid, ended: make(chan struct{}), stopped: make(chan struct{})}
 	go func() {
 		defer api.Recover(ctx)
-		p.stopWith(ctx, func() { stdout.SetReadDeadline(time.Unix(0, 0)); cancel() })
+		p.stopWith(ctx, func() {
+			stdout.SetReadDeadline(time.Now().Add(execQuiet))
+			_ = task.Wait(finish.Context(ctx), p.ended)
+			cancel()
+		})
 	}()
 
-	s.readLines(ctx, storing, stdout, out)
+	s.readLines(ctx, storing, p, stdout, out)
 	err = cmd.Wait()
 	p.reaped.Store(true)
 	close(p.ended)
@@ -178,6 +187,7 @@ func (s *execSource) runOnce(ctx context.Context, out api.Out) error {
 type execProcess struct {
 	pid     int
 	reaped  atomic.Bool // the pid may belong to somebody else
+	killed  atomic.Bool
 	ended   chan struct{}
 	stopped chan struct{} // stopWith is over
 }
@@ -194,6 +204,7 @@ func (p *execProcess) stopWith(ctx context.Context, cut func()) {
 		return
 	}
 	p.signal(syscall.SIGKILL)
+	p.killed.Store(true)
 	cut()
 	<-p.ended
 }
@@ -220,7 +231,7 @@ func (s *execSource) readErrors(r io.Reader) {
 }
 
 // readLines stores the lines of the command until its end.
-func (s *execSource) readLines(ctx, storing context.Context, r *os.File, out api.Out) {
+func (s *execSource) readLines(ctx, storing context.Context, p *execProcess, r *os.File, out api.Out) {
 	c := newLineCollector(s)
 	pushed := time.Now()
 	quiet := pushed // since when the pipe has been waited on in vain
@@ -235,9 +246,11 @@ func (s *execSource) readLines(ctx, storing context.Context, r *os.File, out api
 		if c.count() > 0 && (due.IsZero() || pushed.Add(s.batchTimeout).Before(due)) {
 			due = pushed.Add(s.batchTimeout)
 		}
-		if ctx.Err() == nil { // afterwards the deadline belongs to stopWith
-			r.SetReadDeadline(due)
+		if ctx.Err() != nil {
+			due = time.Now().Add(execQuiet)
 		}
+		killed := p.killed.Load()
+		r.SetReadDeadline(due)
 		n, err := r.Read(buf)
 		for rest := buf[:n]; len(rest) > 0; {
 			if rest = c.feed(rest, s.batchSize); c.full(s.batchSize) {
@@ -254,7 +267,7 @@ func (s *execSource) readLines(ctx, storing context.Context, r *os.File, out api
 		if c.count() > 0 && time.Since(pushed) >= s.batchTimeout {
 			push()
 		}
-		if err != nil && !(late && storing.Err() == nil) {
+		if storing.Err() != nil || err != nil && (!late || killed) {
 			break
 		}
 	}

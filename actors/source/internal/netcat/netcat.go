@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
@@ -42,6 +43,7 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 		lineMax:   min(s.Int("max-line-length"), batching.LineMax),
 		ack:       s.Bool("ack-every-event"),
 	}
+	n.Unacknowledged = !n.ack
 	var err error
 	if n.charset, err = charsets.Lookup(s.String("encoding")); err != nil {
 		s.Fail("encoding", err.Error())
@@ -131,7 +133,7 @@ func (c *netcatConn) takeLines(ctx context.Context) bool {
 			c.Log.Warn("line is longer than max-line-length; closing the connection", "peer", c.conn.RemoteAddr().String(), "limit", c.lineMax)
 			c.answer = fmt.Appendf(c.answer, "FAILED: line exceeds the maximum length (%d chars, including newline)\n", c.lineMax)
 		}
-		ok = c.flush() && !tooLong && ctx.Err() == nil
+		ok = (c.flush() || finish.Begun(ctx)) && !tooLong && ctx.Err() == nil
 	}
 	c.text = append(c.text[:0], rest...)
 	return ok
@@ -184,7 +186,7 @@ func (c *netcatConn) storeLines(ctx context.Context, lines [][]byte) error {
 }
 
 func (c *netcatConn) answerLines(ctx context.Context, n int, err error) {
-	if err != nil && !c.ack && ctx.Err() != nil { // the connection is closed, and silence means success
+	if err != nil && !c.ack && (ctx.Err() != nil || finish.Begun(ctx)) { // the connection is closed, and silence means success
 		c.Counters.Lost.Add(int64(n))
 	}
 	for range n {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -63,7 +64,7 @@ func (u *Datagrams) Run(ctx context.Context, out api.Out) error {
 	storing.Go(func() {
 		defer api.Recover(ctx)
 		for slab := range waiting {
-			batching.HandOver(ctx, out, slab, u.env.Compat, u.env.Counters)
+			batching.HandOver(finish.Context(ctx), out, slab, u.env.Compat, u.env.Counters)
 		}
 	})
 	defer storing.Wait()

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
@@ -65,12 +66,14 @@ func ListenAddress(host string, port int) string {
 // TCPServer accepts connections.
 type TCPServer struct {
 	Endpoint
-	address  string
-	TLS      *tls.Config // nil: plain
-	Layered  bool        // who handles a connection speaks TLS itself
-	Log      *slog.Logger
-	Counters *api.Counters
-	open     atomic.Int64
+	address string
+	TLS     *tls.Config // nil: plain
+	Layered bool        // who handles a connection speaks TLS itself
+	// Unacknowledged says that senders do not resend, so a halt first reads what they have sent.
+	Unacknowledged bool
+	Log            *slog.Logger
+	Counters       *api.Counters
+	open           atomic.Int64
 }
 
 func NewTCPServer(host string, port int, config *tls.Config, env api.Env) *TCPServer {
@@ -108,10 +111,7 @@ func (s *TCPServer) Accept(ctx context.Context, ln net.Listener, handle func(con
 	for {
 		conn, err := ln.Accept()
 		switch {
-		case ctx.Err() != nil:
-			if err == nil {
-				conn.Close()
-			}
+		case ctx.Err() != nil && err != nil:
 			return nil
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("accept: %w", err)
@@ -137,7 +137,13 @@ func (s *TCPServer) run(ctx context.Context, conn net.Conn, handle func(context.
 	defer s.Counters.OpenConnections.Add(-1)
 	defer s.open.Add(-1)
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	socket := conn
+	if tcp, ok := conn.(*net.TCPConn); ok && s.Unacknowledged {
+		draining := &drainingConn{TCPConn: tcp, run: ctx, server: s}
+		defer context.AfterFunc(ctx, func() { defer api.Recover(draining.run); draining.begin() })()
+		ctx, conn = finish.Context(ctx), draining
+	}
+	defer context.AfterFunc(ctx, func() { socket.Close() })()
 	if s.TLS != nil && !s.Layered {
 		secure, err := ShakeHands(ctx, conn, s.TLS)
 		if err != nil {

@@ -49,6 +49,7 @@ func NewMultiportTCP(s topologies.Settings, env api.Env) (api.Source, error) {
 		}
 		seen[n] = true
 		p := syslogPort{TCPServer: netio.NewTCPServer(s.String("host"), n, config, env), number: text}
+		p.Unacknowledged = true
 		name := "charset.default"
 		if s.Has("charset.port." + text) {
 			name = "charset.port." + text

@@ -36,6 +36,7 @@ func NewTCP(s topologies.Settings, env api.Env) (api.Source, error) {
 		return nil, err
 	}
 	t := &syslogTCP{TCPServer: netio.NewTCPServer(s.String("host"), s.Int("port"), config, env), syslogOptions: newSyslogOptions(s, env, false)}
+	t.Unacknowledged = true
 	t.splitAtNul = s.Bool("splitAtNul")
 	return t, s.Err()
 }

@@ -79,9 +79,10 @@ type taildir struct {
 
 	progress progress
 
-	pollNow chan struct{}
-	emits   chan emission
-	again   *time.Ticker // of send; stopped unless that waits
+	pollNow    chan struct{}
+	flushLines chan struct{}
+	emits      chan emission
+	again      *time.Ticker // of send; stopped unless that waits
 }
 
 // emission is a batch on its way to Emit.
@@ -125,6 +126,7 @@ func readTaildir(settings topologies.Settings, env api.Env) (*taildir, error) {
 		files:          map[fileio.FileID]*tailFile{},
 		byPath:         map[string]*tailFile{},
 		emits:          make(chan emission, 1),
+		flushLines:     make(chan struct{}, 1),
 		pollNow:        make(chan struct{}, 1),
 	}
 	if settings.Bool("fileHeader") {

@@ -107,6 +107,9 @@ func (t *taildir) wait(ctx context.Context) error {
 			return nil
 		}
 		return t.look(ctx, false)
+	case <-t.flushLines:
+		t.idle = min(t.idle, lastLineIdle)
+		s.retireBy(time.Now())
 	case <-t.pollNow:
 		t.text.waiting.expireQuiet(s)
 		t.relist = true
@@ -138,6 +141,12 @@ func (t *taildir) wait(ctx context.Context) error {
 
 // PollNow ends the current or the next wait; see source.Ref.
 func (t *taildir) PollNow() { task.Notify(t.pollNow) }
+
+// lastLineIdle replaces idleTimeout after FlushLines.
+const lastLineIdle = time.Second
+
+// FlushLines acts on finish.FlushLines.
+func (t *taildir) FlushLines() { task.Notify(t.flushLines) }
 
 // heard notes what an event may mean.
 func (t *taildir) heard(e fsnotify.Event) {

@@ -46,7 +46,7 @@ func (d Drain) Await(ctx context.Context, undeployed bool) error {
 		left := d.look(f, undeployed)
 		switch {
 		case err == nil && left.draining+left.running == 0:
-			return d.conclude(left)
+			return d.conclude(left, undeployed)
 		case err == nil && left.draining > 0:
 			lastNews = time.Now()
 		case time.Since(lastNews) > outageMax:
@@ -69,6 +69,7 @@ type remainder struct {
 	events                                      int64 // on the draining ones, each of which has at least one
 	awayEvents                                  int64 // as last reported
 	stranded, lost, lostInput, unread, departed loss
+	dead                                        loss
 }
 
 // loss sums one kind of what a change has left behind.
@@ -103,6 +104,7 @@ func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
 		if was.State == connected {
 			left.stranded.add(h.Name, h.Stranded-was.Stranded)
 			left.lost.add(h.Name, h.Ledger.Unaccounted-max(was.Ledger.Unaccounted, 0))
+			left.dead.add(h.Name, h.Ledger.DeadLettered-was.Ledger.DeadLettered)
 			left.lostInput.add(h.Name, h.AbandonedEvents-was.AbandonedEvents)
 			left.unread.add(h.Name, h.AbandonedBytes-was.AbandonedBytes)
 		}
@@ -130,15 +132,21 @@ func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
 	return left
 }
 
-func (d Drain) conclude(left remainder) error {
+func (d Drain) conclude(left remainder, undeployed bool) error {
 	if left.away > 0 {
 		d.show(fmt.Sprintf("warning: %s not connected, with %s at the last report; they deliver the rest when they reconnect",
 			plural.Count(left.away, "host"), plural.Count(left.awayEvents, "event")))
 	}
+	dead := left.dead.describe("event", "became dead letters", "see sluice dlq list")
+	if dead != nil && !undeployed { // running agents may make some at any time
+		d.show("warning: " + dead.Error())
+		dead = nil
+	}
 	err := errors.Join(
+		dead,
 		left.stranded.describe("event", "stayed in channels that no longer run", "deploy their agent and channel again to deliver them"),
 		left.departed.describe("event", "stayed when the process stopped,", "start the host again to deliver them"),
-		left.lost.describe("event", "became unaccounted, as when a memory channel stops,", "use a file channel"),
+		left.lost.describe("event", "became unaccounted", "see the hosts' logs"),
 		left.lostInput.describe("event", "or more were lost by sources that waited for a channel", "next time, stop their senders first"),
 		left.unread.describe("byte", "of files stayed unread", "deploy their agent again to read them"))
 	if err != nil {

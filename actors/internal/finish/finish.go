@@ -1,0 +1,60 @@
+// Package finish lets a halted source store the input that it has accepted and cannot read again,
+// such as the content of a socket or a pipe. Channels take that input even if they are full.
+package finish
+
+import (
+	"context"
+	"sync/atomic"
+)
+
+// overflowBytesMax is how much one halted source may put without waiting for room.
+const overflowBytesMax = 256 << 20
+
+type (
+	runKey   struct{}
+	stateKey struct{}
+)
+
+// state is shared by the finishing context of a run and those derived from it.
+type state struct {
+	run, finishing context.Context
+	overflowBytes  atomic.Int64
+}
+
+// Allow returns run with a finishing context, which lasts until abort is called.
+func Allow(run context.Context) (_ context.Context, abort context.CancelFunc) {
+	s := &state{run: run}
+	s.finishing, abort = context.WithCancel(context.WithValue(context.WithoutCancel(run), stateKey{}, s))
+	return context.WithValue(run, runKey{}, s), abort
+}
+
+// Context returns the finishing context of run, or run if it has none.
+func Context(run context.Context) context.Context {
+	if s, ok := run.Value(runKey{}).(*state); ok {
+		return s.finishing
+	}
+	return run
+}
+
+// Begun reports whether ctx is a finishing context whose source has been halted.
+func Begun(ctx context.Context) bool {
+	s, ok := ctx.Value(stateKey{}).(*state)
+	return ok && s.run.Err() != nil && s.finishing.Err() == nil
+}
+
+// Admit says how a put under ctx asks for room: until wait ends, and with overflow regardless of
+// the capacity. If wait ends before ctx, the put calls Admit again.
+func Admit(ctx context.Context, bytes int) (wait context.Context, overflow bool) {
+	s, ok := ctx.Value(stateKey{}).(*state)
+	switch {
+	case !ok:
+		return ctx, false
+	case s.run.Err() == nil:
+		return s.run, false
+	}
+	return ctx, s.finishing.Err() == nil && s.overflowBytes.Add(int64(bytes)) <= overflowBytesMax
+}
+
+// FlushLines is a message to a source that will never run again. It then emits the last line of
+// each file that has stopped growing, without waiting for its newline.
+type FlushLines struct{}
