@@ -17,6 +17,7 @@ class Identity:
     names: set = field(default_factory=set)
     columns: set = field(default_factory=set)  # the types of column that its versions ask for
     reused: bool = False
+    accepted: bool = False  # of a type: the registry has taken a version with it
     symbols: dict = field(default_factory=dict)  # of the root: the number of each symbol of all enums
 
     def __deepcopy__(self, _):
@@ -176,7 +177,10 @@ class Format:
 
     def narrow(self, *_):
         for t in self.some([t for t in self.types("union") if len(t.branches()) > 1]):
-            t.parts.remove(self.rng.choice(t.branches()))
+            branch = self.rng.choice(t.branches())
+            # With only new branches left, the field would have an unrelated type. That is what succeed models.
+            if [b for b in t.branches() if b.identity.accepted] != [branch]:
+                t.parts.remove(branch)
 
     def reference(self, name, t):
         """Registers an imported type."""
@@ -203,6 +207,8 @@ class Format:
 
     def accept(self):
         """Records the names and types of root, which the registry has taken."""
+        for t in self.root.descendants():
+            t.identity.accepted = True
         for t in self.types("string", "bytes", "integer", "real", "decimal"):
             t.identity.columns.add(t.column)
         wide = table_fields(self.root) > MANY_FIELDS
