@@ -75,10 +75,9 @@ func Watch(dir string, logger badger.Logger) (*Guard, error) {
 		Logger: logger, path: filepath.Join(dir, badger.ManifestFilename), fsync: (*os.File).Sync,
 		begun: map[string]int{}, good: tables{}, rejected: tables{},
 	}
-	f, err := os.Open(g.path)
+	f, err := os.OpenFile(g.path, os.O_RDWR, 0)
 	if err == nil {
-		g.good, _, err = readTables(f) // Badger truncates a torn record
-		err = errors.Join(err, f.Close())
+		err = errors.Join(g.load(f), f.Close())
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -86,6 +85,17 @@ func Watch(dir string, logger badger.Logger) (*Guard, error) {
 	installHook()
 	guards.Store(g.path, g)
 	return g, nil
+}
+
+func (g *Guard) load(f *os.File) error {
+	if err := undoUnverified(f); err != nil {
+		return err
+	}
+	m, _, err := replay(f) // Badger truncates a torn record
+	g.good = m.Tables
+	_ = os.Remove(g.path + previousSuffix) // in a copied directory it is no link
+	keepPrevious(g.path, m)
+	return err
 }
 
 // Forget frees the Guard of dir, whose Badger is closed.
@@ -139,7 +149,8 @@ func (g *Guard) takeBegun() (n int, ok bool) {
 // commit makes the change that was just written to f durable, or undoes it.
 func (g *Guard) commit(f *os.File) error {
 	begun, counted := g.takeBegun()
-	now, whole, err := readTables(f)
+	m, whole, err := readManifest(f)
+	now := tables(m.Tables)
 	if err == nil && !whole {
 		err = io.ErrUnexpectedEOF
 	}
@@ -168,6 +179,7 @@ func (g *Guard) commit(f *os.File) error {
 	if err == nil {
 		if err = g.change(f, now, want); err == nil {
 			g.good = want
+			keepPrevious(g.path, m)
 			return nil
 		}
 		now = want
@@ -188,8 +200,10 @@ func (g *Guard) refused(err error) error {
 
 // change has f, which lists the tables now, list those of want, and syncs it.
 func (g *Guard) change(f *os.File, now, want tables) error {
-	if err := appendChanges(f, now.without(want), want.without(now)); err != nil {
-		return err
+	if c := (change{deleted: now.without(want), created: want.without(now)}); !c.empty() {
+		if err := appendRecord(f, c); err != nil {
+			return err
+		}
 	}
 	return g.fsync(f)
 }

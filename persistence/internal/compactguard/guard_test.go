@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 
 	badger "github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
+
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
@@ -171,5 +173,88 @@ func TestADamagedManifestRefusesACompactionButNoFlush(t *testing.T) {
 		}
 		putAndClose(t, db, 2)
 		Forget(dir)
+	}
+}
+
+func TestACrashBeforeTheUndoLosesNoKey(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault              func(*testing.T, *badger.DB, *Guard)
+		rewrite, afterUndo bool
+	}{
+		"a lost table":                       {fault: blockTable},
+		"a lost table, a rewritten MANIFEST": {fault: blockTable, rewrite: true},
+		"a sound compaction":                 {fault: noFault},
+		"just after the undo":                {fault: failOneFsync, afterUndo: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tier.Medium(t)
+			dir, crashed := t.TempDir(), t.TempDir()
+			defer Forget(dir)
+			defer Forget(crashed)
+			for n := range 3 {
+				db, _ := open(t, dir)
+				putAndClose(t, db, n)
+			}
+			if c.rewrite {
+				addDeletions(t, dir)
+			}
+			db, g := open(t, dir)
+			c.fault(t, db, g)
+			accepted, err := os.ReadFile(g.path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			guarded := syncManifest
+			syncManifest = func(f *os.File) (err error) {
+				if syncManifest = guarded; c.afterUndo {
+					err = guarded(f)
+				}
+				if c.rewrite {
+					rewriteInstead(t, f, accepted)
+				}
+				return errors.Join(err, os.CopyFS(crashed, os.DirFS(dir)), errors.New("crashed"))
+			}
+			t.Log(db.Flatten(1), db.Close())
+
+			for range 2 {
+				db, _ = open(t, crashed)
+				txn := db.NewTransaction(false)
+				for n := range 3 {
+					if _, err := txn.Get(key(n)); err != nil {
+						t.Errorf("%s: %v", key(n), err)
+					}
+				}
+				txn.Discard()
+				if n, err := len(db.Tables()), db.Close(); n != 3 || err != nil {
+					t.Errorf("%d tables and %v, want the 3 inputs", n, err)
+				}
+			}
+		})
+	}
+}
+
+// rewriteInstead takes the last change out of f, and replaces the file as Badger does after
+// rewriteDeletions in one run.
+func rewriteInstead(t *testing.T, f *os.File, accepted []byte) {
+	m, _, err := replay(f)
+	err = errors.Join(err, f.Truncate(int64(len(accepted))), os.Remove(f.Name()), os.WriteFile(f.Name(), accepted[:8], 0o600))
+	rewritten, openErr := os.OpenFile(f.Name(), os.O_WRONLY|os.O_APPEND, 0)
+	if err := errors.Join(err, openErr, appendRecord(rewritten, change{created: m.Tables}), rewritten.Close()); err != nil {
+		t.Error(err)
+	}
+}
+
+// addDeletions makes the MANIFEST one that Badger may rewrite.
+func addDeletions(t *testing.T, dir string) {
+	f, err := os.OpenFile(filepath.Join(dir, badger.ManifestFilename), os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	many := tables{}
+	for id := range uint64(rewriteDeletions) {
+		many[1000+id] = badger.TableManifest{}
+	}
+	if err := errors.Join(appendRecord(f, change{created: many}), appendRecord(f, change{deleted: many}), f.Close()); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -25,15 +25,20 @@ func (t tables) without(other tables) tables {
 	return rest
 }
 
-// readTables replays f, and leaves its position at the end. It opens no file: there may be
-// no descriptor left. whole is false if the last record seems torn.
-func readTables(f *os.File) (_ tables, whole bool, err error) {
+// replay reads f up to the end of its last whole record.
+func replay(f *os.File) (_ badger.Manifest, end int64, err error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return nil, false, err
+		return badger.Manifest{}, 0, err
 	}
-	m, replayed, err := badger.ReplayManifestFile(f, 0, badger.Options{})
+	return badger.ReplayManifestFile(f, 0, badger.Options{})
+}
+
+// readManifest replays f, and leaves its position at the end. It opens no file: there may be
+// no descriptor left. whole is false if the last record seems torn.
+func readManifest(f *os.File) (_ badger.Manifest, whole bool, err error) {
+	m, replayed, err := replay(f)
 	size, seekErr := f.Seek(0, io.SeekEnd)
-	return m.Tables, replayed == size, errors.Join(err, seekErr)
+	return m, replayed == size, errors.Join(err, seekErr)
 }
 
 // endsWithFlush reports whether the last record of f only creates a table. It is for a
@@ -58,19 +63,16 @@ func endsWithFlush(f *os.File) bool {
 	return false
 }
 
-// appendChanges writes one record of a MANIFEST: length, CRC-32C and change set.
-func appendChanges(f *os.File, deleted, created tables) error {
+// appendRecord writes one record of a MANIFEST: length, CRC-32C and change set.
+func appendRecord(f *os.File, c change) error {
 	var set pb.ManifestChangeSet
-	for id := range deleted {
+	for id := range c.deleted {
 		set.Changes = append(set.Changes, &pb.ManifestChange{Id: id, Op: pb.ManifestChange_DELETE})
 	}
-	for id, t := range created {
+	for id, t := range c.created {
 		set.Changes = append(set.Changes, &pb.ManifestChange{
 			Id: id, Op: pb.ManifestChange_CREATE, Level: uint32(t.Level), KeyId: t.KeyID, Compression: uint32(t.Compression),
 		})
-	}
-	if len(set.Changes) == 0 {
-		return nil
 	}
 	body, err := proto.Marshal(&set)
 	if err != nil {
