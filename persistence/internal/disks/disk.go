@@ -54,7 +54,7 @@ func (d *Disk) room() int64 { return d.free.Load() - d.floor.Load() }
 
 // Fail takes a data disk offline, with every log that has a segment on it.
 func (d *Disk) Fail(why error) {
-	if d.fail(why) {
+	if d.fail(why) && !d.set.salvaging {
 		d.set.Log.Error("a data disk is offline, and so are the replicas that have bytes on it", "dir", d.Path, "err", why)
 	}
 }

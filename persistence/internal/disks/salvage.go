@@ -27,6 +27,7 @@ type Salvage struct {
 
 // Salvage is Load for a check or a repair. The caller closes the result or the set.
 func (s *Set) Salvage() (*Salvage, error) {
+	s.salvaging = true
 	links, err := s.Links()
 	if err != nil {
 		return nil, err

@@ -58,6 +58,7 @@ type Set struct {
 	Env
 	all         []*Disk // the main disk first; fixed after Load
 	stopMonitor func()
+	salvaging   bool // for a check or repair, whose report names the offline disks
 
 	saving   sync.Mutex // taken before mu
 	registry registry
