@@ -119,7 +119,14 @@ func (r *restorer) meet(ctx context.Context, t *topicPlan) error {
 	t.addParts(absent)
 	here, exists := r.view().Topic(t.Name) // clients may have created it while the store was watched
 	role := inventory.RoleOf(t.Name)
+	recovered, idTaken := r.view().TopicByID(t.ID)
 	switch {
+	case idTaken && recovered.Name != t.Name: // a repair has lost its name
+		if !r.AcceptLoss {
+			return refusal("a repair has kept records of topic %s as %s. Delete that topic to get the store's, or keep it with sluice restore --from-tier --accept-loss", t.Name, recovered.Name)
+		}
+		t.action = leave
+		t.parts[0].row.Problem = "this cluster has a part of it as " + recovered.Name
 	case exists && here.ID == t.ID && !r.before.marker(t.ID).Created:
 		t.action = keep
 		t.shrunk = r.Newer && t.stored && int(t.Partitions) < len(here.Partitions)
