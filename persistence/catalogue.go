@@ -178,6 +178,7 @@ func (c *catalogue) remove(l *Log) {
 	c.mu.Unlock()
 	c.queue.unregister(l)
 	l.index.Remove()
+	_ = c.witness.Name(l.index.GID, witness.Deleted) // a deletion must work on a full disk
 	c.tender.Forget(l.index.GID)
 }
 

@@ -125,3 +125,51 @@ func TestARepairNamesRecordsThatWereWrittenJustBeforeAnEarlierKill(t *testing.T)
 		t.Errorf("the repair reports %v, want the offsets 0 to 4", report.Doubts)
 	}
 }
+
+func TestARepairWithoutBadgerKeepsPartitionsWithoutSegments(t *testing.T) {
+	tier.Medium(t)
+	dir, killed := t.TempDir(), filepath.Join(t.TempDir(), "killed")
+	s := open(t, dir, skipChild)
+	inline, shared, deleted := newModelLog(t, s, "topic/a/0"), newModelLog(t, s, "topic/a/1"), newModelLog(t, s, "topic/b/0")
+	must(t, errors.Join(s.Do(inline.write(3, 40)), s.ShareForTest(true), s.Do(shared.write(3, 40)), s.Do(deleted.write(3, 40)), s.DeleteLog(deleted.name)))
+	copyTree(t, dir, killed)
+	closeStore(t, s)
+	for _, dir := range []string{dir, killed} {
+		must(t, os.RemoveAll(filepath.Join(dir, "badger")))
+		report, err := persistence.Repair(dir, true, repairOptions())
+		must(t, err)
+		if len(report.Logs) != 2 || report.Logs[0].Next < 3 {
+			t.Fatalf("the repair leaves %+v, want the two live logs, after their old offsets", report.Logs)
+		}
+		openEnded := func(d persistence.Doubt) bool { return d.Log == inline.name && d.First == d.Next }
+		if slices.ContainsFunc(report.Doubts, openEnded) != (dir == killed) {
+			t.Errorf("%s: the repair reports %v, want a range without an end only after the kill", dir, report.Doubts)
+		}
+		wantAllBut(t, dir, shared, -1)
+	}
+}
+
+func TestACheckPassesAFlipInASharedSegmentOnlyIfEveryBatchIsIntact(t *testing.T) {
+	tier.Long(t)
+	whole := t.TempDir()
+	s := open(t, whole, skipChild)
+	m := newModelLog(t, s, "a")
+	must(t, errors.Join(s.ShareForTest(true), s.Do(m.write(2, 40))))
+	closeStore(t, s)
+	found := map[bool]int{}
+	for at := 0; at < min(700, int(sizeOfFile(t, segmentFiles(t, whole, sharedFolder)[0]))); at += 29 {
+		dir := copyOf(t, whole)
+		flipAt(t, segmentFiles(t, dir, sharedFolder)[0], at)
+		report, err := persistence.Check(dir, repairOptions())
+		must(t, err)
+		if found[len(report.Doubts) > 0]++; len(report.Doubts) == 0 {
+			s := open(t, dir, skipChild)
+			must(t, s.DrainForTest())
+			m.check(t, m.open(t, s))
+			closeStore(t, s)
+		}
+	}
+	if found[true] == 0 || found[false] == 0 {
+		t.Errorf("flips by whether they were reported: %v, want some in payloads and some beside them", found)
+	}
+}

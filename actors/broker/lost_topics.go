@@ -17,11 +17,20 @@ func (pl *placement) recoverTopics(ctx context.Context, image *controller.Image)
 	if len(image.Brokers) > 1 {
 		return nil
 	}
+	var withRecords []string
+	for _, log := range pl.env.Store.RaftLogs() {
+		if mayHaveRecords(log) {
+			withRecords = append(withRecords, log.Name())
+		}
+	}
+	worthKeeping := storedPartitions(withRecords)
 	for id, partitions := range storedPartitions(pl.env.Store.Logs()) {
 		var results []controller.Result
 		var err error
 		name := recoveredPrefix + hex.EncodeToString(id[:])
 		switch t, known := image.TopicByID(id); {
+		case !known && worthKeeping[id] == 0:
+			continue
 		case !known:
 			keep := map[string]*string{"retention.ms": new("-1"), "retention.bytes": new("-1"), "cleanup.policy": new("delete")}
 			results, err = pl.catalog.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: name, ID: id, Partitions: partitions, Factor: 1, Configs: keep, Restored: true}}, false)

@@ -62,8 +62,8 @@ func (r *recovery) recreatePartitionLogs(image *controller.Image) error {
 	if !r.repaired.Load() {
 		return nil
 	}
-	var err error
-	if r.env.Exchange != nil {
+	err := r.resolveUnknownMembers(image)
+	if err == nil && r.env.Exchange != nil {
 		err = r.env.Store.RecreateLogs(r.expectedLogs(image))
 	}
 	if err == nil {

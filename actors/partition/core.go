@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/raftstate"
@@ -63,7 +64,8 @@ type core struct {
 	retention  retentionLimit
 	throttle   throttling
 	forgetting forgetting
-	hasRecords bool   // false: not known; see startsOver
+	hasRecords bool // false: not known; see startsOver
+	repairLoss repaired.Loss
 	refillTerm uint64 // in which this replica began a refill
 
 	blanksTo       record.Offset        // the end of the last blank batch that this replica has applied
@@ -148,6 +150,9 @@ func openCore(s *shared, b begin) (*core, error) {
 		return nil, err
 	}
 	if start, err = c.evictLost(start); err != nil {
+		return nil, err
+	}
+	if err := c.loadRepairLoss(); err != nil {
 		return nil, err
 	}
 	c.view = view{start: start, hw: max(hw, start), end: end, epoch: -1}
@@ -348,7 +353,7 @@ func (c *core) driveFrom(source cleaned) error {
 	}
 	c.view.end, c.view.alone = max(c.next, c.view.hw), c.member.Alone()
 	c.refillBegins.Store(c.refillProposed())
-	if c.startsOver() {
+	if c.startsOver() || c.headInDoubt() {
 		c.startedOver.Store(true)
 		c.publish(c.view)
 	} else if c.publish(c.view); c.startedOver.Load() { // readers must see the new start first

@@ -82,7 +82,10 @@ func (c *core) tierLeader() (tiered.Leader, error) {
 	if !c.knowsHead() || c.newestHead().Manifest != c.tierHead().Manifest || c.newestHead().Lineage != c.tierHead().Lineage {
 		return tiered.Leader{}, fmt.Errorf("%s: %w", c.id, ErrNotLeader)
 	}
-	return tiered.Leader{Term: uint32(c.term), Head: c.tierHead(), LocalStart: c.view.start, HighWatermark: c.view.hw, Peak: c.meter.peak()}, nil
+	return tiered.Leader{
+		Term: uint32(c.term), Head: c.tierHead(), LocalStart: c.view.start, HighWatermark: c.view.hw, Peak: c.meter.peak(),
+		HeadInDoubt: c.headInDoubt(), Dropped: c.repairLoss.Dropped,
+	}, nil
 }
 
 // proposeHead implements tiered.Log.Commit.

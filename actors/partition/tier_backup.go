@@ -46,8 +46,11 @@ func (l TierLog) Has(id tiered.BatchID) (bool, error) {
 		return true, nil
 	case log == nil:
 		return false, fmt.Errorf("%s: %w", l.ref.ID(), ErrNotLeader)
-	case l.Lost():
-		return false, nil
+	case l.Lost(): // it serves no reads, but may have records after a repair
+		if l.ref.p.refilling() || id.CRC == 0 {
+			return false, nil
+		}
+		return id.In(log.ReadBatches, l.ref.HighWatermark(), false)
 	}
 	return id.In(l.ref.Read, l.ref.HighWatermark(), l.ref.Config().Compact || log.Rewritten() > 0)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -29,6 +30,24 @@ func (c *core) startsOver() bool {
 	return err == nil && !c.hasRecords
 }
 
+// loadRepairLoss reads what a repair of the store has noted.
+func (c *core) loadRepairLoss() error {
+	value, _, err := c.log.Get(c.log.StateKey(repaired.Key))
+	if err != nil {
+		return err
+	}
+	c.repairLoss, err = repaired.Decode(value)
+	if !c.config.Load().Tiering.Enabled {
+		c.repairLoss.MinHeadTerm = 0
+	}
+	return err
+}
+
+// headInDoubt reports that a repair may have lost the newest Head. Such a log waits for the store too.
+func (c *core) headInDoubt() bool {
+	return c.repairLoss.MinHeadTerm > 0 && c.tierHead().Term < c.repairLoss.MinHeadTerm
+}
+
 // awaitsTier reports that the replica must not serve yet. A mirror has gaps of its own, and a source.
 func (s *shared) awaitsTier() bool {
 	if s.refillBegins.Load() || s.refilling() {
@@ -38,7 +57,7 @@ func (s *shared) awaitsTier() bool {
 }
 
 // resume makes head the tier of a log that ends at end, and skips the offsets up to next. The
-// records that the log has are deleted, so the tier must have them.
+// records below head.End are deleted, so the tier must have them.
 func (c *core) resume(end record.Offset, head tiered.Head, next record.Offset, done func(tiered.Head, error)) {
 	next, head.Refilling = max(next, head.End, end), c.refilling()
 	gap, err := fillGaps(end, gapEnd(max(end, head.End), next, c.view.epoch), next)
@@ -50,8 +69,11 @@ func (c *core) resume(end record.Offset, head tiered.Head, next record.Offset, d
 	for _, blank := range gap {
 		entries = append(entries, blank)
 	}
-	// The tier has the outcome of the transactions that are open here.
-	entries = append(entries, binary.BigEndian.AppendUint64([]byte{forgetEntry}, uint64(next)), head.Append(nil))
+	// The tier has the outcome of the transactions that are open here, unless only the Head was lost.
+	if !c.headInDoubt() || next > end {
+		entries = append(entries, binary.BigEndian.AppendUint64([]byte{forgetEntry}, uint64(next)))
+	}
+	entries = append(entries, head.Append(nil))
 	settled := c.knowsHead() && c.next == end && c.view.hw == end && len(c.heads)+len(c.trims) == 0
 	if !settled || uint64(head.Term) != c.term || !head.After(c.tierHead()) || c.member.Propose(entries...) != nil {
 		done(head, fmt.Errorf("%s: %w", c.id, ErrNotLeader))

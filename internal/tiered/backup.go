@@ -77,6 +77,9 @@ func (t *Tier) OpenBackup(ctx context.Context, p Partition, identity string, log
 		return nil, cmp.Or(err, ErrForked)
 	}
 	b.head = Head{Sequence: found.Sequence, Lineage: b.lineage}.with(found.id, found.Manifest)
+	if err := b.checkDropped(ctx, leader); err != nil {
+		return nil, err
+	}
 	return b, nil
 }
 

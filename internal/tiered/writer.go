@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -34,6 +35,9 @@ type Leader struct {
 	Head                      Head
 	LocalStart, HighWatermark record.Offset
 	Peak                      lineage.Peak
+	// HeadInDoubt says that a repair may have lost a later Head. Dropped are offsets that it has given up.
+	HeadInDoubt bool
+	Dropped     []repaired.Range
 }
 
 var (

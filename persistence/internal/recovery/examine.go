@@ -28,6 +28,7 @@ func (ld *Loader) Examine(w witness.Testimony) error {
 		doubts = append(doubts, health.Doubt{What: fmt.Sprintf("transactions %d to %d are lost, with the state they wrote", got+1, w.Sequence)})
 		for _, l := range ld.Catalogue.Indexes() {
 			doubts = append(doubts, health.Doubt{Log: l.Name, First: l.Next(), Next: max(l.Next(), record.Offset(w.High)), What: "possibly lost with those transactions"})
+			doubts = append(doubts, w.Unrecorded(l.Name, l.Next())...)
 		}
 	}
 	if w.Clean || w.Starting {

@@ -103,7 +103,7 @@ func (ld *Loader) strangers() error {
 		}
 		if v.Next > 0 {
 			doubts = append(doubts, health.Doubt{Log: v.Name(), First: v.Start, Next: v.Next, What: "has segments, but is not registered in Badger"})
-		} else {
+		} else if !ld.Repairing { // a repair may find its batches in the shared segments
 			ld.Tender.Forget(uint32(gid))
 		}
 		ld.Catalogue.ReserveBelow(uint32(gid) + 1)

@@ -32,6 +32,8 @@ type logRepair struct {
 	gaps []layout.Span
 	// firstGap is the number of gaps[0] among the gaps of all logs, in the order in which they are filled.
 	firstGap int
+	// lostBatches says that some gaps could not be filled.
+	lostBatches bool
 }
 
 // gapIn returns the first gap that overlaps s.
@@ -234,6 +236,7 @@ func (r *Repair) mendIndex(m *logRepair, p *datadir.Pass, c *candidates, w witne
 	if err != nil {
 		return err
 	}
+	m.lostBatches = len(lost) > 0
 	known, err := l.Voids()
 	if err != nil {
 		return err
@@ -242,6 +245,9 @@ func (r *Repair) mendIndex(m *logRepair, p *datadir.Pass, c *candidates, w witne
 		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: end, Next: high, What: "permanently lost, if they were assigned"})
 	} else if l.Policy().Lazy() && witness.MachineStopped(r.Dir, w) {
 		r.doubts = append(r.doubts, recovery.LazyDoubt(l, end, w))
+	}
+	if r.behind {
+		r.doubts = append(r.doubts, w.Unrecorded(l.Name, end)...)
 	}
 	for _, gap := range lost {
 		if known.Past(gap.First) >= gap.Next {

@@ -1,22 +1,55 @@
 package repair
 
 import (
+	"fmt"
+	"math"
 	"slices"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
 	"github.com/sluicehq/sluice/persistence/internal/survey"
+	"github.com/sluicehq/sluice/persistence/internal/txnmarker"
+	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
+const skippedByRepair = "skipped by a repair"
+
+// mendOnlyReplica keeps all that is left of a raft log without other members.
+func (r *Repair) mendOnlyReplica(m *logRepair, p *datadir.Pass, w witness.Testimony) error {
+	l, end := m.log, m.log.Next()
+	state, err := readSnapshot(l)
+	if err != nil {
+		return err
+	}
+	head, outdated, err := lastTierHead(l)
+	if err == nil && (outdated || r.behind) { // first: the entries that show it are dropped below
+		err = recordLoss(l, max(state.headTerm, termOfHead(head))+1)
+	}
+	if err != nil {
+		return err
+	}
+	unused := recovery.BehindAll(l, w)
+	aborts, err := r.planAborts(m, p, state, unused)
+	if err != nil {
+		return err
+	}
+	if err := mendEntries(l, m.survey, p, head, aborts); err != nil {
+		return err
+	}
+	if err := recovery.Skip(l, end, unused, skippedByRepair); err != nil {
+		return err
+	}
+	return recordLoss(l, 0)
+}
+
 // mendEntries lets a raft log go on behind every entry that may have been. Raft begins
 // anew there with all that is left, so that members which come later get it as well.
-func (r *Repair) mendEntries(l *index.Log, v *survey.Log, p *datadir.Pass, end record.Offset) error {
+func mendEntries(l *index.Log, v *survey.Log, p *datadir.Pass, head []byte, aborts []abort) error {
 	if err := recovery.LoadLast(l); err != nil {
 		l.SetLast(layout.EntryID{Term: l.LastEntry().Term})
 	}
@@ -26,16 +59,15 @@ func (r *Repair) mendEntries(l *index.Log, v *survey.Log, p *datadir.Pass, end r
 	}
 	last.Term = max(last.Term, v.LastEntry.Term)
 	last.Index += recovery.DoubtSkip
-	m := layout.Mark{EntryID: last, Next: end}
-	n := &renumbering{l: l, last: last, index: reindexer{l: l}, pass: p}
+	m := layout.Mark{EntryID: last, Next: l.Next()}
+	n := &renumbering{payloadReader: payloadReader{l: l, pass: p}, last: last, index: reindexer{l: l}, aborts: aborts}
 	if err := l.ScanStored(l.Generation(), l.Start(), n.take); err != nil {
 		return err
 	}
 	if n.begun {
 		m.Next = n.begin
 	}
-	head, err := lastTierHead(l)
-	if err != nil {
+	if err := n.abortBelow(math.MaxInt64); err != nil {
 		return err
 	}
 	var sets []layout.KV
@@ -49,36 +81,77 @@ func (r *Repair) mendEntries(l *index.Log, v *survey.Log, p *datadir.Pass, end r
 		return err
 	}
 	l.SetLast(n.last)
+	l.SetEnd(max(l.Next(), n.next))
 	return nil
 }
 
-// tierHeadKind is the first byte of the entry that says which objects of the tier are a partition's.
-const tierHeadKind = 'T'
-
-// lastTierHead returns the data of the last such entry that is intact, or nil. It may be in no
-// snapshot yet, and a partition without it would begin another tier.
-func lastTierHead(l *index.Log) (head []byte, err error) {
-	mark, _ := l.Mark() // a corrupt one excludes no entry
-	err = l.KV.Scan(keys.Log(l.GID, keys.Recordless), keys.AppendRecordless(nil, l.GID, mark.Index+1), func(k, v []byte) error {
-		e, data, err := layout.DecodeEntry(k, v)
-		if err == nil && e.Type == uint8(raftpb.EntryNormal) && len(data) > 0 && data[0] == tierHeadKind && layout.Intact(v) {
-			head = slices.Clone(data)
+// planAborts returns the markers that the log needs, and reports the transactions whose outcome is lost.
+func (r *Repair) planAborts(m *logRepair, p *datadir.Pass, s snapshot, unused record.Offset) ([]abort, error) {
+	if !m.lostBatches && !r.behind {
+		return nil, nil
+	}
+	l, planner := m.log, newAbortPlanner(s)
+	reader, next := payloadReader{l: l, pass: p}, l.Start()
+	err := l.ScanEntries(l.Generation(), next, func(e layout.Entry, value []byte) error {
+		payload, _, err := reader.read(e, value)
+		if err == nil {
+			planner.gap(layout.Span{First: next, Next: e.Base})
+			planner.batch(payload)
+			next = e.Last + 1
 		}
-		return nil
+		return err
 	})
-	return head, err
+	if err != nil {
+		return nil, err
+	}
+	tail := layout.Span{First: next, Next: l.Next()}
+	if r.behind {
+		tail.Next = unused
+	}
+	planner.gap(tail)
+	aborts := planner.finish(unused)
+	for _, a := range aborts {
+		outcome := "is aborted"
+		if a.at < 0 {
+			outcome = "ends as its producer's next marker says"
+		}
+		if a.why != wasAborted {
+			what := fmt.Sprintf("the transaction of producer %d may have lost its marker, and %s", a.producer, outcome)
+			r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: a.first, Next: a.next, What: what})
+		}
+	}
+	return slices.DeleteFunc(aborts, func(a abort) bool { return a.at < 0 }), nil
+}
+
+// payloadReader reads the batches of a log, each valid until the next.
+type payloadReader struct {
+	l    *index.Log
+	pass *datadir.Pass
+	buf  []byte
+}
+
+// read also returns the payload as inline if it is in the index value.
+func (r *payloadReader) read(e layout.Entry, value []byte) (payload record.Batch, inline []byte, err error) {
+	r.pass.Read(e.Bytes)
+	if e.At.Segment == 0 {
+		inline = layout.InlineOf(value)
+		return inline, inline, nil
+	}
+	r.buf, err = r.l.SegsOf(e.At.Segment).Read(e.At, r.buf[:0])
+	return r.buf, nil, err
 }
 
 // renumbering gives the batches of a raft log the indexes behind last, in its term, and
-// puts blank ones where some are missing.
+// puts blank ones and abort markers where some are missing.
 type renumbering struct {
-	l           *index.Log
+	payloadReader
 	last        layout.EntryID
 	begun       bool
 	begin, next record.Offset
 	index       reindexer
-	pass        *datadir.Pass
-	buf         []byte
+	aborts      []abort // that are still to be added
+	epoch       int32   // the leader epoch of added batches
+	maxTime     int64   // of the batches so far
 }
 
 // take replaces one index value. The last of its successors has its key.
@@ -86,36 +159,59 @@ func (n *renumbering) take(kv layout.KV, from record.Offset) error {
 	return n.index.replace(kv, func() error { return n.l.Expand(kv, from, n.batch) })
 }
 
-func (n *renumbering) batch(e layout.Entry, value []byte) (err error) {
-	n.pass.Read(e.Bytes)
-	var inline []byte
-	if e.At.Segment == 0 {
-		inline = layout.InlineOf(value)
-	}
-	payload := inline
-	if inline == nil {
-		if payload, err = n.l.SegsOf(e.At.Segment).Read(e.At, n.buf[:0]); err != nil {
-			return err
-		}
-		n.buf = payload
+func (n *renumbering) batch(e layout.Entry, value []byte) error {
+	payload, inline, err := n.read(e, value)
+	if err != nil {
+		return err
 	}
 	// Of what was rewritten the entry counts the offsets of dropped batches as its own.
 	first := max(e.Base, n.l.Start())
-	e.Base = max(e.Base, record.Batch(payload).BaseOffset())
+	e.Base = max(e.Base, payload.BaseOffset())
 	if !n.begun {
 		n.begun, n.begin = true, min(first, e.Base) // it may begin before the log does
 		n.next = n.begin
 	}
-	for n.next < e.Base {
-		end := min(e.Base, n.next+record.BlankMax)
-		// Of the epoch behind it: with a newer one consumers would take all that follows
-		// for cut off.
-		blank := record.Blank(n.next, end, record.Batch(payload).LeaderEpoch())
-		if err := n.set(layout.Entry{Base: n.next, Last: end - 1, Bytes: len(blank), MaxTime: blank.MaxTimestamp()}, blank); err != nil {
+	// Of the epoch behind them: with a newer one consumers would take all that follows
+	// for cut off.
+	n.epoch = payload.LeaderEpoch()
+	if err := n.abortBelow(e.Base); err != nil {
+		return err
+	}
+	if err := n.blankTo(e.Base); err != nil {
+		return err
+	}
+	n.maxTime = max(n.maxTime, e.MaxTime)
+	return n.set(e, inline)
+}
+
+// abortBelow adds the planned markers below an offset.
+func (n *renumbering) abortBelow(end record.Offset) error {
+	for ; len(n.aborts) > 0 && n.aborts[0].at < end; n.aborts = n.aborts[1:] {
+		a := n.aborts[0]
+		marker := txnmarker.Append(nil, a.producer, a.epoch, false, 0, n.maxTime)
+		record.SetBaseOffset(marker, a.at)
+		record.SetLeaderEpoch(marker, n.epoch)
+		if err := n.blankTo(a.at); err != nil {
+			return err
+		}
+		if err := n.insert(marker); err != nil {
 			return err
 		}
 	}
-	return n.set(e, inline)
+	return nil
+}
+
+func (n *renumbering) blankTo(end record.Offset) error {
+	for n.next < end {
+		if err := n.insert(record.Blank(n.next, min(end, n.next+record.BlankMax), n.epoch)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (n *renumbering) insert(b record.Batch) error {
+	return n.set(layout.Entry{Base: b.BaseOffset(), Last: b.LastOffset(), Bytes: len(b), MaxTime: b.MaxTimestamp()}, b)
 }
 
 // set stores e with the next index.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/check"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
@@ -194,10 +195,12 @@ func (r *Repair) recoverLogs(stateRestored bool) (map[uint32]*survey.Log, error)
 	if err != nil {
 		return nil, err
 	}
+	named := r.lostPartitions()
+	all = withNamed(all, named)
 	surveys, unregistered := map[uint32]*survey.Log{}, map[uint32]bool{}
 	for _, v := range all {
 		surveys[v.GID] = v
-		unregistered[v.GID] = r.Catalogue.Index(v.GID) == nil && v.Known && !r.Tender.Forgets(v.GID)
+		unregistered[v.GID] = r.Catalogue.Index(v.GID) == nil && v.Known && !r.Tender.Forgets(v.GID) && (v.Next > 0 || named[v.GID] != "")
 		r.Catalogue.ReserveBelow(v.GID + 1)
 		r.ResumeAfter(v.Last.Write)
 	}
@@ -210,7 +213,7 @@ func (r *Repair) recoverLogs(stateRestored bool) (map[uint32]*survey.Log, error)
 		if !unregistered[v.GID] {
 			continue
 		}
-		if err := r.readopt(v); err != nil {
+		if err := r.readopt(v, named[v.GID] != ""); err != nil {
 			return nil, fmt.Errorf("log %s: %w", v.Reg.Name, err)
 		}
 	}
@@ -256,7 +259,7 @@ func (r *Repair) mendLogs(logs []*logRepair, w witness.Testimony) error {
 }
 
 // readopt takes a log that Badger does not know back, with its state.
-func (r *Repair) readopt(v *survey.Log) error {
+func (r *Repair) readopt(v *survey.Log, partition bool) error {
 	err := r.Catalogue.Attach(v.GID, v.Reg, func(l *index.Log) error {
 		l.SetStart(v.Start)
 		l.SetEnd(v.Next)
@@ -268,7 +271,15 @@ func (r *Repair) readopt(v *survey.Log) error {
 	if err != nil {
 		return err
 	}
-	return r.Queue.Apply(writes.Changes{Sets: []layout.KV{{Key: keys.Registry(v.GID), Value: v.Reg.Encode()}, {Key: keys.Log(v.GID, keys.Start), Value: keys.AppendOffset(nil, v.Start)}}})
+	sets := []layout.KV{{Key: keys.Registry(v.GID), Value: v.Reg.Encode()}, {Key: keys.Log(v.GID, keys.Start), Value: keys.AppendOffset(nil, v.Start)}}
+	_, hasMembers, err := r.KV.Get(keys.Log(v.GID, keys.ConfState))
+	if err != nil {
+		return err
+	}
+	if partition && !hasMembers {
+		sets = append(sets, layout.KV{Key: keys.Unclean(v.GID), Value: []byte(repaired.UnknownMembers)})
+	}
+	return r.Queue.Apply(writes.Changes{Sets: sets})
 }
 
 // restoreState sets what the segments know of the state of the logs: all of it for
@@ -315,10 +326,9 @@ func (r *Repair) finishLog(m *logRepair, p *datadir.Pass, w witness.Testimony) (
 	case m.several:
 		err = r.mendSeveral(l)
 	case l.IsRaft():
-		err = r.mendEntries(l, v, p, end)
-	}
-	if err == nil && !m.several {
-		err = recovery.Skip(l, end, recovery.BehindAll(l, w), "skipped by a repair")
+		err = r.mendOnlyReplica(m, p, w)
+	default:
+		err = recovery.Skip(l, end, recovery.BehindAll(l, w), skippedByRepair)
 	}
 	if err != nil {
 		return err

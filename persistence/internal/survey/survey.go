@@ -229,6 +229,7 @@ func DoubtLogs(dd *datadir.Dir) (doubts []health.Doubt) {
 		}
 		doubts = append(doubts, health.Doubt{Log: name, First: v.Next, Next: max(v.Next, record.Offset(w.High)),
 			What: "if assigned, these offsets were stored only in Badger, as was sink progress since the last segment roll"})
+		doubts = append(doubts, w.Unrecorded(name, v.Next)...)
 	}
 	return append(doubts, doubtOthers(dd, all, w)...)
 }
@@ -248,12 +249,18 @@ func doubtOthers(dd *datadir.Dir, surveyed []*Log, w witness.Testimony) (doubts 
 	for _, v := range surveyed {
 		known[v.GID] = true
 	}
+	for _, e := range made {
+		known[e.GID] = known[e.GID] || e.Name == witness.Deleted
+	}
 	for _, e := range append(ends, made...) {
 		if !w.Clean {
 			e.Next = max(e.Next, record.Offset(w.High))
 		}
 		if !known[e.GID] && e.Next > 0 {
 			doubts = append(doubts, health.Doubt{Log: e.Name, Next: e.Next, What: "if assigned, these offsets are stored only in Badger"})
+		}
+		if !known[e.GID] {
+			doubts = append(doubts, w.Unrecorded(e.Name, e.Next)...)
 		}
 		known[e.GID] = true
 	}

@@ -21,6 +21,9 @@ type names struct {
 
 const NamesFile = "names"
 
+// Deleted replaces the name of a deleted log, so that a repair does not bring it back.
+const Deleted = ""
+
 func openNames(dir string) (*names, error) {
 	f, err := os.OpenFile(filepath.Join(dir, NamesFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	return &names{f: f}, err

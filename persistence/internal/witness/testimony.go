@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -56,6 +57,16 @@ func (w Testimony) EndOf(gid uint32) record.Offset {
 // Knows says whether the witness has heard of acknowledged records of log gid.
 func (w Testimony) Knows(gid uint32) bool {
 	return slices.ContainsFunc(w.Ends, func(e LogEnd) bool { return e.GID == gid && e.Next > 0 })
+}
+
+// Unrecorded is the doubt about offsets that w had not heard of before a crash, in a log that has
+// lost its tail from end on. Their number is unknown.
+func (w Testimony) Unrecorded(log string, end record.Offset) []health.Doubt {
+	if w.Clean || w.Flushed {
+		return nil
+	}
+	first := max(end, record.Offset(w.High))
+	return []health.Doubt{{Log: log, First: first, Next: first, What: "records of the last 100 ms before the crash may be lost too"}}
 }
 
 // MachineStopped says that what was written and not synced is gone.

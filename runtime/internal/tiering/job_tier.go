@@ -81,6 +81,9 @@ func (j *job) catchUp() error {
 		return cmp.Or(err, partition.ErrInterrupted)
 	}
 	found, err := j.u.tier.Find(j.ctx, j.log.Partition(), idsOf(j.u.view().state.Incarnations))
+	if err == nil && leader.HeadInDoubt && j.log.Lost() && found.Next <= leader.HighWatermark {
+		return j.recoverHead(leader, found)
+	}
 	if err != nil || !found.Found() && j.log.Lost() {
 		return err
 	}

@@ -1,0 +1,122 @@
+package cluster
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/tiered"
+)
+
+func repairWithoutBadger(t *testing.T, m *harness.Member) {
+	t.Helper()
+	harness.Must(t, os.RemoveAll(filepath.Join(m.Data, "badger")))
+	harness.ExpectExit(t, 0, "repaired", "repair", m.Data, "--accept-loss")
+}
+
+func TestTierServesItsRecordsAfterARepairWithoutBadger(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	store := directoryStore(t)
+	c := store.cluster(t, 3)
+	c.StartAll()
+	only, large := c.Nodes[3], strings.Repeat("x", 40_000)
+	producer := c.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	topics := map[string]string{"evicted": "0", "local": "-2"} // an outdated head, and none
+	for topic, retention := range topics {
+		c.Create(topic, 1, 1, "remote.storage.enable", "true", "local.retention.bytes", retention)
+		only.Do("cluster", "move", topic+"/0", "--to", only.Name())
+		for _, value := range []string{large, "inline", "also"} {
+			harness.ProduceTo(t, producer, topic, 1, value)
+			awaitTier(t, only.Kafka, topic, "is uploaded", func(u tiered.Usage, end int64) bool { return u.TieredEnd == end })
+		}
+	}
+	store.down()
+	for topic := range topics {
+		harness.ProduceTo(t, producer, topic, 1, large)
+	}
+	only.Kill()
+	store.up()
+	repairWithoutBadger(t, only)
+	for _, last := range []string{"one", "two"} {
+		only.Start()
+		for topic := range topics {
+			harness.ProduceTo(t, c.NewClient(), topic, 1, last)
+			got := strings.ReplaceAll(c.ReadCommitted(topic, 1, last)[0], large, "large")
+			if want := "large inline also large one"; !strings.HasPrefix(got, want) {
+				t.Errorf("%s has %q, want %q first", topic, got, want)
+			}
+			awaitTier(t, only.Kafka, topic, "is uploaded", func(u tiered.Usage, end int64) bool { return u.TieredEnd == end })
+		}
+		only.Do("cluster", "health", "--all", "--wait", "60s")
+		only.Kill()
+	}
+}
+
+func TestTierBackupKeepsWhatARepairDrops(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	store := directoryStore(t)
+	c := store.cluster(t, 1, "--tier-backup")
+	c.StartAll()
+	c.Create("orders", 1, 1)
+	m, damaged := c.Nodes[1], strings.Repeat("x", 40_000)
+	for _, value := range []string{"first", damaged, "third"} {
+		harness.ProduceTo(t, c.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression())), "orders", 1, value)
+	}
+	m.Stop()
+	source := filepath.Base(filepath.Join(store.named(".records")[0], "../../.."))
+	segments, _ := filepath.Glob(filepath.Join(m.Data, "segments/*/*.seg"))
+	for _, path := range segments {
+		content, err := os.ReadFile(path)
+		harness.Must(t, err)
+		harness.Must(t, os.WriteFile(path, bytes.Replace(content, []byte("xxxx"), []byte("xxxy"), 1), 0o600))
+	}
+	harness.ExpectExit(t, 0, "repaired", "repair", m.Data, "--accept-loss")
+	m.Start()
+	harness.Until(t, "health names the old backup", func() bool {
+		return strings.Contains(m.Is().Get("/api/v1/status"), "records of orders in "+source)
+	})
+	_, err := c.Admin().DeleteTopic(t.Context(), "orders")
+	harness.Must(t, err)
+	m.Do("restore", "--from-tier", "--topics", "orders", "--source", source)
+	if got := strings.Replace(c.ReadCommitted("orders", 1, "third")[0], damaged, "second", 1); got != "first second third" {
+		t.Errorf("the restored topic has %q", got)
+	}
+}
+
+func TestTierRestoreNamesTheRecoveredTopicThatIsInItsWay(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	store := directoryStore(t)
+	c := store.cluster(t, 1, "--tier-backup")
+	c.StartAll()
+	c.Create("orders", 1, 1)
+	m, large := c.Nodes[1], strings.Repeat("x", 40_000)
+	for _, value := range []string{large, "inline"} {
+		harness.ProduceTo(t, c.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression())), "orders", 1, value)
+	}
+	m.Stop()
+	dir := filepath.Join(store.named(".records")[0], "../..")
+	recovered := "recovered-" + filepath.Base(dir)
+	repairWithoutBadger(t, m)
+	m.Start()
+	c.ReadCommitted(recovered, 1, large)
+
+	restore := []string{"restore", "--from-tier", "--topics", "orders", "--source", filepath.Base(filepath.Dir(dir)), "--server", m.Data}
+	if _, stderr, code := harness.Call(t, restore...); code == 0 || !strings.Contains(stderr, recovered) {
+		t.Errorf("the restore exits with %d and says %q, want it to name %s", code, stderr, recovered)
+	}
+	_, err := c.Admin().DeleteTopic(t.Context(), recovered)
+	harness.Must(t, err)
+	harness.ExpectExit(t, 0, "", restore...)
+	if got := strings.Replace(c.ReadCommitted("orders", 1, "inline")[0], large, "large", 1); got != "large inline" {
+		t.Errorf("the restored topic has %q", got)
+	}
+}

@@ -1,0 +1,48 @@
+package tiered
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// checkDropped fails with ErrForked if the backup has records that a repair has dropped from the
+// log. They would be deleted when the backup is next replaced.
+func (b *Backup) checkDropped(ctx context.Context, leader Leader) error {
+	stored := Reader{files: b.files, head: b.head, ctx: ctx}
+	for _, r := range leader.Dropped {
+		from, to := max(r.First, b.head.Start, leader.LocalStart, leader.Head.End), min(r.End, b.head.End)
+		inBackup, err := hasRecords(stored.Read, from, to)
+		if err != nil && !lost(err) {
+			return err
+		}
+		if !inBackup {
+			continue
+		}
+		if inLog, err := hasRecords(b.log.Read, from, to); !inLog { // a later repair may have found them
+			return cmp.Or(err, ErrForked)
+		}
+	}
+	return nil
+}
+
+// hasRecords reports whether [from, to) has more than gaps and transaction markers.
+func hasRecords(read ReadFunc, from, to record.Offset) (bool, error) {
+	for from < to {
+		data, err := read(from, to, 1, nil)
+		if errors.Is(err, ErrGap) {
+			return false, nil
+		}
+		if err != nil || len(data) == 0 {
+			return false, err
+		}
+		b := record.Batch(data)
+		if b.Count() > 0 && !b.Control() {
+			return true, nil
+		}
+		from = b.LastOffset() + 1
+	}
+	return false, nil
+}

@@ -1,0 +1,72 @@
+package repair
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicehq/sluice/internal/repaired"
+	"github.com/sluicehq/sluice/persistence/internal/index"
+	"github.com/sluicehq/sluice/persistence/internal/keys"
+	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/writes"
+)
+
+// The first byte and the size of the entry that says which objects of the tier are a partition's.
+const (
+	tierHeadKind  = 'T'
+	tierHeadBytes = 57
+)
+
+func termOfHead(head []byte) uint32 {
+	if len(head) < tierHeadBytes {
+		return 0
+	}
+	return binary.BigEndian.Uint32(head[1:])
+}
+
+// lastTierHead returns the data of the last such entry that is intact, or nil. It may be in no
+// snapshot yet. outdated says that a later one is damaged.
+func lastTierHead(l *index.Log) (head []byte, outdated bool, err error) {
+	mark, _ := l.Mark() // a corrupt one excludes no entry
+	err = l.KV.Scan(keys.Log(l.GID, keys.Recordless), keys.AppendRecordless(nil, l.GID, mark.Index+1), func(k, v []byte) error {
+		e, data, err := layout.DecodeEntry(k, v)
+		if err == nil && (e.Type != uint8(raftpb.EntryNormal) || e.Bytes != tierHeadBytes) {
+			return nil
+		}
+		if err == nil && e.At.Segment != 0 {
+			data, err = l.SegsOf(e.At.Segment).Read(e.At, nil)
+		}
+		switch {
+		case err != nil, e.At.Segment == 0 && !layout.Intact(v):
+			outdated = true
+		case data[0] == tierHeadKind:
+			head, outdated = slices.Clone(data), false
+		}
+		return nil
+	})
+	return head, outdated, err
+}
+
+// recordLoss tells the partition of l what to look for in the tier's store. It can be repeated.
+func recordLoss(l *index.Log, minHeadTerm uint32) error {
+	key := keys.Log(l.GID, repaired.Key)
+	value, _, getErr := l.KV.Get(key)
+	voids, err := l.Voids()
+	if err := errors.Join(getErr, err); err != nil {
+		return err
+	}
+	earlier, _ := repaired.Decode(value) // a corrupt one is replaced
+	loss := repaired.Loss{MinHeadTerm: max(minHeadTerm, earlier.MinHeadTerm)}
+	for _, v := range voids {
+		if v.Next > l.Start() && (v.Why == layout.LostInRepair || v.Why == skippedByRepair) {
+			loss.Dropped = append(loss.Dropped, repaired.Range{First: v.First, End: v.Next})
+		}
+	}
+	slices.SortStableFunc(loss.Dropped, func(a, b repaired.Range) int { return cmp.Compare(b.End-b.First, a.End-a.First) })
+	loss.Dropped = loss.Dropped[:min(len(loss.Dropped), repaired.MaxRanges)]
+	return l.Queue.Apply(writes.Set(key, loss.Encode()))
+}

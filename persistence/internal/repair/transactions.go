@@ -1,0 +1,155 @@
+package repair
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/txnmarker"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// Without its abort marker, a transaction joins its producer's next one. Consumers then get its
+// records, or skip those of the next one. So a repair writes that marker again.
+
+// evidence is the reason for an abort marker, the strongest first.
+type evidence int
+
+const (
+	wasAborted   evidence = iota // the snapshot has the marker's offset
+	hasEnded                     // its producer went on with another epoch
+	mayHaveEnded                 // the lost offsets have room for a marker
+)
+
+// transaction is an open one, as of its last batch.
+type transaction struct {
+	producer     int64
+	epoch        int16
+	nextSequence int32
+	first, next  record.Offset
+	lostBefore   record.Offset // abortPlanner.lost at that batch
+}
+
+// abort is a marker that a repair writes.
+type abort struct {
+	transaction
+	why    evidence
+	within layout.Span
+	at     record.Offset // -1: other markers take all lost offsets within that span
+}
+
+// abortPlanner takes the gaps and batches of a log in order, and finds the markers that it needs.
+// It grows with the gaps and the producers, not with the batches.
+type abortPlanner struct {
+	snapshot snapshot
+	gaps     []layout.Span
+	lost     record.Offset // the offsets in gaps
+	open     map[int64]transaction
+	// bumpsEpoch has the producers whose transactions each have an epoch of their own.
+	bumpsEpoch map[int64]bool
+	aborts     []abort
+}
+
+func newAbortPlanner(s snapshot) *abortPlanner {
+	return &abortPlanner{snapshot: s, open: map[int64]transaction{}, bumpsEpoch: map[int64]bool{}}
+}
+
+func (p *abortPlanner) gap(s layout.Span) {
+	if s.First < s.Next {
+		p.gaps, p.lost = append(p.gaps, s), p.lost+s.Next-s.First
+	}
+}
+
+func (p *abortPlanner) batch(b record.Batch) {
+	if len(b) < record.HeaderSize || !b.Transactional() || b.ProducerID() < 0 || b.Count() == 0 {
+		return
+	}
+	t, open := p.open[b.ProducerID()]
+	if !open || p.endsBefore(t, b) {
+		t = transaction{producer: b.ProducerID(), first: b.BaseOffset()}
+	}
+	if b.Control() {
+		delete(p.open, t.producer)
+		return
+	}
+	t.epoch, t.next, t.lostBefore = b.ProducerEpoch(), b.LastOffset()+1, p.lost
+	t.nextSequence = (b.BaseSequence() + b.LastOffsetDelta() + 1) & math.MaxInt32
+	p.open[t.producer] = t
+}
+
+// endsBefore plans a marker if t may have ended before b, its producer's next batch.
+func (p *abortPlanner) endsBefore(t transaction, b record.Batch) bool {
+	lost, bumps := p.lost-t.lostBefore, b.ProducerEpoch()-t.epoch
+	if b.Control() {
+		if !txnmarker.IsCommit(b) {
+			return false
+		}
+		if lost < 2 { // no room for a marker and a record of the next transaction
+			p.bumpsEpoch[t.producer] = bumps == 1
+			return false
+		}
+		bumps--
+	}
+	lostRecords := record.Offset((b.BaseSequence() - t.nextSequence) & math.MaxInt32)
+	switch {
+	case lost == 0:
+		return false
+	case bumps > 0:
+		return p.add(t, b.BaseOffset(), hasEnded)
+	case b.BaseSequence() >= 0 && lostRecords == lost:
+		return false
+	}
+	return p.add(t, b.BaseOffset(), mayHaveEnded)
+}
+
+// add plans a marker between t and an offset, unless the snapshot knows that none is lost.
+func (p *abortPlanner) add(t transaction, before record.Offset, why evidence) bool {
+	within, markers := layout.Span{First: max(t.next, p.snapshot.next), Next: before}, p.snapshot.aborts[t.producer]
+	if i, _ := slices.BinarySearch(markers, t.next); i < len(markers) && markers[i] < before {
+		why, within = wasAborted, layout.Span{First: markers[i], Next: markers[i] + 1}
+	} else if t.next <= p.snapshot.next && !p.snapshot.open[t.producer] {
+		return false
+	}
+	if p.freeOffset(within, nil) < 0 {
+		return false
+	}
+	p.aborts = append(p.aborts, abort{transaction: t, why: why, within: within})
+	return true
+}
+
+// freeOffset returns the first lost offset within a span that is not taken, or -1.
+func (p *abortPlanner) freeOffset(within layout.Span, taken map[record.Offset]bool) record.Offset {
+	first := sort.Search(len(p.gaps), func(i int) bool { return p.gaps[i].Next > within.First })
+	for _, gap := range p.gaps[first:] {
+		for at := max(gap.First, within.First); at < min(gap.Next, within.Next); at++ {
+			if !taken[at] {
+				return at
+			}
+		}
+	}
+	return -1
+}
+
+// finish returns the markers by offset. Those that no batch of their producer follows get offsets from unused on.
+func (p *abortPlanner) finish(unused record.Offset) []abort {
+	for _, producer := range slices.Sorted(maps.Keys(p.open)) {
+		p.add(p.open[producer], math.MaxInt64, mayHaveEnded)
+	}
+	aborts := slices.DeleteFunc(p.aborts, func(a abort) bool { return a.why == mayHaveEnded && p.bumpsEpoch[a.producer] })
+	slices.SortStableFunc(aborts, func(a, b abort) int { return cmp.Compare(a.why, b.why) })
+	taken := map[record.Offset]bool{}
+	for i, a := range aborts {
+		if a.within.Next == math.MaxInt64 {
+			aborts[i].at = unused
+			unused++
+			continue
+		}
+		aborts[i].at = p.freeOffset(a.within, taken)
+		taken[aborts[i].at] = true
+	}
+	slices.SortStableFunc(aborts, func(a, b abort) int { return cmp.Compare(a.at, b.at) })
+	return aborts
+}
