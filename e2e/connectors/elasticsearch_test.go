@@ -122,6 +122,9 @@ func TestOpenSearchGetsEachLineOnceOverKillsOfAgentAndServer(t *testing.T) {
 	n.UntilReason("503", "sink/k1", "cannot reach "+s.peer.Values["url"])
 	l.Feed.End(t)
 	s.peer.Restart(t, "opensearch")
+	for began := time.Now(); s.count() == 0 && time.Since(began) < 3*harness.StillMax; { // a JVM starts slowly on a busy machine
+		time.Sleep(time.Second)
+	}
 	s.await(1)
 	n.UntilReady()
 	n.Kill()

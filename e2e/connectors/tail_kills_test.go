@@ -46,10 +46,10 @@ func tailWithKills(t *testing.T, dir, conf string, sinks []string, lines [][]byt
 	}
 	n := run(lines[last])
 	position := regexp.MustCompile(`"pos": ?` + strconv.Itoa(len(bytes.Join(lines, nil))) + `\b`)
-	drained := regexp.MustCompile(`sluice_ledger_events\{account="held",[^}]*\} 0\n`)
+	drained := regexp.MustCompile(`sluice_channel_events\{[^}]*\} 0\n`) // the ledger also holds what is staged for S3 until the stop
 	harness.Until(t, "all lines are delivered", func() bool {
 		text, _ := os.ReadFile(filepath.Join(dir, "position.json"))
-		return position.Match(text) && drained.MatchString(n.Get("/metrics"))
+		return position.Match(text) && len(drained.FindAllString(n.Get("/metrics"), -1)) == len(sinks)
 	})
 	n.Stop()
 	if n.Said("recovered in-use file") == 0 {
