@@ -183,7 +183,7 @@ func TestSWebHDFSTrustsHadoopsTruststoreAndNeverLeavesTLS(t *testing.T) {
 }
 
 func TestUmasks(t *testing.T) {
-	for text, want := range map[string]string{"022": "22 true", "0077": "77 true", "u=rwx,g=rx,o=": "27 true", "a=rx": "222 true", "999": "0 false"} {
+	for text, want := range map[string]string{"022": "22 true", "0077": "77 true", "u=rwx,g=rx,o=": "27 true", "a=rx": "222 true", "=rx": "222 true", "999": "0 false"} {
 		if umask, ok := parseUmask(text); fmt.Sprintf("%o %t", umask, ok) != want {
 			t.Errorf("parseUmask(%q) = %o %t, want %s", text, umask, ok, want)
 		}

@@ -118,10 +118,10 @@ func parseUmask(text string) (umask uint64, ok bool) {
 	umask = 0o777
 	for clause := range strings.SplitSeq(text, ",") {
 		who, what, found := strings.Cut(strings.TrimSpace(clause), "=")
-		if !found || who == "" || strings.Trim(who, "ugoa") != "" || strings.Trim(what, "rwx") != "" {
+		if !found || strings.Trim(who, "ugoa") != "" || strings.Trim(what, "rwx") != "" {
 			return 0, false
 		}
-		umask &^= union(who) & union(what)
+		umask &^= union(cmp.Or(who, "a")) & union(what)
 	}
 	return umask, true
 }
