@@ -45,6 +45,10 @@ type response struct {
 // clickHouseBadRow matches ClickHouse's parse errors. Some have status 500, as overload has.
 var clickHouseBadRow = regexp.MustCompile(`(?s)^Code: \d+.*DB::.*\(at row \d+\)`)
 
+// clickHouseError matches a body that is one of ClickHouse's errors. It comes with status 200 if the
+// server has sent that already, as with send_progress_in_http_headers.
+var clickHouseError = regexp.MustCompile(`^Code: \d+[.,] .*DB::`)
+
 func (r response) success() bool { return r.status/100 == 2 }
 
 // post sends body, which the transport may still read after post has returned.
@@ -71,6 +75,9 @@ func (c *client) post(ctx context.Context, body []byte) (response, error) {
 	defer func() { _ = answer.Body.Close() }()
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, answerMax)) // the status is known, whatever comes of the rest
 	r := response{status: answer.StatusCode}
+	if r.success() && (clickHouseError.Match(text) || answer.Header.Get("X-ClickHouse-Exception-Code") != "") {
+		r.status = http.StatusInternalServerError
+	}
 	if r.success() {
 		c.env.Counters.BytesWrote.Add(int64(len(body)))
 		return r, nil

@@ -285,7 +285,13 @@ func TestClickHousesBadRowIsADeadLetterAndItsOverloadIsRetried(t *testing.T) {
 		"Code: 252, e.displayText() = DB::Exception: Too many parts (300).":                                     0,
 	} {
 		r := newRig(t)
-		r.status, r.text = refusing(500), text
+		r.status = func(body string) int {
+			status := refusing(500)(body)
+			if r.text = ""; status == 500 {
+				r.text = text
+			}
+			return status
+		}
 		if err := r.deliver("good", "bad"); len(r.letters) != letters || (err == nil) != (letters > 0) {
 			t.Errorf("%q: %v and letters %q, want %d", text, err, r.letters, letters)
 		}
@@ -309,5 +315,17 @@ func TestABatchOfOnlyBadEventsDoesNotBlockTheChannel(t *testing.T) {
 				t.Errorf("batches of %d: %d dead letters, want %d", size, len(r.letters), want)
 			}
 		})
+	}
+}
+
+func TestAnErrorOfClickHouseWithStatus200IsNoDelivery(t *testing.T) {
+	for _, format := range []string{"lines", "none"} {
+		r := newRig(t, "batchFormat", format)
+		r.text = "Code: 241, e.displayText() = DB::Exception: Memory limit (for query) exceeded"
+		if err := r.deliver("a"); err == nil || !strings.Contains(err.Error(), "Memory limit") {
+			t.Errorf("with batchFormat %s: got %v, want the server's error", format, err)
+		}
+		r.text = `{"echo":"Code: 241. DB::Exception: in an event"}`
+		r.mustDeliver("a")
 	}
 }
