@@ -44,6 +44,8 @@ type Config struct {
 	Timeout time.Duration
 	// Conditional says that writes carry If-None-Match.
 	Conditional bool
+	// ConditionalTrusted says that the store is known to enforce that: it is AWS, or the setting says so.
+	ConditionalTrusted bool
 	// CredentialSource says where the keys come from. It holds no secret.
 	CredentialSource string
 	// WrapTransport, if set, wraps the HTTP transport, as tests do to inject faults.
@@ -77,6 +79,7 @@ func Configure(location *url.URL, hadoop Properties, timeout time.Duration) (Con
 		s.fail("multipart.size", "must be between 5M and 5G")
 	}
 	c.Conditional = s.bool("create.conditional.enabled", true)
+	c.ConditionalTrusted = s.bool("create.conditional.enabled", c.Endpoint != nil && s3utils.IsAmazonEndpoint(*c.Endpoint))
 	c.encryption, c.acl = s.encryption(), s.acl()
 	c.storageClass = strings.ToUpper(s.get("create.storage.class"))
 	c.proxy = s.proxy()

@@ -52,7 +52,8 @@ func open(at file.Location, config s3.Config, limit backlog) (file.Backend, erro
 			"credentials", config.CredentialSource, "staging", at.StagingDir)
 	}
 	var opened file.Backend = b
-	attempt := uploader{client, b.staging, at.Log, at.Lost}.publish
+	conditional := &conditionalWrites{client: client, key: b.store.prefix + conditionalProbe, log: at.Log, known: map[bool]bool{}}
+	attempt := uploader{client, b.staging, at.Log, at.Lost, conditional}.publish
 	if at.Portable {
 		opened, attempt = portableBackend{b}, portableBackend{b}.complete
 	}

@@ -31,6 +31,7 @@ type rig struct {
 	properties      map[string]string
 	backlogFiles    int
 	unconditional   bool
+	probes          bool // whether the store enforces If-None-Match
 	wrap            func(http.RoundTripper) http.RoundTripper
 	admit           func(int) error
 	onPanic         func(any, []byte)
@@ -79,6 +80,7 @@ func (r *rig) open(at file.Location) (file.Backend, error) {
 		return nil, err
 	}
 	config.PartSize, config.WrapTransport, config.Conditional = s3.MinPartSize, r.wrap, !r.unconditional
+	config.ConditionalTrusted = !r.probes
 	return backend.OpenWith(at, config, r.backlogFiles)
 }
 

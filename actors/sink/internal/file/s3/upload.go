@@ -39,10 +39,11 @@ type upload struct {
 
 // uploader moves staging files into the store.
 type uploader struct {
-	client  *s3.Client
-	staging *staging
-	log     *slog.Logger
-	lost    *api.Losses
+	client      *s3.Client
+	staging     *staging
+	log         *slog.Logger
+	lost        *api.Losses
+	conditional *conditionalWrites
 }
 
 // publish is one attempt to turn a staging file into exactly one object. It can be
@@ -92,9 +93,13 @@ func (w uploader) store(ctx context.Context, u *upload, body *io.SectionReader) 
 	}
 	for i, key := range keys {
 		found, err := w.find(ctx, key, u.rec.ID, body.Size())
+		safe := key == unique
+		if err == nil && found == free && !safe {
+			safe, err = w.conditional.protect(ctx, body.Size())
+		}
 		switch {
 		case err != nil, found == ours, found == taken:
-		case key != unique && (found == hidden || !w.client.ConditionalWrites()):
+		case !safe:
 			continue // a write could replace another's object, or repeat ours
 		default:
 			found, err = w.create(ctx, u, key, body, found == hidden)
