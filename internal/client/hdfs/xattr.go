@@ -2,6 +2,7 @@ package hdfs
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/pb"
@@ -13,17 +14,21 @@ const (
 	createOrReplace = 3
 )
 
-// SetAttribute sets an extended attribute whose key begins with "user.".
+// SetAttribute sets an extended attribute whose key begins with "user.". It does nothing if the
+// NameNode refuses the call.
 func (c *Client) SetAttribute(ctx context.Context, name, key string, value []byte) error {
 	attribute := pb.Builder{}.Uint(1, userNamespace).String(2, strings.TrimPrefix(key, userPrefix)).Bytes(3, value)
 	_, err := c.callOn(ctx, "setXAttr", name, pb.Builder{}.Message(2, attribute).Uint(3, createOrReplace))
+	if refusedForGood(err) {
+		return nil
+	}
 	return err
 }
 
 // Attribute returns nil if the file has no such extended attribute, or the NameNode refuses the call.
 func (c *Client) Attribute(ctx context.Context, name, key string) ([]byte, error) {
 	reply, err := c.callOn(ctx, "getXAttrs", name, nil) // to name one that is missing is an error
-	if class := thrown(err).Class; class != "" && class != "StandbyException" && class != "RetriableException" {
+	if refusedForGood(err) {
 		return nil, nil
 	}
 	for _, attribute := range reply.Messages(1) {
@@ -32,4 +37,8 @@ func (c *Client) Attribute(ctx context.Context, name, key string) ([]byte, error
 		}
 	}
 	return nil, err
+}
+
+func refusedForGood(err error) bool {
+	return !slices.Contains([]string{"", "StandbyException", "RetriableException", "SafeModeException"}, thrown(err).Class)
 }

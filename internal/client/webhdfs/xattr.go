@@ -9,10 +9,14 @@ import (
 	"strings"
 )
 
-// SetAttribute sets an extended attribute.
+// SetAttribute sets an extended attribute. It does nothing if the server refuses the call.
 func (c *Client) SetAttribute(ctx context.Context, path, key string, value []byte) error {
 	params := url.Values{"xattr.name": {key}, "xattr.value": {"0x" + hex.EncodeToString(value)}, "flag": {"CREATE,REPLACE"}}
-	return c.call(ctx, request{http.MethodPut, "SETXATTR", path, params}, &outcome{})
+	err := c.call(ctx, request{http.MethodPut, "SETXATTR", path, params}, &outcome{})
+	if refusedForGood(err) {
+		return nil
+	}
+	return err
 }
 
 // Attribute returns nil if the file has no such extended attribute, or the server refuses the call.
@@ -22,11 +26,8 @@ func (c *Client) Attribute(ctx context.Context, path, key string) ([]byte, error
 	}
 	// To name one that is missing is an error.
 	err := c.call(ctx, request{http.MethodGet, "GETXATTRS", path, url.Values{"encoding": {"hex"}}}, &reply)
-	if refusal, ok := errors.AsType[*RemoteError](err); ok {
-		transient := refusal.Status >= http.StatusBadGateway || refusal.Exception == "StandbyException" || refusal.Exception == "RetriableException"
-		if !transient {
-			return nil, nil
-		}
+	if refusedForGood(err) {
+		return nil, nil
 	}
 	for _, attribute := range reply.XAttrs {
 		if attribute.Name == key {
@@ -34,4 +35,10 @@ func (c *Client) Attribute(ctx context.Context, path, key string) ([]byte, error
 		}
 	}
 	return nil, err
+}
+
+func refusedForGood(err error) bool {
+	refusal, ok := errors.AsType[*RemoteError](err)
+	return ok && refusal.Status < http.StatusBadGateway && !refusal.standby() &&
+		refusal.Exception != "RetriableException" && refusal.Exception != "SafeModeException"
 }

@@ -1,8 +1,10 @@
 package file
 
 import (
+	"context"
 	"encoding/binary"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 
@@ -30,18 +32,37 @@ func DecodeMark(value []byte) int64 {
 	return int64(binary.BigEndian.Uint64(value))
 }
 
-// markDelay spares a NameNode an edit for each commit.
-const markDelay = 10 * time.Second
+// Attributes are the extended attributes of a remote store. One that refuses them has none, which is no error.
+type Attributes interface {
+	Attribute(ctx context.Context, path, key string) ([]byte, error)
+	SetAttribute(ctx context.Context, path, key string, value []byte) error
+}
 
-// DelayedMarker is the CommitMarker of a remote file. Its mark lags, so where that is beyond the
-// record, Recover must keep the whole file.
+// MayTruncate reports whether a remote file is known to have no committed event beyond length.
+func MayTruncate(ctx context.Context, store Attributes, path string, length int64) (bool, error) {
+	mark, err := store.Attribute(ctx, path, CommittedAttribute)
+	if err == nil && mark == nil { // that means "no commit" only if the store keeps marks
+		if err = store.SetAttribute(ctx, path, CommittedAttribute, EncodeMark(length)); err == nil {
+			mark, err = store.Attribute(ctx, path, CommittedAttribute)
+		}
+	}
+	return mark != nil && DecodeMark(mark) <= length, err
+}
+
+// markInterval spares a NameNode an edit for each commit.
+const markInterval = time.Second
+
+// DelayedMarker is the CommitMarker of a remote file. It stores a mark at once, unless it has done so
+// within markInterval. So the mark lags, and where it is beyond the record, Recover must keep the whole file.
 type DelayedMarker struct {
 	log   *slog.Logger
 	store func(value []byte) error
 
-	mu      sync.Mutex
-	length  int64
-	pending *time.Timer // set from a commit until its length is taken to be stored
+	storing sync.Mutex // keeps the marks in order; taken before mu
+
+	mu             sync.Mutex
+	length, stored int64
+	timer          *time.Timer // nil while the next mark need not wait
 }
 
 // NewDelayedMarker returns one that has store set CommittedAttribute.
@@ -54,28 +75,49 @@ func (m *DelayedMarker) MarkCommitted(length int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.length = length
-	if m.pending == nil {
-		m.pending = time.AfterFunc(markDelay, task.Guard(task.Logged(m.log, "marking a file's committed length"), m.FlushMark))
+	if m.timer == nil {
+		m.timer = time.AfterFunc(0, task.Guard(task.Logged(m.log, "marking a file's committed length"), m.tick))
 	}
 }
 
-// DropMark cancels a pending mark, and returns its length or 0.
-func (m *DelayedMarker) DropMark() int64 {
+// tick runs until it finds nothing to store, so it also retries.
+func (m *DelayedMarker) tick() {
+	tried := m.FlushMark()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.pending == nil {
-		return 0
+	if m.timer != nil && (tried || m.length > m.stored) {
+		m.timer.Reset(markInterval)
+	} else {
+		m.timer = nil
 	}
-	m.pending.Stop()
-	m.pending = nil
-	return m.length
 }
 
-// FlushMark stores a pending mark now. A store without extended attributes is no error.
-func (m *DelayedMarker) FlushMark() {
-	if length := m.DropMark(); length > 0 {
-		if err := m.store(EncodeMark(length)); err != nil {
-			m.log.Debug("cannot mark a file's committed length", "err", err)
-		}
+// StopMarking gives up a mark that is not stored yet.
+func (m *DelayedMarker) StopMarking() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.timer != nil {
+		m.timer.Stop()
 	}
+	m.timer, m.stored = nil, math.MaxInt64
+}
+
+// FlushMark stores a pending mark now, and reports whether there was one.
+func (m *DelayedMarker) FlushMark() bool {
+	m.storing.Lock()
+	defer m.storing.Unlock()
+	m.mu.Lock()
+	length, pending := m.length, m.length > m.stored
+	m.mu.Unlock()
+	if !pending {
+		return false
+	}
+	if err := m.store(EncodeMark(length)); err != nil {
+		m.log.Debug("cannot mark a file's committed length", "err", err)
+		return true
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.stored = max(m.stored, length)
+	return true
 }

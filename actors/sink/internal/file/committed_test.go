@@ -1,29 +1,66 @@
 package file
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"log/slog"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-func TestARemoteFileIsMarkedOnceForManyCommits(t *testing.T) {
+func TestARemoteFileIsMarkedAtOnceAndThenOnceForManyCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		stored := make(chan int64, 100)
+		tries, start := make(chan string, 100), time.Now()
 		m := NewDelayedMarker(slog.New(slog.DiscardHandler), func(value []byte) error {
-			stored <- DecodeMark(value)
+			tries <- fmt.Sprint(DecodeMark(value), " at ", time.Since(start))
+			if DecodeMark(value) == 7 {
+				return errors.New("no NameNode")
+			}
 			return nil
 		})
 		for length := range int64(6) {
 			m.MarkCommitted(length + 1)
-			time.Sleep(3 * time.Second)
+			time.Sleep(300 * time.Millisecond)
 		}
-		time.Sleep(time.Hour)
+		time.Sleep(10 * time.Second)
 		m.MarkCommitted(7)
-		m.DropMark()
+		time.Sleep(1500 * time.Millisecond)
+		m.StopMarking()
 		time.Sleep(time.Hour)
-		if first, second := <-stored, <-stored; first != 4 || second != 6 || len(stored) > 0 {
-			t.Errorf("the marks are %d, %d and %d more; want 4 and 6", first, second, len(stored))
+		var got []string
+		for len(tries) > 0 {
+			got = append(got, <-tries)
+		}
+		if want := []string{"1 at 0s", "4 at 1s", "6 at 2s", "7 at 11.8s", "7 at 12.8s"}; !slices.Equal(got, want) {
+			t.Errorf("the marks are %q, want %q", got, want)
 		}
 	})
+}
+
+// oneAttribute is the Attributes of one file.
+type oneAttribute struct {
+	value   []byte
+	refuses bool
+}
+
+func (a *oneAttribute) Attribute(context.Context, string, string) ([]byte, error) {
+	return a.value, nil
+}
+
+func (a *oneAttribute) SetAttribute(_ context.Context, _, _ string, value []byte) error {
+	if !a.refuses {
+		a.value = value
+	}
+	return nil
+}
+
+func TestARemoteFileIsTruncatedOnlyIfItsStoreKeepsMarks(t *testing.T) {
+	for store, want := range map[*oneAttribute]bool{{}: true, {value: EncodeMark(5)}: true, {value: EncodeMark(6)}: false, {refuses: true}: false} {
+		if got, err := MayTruncate(t.Context(), store, "file", 5); got != want || err != nil {
+			t.Errorf("with %+v: got %t, %v; want %t", store, got, err, want)
+		}
+	}
 }

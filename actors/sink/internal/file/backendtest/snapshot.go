@@ -31,7 +31,7 @@ func RecoverFromOldRecords(t *testing.T, b file.Backend, dir string) (files map[
 		} else {
 			for _, committed := range []int64{1, 3} {
 				w.(file.CommitMarker).MarkCommitted(committed)
-				w.(interface{ FlushMark() }).FlushMark()
+				w.(interface{ FlushMark() bool }).FlushMark()
 			}
 			must(w.Close())
 		}

@@ -247,11 +247,13 @@ func (b *backend) limit(ctx context.Context, rec file.Record, name string) (int6
 	if !b.Replays || b.Portable && name == rec.Final {
 		return noLimit, nil
 	}
-	mark, err := b.client.Attribute(ctx, path.Join(rec.Dir, name), file.CommittedAttribute)
-	if file.DecodeMark(mark) > rec.Length {
-		return noLimit, nil
+	if b.Portable { // its files are committed whole, and have no marks
+		return rec.Length, nil
 	}
-	return rec.Length, err
+	if may, err := file.MayTruncate(ctx, b.client, path.Join(rec.Dir, name), rec.Length); !may {
+		return noLimit, err
+	}
+	return rec.Length, nil
 }
 
 // Concurrency implements file.Concurrent. A call mostly waits for other machines' disks.

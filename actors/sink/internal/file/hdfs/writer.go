@@ -68,6 +68,7 @@ func (w *writer) Deleted() bool { return w.deleted.Load() }
 
 // Close completes the file, which saves the next run a lease recovery.
 func (w *writer) Close() error {
+	defer w.StopMarking()
 	ctx := context.Background()
 	err := w.file.Close(ctx)
 	if err == nil {

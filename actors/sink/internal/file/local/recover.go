@@ -24,9 +24,15 @@ func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 	if err != nil {
 		return file.Recovered{}, err
 	}
-	rec.Length = max(rec.Length, markedLength(root, name))
+	marked, hasMarks := markedLength(root, name)
+	rec.Length = max(rec.Length, marked)
 	if info.Size() <= rec.Length || !b.Replays || b.Portable && name == rec.Final {
 		return file.Recovered{Path: name, Size: info.Size()}, nil
+	}
+	if !hasMarks && !b.Portable {
+		if err := b.saveTail(root, name, rec.Length, info.Size()); err != nil {
+			return file.Recovered{}, err
+		}
 	}
 	return file.Recovered{Path: name, Size: rec.Length, Dropped: info.Size() - rec.Length}, truncate(root, name, rec.Length)
 }

@@ -26,9 +26,10 @@ func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 	}
 	found := file.Recovered{Path: rec.Path, Size: status.Size}
 	if b.Replays && status.Size > rec.Length {
-		mark, err := b.client.Attribute(b.ctx, name, file.CommittedAttribute)
-		if err != nil || file.DecodeMark(mark) > rec.Length {
-			return found, err
+		if !b.Portable { // else it is committed whole, and has no mark
+			if may, err := file.MayTruncate(b.ctx, b.client, name, rec.Length); !may {
+				return found, err
+			}
 		}
 		found.Size, found.Dropped = rec.Length, status.Size-rec.Length
 		if rec.Length > 0 {

@@ -140,13 +140,14 @@ func (w *writer) Undo(length int64) error {
 func (w *writer) Deleted() bool { return false }
 
 func (w *writer) Close() error {
-	w.DropMark() // Recover does not look for a published file
+	defer w.StopMarking()
 	_ = w.Undo(0)
 	if !w.sending.TryLock() {
 		return nil // a failed run does not wait for its request
 	}
 	defer w.sending.Unlock()
 	if w.failed == nil { // changes only under sending
+		w.FlushMark() // Publish may not follow
 		w.backend.mu.Lock()
 		defer w.backend.mu.Unlock()
 		w.closed[w.id] = closedFile{w.sent, w.lowered}
