@@ -28,7 +28,7 @@ type Actor struct {
 	evicting   bool
 	lastAck    lastAck
 
-	oversizedIndex uint64 // of the entry that logOversized last logged
+	oversizedIndex uint64 // of the entry that noteOversized reports; 0: none
 }
 
 // Receive is the table of contents of the actor.
@@ -174,7 +174,7 @@ func (a *Actor) write(w *persistence.Write, then func(*core, error)) {
 func (a *Actor) send(list []*raftpb.Message) {
 	if len(list) > 0 {
 		a.addHints(list)
-		a.logOversized(list)
+		a.noteOversized(list)
 		a.Exchange.SendNoCopy(a.group(), list)
 	}
 }
@@ -254,6 +254,7 @@ func (a *Actor) turnOnline() {
 	if a.diskRefill.Load() && !a.core.unclean {
 		a.endDiskRefill()
 	}
+	a.clearOversized()
 	a.rest()
 }
 

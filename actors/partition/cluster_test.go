@@ -31,6 +31,9 @@ type port struct {
 }
 
 func (p port) Send(to uint64, lane replica.Lane, frame []byte) bool {
+	if len(frame) > frameMax {
+		return true
+	}
 	w := p.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -74,6 +77,9 @@ type cluster struct {
 	wires *wires
 	nodes []*member
 }
+
+// frameMax is the size above which the transport drops a frame.
+const frameMax = 32 << 20
 
 // tick is shorter than on a real node.
 const tick = 20 * time.Millisecond

@@ -161,6 +161,8 @@ func (a *Actor) turnOffline() {
 	h.compaction.Done()
 	h.retention.Done()
 	h.eviction.Done()
+	h.replication.Done()
+	a.oversizedIndex = 0
 	if a.Exchange != nil && !a.resting {
 		a.resting = true
 		a.Exchange.Rest(a.group(), true)
