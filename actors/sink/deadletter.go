@@ -42,6 +42,11 @@ func (d *drain) setAside(o *outlet) error {
 		o.pending.returned += len(o.letters)
 		return nil
 	}
+	if o.topic != nil {
+		if err := o.topic.session.CommitPoll(); err != nil {
+			return err
+		}
+	}
 	discarded, err := d.dead.Add(o.letters)
 	if err != nil {
 		return err

@@ -19,23 +19,26 @@ type recordID struct {
 // unknownPartition has hashes for offsets.
 const unknownPartition = "unknown"
 
-// String is the Record of a letter.
+// pollSeparator stands between the poll and the recordID in the Record of a letter.
+const pollSeparator = ":"
+
 func (r recordID) String() string { return r.partition + "/" + strconv.FormatInt(r.offset, 10) }
 
-func recordIDs(letters []deadletter.Letter) []recordID {
+func recordIDs(letters []deadletter.Letter, hasPoll func(string) bool) []recordID {
 	ids := make([]recordID, len(letters))
 	for i := range letters {
-		ids[i] = recordIDOf(&letters[i])
+		ids[i] = recordIDOf(&letters[i], hasPoll)
 	}
 	return ids
 }
 
-// recordIDOf goes by the content of a letter without a Record, as earlier releases wrote them. Its headers
-// alone could name a record of a deleted topic, or of another cluster.
-func recordIDOf(l *deadletter.Letter) recordID {
-	if at := strings.LastIndexByte(l.Record, '/'); at > 0 {
-		if offset, err := strconv.ParseUint(l.Record[at+1:], 10, 62); err == nil {
-			return recordID{l.Record[:at], int64(offset)}
+// recordIDOf goes by the content of a letter whose poll a rollback has undone, or that has no Record, as
+// earlier releases wrote them. Its headers alone could name a record of a deleted topic, or of another cluster.
+func recordIDOf(l *deadletter.Letter, hasPoll func(string) bool) recordID {
+	poll, id, _ := strings.Cut(l.Record, pollSeparator)
+	if at := strings.LastIndexByte(id, '/'); at > 0 && hasPoll(poll) {
+		if offset, err := strconv.ParseUint(id[at+1:], 10, 62); err == nil {
+			return recordID{id[:at], int64(offset)}
 		}
 	}
 	identity := []byte(l.ID)

@@ -44,7 +44,7 @@ func (in *redriveInbox) redrive(ctx context.Context, letters []deadletter.Letter
 	if err := in.awaitPublished(ctx); err != nil {
 		return nil, err
 	}
-	b := newRedriveBatch(ctx, letters, recordIDs(letters), func(id recordID) bool {
+	b := newRedriveBatch(ctx, letters, recordIDs(letters, in.session.HasPoll), func(id recordID) bool {
 		position, read := committed[id.partition]
 		return in.lake == nil || !read || id.offset < position
 	})

@@ -224,3 +224,23 @@ func TestALetterAfterALostUploadStillLands(t *testing.T) {
 		t.Errorf("the store has %q, want %q", got, l.produced)
 	}
 }
+
+// The snapshot is of a running sink, which commits nothing to the lake before the rollback.
+func TestALetterFromAfterADiskSnapshotIsNotTakenForTheRecordThatHasItsOffsetNow(t *testing.T) {
+	tier.Slow(t)
+	l := newLake(t)
+	first := l.deadLetters(1)[0]
+	later := ofFailedRun(first, 2)
+	later.Body = []byte("undone")
+	poll, id, _ := strings.Cut(later.Record, ":")
+	later.Record = poll + "0:" + id
+	l.produce(2)
+	n := l.start()
+	l.written(n, 2)
+	l.halt(n)
+	n = l.start()
+	l.wantRedrive(n, "[delivered duplicate delivered]", first, ofFailedRun(first, 2), later)
+	l.wantRedrive(n, "[duplicate]", later)
+	l.produced = append(l.produced, "undone")
+	l.wantAllOnce("")
+}

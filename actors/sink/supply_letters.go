@@ -102,7 +102,7 @@ func (t *letterSupply) identify(l *deadletter.Letter, slab *record.Slab, i int) 
 	}
 	place := t.lease.Places[view] + record.Offset(i-t.views[view].First)
 	slot, offset := topicreader.Locate(place)
-	l.Record = recordID{t.session.PartitionID(slot), offset}.String()
+	l.Record = t.session.Poll() + pollSeparator + recordID{t.session.PartitionID(slot), offset}.String()
 	t.dead = append(t.dead, place)
 }
 

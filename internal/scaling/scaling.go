@@ -2,7 +2,10 @@
 // each key stays in order. The rule is the group coordinator's; see controller.Generation.
 package scaling
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // Config is the topic config whose value is a History as JSON. A broker describes it only if it is
 // asked for alone, and to anybody who may describe the topic.
@@ -48,3 +51,19 @@ func (h History) AddedMs(partition int32) int64 {
 	}
 	return 0
 }
+
+// Incarnation tells apart the partitions that a topic has had under one number. It is AddedMs, or
+// -1 for a partition that is older than all known growths, or 0 if unknown.
+type Incarnation int64
+
+// Incarnation is unknown for the first partition, which is never removed.
+func (h History) Incarnation(partition int32) Incarnation {
+	if partition == 0 || partition >= h.Partitions {
+		return 0
+	}
+	return Incarnation(cmp.Or(h.AddedMs(partition), -1))
+}
+
+// ReplacedBy reports whether the partition was removed and added again. A shrink forgets the growths
+// of the partitions that stay, so -1 replaces nothing.
+func (i Incarnation) ReplacedBy(now Incarnation) bool { return i != 0 && now > 0 && now != i }

@@ -49,7 +49,7 @@ type Letter struct {
 	BinaryHeaders map[string][]byte `json:"binaryHeaders,omitempty"`
 	// Passed are the interceptors that have already changed the event; nil if unknown.
 	Passed []string `json:"passed,omitzero"`
-	// Record is "PARTITIONID/OFFSET" for an event of a topic channel: see FORMAT.md.
+	// Record is "POLL:PARTITIONID/OFFSET" for an event of a topic channel: see FORMAT.md.
 	Record string `json:"record,omitempty"`
 	// Redrives counts how often the event was redriven and came back.
 	Redrives int       `json:"redrives,omitempty"`

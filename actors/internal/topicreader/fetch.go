@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -34,6 +35,8 @@ type fetcher struct {
 	admitted map[string]admitted // by topic
 	waiting  []*kgo.Record
 	peeked   int // of waiting, in the last Batch
+	polls    polls
+	ordered  atomic.Bool // a topic has scale=ordered; the watcher sets it too
 }
 
 func (s *Session) start(ctx context.Context, topics kadm.TopicDetails) error {
@@ -172,6 +175,10 @@ func (s *Session) fill(ctx context.Context) bool {
 		fetches.EachError(s.fetchFailed)
 		if s.waiting = fetches.Records(); len(s.waiting) == 0 {
 			break
+		}
+		s.polls.last++
+		if s.ordered.Load() {
+			s.checkPolled(fetches)
 		}
 	}
 	return false

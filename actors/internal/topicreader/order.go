@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/scaling"
 )
@@ -47,12 +48,13 @@ func (s *Session) admit(ctx context.Context, topics kadm.TopicDetails) error {
 			}
 			noted, restart := noteAdded(s.journal.values, t.ID, h, now.count)
 			if maps.Copy(changes, noted); restart {
-				reused = fmt.Errorf("topic %s has shrunk and grown again; reading its new partitions from their start", name)
+				reused = regrownError(name)
 			}
 		}
 		for p := was.count; p < now.count; p++ {
 			slot := slots.byName[topicPartition{name, p}]
 			start[slot] = read[slot]
+			s.progress.change(slot, func(o *offsets) { o.incarnation = histories[name].Incarnation(p) })
 		}
 		if s.admitted[name] = now; now != was && now.until != "" {
 			s.reader.cfg.Log.Info("new partitions wait, to keep each key in order", "topic", name, "from", now.count, "until", now.until)
@@ -76,6 +78,38 @@ func (s *Session) admit(ctx context.Context, topics kadm.TopicDetails) error {
 	}
 	s.consumer.AddConsumePartitions(slots.offsets(start))
 	return nil
+}
+
+func regrownError(topic string) error {
+	return fmt.Errorf("topic %s has shrunk and grown again; reading its new partitions from their start", topic)
+}
+
+// checkRegrown ends the Session if a partition that it fetches was removed and added again, which the
+// client does not notice. The next Session drops the position.
+func (s *Session) checkRegrown(ctx context.Context, topics []string) error {
+	histories, err := scaling.Describe(ctx, s.client, topics)
+	for slot, from := range s.slots.Load().sources {
+		h := histories[from.topic]
+		if h.Ordered {
+			s.ordered.Store(true)
+		}
+		s.progress.change(slot, func(o *offsets) {
+			if o.incarnation.ReplacedBy(h.Incarnation(from.partition)) {
+				s.end(regrownError(from.topic))
+			}
+		})
+	}
+	return err
+}
+
+// checkPolled is checkRegrown before fetched records are delivered. After a failure the watcher's
+// check follows, which may repeat them.
+func (s *Session) checkPolled(fetches kgo.Fetches) {
+	var topics []string
+	fetches.EachTopic(func(t kgo.FetchTopic) { topics = append(topics, t.Topic) })
+	ctx, cancel := context.WithTimeout(s.ctx, watchTimeout)
+	defer cancel()
+	_ = s.checkRegrown(ctx, topics)
 }
 
 // removed reports whether a shrink has taken a partition that the metadata lacks. That may only be out of date.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/scaling"
 )
 
 // progress is how far each partition is read, delivered and committed.
@@ -25,7 +26,8 @@ type offsets struct {
 	markersFrom, markersTo int64  // the latest run of consecutive transaction markers
 	partitionID            string // kept here, as the journal is locked throughout a commit
 
-	gapsAhead offsetgap.List // as the leader has told
+	gapsAhead   offsetgap.List      // as the leader has told
+	incarnation scaling.Incarnation // when fetching began
 }
 
 // gap is the offsets from from to before to, which a restore or a failover has skipped.

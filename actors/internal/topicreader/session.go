@@ -22,7 +22,7 @@ import (
 )
 
 // Session is one owner's turn at a Reader. Any failed commit ends it, as its outcome may
-// be unknown. Peek, Advance, Await and Position belong to one goroutine; the other
+// be unknown. Peek, Advance, Await, Position, Poll and CommitPoll belong to one goroutine; the other
 // methods are for all.
 type Session struct {
 	reader  *Reader
@@ -57,7 +57,7 @@ func (r *Reader) Open(ctx, lifetime context.Context) (*Session, error) {
 	if r.standsBack() {
 		return nil, ErrFenced
 	}
-	s := &Session{reader: r}
+	s := &Session{reader: r, fetcher: fetcher{polls: newPolls()}}
 	s.ctx, s.end = context.WithCancelCause(lifetime)
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
 	defer cancel()

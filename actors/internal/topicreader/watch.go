@@ -64,6 +64,9 @@ func (s *Session) refresh(ctx context.Context) error {
 			return nil
 		}
 	}
+	if err := s.checkRegrown(ctx, topics.Names()); err != nil || s.ctx.Err() != nil {
+		return err
+	}
 	added, err := s.track(ctx, topics)
 	if err != nil {
 		return err
