@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/supervise"
@@ -134,7 +135,11 @@ func partOf(name, kind string, p supervise.Part) Part {
 
 // troubled marks a running part that cannot do its work, if there is a reason.
 func (p *Part) troubled(reason string, since time.Time) {
-	if reason != "" && p.State == Running {
+	switch {
+	case reason == "" || p.State != Running:
+	case strings.HasPrefix(reason, kafkaclient.SkippedPrefix):
+		p.Reason = reason
+	default:
 		p.State, p.Reason, p.Failure, p.Since = Backoff, reason, reason, since
 	}
 }

@@ -47,6 +47,7 @@ func (h *remoteHealth) problem() (p *kafkaclient.Problem) {
 }
 
 // Trouble is why a Kafka, log or topic channel cannot use its topic, and since when; "" if it can.
+// A Kafka or log channel that works names the records that it had to skip, without a time.
 func (r Ref) Trouble() (reason string, since time.Time) {
 	if r.spec.topic != nil {
 		stats := r.spec.topic.Stats()
@@ -55,6 +56,9 @@ func (r Ref) Trouble() (reason string, since time.Time) {
 	if r.spec.Remote != nil {
 		if p := r.spec.Remote.health.problem(); p != nil {
 			return p.Reason, p.Since
+		}
+		if consumer := r.spec.Remote.health.consumer.Load(); consumer != nil {
+			return consumer.Skipped(), time.Time{}
 		}
 	}
 	return "", time.Time{}

@@ -43,7 +43,7 @@ func NewLog(agent, name, servers string, s topologies.Settings, inside clientpro
 	k.producing = &clientprops.Client{Options: []kgo.Opt{seeds, way, kgo.RecordPartitioner(kgo.StickyPartitioner()), kgo.UnknownTopicRetries(4)}}
 	k.consuming = kafkaclient.Config{
 		Options: []kgo.Opt{seeds, way, kgo.MetadataMinAge(clientprops.LookAgain), kgo.SessionTimeout(logSession), kgo.HeartbeatInterval(logSession / 5)},
-		Group:   k.topic, Topics: []string{k.topic}, Reset: "earliest", Log: log,
+		Group:   k.topic, Topics: []string{k.topic}, Reset: "earliest", Trimmed: true, Log: log,
 		OnAssigned: k.assigned, OnRevoked: k.revoked, OnLost: k.lost,
 		OnGap: func(p kafkaclient.Partition, from, to int64) {
 			k.own.left.noteGap(p.Index, offsetgap.Gap{From: from, To: to})

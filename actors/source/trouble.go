@@ -18,10 +18,14 @@ func (s *Spec) watch(src Source) (end func()) {
 }
 
 // Trouble is why a source that runs cannot read, and since when; "" if it can.
+// A Kafka source that can read names the records that it had to skip, without a time.
 func (r Ref) Trouble() (reason string, since time.Time) {
 	if w := r.spec.watched.Load(); w != nil {
 		if p := (*w).Problem(); p != nil {
 			return p.Reason, p.Since
+		}
+		if kafka, ok := (*w).(interface{ Skipped() string }); ok {
+			return kafka.Skipped(), time.Time{}
 		}
 	}
 	return "", time.Time{}

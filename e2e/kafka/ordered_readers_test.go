@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/scaling"
 )
 
 // indexed is the ordered topic users, and an index of it behind each kind of reader.
@@ -130,4 +131,33 @@ func TestOwnReadersBeginAgainInAPartitionThatWasRemovedAndAdded(t *testing.T) {
 	x.scale(2)
 	x.update(10)
 	x.awaitIndexes()
+}
+
+func TestOwnReadersSkipNothingInAPartitionThatIsRemovedAndAddedAtOnce(t *testing.T) {
+	x := newIndexed(t)
+	x.scale(2)
+	x.update(5)
+	x.deployReaders()
+	x.awaitIndexes()
+	x.tool("topic trim users --partition 1 --before end --yes")
+	x.tool("kafka-topics --alter --topic users --partitions 1")
+	client := x.client()
+	harness.Until(t, "the topic has shrunk", func() bool {
+		histories, _ := scaling.Describe(t.Context(), client, []string{"users"})
+		return histories["users"].Partitions == 1
+	})
+	_, err := x.admin.UpdatePartitions(t.Context(), 2, "users")
+	harness.Must(t, err)
+	x.update(10)
+	x.awaitIndexes()
+}
+
+func TestHealthNamesTheOffsetsThatAKafkaSourceAndChannelHaveSkipped(t *testing.T) {
+	x := newIndexed(t)
+	x.update(1)
+	x.commit("source", "users", 2)
+	x.commit("channel", "users", 3)
+	x.trim("users", 5)
+	x.deployReaders()
+	x.until("health", "offsets 2 to 4 of users/0", "offsets 3 to 4 of users/0")
 }

@@ -29,6 +29,8 @@ type Config struct {
 	Reset      string // auto.offset.reset
 	Log        *slog.Logger
 	ZooKeeper  *ZooKeeper // may be nil
+	// Trimmed says that the members delete what they have delivered, so that a deleted position is no loss.
+	Trimmed bool
 
 	// Checkpoints are positions stored with the records, ahead of the group's offsets.
 	// They hold unless somebody else has moved the group's offset since.
@@ -74,6 +76,8 @@ type Consumer struct {
 	commits committer
 	health  health
 	session *sessionErrors // of the current client; only Run's goroutine uses the field
+
+	fetchHook fetchHook
 
 	mu           sync.Mutex
 	subscription subscription
@@ -136,6 +140,7 @@ func (c *Consumer) Run(ctx context.Context, limit int, handle func(Batch) error)
 
 func (c *Consumer) skipped(s fetchguard.Skipped) {
 	s.Log(c.cfg.Log)
+	c.health.noteSkipped(s.String())
 	if c.cfg.OnSkipped != nil {
 		c.cfg.OnSkipped(s)
 	}
@@ -161,7 +166,7 @@ func (c *Consumer) runClient(ctx context.Context, limit int, handle func(Batch) 
 		return c.resume(ctx, offsets)
 	}
 	c.session = &sessionErrors{group: c.cfg.Group, health: &c.health}
-	options := append(slices.Clone(c.cfg.Options), kgo.WithContext(alive), kgo.ConsumerGroup(c.cfg.Group), kgo.WithHooks(c.session),
+	options := append(slices.Clone(c.cfg.Options), kgo.WithContext(alive), kgo.ConsumerGroup(c.cfg.Group), kgo.WithHooks(c.session, &c.fetchHook),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()), kgo.ConsumeResetOffset(kgo.NoResetOffset()), // see resume and reset
 		kgo.AdjustFetchOffsetsFn(resume), kgo.OnPartitionsAssigned(guard(c.assigned)), kgo.OnPartitionsRevoked(guard(c.revoked)), kgo.OnPartitionsLost(guard(c.lost)))
@@ -215,6 +220,7 @@ func (c *Consumer) poll(ctx context.Context, client *kgo.Client, limit int, hand
 		interrupt()
 		// Positions move while no rebalance can run. From then on the batches count as
 		// handed out, and a later assignment resumes behind them.
+		c.checkRegrown(ctx, fetches)
 		c.handleErrors(ctx, client, fetches)
 		batches := c.collect(fetches)
 		client.AllowRebalance()
@@ -238,15 +244,15 @@ func (c *Consumer) collect(fetches kgo.Fetches) []Batch {
 		if c.cfg.OnGap != nil && len(f.Records) > 0 {
 			f.Records = c.dropMarkers(Partition{f.Topic, f.Partition}, f.Records)
 		}
-		if len(f.Records) == 0 {
+		if len(f.Records) == 0 || c.progress(Partition{f.Topic, f.Partition}).outdated {
 			return
 		}
 		partition, first, last := Partition{f.Topic, f.Partition}, f.Records[0], f.Records[len(f.Records)-1]
 		p := c.progress(partition)
 		if first.Offset < p.next.Offset {
-			c.jump(partition, Position{p.next.TopicID, first.Offset, none})
+			c.jump(partition, p.next.at(first.Offset, none))
 		}
-		p.advance(Position{p.next.TopicID, last.Offset + 1, last.LeaderEpoch})
+		p.advance(p.next.at(last.Offset+1, last.LeaderEpoch))
 		p.consumed, p.since = true, last.Timestamp.Add(time.Millisecond)
 		if f.Err == nil {
 			c.health.clear(partition)

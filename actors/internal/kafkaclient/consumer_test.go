@@ -80,6 +80,9 @@ func TestAnOffsetBelowTheLogStartFollowsAutoOffsetReset(t *testing.T) {
 			}
 			c.produce("t", 0, "e")
 			m.wants("e")
+			if want := map[string]string{"earliest": "offsets 1 to 1 of t/0", "latest": "offsets 1 to 3 of t/0"}[reset]; !strings.Contains(m.Skipped(), want) {
+				t.Errorf("with %s it reports %q, want %q", reset, m.Skipped(), want)
+			}
 		})
 	}
 }

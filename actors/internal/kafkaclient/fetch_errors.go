@@ -49,7 +49,9 @@ func (c *Consumer) truncated(partition Partition, loss *kgo.ErrDataLoss) {
 	c.cfg.Log.Warn("partition was truncated; resuming where it diverges", "partition", partition.String(), "was", loss.ConsumedTo, "offset", loss.ResetTo)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.jump(partition, Position{c.progress(partition).next.TopicID, loss.ResetTo, none})
+	if p := c.progress(partition); !p.outdated {
+		c.jump(partition, p.next.at(loss.ResetTo, none))
+	}
 }
 
 // reset moves partitions whose position is outside their log. If that fails, the next
@@ -64,7 +66,7 @@ func (c *Consumer) reset(ctx context.Context, client *kgo.Client, topic string, 
 		c.mu.Lock()
 		p := *c.progress(partition)
 		c.mu.Unlock()
-		if !p.owned {
+		if !p.owned || p.outdated {
 			continue
 		}
 		offset, err := listed(starts, listErr, partition)
@@ -79,8 +81,12 @@ func (c *Consumer) reset(ctx context.Context, client *kgo.Client, topic string, 
 			c.cfg.Log.Warn("offset is out of range: records were deleted or the partition was truncated", "partition", partition.String(),
 				"was", p.next.Offset, "offset", offset, "auto.offset.reset", c.cfg.Reset)
 		}
+		if p.next.Offset != none && offset > p.next.Offset && !c.cfg.Trimmed {
+			c.health.noteSkipped(fmt.Sprintf("skipped offsets %d to %d of %s, as the position was deleted before it was read; raise the topic's retention",
+				p.next.Offset, offset-1, partition))
+		}
 		c.mu.Lock()
-		c.jump(partition, Position{p.next.TopicID, offset, none})
+		c.jump(partition, p.next.at(offset, none))
 		c.mu.Unlock()
 		c.health.clear(partition)
 		moves[index] = kgo.EpochOffset{Epoch: none, Offset: offset}
@@ -105,7 +111,7 @@ func (c *Consumer) resetOffset(ctx context.Context, partition Partition, p progr
 		return 0, err
 	}
 	origin, existed := c.subscription.origin[partition]
-	if existed && !p.consumed && !differ(origin.TopicID, p.next.TopicID) && origin.Offset != p.next.Offset && start <= origin.Offset && origin.Offset <= end {
+	if existed && !p.consumed && !origin.replacedBy(p.next) && origin.Offset != p.next.Offset && start <= origin.Offset && origin.Offset <= end {
 		return origin.Offset, nil // the group's offset was out of range from the start
 	}
 	newer, err := kadm.NewClient(c.monitor.client).ListOffsetsAfterMilli(ctx, max(p.since.UnixMilli(), 0), partition.Topic)

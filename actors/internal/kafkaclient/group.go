@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/scaling"
 )
 
 // settleTimeout is how long a rebalance waits for batches that were handed out. What is
@@ -32,6 +34,10 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 	c.hold(offsets)
 	_ = c.release(ctx) // each probe tries again, and reports a failure
 	cluster, err := c.monitor.describe(ctx, slices.Collect(maps.Keys(offsets)))
+	var histories map[string]scaling.History
+	if err == nil {
+		histories, err = c.describeHistories(ctx, cluster.topics)
+	}
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -43,7 +49,7 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 	c.commits.enter(cluster.id)
 	for topic, partitions := range offsets {
 		for index, fetched := range partitions {
-			group := Position{cluster.topics[topic].id, max(fetched.EpochOffset().Offset, none), fetched.EpochOffset().Epoch}
+			group := Position{cluster.topics[topic].id, max(fetched.EpochOffset().Offset, none), fetched.EpochOffset().Epoch, histories[topic].Incarnation(index)}
 			if start, ok := c.resumePartition(Partition{topic, index}, group); ok {
 				partitions[index] = start
 			} else {
@@ -60,10 +66,11 @@ func (c *Consumer) resumePartition(partition Partition, group Position) (kgo.Off
 	p := c.progress(partition)
 	known, live := p.next.Offset != none, p.live
 	group.TopicID = cmp.Or(group.TopicID, p.next.TopicID) // the topic may be missing just now
-	recreated := differ(p.next.TopicID, group.TopicID)
+	group.Incarnation = cmp.Or(group.Incarnation, p.next.Incarnation)
+	recreated := p.next.replacedBy(group)
 	migrated := !live && c.commits.elsewhere(partition) // the configuration names another cluster now
 	ours := c.commits.observe(partition, group.Offset)
-	p.owned, p.live = true, true
+	p.owned, p.live, p.outdated = true, true, false
 	if !p.consumed {
 		p.since = time.Now()
 	}
@@ -71,11 +78,11 @@ func (c *Consumer) resumePartition(partition Partition, group Position) (kgo.Off
 	switch {
 	case recreated && !migrated && (ours || group.Offset == none) && c.cfg.Reset != "none":
 		// Whatever the new topic holds was written after what this member has read.
-		c.cfg.Log.Warn("reading a recreated topic from its start", "partition", partition.String())
+		c.cfg.Log.Warn("reading a recreated topic or partition from its start", "partition", partition.String())
 		p.consumed = false
-		c.jump(partition, Position{group.TopicID, 0, none})
+		c.jump(partition, group.at(0, none))
 	case known && !recreated && (ours && (live || p.next.Offset >= group.Offset) || live && group.Offset == none):
-		p.next.TopicID = group.TopicID
+		p.next = group.at(p.next.Offset, p.next.Epoch)
 		if !live { // new partitions may wait for the commit of this checkpoint
 			p.settled = p.next
 		}
@@ -89,32 +96,32 @@ func (c *Consumer) resumePartition(partition Partition, group Position) (kgo.Off
 		p.jump(group)
 		p.committed = group.Offset
 	default:
-		return c.firstOffset(partition, group.TopicID, known)
+		return c.firstOffset(partition, group, known)
 	}
 	return p.next.start(), true
 }
 
 // firstOffset applies auto.offset.reset to a partition without a committed offset. c.mu is held.
-func (c *Consumer) firstOffset(partition Partition, topicID [16]byte, known bool) (kgo.Offset, bool) {
+func (c *Consumer) firstOffset(partition Partition, group Position, known bool) (kgo.Offset, bool) {
 	p := c.progress(partition)
 	if offset, ok := c.oldOffsets[partition]; ok && !known {
 		delete(c.oldOffsets, partition)
-		c.jump(partition, Position{topicID, offset, none})
+		c.jump(partition, group.at(offset, none))
 		return p.next.start(), true
 	}
 	origin, existed := c.subscription.origin[partition]
-	switch existed = existed && !differ(origin.TopicID, topicID); {
+	switch existed = existed && !origin.replacedBy(group); {
 	case c.cfg.Reset == "none":
 		c.health.failForGood(partition, errNoOffset)
 		return kgo.Offset{}, false
 	case existed && origin.Offset != none:
 		// The jump is committed, so that a restart does not look for the end again.
-		c.jump(partition, Position{topicID, origin.Offset, origin.Epoch})
+		c.jump(partition, group.at(origin.Offset, origin.Epoch))
 		return p.next.start(), true
 	case known:
-		c.jump(partition, Position{topicID, 0, none})
+		c.jump(partition, group.at(0, none))
 	default:
-		p.jump(Position{topicID, none, none})
+		p.jump(group.at(none, none))
 	}
 	if existed {
 		return kgo.NewOffset().AtEnd(), true

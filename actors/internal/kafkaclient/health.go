@@ -21,6 +21,7 @@ type health struct {
 	log      *slog.Logger
 	mu       sync.Mutex
 	failures map[Partition]failure
+	skipped  string // see Consumer.Skipped
 }
 
 type failure struct {
@@ -93,4 +94,20 @@ func (h *health) problem() (oldest *Problem) {
 		}
 	}
 	return oldest
+}
+
+// SkippedPrefix begins a reason that is no failure: the component runs on, and health warns of it.
+const SkippedPrefix = "records are missing: "
+
+func (h *health) noteSkipped(what string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.skipped = SkippedPrefix + what
+}
+
+// Skipped describes the latest records that were deleted or broken, and so not delivered; "" if none were.
+func (c *Consumer) Skipped() string {
+	c.health.mu.Lock()
+	defer c.health.mu.Unlock()
+	return c.health.skipped
 }

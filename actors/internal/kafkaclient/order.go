@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,7 +22,6 @@ type ordering struct {
 	found bool
 
 	// Only the probing goroutine uses these, which are of the last search for an ordered topic.
-	searched time.Time
 	topics   []string
 	answered bool // the brokers know of ordered scaling
 }
@@ -105,10 +103,11 @@ func (c *Consumer) describeScaling(ctx context.Context, topics []string) (map[st
 	return histories, committed, nil
 }
 
-// findOrdered has the member rejoin, with other assignors, once it has an ordered topic.
-func (c *Consumer) findOrdered(ctx context.Context, subscribed map[string]topicInfo) {
+// watchScaling has the member rejoin, with other assignors, once it has an ordered topic. It also
+// finds the regrown partitions from which no record is fetched.
+func (c *Consumer) watchScaling(ctx context.Context, subscribed map[string]topicInfo) {
 	o, topics := &c.order, slices.Sorted(maps.Keys(subscribed))
-	if o.found || slices.Equal(topics, o.topics) && (!o.answered || time.Since(o.searched) < matchEvery) {
+	if slices.Equal(topics, o.topics) && !o.answered {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -117,8 +116,9 @@ func (c *Consumer) findOrdered(ctx context.Context, subscribed map[string]topicI
 	if err != nil {
 		return // the next probe asks again
 	}
-	o.searched, o.topics, o.answered = time.Now(), topics, len(histories) > 0
-	if slices.ContainsFunc(topics, func(topic string) bool { return histories[topic].Ordered }) {
+	o.topics, o.answered = topics, len(histories) > 0
+	c.rewindRegrown(histories)
+	if !o.found && slices.ContainsFunc(topics, func(topic string) bool { return histories[topic].Ordered }) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		o.found, c.subscription.stale = true, true

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/scaling"
 )
 
 // Partition names a partition.
@@ -28,9 +30,10 @@ func ParsePartition(s string) (Partition, bool) {
 // Position is a place between two records. The offset alone is ambiguous once a topic
 // was recreated or a partition truncated.
 type Position struct {
-	TopicID [16]byte // zero: unknown
-	Offset  int64    // of the next record; none if unknown
-	Epoch   int32    // leader epoch of the record before; none if unknown
+	TopicID     [16]byte // zero: unknown
+	Offset      int64    // of the next record; none if unknown
+	Epoch       int32    // leader epoch of the record before; none if unknown
+	Incarnation scaling.Incarnation
 }
 
 // none stands for an unknown offset or epoch.
@@ -39,6 +42,17 @@ const none = -1
 // start is the position for franz-go, which checks the epoch for truncation.
 func (p Position) start() kgo.Offset {
 	return kgo.NewOffset().At(p.Offset).WithEpoch(p.Epoch)
+}
+
+// at is another position in the same log.
+func (p Position) at(offset int64, epoch int32) Position {
+	p.Offset, p.Epoch = offset, epoch
+	return p
+}
+
+// replacedBy reports whether now is known to be in another log of the same name.
+func (p Position) replacedBy(now Position) bool {
+	return differ(p.TopicID, now.TopicID) || p.Incarnation.ReplacedBy(now.Incarnation)
 }
 
 // differ reports whether two topic IDs are known to be of different topics.
@@ -63,6 +77,7 @@ type progress struct {
 	dirty     bool  // settled has to be committed
 	owned     bool  // assigned to this member
 	live      bool  // next comes from this run, not from a checkpoint
+	outdated  bool  // the client fetches at an offset of a removed partition
 	// consumed is set once a record was read; since is just after that record's
 	// timestamp, and before that the time of the assignment.
 	consumed bool

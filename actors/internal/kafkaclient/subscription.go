@@ -72,7 +72,7 @@ func (c *Consumer) probe(ctx context.Context) error {
 	if first && c.cfg.AutoCreate && len(cluster.errs) > 0 {
 		cluster = c.awaitNewTopics(ctx, cluster, true)
 	}
-	c.findOrdered(ctx, cluster.topics)
+	c.watchScaling(ctx, cluster.topics)
 	c.follow(cluster.topics)
 	if first {
 		close(c.subscription.known)
@@ -158,11 +158,15 @@ func (c *Consumer) findOrigin(ctx context.Context, topics map[string]topicInfo) 
 	if c.cfg.Reset != "latest" || len(topics) == 0 {
 		return origin, nil
 	}
+	histories, err := c.describeHistories(ctx, topics)
+	if err != nil {
+		return nil, err
+	}
 	ends, err := c.monitor.listEnds(ctx, slices.Collect(maps.Keys(topics))...)
 	listed := 0
 	for name, t := range topics {
 		for i := range int32(len(t.leaders)) {
-			at := Position{t.id, none, none}
+			at := Position{t.id, none, none, histories[name].Incarnation(i)}
 			if end, ok := ends.Lookup(name, i); ok && end.Err == nil {
 				at.Offset, at.Epoch, listed = end.Offset, end.LeaderEpoch, listed+1
 			}

@@ -57,7 +57,7 @@ func (c *Consumer) migrateOffsets(ctx context.Context) error {
 		}
 	}
 	offsets, err := z.offsets(ctx, c.cfg.Group, topic)
-	if err != nil && (z.findsBrokers || ctx.Err() != nil) {
+	if err != nil && (z.findsBrokers || c.cfg.Reset == "latest" || ctx.Err() != nil) { // latest would skip the backlog
 		return fmt.Errorf("cannot migrate offsets: %w; set migrateZookeeperOffsets = false to start without them", err)
 	}
 	if err != nil { // many files name a ZooKeeper that is long gone

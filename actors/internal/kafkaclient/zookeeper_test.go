@@ -3,18 +3,23 @@ package kafkaclient_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/client/zookeeper/zktest"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -117,5 +122,32 @@ func TestOffsetsFromZooKeeper(t *testing.T) {
 				t.Errorf("the first record is %q (%v), want %q", got[0].Value, err, c.first)
 			}
 		})
+	}
+}
+
+func TestLatestWaitsForTheOffsetsInZooKeeper(t *testing.T) {
+	tier.Medium(t)
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer fake.Close()
+	gone, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = gone.Close()
+	config := zooKeeperConfig(t, map[string]string{"kafka.bootstrap.servers": fake.ListenAddrs()[0], "zookeeperConnect": gone.Addr().String()})
+	config.Reset = "latest"
+	consumer := kafkaclient.NewConsumer(config)
+	var running task.Group
+	defer running.Wait()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	running.Start(func() { _ = consumer.Run(ctx, 10, func(kafkaclient.Batch) error { return nil }) })
+	for !strings.Contains(fmt.Sprint(consumer.Problem()), "cannot migrate offsets") {
+		if !backoff.Sleep(ctx, 10*time.Millisecond) {
+			t.Fatalf("the problem is %v, want that of ZooKeeper", consumer.Problem())
+		}
 	}
 }

@@ -7,21 +7,30 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/internal/scaling"
 )
 
 // kafkaDataSize is the size of a Kafka checkpoint's data: the topic ID, then the leader epoch.
-const kafkaDataSize = 16 + 4
+// The partition's incarnation follows if it is known.
+const kafkaDataSize, incarnationSize = 16 + 4, 8
 
 func kafkaCheckpoint(partition kafkaclient.Partition, at kafkaclient.Position) api.Checkpoint {
-	data := append(make([]byte, 0, kafkaDataSize), at.TopicID[:]...)
-	return api.Checkpoint{Stream: partition.String(), Pos: uint64(at.Offset), Data: binary.BigEndian.AppendUint32(data, uint32(at.Epoch))}
+	data := append(make([]byte, 0, kafkaDataSize+incarnationSize), at.TopicID[:]...)
+	data = binary.BigEndian.AppendUint32(data, uint32(at.Epoch))
+	if at.Incarnation != 0 {
+		data = binary.BigEndian.AppendUint64(data, uint64(at.Incarnation))
+	}
+	return api.Checkpoint{Stream: partition.String(), Pos: uint64(at.Offset), Data: data}
 }
 
 // kafkaPosition is the inverse of kafkaCheckpoint. A checkpoint may have no data.
 func kafkaPosition(at api.Checkpoint) kafkaclient.Position {
 	position := kafkaclient.Position{Offset: int64(at.Pos), Epoch: -1}
-	if len(at.Data) == kafkaDataSize {
+	if len(at.Data) >= kafkaDataSize {
 		position.TopicID, position.Epoch = [16]byte(at.Data), int32(binary.BigEndian.Uint32(at.Data[16:]))
+	}
+	if len(at.Data) == kafkaDataSize+incarnationSize {
+		position.Incarnation = scaling.Incarnation(binary.BigEndian.Uint64(at.Data[kafkaDataSize:]))
 	}
 	return position
 }

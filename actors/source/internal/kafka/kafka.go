@@ -154,6 +154,8 @@ func (k *kafka) Settled(at api.Checkpoint) {
 
 func (k *kafka) Problem() *api.Problem { return (*api.Problem)(k.consumer.Problem()) }
 
+func (k *kafka) Skipped() string { return k.consumer.Skipped() }
+
 func sizeOf(records []*kgo.Record) (n int) {
 	for _, r := range records {
 		n += len(r.Value) + len(r.Key) + 64

@@ -1,0 +1,54 @@
+package kafkaclient_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/scaling"
+)
+
+// orderedTopic creates the topic o with two partitions. After regrow, its second one counts as a new
+// partition that already has as many records as the old one had.
+func (c *cluster) orderedTopic() (config kafkaclient.Config, regrow func()) {
+	c.must(c.CreateTopic("o", 2, nil))
+	var growths atomic.Int64
+	c.ControlKey(kmsg.DescribeConfigs.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		history := fmt.Sprintf(`{"ordered":true,"partitions":2,"growths":[{"to":2,"at":%d,"seals":[0]}]}`, 1+growths.Load())
+		response := request.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		response.Resources = []kmsg.DescribeConfigsResponseResource{
+			{ResourceName: "o", Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: scaling.Config, Value: &history}}},
+		}
+		return response, nil, true
+	})
+	config = c.config()
+	config.Topics, config.CommitLog = []string{"o"}, filepath.Join(c.t.TempDir(), "commits")
+	return config, func() { growths.Add(1) }
+}
+
+func TestARegrownPartitionIsReadOnceFromItsStart(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		config, regrow := c.orderedTopic()
+		m := c.join(config)
+		c.produce("o", 0, "x")
+		c.produce("o", 1, "a b")
+		m.wants("a b x")
+
+		regrow() // while idle
+		m.wants("a b")
+
+		regrow() // and a fetch at the old offset succeeds
+		c.produce("o", 1, "c")
+		m.wants("a b c")
+
+		m.stop()
+		regrow()
+		config.Checkpoints = m.positions
+		c.join(config).wants("a b c")
+	})
+}
