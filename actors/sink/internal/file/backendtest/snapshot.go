@@ -36,7 +36,7 @@ func RecoverFromOldRecords(t *testing.T, b file.Backend, dir string) (files map[
 			must(w.Close())
 		}
 
-		rec.Length = 1
+		rec.Length, rec.Head = 1, file.HeadOf([]byte("a"))
 		if name == "current" {
 			rec.Length = 3
 		}
