@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -92,7 +93,7 @@ func (s *gapSkipper) gapsAhead(ctx context.Context, groups []groupCommits) map[p
 	var q Ends
 	for id, offset := range lowest {
 		q.IDs = append(q.IDs, id)
-		q.From = append(q.From, onlyFinalGaps)
+		q.From = append(q.From, math.MaxInt64) // so that no time is looked up
 		q.GapsFrom = append(q.GapsFrom, offset)
 	}
 	all := map[partition.ID]offsetgap.List{}

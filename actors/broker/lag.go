@@ -86,9 +86,6 @@ func (lr *LagReader) ShareLags(ctx context.Context, ids []partition.ID, from, do
 // Earlier releases take it for an offset beyond the end, like the lag sampler's MaxInt64.
 const onlyIfFinal = math.MaxInt64 - 1
 
-// onlyFinalGaps in Ends.From asks for partition.Ref.FinalGaps.
-const onlyFinalGaps = math.MaxInt64 - 2
-
 // finalEnds is Ends with -1 for each partition that may yet acknowledge a record.
 func (lr *LagReader) finalEnds(ctx context.Context, ids []partition.ID) []record.Offset {
 	return numbers[record.Offset](lr.ends(ctx, Ends{IDs: ids, From: slices.Repeat([]int64{onlyIfFinal}, len(ids))}).Offsets)
@@ -176,11 +173,7 @@ func (lr *LagReader) endsFor(ctx context.Context, m Ends) EndsAt {
 		at.Offsets[i] = int64(ref.HighWatermark())
 		var gaps offsetgap.List
 		if i < len(m.GapsFrom) {
-			find := ref.Gaps
-			if i < len(m.From) && m.From[i] == onlyFinalGaps {
-				find = ref.FinalGaps
-			}
-			gaps = find(record.Offset(m.GapsFrom[i]), deadline)
+			gaps = ref.Gaps(record.Offset(m.GapsFrom[i]), deadline)
 			at.Gaps[i] = gaps
 		}
 		if i < len(m.From) && m.From[i] < at.Offsets[i] {

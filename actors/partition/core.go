@@ -64,7 +64,8 @@ type core struct {
 	retention  retentionLimit
 	throttle   throttling
 	forgetting forgetting
-	hasRecords bool // false: not known; see startsOver
+	hasRecords bool   // false: not known; see startsOver
+	gapTerm    uint32 // the electionTerm of the last committed batch
 	repairLoss repaired.Loss
 	refillTerm uint64 // in which this replica began a refill
 
@@ -157,6 +158,9 @@ func openCore(s *shared, b begin) (*core, error) {
 	}
 	c.view = view{start: start, hw: max(hw, start), end: end, epoch: -1}
 	c.view.stable = c.state.LastStable(c.view.hw)
+	if err := c.loadGapTerm(); err != nil {
+		return nil, err
+	}
 	c.serving.Store(!c.unclean)
 	if err := c.drive(); err != nil {
 		return nil, err
@@ -353,12 +357,7 @@ func (c *core) driveFrom(source cleaned) error {
 	}
 	c.view.end, c.view.alone = max(c.next, c.view.hw), c.member.Alone()
 	c.refillBegins.Store(c.refillProposed())
-	if c.startsOver() || c.headInDoubt() {
-		c.startedOver.Store(true)
-		c.publish(c.view)
-	} else if c.publish(c.view); c.startedOver.Load() { // readers must see the new start first
-		c.startedOver.Store(false)
-	}
+	c.publishWithHolds()
 	c.answerCommitted()
 	c.answerHeads()
 	c.keepForgotten()

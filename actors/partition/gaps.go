@@ -38,25 +38,6 @@ func (r Ref) GapsWithLastMarkers(from record.Offset, deadline time.Time) offsetg
 	return t.Gaps.With(offsetgap.Gap{From: t.RecordsEnd, To: t.Next})
 }
 
-// FinalGaps is Gaps, without one that the tier may yet fill with records.
-func (r Ref) FinalGaps(from record.Offset, deadline time.Time) offsetgap.List {
-	if r.p.Tier == nil || !r.Tier().Enabled() {
-		return r.Gaps(from, deadline)
-	}
-	uploaded := r.Tier().Next()
-	t := r.track(min(from, uploaded), deadline)
-	return t.Gaps.Within(int64(from), finalTo(t, uploaded))
-}
-
-// finalTo is the offset below which a tiered log's gaps stay. After an unclean election the tier may have
-// more than the log. The next upload finds that out, and continues from it unless records follow the gap.
-func finalTo(t offsetgap.Tracker, uploaded record.Offset) int64 {
-	if t.Next-max(t.RecordsEnd, int64(uploaded)) >= lossGap/2 {
-		return t.RecordsEnd
-	}
-	return t.Next
-}
-
 func (r Ref) track(from record.Offset, deadline time.Time) offsetgap.Tracker {
 	p, hw := r.p, r.HighWatermark()
 	log := p.log.Load()

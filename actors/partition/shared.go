@@ -27,6 +27,7 @@ type shared struct {
 	config atomic.Pointer[Config]
 	index  atomic.Pointer[partitionlog.Index]
 	head   atomic.Pointer[tiered.Head] // nil: never tiered
+	tier   *tiered.Tier                // Env.Tier
 
 	logStart, highWatermark, lastStable, logEnd atomic.Int64
 	localStart                                  atomic.Int64
@@ -36,6 +37,7 @@ type shared struct {
 	serving                                     atomic.Bool            // it may be read
 	down                                        atomic.Bool            // see Checkup; the watchdog sets it
 	startedOver                                 atomic.Bool            // see awaitsTier
+	gapUnchecked                                atomic.Bool            // see awaitsGapCheck
 	refillBegins                                atomic.Bool            // see refillProposed
 	outage                                      atomic.Pointer[outage] // nil unless the log is offline
 	leader                                      atomic.Pointer[leadership]

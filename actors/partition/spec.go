@@ -169,7 +169,7 @@ func Start(ctx Spawner, env Env) (Ref, error) {
 	}
 	p := &part{Env: env, system: ctx.ActorSystem(), clock: clock.New(env.Wall), leave: func() {}}
 	p.shared.init(env.ID, env.Node, env.Log, &env.Config, env.Founders)
-	p.stats = env.Stats
+	p.stats, p.tier = env.Stats, env.Tier
 	if env.Leads != nil {
 		p.shared.tell = func(at leadership) { env.Leads(Ref{p}, at.node, at.epoch) }
 	}

@@ -112,6 +112,7 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 				index.AddBatch(b, c.now)
 			}
 			c.view.hw = max(c.view.hw, b.LastOffset()+1)
+			c.gapTerm = electionTerm(b)
 			if b.Blank() {
 				c.blanksTo = max(c.blanksTo, b.LastOffset()+1)
 				cut = max(cut, c.evictSkipped(b))

@@ -53,7 +53,7 @@ func (s *shared) awaitsTier() bool {
 	if s.refillBegins.Load() || s.refilling() {
 		return true
 	}
-	return s.startedOver.Load() && s.config.Load().Tiering.Enabled && s.config.Load().Mirror == NotMirror
+	return (s.startedOver.Load() || s.awaitsGapCheck()) && s.config.Load().Tiering.Enabled && s.config.Load().Mirror == NotMirror
 }
 
 // resume makes head the tier of a log that ends at end, and skips the offsets up to next. The
@@ -82,7 +82,7 @@ func (c *core) resume(end record.Offset, head tiered.Head, next record.Offset, d
 	c.next, c.heads = next, append(c.heads, headProposal{head, done})
 }
 
-// Lost reports that the partition has started over, and waits for ContinueFrom or EndRefill.
+// Lost reports that the partition may lack records of the tier, and waits for ContinueFrom, Commit or EndRefill.
 func (l TierLog) Lost() bool { return l.ref.p.awaitsTier() }
 
 // ContinueFrom makes a log that ends at end continue a tier that has all its records, at offset

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"os"
 	"slices"
 	"strings"
@@ -8,9 +9,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/tiered"
 )
 
 // evictedLoad returns the load of a new tiered topic, whose first records are only in the store.
@@ -55,6 +58,48 @@ func TestTierOutlivesTheOnlyReplica(t *testing.T) {
 	only.Do("cluster", "move", "orders/0", "--to", c.Others(only)[0].Name())
 	load.check()
 	harness.Until(t, "one manifest is left", func() bool { return leakless(store.files(), 1) })
+}
+
+func TestNoClientCrossesAGapThatTheTierFills(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	for name, inBackup := range map[string]int{"a backup after an upload": 1, "a backup of the empty log": 0} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			store := directoryStore(t)
+			c := store.cluster(t, 3)
+			c.StartAll()
+			c.Create("orders", 1, 1, "remote.storage.enable", "true")
+			only := c.Leader("orders", 0)
+			for i, value := range []string{"a", "b", "c"} {
+				if i == inBackup {
+					only.BackUp()
+				}
+				harness.ProduceTo(t, c.Client(), "orders", 1, value)
+				awaitTier(t, only.Kafka, "orders", "is uploaded", func(u tiered.Usage, end int64) bool { return u.TieredEnd == end })
+			}
+			only.LoseDisk()
+			only.Restore()
+			store.down()
+			only.Start()
+			harness.Until(t, "the election", func() bool { return only.Is().Said("unclean leader election") > 0 })
+			time.Sleep(time.Second) // until its gap is committed
+			only.Kill()
+			only.Start()
+			defer time.AfterFunc(3*time.Second, store.up).Stop() // the clients come first
+			consumer := c.NewClient(kgo.ConsumeTopics("orders"))
+			harness.ProduceTo(t, c.NewClient(), "orders", 1, "last")
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			var got []string
+			for ctx.Err() == nil && !slices.Contains(got, "last") {
+				consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+			}
+			if strings.Join(got, " ") != "a b c last" {
+				t.Errorf("the consumer got %q, want a, b, c and the last", got)
+			}
+		})
+	}
 }
 
 func TestTierAfterClusterRecover(t *testing.T) {

@@ -138,7 +138,7 @@ func (j *job) situation() (is situation) {
 	is = situation{
 		writable: in != 0 && in == j.u.writable.Load(), verified: in == j.u.verified.Load(), wait: j.wait(),
 		orphans: orphanCauses{owned: len(v.owned), drops: j.u.tier.DeleteDrops()},
-		lost:    j.log.Lost(), switchedOff: !j.log.Enabled() && head.Manifest != (tiered.FileID{}),
+		lost:    j.log.Lost(), branched: v.branched(), switchedOff: !j.log.Enabled() && head.Manifest != (tiered.FileID{}),
 		mayUpkeep: j.upkeep.due(), maySweep: j.sweeps.due(),
 		mayMerge: !head.Empty() && j.u.tier.Settings().AllUpgraded && j.merges.due(), changes: j.tierChanges(),
 	}
@@ -203,8 +203,13 @@ func (j *job) conclude(r *retry, in tiered.IncarnationID, err error) {
 	case errors.Is(err, tiered.ErrReplaced): // the step stays due
 		err = nil
 	case errors.Is(err, tiered.ErrForked):
-		j.u.Log.Error("the store has records that the partition's log has lost; the cluster stops deleting what is there", "partition", j.ref.ID(), "source", in)
-		err = errors.Join(err, j.u.fork(j.ctx, in, recordsOf(j.ref.ID().Topic, in)))
+		err = errors.Join(err, j.fork(in))
 	}
 	r.note(j.ctx, err, j.u.Log, j.ref.ID().String())
+}
+
+// fork keeps the records of an incarnation that the log cannot take.
+func (j *job) fork(in tiered.IncarnationID) error {
+	j.u.Log.Error("the store has records that the partition's log has lost; the cluster stops deleting what is there", "partition", j.ref.ID(), "source", in)
+	return j.u.fork(j.ctx, in, recordsOf(j.ref.ID().Topic, in))
 }

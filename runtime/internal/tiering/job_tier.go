@@ -63,15 +63,57 @@ func (j *job) try(r *retry, step func() error) {
 
 func (j *job) needSweep(t *timers) { j.update(func() { t.needSweep(time.Now()) }) }
 
-// continueLog gives a log that has started over the store's records, or else a new tier.
+// continueLog ends the wait of a log that has started over, was repaired, or had an unclean election.
 func (j *job) continueLog() error {
 	j.writing.Lock()
 	defer j.writing.Unlock()
-	if err := j.catchUp(); err != nil {
+	v, err := j.u.freshView(j.ctx) // this node's metadata may be as old as its log
+	if err != nil || j.suspended(v) {
 		return err
 	}
-	_, err := j.u.tier.Writer(j.ctx, j.log.Partition(), j.log) // it commits the first Head
+	if !v.branched() && j.u.verified.Load() != uint64(v.state.current().ID) {
+		return nil // the step is due again once the store is known to be the cluster's
+	}
+	behind, err := j.behindTier(v)
+	if behind {
+		err = j.catchUp()
+	}
+	if errors.Is(err, tiered.ErrForked) {
+		err = j.fork(v.state.current().ID)
+	}
+	if err != nil {
+		return err
+	}
+	leader, err := j.log.Confirm(j.ctx)
+	if err == nil && leader.Head.Term < leader.Term {
+		_, err = j.log.Commit(j.ctx, leader.Term, leader.Head)
+	}
 	return err
+}
+
+// behindTier reports whether the tier may have records after the log's last. What was uploaded before the
+// cluster was restored does not count: that restore has taken it, or the operator has given it up.
+func (j *job) behindTier(v *view) (bool, error) {
+	leader, err := j.log.Confirm(j.ctx)
+	switch {
+	case err != nil:
+		return false, err
+	case leader.HeadInDoubt && v.branched():
+		return false, errors.New("it was repaired, and waits for the cluster's first catalog in the store")
+	case leader.HeadInDoubt, v.branched():
+		return leader.HeadInDoubt, nil
+	}
+	found, err := j.u.tier.Find(j.ctx, j.log.Partition(), idsOf(v.state.Incarnations))
+	if err != nil {
+		return false, err
+	}
+	last, err := j.log.LastRecords()
+	if err != nil {
+		return false, err
+	}
+	end, g := max(last.End, j.log.Next()), v.lineage.Current()
+	beforeRestore := (g.Cause == lineage.Restore || g.Cause == lineage.Recovery) && found.Written.Before(g.Began)
+	return end == 0 || found.End > end && !beforeRestore, nil
 }
 
 // catchUp continues from the tier. It fails with tiered.ErrForked if the log has records that the tier has not.

@@ -66,6 +66,8 @@ type situation struct {
 	orphans            orphanCauses
 	// refilling and lost say that the log must get its records from the store.
 	refilling, lost bool
+	// branched is view.branched: the cluster goes on without having caught up with its store.
+	branched bool
 	// switchedOff says that the tier is to be deleted.
 	switchedOff bool
 	// backupUnopened says that the partition needs a backup, and has not looked for it yet.
@@ -167,7 +169,7 @@ func (s *schedule) upload(is situation, now time.Time) action {
 	switch {
 	case is.refilling && is.mayUpkeep:
 		return refillLog
-	case is.lost && is.writable && is.verified && is.mayUpkeep:
+	case is.lost && (is.writable && is.verified || is.branched) && is.mayUpkeep:
 		return continueLog
 	case !is.ready():
 		return noAction
