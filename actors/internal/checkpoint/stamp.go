@@ -22,6 +22,8 @@ type Stamp struct {
 	// Seq grows within a series. Two copies of a cluster may reach the same, but not the same ID.
 	Seq int64  `json:"seq"`
 	ID  string `json:"id"`
+	// Forked says that the series was begun because a clone of the cluster wrote to the lake.
+	Forked bool `json:"forked,omitempty"`
 }
 
 // Writer is a channel in one generation of its cluster.
@@ -74,6 +76,8 @@ func (w Writer) Decide(own, lake Stamp) Step {
 		return Continue
 	case own.None() && lake.StateTopic != w.StateTopic && lake.Generation.ID == w.Generation.ID:
 		return Continue // no restore has lost the state topic, so it was deleted to read again
+	case own.Forked && own.SeriesMs != lake.SeriesMs && lake.Generation.ID == w.Generation.ID:
+		return Continue // the clone still writes
 	case cmp.Or(cmp.Compare(own.SeriesMs, lake.SeriesMs), cmp.Compare(own.Seq, lake.Seq)) > 0:
 		return Continue
 	}
@@ -82,7 +86,7 @@ func (w Writer) Decide(own, lake Stamp) Step {
 
 // Next returns the stamp of the next checkpoint, after Continue.
 func (w Writer) Next(own, lake Stamp, id string, now time.Time) Stamp {
-	next := Stamp{Format: format, Writer: w, SeriesMs: own.SeriesMs, Seq: own.Seq + 1, ID: id}
+	next := Stamp{Format: format, Writer: w, SeriesMs: own.SeriesMs, Seq: own.Seq + 1, ID: id, Forked: own.Forked}
 	switch {
 	case own.None():
 		next.SeriesMs = max(now.UnixMilli(), lake.SeriesMs+1)
@@ -90,4 +94,19 @@ func (w Writer) Next(own, lake Stamp, id string, now time.Time) Stamp {
 		next.Seq = own.Seq // attempts that never reached the lake must not outrank one that does
 	}
 	return next
+}
+
+// HasClone reports that the stamp which Decide would adopt is that of a clone, whose positions may
+// count other records. stored is the last that this process has put into the lake: a state topic
+// that still has it is no old snapshot.
+func (w Writer) HasClone(own, lake, stored Stamp) bool {
+	sameGeneration := lake.Generation.ID == w.Generation.ID && stored.Generation.ID == w.Generation.ID
+	current := !stored.None() && own.SeriesMs == stored.SeriesMs && own.Seq >= stored.Seq
+	return sameGeneration && current && w.Decide(own, lake) == Adopt
+}
+
+// Fork returns s in a series that the writer of lake does not share.
+func (s Stamp) Fork(lake Stamp, now time.Time) Stamp {
+	s.SeriesMs, s.Forked = max(now.UnixMilli(), lake.SeriesMs+1), true
+	return s
 }

@@ -53,3 +53,24 @@ func TestAHeaderThatCannotBeReadIsNotTakenForNone(t *testing.T) {
 		}
 	}
 }
+
+func TestTheStateOfARunningCloneIsNotAdopted(t *testing.T) {
+	var none Stamp
+	w, now := Writer{lineage.Generation{ID: "a"}, "s"}, time.Unix(1e9, 0)
+	first := w.Next(none, none, "1", now)
+	second := w.Next(first, first, "2", now)
+	if !w.HasClone(first, second, first) {
+		t.Error("a checkpoint that another has written meanwhile shows no clone")
+	}
+	if w.HasClone(first, second, none) || w.HasClone(first, second, second) {
+		t.Error("a snapshot, or a state topic that has lost records, is taken for a clone")
+	}
+	ours := w.Next(first.Fork(second, now), second, "ours", now)
+	theirs := w.Next(second.Fork(ours, now), ours, "theirs", now)
+	if w.Decide(ours, theirs) != Continue || w.Decide(theirs, ours) != Continue {
+		t.Error("after a restart, one copy adopts the other's state")
+	}
+	if w.Decide(ours, w.Next(ours, ours, "later", now)) != Adopt {
+		t.Error("a later snapshot does not adopt its own series")
+	}
+}

@@ -73,6 +73,7 @@ func (s *Session) fitPositions(ctx context.Context, c comparison, values map[str
 			c.markReused(values, key)
 		}
 	}
+	c.distrustOlderCopy(values, shared)
 	c.noteReused(values, s.journal.values, shared)
 	maps.Copy(shared, valid)
 	limitPositions(values, s.journal.values, shared)
@@ -102,6 +103,23 @@ func (c comparison) reusesOffsets(unread int64) bool {
 	return own.ID == c.lake.Generation.ID || (own.Cause == lineage.Restore || own.Cause == lineage.Failover) && unread < gapMin
 }
 
+// distrustOlderCopy shares no offsets with a writer that has itself adopted this cluster's last
+// checkpoint. That is an older copy, so it may lack the records that this cluster had yet to deliver.
+func (c comparison) distrustOlderCopy(values map[string][]byte, shared map[string]int64) {
+	if c.own.None() || c.writer.Generation.ID != c.lake.Generation.ID {
+		return
+	}
+	for key := range shared {
+		if string(values[reusedKey(key)]) == c.own.ID {
+			shared[key] = 0
+		}
+	}
+}
+
+func reusedKey(offsetKey string) string {
+	return reusedPrefix + strings.TrimPrefix(offsetKey, "offset/")
+}
+
 // noteReused gives a new PartitionID in values to each partition that may reuse offsets.
 func (c comparison) noteReused(values, own map[string][]byte, shared map[string]int64) {
 	for key, end := range shared {
@@ -112,7 +130,7 @@ func (c comparison) noteReused(values, own map[string][]byte, shared map[string]
 }
 
 func (c comparison) markReused(values map[string][]byte, offsetKey string) {
-	values[reusedPrefix+strings.TrimPrefix(offsetKey, "offset/")] = []byte(c.lake.ID)
+	values[reusedKey(offsetKey)] = []byte(c.lake.ID)
 }
 
 // sharedEnds estimates, by offset key, below which offset a partition has no other records than the
@@ -140,6 +158,8 @@ func (s *Session) sharedEnds(ctx context.Context, c comparison, topics kadm.Topi
 	topics.EachPartition(func(p kadm.PartitionDetail) {
 		if p.LeaderEpoch > 0 {
 			previous.Add(p.Topic, p.Partition, p.LeaderEpoch-1)
+		} else if c.writer.Generation.ID == c.lake.Generation.ID {
+			lower(p.Topic, p.Partition, 0)
 		}
 	})
 	if len(previous) == 0 {

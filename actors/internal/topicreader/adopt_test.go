@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/internal/lineage"
 )
 
@@ -68,5 +69,14 @@ func TestAGapIsNoLag(t *testing.T) {
 	}
 	if o.committed = 10; o.lag() != 3 {
 		t.Errorf("lag %d after a commit, want 3", o.lag())
+	}
+}
+
+func TestNoOffsetIsSharedWithAnOlderCopy(t *testing.T) {
+	shared := map[string]int64{"offset/t/0": 50, "offset/t/1": 50}
+	values := valuesOf(reusedKey("offset/t/0") + "=ours " + reusedKey("offset/t/1") + "=earlier")
+	comparison{own: checkpoint.Stamp{ID: "ours"}}.distrustOlderCopy(values, shared)
+	if shared["offset/t/0"] != 0 || shared["offset/t/1"] != 50 {
+		t.Errorf("shared ends %v, want 0 and 50", shared)
 	}
 }

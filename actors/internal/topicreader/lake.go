@@ -43,6 +43,7 @@ type comparison struct {
 	own, lake checkpoint.Stamp
 	step      checkpoint.Step
 	denied    bool // the sink may not read the checkpoint
+	forks     bool // own is in a new series, which the journal does not have yet
 }
 
 // Attach compares the journal with the checkpoint in l. If the journal has taken over the
@@ -93,6 +94,9 @@ func (s *Session) compare(ctx context.Context) (c comparison, err error) {
 		return c, fmt.Errorf("read the lake's checkpoint %s: %w", s.lake.store, err)
 	}
 	c.writer = checkpoint.Writer{Generation: s.reader.cfg.lineage().Current(), StateTopic: s.lake.stateTopic}
+	if stored := s.reader.stored.Load(); stored != nil && c.writer.HasClone(c.own, c.lake, *stored) {
+		c.own, c.forks = c.own.Fork(c.lake, time.Now()), true
+	}
 	if c.step = c.writer.Decide(c.own, c.lake); c.step == checkpoint.Refuse {
 		return c, fmt.Errorf("the lake is written by %s, so this cluster, at the older %s, writes nothing; use the newer cluster, or if that is lost for good, remove the checkpoint %s",
 			c.lake.Generation, c.writer.Generation, s.lake.store)
@@ -119,13 +123,18 @@ func (s *Session) yield(cause error) error {
 
 // save commits changes to the journal, and then the whole state to the lake.
 func (s *Session) save(ctx context.Context, c comparison, changes map[string][]byte) error {
-	header := c.writer.Next(c.own, c.lake, rand.Text(), time.Now()).Header()
+	if c.forks {
+		s.reader.cfg.Log.Error("a clone of this cluster has written to the lake, which gets the records of both; stop the clone", "checkpoint", s.lake.store.String())
+	}
+	stamp := c.writer.Next(c.own, c.lake, rand.Text(), time.Now())
+	header := stamp.Header()
 	changes[stampKey] = []byte(header)
 	if err := s.writeInTime(changes); err != nil {
 		return err
 	}
 	switch err := s.lake.store.Replace(ctx, header, encodeValues(s.journal.values)); {
 	case err == nil:
+		s.reader.stored.Store(&stamp)
 	case c.denied, errors.Is(err, fs.ErrPermission):
 		if !s.lake.warned {
 			s.reader.cfg.Log.Warn("the sink may not read and write the lake's checkpoint, so records can repeat after a restore or a failover", "checkpoint", s.lake.store.String())

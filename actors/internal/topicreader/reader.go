@@ -12,10 +12,12 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/topicpattern"
@@ -53,6 +55,8 @@ func (c *Config) isPattern() bool { return topicpattern.Is(c.Topic) }
 // Reader outlives its Sessions and keeps their statistics. It is safe for concurrent use.
 type Reader struct {
 	cfg Config
+	// stored is the last stamp that a Session has put into the lake, or nil.
+	stored atomic.Pointer[checkpoint.Stamp]
 
 	mu        sync.Mutex
 	stats     Stats
