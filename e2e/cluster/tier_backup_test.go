@@ -333,3 +333,26 @@ func TestTierBackupOfDisksFromBeforeTheFirstUploadIsComplete(t *testing.T) {
 	n.restore(0, "complete: ", "--from-tier")
 	n.wantValues("late", "a b")
 }
+
+func TestABackupFromBeforeARestoredClustersFirstCatalogCatchesUp(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	store := directoryStore(t)
+	n := newBackedUpNode(t, store, autoCreate)
+	n.putNew("plain", "a")
+	n.Stop()
+	n.startEmpty()
+	n.restore(0, "complete: ", "--from-tier")
+	n.Kill() // usually before its first catalog
+	t.Log("catalogs:", strings.Count(strings.Join(store.files(), " "), "/catalog-"))
+	backup := filepath.Join(n.Dir, "backup")
+	harness.ExpectExit(t, 0, "", "backup", n.Data(), backup)
+	n.Start()
+	n.put("plain", "b")
+	n.Stop()
+	harness.Must(t, os.RemoveAll(n.Data()))
+	harness.ExpectExit(t, 0, "", "restore", backup, n.Data())
+	n.Start()
+	n.restore(0, "", "--from-tier")
+	n.wantValues("plain", "a b")
+}

@@ -170,6 +170,25 @@ func TestTierBackupRefillKeepsADamagedBackup(t *testing.T) {
 	})
 }
 
+// A restore point would count input as consumed whose results only the offline replica has.
+func TestAnOfflinePartitionHoldsUpNoOtherTopicsBackup(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	store := directoryStore(t)
+	c, only := clusterWithOneReplica(t, store)
+	c.Create("plain", 1, 3)
+	only.Kill()
+	harness.ProduceTo(t, c.NewClient(), "plain", 1, "later")
+	harness.Until(t, "the record is uploaded", func() bool { return len(store.named(".manifest.copy")) > 0 })
+	for _, m := range c.Others(only) {
+		m.Kill()
+	}
+	fresh := store.cluster(t, 1, "--tier-backup")
+	fresh.StartAll()
+	fresh.Nodes[1].Do("restore", "--from-tier")
+	wantCommitted(t, fresh, "plain", "later")
+}
+
 // clusterWithOneReplica starts three nodes with a backup, and returns the one that has "orders".
 func clusterWithOneReplica(t *testing.T, store tierStore) (*harness.Cluster, *harness.Member) {
 	c := store.cluster(t, 3, "--tier-backup")

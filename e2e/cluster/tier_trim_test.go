@@ -39,7 +39,6 @@ func TestOldDisksUndoTrims(t *testing.T) {
 		{"app-repartition", "", 2, "c", ""},
 		{"tiered", "", 3, "a b c", "tiered-0 has offsets 0 to 2 back"},
 		{"tiered-part", "", 2, "a b c", "tiered-part-0 has offsets 0 to 1 back"},
-		{"tiered-newer", "d", 3, "d", "tiered-newer-0 drops offsets 0 to 2"},
 	}
 	for _, from := range []string{"file", "snapshot"} {
 		t.Run(from, func(t *testing.T) {
@@ -99,6 +98,33 @@ func TestOldDisksUndoTrims(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestATrimThatCannotBeUndoneFailsTheRestore(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	store := directoryStore(t)
+	n := newBackedUpNode(t, store)
+	n.create("orders")
+	n.topic(0, "", "alter", "orders", "-c", "retention.ms=-1")
+	n.produce("orders", 12)
+	n.awaitLocalStart("orders", 10)
+	n.topic(0, "", "create", "local", "--partitions", "1", "-c", "remote.storage.enable=true")
+	n.put("local", "trimmed")
+	n.Stop()
+	revert := n.snapshot()
+	n.Start()
+	n.put("local", "newer")
+	trimBefore(t, n.admin, "local", 0, 1)
+	trimBefore(t, n.admin, "orders", 0, 5)
+	harness.Until(t, "the first object is deleted", func() bool { return len(store.named(".0-4.records")) == 0 })
+	n.Stop()
+	revert()
+	n.Start()
+	_, losses, _ := harness.Call(t, "restore", "--from-tier", "--server", n.Data())
+	harness.MustContain(t, losses, "orders-0 drops offsets 0 to 4", "local-0 drops offsets 0 to 0")
+	n.restore(1, "cannot get them back", "--from-tier")
+	n.wantValues("local", "newer")
 }
 
 func TestBackupsOfThreeNodesUndoTrims(t *testing.T) {

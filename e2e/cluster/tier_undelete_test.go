@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
@@ -208,4 +210,22 @@ func TestTierBackupOutlastsStartsWithWrongFlags(t *testing.T) {
 
 	restart("--tier", store.url, "--tier-backup-grace", "0s")
 	harness.Until(t, "the backup is deleted", func() bool { return len(store.named(".records")) == 0 })
+}
+
+func TestAnUndeleteFailsIfTheOnlyReplicaWasLostToo(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	store := directoryStore(t)
+	c, only := clusterWithOneReplica(t, store)
+	harness.ProduceTo(t, c.Client(), "orders", 1, "uploaded")
+	harness.Until(t, "the record is uploaded", func() bool { return len(store.named(".manifest.copy")) > 0 })
+	only.LoseDisk()
+	other := c.Others(only)[0]
+	harness.Until(t, "the topic is deleted", func() bool {
+		_, err := c.Admin().DeleteTopic(t.Context(), "orders")
+		return err == nil || errors.Is(err, kerr.UnknownTopicOrPartition)
+	})
+	only.Start()
+	harness.ExpectExit(t, 1, "orders may lack", "restore", "--from-tier", "--topics", "orders", "--server", other.HTTP)
+	wantCommitted(t, c, "orders", "uploaded")
 }

@@ -79,6 +79,8 @@ type Manifest struct {
 	Written       int64         `json:"written,omitempty"` // ms
 	HighWatermark record.Offset `json:"highWatermark,omitempty"`
 	Peak          lineage.Peak  `json:"peak,omitempty"`
+	// Trimmed is the last Start that has deleted records before they expired. Earlier releases drop it.
+	Trimmed record.Offset `json:"trimmed,omitempty"`
 	// Last is its last batch with records or a marker. Earlier releases do not write it.
 	Last *BatchID `json:"last,omitempty"`
 

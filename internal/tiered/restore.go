@@ -20,6 +20,7 @@ type Recoverable struct {
 	Span // its records
 	// Next is End, or beyond it after a gap. Reached is how far the partition is known to have got.
 	Next, Reached record.Offset
+	Trimmed       record.Offset // see Manifest
 	Last          BatchID
 	Peak          lineage.Peak // estimated for a manifest of an earlier release
 	Term          uint32       // of the last upload
@@ -61,6 +62,7 @@ func (t *Tier) find(ctx context.Context, p Partition, incarnations []Incarnation
 	r.Span = Span{First: m.Start, End: max(r.Last.End, m.Start), Bytes: m.Bytes, MaxTime: summarize(m.extents()).MaxTime}
 	r.Next, r.Reached = m.End, max(m.End, m.HighWatermark)
 	r.Peak = cmp.Or(m.Peak, lineage.PeakOf(int64(r.Reached)))
+	r.Trimmed = m.Trimmed
 	r.Term, r.Written = m.id.Term, time.UnixMilli(m.Written)
 	found, err := Reader{files: r.files, head: r.Head(), ctx: ctx}.compare(m.Manifest)
 	r.Problem = found.String()

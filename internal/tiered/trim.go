@@ -81,13 +81,18 @@ type trimPlan struct {
 	objects  []string // that end at or below to
 	bytes    int64    // of those
 	oldest   Extent   // of the others
+	early    bool     // it deletes records that have not expired
 }
 
 func (s snapshot) planTrim(r Retention) (trimPlan, error) {
 	m := s.current
 	plan := trimPlan{from: m.Start, to: max(m.Start, s.head.Start)}
 	err := s.walk(m, selection{from: m.Start, to: m.End}, func(o Extent) error {
-		if o.End > plan.to && !r.Expires(o, m.Bytes-plan.bytes) {
+		expired := r.Expires(o, m.Bytes-plan.bytes)
+		if !expired && max(o.First, m.Start) < s.head.Start {
+			plan.early = true
+		}
+		if o.End > plan.to && !expired {
 			plan.oldest = o
 			return errStop
 		}
@@ -122,6 +127,9 @@ func (w *Writer) commitStart(plan trimPlan, holds func(context.Context) (bool, e
 func (w *Writer) publishTrimmed(plan trimPlan) (pages []string, err error) {
 	was, m := w.current, *w.current
 	m.Start, m.Bytes = plan.to, m.Bytes-plan.bytes
+	if plan.early {
+		m.Trimmed = plan.to
+	}
 	m.Pages, m.Objects = within(m.Pages, m.Start, m.End), within(m.Objects, m.Start, m.End)
 	if err := w.publish(m); err != nil {
 		return nil, err

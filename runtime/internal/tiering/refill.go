@@ -49,11 +49,17 @@ type compared struct {
 	Retained       record.Offset
 	RetentionBytes int64
 	WouldExpire    bool
+	// UnexpiredEnd is the end of its tier, or 0 if all of that is older than retention.ms.
+	UnexpiredEnd record.Offset `json:",omitempty"`
 }
 
 // tryRetention needs Last.
 func (c *compared) tryRetention(ref partition.Ref, lowered map[string]string) (err error) {
 	c.RetentionBytes = ref.Config().Retention.Bytes
+	head, age := ref.Tier().Head(), ref.Config().Retention.Age
+	if !head.Empty() && (age < 0 || !head.OlderThan(time.Now().Add(-age).UnixMilli())) {
+		c.UnexpiredEnd = head.End
+	}
 	if c.Retained, err = ref.Tier().Retained(ref.Config(), time.Now()); err != nil || lowered == nil {
 		return err
 	}

@@ -99,11 +99,24 @@ func (p *partitionPlan) describeDeleted(d *controller.DeletedTopic, generation s
 	p.point.Start = max(p.point.Start, log.Start)
 }
 
+const unknownEnd = "topic %s may lack what was written after its last upload: too few replicas have reported where it ended"
+
+// reportUnknownEnd fails an undelete that cannot show a topic to be whole.
+func (r *restorer) reportUnknownEnd(t *topicPlan) {
+	switch {
+	case r.Whole || t.deleted == nil || endsKnown(*t.deleted):
+	case slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.newest().Found() }):
+		addf(&r.report.Lost, unknownEnd, t.Name)
+	default:
+		addf(&r.report.Lost, "topic %s is back without records: it was empty, or deleted before its first upload", t.Name)
+	}
+}
+
 // unknownOfDeleted says what the store cannot tell of the deleted topics.
 func (r *restorer) unknownOfDeleted() (list []string) {
 	for _, t := range r.topics {
 		if t.deleted != nil && !endsKnown(*t.deleted) {
-			addf(&list, "topic %s may lack what was written after its last upload: too few replicas have reported where it ended", t.Name)
+			addf(&list, unknownEnd, t.Name)
 		}
 	}
 	if !r.Whole && slices.ContainsFunc(r.topics, func(t *topicPlan) bool { return t.deleted != nil }) {

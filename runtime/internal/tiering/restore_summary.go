@@ -58,7 +58,7 @@ func (r *restorer) unknown(whole bool) (list []string) {
 		addf(&list, "the store has no restore point: each partition may lack its newest records, and groups may skip input whose results are lost")
 	case s.stops == nil:
 		addf(&list, "%v: what it acknowledged after %s may be lost, and a transaction from then on may be visible in only some partitions", s.unproven, point)
-		addf(&list, "groups and channels continue from %s, and repeat what they had read since", positions)
+		addf(&list, "groups and channels continue from %s, and repeat what they had read since; groups that began later need sluice group seek", positions)
 	case unsaved >= 0:
 		addf(&list, "groups and channels continue from %s, and repeat what they had read since: a node stopped without a restore point (%s)", positions, s.stops[unsaved].Unsaved)
 	}

@@ -57,12 +57,10 @@ func (r *restorer) survey(ctx context.Context) error {
 		exact = exact && p.reached <= p.newest().Next
 	}
 	for _, t := range r.topics {
-		if !r.Whole && t.deleted != nil && !endsKnown(*t.deleted) && !slices.ContainsFunc(t.parts, func(p *partitionPlan) bool { return p.newest().Found() }) {
-			addf(&r.report.Lost, "topic %s is back without records: it was empty, or deleted before its first upload", t.Name)
-		}
+		r.reportUnknownEnd(t)
 		for _, p := range t.parts {
 			t.plan(p, r.gaps(t, p, earlier, now), r.Newer, exact)
-			r.report.Notes = append(r.report.Notes, p.describeTrim()...)
+			p.describeTrim(&r.report)
 			if r.KeepOffsets && t.stored && p.row.NotUploaded > 0 && r.before.order == nil {
 				return refusal("%d offsets of %s-%d were not uploaded, and --keep-offsets would give them to other records; repeat without it", p.row.NotUploaded, t.Name, p.Index)
 			}

@@ -150,21 +150,36 @@ func (t *topicPlan) stages(p *partitionPlan) bool {
 	return t.action == replace && p.isTrimmed() && !t.Tiered()
 }
 
+// deletedEarly reports that the cluster's own retention would have kept some of the trimmed records below end.
+func (p *partitionPlan) deletedEarly(end record.Offset) bool {
+	switch limit := p.local.RetentionBytes; {
+	case p.lowered != nil:
+		return true
+	case limit >= 0 && p.tier.Bytes+p.backup.Bytes >= limit/2: // the rest may not have been uploaded
+		return false
+	}
+	wholeTier := p.local.UnexpiredEnd > 0 && end >= p.local.UnexpiredEnd
+	return wholeTier || p.tier.Trimmed > p.trimmed.First || end > max(p.local.LocalStart, p.local.Retained)
+}
+
 // describeTrim says what becomes of the trimmed records of a partition that is planned.
-func (p *partitionPlan) describeTrim() (notes []string) {
+func (p *partitionPlan) describeTrim(report *TierRestored) {
 	name := fmt.Sprintf("%s-%d", p.row.Topic, p.Index)
 	back := min(record.Offset(p.row.Start), p.trimmed.End)
 	if p.trimmed.First < back {
-		addf(&notes, "%s drops offsets %d to %d, which the source had deleted: a tiered topic cannot get them back", name, p.trimmed.First, back-1)
+		list := &report.Notes
+		if p.deletedEarly(back) {
+			list = &report.Lost
+		}
+		addf(list, "%s drops offsets %d to %d, which the source had deleted: a tiered topic cannot get them back", name, p.trimmed.First, back-1)
 	}
 	if back == p.trimmed.End {
-		return notes
+		return
 	}
-	addf(&notes, "%s has offsets %d to %d back, which the source had deleted; sluice topic trim deletes them again", name, back, p.trimmed.End-1)
+	addf(&report.Notes, "%s has offsets %d to %d back, which the source had deleted; sluice topic trim deletes them again", name, back, p.trimmed.End-1)
 	if p.trimmed.End < p.start() {
-		addf(&notes, "%s may lack records at offsets %d to %d: they are newer than these disks, and the source had deleted them", name, p.trimmed.End, p.start()-1)
+		addf(&report.Notes, "%s may lack records at offsets %d to %d: they are newer than these disks, and the source had deleted them", name, p.trimmed.End, p.start()-1)
 	}
-	return notes
 }
 
 // protectTrimmed comes before the steps that would delete those records.

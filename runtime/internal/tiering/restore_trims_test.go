@@ -43,3 +43,20 @@ func TestTheReportHasTheGapOfABackupFile(t *testing.T) {
 	(&topicPlan{action: keep, stored: true}).plan(p, gaps{whole: true}, true, true)
 	want(t, "the gap", p.row.Gap, 500)
 }
+
+func TestEvictedRecordsAreLostUnlessTheyHadExpired(t *testing.T) {
+	losses := func(start, trimmed record.Offset, local compared) int {
+		local.LocalStart, local.Retained = 10, 10
+		p := partitionPlan{trimmed: tiered.Span{End: start}, local: local, row: RestoredPartition{Start: int64(start)}}
+		p.tier.Trimmed, p.tier.Bytes = trimmed, 90
+		var report TierRestored
+		p.describeTrim(&report)
+		return len(report.Losses())
+	}
+	young := compared{RetentionBytes: -1, UnexpiredEnd: 10}
+	want(t, "some have expired", losses(4, 0, young), 0)
+	want(t, "some were trimmed", losses(4, 4, young), 1)
+	want(t, "all were trimmed", losses(10, 0, young), 1)
+	want(t, "all have expired", losses(10, 0, compared{RetentionBytes: -1}), 0)
+	want(t, "by size", losses(10, 0, compared{RetentionBytes: 100, UnexpiredEnd: 10}), 0)
+}
