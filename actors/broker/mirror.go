@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -15,15 +16,19 @@ import (
 func asMirror(config *partition.Config, object controller.Object) {
 	var m struct {
 		linkapi.MirrorPolicy
-		Ends []int64 `json:"ends"`
+		Ends       []int64 `json:"ends"`
+		RolledBack bool    `json:"rolledBack"`
 	}
-	writable := len(object.Value) == 0 || json.Unmarshal(object.Value, &m) == nil && m.State == linkapi.Promoted
+	writable := len(object.Value) == 0 || json.Unmarshal(object.Value, &m) == nil && m.State == linkapi.Promoted && !m.RolledBack
 	config.Cuts = cutsOf(m.MirrorPolicy)
 	if m.Rehearsal {
 		config.Delete, config.Compact = false, false
 	}
+	if m.Inherited != nil {
+		config.Copied = copiedOf(&m.Inherited.Promotion, m.Inherited.Ends)
+	}
 	if writable {
-		config.Copied = copiedOf(m.Promotion, m.Ends)
+		config.Copied = cmp.Or(copiedOf(m.Promotion, m.Ends), config.Copied)
 		return
 	}
 	config.Mirror = partition.MirrorStopped

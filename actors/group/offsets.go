@@ -114,9 +114,12 @@ func (g *Group) dropTopic(name string, now Topic, exists bool) {
 // expireOffsets drops the offsets whose time has come, and the group with the
 // last of them when nobody is in it.
 func (s *State) expireOffsets(g *Group) {
-	next := int64(-1)
+	next, mirrors := int64(-1), mirrorPolicies{}
 	for _, tp := range partitions(g.offsets) {
 		at, may := g.expiry(tp, g.offsets[tp])
+		if may && at <= s.now {
+			at, may = g.copiedExpiry(at, mirrors.of(s.world, tp.topic))
+		}
 		if may && at <= s.now {
 			s.write(Record{Key: offsetKey(g.id, tp)})
 			g.forget(tp)

@@ -154,7 +154,7 @@ func TestAStandbyKeepsPromotedTopicsAndSaysThatTheWayBackIsGone(t *testing.T) {
 	harness.MustContain(t, west.sluice(1, gone, "link rollback old"), "have gone back: stock")
 }
 
-func TestARolledBackTopicDoesNotBlockAFailback(t *testing.T) {
+func TestARolledBackTopicStaysReadOnlyAndDoesNotBlockAFailback(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
 	old, east, west := newSite(t), newSite(t), newSite(t)
@@ -164,9 +164,15 @@ func TestARolledBackTopicDoesNotBlockAFailback(t *testing.T) {
 	east.sluice(0, "read-only here", "link rollback old")
 	east.sluice(0, "", "link allow-standby User:ANONYMOUS")
 	west.sluice(0, "was created", "link create main --standby --from "+east.addr)
-	west.sluice(0, "now writable", "link promote main")
+	const readOnly = "orders stays read-only"
+	west.sluice(0, readOnly, "link promote main")
+	if _, _, code := harness.CallWith(t, "a\n", "topic", "produce", "orders", "--bootstrap-server", west.addr); code == 0 {
+		t.Error("the standby accepts a record that the topic's consumers at the source never get")
+	}
 	east.sluice(0, "mirrors 1 topic", "link reverse main --from "+west.addr)
-	east.sluice(0, "now writable", "link promote main")
+	east.sluice(0, readOnly, "link promote main")
+	east.sluice(0, "1 topic with 1 partition now writable", "link failover main --topics orders")
+	east.produce(east.client(), "orders", "b")
 }
 
 func TestARollbackSkipsNoRecordOfAPartitionThatWasRemovedAndAddedAgain(t *testing.T) {
@@ -214,4 +220,18 @@ func TestARollbackDeletesKeysThoughCompactionIsOffAgain(t *testing.T) {
 	here.tool("topic alter table -c cleanup.policy=delete")
 	here.sluice(0, "2 records more", "link rollback old")
 	harness.MustContain(t, old.tool(consume+"3"), "gone\tnull")
+}
+
+func TestARollbackLeavesOutDeletedRecordsOnlyByForce(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	old.create("orders", 1)
+	here.sluice(0, "mirrors 1 topic", "link create old --from "+old.addr)
+	here.sluice(0, "now writable", "link promote old")
+	here.trim("orders", here.produce(here.client(), "orders", "a", "b", "c"))
+	here.sluice(1, "has deleted 2 offsets", "link rollback old --dry-run")
+	here.sluice(1, "has deleted 2 offsets", "link rollback old")
+	here.produce(here.client(), "orders", "still writable")
+	harness.MustContain(t, here.sluice(0, "2 records more", "link rollback old --force"), "the source lacks their records")
 }

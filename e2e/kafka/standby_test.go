@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/persistence/storetest"
 )
 
 func (s *site) deploy(batchSize string) {
@@ -159,4 +162,82 @@ func TestAStandbyDeletesOffsetsThatItsSourceDeletedWhileItWasDown(t *testing.T) 
 	harness.Must(t, err)
 	west.node.Start()
 	west.until("cluster inventory -o json", "job orders", "own orders", "!retired orders")
+}
+
+func TestAFailoverKeepsTheRetentionOfAPromotion(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	often := []string{"--broker-configs", "log.retention.check.interval.ms=200"}
+	old, east, west := newSite(t), newSite(t), newSite(t, often...)
+	old.create("orders", 1)
+	old.produce(old.client(), "orders", "unread")
+	old.produce(old.client(), "orders", "new")
+	east.sluice(0, "mirrors 1 topic", "link create old --from "+old.addr)
+	east.sluice(0, "", "link allow-standby User:ANONYMOUS")
+	west.sluice(0, "was created", "link create main --standby --from "+east.addr)
+	old.tool("topic alter orders --config retention.bytes=1")
+	east.sluice(0, "now writable", "link promote old")
+	west.until("link verify main", "equal on both sides")
+	east.node.Kill()
+	west.sluice(0, "now writable", "link failover main")
+	time.Sleep(5 * time.Second) // many checks
+	harness.MustContain(t, west.tool("topic consume orders --exit"), "unread")
+}
+
+func TestCopiedOffsetsOutlastAnOutageAndExpireOnlyAfterTheFailover(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	east, west := newSite(t), newSite(t, "--broker-configs", "offsets.retention.minutes=1")
+	east.create("orders", 1)
+	east.commit("job", "orders", east.produce(east.client(), "orders", "a", "b"))
+	west.sluice(0, "was created", "link create main --standby --from "+east.addr)
+	west.until("group list", "job")
+	east.node.Kill()
+	time.Sleep(100 * time.Second) // the coordinator looks once a minute
+	west.sluice(0, "now writable", "link failover main")
+	time.Sleep(30 * time.Second)
+	west.wantCommitted("job", "orders", 1)
+	time.Sleep(30 * time.Second)
+	west.until("group list", "!job")
+}
+
+func TestALakeGetsAllRecordsOfAClusterBesideItsClone(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	original, clone, lake := newSite(t), newSite(t), t.TempDir()
+	original.create("orders", 1)
+	file := filepath.Join(original.node.Dir, "lake.yaml")
+	harness.WriteFile(t, file, `version: 1
+agents:
+  lake:
+    channels:
+      c: {type: topic, topic: orders}
+    sinks:
+      k: {type: hdfs, channel: c, hdfs: {path: "file://`+lake+`", fileType: DataStream, fileSuffix: .txt, rollInterval: 2}}
+`)
+	original.sluice(0, "", "deploy "+file)
+	await := func(want string) {
+		harness.Until(t, "the lake has "+want, func() bool {
+			names, _ := filepath.Glob(filepath.Join(lake, "*.txt"))
+			var all []byte
+			for _, name := range names {
+				text, err := os.ReadFile(name)
+				harness.Must(t, err)
+				all = append(all, text...)
+			}
+			return strings.Join(harness.SortedLines(string(all)), " ") == want
+		})
+	}
+	original.produce(original.client(), "orders", "a")
+	await("a")
+	clone.node.Stop()
+	harness.Must(t, os.RemoveAll(clone.node.Data()))
+	time.Sleep(3 * time.Second) // until the sink is idle
+	harness.Must(t, storetest.Copy(original.node.Data(), clone.node.Data()))
+	clone.node.Start()
+	clone.produce(clone.client(), "orders", "x")
+	await("a x")
+	clone.produce(clone.client(), "orders", "y")
+	original.produce(original.client(), "orders", "b", "c")
+	await("a b c x y")
 }

@@ -48,6 +48,16 @@ type MirrorPolicy struct {
 	Cuts map[int32][]Cut `json:"cuts,omitempty"`
 	// Promotion is nil for a standby, and for a topic that an earlier release has promoted.
 	Promotion *Promotion `json:"promotion,omitempty"`
+	// Inherited, on a standby's topic, is its promotion into a primary.
+	Inherited *InheritedPromotion `json:"inherited,omitempty"`
+	// CutOverAt is when the copy was stopped, in Unix milliseconds. Group offsets are retained from then.
+	CutOverAt int64 `json:"cutOverAt,omitempty"`
+}
+
+// InheritedPromotion keeps the records below Ends on a standby for as long as on its primary.
+type InheritedPromotion struct {
+	Promotion
+	Ends []int64 `json:"ends"`
 }
 
 // Promotion decides how long a topic keeps the records that it has copied: see partition.Copied.

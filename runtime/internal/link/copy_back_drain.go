@@ -67,11 +67,20 @@ func drainBack(ctx context.Context, s *session, mirrors []mirror, ends map[parti
 
 // check finds how far each partition is copied, so that a topic is refused before any of it is written.
 func (d *backDrain) check(ctx context.Context) {
+	var starts offsets // they come first, as the continuous copy and retention may both go on
+	err := retry(ctx, d.patience, func() (err error) {
+		starts, err = d.s.local.listAll(ctx, logStart, partitionsOf(d.mirrors...))
+		return err
+	})
+	d.drop(func(mirror) error { return locally("list offsets", err) })
 	step := func(ctx context.Context) bool {
 		d.Check(ctx)
 		return false
 	}
 	d.repeat(ctx, step, func(partition.ID, copyback.Progress) bool { return true })
+	if !d.request.Force {
+		d.drop(func(m mirror) error { return m.checkNoneDeleted(starts, d.Progress) })
+	}
 }
 
 func (d *backDrain) copy(ctx context.Context) (more bool) {

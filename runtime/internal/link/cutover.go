@@ -96,6 +96,7 @@ func cutOver(ctx context.Context, s *session, patterns []string, failover bool) 
 	if err != nil {
 		return r, fmt.Errorf("the cut-over is decided, and goes on by itself, but not all topics are writable yet: %w", err)
 	}
+	mirrors = withoutRolledBack(s, mirrors)
 	noteFences(s, mirrors)
 	if s.link.Standby {
 		for _, l := range s.view().links {
@@ -126,6 +127,7 @@ func stopMirrors(ctx context.Context, s *session, mirrors []mirror, failover boo
 	for _, m := range mirrors {
 		if m.State == linkapi.Mirroring || m.State == linkapi.Frozen {
 			m = m.keepingCopied(s, time.Now())
+			m.CutOverAt = time.Now().UnixMilli()
 			changes = append(changes, m.withGap(time.Now(), source, endsKnown, s.link.OffsetGap).stopping(failover).Change())
 		}
 	}

@@ -22,6 +22,11 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 	if err := undoRollback(ctx, s, named); err != nil {
 		return linkapi.LinkResult{}, err
 	}
+	if len(q.Topics) > 0 && !q.Rehearse {
+		if err := undoPrimarysRollback(ctx, s, named); err != nil {
+			return linkapi.LinkResult{}, err
+		}
+	}
 	p := s.newPass()
 	if s.link.State == linkapi.Mirroring || s.link.State == linkapi.Paused {
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)

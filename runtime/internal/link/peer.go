@@ -146,7 +146,7 @@ func (q PeerRequest) step(ctx context.Context, ref partition.MirrorRef, m mirror
 		return ref.Seal(ctx)
 	case q.Step != linkapi.Promoted:
 		return ref.Stopped(ctx)
-	case ref.Config().Mirror != partition.NotMirror:
+	case ref.Config().Mirror != partition.NotMirror && !m.RolledBack:
 		return partition.ErrMirror
 	}
 	return nil

@@ -109,7 +109,7 @@ func (v *view) needsSource(l linkmeta.Link) bool {
 
 // resumeForRolledBack has a promoted link mirror again once a topic that has gone back is deleted here.
 func resumeForRolledBack(ctx context.Context, s *session, topics map[string]sourceTopic) error {
-	if s.link.State != linkapi.Promoted {
+	if s.link.State != linkapi.Promoted || !canRollBack(s.link) {
 		return nil
 	}
 	deleted := s.view().deletedMirrors(s.link.Name)

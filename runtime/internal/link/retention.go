@@ -17,3 +17,11 @@ func (m mirror) keepingCopied(s *session, now time.Time) mirror {
 	}
 	return m
 }
+
+// promotionToInherit returns the Inherited of a standby's copy of m.
+func (m mirror) promotionToInherit() *linkapi.InheritedPromotion {
+	if m.Promotion == nil {
+		return m.Inherited
+	}
+	return &linkapi.InheritedPromotion{Promotion: *m.Promotion, Ends: m.Ends}
+}

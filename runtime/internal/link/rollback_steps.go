@@ -5,7 +5,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/runtime/internal/consistent"
+	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -93,6 +97,21 @@ func (m mirror) checkTarget(topics map[string]sourceTopic) error {
 	}
 	if m.checkIn(topics) != nil {
 		return errNoTarget
+	}
+	return nil
+}
+
+// checkNoneDeleted refuses a topic whose copy at the source would lack records in its middle.
+func (m mirror) checkNoneDeleted(starts offsets, progress func(partition.ID) copyback.Progress) error {
+	if consistent.PurgedByOwner(m.Topic) {
+		return nil
+	}
+	for _, id := range partitionsOf(m) {
+		p := progress(id)
+		if deleted := p.Lost.Count + max(starts[id]-p.Local, 0); deleted > 0 {
+			return fmt.Errorf("partition %d: retention or a trim has deleted %s here before the copy back, so the source would lack those records; "+
+				"--force goes back without them", id.Index, plural.Count(deleted, "offset"))
+		}
 	}
 	return nil
 }

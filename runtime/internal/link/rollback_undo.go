@@ -2,6 +2,7 @@ package link
 
 import (
 	"context"
+	"slices"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/linkapi"
@@ -56,4 +57,19 @@ func unfreeze(ctx context.Context, s *session, mirrors []mirror) error {
 		writable, _ := s.askLeaders(ctx, PeerRequest{Link: s.link.Name, Step: linkapi.Promoted})
 		return allReported(writable, mirrors...)
 	})
+}
+
+// withoutRolledBack names and leaves out the topics that a standby's cut-over has kept read-only.
+func withoutRolledBack(s *session, mirrors []mirror) []mirror {
+	return slices.DeleteFunc(mirrors, func(m mirror) bool {
+		if m.RolledBack {
+			s.note("%s stays read-only, as the primary had rolled it back; delete it, or make it writable with sluice link failover %s --topics %[1]s", m.Topic, s.link.Name)
+		}
+		return m.RolledBack
+	})
+}
+
+// undoPrimarysRollback makes those of mirrors writable that withoutRolledBack has named.
+func undoPrimarysRollback(ctx context.Context, s *session, mirrors []mirror) error {
+	return unfreeze(ctx, s, slices.DeleteFunc(inState(mirrors, linkapi.Promoted), func(m mirror) bool { return !m.RolledBack }))
 }

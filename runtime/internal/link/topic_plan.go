@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -126,7 +127,8 @@ func (p topicPlanner) newMirror(topic string, id controller.TopicID, partitions 
 func (p topicPlanner) configure(plan *topicPlan, m mirror, described []kmsg.DescribeConfigsResponseResourceConfig) {
 	if p.link.Standby {
 		described = settings.ForStandby(described)
-		m.PromotedBy = mirror{Mirror: p.export.Mirrors[m.Topic]}.promotingLink()
+		theirs := mirror{Mirror: p.export.Mirrors[m.Topic]}
+		m.PromotedBy, m.Inherited, m.RolledBack = theirs.promotingLink(), theirs.promotionToInherit(), theirs.RolledBack
 	}
 	if local, exists := p.local.Topic(m.Topic); exists && !p.link.Standby {
 		described = settings.WithoutOverridden(described, local.Configs, p.mirrors[m.Topic].Configs)
@@ -139,7 +141,7 @@ func (p topicPlanner) configure(plan *topicPlan, m mirror, described []kmsg.Desc
 		plan.create = append(plan.create, m)
 	case !maps.Equal(before.Configs, m.Configs):
 		plan.alter = append(plan.alter, m)
-	case before.Origin != m.Origin, before.PromotedBy != m.PromotedBy:
+	case before.Origin != m.Origin, before.PromotedBy != m.PromotedBy, before.RolledBack != m.RolledBack, !reflect.DeepEqual(before.Inherited, m.Inherited):
 		plan.rebind = append(plan.rebind, m)
 	}
 }

@@ -115,7 +115,7 @@ Without --from it uses the settings of the promoted link NAME.`,
 Then it produces the committed records that the source lacks, and commits the groups' offsets there.
 A topic that cannot go back stays writable here, and the command exits with 1. It can be repeated.`,
 	examples: [2]string{"old --dry-run", `old --topics "orders.*" --timeout 10m`},
-	flags:    []func(*invocation){withTopics, withWaiting, withDryRun, withForce("append after late writes to the source, and rewind groups that are further there")},
+	flags:    []func(*invocation){withTopics, withWaiting, withDryRun, withForce("accept expired records and late writes, and rewind groups at the source")},
 }, {
 	use: "delete NAME", short: "Delete a link; promoted topics stay",
 	examples: [2]string{"old", "old --delete-topics"},

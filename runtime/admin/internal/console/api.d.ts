@@ -1291,7 +1291,7 @@ export interface LinkRequest {
   deleteTopics?: boolean;
   /** With resume, follow a source that is older than the standby. */
   acceptSource?: boolean;
-  /** failover and reverse: stop the writes of a primary that runs; rollback: append after late writes to the source, and rewind groups that are further there */
+  /** failover and reverse: stop the writes of a primary that runs; rollback: accept expired records and late writes, and rewind groups at the source */
   force?: boolean;
   /** failover: leave the primary alone, and discard all writes at the next resume or failover */
   rehearse?: boolean;

@@ -130,6 +130,10 @@ func (q ExportRequest) Answer(image *controller.Image, c Caller) Export {
 		if m, ok := FindMirror(image, t.ID); ok && c.MayDescribe(t.Name) {
 			m.Configs = nil
 			m.Cuts = nil
+			if m.State == linkapi.Frozen && !m.RolledBack { // earlier releases marked only the link
+				l, _ := FindLink(image, m.Link)
+				m.RolledBack = l.State == linkapi.RolledBack
+			}
 			e.Mirrors[t.Name] = m
 		}
 	}

@@ -70,6 +70,7 @@ type Mirror struct {
 	// CopyBack says that the source is kept up to date while the topic is promoted.
 	CopyBack bool `json:"copyBack,omitempty"`
 	// RolledBack says that the source has all of this frozen topic, and serves its clients again.
+	// A standby copies it, and keeps the topic read-only when it takes over.
 	RolledBack bool `json:"rolledBack,omitempty"`
 	// WasCompacted says that compaction was switched on here at some time since the promotion.
 	WasCompacted bool `json:"wasCompacted,omitempty"`
