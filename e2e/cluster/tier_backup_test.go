@@ -344,7 +344,6 @@ func TestABackupFromBeforeARestoredClustersFirstCatalogCatchesUp(t *testing.T) {
 	n.startEmpty()
 	n.restore(0, "complete: ", "--from-tier")
 	n.Kill() // usually before its first catalog
-	t.Log("catalogs:", strings.Count(strings.Join(store.files(), " "), "/catalog-"))
 	backup := filepath.Join(n.Dir, "backup")
 	harness.ExpectExit(t, 0, "", "backup", n.Data(), backup)
 	n.Start()

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -106,7 +108,7 @@ func TestRestoreReportsTheCatchUpThatOvertakesIt(t *testing.T) {
 	for _, m := range c.Others() {
 		commands = append(commands, startRestore(t, m.HTTP))
 	}
-	harness.ProduceTo(t, c.NewClient(), "plain", 1, "new")
+	harness.ProduceTo(t, c.NewClient(kgo.UnknownTopicRetries(-1)), "plain", 1, "new") // the catch-up creates the topic again
 	for _, command := range commands {
 		if r := command.report(t); !r.Repeated || r.Generation != 2 || r.Rehearsal {
 			t.Errorf("got %+v, want the report of the catch-up", r)

@@ -232,7 +232,8 @@ agents:
 	await("a")
 	clone.node.Stop()
 	harness.Must(t, os.RemoveAll(clone.node.Data()))
-	time.Sleep(3 * time.Second) // until the sink is idle
+	time.Sleep(3 * time.Second)                                                   // until the sink is idle
+	harness.Must(t, os.Remove(filepath.Join(original.node.Data(), "admin.sock"))) // it cannot be copied
 	harness.Must(t, storetest.Copy(original.node.Data(), clone.node.Data()))
 	clone.node.Start()
 	clone.produce(clone.client(), "orders", "x")
