@@ -102,8 +102,8 @@ func (s *source) raiseHorizon(ctx context.Context) error {
 
 // readAround reads the rows at the position and, if there is a bound, those after it.
 func (s *source) readAround(ctx context.Context, dirty bool) (ties, next page, err error) {
-	if s.cursor.Last != nil && s.query.findsTies() {
-		if ties, err = s.readPage(ctx, tiedRows, math.MaxInt32, dirty); err == nil && ties.cut {
+	if s.cursor.Last != nil {
+		if ties, err = s.readTies(ctx, dirty); err == nil && ties.cut {
 			return ties, next, s.tooLarge()
 		}
 	}
@@ -114,6 +114,19 @@ func (s *source) readAround(ctx context.Context, dirty bool) (ties, next page, e
 		ties.text, next.text = nil, nil // only keys are compared
 	}
 	return ties, next, err
+}
+
+// readTies reads the rows at the position. A query that cannot be rewritten to select them runs
+// as it is: if its condition includes them, as BETWEEN does, they come first.
+func (s *source) readTies(ctx context.Context, dirty bool) (page, error) {
+	if s.query.findsTies() {
+		return s.readPage(ctx, tiedRows, math.MaxInt32, dirty)
+	}
+	for limit := len(s.cursor.Seen)/hashBytes + 1; ; limit *= 2 {
+		if ties, err := s.readPage(ctx, tiedRows, limit, dirty); err != nil || len(ties.rows) < limit {
+			return ties, err
+		}
+	}
 }
 
 // emitLate emits the rows at the position that were not there before. They are one batch, so

@@ -134,6 +134,7 @@ func (d *database) writers(t *testing.T) {
 func (d *database) ties(t *testing.T) {
 	for _, query := range []string{
 		"SELECT k, n FROM t WHERE k > '$@$' ORDER BY k LIMIT 2",
+		"SELECT k, n FROM t WHERE k BETWEEN '$@$' AND '2100-01-01' LIMIT 2",
 		"SELECT k, n FROM t WHERE '$@$' < k " + d.pick("FETCH FIRST ROW ONLY", "LIMIT 0, 2"),
 		"SELECT * FROM (SELECT k, n FROM t WHERE k > CAST('$@$' AS date) ORDER BY k LIMIT 2) s WHERE n > 0",
 		"SELECT " + d.pick("DISTINCT ON (k, n)", "DISTINCT") + " k, n FROM t WHERE k >= '$@$' ORDER BY k, n LIMIT 2",

@@ -110,6 +110,7 @@ type pageReader struct {
 	// a query with >= returns again, are skipped.
 	after *string
 	tied  bool // the reverse: only rows with that key are read
+	exact bool // the server does not select those, so no other spelling counts
 }
 
 func (r pageReader) read(rows *sql.Rows) (p page, err error) {
@@ -159,6 +160,8 @@ func (r pageReader) skips(key, typ string) bool {
 	switch {
 	case r.after == nil:
 		return false
+	case r.tied && r.exact:
+		return key != *r.after
 	case r.tied: // only the server can compare texts
 		return !mayTie(key, *r.after) && ordered(key, typ)
 	}

@@ -111,7 +111,7 @@ func (s *source) begin(ctx context.Context, out api.Out) error {
 		s.env.Log.Info("these connection parameters have no effect", "parameters", strings.Join(s.ignored, " "))
 	}
 	if s.query.mode == byColumn && !s.query.findsTies() {
-		s.env.Log.Warn("a row that comes late with the last value of the incremental column will be skipped; write the condition of custom.query as column > $@$")
+		s.env.Log.Warn("a row that comes late with the last value of the incremental column is read only if custom.query returns it; write its condition as column > $@$")
 	}
 	if s.query.mode == whole {
 		s.cursor.Start = s.start
@@ -178,7 +178,7 @@ func (s *source) selectRows(ctx context.Context, want selection, limit int, dirt
 func (s *source) readPage(ctx context.Context, want selection, limit int, dirty bool) (p page, err error) {
 	reader := pageReader{
 		format: &s.format, maxBytes: s.maxBytes, key: s.key, keyLast: s.query.mode == byColumn && s.query.custom == nil,
-		after: s.cursor.Last, tied: want == tiedRows,
+		after: s.cursor.Last, tied: want == tiedRows, exact: !s.query.findsTies(),
 	}
 	err = s.selectRows(ctx, want, limit, dirty, func(rows *sql.Rows) (err error) {
 		p, err = reader.read(rows)
