@@ -21,7 +21,8 @@ const deadLetterLogInterval = time.Minute
 type rejected struct {
 	letters  []deadletter.Letter
 	written  bool
-	redacted int // of the letters
+	redacted int  // of the letters
+	final    bool // the source is stopping, and cannot wait for room in the queue
 }
 
 // deadLetters is the interceptor.DeadLetters of one run of a source. emitter.mu guards it.
@@ -57,7 +58,7 @@ func (d *deadLetters) write(r *rejected) error {
 	}
 	// Earlier batches are synced, and this one is written again after a failure.
 	file := deadletter.New(d.spec.DeadLetterQueue, d.spec.DeadLetters, d.spec.Store.Cipher())
-	if err := file.Full(); err != nil {
+	if err := file.Full(); err != nil && !r.final {
 		d.logFull("batches with a rejected event are refused", "err", err)
 		return err
 	}

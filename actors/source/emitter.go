@@ -8,6 +8,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence"
@@ -80,6 +81,7 @@ func (e *emitter) shapeAndEmit(ctx context.Context, p *plan, batch *record.Slab,
 // shapeWithRetries retries until ctx ends. The caller keeps its reference to batch.
 func (e *emitter) shapeWithRetries(ctx context.Context, p *plan, batch *record.Slab) error {
 	for attempt := 0; ; attempt++ {
+		p.dead.final = finish.Begun(ctx)
 		batch.Retain()
 		err := e.shape(p, batch)
 		if err == nil {

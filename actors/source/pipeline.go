@@ -169,7 +169,8 @@ func (q *pipeline) completeOnlyCopy(t inTransit) error {
 func (q *pipeline) rejectAll(p *plan, batch *record.Slab) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	var rest rejected
+	rest := rejected{final: true}
+	p.dead.final = true
 	q.letters.collect(&rest, min(p.intercepted, len(q.chain)-1))
 	for i := range batch.Len() {
 		q.letters.Add(batch, i, deadletter.CodeStopped, "the source stopped before the event had passed its interceptors")

@@ -28,6 +28,7 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 	e.Counters.AppendBatchReceived.Add(1)
 	p := newPlan(batch)
 	defer p.free()
+	p.dead.final = finish.Begun(ctx)
 	p.java.Single = records == 1 && jvm.IsSingle(ctx)
 	if err := e.shape(p, batch); err != nil {
 		e.Counters.GenericProcessingFail.Add(1)

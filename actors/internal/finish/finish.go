@@ -4,6 +4,7 @@ package finish
 
 import (
 	"context"
+	"runtime/metrics"
 	"sync/atomic"
 )
 
@@ -52,7 +53,15 @@ func Admit(ctx context.Context, bytes int) (wait context.Context, overflow bool)
 	case s.run.Err() == nil:
 		return s.run, false
 	}
-	return ctx, s.finishing.Err() == nil && s.overflowBytes.Add(int64(bytes)) <= overflowBytesMax
+	return ctx, s.finishing.Err() == nil && s.overflowBytes.Add(int64(bytes)) <= overflowBytesMax && hasMemory()
+}
+
+// hasMemory reports whether the live heap is below two thirds of Go's memory limit, which is half
+// of --memory-limit. A process that is killed for its memory loses all that its channels hold.
+func hasMemory() bool {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64() < samples[1].Value.Uint64()/3*2
 }
 
 // FlushLines is a message to a source that will never run again. It then emits the last line of

@@ -2,6 +2,8 @@ package finish
 
 import (
 	"context"
+	"runtime"
+	"runtime/debug"
 	"testing"
 )
 
@@ -18,6 +20,10 @@ func TestOnlyAHaltedSourceExceedsACapacityAndOnlyByALimit(t *testing.T) {
 	expect("while it runs", Context(run), 1, false)
 	halt()
 	expect("a source that can read again", run, 1, false)
+	runtime.GC()
+	limit := debug.SetMemoryLimit(1)
+	expect("at the memory limit", Context(run), 0, false)
+	debug.SetMemoryLimit(limit)
 	expect("once halted", Context(run), overflowBytesMax, true)
 	expect("beyond the limit", Context(run), 1, false)
 }

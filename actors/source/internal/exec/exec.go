@@ -28,9 +28,12 @@ import (
 // execGrace is how long a command may take to end after SIGTERM.
 const execGrace = 2 * time.Second
 
-// execQuiet is how long the pipe of a killed command must be empty. A child that has left its
-// process group may keep it open.
+// execQuiet bounds the last read of a killed command's pipe. A child that has left its
+// process group may keep that open, and go on writing.
 const execQuiet = 250 * time.Millisecond
+
+// pipeBytes is the default capacity of a pipe on Linux, and at least that of other systems.
+var pipeBytes = 16 * os.Getpagesize()
 
 // execProbation is how long a command has to run before the source counts as working:
 // a shell starts even if its command is missing.
@@ -152,12 +155,18 @@ func (s *execSource) runOnce(ctx context.Context, out api.Out) error {
 
 	// What is on its way when the source is stopped may still be stored.
 	storing, cancel := context.WithCancel(context.WithoutCancel(finish.Context(ctx)))
-	p := &execProcess{pid: cmd.Process.Pid, ended: make(chan struct{}), stopped: make(chan struct{})}
+	grace, endGrace := context.WithCancel(context.WithoutCancel(ctx))
+	defer endGrace()
+	grace, abort := finish.Allow(grace)
+	defer abort()
+	p := &execProcess{paced: finish.Context(grace), pid: cmd.Process.Pid, ended: make(chan struct{}), stopped: make(chan struct{})}
 	go func() {
 		defer api.Recover(ctx)
 		p.stopWith(ctx, func() {
 			stdout.SetReadDeadline(time.Now().Add(execQuiet))
+			endGrace()
 			_ = task.Wait(finish.Context(ctx), p.ended)
+			abort()
 			cancel()
 		})
 	}()
@@ -190,6 +199,8 @@ type execProcess struct {
 	killed  atomic.Bool
 	ended   chan struct{}
 	stopped chan struct{} // stopWith is over
+	// paced is for the output of a command that goes on after SIGTERM: that waits for room until the kill.
+	paced context.Context
 }
 
 // stopWith ends the process when ctx ends: politely, then not, then cut tells
@@ -240,7 +251,8 @@ func (s *execSource) readLines(ctx, storing context.Context, p *execProcess, r *
 		pushed = time.Now()
 		quiet = pushed
 	}
-	buf := make([]byte, 64<<10)
+	buf := make([]byte, pipeBytes)
+	sinceStop := 0 // bytes
 	for {
 		due := c.joinDeadline(quiet)
 		if c.count() > 0 && (due.IsZero() || pushed.Add(s.batchTimeout).Before(due)) {
@@ -252,6 +264,12 @@ func (s *execSource) readLines(ctx, storing context.Context, p *execProcess, r *
 		killed := p.killed.Load()
 		r.SetReadDeadline(due)
 		n, err := r.Read(buf)
+		if ctx.Err() != nil {
+			sinceStop += n
+		}
+		if sinceStop > 2*pipeBytes {
+			storing = p.paced
+		}
 		for rest := buf[:n]; len(rest) > 0; {
 			if rest = c.feed(rest, s.batchSize); c.full(s.batchSize) {
 				push()
@@ -267,7 +285,7 @@ func (s *execSource) readLines(ctx, storing context.Context, p *execProcess, r *
 		if c.count() > 0 && time.Since(pushed) >= s.batchTimeout {
 			push()
 		}
-		if storing.Err() != nil || err != nil && (!late || killed) {
+		if storing.Err() != nil || killed || err != nil && !late {
 			break
 		}
 	}

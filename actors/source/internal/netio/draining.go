@@ -1,11 +1,13 @@
 package netio
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net"
 	"os"
+	"syscall"
 	"time"
 )
 
@@ -14,8 +16,8 @@ const (
 	drainLinger = 150 * time.Millisecond
 	// drainRecheck follows a timeout, which on a busy machine does not prove that there is no data.
 	drainRecheck = 10 * time.Millisecond
-	// drainBytesMax exceeds Linux's default limits for the socket buffers of both ends.
-	drainBytesMax = 48 << 20
+	// senderBufferBytes exceeds Linux's default limit for a send buffer.
+	senderBufferBytes = 5 << 20
 )
 
 // drainingConn is a connection that, once run has ended, reads what the sender has sent and
@@ -26,8 +28,10 @@ type drainingConn struct {
 	server *TCPServer
 
 	bytes    int       // read since run ended
+	bytesMax int       // what the buffers of both ends could hold then
 	caughtUp time.Time // when such a read first emptied the socket
 	drained  bool
+	inLine   bool // the last read ended within a line
 }
 
 // begin bounds the read under way, and sends a FIN so that the sender can reconnect.
@@ -39,7 +43,7 @@ func (c *drainingConn) begin() {
 
 func (c *drainingConn) Read(b []byte) (int, error) {
 	if c.drained {
-		return 0, io.EOF
+		return c.finishLine(b)
 	}
 	if c.run.Err() != nil {
 		_ = c.SetReadDeadline(time.Now().Add(drainLinger))
@@ -53,14 +57,32 @@ func (c *drainingConn) Read(b []byte) (int, error) {
 		n, err = c.TCPConn.Read(b)
 	}
 	c.note(n, n < len(b))
+	if c.inLine = n > 0 && b[n-1] != '\n'; c.drained {
+		_ = c.SetReadDeadline(time.Now().Add(drainLinger))
+	}
+	return n, err
+}
+
+// finishLine reads on to a newline, until the deadline that Read has set, so that the last event is whole.
+func (c *drainingConn) finishLine(b []byte) (int, error) {
+	if !c.inLine {
+		return 0, io.EOF
+	}
+	n, err := c.TCPConn.Read(b)
+	if end := bytes.LastIndexByte(b[:n], '\n'); end >= 0 {
+		n, c.inLine = end+1, false
+	}
 	return n, err
 }
 
 // note decides whether a read of n bytes was the last. A sender may never stop by itself.
 func (c *drainingConn) note(n int, emptied bool) {
+	if c.bytesMax == 0 {
+		c.bytesMax = n + c.receiveBufferBytes() + senderBufferBytes
+	}
 	c.bytes += n
 	switch {
-	case c.bytes > drainBytesMax:
+	case c.bytes > c.bytesMax:
 		c.drained = true
 		c.server.Counters.Lost.Add(1)
 		c.server.Log.Warn("a sender goes on sending to a stopping source; the rest is lost", "peer", c.RemoteAddr().String())
@@ -70,4 +92,12 @@ func (c *drainingConn) note(n int, emptied bool) {
 	default:
 		c.drained = time.Since(c.caughtUp) >= drainLinger
 	}
+}
+
+// receiveBufferBytes is 0 for a closed connection.
+func (c *drainingConn) receiveBufferBytes() (size int) {
+	if raw, err := c.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { size, _ = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF) })
+	}
+	return size
 }
