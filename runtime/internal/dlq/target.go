@@ -56,7 +56,7 @@ func (s *Service) target(ctx context.Context, queue deadletter.Name, request Dea
 	case request.Topic != "":
 		return newTopicTarget(ctx, request.Topic, dial)
 	case !runs:
-		return nil, invalid("node %s does not run %s of agent %s; deploy it again, wait for its failover, or redrive into a topic (--topic)", s.node, queue.Component, queue.Agent)
+		return nil, invalid("node %s does not run %s of agent %s; deploy it again, placed on that node, wait for its failover, or redrive into a topic (--topic)", s.node, queue.Component, queue.Agent)
 	case queue.Source:
 		return &sourceTarget{source: from}, nil
 	}
