@@ -12,6 +12,7 @@ import (
 func (g *Agent) Abort(ctx context.Context) {
 	g.abortSinks(ctx)
 	g.Stop(ctx)
+	g.reportLoss(g.LeftBehind())
 }
 
 func (g *Agent) abortSinks(ctx context.Context) {

@@ -55,7 +55,8 @@ type Env struct {
 	// Account, unless nil, is called while Status has the final counts of a component that
 	// stops, and again when it is gone, before another takes its name.
 	Account func(status func() Status)
-	// Lost, if set, is told of the events that Apply loses, or moves from a memory channel to the dead letters.
+	// Lost, if set, is told of the events that Apply, Remove, Handover and Abort lose,
+	// or move from a memory channel to the dead letters.
 	Lost func(error)
 	// Pauses, unless nil, carries pauses to the node that runs the agent next.
 	Pauses SharedPauses
@@ -83,9 +84,11 @@ type Agent struct {
 	gone     []ChannelStatus // do not run any more; what they held has a place in the ledger
 	paused   pauses          // changed under both locks
 
-	carried    int64 // events that were staged for S3 when the agent started
-	leftBehind error // by its stop
-	losses     stagingLosses
+	carried int64 // events that were staged for S3 when the agent started
+	losses  stagingLosses
+
+	emptying   sync.Mutex // held while memory channels become dead letters; after changing, before mu
+	leftBehind error      // by its stop, under emptying
 
 	afterDrain  map[string]sourcePart // the sources that Drain has left running, under changing; nil before it
 	lostInDrain error                 // by the other sources, under changing
@@ -314,8 +317,7 @@ func (g *Agent) haltParts(ctx context.Context, fate map[kinds.Category]map[strin
 	}
 	for name, p := range channels {
 		if ends(fate[kinds.Channel][name]) {
-			events, left := g.emptyMemory(name, p)
-			g.reportLoss(left)
+			events := g.emptyAtChange(name, p)
 			g.account()
 			if err := g.end(ctx, nil, p.ref.PID()); err != nil {
 				return fmt.Errorf("stop channel %s: %w", name, err)
@@ -462,20 +464,12 @@ func (g *Agent) stop(ctx context.Context, drain func(context.Context, map[string
 		drain(ctx, channels, sinks)
 		g.endSinks(ctx, context.WithoutCancel(ctx), sinks)
 	}
-	for name, p := range channels {
-		_, undelivered := g.emptyMemory(name, p)
-		left = errors.Join(left, undelivered)
-	}
-	g.account()
-	left = errors.Join(left, g.leftStaged())
+	g.emptyAtStop(channels, left)
 	for _, p := range channels {
 		_ = g.end(ctx, nil, p.ref.PID())
 		p.awaitRemote(ctx, g.env.Log)
 	}
 	_ = g.end(ctx, nil, g.pid)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.leftBehind = left
 }
 
 // drainMemory waits until the memory channels that have sinks are empty.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/stopreport"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -120,7 +121,7 @@ func (g *Agent) inputLoss(events int64) error {
 	if events == 0 {
 		return nil
 	}
-	return fmt.Errorf("the sources of agent %s lost at least %d events as they stopped; stop their senders first, or raise --drain", g.name, events)
+	return stopreport.LostError(fmt.Sprintf("the sources of agent %s lost at least %d events as they stopped; stop their senders first, and check their channels", g.name, events))
 }
 
 func (g *Agent) endSinks(ctx, grace context.Context, sinks map[string]sinkPart) {

@@ -133,6 +133,7 @@ func stopped(name, kind string) ChannelStatus {
 // than haltMax.
 func (g *Agent) Remove(ctx context.Context) {
 	g.stop(ctx, g.drainInTime)
+	g.reportLoss(g.LeftBehind())
 	g.changing.Lock()
 	defer g.changing.Unlock()
 	g.prunePauses(new(topologies.Agent), g.applyPauses) // only here: it may be moving

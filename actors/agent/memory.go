@@ -10,12 +10,16 @@ import (
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
 	deadletterfile "github.com/sluicehq/sluice/actors/internal/deadletter"
+	"github.com/sluicehq/sluice/internal/stopreport"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// lettersPerSync is how many events of a stopping memory channel share an fsync.
-const lettersPerSync = 10_000
+// How many events of a stopping memory channel share an fsync, and so are copied at once.
+const (
+	lettersPerSync = 10_000
+	bytesPerSync   = 2 << 20
+)
 
 // Estimates of the time to write dead letters on a busy machine.
 const (
@@ -61,27 +65,62 @@ func (g *Agent) hasOnlyCopy(name string, p channelPart) bool {
 	return p.ref.Volatile() && !p.ref.Java() && !g.replays(g.now, name)
 }
 
+// emptyAtStop is emptyMemory for all channels. LeftBehind waits for it, and then includes lostInput.
+func (g *Agent) emptyAtStop(channels map[string]channelPart, lostInput error) {
+	g.emptying.Lock()
+	defer g.emptying.Unlock()
+	left := lostInput
+	for name, p := range channels {
+		_, undelivered := g.emptyMemory(name, p)
+		left = errors.Join(left, undelivered)
+	}
+	g.account()
+	g.leftBehind = errors.Join(left, g.leftStaged())
+}
+
+// emptyAtChange is emptyMemory for a channel that Apply stops. LeftBehind waits for it too.
+func (g *Agent) emptyAtChange(name string, p channelPart) (lost int64) {
+	g.emptying.Lock()
+	defer g.emptying.Unlock()
+	lost, left := g.emptyMemory(name, p)
+	g.reportLoss(left)
+	return lost
+}
+
 // emptyMemory comes before a channel stops, and after its sources and sinks have. Events that exist
 // only in its memory become dead letters. It returns how many are lost instead, and an error that names both.
 func (g *Agent) emptyMemory(name string, p channelPart) (lost int64, left error) {
 	if g.hasOnlyCopy(name, p) {
-		moved, err := g.moveToDeadLetters(p.ref)
+		moved, err := g.moveToDeadLetters(p.ref, letterBatch(p))
 		if err != nil {
 			g.env.Log.Error("cannot keep the events of a stopping memory channel", "agent", g.name, "channel", name, "err", err)
 		}
 		if moved > 0 {
 			g.env.Log.Warn("memory channel stopped with events in it: they are dead letters; see sluice dlq list", "agent", g.name, "channel", name, "events", moved)
-			left = fmt.Errorf("%d events in memory channel %s.%s were not delivered, and are dead letters; send them with sluice dlq redrive", moved, g.name, name)
+			left = stopreport.DeadLettersError(fmt.Sprintf("%d events in memory channel %s.%s were not delivered, and are dead letters; send them with sluice dlq redrive", moved, g.name, name))
 		}
 	}
 	if lost = g.loses(name, p); lost > 0 {
-		left = errors.Join(left, fmt.Errorf("%d events in memory channel %s.%s are lost; use a file channel, or raise --drain", lost, g.name, name))
+		text := fmt.Sprintf("%d events in memory channel %s.%s are lost; use a file channel, or raise --drain", lost, g.name, name)
+		if p.ref.Java() {
+			text = fmt.Sprintf("%d events in Java channel %s.%s are lost, unless its class stores them; use a file channel", lost, g.name, name)
+		}
+		left = errors.Join(left, stopreport.LostError(text))
 	}
 	return lost, left
 }
 
+// letterBatch goes by the average size of a channel's events.
+func letterBatch(p channelPart) int {
+	s, err := p.inspect()
+	if err != nil || s.Bytes == 0 {
+		return lettersPerSync
+	}
+	return int(min(1+s.Held*bytesPerSync/int64(s.Bytes), lettersPerSync))
+}
+
 // moveToDeadLetters takes from a channel as a sink does, so the ledger and the sources' positions follow.
-func (g *Agent) moveToDeadLetters(from channel.Ref) (moved int, err error) {
+func (g *Agent) moveToDeadLetters(from channel.Ref, batch int) (moved int, err error) {
 	owner := topologies.Component{Name: from.Name()} // names the queue if there is no sink
 	for _, s := range slices.Backward(g.now.Sinks) {
 		if slices.Contains(s.Channels, from.Name()) {
@@ -94,7 +133,7 @@ func (g *Agent) moveToDeadLetters(from channel.Ref) (moved int, err error) {
 	asker := ask.NewAsker(g.env.Tree.System())
 	defer asker.Close()
 	for {
-		lease, err := taker.Take(lettersPerSync)
+		lease, err := taker.Take(batch)
 		if lease == nil {
 			return moved, err
 		}

@@ -20,6 +20,7 @@ func (g *Agent) Handover(ctx context.Context) {
 	g.renaming = true
 	g.mu.Unlock()
 	g.stop(ctx, g.drainInTime)
+	g.reportLoss(g.LeftBehind())
 }
 
 // nameOf returns the last name of the component with this state name.

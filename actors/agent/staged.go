@@ -186,8 +186,9 @@ func (g *Agent) leftStaged() error {
 }
 
 // LeftBehind says which events were lost with a memory channel or a staging file, or are left staged for S3.
+// It waits for dead letters that are being written.
 func (g *Agent) LeftBehind() error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	g.emptying.Lock()
+	defer g.emptying.Unlock()
 	return g.leftBehind
 }

@@ -1,17 +1,21 @@
 package agent_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -102,5 +106,94 @@ a1.sources.r1.filegroups.f = %[1]s/log`, in)))
 	defer stop(g)
 	if unread, err := g.Leave(t.Context()); unread != 0 || err != nil || lines(t, out) != 2 {
 		t.Errorf("%d of 2 lines are delivered, %d bytes unread, error %v", lines(t, out), unread, err)
+	}
+}
+
+func TestACommandThatNeverStopsNeitherDelaysAStopNorFloodsTheChannel(t *testing.T) {
+	tier.Long(t)
+	for name, command := range map[string]string{
+		"ignores SIGTERM":  "trap '' TERM; yes 123456789",
+		"leaves its group": "seq 2000; set -m; while echo line; do sleep 0.05; done & wait",
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, _ := unacknowledging(t, "exec", "a1.sources.r1.shell = bash -c\na1.sources.r1.command = "+command)
+			n := channeltest.Open(t, t.TempDir())
+			defer n.Close()
+			log := new(bytes.Buffer)
+			n.Log = slog.New(slog.NewTextHandler(log, nil))
+			g := start(t, n, a)
+			n.Until("the channel is full", func() bool { return g.Status().Sources[0].BlockedBy != "" })
+			g.Stop(t.Context())
+			most := int64(10 * os.Getpagesize()) // the lines of six pipes
+			if got := letters(t, n, "c1"); got < 2000 || got > most || strings.Contains(log.String(), "did not stop in time") {
+				t.Errorf("%d dead letters, want 2000 to %d and a stop in time\n%s", got, most, log)
+			}
+		})
+	}
+}
+
+func TestAStoppingSourceRejectsItsBacklogIntoAFullQueue(t *testing.T) {
+	tier.Long(t)
+	a, _ := unacknowledging(t, "exec", `a1.sources.r1.command = seq -f line%g 500
+a1.sources.r1.interceptors = i
+a1.sources.r1.interceptors.i.type = json
+a1.sources.r1.deadLetter.maxBytes = 1`)
+	n := channeltest.Open(t, t.TempDir())
+	defer n.Close()
+	g := start(t, n, a)
+	n.Until("the queue is full", func() bool { return strings.Contains(g.Status().Sources[0].Reason, "queue is full") })
+	if g.Stop(t.Context()); letters(t, n, "r1.source") != 500 || g.LeftBehind() != nil {
+		t.Errorf("%d of 500 lines are dead letters, and the stop reports %v", letters(t, n, "r1.source"), g.LeftBehind())
+	}
+}
+
+// A node gives up waiting for Stop at its deadline.
+func TestLeftBehindWaitsForDeadLettersThatAreBeingWritten(t *testing.T) {
+	tier.Long(t)
+	const events = 100_000
+	a := defined(t, t.TempDir(), fmt.Sprintf("a1.sources.r1.maxTotalEvents = %d\na1.channels.c1.capacity = %[1]d", events))
+	a.Sinks = nil
+	n := channeltest.Open(t, t.TempDir())
+	defer n.Close()
+	g := start(t, n, a)
+	n.Until("the channel is full", func() bool { return g.Status().Channels[0].Size == events })
+	var stopping sync.WaitGroup
+	defer stopping.Wait()
+	stopping.Go(func() { g.Stop(t.Context()) })
+	n.Until("the first letters are written", func() bool { return letters(t, n, "c1") > 0 })
+	if err := g.LeftBehind(); err == nil || letters(t, n, "c1") != events {
+		t.Errorf("it reports %v with %d of %d letters written", err, letters(t, n, "c1"), events)
+	}
+}
+
+func TestASenderThatNeverStopsIsCutOffBetweenLines(t *testing.T) {
+	tier.Long(t)
+	a, address := unacknowledging(t, "syslogtcp", "")
+	n := channeltest.Open(t, t.TempDir())
+	defer n.Close()
+	g := start(t, n, a)
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	go func() {
+		text := []byte(strings.Repeat("<13>"+strings.Repeat("x", 2000)+"END\n", 1000))
+		for {
+			if _, err := conn.Write(text); err != nil {
+				return
+			}
+		}
+	}()
+	n.Until("the channel is full", func() bool { return g.Status().Sources[0].BlockedBy != "" })
+	g.Stop(t.Context())
+	text, err := os.ReadFile(filepath.Join(n.Dir, "dead-letters", "a1", "c1.jsonl"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range bytes.Lines(text) {
+		if body := deadletter.Decode(line).Body; !bytes.HasSuffix(body, []byte("END")) {
+			t.Fatalf("an event is cut after %d bytes", len(body))
+		}
 	}
 }

@@ -38,6 +38,7 @@ restores the previous version and exits non-zero. To preview a deployment, use s
 			return err
 		}
 		drain := fleetcmd.BeforeChange(cmd.Context(), showProgress(cmd), c, d.Name)
+		stops := inspect.WatchStops(cmd, c, d.Name)
 		outcome, err := c.DeployWithBudget(cmd.Context(), d, wait(), *stages, *soak, *budget)
 		if err == nil && outcome.Hosts != nil {
 			inspect.ShowHostProblems(cmd.ErrOrStderr(), outcome.Hosts)
@@ -46,7 +47,10 @@ restores the previous version and exits non-zero. To preview a deployment, use s
 		if err != nil {
 			return err
 		}
-		return inspect.ShowOutcome(cmd, *form, d, outcome)
+		if err := inspect.ShowOutcome(cmd, *form, d, outcome); err != nil || wait() == 0 {
+			return err
+		}
+		return stops.Await()
 	})
 	return cmd
 }

@@ -118,6 +118,7 @@ partitions that were added. It waits for the components as sluice deploy does.`,
 	wait := withRolloutWait(cmd)
 	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		drain := fleetcmd.BeforeChange(cmd.Context(), showProgress(cmd), c, args[0])
+		stops := inspect.WatchStops(cmd, c, args[0])
 		v, err := c.RollbackAndWait(cmd.Context(), admin.Back{Name: args[0], Version: *to}, wait())
 		if err != nil {
 			return err
@@ -125,7 +126,10 @@ partitions that were added. It waits for the components as sluice deploy does.`,
 		if err := followRollout(cmd, c, args[0], v.Rollout, wait(), drain); err != nil {
 			return err
 		}
-		return inspect.ShowRollback(cmd, *form, args[0], v)
+		if err := inspect.ShowRollback(cmd, *form, args[0], v); err != nil || wait() == 0 {
+			return err
+		}
+		return stops.Await()
 	})
 	return cmd
 }

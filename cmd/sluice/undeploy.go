@@ -26,12 +26,13 @@ channels are empty; the command waits for that, and exits with 1 if events stay.
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		drain := fleetcmd.BeforeChange(cmd.Context(), showProgress(cmd), c, args[0])
+		stops := inspect.WatchStops(cmd, c, args[0])
 		err := c.Undeploy(cmd.Context(), args[0])
 		if errors.Is(err, admin.ErrNotFound) {
 			return inspect.NotDeployed(cmd.Context(), c, args[0])
 		}
 		if err == nil {
-			err = drain.Await(cmd.Context(), true)
+			err = errors.Join(stops.Await(), drain.Await(cmd.Context(), true))
 		}
 		if err != nil {
 			return err

@@ -48,6 +48,7 @@ var exemptions = map[string][]string{
 	},
 	"how long a past loss is shown, which changes nothing else": {
 		"actors/source/internal/journald gapReportTime",
+		"internal/stopreport reportTime",
 	},
 	"an upper limit of input": {
 		"actors/group Defaults",

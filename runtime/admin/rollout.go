@@ -236,7 +236,7 @@ func (p *progress) noteHeld(n Status, a agent.Status, plan topologies.Plan) {
 			if c.Category != "channel" || ch.Name != c.Name || ch.Size == 0 {
 				continue
 			}
-			fate := "what its sinks do not deliver now is lost, unless the source is replayable"
+			fate := "what its sinks do not deliver now becomes dead letters, unless the source is replayable"
 			if ch.Durable {
 				fate = "they are kept, and delivered whenever a channel of that name runs"
 			}

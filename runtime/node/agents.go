@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/stopreport"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/dlq"
@@ -34,6 +35,7 @@ type agentHost struct {
 	taps        *tap.Hub
 	deadLetters *dlq.Service
 	identities  *agent.Identities
+	stops       stopreport.Log
 	// claimed are the topologies that run, with the agents of other nodes too. Under changing.
 	claimed map[string]*topologies.Topology
 
@@ -235,7 +237,6 @@ func (h *agentHost) remove(ctx context.Context, name string) {
 		running.Abort(ctx)
 	} else {
 		running.Remove(ctx)
-		h.noteLoss(running.LeftBehind())
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -247,7 +248,8 @@ func (h *agentHost) agentEnv(topology string) agent.Env {
 		Topology: topology, Store: h.env.store, Tree: h.env.tree, Log: h.env.Log, Dir: h.env.Config.Dir,
 		DeadLetters: h.deadLetters.Store(), Identities: h.identities,
 		AllowExec: h.env.Config.AllowExec, Fatal: h.env.Fatal, Topics: h.sinkTopics(), Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
-		Taps: h.taps, Schemas: h.schemas.decoder, Account: h.env.Account, Lost: h.noteLoss,
+		Taps: h.taps, Schemas: h.schemas.decoder, Account: h.env.Account,
+		Lost:    func(loss error) { h.noteLoss(topology, loss) },
 		Pauses:  sharedPauses{h.cluster, topology},
 		Lineage: func() lineage.Lineage { return cmp.Or(h.cluster.metadata(), new(controller.Image)).Lineage() },
 	}
@@ -312,6 +314,15 @@ func deadLetterWarnings(queues []admin.DeadLetterQueue) (reasons []admin.Reason)
 		if problem := q.Problem(); problem != "" {
 			reasons = append(reasons, admin.Reason{Part: "agent/" + q.Agent + "/" + q.Category + "/" + q.Component, State: agent.Running, Reason: problem})
 		}
+	}
+	return reasons
+}
+
+// stopWarnings say what recent deployments have left undelivered.
+func stopWarnings(stops *stopreport.Log, queues []admin.DeadLetterQueue) (reasons []admin.Reason) {
+	texts := stops.Recent(slices.ContainsFunc(queues, func(q admin.DeadLetterQueue) bool { return q.Letters > 0 }))
+	for _, part := range slices.Sorted(maps.Keys(texts)) {
+		reasons = append(reasons, admin.Reason{Part: part, State: agent.Running, Reason: texts[part]})
 	}
 	return reasons
 }

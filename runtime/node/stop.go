@@ -25,6 +25,7 @@ func (n *Node) Stop(ctx context.Context) error {
 		background: &n.background, forClients: &n.forClients, stopped: stopped,
 	}
 	shutdown.Run(ctx, n.env.Log, steps, tier)
+	_ = n.agents.LeftBehind() // waits for dead letters, which have no other copy
 	n.cluster.recordOwner()
 	if b := n.cluster.Broker(); b != nil {
 		b.Stop()
@@ -45,8 +46,9 @@ func (h *agentHost) LeftBehind() (err error) {
 	return errors.Join(err, h.lostByInterrupt)
 }
 
-// noteLoss counts what a deployment loses against the stop, if that has interrupted it.
-func (h *agentHost) noteLoss(loss error) {
+// noteLoss reports what a deployment loses. It also counts against a stop that has interrupted it.
+func (h *agentHost) noteLoss(topology string, loss error) {
+	h.stops.Add(topology, loss)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.interrupted.Err() != nil {

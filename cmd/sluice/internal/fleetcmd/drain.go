@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/stopreport"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -46,7 +48,7 @@ func (d Drain) Await(ctx context.Context, undeployed bool) error {
 		left := d.look(f, undeployed)
 		switch {
 		case err == nil && left.draining+left.running == 0:
-			return d.conclude(left, undeployed)
+			return d.conclude(left)
 		case err == nil && left.draining > 0:
 			lastNews = time.Now()
 		case time.Since(lastNews) > outageMax:
@@ -70,6 +72,7 @@ type remainder struct {
 	awayEvents                                  int64 // as last reported
 	stranded, lost, lostInput, unread, departed loss
 	dead                                        loss
+	reported                                    error // by one of the hosts, as lost
 }
 
 // loss sums one kind of what a change has left behind.
@@ -104,7 +107,12 @@ func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
 		if was.State == connected {
 			left.stranded.add(h.Name, h.Stranded-was.Stranded)
 			left.lost.add(h.Name, h.Ledger.Unaccounted-max(was.Ledger.Unaccounted, 0))
-			left.dead.add(h.Name, h.Ledger.DeadLettered-was.Ledger.DeadLettered)
+			if newProblem(was, h, stopreport.DeadLettersPart(d.topology)) != "" { // not those of a running agent
+				left.dead.add(h.Name, h.Ledger.DeadLettered-was.Ledger.DeadLettered)
+			}
+			if reason := newProblem(was, h, stopreport.LostPart(d.topology)); reason != "" {
+				left.reported = fmt.Errorf("on %s %s", terminal.Escape(h.Name), terminal.Escape(reason))
+			}
 			left.lostInput.add(h.Name, h.AbandonedEvents-was.AbandonedEvents)
 			left.unread.add(h.Name, h.AbandonedBytes-was.AbandonedBytes)
 		}
@@ -132,18 +140,24 @@ func (d Drain) look(f admin.Fleet, undeployed bool) (left remainder) {
 	return left
 }
 
-func (d Drain) conclude(left remainder, undeployed bool) error {
+// newProblem returns the reason of a problem at path that a host did not have before, or "".
+func newProblem(was, now admin.FleetHost, path string) string {
+	for _, p := range now.Problems {
+		if p.Path == path && !slices.Contains(was.Problems, p) {
+			return p.Reason
+		}
+	}
+	return ""
+}
+
+func (d Drain) conclude(left remainder) error {
 	if left.away > 0 {
 		d.show(fmt.Sprintf("warning: %s not connected, with %s at the last report; they deliver the rest when they reconnect",
 			plural.Count(left.away, "host"), plural.Count(left.awayEvents, "event")))
 	}
-	dead := left.dead.describe("event", "became dead letters", "see sluice dlq list")
-	if dead != nil && !undeployed { // running agents may make some at any time
-		d.show("warning: " + dead.Error())
-		dead = nil
-	}
 	err := errors.Join(
-		dead,
+		left.reported,
+		left.dead.describe("event", "became dead letters", "see sluice dlq list"),
 		left.stranded.describe("event", "stayed in channels that no longer run", "deploy their agent and channel again to deliver them"),
 		left.departed.describe("event", "stayed when the process stopped,", "start the host again to deliver them"),
 		left.lost.describe("event", "became unaccounted", "see the hosts' logs"),

@@ -1,0 +1,115 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/stopreport"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+const (
+	stopsPoll = 250 * time.Millisecond
+	// stopsWaitMax outlasts the time limits of a stopping source, channel and sink.
+	stopsWaitMax   = time.Minute
+	stopsAnswerMax = 5 * time.Second
+)
+
+// Stops finds what a change to a topology leaves undelivered on the nodes that ran it.
+type Stops struct {
+	cmd      *cobra.Command
+	client   *admin.Client
+	topology string
+	// before are the warnings of each node before the change. "" is the client's own node.
+	before map[string][]admin.Reason
+}
+
+// WatchStops comes before the change.
+func WatchStops(cmd *cobra.Command, c *admin.Client, topology string) Stops {
+	s := Stops{cmd, c, topology, map[string][]admin.Reason{}}
+	own, err := c.Status(cmd.Context())
+	if err != nil {
+		return s // the change itself reports that
+	}
+	s.before[""] = own.Warnings
+	for _, hosts := range s.deployedOn(own).Nodes {
+		for _, h := range hosts {
+			if _, asked := s.before[h.Name]; !asked && h.Name != own.Node && h.State != "fenced" && h.State != "gone" {
+				status, _ := s.status(h.Name) // Await names a node that does not answer
+				s.before[h.Name] = status.Warnings
+			}
+		}
+	}
+	return s
+}
+
+// Await waits until those nodes have applied the change. It warns of dead letters, and fails if events were lost.
+func (s Stops) Await() (lost error) {
+	deadline, version := time.Now().Add(stopsWaitMax), 0
+	for _, node := range slices.Sorted(maps.Keys(s.before)) { // the client's own first, which has applied it
+		status, err := s.awaitVersion(node, version, deadline)
+		if err != nil {
+			s.cmd.PrintErrf("warning: cannot tell whether the stopped components lost events: %s; see sluice health\n", terminal.Escape(err.Error()))
+		}
+		if node == "" {
+			version = s.deployedOn(status).Version
+		}
+		for _, w := range status.Warnings {
+			text := terminal.Escape(fmt.Sprintf("on %s %s", status.Node, w.Reason))
+			switch {
+			case slices.Contains(s.before[node], w):
+			case w.Part == stopreport.LostPart(s.topology):
+				lost = errors.Join(lost, fmt.Errorf("the change is applied, but %s", text))
+			case w.Part == stopreport.DeadLettersPart(s.topology):
+				s.cmd.PrintErrln("warning:", text)
+			}
+		}
+	}
+	return lost
+}
+
+// awaitVersion returns the status of a node once it has version, or no longer the topology if that is 0.
+func (s Stops) awaitVersion(node string, version int, deadline time.Time) (admin.Status, error) {
+	for {
+		status, err := s.status(node)
+		if err != nil || node == "" {
+			return status, err
+		}
+		if has := s.deployedOn(status).Version; has == 0 || version > 0 && has >= version {
+			return s.status(node) // a status reads its warnings before its versions
+		}
+		if time.Now().After(deadline) || !backoff.Sleep(s.cmd.Context(), stopsPoll) {
+			return status, fmt.Errorf("node %s has not applied the change yet", node)
+		}
+	}
+}
+
+func (s Stops) status(node string) (admin.Status, error) {
+	if node == "" {
+		return s.client.Status(s.cmd.Context())
+	}
+	ctx, cancel := context.WithTimeout(s.cmd.Context(), stopsAnswerMax)
+	defer cancel()
+	status, err := s.client.On(node).Status(ctx)
+	if err != nil {
+		err = fmt.Errorf("ask node %s: %w", node, err)
+	}
+	return status, err
+}
+
+func (s Stops) deployedOn(node admin.Status) admin.Deployed {
+	for _, d := range node.Deployed {
+		if d.Name == s.topology {
+			return d
+		}
+	}
+	return admin.Deployed{}
+}
