@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -43,6 +44,18 @@ func hasRecords(read ReadFunc, from, to record.Offset) (bool, error) {
 			return true, nil
 		}
 		from = b.LastOffset() + 1
+	}
+	return false, nil
+}
+
+// HasAny reports whether r has records in one of the ranges, at or after an offset.
+func (r Recoverable) HasAny(ctx context.Context, ranges []repaired.Range, from record.Offset) (bool, error) {
+	for _, within := range ranges {
+		stored := Reader{files: r.files, head: r.Head(), ctx: ctx}
+		has, err := hasRecords(stored.Read, max(within.First, r.First, from), min(within.End, r.End))
+		if has || err != nil && !lost(err) {
+			return has, err
+		}
 	}
 	return false, nil
 }

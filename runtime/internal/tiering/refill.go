@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -51,6 +52,8 @@ type compared struct {
 	WouldExpire    bool
 	// UnexpiredEnd is the end of its tier, or 0 if all of that is older than retention.ms.
 	UnexpiredEnd record.Offset `json:",omitempty"`
+	// Dropped are the offsets that a repair has given up.
+	Dropped []repaired.Range `json:",omitempty"`
 }
 
 // tryRetention needs Last.
@@ -73,6 +76,7 @@ func (c *compared) tryRetention(ref partition.Ref, lowered map[string]string) (e
 }
 
 func (e *env) compare(list []comparison) (answers []compared) {
+	logs := sync.OnceValue(e.logsByName)
 	for _, q := range list {
 		ref, ok := e.leading(q.place)
 		if !ok {
@@ -80,12 +84,13 @@ func (e *env) compare(list []comparison) (answers []compared) {
 		}
 		c := compared{place: q.place, Start: ref.LogStart(), LocalStart: ref.LocalStart(), End: ref.HighWatermark(), Epoch: ref.LeaderEpoch(), Compacted: ref.Config().Compact}
 		c.Refilling = ref.Tier().Head().Refilling
-		var errs [4]error
+		var errs [5]error
 		c.Has, errs[0] = ref.Tier().Has(q.Last)
 		c.Reached, errs[1] = ref.Tier().Has(tiered.BatchID{End: q.Reached})
 		c.Last, errs[2] = ref.Tier().LastRecords()
 		c.Peak, c.StoredAt = ref.Peak(), ref.Tier().StoredAt(c.Last.End-1)
 		errs[3] = c.tryRetention(ref, q.Lowered)
+		c.Dropped, errs[4] = droppedByRepair(logs()[partition.LogName(q.Topic, q.Index)])
 		if err := errors.Join(errs[:]...); err != nil {
 			e.Log.Warn("cannot compare a partition with the store", "partition", ref.ID(), "err", err)
 			continue

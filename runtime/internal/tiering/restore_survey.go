@@ -294,6 +294,11 @@ func (p *partitionPlan) compare(ctx context.Context, newer bool) (err error) {
 	store, ours := p.newest(), p.local.Last
 	// Retention on an old copy may have deleted all up to the end of its gap, beyond records that it never had.
 	hasStores := p.local.Has && (!newer || ours.End > 0 || p.local.Start < store.End || p.start() >= store.End)
+	dropped, err := p.backup.HasAny(ctx, p.local.Dropped, max(p.local.LocalStart, p.tier.Next))
+	if err != nil {
+		return err
+	}
+	hasStores = hasStores && !dropped
 	hasOurs := ours.End <= store.Next
 	if !hasStores && hasOurs {
 		if ours.End <= p.tier.Next {

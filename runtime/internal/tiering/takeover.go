@@ -160,7 +160,9 @@ func (e *env) unused(ctx context.Context, v *view, sources []tiered.IncarnationI
 			if err != nil {
 				return nil, err
 			}
-			unused = append(unused, more...)
+			if unused, err = e.appendDropped(ctx, append(unused, more...), v, in); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return unused, nil
