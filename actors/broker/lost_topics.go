@@ -32,8 +32,7 @@ func (pl *placement) recoverTopics(ctx context.Context, image *controller.Image)
 		case !known && worthKeeping[id] == 0:
 			continue
 		case !known:
-			keep := map[string]*string{"retention.ms": new("-1"), "retention.bytes": new("-1"), "cleanup.policy": new("delete")}
-			results, err = pl.catalog.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: name, ID: id, Partitions: partitions, Factor: 1, Configs: keep, Restored: true}}, false)
+			results, err = pl.catalog.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: name, ID: id, Partitions: partitions, Factor: 1, Configs: noCleanup(), Restored: true}}, false)
 		case len(t.Partitions) < int(partitions):
 			name = t.Name
 			results, err = pl.catalog.Controller().CreatePartitions(ctx, []controller.MorePartitions{{Name: name, Count: partitions}}, false)

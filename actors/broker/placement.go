@@ -82,7 +82,9 @@ func (pl *placement) reconcile(in *service.Run) {
 		current := pl.registrar.current(image)
 		err := pl.recovery.adoptRestored(image)
 		if err == nil && pl.recovery.repaired.Load() {
-			err = pl.recoverTopics(ctx, image)
+			if err = pl.recoverTopics(ctx, image); err == nil {
+				err = pl.disableCleanup(ctx, pl.catalog.image())
+			}
 			image = pl.catalog.image()
 		}
 		pl.logDirs.configure()

@@ -4,14 +4,18 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 func repairWithoutBadger(t *testing.T, m *harness.Member) {
@@ -118,5 +122,96 @@ func TestTierRestoreNamesTheRecoveredTopicThatIsInItsWay(t *testing.T) {
 	harness.ExpectExit(t, 0, "", restore...)
 	if got := strings.Replace(c.ReadCommitted("orders", 1, "inline")[0], large, "large", 1); got != "large inline" {
 		t.Errorf("the restored topic has %q", got)
+	}
+}
+
+// repairWithoutBatches damages the batches of a stopped node that match, and repairs it.
+func repairWithoutBatches(t *testing.T, m *harness.Member, pattern string) {
+	t.Helper()
+	store, err := persistence.Open(m.Data, persistence.Options{})
+	harness.Must(t, err)
+	lost := regexp.MustCompile(pattern)
+	for _, log := range store.RaftLogs() {
+		for at := log.Start(); at < log.Next(); {
+			b, err := log.ReadBatches(at, log.Next(), 1, nil)
+			if harness.Must(t, err); lost.Match(b) {
+				harness.Must(t, log.Corrupt(at))
+			}
+			at = record.Batch(b).LastOffset() + 1
+		}
+	}
+	harness.Must(t, store.Close())
+	harness.ExpectExit(t, 0, "repaired", "repair", m.Data, "--accept-loss")
+}
+
+func TestTierCatchUpFillsTheGapOfARepair(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := directoryStore(t).cluster(t, 1, "--tier-backup")
+	c.StartAll()
+	c.Create("orders", 1, 1)
+	m := c.Nodes[1]
+	for _, value := range []string{"first", "damaged", "third"} {
+		harness.ProduceTo(t, c.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression())), "orders", 1, value)
+	}
+	m.Stop()
+	old := filepath.Join(t.TempDir(), "old")
+	harness.CopyDir(t, m.Data, old)
+	m.Start()
+	c.Create("later", 1, 1) // the tier's metadata is now newer than the copy's
+	m.Stop()
+	harness.Must(t, os.RemoveAll(m.Data))
+	harness.CopyDir(t, old, m.Data)
+	repairWithoutBatches(t, m, "damaged")
+	harness.ExpectExit(t, 0, "", "cluster", "recover", m.Data, "--as-is", "--accept-loss")
+	m.Start()
+	m.Do("restore", "--from-tier")
+	if got := c.ReadCommitted("orders", 1, "third")[0]; got != "first damaged third" {
+		t.Errorf("after the catch-up the topic has %q", got)
+	}
+}
+
+func TestTierTakeOverNamesEveryTopicThatARepairLeftAGapIn(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := directoryStore(t).cluster(t, 1, "--tier-backup")
+	c.StartAll()
+	m, topics := c.Nodes[1], strings.Split("abcdefghijkl", "")
+	producer := c.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for _, topic := range topics {
+		c.Create(topic, 1, 1)
+		harness.ProduceTo(t, producer, topic, 1, "damaged")
+		harness.ProduceTo(t, producer, topic, 1, "last")
+	}
+	m.Stop()
+	repairWithoutBatches(t, m, "damaged")
+	m.Start()
+	harness.Until(t, "health names the old backup", func() bool { return strings.Contains(m.Is().Get("/api/v1/status"), "the tier keeps records") })
+	out := m.Do("restore", "--take-over-tier", "--dry-run")
+	for _, topic := range topics {
+		harness.MustContain(t, out, "records of "+topic+" in")
+	}
+}
+
+func TestTierOutlivesARepairThatLosesItsTopicsConfig(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := directoryStore(t).cluster(t, 1)
+	c.StartAll()
+	c.Create("orders", 1, 1)
+	m := c.Nodes[1]
+	change := []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("true")}, {Name: "local.retention.bytes", Value: new("0")}}
+	_, err := c.Admin().AlterTopicConfigs(t.Context(), change, "orders")
+	harness.Must(t, err)
+	harness.ProduceTo(t, c.NewClient(), "orders", 1, "tiered")
+	uploaded := func(u tiered.Usage, end int64) bool { return u.TieredEnd == end }
+	awaitTier(t, m.Kafka, "orders", "is uploaded", uploaded)
+	m.Stop()
+	repairWithoutBatches(t, m, "remote.storage.enable")
+	m.Start()
+	harness.ProduceTo(t, c.NewClient(), "orders", 1, "last")
+	awaitTier(t, m.Kafka, "orders", "is uploaded", uploaded)
+	if got := c.ReadCommitted("orders", 1, "last")[0]; got != "tiered last" {
+		t.Errorf("after the repair the topic has %q", got)
 	}
 }

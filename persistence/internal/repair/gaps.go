@@ -254,7 +254,11 @@ func (r *Repair) mendIndex(m *logRepair, p *datadir.Pass, c *candidates, w witne
 			continue
 		}
 		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: gap.First, Next: gap.Next, What: "permanently lost"})
-		if err := r.Queue.Apply(writes.Changes{Sets: []layout.KV{layout.VoidOf(l.GID, gap, layout.LostInRepair)}}); err != nil {
+		sets := []layout.KV{layout.VoidOf(l.GID, gap, layout.LostInRepair)}
+		if l.Name == metadataLog && !m.several { // or the node would delete the logs of topics that it no longer knows
+			sets = append(sets, layout.KV{Key: keys.Repaired(), Value: []byte{1}})
+		}
+		if err := r.Queue.Apply(writes.Changes{Sets: sets}); err != nil {
 			return err
 		}
 	}

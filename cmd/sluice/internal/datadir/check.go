@@ -15,7 +15,7 @@ import (
 const (
 	metadataLog     = "topic/00000000000000000000000000000001/0"
 	metadataWarning = "warning: " + metadataLog + " is the cluster metadata. Unless another node has it, a repair loses the names and configs of " +
-		"topics, whose intact records are then in topics named recovered-ID; restore a backup instead, or copy the directory first"
+		"topics, whose intact records are then in topics named recovered-ID, and switches retention and compaction off; restore a backup instead, or copy the directory first"
 )
 
 // Check verifies the store in dir and prints what it holds.
