@@ -67,6 +67,7 @@ type core struct {
 	hasRecords bool   // false: not known; see startsOver
 	gapTerm    uint32 // the electionTerm of the last committed batch
 	repairLoss repaired.Loss
+	lostTail   lostTail
 	refillTerm uint64 // in which this replica began a refill
 
 	blanksTo       record.Offset        // the end of the last blank batch that this replica has applied
@@ -153,7 +154,7 @@ func openCore(s *shared, b begin) (*core, error) {
 	if start, err = c.evictLost(start); err != nil {
 		return nil, err
 	}
-	if err := c.loadRepairLoss(); err != nil {
+	if err := errors.Join(c.loadRepairLoss(), c.loadTruncation()); err != nil {
 		return nil, err
 	}
 	c.view = view{start: start, hw: max(hw, start), end: end, epoch: -1}
@@ -346,6 +347,7 @@ func (c *core) driveFrom(source cleaned) error {
 		return fmt.Errorf("%s: %w", c.id, err)
 	}
 	if out.Loss != nil {
+		c.noteSkip(out.Loss.End)
 		if err := c.recount(out.Loss.End); err != nil {
 			return fmt.Errorf("%s: %w", c.id, err)
 		}
@@ -403,6 +405,7 @@ func (c *core) heed() error {
 	c.view.leader = 0
 	if c.member.Alone() && !c.unclean { // one that was may have to go on elsewhere
 		c.beginEpoch(c.view.epoch, c.next)
+		c.noteSkip(c.next)
 		c.next = c.member.State().Next() // the term may begin with a leap
 		c.ready()
 		return nil
@@ -451,6 +454,7 @@ func (c *core) inherit() error {
 
 // depose ends what only a leader can do.
 func (c *core) depose() {
+	c.lostTail.skippedTo = 0
 	c.view.leading = false
 	c.dropProposed()
 	for i, p := range c.pending {

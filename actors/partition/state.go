@@ -31,6 +31,9 @@ func (c *core) checkAndPropose(b record.Batch, o Origin, g partitionlog.Guard, b
 	case found != nil:
 		return found.Base, nil
 	}
+	if err := c.guardAcrossGap(b, o, now); err != nil {
+		return none, err
+	}
 	if o == Client {
 		if err := c.admitProducer(b, now); err != nil {
 			return none, err

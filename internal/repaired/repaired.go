@@ -1,4 +1,4 @@
-// Package repaired is what a repair of the store leaves for a partition that has no other replica.
+// Package repaired is what a repair of the store leaves for a partition.
 package repaired
 
 import (
@@ -12,6 +12,8 @@ import (
 const (
 	// Key is the family of the log's state key that holds a Loss.
 	Key = 'q'
+	// TruncatedSuffix follows Key for a log with other replicas. The value is the offset at which a repair truncated it.
+	TruncatedSuffix = 't'
 	// MaxRanges bounds Loss.Dropped.
 	MaxRanges = 256
 	// UnknownMembers is the reason why a log is unclean that was repaired as if it had no other replica.

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -15,11 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/node"
 )
 
 func TestATransactionThatARepairLeftHangingIsAborted(t *testing.T) {
@@ -81,14 +85,7 @@ func TestATransactionKeepsItsOutcomeWhenARepairLosesABatch(t *testing.T) {
 					noError(t, err)
 					n := withKafka(t, dir)
 					defer stop(t, n)
-					reader := client(t, n, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-					var got []string
-					for !slices.Contains(got, "last") {
-						fetches := reader.PollFetches(soon(t))
-						noError(t, fetches.Err())
-						fetches.EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
-					}
-					if strings.Join(got, " ") != want {
+					if got := readCommittedOrders(t, n); strings.Join(got, " ") != want {
 						t.Errorf("read %q, want %q", got, want)
 					}
 				})
@@ -140,4 +137,87 @@ func writeTransactions(t *testing.T, dir string, versions *kversion.Versions) (l
 	}
 	noError(t, plain.ProduceSync(soon(t), kgo.StringRecord("last")).FirstErr())
 	return partition.LogName(topic.ID, 0)
+}
+
+func TestATopicKeepsItsRecordsWhenARepairLosesAMetadataChange(t *testing.T) {
+	tier.Long(t)
+	for lost, text := range map[string]string{"creation": "86400001", "configs": "86400002"} {
+		t.Run(lost, func(t *testing.T) {
+			dir := t.TempDir()
+			n := withKafka(t, dir)
+			admin := kadm.NewClient(client(t, n))
+			created, createErr := admin.CreateTopic(soon(t), 1, 1, map[string]*string{"retention.ms": new("86400001")}, "orders")
+			_, alterErr := admin.AlterTopicConfigs(soon(t), []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400002")}}, "orders")
+			noError(t, createErr, alterErr, produceOrder(t, client(t, n)))
+			stop(t, n)
+			repairWithout(t, dir, broker.MainDiskLogs()[0], func(b record.Batch) bool { return bytes.Contains(b, []byte(text)) })
+
+			for _, want := range []string{"-1", "86400003"} { // the second start keeps what the operator has set
+				n = withKafka(t, dir)
+				noError(t, client(t, n, kgo.ConsumeRegex(), kgo.ConsumeTopics("^(orders|recovered-)")).PollRecords(soon(t), 1).Err())
+				topic, _ := n.Broker().Controller().Image().TopicByID(controller.TopicID(created.ID))
+				if got := topic.Configs["retention.ms"]; got != want {
+					t.Errorf("%s has retention.ms=%s, want %s", topic.Name, got, want)
+				}
+				_, err := kadm.NewClient(client(t, n)).AlterTopicConfigs(soon(t), []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400003")}}, topic.Name)
+				noError(t, err)
+				stop(t, n)
+			}
+		})
+	}
+}
+
+// repairWithout damages a log's snapshot and its first batch that matches, and repairs the store.
+func repairWithout(t *testing.T, dir, name string, matches func(record.Batch) bool) {
+	t.Helper()
+	changeStore(t, dir, func(s *persistence.Store) error {
+		log, err := s.OpenLog(name, persistence.LogOptions{Raft: true})
+		noError(t, err)
+		noError(t, s.Do(&persistence.Write{Deletes: [][]byte{log.StateKey(persistence.KeySnapshot)}}))
+		for at := range log.Next() {
+			b, err := log.ReadBatches(at, log.Next(), 1, nil)
+			if noError(t, err); matches(b) {
+				return log.Corrupt(at)
+			}
+		}
+		return errors.New("no batch matches")
+	})
+	_, err := persistence.Repair(dir, true, persistence.Options{})
+	noError(t, err)
+}
+
+func TestARepairCommitsNoAbortedRecordWhenTheGapIsTooSmallForAllMarkers(t *testing.T) {
+	tier.Long(t)
+	dir := t.TempDir()
+	n := withKafka(t, dir)
+	plain := client(t, n, kgo.DefaultProduceTopic("orders"))
+	topic, err := kadm.NewClient(plain).CreateTopic(soon(t), 1, 1, nil, "orders")
+	noError(t, err)
+	send := func(c *kgo.Client, value string) error {
+		return c.ProduceSync(soon(t), kgo.StringRecord(value)).FirstErr()
+	}
+	one := client(t, n, kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("one"), kgo.MaxVersions(kversion.V3_5_0()))
+	two := client(t, n, kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("two"), kgo.MaxVersions(kversion.V3_5_0()))
+	noError(t, one.BeginTransaction(), send(one, "a"), two.BeginTransaction(), send(two, "aborted"), two.EndTransaction(soon(t), kgo.TryAbort))
+	noError(t, two.BeginTransaction(), send(one, "b"), send(two, "c"), one.EndTransaction(soon(t), kgo.TryCommit), two.EndTransaction(soon(t), kgo.TryCommit))
+	noError(t, two.BeginTransaction(), send(two, "last"), two.EndTransaction(soon(t), kgo.TryCommit))
+	stop(t, n)
+	repairWithout(t, dir, partition.LogName(topic.ID, 0), record.Batch.Control)
+
+	n = withKafka(t, dir)
+	defer stop(t, n)
+	if got := readCommittedOrders(t, n); slices.Contains(got, "aborted") {
+		t.Errorf("read %q, want no aborted record", got)
+	}
+}
+
+// readCommittedOrders reads up to the value "last".
+func readCommittedOrders(t *testing.T, n *node.Node) (got []string) {
+	reader := client(t, n, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	for !slices.Contains(got, "last") {
+		fetches := reader.PollFetches(soon(t))
+		noError(t, fetches.Err())
+		fetches.EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+	}
+	return got
 }

@@ -3,7 +3,6 @@ package repair
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/health"
@@ -14,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/survey"
 	"github.com/sluicehq/sluice/persistence/internal/txnmarker"
 	"github.com/sluicehq/sluice/persistence/internal/witness"
+	"github.com/sluicehq/sluice/persistence/internal/writes"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -39,6 +39,9 @@ func (r *Repair) mendOnlyReplica(m *logRepair, p *datadir.Pass, w witness.Testim
 		return err
 	}
 	if err := mendEntries(l, m.survey, p, head, aborts); err != nil {
+		return err
+	}
+	if err := r.Queue.Apply(writes.Changes{Deletes: [][]byte{pendingAbortsKey(l.GID)}}); err != nil {
 		return err
 	}
 	if err := recovery.Skip(l, end, unused, skippedByRepair); err != nil {
@@ -87,12 +90,13 @@ func mendEntries(l *index.Log, v *survey.Log, p *datadir.Pass, head []byte, abor
 
 // planAborts returns the markers that the log needs, and reports the transactions whose outcome is lost.
 func (r *Repair) planAborts(m *logRepair, p *datadir.Pass, s snapshot, unused record.Offset) ([]abort, error) {
-	if !m.lostBatches && !r.behind {
-		return nil, nil
+	pending, _, err := r.KV.Get(pendingAbortsKey(m.log.GID))
+	if err != nil || !m.lostBatches && !r.behind && len(pending) == 0 {
+		return nil, err
 	}
 	l, planner := m.log, newAbortPlanner(s)
 	reader, next := payloadReader{l: l, pass: p}, l.Start()
-	err := l.ScanEntries(l.Generation(), next, func(e layout.Entry, value []byte) error {
+	err = l.ScanEntries(l.Generation(), next, func(e layout.Entry, value []byte) error {
 		payload, _, err := reader.read(e, value)
 		if err == nil {
 			planner.gap(layout.Span{First: next, Next: e.Base})
@@ -109,18 +113,17 @@ func (r *Repair) planAborts(m *logRepair, p *datadir.Pass, s snapshot, unused re
 		tail.Next = unused
 	}
 	planner.gap(tail)
-	aborts := planner.finish(unused)
+	aborts := withPending(planner.finish(unused), pending, l.Next(), unused)
 	for _, a := range aborts {
-		outcome := "is aborted"
-		if a.at < 0 {
-			outcome = "ends as its producer's next marker says"
-		}
 		if a.why != wasAborted {
-			what := fmt.Sprintf("the transaction of producer %d may have lost its marker, and %s", a.producer, outcome)
+			what := fmt.Sprintf("the transaction of producer %d may have lost its marker, and is aborted", a.producer)
 			r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: a.first, Next: a.next, What: what})
 		}
 	}
-	return slices.DeleteFunc(aborts, func(a abort) bool { return a.at < 0 }), nil
+	if len(aborts) == 0 {
+		return nil, nil
+	}
+	return aborts, r.Queue.Apply(writes.Set(pendingAbortsKey(l.GID), encodePending(aborts, l.Next())))
 }
 
 // payloadReader reads the batches of a log, each valid until the next.
@@ -181,6 +184,9 @@ func (n *renumbering) batch(e layout.Entry, value []byte) error {
 		return err
 	}
 	n.maxTime = max(n.maxTime, e.MaxTime)
+	if len(n.aborts) > 0 && n.aborts[0].at == e.Base { // in the place of this commit marker
+		return n.abortBelow(e.Base + 1)
+	}
 	return n.set(e, inline)
 }
 

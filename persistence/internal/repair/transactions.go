@@ -38,7 +38,16 @@ type abort struct {
 	transaction
 	why    evidence
 	within layout.Span
-	at     record.Offset // -1: other markers take all lost offsets within that span
+	at     record.Offset
+	// ending is its producer's next marker, which it replaces if other markers take all lost offsets.
+	ending *ending
+}
+
+// ending is a marker in the log.
+type ending struct {
+	at     record.Offset // math.MaxInt64: there is none
+	epoch  int16
+	commit bool
 }
 
 // abortPlanner takes the gaps and batches of a log in order, and finds the markers that it needs.
@@ -51,10 +60,12 @@ type abortPlanner struct {
 	// bumpsEpoch has the producers whose transactions each have an epoch of their own.
 	bumpsEpoch map[int64]bool
 	aborts     []abort
+	// endings are those that aborts still wait for, by producer.
+	endings map[int64]*ending
 }
 
 func newAbortPlanner(s snapshot) *abortPlanner {
-	return &abortPlanner{snapshot: s, open: map[int64]transaction{}, bumpsEpoch: map[int64]bool{}}
+	return &abortPlanner{snapshot: s, open: map[int64]transaction{}, bumpsEpoch: map[int64]bool{}, endings: map[int64]*ending{}}
 }
 
 func (p *abortPlanner) gap(s layout.Span) {
@@ -72,6 +83,10 @@ func (p *abortPlanner) batch(b record.Batch) {
 		t = transaction{producer: b.ProducerID(), first: b.BaseOffset()}
 	}
 	if b.Control() {
+		if e := p.endings[t.producer]; e != nil {
+			*e = ending{at: b.BaseOffset(), epoch: b.ProducerEpoch(), commit: txnmarker.IsCommit(b)}
+		}
+		delete(p.endings, t.producer)
 		delete(p.open, t.producer)
 		return
 	}
@@ -116,7 +131,10 @@ func (p *abortPlanner) add(t transaction, before record.Offset, why evidence) bo
 	if p.freeOffset(within, nil) < 0 {
 		return false
 	}
-	p.aborts = append(p.aborts, abort{transaction: t, why: why, within: within})
+	if p.endings[t.producer] == nil {
+		p.endings[t.producer] = &ending{at: math.MaxInt64}
+	}
+	p.aborts = append(p.aborts, abort{transaction: t, why: why, within: within, ending: p.endings[t.producer]})
 	return true
 }
 
@@ -150,6 +168,42 @@ func (p *abortPlanner) finish(unused record.Offset) []abort {
 		aborts[i].at = p.freeOffset(a.within, taken)
 		taken[aborts[i].at] = true
 	}
+	return p.placeRest(aborts, unused)
+}
+
+// placeRest aborts the transactions that got no lost offset together with their producer's next
+// records, from which no marker can separate them.
+func (p *abortPlanner) placeRest(aborts []abort, unused record.Offset) []abort {
+	for i, a := range aborts {
+		if a.at >= 0 || p.ruledOut(a, aborts) {
+			continue
+		}
+		later := slices.IndexFunc(aborts, func(b abort) bool { return b.ending == a.ending && b.at >= a.next })
+		switch {
+		case later >= 0:
+			aborts[later].first = min(aborts[later].first, a.first)
+		case a.ending.commit:
+			aborts[i].at, aborts[i].next, aborts[i].epoch = a.ending.at, a.ending.at, a.ending.epoch
+		case a.ending.at == math.MaxInt64:
+			last := p.open[a.producer]
+			aborts[i].at, aborts[i].next, aborts[i].epoch = unused, last.next, last.epoch
+			unused++
+		}
+	}
+	aborts = slices.DeleteFunc(aborts, func(a abort) bool { return a.at < 0 })
 	slices.SortStableFunc(aborts, func(a, b abort) int { return cmp.Compare(a.at, b.at) })
 	return aborts
+}
+
+// ruledOut reports that all lost offsets where a may have ended were markers of other transactions.
+func (p *abortPlanner) ruledOut(a abort, all []abort) bool {
+	certain := map[record.Offset]bool{}
+	for _, other := range all {
+		before := layout.Span{First: other.within.First, Next: a.within.First}
+		after := layout.Span{First: a.within.Next, Next: other.within.Next}
+		if other.why != mayHaveEnded && p.freeOffset(before, nil) < 0 && p.freeOffset(after, nil) < 0 {
+			certain[other.at] = true
+		}
+	}
+	return p.freeOffset(a.within, certain) < 0
 }
