@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"errors"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
@@ -173,4 +175,28 @@ func TestALinkThatMissedATombstoneIsUnhealthyUntilItCopiesAgain(t *testing.T) {
 	here.tool("topic delete deleted --yes")
 	here.until("link verify old --topics deleted", "equal")
 	here.sluice(0, "", "cluster health --all --wait 30s")
+}
+
+func TestAProducerThatKeepsItsIDFromKafkaLosesNoBatch(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	here := newSite(t)
+	here.create("orders", 1)
+	client := here.client()
+	here.produce(client, "orders", "a")
+	for id := range int64(3) { // Kafka's first ones
+		batch := kmsg.RecordBatch{Magic: 2, ProducerID: id, NumRecords: 1, Records: (&kmsg.Record{Length: 7, Value: []byte("b")}).AppendTo(nil)}
+		batch.Length = int32(len(batch.AppendTo(nil)) - 12)
+		batch.CRC = int32(crc32.Checksum(batch.AppendTo(nil)[21:], crc32.MakeTable(crc32.Castagnoli)))
+		topics, err := here.admin.ListTopics(t.Context(), "orders")
+		harness.Must(t, err)
+		request := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+			Topic: "orders", TopicID: topics["orders"].ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch.AppendTo(nil)}},
+		}}}
+		response, err := request.RequestWith(t.Context(), client.SeedBrokers()[0])
+		harness.Must(t, err)
+		if got := response.Topics[0].Partitions[0]; got.ErrorCode != 0 || got.BaseOffset != id+1 {
+			t.Fatalf("the first batch of producer %d: offset %d, error %d; want offset %d", id, got.BaseOffset, got.ErrorCode, id+1)
+		}
+	}
 }

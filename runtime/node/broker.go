@@ -161,6 +161,11 @@ func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) 
 	return broker.Start(ctx, env)
 }
 
+// minProducerID is above the ids of any Kafka cluster, which counts from 0, and below those of a later
+// generation. A producer that moves here without a restart keeps its id. If another had the same, one's
+// batches could pass for duplicates of the other's.
+const minProducerID = 1_000_000_000_000
+
 // brokerSettings are the node's settings as its broker takes them.
 func (ks *kafkaService) brokerSettings() broker.Settings {
 	k := ks.env.Config.Kafka
@@ -170,6 +175,7 @@ func (ks *kafkaService) brokerSettings() broker.Settings {
 		OffsetsPartitions: int32(max(k.OffsetsPartitions, 1)), TransactionsPartitions: int32(max(k.TransactionsPartitions, 1)),
 	}
 	s.LostAfter, s.ControllerOnly = ks.env.Config.Cluster.LostAfter, ks.env.Config.Cluster.ControllerOnly
+	s.MinProducerID = minProducerID
 	s.NoListener = k.Listen == "" && ks.env.Config.Cluster.On()
 	s.Groups = group.Defaults().With(k.Configs)
 	s.Groups.InitialRebalanceDelay = k.RebalanceDelay
