@@ -18,8 +18,10 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/logcleaner"
+	"github.com/sluicehq/sluice/internal/scaling"
 )
 
 // placement makes the replicas and coordinators on this node those of the metadata. One
@@ -188,7 +190,7 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 		return was, nil, nil
 	}
 	values := pl.env.configs(image, t)
-	config, err := partition.ParseConfig(values)
+	config, err := partition.ParseConfig(withRemovedEnds(values, image, t))
 	if err != nil { // the controller has checked them
 		return was, nil, fmt.Errorf("configs of topic %s: %w", t.Name, err)
 	}
@@ -230,6 +232,15 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 		pl.starts.after(ctx, ref, pl.env.Exchange)
 	}
 	return is, left, err
+}
+
+// withRemovedEnds returns the configs of t with its scaling.RemovedEnds.
+func withRemovedEnds(values map[string]string, image *controller.Image, t *controller.Topic) map[string]string {
+	if ends := image.Configs(controller.Resource{Kind: inventory.Lineage, Name: scaling.RemovedName(t.ID)}); ends != nil {
+		values = maps.Clone(values)
+		maps.Copy(values, ends)
+	}
+	return values
 }
 
 func (pl *placement) startPartition(image *controller.Image, t *controller.Topic, index int32, config partition.Config, logs func() map[string]bool) (partition.Ref, error) {

@@ -255,6 +255,7 @@ func (m *machine) deleteTopics(q DeleteTopics, in Input) []Result {
 		if r.Err == nil && r.Topic != nil {
 			m.stage(change{Gone: &topicGone{r.Topic.Name, r.Topic.ID}})
 			m.rememberDeleted(r.Topic, in)
+			m.dropRemovedEnds(r.Topic.ID)
 		}
 	}
 	return results

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"math"
 	"strconv"
@@ -9,9 +10,11 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/scaling"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Config is what a topic's settings say about its partitions.
@@ -50,6 +53,8 @@ type Config struct {
 	Timing Timing
 	// Tiering are the remote.* and local.retention.* configs.
 	Tiering Tiering
+
+	removedEnds *[]record.Offset // scaling.RemovedEnds, or nil; a pointer keeps Config comparable
 }
 
 // Unlimited switches a bound off.
@@ -136,6 +141,8 @@ func (c *Config) set(name, text string) (err error) {
 		c.SegmentJitter, err = periodOf(period.SegmentAge, text)
 	case "segment.ms":
 		c.SegmentAge, err = periodOf(period.SegmentAge, text)
+	case scaling.RemovedEnds:
+		err = json.Unmarshal([]byte(text), &c.removedEnds)
 	case "flush":
 		if text != "" {
 			c.Flush, err = persistence.ParsePolicy(text)

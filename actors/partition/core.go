@@ -357,6 +357,7 @@ func (c *core) driveFrom(source cleaned) error {
 	if c.several && !c.leads {
 		c.next = c.tail.end
 	}
+	skipped := c.skipRemovedOffsets()
 	c.view.end, c.view.alone = max(c.next, c.view.hw), c.member.Alone()
 	c.refillBegins.Store(c.refillProposed())
 	c.publishWithHolds()
@@ -377,6 +378,9 @@ func (c *core) driveFrom(source cleaned) error {
 	}
 	if cut > 0 {
 		c.trimTo(cut, (*core).answerTrims)
+	}
+	if skipped {
+		return c.driveFrom(cleaned{})
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/sluicehq/sluice/persistence/record"
@@ -19,6 +20,11 @@ func (c *core) skipMirrorTo(next record.Offset) error {
 	if c.next >= next {
 		return nil
 	}
+	return cmp.Or(c.proposeGap(next), errMirrorBusy)
+}
+
+// proposeGap moves c.next to next, unless Raft takes no proposal now.
+func (c *core) proposeGap(next record.Offset) error {
 	gap, err := fillGaps(c.next, gapEnd(c.next, next, c.view.epoch), next)
 	if err != nil {
 		return err
@@ -30,7 +36,7 @@ func (c *core) skipMirrorTo(next record.Offset) error {
 	if c.member.Propose(entries...) == nil {
 		c.next = next
 	}
-	return errMirrorBusy
+	return nil
 }
 
 // gapEnd returns the marker that ends a gap, unless that is empty. Clients hide blank batches, so

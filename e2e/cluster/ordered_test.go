@@ -145,3 +145,34 @@ func TestAnOrderedTopicThatGrowsKeepsKeysInOrderWhenANodeIsKilled(t *testing.T) 
 	t.Logf("records by partition: written %v, read %v", n.to, n.from)
 	c.StopAll()
 }
+
+func TestAReplicatedPartitionThatIsAddedAgainReusesNoOffset(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	c := harness.NewCluster(t, harness.ClusterSettings{})
+	c.Create("orders", 2, 3, "scale", "ordered", "scale.settle.ms", "0")
+	produce := func(want int64) {
+		t.Helper()
+		client := c.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		if got := harness.ProduceTo(t, client, "orders", 2, "x").Offset; got != want {
+			t.Fatalf("the record has offset %d, want %d", got, want)
+		}
+	}
+	produce(0)
+	produce(1)
+	c.Nodes[1].Do("topic", "trim", "orders", "--partition", "1", "--before", "end", "--yes")
+	c.Nodes[1].Do("scale", "topic", "orders", "--partitions", "1")
+	harness.Until(t, "the topic has shrunk", func() bool {
+		topics, err := c.Admin().ListTopics(t.Context(), "orders")
+		return err == nil && len(topics["orders"].Partitions) == 1
+	})
+	c.Nodes[1].Do("scale", "topic", "orders", "--partitions", "2")
+	c.AwaitInSync("orders", 2, 3)
+	produce(2)
+	leader := c.Leader("orders", 1)
+	leader.Kill()
+	produce(3)
+	leader.Start()
+	c.AwaitInSync("orders", 2, 3)
+	c.StopAll()
+}

@@ -1,12 +1,14 @@
 package kafka
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -150,6 +152,31 @@ func TestOwnReadersSkipNothingInAPartitionThatIsRemovedAndAddedAtOnce(t *testing
 	harness.Must(t, err)
 	x.update(10)
 	x.awaitIndexes()
+}
+
+func TestAConsumerThatKeepsItsPositionSkipsNothingInAPartitionThatIsAddedAgain(t *testing.T) {
+	x := newIndexed(t)
+	x.scale(2)
+	consumer := x.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"users": {1: kgo.NewOffset().AtStart()}}))
+	var offsets []int64
+	read := func(total int) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for len(offsets) < total && ctx.Err() == nil {
+			consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { offsets = append(offsets, r.Offset) })
+		}
+	}
+	x.update(1)
+	read(4)
+	consumer.PauseFetchTopics("users")
+	x.tool("topic trim users --partition 1 --before end --yes")
+	x.scale(1)
+	x.scale(2)
+	x.update(2)
+	consumer.ResumeFetchTopics("users")
+	if read(12); len(offsets) != 12 || offsets[11] != 11 {
+		t.Errorf("read the offsets %v, want 0 to 11", offsets)
+	}
 }
 
 func TestHealthNamesTheOffsetsThatAKafkaSourceAndChannelHaveSkipped(t *testing.T) {
