@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -201,10 +202,12 @@ func TestCopiedOffsetsOutlastAnOutageAndExpireOnlyAfterTheFailover(t *testing.T)
 	west.until("group list", "!job")
 }
 
-func TestALakeGetsAllRecordsOfAClusterBesideItsClone(t *testing.T) {
+// newLakeToClone returns a site whose lake has the record "a", and a stopped one without data.
+func newLakeToClone(t *testing.T) (original, clone *site, await func(records string)) {
 	tier.Full(t)
 	t.Parallel()
-	original, clone, lake := newSite(t), newSite(t), t.TempDir()
+	original, clone = newSite(t), newSite(t)
+	lake := t.TempDir()
 	original.create("orders", 1)
 	file := filepath.Join(original.node.Dir, "lake.yaml")
 	harness.WriteFile(t, file, `version: 1
@@ -216,7 +219,7 @@ agents:
       k: {type: hdfs, channel: c, hdfs: {path: "file://`+lake+`", fileType: DataStream, fileSuffix: .txt, rollInterval: 2}}
 `)
 	original.sluice(0, "", "deploy "+file)
-	await := func(want string) {
+	await = func(want string) {
 		harness.Until(t, "the lake has "+want, func() bool {
 			names, _ := filepath.Glob(filepath.Join(lake, "*.txt"))
 			var all []byte
@@ -232,6 +235,45 @@ agents:
 	await("a")
 	clone.node.Stop()
 	harness.Must(t, os.RemoveAll(clone.node.Data()))
+	return original, clone, await
+}
+
+func TestAStoppedSinkTakesOverTheLakesPositionOnlyForTheSameRecords(t *testing.T) {
+	for name, c := range map[string]struct{ beforeCopy, afterCopy []string }{
+		"a snapshot": {beforeCopy: []string{"b", "c"}},
+		"a clone":    {afterCopy: []string{"b", "c"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			original, clone, await := newLakeToClone(t)
+			write := func(values []string) {
+				original.node.Start()
+				for _, value := range values {
+					original.produce(original.client(), "orders", value)
+				}
+				original.node.Stop()
+			}
+			original.sluice(0, "", "undeploy lake")
+			original.node.Stop()
+			write(c.beforeCopy)
+			harness.Must(t, storetest.Copy(original.node.Data(), clone.node.Data()))
+			write(c.afterCopy)
+
+			clone.node.Start()
+			clone.sluice(0, "", "deploy "+filepath.Join(original.node.Dir, "lake.yaml"))
+			clone.produce(clone.client(), "orders", "x", "y", "z")
+			await(strings.Join(slices.Concat([]string{"a"}, c.beforeCopy, []string{"x y z"}), " "))
+			clone.node.Stop()
+
+			original.node.Start()
+			original.sluice(0, "", "deploy "+filepath.Join(original.node.Dir, "lake.yaml"))
+			original.produce(original.client(), "orders", "d")
+			await("a b c d x y z")
+		})
+	}
+}
+
+func TestALakeGetsAllRecordsOfAClusterBesideItsClone(t *testing.T) {
+	original, clone, await := newLakeToClone(t)
 	time.Sleep(3 * time.Second)                                                   // until the sink is idle
 	harness.Must(t, os.Remove(filepath.Join(original.node.Data(), "admin.sock"))) // it cannot be copied
 	harness.Must(t, storetest.Copy(original.node.Data(), clone.node.Data()))

@@ -63,6 +63,8 @@ func (s *Session) fitPositions(ctx context.Context, c comparison, values map[str
 	var valid map[string]int64
 	if err == nil && c.writer.Generation.ID != c.lake.Generation.ID { // a disk snapshot reuses epochs too
 		valid, err = s.validate(ctx, topics, values)
+	} else if err == nil {
+		err = s.distrustDiverged(ctx, topics, values, shared)
 	}
 	if err != nil {
 		return err

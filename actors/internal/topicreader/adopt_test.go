@@ -1,6 +1,7 @@
 package topicreader
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -78,5 +79,23 @@ func TestNoOffsetIsSharedWithAnOlderCopy(t *testing.T) {
 	comparison{own: checkpoint.Stamp{ID: "ours"}}.distrustOlderCopy(values, shared)
 	if shared["offset/t/0"] != 0 || shared["offset/t/1"] != 50 {
 		t.Errorf("shared ends %v, want 0 and 50", shared)
+	}
+}
+
+func TestEpochStartsAreBoundedAndFollowAPositionThatGoesBack(t *testing.T) {
+	var starts []epochStart
+	for _, step := range []struct {
+		next epochStart
+		want string
+	}{
+		{epochStart{0, 0, 1}, "[{0 0 1}]"},
+		{epochStart{5, 0, 2}, "[{0 0 1}]"},
+		{epochStart{9, 1, 3}, "[{0 0 1} {9 1 3}]"},
+		{epochStart{7, 1, 4}, "[{0 0 1} {7 1 4}]"},
+		{epochStart{8, 2, 5}, "[{0 -2 0} {8 2 5}]"},
+	} {
+		if starts = withStart(starts, step.next, 2); fmt.Sprint(starts) != step.want {
+			t.Fatalf("after %v: %v, want %s", step.next, starts, step.want)
+		}
 	}
 }

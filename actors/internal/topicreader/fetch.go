@@ -135,6 +135,7 @@ func (s *Session) Advance() {
 	for i, r := range batch {
 		if i == len(batch)-1 || batch[i+1].Partition != r.Partition || batch[i+1].LeaderEpoch != r.LeaderEpoch || batch[i+1].Offset-r.Offset >= gapMin {
 			s.progress.change(s.slots.Load().of(r), func(o *offsets) {
+				o.noteStart(batch[first])
 				o.enter(batch[first].Offset, r.LeaderEpoch)
 				o.pass(batch[first].Offset)
 				o.delivered, o.read = r.Offset+1, r.Offset+1

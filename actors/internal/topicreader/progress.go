@@ -26,6 +26,10 @@ type offsets struct {
 	markersFrom, markersTo int64  // the latest run of consecutive transaction markers
 	partitionID            string // kept here, as the journal is locked throughout a commit
 
+	starts         []epochStart // of the delivered records that are not committed
+	deliveredEpoch int32        // that of the last one, if hasDelivered
+	hasDelivered   bool
+
 	gapsAhead   offsetgap.List      // as the leader has told
 	incarnation scaling.Incarnation // when fetching began
 }
@@ -121,6 +125,7 @@ func (p *progress) commit(position Position) (lag int64) {
 	defer p.mu.Unlock()
 	for partition, o := range p.partitions {
 		o.committed = max(o.committed, position[partition])
+		o.starts = o.starts[len(startsBefore(o.starts, o.committed)):]
 		lag += o.lag()
 	}
 	return lag

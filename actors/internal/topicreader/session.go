@@ -317,6 +317,7 @@ func (s *Session) changes(position Position, state map[string][]byte) map[string
 	if s.lake != nil && len(position) > 0 {
 		s.noteBranches(changes, position)
 		s.noteEpochs(changes, position)
+		s.noteStarts(changes, position)
 	}
 	return changes
 }
