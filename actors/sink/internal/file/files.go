@@ -106,6 +106,7 @@ type file struct {
 	committed int64
 	staged    int64 // events of the staged batch
 	counted   int64 // events in the committed bytes
+	sum       Head  // the Record.Sum of the committed bytes
 	holds     int   // Pendings not yet committed that have it
 	tries     int
 	busy      bool      // the last try met ErrBusy

@@ -248,7 +248,7 @@ func (s *files) cutBack(f *file) {
 		return
 	}
 	log.Info("truncated file to its committed length")
-	f.size, f.rec.Events, f.queued = f.committed, f.counted, false
+	f.size, f.rec.Events, f.rec.Sum, f.queued = f.committed, f.counted, f.sum, false
 	s.dirty = slices.DeleteFunc(s.dirty, func(o *file) bool { return o == f })
 }
 

@@ -90,6 +90,9 @@ func (p *pendingFiles) Committed() {
 	for _, c := range p.files {
 		f := c.file
 		f.holds--
+		if c.rec.Length >= f.committed {
+			f.sum = c.rec.Sum
+		}
 		f.committed, f.counted = max(f.committed, c.rec.Length), max(f.counted, c.rec.Events)
 		f.renaming = f.renaming || c.rec.Renaming
 		if s.settle(f) && !f.renaming {

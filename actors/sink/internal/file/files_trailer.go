@@ -39,6 +39,7 @@ func (s *files) appendTrailer(ctx context.Context, f *file, sync bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f.size += int64(len(data))
+	f.rec.addToSum(data)
 	return true
 }
 

@@ -36,6 +36,7 @@ func (s *files) write(ctx context.Context) error {
 	for _, f := range s.touched {
 		s.env.Counters.BytesWrote.Add(f.size - f.before)
 		f.touched = false
+		f.rec.addToSum(f.out)
 		f.rec.Events, f.staged = f.rec.Events+f.staged, 0
 		// An empty file waits for no commit: its intent says all about it. That
 		// a file is to be renamed is committed with the others' lengths.

@@ -22,6 +22,11 @@ type Record struct {
 	Head     Head   `json:"head,omitzero"`
 	ID       string `json:"id,omitempty"` // how another backend recognizes it
 
+	// Sum covers all that was written to a staging file, unless that is a row file, which has checksums.
+	Sum Head `json:"sum,omitzero"`
+	// Process is the ProcessID of the writer of a file in HDFS.
+	Process string `json:"process,omitempty"`
+
 	// Events is how many events the Length bytes hold; 0 in records of older versions.
 	Events int64 `json:"events,omitempty"`
 
@@ -38,6 +43,13 @@ type Record struct {
 type Upload struct {
 	ID    string   `json:"id"`
 	ETags []string `json:"etags"`
+}
+
+// addToSum follows a successful write of p.
+func (r *Record) addToSum(p []byte) {
+	if r.inS3() && !r.Rows {
+		r.Sum = Head{r.Sum.Len + len(p), crc32.Update(r.Sum.CRC, crc32.IEEETable, p)}
+	}
 }
 
 // location names the file for a log or an error.

@@ -195,7 +195,7 @@ func copyRows(ctx context.Context, dst io.Writer, r Rereader, rows Record, commi
 	return empty, buffered.Flush()
 }
 
-// outputWriter keeps the Length and Head of a record up to date.
+// outputWriter keeps the Length, Head and Sum of a record up to date.
 type outputWriter struct {
 	ctx context.Context
 	w   Writer
@@ -208,6 +208,7 @@ func (o *outputWriter) Write(p []byte) (int, error) {
 	}
 	n, err := o.w.Write(o.ctx, p)
 	o.rec.Length += int64(n)
+	o.rec.addToSum(p[:n])
 	return n, err
 }
 
@@ -215,6 +216,7 @@ func (o *outputWriter) Write(p []byte) (int, error) {
 // It reports whether the row file is settled by that.
 func (s *files) recoverOutput(key string, rows *Record) (settled bool, err error) {
 	out := *rows.Output
+	out.Process = ProcessID // it is complete, or made again from its rows, so no tail needs saving
 	found, err := s.stores.recover(out)
 	switch {
 	case err != nil:

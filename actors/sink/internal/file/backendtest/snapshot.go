@@ -2,6 +2,9 @@ package backendtest
 
 import (
 	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -53,4 +56,42 @@ func RecoverFromOldRecords(t *testing.T, b file.Backend, dir string) (files map[
 		must(err)
 	}
 	return files
+}
+
+// RecoverBeforeTheMark checks that a recovery saves what it truncates, unless this process wrote it.
+func RecoverBeforeTheMark(t *testing.T, open file.Open, at file.Location) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	data := t.TempDir()
+	at.Replays, at.StagingDir, at.Log = true, filepath.Join(data, "staging", "a1", "k1"), slog.New(slog.DiscardHandler)
+	b, err := open(at)
+	must(err)
+	defer b.Close()
+	for _, writer := range []string{"this", "earlier"} {
+		rec := file.Record{Dir: at.Dir, Path: writer + ".tmp", Final: writer, Length: 4}
+		w, err := b.Stage(t.Context(), &rec)
+		must(err)
+		n, err := w.Write(t.Context(), []byte("old "+writer))
+		must(errors.Join(err, w.Sync(int64(n)), w.Close()))
+		if writer == "earlier" {
+			rec.Process = writer
+		}
+		if found, err := b.Recover(rec); err != nil || found.Size != rec.Length {
+			t.Fatalf("Recover = %+v, %v; want %d bytes", found, err, rec.Length)
+		}
+	}
+	var saved []byte
+	names, _ := filepath.Glob(filepath.Join(data, "tails", "*"))
+	for _, name := range names {
+		tail, err := os.ReadFile(name)
+		must(err)
+		saved = append(saved, tail...)
+	}
+	if string(saved) != "earlier" {
+		t.Errorf("the saved tails hold %q, want only that of the earlier process", saved)
+	}
 }

@@ -55,6 +55,7 @@ func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, err
 	if b.Portable {
 		return b.stageLazily(rec), nil
 	}
+	rec.Process = file.ProcessID
 	return b.create(ctx, rec)
 }
 
@@ -242,7 +243,7 @@ func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 
 const noLimit = 1<<63 - 1
 
-// limit is the length to which Recover truncates the file of rec, which has that name now.
+// limit is the length to which Recover truncates the file of rec, which has that name now. It saves the rest.
 func (b *backend) limit(ctx context.Context, rec file.Record, name string) (int64, error) {
 	if !b.Replays || b.Portable && name == rec.Final {
 		return noLimit, nil
@@ -253,7 +254,15 @@ func (b *backend) limit(ctx context.Context, rec file.Record, name string) (int6
 	if may, err := file.MayTruncate(ctx, b.client, path.Join(rec.Dir, name), rec.Length); !may {
 		return noLimit, err
 	}
-	return rec.Length, nil
+	return rec.Length, b.saveTail(ctx, rec, path.Join(rec.Dir, name))
+}
+
+func (b *backend) saveTail(ctx context.Context, rec file.Record, name string) error {
+	size, err := b.settle(ctx, name, noLimit) // only a closed file's size is known
+	if err != nil {
+		return err
+	}
+	return b.SaveTail(rec, size, func() (io.ReadCloser, error) { return b.client.Open(ctx, name, rec.Length) })
 }
 
 // Concurrency implements file.Concurrent. A call mostly waits for other machines' disks.

@@ -351,4 +351,5 @@ func refusedFolders(t *testing.T, s store) {
 
 func oldRecords(t *testing.T, s store) {
 	s.expect(t, backendtest.RecoverFromOldRecords(t, s.open(t), s.dir))
+	backendtest.RecoverBeforeTheMark(t, hdfs.Open, s.locate(file.Location{Dir: s.dir}))
 }

@@ -373,3 +373,28 @@ func TestAPanicInTheUploadOfAPartIsTheSinks(t *testing.T) {
 		t.Errorf("the sink is restarted for %v, want the planted panic", reason)
 	}
 }
+
+func TestADamagedStagingFileIsKeptAndNotUploaded(t *testing.T) {
+	onBothStores(t, func(t *testing.T, b bucket) {
+		r := newRig(t, b)
+		r.cipher, r.properties["hdfs.rollCount"] = nil, "0"
+		r.start().write("one")
+		r.write("two")
+		r.abandon()
+		overwrite := func(content string) {
+			f, err := os.OpenFile(filepath.Join(r.staging, names(t, r.staging)[0]), os.O_WRONLY, 0)
+			if err == nil {
+				_, err = f.WriteString(content)
+			}
+			if err := errors.Join(err, f.Close()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		overwrite("one\ntwn\n")
+		r.start().until("the sink reports the damage", func() bool { return strings.Contains(r.problem(), "fails its checksum") })
+		r.abandon()
+		overwrite("one\ntwo\n")
+		r.start().close()
+		r.expect("one", "two")
+	})
+}

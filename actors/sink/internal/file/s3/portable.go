@@ -112,6 +112,9 @@ const sealTries = 3
 
 func (w sealer) Seal(rec *file.Record) (err error) {
 	b, ctx := w.backend, w.backend.uploads.ctx
+	if err := verifySum(io.NewSectionReader(w, 0, rec.Length), rec.Sum); err != nil {
+		return stagingError(err)
+	}
 	u := &upload{rec: *rec, sent: func(int64) {}}
 	for try := range sealTries {
 		err = uploader{client: b.client, log: b.Log}.uploadParts(ctx, u, objectKey(*rec), io.NewSectionReader(w, 0, rec.Length))

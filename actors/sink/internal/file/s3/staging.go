@@ -2,6 +2,7 @@ package s3
 
 import (
 	"errors"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
@@ -116,4 +118,16 @@ func (s *staging) sync() error {
 	}
 	s.syncErr = errors.Join(dir.Sync(), dir.Close())
 	return s.syncErr
+}
+
+var errChecksum = errors.New("the staging file fails its checksum")
+
+// verifySum passes a file that is too short, whose loss the upload reports.
+func verifySum(content *io.SectionReader, want file.Head) error {
+	sum := crc32.NewIEEE()
+	n, err := io.Copy(sum, io.NewSectionReader(content, 0, int64(want.Len)))
+	if err == nil && n == int64(want.Len) && sum.Sum32() != want.CRC {
+		return errChecksum
+	}
+	return err
 }

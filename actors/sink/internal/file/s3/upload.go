@@ -147,6 +147,9 @@ func (w uploader) find(ctx context.Context, key, id string, size int64) (occupan
 
 // create writes the object under a key that was free a moment ago, or, if blind, is unique.
 func (w uploader) create(ctx context.Context, u *upload, key string, body *io.SectionReader, blind bool) (_ occupancy, err error) {
+	if err := verifySum(body, u.rec.Sum); err != nil {
+		return free, fmt.Errorf("read %s: %w; check the disk, and move the file away to go on without its events", w.staging.path(u.rec.ID), err)
+	}
 	u.absent = body.Size() == 0
 	if body.Size() < u.rec.Length && (!u.absent || !blind || u.seen) {
 		w.lost.Note(u.rec.ID, u.rec.Events)

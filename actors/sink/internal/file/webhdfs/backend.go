@@ -128,7 +128,7 @@ func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, err
 	if err != nil {
 		return nil, err
 	}
-	rec.ID = newToken()
+	rec.ID, rec.Process = newToken(), file.ProcessID
 	rec.Path = inUseName(*rec)
 	w := &writer{backend: b, id: rec.ID, path: path.Join(rec.Dir, rec.Path), replication: replication}
 	w.DelayedMarker = file.NewDelayedMarker(b.Log, func(value []byte) error {

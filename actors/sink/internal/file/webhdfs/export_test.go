@@ -28,7 +28,7 @@ func StartSuite(t *testing.T) func() *SuiteDir {
 func (d *SuiteDir) Open(fault func() error) file.Open {
 	return func(at file.Location) (b file.Backend, err error) {
 		remote := d.cluster.location(at.Dir)
-		remote.Replays, remote.Portable = at.Replays, at.Portable
+		remote.Replays, remote.Portable, remote.StagingDir = at.Replays, at.Portable, at.StagingDir
 		d.last, err = openForSuite(remote, &d.Down, fault)
 		return d.last, err
 	}

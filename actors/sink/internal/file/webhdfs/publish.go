@@ -3,6 +3,7 @@ package webhdfs
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path"
 
@@ -30,6 +31,10 @@ func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 			if may, err := file.MayTruncate(b.ctx, b.client, name, rec.Length); !may {
 				return found, err
 			}
+		}
+		if err := b.SaveTail(rec, status.Size, func() (io.ReadCloser, error) { return b.client.Open(b.ctx, name, rec.Length) }); err != nil {
+			_, _ = b.client.Truncate(b.ctx, name, status.Size) // recovers a lease that keeps the last block unreadable
+			return found, err
 		}
 		found.Size, found.Dropped = rec.Length, status.Size-rec.Length
 		if rec.Length > 0 {

@@ -47,6 +47,7 @@ func TestCrashSuite(t *testing.T) {
 		if want, got := backendtest.RecoverFromOldRecords(t, b, d.Dir), d.Files(t); !maps.Equal(got, want) {
 			t.Errorf("the files are %q, want %q", got, want)
 		}
+		backendtest.RecoverBeforeTheMark(t, d.Open(func() error { return nil }), file.Location{Dir: d.Dir})
 	})
 	t.Run("failover", func(t *testing.T) { backendtest.FailOverAtEveryCall(t, destination) })
 	t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, destination, "hdfs") })
