@@ -292,7 +292,7 @@ func (g *Agent) haltParts(ctx context.Context, fate map[kinds.Category]map[strin
 			if err != nil {
 				return fmt.Errorf("stop source %s: %w", name, err)
 			}
-			g.reportLoss(g.inputLoss(events))
+			g.reportLoss(g.inputLeft(events, lettersAtStop(p)))
 			forget(g, g.sources, name)
 		}
 	}

@@ -2,11 +2,13 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	deadletterfile "github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/internal/stopreport"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -74,18 +76,19 @@ func (g *Agent) halt() (map[string]sourcePart, map[string]sinkPart, map[string]c
 	return g.sources, g.sinks, g.channels
 }
 
-// endSources returns an error if the sources lose input as they stop.
+// endSources returns an error if the sources lose input as they stop, or make dead letters of it.
 func (g *Agent) endSources(ctx context.Context, sources map[string]sourcePart) error {
-	var lost atomic.Int64
+	var lost, letters atomic.Int64
 	var wait task.Group
 	for _, p := range sources {
 		wait.Start(func() {
 			events, _ := g.endSource(ctx, p) // it ends with the agent's actor at the latest
 			lost.Add(events)
+			letters.Add(lettersAtStop(p))
 		})
 	}
 	wait.Wait()
-	return g.inputLoss(lost.Load())
+	return g.inputLeft(lost.Load(), letters.Load())
 }
 
 // endSource returns a lower bound of the events that the source loses as it stops.
@@ -117,11 +120,18 @@ func unacknowledged(p sourcePart) bool {
 	return false
 }
 
-func (g *Agent) inputLoss(events int64) error {
-	if events == 0 {
-		return nil
+func lettersAtStop(p sourcePart) int64 { return p.ref.DeadLetters()[deadletterfile.CodeStopped] }
+
+// inputLeft describes the events that stopping sources could not put into their channels.
+func (g *Agent) inputLeft(lost, letters int64) (left error) {
+	if letters > 0 {
+		left = stopreport.DeadLettersError(fmt.Sprintf("%d events did not reach a Kafka or Java channel of agent %s, and are dead letters; send them with sluice dlq redrive", letters, g.name))
 	}
-	return stopreport.LostError(fmt.Sprintf("the sources of agent %s lost at least %d events as they stopped; stop their senders first, and check their channels", g.name, events))
+	if lost > 0 {
+		text := fmt.Sprintf("the sources of agent %s lost at least %d events as they stopped; stop their senders first, and check their channels", g.name, lost)
+		left = errors.Join(left, stopreport.LostError(text))
+	}
+	return left
 }
 
 func (g *Agent) endSinks(ctx, grace context.Context, sinks map[string]sinkPart) {

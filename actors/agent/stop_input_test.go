@@ -10,9 +10,15 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/deadletter"
@@ -84,11 +90,103 @@ a1.channels.c1.kafka.bootstrap.servers = `+silent.Addr().String())
 	g := start(t, n, a)
 	sendLines(t, address, 7)
 	n.Until("the lines are read", func() bool { return g.Status().Sources[0].Ledger.Received == 7 })
+	if err := os.MkdirAll(filepath.Join(n.Dir, "dead-letters", "a1", "r1.source.jsonl"), 0o700); err != nil { // it cannot be written
+		t.Fatal(err)
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if g.Stop(ctx); !strings.Contains(fmt.Sprint(g.LeftBehind()), "lost at least 7 events") {
 		t.Errorf("with 7 lines for a broker that does not answer, the stop reports %v", g.LeftBehind())
 	}
+}
+
+func TestWhatAKafkaChannelDoesNotTakeAtAStopCanBeRedriven(t *testing.T) {
+	tier.Long(t)
+	const sent = 3000
+	for _, kind := range []string{"syslogtcp", "netcat", "exec"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			broker := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "flume-channel"))
+			defer broker.Close()
+			var answers atomic.Bool
+			broker.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+				broker.KeepControl()
+				return nil, nil, !answers.Load()
+			})
+			a, address := unacknowledging(t, kind, fmt.Sprintf(`a1.sources.r1.shell = /bin/sh -c
+a1.sources.r1.command = trap '' TERM; mkdir %s/once && yes line | head -n %d
+a1.sources.r1.batchSize = 500
+a1.sources.r1.interceptors = add hide
+a1.sources.r1.interceptors.add.type = search_replace
+a1.sources.r1.interceptors.add.searchPattern = line
+a1.sources.r1.interceptors.add.replaceString = line from ann@example.com
+a1.sources.r1.interceptors.hide.type = redact
+a1.sources.r1.interceptors.hide.find = email
+a1.channels.c1.type = org.apache.flume.channel.kafka.KafkaChannel
+a1.channels.c1.kafka.bootstrap.servers = %s`, t.TempDir(), sent, broker.ListenAddrs()[0]))
+			n := channeltest.Open(t, t.TempDir())
+			defer n.Close()
+			g := start(t, n, a)
+			if kind != "exec" {
+				sendLines(t, address, sent)
+			}
+			n.Until("a batch waits", func() bool { return g.Status().Sources[0].Ledger.Held > 0 })
+			ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
+			defer cancel()
+			g.Stop(ctx)
+			if left := fmt.Sprint(g.LeftBehind()); !strings.HasPrefix(left, fmt.Sprint(sent, " events did not reach")) || strings.Contains(left, "lost") {
+				t.Fatalf("the stop reports %s, want %d dead letters", left, sent)
+			}
+			answers.Store(true)
+			g = start(t, n, a)
+			defer stop(g)
+			redriveSource(t, n, g)
+			for _, r := range consume(t, broker, sent) {
+				if body := string(r.Value); strings.Count(body, " from ") != 1 || strings.Contains(body, "ann@") {
+					t.Fatalf("the topic has %q, want it intercepted once", body)
+				}
+			}
+		})
+	}
+}
+
+func redriveSource(t *testing.T, n *channeltest.Node, g *agent.Agent) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(n.Dir, "dead-letters", "a1", "r1.source.jsonl"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all []deadletter.Letter
+	for line := range bytes.Lines(text) {
+		all = append(all, deadletter.Decode(line))
+	}
+	source, _ := g.Source("r1")
+	redriver, err := source.Redriver(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer redriver.Close()
+	if err := redriver.Send(all); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func consume(t *testing.T, broker *kfake.Cluster, want int) (records []*kgo.Record) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(broker.ListenAddrs()...), kgo.ConsumeTopics("flume-channel"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	for len(records) < want && ctx.Err() == nil {
+		records = append(records, client.PollFetches(ctx).Records()...)
+	}
+	if len(records) != want {
+		t.Fatalf("the topic has %d records, want %d", len(records), want)
+	}
+	return records
 }
 
 func TestALeavingAgentDeliversALastLineWithoutANewline(t *testing.T) {

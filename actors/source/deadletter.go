@@ -19,10 +19,11 @@ const deadLetterLogInterval = time.Minute
 
 // rejected holds the dead letters of one batch until they are on disk.
 type rejected struct {
-	letters  []deadletter.Letter
-	written  bool
-	redacted int  // of the letters
-	final    bool // the source is stopping, and cannot wait for room in the queue
+	letters   []deadletter.Letter
+	written   bool
+	redacted  int  // of the letters
+	discarded int  // likewise, by a full queue
+	final     bool // the source is stopping, and cannot wait for room in the queue
 }
 
 // deadLetters is the interceptor.DeadLetters of one run of a source. emitter.mu guards it.
@@ -64,7 +65,10 @@ func (d *deadLetters) write(r *rejected) error {
 	}
 	for i := range r.letters {
 		l := &r.letters[i]
-		l.Passed = d.names[:d.groupStart(max(0, slices.Index(d.names, l.Interceptor)))]
+		l.Passed = d.names
+		if !passedAll(l) {
+			l.Passed = d.names[:d.groupStart(max(0, slices.Index(d.names, l.Interceptor)))]
+		}
 	}
 	for ; r.redacted < len(r.letters); r.redacted++ {
 		d.redact(&r.letters[r.redacted])
@@ -76,7 +80,7 @@ func (d *deadLetters) write(r *rejected) error {
 	if err != nil {
 		return err
 	}
-	r.written = true
+	r.written, r.discarded = true, discarded
 	total := d.spec.dead.add(r.letters)
 	if discarded > 0 {
 		d.logFull("the dead-letter queue is full; rejected events are discarded")
@@ -90,6 +94,11 @@ func (d *deadLetters) write(r *rejected) error {
 			"interceptor", last.Interceptor, "events", total, "file", d.spec.DeadLetters, "code", last.Code)
 	}
 	return nil
+}
+
+// passedAll reports whether l was set aside between the interceptors and the channels.
+func passedAll(l *deadletter.Letter) bool {
+	return l.Code == deadletter.CodeStopped && l.Interceptor == ""
 }
 
 // redact applies the redact interceptors that l has not passed.
@@ -110,8 +119,7 @@ func (d *deadLetters) logFull(message string, args ...any) {
 
 // groupStart is i, or the first of the consecutive Java interceptors that i is one of: they run as one.
 func (d *deadLetters) groupStart(i int) int {
-	isJava := func(i int) bool { _, ok := d.chain[i].(*interceptor.Java); return ok }
-	for i > 0 && i < len(d.chain) && isJava(i) && isJava(i-1) {
+	for i > 0 && i < len(d.chain) && isJava(d.chain[i]) && isJava(d.chain[i-1]) {
 		i--
 	}
 	return i
@@ -144,13 +152,18 @@ func (c *deadCounts) add(letters []deadletter.Letter) (total int64) {
 		c.byRule = map[string]int64{}
 	}
 	for i := range letters {
-		c.byRule["interceptor "+letters[i].Interceptor]++
+		if l := &letters[i]; passedAll(l) {
+			c.byRule[l.Code]++
+		} else {
+			c.byRule["interceptor "+l.Interceptor]++
+		}
 	}
 	c.total += int64(len(letters))
 	return c.total
 }
 
-// DeadLetters is how many records each interceptor wrote to the dead-letter file.
+// DeadLetters is how many records each interceptor wrote to the dead-letter file. Those that no
+// channel took at a stop are under "stopped".
 func (r Ref) DeadLetters() map[string]int64 {
 	r.spec.dead.mu.Lock()
 	defer r.spec.dead.mu.Unlock()

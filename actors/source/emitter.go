@@ -69,13 +69,12 @@ func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) e
 // shapeAndEmit takes over a batch and its plan, and retries until they are taken or ctx ends.
 func (e *emitter) shapeAndEmit(ctx context.Context, p *plan, batch *record.Slab, at Checkpoint) error {
 	defer p.free()
-	err := e.shapeWithRetries(ctx, p, batch)
-	batch.Release()
-	if err != nil {
+	defer batch.Release()
+	if err := e.shapeWithRetries(ctx, p, batch); err != nil {
 		e.ledger.undo(p.records)
 		return err
 	}
-	return e.emit(ctx, p, at)
+	return e.putOrReject(ctx, p, batch, func(ctx context.Context) error { return e.emit(ctx, p, at) })
 }
 
 // shapeWithRetries retries until ctx ends. The caller keeps its reference to batch.

@@ -3,12 +3,17 @@ package source
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // allowFinish gives run a finishing context. After Halt that lasts until the agent stops the
@@ -25,4 +30,68 @@ func (s *Spec) allowFinish(run context.Context, self *actor.PID) (context.Contex
 		}
 	})
 	return run, abort
+}
+
+// remoteWait ends when a halted source stops waiting for its Kafka and Java channels. Unlike the
+// others, they cannot be made to take its last input.
+type remoteWait struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+	hasJVM atomic.Bool // for its interceptors or selector, which end after onlyCopyFlush
+}
+
+// limit leaves half of the time of a halt for making dead letters.
+func (w *remoteWait) limit(halt time.Duration) time.Duration {
+	if w.hasJVM.Load() {
+		halt = min(halt, onlyCopyFlush)
+	}
+	return halt / 2
+}
+
+func (e *emitter) isRemote(s share) bool {
+	c := e.Channels[s.channel]
+	return c.Durable() && !c.Placed()
+}
+
+// putOrReject calls put for a batch that has passed its interceptors. If ctx is a finishing context,
+// a batch that a remote channel does not take from a halted source becomes dead letters. The caller
+// keeps its reference to batch.
+func (e *emitter) putOrReject(ctx context.Context, p *plan, batch *record.Slab, put func(context.Context) error) error {
+	if !finish.Allowed(ctx) || !slices.ContainsFunc(p.required, e.isRemote) {
+		return put(ctx)
+	}
+	if e.remoteWait.ctx.Err() != nil && ctx.Err() == nil {
+		e.ledger.routePlan(p, copiesOf(p.required))
+		e.refuse(p.required)
+		drain(p.optional) // the redrive serves those channels too
+		return e.rejectIntercepted(batch)
+	}
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(e.remoteWait.ctx, cancel)()
+	err := put(waiting)
+	if err != nil && e.halted.Load() && ctx.Err() == nil {
+		return e.rejectIntercepted(batch)
+	}
+	return err
+}
+
+// rejectIntercepted makes dead letters of a batch that the ledger has written off as refused.
+func (e *emitter) rejectIntercepted(batch *record.Slab) error {
+	rest := rejected{final: true}
+	for i := range batch.Len() {
+		rest.letters = append(rest.letters, deadletter.NewLetter(deadletter.Origin{Source: e.Name}, batch, i,
+			deadletter.CodeStopped, "the source stopped before its Kafka or Java channel had taken the event"))
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err := e.letters.write(&rest); err != nil {
+		return err
+	}
+	e.Counters.Lost.Add(int64(rest.discarded))
+	e.ledger.change(func(t *Tally) {
+		t.Received += int64(batch.Len())
+		t.DeadLettered += int64(batch.Len())
+	})
+	return nil
 }

@@ -54,9 +54,14 @@ type inTransit struct {
 	call   *jvm.Pending // nil if the batch was not sent ahead
 }
 
+func isJava(in interceptor.Interceptor) bool {
+	_, ok := in.(*interceptor.Java)
+	return ok
+}
+
 // startPipeline gives e a pipeline if it has Java interceptors. drain returns when that is empty.
 func (e *emitter) startPipeline(run context.Context) (drain func()) {
-	first := slices.IndexFunc(e.chain, func(in interceptor.Interceptor) bool { _, ok := in.(*interceptor.Java); return ok })
+	first := slices.IndexFunc(e.chain, isJava)
 	if first < 0 {
 		return func() {}
 	}
@@ -162,7 +167,7 @@ func (q *pipeline) completeOnlyCopy(t inTransit) error {
 	if q.finishing.Err() != nil { // the source has failed
 		return q.emit(q.ctx, t.plan, t.at)
 	}
-	return q.emit(q.finishing, t.plan, t.at)
+	return q.putOrReject(q.finishing, t.plan, t.batch, func(ctx context.Context) error { return q.emit(ctx, t.plan, t.at) })
 }
 
 // rejectAll makes dead letters of a batch that has not passed all interceptors.

@@ -2,6 +2,7 @@ package source
 
 import (
 	"context"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -39,6 +40,9 @@ func (r Ref) AwaitOpen(ctx context.Context) error {
 
 // Halt stops reading and returns when everything read is in its channels.
 func (r Ref) Halt(ctx context.Context) error {
+	if end, bounded := ctx.Deadline(); bounded {
+		defer time.AfterFunc(r.spec.remoteWait.limit(time.Until(end)), r.spec.remoteWait.cancel).Stop()
+	}
 	_, err := ask.For[Halted](ctx, r.system, r.pid, Halt{})
 	return err
 }

@@ -66,6 +66,8 @@ type Spec struct {
 	watched  atomic.Pointer[watched]    // the running source, if it reports its own trouble
 	lister   atomic.Pointer[fileLister] // likewise, if it lists its files
 
+	remoteWait remoteWait
+
 	// RecordFields names the fields of Kafka records that sinks must tell from headers. It may be nil.
 	RecordFields func() []string
 	// AgentIdentity and Identity say where the state of a renamed source is.
@@ -90,6 +92,9 @@ type Spawner = channel.Spawner
 func Spawn(ctx Spawner, spec *Spec) (Ref, error) {
 	if spec.opened == nil {
 		spec.opened = make(chan struct{})
+	}
+	if w := &spec.remoteWait; w.ctx == nil || w.ctx.Err() != nil {
+		w.ctx, w.cancel = context.WithCancel(context.Background())
 	}
 	for _, c := range spec.Channels {
 		c.ExpectPuts()
@@ -189,6 +194,8 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 		return err
 	}
 	defer stopSelector()
+	_, selectsInJava := selector.(*javaSelector)
+	s.remoteWait.hasJVM.Store(selectsInJava || slices.ContainsFunc(chain, isJava))
 	if _, spreads := selector.(*loadBalancing); spreads {
 		if err := have.level(s.Store, stateAgent, stateName); err != nil {
 			return err

@@ -30,6 +30,8 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 	defer p.free()
 	p.dead.final = finish.Begun(ctx)
 	p.java.Single = records == 1 && jvm.IsSingle(ctx)
+	batch.Retain()
+	defer batch.Release()
 	if err := e.shape(p, batch); err != nil {
 		e.Counters.GenericProcessingFail.Add(1)
 		e.ledger.undo(records)
@@ -43,6 +45,11 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 			return fmt.Errorf("channel %s: %w", e.Channels[s.channel].Name(), channel.ErrTooLarge)
 		}
 	}
+	return e.putOrReject(ctx, p, batch, func(ctx context.Context) error { return e.storePlan(ctx, p) })
+}
+
+// storePlan takes over the shares of p, and returns when the required ones are stored.
+func (e *emitter) storePlan(ctx context.Context, p *plan) error {
 	e.ledger.routePlan(p, copiesOf(p.required))
 	pieces := e.cut(p)
 	for i, piece := range pieces {
@@ -57,7 +64,7 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 		drain(piece)
 	}
 	e.bestEffort(p.optional)
-	e.Counters.EventAccepted.Add(int64(records))
+	e.Counters.EventAccepted.Add(int64(p.records))
 	e.Counters.AppendBatchAccepted.Add(1)
 	return nil
 }
@@ -94,7 +101,11 @@ func (e *emitter) bestEffort(optional []share) {
 		n := s.batch.Len()
 		e.ledger.route(0, 0, n)
 		p := e.putter()
-		err := channel.Put(context.Background(), p.Asker, e.Spec.Store, []channel.Share{{To: c, Batch: s.batch}}, time.Millisecond, func(err error) {
+		ctx := context.Background()
+		if e.isRemote(s) {
+			ctx = e.remoteWait.ctx
+		}
+		err := channel.Put(ctx, p.Asker, e.Spec.Store, []channel.Share{{To: c, Batch: s.batch}}, time.Millisecond, func(err error) {
 			if err != nil {
 				e.ledger.lose(n, 0)
 				return

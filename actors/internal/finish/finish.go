@@ -37,6 +37,9 @@ func Context(run context.Context) context.Context {
 	return run
 }
 
+// Allowed reports whether ctx is a finishing context.
+func Allowed(ctx context.Context) bool { return ctx.Value(stateKey{}) != nil }
+
 // Begun reports whether ctx is a finishing context whose source has been halted.
 func Begun(ctx context.Context) bool {
 	s, ok := ctx.Value(stateKey{}).(*state)
