@@ -314,7 +314,10 @@ in progress.
 
 A file channel exists only on its node, so an agent with one stops its sources and drains the
 channel before it moves. --abandon skips that wait: the events stay on the node's disk and
-are delivered only if the node is started again with that agent.`,
+are delivered only if the node is started again with that agent.
+
+Dead letters also exist only on their node. Without --abandon, the command refuses a node that
+has some, and fails if its agents leave some as they stop.`,
 		Example: `  sluice cluster remove n1
   sluice cluster remove n1 --wait 2h`,
 		Args: cobra.ExactArgs(1),
@@ -322,7 +325,7 @@ are delivered only if the node is started again with that agent.`,
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	wait, throttle := withWait(cmd), withThrottle(cmd)
 	off := cmd.Flags().Bool("off", false, "cancel the removal")
-	abandon := cmd.Flags().Bool("abandon", false, "do not wait for file channels to drain; their events stay on the node's disk")
+	abandon := cmd.Flags().Bool("abandon", false, "leave dead letters and the events of file channels on the node's disk")
 	cmd.RunE = nodeflags.Connected(client, func(c *admin.Client, args []string) error {
 		return cluster.Throttled(cmd, c, *throttle, func() error { return cluster.Remove(cmd, c, *form, args[0], *wait, *off, *abandon) })
 	})

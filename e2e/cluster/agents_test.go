@@ -246,6 +246,47 @@ func TestANodeIsRemovedOnceItsAgentsHaveDeliveredWhatTheyHold(t *testing.T) {
 	c.StopAll()
 }
 
+func TestARemovalFailsWhileTheNodeHasDeadLetters(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	c := harness.NewCluster(t, harness.ClusterSettings{})
+	file := filepath.Join(t.TempDir(), "stuck.conf")
+	const conf = `a.sources = r
+a.channels = c
+a.sources.r.type = org.apache.flume.source.StressSource
+a.sources.r.maxTotalEvents = 20
+a.sources.r.channels = c
+a.channels.c.type = memory
+`
+	if err := os.WriteFile(file, []byte(conf), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.Nodes[1].Do("deploy", file, "--no-wait")
+	was := c.Nodes[1]
+	harness.Until(t, "a node holds the events", func() bool {
+		was = c.Nodes[1+was.Number%3]
+		return strings.Contains(was.Is().Get("/api/v1/status"), `"held":20`)
+	})
+	other := c.Nodes[1+was.Number%3]
+	remove := func(wantCode int, want string, flags ...string) {
+		t.Helper()
+		_, errs, code := harness.Call(t, append([]string{"cluster", "remove", was.Name(), "--server", "http://" + other.HTTP, "--wait", "60s"}, flags...)...)
+		if code != wantCode || !strings.Contains(errs, want) {
+			t.Fatalf("remove %v: exit code %d: %s\nwant %d: %s", flags, code, errs, wantCode, want)
+		}
+	}
+	for range 2 { // a script may retry
+		remove(1, "is removed, but has the only copy of 20 dead letters")
+	}
+	was.Stop()
+	was.Start()
+	other.Do("cluster", "add", was.Name())
+	remove(1, "it has the only copy of 20 dead letters; redrive")
+	remove(0, "leaving 20 dead letters", "--abandon")
+	other.Do("undeploy", "stuck")
+	c.StopAll()
+}
+
 // A node that is cut off stops such an agent before another one begins, and does
 // not begin again when it is back.
 func TestTwoNodesNeverRunTheSameAgentAtOnce(t *testing.T) {

@@ -210,6 +210,7 @@ func (a *agentAccess) close(ctx context.Context) {
 
 func (ks *kafkaService) newPeers() *peerhttp.Network {
 	return peerhttp.New(peerhttp.Options{
+		Removed: ks.cluster.removedButRunning,
 		Members: ks.cluster.members,
 		// Only a node with a broker has other members, and by then it has a tunnel.
 		Join: func(conn net.Conn, to int32) {

@@ -217,3 +217,18 @@ func (m *membership) members() []peerhttp.Member {
 	}
 	return list
 }
+
+// removedButRunning lets sluice cluster remove ask a node what it has left on its disk.
+func (m *membership) removedButRunning() (list []peerhttp.Member) {
+	b := m.Broker()
+	if b == nil || m.meeting == nil {
+		return nil
+	}
+	image := b.Controller().Image()
+	for _, p := range m.meeting.transport.Peers() {
+		if member, known := image.Broker(p.Node); known && member.State == controller.Gone && p.Up {
+			list = append(list, peerhttp.Member{ID: member.Node, Name: nameOf(member), Up: true})
+		}
+	}
+	return list
+}

@@ -48,6 +48,8 @@ type Member struct {
 type Options struct {
 	// Members lists the cluster's nodes, always including this one.
 	Members func() []Member
+	// Removed, if set, lists the removed nodes that still run. Only Find knows them.
+	Removed func() []Member
 	// Join connects conn to Accept on another node, with Greeting.
 	Join func(conn net.Conn, node int32)
 }
@@ -73,6 +75,9 @@ func (n *Network) Members() []Member { return n.o.Members() }
 // Find returns the node with this name or id.
 func (n *Network) Find(name string) (Member, error) {
 	members := n.Members()
+	if n.o.Removed != nil {
+		members = slices.Concat(members, n.o.Removed())
+	}
 	at := slices.IndexFunc(members, func(m Member) bool { return m.Name == name })
 	if at < 0 {
 		at = slices.IndexFunc(members, func(m Member) bool { return strconv.Itoa(int(m.ID)) == name })

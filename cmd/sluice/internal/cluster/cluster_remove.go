@@ -24,8 +24,10 @@ func Remove(cmd *cobra.Command, c *admin.Client, form, name string, wait time.Du
 	if !ok {
 		return fmt.Errorf("node %s: %w; known nodes: %s", name, admin.ErrNotFound, nodeNames(before))
 	}
-	if !off && node.Reached {
-		warnOfDeadLetters(cmd, c, node.Name)
+	if !off && !abandon && node.Reached && !node.Leaving {
+		if err := refuseWithDeadLetters(cmd.Context(), c, node.Name); err != nil {
+			return err
+		}
 	}
 	if abandon && node.State != "fenced" {
 		node, err = askPinned(cmd.Context(), c, node)
@@ -42,33 +44,14 @@ func Remove(cmd *cobra.Command, c *admin.Client, form, name string, wait time.Du
 	if err := awaitRemoval(cmd, c, wait, node); err != nil || wait == 0 {
 		return err
 	}
+	if err := checkRemoved(cmd, c, node.Name, abandon); err != nil {
+		return err
+	}
 	if abandon && len(node.Pinned) > 0 {
 		return cli.Did(cmd, form, map[string]any{"node": node.Name, "removed": true, "abandoned": node.Pinned},
 			"node %s is removed from the cluster; stop it. Undelivered events remain on its disk: %s", node.Name, pinnedList(node.Pinned))
 	}
 	return cli.Did(cmd, form, map[string]any{"node": node.Name, "removed": true}, "node %s is removed from the cluster; stop it", node.Name)
-}
-
-// warnOfDeadLetters comes before a removal, after which the cluster no longer lists the node's letters.
-func warnOfDeadLetters(cmd *cobra.Command, c *admin.Client, node string) {
-	ctx, cancel := context.WithTimeout(cmd.Context(), heldMax)
-	defer cancel()
-	s, _ := c.On(node).Status(ctx) // a node that does not answer can be removed too
-	var letters, inMemory int64
-	for _, q := range s.DeadLetterQueues {
-		letters += q.Letters
-	}
-	for _, a := range s.Agents {
-		for _, ch := range a.Channels {
-			if ch.Kind == "memory" {
-				inMemory += ch.Size
-			}
-		}
-	}
-	if letters+inMemory > 0 {
-		cmd.PrintErrf("warning: dead letters stay on the disk of %s. It has %d, and %d events in memory channels that may become some; "+
-			"check dead-letters in its data directory before you delete that\n", node, letters, inMemory)
-	}
 }
 
 // removed reports whether a node is gone: an earlier removal can end at any moment.

@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+const (
+	agentsStopPoll = 250 * time.Millisecond
+	// agentsStopMax outlasts the time limits of a stopping source, channel and sink.
+	agentsStopMax = time.Minute
+)
+
+// refuseWithDeadLetters comes before a removal, while the node's letters can still be redriven.
+func refuseWithDeadLetters(ctx context.Context, c *admin.Client, node string) error {
+	s, _ := statusOf(ctx, c, node) // checkRemoved reports a node that does not answer
+	if letters := describeLetters(s); letters != "" {
+		return fmt.Errorf("remove %s: it has the only copy of %s; redrive or purge them (see sluice dlq list), or leave them behind with --abandon", node, letters)
+	}
+	return nil
+}
+
+// checkRemoved finds the dead letters that agents have made during a removal, such as from their memory channels.
+func checkRemoved(cmd *cobra.Command, c *admin.Client, node string, abandon bool) error {
+	deadline := time.Now().Add(agentsStopMax)
+	s, err := statusOf(cmd.Context(), c, node)
+	for err == nil && !abandon && runsDeployedAgents(s) {
+		if time.Now().After(deadline) || !backoff.Sleep(cmd.Context(), agentsStopPoll) {
+			return fmt.Errorf("node %s is removed, but its agents are still stopping and may leave dead letters; run this command again", node)
+		}
+		s, err = statusOf(cmd.Context(), c, node)
+	}
+	switch letters := describeLetters(s); {
+	case err != nil:
+		cmd.PrintErrf("warning: cannot ask %s for its dead letters; check dead-letters in its data directory before you delete that\n", node)
+	case letters == "":
+	case abandon:
+		cmd.PrintErrf("warning: leaving %s on the disk of %s\n", letters, node)
+	default:
+		return fmt.Errorf("node %s is removed, but has the only copy of %s; restart it so that it rejoins, redrive them (see sluice dlq list) "+
+			"and remove it again, or leave them behind with --abandon", node, letters)
+	}
+	return cmd.Context().Err()
+}
+
+func statusOf(ctx context.Context, c *admin.Client, node string) (admin.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, heldMax)
+	defer cancel()
+	return c.On(node).Status(ctx)
+}
+
+// runsDeployedAgents ignores the agents of the node's own files, which a removal does not stop.
+func runsDeployedAgents(s admin.Status) bool {
+	for _, a := range s.Agents {
+		if slices.ContainsFunc(s.Deployed, func(d admin.Deployed) bool { return d.Name == a.Topology && len(d.Nodes[a.Name]) > 0 }) {
+			return true
+		}
+	}
+	return false
+}
+
+// describeLetters is empty for a node without dead letters.
+func describeLetters(s admin.Status) string {
+	letters := 0
+	for _, q := range s.DeadLetterQueues {
+		if q.Error != "" {
+			return "the dead letters in the unreadable queue " + terminal.Escape(q.Name)
+		}
+		letters += int(q.Letters)
+	}
+	if letters == 0 {
+		return ""
+	}
+	return plural.Count(letters, "dead letter")
+}
