@@ -195,6 +195,15 @@ func TestSimulationOfSickNodes(t *testing.T) {
 	totals.Add(totals.Seeds, int(count))
 }
 
+// In this world the watchdog always runs just after raft has forgotten who is active.
+func TestAStalledLeaderGivesWayWhenItsWatchdogIsInStepWithRaft(t *testing.T) {
+	tier.Medium(t)
+	c := newClinic(t, 124)
+	if c.live(); c.fault != "" {
+		t.Error(c.fault)
+	}
+}
+
 func TestAQuiescentLeaderGivesWayAfterATransferThatFailed(t *testing.T) {
 	c := newClinic(t, 0)
 	c.write(30 * second)

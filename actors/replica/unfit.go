@@ -22,12 +22,19 @@ const (
 type fitness struct {
 	leaderless int // since a leader was known
 	pause      int // until GiveWay may try again
+	// retry is the argument of a GiveWay that found nobody. Raft forgets who is active once a
+	// second, and a watchdog with the same period may always call just after that.
+	retry func(id uint64) bool
 }
 
 // tickRaft advances raft's timers.
 func (m *Member) tickRaft() {
 	f := &m.fitness
 	f.pause = max(f.pause-1, 0)
+	if f.retry != nil {
+		m.GiveWay(f.retry)
+		f.retry = nil
+	}
 	if m.lead != raft.None {
 		f.leaderless = 0
 	} else if f.leaderless++; !m.Idle() {
@@ -66,6 +73,8 @@ func (m *Member) GiveWay(fit func(id uint64) bool) {
 	if best != raft.None && match+messagesBehind >= m.node.BasicStatus().GetCommit() {
 		m.fitness.pause = giveWayTicks
 		m.Transfer(best)
+	} else if !m.still.on { // a quiescent member gets no tick soon
+		m.fitness.retry = fit
 	}
 }
 
