@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,7 +19,7 @@ import (
 func openTransaction(c *harness.Cluster, topic string) (commit func()) {
 	t := c.T
 	t.Helper()
-	client := harness.NewClient(t, append(harness.Patient(), kgo.SeedBrokers(c.Seeds()...), kgo.TransactionalID("open"))...)
+	client := harness.NewClient(t, append(harness.Patient(), kgo.SeedBrokers(c.Seeds()...), kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))...)
 	if err := client.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
