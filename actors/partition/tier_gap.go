@@ -36,7 +36,7 @@ func (c *core) loadGapTerm() error {
 // publishWithHolds publishes the view. Readers see a hold before its gap, and the start of a log
 // that continues from the tier before the hold's end.
 func (c *core) publishWithHolds() {
-	startsOver := c.startsOver() || c.headInDoubt()
+	startsOver := c.startsOver() || c.headMayBeStale()
 	unchecked := c.gapTerm > 0 && c.gapTerm > c.tierHead().Term
 	if startsOver {
 		c.startedOver.Store(true)

@@ -43,8 +43,8 @@ func (c *core) loadRepairLoss() error {
 	return err
 }
 
-// headInDoubt reports that a repair may have lost the newest Head. Such a log waits for the store too.
-func (c *core) headInDoubt() bool {
+// headMayBeStale reports that a repair may have lost the newest Head. Such a log waits for the store too.
+func (c *core) headMayBeStale() bool {
 	return c.repairLoss.MinHeadTerm > 0 && c.tierHead().Term < c.repairLoss.MinHeadTerm
 }
 
@@ -70,7 +70,7 @@ func (c *core) resume(end record.Offset, head tiered.Head, next record.Offset, d
 		entries = append(entries, blank)
 	}
 	// The tier has the outcome of the transactions that are open here, unless only the Head was lost.
-	if !c.headInDoubt() || next > end {
+	if !c.headMayBeStale() || next > end {
 		entries = append(entries, binary.BigEndian.AppendUint64([]byte{forgetEntry}, uint64(next)))
 	}
 	entries = append(entries, head.Append(nil))

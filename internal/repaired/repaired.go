@@ -25,7 +25,7 @@ const (
 type Loss struct {
 	// MinHeadTerm is the lowest term of a tier head that cannot be outdated. With 0, none was lost.
 	MinHeadTerm uint32
-	// Dropped are the largest ranges of offsets that were given up.
+	// Dropped are the largest ranges of offsets that were dropped.
 	Dropped []Range
 }
 

@@ -35,9 +35,9 @@ type Leader struct {
 	Head                      Head
 	LocalStart, HighWatermark record.Offset
 	Peak                      lineage.Peak
-	// HeadInDoubt says that a repair may have lost a later Head. Dropped are offsets that it has given up.
-	HeadInDoubt bool
-	Dropped     []repaired.Range
+	// HeadMayBeStale says that a repair may have lost a later Head. Dropped are offsets that it has dropped.
+	HeadMayBeStale bool
+	Dropped        []repaired.Range
 }
 
 var (

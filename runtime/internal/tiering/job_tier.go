@@ -98,10 +98,10 @@ func (j *job) behindTier(v *view) (bool, error) {
 	switch {
 	case err != nil:
 		return false, err
-	case leader.HeadInDoubt && v.branched():
+	case leader.HeadMayBeStale && v.branched():
 		return false, errors.New("it was repaired, and waits for the cluster's first catalog in the store")
-	case leader.HeadInDoubt, v.branched():
-		return leader.HeadInDoubt, nil
+	case leader.HeadMayBeStale, v.branched():
+		return leader.HeadMayBeStale, nil
 	}
 	found, err := j.u.tier.Find(j.ctx, j.log.Partition(), idsOf(v.state.Incarnations))
 	if err != nil {
@@ -123,7 +123,7 @@ func (j *job) catchUp() error {
 		return cmp.Or(err, partition.ErrInterrupted)
 	}
 	found, err := j.u.tier.Find(j.ctx, j.log.Partition(), idsOf(j.u.view().state.Incarnations))
-	if err == nil && leader.HeadInDoubt && j.log.Lost() && found.Next <= leader.HighWatermark {
+	if err == nil && leader.HeadMayBeStale && j.log.Lost() && found.Next <= leader.HighWatermark {
 		return j.recoverHead(leader, found)
 	}
 	if err != nil || !found.Found() && j.log.Lost() {

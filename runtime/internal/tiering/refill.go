@@ -52,7 +52,7 @@ type compared struct {
 	WouldExpire    bool
 	// UnexpiredEnd is the end of its tier, or 0 if all of that is older than retention.ms.
 	UnexpiredEnd record.Offset `json:",omitempty"`
-	// Dropped are the offsets that a repair has given up.
+	// Dropped are the offsets that a repair has dropped.
 	Dropped []repaired.Range `json:",omitempty"`
 }
 
