@@ -201,7 +201,7 @@ func TestAStopLeavesTimeToWriteDeadLetters(t *testing.T) {
 		defer cancel()
 		g.Drain(ctx, t.Context(), true)
 		if end, _ := ctx.Deadline(); ctx.Err() != nil || time.Until(end) > time.Second {
-			t.Errorf("the sink is given up %s before the deadline, want shortly before it", time.Until(end))
+			t.Errorf("the sink is abandoned %s before the deadline, want shortly before it", time.Until(end))
 		}
 		if g.Stop(ctx); letters(t, n, "k1") != 500 {
 			t.Errorf("%d dead letters, want 500", letters(t, n, "k1"))
