@@ -29,7 +29,8 @@ func TestADeadLetterBeforeACrashDoesNotCountAsDelivered(t *testing.T) {
 	for i := int64(1); i <= crashes; i++ {
 		_, err := log.WriteString("fits\n" + strings.Repeat("x", 1500) + "\n")
 		harness.Must(t, err)
-		h.awaitOwnLedger(func(l agent.Ledger) bool { return l.DeadLettered == 1 && l.Held == 0 })
+		// If the last kill came before the sink's commit was stored, this run also settles those events.
+		h.awaitOwnLedger(func(l agent.Ledger) bool { return l.Received == 2 && l.DeadLettered >= 1 && l.Held == 0 })
 		h.Kill()
 		h.start()
 	}
