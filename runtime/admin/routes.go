@@ -72,7 +72,7 @@ func (s *Server) table() []route {
 		// Not for readers: a digest confirms a guess at a secret.
 		{"GET " + quorumPath, httpauth.Reader, s.clusterQuorum},
 		{"GET " + inventoryPath, httpauth.Admin, s.clusterInventory},
-		{"POST /api/v1/cluster/drain", httpauth.Admin, command(s.node.Cluster.Drain)},
+		{"POST /api/v1/cluster/drain", httpauth.Admin, command(s.clusterDrain)},
 		{"POST /api/v1/cluster/move", httpauth.Admin, command(s.node.Cluster.Move)},
 		{"POST /api/v1/cluster/balance", httpauth.Admin, withBody(s.clusterBalance, conclude)},
 		{"POST /api/v1/cluster/throttle", httpauth.Admin, command(balanceAPI{s}.throttle)},

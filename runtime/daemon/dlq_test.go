@@ -221,3 +221,15 @@ func TestDLQALetterStaysWhileItsEventIsOnlyInMemory(t *testing.T) {
 	n.await(receive(t, answered), nil)
 	n.letters("a/k", 0)
 }
+
+func TestDLQTheAPIRefusesToRemoveANodeWithDeadLetters(t *testing.T) {
+	tier.Medium(t)
+	n := dlqStart(t, options(t), "a.channels.c.type = memory", "bad")
+	n.letters("a/k", 1)
+	for _, abandon := range []bool{false, true} {
+		err := n.api.Drain(t.Context(), admin.DrainNode{Node: n.d.Status().Node, Remove: true, Abandon: abandon})
+		if refused := errors.Is(err, admin.ErrBadConfig) && strings.Contains(err.Error(), "dead letters of a/k"); refused == abandon {
+			t.Errorf("with abandon %t: got %v, want the letters named only without it", abandon, err)
+		}
+	}
+}

@@ -24,8 +24,9 @@ func Remove(cmd *cobra.Command, c *admin.Client, form, name string, wait time.Du
 	if !ok {
 		return fmt.Errorf("node %s: %w; known nodes: %s", name, admin.ErrNotFound, nodeNames(before))
 	}
-	if !off && !abandon && node.Reached && !node.Leaving {
-		if err := refuseWithDeadLetters(cmd.Context(), c, node.Name); err != nil {
+	letters := LetterCheck{Status: StatusVia(c), Warnings: cmd.ErrOrStderr(), Advice: ", or leave them behind with --abandon"}
+	if !off && !abandon && node.Reached {
+		if err := letters.Before(cmd.Context(), node.Name); err != nil {
 			return err
 		}
 	}
@@ -44,7 +45,7 @@ func Remove(cmd *cobra.Command, c *admin.Client, form, name string, wait time.Du
 	if err := awaitRemoval(cmd, c, wait, node); err != nil || wait == 0 {
 		return err
 	}
-	if err := checkRemoved(cmd, c, node.Name, abandon); err != nil {
+	if err := letters.After(cmd.Context(), node.Name, abandon); err != nil {
 		return err
 	}
 	if abandon && len(node.Pinned) > 0 {
@@ -67,7 +68,9 @@ const heldMax = 5 * time.Second
 // askPinned begins to remove a node, and returns it as it is when it has told what
 // its agents have yet to deliver.
 func askPinned(ctx context.Context, c *admin.Client, node admin.ClusterNode) (admin.ClusterNode, error) {
-	if err := c.Drain(ctx, admin.DrainNode{Node: node.Name, Remove: true}); err != nil {
+	if err := c.Drain(ctx, admin.DrainNode{Node: node.Name, Remove: true}); errors.Is(err, admin.ErrBadConfig) {
+		return node, nil // for its dead letters; any other refusal comes again with Abandon
+	} else if err != nil {
 		return node, err
 	}
 	soon, cancel := context.WithTimeout(ctx, heldMax)

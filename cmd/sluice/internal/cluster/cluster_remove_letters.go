@@ -3,10 +3,9 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/backoff"
@@ -20,42 +19,53 @@ const (
 	agentsStopMax = time.Minute
 )
 
-// refuseWithDeadLetters comes before a removal, while the node's letters can still be redriven.
-func refuseWithDeadLetters(ctx context.Context, c *admin.Client, node string) error {
-	s, _ := statusOf(ctx, c, node) // checkRemoved reports a node that does not answer
+// LetterCheck keeps a removal from succeeding while the node has dead letters, which are not replicated.
+type LetterCheck struct {
+	Status   func(ctx context.Context, node string) (admin.Status, error)
+	Warnings io.Writer
+	// Advice ends the text of a refusal.
+	Advice string
+}
+
+// Before comes before a removal, while the node's letters can still be redriven.
+func (l LetterCheck) Before(ctx context.Context, node string) error {
+	s, _ := l.Status(ctx, node) // After reports a node that does not answer
 	if letters := describeLetters(s); letters != "" {
-		return fmt.Errorf("remove %s: it has the only copy of %s; redrive or purge them (see sluice dlq list), or leave them behind with --abandon", node, letters)
+		return fmt.Errorf("remove %s: it has the only copy of %s; redrive or purge them (see sluice dlq list)%s", node, letters, l.Advice)
 	}
 	return nil
 }
 
-// checkRemoved finds the dead letters that agents have made during a removal, such as from their memory channels.
-func checkRemoved(cmd *cobra.Command, c *admin.Client, node string, abandon bool) error {
+// After finds the dead letters that agents have made during a removal, such as from their memory channels.
+func (l LetterCheck) After(ctx context.Context, node string, abandon bool) error {
 	deadline := time.Now().Add(agentsStopMax)
-	s, err := statusOf(cmd.Context(), c, node)
+	s, err := l.Status(ctx, node)
 	for err == nil && !abandon && runsDeployedAgents(s) {
-		if time.Now().After(deadline) || !backoff.Sleep(cmd.Context(), agentsStopPoll) {
+		if time.Now().After(deadline) || !backoff.Sleep(ctx, agentsStopPoll) {
 			return fmt.Errorf("node %s is removed, but its agents are still stopping and may leave dead letters; run this command again", node)
 		}
-		s, err = statusOf(cmd.Context(), c, node)
+		s, err = l.Status(ctx, node)
 	}
 	switch letters := describeLetters(s); {
 	case err != nil:
-		cmd.PrintErrf("warning: cannot ask %s for its dead letters; check dead-letters in its data directory before you delete that\n", node)
+		_, _ = fmt.Fprintf(l.Warnings, "warning: cannot ask %s for its dead letters; check dead-letters in its data directory before you delete that\n", node)
 	case letters == "":
 	case abandon:
-		cmd.PrintErrf("warning: leaving %s on the disk of %s\n", letters, node)
+		_, _ = fmt.Fprintf(l.Warnings, "warning: leaving %s on the disk of %s\n", letters, node)
 	default:
 		return fmt.Errorf("node %s is removed, but has the only copy of %s; restart it so that it rejoins, redrive them (see sluice dlq list) "+
-			"and remove it again, or leave them behind with --abandon", node, letters)
+			"and remove it again%s", node, letters, l.Advice)
 	}
-	return cmd.Context().Err()
+	return ctx.Err()
 }
 
-func statusOf(ctx context.Context, c *admin.Client, node string) (admin.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, heldMax)
-	defer cancel()
-	return c.On(node).Status(ctx)
+// StatusVia returns a [LetterCheck.Status] that asks any node through c.
+func StatusVia(c *admin.Client) func(context.Context, string) (admin.Status, error) {
+	return func(ctx context.Context, node string) (admin.Status, error) {
+		ctx, cancel := context.WithTimeout(ctx, heldMax)
+		defer cancel()
+		return c.On(node).Status(ctx)
+	}
 }
 
 // runsDeployedAgents ignores the agents of the node's own files, which a removal does not stop.

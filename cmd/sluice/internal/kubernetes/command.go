@@ -124,7 +124,8 @@ If the StatefulSet does not shrink, it contacts no node, so a broken cluster can
 			return err
 		}
 		s := &scaler{cluster: c, replicas: *replicas, progress: cmd.ErrOrStderr()}
-		if err := s.shrink(cmd.Context()); err != nil || !*record {
+		letters := cluster.LetterCheck{Status: cluster.StatusVia(c), Warnings: s.progress}
+		if err := s.scaleDown(cmd.Context(), set.size(), letters); err != nil || !*record {
 			return err
 		}
 		return recordDrain(cmd.Context(), a, args[0], *replicas)

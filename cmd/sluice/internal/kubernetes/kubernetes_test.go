@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 )
@@ -126,6 +127,32 @@ func TestARefusedScaleDownRemovesNoNode(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			if err := (&scaler{cluster: c, replicas: 3, progress: io.Discard}).shrink(t.Context()); err == nil || c.staying() != 5 {
 				t.Errorf("got %v and %+v", err, c)
+			}
+		})
+	}
+}
+
+func TestAScaleDownFailsWhileASurplusNodeHasDeadLetters(t *testing.T) {
+	for stateWithLetters, staying := range map[string]int{"alive": 5, "gone": 3} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newFakeCluster(3)
+			s := &scaler{cluster: c, replicas: 3, progress: io.Discard}
+			queues := make([]admin.DeadLetterQueue, 1)
+			queues[0].Letters = 2
+			letters := cluster.LetterCheck{Status: func(_ context.Context, node string) (status admin.Status, _ error) {
+				if node == "s-4" && c.nodes[4].State == stateWithLetters {
+					status.DeadLetterQueues = queues
+				}
+				return status, nil
+			}}
+			for range 2 { // Helm may be run again
+				if err := s.scaleDown(t.Context(), 5, letters); err == nil || !strings.Contains(err.Error(), "2 dead letters") || c.staying() != staying {
+					t.Errorf("letters on a node that is %s: got %v and %d nodes, want a refusal and %d", stateWithLetters, err, c.staying(), staying)
+				}
+			}
+			queues[0].Letters = 0
+			if err := s.scaleDown(t.Context(), 5, letters); err != nil || c.staying() != 3 {
+				t.Errorf("after a redrive: got %v and %d nodes, want 3", err, c.staying())
 			}
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -97,6 +98,30 @@ func (s *scaler) awaitRollout(ctx context.Context, a *api, name string) error {
 		_, _ = fmt.Fprintln(s.progress, "warning: going on although only", ready)
 		return "", nil
 	})
+}
+
+// scaleDown is shrink for a StatefulSet of this many pods. It fails if a surplus pod has dead letters.
+func (s *scaler) scaleDown(ctx context.Context, pods int32, letters cluster.LetterCheck) error {
+	var surplus []admin.ClusterNode
+	err := s.pollCluster(ctx, func(status admin.ClusterStatus) (string, error) {
+		surplus = slices.DeleteFunc(status.Nodes, func(n admin.ClusterNode) bool { return n.Number <= s.replicas || n.Number > pods })
+		return "", nil
+	})
+	for _, n := range surplus { // all before any leaves: an empty node is gone at once
+		if n.State != "gone" {
+			err = errors.Join(err, letters.Before(ctx, n.Name))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.shrink(ctx); err != nil {
+		return err
+	}
+	for _, n := range surplus {
+		err = errors.Join(err, letters.After(ctx, n.Name, false))
+	}
+	return err
 }
 
 // shrink returns when no node above replicas is a member. They leave together, so that

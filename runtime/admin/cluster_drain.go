@@ -1,0 +1,32 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
+
+func (s *Server) clusterDrain(ctx context.Context, d DrainNode) error {
+	if d.Remove && !d.Abandon && !d.Off {
+		if err := refuseWithDeadLetters(ctx, s.node.Peers, d.Node); err != nil {
+			return err
+		}
+	}
+	return s.node.Cluster.Drain(ctx, d)
+}
+
+// refuseWithDeadLetters passes a node that does not answer: a dead one must be removable.
+func refuseWithDeadLetters(ctx context.Context, peers *peerhttp.Network, node string) error {
+	var status Status
+	if member, err := peers.Find(node); err == nil {
+		request := peerhttp.Request{Caller: peerhttp.AsNode, Path: "/api/v1/status"}
+		status = peerhttp.AskEach[Status](ctx, peers, []peerhttp.Member{member}, askNodesMax, request)[0].Value
+	}
+	for _, q := range status.DeadLetterQueues {
+		if q.Letters > 0 || q.Error != "" {
+			return fmt.Errorf("%w: node %s has the only copy of the dead letters of %s; redrive or purge them, or set abandon to leave them behind", ErrBadConfig, node, q.Name)
+		}
+	}
+	return nil
+}
