@@ -67,8 +67,8 @@ type core struct {
 	hasRecords bool   // false: not known; see startsOver
 	gapTerm    uint32 // the electionTerm of the last committed batch
 	repairLoss repaired.Loss
-	lostTail   lostTail
-	refillTerm uint64 // in which this replica began a refill
+	skippedTo  record.Offset // by this leader, which takes appends before it has applied that gap
+	refillTerm uint64        // in which this replica began a refill
 
 	blanksTo       record.Offset        // the end of the last blank batch that this replica has applied
 	producerExpiry func() time.Duration // see begin
@@ -154,7 +154,7 @@ func openCore(s *shared, b begin) (*core, error) {
 	if start, err = c.evictLost(start); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(c.loadRepairLoss(), c.loadTruncation()); err != nil {
+	if err := c.loadRepairLoss(); err != nil {
 		return nil, err
 	}
 	c.view = view{start: start, hw: max(hw, start), end: end, epoch: -1}
@@ -458,7 +458,7 @@ func (c *core) inherit() error {
 
 // depose ends what only a leader can do.
 func (c *core) depose() {
-	c.lostTail.skippedTo = 0
+	c.skippedTo = 0
 	c.view.leading = false
 	c.dropProposed()
 	for i, p := range c.pending {

@@ -1,43 +1,30 @@
 package partition
 
 import (
-	"encoding/binary"
 	"fmt"
 
-	"github.com/sluicehq/sluice/internal/repaired"
+	"github.com/sluicehq/sluice/internal/markerhint"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // A log that has lost its tail on all replicas goes on after an offset gap. A transaction that is
-// open there may have lost its abort marker, and must not be committed with its producer's next one.
-
-// lostTail is what a replica knows of such a loss, besides core.blanksTo.
-type lostTail struct {
-	truncatedAt record.Offset // by the last repair; 0: none
-	skippedTo   record.Offset // by this leader, which takes appends before it has applied that gap
-}
-
-func (c *core) loadTruncation() error {
-	value, _, err := c.log.Get(c.log.StateKey(repaired.Key, repaired.TruncatedSuffix))
-	if len(value) == 8 {
-		c.lostTail.truncatedAt = record.Offset(binary.BigEndian.Uint64(value))
-	}
-	return err
-}
+// open there may have lost its abort marker, and must not be committed with another of its producer.
 
 // noteSkip is called by a new leader whose log ended at end.
 func (c *core) noteSkip(end record.Offset) {
 	if next := c.member.State().Next(); c.leads && next > end {
-		c.lostTail.skippedTo = next
+		c.skippedTo = next
 	}
 }
 
 // guardAcrossGap refuses more records for a transaction that began before a gap, so that its
-// producer aborts. After a repair it also turns a commit marker that may be of a later transaction
-// into an abort marker. Other gaps keep theirs: a restore promises acknowledged commits.
+// producer aborts. It turns the commit marker of another transaction into an abort marker.
 func (c *core) guardAcrossGap(b record.Batch, o Origin, now int64) error {
-	gapEnd := max(c.blanksTo, c.lostTail.skippedTo)
+	gapEnd := max(c.blanksTo, c.skippedTo)
+	if b.Control() && markerhint.Of(b).Stale { // the gap is in the coordinator's log
+		gapEnd = c.next
+	}
 	if c.view.stable >= gapEnd || gapEnd > c.next || !b.Transactional() {
 		return nil
 	}
@@ -45,18 +32,47 @@ func (c *core) guardAcrossGap(b record.Batch, o Origin, now int64) error {
 	if !known || p.TxnFirst < 0 || p.TxnFirst >= gapEnd {
 		return nil
 	}
-	if o == Client {
-		return fmt.Errorf("%w: offsets were lost since producer %d began its transaction at %d; abort it", ErrOutOfOrder, p.ID, p.TxnFirst)
-	}
-	sameTransaction := o == partitionlog.Coordinator && b.ProducerEpoch() == p.Epoch+1
-	if !b.Control() || sameTransaction || p.TxnFirst >= c.lostTail.truncatedAt {
-		return nil
+	if !b.Control() {
+		refusal := ErrOutOfOrder
+		if o != Client { // a group's offsets have no sequence
+			refusal = ErrTxnState
+		}
+		return fmt.Errorf("%w: offsets were lost since producer %d began its transaction at %d; abort it", refusal, p.ID, p.TxnFirst)
 	}
 	marker, err := partitionlog.ParseMarker(b)
-	if marker.Commit {
-		marker.Commit = false
-		copy(b, partitionlog.AppendMarker(nil, p.ID, b.ProducerEpoch(), marker, now)) // coordinators' markers have one size
-		c.slog.Warn("aborted a transaction whose outcome a repair may have lost", "partition", c.id.String(), "producer", p.ID, "offset", p.TxnFirst)
+	if !marker.Commit {
+		return err
 	}
-	return err
+	previous, err := c.markerAt(p.LastMarker())
+	if err != nil || mayCommit(p, b, previous, o, gapEnd) {
+		return err
+	}
+	marker.Commit = false
+	copy(b, partitionlog.AppendMarker(nil, p.ID, b.ProducerEpoch(), marker, now)) // coordinators' markers have one size
+	c.slog.Warn("aborted a transaction whose outcome was lost", "partition", c.id.String(), "producer", p.ID, "offset", p.TxnFirst)
+	return nil
+}
+
+// mayCommit reports whether a commit marker may end p's open transaction. previous is p's last marker, or nil.
+func mayCommit(p partitionlog.Producer, marker, previous record.Batch, o Origin, gapEnd record.Offset) bool {
+	if o == Coordinator {
+		return marker.ProducerEpoch() == p.Epoch+1
+	}
+	abort := markerhint.Of(marker).LastAbort
+	abortLost := p.TxnFirst < abort && abort < gapEnd
+	// Within an epoch, each transaction's markers have a later timestamp.
+	repeated := previous != nil && previous.ProducerEpoch() == p.Epoch && previous.MaxTimestamp() >= marker.MaxTimestamp()
+	return marker.ProducerEpoch() == p.Epoch && !abortLost && !repeated
+}
+
+// markerAt returns nil if the log no longer has that marker.
+func (c *core) markerAt(at record.Offset) (record.Batch, error) {
+	if at < c.log.Start() {
+		return nil, nil
+	}
+	b, err := c.log.ReadBatches(at, at+1, 1, nil)
+	if err != nil || len(b) == 0 || record.Batch(b).BaseOffset() != at {
+		return nil, err
+	}
+	return b, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/markerhint"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -21,10 +22,12 @@ func TestAbortedRecordsAreNotCommittedAfterAllReplicasAreTruncated(t *testing.T)
 		b[22] |= 1 << 4
 		return by(b, producer, 0, sequence)
 	}
+	var hint markerhint.Hint
 	end := func(producer int64, epoch int16, o partition.Origin, commit bool) {
 		_, leader := c.leader(orders)
 		done := make(chan error, 1)
 		marker := partitionlog.AppendMarker(nil, producer, epoch, partitionlog.Marker{Commit: commit}, time.Now().UnixMilli())
+		hint.Put(marker)
 		leader.Append(partition.Append{Batch: marker, Origin: o, LeaderEpoch: -1, Done: func(a partition.Appended) { done <- a.Err }})
 		if err := <-done; err != nil {
 			t.Fatal(err)
@@ -37,10 +40,16 @@ func TestAbortedRecordsAreNotCommittedAfterAllReplicasAreTruncated(t *testing.T)
 	end(oldProtocol, 0, partitionlog.CoordinatorV1, false)
 	end(newProtocol, 1, partitionlog.Coordinator, false)
 	truncateAll(t, c, 3, 5)
+	hint.LastAbort = 3
 
 	_, leader := c.leader(orders)
 	if a := produce(t, leader, transactional(oldProtocol, 1)); !errors.Is(a.Err, partition.ErrOutOfOrder) {
 		t.Errorf("the next transaction's batch got %v, want it refused", a.Err)
+	}
+	offsets := make(chan error, 1)
+	leader.Append(partition.Append{Batch: transactional(oldProtocol, -1), Origin: partition.Coordinator, LeaderEpoch: -1, Done: func(a partition.Appended) { offsets <- a.Err }})
+	if err := <-offsets; !errors.Is(err, partition.ErrTxnState) {
+		t.Errorf("the next transaction's group offsets got %v, want them refused", err)
 	}
 	end(oldProtocol, 0, partitionlog.CoordinatorV1, true)
 	end(newProtocol, 2, partitionlog.Coordinator, true)

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -195,8 +196,9 @@ func (a *Actor) load(r read) {
 		panic(fmt.Errorf("read %s: %w", a.Log.ID(), r.err))
 	}
 	now := a.now()
-	for key, value := range r.values {
-		if err := a.logic.Load([]byte(key), value); err != nil { // it would be no better the next time
+	gapEnd := lastGapEnd(a.Log)
+	for key, s := range r.values {
+		if err := a.logic.load([]byte(key), s.value, s.at < gapEnd); err != nil { // it would be no better the next time
 			a.Logger.Error("transaction coordinator skips a record that it cannot decode", "partition", a.Log.ID().String(), "key", fmt.Sprintf("%q", key), "err", err)
 		}
 	}
@@ -233,6 +235,8 @@ func (a *Actor) marked(m marked) {
 	done := m.err == nil || final(m.err)
 	if m.err != nil {
 		a.Logger.Debug("transaction marker was rejected", "id", m.marker.ID, "partition", m.marker.Partition.String(), "final", done, "err", m.err)
+	} else {
+		a.logic.noteAbort(m.marker, m.at)
 	}
 	a.marking.answered(m.marker, done, m.err)
 	a.logic.Marked(a.now(), m.marker, done)
@@ -311,15 +315,16 @@ func (a *Actor) mark(m Marker) {
 	}
 	a.marking.sent(a.incarnation, m)
 	life, epoch := a.life, a.loaded.Load()
-	done := func(err error) { a.put(marked{life, m, err}) }
+	batch := partitionlog.AppendMarker(nil, m.Producer, m.Epoch, partitionlog.Marker{Commit: m.Commit, CoordinatorEpoch: epoch}, cmp.Or(m.timestamp, time.Now().UnixMilli()))
+	m.hint.Put(batch)
 	origin := partition.Coordinator
 	if m.Version < versionBumps {
 		origin = partition.CoordinatorV1
 	}
 	a.Append(m.Partition, partition.Append{
-		Batch:  partitionlog.AppendMarker(nil, m.Producer, m.Epoch, partitionlog.Marker{Commit: m.Commit, CoordinatorEpoch: epoch}, time.Now().UnixMilli()),
-		Origin: origin, LeaderEpoch: -1, MarkerCoordinatorEpoch: epoch,
+		Batch: batch, Origin: origin, LeaderEpoch: -1, MarkerCoordinatorEpoch: epoch,
 		Done: func(r partition.Appended) {
+			done := func(err error) { a.put(marked{life, m, r.Base, err}) }
 			if r.Err == nil || final(r.Err) {
 				done(r.Err)
 				return

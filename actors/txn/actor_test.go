@@ -52,12 +52,16 @@ type node struct {
 
 func start(t *testing.T, dir string, firstID int64, change ...func(*txn.Env)) *node {
 	t.Helper()
+	return startWith(t, dir, persistence.Options{}, firstID, change...)
+}
+
+func startWith(t *testing.T, dir string, o persistence.Options, firstID int64, change ...func(*txn.Env)) *node {
+	t.Helper()
 	n := &node{t: t, dir: dir, parts: map[partition.ID]partition.Ref{}, absent: map[partition.ID]bool{}, nextID: firstID}
 	n.asked.L = &n.mu
-	store, err := persistence.Open(dir, persistence.Options{
-		Log: slog.New(slog.DiscardHandler), MinFree: 1 << 20,
-		Fatal: func(err error) { t.Errorf("the store stopped: %v", err) },
-	})
+	o.Log, o.MinFree = slog.New(slog.DiscardHandler), 1<<20
+	o.Fatal = func(err error) { t.Errorf("the store stopped: %v", err) }
+	store, err := persistence.Open(dir, o)
 	if err != nil {
 		t.Fatal(err)
 	}

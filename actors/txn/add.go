@@ -68,7 +68,7 @@ func (c *Coordinator) mayAdd(a *Add) (*transaction, int16) {
 		return nil, kerr.InvalidRequest.Code
 	case t == nil || t.producer == noProducer && t.pending == nil:
 		return nil, kerr.InvalidProducerIDMapping.Code
-	case t.pending != nil && !a.VerifyOnly:
+	case (t.pending != nil || t.mustAbort()) && !a.VerifyOnly:
 		return t, kerr.ConcurrentTransactions.Code
 	case t.state.Deciding() && !a.VerifyOnly:
 		return t, kerr.ConcurrentTransactions.Code

@@ -39,6 +39,9 @@ type resized struct{}
 func (c *Coordinator) bytes() (n int64) {
 	for id, t := range c.txns {
 		n += int64(idBytes + len(id) + partitionsBytes(t.partitions))
+		for p := range t.history.aborts {
+			n += int64(partitionBytes + len(p.Topic))
+		}
 		if t.imported != nil {
 			n += importedBytes
 		}

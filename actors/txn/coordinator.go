@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/markerhint"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -75,10 +76,14 @@ type transaction struct {
 	tries   int    // writes that failed, one after the other
 	notTill int64  // the next own write, after a failed one
 	waiting []waiting
+	stale   bool // value precedes an offset gap, so later ones may be lost
 
 	at   int64 // in the timers: when something is to be done
 	slot int   // in the timers; -1: nothing is
 }
+
+// mustAbort reports that the producer may have aborted t already, or written records that are lost.
+func (t *transaction) mustAbort() bool { return t.stale && t.state == Ongoing }
 
 // pending is a change on its way to the log.
 type pending struct {
@@ -124,6 +129,9 @@ type Marker struct {
 	Commit    bool
 	Version   int16 // of transactions
 	Missed    bool  // it was sent before, and nobody told what became of it
+
+	timestamp int64 // 0: now
+	hint      markerhint.Hint
 }
 
 // Answer answers a Request.
@@ -159,7 +167,9 @@ func (c *Coordinator) put(o Output) { c.out = append(c.out, o) }
 
 // Load takes up a record of the log. A damaged one is an error: nobody can tell
 // what it said.
-func (c *Coordinator) Load(key, val []byte) error {
+func (c *Coordinator) Load(key, val []byte) error { return c.load(key, val, false) }
+
+func (c *Coordinator) load(key, val []byte, stale bool) error {
 	id, known, err := decodeKey(key)
 	if err != nil || !known {
 		return err
@@ -172,7 +182,7 @@ func (c *Coordinator) Load(key, val []byte) error {
 	if err != nil {
 		return err
 	}
-	c.txns[id] = &transaction{id: id, value: v.later(-c.ahead), slot: -1}
+	c.txns[id] = &transaction{id: id, value: v.later(-c.ahead), stale: stale, slot: -1}
 	return nil
 }
 
@@ -186,6 +196,10 @@ func (c *Coordinator) Loaded(now int64) {
 	for _, id := range slices.Sorted(maps.Keys(c.txns)) {
 		t := c.txns[id]
 		t.started, t.updated = min(t.started, now), min(t.updated, now)
+		if t.mustAbort() {
+			t.started = now - int64(t.timeout) // so that a failed write is retried
+			c.fence(now, t, true, nil)
+		}
 		if t.state.Deciding() {
 			c.mark(now, t)
 		}
@@ -265,6 +279,9 @@ func Refusal(body kmsg.Request, code int16) kmsg.Response {
 
 // write sends the next value of t on its way.
 func (c *Coordinator) write(t *transaction, next value, reply func(*value, int16)) {
+	if next.producer != t.producer || next.epoch != t.epoch {
+		next.history = history{}
+	}
 	t.pending = &pending{next: next, reply: reply}
 	w := Write{ID: t.id, Key: encodeKey(t.id)}
 	if next.state != Dead {
@@ -289,7 +306,7 @@ func (c *Coordinator) Written(now int64, id string, code int16) {
 		t.notTill = now + retryDelay(t.tries)
 	} else {
 		t.value, t.tries, t.notTill = p.next, 0, 0
-		t.marks = nil
+		t.marks, t.stale = nil, false
 	}
 	if p.reply != nil {
 		p.reply(&t.value, code)

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/markerhint"
 )
 
 // firstBumpingEndTxn is the version of EndTxn from which on the epoch is bumped
@@ -24,6 +26,8 @@ func (c *Coordinator) end(now int64, q *Request, m *kmsg.EndTxnRequest) {
 	case t.isImportedProducer(m.ProducerID):
 		c.endImported(q, m, t)
 		return
+	case t.mustAbort():
+		code = kerr.ConcurrentTransactions.Code
 	case m.Version >= firstBumpingEndTxn:
 		c.endBumping(now, q, m, t)
 		return
@@ -115,6 +119,7 @@ func prepared(commit bool) State {
 func (c *Coordinator) decide(now int64, q *Request, m *kmsg.EndTxnRequest, t *transaction, version int16) {
 	next := t.value
 	next.state, next.updated, next.version = prepared(m.Commit), now, version
+	next.history.decide(now + c.ahead)
 	next.imported = t.imported.advanced(importOlder)
 	if t.state != Ongoing {
 		next.started, next.partitions = now, nil
@@ -162,9 +167,13 @@ func (c *Coordinator) mark(now int64, t *transaction) {
 		if now < m.at || m.sent && t.version < versionBumps {
 			continue
 		}
+		var hint markerhint.Hint
+		if t.state == PrepareCommit && t.version < versionBumps {
+			hint = markerhint.Hint{LastAbort: t.history.aborts[m.Partition], Stale: t.stale}
+		}
 		c.put(Marker{
 			ID: t.id, Partition: m.Partition, Producer: t.producer, Epoch: t.epoch,
-			Commit: t.state == PrepareCommit, Version: t.version, Missed: m.sent,
+			Commit: t.state == PrepareCommit, Version: t.version, Missed: m.sent, timestamp: t.history.decided, hint: hint,
 		})
 		m.sent, m.at = true, now+answerMax
 	}

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/logscan"
@@ -9,11 +10,26 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
+// stored is a value in the log.
+type stored struct {
+	value []byte
+	at    record.Offset
+}
+
+// lastGapEnd is the offset below which the log may have lost records; 0: nowhere.
+func lastGapEnd(log partition.Ref) record.Offset {
+	gaps := log.Gaps(log.LogStart(), time.Time{})
+	if len(gaps) == 0 {
+		return 0
+	}
+	return record.Offset(gaps[len(gaps)-1].To)
+}
+
 // readLog returns the last value of each key in the log. Everything that the log
 // holds when it begins is read, also what is not committed yet: it will be, or
 // the leadership is lost.
-func readLog(ctx context.Context, log partition.Ref) (map[string][]byte, error) {
-	values := map[string][]byte{}
+func readLog(ctx context.Context, log partition.Ref) (map[string]stored, error) {
+	values := map[string]stored{}
 	woken := make(chan struct{}, 1)
 	w := &partition.Watcher{Wake: func() { task.Notify(woken) }}
 	log.Watch(w)
@@ -39,12 +55,12 @@ func readLog(ctx context.Context, log partition.Ref) (map[string][]byte, error) 
 }
 
 // take adds the records of b to values.
-func take(values map[string][]byte, b record.Batch) error {
-	return logscan.Records(b, func(_ record.Offset, r *record.Iterator) {
+func take(values map[string]stored, b record.Batch) error {
+	return logscan.Records(b, func(at record.Offset, r *record.Iterator) {
 		if r.Value() == nil {
 			delete(values, string(r.Key()))
 		} else {
-			values[string(r.Key())] = append([]byte(nil), r.Value()...)
+			values[string(r.Key())] = stored{append([]byte(nil), r.Value()...), at}
 		}
 	})
 }

@@ -14,12 +14,12 @@ func TestAnAgedLogIsLoaded(t *testing.T) {
 	ref := partitiontest.New(t).Partition(partition.ID{Topic: Topic}, [16]byte{1})
 	agedtest.New(t, agedtest.Named).Fill(t, ref)
 	values, err := readLog(t.Context(), ref)
-	if err != nil || values["deleted"] != nil {
-		t.Fatalf("loaded %q, %v", values, err)
+	if err != nil || values["deleted"].value != nil {
+		t.Fatalf("loaded %v, %v", values, err)
 	}
 	for _, name := range agedtest.Committed {
-		if string(values[name]) != name {
-			t.Errorf("key %s has the value %q", name, values[name])
+		if string(values[name].value) != name {
+			t.Errorf("key %s has the value %q", name, values[name].value)
 		}
 	}
 }

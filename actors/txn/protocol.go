@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/txnimport"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Client is who sends a request.
@@ -58,7 +59,7 @@ type (
 	// read is what the log holds: the last value of each key.
 	read struct {
 		life   int
-		values map[string][]byte
+		values map[string]stored
 		err    error
 	}
 	// written is what became of a Write.
@@ -71,6 +72,7 @@ type (
 	marked struct {
 		life   int
 		marker Marker
+		at     record.Offset
 		err    error
 	}
 	// reserved are producer ids.

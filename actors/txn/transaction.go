@@ -70,6 +70,7 @@ type value struct {
 	updated    int64 // ms
 
 	imported *imported // nil without an outcome from another cluster
+	history  history   // of this epoch
 }
 
 // later is v with its times so many ms later.
@@ -132,6 +133,9 @@ func (v *value) encode() []byte {
 	if v.imported != nil {
 		m.UnknownTags.Set(tagImported, v.imported.encode())
 	}
+	if v.history.decided != 0 || len(v.history.aborts) > 0 {
+		m.UnknownTags.Set(tagHistory, v.history.encode())
+	}
 	return m.AppendTo(nil)
 }
 
@@ -165,6 +169,9 @@ func decodeValue(b []byte) (value, error) {
 	m.UnknownTags.Each(func(tag uint32, b []byte) {
 		if tag == tagLastEpoch && len(b) == 2 {
 			v.last = int16(binary.BigEndian.Uint16(b))
+		}
+		if tag == tagHistory {
+			v.history = decodeHistory(b)
 		}
 		if tag == tagImported {
 			v.imported = decodeImported(b)

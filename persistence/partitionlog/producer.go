@@ -34,6 +34,9 @@ func (p Producer) LastSeq() int32 {
 	return p.Batches[len(p.Batches)-1].LastSeq
 }
 
+// LastMarker is the offset of its last transaction marker, or -1.
+func (p Producer) LastMarker() record.Offset { return p.lastMarker }
+
 // remembered is how many batches of a producer are known by their sequences.
 // Clients have at most as many on their way at a time.
 const remembered = 5

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
@@ -23,12 +22,6 @@ func (r *Repair) mendSeveral(l *index.Log) error {
 	}
 	was := l.Next()
 	next := end.Last + 1
-	if next < was || r.behind {
-		key := append(keys.Log(l.GID, repaired.Key), repaired.TruncatedSuffix)
-		if err := r.Queue.Apply(writes.Set(key, keys.AppendOffset(nil, next))); err != nil {
-			return err
-		}
-	}
 	if err := r.splitRun(l, next); err != nil {
 		return err
 	}

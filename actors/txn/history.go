@@ -1,0 +1,66 @@
+package txn
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+const (
+	// tagHistory is a field of the stored value, which earlier releases skip.
+	tagHistory = 1002
+	// maxSkewMillis keeps a clock that was once wrong from dating markers in the future.
+	maxSkewMillis = 60_000
+)
+
+// history tells apart the transactions of one producer epoch, for partitions that lose markers.
+type history struct {
+	// decided is the timestamp of the last transaction's markers. It rises with each; 0: unknown.
+	decided int64
+	// aborts has the offset of each partition's last abort marker. Copies of a value share it.
+	aborts map[Partition]record.Offset
+}
+
+func (h *history) decide(wall int64) {
+	if h.decided++; h.decided < wall || h.decided > wall+maxSkewMillis {
+		h.decided = wall
+	}
+}
+
+// noteAbort precedes Marked, whose write stores the offset.
+func (c *Coordinator) noteAbort(m Marker, at record.Offset) {
+	t := c.txns[m.ID]
+	if m.Commit || m.Version >= versionBumps || t == nil || t.producer != m.Producer || t.epoch != m.Epoch {
+		return
+	}
+	if t.history.aborts == nil {
+		t.history.aborts = map[Partition]record.Offset{}
+	}
+	t.history.aborts[m.Partition] = at
+}
+
+func (h *history) encode() []byte {
+	b := binary.BigEndian.AppendUint64(nil, uint64(h.decided))
+	for _, p := range slices.SortedFunc(maps.Keys(h.aborts), compare) {
+		b = append(binary.BigEndian.AppendUint16(b, uint16(len(p.Topic))), p.Topic...)
+		b = binary.BigEndian.AppendUint32(b, uint32(p.Index))
+		b = binary.BigEndian.AppendUint64(b, uint64(h.aborts[p]))
+	}
+	return b
+}
+
+func decodeHistory(b []byte) history {
+	r := binread.New(b)
+	h := history{decided: int64(r.Uint64()), aborts: map[Partition]record.Offset{}}
+	for r.Len() > 0 && !r.Failed() {
+		p := Partition{Topic: string(r.Take(int(r.Uint16()))), Index: int32(r.Uint32())}
+		h.aborts[p] = record.Offset(r.Uint64())
+	}
+	if r.Failed() {
+		return history{}
+	}
+	return h
+}
