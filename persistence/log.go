@@ -92,11 +92,21 @@ func (l *Log) Voids(yield func(first, next record.Offset) bool) {
 	}
 }
 
+// Repaired yields those of Voids that repairs have left.
+func (l *Log) Repaired(yield func(first, next record.Offset) bool) {
+	voids, _ := l.index.Voids() // reads report the error
+	for _, v := range voids {
+		if (v.Lost() || v.Why == layout.SkippedByRepair) && !yield(v.First, v.Next) {
+			return
+		}
+	}
+}
+
 // LostBelow returns the offset after the last record below to that a repair has dropped; 0 if there is none.
 func (l *Log) LostBelow(to record.Offset) (next record.Offset, err error) {
 	voids, err := l.index.Voids()
 	for _, v := range voids {
-		if v.Why == layout.LostInRepair && v.First < to {
+		if v.Lost() && v.First < to {
 			next = min(v.Next, to)
 		}
 	}

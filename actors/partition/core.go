@@ -94,6 +94,7 @@ type host interface {
 type journal interface {
 	raftstate.Log
 	Rewritten() record.Offset
+	Repaired(yield func(first, next record.Offset) bool)
 	LostBelow(to record.Offset) (record.Offset, error)
 	Entries(from record.Offset, fn func(persistence.Entry) bool) error
 	ReadBatches(from, to record.Offset, max int, buf []byte) ([]byte, error)

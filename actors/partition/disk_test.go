@@ -300,3 +300,5 @@ func (d *simDisk) ReadEntries(from, to record.Offset, max int) (entries []persis
 }
 
 func (*simDisk) LostBelow(record.Offset) (record.Offset, error) { return 0, nil }
+
+func (*simDisk) Repaired(func(first, next record.Offset) bool) {}

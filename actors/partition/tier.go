@@ -84,7 +84,7 @@ func (c *core) tierLeader() (tiered.Leader, error) {
 	}
 	return tiered.Leader{
 		Term: uint32(c.term), Head: c.tierHead(), LocalStart: c.view.start, HighWatermark: c.view.hw, Peak: c.meter.peak(),
-		HeadMayBeStale: c.headMayBeStale(), Dropped: c.repairLoss.Dropped,
+		HeadMayBeStale: c.headMayBeStale(), Dropped: droppedByRepairs(c.log),
 	}, nil
 }
 

@@ -43,6 +43,21 @@ func (c *core) loadRepairLoss() error {
 	return err
 }
 
+func droppedByRepairs(log journal) (ranges []repaired.Range) {
+	for first, end := range log.Repaired {
+		ranges = append(ranges, repaired.Range{First: first, End: end})
+	}
+	return ranges
+}
+
+// Dropped returns the offsets that repairs have dropped from this replica.
+func (l TierLog) Dropped() []repaired.Range {
+	if log := l.ref.p.log.Load(); log != nil {
+		return droppedByRepairs(log)
+	}
+	return nil
+}
+
 // headMayBeStale reports that a repair may have lost the newest Head. Such a log waits for the store too.
 func (c *core) headMayBeStale() bool {
 	return c.repairLoss.MinHeadTerm > 0 && c.tierHead().Term < c.repairLoss.MinHeadTerm

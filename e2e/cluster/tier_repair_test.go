@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -185,12 +186,45 @@ func TestTierTakeOverNamesEveryTopicThatARepairLeftAGapIn(t *testing.T) {
 	}
 	m.Stop()
 	repairWithoutBatches(t, m, "damaged")
+	asEarlierRepair(t, m)
 	m.Start()
 	harness.Until(t, "health names the old backup", func() bool { return strings.Contains(m.Is().Get("/api/v1/status"), "the tier keeps records") })
 	out := m.Do("restore", "--take-over-tier", "--dry-run")
 	for _, topic := range topics {
 		harness.MustContain(t, out, "records of "+topic+" in")
 	}
+}
+
+// asEarlierRepair deletes the keys that the repairs of earlier releases did not write.
+func asEarlierRepair(t *testing.T, m *harness.Member) {
+	t.Helper()
+	store, err := persistence.Open(m.Data, persistence.Options{})
+	harness.Must(t, err)
+	for _, log := range store.RaftLogs() {
+		harness.Must(t, store.Do(&persistence.Write{Deletes: [][]byte{log.StateKey(repaired.Key)}}))
+	}
+	harness.Must(t, store.Close())
+}
+
+func TestTierTakeOverNeedsALeaderForEachPartition(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := directoryStore(t).cluster(t, 3, "--tier-backup")
+	c.StartAll()
+	c.Create("orders", 1, 1)
+	harness.ProduceTo(t, c.NewClient(), "orders", 1, "first")
+	c.StopAll()
+	for _, m := range c.Nodes[1:] {
+		harness.Must(t, os.RemoveAll(m.Data))
+	}
+	c.StartAll()
+	c.Nodes[1].Do("restore", "--from-tier")
+	only := c.Leader("orders", 0)
+	other := c.Others(only)[0]
+	only.Stop()
+	harness.ExpectExit(t, 78, "no leader could compare", "restore", "--take-over-tier", "--yes", "--server", other.Data)
+	only.Start()
+	other.Do("restore", "--take-over-tier", "--yes")
 }
 
 func TestTierOutlivesARepairThatLosesItsTopicsConfig(t *testing.T) {

@@ -12,10 +12,6 @@ import (
 const (
 	// Key is the family of the log's state key that holds a Loss.
 	Key = 'q'
-	// TruncatedSuffix follows Key for a log with other replicas. The value is the offset at which a repair truncated it.
-	TruncatedSuffix = 't'
-	// MaxRanges bounds Loss.Dropped.
-	MaxRanges = 256
 	// UnknownMembers is the reason why a log is unclean that was repaired as if it had no other replica.
 	// Its node must delete it, unless the cluster's metadata confirms that.
 	UnknownMembers = "repaired: the list of its replicas is lost"
@@ -25,8 +21,6 @@ const (
 type Loss struct {
 	// MinHeadTerm is the lowest term of a tier head that cannot be outdated. With 0, none was lost.
 	MinHeadTerm uint32
-	// Dropped are the largest ranges of offsets that were dropped.
-	Dropped []Range
 }
 
 // Range is the offsets [First, End).
@@ -34,12 +28,7 @@ type Range struct{ First, End record.Offset }
 
 // Encode returns the value of Key.
 func (l Loss) Encode() []byte {
-	b := binary.BigEndian.AppendUint32(nil, l.MinHeadTerm)
-	for _, r := range l.Dropped {
-		b = binary.BigEndian.AppendUint64(b, uint64(r.First))
-		b = binary.BigEndian.AppendUint64(b, uint64(r.End))
-	}
-	return b
+	return binary.BigEndian.AppendUint32(nil, l.MinHeadTerm)
 }
 
 // Decode reads the value of Key, which is empty for a log that was never repaired.
@@ -49,9 +38,6 @@ func Decode(value []byte) (l Loss, err error) {
 	}
 	r := binread.New(value)
 	l.MinHeadTerm = r.Uint32()
-	for r.Len() > 0 {
-		l.Dropped = append(l.Dropped, Range{record.Offset(r.Uint64()), record.Offset(r.Uint64())})
-	}
 	if r.Failed() {
 		return Loss{}, errors.New("the record of the log's last repair is truncated")
 	}

@@ -20,6 +20,12 @@ type Void struct {
 // LostInRepair is the Why of a void that once had records.
 const LostInRepair = "permanently lost; accepted in a repair"
 
+// SkippedByRepair is the Why of the void with which a repair ends a log.
+const SkippedByRepair = "skipped by a repair"
+
+// Lost reports that v once had records. The first release had its own text for that.
+func (v Void) Lost() bool { return v.Why == LostInRepair || v.Why == "given up in a repair" }
+
 // Past is the first offset from at on that lies in no void.
 func (v Voids) Past(at record.Offset) record.Offset {
 	for _, s := range v {

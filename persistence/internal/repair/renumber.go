@@ -17,8 +17,6 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-const skippedByRepair = "skipped by a repair"
-
 // mendOnlyReplica keeps all that is left of a raft log without other members.
 func (r *Repair) mendOnlyReplica(m *logRepair, p *datadir.Pass, w witness.Testimony) error {
 	l, end := m.log, m.log.Next()
@@ -44,7 +42,7 @@ func (r *Repair) mendOnlyReplica(m *logRepair, p *datadir.Pass, w witness.Testim
 	if err := r.Queue.Apply(writes.Changes{Deletes: [][]byte{pendingAbortsKey(l.GID)}}); err != nil {
 		return err
 	}
-	if err := recovery.Skip(l, end, unused, skippedByRepair); err != nil {
+	if err := recovery.Skip(l, end, unused, layout.SkippedByRepair); err != nil {
 		return err
 	}
 	return recordLoss(l, 0)

@@ -328,7 +328,7 @@ func (r *Repair) finishLog(m *logRepair, p *datadir.Pass, w witness.Testimony) (
 	case l.IsRaft():
 		err = r.mendOnlyReplica(m, p, w)
 	default:
-		err = recovery.Skip(l, end, recovery.BehindAll(l, w), skippedByRepair)
+		err = recovery.Skip(l, end, recovery.BehindAll(l, w), layout.SkippedByRepair)
 	}
 	if err != nil {
 		return err

@@ -1,9 +1,7 @@
 package repair
 
 import (
-	"cmp"
 	"encoding/binary"
-	"errors"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -54,19 +52,11 @@ func lastTierHead(l *index.Log) (head []byte, outdated bool, err error) {
 // recordLoss tells the partition of l what to look for in the tier's store. It can be repeated.
 func recordLoss(l *index.Log, minHeadTerm uint32) error {
 	key := keys.Log(l.GID, repaired.Key)
-	value, _, getErr := l.KV.Get(key)
-	voids, err := l.Voids()
-	if err := errors.Join(getErr, err); err != nil {
+	value, _, err := l.KV.Get(key)
+	if err != nil {
 		return err
 	}
 	earlier, _ := repaired.Decode(value) // a corrupt one is replaced
 	loss := repaired.Loss{MinHeadTerm: max(minHeadTerm, earlier.MinHeadTerm)}
-	for _, v := range voids {
-		if v.Next > l.Start() && (v.Why == layout.LostInRepair || v.Why == skippedByRepair) {
-			loss.Dropped = append(loss.Dropped, repaired.Range{First: v.First, End: v.Next})
-		}
-	}
-	slices.SortStableFunc(loss.Dropped, func(a, b repaired.Range) int { return cmp.Compare(b.End-b.First, a.End-a.First) })
-	loss.Dropped = loss.Dropped[:min(len(loss.Dropped), repaired.MaxRanges)]
 	return l.Queue.Apply(writes.Set(key, loss.Encode()))
 }

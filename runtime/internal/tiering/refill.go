@@ -54,6 +54,8 @@ type compared struct {
 	UnexpiredEnd record.Offset `json:",omitempty"`
 	// Dropped are the offsets that a repair has dropped.
 	Dropped []repaired.Range `json:",omitempty"`
+	// Gaps are the widest gaps of its local log, of any cause. It is nil from an earlier release, and while it waits for the store.
+	Gaps []repaired.Range
 }
 
 // tryRetention needs Last.
@@ -76,7 +78,6 @@ func (c *compared) tryRetention(ref partition.Ref, lowered map[string]string) (e
 }
 
 func (e *env) compare(list []comparison) (answers []compared) {
-	logs := sync.OnceValue(e.logsByName)
 	for _, q := range list {
 		ref, ok := e.leading(q.place)
 		if !ok {
@@ -84,13 +85,13 @@ func (e *env) compare(list []comparison) (answers []compared) {
 		}
 		c := compared{place: q.place, Start: ref.LogStart(), LocalStart: ref.LocalStart(), End: ref.HighWatermark(), Epoch: ref.LeaderEpoch(), Compacted: ref.Config().Compact}
 		c.Refilling = ref.Tier().Head().Refilling
-		var errs [5]error
+		var errs [4]error
 		c.Has, errs[0] = ref.Tier().Has(q.Last)
 		c.Reached, errs[1] = ref.Tier().Has(tiered.BatchID{End: q.Reached})
 		c.Last, errs[2] = ref.Tier().LastRecords()
 		c.Peak, c.StoredAt = ref.Peak(), ref.Tier().StoredAt(c.Last.End-1)
 		errs[3] = c.tryRetention(ref, q.Lowered)
-		c.Dropped, errs[4] = droppedByRepair(logs()[partition.LogName(q.Topic, q.Index)])
+		c.Dropped, c.Gaps = ref.Tier().Dropped(), localGaps(ref)
 		if err := errors.Join(errs[:]...); err != nil {
 			e.Log.Warn("cannot compare a partition with the store", "partition", ref.ID(), "err", err)
 			continue

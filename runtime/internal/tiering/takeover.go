@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -136,8 +137,9 @@ func (e *env) abandonStore(ctx context.Context, v *view, q TierTakeOver) (taken 
 // unused describes what the sources have and the cluster lacks.
 func (e *env) unused(ctx context.Context, v *view, sources []tiered.IncarnationID, last TierRestored) ([]string, error) {
 	unused, restoredAt := slices.Clone(v.state.Unused), time.UnixMicro(v.state.current().Since)
+	logs := sync.OnceValue(func() map[place]compared { return e.describeLogs(ctx, v) })
 	if v.Fence().Kind == lineage.Rehearsal {
-		unused = append(unused, e.deletedSince(ctx, v, last)...)
+		unused = append(unused, deletedSince(v, logs(), last)...)
 	}
 	for _, in := range sources {
 		written, err := e.catalogs.Written(ctx, in)
@@ -155,12 +157,15 @@ func (e *env) unused(ctx context.Context, v *view, sources []tiered.IncarnationI
 			addf(&unused, "what another copy of the cluster has written to %s up to %s (remove that directory yourself to free its space)", in, timestamp(written))
 		case written.After(seen):
 			addf(&unused, "what another copy of the cluster has written to %s up to %s", in, timestamp(written))
-		case !compared && slices.Contains(idsOf(v.state.Incarnations), in):
-			more, err := e.unusedRecords(ctx, v, in, restoredAt)
-			if err != nil {
-				return nil, err
+		case slices.Contains(idsOf(v.state.Incarnations), in):
+			if !compared {
+				more, err := e.unusedRecords(ctx, v, in, restoredAt)
+				if err != nil {
+					return nil, err
+				}
+				unused = append(unused, more...)
 			}
-			if unused, err = e.appendDropped(ctx, append(unused, more...), v, in); err != nil {
+			if unused, err = e.appendDropped(ctx, unused, v, logs(), in, compared); err != nil {
 				return nil, err
 			}
 		}
@@ -169,8 +174,7 @@ func (e *env) unused(ctx context.Context, v *view, sources []tiered.IncarnationI
 }
 
 // deletedSince describes the restored records that a rehearsal has deleted.
-func (e *env) deletedSince(ctx context.Context, v *view, last TierRestored) (list []string) {
-	leaders := e.askLeaders(ctx, PeerRequest{Report: true})
+func deletedSince(v *view, leaders map[place]compared, last TierRestored) (list []string) {
 	for _, p := range last.Partitions {
 		t, exists := v.Topic(p.Topic)
 		if p.End > p.Start && (!exists || int64(leaders[place{t.ID, p.Partition}].Start) > p.Start) {
