@@ -23,9 +23,10 @@ type nodeFlags struct {
 	properties map[string]string
 	// container is config.Input.Container.
 	container bool
-	// startScript and overrides are those of config.Input.
-	startScript bool
-	overrides   []string
+	// startScript, overrides and earlierConfigs are those of config.Input.
+	startScript    bool
+	overrides      []string
+	earlierConfigs []config.Origin
 	// origins are those of the last read.
 	origins []config.Origin
 }
@@ -59,7 +60,7 @@ func withNodeFlags(cmd *cobra.Command, standard map[string]string, names ...stri
 		case name == "broker-configs":
 			cmd.Flags().String(name, usual, meaning)
 			flag := cmd.Flags().Lookup(name)
-			flag.Value = lastConfigs{flag.Value, cmd}
+			flag.Value = lastConfigs{flag.Value, f}
 		default:
 			cmd.Flags().String(name, usual, meaning)
 		}
@@ -84,6 +85,7 @@ func (f *nodeFlags) given(name string) bool {
 func (f *nodeFlags) read() (config.Node, error) {
 	in := config.Input{Standard: f.standard, File: f.file, Environ: os.Environ(), Flags: map[string]string{}, Properties: f.properties, Container: f.container}
 	in.StartScript, in.Overrides = f.startScript, f.overrides
+	in.EarlierBrokerConfigs = f.earlierConfigs
 	f.cmd.Flags().Visit(func(l *pflag.Flag) {
 		if meaning, _ := config.Meaning(l.Name); meaning != "" {
 			in.Flags[l.Name] = l.Value.String()
@@ -109,15 +111,17 @@ func (f *nodeFlags) read() (config.Node, error) {
 	return n, nil
 }
 
-// lastConfigs is --broker-configs. It warns when it is repeated, since the earlier one may have set retention.
+// lastConfigs is --broker-configs. It remembers the values that it replaces, since they may have set retention.
 type lastConfigs struct {
 	pflag.Value
-	cmd *cobra.Command
+	flags *nodeFlags
 }
 
 func (v lastConfigs) Set(text string) error {
 	if v.String() != "" && v.String() != text {
-		v.cmd.PrintErrln("warning: only the last --broker-configs applies; put all configs into one, with spaces between them")
+		earlier := config.Origin{Name: "broker-configs", Value: v.String(), From: "an earlier flag"}
+		v.flags.earlierConfigs = append([]config.Origin{earlier}, v.flags.earlierConfigs...)
+		v.flags.cmd.PrintErrln("warning: only the last --broker-configs applies, apart from longer retention; put all configs into one, with spaces between them")
 	}
 	return v.Value.Set(text)
 }

@@ -63,7 +63,7 @@ func isSecret(name, value string) bool {
 
 // keepSecurity adds the security configs in the broker-configs that a stronger place
 // replaces, strongest first. Otherwise a flag for retention would turn ACLs off.
-// The others are only listed: applying a shorter retention after an upgrade would delete records.
+// The others are listed in Replaced; see keepRetention.
 func (n *Node) keepSecurity(replaced []Origin) error {
 	for _, o := range replaced {
 		values, err := configs.AtStart(o.Value)

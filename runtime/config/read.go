@@ -40,6 +40,8 @@ type Input struct {
 	StartScript bool
 	// Overrides are broker configs as name=value. They win over that file and the KAFKA_* variables.
 	Overrides []string
+	// EarlierBrokerConfigs are the values of a repeated --broker-configs before the one in Flags, the last first.
+	EarlierBrokerConfigs []Origin
 }
 
 // Read is the settings that in amounts to. Every error names its place.
@@ -101,7 +103,11 @@ func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result) (n 
 			if err := n.keepSecurity(replaced); err != nil {
 				return Node{}, nil, err
 			}
+			strongest := maps.Clone(n.Kafka.Configs)
 			n.adopt(kafkas) // before the settings that override single configs
+			if err := n.Kafka.keepRetention(strongest, slices.Concat(in.EarlierBrokerConfigs, replaced)); err != nil {
+				return Node{}, nil, err
+			}
 		}
 		if s.name == "tier-backup-grace" {
 			n.Tier.BackupGraceOmitted = o.From == "default"
