@@ -25,7 +25,11 @@ type Checksum struct {
 
 // ChecksumOf reads [from, to) of a file. The error is io.EOF if the file is shorter.
 func ChecksumOf(r io.ReaderAt, from, to int64) (Checksum, error) {
-	c := Checksum{From: from}
+	return Checksum{From: from}.Extend(r, to)
+}
+
+// Extend is ChecksumOf for a range whose beginning c covers already.
+func (c Checksum) Extend(r io.ReaderAt, to int64) (Checksum, error) {
 	buf := record.GetBuffer(2 * WindowBytes)[:2*WindowBytes]
 	defer record.PutBuffer(buf)
 	for c.end() < to {
@@ -60,24 +64,26 @@ func (c Checksum) Matches(r io.ReaderAt) (bool, error) {
 }
 
 // ReadWindow checksums the last one to three WindowBytes that were read, without
-// keeping them. Both checksums end at the read position.
+// keeping them. All its checksums end at the read position.
 type ReadWindow struct {
 	Current Checksum
+	All     Checksum // of everything since the window was made
 	next    Checksum // replaces current once it is long enough
 }
 
 func NewReadWindow(c Checksum) ReadWindow {
-	return ReadWindow{Current: c, next: Checksum{From: c.end()}}
+	return ReadWindow{Current: c, All: c, next: Checksum{From: c.end()}}
 }
 
 // Advance moves the window over b, the bytes that follow it.
 func (w *ReadWindow) Advance(b []byte) {
+	w.All.add(b)
 	if skip := len(b) - WindowBytes; skip >= 0 {
 		w.next, b = Checksum{From: w.next.end() + int64(skip)}, b[skip:]
 	} else {
 		w.Current.add(b)
 	}
 	if w.next.add(b); w.next.Len >= WindowBytes {
-		*w = NewReadWindow(w.next)
+		w.Current, w.next = w.next, Checksum{From: w.next.end()}
 	}
 }

@@ -52,6 +52,8 @@ type tailData struct {
 	Born int64  `json:"born,omitempty"` // see birth
 	// Tail covers the bytes before the position. Older checkpoints have none.
 	Tail fileio.Checksum `json:"tail,omitzero"`
+	// Read covers all that was read, unless Tail does. Older checkpoints have none.
+	Read fileio.Checksum `json:"read,omitzero"`
 	// MTime is the file's time when it was read, and Packed the size of a compressed
 	// file that was read to its end. Older checkpoints have neither.
 	MTime  int64 `json:"mtime,omitempty"`
@@ -76,6 +78,7 @@ type tailFile struct {
 	data       []byte // of checkpoints, without the tail
 	window     fileio.ReadWindow
 	before     fileio.Checksum // of what precedes the last batch
+	verify     verification
 	sent       sentState
 	suspect    suspicion
 	firstPath  string // under which its content was written, before any rotation
@@ -141,18 +144,24 @@ func (f *tailFile) remember() {
 // checkpointData is data with the tail added. It is made for every batch, so it
 // avoids reflection.
 func (f *tailFile) checkpointData() []byte {
-	c := f.window.Current
-	b := append(make([]byte, 0, len(f.data)+96), f.data[:len(f.data)-1]...)
-	b = strconv.AppendInt(append(b, `,"tail":{"from":`...), c.From, 10)
-	b = strconv.AppendInt(append(b, `,"len":`...), c.Len, 10)
-	b = strconv.AppendUint(append(b, `,"crc":`...), uint64(c.CRC), 10)
-	b = append(b, '}')
+	b := append(make([]byte, 0, len(f.data)+160), f.data[:len(f.data)-1]...)
+	b = appendChecksum(append(b, `,"tail":`...), f.window.Current)
+	if f.window.All != f.window.Current {
+		b = appendChecksum(append(b, `,"read":`...), f.window.All)
+	}
 	if !f.mtime.IsZero() {
 		b = strconv.AppendInt(append(b, `,"mtime":`...), f.mtime.UnixNano(), 10)
 	}
 	if f.gzip != nil && f.pos == f.size {
 		b = strconv.AppendInt(append(b, `,"packed":`...), f.gzip.packed, 10)
 	}
+	return append(b, '}')
+}
+
+func appendChecksum(b []byte, c fileio.Checksum) []byte {
+	b = strconv.AppendInt(append(b, `{"from":`...), c.From, 10)
+	b = strconv.AppendInt(append(b, `,"len":`...), c.Len, 10)
+	b = strconv.AppendUint(append(b, `,"crc":`...), uint64(c.CRC), 10)
 	return append(b, '}')
 }
 

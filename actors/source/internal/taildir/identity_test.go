@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // overwrite replaces the content in place, so that the file is never seen shorter.
@@ -59,6 +60,37 @@ func TestTaildirNoticesARewrittenFileWithTheSameLongHeader(t *testing.T) {
 			tl.restart()
 			tl.wantsNoMore()
 			tl.stop()
+		}
+	}
+}
+
+func TestTaildirNoticesARewriteBetweenEqualEnds(t *testing.T) {
+	tier.Long(t)
+	head, end := strings.Repeat("h", 2000), strings.Repeat("e", 30_000)
+	for _, when := range []string{"running", "stopped", "renumbered"} {
+		for _, copies := range []string{"false", "true"} {
+			t.Run(when+" copyTruncate="+copies, func(t *testing.T) {
+				tl := newTail(t, ".*log", "batchSize", "1", "copyTruncate", copies)
+				tl.write("a.log", head+"\nold\n"+end+"\n")
+				tl.start()
+				want := []string{head, "old", end}
+				tl.wants(want...)
+				if when != "running" {
+					want = nil
+					tl.stop()
+				}
+				if when == "renumbered" {
+					tl.renumber(true)
+				}
+				tl.overwrite("a.log", head+"\nnew\n")
+				if when != "running" {
+					tl.start()
+				}
+				tl.wants(append(want, head, "new", end)...)
+				tl.restart()
+				tl.wantsNoMore()
+				tl.stop()
+			})
 		}
 	}
 }

@@ -26,6 +26,7 @@ type storedStream struct {
 	generation    int
 	at            []api.Checkpoint  // lowest first
 	tails         []fileio.Checksum // of those that have one
+	read          fileio.Checksum   // of all that was read up to at[0]
 	path          string            // "" where it cannot be read
 	print         fingerprint
 	born          int64     // see birth; 0 also where an older version stored it
@@ -46,6 +47,7 @@ func newStoredStream(name string, at []api.Checkpoint) *storedStream {
 		}
 		if i == 0 {
 			s.path, s.print, s.born, s.matched = d.Path, print, d.Born, d.Matched
+			s.read = cmp.Or(d.Read, d.Tail)
 		}
 		s.mtime, s.packed = max(s.mtime, d.MTime), d.Packed
 		if d.Tail.Len > 0 {
@@ -145,6 +147,7 @@ func (t *taildir) identify(ctx context.Context, f *tailFile) error {
 		return err
 	}
 	t.attach(f, s, pos, pos, tail)
+	t.resumeChecksum(f, s)
 	if s == nil && pos > 0 { // only a checkpoint tells later whether the file was rewritten
 		return t.sendPosition(ctx, f)
 	}
@@ -251,7 +254,7 @@ func (t *taildir) storedOf(f *tailFile) (streams []*storedStream) {
 // copied, or a file system without stable inode numbers.
 func (t *taildir) renumbered(f *tailFile) (streams []*storedStream) {
 	for _, s := range t.stored.byPath[f.path] {
-		if s.id.Dev != f.id.Dev && len(s.tails) > 0 {
+		if s.id.Dev != f.id.Dev && len(s.tails) > 0 && !f.verify.failed {
 			streams = append(streams, s)
 		}
 	}

@@ -69,6 +69,7 @@ type taildir struct {
 	byPath   map[string]*tailFile
 	inodes   inodeIndex // as of the last listing
 	schedule tailSchedule
+	verifier verifier
 	watch    *tailWatch
 	relist   bool      // a name came or went
 	started  time.Time // when everything had been listed for the first time
@@ -237,6 +238,7 @@ func (t *taildir) follow(ctx context.Context) error {
 	t.book.open()
 	for ctx.Err() == nil {
 		read := false
+		t.verifySome(time.Now())
 		t.text.waiting.wakeDue(&t.schedule)
 		for _, f := range t.schedule.round() {
 			if ctx.Err() != nil {
@@ -315,6 +317,7 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 	defer func() {
 		t.schedule.rested(f)
 		t.noteTurn(f)
+		t.verifier.add(f)
 		if !f.dirty {
 			f.gzip.release()
 		}
