@@ -374,8 +374,12 @@ func (g *Agent) drainInTime(ctx context.Context, channels map[string]channelPart
 
 // end halts a part in an orderly way, within haltMax, and stops its actor.
 func (g *Agent) end(ctx context.Context, halt func(context.Context) error, pid *actor.PID) error {
+	return g.endWithin(ctx, haltMax, halt, pid)
+}
+
+func (g *Agent) endWithin(ctx context.Context, limit time.Duration, halt func(context.Context) error, pid *actor.PID) error {
 	if halt != nil {
-		bounded, cancel := context.WithTimeout(ctx, haltMax)
+		bounded, cancel := context.WithTimeout(ctx, limit)
 		err := halt(bounded)
 		cancel()
 		if err != nil {

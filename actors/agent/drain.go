@@ -102,7 +102,11 @@ func (g *Agent) endSource(ctx context.Context, p sourcePart) (lost int64, err er
 		}
 		return err
 	}
-	err = g.end(ctx, halt, p.ref.PID())
+	limit := haltMax
+	if end, bounded := ctx.Deadline(); bounded && unacknowledged(p) {
+		limit = max(limit, time.Until(end)/2) // so that a longer --drain saves a larger backlog
+	}
+	err = g.endWithin(ctx, limit, halt, p.ref.PID())
 	if lost > 0 {
 		g.env.Log.Error("source stopped before it had stored its input; at least these events are lost", "agent", g.name, "source", p.ref.Name(), "events", lost)
 	}
@@ -125,7 +129,7 @@ func lettersAtStop(p sourcePart) int64 { return p.ref.DeadLetters()[deadletterfi
 // inputLeft describes the events that stopping sources could not put into their channels.
 func (g *Agent) inputLeft(lost, letters int64) (left error) {
 	if letters > 0 {
-		left = stopreport.DeadLettersError(fmt.Sprintf("%d events did not reach a Kafka or Java channel of agent %s, and are dead letters; send them with sluice dlq redrive", letters, g.name))
+		left = stopreport.DeadLettersError(fmt.Sprintf("%d events did not reach a channel of agent %s, and are dead letters; send them with sluice dlq redrive", letters, g.name))
 	}
 	if lost > 0 {
 		text := fmt.Sprintf("the sources of agent %s lost at least %d events as they stopped; stop their senders first, and check their channels", g.name, lost)

@@ -8,6 +8,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -74,6 +76,33 @@ a1.channels.c1.transactionCapacity = 100`, sent))
 			g.Remove(t.Context())
 			if held, err := g.Held(); held != sent || err != nil || g.LeftBehind() != nil {
 				t.Errorf("%d of %d events are on disk (%v), and it reports %v", held, sent, err, g.LeftBehind())
+			}
+		})
+	}
+}
+
+func TestABacklogThatDoesNotFitInMemoryBecomesDeadLetters(t *testing.T) {
+	tier.Long(t)
+	const sent = 3000
+	ballast := make([]byte, 700<<20) // live, but never touched
+	defer runtime.KeepAlive(ballast)
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 30))
+	runtime.GC()
+	for _, kind := range []string{"syslogtcp", "netcat", "exec"} {
+		t.Run(kind, func(t *testing.T) {
+			a, address := unacknowledging(t, kind, fmt.Sprintf("a1.sources.r1.command = seq %d\na1.channels.c1.type = file\na1.channels.c1.transactionCapacity = 100", sent))
+			n := channeltest.Open(t, t.TempDir())
+			defer n.Close()
+			g := start(t, n, a)
+			if kind != "exec" {
+				sendLines(t, address, sent)
+			}
+			n.Until("the channel is full", func() bool { return g.Status().Sources[0].BlockedBy != "" })
+			g.Remove(t.Context())
+			held, err := g.Held()
+			dead, left := letters(t, n, "r1.source"), fmt.Sprint(g.LeftBehind())
+			if err != nil || dead == 0 || held+dead < sent || strings.Contains(left, "lost") {
+				t.Errorf("of %d events, %d are in the channel (%v) and %d are dead letters; it reports %s", sent, held, err, dead, left)
 			}
 		})
 	}

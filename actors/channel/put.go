@@ -223,6 +223,10 @@ func (p *put) free() {
 	puts.Put(p)
 }
 
+// haltedWait is how long a halted source waits for room once it may not exceed the capacity any
+// further. It then gets ErrFull, and needs the rest of its time for writing dead letters.
+const haltedWait = time.Millisecond
+
 // reserve keeps room, asking again when the channel restarts meanwhile.
 func (r Ref) reserve(ctx context.Context, a *ask.Asker, want *Reserve, records, bytes int, wait time.Duration) error {
 	deadline := time.Now().Add(wait)
@@ -232,7 +236,11 @@ func (r Ref) reserve(ctx context.Context, a *ask.Asker, want *Reserve, records, 
 			left = max(time.Until(deadline), time.Millisecond)
 			patience = left + time.Second
 		}
+		halted := finish.Begun(ctx)
 		waiting, overflow := finish.Admit(ctx, bytes)
+		if halted && !overflow {
+			left, want = haltedWait, new(Reserve) // see reservation
+		}
 		*want = Reserve{records, bytes, left, overflow}
 		got, late, err := ask.Withdraw[Reserved](waiting, a, patience, r.pid, want, Withdraw{})
 		if err != nil {

@@ -189,11 +189,11 @@ func (e *emitter) putForEver(ctx context.Context, shares []share, at Checkpoint)
 			drain(shares)
 			return nil
 		}
-		if ctx.Err() == nil {
+		if ctx.Err() != nil {
+			err = ctx.Err()
+		} else if !fullAtStop(ctx, err) {
 			e.Counters.ChannelWriteFail.Add(1)
 			err = e.pause(ctx, err, putBackoff.Delay(attempt))
-		} else {
-			err = ctx.Err()
 		}
 		if err != nil {
 			<-e.window

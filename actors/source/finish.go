@@ -9,6 +9,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
@@ -40,12 +41,15 @@ type remoteWait struct {
 	hasJVM atomic.Bool // for its interceptors or selector, which end after onlyCopyFlush
 }
 
-// limit leaves half of the time of a halt for making dead letters.
+// remoteWaitMax keeps a blocked channel from using up a long --drain.
+const remoteWaitMax = 7500 * time.Millisecond
+
+// limit leaves at least half of the time of a halt for making dead letters.
 func (w *remoteWait) limit(halt time.Duration) time.Duration {
 	if w.hasJVM.Load() {
 		halt = min(halt, onlyCopyFlush)
 	}
-	return halt / 2
+	return min(halt/2, remoteWaitMax)
 }
 
 func (e *emitter) isRemote(s share) bool {
@@ -53,12 +57,21 @@ func (e *emitter) isRemote(s share) bool {
 	return c.Durable() && !c.Placed()
 }
 
+// fullAtStop reports whether a halted source has found no room, and no memory to exceed the capacity.
+func fullAtStop(ctx context.Context, err error) bool {
+	return errors.Is(err, channel.ErrFull) && finish.Begun(ctx)
+}
+
 // putOrReject calls put for a batch that has passed its interceptors. If ctx is a finishing context,
-// a batch that a remote channel does not take from a halted source becomes dead letters. The caller
+// a batch that a channel does not take from a halted source becomes dead letters. The caller
 // keeps its reference to batch.
 func (e *emitter) putOrReject(ctx context.Context, p *plan, batch *record.Slab, put func(context.Context) error) error {
 	if !finish.Allowed(ctx) || !slices.ContainsFunc(p.required, e.isRemote) {
-		return put(ctx)
+		err := put(ctx)
+		if fullAtStop(ctx, err) {
+			return e.rejectIntercepted(batch)
+		}
+		return err
 	}
 	if e.remoteWait.ctx.Err() != nil && ctx.Err() == nil {
 		e.ledger.routePlan(p, copiesOf(p.required))
@@ -81,7 +94,7 @@ func (e *emitter) rejectIntercepted(batch *record.Slab) error {
 	rest := rejected{final: true}
 	for i := range batch.Len() {
 		rest.letters = append(rest.letters, deadletter.NewLetter(deadletter.Origin{Source: e.Name}, batch, i,
-			deadletter.CodeStopped, "the source stopped before its Kafka or Java channel had taken the event"))
+			deadletter.CodeStopped, "the source stopped before its channel had taken the event"))
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
