@@ -218,7 +218,9 @@ func (g *Agent) Apply(ctx context.Context, next *topologies.Agent) error {
 	}
 	g.mu.Lock()
 	g.findLeft()
+	unpublished := g.holdRowFiles()
 	g.mu.Unlock()
+	g.reportLoss(unpublished)
 	g.prunePauses(next, g.sharePauses)
 	g.warnOfFlumeBacklogs(next)
 	g.awaitOpen(ctx, started)

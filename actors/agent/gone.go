@@ -138,9 +138,11 @@ func (g *Agent) Remove(ctx context.Context) {
 	defer g.changing.Unlock()
 	g.prunePauses(new(topologies.Agent), g.applyPauses) // only here: it may be moving
 	g.mu.Lock()
-	defer g.mu.Unlock()
 	clear(g.channels)
 	g.findLeft()
+	unpublished := g.holdRowFiles()
+	g.mu.Unlock()
+	g.reportLoss(unpublished)
 }
 
 // Held is how many events the agent has yet to deliver, also those of file

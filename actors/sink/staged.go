@@ -2,6 +2,7 @@ package sink
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"io/fs"
 	"os"
@@ -26,6 +27,24 @@ func StagedEvents(store *persistence.Store, agent, sink, dir string) (int64, err
 	}
 	state, err := (&Spec{Agent: agent, Store: store}).state(sink)
 	return file.StagedEvents(state, names), err
+}
+
+// EachRowFile calls fn for the unpublished row files of an agent's sinks, running or not. The names are state names.
+func EachRowFile(store *persistence.Store, agent string, fn func(sink, location string, events int64)) error {
+	prefix := persistence.SinkKey(agent, "", "")
+	prefix = prefix[:len(prefix)-1] // without the length of the sink's name
+	return store.Scan(prefix, func(key, value []byte) error {
+		key = key[len(prefix):]
+		length, n := binary.Uvarint(key)
+		if n <= 0 || length > uint64(len(key)-n) {
+			return errors.New("the store has a malformed sink key")
+		}
+		key = key[n:]
+		if location, events := file.RowFile(string(key[length:]), value); events > 0 {
+			fn(string(key[:length]), location, events)
+		}
+		return nil
+	})
 }
 
 // uploader is a sink that commits events before they are in its store.

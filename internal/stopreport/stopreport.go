@@ -26,6 +26,11 @@ type DeadLettersError string
 
 func (e DeadLettersError) Error() string { return string(e) }
 
+// UnpublishedError describes events in files that a removed sink has not published.
+type UnpublishedError string
+
+func (e UnpublishedError) Error() string { return string(e) }
+
 const deadLettersSuffix = "/dead-letters"
 
 // LostPart is the part under which health shows a topology's LostError.
@@ -33,6 +38,9 @@ func LostPart(topology string) string { return "topology/" + topology + "/lost" 
 
 // DeadLettersPart is the same for a DeadLettersError.
 func DeadLettersPart(topology string) string { return "topology/" + topology + deadLettersSuffix }
+
+// UnpublishedPart is the same for an UnpublishedError.
+func UnpublishedPart(topology string) string { return "topology/" + topology + "/unpublished" }
 
 // Log has the newest report of each part. The zero Log is empty, and safe for concurrent use.
 type Log struct {
@@ -45,7 +53,7 @@ type report struct {
 	text string
 }
 
-// Add ignores an err that wraps neither of this package's errors.
+// Add ignores an err that wraps none of this package's errors.
 func (l *Log) Add(topology string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -54,6 +62,9 @@ func (l *Log) Add(topology string, err error) {
 	}
 	if lost, ok := errors.AsType[LostError](err); ok {
 		l.byPart[LostPart(topology)] = report{time.Now(), string(lost)}
+	}
+	if unpublished, ok := errors.AsType[UnpublishedError](err); ok {
+		l.byPart[UnpublishedPart(topology)] = report{time.Now(), string(unpublished)}
 	}
 	if dead, ok := errors.AsType[DeadLettersError](err); ok {
 		l.byPart[DeadLettersPart(topology)] = report{time.Now(), string(dead)}

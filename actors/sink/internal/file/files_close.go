@@ -230,8 +230,9 @@ func (s *files) finishConversions() {
 	defer s.closing.Lock()
 	ctx, cancel, _ := s.closeContext(closeWait)
 	defer cancel()
-	if s.converter.awaitIdle(ctx) != nil {
-		s.env.Log.Warn("stopping before all row files are converted; the next start converts them")
+	if s.converter.awaitIdle(ctx) != nil || s.converter.problem() != nil || s.rowsWait() {
+		s.env.Log.Warn("stopping before all row files are converted; run this sink again, with its name and channel, to publish them",
+			"files", ".*"+rowsSuffix+"*", "below", s.stores.at.Store()+s.stores.at.Dir)
 	}
 	s.converter.stop()
 }

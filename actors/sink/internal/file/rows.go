@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
@@ -59,6 +60,26 @@ func rowFileNames(name, suffix string) (inUse, final string) {
 func outputNames(rows Record) (inUse, final string) {
 	dir, base := path.Split(strings.TrimSuffix(rows.Final, rowsSuffix))
 	return dir + base + "." + token() + ".tmp", dir + strings.TrimPrefix(base, ".")
+}
+
+// RowFile reads an entry of a sink's state. events is 0 unless it records a row file with
+// committed events. Those for S3 are left to StagedEvents.
+func RowFile(key string, value []byte) (location string, events int64) {
+	if _, ok := keyNumber(key); !ok {
+		return "", 0
+	}
+	rec, err := decodeFileRecord(value) // the sink reports a damaged record
+	if err != nil || !rec.Rows || rec.Length == 0 || rec.inS3() {
+		return "", 0
+	}
+	return rec.location(), max(rec.Events, 1)
+}
+
+// rowsWait reports whether a closed row file has yet to reach the converter.
+func (s *files) rowsWait() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.ready, func(f *file) bool { return f.rec.Rows && !f.uploading && !f.unused() })
 }
 
 func (s *files) rereader(rows Record) (Rereader, error) {

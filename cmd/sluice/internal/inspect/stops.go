@@ -51,7 +51,7 @@ func WatchStops(cmd *cobra.Command, c *admin.Client, topology string) Stops {
 	return s
 }
 
-// Await waits until those nodes have applied the change. It warns of dead letters, and fails if events were lost.
+// Await waits until those nodes have applied the change. It warns of dead letters and row files, and fails if events were lost.
 func (s Stops) Await() (lost error) {
 	deadline, version := time.Now().Add(stopsWaitMax), 0
 	for _, node := range slices.Sorted(maps.Keys(s.before)) { // the client's own first, which has applied it
@@ -68,7 +68,7 @@ func (s Stops) Await() (lost error) {
 			case slices.Contains(s.before[node], w):
 			case w.Part == stopreport.LostPart(s.topology):
 				lost = errors.Join(lost, fmt.Errorf("the change is applied, but %s", text))
-			case w.Part == stopreport.DeadLettersPart(s.topology):
+			case w.Part == stopreport.DeadLettersPart(s.topology), w.Part == stopreport.UnpublishedPart(s.topology):
 				s.cmd.PrintErrln("warning:", text)
 			}
 		}
