@@ -10,7 +10,8 @@ import (
 // would take quadratic time. The rest is reread between turns, at a limited rate.
 
 const (
-	verifyBytesPerSecond = 4 << 20
+	// The rate is low because a log that keeps growing is reread all the time.
+	verifyBytesPerSecond = 64 << 10
 	// A step makes up for the time since the last one, within these bounds.
 	verifyIntervalMin = time.Second
 	verifyIntervalMax = 5 * time.Second
