@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // TierBackup names the object of TierKind that exists while the tier keeps a backup of the cluster.
@@ -46,13 +47,15 @@ type DeletedTopic struct {
 	UploadIn string `json:"uploadIn,omitempty"`
 	// Logs has every partition, or none if the logs were deleted with the topic.
 	Logs []DeletedPartition `json:"logs,omitempty"`
+	// RemovedEnds are the end offsets of the partitions that shrinks have removed.
+	RemovedEnds []record.Offset `json:"removedEnds,omitempty"`
 }
 
 func (m *machine) rememberDeleted(t *Topic, in Input) {
 	if !m.now().BackedUp() {
 		return
 	}
-	d := DeletedTopic{TopicSpec: t.Spec(), Generations: t.Generations, At: in.Now}
+	d := DeletedTopic{TopicSpec: t.Spec(), Generations: t.Generations, At: in.Now, RemovedEnds: m.now().removedEnds(t.ID)}
 	var mirror linkapi.MirrorPolicy
 	if o, _ := m.now().Object(linkapi.MirrorKind, t.ID.String()); json.Unmarshal(o.Value, &mirror) == nil && mirror.State != linkapi.Promoted {
 		d.At = 0 // its link copies it again, and needs the id

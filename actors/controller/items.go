@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Items returns the metadata that copies of the cluster carry as items, sorted by inventory.Compare.
@@ -60,8 +61,8 @@ func (i *Image) itemsOf(c change) (items []inventory.Item) {
 		items = append(items, inventory.Item{Kind: kind, Name: name, Value: mustJSON(value)})
 	}
 	switch {
-	case c.Topic != nil && len(c.Topic.Generations) > 0:
-		add(inventory.Scaling, c.Topic.Name, c.Topic.Generations)
+	case c.Topic != nil:
+		return topicItems(c.Topic.Name, c.Topic.Generations, i.removedEnds(c.Topic.ID))
 	case c.Configs != nil:
 		add(c.kind(), c.Configs.Name, c.Configs.Values)
 	case c.Quota != nil:
@@ -70,11 +71,26 @@ func (i *Image) itemsOf(c change) (items []inventory.Item) {
 		add(inventory.Topology, c.Deployment.Name, i.deployed[c.Deployment.Name])
 	case c.Sink != nil:
 		add(inventory.SinkScale, string(mustJSON(c.Sink.SinkID)), c.Sink.Instances)
-	case c.Object != nil:
+	case c.Object != nil && c.Object.Kind != inventory.RemovedEnds: // a standby of an earlier release stores that as an object
 		add(c.Object.Kind, c.Object.Name, c.Object.Value)
 	}
 	for name, level := range c.Features {
 		add(inventory.FeatureLevel, name, level)
+	}
+	return items
+}
+
+// Items returns those that were deleted with the topic.
+func (d *DeletedTopic) Items() []inventory.Item {
+	return topicItems(d.Name, d.Generations, d.RemovedEnds)
+}
+
+func topicItems(topic string, history []Generation, removedEnds []record.Offset) (items []inventory.Item) {
+	if len(history) > 0 {
+		items = append(items, inventory.Item{Kind: inventory.Scaling, Name: topic, Value: mustJSON(history)})
+	}
+	if len(removedEnds) > 0 {
+		items = append(items, inventory.Item{Kind: inventory.RemovedEnds, Name: topic, Value: mustJSON(removedEnds)})
 	}
 	return items
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // PutItems writes or deletes items of another cluster's Items, in their order, and enables the
@@ -77,6 +78,11 @@ func (m *machine) putItem(item inventory.Item, version int64, in Input) (err err
 		var history []Generation
 		if decode(item.Value, &history); err == nil {
 			return m.putScaling(item.Name, history)
+		}
+	case inventory.RemovedEnds:
+		var ends []record.Offset
+		if decode(item.Value, &ends); err == nil {
+			return m.putRemovedEnds(item.Name, ends)
 		}
 	case inventory.Topology:
 		var history []Deployment

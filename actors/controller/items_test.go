@@ -82,3 +82,15 @@ func TestAGenerationNumbersNothingTwice(t *testing.T) {
 		t.Errorf("got %+v, %v, producer id %d, in %v", d, err, id, m.now().Lineage())
 	}
 }
+
+func TestACopyNeverLowersTheEndsOfRemovedPartitions(t *testing.T) {
+	m := machineWith(change{Object: &Object{Kind: inventory.RemovedEnds, Name: "orders", Value: json.RawMessage("[0,0,1]")}}) // of an earlier release
+	for _, ends := range []string{"[0,0,7,2]", "[0,0,3,5,0,0]", ""} {
+		if err := m.putItem(inventory.Item{Kind: inventory.RemovedEnds, Name: "orders", Value: json.RawMessage(ends)}, 1, Input{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := m.now().Items(); len(got) != 1 || string(got[0].Value) != "[0,0,7,5]" {
+		t.Errorf("got the items %s, want only the ends [0,0,7,5]", got)
+	}
+}

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"encoding/json"
+	"slices"
 
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/scaling"
@@ -12,19 +13,44 @@ func removedOf(topic TopicID) Resource {
 	return Resource{inventory.Lineage, scaling.RemovedName(topic)}
 }
 
+func (i *Image) removedEnds(topic TopicID) (ends []record.Offset) {
+	_ = json.Unmarshal([]byte(i.configs[removedOf(topic)][scaling.RemovedEnds]), &ends) // there may be none
+	return ends
+}
+
 // keepRemovedEnds adds the seals of the partitions that t is about to lose to its scaling.RemovedEnds.
 func (m *machine) keepRemovedEnds(t *Topic) {
-	var ends []record.Offset
-	_ = json.Unmarshal([]byte(m.now().configs[removedOf(t.ID)][scaling.RemovedEnds]), &ends) // there may be none
-	for index, seal := range t.Generations[len(t.Generations)-2].Seals {
-		if index == len(ends) {
-			ends = append(ends, 0)
-		}
-		if index >= t.Lasting() {
-			ends[index] = max(ends[index], seal)
-		}
+	seals := slices.Clone(t.Generations[len(t.Generations)-2].Seals)
+	clear(seals[:min(t.Lasting(), len(seals))])
+	m.raiseRemovedEnds(t.ID, seals)
+}
+
+// putRemovedEnds merges those of another cluster. It lowers none: clients may have read that far in either.
+func (m *machine) putRemovedEnds(topic string, ends []record.Offset) error {
+	if len(ends) == 0 {
+		return nil
 	}
-	m.stage(change{Configs: &configsSet{removedOf(t.ID), map[string]string{scaling.RemovedEnds: string(mustJSON(ends))}}})
+	t, err := m.topic(topic)
+	if err == nil {
+		m.raiseRemovedEnds(t.ID, ends)
+	}
+	return err
+}
+
+// raiseRemovedEnds stores no trailing zeros, so that a standby's list equals its source's.
+func (m *machine) raiseRemovedEnds(topic TopicID, least []record.Offset) {
+	old := m.now().removedEnds(topic)
+	ends := make([]record.Offset, max(len(old), len(least)))
+	copy(ends, old)
+	for index, end := range least {
+		ends[index] = max(ends[index], end)
+	}
+	for len(ends) > 0 && ends[len(ends)-1] == 0 {
+		ends = ends[:len(ends)-1]
+	}
+	if !slices.Equal(ends, old) {
+		m.stage(change{Configs: &configsSet{removedOf(topic), map[string]string{scaling.RemovedEnds: string(mustJSON(ends))}}})
+	}
 }
 
 func (m *machine) dropRemovedEnds(topic TopicID) {

@@ -42,7 +42,8 @@ const (
 	Quota        = "quota"
 	User         = "user"
 	ACL          = "acl"
-	Scaling      = "scaling" // the history of an ordered topic, by its name
+	Scaling      = "scaling"      // the history of an ordered topic, by its name
+	RemovedEnds  = "removed-ends" // its scaling.RemovedEnds, by its name
 	Topology     = "topology"
 	SinkScale    = "sink-scale"
 	Pause        = "pause"
@@ -67,6 +68,7 @@ var kinds = []Kind{
 	{Name: ACL},
 	{Name: "delegation-token", Feature: "delegation-tokens"},
 	{Name: Scaling, Feature: "recovery"},
+	{Name: RemovedEnds},
 
 	{Name: "fleet-certificate", Scope: AtFailover, Feature: "fleet"},
 	{Name: "fleet-token", Scope: AtFailover, Feature: "fleet"},
@@ -119,3 +121,6 @@ func KindOf(name string) (k Kind, declared bool) {
 	}
 	return Kind{Name: name, Feature: "recovery"}, false
 }
+
+// OfTopic reports whether the items of a kind are named after a topic, and go wherever that goes.
+func OfTopic(kind string) bool { return kind == Scaling || kind == RemovedEnds }

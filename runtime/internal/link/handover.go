@@ -109,5 +109,5 @@ func (h handover) items(local, source linkmeta.Items) yield {
 
 // outlivesHandover reports whether even a whole standby may lack an item for good reason.
 func outlivesHandover(kind, name string) bool {
-	return kind == inventory.FeatureLevel || kind == inventory.Scaling || kind == inventory.BrokerConfig && name == "default.replication.factor"
+	return kind == inventory.FeatureLevel || inventory.OfTopic(kind) || kind == inventory.BrokerConfig && name == "default.replication.factor"
 }

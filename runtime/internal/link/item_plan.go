@@ -56,7 +56,7 @@ func (p itemPlanner) plan(source linkmeta.Items, complete []string) (changes []i
 				p.note("%s exists here with other values, and is not taken over at a failover", key)
 			}
 		case here == item.Sum:
-		case here == "" || here == p.copied[key].Sum || kind == inventory.Scaling:
+		case here == "" || here == p.copied[key].Sum || inventory.OfTopic(kind):
 			changes = append(changes, itemChange{key, p.local[key], value})
 		case value != nil:
 			p.note("%s exists here with other values, and is left alone", key)
@@ -72,12 +72,12 @@ func (p itemPlanner) plan(source linkmeta.Items, complete []string) (changes []i
 // fits reports whether this cluster can take an item now.
 func (p itemPlanner) fits(kind, name string, value json.RawMessage) bool {
 	switch {
+	case inventory.OfTopic(kind) && (p.mirrors[name].Link != p.link.Name || p.mirrors[name].State != linkapi.Mirroring):
+		return false
 	case kind == inventory.Scaling:
 		var history []controller.Generation
 		_ = json.Unmarshal(value, &history) // the controller refuses a malformed one
-		m := p.mirrors[name]
-		wider := slices.ContainsFunc(history, func(g controller.Generation) bool { return int(g.Partitions) > m.partitions })
-		return m.Link == p.link.Name && m.State == linkapi.Mirroring && !wider
+		return !slices.ContainsFunc(history, func(g controller.Generation) bool { return int(g.Partitions) > p.mirrors[name].partitions })
 	case kind == inventory.BrokerConfig && name == "default.replication.factor":
 		if factor, _ := strconv.Atoi(strings.Trim(string(value), `" `)); factor > p.brokers {
 			p.note("broker config %s=%d is not copied: this cluster has %s", name, factor, plural.Count(p.brokers, "broker"))

@@ -137,7 +137,7 @@ func (p *publisher) describe(v *view) catalog.Catalog {
 // carried filters items. Without a backup, the store gets only what its topics and groups need.
 func carried(items []inventory.Item, backup bool) []inventory.Item {
 	return slices.DeleteFunc(items, func(i inventory.Item) bool {
-		return !backup && i.Kind != inventory.Scaling && i.Kind != inventory.GroupConfig
+		return !backup && !inventory.OfTopic(i.Kind) && i.Kind != inventory.GroupConfig
 	})
 }
 

@@ -29,13 +29,13 @@ func (r *restorer) items() (items []inventory.Item) {
 		if t.action != create && t.action != replace {
 			continue
 		}
-		if t.deleted != nil && len(t.deleted.Generations) > 0 {
-			items = append(items, inventory.Item{Kind: inventory.Scaling, Name: t.Name, Value: encode(t.deleted.Generations)})
+		if t.deleted != nil {
+			items = append(items, t.deleted.Items()...)
 		}
 		for _, item := range r.source.Items {
 			var m linkapi.MirrorPolicy
 			switch {
-			case item.Kind == inventory.Scaling && item.Name == t.Name && t.deleted == nil:
+			case inventory.OfTopic(item.Kind) && item.Name == t.Name && t.deleted == nil:
 				items = append(items, item)
 			case item.Kind == linkapi.MirrorKind && item.Name == t.ID.String() && json.Unmarshal(item.Value, &m) == nil && m.State == linkapi.Promoted:
 				items = append(items, item) // it hides what a failback has cut
@@ -61,6 +61,7 @@ func (o *order) itemChanges(have, source []inventory.Item) []inventory.Item {
 	case !o.Newer:
 		return nil
 	}
+	deletions = slices.DeleteFunc(deletions, func(item inventory.Item) bool { return item.Kind == inventory.RemovedEnds }) // they go only with their topic
 	// An agent may have moved from a topology that is gone to one that is new.
 	undeploys := func(item inventory.Item) bool { return item.Kind == inventory.Topology }
 	first := slices.DeleteFunc(slices.Clone(deletions), func(item inventory.Item) bool { return !undeploys(item) })

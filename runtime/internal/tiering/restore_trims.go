@@ -40,10 +40,8 @@ func (r *restorer) keepDeleted() {
 		if slices.Contains(r.Undeleted, d.ID) {
 			r.topics = append(r.topics, &topicPlan{TopicSpec: d.TopicSpec, deleted: &d, stored: true})
 			addf(&r.report.Notes, "topic %s is kept, although the source had deleted it", d.Name)
-			if len(d.Generations) > 0 {
-				r.source.Items = append(r.source.Items, inventory.Item{Kind: inventory.Scaling, Name: d.Name, Value: encode(d.Generations)})
-				slices.SortFunc(r.source.Items, inventory.Compare)
-			}
+			r.source.Items = append(r.source.Items, d.Items()...)
+			slices.SortFunc(r.source.Items, inventory.Compare)
 		}
 	}
 }

@@ -167,7 +167,7 @@ func (s *Secrets) withhold(c Caller) {
 	for key := range s.Items {
 		switch kind, name := SplitKey(key); {
 		case kind == inventory.FeatureLevel:
-		case kind == inventory.Scaling && c.MayDescribe(name):
+		case inventory.OfTopic(kind) && c.MayDescribe(name):
 		case (kind == inventory.BrokerConfig || kind == inventory.GroupConfig) && c.MayReadConfigs:
 		default:
 			delete(s.Items, key)
