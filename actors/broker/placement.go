@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -195,6 +196,7 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 		return was, nil, fmt.Errorf("configs of topic %s: %w", t.Name, err)
 	}
 	asMirror(&config, mirror)
+	config.AmbiguousProducerIDs = ambiguousProducerIDs(image, t, mirror)
 	is = &running{topic: t, whole: true, mirror: mirror.Version, refs: make([]partition.Ref, len(t.Partitions)), configs: values, stats: pl.catalog.stats.Topic(t.ID)}
 	if was != nil {
 		copy(is.refs, was.refs)
@@ -232,6 +234,16 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 		pl.starts.after(ctx, ref, pl.env.Exchange)
 	}
 	return is, left, err
+}
+
+// ambiguousProducerIDs is 0 for a topic that an earlier release has promoted, so that an upgrade stops no
+// producer, and for the topics that only nodes write.
+func ambiguousProducerIDs(image *controller.Image, t *controller.Topic, mirror controller.Object) int64 {
+	var m linkapi.MirrorPolicy
+	if json.Unmarshal(mirror.Value, &m) != nil || m.CutOverAt == 0 || inventory.RoleOf(t.Name) != inventory.Records {
+		return 0
+	}
+	return image.LegacyProducerIDs()
 }
 
 // withRemovedEnds returns the configs of t with its scaling.RemovedEnds.

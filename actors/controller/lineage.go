@@ -78,6 +78,7 @@ func (m *machine) alterLineage(q AlterLineage, in Input) []Result {
 		m.branch(*q.Begin, in)
 	case len(q.Adopt) > 0:
 		m.setLineage(q.Adopt)
+		m.advanceProducers(time.UnixMilli(in.Now).UnixMicro()) // the other cluster counts from the generation's start
 	}
 	if q.Fence != nil {
 		m.setFence(*q.Fence)
@@ -103,7 +104,7 @@ func (m *machine) branch(g NewGeneration, in Input) {
 
 func (m *machine) setLineage(l lineage.Lineage) {
 	m.stage(change{Configs: &configsSet{lineageResource, map[string]string{"list": string(mustJSON(l))}}})
-	m.stage(change{Producers: &producersGiven{l.Current().Micros()}})
+	m.advanceProducers(l.Current().Micros())
 }
 
 func (m *machine) setFence(f lineage.Fence) {

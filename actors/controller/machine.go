@@ -28,7 +28,7 @@ type Settings struct {
 	// asked to move. 0 is the default.
 	LostAfter time.Duration
 	MovesMax  int
-	// MinProducerID is the lowest producer id to hand out.
+	// MinProducerID is the lowest producer id to hand out. If it is set, each cluster begins at its own distance above it.
 	MinProducerID int64
 	// Branch returns the generation that has to begin before a node registers, given the cluster's
 	// lineage, or nil. It may be nil, and must not block.
@@ -189,8 +189,8 @@ func (m *machine) trial(try func()) {
 const producerBlock = 1000
 
 func (m *machine) allocateProducers(q AllocateProducers) []Result {
-	first := max(m.now().producers, m.settings.MinProducerID, q.From)
-	m.stage(change{Producers: &producersGiven{first + producerBlock}})
+	first := max(m.now().producers, m.firstProducerID(), q.From)
+	m.advanceProducers(first + producerBlock)
 	return []Result{{First: first, Count: producerBlock}}
 }
 

@@ -43,6 +43,8 @@ type Config struct {
 	Cuts *TopicCuts
 	// Copied is nil unless the topic was promoted.
 	Copied *Copied
+	// AmbiguousProducerIDs is how many ids, from 0, both this cluster and a promoted topic's source may have given out.
+	AmbiguousProducerIDs int64
 	// Compression is compression.type, with its levels.
 	Compression Compression
 	// MaxDecompressedRecord is max.decompressed.message.bytes; 0: no limit.

@@ -107,7 +107,7 @@ func TestAStandaloneNodeComesBackFromItsBackup(t *testing.T) {
 	m.Start()
 
 	fresh := harness.ProduceTo(t, c.NewClient(), "orders", 1, "new")
-	if fresh.Offset <= lost.Offset || fresh.ProducerID <= lost.ProducerID || fresh.ProducerID < 1<<40 {
+	if fresh.Offset <= lost.Offset || fresh.ProducerID <= lost.ProducerID || fresh.ProducerID < 1e15 {
 		t.Errorf("offset %d and producer %d follow the lost offset %d and producer %d", fresh.Offset, fresh.ProducerID, lost.Offset, lost.ProducerID)
 	}
 	if got := c.ReadCommitted("orders", 1, "new")[0]; got != "committed unsynced new" {

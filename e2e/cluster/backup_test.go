@@ -76,7 +76,7 @@ func TestAClusterComesBackFromBackupsOfDifferentMoments(t *testing.T) {
 	fresh := c.NewClient()
 	for topic, want := range map[string]string{"orders": "first second new", "single": "first new", "late": "third new"} {
 		r := harness.ProduceTo(t, fresh, topic, 3, "new")
-		if r.Offset <= lost.Offset || r.ProducerID < 1<<40 {
+		if r.Offset <= lost.Offset || r.ProducerID < 1e15 {
 			t.Errorf("%s: offset %d and producer %d may have been assigned before", topic, r.Offset, r.ProducerID)
 		}
 		if got := c.ReadCommitted(topic, 3, "new"); !slices.Equal(got, []string{want, want, want}) {
@@ -92,7 +92,7 @@ func TestAClusterComesBackFromBackupsOfDifferentMoments(t *testing.T) {
 	harness.ProduceTo(t, plain, "orders", 3, "survivor")
 	txn = c.NewClient(kgo.TransactionalID("t"))
 	inTransaction(t, txn, kgo.TryCommit, func() {
-		if r := harness.ProduceTo(t, txn, "single", 3, "again"); r.ProducerID < 1<<40 {
+		if r := harness.ProduceTo(t, txn, "single", 3, "again"); r.ProducerID < 1e15 {
 			t.Errorf("the transactional id keeps producer %d, whose latest epochs may have been lost", r.ProducerID)
 		}
 	})

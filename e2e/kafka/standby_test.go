@@ -70,7 +70,7 @@ func TestAStandbyTakesOverTheWholeInventory(t *testing.T) {
 	west.wantCommitted("job", "orders", pastGap)
 	west.until("kafka-configs --describe --entity-type brokers --entity-default", "987654321")
 	west.until("kafka-configs --describe --entity-type groups --entity-name job", "54321")
-	if listed, err := west.admin.ListTransactions(t.Context(), nil, nil); listed["billing"].ProducerID < 1<<40 {
+	if listed, err := west.admin.ListTransactions(t.Context(), nil, nil); listed["billing"].ProducerID < 1e15 {
 		t.Errorf("transactional ids: got %v (%v), want billing with a producer id of the new generation", listed, err)
 	}
 	at := west.produce(west.client(), "orders", "b")

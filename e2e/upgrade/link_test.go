@@ -1,10 +1,14 @@
 package upgrade
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
@@ -77,4 +81,29 @@ func linksWorkInAMixedCluster(t *testing.T, from harness.Release) {
 	c.Nodes[3].Stop()
 	c.Nodes[3].Start()
 	c.Nodes[3].Do("cluster", "health", "--all", "--wait", harness.StillMax.String())
+}
+
+func TestAPromotedTopicRefusesOnlyTheProducerIDsOfAnEarlierRelease(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
+		source, n := harness.NewKafkaNode(t), harness.Standalone(t)
+		source.CreateTopic("orders", 1)
+		n.Wrap = from.Wrap(t)
+		n.Start()
+		n.C.Create("own", 1, 1)
+		running := n.C.NewClient()
+		harness.ProduceTo(t, running, "own", 1, "before")
+		n.Stop()
+		n.Wrap = nil
+		n.Start()
+		n.Do("link", "create", "old", "--from", source.Addr)
+		n.Do("link", "promote", "old")
+
+		harness.ProduceTo(t, running, "own", 1, "after")
+		if err := running.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); !errors.Is(err, kerr.PolicyViolation) {
+			t.Errorf("a producer with an id that Kafka gives out too: got %v, want %v", err, kerr.PolicyViolation)
+		}
+		harness.ProduceTo(t, n.C.NewClient(), "orders", 1, "restarted")
+	})
 }

@@ -33,7 +33,8 @@ func (h *txnHandler) initProducerID(r *request) {
 		give(-1, kerr.InvalidRequest)
 		return
 	}
-	h.producerIDs.dropBelow(h.catalog.Controller().Image().Lineage().Current().Micros())
+	image := h.catalog.Controller().Image()
+	h.producerIDs.dropBelow(max(image.Lineage().Current().Micros(), image.LegacyProducerIDs()))
 	if id, ok := h.producerIDs.at(); ok {
 		give(id, nil)
 		return
@@ -60,7 +61,7 @@ type idBlock struct {
 	fetching  sync.Mutex // by one at a time
 }
 
-// dropBelow discards a block from before a generation began, whose ids another cluster may have given out.
+// dropBelow discards a block from before a generation or an upgrade, whose ids another cluster may have given out.
 func (b *idBlock) dropBelow(least int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

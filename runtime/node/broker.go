@@ -162,8 +162,7 @@ func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) 
 }
 
 // minProducerID is above the ids of any Kafka cluster, which counts from 0, and below those of a later
-// generation. A producer that moves here without a restart keeps its id. If another had the same, one's
-// batches could pass for duplicates of the other's.
+// generation. A producer that moves here without a restart keeps its id.
 const minProducerID = 1_000_000_000_000
 
 // brokerSettings are the node's settings as its broker takes them.

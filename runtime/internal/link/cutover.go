@@ -194,11 +194,17 @@ func advanceMirrors(ctx context.Context, s *session, from, to linkapi.State) (st
 		changes = append(changes, m.rehearsed(before, s.link.State == linkapi.Rehearsing, reports).Change())
 	}
 	if from == linkapi.Stopping && len(changes) > 0 {
-		if err := s.control().SkipProducerIDs(ctx, producer+producerSlack); err != nil {
+		if err := s.skipProducerIDs(ctx, producer); err != nil {
 			return err
 		}
 	}
 	return cmp.Or(s.put(ctx, changes...), stuck)
+}
+
+// skipProducerIDs continues at the clock, as a generation does: the source may still give out the ids
+// that follow its highest known one.
+func (s *session) skipProducerIDs(ctx context.Context, highest int64) error {
+	return s.control().SkipProducerIDs(ctx, max(time.Now().UnixMicro(), highest+producerSlack))
 }
 
 // fitScaling keeps groups from waiting for a seal behind the end of the copy.

@@ -100,7 +100,7 @@ func copyTransactions(ctx context.Context, p *promotion) error {
 			highest = max(highest, i.Outcome.ProducerID)
 		}
 	}
-	if err := p.control().SkipProducerIDs(ctx, highest+producerSlack); err != nil { // the import assigns some
+	if err := p.skipProducerIDs(ctx, highest); err != nil { // the import assigns some
 		return err
 	}
 	leftOut, err := coordinated.ImportIDs(ctx, p.local.Client, imports)
