@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
@@ -100,10 +102,7 @@ func (u *upgradedNode) goOn(open *kgo.Client) {
 	u.logLines(100)
 	n := u.serve(nil, "backlog")
 	u.checkTopics()
-	if err := open.EndTransaction(u.deadline(), kgo.TryCommit); err != nil {
-		u.t.Fatalf("commit the transaction that the release began: %v", err)
-	}
-	u.want["txn"] = append(u.want["txn"], "open")
+	u.commit(open)
 	u.produce(u.client(), "small", "after the upgrade")
 	u.checkTopics()
 	u.checkSinks(n)
@@ -128,6 +127,21 @@ func (u *upgradedNode) goOn(open *kgo.Client) {
 	u.checkSinks(n)
 	n.Stop()
 	u.run(nil, "check", u.data())
+}
+
+// commit ends the transaction that the release began. A restore must have aborted it, since the
+// backup may lack some of its records.
+func (u *upgradedNode) commit(open *kgo.Client) {
+	var want error
+	if restored := u.backUpWith != nil; restored {
+		want = kerr.InvalidTxnState
+	} else {
+		u.want["txn"] = append(u.want["txn"], "open")
+	}
+	if err := open.EndTransaction(u.deadline(), kgo.TryCommit); !errors.Is(err, want) {
+		u.t.Fatalf("commit the transaction that the release began: %v, want %v", err, want)
+	}
+	u.produce(u.client(), "txn", "readable once it has ended")
 }
 
 // burst writes enough small batches to have them packed at once. Unless the machine is slow, the
