@@ -251,7 +251,11 @@ func copyCommits(ctx context.Context, s *session, groups map[string]*group) erro
 		if len(update.commits) > 0 {
 			updates = append(updates, update)
 		}
+		if s.link.Standby && !local.movedIn(s.link, view.mirrors) {
+			claimNewOffsets(written[name], update, local)
+		}
 	}
+	failed = cmp.Or(failed, s.storeCopiedOffsets(ctx))
 	for i, err := range concurrently(updates, func(g *group) error { return g.commitTo(ctx, s.local) }) {
 		switch name := updates[i].name; {
 		case coordinated.HasMembers(err):

@@ -53,16 +53,26 @@ func planCopiedOffsets(written map[string]offsets, stored map[string]linkmeta.It
 	return changes
 }
 
+// claimNewOffsets counts the offsets of update that are new here as written, ahead of their commit.
+// After a crash or a lost answer they would otherwise pass for a local consumer's, and never be deleted.
+func claimNewOffsets(written offsets, update, ours *group) {
+	for id, at := range update.commits {
+		if !ours.has(id) {
+			written[id] = at.offset
+		}
+	}
+}
+
 // storeCopiedOffsets does nothing before recallCopiedOffsets, which only a standby calls.
-func (p *pass) storeCopiedOffsets(ctx context.Context) error {
-	if !p.recalled {
+func (s *session) storeCopiedOffsets(ctx context.Context) error {
+	if !s.recalled {
 		return nil
 	}
 	var changes []controller.ObjectChange
-	for _, item := range planCopiedOffsets(p.state.committed, copiedItems(p.session)) {
-		changes = append(changes, item.Change(p.link.Name))
+	for _, item := range planCopiedOffsets(s.syncOf(s.link.Name).committed, copiedItems(s)) {
+		changes = append(changes, item.Change(s.link.Name))
 	}
-	return p.put(ctx, changes...)
+	return s.put(ctx, changes...)
 }
 
 // recallCopiedOffsets takes what the stored groups have here as written by the link, once in a session.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -49,4 +50,12 @@ func TestAStandbyStoresWhoseOffsetsItHasCopied(t *testing.T) {
 		written[fmt.Sprint(i)] = offsets{input: 1}
 	}
 	wantEqual(t, "one deletion, and all that fit beside job", len(planCopiedOffsets(written, stored)), copiedOffsetsMax)
+}
+
+func TestAStandbyClaimsOnlyNewOffsetsAheadOfTheirCommit(t *testing.T) {
+	added, own := partition.ID{Topic: "added"}, partition.ID{Topic: "own"}
+	update := &group{commits: map[partition.ID]commit{added: {offset: 7}, own: {offset: 9}}}
+	written := offsets{}
+	claimNewOffsets(written, update, &group{commits: map[partition.ID]commit{own: {offset: 3}}})
+	wantEqual(t, "the claimed offsets", written, offsets{added: 7})
 }
