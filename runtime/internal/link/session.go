@@ -179,7 +179,7 @@ func (s *session) readSource(ctx context.Context) (topics map[string]sourceTopic
 type syncState struct {
 	// turn is held by the session that may change the link, and guards the fields up to wake.
 	turn          chan struct{}
-	committed     map[string]offsets // by group: what the link has written
+	committed     map[string]offsets // by group: what the link has written; see also claimNewOffsets
 	checkpoints   checkpoints
 	commits       int64     // see linkmeta.Source
 	topicProblems []problem // of the last pass that the source answered
