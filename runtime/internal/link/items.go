@@ -52,6 +52,11 @@ func sourceItems(ctx context.Context, s *session, mirrors []mirror) (items linkm
 		if addGroupConfigs(ctx, s, items) {
 			complete = append(complete, inventory.GroupConfig)
 		}
+		for _, m := range mirrors {
+			if key := linkmeta.Key(inventory.RemovedEnds, m.Topic); s.export.RemovedEnds[key] != nil {
+				items[key] = s.export.RemovedEnds[key]
+			}
+		}
 		return relevantItems(s, items, mirrors), complete
 	}
 	if err := checkStandby(s); err != nil {

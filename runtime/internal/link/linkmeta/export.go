@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/scaling"
 )
 
 // ExportTag is the tagged field of DescribeCluster that carries an ExportRequest and its Export as
@@ -51,6 +52,8 @@ type Export struct {
 
 	Role    Role              `json:"role,omitempty"`
 	Mirrors map[string]Mirror `json:"mirrors,omitempty"` // by topic
+	// RemovedEnds are the items of that kind, which plain links need too.
+	RemovedEnds Items `json:"removedEnds,omitempty"`
 	// Secrets are left out if the link knows them, or is the principal Denied.
 	Secrets *Secrets `json:"secrets,omitempty"`
 	Sum     string   `json:"sum,omitempty"`
@@ -138,6 +141,7 @@ func (q ExportRequest) Answer(image *controller.Image, c Caller) Export {
 		}
 	}
 	markSuspects(image, e.Mirrors)
+	e.RemovedEnds = removedEnds(image, c)
 	e.Role = roleOf(image)
 	if !q.Secrets {
 		return e
@@ -160,6 +164,17 @@ func (q ExportRequest) Answer(image *controller.Image, c Caller) Export {
 		e.Secrets = secrets
 	}
 	return e
+}
+
+func removedEnds(image *controller.Image, c Caller) Items {
+	items := Items{}
+	for _, t := range image.Topics() {
+		ends := image.Configs(controller.Resource{Kind: inventory.Lineage, Name: scaling.RemovedName(t.ID)})[scaling.RemovedEnds]
+		if ends != "" && c.MayDescribe(t.Name) {
+			items[Key(inventory.RemovedEnds, t.Name)] = json.RawMessage(ends)
+		}
+	}
+	return items
 }
 
 // withhold leaves the items that Kafka's protocol would tell the caller too.
