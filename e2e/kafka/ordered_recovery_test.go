@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
@@ -20,6 +21,13 @@ func TestARecoveryBetweenAShrinkAndAGrowthReusesNoOffset(t *testing.T) {
 			s.node.Kill()
 			standby.sluice(0, "", "link failover main")
 			return standby
+		},
+		"promotion": func(s *site) *site {
+			next := newSite(s.t)
+			next.sluice(0, "was created", "link create old --from "+s.addr)
+			next.sluice(0, "equal", "link verify old")
+			next.sluice(0, "now writable", "link promote old")
+			return next
 		},
 		"restore": func(s *site) *site {
 			s.node.Stop()
@@ -47,6 +55,38 @@ func TestARecoveryBetweenAShrinkAndAGrowthReusesNoOffset(t *testing.T) {
 			if got := produce(s); got != 1 {
 				t.Errorf("the partition that was added again begins at offset %d, want 1", got)
 			}
+		})
+	}
+}
+
+func TestALakeSkipsNothingInAPartitionThatWasLostAndAddedAgain(t *testing.T) {
+	for name, sinkFirst := range map[string]bool{"while the sink runs": true, "before the sink runs": false} {
+		t.Run(name, func(t *testing.T) {
+			s, _, await := newLakeToClone(t)
+			deploy := func() { s.sluice(0, "", "deploy "+filepath.Join(s.node.Dir, "lake.yaml")) }
+			grow := func(value string) {
+				s.tool("kafka-topics --alter --topic orders --partitions 2")
+				harness.ProduceTo(t, s.client(), "orders", 2, value)
+			}
+			backup := filepath.Join(t.TempDir(), "backup")
+			s.sluice(0, "", "undeploy lake")
+			harness.ExpectExit(t, 0, "", "backup", s.node.Data(), backup)
+			deploy()
+			grow("b")
+			await("a b b")
+
+			s.node.Stop()
+			harness.Must(t, os.RemoveAll(s.node.Data()))
+			harness.ExpectExit(t, 0, "", "restore", backup, s.node.Data())
+			s.node.Start()
+			s.produce(s.client(), "orders", "c")
+			if sinkFirst {
+				deploy()
+				await("a b b c")
+			}
+			grow("d")
+			deploy()
+			await("a b b c d d")
 		})
 	}
 }

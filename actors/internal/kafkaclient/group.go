@@ -50,7 +50,7 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 	for topic, partitions := range offsets {
 		for index, fetched := range partitions {
 			group := Position{cluster.topics[topic].id, max(fetched.EpochOffset().Offset, none), fetched.EpochOffset().Epoch, histories[topic].Incarnation(index)}
-			if start, ok := c.resumePartition(Partition{topic, index}, group); ok {
+			if start, ok := c.resumePartition(Partition{topic, index}, group, cluster.topics[topic]); ok {
 				partitions[index] = start
 			} else {
 				delete(partitions, index)
@@ -62,12 +62,13 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 }
 
 // resumePartition is resume for one partition; false leaves it unread. c.mu is held.
-func (c *Consumer) resumePartition(partition Partition, group Position) (kgo.Offset, bool) {
+func (c *Consumer) resumePartition(partition Partition, group Position, topic topicInfo) (kgo.Offset, bool) {
 	p := c.progress(partition)
 	known, live := p.next.Offset != none, p.live
 	group.TopicID = cmp.Or(group.TopicID, p.next.TopicID) // the topic may be missing just now
 	group.Incarnation = cmp.Or(group.Incarnation, p.next.Incarnation)
-	recreated := p.next.replacedBy(group)
+	lost := p.next.Offset > 0 && group.Offset == none && topic.addedAfterRecovery(partition.Index)
+	recreated := lost || p.next.replacedBy(group)
 	migrated := !live && c.commits.elsewhere(partition) // the configuration names another cluster now
 	ours := c.commits.observe(partition, group.Offset)
 	p.owned, p.live, p.outdated = true, true, false

@@ -219,8 +219,9 @@ func (m *Monitor) Problem() *Problem {
 
 // topicInfo is what a metadata response says of a topic.
 type topicInfo struct {
-	id       [16]byte // zero before Kafka 2.8
-	leaders  []int32  // one per partition; -1: none
+	id       [16]byte        // zero before Kafka 2.8
+	leaders  []int32         // one per partition; -1: none
+	epochs   map[int32]int32 // leader epochs, by partition
 	internal bool
 }
 
@@ -275,9 +276,10 @@ func (m *Monitor) metadata(ctx context.Context, topics []string, autoCreate bool
 			cluster.errs[*t.Topic] = explain(err)
 			continue
 		}
-		info := topicInfo{id: t.TopicID, internal: t.IsInternal}
+		info := topicInfo{id: t.TopicID, internal: t.IsInternal, epochs: map[int32]int32{}}
 		for _, p := range t.Partitions {
 			info.leaders = append(info.leaders, p.Leader)
+			info.epochs[p.Partition] = p.LeaderEpoch
 		}
 		cluster.topics[*t.Topic] = info
 	}

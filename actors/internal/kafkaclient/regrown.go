@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/scaling"
 )
 
@@ -65,4 +66,11 @@ func (c *Consumer) rewindRegrown(histories map[string]scaling.History) {
 		p.settled, p.dirty = p.next, true
 		p.consumed, p.outdated, c.subscription.stale = false, true, true
 	}
+}
+
+// addedAfterRecovery reports whether a partition lacks the jump in leader epochs that a restore or failover
+// has left in the first one. It may then have the offsets of a partition that was lost, with the group's offset.
+func (t topicInfo) addedAfterRecovery(index int32) bool {
+	epoch, exists := t.epochs[index]
+	return exists && lineage.Branched(epoch, t.epochs[0]) && !lineage.Branched(0, epoch)
 }

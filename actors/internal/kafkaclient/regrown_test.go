@@ -52,3 +52,19 @@ func TestARegrownPartitionIsReadOnceFromItsStart(t *testing.T) {
 		c.join(config).wants("a b c")
 	})
 }
+
+func TestAPartitionThatARecoveryLostIsReadFromItsStart(t *testing.T) {
+	for skippedEpochs, want := range map[int]string{0: "c", 1000: "a b c"} {
+		scenario(t, func(_ *testing.T, c *cluster) {
+			c.must(c.CreateTopic("o", 2, nil))
+			for range skippedEpochs {
+				c.must(c.MoveTopicPartition("o", 0, 0))
+			}
+			c.produce("o", 1, "a b c")
+			config := c.config()
+			config.Topics = []string{"o"}
+			config.Checkpoints = map[kafkaclient.Partition]kafkaclient.Position{{Topic: "o", Index: 1}: {Offset: 2}}
+			c.join(config).wants(want)
+		})
+	}
+}

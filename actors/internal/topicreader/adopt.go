@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"path"
 	"strconv"
 	"strings"
 
@@ -64,7 +65,7 @@ func (s *Session) fitPositions(ctx context.Context, c comparison, values map[str
 	if err == nil && c.writer.Generation.ID != c.lake.Generation.ID { // a disk snapshot reuses epochs too
 		valid, err = s.validate(ctx, topics, values)
 	} else if err == nil {
-		err = s.distrustDiverged(ctx, topics, values, shared)
+		err = s.distrustDiverged(ctx, c, topics, values, shared)
 	}
 	if err != nil {
 		return err
@@ -78,8 +79,34 @@ func (s *Session) fitPositions(ctx context.Context, c comparison, values map[str
 	c.distrustOlderCopy(values, shared)
 	c.noteReused(values, s.journal.values, shared)
 	maps.Copy(shared, valid)
+	if c.writer.Generation.ID != c.lake.Generation.ID {
+		err = s.distrustDiverged(ctx, c, topics, values, shared)
+	}
+	c.distrustMissing(topics, values, shared)
 	limitPositions(values, s.journal.values, shared)
-	return nil
+	return err
+}
+
+// distrustMissing shares no offsets of the partitions that a topic lacks here. One that was lost
+// with its growth begins at offset 0 when it is added again.
+func (c comparison) distrustMissing(topics kadm.TopicDetails, values map[string][]byte, shared map[string]int64) {
+	counts := map[string]int{}
+	for _, t := range topics {
+		counts[path.Dir(source{id: t.ID}.offsetKey())] = len(t.Partitions)
+	}
+	for key := range values {
+		count, read := counts[path.Dir(key)]
+		if partition, _ := strconv.Atoi(path.Base(key)); read && partition >= count {
+			shared[key] = 0
+			c.markReused(values, key)
+		}
+	}
+}
+
+// reusesEpochs reports whether p may have other records than the lake's writer read in the same leader
+// epoch: in a disk snapshot, or if it was added again after a recovery, and so has skipped no epochs.
+func (c comparison) reusesEpochs(p kadm.PartitionDetail) bool {
+	return c.writer.Generation.ID == c.lake.Generation.ID || p.Partition > 0 && !lineage.Branched(0, p.LeaderEpoch)
 }
 
 // offsetIn is 0 for a missing key.

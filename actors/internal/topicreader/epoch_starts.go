@@ -91,7 +91,7 @@ func (s *Session) noteStarts(changes map[string][]byte, position Position) {
 
 // distrustDiverged shares no offsets of a partition in which the position in values would pass over
 // other records than the lake's writer has read.
-func (s *Session) distrustDiverged(ctx context.Context, topics kadm.TopicDetails, values map[string][]byte, shared map[string]int64) error {
+func (s *Session) distrustDiverged(ctx context.Context, c comparison, topics kadm.TopicDetails, values map[string][]byte, shared map[string]int64) error {
 	listing, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
 	defer cancel()
 	logStarts, err := kadm.NewClient(s.client).ListStartOffsets(listing, topics.Names()...)
@@ -100,6 +100,9 @@ func (s *Session) distrustDiverged(ctx context.Context, topics kadm.TopicDetails
 	}
 	for topic, partitions := range logStarts {
 		for partition, logStart := range partitions {
+			if !c.reusesEpochs(topics[topic].Partitions[partition]) {
+				continue
+			}
 			log := partitionLog{sourceIn(topics, topic, partition), s.client.Broker(int(topics[topic].Partitions[partition].Leader))}
 			key := log.offsetKey()
 			own, end := offsetIn(s.journal.values, key), min(shared[key], offsetIn(values, key))
@@ -108,9 +111,10 @@ func (s *Session) distrustDiverged(ctx context.Context, topics kadm.TopicDetails
 				return err
 			}
 			if !same {
-				s.reader.cfg.Log.Warn("the lake may have a clone's records at this partition's offsets; continuing from the cluster's position, which can repeat records",
+				s.reader.cfg.Log.Warn("the lake may have other records at this partition's offsets; continuing from the cluster's position, which can repeat records",
 					"topic", topic, "partition", partition, "offset", own)
 				shared[key] = 0
+				c.markReused(values, key)
 			}
 		}
 	}
