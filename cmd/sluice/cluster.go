@@ -316,8 +316,9 @@ A file channel exists only on its node, so an agent with one stops its sources a
 channel before it moves. --abandon skips that wait: the events stay on the node's disk and
 are delivered only if the node is started again with that agent.
 
-Dead letters also exist only on their node. Without --abandon, the command refuses a node that
-has some, and fails if its agents leave some as they stop.`,
+Dead letters and the events of undeployed agents also exist only on their node. Without
+--abandon, the command refuses a node that has some, and fails if its agents leave some as
+they stop.`,
 		Example: `  sluice cluster remove n1
   sluice cluster remove n1 --wait 2h`,
 		Args: cobra.ExactArgs(1),

@@ -287,6 +287,37 @@ a.channels.c.type = memory
 	c.StopAll()
 }
 
+func TestARemovalFailsWhileTheNodeHasEventsOfAnUndeployedAgent(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	c := harness.NewCluster(t, harness.ClusterSettings{})
+	was, other := c.Nodes[3], c.Nodes[1]
+	deploy := func(conf string) {
+		file := filepath.Join(t.TempDir(), "stuck.yaml")
+		harness.WriteFile(t, file, "version: 1\nagents:\n  a:\n    placement: node="+was.Name()+"\n    channels: {c: {type: file}}\n    "+conf+"\n")
+		other.Do("deploy", file, "--no-wait")
+	}
+	await := func(text string) {
+		harness.Until(t, "the node's status has "+text, func() bool { return strings.Contains(was.Is().Get("/api/v1/status"), text) })
+	}
+	deploy("sources: {r: {type: org.apache.flume.source.StressSource, maxTotalEvents: 20, channels: [c]}}")
+	await(`"held":20`)
+	other.Do("undeploy", "stuck")
+	was.Stop()
+	was.Start()
+	const want = "20 events in a/c"
+	await(want)
+	remove := []string{"cluster", "remove", was.Name(), "--server", "http://" + other.HTTP, "--wait", "60s"}
+	if _, errs, code := harness.Call(t, remove...); code != 1 || !strings.Contains(errs, want) {
+		t.Fatalf("remove: exit code %d: %s\nwant 1: %s", code, errs, want)
+	}
+	deploy(`sinks: {k: {type: "null", channel: c}}`)
+	await(`"delivered":20`)
+	other.Do("undeploy", "stuck")
+	harness.ExpectExit(t, 0, "", remove...)
+	c.StopAll()
+}
+
 // A node that is cut off stops such an agent before another one begins, and does
 // not begin again when it is back.
 func TestTwoNodesNeverRunTheSameAgentAtOnce(t *testing.T) {

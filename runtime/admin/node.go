@@ -109,6 +109,9 @@ type Status struct {
 
 	DeadLetterQueues []DeadLetterQueue `json:"deadLetterQueues,omitempty"`
 
+	// Stranded describes the events that removed agents and channels have left on its disk.
+	Stranded []string `json:"stranded,omitempty"`
+
 	// Problems keep the node from doing its work.
 	Problems []NodeProblem `json:"problems,omitempty"`
 

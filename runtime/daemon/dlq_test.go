@@ -233,3 +233,18 @@ func TestDLQTheAPIRefusesToRemoveANodeWithDeadLetters(t *testing.T) {
 		}
 	}
 }
+
+func TestTheAPIRefusesToRemoveANodeWithEventsOfAnAgentThatIsGone(t *testing.T) {
+	tier.Medium(t)
+	n := dlqStart(t, options(t), "a.channels.c.type = file\na.sinks =", "x", "y")
+	until(t, "the channel has the events", func() bool { return n.d.Status().Agents[0].Channels[0].Size == 2 })
+	if err := n.api.Undeploy(t.Context(), n.d.Status().Agents[0].Topology); err != nil {
+		t.Fatal(err)
+	}
+	for _, abandon := range []bool{false, true} {
+		err := n.api.Drain(t.Context(), admin.DrainNode{Node: n.d.Status().Node, Remove: true, Abandon: abandon})
+		if refused := errors.Is(err, admin.ErrBadConfig) && strings.Contains(err.Error(), "2 events in a/c"); refused == abandon {
+			t.Errorf("with abandon %t: got %v, want the events named only without it", abandon, err)
+		}
+	}
+}

@@ -36,6 +36,7 @@ type agentHost struct {
 	deadLetters *dlq.Service
 	identities  *agent.Identities
 	stops       stopreport.Log
+	idle        idleChannels
 	// claimed are the topologies that run, with the agents of other nodes too. Under changing.
 	claimed map[string]*topologies.Topology
 
@@ -198,6 +199,7 @@ func (h *agentHost) change(ctx context.Context, name string, old, next *topologi
 		next = &topologies.Topology{}
 	}
 	h.releaseRenamed(ctx, old, next)
+	defer h.idle.setStarting("")
 	for i := range next.Agents {
 		a := &next.Agents[i]
 		if running, ok := h.agent(a.Name); ok {
@@ -209,6 +211,7 @@ func (h *agentHost) change(ctx context.Context, name string, old, next *topologi
 		if err := h.checkStateIsFree(a); err != nil {
 			return err
 		}
+		h.idle.setStarting(a.StateName())
 		started, err := agent.Start(ctx, h.agentEnv(name), a)
 		if err != nil {
 			return err

@@ -50,9 +50,13 @@ func (r *reporter) Details() admin.NodeDetails {
 	return d
 }
 
-func (r *reporter) Status() admin.Status { return r.statusWith(r.kafka.kafkaStatus(true)) }
+func (r *reporter) Status() admin.Status {
+	s := r.statusWith(r.kafka.kafkaStatus(true))
+	s.Stranded = r.agents.stranded(s.Agents)
+	return s
+}
 
-// BriefStatus is Status without topics and partitions, which are most of its cost.
+// BriefStatus is Status without topics, partitions and stranded events, which are most of its cost.
 func (r *reporter) BriefStatus() admin.Status { return r.statusWith(r.kafka.kafkaStatus(false)) }
 
 func (r *reporter) statusWith(kafka *admin.KafkaStatus) admin.Status {
@@ -150,6 +154,19 @@ func (ks *kafkaService) accessWarnings() (warnings []admin.Reason) {
 
 // stagedWarnings names the agents that do not run, and have left files staged for S3.
 func stagedWarnings(dir string, running []agent.Status, identities *agent.Identities) (reasons []admin.Reason) {
+	for _, s := range stagedByStopped(dir, running, identities) {
+		reasons = append(reasons, admin.Reason{Part: "node", State: agent.Running,
+			Reason: fmt.Sprintf("%d files staged for S3 wait until agent %s runs here again, with its sink %s", s.files, s.agent, s.sink)})
+	}
+	return reasons
+}
+
+type stagedFiles struct {
+	agent, sink string
+	files       int
+}
+
+func stagedByStopped(dir string, running []agent.Status, identities *agent.Identities) (found []stagedFiles) {
 	staging := os.DirFS(filepath.Join(dir, "staging"))
 	agents, _ := fs.ReadDir(staging, ".") // most nodes have none
 	for _, a := range agents {
@@ -159,9 +176,8 @@ func stagedWarnings(dir string, running []agent.Status, identities *agent.Identi
 		if files, _ := fs.Glob(os.DirFS(filepath.Join(dir, "staging", a.Name())), "*/*"); len(files) > 0 {
 			sink, _, _ := strings.Cut(files[0], "/")
 			name, sink := identities.NameOf(a.Name(), kinds.Sink, sink)
-			reasons = append(reasons, admin.Reason{Part: "node", State: agent.Running,
-				Reason: fmt.Sprintf("%d files staged for S3 wait until agent %s runs here again, with its sink %s", len(files), name, sink)})
+			found = append(found, stagedFiles{name, sink, len(files)})
 		}
 	}
-	return reasons
+	return found
 }

@@ -69,7 +69,7 @@ const heldMax = 5 * time.Second
 // its agents have yet to deliver.
 func askPinned(ctx context.Context, c *admin.Client, node admin.ClusterNode) (admin.ClusterNode, error) {
 	if err := c.Drain(ctx, admin.DrainNode{Node: node.Name, Remove: true}); errors.Is(err, admin.ErrBadConfig) {
-		return node, nil // for its dead letters; any other refusal comes again with Abandon
+		return node, nil // for what only it has; any other refusal comes again with Abandon
 	} else if err != nil {
 		return node, err
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
@@ -19,7 +20,7 @@ const (
 	agentsStopMax = time.Minute
 )
 
-// LetterCheck keeps a removal from succeeding while the node has dead letters, which are not replicated.
+// LetterCheck keeps a removal from succeeding while the node has dead letters or stranded events, which are not replicated.
 type LetterCheck struct {
 	Status   func(ctx context.Context, node string) (admin.Status, error)
 	Warnings io.Writer
@@ -30,8 +31,8 @@ type LetterCheck struct {
 // Before comes before a removal, while the node's letters can still be redriven.
 func (l LetterCheck) Before(ctx context.Context, node string) error {
 	s, _ := l.Status(ctx, node) // After reports a node that does not answer
-	if letters := describeLetters(s); letters != "" {
-		return fmt.Errorf("remove %s: it has the only copy of %s; redrive or purge them (see sluice dlq list)%s", node, letters, l.Advice)
+	if what, remedy := describeOnlyCopy(s); what != "" {
+		return fmt.Errorf("remove %s: it has the only copy of %s; %s%s", node, what, remedy, l.Advice)
 	}
 	return nil
 }
@@ -46,15 +47,14 @@ func (l LetterCheck) After(ctx context.Context, node string, abandon bool) error
 		}
 		s, err = l.Status(ctx, node)
 	}
-	switch letters := describeLetters(s); {
+	switch what, remedy := describeOnlyCopy(s); {
 	case err != nil:
-		_, _ = fmt.Fprintf(l.Warnings, "warning: cannot ask %s for its dead letters; check dead-letters in its data directory before you delete that\n", node)
-	case letters == "":
+		_, _ = fmt.Fprintf(l.Warnings, "warning: cannot ask %s for its dead letters and undelivered events; check its data directory before you delete that\n", node)
+	case what == "":
 	case abandon:
-		_, _ = fmt.Fprintf(l.Warnings, "warning: leaving %s on the disk of %s\n", letters, node)
+		_, _ = fmt.Fprintf(l.Warnings, "warning: leaving %s on the disk of %s\n", what, node)
 	default:
-		return fmt.Errorf("node %s is removed, but has the only copy of %s; restart it so that it rejoins, redrive them (see sluice dlq list) "+
-			"and remove it again%s", node, letters, l.Advice)
+		return fmt.Errorf("node %s is removed, but has the only copy of %s; restart it so that it rejoins, %s and remove it again%s", node, what, remedy, l.Advice)
 	}
 	return ctx.Err()
 }
@@ -78,12 +78,20 @@ func runsDeployedAgents(s admin.Status) bool {
 	return false
 }
 
+// describeOnlyCopy is empty for a node whose disk may be deleted after its removal.
+func describeOnlyCopy(s admin.Status) (what, remedy string) {
+	if letters := describeLetters(s); letters != "" {
+		return terminal.Escape(strings.Join(append([]string{letters}, s.Stranded...), ", ")), "redrive or purge the letters (see sluice dlq list)"
+	}
+	return terminal.Escape(strings.Join(s.Stranded, ", ")), "deploy the agent on it again to deliver them"
+}
+
 // describeLetters is empty for a node without dead letters.
 func describeLetters(s admin.Status) string {
 	letters := 0
 	for _, q := range s.DeadLetterQueues {
 		if q.Error != "" {
-			return "the dead letters in the unreadable queue " + terminal.Escape(q.Name)
+			return "the dead letters in the unreadable queue " + q.Name
 		}
 		letters += int(q.Letters)
 	}

@@ -100,7 +100,7 @@ func (s *scaler) awaitRollout(ctx context.Context, a *api, name string) error {
 	})
 }
 
-// scaleDown is shrink for a StatefulSet of this many pods. It fails if a surplus pod has dead letters.
+// scaleDown is shrink for a StatefulSet of this many pods. It fails if a surplus pod has the only copy of events.
 func (s *scaler) scaleDown(ctx context.Context, pods int32, letters cluster.LetterCheck) error {
 	var surplus []admin.ClusterNode
 	err := s.pollCluster(ctx, func(status admin.ClusterStatus) (string, error) {

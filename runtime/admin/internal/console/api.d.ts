@@ -210,6 +210,8 @@ export interface Status {
   audit?: AuditStatus;
   /** Those of this node that have a file. */
   deadLetterQueues?: DeadLetterQueue[];
+  /** The events that removed agents and channels have left on its disk. */
+  stranded?: string[];
   problems?: NodeProblem[];
   warnings?: Reason[];
 }
