@@ -125,5 +125,8 @@ func LastRelease(t *testing.T) Release {
 // AsReleased is Wrap of the first release, for tests of what that one lacks.
 func AsReleased(t *testing.T) (wrap []string) {
 	t.Helper()
+	if os.Getenv(KeyFileVariable) != "" {
+		t.Skip("skipped: the first release has no encryption at rest")
+	}
 	return mustListReleases(t)[0].Wrap(t)
 }
