@@ -3,6 +3,7 @@ package raftstate
 import (
 	"errors"
 	"math"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -100,6 +101,10 @@ func (s *State) readFollowing(r *reading) {
 	to := s.end
 	if len(s.flight) > 0 {
 		to = min(to, s.flight[0].base) // as in find
+	}
+	// A tier leaves such an entry with each upload, so a quiet log has one after every few batches.
+	if i, _ := slices.BinarySearchFunc(s.others, r.next, byIndex); i < len(s.others) {
+		to = min(to, s.others[i].Base)
 	}
 	batches, data, _ := s.log.ReadEntries(s.cursor.Last+1, to, int(min(r.maxSize-r.size, math.MaxInt32)))
 	for _, e := range batches {
