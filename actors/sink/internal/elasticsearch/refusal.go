@@ -84,6 +84,7 @@ func (k *sink) remember(it *item) {
 
 // anotherWorks offers today's indexes something that is no document. The server parses it, and
 // so rejects it, only after privileges and blocks have let it pass.
+// It begins like an object: Elasticsearch answers anything else with status 500.
 func (k *sink) anotherWorks(ctx context.Context, except []string) bool {
 	samples := k.samples
 	if !k.eventsChoose() {
@@ -97,7 +98,7 @@ func (k *sink) anotherWorks(ctx context.Context, except []string) bool {
 			index = k.indexToday(s.headers)
 		}
 		if index != "" && !slices.Contains(except, index) {
-			body, count = append(appendAction(body, true, []byte(index), docID{}), "[]\n"...), count+1
+			body, count = append(appendAction(body, true, []byte(index), docID{}), "{]\n"...), count+1
 		}
 	}
 	if count == 0 {

@@ -90,11 +90,14 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// indexProbe is what the sink sends to find out whether an index takes writes.
+const indexProbe = "{]"
+
 func (f *fake) bulk(body []byte) (items []any) {
 	body = regexp.MustCompile(`(?m)^\{"delete":\{"_index".*\n`).ReplaceAll(body, []byte("${0}{}\n")) // it has no document
 	for pair := range slices.Chunk(slices.Collect(bytes.Lines(body)), 2) {
 		var action map[string]map[string]string
-		if err := json.Unmarshal(pair[0], &action); err != nil || len(pair) != 2 || !json.Valid(pair[1]) {
+		if err := json.Unmarshal(pair[0], &action); err != nil || len(pair) != 2 || !json.Valid(pair[1]) && string(pair[1]) != indexProbe+"\n" {
 			f.t.Errorf("malformed bulk item: %q", pair)
 			return nil
 		}

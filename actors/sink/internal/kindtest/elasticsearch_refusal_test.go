@@ -21,7 +21,7 @@ func refusing(part string, status int, kind, reason string) rules {
 		switch {
 		case strings.Contains(d.index, part):
 			return status, kind, reason
-		case d.source == "[]":
+		case d.source == indexProbe:
 			return 400, "mapper_parsing_exception", "failed to parse"
 		}
 		return 0, "", ""
