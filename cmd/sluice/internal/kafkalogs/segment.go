@@ -117,12 +117,22 @@ func readBatch(r *bufio.Reader, buf []byte, left int64) (batch []byte, last int6
 	return b, int64(b.LastOffset()), nil
 }
 
-var decompressor = kgo.DefaultDecompressor()
+// decompressor has a broker's limits. franz-go's own allocates whatever size a block claims.
+type decompressor struct{}
+
+func (decompressor) Decompress(src []byte, codec kgo.CompressionCodecType) (plain []byte, err error) {
+	batch := kmsg.RecordBatch{Attributes: int16(codec), Records: src}
+	err = record.Batch(batch.AppendTo(nil)).Expand(func(records []byte) error {
+		plain = slices.Clone(records)
+		return nil
+	})
+	return plain, err
+}
 
 // eachRecord makes a callback for batches of one for records, markers included.
 func eachRecord(fn func(*kgo.Record) error) func([]byte, int64) error {
 	return func(batch []byte, _ int64) error {
-		p, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true}, &kmsg.FetchResponseTopicPartition{RecordBatches: batch}, decompressor, nil)
+		p, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true}, &kmsg.FetchResponseTopicPartition{RecordBatches: batch}, decompressor{}, nil)
 		for _, r := range p.Records {
 			if err := fn(r); err != nil {
 				return err
