@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -80,8 +81,12 @@ func (u *usage) sampleProcess(ctx context.Context) {
 		return
 	}
 	// Without a collection the heap shows garbage and pooled buffers, which hide a leak or look like one.
-	if _, err := u.node.api.Raw(ctx, "/debug/pprof/heap?gc=1"); err != nil {
+	profile, err := u.node.api.Raw(ctx, "/debug/pprof/heap?gc=1")
+	if err != nil {
 		return // it is frozen
+	}
+	if err := os.WriteFile(u.node.Data+".heap", profile, 0o600); err != nil { // it explains a leak
+		u.site.note("cannot keep the heap profile: %v", err)
 	}
 	metrics, err := u.node.api.Raw(ctx, "/metrics")
 	if err != nil {
