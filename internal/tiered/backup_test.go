@@ -99,6 +99,14 @@ func TestABackupDoesNotGrowWithItsAge(t *testing.T) {
 	}
 }
 
+func TestABackupsManifestsDoNotFillTheCache(t *testing.T) {
+	l := &backedUp{fixture: newFixture(t, 8, 60)}
+	l.must(l.backUp(8, 1))
+	if n := l.tier.CachedBytes(); n > 0 {
+		t.Errorf("the cache has %d bytes, want none", n)
+	}
+}
+
 func TestAnOldLogDoesNotOverwriteItsBackup(t *testing.T) {
 	l := &backedUp{fixture: newFixture(t, 8, 60)}
 	l.must(l.backUp(6, 1))

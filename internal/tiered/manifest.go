@@ -93,10 +93,10 @@ const pageObjects = 256
 
 func (m *Manifest) extents() []Extent { return slices.Concat(m.Pages, m.Objects) }
 
-// with returns m with one more object.
+// with returns m with one more object. Unlike append it does not double the capacity, which memory would not count.
 func (m *Manifest) with(o Extent) Manifest {
 	next := *m
-	next.End, next.Bytes, next.Objects = o.End, m.Bytes+o.Bytes, append(slices.Clip(m.Objects), o)
+	next.End, next.Bytes, next.Objects = o.End, m.Bytes+o.Bytes, slices.Concat(m.Objects, []Extent{o})
 	next.HighWatermark = max(m.HighWatermark, o.End)
 	return next
 }

@@ -224,7 +224,9 @@ func (w *Writer) publishAs(id FileID, m Manifest, added ...string) error {
 		return err
 	}
 	w.current, w.checked = &m, true
-	w.remember(id, manifestSuffix, located{&m, id, w.lineage})
+	if !w.Backup { // which has no readers
+		w.remember(id, manifestSuffix, located{&m, id, w.lineage})
+	}
 	if in, _ := w.tier.incarnation(previous.Incarnation); !in.Owned {
 		return nil
 	}
