@@ -102,7 +102,7 @@ func (s *State) readFollowing(r *reading) {
 	if len(s.flight) > 0 {
 		to = min(to, s.flight[0].base) // as in find
 	}
-	// A tier leaves such an entry with each upload, so a quiet log has one after every few batches.
+	// An aged log may have such an entry after every few batches, and what follows it would be dropped.
 	if i, _ := slices.BinarySearchFunc(s.others, r.next, byIndex); i < len(s.others) {
 		to = min(to, s.others[i].Base)
 	}
