@@ -93,7 +93,7 @@ const pageObjects = 256
 
 func (m *Manifest) extents() []Extent { return slices.Concat(m.Pages, m.Objects) }
 
-// with returns m with one more object. Unlike append it does not double the capacity, which memory would not count.
+// with returns m with one more object. append could double the capacity, which the cache does not count.
 func (m *Manifest) with(o Extent) Manifest {
 	next := *m
 	next.End, next.Bytes, next.Objects = o.End, m.Bytes+o.Bytes, slices.Concat(m.Objects, []Extent{o})
