@@ -107,6 +107,16 @@ func TestABackupsManifestsDoNotFillTheCache(t *testing.T) {
 	}
 }
 
+func TestTheCacheKeepsOnlyTheLatestManifestOfATieredLog(t *testing.T) {
+	f := newFixture(t, 20, 60)
+	f.must(f.upload(20))
+	latest, err := f.reader(nil).manifest()
+	f.must(err)
+	if n := f.tier.CachedBytes(); n != latest.memory() {
+		t.Errorf("the cache has %d bytes, want %d", n, latest.memory())
+	}
+}
+
 func TestAnOldLogDoesNotOverwriteItsBackup(t *testing.T) {
 	l := &backedUp{fixture: newFixture(t, 8, 60)}
 	l.must(l.backUp(6, 1))

@@ -169,6 +169,15 @@ func (c *cache) add(key cacheKey, value cached) {
 	}
 }
 
+// forget evicts a value that nobody will ask for again, unless it is in use.
+func (c *cache) forget(key cacheKey) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[key]; e != nil && e.users == 0 && e.consumed {
+		c.remove(e)
+	}
+}
+
 // makeRoom evicts until bytes fit below limit. A value larger than the limit needs an empty cache.
 func (c *cache) makeRoom(bytes, limit int64, grace time.Duration) bool {
 	now := time.Now()

@@ -224,6 +224,7 @@ func (w *Writer) publishAs(id FileID, m Manifest, added ...string) error {
 		return err
 	}
 	w.current, w.checked = &m, true
+	w.tier.indexes.forget(cacheKey{w.TopicID, w.Index, previous, 0, manifestSuffix})
 	if !w.Backup { // which has no readers
 		w.remember(id, manifestSuffix, located{&m, id, w.lineage})
 	}
