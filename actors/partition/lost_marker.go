@@ -44,8 +44,12 @@ func (c *core) guardAcrossGap(b record.Batch, o Origin, now int64) error {
 		return err
 	}
 	previous, err := c.markerAt(p.LastMarker())
-	if err != nil || mayCommit(p, b, previous, o, gapEnd) {
+	if err != nil {
 		return err
+	}
+	unverifiable := previous == nil && p.LastMarker() >= 0 && mayRepeatTrimmed(b, c.index.Load().StoredAt(p.LastMarker()))
+	if !unverifiable && mayCommit(p, b, previous, o, gapEnd) {
+		return nil
 	}
 	marker.Commit = false
 	copy(b, partitionlog.AppendMarker(nil, p.ID, b.ProducerEpoch(), marker, now)) // coordinators' markers have one size
@@ -63,6 +67,12 @@ func mayCommit(p partitionlog.Producer, marker, previous record.Batch, o Origin,
 	// Within an epoch, each transaction's markers have a later timestamp.
 	repeated := previous != nil && previous.ProducerEpoch() == p.Epoch && previous.MaxTimestamp() >= marker.MaxTimestamp()
 	return marker.ProducerEpoch() == p.Epoch && !abortLost && !repeated
+}
+
+// mayRepeatTrimmed reports whether a marker may repeat one that the log stored no later than storedBy
+// (0: unknown), and has trimmed since. Only a coordinator that has lost state sends one that late.
+func mayRepeatTrimmed(marker record.Batch, storedBy int64) bool {
+	return markerhint.Of(marker).Stale && (storedBy == 0 || marker.MaxTimestamp() <= storedBy+markerhint.MaxSkewMillis)
 }
 
 // markerAt returns nil if the log no longer has that marker.

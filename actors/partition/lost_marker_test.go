@@ -17,25 +17,16 @@ func TestAbortedRecordsAreNotCommittedAfterAllReplicasAreTruncated(t *testing.T)
 	tier.Medium(t)
 	c := newCluster(t, 3)
 	c.start(orders, c.nodes)
-	transactional := func(producer int64, sequence int32) record.Batch {
-		b := batch("a")
-		b[22] |= 1 << 4
-		return by(b, producer, 0, sequence)
-	}
 	var hint markerhint.Hint
 	end := func(producer int64, epoch int16, o partition.Origin, commit bool) {
 		_, leader := c.leader(orders)
-		done := make(chan error, 1)
 		marker := partitionlog.AppendMarker(nil, producer, epoch, partitionlog.Marker{Commit: commit}, time.Now().UnixMilli())
 		hint.Put(marker)
-		leader.Append(partition.Append{Batch: marker, Origin: o, LeaderEpoch: -1, Done: func(a partition.Appended) { done <- a.Err }})
-		if err := <-done; err != nil {
-			t.Fatal(err)
-		}
+		appendMarker(t, leader, marker, o)
 	}
 	const oldProtocol, newProtocol, stillOpen = 1, 2, 3
 	for _, producer := range []int64{oldProtocol, newProtocol, stillOpen} {
-		c.produce(orders, transactional(producer, 0))
+		c.produce(orders, txnBatch(producer, 0))
 	}
 	end(oldProtocol, 0, partitionlog.CoordinatorV1, false)
 	end(newProtocol, 1, partitionlog.Coordinator, false)
@@ -43,23 +34,72 @@ func TestAbortedRecordsAreNotCommittedAfterAllReplicasAreTruncated(t *testing.T)
 	hint.LastAbort = 3
 
 	_, leader := c.leader(orders)
-	if a := produce(t, leader, transactional(oldProtocol, 1)); !errors.Is(a.Err, partition.ErrOutOfOrder) {
+	if a := produce(t, leader, txnBatch(oldProtocol, 1)); !errors.Is(a.Err, partition.ErrOutOfOrder) {
 		t.Errorf("the next transaction's batch got %v, want it refused", a.Err)
 	}
 	offsets := make(chan error, 1)
-	leader.Append(partition.Append{Batch: transactional(oldProtocol, -1), Origin: partition.Coordinator, LeaderEpoch: -1, Done: func(a partition.Appended) { offsets <- a.Err }})
+	leader.Append(partition.Append{Batch: txnBatch(oldProtocol, -1), Origin: partition.Coordinator, LeaderEpoch: -1, Done: func(a partition.Appended) { offsets <- a.Err }})
 	if err := <-offsets; !errors.Is(err, partition.ErrTxnState) {
 		t.Errorf("the next transaction's group offsets got %v, want them refused", err)
 	}
 	end(oldProtocol, 0, partitionlog.CoordinatorV1, true)
 	end(newProtocol, 2, partitionlog.Coordinator, true)
 	end(stillOpen, 1, partitionlog.Coordinator, true)
-	c.produce(orders, transactional(oldProtocol, 1))
-	c.produce(orders, transactional(oldProtocol, 2))
+	c.produce(orders, txnBatch(oldProtocol, 1))
+	c.produce(orders, txnBatch(oldProtocol, 2))
 	end(oldProtocol, 0, partitionlog.CoordinatorV1, true)
 	aborted, err := leader.AbortedIn(0, leader.HighWatermark(), true)
 	if err != nil || len(aborted) != 2 || aborted[0].First != 0 || aborted[1].First != 1 {
 		t.Errorf("aborted are %+v, %v; want the transactions at offsets 0 and 1", aborted, err)
+	}
+}
+
+func TestACommitThatMayRepeatATrimmedMarkerAborts(t *testing.T) {
+	for name, tc := range map[string]struct {
+		stale       bool
+		decidedIn   time.Duration // from the first commit
+		wantAborted int
+	}{
+		"the same commit, after a loss": {stale: true, wantAborted: 1},
+		"a later commit, after a loss":  {stale: true, decidedIn: time.Hour},
+		"the next commit":               {decidedIn: time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 1)
+			c.start(orders, c.nodes)
+			_, leader := c.leader(orders)
+			commit := func(at time.Time, stale bool) {
+				marker := partitionlog.AppendMarker(nil, 1, 0, partitionlog.Marker{Commit: true}, at.UnixMilli())
+				markerhint.Hint{Stale: stale}.Put(marker)
+				appendMarker(t, leader, marker, partitionlog.CoordinatorV1)
+			}
+			first := time.Now()
+			c.produce(orders, txnBatch(1, 0))
+			commit(first, false)
+			open := c.produce(orders, txnBatch(1, 1))
+			trimmed := make(chan error, 1)
+			leader.DeleteRecords(open, func(_ record.Offset, err error) { trimmed <- err })
+			if err := <-trimmed; err != nil {
+				t.Fatal(err)
+			}
+			commit(first.Add(tc.decidedIn), tc.stale)
+			if aborted, err := leader.AbortedIn(open, leader.HighWatermark(), true); err != nil || len(aborted) != tc.wantAborted {
+				t.Errorf("aborted are %+v, %v; want %d", aborted, err, tc.wantAborted)
+			}
+		})
+	}
+}
+
+func txnBatch(producer int64, sequence int32) record.Batch {
+	return by(transactional(batch("a")), producer, 0, sequence)
+}
+
+func appendMarker(t *testing.T, leader partition.Ref, marker record.Batch, o partition.Origin) {
+	t.Helper()
+	done := make(chan error, 1)
+	leader.Append(partition.Append{Batch: marker, Origin: o, LeaderEpoch: -1, Done: func(a partition.Appended) { done <- a.Err }})
+	if err := <-done; err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -6,15 +6,12 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/markerhint"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-const (
-	// tagHistory is a field of the stored value, which earlier releases skip.
-	tagHistory = 1002
-	// maxSkewMillis keeps a clock that was once wrong from dating markers in the future.
-	maxSkewMillis = 60_000
-)
+// tagHistory is a field of the stored value, which earlier releases skip.
+const tagHistory = 1002
 
 // history tells apart the transactions of one producer epoch, for partitions that lose markers.
 type history struct {
@@ -25,7 +22,8 @@ type history struct {
 }
 
 func (h *history) decide(wall int64) {
-	if h.decided++; h.decided < wall || h.decided > wall+maxSkewMillis {
+	// A clock that was once wrong must not date markers in the future.
+	if h.decided++; h.decided < wall || h.decided > wall+markerhint.MaxSkewMillis {
 		h.decided = wall
 	}
 }

@@ -23,3 +23,17 @@ func TestAnAgedLogIsLoaded(t *testing.T) {
 		}
 	}
 }
+
+// A later timestamp would hide from a partition that the marker is a repeat.
+func TestAnEarlierReleasesCommitKeepsItsTime(t *testing.T) {
+	const decided = 5000
+	v := value{producer: 1, previous: noProducer, next: noProducer, state: PrepareCommit, updated: decided, partitions: []Partition{{Topic: "a"}}}
+	c := NewCoordinator(DefaultConfig)
+	if err := c.load(encodeKey("id"), v.encode(), true); err != nil {
+		t.Fatal(err)
+	}
+	c.Loaded(2 * decided)
+	if m, _ := c.Take()[0].(Marker); m.timestamp != decided {
+		t.Errorf("the marker is %+v, want the timestamp %d", m, decided)
+	}
+}

@@ -14,6 +14,9 @@ type Hint struct {
 	Stale bool
 }
 
+// MaxSkewMillis is how far a marker's timestamp may be ahead of a node's clock.
+const MaxSkewMillis = 60_000
+
 // staleEpoch replaces the leader epoch of a new marker, which is -1.
 const staleEpoch = 0
 
