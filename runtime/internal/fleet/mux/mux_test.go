@@ -272,6 +272,7 @@ func TestOnlyAMessageThatIsNotAllSentCanBeCancelled(t *testing.T) {
 			t.Error("want the large message cancelled, and not the small one")
 		}
 		time.Sleep(time.Hour)
+		synctest.Wait()
 		if len(p.bulk) != 1 || p.peer.incoming.bytes != 0 {
 			t.Errorf("%d messages have arrived and %d bytes are kept, want 1 and 0", len(p.bulk), p.peer.incoming.bytes)
 		}
