@@ -19,7 +19,7 @@ func (c *core) noteSkip(end record.Offset) {
 }
 
 // guardAcrossGap refuses more records for a transaction that began before a gap, so that its
-// producer aborts. It turns the commit marker of another transaction into an abort marker.
+// producer aborts. It turns a commit marker that may be of another transaction into an abort marker.
 func (c *core) guardAcrossGap(b record.Batch, o Origin, now int64) error {
 	gapEnd := max(c.blanksTo, c.skippedTo)
 	if b.Control() && markerhint.Of(b).Stale { // the gap is in the coordinator's log

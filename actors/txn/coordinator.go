@@ -182,7 +182,7 @@ func (c *Coordinator) load(key, val []byte, stale bool) error {
 	if err != nil {
 		return err
 	}
-	if v.state == PrepareCommit && v.history.decided == 0 { // an earlier release has decided
+	if v.state == PrepareCommit && v.history.decided == 0 { // an earlier release has decided, or the epoch was bumped
 		v.history.decided = v.updated
 	}
 	c.txns[id] = &transaction{id: id, value: v.later(-c.ahead), stale: stale, slot: -1}

@@ -169,7 +169,7 @@ func (c *cache) add(key cacheKey, value cached) {
 	}
 }
 
-// forget evicts a value that nobody will ask for again, unless it is in use.
+// forget evicts a superseded value, unless a reader uses it or waits for it.
 func (c *cache) forget(key cacheKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
