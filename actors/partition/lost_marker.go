@@ -21,7 +21,8 @@ func (c *core) noteSkip(end record.Offset) {
 // guardAcrossGap refuses more records for a transaction that began before a gap, so that its
 // producer aborts. It turns a commit marker that may be of another transaction into an abort marker.
 func (c *core) guardAcrossGap(b record.Batch, o Origin, now int64) error {
-	gapEnd := max(c.blanksTo, c.skippedTo)
+	ownGapEnd := max(c.blanksTo, c.skippedTo)
+	gapEnd := ownGapEnd
 	if b.Control() && markerhint.Of(b).Stale { // the gap is in the coordinator's log
 		gapEnd = c.next
 	}
@@ -48,7 +49,8 @@ func (c *core) guardAcrossGap(b record.Batch, o Origin, now int64) error {
 		return err
 	}
 	unverifiable := previous == nil && p.LastMarker() >= 0 && mayRepeatTrimmed(b, c.index.Load().StoredAt(p.LastMarker()))
-	if !unverifiable && mayCommit(p, b, previous, o, gapEnd) {
+	abortLost := p.TxnFirst < ownGapEnd && lacksTimedAbort(b, previous)
+	if !unverifiable && !abortLost && mayCommit(p, b, previous, o, gapEnd) {
 		return nil
 	}
 	marker.Commit = false
@@ -62,11 +64,18 @@ func mayCommit(p partitionlog.Producer, marker, previous record.Batch, o Origin,
 	if o == Coordinator {
 		return marker.ProducerEpoch() == p.Epoch+1
 	}
-	abort := markerhint.Of(marker).LastAbort
+	abort := record.Offset(markerhint.Of(marker).LastAbort)
 	abortLost := p.TxnFirst < abort && abort < gapEnd
 	// Within an epoch, each transaction's markers have a later timestamp.
 	repeated := previous != nil && previous.ProducerEpoch() == p.Epoch && previous.MaxTimestamp() >= marker.MaxTimestamp()
 	return marker.ProducerEpoch() == p.Epoch && !abortLost && !repeated
+}
+
+// lacksTimedAbort reports whether the log may end, for this producer, before an abort marker of which
+// the coordinator knows only the time.
+func lacksTimedAbort(marker, previous record.Batch) bool {
+	after, byTime := markerhint.Of(marker).LastAbort.After()
+	return byTime && (previous == nil || previous.MaxTimestamp() <= after)
 }
 
 // mayRepeatTrimmed reports whether a marker may repeat one that the log stored no later than storedBy

@@ -90,6 +90,37 @@ func TestACommitThatMayRepeatATrimmedMarkerAborts(t *testing.T) {
 	}
 }
 
+func TestAnAbortThatIsKnownByItsTimeIsNotCommitted(t *testing.T) {
+	tier.Medium(t)
+	c := newCluster(t, 3)
+	c.start(orders, c.nodes)
+	now := time.Now().UnixMilli()
+	end := func(producer int64, commit bool, at int64) {
+		_, leader := c.leader(orders)
+		marker := partitionlog.AppendMarker(nil, producer, 0, partitionlog.Marker{Commit: commit}, at)
+		markerhint.Hint{LastAbort: markerhint.AbortAfter(now)}.Put(marker)
+		appendMarker(t, leader, marker, partitionlog.CoordinatorV1)
+	}
+	const abortLost, abortKept = 1, 2
+	c.produce(orders, txnBatch(abortLost, 0))
+	end(abortLost, true, now-1)
+	c.produce(orders, txnBatch(abortKept, 0))
+	end(abortKept, false, now+1)
+	c.produce(orders, txnBatch(abortKept, 1))
+	c.produce(orders, txnBatch(abortLost, 1))
+	end(abortLost, false, now+1)
+	c.produce(orders, txnBatch(abortLost, 2))
+	truncateAll(t, c, 6, 8)
+
+	end(abortLost, true, now+2)
+	end(abortKept, true, now+2)
+	_, leader := c.leader(orders)
+	aborted, err := leader.AbortedIn(0, leader.HighWatermark(), true)
+	if err != nil || len(aborted) != 2 || aborted[0].First != 2 || aborted[1].First != 5 {
+		t.Errorf("aborted are %+v, %v; want the transactions at offsets 2 and 5", aborted, err)
+	}
+}
+
 func txnBatch(producer int64, sequence int32) record.Batch {
 	return by(transactional(batch("a")), producer, 0, sequence)
 }

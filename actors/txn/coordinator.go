@@ -167,24 +167,25 @@ func (c *Coordinator) put(o Output) { c.out = append(c.out, o) }
 
 // Load takes up a record of the log. A damaged one is an error: nobody can tell
 // what it said.
-func (c *Coordinator) Load(key, val []byte) error { return c.load(key, val, false) }
+func (c *Coordinator) Load(key, val []byte) error { return c.load(key, stored{value: val}, false) }
 
-func (c *Coordinator) load(key, val []byte, stale bool) error {
+func (c *Coordinator) load(key []byte, s stored, stale bool) error {
 	id, known, err := decodeKey(key)
 	if err != nil || !known {
 		return err
 	}
-	if val == nil {
+	if s.value == nil {
 		delete(c.txns, id)
 		return nil
 	}
-	v, err := decodeValue(val)
+	v, err := decodeValue(s.value)
 	if err != nil {
 		return err
 	}
 	if v.state == PrepareCommit && v.history.decided == 0 { // an earlier release has decided, or the epoch was bumped
 		v.history.decided = v.updated
 	}
+	s.aborts.complete(&v)
 	c.txns[id] = &transaction{id: id, value: v.later(-c.ahead), stale: stale, slot: -1}
 	return nil
 }

@@ -17,8 +17,8 @@ const tagHistory = 1002
 type history struct {
 	// decided is the timestamp of the last transaction's markers. It rises with each; 0: unknown.
 	decided int64
-	// aborts has the offset of each partition's last abort marker. Copies of a value share it.
-	aborts map[Partition]record.Offset
+	// aborts has each partition's last abort marker. Copies of a value share it.
+	aborts map[Partition]markerhint.Abort
 }
 
 func (h *history) decide(wall int64) {
@@ -31,13 +31,20 @@ func (h *history) decide(wall int64) {
 // noteAbort precedes Marked, whose write stores the offset.
 func (c *Coordinator) noteAbort(m Marker, at record.Offset) {
 	t := c.txns[m.ID]
-	if m.Commit || m.Version >= versionBumps || t == nil || t.producer != m.Producer || t.epoch != m.Epoch {
+	if m.Version >= versionBumps || t == nil || t.producer != m.Producer || t.epoch != m.Epoch {
 		return
 	}
-	if t.history.aborts == nil {
-		t.history.aborts = map[Partition]record.Offset{}
+	// Unlike a time, the offset of the next marker still bounds an abort once the log is trimmed.
+	if _, byTime := t.history.aborts[m.Partition].After(); byTime || !m.Commit {
+		t.history.setAbort(m.Partition, markerhint.Abort(at))
 	}
-	t.history.aborts[m.Partition] = at
+}
+
+func (h *history) setAbort(p Partition, a markerhint.Abort) {
+	if h.aborts == nil {
+		h.aborts = map[Partition]markerhint.Abort{}
+	}
+	h.aborts[p] = a
 }
 
 func (h *history) encode() []byte {
@@ -52,10 +59,10 @@ func (h *history) encode() []byte {
 
 func decodeHistory(b []byte) history {
 	r := binread.New(b)
-	h := history{decided: int64(r.Uint64()), aborts: map[Partition]record.Offset{}}
+	h := history{decided: int64(r.Uint64())}
 	for r.Len() > 0 && !r.Failed() {
 		p := Partition{Topic: string(r.Take(int(r.Uint16()))), Index: int32(r.Uint32())}
-		h.aborts[p] = record.Offset(r.Uint64())
+		h.setAbort(p, markerhint.Abort(r.Uint64()))
 	}
 	if r.Failed() {
 		return history{}

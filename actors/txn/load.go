@@ -12,8 +12,9 @@ import (
 
 // stored is a value in the log.
 type stored struct {
-	value []byte
-	at    record.Offset
+	value  []byte
+	at     record.Offset
+	aborts earlierAborts // of its key
 }
 
 // lastGapEnd is the offset below which the log may have lost records; 0: nowhere.
@@ -60,7 +61,9 @@ func take(values map[string]stored, b record.Batch) error {
 		if r.Value() == nil {
 			delete(values, string(r.Key()))
 		} else {
-			values[string(r.Key())] = stored{append([]byte(nil), r.Value()...), at}
+			aborts := values[string(r.Key())].aborts
+			aborts.note(r.Value())
+			values[string(r.Key())] = stored{append([]byte(nil), r.Value()...), at, aborts}
 		}
 	})
 }

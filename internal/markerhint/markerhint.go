@@ -8,11 +8,20 @@ import "github.com/sluicehq/sluice/persistence/record"
 
 // Hint is what a coordinator knows besides the marker.
 type Hint struct {
-	// LastAbort is the offset of the epoch's last abort marker in the partition; 0: none.
-	LastAbort record.Offset
+	// LastAbort is the epoch's last abort marker in the partition.
+	LastAbort Abort
 	// Stale says that the coordinator may have lost later transactions of the producer.
 	Stale bool
 }
+
+// Abort places an abort marker: by its offset, or if that is unknown, by a negated time. 0: none.
+type Abort int64
+
+// AbortAfter is the producer's first marker after a time, in ms since the Unix epoch.
+func AbortAfter(ms int64) Abort { return Abort(-ms) }
+
+// After returns the time of an AbortAfter.
+func (a Abort) After() (ms int64, byTime bool) { return -int64(a), a < 0 }
 
 // MaxSkewMillis is how far a marker's timestamp may be ahead of a node's clock.
 const MaxSkewMillis = 60_000
@@ -22,7 +31,7 @@ const staleEpoch = 0
 
 // Put writes h into a new marker.
 func (h Hint) Put(marker record.Batch) {
-	record.SetBaseOffset(marker, h.LastAbort)
+	record.SetBaseOffset(marker, record.Offset(h.LastAbort))
 	if h.Stale {
 		record.SetLeaderEpoch(marker, staleEpoch)
 	}
@@ -30,5 +39,5 @@ func (h Hint) Put(marker record.Batch) {
 
 // Of reads the hint of a marker that is not appended yet.
 func Of(marker record.Batch) Hint {
-	return Hint{LastAbort: marker.BaseOffset(), Stale: marker.LeaderEpoch() == staleEpoch}
+	return Hint{LastAbort: Abort(marker.BaseOffset()), Stale: marker.LeaderEpoch() == staleEpoch}
 }
