@@ -84,6 +84,14 @@ func (m *committer) elsewhere(partition Partition) bool {
 	return last != "" && last != m.cluster
 }
 
+// confirmedHere reports whether the group has had an offset of a partition in this cluster.
+func (m *committer) confirmedHere(partition Partition) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.get(partition)
+	return c.Before != none && c.Cluster == m.cluster
+}
+
 // observe notes the group's offset, and reports whether it is as this member left it.
 func (m *committer) observe(partition Partition, offset int64) (ours bool) {
 	m.mu.Lock()

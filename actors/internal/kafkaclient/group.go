@@ -67,7 +67,9 @@ func (c *Consumer) resumePartition(partition Partition, group Position, topic to
 	known, live := p.next.Offset != none, p.live
 	group.TopicID = cmp.Or(group.TopicID, p.next.TopicID) // the topic may be missing just now
 	group.Incarnation = cmp.Or(group.Incarnation, p.next.Incarnation)
-	lost := p.next.Offset > 0 && group.Offset == none && topic.addedAfterRecovery(partition.Index)
+	// Only sluice has incarnations, and it expires no offset of a running member: its disks have gone back.
+	rolledBack := live && group.Incarnation != 0 && c.commits.confirmedHere(partition)
+	lost := p.next.Offset > 0 && group.Offset == none && topic.addedAfterRecovery(partition.Index, rolledBack)
 	recreated := lost || p.next.replacedBy(group)
 	migrated := !live && c.commits.elsewhere(partition) // the configuration names another cluster now
 	ours := c.commits.observe(partition, group.Offset)

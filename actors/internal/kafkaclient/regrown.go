@@ -70,7 +70,8 @@ func (c *Consumer) rewindRegrown(histories map[string]scaling.History) {
 
 // addedAfterRecovery reports whether a partition lacks the jump in leader epochs that a restore or failover
 // has left in the first one. It may then have the offsets of a partition that was lost, with the group's offset.
-func (t topicInfo) addedAfterRecovery(index int32) bool {
+// A cluster that is rolledBack to a disk snapshot has no jump.
+func (t topicInfo) addedAfterRecovery(index int32, rolledBack bool) bool {
 	epoch, exists := t.epochs[index]
-	return exists && lineage.Branched(epoch, t.epochs[0]) && !lineage.Branched(0, epoch)
+	return exists && (rolledBack || lineage.Branched(epoch, t.epochs[0])) && !lineage.Branched(0, epoch)
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
@@ -67,4 +68,31 @@ func TestAPartitionThatARecoveryLostIsReadFromItsStart(t *testing.T) {
 			c.join(config).wants(want)
 		})
 	}
+}
+
+func TestAPartitionThatADiskSnapshotLacksIsReadFromItsStart(t *testing.T) {
+	scenario(t, func(_ *testing.T, c *cluster) {
+		config, _ := c.orderedTopic()
+		m := c.join(config)
+		c.produce("o", 0, "x")
+		c.produce("o", 1, "a b")
+		m.wants("a b x")
+
+		// The cluster has forgotten the member, and its offset in the second partition.
+		c.ControlKey(kmsg.OffsetFetch.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			response := request.ResponseKind().(*kmsg.OffsetFetchResponse)
+			response.Groups = []kmsg.OffsetFetchResponseGroup{{Group: config.Group, Topics: []kmsg.OffsetFetchResponseGroupTopic{{
+				Topic: "o", TopicID: c.TopicInfo("o").TopicID,
+				Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{Offset: 1, LeaderEpoch: -1}, {Partition: 1, Offset: -1, LeaderEpoch: -1}},
+			}}}}
+			return response, nil, true
+		})
+		c.ControlKey(kmsg.Heartbeat.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
+			response := request.ResponseKind().(*kmsg.HeartbeatResponse)
+			response.ErrorCode = kerr.UnknownMemberID.Code
+			return response, nil, true
+		})
+		m.wants("a b")
+	})
 }
