@@ -1,12 +1,14 @@
 package broker
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -114,6 +116,7 @@ type brancher struct {
 
 	mu      sync.Mutex
 	pending branch
+	floors  []inventory.Item // the growth floors of a pending restore
 	// lost is set by an unclean election of this node, which begins a generation too: a survivor
 	// that restored nodes elect may lack what they had committed.
 	lost bool
@@ -124,13 +127,26 @@ func (b *brancher) load(store *persistence.Store) (err error) {
 	b.store = store
 	b.rehearsal = IsRehearsal(store)
 	b.pending, err = readBranch(store)
-	if err != nil || b.pending.Cause == "" || b.pending.Parent != "" {
+	if err != nil || b.pending.Cause == "" {
 		return err
 	}
-	if image, _, err := StoredMetadata(store); err == nil { // otherwise peers repair the log, and lead it
-		b.pending.Parent = image.Lineage().Current().ID
+	if image, _, unread := StoredMetadata(store); unread == nil { // otherwise peers repair the log, and lead it
+		b.pending.Parent = cmp.Or(b.pending.Parent, image.Lineage().Current().ID)
+		if b.pending.Cause == lineage.Restore {
+			b.floors, err = restoredFloors(store, image)
+		}
 	}
-	return b.pending.save(store)
+	return cmp.Or(err, b.pending.save(store))
+}
+
+// dueFloors returns the growth floors to put once the node has registered in l: none if the cluster has outlived the loss.
+func (b *brancher) dueFloors(l lineage.Lineage) []inventory.Item {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.pending.due(l) {
+		return nil
+	}
+	return b.floors
 }
 
 func (b *brancher) electedUnclean() {
@@ -161,7 +177,7 @@ func (b *brancher) next(l lineage.Lineage) *controller.AlterLineage {
 func (b *brancher) clear() error {
 	b.mu.Lock()
 	was := b.pending
-	b.pending = branch{}
+	b.pending, b.floors = branch{}, nil
 	b.mu.Unlock()
 	if was.Cause == "" {
 		return nil

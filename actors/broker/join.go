@@ -92,6 +92,12 @@ func (r *registrar) keepRegistered(in *service.Run) {
 			continue
 		}
 		stale, err := r.register(in)
+		if stale {
+			r.stale.Store(true)
+		}
+		if control := r.catalog.Controller(); err == nil {
+			_, err = control.PutItems(ctx, r.branch.dueFloors(control.Image().Lineage()))
+		}
 		if err != nil {
 			r.env.Log.Debug("broker registration failed; retrying", "err", err, "retry_in", registerBackoff.Delay(failures))
 			if !warned && r.forsaken() {
@@ -105,9 +111,6 @@ func (r *registrar) keepRegistered(in *service.Run) {
 		failures = 0
 		if err := r.branch.clear(); err != nil {
 			r.env.Log.Warn("cannot record that the restore is complete; the next start may begin a generation", "err", err)
-		}
-		if stale {
-			r.stale.Store(true)
 		}
 		r.mu.Lock()
 		r.known = version

@@ -1,8 +1,9 @@
 package broker
 
 import (
-	"strconv"
+	"encoding/json"
 
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
@@ -16,6 +17,10 @@ func RestoreGaps(store *persistence.Store, gap lineage.Gap) map[string]int64 {
 	if err != nil {
 		return nil
 	}
+	return storedGaps(store, image, gap)
+}
+
+func storedGaps(store *persistence.Store, image *controller.Image, gap lineage.Gap) map[string]int64 {
 	logs, gaps := raftLogs(store), map[string]int64{}
 	for _, t := range image.Topics() {
 		if inventory.RoleOf(t.Name) != inventory.Records {
@@ -30,15 +35,41 @@ func RestoreGaps(store *persistence.Store, gap lineage.Gap) map[string]int64 {
 	return gaps
 }
 
-var chosenGapKey = persistence.NodeKey("chosen-gap")
-
-// ChosenGapMark records in a store that is being restored whether the operator has chosen its gaps.
-func ChosenGapMark(chosen bool) persistence.KV {
-	return persistence.KV{Key: chosenGapKey, Value: []byte(strconv.FormatBool(chosen))}
+// restoredFloors returns the growth floors that go with the gaps of a restored store.
+func restoredFloors(store *persistence.Store, image *controller.Image) (floors []inventory.Item, err error) {
+	gap, err := readGapMark(store)
+	if err != nil {
+		return nil, err
+	}
+	gaps := storedGaps(store, image, gap)
+	for _, t := range image.Topics() {
+		widest := gap.Offsets(1) // the nodes with replicas raise it further
+		for index := range t.Partitions {
+			widest = max(widest, gaps[partition.LogName(t.ID, int32(index))])
+		}
+		floors = append(floors, image.RaisedGrowthFloor(t.ID, widest)...)
+	}
+	return floors, nil
 }
 
-// HasChosenGap reads that mark.
+var gapKey = persistence.NodeKey("gap")
+
+// GapMark records in a store that is being restored how its gaps are sized.
+func GapMark(gap lineage.Gap) persistence.KV {
+	value, _ := json.Marshal(gap) // numbers
+	return persistence.KV{Key: gapKey, Value: value}
+}
+
+func readGapMark(store *persistence.Store) (gap lineage.Gap, err error) {
+	value, found, err := store.Get(gapKey)
+	if found {
+		err = json.Unmarshal(value, &gap)
+	}
+	return gap, err
+}
+
+// HasChosenGap reports whether the operator has chosen the gaps of the store's last restore.
 func HasChosenGap(store *persistence.Store) bool {
-	value, _, err := store.Get(chosenGapKey)
-	return err != nil || string(value) == "true"
+	gap, err := readGapMark(store)
+	return err != nil || gap.Fixed != nil
 }

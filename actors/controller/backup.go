@@ -3,7 +3,6 @@ package controller
 import (
 	"encoding/json"
 
-	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -49,15 +48,16 @@ type DeletedTopic struct {
 	Logs []DeletedPartition `json:"logs,omitempty"`
 	// RemovedEnds are the end offsets of the partitions that shrinks have removed.
 	RemovedEnds []record.Offset `json:"removedEnds,omitempty"`
+	// GrowthFloor is its Image.GrowthFloor.
+	GrowthFloor record.Offset `json:"growthFloor,omitempty"`
 }
 
 func (m *machine) rememberDeleted(t *Topic, in Input) {
 	if !m.now().BackedUp() {
 		return
 	}
-	d := DeletedTopic{TopicSpec: t.Spec(), Generations: t.Generations, At: in.Now, RemovedEnds: m.now().removedEnds(t.ID)}
-	var mirror linkapi.MirrorPolicy
-	if o, _ := m.now().Object(linkapi.MirrorKind, t.ID.String()); json.Unmarshal(o.Value, &mirror) == nil && mirror.State != linkapi.Promoted {
+	d := DeletedTopic{TopicSpec: t.Spec(), Generations: t.Generations, At: in.Now, RemovedEnds: m.now().removedEnds(t.ID), GrowthFloor: m.now().GrowthFloor(t.ID)}
+	if m.now().isMirror(t.ID) {
 		d.At = 0 // its link copies it again, and needs the id
 	}
 	// The logs of a fenced cluster, or of a topic that a restore is filling, may be older than the store's.

@@ -62,7 +62,7 @@ func (i *Image) itemsOf(c change) (items []inventory.Item) {
 	}
 	switch {
 	case c.Topic != nil:
-		return topicItems(c.Topic.Name, c.Topic.Generations, i.removedEnds(c.Topic.ID))
+		return topicItems(c.Topic.Name, c.Topic.Generations, i.removedEnds(c.Topic.ID), i.GrowthFloor(c.Topic.ID))
 	case c.Configs != nil:
 		add(c.kind(), c.Configs.Name, c.Configs.Values)
 	case c.Quota != nil:
@@ -71,7 +71,7 @@ func (i *Image) itemsOf(c change) (items []inventory.Item) {
 		add(inventory.Topology, c.Deployment.Name, i.deployed[c.Deployment.Name])
 	case c.Sink != nil:
 		add(inventory.SinkScale, string(mustJSON(c.Sink.SinkID)), c.Sink.Instances)
-	case c.Object != nil && c.Object.Kind != inventory.RemovedEnds: // a standby of an earlier release stores that as an object
+	case c.Object != nil && !inventory.OnlyRises(c.Object.Kind): // an earlier release stores those as objects
 		add(c.Object.Kind, c.Object.Name, c.Object.Value)
 	}
 	for name, level := range c.Features {
@@ -82,15 +82,18 @@ func (i *Image) itemsOf(c change) (items []inventory.Item) {
 
 // Items returns those that were deleted with the topic.
 func (d *DeletedTopic) Items() []inventory.Item {
-	return topicItems(d.Name, d.Generations, d.RemovedEnds)
+	return topicItems(d.Name, d.Generations, d.RemovedEnds, d.GrowthFloor)
 }
 
-func topicItems(topic string, history []Generation, removedEnds []record.Offset) (items []inventory.Item) {
+func topicItems(topic string, history []Generation, removedEnds []record.Offset, growthFloor record.Offset) (items []inventory.Item) {
 	if len(history) > 0 {
 		items = append(items, inventory.Item{Kind: inventory.Scaling, Name: topic, Value: mustJSON(history)})
 	}
 	if len(removedEnds) > 0 {
 		items = append(items, inventory.Item{Kind: inventory.RemovedEnds, Name: topic, Value: mustJSON(removedEnds)})
+	}
+	if growthFloor > 0 {
+		items = append(items, inventory.Item{Kind: inventory.GrowthFloor, Name: topic, Value: mustJSON(growthFloor)})
 	}
 	return items
 }

@@ -84,6 +84,11 @@ func (m *machine) putItem(item inventory.Item, version int64, in Input) (err err
 		if decode(item.Value, &ends); err == nil {
 			return m.putRemovedEnds(item.Name, ends)
 		}
+	case inventory.GrowthFloor:
+		var floor record.Offset
+		decode(item.Value, &floor)
+		m.putGrowthFloor(item.Name, floor)
+		return err
 	case inventory.Topology:
 		var history []Deployment
 		if decode(item.Value, &history); err == nil {

@@ -99,6 +99,9 @@ func (m *machine) branch(g NewGeneration, in Input) {
 	if g.Takeover {
 		next[len(next)-1].Takeover = true
 	}
+	if g.Cause == lineage.Recovery {
+		m.raiseGrowthFloors(in)
+	}
 	m.setLineage(next)
 }
 

@@ -53,8 +53,11 @@ func (m *machine) raiseRemovedEnds(topic TopicID, least []record.Offset) {
 	}
 }
 
-func (m *machine) dropRemovedEnds(topic TopicID) {
-	if m.now().configs[removedOf(topic)] != nil {
-		m.stage(change{Configs: &configsSet{Resource: removedOf(topic)}})
+// dropUsedOffsets forgets which offsets the former partitions of a deleted topic had.
+func (m *machine) dropUsedOffsets(topic TopicID) {
+	for _, r := range []Resource{removedOf(topic), growthFloorOf(topic)} {
+		if m.now().configs[r] != nil {
+			m.stage(change{Configs: &configsSet{Resource: r}})
+		}
 	}
 }

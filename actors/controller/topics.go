@@ -255,7 +255,7 @@ func (m *machine) deleteTopics(q DeleteTopics, in Input) []Result {
 		if r.Err == nil && r.Topic != nil {
 			m.stage(change{Gone: &topicGone{r.Topic.Name, r.Topic.ID}})
 			m.rememberDeleted(r.Topic, in)
-			m.dropRemovedEnds(r.Topic.ID)
+			m.dropUsedOffsets(r.Topic.ID)
 		}
 	}
 	return results
@@ -347,6 +347,7 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 		m.beginGeneration(t, q.Count, in)
 	}
 	*room -= more
+	m.applyGrowthFloor(t, q.Count)
 	m.stage(change{Partitions: &partitionsAdded{t.ID, int32(has), replicas}})
 	return m.now().topics[t.Name], nil
 }

@@ -19,7 +19,7 @@ func TestARecoveryBetweenAShrinkAndAGrowthReusesNoOffset(t *testing.T) {
 			standby.sluice(0, "was created", "link create main --standby --from "+s.addr)
 			standby.sluice(0, "equal", "link verify main")
 			s.node.Kill()
-			standby.sluice(0, "", "link failover main")
+			standby.sluice(0, "", "link failover main --offset-gap 0")
 			return standby
 		},
 		"promotion": func(s *site) *site {
@@ -77,7 +77,7 @@ func TestALakeSkipsNothingInAPartitionThatWasLostAndAddedAgain(t *testing.T) {
 
 			s.node.Stop()
 			harness.Must(t, os.RemoveAll(s.node.Data()))
-			harness.ExpectExit(t, 0, "", "restore", backup, s.node.Data())
+			harness.ExpectExit(t, 0, "", "restore", "--keep-offsets", backup, s.node.Data())
 			s.node.Start()
 			s.produce(s.client(), "orders", "c")
 			if sinkFirst {

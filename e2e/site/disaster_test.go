@@ -102,6 +102,7 @@ func (d *disasters) prepare() {
 	awaitHealthy(d.cluster)
 	d.cluster.must("topic", "alter", "table", "--config", "delete.retention.ms="+oneYear)
 	d.must("create "+checksTopic, createTopic(d.ctx, d.cluster, checksTopic, probePartitions, forever))
+	d.must("create "+growingTopic, createTopic(d.ctx, d.cluster, growingTopic, 1, forever))
 	d.shop = newShop(d.site)
 	d.tokens = tokensBeforeDisasters(d.site)
 	leaveStreamsGroup(d.site)
@@ -174,6 +175,7 @@ func (d *disasters) changeMetadata() {
 	c.must("acl", "allow", user, "read", "--topic", "sales")
 	c.must("kafka-configs", "--alter", "--user", "clerks", "--add-config", fmt.Sprint("producer_byte_rate=", mebibyte+d.changes))
 	c.must("topic", "alter", "sales", "--config", fmt.Sprint("max.message.bytes=", mebibyte+d.changes))
+	d.growTopic()
 	d.must("deploy the lake of sales", d.shop.lake.deploy(nil))
 	if d.typed != nil {
 		subject := fmt.Sprint("Form", d.changes)

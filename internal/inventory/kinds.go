@@ -44,6 +44,7 @@ const (
 	ACL          = "acl"
 	Scaling      = "scaling"      // the history of an ordered topic, by its name
 	RemovedEnds  = "removed-ends" // its scaling.RemovedEnds, by its name
+	GrowthFloor  = "growth-floor" // of a recovered topic, by its name
 	Topology     = "topology"
 	SinkScale    = "sink-scale"
 	Pause        = "pause"
@@ -69,6 +70,7 @@ var kinds = []Kind{
 	{Name: "delegation-token", Feature: "delegation-tokens"},
 	{Name: Scaling, Feature: "recovery"},
 	{Name: RemovedEnds},
+	{Name: GrowthFloor},
 
 	{Name: "fleet-certificate", Scope: AtFailover, Feature: "fleet"},
 	{Name: "fleet-token", Scope: AtFailover, Feature: "fleet"},
@@ -123,4 +125,7 @@ func KindOf(name string) (k Kind, declared bool) {
 }
 
 // OfTopic reports whether the items of a kind are named after a topic, and go wherever that goes.
-func OfTopic(kind string) bool { return kind == Scaling || kind == RemovedEnds }
+func OfTopic(kind string) bool { return kind == Scaling || OnlyRises(kind) }
+
+// OnlyRises reports whether the items of a kind are offsets that no put lowers or deletes.
+func OnlyRises(kind string) bool { return kind == RemovedEnds || kind == GrowthFloor }

@@ -208,7 +208,7 @@ func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) 
 	}
 	var gaps map[string]int64
 	options.Gaps = func(store *persistence.Store) map[string]int64 {
-		gaps = broker.RestoreGaps(store, lineage.Gap{Unseen: time.Since(h.Store.Taken), Fixed: o.OffsetGap})
+		gaps = broker.RestoreGaps(store, o.gap(h.Store.Taken))
 		return gaps
 	}
 	to, err := persistence.BeginRestore(dir, h.Store, options)
@@ -218,7 +218,7 @@ func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) 
 	if err := r.copyTo(restoring{to}); err != nil {
 		return Summary{}, errors.Join(err, to.Abort())
 	}
-	if err := to.Set(append(broker.RestoreMarks(h.Store.Taken, o.Rehearse), broker.ChosenGapMark(o.OffsetGap != nil))); err != nil {
+	if err := to.Set(append(broker.RestoreMarks(h.Store.Taken, o.Rehearse), broker.GapMark(o.gap(h.Store.Taken)))); err != nil {
 		return Summary{}, errors.Join(err, to.Abort())
 	}
 	s := summaryOf(h, r)
@@ -230,4 +230,11 @@ func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) 
 		s.OffsetGap, s.OffsetGapMax = slices.Min(sizes), slices.Max(sizes)
 	}
 	return s, nil
+}
+
+func (o RestoreOptions) gap(taken time.Time) lineage.Gap {
+	if o.KeepOffsets {
+		return lineage.Gap{Fixed: new(int64)}
+	}
+	return lineage.Gap{Unseen: time.Since(taken), Fixed: o.OffsetGap}
 }

@@ -170,6 +170,7 @@ func advanceMirrors(ctx context.Context, s *session, from, to linkapi.State) (st
 	}
 	reports, _ := s.askLeaders(ctx, PeerRequest{Link: s.link.Name, Step: from})
 	var changes []controller.ObjectChange
+	var floors []inventory.Item
 	var producer int64
 	for _, m := range mirrors {
 		if err := allReported(reports, m); err != nil {
@@ -180,6 +181,9 @@ func advanceMirrors(ctx context.Context, s *session, from, to linkapi.State) (st
 		m.State = to
 		if from == linkapi.Stopping {
 			m = m.stopped(reports, s.syncOf(s.link.Name).report().ends)
+			if s.link.State != linkapi.Rehearsing {
+				floors = append(floors, s.view().RaisedGrowthFloor(m.ID, m.widestGap())...)
+			}
 			for _, id := range partitionsOf(m) {
 				r := reports[id]
 				producer = max(producer, r.Producer)
@@ -197,6 +201,9 @@ func advanceMirrors(ctx context.Context, s *session, from, to linkapi.State) (st
 		if err := s.skipProducerIDs(ctx, producer); err != nil {
 			return err
 		}
+	}
+	if _, err := s.control().PutItems(ctx, floors); err != nil {
+		return err
 	}
 	return cmp.Or(s.put(ctx, changes...), stuck)
 }

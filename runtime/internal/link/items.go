@@ -220,7 +220,7 @@ func storeItems(ctx context.Context, s *session, changes []itemChange, records m
 	if err := s.put(ctx, objects...); err != nil {
 		return err
 	}
-	return enableKeptFeatures(ctx, s)
+	return cmp.Or(copyGrowthFloors(ctx, s), enableKeptFeatures(ctx, s))
 }
 
 // enableKeptFeatures does not leave that to the failover, since it needs every node.

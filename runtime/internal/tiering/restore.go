@@ -50,7 +50,7 @@ func (r *restorer) run(ctx context.Context) error {
 	}
 	steps := []func(context.Context) error{r.awaitDeleted, r.findSource, r.checkDirection, r.checkOriginal, r.survey}
 	if !r.DryRun {
-		steps = append(steps, r.checkUnchanged, r.begin, r.protectTrimmed, r.restoreDefaults, r.dropReplacedTails, r.prepareTopics, r.rewindGroups, r.refillTopics, r.skipInUnlisted, r.restoreItems, r.releaseTopics, r.restoreGroups, r.finish)
+		steps = append(steps, r.checkUnchanged, r.begin, r.protectTrimmed, r.restoreDefaults, r.dropReplacedTails, r.prepareTopics, r.rewindGroups, r.refillTopics, r.skipInUnlisted, r.restoreItems, r.raiseGrowthFloors, r.releaseTopics, r.restoreGroups, r.finish)
 	}
 	for _, step := range steps {
 		if err := r.confirmController(ctx); err != nil {

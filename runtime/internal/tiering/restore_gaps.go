@@ -138,6 +138,23 @@ func (g gaps) next(p *partitionPlan) record.Offset {
 	return max(end+g.offsets, p.local.End)
 }
 
+// raiseGrowthFloors passes each topic's gap on to the partitions that it may have lost.
+func (r *restorer) raiseGrowthFloors(ctx context.Context) error {
+	var items []inventory.Item
+	v := r.view()
+	for _, t := range r.topics {
+		var widest int64
+		for _, p := range t.parts {
+			if p.refill != nil { // otherwise its gap is that of a backup file, and counted
+				widest = max(widest, p.row.Gap)
+			}
+		}
+		items = append(items, v.RaisedGrowthFloor(t.ID, widest)...)
+	}
+	_, err := r.controller().PutItems(ctx, items)
+	return err
+}
+
 // noteNarrowerGap says that the gaps were made before a command asked for wider ones.
 func (r *restorer) noteNarrowerGap(asked int64) {
 	for _, p := range r.report.Partitions {
@@ -173,6 +190,9 @@ func (r *restorer) skipInUnlisted(ctx context.Context) error {
 	earlier := r.readEarlierRestores(ctx)
 	for _, t := range rest.topics {
 		r.planUnlisted(t, earlier, time.Now())
+	}
+	if err := rest.raiseGrowthFloors(ctx); err != nil {
+		return err
 	}
 	return rest.refillTopics(ctx)
 }

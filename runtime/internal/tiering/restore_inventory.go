@@ -61,7 +61,7 @@ func (o *order) itemChanges(have, source []inventory.Item) []inventory.Item {
 	case !o.Newer:
 		return nil
 	}
-	deletions = slices.DeleteFunc(deletions, func(item inventory.Item) bool { return item.Kind == inventory.RemovedEnds }) // they go only with their topic
+	deletions = slices.DeleteFunc(deletions, func(item inventory.Item) bool { return inventory.OnlyRises(item.Kind) }) // they go only with their topic
 	// An agent may have moved from a topology that is gone to one that is new.
 	undeploys := func(item inventory.Item) bool { return item.Kind == inventory.Topology }
 	first := slices.DeleteFunc(slices.Clone(deletions), func(item inventory.Item) bool { return !undeploys(item) })

@@ -59,7 +59,9 @@ func Read(ctx context.Context, image *controller.Image, client *kgo.Client) (Inv
 	}
 	items := []InventoryItem{}
 	for _, i := range image.Items() {
-		items = append(items, ofItem(i)...)
+		if i.Kind != inventory.GrowthFloor { // a recovery raises it
+			items = append(items, ofItem(i)...)
+		}
 	}
 	for _, t := range image.Topics() {
 		items = append(items, ofTopic(t)...)

@@ -54,6 +54,8 @@ type Export struct {
 	Mirrors map[string]Mirror `json:"mirrors,omitempty"` // by topic
 	// RemovedEnds are the items of that kind, which plain links need too.
 	RemovedEnds Items `json:"removedEnds,omitempty"`
+	// GrowthFloors are those of the recovered topics, by name.
+	GrowthFloors map[string]int64 `json:"growthFloors,omitempty"`
 	// Secrets are left out if the link knows them, or is the principal Denied.
 	Secrets *Secrets `json:"secrets,omitempty"`
 	Sum     string   `json:"sum,omitempty"`
@@ -142,6 +144,7 @@ func (q ExportRequest) Answer(image *controller.Image, c Caller) Export {
 	}
 	markSuspects(image, e.Mirrors)
 	e.RemovedEnds = removedEnds(image, c)
+	e.GrowthFloors = growthFloors(image, c)
 	e.Role = roleOf(image)
 	if !q.Secrets {
 		return e
@@ -175,6 +178,16 @@ func removedEnds(image *controller.Image, c Caller) Items {
 		}
 	}
 	return items
+}
+
+func growthFloors(image *controller.Image, c Caller) map[string]int64 {
+	floors := map[string]int64{}
+	for _, t := range image.Topics() {
+		if floor := image.GrowthFloor(t.ID); floor > 0 && c.MayDescribe(t.Name) {
+			floors[t.Name] = int64(floor)
+		}
+	}
+	return floors
 }
 
 // withhold leaves the items that Kafka's protocol would tell the caller too.

@@ -49,6 +49,7 @@ func inventoryItems(image *controller.Image) Items {
 	for _, item := range image.Items() {
 		switch item.Kind {
 		case inventory.ACL, inventory.Quota, inventory.User, StandbyKind:
+		case inventory.GrowthFloor: // see Export.GrowthFloors
 		case inventory.BrokerConfig: // one by one, as a standby may have some of its own
 			for name, value := range image.Configs(controller.Resource{Kind: controller.BrokerResource}) {
 				items[Key(item.Kind, name)] = JSON(value)
