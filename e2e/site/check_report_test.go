@@ -102,6 +102,12 @@ func (r report) checkItems(got, known, last items) (err error) {
 // once, and those that are promised where they were acknowledged.
 func (r report) checkLogs(got, known logs, writes []*write) (err error) {
 	pending, replaced := lastWrites(writes)
+	known = maps.Clone(known)
+	for id := range got {
+		if _, old := known[id]; !old && id.topic == growingTopic {
+			known[id] = partitionLog{}
+		}
+	}
 	for id, before := range known {
 		if r.linked && ownItems.MatchString("topic "+id.topic) {
 			continue
