@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,4 +104,43 @@ func TestAnAddedPartitionHasTheGapOfTheOthers(t *testing.T) {
 			t.Errorf("with %s it begins at offset %d, want %d to %d", flag, got, want[0], want[1])
 		}
 	}
+}
+
+func TestARollbackFillsAPartitionThatBeginsWithAGap(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	old.create("orders", 1)
+	old.restoredFromFile(func() {}, "--offset-gap=50")
+	here.sluice(0, "was created", "link create old --from "+old.addr)
+	here.sluice(0, "now writable", "link promote old")
+	if got := here.growAndProduce("orders", "x"); got != 50 {
+		t.Errorf("after the promotion, an added partition begins at offset %d, want 50", got)
+	}
+	old.tool("kafka-topics --alter --topic orders --partitions 2")
+	here.sluice(0, "", "link rollback old")
+	harness.MustContain(t, strings.Join(old.dump("orders", 1), "\n"), `1@50 "x"`)
+}
+
+func TestARollbackTakesNoGapAtTheSourceForCopiedRecords(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	old.create("orders", 1)
+	here.sluice(0, "was created", "link create old --from "+old.addr)
+	here.sluice(0, "now writable", "link promote old --copy-back")
+	here.produce(here.client(), "orders", "kept")
+	old.until("kafka-get-offsets", "orders:0:1")
+	old.restoredFromFile(func() {
+		here.produce(here.client(), "orders", "lost")
+		old.until("kafka-get-offsets", "orders:0:2")
+		old.node.Kill()
+		here.produce(here.client(), "orders", "a", "b", "c", "d")
+		here.node.Stop()
+		old.node.Start()
+	}, "--offset-gap=3")
+	here.node.Start()
+	here.sluice(1, "--force", "link rollback old")
+	here.sluice(0, "", "link rollback old --force")
+	harness.MustContain(t, strings.Join(old.dump("orders", 1), "\n"), `0@0 "kept"`, `0@5 "lost"`, `0@6 "a"`, `0@9 "d"`, "end 10")
 }

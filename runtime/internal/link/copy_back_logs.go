@@ -131,6 +131,7 @@ func chunkOf(answer *kmsg.FetchResponseTopicPartition, from int64, isolation cop
 	}
 	chunk.Next = int64(batches[len(batches)-1].LastOffset()) + 1
 	chunk.Sparse = thinned(min(record.Offset(from), batches[0].BaseOffset()), batches)
+	chunk.Gap = slices.ContainsFunc(batches, func(b record.Batch) bool { return b.Control() && b.ProducerID() < 0 })
 	chunk.Batches = slices.DeleteFunc(batches, func(b record.Batch) bool { return isGap(b) && b.ProducerID() < 0 })
 	if isolation == copyback.Committed {
 		chunk.End = answer.LastStableOffset

@@ -373,16 +373,17 @@ func watchEnds(ctx context.Context, s *session, topics map[string]sourceTopic) {
 	})
 	asked, state := time.Now(), s.syncOf(s.link.Name)
 	ends, err := s.source.list(ctx, highWatermark, partitionsOf(mirrors...))
+	gaps := sourceGaps(ctx, s, ends)
 	if err != nil {
 		s.note("%s", atSource("list offsets", err))
 	} else {
-		gaps := sourceGaps(ctx, s, ends)
 		state.locked(func() { state.last.ends, state.last.gaps, state.last.seen = ends, gaps, asked })
 	}
 	for _, m := range mirrors {
 		for _, id := range partitionsOf(m) {
 			switch end := offsetAt(m.Ends, id.Index); {
 			case m.State != linkapi.Promoted || ends[id] <= end:
+			case gaps[id.Topic][id.Index].Count(end, ends[id]) == 0:
 			case s.view().copiedBack(id): // backLoop tells copies from late writes
 			case m.Failover:
 				s.note("%s: offsets %d to %d of the source were not copied", id, end, ends[id]-1)

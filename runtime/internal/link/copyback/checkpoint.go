@@ -152,6 +152,8 @@ func (c *checkpoint) rewind(localEnd, sourceEnd int64) {
 	exact := linear(last, c.Points[beyond])
 	if c.Points = c.Points[:beyond]; exact {
 		c.Points = append(c.Points, last.plus(min(localEnd-last.Local, sourceEnd-last.Source)))
+	} else if beyond == 0 { // the source began with a gap
+		c.Points = []point{{}}
 	}
 }
 

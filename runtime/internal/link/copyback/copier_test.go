@@ -297,3 +297,10 @@ func TestABacklogOfTransactionsDoesNotPostponeTheSaveThatOthersWaitFor(t *testin
 		}
 	})
 }
+
+func TestARewindIntoALeadingGapBeginsAgain(t *testing.T) {
+	c := checkpoint{Points: []point{{Source: 50}, {Local: 2, Source: 52}}}
+	if c.rewind(2, 10); c.position() != (point{}) {
+		t.Errorf("the copy goes on at %+v, want the start", c.position())
+	}
+}

@@ -71,6 +71,8 @@ type Chunk struct {
 	End     int64 // of the log at the time of the read
 	// Sparse says that some offsets before Next have neither a record nor a marker, as after compaction.
 	Sparse bool
+	// Gap says that some of those were skipped, by a sluice that was recovered.
+	Gap bool
 	// Deleted says that there are no batches because the log starts at Next.
 	Deleted bool
 	Err     error
@@ -176,9 +178,9 @@ type scan struct {
 	// deadline, if set, ends the scan with errUnfinished. Another call continues it.
 	deadline time.Time
 
-	start           int64 // of the log, if deleted
-	sparse, deleted bool  // of any chunk so far
-	err             error
+	start                int64 // of the log, if deleted
+	sparse, gap, deleted bool  // of any chunk so far
+	err                  error
 }
 
 func (s *scan) batches(ctx context.Context) iter.Seq[record.Batch] {
@@ -193,6 +195,7 @@ func (s *scan) batches(ctx context.Context) iter.Seq[record.Batch] {
 				return
 			}
 			s.sparse = s.sparse || chunk.Sparse
+			s.gap = s.gap || chunk.Gap
 			if chunk.Deleted {
 				s.deleted, s.start = true, chunk.Next
 				s.from = s.start // which may lie inside a batch

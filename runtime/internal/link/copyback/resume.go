@@ -41,6 +41,9 @@ func (p *partitionCopy) resume(ctx context.Context, stored Stored, sourceEnd int
 		if err != nil {
 			return err
 		}
+		if found.gap {
+			return p.resumeBeforeGap(ctx, sourceEnd, o)
+		}
 		if trusted, err = p.plausible(ctx, p.pointAt(found.unmixed)); err != nil {
 			return err
 		}
@@ -51,6 +54,35 @@ func (p *partitionCopy) resume(ctx context.Context, stored Stored, sourceEnd int
 	return p.resumeByRecords(ctx, sourceEnd, o)
 }
 
+// resumeBeforeGap is for a source that has skipped offsets, and so may have lost the last copies.
+func (p *partitionCopy) resumeBeforeGap(ctx context.Context, sourceEnd int64, o Options) error {
+	scanSource := func(from, to int64) *scan { return p.scanSource(from, to, Uncommitted) }
+	kept, err := lastBatchEnd(ctx, scanSource, 0, p.position().Source)
+	if err != nil {
+		return err
+	}
+	p.rewind(p.position().Local, kept)
+	return p.resumeByRecords(ctx, sourceEnd, o)
+}
+
+// skipLeadingGap is for a partition that was added to a recovered topic at the source.
+func (p *partitionCopy) skipLeadingGap(ctx context.Context, sourceEnd int64) error {
+	if p.position().Source > 0 {
+		return nil
+	}
+	source, first := p.scanSource(0, sourceEnd, Uncommitted), sourceEnd
+	for b := range source.batches(ctx) {
+		first = int64(b.BaseOffset())
+		break
+	}
+	if source.err == nil && source.gap && !source.deleted {
+		for i := range p.Points {
+			p.Points[i].Source = first
+		}
+	}
+	return source.err
+}
+
 // resumeByRecords is for a checkpoint that is new, or does not describe the logs. It goes on as a new producer.
 func (p *partitionCopy) resumeByRecords(ctx context.Context, sourceEnd int64, o Options) error {
 	localEnd, err := p.restoredEnd(ctx)
@@ -58,6 +90,9 @@ func (p *partitionCopy) resumeByRecords(ctx context.Context, sourceEnd int64, o 
 		return err
 	}
 	p.rewind(localEnd, sourceEnd)
+	if err := p.skipLeadingGap(ctx, sourceEnd); err != nil {
+		return err
+	}
 	if err := p.matchRecords(ctx, sourceEnd); err != nil {
 		return err
 	}
@@ -68,16 +103,20 @@ func (p *partitionCopy) resumeByRecords(ctx context.Context, sourceEnd int64, o 
 	p.Generation, p.Producer = o.Generation, noProducer
 	p.bumpEpoch()
 	p.mustSave = true
-	return p.resumeAfter(ownWrites{matched, matched}, sourceEnd, o.Force)
+	return p.resumeAfter(ownWrites{unmixed: matched, all: matched}, sourceEnd, o.Force)
 }
 
 // restoredEnd returns the position's local offset, unless a restore has lost the records before that.
 // Then it returns where the remaining ones end: the source has the only copies of the others.
 func (p *partitionCopy) restoredEnd(ctx context.Context) (int64, error) {
 	first := max(p.Cut, p.Next)
-	position := min(p.position().Local, max(p.end, first))
+	return lastBatchEnd(ctx, p.scanLocal, first, min(p.position().Local, max(p.end, first)))
+}
+
+// lastBatchEnd returns where the batches from first up to position end, or position if they are deleted.
+func lastBatchEnd(ctx context.Context, open func(from, to int64) *scan, first, position int64) (int64, error) {
 	for to, width := position, int64(1); to > first; to, width = to-width, 2*width {
-		window, end := p.scanLocal(max(to-width, first), to), int64(-1)
+		window, end := open(max(to-width, first), to), int64(-1)
 		window.isolation = Uncommitted
 		for b := range window.batches(ctx) {
 			end = min(int64(b.LastOffset())+1, to)
@@ -112,12 +151,13 @@ func (p *partitionCopy) load(stored Stored) error {
 type ownWrites struct {
 	unmixed int64 // up to this offset there are no others
 	all     int64 // where they would end if there were no others
+	gap     bool  // the source has skipped offsets, so neither holds
 }
 
 // findOwn reads batch headers at the source. Without pastOthers it stops at the first of another producer.
 func (p *partitionCopy) findOwn(ctx context.Context, sourceEnd int64, pastOthers bool) (ownWrites, error) {
 	from := p.position().Source
-	found, everything := ownWrites{from, from}, ownWrites{sourceEnd, sourceEnd}
+	found, everything := ownWrites{unmixed: from, all: from}, ownWrites{unmixed: sourceEnd, all: sourceEnd}
 	last := p.scanSource(max(from, sourceEnd-1), sourceEnd, Uncommitted)
 	for b := range last.batches(ctx) {
 		if others, own := p.othersBefore(b); own && others == 0 {
@@ -143,6 +183,7 @@ func (p *partitionCopy) findOwn(ctx context.Context, sourceEnd int64, pastOthers
 	if !mixed { // the source has deleted the last batches already
 		found = everything
 	}
+	found.gap = since.gap || since.sparse && !p.Compacted // a gap that records follow may have no marker
 	return found, since.err
 }
 
