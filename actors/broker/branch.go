@@ -116,7 +116,7 @@ type brancher struct {
 
 	mu      sync.Mutex
 	pending branch
-	floors  []inventory.Item // the growth floors of a pending restore
+	floors  map[controller.TopicID][]inventory.Item // the growth floors of a pending restore
 	// lost is set by an unclean election of this node, which begins a generation too: a survivor
 	// that restored nodes elect may lack what they had committed.
 	lost bool
@@ -139,14 +139,19 @@ func (b *brancher) load(store *persistence.Store) (err error) {
 	return cmp.Or(err, b.pending.save(store))
 }
 
-// dueFloors returns the growth floors to put once the node has registered in l: none if the cluster has outlived the loss.
-func (b *brancher) dueFloors(l lineage.Lineage) []inventory.Item {
+// dueFloors returns the growth floors to put once the node has registered: none if the cluster has outlived the loss.
+func (b *brancher) dueFloors(image *controller.Image) (items []inventory.Item) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.pending.due(l) {
+	if b.pending.due(image.Lineage()) {
 		return nil
 	}
-	return b.floors
+	for id, floor := range b.floors {
+		if _, exists := image.TopicByID(id); exists { // its name may be another topic's by now
+			items = append(items, floor...)
+		}
+	}
+	return items
 }
 
 func (b *brancher) electedUnclean() {

@@ -96,7 +96,7 @@ func (r *registrar) keepRegistered(in *service.Run) {
 			r.stale.Store(true)
 		}
 		if control := r.catalog.Controller(); err == nil {
-			_, err = control.PutItems(ctx, r.branch.dueFloors(control.Image().Lineage()))
+			_, err = control.PutItems(ctx, r.branch.dueFloors(control.Image()))
 		}
 		if err != nil {
 			r.env.Log.Debug("broker registration failed; retrying", "err", err, "retry_in", registerBackoff.Delay(failures))

@@ -28,7 +28,8 @@ func storedGaps(store *persistence.Store, image *controller.Image, gap lineage.G
 		}
 		for index := range t.Partitions {
 			if log := logs[partition.LogName(t.ID, int32(index))]; log != nil {
-				gaps[log.Name()] = gap.Offsets(partition.StoredPeak(log))
+				leading := max(image.FirstOffset(t.ID, int32(index))-log.Next(), 0)
+				gaps[log.Name()] = int64(leading) + gap.Offsets(partition.StoredPeak(log))
 			}
 		}
 	}
@@ -36,18 +37,18 @@ func storedGaps(store *persistence.Store, image *controller.Image, gap lineage.G
 }
 
 // restoredFloors returns the growth floors that go with the gaps of a restored store.
-func restoredFloors(store *persistence.Store, image *controller.Image) (floors []inventory.Item, err error) {
+func restoredFloors(store *persistence.Store, image *controller.Image) (map[controller.TopicID][]inventory.Item, error) {
 	gap, err := readGapMark(store)
 	if err != nil {
 		return nil, err
 	}
-	gaps := storedGaps(store, image, gap)
+	gaps, floors := storedGaps(store, image, gap), map[controller.TopicID][]inventory.Item{}
 	for _, t := range image.Topics() {
 		widest := gap.Offsets(1) // the nodes with replicas raise it further
 		for index := range t.Partitions {
 			widest = max(widest, gaps[partition.LogName(t.ID, int32(index))])
 		}
-		floors = append(floors, image.RaisedGrowthFloor(t.ID, widest)...)
+		floors[t.ID] = image.RaisedGrowthFloor(t.ID, widest)
 	}
 	return floors, nil
 }

@@ -18,6 +18,15 @@ func (i *Image) removedEnds(topic TopicID) (ends []record.Offset) {
 	return ends
 }
 
+// FirstOffset is where a partition's leading gap ends; 0 without one. A recovery counts its own gap
+// from there, even if the copy of the log is shorter.
+func (i *Image) FirstOffset(topic TopicID, partition int32) record.Offset {
+	if ends := i.removedEnds(topic); int(partition) < len(ends) {
+		return ends[partition]
+	}
+	return 0
+}
+
 // keepRemovedEnds adds the seals of the partitions that t is about to lose to its scaling.RemovedEnds.
 func (m *machine) keepRemovedEnds(t *Topic) {
 	seals := slices.Clone(t.Generations[len(t.Generations)-2].Seals)

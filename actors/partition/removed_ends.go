@@ -11,5 +11,6 @@ func (c *core) skipRemovedOffsets() bool {
 	if c.next >= end || !c.view.leading || c.mirrorMode() != NotMirror || c.awaitsTier() {
 		return false
 	}
+	end += c.next // a log that was lost and begun again has the gap of that loss below end
 	return c.proposeGap(end) == nil && c.next == end
 }

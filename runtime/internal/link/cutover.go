@@ -180,7 +180,7 @@ func advanceMirrors(ctx context.Context, s *session, from, to linkapi.State) (st
 		before := m
 		m.State = to
 		if from == linkapi.Stopping {
-			m = m.stopped(reports, s.syncOf(s.link.Name).report().ends)
+			m = m.stopped(reports, s.syncOf(s.link.Name).report().ends, m.firstOffsets(s.view().Image, reports))
 			if s.link.State != linkapi.Rehearsing {
 				floors = append(floors, s.view().RaisedGrowthFloor(m.ID, m.widestGap())...)
 			}

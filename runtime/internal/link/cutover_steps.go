@@ -92,23 +92,23 @@ func (m mirror) stopping(failover bool) mirror {
 	return m
 }
 
-// stopped returns m with the final offsets that its leaders report.
-func (m mirror) stopped(reports map[partition.ID]replicaReport, sourceEnds offsets) mirror {
+// stopped returns m with the final offsets that its leaders report. firsts are its firstOffsets.
+func (m mirror) stopped(reports map[partition.ID]replicaReport, sourceEnds, firsts offsets) mirror {
 	m.Generation++
 	m.Starts, m.Ends, m.Stable, m.Next = nil, nil, nil, nil
 	for _, id := range partitionsOf(m) {
 		r := reports[id]
 		m.Ends = append(m.Ends, r.End)
 		m.Stable = append(m.Stable, r.Stable)
-		switch {
+		switch reached := max(r.End, sourceEnds[id], firsts[id]); {
 		case m.Gap == 0:
 		case r.End == 0 && holdsPositions(m.Topic): // its channel would take a gap for deleted positions
 			m.Next = append(m.Next, 0)
 		case m.Sized != nil: // a copy that lags has not seen the source's rate
-			peak := max(cmp.Or(r.Peak, lineage.PeakOf(r.End)), lineage.PeakOf(sourceEnds[id]-r.End))
-			m.Next = append(m.Next, max(r.End, sourceEnds[id])+m.Sized.Offsets(peak))
+			peak := max(cmp.Or(r.Peak, lineage.PeakOf(r.End)), lineage.PeakOf(sourceEnds[id]-max(r.End, firsts[id])))
+			m.Next = append(m.Next, reached+m.Sized.Offsets(peak))
 		default:
-			m.Next = append(m.Next, max(r.End, sourceEnds[id])+m.Gap)
+			m.Next = append(m.Next, reached+m.Gap)
 		}
 	}
 	return m

@@ -33,8 +33,9 @@ func TestAPromotionWaitsForClientsAndForTheCopy(t *testing.T) {
 func TestOnlyAFailoverSkipsOffsets(t *testing.T) {
 	m, reports := mirrorNamed("orders"), copiedTo(0, offsets{input: 5}).reports
 	source := linkmeta.Source{Lineage: lineage.Founded("east"), Point: second(100)}
+	firsts := offsets{}
 	next := func(m mirror, failover bool, fixed *int64, sourceEnd int64) []int64 {
-		return m.withGap(second(160), source, true, fixed).stopping(failover).stopped(reports, offsets{input: sourceEnd}).Next
+		return m.withGap(second(160), source, true, fixed).stopping(failover).stopped(reports, offsets{input: sourceEnd}, firsts).Next
 	}
 	gap := lineage.Gap{Unseen: time.Minute}
 	wantEqual(t, "with a leader of an earlier release", next(m, true, nil, 5), []int64{5 + gap.Offsets(5)})
@@ -45,6 +46,10 @@ func TestOnlyAFailoverSkipsOffsets(t *testing.T) {
 	wantEqual(t, "after a promotion", next(m, false, nil, 5), nil)
 	wantEqual(t, "without positions", next(mirrorNamed(journal.Topic), true, nil, 5), []int64{0})
 	wantEqual(t, "of a log channel", next(mirrorNamed("sluice.channel.a.c"), true, new(int64(7)), 5), []int64{lineage.WideGap(time.Minute)})
+	firsts[input] = 9000
+	wantEqual(t, "of a copy that lacks the leading gap", next(m, true, nil, 0), []int64{9000 + gap.Offsets(3)})
+	wantEqual(t, "which is no burst", next(m, true, nil, 9002), []int64{9002 + gap.Offsets(3)})
+	clear(firsts)
 
 	source.Older = source.Lineage.Begin("a", lineage.Restore, second(0), second(120), 0)
 	wantEqual(t, "beside a restored source", next(m, true, nil, 5), []int64{5 + lineage.WideGap(time.Minute) + lineage.WideGap(2*time.Minute)})
@@ -65,7 +70,7 @@ func TestAFailoverNamesWhatIsLostAndWhatMayRepeat(t *testing.T) {
 		"a later commit": {5, 5, 4, nil, []string{"group job: orders-0 from offset 3 on"}},
 		"later records":  {6, 9, 3, []string{"orders-0: offsets 6 to 8"}, []string{"group job: orders-0 from offset 3 on"}},
 	} {
-		m := mirrorNamed("orders").stopped(copiedTo(0, offsets{input: c.end}).reports, nil)
+		m := mirrorNamed("orders").stopped(copiedTo(0, offsets{input: c.end}).reports, nil, nil)
 		m.State = linkapi.Promoted
 		q := checkpoints{applied: &checkpoint{groups: groupAt(3), Cut: cutAt(offsets{input: 5})}, pending: []*checkpoint{{groups: groupAt(c.sourceOffset)}}}
 		r := linkapi.LinkResult{Point: second(0)}

@@ -3,6 +3,8 @@ package link
 import (
 	"context"
 
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -20,6 +22,19 @@ func copyGrowthFloors(ctx context.Context, s *session) error {
 	}
 	_, err := s.control().PutItems(ctx, items)
 	return err
+}
+
+// firstOffsets tells where the source's partitions begin, which a copy that lags may not have reached.
+func (m mirror) firstOffsets(image *controller.Image, reports map[partition.ID]replicaReport) offsets {
+	firsts := offsets{}
+	for _, id := range partitionsOf(m) {
+		first := image.FirstOffset(m.ID, id.Index)
+		if reports[id].End == 0 { // the item may lag too
+			first = max(first, image.GrowthFloor(m.ID))
+		}
+		firsts[id] = int64(first)
+	}
+	return firsts
 }
 
 // widestGap is the most offsets that a failover skips in a partition of a stopped mirror.

@@ -83,6 +83,8 @@ func (h handover) items(local, source linkmeta.Items) yield {
 		switch {
 		case slices.Contains([]string{linkmeta.TopologyVersion, linkapi.MirrorKind, linkmeta.LinkKind, linkmeta.ItemKind, linkmeta.FindingKind}, kind):
 			continue // a history stays, and standDown sees to links
+		case inventory.OnlyRises(kind):
+			continue
 		case !h.superseded && (onlyHere || changedHere && kind != linkapi.Topology):
 			continue
 		case kind == linkapi.Topology:

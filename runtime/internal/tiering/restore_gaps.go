@@ -3,6 +3,7 @@ package tiering
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -71,12 +72,30 @@ func (s *source) provesEnd(p *partitionPlan) bool {
 
 // lastEnd is the highest log end that the source is known to have had.
 func (p *partitionPlan) lastEnd() record.Offset {
-	return max(p.reached, p.highest, p.point.End, p.newest().Reached)
+	return max(p.first, p.reached, p.highest, p.point.End, p.newest().Reached)
+}
+
+// findFirstOffsets sets partitionPlan.first.
+func (r *restorer) findFirstOffsets(context.Context) error {
+	for _, t := range r.topics {
+		var ends []record.Offset
+		if t.deleted != nil {
+			ends = t.deleted.RemovedEnds
+		} else if at, found := slices.BinarySearchFunc(r.source.Items, inventory.Item{Kind: inventory.RemovedEnds, Name: t.Name}, inventory.Compare); found {
+			_ = json.Unmarshal(r.source.Items[at].Value, &ends) // restoreItems reports a malformed one
+		}
+		for _, p := range t.parts {
+			if int(p.Index) < len(ends) {
+				p.first = ends[p.Index]
+			}
+		}
+	}
+	return nil
 }
 
 // peak is that of the last upload or restore point, unless more has come since.
 func (p *partitionPlan) peak() lineage.Peak {
-	timed := p.newest().Reached
+	timed := max(p.first, p.newest().Reached)
 	if p.point.Peak > 0 {
 		timed = max(timed, p.point.End)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -41,6 +42,14 @@ func TestWhereARestoredPartitionContinues(t *testing.T) {
 		g := r.gaps(&topicPlan{TopicSpec: controller.TopicSpec{Name: c.topic}}, p, earlierRestores{c.earlier, c.deleted}, time.Unix(60, 0))
 		want(t, name, int64(g.next(p)), c.want)
 	}
+}
+
+func TestAGapFollowsTheLeadingOneThatTheStoreLacks(t *testing.T) {
+	p := &partitionPlan{}
+	r := restorer{topics: []*topicPlan{{TopicSpec: controller.TopicSpec{Name: "t"}, parts: []*partitionPlan{p}}}}
+	r.source.Written, r.source.Items = noon, []inventory.Item{{Kind: inventory.RemovedEnds, Name: "t", Value: []byte("[1000000]")}}
+	want(t, "the error", r.findFirstOffsets(t.Context()), nil)
+	want(t, "the next offset", int64(r.gaps(r.topics[0], p, earlierRestores{}, noon).next(p)), 1_000_000+lineage.Gap{}.Offsets(1))
 }
 
 func TestOnlyACleanStopProvesAnEnd(t *testing.T) {

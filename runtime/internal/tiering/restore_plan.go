@@ -48,6 +48,8 @@ type partitionPlan struct {
 	newerThanPoint bool
 	// highest is the last log end that the source has told of.
 	highest record.Offset
+	// first is its controller.Image.FirstOffset, which the store may not have reached.
+	first record.Offset
 	// endKnown says that the source gave out no offset from lastEnd on, so that no gap is needed.
 	endKnown bool
 	saved    partition.SavedState

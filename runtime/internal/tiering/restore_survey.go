@@ -34,7 +34,7 @@ func (r *restorer) survey(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, step := range []func(context.Context) error{r.findPartitions, r.findLowered, r.comparePartitions, r.findTrims, r.checkStops, r.reconcileTopics} {
+	for _, step := range []func(context.Context) error{r.findPartitions, r.findLowered, r.comparePartitions, r.findTrims, r.checkStops, r.reconcileTopics, r.findFirstOffsets} {
 		if err := step(ctx); err != nil {
 			return err
 		}
