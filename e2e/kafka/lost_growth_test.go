@@ -119,7 +119,7 @@ func TestARollbackFillsAPartitionThatBeginsWithAGap(t *testing.T) {
 	}
 	old.tool("kafka-topics --alter --topic orders --partitions 2")
 	here.sluice(0, "", "link rollback old")
-	harness.MustContain(t, strings.Join(old.dump("orders", 1), "\n"), `1@50 "x"`)
+	harness.MustContain(t, strings.Join(old.dump("orders", 1), "\n"), `1@50 ""="x"`)
 }
 
 func TestARollbackTakesNoGapAtTheSourceForCopiedRecords(t *testing.T) {
