@@ -175,7 +175,13 @@ func held(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	until(ts, args[1]+" held", func() bool {
 		st, err := c.Status(context.Background())
-		return err == nil && strconv.FormatInt(st.Ledger.Held, 10) == args[1]
+		var inChannels int64 // the ledger also counts events on their way to one
+		for _, a := range st.Agents {
+			for _, channel := range a.Channels {
+				inChannels += channel.Size
+			}
+		}
+		return err == nil && inChannels == st.Ledger.Held && strconv.FormatInt(inChannels, 10) == args[1]
 	})
 }
 
