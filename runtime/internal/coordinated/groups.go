@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/coordwait"
 )
 
 // OffsetsTopic is where coordinators keep groups.
@@ -34,7 +36,7 @@ type Offset struct {
 // Groups returns the groups that have offsets, by name. It fails rather than leave one out.
 func Groups(ctx context.Context, client *kgo.Client) (groups []Group, err error) {
 	var listed kadm.ListedGroups
-	err = listWhole(ctx, client, OffsetsTopic, func() (err error) {
+	err = coordwait.ListWhole(ctx, client, OffsetsTopic, func() (err error) {
 		listed, err = kadm.NewClient(client).ListGroups(ctx)
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/txnimport"
 )
@@ -31,7 +32,7 @@ var ErrTooManyIDs = fmt.Errorf("there are more than %d transactional ids", liste
 
 // TransactionalIDs returns a cluster's transactional ids, sorted. It fails rather than leave one out.
 func TransactionalIDs(ctx context.Context, client *kgo.Client) (ids []string, err error) {
-	err = listWhole(ctx, client, TransactionsTopic, func() error {
+	err = coordwait.ListWhole(ctx, client, TransactionsTopic, func() error {
 		listed, err := kadm.NewClient(client).ListTransactions(ctx, nil, nil)
 		ids = listed.TransactionalIDs()
 		return err
@@ -58,7 +59,7 @@ func Transactions(ctx context.Context, client *kgo.Client, seesTopic bool) (all 
 		return err
 	}
 	if seesTopic {
-		err = listWhole(ctx, client, TransactionsTopic, list)
+		err = coordwait.ListWhole(ctx, client, TransactionsTopic, list)
 	} else {
 		err = list()
 	}

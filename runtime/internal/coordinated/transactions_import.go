@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/internal/txnimport"
 )
 
@@ -102,7 +103,7 @@ func (i *importer) sendPending(ctx context.Context) error {
 		}
 	}
 	if len(i.pending) > 0 {
-		return ErrNoCoordinator
+		return coordwait.ErrNoCoordinator
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 // PrintGroupList prints one row for each group in one of states, or in any state.
 func PrintGroupList(cmd *cobra.Command, broker *BrokerFlags, form string, states []string) error {
 	return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
-		listed, failed := ListGroups(ctx, kadm.NewClient(cl), states...)
+		listed, failed := listEveryGroup(ctx, cl, states)
 		found := withLag(ctx, cl, cmd.ErrOrStderr(), listed)
 		var rows [][]string
 		for _, g := range found {
