@@ -174,7 +174,7 @@ func (rc *opening) abandon() {
 	rc.witness.Stop(false)
 	rc.dir.CloseSegments()
 	rc.dir.Disks.Close()
-	rc.dir.Lock.Close()
+	rc.dir.Unlock()
 }
 
 // recover learns from Badger what is live, starts the committer, and replays

@@ -117,7 +117,7 @@ func (s *Store) shut(failed error) error {
 	}
 	s.dir.CloseSegments()
 	s.dir.Disks.Close()
-	s.dir.Lock.Close()
+	s.dir.Unlock()
 	return cmp.Or(err, damage)
 }
 

@@ -79,7 +79,7 @@ func (in *inspector) inspect(load func() *recovery.Loader) (r Report, err error)
 	if err := in.Dir.LockWithKeys(); err != nil {
 		return r, err
 	}
-	defer in.Dir.Lock.Close()
+	defer in.Dir.Unlock()
 	if in.disks, err = openDisks(load().Dir); err != nil {
 		return r, err
 	}

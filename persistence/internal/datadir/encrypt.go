@@ -91,7 +91,7 @@ func (dd *Dir) LockWithKeys() (err error) {
 	}
 	dd.Cipher = nil
 	if err := dd.LoadKeys(); err != nil { // the last owner may have rotated meanwhile
-		return errors.Join(err, dd.Lock.Close())
+		return errors.Join(err, dd.Unlock())
 	}
 	return nil
 }

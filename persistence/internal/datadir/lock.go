@@ -43,6 +43,11 @@ func Lock(dir string) (*os.File, error) {
 	return nil, fmt.Errorf("lock: %w", err)
 }
 
+// Unlock releases the directory. A close alone would not while a forked child has yet to exec.
+func (dd *Dir) Unlock() error {
+	return errors.Join(unix.Flock(int(dd.Lock.Fd()), unix.LOCK_UN), dd.Lock.Close())
+}
+
 // orphanMax is how long Lock waits for the child of a process that was killed
 // while the child looked at Badger: it holds the lock too, and ends at once.
 const orphanMax = 10 * time.Second
