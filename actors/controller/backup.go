@@ -46,7 +46,7 @@ type DeletedTopic struct {
 	UploadIn string `json:"uploadIn,omitempty"`
 	// Logs has every partition, or none if the logs were deleted with the topic.
 	Logs []DeletedPartition `json:"logs,omitempty"`
-	// RemovedEnds are the end offsets of the partitions that shrinks have removed.
+	// RemovedEnds are the end offsets of the partitions that shrinks have removed, or recoveries may have lost.
 	RemovedEnds []record.Offset `json:"removedEnds,omitempty"`
 	// GrowthFloor is its Image.GrowthFloor.
 	GrowthFloor record.Offset `json:"growthFloor,omitempty"`

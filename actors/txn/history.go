@@ -17,7 +17,7 @@ const tagHistory = 1002
 type history struct {
 	// decided is the timestamp of the last transaction's markers. It rises with each; 0: unknown.
 	decided int64
-	// aborts has each partition's last abort marker. Copies of a value share it.
+	// aborts has each partition's last abort marker, or a bound for it. Copies of a value share it.
 	aborts map[Partition]markerhint.Abort
 }
 
