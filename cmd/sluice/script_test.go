@@ -239,9 +239,10 @@ func count(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 3 {
 		ts.Fatalf("usage: count GLOB N REGEXP")
 	}
-	got := len(regexp.MustCompile("(?m)"+args[2]).FindAllString(all(ts, args[0]), -1))
+	text := all(ts, args[0])
+	got := len(regexp.MustCompile("(?m)"+args[2]).FindAllString(text, -1))
 	if want := args[1]; want != strconv.Itoa(got) {
-		ts.Fatalf("%s matches %d times in %s, want %s", args[2], got, args[0], want)
+		ts.Fatalf("%s matches %d times in %s, want %s:\n%.4000s", args[2], got, args[0], want, text)
 	}
 }
 

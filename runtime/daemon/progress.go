@@ -101,10 +101,12 @@ func (p progress) ready(status admin.Status, advertised string, https bool, took
 // backlog says what the channels still hold: "312 events held in c1".
 func backlog(status admin.Status) string {
 	var n int64
-	var where []string
+	var where, silent []string
 	for _, a := range status.Agents {
 		for _, c := range a.Channels {
-			if c.Size > 0 {
+			if c.Stale {
+				silent = append(silent, c.Name)
+			} else if c.Size > 0 {
 				n += c.Size
 				where = append(where, c.Name)
 			}
@@ -116,10 +118,17 @@ func backlog(status admin.Status) string {
 			}
 		}
 	}
-	if n == 0 {
+	var said []string
+	if n > 0 {
+		said = append(said, fmt.Sprintf("%s held in %s", plural.Count(n, "event"), strings.Join(where, ", ")))
+	}
+	if len(silent) > 0 {
+		said = append(said, "no count from "+strings.Join(silent, ", "))
+	}
+	if len(said) == 0 {
 		return "no events held"
 	}
-	return fmt.Sprintf("%s held in %s", plural.Count(n, "event"), strings.Join(where, ", "))
+	return strings.Join(said, "; ")
 }
 
 // firstLine returns the first line of s, quoted if a terminal might interpret it.

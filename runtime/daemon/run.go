@@ -104,7 +104,6 @@ func (r runner) run(ctx context.Context) error {
 	if why == nil && errors.Is(context.Cause(ctx), errRestart) {
 		return r.stopForRestart()
 	}
-	r.out.say("draining: sources stop, sinks deliver; %s%s", backlog(r.node.Status()), r.forceHint())
 	return r.drain(why, asked)
 }
 
@@ -151,6 +150,7 @@ func (r runner) awaitStop(ctx context.Context, reload func()) os.Signal {
 
 // drain stops the daemon, which was asked to at the given time, and reports progress.
 func (r runner) drain(why os.Signal, asked time.Time) error {
+	r.out.say("draining: sources stop, sinks deliver; %s%s", backlog(r.node.Status()), r.forceHint())
 	r.notify("STOPPING=1")
 	// The unit's own timeout need not know --drain.
 	r.notify(fmt.Sprint("EXTEND_TIMEOUT_USEC=", (r.o.Config.Drain + closeAllowance).Microseconds()))
