@@ -221,9 +221,12 @@ func benchTierIdle(c *harness.Cluster, partitions int32) {
 	awaitTier(t, n1.Kafka, "idle", "is uploaded", func(u tiered.Usage, end int64) bool { return u.LocalStart == end })
 	time.Sleep(5 * time.Second)
 	node := &harness.BenchNode{B: t, PID: n1.Is().Cmd.Process.Pid}
-	requests, cpu := harness.SumOfMetric(n1.Is(), "sluice_tier_requests_total"), node.CPUSeconds()
-	time.Sleep(idleFor)
-	cores := (node.CPUSeconds() - cpu) / idleFor.Seconds()
-	t.Logf("%d partitions: %.0f requests for one object each, then %.0f in %v, at %.3f cores", partitions, requests,
-		harness.SumOfMetric(n1.Is(), "sluice_tier_requests_total")-requests, idleFor, cores)
+	// Each partition sweeps a minute after its election, which falls into the first of these periods.
+	for range 2 {
+		requests, cpu := harness.SumOfMetric(n1.Is(), "sluice_tier_requests_total"), node.CPUSeconds()
+		time.Sleep(idleFor)
+		cores := (node.CPUSeconds() - cpu) / idleFor.Seconds()
+		t.Logf("%d partitions: %.0f requests so far, then %.0f in %v, at %.3f cores", partitions, requests,
+			harness.SumOfMetric(n1.Is(), "sluice_tier_requests_total")-requests, idleFor, cores)
+	}
 }
