@@ -98,7 +98,8 @@ func (p progress) ready(status admin.Status, advertised string, https bool, took
 	}
 }
 
-// backlog says what the channels still hold: "312 events held in c1".
+// backlog says what channels and sinks still hold, and which channels did not answer:
+// "312 events held in c1; no count from c2".
 func backlog(status admin.Status) string {
 	var n int64
 	var where, silent []string
