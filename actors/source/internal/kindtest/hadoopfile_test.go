@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/internal/hadoopfile"
 	"github.com/sluicehq/sluice/actors/sink"
-	"github.com/sluicehq/sluice/actors/source/internal/hadoopfile"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"

@@ -8,9 +8,9 @@ import (
 	"io"
 	"strings"
 
+	"github.com/sluicehq/sluice/actors/internal/hadoopfile"
 	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
-	"github.com/sluicehq/sluice/actors/source/internal/hadoopfile"
 	"github.com/sluicehq/sluice/internal/stall"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -5,8 +5,8 @@ import (
 	"io"
 	"strconv"
 
+	"github.com/sluicehq/sluice/actors/internal/hadoopfile"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
-	"github.com/sluicehq/sluice/actors/source/internal/hadoopfile"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
