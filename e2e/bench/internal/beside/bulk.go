@@ -131,7 +131,7 @@ func (c *client) tool(ctx context.Context) error {
 		return err
 	}
 	w := c.stopwatch()
-	cmd := exec.CommandContext(ctx, c.Tool[0], append(c.Tool[1:], "--topic", c.topic, "--num-records", strconv.Itoa(c.Records),
+	cmd := exec.CommandContext(ctx, c.Java[0], append(c.Java[1:], "org.apache.kafka.tools.ProducerPerformance", "--topic", c.topic, "--num-records", strconv.Itoa(c.Records),
 		"--record-size", strconv.Itoa(c.Size), "--throughput", "-1", "--producer-props", "bootstrap.servers="+c.Brokers[0])...)
 	text, err := cmd.CombinedOutput()
 	m := toolSummary.FindStringSubmatch(string(text))

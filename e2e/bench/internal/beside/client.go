@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/sluicehq/sluice/internal/measure"
 )
@@ -31,6 +32,8 @@ const (
 	modeTool  mode = "tool"  // kafka-producer-perf-test
 	modeFill  mode = "fill"  // append tiny batches, and measure nothing
 	modeCold  mode = "cold"  // consume from the disk beside a producer
+
+	modeEveryday mode = "everyday" // one of applications
 )
 
 // workload is what a client does, to whichever server.
@@ -40,7 +43,10 @@ type workload struct {
 	MB, Records      int // of a bulk run; of the tool or a fill
 	Batch, Producers int
 	Rate             int
-	Span             time.Duration // bulk: stop producing after this; rate: measure this long
+	Application      string
+	Groups           int           // of an application
+	Warm             time.Duration // an application runs this long before it is measured
+	Span             time.Duration // bulk: stop producing after this; others: measure this long
 	Idle             time.Duration // then read the memory again
 	Quiet            time.Duration // bulk: count the bytes written until there were none for this long; 0: do not count
 	Compressed       bool          // log text in lz4 batches, in place of random bytes
@@ -59,7 +65,8 @@ type job struct {
 	Nodes                  int
 	Started                time.Time
 	Measured, All          measure.Processes // All must be idle before a measurement
-	Tool                   []string
+	Password               string            // of superUser, for SCRAM
+	Java                   []string          // the command, with Kafka's jars
 }
 
 // client does one run. It shares no code with the server, so a change there cannot move the yardstick.
@@ -78,7 +85,7 @@ func runClient(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err := json.NewDecoder(in).Decode(&c.job); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, runLimit+c.Span+c.Idle+quietSpans*c.Quiet)
+	ctx, cancel := context.WithTimeout(ctx, runLimit+c.Warm+c.Span+c.Idle+quietSpans*c.Quiet)
 	defer cancel()
 	ctx, c.fail = context.WithCancelCause(ctx)
 	if err := errors.Join(c.run(ctx), context.Cause(ctx)); err != nil {
@@ -130,6 +137,8 @@ func (c *client) run(ctx context.Context) (err error) {
 		err = c.fill(ctx, c.Records, false)
 	case modeCold:
 		err = c.cold(ctx)
+	case modeEveryday:
+		err = c.everyday(ctx)
 	}
 	if err != nil {
 		return err
@@ -148,6 +157,9 @@ func (c *client) run(ctx context.Context) (err error) {
 func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
 func (c *client) connect(more ...kgo.Opt) (*kgo.Client, error) {
+	if c.Password != "" {
+		more = append(more, kgo.SASL(scram.Auth{User: superUser, Pass: c.Password}.AsSha512Mechanism()))
+	}
 	return kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(c.Brokers[0]), kgo.DialTLSConfig(c.tls), kgo.DefaultProduceTopic(c.topic), kgo.DisableClientMetrics(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RequiredAcks(kgo.AllISRAcks()),

@@ -67,8 +67,8 @@ func (c *comparison) row(ctx context.Context, r row) error {
 		return c.agents(ctx, r)
 	}
 	pair := []serverKind{
-		{product: r.peer, nodes: r.nodes, tls: r.tls, shaped: r.shaped, sync: r.peer != kafkaName && r.durability == bothSync}, // Kafka's is a topic's setting
-		{product: sluiceName, nodes: r.nodes, tls: r.tls, shaped: r.shaped, sync: r.durability != neitherSyncs, flags: r.flags},
+		{product: r.peer, nodes: r.nodes, tls: r.tls, secured: r.secured, shaped: r.shaped, sync: r.peer != kafkaName && r.durability == bothSync}, // Kafka's is a topic's setting
+		{product: sluiceName, nodes: r.nodes, tls: r.tls, secured: r.secured, shaped: r.shaped, sync: r.durability != neitherSyncs, flags: r.flags},
 	}
 	if r.load.Fresh {
 		return errors.Join(c.stopExcept(), c.fresh(ctx, r, pair))
@@ -192,9 +192,7 @@ func (c *comparison) measure(s *server, w workload) (values, error) {
 	for _, other := range c.running {
 		j.All = append(j.All, other.pids...)
 	}
-	if w.Mode == modeTool {
-		j.Tool = c.jvm("-Xmx512M", "org.apache.kafka.tools.ProducerPerformance")
-	}
+	j.Password, j.Java = s.password, c.jvm("-Xmx512M")
 	input, err := json.Marshal(j)
 	if err != nil {
 		return nil, err

@@ -28,6 +28,7 @@ type settings struct {
 	rounds, mb, batch, producers, rate   int
 	port, linkMbit, aged                 int
 	latency, limit, warm, idle, quiet    time.Duration
+	everyday                             time.Duration
 	smoke                                bool
 }
 
@@ -66,13 +67,13 @@ func run(ctx context.Context, name string, args, asked []string) error {
 	}
 	if s.smoke {
 		s.rounds, s.mb, s.latency, s.warm, s.idle, s.lines = 1, 10, time.Second, 0, time.Second/10, "10000"
-		s.aged, s.quiet = 10000, time.Second
+		s.aged, s.quiet, s.everyday = 10000, time.Second, 2*time.Second
 		if err := f.Parse(args); err != nil { // flags that are given win
 			return err
 		}
 	}
-	if min(s.rounds, s.mb, s.batch, s.producers, s.rate, s.linkMbit) < 1 || min(s.latency, s.limit) < time.Second {
-		return errors.New("-rounds, -mb, -batch, -producers, -rate and -link must be at least 1, and -latency and -limit at least 1s")
+	if min(s.rounds, s.mb, s.batch, s.producers, s.rate, s.linkMbit) < 1 || min(s.latency, s.limit, s.everyday) < time.Second {
+		return errors.New("-rounds, -mb, -batch, -producers, -rate and -link must be at least 1, and -latency, -limit and -everyday at least 1s")
 	}
 	if f.NArg() > 0 {
 		asked = f.Args()
@@ -122,6 +123,7 @@ func (s *settings) flags(name string) *flag.FlagSet {
 	f.IntVar(&s.linkMbit, "link", 2000, "Mbit/s of a node's link in row e3, each way")
 	f.DurationVar(&s.limit, "limit", 20*time.Second, "a throughput run stops producing after this long")
 	f.DurationVar(&s.latency, "latency", 3*time.Second, "length of a latency run")
+	f.DurationVar(&s.everyday, "everyday", 8*time.Second, "length of an everyday row's run, after its warm-up")
 	f.DurationVar(&s.warm, "warm", 50*time.Second, "longest warm-up of one node; three nodes get twice that")
 	f.DurationVar(&s.idle, "idle", 25*time.Second, "after their last round, rows d and e1 read the memory again after this long without load; 0 skips that")
 	f.BoolVar(&s.smoke, "smoke", false, "one tiny round without warm-up, which shows only that everything works")
@@ -130,9 +132,9 @@ func (s *settings) flags(name string) *flag.FlagSet {
 		for _, step := range slices.Sorted(maps.Keys(steps)) {
 			fmt.Fprintf(os.Stderr, "       go run ./e2e/bench %s %s\n", step, steps[step].usage)
 		}
-		fmt.Fprint(os.Stderr, "\nRows (a peer's name selects all of its rows but aged; r, e and f select their numbered rows):\n")
+		fmt.Fprint(os.Stderr, "\nRows (a peer's name selects all of its rows but aged; r, e and f select their numbered rows; everyday selects java to production):\n")
 		for _, r := range (settings{}).rows() {
-			fmt.Fprintf(os.Stderr, "  %-9s %-10s %s\n", r.name, strings.ToLower(r.peer), r.title())
+			fmt.Fprintf(os.Stderr, "  %-12s %-10s %s\n", r.name, strings.ToLower(r.peer), r.title())
 		}
 		fmt.Fprint(os.Stderr, "\nFlags:\n")
 		f.PrintDefaults()

@@ -16,6 +16,10 @@ type section struct {
 }
 
 var sections = []section{
+	{
+		"Everyday loads; only sluice fsyncs", kafkaName, strings.Fields("java production defaults larger replay commits transactions blocking single exporter neighbour services"),
+		[]string{"per_s", "cpu_us", "wait_p50_ms", "wait_p99_ms"},
+	},
 	{"Throughput", kafkaName, strings.Fields("d c a b p lz4 many small aged cold tls e1 e2 e3 small3"), []string{"produce_mbs", "produce_cpu", "consume_mbs", "consume_cpu"}},
 	{"Background work", kafkaName, strings.Fields("small aged small3"), []string{"written_share", "total_cpu"}},
 	{"Latency", kafkaName, strings.Fields("f3 f2 f1 f4 cold"), []string{"ack_p50_ms", "ack_p99_ms", "e2e_p99_ms", "server_cores"}},

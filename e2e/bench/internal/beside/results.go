@@ -58,6 +58,10 @@ type metric struct {
 var metrics = []metric{
 	{"ready_ms", "all brokers listed, ms", lower},
 	{"first_ack_ms", "first ack, ms", lower},
+	{"per_s", "a second", higher},
+	{"cpu_us", "CPU each, µs", lower},
+	{"wait_p50_ms", "latency p50, ms", lower},
+	{"wait_p99_ms", "latency p99, ms", lower},
 	{"produce_mbs", "produce MB/s", higher},
 	{"on_disk_mbs", "produce until all is on disk, MB/s", higher},
 	{"produce_cpu", "produce CPU s/GB", lower},
@@ -91,7 +95,7 @@ func metricOf(key string) metric {
 // brief is for the progress line.
 func (v values) brief() string {
 	var parts []string
-	for _, key := range []string{"first_ack_ms", "produce_mbs", "produce_cpu", "consume_mbs", "consume_cpu", "written_share", "ack_p99_ms", "server_cores", "agent_mbs", "agent_cpu"} {
+	for _, key := range []string{"first_ack_ms", "per_s", "cpu_us", "wait_p50_ms", "produce_mbs", "produce_cpu", "consume_mbs", "consume_cpu", "written_share", "ack_p99_ms", "server_cores", "agent_mbs", "agent_cpu"} {
 		if x, ok := v[key]; ok {
 			parts = append(parts, metricOf(key).title+" "+figure(x))
 		}

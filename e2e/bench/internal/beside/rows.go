@@ -29,13 +29,14 @@ type row struct {
 	nodes      int
 	durability durability
 	tls        bool
+	secured    bool // TLS and SCRAM
 	shaped     bool // the nodes are in a network of their own
 	aged       bool // the topic is filled with tiny batches first; the row runs only if it is named
 	load       workload
 }
 
 func (r row) title() string {
-	if r.peer == flumeName {
+	if r.peer == flumeName || r.load.Mode == modeEveryday {
 		return r.work
 	}
 	if r.load.Mode == modeReady {
@@ -98,8 +99,40 @@ func (s settings) rows() []row {
 		{name: "agent-f", peer: flumeName, work: "TAILDIR, JSON interceptor"},
 		{name: "agent-g", peer: flumeName, work: "TAILDIR, HTTP sink"},
 	}
+	rows = append(s.everydayRows(), rows...)
 	for i := range rows {
 		rows[i].peer = cmp.Or(rows[i].peer, kafkaName)
+	}
+	return rows
+}
+
+// everydayRows are the loads of ordinary applications. Only sluice fsyncs.
+func (s settings) everydayRows() []row {
+	const javaBatch = 16384
+	javaWarm := 3 * s.everyday / 2 // for the client's JIT compiler
+	rows := []row{
+		{name: "java", work: "Java's default producers and consumer", load: workload{Application: "java", Groups: 1, Warm: javaWarm}},
+		{name: "defaults", work: "16 KiB batches, one reader", load: workload{Application: "stream", Batch: javaBatch}},
+		{name: "larger", work: "20 kB batches, one reader", load: workload{Application: "stream", Batch: 20000}},
+		{name: "neighbour", work: "a quiet topic beside 16 KiB batches", load: workload{Application: "neighbour", Batch: javaBatch}},
+		{name: "blocking", work: "32 senders that wait for each record", load: workload{Application: "blocking", Producers: 32}},
+		{name: "single", work: "one sender that waits for each record", load: workload{Application: "blocking", Producers: 1, Partitions: 1}},
+		{name: "services", work: "200 quiet senders to four readers", load: workload{Application: "services", Producers: 200, Partitions: 100}},
+		{name: "replay", work: "replaying one-record batches", load: workload{Application: "replay", Records: s.mb * 50}},
+		{name: "commits", work: "offset commits of 16 groups", load: workload{Application: "commits", Groups: 16}},
+		{name: "transactions", work: "transactions of eight producers", load: workload{Application: "transactions", Producers: 8}},
+		{name: "exporter", work: "end offsets of 1,000 partitions", load: workload{Application: "exporter", Partitions: 1000, KeepTopic: true}},
+		{
+			name: "production", work: "three replicas, TLS, SCRAM, lz4, two groups", nodes: 3, secured: true,
+			load: workload{Application: "java", Groups: 2, Compressed: true, Warm: 2 * javaWarm},
+		},
+	}
+	for i := range rows {
+		r, w := &rows[i], &rows[i].load
+		r.nodes = cmp.Or(r.nodes, 1)
+		w.Mode, w.Size, w.Span = modeEveryday, recordSize, s.everyday
+		w.Warm = cmp.Or(w.Warm, 3*s.everyday/8)
+		w.Partitions, w.Producers = cmp.Or(w.Partitions, partitions), cmp.Or(w.Producers, s.producers)
 	}
 	return rows
 }
@@ -131,13 +164,13 @@ func (s settings) warmUp() []workload {
 	return []workload{small, large, s.steady(3 * time.Second)}
 }
 
-// selectRows keeps the rows that are asked for by name, by name without the number, or by peer.
+// selectRows keeps the rows that are asked for by name, by name without the number, by peer, or as "everyday".
 func selectRows(all []row, asked []string) ([]row, error) {
 	named := func(r row, name string) bool {
 		if r.aged || slices.ContainsFunc(all, func(other row) bool { return other.name == name }) {
 			return name == r.name
 		}
-		return name == strings.TrimRight(r.name, "1234") || strings.EqualFold(name, r.peer)
+		return name == strings.TrimRight(r.name, "1234") || strings.EqualFold(name, r.peer) || name == "everyday" && r.load.Mode == modeEveryday
 	}
 	for _, name := range asked {
 		if !slices.ContainsFunc(all, func(r row) bool { return named(r, name) }) {

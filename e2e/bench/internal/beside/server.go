@@ -23,6 +23,7 @@ type serverKind struct {
 	product, flags    string
 	nodes             int
 	sync, tls, shaped bool
+	secured           bool
 }
 
 func (k serverKind) String() string {
@@ -32,6 +33,9 @@ func (k serverKind) String() string {
 	}
 	if k.tls {
 		name += "-tls"
+	}
+	if k.secured {
+		name += "-secured"
 	}
 	if k.shaped {
 		name += "-shaped"
@@ -43,6 +47,7 @@ func (k serverKind) String() string {
 type server struct {
 	serverKind
 	dir, keystore  string
+	password       string   // of superUser, if secured
 	clients, peers []string // addresses, by node
 	network        *network // if shaped
 	processes      []*measure.Process
@@ -97,6 +102,11 @@ func (l *launcher) start(ctx context.Context, kind serverKind) (*server, error) 
 	if kind.tls {
 		s.keystore = filepath.Join(s.dir, "keystore.pem")
 		if err := writeKeystore(s.keystore); err != nil {
+			return nil, err
+		}
+	}
+	if kind.secured {
+		if err := l.secure(ctx, s); err != nil {
 			return nil, err
 		}
 	}
@@ -166,9 +176,12 @@ func (s *server) nodeDir(i int) string { return filepath.Join(s.dir, fmt.Sprint(
 
 func (l *launcher) sluiceCommand(s *server, i int) []string {
 	command := []string{l.sluice, "serve", "--node", fmt.Sprint("n", i+1), "--data", s.nodeDir(i), "--http", "127.0.0.1:0"}
-	if s.tls {
+	switch {
+	case s.secured:
+		command = append(command, "--kafka", "SASL_SSL://"+s.clients[i], "--settings", s.securityFile(i, "sluice.yaml"))
+	case s.tls:
 		command = append(command, "--kafka", "SSL://"+s.clients[i], "--tls-cert", s.keystore)
-	} else {
+	default:
 		command = append(command, "--kafka", s.clients[i])
 	}
 	if s.shaped { // only the client can reach these addresses
@@ -229,19 +242,25 @@ func (l *launcher) kafkaCommand(ctx context.Context, s *server, i int) ([]string
 	if s.tls {
 		protocol, more = "SSL://", fmt.Sprintf(kafkaTLS, s.keystore)
 	}
+	if s.secured {
+		protocol, more = "SASL_SSL://", fmt.Sprintf(kafkaSecured, s.keystore, superUser, s.password, s.securityFile(i, "node.pem"))
+	}
 	text := fmt.Sprintf(kafkaProperties, i+1, strings.Join(voters, ","), protocol+s.clients[i], s.peers[i], s.nodeDir(i), s.nodes, s.nodes/2+1) +
 		more + strings.Join(strings.Fields(l.properties), "\n")
 	properties := filepath.Join(l.dir, fmt.Sprintf("%s-%d.properties", s, i+1))
 	if err := os.WriteFile(properties, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
-	// Formatted storage holds the node's id and no address, so one copy serves every start.
-	formatted := filepath.Join(l.dataDir(), fmt.Sprint("formatted-", i+1))
+	// Formatted storage holds the node's id and its users but no address, so one copy serves many starts.
+	formatted := filepath.Join(l.dataDir(), fmt.Sprint("formatted-", i+1, s.password))
 	command := l.jvm("-Xmx"+l.heap, "-Xms"+l.heap, "kafka.Kafka", properties)
 	if _, err := os.Stat(formatted); err == nil {
 		return command, os.CopyFS(s.nodeDir(i), os.DirFS(formatted))
 	}
 	format := l.jvm("-XX:TieredStopAtLevel=1", "kafka.tools.StorageTool", "format", "-t", "dnMta2Fma2EtY2x1c3RlcQ", "-c", properties)
+	if s.secured {
+		format = append(format, "--add-scram", fmt.Sprintf("SCRAM-SHA-512=[name=%s,password=%s]", superUser, s.password))
+	}
 	if out, err := exec.CommandContext(ctx, format[0], format[1:]...).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("format Kafka's storage: %w: %s", err, out)
 	}
