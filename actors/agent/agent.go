@@ -288,6 +288,9 @@ func (g *Agent) haltParts(ctx context.Context, fate map[kinds.Category]map[strin
 	g.mu.Lock()
 	sources, sinks, channels := maps.Clone(g.sources), maps.Clone(g.sinks), maps.Clone(g.channels)
 	g.mu.Unlock()
+	for _, p := range sinks { // a source that stops waits for its batches to be settled
+		defer p.ref.SuspendLinger()()
+	}
 	for name, p := range sources {
 		if ends(fate[kinds.Source][name]) {
 			events, err := g.endSource(ctx, p)

@@ -73,6 +73,9 @@ func (g *Agent) halt() (map[string]sourcePart, map[string]sinkPart, map[string]c
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.halted = true
+	for _, p := range g.sinks {
+		p.ref.SuspendLinger() // for good
+	}
 	return g.sources, g.sinks, g.channels
 }
 

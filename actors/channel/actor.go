@@ -248,7 +248,7 @@ func (a *Actor) wake(ctx actor.Context) {
 	}
 	lingering := a.takers[:0]
 	for _, t := range a.takers {
-		if a.enoughFor(t) {
+		if a.enoughFor(t.records) {
 			ctx.Send(t.who, Ready{})
 		} else {
 			lingering = append(lingering, t)

@@ -19,11 +19,12 @@ type held struct {
 
 func (a *Actor) take(ctx actor.Context, m *Take) {
 	a.count.TakeAttempt += int64(m.Max)
-	if !a.offers() {
+	if !a.offers() || m.full && !a.enoughFor(m.Max) {
 		ctx.Respond(m.answer(nil, a.life))
 		return
 	}
 	a.turnEpoch()
+	fits := a.queue.Ready() <= m.Max
 	l := a.queue.Take(a.takeMax(m.Max), m.Holder)
 	if l == nil {
 		ctx.Respond(m.answer(nil, a.life))
@@ -31,6 +32,7 @@ func (a *Actor) take(ctx actor.Context, m *Take) {
 	}
 	a.hold(l)
 	t := m.answer(l, a.life)
+	t.cut = fits && a.queue.Ready() > 0
 	for _, c := range t.Chunks {
 		if c.Slab != nil {
 			c.Slab.Retain()

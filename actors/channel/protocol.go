@@ -83,6 +83,7 @@ type Take struct {
 	Max    int
 	Holder string
 
+	full  bool  // nothing, unless a Linger for Max would end
 	taken Taken // the memory of the answer
 }
 
@@ -93,6 +94,8 @@ type Taken struct {
 	Life   uint64 // of the channel
 	Epoch  uint64 // see Lease
 	Chunks []channelstate.Chunk
+
+	cut bool // see Lease
 }
 
 // answer is m's answer: valid until it is asked again.

@@ -158,6 +158,8 @@ type Lease struct {
 	// Origin names the sequence in which Places count. No other channel, node or
 	// recreated store has the same.
 	Origin string
+	// Cut says that a limit other than the taker's ended the lease, which had room for the rest.
+	Cut bool
 
 	views []record.View // the memory of Views
 }
@@ -174,11 +176,13 @@ func (l *Lease) Release() {
 // Take brings up to max records, or nil when there are none. It reads from the
 // log what is not in memory. On an error nothing is leased. What it returns is
 // valid until the next Take; the lease itself is out until it is settled.
-func (t *Taker) Take(max int) (*Lease, error) {
+func (t *Taker) Take(max int) (*Lease, error) { return t.take(max, false) }
+
+func (t *Taker) take(max int, full bool) (*Lease, error) {
 	if t.question == nil {
 		t.question = &Take{Holder: t.holder}
 	}
-	t.question.Max = max
+	t.question.Max, t.question.full = max, full
 	taken, err := ask.Within[*Taken](t.alive, t.asker, answerMax, t.ref.pid, t.question)
 	if err != nil {
 		t.asker.GiveUp(t.ref.rollsBack)
@@ -189,7 +193,7 @@ func (t *Taker) Take(max int) (*Lease, error) {
 		return nil, nil
 	}
 	l := &t.lease
-	*l = Lease{ID: taken.Lease, Life: taken.Life, Epoch: taken.Epoch, First: taken.Chunks[0].Base, Views: l.views, Places: l.Places[:0], Origin: t.ref.spec.origin}
+	*l = Lease{ID: taken.Lease, Life: taken.Life, Epoch: taken.Epoch, First: taken.Chunks[0].Base, Views: l.views, Places: l.Places[:0], Origin: t.ref.spec.origin, Cut: taken.cut}
 	for i, c := range taken.Chunks {
 		if c.Slab == nil {
 			if c.Slab, err = t.read(c); err != nil {

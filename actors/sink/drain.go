@@ -32,6 +32,9 @@ type drain struct {
 	waiting bool      // noted as BACKOFF
 
 	checkRoom bool // dead letters were written in the last turn
+
+	lingers  bool      // a partial batch may wait in this turn
+	flushEnd time.Time // when a run that is being halted stops taking; else zero
 }
 
 // run delivers until ctx ends. An error means that the run cannot go on:
@@ -40,6 +43,7 @@ type drain struct {
 func (d *drain) run(ctx context.Context) (err error) {
 	d.dead = deadletter.New(d.DeadLetterQueue, d.DeadLetters, d.cipher())
 	defer d.drop()
+	defer d.flusher.rest()
 	names := make([]string, len(d.Members))
 	for i, m := range d.Members {
 		names[i] = m.Name
@@ -79,6 +83,9 @@ func (d *drain) run(ctx context.Context) (err error) {
 		if !ok {
 			d.sleep(ctx, retryAt)
 			continue
+		}
+		if !d.beginTurn(ctx) {
+			break
 		}
 		if err := d.turn(ctx, i); err != nil {
 			return err
@@ -143,7 +150,6 @@ func (d *drain) turn(ctx context.Context, i int) error {
 	d.proc.succeeded(i, time.Now())
 	d.delivered(o, l)
 	o.hand()
-	o.linger(ctx, l.Records)
 	return nil
 }
 
@@ -192,6 +198,7 @@ func (d *drain) ready(ctx context.Context, i int, o *outlet) bool {
 func (d *drain) failed(i int, err error) {
 	now := time.Now()
 	d.proc.failed(i, now)
+	*d.members[i].batching = batching{} // a retry does not wait
 	d.members[i].troubled(err, now)
 	_, ok, retryAt := d.proc.next(now)
 	retry := d.proc.pause(i, now)
@@ -245,6 +252,10 @@ func (d *drain) isDry(i int) bool {
 // idle waits until there is something to take, or to commit, or until retryAt
 // where that is not zero.
 func (d *drain) idle(ctx context.Context, retryAt time.Time) {
+	if !d.flushEnd.IsZero() {
+		d.endFlush(ctx)
+		return
+	}
 	due, any := d.due()
 	if any && !due.After(time.Now()) {
 		d.handAll()
@@ -267,17 +278,18 @@ func (d *drain) idle(ctx context.Context, retryAt time.Time) {
 // await returns when there may be something in a channel that was empty, or ctx
 // ends.
 func (d *drain) await(ctx context.Context) {
-	if len(d.dry) == 1 {
-		_ = d.dry[0].taker.Await(ctx)
-		return
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	d.flusher.beginWait(cancel)
+	if len(d.dry) == 1 {
+		d.dry[0].awaitDue(ctx)
+		return
+	}
 	var all task.Group
 	for _, o := range d.dry {
 		all.Start(func() {
 			defer cancel()
-			_ = o.taker.Await(ctx)
+			o.awaitDue(ctx)
 		})
 	}
 	all.Wait()
@@ -285,6 +297,7 @@ func (d *drain) await(ctx context.Context) {
 
 // sleep waits until at, and commits meanwhile what is due.
 func (d *drain) sleep(ctx context.Context, at time.Time) {
+	d.flusher.rest()
 	for wait := time.Until(at); wait > 0 && ctx.Err() == nil; wait = time.Until(at) {
 		if _, any := d.due(); any {
 			d.handAll()

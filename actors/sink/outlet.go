@@ -30,9 +30,10 @@ type outlet struct {
 	batch   Batch               // being delivered
 	letters []deadletter.Letter // of that batch
 
-	isolation   isolation
-	shrink      shrink
-	deliveredAt time.Time // see linger
+	isolation isolation
+	shrink    shrink
+	batching  *batching
+	waitMax   time.Duration // for a full batch
 
 	commits chan uncommitted
 	done    sync.WaitGroup // the committing goroutine
@@ -94,6 +95,7 @@ func (d *drain) open(m *Member) *outlet {
 	m.watched.Store(nil)
 	o := &outlet{Member: m, d: d, taker: d.supplyOf(m), commits: make(chan uncommitted, 1), last: make(chan struct{})}
 	close(o.last)
+	o.batching = d.batchingOf(m)
 	o.topic, _ = o.taker.(*letterSupply)
 	o.isolation.after = m.DeadLetterAfter
 	o.flying, o.ground = context.WithCancel(o.taker.Alive())
@@ -157,6 +159,7 @@ func (o *outlet) make(ctx context.Context) error {
 	}
 	_, durable := o.sink.(Durable)
 	o.exact = durable && !o.Channel.Placed()
+	o.waitMax = o.batchDuration()
 	switch {
 	case !durable && !portable:
 		o.every = commitEvery
@@ -256,7 +259,7 @@ func (o *outlet) cut() uncommitted {
 
 // lease takes the sink's next batch, if there is one, and shows it to the taps.
 func (o *outlet) lease() (*channel.Lease, error) {
-	l, err := o.taker.Take(o.most())
+	l, err := o.takeDue()
 	if l != nil {
 		o.Channel.TapOut().OfferViews(l.Views)
 		o.Tap.OfferViews(l.Views)

@@ -30,9 +30,10 @@ func (r Ref) AwaitOpen(ctx context.Context) error {
 	return task.Wait(ctx, r.spec.opened)
 }
 
-// Halt stops taking and returns when everything delivered is committed and the
-// sinks are closed.
+// Halt sends a batch that waits to fill, stops taking, and returns when everything
+// delivered is committed and the sinks are closed.
 func (r Ref) Halt(ctx context.Context) error {
+	r.spec.flusher.flush(ctx)
 	_, err := ask.For[Halted](ctx, r.system, r.pid, Halt{})
 	return err
 }

@@ -85,12 +85,12 @@ func (in *redriveInbox) awaitPublished(ctx context.Context) error {
 	}
 }
 
-// await returns when there may be records or letters, or ctx ends.
-func (in *redriveInbox) await(ctx context.Context) {
+// await runs a wait for records, and ends it when there are letters.
+func (in *redriveInbox) await(ctx context.Context, wait func(context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	in.wake.Store(&cancel)
 	if len(in.batches) == 0 {
-		in.session.Await(ctx)
+		wait(ctx)
 	}
 }

@@ -56,6 +56,7 @@ type Spec struct {
 	runs    runloop.History
 	broken  sync.Once // see unsynced
 	aside   aside
+	flusher flusher
 	opened  chan struct{} // closed when the first run has tried to make its sinks
 	opening sync.Once
 	drain   atomic.Pointer[context.Context] // see Ref.Drain

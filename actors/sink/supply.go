@@ -2,6 +2,7 @@ package sink
 
 import (
 	"context"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
@@ -12,6 +13,8 @@ import (
 type supply interface {
 	// These are as channel.Taker's.
 	Take(limit int) (*channel.Lease, error)
+	TakeFull(limit int) (*channel.Lease, error)
+	Linger(ctx context.Context, records int, wait time.Duration)
 	Await(ctx context.Context) error
 	Rollback(l *channel.Lease)
 	Alive() context.Context

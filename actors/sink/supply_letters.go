@@ -69,12 +69,28 @@ func (t *letterSupply) Take(limit int) (l *channel.Lease, err error) {
 	return l, err
 }
 
+// TakeFull lets no letters wait.
+func (t *letterSupply) TakeFull(limit int) (*channel.Lease, error) {
+	if t.batch == nil && len(t.inbox.batches) == 0 && !t.out && !t.session.Full(limit) {
+		return nil, nil
+	}
+	return t.Take(limit)
+}
+
+func (t *letterSupply) Linger(ctx context.Context, records int, wait time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	if t.batch == nil {
+		t.inbox.await(ctx, func(ctx context.Context) { t.session.Gather(ctx, records) })
+	}
+}
+
 // redriving reports whether a lease of letters is out.
 func (t *letterSupply) redriving() bool { return t.batch != nil && t.batch.leased > 0 }
 
 func (t *letterSupply) Await(ctx context.Context) error {
 	if t.batch == nil {
-		t.inbox.await(ctx)
+		t.inbox.await(ctx, t.session.Await)
 	}
 	return ctx.Err()
 }

@@ -94,7 +94,7 @@ func (t *topicSupply) Take(limit int) (*channel.Lease, error) {
 	if t.session.Peek(&b, limit); b.Records == 0 {
 		return nil, nil
 	}
-	t.lease = channel.Lease{First: b.Places[0], Records: b.Records, Bytes: b.Bytes, Views: b.Views, Places: b.Places, Origin: t.session.Origin()}
+	t.lease = channel.Lease{First: b.Places[0], Records: b.Records, Bytes: b.Bytes, Views: b.Views, Places: b.Places, Origin: t.session.Origin(), Cut: b.Records < limit && t.session.More()}
 	t.out = true
 	return &t.lease, nil
 }

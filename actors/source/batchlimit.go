@@ -2,7 +2,9 @@ package source
 
 import (
 	"math"
+	"slices"
 
+	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 )
 
@@ -16,3 +18,6 @@ func (e *emitter) BatchLimit() int {
 	}
 	return limit
 }
+
+// Durable implements batching.Durability.
+func (e *emitter) Durable() bool { return slices.ContainsFunc(e.Channels, channel.Ref.Durable) }

@@ -42,6 +42,27 @@ var sinkCommon = []Property{
 	deadLetterMaxBytes, deadLetterWhenFull,
 }
 
+// BatchDuration is the property that limits how long a partial batch waits for more events.
+// A custom sink that declares it as a Duration gets its batches by the same rule.
+const BatchDuration = "batchDurationMillis"
+
+// batchDuration declares BatchDuration with a default in ms. more continues its meaning.
+func batchDuration(ms, more string) Property {
+	return Property{
+		Name: BatchDuration, Type: Duration, Unit: "ms", Default: ms, Min: 0, Max: 60_000, Support: Noted, Note: "sluice only",
+		Meaning: "The longest that a partial batch waits for more events" + more + ".",
+	}
+}
+
+// The defaults of BatchDuration, by what a batch costs.
+var (
+	noWait      = batchDuration("0", "")
+	hopWait     = batchDuration("100", "")                                                // the next hop adds its own
+	fileWait    = batchDuration("500", "; the default is 5 where a kill would lose them") // below the shortest hdfs.idleTimeout
+	requestWait = batchDuration("1000", "; the default is 100 where a kill would lose them")
+	codecWait   = batchDuration("100", "; with compression the default is 1000, unless a kill would lose them")
+)
+
 // The bound of a source's or sink's dead-letter queue.
 var (
 	deadLetterMaxBytes = Property{Name: "deadLetter.maxBytes", Type: Long, Unit: "bytes", Default: "1073741824", Min: 0, Max: maxLong, Meaning: "The size at which the dead-letter queue is full; 0 is no limit.", Support: Noted, Note: "sluice only"}

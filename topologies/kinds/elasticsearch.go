@@ -24,6 +24,7 @@ var elasticsearchSink = &Kind{
 		Property{Name: "documentId", Type: Enum, Default: "position", Values: []string{"position", "key"}, Meaning: "Whether a document's id comes from the event's position in the channel, or is the header key, so that a later event replaces it.", Support: Noted, Note: "sluice only"},
 		Property{Name: "tombstones", Type: Enum, Default: "reject", Values: []string{"reject", "skip", "delete"}, Meaning: "With serializer body, whether an empty body is a dead letter, is left out, or deletes the document of its key.", Support: Noted, Note: "sluice only"},
 		Property{Name: "batchSize", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "Maximum events per bulk request."},
+		requestWait,
 		Property{Name: "client", Type: Enum, Default: "transport", Values: []string{"transport", "rest"}, Meaning: "Flume's protocol.", Support: Noted, Note: "Both mean HTTP; with rest, port 9300 is taken as written."},
 		Property{Name: "indexType", Type: String, Default: "log", Meaning: "The mapping type.", Support: Ignored, Note: "Elasticsearch 8 and OpenSearch 2 removed mapping types."},
 		Property{Name: "clusterName", Type: String, Default: "elasticsearch", Meaning: "The name of the cluster.", Support: Ignored, Note: "Only the transport protocol needs it."},

@@ -115,6 +115,11 @@ type Kind struct {
 	// BatchProperty names the property that Flume compares with the channel's
 	// transactionCapacity ("" where it does not).
 	BatchProperty string
+	// CompressionProperty names the codec with which a sink compresses each batch. One other than
+	// none raises the default of BatchDuration to a second.
+	CompressionProperty string `json:"-"`
+	// LingerProperty names a client setting, in ms, that raises the default of BatchDuration.
+	LingerProperty string `json:"-"`
 	// FilePrefixProperty names the property that the names of a sink's files begin with.
 	FilePrefixProperty string  `json:"-"`
 	Abilities          Ability `json:"-"`

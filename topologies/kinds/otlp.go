@@ -26,6 +26,7 @@ var otlpSink = &Kind{
 		Property{Name: "encoding", Type: Enum, Default: "protobuf", Values: []string{"protobuf", "json"}, Meaning: "The encoding of requests."},
 		Property{Name: "compression", Type: Enum, Default: "gzip", Values: []string{"gzip", "none"}, Meaning: "The compression of requests."},
 		Property{Name: "batchSize", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "Maximum events per request."},
+		requestWait,
 		Property{Name: "maxRequestBytes", Type: Int, Unit: "bytes", Default: "4194304", Min: 1, Max: maxInt, Meaning: "A batch that is larger before compression is split."},
 		Property{Name: "token", Type: String, Meaning: "A bearer token for the Authorization header."},
 		Property{Name: "headers.*", Type: String, Secret: true, Meaning: "An HTTP header of every request, such as Authorization."},

@@ -56,6 +56,7 @@ var sources = []*Kind{
 			Property{Name: "positionFile", Type: Path, Default: "~/.flume/taildir_position.json", Meaning: "The JSON file with the position in each file.", Support: Noted, Note: "Positions move in one transaction with the channel; the file is kept up to date as a copy, so that Flume can take over again."},
 			Property{Name: "headers.<group>.*", Type: String, Meaning: "A header with a fixed value for all events of the group."},
 			Property{Name: "batchSize", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "Maximum lines per batch."},
+			batchDuration("250", "; with only memory channels the default is 0"),
 			Property{Name: "maxBatchCount", Type: Long, Unit: "batches", Default: "9223372036854775807", Min: -maxLong, Max: maxLong, Meaning: "How many batches are read from one file before switching to the next; 0 or less is no limit."},
 			Property{Name: "skipToEnd", Type: Bool, Default: "false", Meaning: "Whether files that exist at startup and have no saved position are read from their end."},
 			Property{Name: "byteOffsetHeader", Type: Bool, Default: "false", Meaning: "Whether the header byteoffset tells where the line begins in its file."},

@@ -39,6 +39,8 @@ type Config struct {
 	// restart. It may be empty.
 	CommitLog string
 
+	Buffer Buffer // may be nil
+
 	// Optional callbacks.
 	OnError           func()                   // a fetch or the group session failed
 	OnSkipped         func(fetchguard.Skipped) // a broken batch was left out, and logged
@@ -50,6 +52,14 @@ type Config struct {
 
 	secured          bool // by TLS or SASL
 	defaultAssignors bool
+}
+
+// Buffer is where the batches that were handed out wait for more.
+type Buffer interface {
+	// Suspend lets nothing wait until resume is called. It does not block.
+	Suspend() (resume func())
+	// Close follows the end of Run's context, and reports whether it has passed anything on.
+	Close(ctx context.Context) bool
 }
 
 // ConfigOf is the part of a Config that a consumer's settings determine.
@@ -189,6 +199,9 @@ func (c *Consumer) runClient(ctx context.Context, limit int, handle func(Batch) 
 	err = c.poll(ctx, client, limit, handle)
 
 	c.unsubscribe()
+	if ctx.Err() != nil && c.cfg.Buffer != nil && c.cfg.Buffer.Close(ctx) {
+		c.awaitSettledWithin(alive, lastSettleTimeout, nil) // or the next owner reads them again
+	}
 	c.awaitSettled(ctx)
 	deadline := time.AfterFunc(leaveTimeout, abort)
 	defer deadline.Stop()

@@ -17,6 +17,9 @@ import (
 // not settled by then, the next owner of the partition reads again.
 const settleTimeout = 5 * time.Second
 
+// lastSettleTimeout is that time for the batches that a stop has flushed.
+const lastSettleTimeout = time.Second
+
 var errNoOffset = errors.New("the group has no offset and auto.offset.reset is none; commit an offset or change the setting")
 
 func (c *Consumer) assigned(ctx context.Context, client *kgo.Client, partitions map[string][]int32) {
@@ -166,7 +169,14 @@ func (c *Consumer) disown(partitions map[string][]int32) {
 
 // awaitSettled waits up to settleTimeout until nothing of an owned partition is pending.
 func (c *Consumer) awaitSettled(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	if c.cfg.Buffer != nil {
+		defer c.cfg.Buffer.Suspend()()
+	}
+	c.awaitSettledWithin(ctx, settleTimeout, c.ended)
+}
+
+func (c *Consumer) awaitSettledWithin(ctx context.Context, limit time.Duration, ended <-chan struct{}) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
 		c.mu.Lock()
@@ -182,7 +192,7 @@ func (c *Consumer) awaitSettled(ctx context.Context) {
 		case <-settled:
 		case <-ctx.Done():
 			return
-		case <-c.ended:
+		case <-ended:
 			return
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -172,17 +173,27 @@ func (s *Session) fill(ctx context.Context) bool {
 		if len(s.waiting) > 0 {
 			return true
 		}
-		fetches := s.consumer.PollRecords(ctx, pollMax)
-		fetches.EachError(s.fetchFailed)
-		if s.waiting = fetches.Records(); len(s.waiting) == 0 {
+		if !s.poll(ctx) {
 			break
-		}
-		s.polls.last++
-		if s.ordered.Load() {
-			s.checkPolled(fetches)
 		}
 	}
 	return false
+}
+
+// poll adds fetched records to those that wait, and reports whether there were any.
+func (s *Session) poll(ctx context.Context) bool {
+	fetches := s.consumer.PollRecords(ctx, pollMax)
+	fetches.EachError(s.fetchFailed)
+	records := fetches.NumRecords()
+	if records == 0 {
+		return false
+	}
+	s.waiting = slices.AppendSeq(slices.Grow(s.waiting, records), fetches.RecordsAll())
+	s.polls.last++
+	if s.ordered.Load() {
+		s.checkPolled(fetches)
+	}
+	return true
 }
 
 // fetchFailed ends the Session if its position does not hold any more. The client

@@ -22,8 +22,8 @@ import (
 )
 
 // Session is one owner's turn at a Reader. Any failed commit ends it, as its outcome may
-// be unknown. Peek, Advance, Await, Position, Poll and CommitPoll belong to one goroutine; the other
-// methods are for all.
+// be unknown. Peek, Advance, Await, Gather, Full, More, Position, Poll and CommitPoll belong to
+// one goroutine; the other methods are for all.
 type Session struct {
 	reader  *Reader
 	ctx     context.Context

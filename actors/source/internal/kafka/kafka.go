@@ -16,11 +16,13 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/configs"
 	"github.com/sluicehq/sluice/topologies/fetchguard"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // kafka reads topics as a member of a consumer group, through franz-go, also those
@@ -36,6 +38,7 @@ type kafka struct {
 	opt      kafkaOptions
 	env      api.Env
 	consumer *kafkaclient.Consumer
+	merger   batching.Merger
 }
 
 type kafkaOptions struct {
@@ -56,6 +59,7 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 		k.opt.headers[from] = append(k.opt.headers[from], name)
 		k.opt.keyChosen = k.opt.keyChosen || name == "key" && from != name
 	}
+	k.merger.Wait, k.merger.Stored = s.Duration(kinds.BatchDuration), env.Checkpoints
 	servers := kafkaclient.Bootstrap(s)
 	topics, match := kafkaSubscription(s)
 	if err := s.Err(); err != nil {
@@ -74,6 +78,7 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 	config := kafkaclient.ConfigOf(c, env.Log)
 	config.Topics, config.Match, config.ZooKeeper = topics, match, kafkaclient.ZooKeeperOf(s, c)
 	config.Checkpoints, config.CommitLog = kafkaPositions(env.Checkpoints), filepath.Join(env.Dir, "committed.json")
+	config.Buffer = &k.merger
 	config.OnError = func() { env.Counters.EventReadFail.Add(1) }
 	config.OnSkipped = func(fetchguard.Skipped) { env.Counters.Malformed.Add(1) }
 	if err := config.Validate(); err != nil {
@@ -112,15 +117,18 @@ func kafkaSubscription(s topologies.Settings) (topics []string, match func(strin
 func (k *kafka) Run(ctx context.Context, out api.Out) error {
 	k.env.Counters.OpenConnections.Add(1)
 	defer k.env.Counters.OpenConnections.Add(-1)
-	return k.consumer.Run(ctx, k.opt.batchSize, func(b kafkaclient.Batch) error { return k.emit(ctx, b, out) })
+	k.merger.Out, k.merger.Size = out.Emit, batching.Fit(out, k.opt.batchSize)
+	k.merger.Start(ctx)
+	defer k.merger.Close(ctx)
+	return k.consumer.Run(ctx, k.opt.batchSize, func(b kafkaclient.Batch) error { return k.emit(ctx, b) })
 }
 
 // emit hands over records of one partition, or a jump of its position.
-func (k *kafka) emit(ctx context.Context, b kafkaclient.Batch, out api.Out) error {
+func (k *kafka) emit(ctx context.Context, b kafkaclient.Batch) error {
 	if len(b.Records) == 0 {
 		at := kafkaCheckpoint(b.Partition, b.Next)
 		at.Anew = true
-		return out.Emit(ctx, record.NewSlab(0), at)
+		return k.merger.Emit(ctx, record.NewSlab(0), at)
 	}
 	fields := recordfield.Wanted(k.env.RecordFields).Names()
 	if k.opt.keyChosen {
@@ -137,7 +145,7 @@ func (k *kafka) emit(ctx context.Context, b kafkaclient.Batch, out api.Out) erro
 		if n < len(rest) {
 			next.Offset, next.Epoch = rest[n-1].Offset+1, rest[n-1].LeaderEpoch
 		}
-		if err := out.Emit(ctx, slab, kafkaCheckpoint(b.Partition, next)); err != nil {
+		if err := k.merger.Emit(ctx, slab, kafkaCheckpoint(b.Partition, next)); err != nil {
 			return err
 		}
 		rest = rest[n:]

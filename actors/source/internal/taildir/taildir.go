@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 const (
@@ -51,6 +52,10 @@ type taildir struct {
 	cachedMatching bool
 	text           *textReader
 	copies         *copyFinder
+
+	batchWait    time.Duration
+	batchWaitSet bool                        // by the user
+	checkpoints  map[string][]api.Checkpoint // as of the start
 
 	positionFile string
 	writeEvery   time.Duration
@@ -110,6 +115,9 @@ func readTaildir(settings topologies.Settings, env api.Env) (*taildir, error) {
 		counters:       env.Counters,
 		compat:         env.Compat,
 		batchSize:      max(1, settings.Int("batchSize")),
+		batchWait:      settings.Duration(kinds.BatchDuration),
+		batchWaitSet:   settings.Has(kinds.BatchDuration),
+		checkpoints:    env.Checkpoints,
 		turnMax:        settings.Int64("maxBatchCount"),
 		skipToEnd:      settings.Bool("skipToEnd"),
 		byteOffset:     settings.Bool("byteOffsetHeader"),
@@ -212,17 +220,35 @@ func (t *taildir) Run(ctx context.Context, out api.Out) error {
 // emitAll hands the batches on in order, and drops them once ctx has ended:
 // they are read again at the next start.
 func (t *taildir) emitAll(ctx context.Context, out api.Out) {
+	merger := t.startMerger(ctx, out)
+	defer merger.Close(ctx)
 	for e := range t.emits {
-		t.book.taking()
-		if out.Emit(ctx, e.batch, e.at) != nil {
-			t.book.refused()
+		if merger.Emit(ctx, e.batch, e.at) != nil {
 			for e := range t.emits {
 				e.batch.Release()
 			}
 			return
 		}
-		t.progress.took(e.at)
 	}
+}
+
+// startMerger lets lines wait after they are read, not before: their file may be truncated meanwhile.
+func (t *taildir) startMerger(ctx context.Context, out api.Out) *batching.Merger {
+	m := &batching.Merger{Size: batching.Fit(out, t.batchSize), Stored: t.checkpoints}
+	if d, ok := out.(batching.Durability); t.batchWaitSet || ok && d.Durable() {
+		m.Wait = t.batchWait
+	}
+	m.Out = func(ctx context.Context, batch *record.Slab, at api.Checkpoint) error {
+		t.book.taking()
+		if err := out.Emit(ctx, batch, at); err != nil {
+			t.book.refused()
+			return err
+		}
+		t.progress.took(at)
+		return nil
+	}
+	m.Start(ctx)
+	return m
 }
 
 // follow reads whatever there is, and waits for more, until ctx ends.
