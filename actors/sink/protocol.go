@@ -34,6 +34,7 @@ func (r Ref) AwaitOpen(ctx context.Context) error {
 // delivered is committed and the sinks are closed.
 func (r Ref) Halt(ctx context.Context) error {
 	r.spec.flusher.flush(ctx)
+	r.announceStop(ctx)
 	_, err := ask.For[Halted](ctx, r.system, r.pid, Halt{})
 	return err
 }

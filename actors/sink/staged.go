@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/persistence"
@@ -84,4 +85,19 @@ func (s *Spec) draining() context.Context {
 		return *ctx
 	}
 	return nil
+}
+
+// announceStop gives the sinks the deadline of ctx, so that they can cut optional work short.
+func (r Ref) announceStop(ctx context.Context) {
+	deadline, bounded := ctx.Deadline()
+	if !bounded || r.spec == nil {
+		return
+	}
+	for _, m := range r.spec.Members {
+		if w := m.watched.Load(); w != nil {
+			if s, ok := (*w).(interface{ StopBy(time.Time) }); ok {
+				s.StopBy(deadline)
+			}
+		}
+	}
 }
