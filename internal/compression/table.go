@@ -49,6 +49,10 @@ var (
 	OpenLZ4        Decoder = infallible(lz4.NewReader)
 	OpenPooledGzip Decoder = pooled(func() resetReader { return new(gzip.Reader) })
 	OpenPooledLZ4  Decoder = pooled(func() resetReader { return lz4Reader{lz4.NewReader(nil)} })
+
+	// For the many small blocks of an Avro container.
+	OpenPooledDeflate Decoder = pooled(func() resetReader { return deflateReader{flate.NewReader(nil)} })
+	OpenPooledBzip2   Decoder = pooled(func() resetReader { return must(bzip2.NewReader(nil, nil)) })
 )
 
 // The standard library's, for Avro RPC connections and for what Deflate writes.
@@ -88,6 +92,10 @@ func (r lz4Reader) Reset(in io.Reader) error {
 	r.Reader.Reset(in)
 	return nil
 }
+
+type deflateReader struct{ io.Reader }
+
+func (r deflateReader) Reset(in io.Reader) error { return r.Reader.(flate.Resetter).Reset(in, nil) }
 
 type bzip2Writer struct{ *bzip2.Writer }
 

@@ -51,7 +51,7 @@ func (b *Background) stop() {
 	b.running.Wait()
 }
 
-// publishWait is how long after its start Close still waits for files in progress, unless
+// publishWait is how long after its repacks Close still waits for files in progress, unless
 // the node is draining. A reload gives a sink 15 seconds to stop.
 const publishWait = 8 * time.Second
 

@@ -11,6 +11,7 @@ import (
 
 const (
 	conversionsAtOnce = 4 // small files mostly wait for the store
+	repacksAtOnce     = 8
 	// largeRowFile is the size from which one file is converted at a time, since each
 	// may hold a whole row group in memory.
 	largeRowFile = 1 << 20
@@ -19,12 +20,13 @@ const (
 	backlogBytes = 1 << 30
 )
 
-// converter runs the conversions of closed row files beside the sink's commits, which
-// must not wait for them.
+// converter runs the conversions of closed row files, or the repacks of others, beside the
+// sink's commits, which must not wait for them.
 type converter struct {
 	set    *files
 	ctx    context.Context
 	cancel context.CancelFunc
+	atOnce int
 	large  sync.Mutex
 
 	mu       sync.Mutex
@@ -35,18 +37,18 @@ type converter struct {
 	changed  task.Broadcast  // when the queue shrinks or a worker ends
 }
 
-func newConverter(s *files) *converter {
-	c := &converter{set: s, failures: map[*file]error{}}
+func newConverter(s *files, atOnce int) *converter {
+	c := &converter{set: s, atOnce: atOnce, failures: map[*file]error{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
 
-// add takes over f, and reports to files.closed unless it is stopped.
+// add takes over f. A row file is reported to files.closed unless c is stopped.
 func (c *converter) add(f *file) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.queue, c.queued = append(c.queue, f), c.queued+f.size
-	if c.workers < conversionsAtOnce {
+	if c.workers < c.atOnce {
 		c.workers++
 		go func() { defer c.set.env.Recover(); c.work() }()
 	}
@@ -63,7 +65,7 @@ func (c *converter) next() (f *file) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.changed.Wake()
-	if len(c.queue) == 0 || c.ctx.Err() != nil {
+	if len(c.queue) == 0 {
 		c.workers--
 		return nil
 	}
@@ -74,9 +76,10 @@ func (c *converter) next() (f *file) {
 
 func (c *converter) convert(f *file) {
 	defer c.set.env.Recover()
-	if f.size >= largeRowFile {
-		c.large.Lock()
-		defer c.large.Unlock()
+	defer c.takeTurn(f.size)()
+	if !f.rec.Rows {
+		c.set.repack(c.ctx, f)
+		return
 	}
 	err := c.ctx.Err()
 	if err == nil {
@@ -96,6 +99,22 @@ func (c *converter) convert(f *file) {
 	if inProgress {
 		c.set.poke() // the upload may have ended before f was ready again
 	}
+}
+
+// takeTurn waits until a file of that size may be converted.
+func (c *converter) takeTurn(size int64) (done func()) {
+	if size < largeRowFile {
+		return func() {}
+	}
+	c.large.Lock()
+	return c.large.Unlock
+}
+
+// holdsLessThan reports whether fewer files wait, and less than backlogBytes.
+func (c *converter) holdsLessThan(files int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.queue) < files && c.queued < backlogBytes
 }
 
 // problem is why some file could not be converted, or nil.

@@ -112,6 +112,7 @@ func readFileRoll(s topologies.Settings, env api.Env) (*fileRoll, time.Duration,
 func (f *fileRoll) Deliver(ctx context.Context, batch *api.Batch) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	defer f.files.load.delivered(batch, time.Now())
 	err := ctx.Err()
 	ctx, done := f.java.Batch(ctx)
 	defer done()
@@ -194,6 +195,7 @@ func (f *fileRoll) begin() error {
 
 func (f *fileRoll) stage() {
 	f.file = f.files.begin(f.names.next)
+	f.file.packing = format.PackingOf(f.serializer)
 	if f.java != nil {
 		f.serializer = f.java.New()
 		f.file.endWith(f.serializer)
@@ -268,7 +270,7 @@ func (f *fileRoll) renew(ctx context.Context) {
 func (f *fileRoll) Full() bool { return f.files.full() }
 
 // Most is for Sized: each record may begin a file, where schemas alternate.
-func (f *fileRoll) Most(batch int) int { return min(batch, batchFiles) }
+func (f *fileRoll) Most(batch int) int { return f.files.load.most(batch) }
 
 // Pending is what was written since the last call.
 func (f *fileRoll) Pending() api.Pending {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/format"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -46,11 +47,14 @@ type files struct {
 
 	background *Background
 	converter  *converter // of row files, which an earlier configuration may have left too
+	repacker   *converter // of fragmented files
+	stopping   sync.Once  // see stopBy
 
 	unpublished atomic.Int64 // see hdfs.Unpublished
 
 	// Of the sink's goroutine:
 	touched []*file
+	load    loadMeter
 
 	closing sync.Mutex // one closes at a time; taken before mu
 
@@ -85,6 +89,8 @@ type file struct {
 
 	bucket  *bucket // of an hdfs sink
 	refusal error   // why it was cancelled: see Screener
+
+	packing format.Packing
 
 	w    Writer // nil before it is made and after it is closed
 	out  []byte // staged
@@ -152,7 +158,7 @@ func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, err
 		s.stores.close()
 		return nil, err
 	}
-	s.converter = newConverter(s)
+	s.converter, s.repacker = newConverter(s, conversionsAtOnce), newConverter(s, repacksAtOnce)
 	if err = s.attach(); err == nil {
 		err = s.recover()
 	}

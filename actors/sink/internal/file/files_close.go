@@ -90,6 +90,10 @@ func (s *files) later(f *file) {
 }
 
 func (s *files) close(f *file) {
+	if f.size > 0 && f.rec.fragmented(f.committed) {
+		s.startRepack(f)
+		return
+	}
 	s.closeWriter(f)
 	if f.uploading && f.rec.Output != nil { // it is converted already
 		s.closed(f, true, s.stores.of(*f.rec.Output).Publish(*f.rec.Output))
@@ -160,6 +164,9 @@ func (s *files) closeWriter(f *file) {
 // closeFile gives the closed file f its final name. published says that the
 // backend has a name to sync.
 func (s *files) closeFile(f *file) (published bool, err error) {
+	if err := s.settleRepack(f); err != nil {
+		return false, err
+	}
 	rec := f.rec
 	rec.Length = f.size
 	if rec.Path == rec.Final {
@@ -181,6 +188,7 @@ const closeWait = 10 * time.Second
 // What was given up is cut off. The others are left in use: the next start cuts
 // and closes them.
 func (s *files) Close() error {
+	s.stopBy(time.Now().Add(defaultStopTime))
 	s.stop()
 	<-s.over
 	s.closing.Lock()
@@ -197,11 +205,15 @@ func (s *files) Close() error {
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 	defer cancel()
-	uploads, endUploads, draining := s.closeContext(publishWait)
-	defer endUploads()
 	err := s.commit(ctx, api.State{})
 	if err == nil {
 		s.closeReady()
+		err = s.finishRepacks()
+	}
+	s.repacker.stop()
+	uploads, endUploads, draining := s.closeContext(publishWait)
+	defer endUploads()
+	if err == nil {
 		s.closeBusy()
 	}
 	s.finishConversions()
@@ -271,8 +283,10 @@ func (s *files) forget(ctx context.Context) error {
 // abandon lets go of all files as they are.
 func (s *files) abandon() {
 	s.stop()
+	s.repacker.cancel()
 	s.converter.stop()
 	<-s.over
+	s.repacker.stop()
 	defer s.background.stop()
 	s.closing.Lock()
 	defer s.closing.Unlock()

@@ -77,10 +77,7 @@ func (f *pendingFile) sealConverted(rows Sealer) error {
 
 // write converts size bytes of rows on the caller's goroutine.
 func (c *converter) write(dst io.Writer, rows io.ReaderAt, size int64) error {
-	if size >= largeRowFile {
-		c.large.Lock()
-		defer c.large.Unlock()
-	}
+	defer c.takeTurn(size)()
 	buffered := bufio.NewWriterSize(dst, 256<<10)
 	if _, err := format.Convert(buffered, io.NewSectionReader(rows, 0, size), size, size); err != nil {
 		return err

@@ -79,6 +79,9 @@ func (s *files) recoverFile(key string, rec Record, found Recovered) (err error)
 	if rec.Store != s.stores.at.Store() {
 		found, err = s.stores.recover(rec)
 	}
+	if err == nil && rec.Output != nil && !rec.Rows {
+		rec, found, err = s.recoverRepack(rec, found)
+	}
 	if err == nil && rec.Output != nil {
 		if settled, err := s.recoverOutput(key, &rec); settled || err != nil {
 			return err
@@ -107,7 +110,8 @@ func (s *files) recoverFile(key string, rec Record, found Recovered) (err error)
 	case found.Size < rec.Length:
 		log.Error("file is shorter than its committed length; events are missing from it", "size", found.Size)
 	}
-	if found.Path == rec.Final && !rec.Rows {
+	awaitsRepack := found.Path == rec.Path && found.Size > 0 && rec.fragmented(rec.Length) // also if written in place
+	if found.Path == rec.Final && !rec.Rows && !awaitsRepack {
 		s.gone = append(s.gone, key)
 		return nil
 	}

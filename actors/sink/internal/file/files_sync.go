@@ -25,7 +25,7 @@ type pendingFile struct {
 
 func (f *pendingFile) sync() error {
 	if f.file.set.env.Portable {
-		return f.seal()
+		return f.sealRepacked()
 	}
 	return f.w.Sync(f.rec.Length)
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 )
@@ -20,6 +21,7 @@ const outKept = 64 << 20
 // staged. After an error nothing that was staged stands in any file, and those
 // that had something staged are finished: the sink begins others.
 func (s *files) write(ctx context.Context) error {
+	trickle := s.load.trickles(time.Now())
 	err := s.makeFiles(ctx)
 	for _, f := range s.touched {
 		if err != nil {
@@ -37,6 +39,9 @@ func (s *files) write(ctx context.Context) error {
 		s.env.Counters.BytesWrote.Add(f.size - f.before)
 		f.touched = false
 		f.rec.addToSum(f.out)
+		if trickle {
+			f.addSlack()
+		}
 		f.rec.Events, f.staged = f.rec.Events+f.staged, 0
 		// An empty file waits for no commit: its intent says all about it. That
 		// a file is to be renamed is committed with the others' lengths.

@@ -129,6 +129,7 @@ func (h *hdfs) announce(s topologies.Settings) {
 func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	defer h.files.load.delivered(batch, time.Now())
 	ctx, done := h.java.Batch(ctx)
 	defer done()
 	if err := h.parquet.BeginBatch(ctx); err != nil {
@@ -370,6 +371,7 @@ func (h *hdfs) open(b *bucket) error {
 	layout := h.parquet.LayoutName()
 	b.file = h.files.begin(func() (string, string) { return h.nextName(b, layout) })
 	b.file.bucket, b.records, b.bytes = b, 0, 0
+	b.file.packing = format.PackingOf(b.out)
 	if h.java != nil {
 		b.file.endWith(b.out)
 	}
@@ -455,7 +457,7 @@ func (h *hdfs) after(b *bucket, d time.Duration) *time.Timer {
 func (h *hdfs) Full() bool { return !h.env.Portable && h.files.full() }
 
 // Most is for Sized: each record may begin a file.
-func (h *hdfs) Most(batch int) int { return min(batch, batchFiles) }
+func (h *hdfs) Most(batch int) int { return h.files.load.most(batch) }
 
 // Pending is what was delivered since the last call.
 func (h *hdfs) Pending() api.Pending {

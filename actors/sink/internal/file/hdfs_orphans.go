@@ -52,6 +52,9 @@ var scratchName = regexp.MustCompile(`^\..*-[a-z2-7]{8}.*\.(rows|[a-z2-7]{8})\.t
 // finalName is the final name of a file in use, "" for any other.
 func (h *hdfs) finalName(name string) string {
 	folder, base := path.Split(name)
+	if isRepackName(base) {
+		return name // only an empty one is removed
+	}
 	if h.files.Rows {
 		if scratchName.MatchString(base) {
 			return name // a crash before its record was committed may have left it empty

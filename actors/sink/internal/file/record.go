@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"strings"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/format"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 )
 
@@ -37,6 +38,13 @@ type Record struct {
 	// Rows marks a row file, and Output is the file it is being converted to: see rows.go.
 	Rows   bool    `json:"rows,omitempty"`
 	Output *Record `json:"output,omitempty"`
+
+	// Slack is about how many bytes a repack would save at most, and Packing how that is done.
+	// The copy is then the Output: see repack.go.
+	Slack   int64          `json:"slack,omitempty"`
+	Packing format.Packing `json:"packing,omitzero"`
+	// Original tells Stage that the new file is a repacked copy of that one.
+	Original *Record `json:"-"`
 }
 
 // Upload is a multipart upload that has all its parts.

@@ -13,6 +13,8 @@ import (
 
 const (
 	textKey = "sluice.sequence.text"
+	// avroBlockKey says that a stream holds an Avro container, and how large its blocks are to be.
+	avroBlockKey = "sluice.stream.avroBlockBytes"
 
 	sequenceRowSchema = `{"type":"record","name":"Entry","fields":[{"name":"time","type":"long"},{"name":"body","type":"bytes"}]}`
 )
@@ -25,6 +27,9 @@ type streamRows struct {
 
 func newStreamRows(inner Serializer, codec *HadoopCodec) Serializer {
 	s := &streamRows{rows: rowFile{metadata: rowMetadata("stream", `"bytes"`, codec.class)}}
+	if size := PackingOf(inner).AvroBlockBytes; size > 0 {
+		s.rows.metadata = append(s.rows.metadata, avroBlockKey, strconv.Itoa(size))
+	}
 	s.inner, s.encode = inner, func(dst, plain []byte) []byte {
 		s.rows.grow(len(plain))
 		s.rows.block, s.rows.count = datum.AppendBytes(s.rows.block, plain), 1
@@ -42,7 +47,13 @@ func newStreamConverter(dst io.Writer, metadata map[string]string) (converter, e
 	if err != nil {
 		return nil, err
 	}
-	return streamConverter{codec.stream(dst)}, nil
+	stream := codec.stream(dst)
+	if size, err := strconv.Atoi(metadata[avroBlockKey]); err == nil {
+		merger := newAvroMerger(stream, size)
+		merger.reader.limit = rowBlockMax // a conversion cannot be given up
+		stream = avroStream{merger, stream}
+	}
+	return streamConverter{stream}, nil
 }
 
 func (c streamConverter) WriteRows(rows []byte) error {

@@ -194,6 +194,7 @@ func appendHadoopVint(dst []byte, v int64) []byte {
 // compressed, a whole member with each Flush.
 type compressedStream struct {
 	inner  Serializer
+	class  string // of the codec
 	encode func(dst, src []byte) []byte
 	plain  []byte
 }
@@ -207,7 +208,7 @@ func NewCompressedStream(inner Serializer, codec *HadoopCodec) Serializer {
 	if codec.Deferred() {
 		return newStreamRows(inner, codec)
 	}
-	return &compressedStream{inner: inner, encode: codec.encode}
+	return &compressedStream{inner: inner, class: codec.class, encode: codec.encode}
 }
 
 func (c *compressedStream) Begin(dst []byte) []byte {

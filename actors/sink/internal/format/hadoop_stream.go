@@ -12,7 +12,7 @@ const lzoBlock = 59 << 10
 
 // lzoStream is the format of LzoCodec: bare blocks.
 func lzoStream(out io.Writer) io.WriteCloser {
-	return &blockWriter{out: out, encode: hadoopBlocks(lzoChunk, lzoBlock)}
+	return &blockWriter{out: out, size: lzoBlock, encode: hadoopBlocks(lzoChunk, lzoBlock)}
 }
 
 // lzopStream is the format of the lzop program. Its readers need the end marker, and
@@ -28,7 +28,7 @@ func lzopStream(out io.Writer) io.WriteCloser {
 		0, // no name
 	}
 	header = binary.BigEndian.AppendUint32(header, adler32.Checksum(header))
-	return &blockWriter{out: out, encode: lzopBlock, packed: append([]byte(magic), header...), trailer: make([]byte, 4)}
+	return &blockWriter{out: out, size: lzoBlock, encode: lzopBlock, packed: append([]byte(magic), header...), trailer: make([]byte, 4)}
 }
 
 func lzopBlock(dst, src []byte) []byte {
@@ -43,9 +43,10 @@ func lzopBlock(dst, src []byte) []byte {
 	return dst
 }
 
-// blockWriter encodes its input in blocks of lzoBlock bytes.
+// blockWriter encodes its input in blocks of size bytes.
 type blockWriter struct {
 	out           io.Writer
+	size          int
 	encode        func(dst, block []byte) []byte
 	plain, packed []byte // not encoded yet; not written yet
 	trailer       []byte
@@ -53,9 +54,9 @@ type blockWriter struct {
 
 func (b *blockWriter) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
-		n := min(len(p)-written, lzoBlock-len(b.plain))
+		n := min(len(p)-written, b.size-len(b.plain))
 		b.plain = append(b.plain, p[written:written+n]...)
-		if written += n; len(b.plain) == lzoBlock {
+		if written += n; len(b.plain) == b.size {
 			err = b.flush(nil)
 		}
 	}

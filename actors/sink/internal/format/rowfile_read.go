@@ -99,7 +99,7 @@ const (
 
 var errBadRowFile = errors.New("wrong length, marker or checksum")
 
-// rowReader reads what rowFile writes.
+// rowReader reads what rowFile and avroBlocks write.
 type rowReader struct {
 	in          *bufio.Reader
 	limit       int64 // of a length
@@ -134,19 +134,32 @@ func (r *rowReader) header() (map[string]string, error) {
 
 // block returns the next rows, valid until the next call.
 func (r *rowReader) block() ([]byte, error) {
-	if _, err := binary.ReadVarint(r.in); err != nil { // their number
-		return nil, err
-	}
-	piece, err := r.sized()
+	_, piece, err := r.packedBlock()
 	if err != nil {
 		return nil, err
 	}
+	return r.unsnappy(piece)
+}
+
+// packedBlock returns the next block as it is stored, and the number of its rows.
+func (r *rowReader) packedBlock() (count int64, piece []byte, err error) {
+	if count, err = binary.ReadVarint(r.in); err != nil {
+		return 0, nil, err
+	}
+	if piece, err = r.sized(); err != nil {
+		return 0, nil, err
+	}
+	if marker, err := r.in.Peek(len(r.sync)); err != nil || !bytes.Equal(marker, r.sync) {
+		return 0, nil, errBadRowFile
+	}
+	_, err = r.in.Discard(len(r.sync))
+	return count, piece, err
+}
+
+func (r *rowReader) unsnappy(piece []byte) (_ []byte, err error) {
 	packed := piece[:max(0, len(piece)-4)]
 	r.rows, err = compression.DecodeSnappy(r.rows, packed, snappyExpansion*len(packed))
 	if err != nil || crc32.ChecksumIEEE(r.rows) != binary.BigEndian.Uint32(piece[len(packed):]) {
-		return nil, errBadRowFile
-	}
-	if marker, err := r.read(16); err != nil || !bytes.Equal(marker, r.sync) {
 		return nil, errBadRowFile
 	}
 	return r.rows, nil

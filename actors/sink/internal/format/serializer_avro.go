@@ -39,8 +39,16 @@ type avroBlocks struct {
 }
 
 func newAvroBlocks(settings topologies.Settings) (*avroBlocks, error) {
-	b := &avroBlocks{codec: strings.ToLower(settings.String("compressionCodec")), interval: settings.Int("syncIntervalBytes")}
-	var err error
+	b := &avroBlocks{interval: settings.Int("syncIntervalBytes")}
+	if err := b.useCodec(strings.ToLower(settings.String("compressionCodec"))); err != nil {
+		settings.Fail("compressionCodec", err.Error())
+		return nil, settings.Err()
+	}
+	return b, settings.Err()
+}
+
+func (b *avroBlocks) useCodec(name string) (err error) {
+	b.codec = name
 	switch b.codec {
 	case "null":
 	case "snappy":
@@ -56,11 +64,7 @@ func newAvroBlocks(settings topologies.Settings) (*avroBlocks, error) {
 	default:
 		err = fmt.Errorf("unknown codec %q: use null, deflate, snappy, bzip2 or zstandard", b.codec)
 	}
-	if err != nil {
-		settings.Fail("compressionCodec", err.Error())
-		return nil, settings.Err()
-	}
-	return b, settings.Err()
+	return err
 }
 
 // begin writes the header of a new file.

@@ -51,8 +51,11 @@ type agent struct {
 
 // run delivers the records and closes the sink. From step crashAt on, unless that is
 // 0, nothing has an effect any more.
-func (a *agent) run(ctx context.Context, crashAt int64) (err error) {
-	p := &process{crashAt: crashAt}
+func (a *agent) run(ctx context.Context, crashAt int64) error {
+	return a.runAs(ctx, &process{crashAt: crashAt})
+}
+
+func (a *agent) runAs(ctx context.Context, p *process) (err error) {
 	defer func() {
 		err = errors.Join(err, p.step()) // a backend may reword the crash
 		p.kill()
@@ -74,7 +77,7 @@ func (a *agent) run(ctx context.Context, crashAt int64) (err error) {
 		return err
 	}
 	for len(a.records) > 0 {
-		if err := deliver(ctx, s.(api.Durable), a.records[:2], commit); err != nil {
+		if err := deliver(ctx, s.(api.Durable), a.records[:2], 2, commit); err != nil {
 			s.(api.Abandoner).Abandon()
 			return err
 		}
@@ -92,15 +95,21 @@ func (a *agent) commit(state api.State, records int) {
 	}
 }
 
-// deliver writes records as one batch and commits them.
-func deliver(ctx context.Context, s api.Durable, records []string, commit func(api.State, int) error) error {
+func write(ctx context.Context, s api.Sink, records []string) error {
 	slab := record.NewSlab(0)
 	defer slab.Release()
 	for _, body := range records {
 		slab.Append([]byte(body))
 	}
-	if err := s.Deliver(ctx, &api.Batch{Views: []record.View{slab.View()}}); err != nil {
-		return err
+	return s.Deliver(ctx, &api.Batch{Views: []record.View{slab.View()}})
+}
+
+// deliver writes records in batches of that size, and commits them together.
+func deliver(ctx context.Context, s api.Durable, records []string, batchSize int, commit func(api.State, int) error) error {
+	for batch := range slices.Chunk(records, batchSize) {
+		if err := write(ctx, s, batch); err != nil {
+			return err
+		}
 	}
 	p := s.Pending()
 	state, err := p.Sync()

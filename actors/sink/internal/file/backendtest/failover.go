@@ -21,7 +21,7 @@ import (
 // is lost, and another continues from the checkpoint of the last commit.
 func FailOverAtEveryCall(t *testing.T, open func(t *testing.T) Destination) {
 	t.Run("checkpoint", func(t *testing.T) { keepsCheckpoint(t, open(t)) })
-	for _, serializer := range []string{"text", "parquet"} {
+	for _, serializer := range []string{"text", "parquet", "avro_event"} {
 		for _, old := range []string{"dead", "paused", "lost"} {
 			t.Run(serializer+", "+old, func(t *testing.T) {
 				for step := int64(1); failOverAt(t, open(t), serializer, old, step); step++ {
@@ -62,6 +62,10 @@ func failOverAt(t *testing.T, d Destination, serializer, old string, step int64)
 	for _, content := range d.Files(t) {
 		if serializer == "text" || len(content) == 0 {
 			got = slices.AppendSeq(got, strings.Lines(string(content)))
+			continue
+		}
+		if serializer == "avro_event" {
+			got = append(got, strings.Join(avroBodies(t, content, true), "\n")+"\n")
 			continue
 		}
 		for _, line := range parquettest.Read(t, content).Columns["line"].Strings() {
@@ -108,6 +112,10 @@ func (c *topicChannel) run(ctx context.Context, p *process) (err error) {
 		properties["serializer.compression"] = "snappy"
 		properties["serializer.schema"] = `{"type":"record","name":"Line","fields":[{"name":"line","type":"string"}]}`
 	}
+	batchSize := 2
+	if c.serializer == "avro_event" { // a trickle, which is repacked
+		batchSize, properties["serializer.compressionCodec"] = 1, "snappy"
+	}
 	s, err := newSink("hdfs", p.open(c.Destination), properties, api.Env{
 		Log: slog.New(slog.DiscardHandler), Name: "k1", State: state, Replays: true, Portable: true, Counters: &api.Counters{},
 		Keep:        func(_ context.Context, state api.State) error { return commit(state, 0) },
@@ -117,7 +125,7 @@ func (c *topicChannel) run(ctx context.Context, p *process) (err error) {
 		return err
 	}
 	for batch := range slices.Chunk(records, 2) {
-		if err := deliver(ctx, s.(api.Durable), batch, commit); err != nil {
+		if err := deliver(ctx, s.(api.Durable), batch, batchSize, commit); err != nil {
 			s.(api.Abandoner).Abandon()
 			return err
 		}

@@ -3,6 +3,7 @@ package backendtest
 import (
 	"context"
 	"errors"
+	"io"
 	"sync"
 	"sync/atomic"
 
@@ -14,7 +15,8 @@ var errCrashed = errors.New("the process has crashed")
 // process is one run of a sink. Once it has crashed, no call reaches its backend
 // except those that release resources, as the kernel would.
 type process struct {
-	crashAt int64 // the step at which it crashes; 0 for none
+	crashAt  int64 // the step at which it crashes; 0 for none
+	recovers bool  // only that step fails
 	// At step pauseAt, meanwhile runs before the process goes on.
 	pauseAt   int64
 	meanwhile func()
@@ -33,7 +35,7 @@ func (p *process) step() error {
 	if n == p.pauseAt && !p.killed.Load() {
 		p.meanwhile()
 	}
-	if p.killed.Load() || p.crashAt > 0 && n >= p.crashAt {
+	if p.killed.Load() || n == p.crashAt || p.crashAt > 0 && n > p.crashAt && !p.recovers {
 		return errCrashed
 	}
 	return nil
@@ -101,6 +103,9 @@ func (b faultyBackend) Stage(ctx context.Context, rec *file.Record) (file.Writer
 	faulty := faultyWriter{w, b.process, closeOnce}
 	if sealer, ok := w.(file.Sealer); ok {
 		return faultySealer{faulty, sealer}, nil
+	}
+	if r, ok := w.(io.ReaderAt); ok {
+		return readableWriter{faulty, r}, nil
 	}
 	return faulty, nil
 }

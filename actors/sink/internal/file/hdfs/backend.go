@@ -218,6 +218,14 @@ func (b *backend) Reread(ctx context.Context, rec file.Record) (io.ReadCloser, e
 // Remove is Discard, which in HDFS is durable at once.
 func (b *backend) Remove(rec file.Record) error { return b.Discard(rec) }
 
+// Holds implements file.Replacer.
+func (b *backend) Holds(rec file.Record) (bool, error) {
+	return b.isFile(context.Background(), inUsePath(rec), rec)
+}
+
+// Replace implements file.Replacer.
+func (b *backend) Replace(original, _ file.Record) error { return b.Discard(original) }
+
 func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 	ctx := context.Background()
 	for _, name := range []string{rec.Path, rec.Final} {

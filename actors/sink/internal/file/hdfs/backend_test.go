@@ -118,6 +118,8 @@ func testWithPeer(t *testing.T, name, variable string) {
 			return
 		}
 		backendtest.Run(t, open)
+		t.Run("repack", func(t *testing.T) { backendtest.RepackAtEveryCall(t, open, "hdfs", false) })
+		t.Run("repack in place", func(t *testing.T) { backendtest.RepackAtEveryCall(t, open, "hdfs", true) })
 		t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, open, "hdfs") })
 	})
 }
@@ -129,7 +131,7 @@ func (s store) destination() backendtest.Destination {
 		Open: func(fault func() error) file.Open {
 			return func(at file.Location) (file.Backend, error) {
 				b, err := hdfs.Open(s.locate(at))
-				last = &crashable{Backend: b, Rereader: b.(file.Rereader), fault: fault}
+				last = &crashable{Backend: b, Replacer: b.(file.Replacer), fault: fault}
 				return last, err
 			}
 		},
@@ -160,7 +162,7 @@ func (s store) destination() backendtest.Destination {
 // crashable is a backend that, once its process has crashed, does not complete its files.
 type crashable struct {
 	file.Backend
-	file.Rereader
+	file.Replacer
 	fault func() error
 
 	mu      sync.Mutex

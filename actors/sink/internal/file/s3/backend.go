@@ -95,6 +95,10 @@ func (b *backend) admit(ctx context.Context) error {
 
 // Stage does not ask whether the name is free: only the upload can tell.
 func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, error) {
+	if rec.Original != nil { // it takes no new events, so it need not wait for the store
+		rec.ID = repackedID(*rec.Original)
+		return &writer{backend: b, path: b.staging.path(rec.ID)}, nil
+	}
 	if err := b.admit(ctx); err != nil {
 		return nil, err
 	}
@@ -119,11 +123,12 @@ func (b *backend) SyncNames() error {
 
 func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 	size, err := b.staging.size(rec.ID)
+	replaced := rec.Output != nil && rec.Output.Renaming
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && rec.Renaming && !rec.Rows:
+	case errors.Is(err, fs.ErrNotExist) && rec.Renaming && !rec.Rows && !replaced:
 		size = rec.Length // probably published: the upload asks the store
 	case errors.Is(err, fs.ErrNotExist):
-		if rec.Renaming && (rec.Output == nil || !rec.Output.Renaming) { // the sink would take it for converted
+		if rec.Renaming && !replaced { // the sink would take it for converted
 			b.Log.Error("staging file is missing; its committed events are not delivered again", "staging", b.staging.path(rec.ID), "committed", rec.Length)
 		}
 		return file.Recovered{}, nil

@@ -40,9 +40,10 @@ var fileNumber = regexp.MustCompile(`^.*\.\d{10,}`)
 func alternativeKey(rec file.Record) string { return keyWith(rec, rec.ID) }
 
 // uniqueKey is where a file goes if the sink cannot make sure that a key is free. Nothing but
-// these very bytes has it, not even the shorter copy of the file in a restored backup.
+// these very events has it, not even the shorter copy of the file in a restored backup.
 func uniqueKey(rec file.Record) string {
-	sum := sha256.Sum256(fmt.Append(nil, rec.ID, " ", rec.Length))
+	id, length := originalOf(rec.ID, rec.Length)
+	sum := sha256.Sum256(fmt.Append(nil, id, " ", length))
 	return keyWith(rec, base32.StdEncoding.EncodeToString(sum[:]))
 }
 

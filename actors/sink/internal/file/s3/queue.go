@@ -78,6 +78,7 @@ func newUploadQueue(background *file.Background, log *slog.Logger, limit backlog
 func (q *uploadQueue) noteRecovered(id string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	id, _ = originalOf(id, 0)
 	q.recovered[id] = true
 }
 
@@ -102,8 +103,9 @@ func (q *uploadQueue) publish(rec file.Record) error {
 
 func (q *uploadQueue) add(rec file.Record) {
 	j := &job{unsent: rec.Length}
-	j.upload = upload{rec: rec, repeated: q.recovered[rec.ID], sent: func(n int64) { q.sent(j, n) }}
-	delete(q.recovered, rec.ID)
+	original, _ := originalOf(rec.ID, 0)
+	j.upload = upload{rec: rec, repeated: q.recovered[original], sent: func(n int64) { q.sent(j, n) }}
+	delete(q.recovered, original)
 	q.jobs[rec.ID] = j
 	q.backlog.files++
 	q.backlog.bytes += j.unsent

@@ -69,6 +69,11 @@ func (w uploader) publish(ctx context.Context, u *upload) error {
 		if body.Size() == 0 && !u.absent { // a response was lost
 			w.lost.Retract(u.rec.ID)
 		}
+		if original, _ := originalOf(u.rec.ID, 0); original != u.rec.ID {
+			if err := w.staging.remove(original); err != nil {
+				return err
+			}
+		}
 		return w.staging.remove(u.rec.ID)
 	}
 	if ctx.Err() != nil && u.multipart.ID != "" {
@@ -132,14 +137,17 @@ const (
 // find does not count a shorter object as ours: a node restored from a backup may have
 // published an earlier state of the same file.
 func (w uploader) find(ctx context.Context, key, id string, size int64) (occupancy, error) {
-	switch object, err := w.client.Stat(ctx, key); {
+	object, err := w.client.Stat(ctx, key)
+	owner, stored := originalOf(object.Owner, object.Size)
+	id, size = originalOf(id, size)
+	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return free, nil
 	case errors.Is(err, fs.ErrPermission):
 		return hidden, nil
 	case err != nil:
 		return free, err
-	case object.Owner == id && object.Size >= size:
+	case owner == id && stored >= size:
 		return ours, nil
 	}
 	return taken, nil

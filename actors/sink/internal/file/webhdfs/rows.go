@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
@@ -33,3 +34,17 @@ func (b *backend) Reread(ctx context.Context, rec file.Record) (io.ReadCloser, e
 
 // Remove implements file.Rereader.
 func (b *backend) Remove(rec file.Record) error { return b.Discard(rec) }
+
+// Holds implements file.Replacer.
+func (b *backend) Holds(rec file.Record) (bool, error) {
+	inUse, fence := names(rec)
+	for _, name := range []string{inUse, fence} {
+		if _, err := b.client.Stat(b.ctx, name); !errors.Is(err, fs.ErrNotExist) {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// Replace implements file.Replacer.
+func (b *backend) Replace(original, _ file.Record) error { return b.Discard(original) }

@@ -50,5 +50,6 @@ func TestCrashSuite(t *testing.T) {
 		backendtest.RecoverBeforeTheMark(t, d.Open(func() error { return nil }), file.Location{Dir: d.Dir})
 	})
 	t.Run("failover", func(t *testing.T) { backendtest.FailOverAtEveryCall(t, destination) })
+	t.Run("repack", func(t *testing.T) { backendtest.RepackAtEveryCall(t, destination, "hdfs", false) })
 	t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, destination, "hdfs") })
 }
