@@ -34,8 +34,16 @@ func newZstdReader(windowBytes uint64) *zstd.Decoder {
 func ZstdDecoder(windowBytes uint64) Decoder {
 	return func(in io.Reader) (io.ReadCloser, error) {
 		r := newZstdReader(windowBytes)
-		return r.IOReadCloser(), r.Reset(in)
+		return zstdReader{r}, r.Reset(in)
 	}
+}
+
+// zstdReader has the decoder's Reset, which its IOReadCloser hides.
+type zstdReader struct{ *zstd.Decoder }
+
+func (r zstdReader) Close() error {
+	r.Decoder.Close()
+	return nil
 }
 
 // PooledZstdDecoder is ZstdDecoder for a window that is small enough to keep.

@@ -72,6 +72,11 @@ func openZlib(in io.Reader) (io.ReadCloser, error) {
 	return zlibMembers{member, r}, err
 }
 
+func (z zlibMembers) Reset(in io.Reader) error {
+	z.source.Reset(in)
+	return z.ReadCloser.(compression.ZlibResetter).Reset(z.source, nil)
+}
+
 func (z zlibMembers) Read(p []byte) (int, error) {
 	for {
 		n, err := z.ReadCloser.Read(p)

@@ -34,6 +34,7 @@ type SequenceFile struct {
 	blocks         bool  // blocks are compressed, not single values
 	sync           []byte
 	buf            []byte
+	decoder        resetter // of the last column or value, if it can be used again
 
 	left                                   int // records in the current block
 	keyLengths, keys, valueLengths, values bytes.Buffer
@@ -175,12 +176,28 @@ func (f *SequenceFile) readBlock() error {
 	return nil
 }
 
+type resetter interface {
+	io.Reader
+	Reset(io.Reader) error
+}
+
+// open reuses the decoder, whose window costs far more than a small block. None needs a Close.
+func (f *SequenceFile) open(packed io.Reader) (io.Reader, error) {
+	if f.decoder != nil {
+		return f.decoder, f.decoder.Reset(packed)
+	}
+	plain, err := f.codec(packed)
+	if err == nil {
+		f.decoder, _ = plain.(resetter)
+	}
+	return plain, err
+}
+
 func (f *SequenceFile) decompress(dst *bytes.Buffer, packed []byte) error {
-	plain, err := f.codec(bufio.NewReader(bytes.NewReader(packed)))
+	plain, err := f.open(bytes.NewReader(packed))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = plain.Close() }()
 	dst.Reset()
 	n, err := dst.ReadFrom(io.LimitReader(plain, maxBlock+1))
 	if err == nil {
