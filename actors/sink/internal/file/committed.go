@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
@@ -49,12 +50,27 @@ func MayTruncate(ctx context.Context, store Attributes, path string, length int6
 	return mark != nil && DecodeMark(mark) <= length, err
 }
 
-// markInterval spares a NameNode an edit for each commit.
-const markInterval = time.Second
+const (
+	// markInterval spares a NameNode an edit for each commit.
+	markInterval = time.Second
+	// With many growing files the interval is longer, up to maxMarkInterval, to keep a sink to marksPerSecond.
+	marksPerSecond  = 5
+	maxMarkInterval = time.Minute
+)
+
+// Markers makes the DelayedMarkers of one backend, and paces them.
+type Markers struct {
+	active atomic.Int64 // those that have a timer
+}
+
+func (p *Markers) interval() time.Duration {
+	return min(max(time.Duration(p.active.Load())*time.Second/marksPerSecond, markInterval), maxMarkInterval)
+}
 
 // DelayedMarker is the CommitMarker of a remote file. It stores a mark at once, unless it has done so
-// within markInterval. So the mark lags, and where it is beyond the record, Recover must keep the whole file.
+// within its interval. So the mark lags, and where it is beyond the record, Recover must keep the whole file.
 type DelayedMarker struct {
+	peers *Markers
 	log   *slog.Logger
 	store func(value []byte) error
 
@@ -65,9 +81,9 @@ type DelayedMarker struct {
 	timer          *time.Timer // nil while the next mark need not wait
 }
 
-// NewDelayedMarker returns one that has store set CommittedAttribute.
-func NewDelayedMarker(log *slog.Logger, store func(value []byte) error) *DelayedMarker {
-	return &DelayedMarker{log: log, store: store}
+// New returns a marker that has store set CommittedAttribute.
+func (p *Markers) New(log *slog.Logger, store func(value []byte) error) *DelayedMarker {
+	return &DelayedMarker{peers: p, log: log, store: store}
 }
 
 // MarkCommitted implements CommitMarker.
@@ -76,6 +92,7 @@ func (m *DelayedMarker) MarkCommitted(length int64) {
 	defer m.mu.Unlock()
 	m.length = length
 	if m.timer == nil {
+		m.peers.active.Add(1)
 		m.timer = time.AfterFunc(0, task.Guard(task.Logged(m.log, "marking a file's committed length"), m.tick))
 	}
 }
@@ -86,8 +103,17 @@ func (m *DelayedMarker) tick() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.timer != nil && (tried || m.length > m.stored) {
-		m.timer.Reset(markInterval)
+		m.timer.Reset(m.peers.interval())
 	} else {
+		m.stopTimer()
+	}
+}
+
+// stopTimer is called under mu.
+func (m *DelayedMarker) stopTimer() {
+	if m.timer != nil {
+		m.peers.active.Add(-1)
+		m.timer.Stop()
 		m.timer = nil
 	}
 }
@@ -96,10 +122,8 @@ func (m *DelayedMarker) tick() {
 func (m *DelayedMarker) StopMarking() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.timer != nil {
-		m.timer.Stop()
-	}
-	m.timer, m.stored = nil, math.MaxInt64
+	m.stopTimer()
+	m.stored = math.MaxInt64
 }
 
 // FlushMark stores a pending mark now, and reports whether there was one.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,7 +15,7 @@ import (
 func TestARemoteFileIsMarkedAtOnceAndThenOnceForManyCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tries, start := make(chan string, 100), time.Now()
-		m := NewDelayedMarker(slog.New(slog.DiscardHandler), func(value []byte) error {
+		m := new(Markers).New(slog.New(slog.DiscardHandler), func(value []byte) error {
 			tries <- fmt.Sprint(DecodeMark(value), " at ", time.Since(start))
 			if DecodeMark(value) == 7 {
 				return errors.New("no NameNode")
@@ -36,6 +37,29 @@ func TestARemoteFileIsMarkedAtOnceAndThenOnceForManyCommits(t *testing.T) {
 		}
 		if want := []string{"1 at 0s", "4 at 1s", "6 at 2s", "7 at 11.8s", "7 at 12.8s"}; !slices.Equal(got, want) {
 			t.Errorf("the marks are %q, want %q", got, want)
+		}
+	})
+}
+
+func TestManyGrowingFilesShareTheRateOfMarks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const files, seconds = 100, 200
+		var markers Markers
+		var marks atomic.Int64
+		var all []*DelayedMarker
+		for range files {
+			all = append(all, markers.New(nil, func([]byte) error { marks.Add(1); return nil }))
+		}
+		for length := range int64(seconds) {
+			for _, m := range all {
+				m.MarkCommitted(length + 1)
+			}
+			time.Sleep(time.Second)
+		}
+		all[0].StopMarking()
+		time.Sleep(time.Hour)
+		if got, paced := marks.Load(), int64(seconds*marksPerSecond); got < paced || got > paced+2*files || markers.active.Load() != 0 {
+			t.Errorf("%d marks and %d active markers, want about %d and none", got, markers.active.Load(), paced)
 		}
 	})
 }

@@ -25,7 +25,8 @@ type backend struct {
 	client *hdfs.Client
 	// proven is set while the DataNodes take data. Until then a Write waits for its acks,
 	// so that a full cluster or a quota fails the batch, and a sink group can fail over.
-	proven atomic.Bool
+	proven  atomic.Bool
+	markers file.Markers
 
 	mu     sync.Mutex
 	closed map[string]int64 // by Record.ID: the sizes of files that Publish need not look at
@@ -83,7 +84,7 @@ func (b *backend) create(ctx context.Context, rec *file.Record) (file.Writer, er
 		rec.ID = formatID(w.ID())
 	}
 	name := inUsePath(*rec)
-	marker := file.NewDelayedMarker(b.Log, func(value []byte) error {
+	marker := b.markers.New(b.Log, func(value []byte) error {
 		return b.client.SetAttribute(context.Background(), name, file.CommittedAttribute, value)
 	})
 	return &writer{DelayedMarker: marker, backend: b, rec: *rec, file: w, keep: -1}, nil

@@ -31,7 +31,8 @@ type backend struct {
 	buffered atomic.Int64 // bytes, in all writers
 	// proven is set while the DataNodes take data. Until then each Write is sent at once,
 	// so that a quota or a full cluster fails the batch and a sink group can fail over.
-	proven atomic.Bool
+	proven  atomic.Bool
+	markers file.Markers
 
 	mu          sync.Mutex
 	closed      map[string]closedFile // by Record.ID: files of this run in which no write failed
@@ -131,7 +132,7 @@ func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, err
 	rec.ID, rec.Process = newToken(), file.ProcessID
 	rec.Path = inUseName(*rec)
 	w := &writer{backend: b, id: rec.ID, path: path.Join(rec.Dir, rec.Path), replication: replication}
-	w.DelayedMarker = file.NewDelayedMarker(b.Log, func(value []byte) error {
+	w.DelayedMarker = b.markers.New(b.Log, func(value []byte) error {
 		return b.client.SetAttribute(b.ctx, w.path, file.CommittedAttribute, value)
 	})
 	return w, nil
