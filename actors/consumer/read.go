@@ -27,7 +27,12 @@ type Result struct {
 	Aborted []partitionlog.Aborted
 	// Diverging is where the log of the reader and this one part.
 	Diverging *Diverging
+
+	read traffic
 }
+
+// Count is the number of records in Records and Files.
+func (r *Result) Count() int { return int(r.read.records) }
 
 // Diverging says that a reader has records that this log has not: those behind
 // End of the epoch.
@@ -146,6 +151,8 @@ func (f *Fetch) one(w *Want, r *Result, left int) int {
 		}
 		r.stopAtLostMarker()
 	}
+	r.read.add(r.Records) // now, while they are in the CPU's cache
+	r.read.addFiles(r.Files)
 	f.found = true
 	return n
 }

@@ -8,13 +8,13 @@ import (
 )
 
 // A response begins with its length, so its client waits until all of it is read. A fetch that
-// copies from many partitions therefore reads readHelpers of them at a time.
+// copies from several partitions therefore reads readHelpers of them at a time.
 const readHelpers = 2
 
 // worthHelpers decides from the bytes that a fetch has copied, and the bytes and partitions that it
 // has left. A fetch that is short of memory has few bytes left, and so takes no more buffers.
 func worthHelpers(copied, left, partitions int) bool {
-	return copied >= 256<<10 && left >= 2*readHelpers*bufferMax && partitions >= 16
+	return copied >= 256<<10 && left >= 2*readHelpers*bufferMax && partitions >= 2*readHelpers
 }
 
 // wantQueue hands out wants in order, each with all of its MaxBytes. So it gets what it would get

@@ -11,8 +11,8 @@ func (r *Reply) Read() []Result {
 	results := r.fetch.Read()
 	r.context.settle(results)
 	for i := range results {
-		r.read.add(results[i].Records)
-		r.read.addFiles(results[i].Files)
+		r.read.records += results[i].read.records
+		r.read.bytes += results[i].read.bytes
 	}
 	return results
 }

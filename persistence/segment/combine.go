@@ -25,16 +25,9 @@ var powers = func() (p [32]uint32) {
 
 // multiply is a·b modulo the polynomial.
 func multiply(a, b uint32) (product uint32) {
-	for bit := uint32(1) << 31; a != 0; bit >>= 1 {
-		if a&bit != 0 {
-			product ^= b
-			a &^= bit
-		}
-		if b&1 != 0 {
-			b = b>>1 ^ castagnoli
-		} else {
-			b >>= 1
-		}
+	for ; a != 0; a <<= 1 { // masks, because no CPU could predict branches on these bits
+		product ^= b & -(a >> 31)
+		b = b>>1 ^ castagnoli&-(b&1)
 	}
 	return product
 }

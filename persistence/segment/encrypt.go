@@ -3,11 +3,9 @@ package segment
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"slices"
 
 	"github.com/sluicehq/sluice/persistence/encryption"
-	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // In an encrypted segment the changes in a frame's meta and its payload are each a sealed
@@ -105,31 +103,4 @@ func Decrypting(c *encryption.Cipher, fn func(*Frame) error, rejected func(why e
 		}
 		return fn(&f)
 	}
-}
-
-// readEncrypted is readRun for an encrypted segment. buf must have room for the payloads.
-func (l *Log) readEncrypted(f *file, places []Place, buf []byte) ([]byte, error) {
-	first, last := l.storedPlace(places[0]), places[len(places)-1]
-	size := int(last.Offset + int64(last.Bytes) - first.Offset)
-	raw := record.GetBuffer(size + len(messageContext{}))[:size+len(messageContext{})]
-	defer record.PutBuffer(raw)
-	context := (*messageContext)(raw[size:]) // on the stack it would escape
-	if _, err := f.ReadAt(raw[:size], first.Offset); err != nil {
-		return buf, fmt.Errorf("read %s at %d: %w", f.Name(), first.Offset, err)
-	}
-	out := buf
-	for _, p := range places {
-		if p = l.storedPlace(p); p.Bytes == 0 {
-			continue
-		}
-		sealed := raw[p.Offset-first.Offset:][:p.Bytes]
-		if crc32.Checksum(sealed, Table) != p.CRC {
-			return buf, fmt.Errorf("read %s at %d: %w: payload checksum mismatch", f.Name(), p.Offset, ErrFrame)
-		}
-		var err error
-		if out, err = l.opt.Cipher.Open(out, sealed, context.of(partPayload, l.gid, p.Segment, p.Offset+int64(p.Bytes))); err != nil {
-			return buf, fmt.Errorf("read %s at %d: %w: %w", f.Name(), p.Offset, ErrFrame, err)
-		}
-	}
-	return out, nil
 }

@@ -25,7 +25,7 @@ func (x Export) log() *Log { return &Log{gid: x.GID, opt: Options{Cipher: x.Ciph
 func (x Export) Payload(p Place) ([]byte, error) {
 	b := make([]byte, p.Bytes)
 	if x.Cipher != nil {
-		return x.log().readEncrypted(&file{File: x.File}, []Place{p}, b[:0])
+		return x.log().readWhole(&file{File: x.File}, []Place{p}, b[:0])
 	}
 	_, err := x.File.ReadAt(b, p.Offset)
 	if err == nil && crc32.Checksum(b, Table) != p.CRC {

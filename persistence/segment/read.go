@@ -96,10 +96,11 @@ func (l *Log) readFile(places []Place, buf []byte) ([]byte, error) {
 
 // readRun reads places of f that lie close behind each other.
 func (l *Log) readRun(f *file, places []Place, buf []byte, g *gather) ([]byte, error) {
-	if l.opt.Cipher != nil {
-		return l.readEncrypted(f, places, buf)
+	from, to := places[0].Offset, places[len(places)-1].end()
+	f.view.beforeRead(f.File, from, to)
+	if l.opt.Cipher != nil || len(places) > 1 && to-from < int64(len(places))*scatterMin {
+		return l.readWhole(f, places, buf)
 	}
-	f.view.beforeRead(f.File, places[0].Offset, places[len(places)-1].end())
 	defer func() { clear(g.vec) }()
 	start, at := len(buf), places[0].Offset
 	g.vec = g.vec[:0]
@@ -122,6 +123,42 @@ func (l *Log) readRun(f *file, places []Place, buf []byte, g *gather) ([]byte, e
 		start += int(p.Bytes)
 	}
 	return buf, nil
+}
+
+// scatterMin is the average size of frames from which the kernel's work for each buffer of a
+// preadv costs less than a second copy.
+const scatterMin = 2 << 10
+
+// readWhole reads adjacent places and what lies between them as one piece. It appends their
+// payloads to buf, which must have room, checked and decrypted.
+func (l *Log) readWhole(f *file, places []Place, buf []byte) ([]byte, error) {
+	first, last := l.storedPlace(places[0]), places[len(places)-1]
+	size := int(last.end() - first.Offset)
+	raw := record.GetBuffer(size + len(messageContext{}))[:size+len(messageContext{})]
+	defer record.PutBuffer(raw)
+	context := (*messageContext)(raw[size:]) // on the stack it would escape
+	if _, err := f.ReadAt(raw[:size], first.Offset); err != nil {
+		return buf, fmt.Errorf("read %s at %d: %w", f.Name(), first.Offset, err)
+	}
+	out := buf
+	for _, p := range places {
+		if p = l.storedPlace(p); p.Bytes == 0 {
+			continue
+		}
+		stored := raw[p.Offset-first.Offset:][:p.Bytes]
+		if crc32.Checksum(stored, Table) != p.CRC {
+			return buf, fmt.Errorf("read %s at %d: %w: payload checksum mismatch", f.Name(), p.Offset, ErrFrame)
+		}
+		if l.opt.Cipher == nil {
+			out = append(out, stored...)
+			continue
+		}
+		var err error
+		if out, err = l.opt.Cipher.Open(out, stored, context.of(partPayload, l.gid, p.Segment, p.end())); err != nil {
+			return buf, fmt.Errorf("read %s at %d: %w: %w", f.Name(), p.Offset, ErrFrame, err)
+		}
+	}
+	return out, nil
 }
 
 // readv fills all of vec from offset at on.

@@ -109,7 +109,7 @@ func (l *Log) read(p Place, buf []byte) ([]byte, error) {
 		buf = append(record.GetBuffer(n+int(p.Bytes)), buf...)
 	}
 	if l.opt.Cipher != nil {
-		return l.readEncrypted(f, []Place{p}, buf)
+		return l.readWhole(f, []Place{p}, buf)
 	}
 	f.view.beforeRead(f.File, p.Offset, p.end())
 	buf = buf[:n+int(p.Bytes)]

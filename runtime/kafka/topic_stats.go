@@ -6,7 +6,6 @@ import (
 	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/topicstats"
-	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/requeststats"
 )
@@ -55,7 +54,7 @@ func (f *fetch) count(results []consumer.Result) {
 			} else { // reads from a follower do not move with the leader
 				stats.Add(topicstats.BytesOut, res.Size())
 			}
-			stats.Add(topicstats.RecordsOut, recordCount(res.Records, res.Files))
+			stats.Add(topicstats.RecordsOut, res.Count())
 		case f.request.countError(requeststats.Outcome{Code: codeOf(res.Err), Topic: topic.Name}, res.Err):
 			stats.Add(topicstats.FailedFetches, 1)
 		}
@@ -79,7 +78,7 @@ func (h *fetchHandler) countShareFetch(resp *kmsg.ShareFetchResponse) {
 		stats.Add(topicstats.Fetches, len(t.Partitions))
 		for _, p := range t.Partitions {
 			stats.AddBytesOut(p.Partition, len(p.Records))
-			stats.Add(topicstats.RecordsOut, recordCount(p.Records, nil))
+			stats.Add(topicstats.RecordsOut, recordCount(p.Records))
 			if requeststats.IsRefusal(kmsg.ShareFetch, p.ErrorCode) {
 				stats.Add(topicstats.FailedFetches, 1)
 			}
@@ -87,11 +86,7 @@ func (h *fetchHandler) countShareFetch(resp *kmsg.ShareFetchResponse) {
 	}
 }
 
-// recordCount counts the records of batches in memory and of those left in files for sendfile.
-func recordCount(batches []byte, files []persistence.FileBatch) (count int) {
-	for i := range files {
-		count += files[i].Records
-	}
+func recordCount(batches []byte) (count int) {
 	for len(batches) > 0 {
 		batch, rest, err := record.Split(batches)
 		if err != nil {

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -42,32 +41,55 @@ func appendRows(b []byte, rows []Row) []byte {
 	return b
 }
 
+// next makes row the one that follows it at the start of b, and returns its size, or 0 if b is
+// corrupt. A consumer of small batches spends much of its time here, and most differences have one byte.
+func (row *Row) next(b []byte) (size int) {
+	var diff [8]int64
+	for i := range diff {
+		if size >= len(b) {
+			return 0
+		}
+		v, n := uint64(b[size]), 1
+		if v >= 0x80 {
+			if v, n = binary.Uvarint(b[size:]); n <= 0 {
+				return 0
+			}
+		}
+		diff[i], size = int64(v>>1)^-int64(v&1), size+n
+	}
+	const typeAndCRC = 5
+	if len(b)-size < typeAndCRC {
+		return 0
+	}
+	row.Base = row.Last + record.Offset(diff[0])
+	row.Last = row.Base + record.Offset(diff[1])
+	row.MaxTime += diff[2]
+	row.Index += uint64(diff[3])
+	row.Term += uint64(diff[4])
+	row.At.Segment += uint32(diff[5])
+	row.At.Offset += diff[6]
+	row.At.Bytes += uint32(diff[7])
+	row.Type, row.At.CRC = b[size], binary.BigEndian.Uint32(b[size+1:])
+	return size + typeAndCRC
+}
+
 // Each calls fn for the rows that end at from or later, until it returns an error.
 // encoded is r.Rows, or the payload of r's directory.
 func (r *Run) Each(encoded []byte, from record.Offset, fn func(Row) error) error {
-	in := binread.New(encoded)
 	var row Row
 	for range r.Batches {
-		row.Base = row.Last + record.Offset(in.Varint())
-		row.Last = row.Base + record.Offset(in.Varint())
-		row.MaxTime += in.Varint()
-		row.Index += uint64(in.Varint())
-		row.Term += uint64(in.Varint())
-		row.At.Segment += uint32(in.Varint())
-		row.At.Offset += in.Varint()
-		row.At.Bytes += uint32(in.Varint())
-		row.Type, row.At.CRC = in.Uint8(), in.Uint32()
-		if in.Failed() || row.Base < r.Base || row.Last > r.Last || row.At.Segment == 0 {
+		size := row.next(encoded)
+		if size == 0 || row.Base < r.Base || row.Last > r.Last || row.At.Segment == 0 {
 			return ErrCorrupt
 		}
-		if row.Last < from {
+		if encoded = encoded[size:]; row.Last < from {
 			continue
 		}
 		if err := fn(row); err != nil {
 			return err
 		}
 	}
-	if in.Len() > 0 || row.Last != r.Last {
+	if len(encoded) > 0 || row.Last != r.Last {
 		return ErrCorrupt
 	}
 	return nil
