@@ -2,6 +2,7 @@ package group
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -116,6 +117,8 @@ func (s *State) offsetCommit(r *Request, b *kmsg.OffsetCommitRequest) {
 		name := ""
 		rt := kmsg.NewOffsetCommitResponseTopic()
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
+		rt.Partitions = slices.Grow(rt.Partitions, len(t.Partitions))
+		s.out.Records = slices.Grow(s.out.Records, len(t.Partitions))
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetCommitResponseTopicPartition()
 			rp.Partition, rp.ErrorCode = p.Partition, refused

@@ -34,9 +34,12 @@ const valueVersion = 1
 // offsetValueV3Bytes is the size of an offset's value in version 3, with empty metadata.
 const offsetValueV3Bytes = 24
 
+// offsetKeyBytes is the size of an offset's key, with empty names.
+const offsetKeyBytes = 10
+
 func offsetKey(group string, tp topicPartition) []byte {
 	k := kmsg.OffsetCommitKey{Version: offsetKeyVersion, Group: group, Topic: tp.topic, Partition: tp.partition}
-	return k.AppendTo(nil)
+	return k.AppendTo(make([]byte, 0, offsetKeyBytes+len(group)+len(tp.topic)))
 }
 
 // offsetRecord puts the topic's id after a value of version 3, where Kafka's tools ignore it.
@@ -45,16 +48,17 @@ func offsetKey(group string, tp topicPartition) []byte {
 func offsetRecord(world World, group string, tp topicPartition, c *commit) Record {
 	v := kmsg.NewOffsetCommitValue()
 	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp = 3, c.offset, c.epoch, c.metadata, c.stamp
+	value := make([]byte, 0, offsetValueV3Bytes+len(c.metadata)+len(c.topicID))
 	switch {
 	case c.expires >= 0:
 		v.Version, v.ExpireTimestamp = 1, c.expires+c.stamp-c.at
 	case c.topicID == TopicID{}:
 	case writesOffsetsV3(world):
-		return Record{offsetKey(group, tp), append(v.AppendTo(nil), c.topicID[:]...)}
+		return Record{offsetKey(group, tp), append(v.AppendTo(value), c.topicID[:]...)}
 	default:
 		v.Version, v.TopicID = 4, c.topicID
 	}
-	return Record{offsetKey(group, tp), v.AppendTo(nil)}
+	return Record{offsetKey(group, tp), v.AppendTo(value)}
 }
 
 func writesOffsetsV3(world World) bool {
