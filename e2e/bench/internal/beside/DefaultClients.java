@@ -22,6 +22,10 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  * When its input ends, it stops producing and lets the groups catch up.
  */
 public final class DefaultClients {
+  /** Producers pause this many records ahead of the slowest group, so the rate is one that can last. */
+  private static final long MAX_LAG = 100_000;
+
+  private static final AtomicLong sent = new AtomicLong();
   private static final Properties config = new Properties();
   private static final AtomicLong acknowledged = new AtomicLong();
   private static final List<AtomicLong> readByGroup = new ArrayList<>();
@@ -72,6 +76,9 @@ public final class DefaultClients {
     };
     try (var producer = new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer())) {
       for (int i = 0; !stopping; i = (i + 1) % values.length) {
+        for (long n = sent.incrementAndGet(); n - slowestGroup() > MAX_LAG; ) {
+          LockSupport.parkNanos(2_000_000);
+        }
         producer.send(new ProducerRecord<>(topic, values[i]), count);
       }
     }
@@ -94,7 +101,15 @@ public final class DefaultClients {
   }
 
   private static void report() {
-    System.out.println(acknowledged.get() + " " + readByGroup.stream().mapToLong(AtomicLong::get).min().orElseThrow());
+    System.out.println(acknowledged.get() + " " + slowestGroup());
+  }
+
+  private static long slowestGroup() {
+    long least = Long.MAX_VALUE;
+    for (AtomicLong read : readByGroup) {
+      least = Math.min(least, read.get());
+    }
+    return least;
   }
 
   private static byte[][] split(byte[] text, int size) {
