@@ -30,12 +30,18 @@ type appendQueue struct {
 	flushDue    bool
 	flushed     []chan error
 	paced       pacedLog
+	usualFlight int64 // a moving average of flight, as Raft entries arrive
 	// leaving: it is lazy no more, but its state is still ordered with its appends.
 	leaving bool
 
 	readyNext *Log          // under syncPool.mu
 	stored    record.Offset // the start that Badger has, or is about to; the committer's own
 	flight    atomic.Int64  // the bytes handed over and not yet answered
+}
+
+// sampleFlight updates usualFlight. Samples are capped, so that one large batch does not count as a stream.
+func (a *appendQueue) sampleFlight(limit int64) {
+	a.usualFlight += (min(a.flight.Load(), limit) - a.usualFlight) / 16
 }
 
 // part is what a write has to do in one log. The parts of a log are a list in

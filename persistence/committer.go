@@ -88,9 +88,9 @@ type committer struct {
 	stopping    bool
 }
 
-func newCommitter(env *writeEnv, finish func([]item, error), dropOffline func([]item)) *committer {
+func newCommitter(env *writeEnv, mainDisk *syncPool, finish func([]item, error), dropOffline func([]item)) *committer {
 	c := &committer{writeEnv: env, finish: finish, dropOffline: dropOffline, cutKeys: cutKeysNormal}
-	c.early = earlyAcks{c: c, held: map[*Log]bool{}, own: map[*Log]bool{}}
+	c.early = earlyAcks{c: c, mainDisk: mainDisk, held: map[*Log]bool{}, own: map[*Log]bool{}}
 	c.unindexed = unindexed{c: c, bundles: map[*Log][]*bundle{}, own: map[*Log]bool{}}
 	c.ready.L = &c.mu
 	return c

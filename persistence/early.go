@@ -69,12 +69,13 @@ func (w *Write) weight() int64 { return packing.Weight(len(w.Appends), int64(w.p
 
 // earlyAcks picks those writes from the committer's groups. It belongs to the committer's goroutine.
 type earlyAcks struct {
-	c      *committer
-	load   sharedlog.Load
-	held   map[*Log]bool // have something in this group that waits for the transaction
-	own    map[*Log]bool // have a frame of this group in their own segment
-	shared []*Write
-	places []segment.Place
+	c        *committer
+	mainDisk *syncPool
+	load     sharedlog.Load
+	held     map[*Log]bool // have something in this group that waits for the transaction
+	own      map[*Log]bool // have a frame of this group in their own segment
+	shared   []*Write
+	places   []segment.Place
 }
 
 // ownSegment reports whether it has had the one fsync that it needs.
@@ -87,8 +88,13 @@ func (it *item) replays() bool {
 func (it *item) mayShare() bool { return it.replays() && !it.w.segs && it.w.shareable() }
 
 // acknowledgeOwn acknowledges the first items as far as they are durable, and returns the rest.
+//
+// Those of partitions make the node busy too: in Badger, a quiet topic would wait for their indexing.
 func (e *earlyAcks) acknowledgeOwn(items []item) []item {
 	for len(items) > 0 && items[0].ownSegment() {
+		if w := items[0].w; w.shareable() {
+			e.load.Busy(time.Now(), w.weight())
+		}
 		e.c.unindexed.add(items[0].w)
 		e.c.finish(items[:1], nil)
 		items = items[1:]
@@ -178,6 +184,7 @@ func (e *earlyAcks) write() (err error) {
 			shared.Add(w.Appends[i].Log.index.GID, w.Appends[i].frame(w))
 		}
 	}
+	began := time.Now()
 	if e.places, err = shared.Commit(e.places[:0]); err != nil {
 		return err
 	}
@@ -189,6 +196,9 @@ func (e *earlyAcks) write() (err error) {
 			a.at, places = places[0], places[1:]
 			a.Log.packing.SharedIn(a.at.Segment)
 		}
+	}
+	if len(writes) > 0 {
+		e.mainDisk.sharedCommitted(time.Since(began), weight)
 	}
 	e.c.advanced()
 	shared.Progress.Wrote(weight)

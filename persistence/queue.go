@@ -64,7 +64,7 @@ func newWriteQueue(env *writeEnv) *writeQueue {
 	q := &writeQueue{writeEnv: env}
 	q.inTime.L, q.pacer.q = &q.mu, q
 	q.addPool()
-	q.committer = newCommitter(env, q.finish, q.dropOffline)
+	q.committer = newCommitter(env, q.pools[0], q.finish, q.dropOffline)
 	return q
 }
 

@@ -2,13 +2,16 @@ package persistence
 
 import (
 	"sync"
+	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/internal/health"
+	"github.com/sluicehq/sluice/persistence/internal/pacing"
 )
 
 // syncPool runs the goroutines that write and fsync segments. It starts them on demand, up
-// to a limit, and serves logs in the order in which they were added.
+// to a limit, and serves logs in the order in which they were added. A log waits only while a
+// worker is busy or about to look for one, so the end of a congestion needs no timer.
 type syncPool struct {
 	limit int
 	work  func(*Log, *group) // called without mu; the group is the worker's own buffer
@@ -20,6 +23,9 @@ type syncPool struct {
 	workers     int
 	idle        int
 	stopping    bool
+
+	queued, running int // logs
+	congestion      pacing.Congestion
 }
 
 func newSyncPool(limit int, wg *sync.WaitGroup, work func(*Log, *group)) *syncPool {
@@ -38,6 +44,27 @@ func (p *syncPool) add(l *Log) {
 		p.last.appends.readyNext = l
 	}
 	p.last = l
+	p.queued++
+	p.wake()
+}
+
+// sharedCommitted tells p how long a commit of a shared segment took on its disk.
+func (p *syncPool) sharedCommitted(took time.Duration, bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.congestion.Committed(time.Now(), took, bytes)
+}
+
+// due reports whether the first log may have its turn; p.mu is held.
+func (p *syncPool) due() bool {
+	return p.queued > 0 && p.running < p.congestion.Depth(time.Now(), p.queued+p.running)
+}
+
+// wake finds a worker for the first log, if that is due; p.mu is held.
+func (p *syncPool) wake() {
+	if !p.due() {
+		return
+	}
 	if p.idle == 0 && p.workers < p.limit {
 		p.workers++
 		p.wg.Go(task.Guard(health.StopNode, p.worker))
@@ -47,16 +74,20 @@ func (p *syncPool) add(l *Log) {
 
 func (p *syncPool) worker() {
 	var g group
-	for l := p.next(); l != nil; l = p.next() {
+	for l := p.next(nil); l != nil; l = p.next(l) {
 		p.work(l, &g)
 	}
 }
 
-// next waits for a log. It returns nil when the worker is to end.
-func (p *syncPool) next() *Log {
+// next ends the turn of the previous log, if any, and waits for another. It returns nil when the
+// worker is to end.
+func (p *syncPool) next(previous *Log) *Log {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.first == nil {
+	if previous != nil {
+		p.running--
+	}
+	for !p.due() {
 		if p.stopping {
 			p.workers-- // a log whose sync ends later may need one more
 			return nil
@@ -69,6 +100,8 @@ func (p *syncPool) next() *Log {
 	if p.first, l.appends.readyNext = l.appends.readyNext, nil; p.first == nil {
 		p.last = nil
 	}
+	p.queued, p.running = p.queued-1, p.running+1
+	p.wake()
 	return l
 }
 

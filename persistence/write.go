@@ -154,6 +154,9 @@ func (q *writeQueue) place(w *Write) {
 		if n := int64(len(a.Payload)); n > 0 && a.Log.appends.flight.Add(n) == n {
 			q.writing.Add(1)
 		}
+		if a.Index > 0 {
+			a.Log.appends.sampleFlight(4 * q.busyBytes())
+		}
 		// A leader has stamped its batches, and may be sending them by now.
 		if first := uint64(a.Base) + uint64(a.Skip); a.Count > 0 && binary.BigEndian.Uint64(a.Payload) != first {
 			binary.BigEndian.PutUint64(a.Payload, first)
@@ -251,10 +254,13 @@ func (a *Append) overtaken() bool {
 // busy says that so much of l is on its way that one write and one sync of its
 // segment will take many batches together: that costs less than to carry their
 // bytes through Badger, which writes them three times and holds them in memory.
-// more bytes come with the write itself.
+// more bytes come with the write itself. The usual amount counts too: clients send in
+// bursts, whose first batches would else be written twice and hold up the rest.
 func (q *writeQueue) busy(l *Log, more int) bool {
-	return l.appends.flight.Load()+int64(more) > int64(2*q.opt.Threshold)
+	return max(l.appends.flight.Load()+int64(more), l.appends.usualFlight) > q.busyBytes()
 }
+
+func (q *writeQueue) busyBytes() int64 { return int64(2 * q.opt.Threshold) }
 
 // strict says that w is acknowledged after its commit under every policy.
 func (w *Write) strict() bool { return w.Strict || len(w.parts) > 1 || w.hard || w.anew() }

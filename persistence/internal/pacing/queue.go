@@ -1,5 +1,5 @@
-// Package pacing releases queued writes at a given rate, fairly among flows. It does no I/O and
-// has no clock.
+// Package pacing releases queued writes at a given rate, fairly among flows, and says how many may be
+// at the disk at once. It does no I/O and has no clock.
 package pacing
 
 import (

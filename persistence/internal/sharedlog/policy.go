@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// A node is busy while it takes busyBytes of small batches in a busyWindow. Below that rate
+	// A node is busy while it takes busyBytes of partitions' batches in a busyWindow. Below that rate
 	// Badger's compactions cost little.
 	busyBytes  = 1 << 20
 	busyWindow = 500 * time.Millisecond
