@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/lineage"
 )
@@ -212,7 +211,7 @@ func (d *disasters) checkLake(l *lake) {
 	var rows map[string]int
 	d.must(what, eventually(d.ctx, func(context.Context) error {
 		rows = map[string]int{}
-		for _, line := range harness.LinesOfFiles(d.t, l.files()...) {
+		for _, line := range l.lines(l.files()...) {
 			rows[strings.TrimSpace(line)]++
 		}
 		return lacks(rows, records)

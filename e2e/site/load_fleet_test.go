@@ -44,6 +44,8 @@ type fleet struct {
 	deployments int
 	// newest is the highest version that runNewest has seen.
 	newest int
+	// upgraded is since when no node runs the last release; zero if none did.
+	upgraded time.Time
 }
 
 // host is an edge agent, and the application whose log it tails.
@@ -59,7 +61,7 @@ func startFleet(s *site) workload {
 	s.fleet = f
 	s.cluster.must("acl", "allow", "web", "write", "--topic", "lines")
 	s.must("deploy to the hosts", f.deploy(nil))
-	f.lake = deployLake(s, "lines", "serializer: text", "fileType: DataStream")
+	f.lake = deployLake(s, "lines", "serializer: text", gzipStream)
 	for _, name := range []string{"web-1", "web-2"} {
 		h := &host{site: s, name: name}
 		s.must("join a host", h.join(s.initial, "--label", "role=web", "--principal", "User:web"))
@@ -129,6 +131,7 @@ func (f *fleet) killActors(rnd *rand.Rand) error {
 }
 
 func (f *fleet) upgrade() {
+	f.upgraded = time.Now()
 	for _, h := range f.hosts {
 		f.site.note("upgrade %s", h.name)
 		h.process.Stop()
@@ -157,14 +160,14 @@ func (f *fleet) verify(ctx context.Context) error {
 	for _, h := range f.hosts {
 		var files [][]int64
 		for _, path := range f.lake.files() {
-			files = append(files, h.numbersIn(harness.LinesOfFiles(f.site.t, path)))
+			files = append(files, h.numbersIn(f.lake.lines(path)))
 		}
 		want := upTo(h.written.Load())
 		err = errors.Join(err,
 			sameSequence("lines of "+h.name+" in the topic", h.numbersIn(topic), want),
 			sameSequence("lines of "+h.name+" in the lake", joinFiles(files), want))
 	}
-	return err
+	return errors.Join(err, f.lake.checkSize(f.upgraded))
 }
 
 // join starts the host for the first time, with a token of its own.

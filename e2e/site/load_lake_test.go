@@ -1,12 +1,18 @@
 package site
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 const lakeTopology = `version: 1
@@ -69,6 +75,46 @@ func (l *lake) change() change { return change{"deploy the lake of " + l.topic, 
 func (l *lake) files() []string {
 	files, _ := filepath.Glob(l.site.path("lake", l.topic, "*.data")) // the pattern is valid
 	return files
+}
+
+const gzipStream = "fileType: CompressedStream, codeC: gzip"
+
+func (l *lake) text(path string) []byte {
+	data, err := os.ReadFile(path)
+	if err == nil && l.hdfsSettings == gzipStream {
+		var plain io.Reader
+		if plain, err = compression.OpenGzip(bytes.NewReader(data)); err == nil {
+			data, err = io.ReadAll(plain)
+		}
+	}
+	l.site.check("read "+path, err)
+	return data
+}
+
+func (l *lake) lines(paths ...string) (lines []string) {
+	for _, path := range paths {
+		for line := range strings.Lines(string(l.text(path))) {
+			lines = append(lines, strings.TrimSuffix(line, "\n"))
+		}
+	}
+	return lines
+}
+
+// checkSize compares a gzip lake's files with their lines compressed at once. It takes their sum,
+// since a fault may cost one of them its repack.
+func (l *lake) checkSize(since time.Time) error {
+	var size, atOnce int
+	for _, path := range l.files() {
+		if info, err := os.Stat(path); err == nil && info.ModTime().After(since) {
+			size += int(info.Size())
+			atOnce += len(compression.Gzip.Append(nil, l.text(path)))
+		}
+	}
+	l.site.note("the lake of %s has %d bytes, and %d if compressed at once", l.topic, size, atOnce)
+	if size*10 > atOnce*12 {
+		return fmt.Errorf("the lake of %s has %d bytes, want at most 1.2 times the %d of its lines compressed at once", l.topic, size, atOnce)
+	}
+	return nil
 }
 
 func (l *lake) probe() *probe {
