@@ -1,7 +1,6 @@
 package connectors
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -57,22 +56,14 @@ func TestHadoopReadsEveryCodecInBothFileTypesAfterKills(t *testing.T) {
 	}
 	tailWithKills(t, dir, conf, sinks, lines, 3)
 
-	check := func(reader string, text []byte) {
-		if got := slices.SortedFunc(bytes.Lines(text), bytes.Compare); !slices.EqualFunc(got, lines, bytes.Equal) {
-			t.Errorf("%s: %d lines, want each of %d once", reader, len(got), len(lines))
-		}
-	}
-	java := exec.Command("java", append([]string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", classpath, "../testdata/HadoopCat.java"}, outputs...)...)
-	if out, err := java.CombinedOutput(); err != nil {
-		t.Fatalf("Hadoop: %v\n%s", err, out)
-	}
+	hadoopCat(t, classpath, outputs)
 	for _, output := range outputs {
 		text, err := os.ReadFile(output + ".txt")
 		if err != nil {
 			t.Fatal(err)
 		}
 		mustHaveNoRowFiles(t, output)
-		check("Hadoop, "+filepath.Base(output), text)
+		mustHoldEachOnce(t, "Hadoop, "+filepath.Base(output), text, lines)
 		t.Logf("%s: %.1f to 1", filepath.Base(output), float64(len(text))/float64(harness.BytesIn(output)))
 	}
 	for _, program := range []string{"gzip", "bzip2", "lzop"} {
@@ -86,7 +77,7 @@ func TestHadoopReadsEveryCodecInBothFileTypesAfterKills(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			check(program, text)
+			mustHoldEachOnce(t, program, text, lines)
 		})
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -150,4 +152,21 @@ func await(t testing.TB, what string, done func() bool) {
 			t.Fatalf("waited %v for %s", hdfsWait, what)
 		}
 	}
+}
+
+// Activity counts the RPCs that the NameNode nn has had from clients, and the entries of its edit log.
+// A WebHDFS request counts only with the RPCs that a DataNode makes for it.
+func (h *HDFS) Activity(t testing.TB) (calls, edits int) {
+	t.Helper()
+	time.Sleep(11 * time.Second) // it caches its metrics for ten
+	count := func(bean, attribute string) int {
+		n, _ := strconv.ParseFloat(h.jmx("nn", bean, attribute), 64) // one that was never counted is unknown
+		return int(n)
+	}
+	_, port, _ := strings.Cut(h.Values["nn.rpc"], ":")
+	calls = count("RpcActivityForPort"+port, "RpcQueueTimeNumOps")
+	for _, ofDataNodes := range []string{"SendHeartbeat", "BlockReceivedAndDeleted", "BlockReport"} {
+		calls -= count("RpcDetailedActivityForPort"+port, ofDataNodes+"NumOps")
+	}
+	return calls, count("NameNodeActivity", "TransactionsNumOps")
 }

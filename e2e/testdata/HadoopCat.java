@@ -1,12 +1,15 @@
 import java.io.*;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.util.Map;
+import org.apache.avro.file.DataFileReader;
+import org.apache.avro.generic.*;
 import org.apache.hadoop.conf.Configuration;
 import org.apache.hadoop.fs.Path;
 import org.apache.hadoop.io.*;
 import org.apache.hadoop.io.compress.*;
 
-/** Decompresses each file of the directories given, with Hadoop's classes, into DIRECTORY.txt. */
+/** Decompresses each file of the directories given, with Hadoop's or Avro's classes, into DIRECTORY.txt. */
 public class HadoopCat {
   static final Map<String, Class<?>> STAND_INS = Map.of(
       "com.hadoop.compression.lzo.LzoCodec", io.airlift.compress.lzo.LzoCodec.class,
@@ -36,6 +39,16 @@ public class HadoopCat {
   }
 
   static void cat(Configuration conf, File file, OutputStream out) throws IOException {
+    if (file.getParent().endsWith("Avro")) {
+      try (DataFileReader<GenericRecord> in = new DataFileReader<>(file, new GenericDatumReader<>())) {
+        for (GenericRecord event : in) {
+          ByteBuffer body = (ByteBuffer) event.get("body");
+          out.write(body.array(), body.position(), body.remaining());
+          out.write('\n');
+        }
+      }
+      return;
+    }
     Path path = new Path(file.toURI());
     if (!file.getParent().endsWith("SequenceFile")) {
       CompressionCodec codec = new CompressionCodecFactory(conf).getCodec(path);
