@@ -190,7 +190,7 @@ func (c tokenCluster) wantSecretsHidden(token kadm.DelegationToken) {
 
 func TestDelegationTokensWaitForTheEndOfARollingUpgrade(t *testing.T) {
 	tier.Full(t)
-	c := startTokenCluster(t, harness.LastRelease(t).Wrap(t))
+	c := startTokenCluster(t, harness.ReleaseBefore(t, harness.FifthRelease).Wrap(t))
 	for _, m := range c.nodes[:2] {
 		c.restartWithKey(m, tokenKey)
 	}

@@ -29,7 +29,7 @@ func TestADataDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 		released := from.Wrap(t)
 		for _, c := range []struct {
 			name              string
-			kill              bool
+			kill, disks       bool
 			encrypted, backup bool
 		}{
 			{name: "clean stop"},
@@ -38,8 +38,10 @@ func TestADataDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 			{name: "encrypted, kill -9", encrypted: true, kill: true},
 			{name: "backup", backup: true, kill: true},
 			{name: "encrypted backup", encrypted: true, backup: true, kill: true},
+			{name: "data disks", disks: true, kill: true},
+			{name: "encrypted data disks", encrypted: true, disks: true},
 		} {
-			if from.First && (c.encrypted || c.backup) {
+			if from.First && (c.encrypted || c.backup) || c.disks && from.Number < harness.FifthRelease {
 				continue
 			}
 			t.Run(c.name, func(t *testing.T) {
@@ -50,6 +52,9 @@ func TestADataDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 					keys := filepath.Join(u.dir, "keys")
 					u.run(released, "encryption", "init", keys)
 					u.flags = []string{"--encryption-key-file", keys}
+				}
+				if c.disks {
+					u.disks = []string{harness.WorkDir(t), harness.WorkDir(t)}
 				}
 				n, open := u.fill(released)
 				backup := filepath.Join(u.dir, "backup")
@@ -179,7 +184,8 @@ type upgradedNode struct {
 	t     *testing.T
 	dir   string
 	kafka string
-	flags []string            // of every command
+	flags []string // of every command
+	disks []string
 	lines []string            // written to the tailed log
 	want  map[string][]string // committed values by topic
 	// releasePacks: the release leaves format 5 or 6, so there is nothing to convert.
@@ -234,6 +240,9 @@ a.sources.r.filegroups.f = %[1]s/app.log
 	path := filepath.Join(u.dir, "flume.conf")
 	u.must(os.WriteFile(path, []byte(conf), 0o600))
 	args := []string{"serve", "--data", u.data(), "--kafka", u.kafka, "--http", "127.0.0.1:0", "--drain", "1s", "--ready-json", path}
+	for _, disk := range u.disks {
+		args = append(args, "--disk", disk)
+	}
 	n := harness.Start(u.t, filepath.Join(u.dir, "stderr"), harness.Command(wrap, append(args, u.flags...)...))
 	n.MustBeReady()
 	return n

@@ -32,6 +32,10 @@ func TestTheObjectsOfAReleaseAreMergedAndStayReadableByIt(t *testing.T) {
 		m.Start()
 		m.Do("topic", "create", "orders", "--partitions", "1", "--config", "remote.storage.enable=true", "--config", "local.retention.ms=1")
 		upload(4)
+		if from.Number >= harness.FifthRelease {
+			upload(34)
+			harness.Until(t, "the release has merged objects", func() bool { return objects("*.0-0.records") == 0 })
+		}
 		m.Stop()
 		m.Wrap = nil
 		m.Start()

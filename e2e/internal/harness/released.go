@@ -31,6 +31,10 @@ const ThirdRelease = 3
 // FourthRelease is the Number of the first release with packed stores (formats 5 and 6) and --tier-backup.
 const FourthRelease = 4
 
+// FifthRelease is the Number of the first release with data disks (formats 7 and 8), merged objects
+// in the tier, and delegation tokens.
+const FifthRelease = 5
+
 // releases are oldest first.
 var releases = sync.OnceValues(func() (list []Release, err error) {
 	text, err := os.ReadFile(Root + "/.ci/released")
@@ -120,6 +124,12 @@ func LastRelease(t *testing.T) Release {
 	t.Helper()
 	list := mustListReleases(t)
 	return list[len(list)-1]
+}
+
+// ReleaseBefore is the last release without the features of that Number.
+func ReleaseBefore(t *testing.T, number int) Release {
+	t.Helper()
+	return mustListReleases(t)[number-2]
 }
 
 // AsReleased is Wrap of the first release, for tests of what that one lacks.
