@@ -55,6 +55,7 @@ var topics = map[string]struct {
 	"lines":      {partitions, forever},
 	"elastic":    {partitions, forever},
 	"events":     {1, forever},
+	"trickle":    {1, forever},
 	"bulk":       {1, forever + " segment.ms=" + oneWeek},
 	"scans":      {scanPartitions, forever},
 	"visits":     {1, tiered},
