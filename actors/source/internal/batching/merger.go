@@ -3,6 +3,7 @@ package batching
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,6 +57,7 @@ type heldBatch struct {
 // Start precedes the other methods. ctx is that of the source's Run.
 func (m *Merger) Start(ctx context.Context) {
 	m.wake, m.byStream = make(chan struct{}, 1), map[string]int{}
+	m.Stored = maps.Clone(m.Stored)
 	m.stop = wait.Background(ctx, func(ctx context.Context) {
 		for ctx.Err() == nil {
 			select {
@@ -87,6 +89,9 @@ func (m *Merger) Emit(ctx context.Context, batch *record.Slab, at api.Checkpoint
 	if err := ctx.Err(); err != nil {
 		batch.Release()
 		return err
+	}
+	if at.Anew {
+		delete(m.Stored, at.Stream)
 	}
 	large := batch.Len() >= m.Size || batch.BodyBytes() >= largeBytes
 	alone := large || !m.mergeable(batch, at)
