@@ -24,6 +24,7 @@ import (
 //   - There is one Txn at a time, and each has the next sequence number.
 //   - Readers see a transaction only after its fsync, and never wait for one.
 //   - An error that Badger only logs stops the store.
+//   - Once Close has begun, reads fail with health.ErrClosed.
 type DB struct {
 	dir    *datadir.Dir
 	health *health.State
@@ -72,6 +73,7 @@ const closeGrace = 250 * time.Millisecond
 // Close does not wait for a flush that fails, which Badger retries for ever. The write-ahead
 // log then stays, as after a kill.
 func (s *DB) Close() error {
+	s.versions.close()
 	s.pin.close()
 	s.wal.close()
 	select {

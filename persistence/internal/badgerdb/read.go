@@ -29,6 +29,10 @@ func IgnoreStop(err error) error {
 }
 
 func (s *DB) Get(key []byte) (value []byte, ok bool, err error) {
+	if err := s.versions.enter(); err != nil {
+		return nil, false, err
+	}
+	defer s.versions.leave()
 	view := s.versions.read()
 	defer view.Close()
 	item, err := view.txn.Get(key)
@@ -71,6 +75,10 @@ func (s *DB) Scan(prefix, from []byte, fn func(key, value []byte) error) error {
 
 // Find gives fn the value of key k.
 func (s *DB) Find(k []byte, fn func(k, v []byte) error) error {
+	if err := s.versions.enter(); err != nil {
+		return err
+	}
+	defer s.versions.leave()
 	view := s.versions.read()
 	defer view.Close()
 	item, err := view.txn.Get(k)
@@ -94,6 +102,10 @@ func (s *DB) LastKeyTo(prefix, to []byte) (key, value []byte, err error) {
 }
 
 func (t *ReadTxn) Scan(prefix, from []byte, fn func(key, value []byte) error) error {
+	if err := t.versions.enter(); err != nil {
+		return err
+	}
+	defer t.versions.leave()
 	it := t.txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
 	defer it.Close()
 	var item *badger.Item
@@ -108,6 +120,10 @@ func (t *ReadTxn) Scan(prefix, from []byte, fn func(key, value []byte) error) er
 }
 
 func (t *ReadTxn) LastKeyTo(prefix, to []byte) (key, value []byte, err error) {
+	if err := t.versions.enter(); err != nil {
+		return nil, nil, err
+	}
+	defer t.versions.leave()
 	it := t.txn.NewIterator(badger.IteratorOptions{Reverse: true})
 	defer it.Close()
 	it.Seek(to)
@@ -121,6 +137,10 @@ func (t *ReadTxn) LastKeyTo(prefix, to []byte) (key, value []byte, err error) {
 
 // Get returns nil for a key that is not there.
 func (t *ReadTxn) Get(key []byte) ([]byte, error) {
+	if err := t.versions.enter(); err != nil {
+		return nil, err
+	}
+	defer t.versions.leave()
 	item, err := t.txn.Get(key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil, nil

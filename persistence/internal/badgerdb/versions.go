@@ -2,8 +2,12 @@ package badgerdb
 
 import (
 	"sync"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/health"
 )
 
 // versions numbers the transactions of a Badger in managed mode. Readers see the newest one
@@ -14,12 +18,51 @@ type versions struct {
 	mu      sync.Mutex
 	durable uint64
 	readers map[uint64]int // how many read at each version
+	closed  bool
+	running sync.WaitGroup // reads that are inside Badger
 }
 
 func newVersions(db *badger.DB) *versions {
 	v := &versions{db: db, durable: db.MaxVersion(), readers: map[uint64]int{}}
 	db.SetDiscardTs(v.durable)
 	return v
+}
+
+// enter counts a read in running, unless Badger is closing: its iterators would panic.
+// A Bulk has no versions, and no reader beside its owner.
+func (v *versions) enter() error {
+	if v == nil {
+		return nil
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.closed {
+		return health.ErrClosed
+	}
+	v.running.Add(1)
+	return nil
+}
+
+func (v *versions) leave() {
+	if v != nil {
+		v.running.Done()
+	}
+}
+
+// readGrace bounds the wait for running reads, of which one may hang on a data disk.
+const readGrace = 2 * time.Second
+
+// close refuses further reads, and waits for those that run.
+func (v *versions) close() {
+	v.mu.Lock()
+	v.closed = true
+	v.mu.Unlock()
+	done := make(chan struct{})
+	task.Go(health.StopNode, func() {
+		v.running.Wait()
+		close(done)
+	})
+	task.WaitAtMost(done, readGrace)
 }
 
 // ReadTxn sees one version until it is closed.
