@@ -101,8 +101,12 @@ func TestAPromotedTopicRefusesOnlyTheProducerIDsOfAnEarlierRelease(t *testing.T)
 		n.Do("link", "promote", "old")
 
 		harness.ProduceTo(t, running, "own", 1, "after")
-		if err := running.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); !errors.Is(err, kerr.PolicyViolation) {
-			t.Errorf("a producer with an id that Kafka gives out too: got %v, want %v", err, kerr.PolicyViolation)
+		var want error
+		if from.Number < harness.FifthRelease { // Kafka gives out their ids too
+			want = kerr.PolicyViolation
+		}
+		if err := running.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); !errors.Is(err, want) {
+			t.Errorf("a producer with an id of the release: got %v, want %v", err, want)
 		}
 		harness.ProduceTo(t, n.C.NewClient(), "orders", 1, "restarted")
 	})

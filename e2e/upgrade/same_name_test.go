@@ -16,9 +16,9 @@ import (
 // channelSize also matches a channel that is no longer configured, but still holds events.
 var channelSize = regexp.MustCompile(`sluice_channel_events\{[^}]*\} (\d+)\n`)
 
-func eachChannelHoldsOneEvent(n *harness.Node) bool {
+func eachChannelHolds(n *harness.Node, events int) bool {
 	sizes := channelSize.FindAllStringSubmatch(n.Get("/metrics"), -1)
-	return len(sizes) > 0 && !slices.ContainsFunc(sizes, func(size []string) bool { return size[1] != "1" })
+	return len(sizes) > 0 && !slices.ContainsFunc(sizes, func(size []string) bool { return size[1] != fmt.Sprint(events) })
 }
 
 // sameNameAgent is an a1 that reads one line, its job. Its sink fails until the directory JOB.out can be made.
@@ -49,7 +49,7 @@ func (a sameNameAgent) start(t *testing.T, home string, wrap []string) *harness.
 	return harness.Start(t, filepath.Join(home, a.job+".stderr"), c)
 }
 
-func (a sameNameAgent) mustDeliverOnlyItsLine(t *testing.T, home string) {
+func (a sameNameAgent) mustDeliverOnlyItsLine(t *testing.T, home string, times int) {
 	out := filepath.Join(home, a.job+".out")
 	harness.Must(t, os.Remove(out))
 	harness.Must(t, os.MkdirAll(out+"/d", 0o700))
@@ -58,14 +58,15 @@ func (a sameNameAgent) mustDeliverOnlyItsLine(t *testing.T, home string) {
 	harness.Describes.Store(t.Name(), func() { t.Log(n.Messages()) })
 	var got string
 	harness.Until(t, a.job+" delivers", func() bool {
+		got = ""
 		files, _ := filepath.Glob(out + "/d/*")
 		for _, file := range files {
 			text, _ := os.ReadFile(file)
 			got += string(text)
 		}
-		return got != ""
+		return strings.Count(got, "\n") >= times
 	})
-	if got != a.job+"\n" {
+	if got != strings.Repeat(a.job+"\n", times) {
 		t.Errorf("%s delivered %q", a.job, got)
 	}
 }
@@ -93,19 +94,19 @@ func TestAStoreOfTheReleaseStaysWithItsAgentThoughAnotherOfItsNameStartsFirst(t 
 				other.prepare(t, home)
 				old := web.start(t, home, released)
 				old.MustBeReady()
-				harness.Until(t, "the line is in the channel", func() bool { return eachChannelHoldsOneEvent(old) })
+				harness.Until(t, "the line is in the channel", func() bool { return eachChannelHolds(old, 1) })
 				harness.Must(t, os.Remove(filepath.Join(home, "web.log")))
 				if !c.running {
 					old.Kill()
 				} else if twice := web.start(t, home, nil); twice.ExitCode() != 1 || twice.Said("seems to run already") != 1 {
 					t.Errorf("the same agent is not refused:\n%s", twice.Messages())
 				}
-				other.mustDeliverOnlyItsLine(t, home)
+				other.mustDeliverOnlyItsLine(t, home, 1)
 				if said := harness.LastLines(filepath.Join(home, "other.stderr"), 50); strings.Contains(said, "events=1 staged") == c.running {
 					t.Errorf("want a warning of the backlog only if its agent is stopped:\n%s", said)
 				}
 				old.Kill()
-				web.mustDeliverOnlyItsLine(t, home)
+				web.mustDeliverOnlyItsLine(t, home, 1)
 			})
 		}
 	})
@@ -125,12 +126,13 @@ func TestAStoreOfTheReleaseIsRecognizedByItsPositionFile(t *testing.T) {
 	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
 		released := from.Wrap(t)
 		web := sameNameAgent{"web", "TAILDIR", "file"}
+		var backlog int // of the current case
 		runUntilBacklog := func(t *testing.T, a sameNameAgent, home string, wrap []string) {
 			n := a.start(t, home, wrap)
 			n.MustBeReady()
 			harness.Until(t, "the line is in the channel and the position file", func() bool {
 				positions, _ := os.ReadFile(filepath.Join(home, a.job+".json"))
-				return eachChannelHoldsOneEvent(n) && strings.Contains(string(positions), "web.log")
+				return eachChannelHolds(n, backlog) && strings.Contains(string(positions), "web.log")
 			})
 			n.Kill()
 		}
@@ -149,16 +151,20 @@ func TestAStoreOfTheReleaseIsRecognizedByItsPositionFile(t *testing.T) {
 				sameNameAgent{"web", "exec", "file"}.prepare(t, home)
 				web.edit(t, home, "= c1", "= c2") // so that only the new line is delivered
 				web.edit(t, home, ".c1.", ".c2.")
+				if from.Number >= harness.FifthRelease { // it takes that for a rename, and the old line comes along
+					backlog = 2
+				}
 				runUntilBacklog(t, web, home, released)
 			},
 		} {
 			t.Run(name, func(t *testing.T) {
 				home := t.TempDir()
+				backlog = 1
 				web.prepare(t, home)
 				runUntilBacklog(t, web, home, released)
 				between(t, home)
 				harness.Must(t, os.Remove(filepath.Join(home, "web.log")))
-				web.mustDeliverOnlyItsLine(t, home)
+				web.mustDeliverOnlyItsLine(t, home, backlog)
 			})
 		}
 	})

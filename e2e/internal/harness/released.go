@@ -32,7 +32,7 @@ const ThirdRelease = 3
 const FourthRelease = 4
 
 // FifthRelease is the Number of the first release with data disks (formats 7 and 8), merged objects
-// in the tier, and delegation tokens.
+// in the tier, delegation tokens, renames, and producer ids that differ between clusters.
 const FifthRelease = 5
 
 // releases are oldest first.
