@@ -33,8 +33,10 @@ type drain struct {
 
 	checkRoom bool // dead letters were written in the last turn
 
-	lingers  bool      // a partial batch may wait in this turn
-	flushEnd time.Time // when a run that is being halted stops taking; else zero
+	lingers  bool            // a partial batch may wait in this turn
+	flushEnd time.Time       // when a run that is being halted stops taking; else zero
+	unwoken  context.Context // see beginWait
+	wake     context.CancelFunc
 }
 
 // run delivers until ctx ends. An error means that the run cannot go on:
@@ -267,6 +269,7 @@ func (d *drain) idle(ctx context.Context, retryAt time.Time) {
 	if !retryAt.IsZero() && (!any || retryAt.Before(due)) {
 		due, any = retryAt, true
 	}
+	ctx = d.beginWait(ctx)
 	if any {
 		short, cancel := context.WithDeadline(ctx, due)
 		defer cancel()
@@ -278,13 +281,12 @@ func (d *drain) idle(ctx context.Context, retryAt time.Time) {
 // await returns when there may be something in a channel that was empty, or ctx
 // ends.
 func (d *drain) await(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	d.flusher.beginWait(cancel)
 	if len(d.dry) == 1 {
 		d.dry[0].awaitDue(ctx)
 		return
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var all task.Group
 	for _, o := range d.dry {
 		all.Start(func() {

@@ -117,3 +117,13 @@ func (d *drain) endFlush(ctx context.Context) {
 	d.flusher.rest()
 	<-ctx.Done()
 }
+
+// beginWait returns a child of the run's context that the flusher can end. It is reused until
+// then, since behind a small channel the run waits for every batch.
+func (d *drain) beginWait(ctx context.Context) context.Context {
+	if d.unwoken == nil || d.unwoken.Err() != nil {
+		d.unwoken, d.wake = context.WithCancel(ctx)
+	}
+	d.flusher.beginWait(d.wake)
+	return d.unwoken
+}
