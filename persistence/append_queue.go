@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -40,8 +41,8 @@ type appendQueue struct {
 }
 
 // sampleFlight updates usualFlight. Samples are capped, so that one large batch does not count as a stream.
-func (a *appendQueue) sampleFlight(limit int64) {
-	a.usualFlight += (min(a.flight.Load(), limit) - a.usualFlight) / 16
+func (a *appendQueue) sampleFlight() {
+	a.usualFlight += (min(a.flight.Load(), 4*sharedlog.DeepBytes) - a.usualFlight) / 16
 }
 
 // part is what a write has to do in one log. The parts of a log are a list in

@@ -15,13 +15,8 @@ import (
 // A write that a start would replay from its frames needs only their fsync: that of its log's own
 // segment, or of a shared one. It is acknowledged early, before Badger has its index entries.
 
-const (
-	// With appends in flight to wideLogs logs, an fsync for each costs more than copying their small
-	// batches once more, up to sharedBytes in a write. That counts for the next wideWrites writes.
-	wideLogs    = 32
-	wideWrites  = 1024
-	sharedBytes = 128 << 10
-)
+// A write of more than sharedBytes is always worth an fsync of its own.
+const sharedBytes = 128 << 10
 
 // replayable reports whether a replay of one log restores all of w; q.mu is held.
 func (w *Write) replayable() bool {
@@ -46,14 +41,16 @@ func (w *Write) shareable() bool {
 // prefersShared reports whether w, of so many bytes, is better off in a shared segment than in its
 // log's own. What the pacer has delayed of that log counts towards sharedBytes; q.mu is held.
 func (q *writeQueue) prefersShared(w *Write, bytes int) bool {
-	if q.writing.Load() >= wideLogs {
-		q.wideUntil = q.writes + wideWrites
-	}
-	if q.writes >= q.wideUntil || !w.replay || !w.shareable() {
+	q.spread.Note(q.writes, int(q.writing.Load()))
+	if !w.replay || !w.shareable() {
 		return false
 	}
-	limit := min(sharedBytes-w.Appends[0].Log.appends.paced.bytes, len(w.Appends)*2*q.opt.Threshold)
-	return bytes <= limit && q.pacer.recentBacklog().Admits(layout.GroupBytes)
+	appends := &w.Appends[0].Log.appends
+	if bytes > min(sharedBytes-appends.paced.bytes, len(w.Appends)*2*q.opt.Threshold) {
+		return false
+	}
+	backlog := q.pacer.recentBacklog()
+	return q.spread.Shares(q.writes, appends.usualFlight, backlog.Paces()) && backlog.Admits(layout.GroupBytes)
 }
 
 // payloadBytes is the size of w's batches.

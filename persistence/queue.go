@@ -51,13 +51,13 @@ type writeQueue struct {
 	unflushed unflushedSet
 
 	// mu also guards the appendQueue of each Log.
-	mu        sync.Mutex
-	inTime    sync.Cond // a log's late count is less; its lock is mu
-	lazies    lazySet
-	pacer     pacer
-	writes    uint64 // handed over so far, in all runs
-	wideUntil uint64 // see wideLogs
-	outbox    []item // for the committer; empty whenever mu is free
+	mu     sync.Mutex
+	inTime sync.Cond // a log's late count is less; its lock is mu
+	lazies lazySet
+	pacer  pacer
+	writes uint64 // handed over so far, in all runs
+	spread sharedlog.Spread
+	outbox []item // for the committer; empty whenever mu is free
 }
 
 func newWriteQueue(env *writeEnv) *writeQueue {

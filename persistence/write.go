@@ -155,7 +155,7 @@ func (q *writeQueue) place(w *Write) {
 			q.writing.Add(1)
 		}
 		if a.Index > 0 {
-			a.Log.appends.sampleFlight(4 * q.busyBytes())
+			a.Log.appends.sampleFlight()
 		}
 		// A leader has stamped its batches, and may be sending them by now.
 		if first := uint64(a.Base) + uint64(a.Skip); a.Count > 0 && binary.BigEndian.Uint64(a.Payload) != first {
@@ -257,10 +257,8 @@ func (a *Append) overtaken() bool {
 // more bytes come with the write itself. The usual amount counts too: clients send in
 // bursts, whose first batches would else be written twice and hold up the rest.
 func (q *writeQueue) busy(l *Log, more int) bool {
-	return max(l.appends.flight.Load()+int64(more), l.appends.usualFlight) > q.busyBytes()
+	return max(l.appends.flight.Load()+int64(more), l.appends.usualFlight) > int64(2*q.opt.Threshold)
 }
-
-func (q *writeQueue) busyBytes() int64 { return int64(2 * q.opt.Threshold) }
 
 // strict says that w is acknowledged after its commit under every policy.
 func (w *Write) strict() bool { return w.Strict || len(w.parts) > 1 || w.hard || w.anew() }
