@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"encoding/json"
 	"hash/crc32"
 	"strings"
@@ -63,17 +64,30 @@ func (r *Record) addToSum(p []byte) {
 // location names the file for a log or an error.
 func (r Record) location() string { return r.Store + strings.TrimSuffix(r.Dir, "/") + "/" + r.Path }
 
+// storedRecord has a repack's Output under a key of its own. Earlier releases take any file with
+// an output for a row file, and remove it.
+type storedRecord struct {
+	Record
+	Repacked *Record `json:"repacked,omitempty"`
+}
+
 func (r Record) encode() []byte {
-	b, err := json.Marshal(r)
+	stored := storedRecord{Record: r}
+	if !r.Rows {
+		stored.Output, stored.Repacked = nil, r.Output
+	}
+	b, err := json.Marshal(stored)
 	if err != nil {
 		panic(err) // strings and numbers only
 	}
 	return b
 }
 
-func decodeFileRecord(b []byte) (rec Record, err error) {
-	err = json.Unmarshal(b, &rec)
-	return rec, err
+func decodeFileRecord(b []byte) (Record, error) {
+	var stored storedRecord
+	err := json.Unmarshal(b, &stored)
+	stored.Output = cmp.Or(stored.Output, stored.Repacked)
+	return stored.Record, err
 }
 
 // HeadMax is how much of a file's beginning identifies it.

@@ -89,6 +89,32 @@ func TestATrickleIsPublishedUnderItsNameAndAsSmallAsOneBatch(t *testing.T) {
 	}
 }
 
+func TestARepackKeepsTheModeAndIsNoConversionToAnEarlierRelease(t *testing.T) {
+	w, dir := &world{}, t.TempDir()
+	env := w.env(true)
+	env.Keep = func(_ context.Context, state sink.State) error {
+		if bytes.Contains(state["file/0"], []byte(`"output"`)) {
+			t.Errorf("an earlier release would remove this file: %s", state["file/0"])
+		}
+		w.merge(state)
+		return nil
+	}
+	s := makeSink(t, "hdfs", oneFileTexts(dir, gzipStream), env)
+	w.writeInBatches(t, s, accessLog(10), 1)
+	inUse, written := onlyFile(t, dir)
+	if err := os.Chmod(filepath.Join(dir, inUse), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	name, published := closeToOneFile(t, s, dir)
+	info, err := os.Stat(filepath.Join(dir, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(published) >= len(written) || info.Mode() != 0o600 {
+		t.Errorf("%d bytes with mode 600 became %d with %o", len(written), len(published), info.Mode())
+	}
+}
+
 func TestAFileIsWrittenOnceUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, dir := &world{}, t.TempDir()
@@ -149,7 +175,7 @@ func TestRemovingEitherFileDuringARepackNeitherLosesNorRepeatsEvents(t *testing.
 		env := w.env(true)
 		env.Keep = func(_ context.Context, state sink.State) error {
 			w.merge(state)
-			if found, _ := filepath.Glob(filepath.Join(dir, pattern)); len(found) > 0 && strings.Contains(string(state["file/0"]), `"output"`) {
+			if found, _ := filepath.Glob(filepath.Join(dir, pattern)); len(found) > 0 && strings.Contains(string(state["file/0"]), `"repacked"`) {
 				return os.Remove(found[0])
 			}
 			return nil

@@ -79,6 +79,11 @@ func (b *backend) Stage(_ context.Context, rec *file.Record) (file.Writer, error
 		_ = f.Close()
 		return nil, err
 	}
+	if rec.Original != nil {
+		if info, err := root.Stat(rec.Original.Path); err == nil { // a missing original ends the repack later
+			_ = f.Chmod(info.Mode()) // not every file system has modes
+		}
+	}
 	_ = lockFile(f) // not every file system can
 	b.changed(dirEntry{root, path.Dir(rec.Path)})
 	return &writer{os: f, path: path.Join(rec.Dir, rec.Path)}, nil
