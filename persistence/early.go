@@ -87,10 +87,11 @@ func (it *item) mayShare() bool { return it.replays() && !it.w.segs && it.w.shar
 // acknowledgeOwn acknowledges the first items as far as they are durable, and returns the rest.
 //
 // Those of partitions make the node busy too: in Badger, a quiet topic would wait for their indexing.
+// That depends on their number, so each counts as one small batch at most.
 func (e *earlyAcks) acknowledgeOwn(items []item) []item {
 	for len(items) > 0 && items[0].ownSegment() {
 		if w := items[0].w; w.shareable() {
-			e.load.Busy(time.Now(), w.weight())
+			e.load.Busy(time.Now(), min(w.weight(), int64(e.c.opt.Threshold)))
 		}
 		e.c.unindexed.add(items[0].w)
 		e.c.finish(items[:1], nil)
