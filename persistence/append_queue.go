@@ -31,7 +31,7 @@ type appendQueue struct {
 	flushDue    bool
 	flushed     []chan error
 	paced       pacedLog
-	usualFlight int64 // a moving average of flight, as Raft entries arrive
+	usualFlight int64 // a moving average of flight, as small Raft entries arrive
 	// leaving: it is lazy no more, but its state is still ordered with its appends.
 	leaving bool
 
@@ -40,7 +40,7 @@ type appendQueue struct {
 	flight    atomic.Int64  // the bytes handed over and not yet answered
 }
 
-// sampleFlight updates usualFlight. Samples are capped, so that one large batch does not count as a stream.
+// sampleFlight updates usualFlight. Samples are capped, so that one stall does not count as a stream.
 func (a *appendQueue) sampleFlight() {
 	a.usualFlight += (min(a.flight.Load(), 4*sharedlog.DeepBytes) - a.usualFlight) / 16
 }

@@ -26,9 +26,11 @@ func TestABatchIsWrittenOnceIfMuchUsuallyWaitsForItsLog(t *testing.T) {
 		s := open(t, dir)
 		defer closeStore(t, s)
 		busy, calm := newModelLog(t, s, "busy"), newModelLog(t, s, "calm")
-		must(t, s.Do(calm.write(1, 2_000_000)))
+		for range 5 {
+			must(t, s.Do(calm.write(1, 400_000)))
+		}
 		if id := segmentOfNext(t, s, calm, 300); id != 0 {
-			t.Errorf("after one large batch a small one is in segment %x, want Badger", id)
+			t.Errorf("after large batches a small one is in segment %x, want Badger", id)
 		}
 		for range 70 {
 			must(t, s.Do(busy.write(5, javaBatch)))

@@ -154,7 +154,7 @@ func (q *writeQueue) place(w *Write) {
 		if n := int64(len(a.Payload)); n > 0 && a.Log.appends.flight.Add(n) == n {
 			q.writing.Add(1)
 		}
-		if a.Index > 0 {
+		if a.Index > 0 && len(a.Payload) <= 2*q.opt.Threshold {
 			a.Log.appends.sampleFlight()
 		}
 		// A leader has stamped its batches, and may be sending them by now.
