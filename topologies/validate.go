@@ -100,7 +100,11 @@ func (v *validator) component(category kinds.Category, c *Component) {
 		return
 	}
 	v.java(who, c.Kind, values["type"], values)
+	parts := Parts(c.Kind, values)
 	for _, u := range UnknownProperties(c.Kind, values) {
+		if u.Default != "" && flumeLacks(c.Kind, parts, u.Near) {
+			u.Default = ""
+		}
 		v.unknown(who, c.Kind, u, values)
 	}
 	v.values(who, c, c.Kind, values)

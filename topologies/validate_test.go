@@ -223,3 +223,21 @@ func TestPossessivePatternsAndLookaheadCompile(t *testing.T) {
 		}
 	}
 }
+
+func TestFlumeIsSaidToIgnoreAPropertyThatItLacks(t *testing.T) {
+	for edit, want := range map[string]string{
+		"sink k2 batchDurationMillis=1s":       "ignore this line",
+		"sink k2 batchDurationMilis=5":         "ignore this line",
+		"source r1 recursive=yes":              "ignore this line",
+		"sink k2 deadLetter.afterFailures=few": "ignore this line",
+		"source r1 batchSize=ten":              "drop the component",
+		"source r1 batchsize=7":                "ignore this line and use 100",
+	} {
+		at, text, _ := strings.Cut(edit, "=")
+		faults := topologies.Validate(shop(map[string]string{at: text}))
+		faults = slices.DeleteFunc(faults, func(f topologies.Fault) bool { return f.Severity == topologies.Note })
+		if len(faults) != 1 || faults[0].Flume != want {
+			t.Errorf("%s: got %v, want that Flume would %s", edit, faults, want)
+		}
+	}
+}

@@ -122,7 +122,7 @@ func (v *validator) value(who, name string, p *kinds.Property, value Value) {
 	case kinds.Bool:
 		if !strings.EqualFold(text, "true") && !strings.EqualFold(text, "false") {
 			f := v.atValue("SL0304", Warning, value, "%s: %s = %s is false: only true is true", who, name, quoted(value))
-			f.Hint, f.Flume = "write true or false", "read it as false too"
+			f.Hint, f.Flume = "write true or false", flumeWould(p, "read it as false too")
 		}
 	case kinds.Enum:
 		v.enum(who, name, p, value, text)
@@ -137,6 +137,28 @@ func (v *validator) value(who, name string, p *kinds.Property, value Value) {
 			}
 		}
 	}
+}
+
+func sluiceOnly(p *kinds.Property) bool { return strings.HasPrefix(p.Note, "sluice only") }
+
+// flumeWould is what Flume does with a bad value of p, given what it does if it has p.
+func flumeWould(p *kinds.Property, effect string) string {
+	if effect != "" && sluiceOnly(p) {
+		return "ignore this line"
+	}
+	return effect
+}
+
+// flumeLacks reports whether name is a property of kind, or of one of its parts, that only sluice has.
+func flumeLacks(kind *kinds.Kind, parts []Part, name string) bool {
+	for _, part := range parts {
+		rest, ok := strings.CutPrefix(name, part.Prefix)
+		if ok && part.Kind != nil && flumeLacks(part.Kind, Parts(part.Kind, part.Values), rest) {
+			return true
+		}
+	}
+	p, ok := kind.Property(name)
+	return ok && sluiceOnly(p)
 }
 
 // quoted is a value's text for a message.
@@ -172,7 +194,7 @@ func (v *validator) number(who, name string, p *kinds.Property, value Value, tex
 	}
 	f := v.atValue(code, severity, value, "%s: %s = %s %s", who, name, quoted(value), why)
 	if code == "SL0301" {
-		f.Flume = flume
+		f.Flume = flumeWould(p, flume)
 	}
 	if p.Unit != "" {
 		f.Hint = "a plain number of " + p.Unit
@@ -198,7 +220,7 @@ func (v *validator) enum(who, name string, p *kinds.Property, value Value, text 
 		severity, effect, flume = Warning, ", which turns "+p.Off+" off", "turn it off too"
 	}
 	f := v.atValue("SL0305", severity, value, "%s: %s cannot be %s%s", who, name, quoted(value), effect)
-	f.Flume = flume
+	f.Flume = flumeWould(p, flume)
 	if f.Hint = DidYouMean(text, p.Values); f.Hint == "" {
 		f.Hint = "one of: " + strings.Join(p.Values, ", ")
 	}
