@@ -76,6 +76,8 @@ type filesOptions struct {
 	// Rows says that new files are row files, and Suffix how their names end.
 	Rows   bool
 	Suffix string
+	// DiscardEmpty has a recovery remove an empty file even if it was written under its final name.
+	DiscardEmpty bool
 	// OnUndo, unless nil, is called before a staged batch is dropped.
 	OnUndo func()
 }

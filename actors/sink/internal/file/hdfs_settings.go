@@ -64,7 +64,7 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 		rollCount:    s.Int64("hdfs.rollCount"),
 		idleTimeout:  s.Duration("hdfs.idleTimeout"),
 		maxOpenFiles: max(1, s.Int("hdfs.maxOpenFiles")),
-		files:        filesOptions{CloseTries: s.Int("hdfs.closeTries"), RetryInterval: s.Duration("hdfs.retryInterval")},
+		files:        filesOptions{CloseTries: s.Int("hdfs.closeTries"), RetryInterval: s.Duration("hdfs.retryInterval"), DiscardEmpty: true},
 	}
 	if s.Bool("hdfs.emptyInUseSuffix") {
 		h.inUseSuffix = ""

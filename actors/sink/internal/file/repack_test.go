@@ -192,3 +192,19 @@ func TestRemovingEitherFileDuringARepackNeitherLosesNorRepeatsEvents(t *testing.
 		}
 	}
 }
+
+func TestAKillLeavesNoEmptyFileUnderItsFinalName(t *testing.T) {
+	w, dir := &world{}, t.TempDir()
+	texts := oneFileTexts(dir, gzipStream)
+	texts["hdfs.emptyInUseSuffix"] = "true"
+	s := makeSink(t, "hdfs", texts, w.env(true))
+	deliver(t, s, "never committed")
+	s.(sink.Abandoner).Abandon()
+	onlyFile(t, dir)
+
+	s = makeSink(t, "hdfs", texts, w.env(true))
+	w.writeInBatches(t, s, []string{"again"}, 1)
+	if _, content := closeToOneFile(t, s, dir); !slices.Equal(textLines(t, gunzip(t, content)), []string{"again"}) {
+		t.Errorf("got %q, want the one committed event", textLines(t, gunzip(t, content)))
+	}
+}
