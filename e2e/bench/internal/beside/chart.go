@@ -54,7 +54,7 @@ func (r report) chart() string {
 	}
 	y := 52.0
 	for _, s := range sections {
-		if rows := r.measured(s.rows); len(rows) > 0 && s.peer == kafkaName {
+		if rows := r.measured(s.rows); s.peer == kafkaName && table(s, s.keys, rows) != "" {
 			y = r.drawSection(&c, s, rows, y+lineHeight*1.5)
 		}
 	}
