@@ -38,6 +38,7 @@ var costRoutes = map[string]func(*costRun){
 	"avro":              func(r *costRun) { r.agent(r.avroSink()) },
 	"avro-flume":        func(r *costRun) { r.flume(r.avroSink()) },
 	"http":              func(r *costRun) { r.agent(r.httpSink()) },
+	"http-flume":        func(r *costRun) { r.flume(r.httpSink(), "sinks.k.defaultBackoff=false sinks.k.defaultRollback=false") },
 	"otlp":              func(r *costRun) { r.agent("sinks.k.type=otlp sinks.k.endpoint=" + r.server()) },
 	"elasticsearch":     func(r *costRun) { r.agent("sinks.k.type=elasticsearch sinks.k.hostNames=" + r.server()) },
 	"hbase": func(r *costRun) {
@@ -45,17 +46,12 @@ var costRoutes = map[string]func(*costRun){
 		r.counters["requests"] = func() int64 { return int64(db.Calls("Multi")) }
 		r.agent("sinks.k.type=hbase2 sinks.k.table=t sinks.k.columnFamily=f sinks.k.zookeeperQuorum=" + db.ZooKeeper)
 	},
-	"kafka-sink": func(r *costRun) {
-		r.agent(costKafka+r.broker().Addr, "sinks.k.kafka.producer.compression.type=zstd")
-	},
-	"kafka-channel": func(r *costRun) {
-		r.agent(r.fileSink(), "channels.c.type=kafka channels.c.kafka.topic=t channels.c.kafka.producer.compression.type=zstd",
-			"channels.c.kafka.bootstrap.servers="+r.broker().Addr)
-	},
-	"kafka-source": func(r *costRun) {
-		r.agent(r.fileSink(), "sources.r.type=kafka sources.r.kafka.topics=t sources.r.kafka.bootstrap.servers="+r.broker().Addr)
-		r.write = r.produce
-	},
+	"kafka-sink":          func(r *costRun) { r.agent(r.kafkaSink()) },
+	"kafka-sink-flume":    func(r *costRun) { r.flumeWithKafka(r.kafkaSink()) },
+	"kafka-channel":       func(r *costRun) { r.agent(r.fileSink(), r.kafkaChannel()) },
+	"kafka-channel-flume": func(r *costRun) { r.flumeWithKafka(r.fileSink(), r.kafkaChannel()) },
+	"kafka-source":        func(r *costRun) { r.agent(r.fileSink(), r.kafkaSource()) },
+	"kafka-source-flume":  func(r *costRun) { r.flumeWithKafka(r.fileSink(), r.kafkaSource()) },
 	"topic-http": func(r *costRun) {
 		node := r.broker().Run
 		conf := r.conf("a.conf", "channels=c sinks=k sinks.k.channel=c channels.c.type=topic channels.c.topic=t", r.httpSink())
@@ -73,7 +69,7 @@ var costRoutes = map[string]func(*costRun){
 
 const (
 	costMemory = "channels.c.type=memory channels.c.capacity=10000"
-	costKafka  = "sinks.k.type=kafka sinks.k.kafka.topic=t sinks.k.kafka.bootstrap.servers="
+	costKafka  = "sinks.k.type=org.apache.flume.sink.kafka.KafkaSink sinks.k.kafka.topic=t sinks.k.kafka.bootstrap.servers="
 )
 
 // TestTrickleCosts prints what each route pays per second at three rates. It needs perf and root.
@@ -99,7 +95,7 @@ func TestTrickleCosts(t *testing.T) {
 				}
 				start(r)
 				r.feed(rate, costWarmUp)
-				fmt.Printf("cost %-17s %3d %s\n", name, rate, r.measure(rate, length))
+				fmt.Printf("cost %-19s %3d %s\n", name, rate, r.measure(rate, length))
 			})
 		}
 	}
@@ -110,6 +106,7 @@ type costRun struct {
 	t        *testing.T
 	dir      string
 	args     []string // of the agent
+	moreJars string   // the end of Flume's class path
 	pid      int      // whose fsyncs and writes count
 	client   *kgo.Client
 	random   *rand.Rand
@@ -190,15 +187,35 @@ func (r *costRun) agent(properties ...string) {
 
 func (r *costRun) flume(properties ...string) {
 	java := exec.CommandContext(r.t.Context(), "java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Duser.home="+r.dir,
-		"-cp", filepath.Join(peers.Home(r.t, "flume"), "lib", "*"), "org.apache.flume.node.Application", "-n", "a", "-f", r.tailing(properties))
+		"-cp", filepath.Join(peers.Home(r.t, "flume"), "lib", "*")+r.moreJars, "org.apache.flume.node.Application", "-n", "a", "-f", r.tailing(properties))
 	java.Dir, java.SysProcAttr = r.dir, harness.WithTheTest()
 	harness.Must(r.t, java.Start())
 	r.t.Cleanup(func() { _ = java.Wait() }) // it is killed
 	r.pid = java.Process.Pid
 	harness.Until(r.t, "Flume has started", func() bool {
-		_, err := os.Stat(r.path("position.json"))
-		return err == nil
+		_, noTaildir := os.Stat(r.path("position.json"))
+		_, noFileChannel := os.Stat(r.path(".flume/file-channel/data/log-1"))
+		return noTaildir == nil || noFileChannel == nil
 	})
+}
+
+func (r *costRun) flumeWithKafka(properties ...string) {
+	r.moreJars = ":" + filepath.Join(harness.JavaJars(r.t), "flume-kafka", "*")
+	r.flume(properties...)
+}
+
+func (r *costRun) kafkaSink() string {
+	return costKafka + r.broker().Addr + " sinks.k.kafka.producer.compression.type=zstd"
+}
+
+func (r *costRun) kafkaChannel() string {
+	return "channels.c.type=org.apache.flume.channel.kafka.KafkaChannel channels.c.kafka.topic=t " +
+		"channels.c.kafka.producer.compression.type=zstd channels.c.kafka.bootstrap.servers=" + r.broker().Addr
+}
+
+func (r *costRun) kafkaSource() string {
+	r.write = r.produce
+	return "sources.r.type=org.apache.flume.source.kafka.KafkaSource sources.r.kafka.topics=t sources.r.kafka.bootstrap.servers=" + r.broker().Addr
 }
 
 func (r *costRun) fileSink() string {
