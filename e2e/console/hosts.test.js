@@ -113,6 +113,9 @@ scenario('hosts are listed, drawn once, paused together and removed, and a rollo
     await page.getByRole('main').getByRole('link', { name: 'Dead letters' }).click();
     await page.getByText('No dead letters').waitFor();
 
+    // A rollout begins with a healthy host, and each host reports the end of its pause in its own time.
+    await eventually('both hosts are healthy', async () =>
+      (await cluster.api('/api/v1/fleet')).hosts.filter((host) => host.name.startsWith('web-') && host.health === 'ok').length === 2);
     deploying = cluster.background('deploy', cluster.file('weblogs.yaml', topology(logs, 'type: "null", batchSize: 7')), '--rollout', '1,100%', '--soak', '10m');
     await followFirstStage(page, rollout);
 
