@@ -111,8 +111,8 @@ END
 
 # busybox_image is the pods' pause container, and a shell for tests.
 busybox_image() {
-  mkdir -p image/root && cp "$(command -v busybox)" image/root/
-  tar -C image/root -cf image/layer.tar busybox
+  mkdir -p image/layer && cp "$(command -v busybox)" image/layer/
+  tar -C image/layer -cf image/layer.tar busybox
   jq -n --arg layer "sha256:$(sha256sum <image/layer.tar | cut -d' ' -f1)" --arg arch "$(dpkg --print-architecture)" \
     '{os: "linux", architecture: $arch, config: {Cmd: ["/busybox", "sleep", "inf"]}, rootfs: {type: "layers", diff_ids: [$layer]}}' >image/config.json
   echo '[{"Config": "config.json", "RepoTags": ["localhost/busybox:test"], "Layers": ["layer.tar"]}]' >image/manifest.json

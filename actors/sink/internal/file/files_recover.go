@@ -111,8 +111,8 @@ func (s *files) recoverFile(key string, rec Record, found Recovered) (err error)
 		log.Error("file is shorter than its committed length; events are missing from it", "size", found.Size)
 	}
 	awaitsRepack := found.Path == rec.Path && found.Size > 0 && rec.fragmented(rec.Length) // also if written in place
-	unused := s.DiscardEmpty && found.Path == rec.Path && found.Size == 0 && rec.Length == 0
-	if found.Path == rec.Final && !rec.Rows && !awaitsRepack && !unused {
+	discard := s.DiscardEmpty && found.Path == rec.Path && found.Size == 0 && rec.Length == 0
+	if found.Path == rec.Final && !rec.Rows && !awaitsRepack && !discard {
 		s.gone = append(s.gone, key)
 		return nil
 	}
