@@ -122,6 +122,8 @@ type Unknown struct {
 	List string
 	// Default is what is used in place of what was meant.
 	Default string
+	// SluiceOnly says that Flume does not have Near.
+	SluiceOnly bool
 }
 
 // UnknownProperties lists, sorted, the properties that neither k's table nor
@@ -197,7 +199,7 @@ func unknown(k *kinds.Kind, parts []Part, name string) Unknown {
 	}
 	u := Unknown{Name: name}
 	if near, ok := Nearest(name, names); ok {
-		u.Near, u.Default = near, byName[near].Default
+		u.Near, u.Default, u.SluiceOnly = near, byName[near].Default, sluiceOnly(byName[near])
 	}
 	return u
 }

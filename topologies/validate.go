@@ -100,11 +100,7 @@ func (v *validator) component(category kinds.Category, c *Component) {
 		return
 	}
 	v.java(who, c.Kind, values["type"], values)
-	parts := Parts(c.Kind, values)
 	for _, u := range UnknownProperties(c.Kind, values) {
-		if u.Default != "" && flumeLacks(c.Kind, parts, u.Near) {
-			u.Default = ""
-		}
 		v.unknown(who, c.Kind, u, values)
 	}
 	v.values(who, c, c.Kind, values)
@@ -119,7 +115,7 @@ func (v *validator) unknown(who string, kind *kinds.Kind, u Unknown, values map[
 	}
 	if u.Near != "" {
 		f.Hint = fmt.Sprintf("did you mean %q?", u.Near)
-		if _, there := values[u.Near]; u.Default != "" && !there {
+		if _, there := values[u.Near]; u.Default != "" && !u.SluiceOnly && !there {
 			f.Flume += " and use " + u.Default
 		}
 	}

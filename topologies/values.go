@@ -149,18 +149,6 @@ func flumeWould(p *kinds.Property, effect string) string {
 	return effect
 }
 
-// flumeLacks reports whether name is a property of kind, or of one of its parts, that only sluice has.
-func flumeLacks(kind *kinds.Kind, parts []Part, name string) bool {
-	for _, part := range parts {
-		rest, ok := strings.CutPrefix(name, part.Prefix)
-		if ok && part.Kind != nil && flumeLacks(part.Kind, Parts(part.Kind, part.Values), rest) {
-			return true
-		}
-	}
-	p, ok := kind.Property(name)
-	return ok && sluiceOnly(p)
-}
-
 // quoted is a value's text for a message.
 func quoted(value Value) string {
 	if r := []rune(value.Shown()); len(r) > 60 {

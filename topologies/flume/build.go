@@ -270,7 +270,7 @@ func (b *builder) unknown(c *component, kind *kinds.Kind, values map[string]topo
 		}
 		if u.Near != "" {
 			hint = fmt.Sprintf("did you mean %q?", u.Near[len(u.Name)-len(word):])
-			if u.Default != "" && c.props[u.Near] == nil {
+			if u.Default != "" && !u.SluiceOnly && c.props[u.Near] == nil {
 				flume += " and use " + u.Default
 			}
 		}

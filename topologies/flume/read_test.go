@@ -88,3 +88,17 @@ func TestTheManualSpeaksOfCodesThatThereAre(t *testing.T) {
 		t.Errorf("docs/start/from-flume.md speaks of %d codes only", len(codes))
 	}
 }
+
+func TestFlumeHasNoDefaultForAPropertyThatItLacks(t *testing.T) {
+	const conf = "a.channels=c\na.channels.c.type=file\na.sinks=k\na.sinks.k.type=null\na.sinks.k.channel=c\na.sinks.k.batchDurationMilis=5\n"
+	p, err := flume.Read([]flume.File{{Name: "flume.conf", Data: []byte(conf)}}, flume.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range p.Faults {
+		if f.Code == "SL0104" && f.Flume == "ignore this line" {
+			return
+		}
+	}
+	t.Errorf("got %v, want that Flume would only ignore the line", p.Faults)
+}
