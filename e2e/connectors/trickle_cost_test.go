@@ -23,7 +23,6 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/peers"
-	"github.com/sluicehq/sluice/internal/client/hbase/hbasetest"
 )
 
 // costWarmUp lets a JVM start and a group form before anything is counted.
@@ -41,10 +40,10 @@ var costRoutes = map[string]func(*costRun){
 	"http-flume":        func(r *costRun) { r.flume(r.httpSink(), "sinks.k.defaultBackoff=false sinks.k.defaultRollback=false") },
 	"otlp":              func(r *costRun) { r.agent("sinks.k.type=otlp sinks.k.endpoint=" + r.server()) },
 	"elasticsearch":     func(r *costRun) { r.agent("sinks.k.type=elasticsearch sinks.k.hostNames=" + r.server()) },
-	"hbase": func(r *costRun) {
-		db := hbasetest.Start(r.t)
-		r.counters["requests"] = func() int64 { return int64(db.Calls("Multi")) }
-		r.agent("sinks.k.type=hbase2 sinks.k.table=t sinks.k.columnFamily=f sinks.k.zookeeperQuorum=" + db.ZooKeeper)
+	"hbase":             func(r *costRun) { r.agent(r.hbaseSink()) },
+	"hbase-flume": func(r *costRun) {
+		r.jars = []string{filepath.Join(peers.Home(r.t, "hbase"), "lib"), filepath.Join(peers.Home(r.t, "flume-stores"), "lib")}
+		r.flume(r.hbaseSink())
 	},
 	"kafka-sink":          func(r *costRun) { r.agent(r.kafkaSink()) },
 	"kafka-sink-flume":    func(r *costRun) { r.flumeWithKafka(r.kafkaSink()) },
@@ -106,7 +105,7 @@ type costRun struct {
 	t        *testing.T
 	dir      string
 	args     []string // of the agent
-	moreJars string   // the end of Flume's class path
+	jars     []string // directories that come before Flume's own
 	pid      int      // whose fsyncs and writes count
 	client   *kgo.Client
 	random   *rand.Rand
@@ -186,8 +185,9 @@ func (r *costRun) agent(properties ...string) {
 }
 
 func (r *costRun) flume(properties ...string) {
+	classPath := strings.Join(append(r.jars, filepath.Join(peers.Home(r.t, "flume"), "lib", "*")), "/*:")
 	java := exec.CommandContext(r.t.Context(), "java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Duser.home="+r.dir,
-		"-cp", filepath.Join(peers.Home(r.t, "flume"), "lib", "*")+r.moreJars, "org.apache.flume.node.Application", "-n", "a", "-f", r.tailing(properties))
+		"-cp", classPath, "org.apache.flume.node.Application", "-n", "a", "-f", r.tailing(properties))
 	java.Dir, java.SysProcAttr = r.dir, harness.WithTheTest()
 	harness.Must(r.t, java.Start())
 	r.t.Cleanup(func() { _ = java.Wait() }) // it is killed
@@ -200,7 +200,7 @@ func (r *costRun) flume(properties ...string) {
 }
 
 func (r *costRun) flumeWithKafka(properties ...string) {
-	r.moreJars = ":" + filepath.Join(harness.JavaJars(r.t), "flume-kafka", "*")
+	r.jars = []string{filepath.Join(harness.JavaJars(r.t), "flume-kafka")}
 	r.flume(properties...)
 }
 
@@ -216,6 +216,17 @@ func (r *costRun) kafkaChannel() string {
 func (r *costRun) kafkaSource() string {
 	r.write = r.produce
 	return "sources.r.type=org.apache.flume.source.kafka.KafkaSource sources.r.kafka.topics=t sources.r.kafka.bootstrap.servers=" + r.broker().Addr
+}
+
+func (r *costRun) hbaseSink() string {
+	h, table := startHBase(r.t, peers.Start(r.t, "hbase")), newTableName()
+	h.do(r.t, "create", table, "f")
+	r.counters["requests"] = func() int64 {
+		n, err := strconv.ParseInt(h.do(r.t, "requests", table)[0], 10, 64)
+		harness.Must(r.t, err)
+		return n
+	}
+	return "sinks.k.type=hbase2 sinks.k.columnFamily=f sinks.k.table=" + table + " sinks.k.zookeeperQuorum=" + h.Values["zookeeper"]
 }
 
 func (r *costRun) fileSink() string {

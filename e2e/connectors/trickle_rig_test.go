@@ -23,7 +23,8 @@ type trickleAgent struct {
 	dir     string
 	sinks   map[string]string // their properties, with spaces between
 	env     []string
-	written int // bytes in the log
+	s3      *peers.S3 // the store, if Flume needs S3A for it
+	written int       // bytes in the log
 }
 
 const oneHDFSFile = "type=hdfs hdfs.path=STORE/NAME hdfs.rollCount=0 hdfs.rollSize=0 hdfs.rollInterval=0 "
@@ -89,13 +90,31 @@ func (a *trickleAgent) startFlume() (finish func()) {
 	}
 	harness.WriteFile(a.t, a.path("a.conf"), strings.Join(conf, "\n"))
 	a.append()
-	stop := flume.Start(a.t, "a", a.path("a.conf"))
+	var options []string
+	if a.s3 != nil {
+		flume.AddJars(a.t, "s3a", filepath.Join(peers.Home(a.t, "flume-stores"), "lib"))
+		options = append(options, "-Xbootclasspath/a:"+s3aConfDir(a.t, a.s3))
+	}
+	stop := flume.Start(a.t, "a", a.path("a.conf"), options...)
 	harness.Until(a.t, "Flume tails the log", a.hasReadAll)
 	return func() {
 		harness.Until(a.t, "Flume has read all lines", a.hasReadAll)
 		time.Sleep(12 * time.Second) // a sink backs off for up to 5 s, and waits 3 s for a full batch
 		stop()
 	}
+}
+
+// s3aConfDir returns a directory whose core-site.xml leads Hadoop to s.
+func s3aConfDir(t *testing.T, s *peers.S3) string {
+	dir, site := t.TempDir(), ""
+	for name, value := range map[string]string{
+		"endpoint": s.Endpoint, "endpoint.region": "us-east-1", "path.style.access": "true", "buffer.dir": dir,
+		"access.key": s.AccessKey, "secret.key": s.SecretKey, "aws.credentials.provider": "org.apache.hadoop.fs.s3a.SimpleAWSCredentialsProvider",
+	} {
+		site += "<property><name>fs.s3a." + name + "</name><value>" + value + "</value></property>"
+	}
+	harness.WriteFile(t, filepath.Join(dir, "core-site.xml"), "<configuration>"+site+"</configuration>")
+	return dir
 }
 
 func (a *trickleAgent) append(lines ...[]byte) {

@@ -204,11 +204,11 @@ func hadoopCat(t *testing.T, classpath string, dirs []string) {
 // The counts are for one gzip file, from the agent's start to its stop.
 func TestWhatATrickleCostsAStore(t *testing.T) {
 	tier.Full(t)
-	run := func(t *testing.T, writer, store string, rate int, env ...string) {
+	run := func(t *testing.T, writer, store string, rate int, s3 *peers.S3, env ...string) {
 		store += fmt.Sprint("/cost-", time.Now().UnixNano())
 		sinks := map[string]string{"gzip": hadoopFormat("CompressedStream", "gzip")}
 		a := newTrickleAgent(t, strings.Replace(writer, "Flume", "memory", 1), store, sinks)
-		if a.env = env; writer == "Flume" {
+		if a.env, a.s3 = env, s3; writer == "Flume" {
 			defer a.startFlume()()
 		} else {
 			defer a.finish(a.start())
@@ -223,7 +223,7 @@ func TestWhatATrickleCostsAStore(t *testing.T) {
 			for _, writer := range []string{"file", "Flume"} {
 				for _, rate := range trickleRates {
 					t.Run(fmt.Sprint(writer, "_", rate), func(t *testing.T) {
-						run(t, writer, store, rate, "HADOOP_CONF_DIR="+h.ConfDir)
+						run(t, writer, store, rate, nil, "HADOOP_CONF_DIR="+h.ConfDir)
 						callsBefore, editsBefore := calls, edits
 						calls, edits = h.Activity(t)
 						t.Logf("%d NameNode calls, %d edits", calls-callsBefore, edits-editsBefore)
@@ -243,9 +243,18 @@ func TestWhatATrickleCostsAStore(t *testing.T) {
 		}))
 		defer proxy.Close()
 		s.Endpoint = proxy.URL
-		for _, rate := range trickleRates {
-			run(t, "file", "s3a://"+s.Bucket, rate, s.Env()...)
-			t.Logf("%d a second: %d requests", rate, requests.Swap(0))
+		for _, writer := range []string{"file", "Flume"} {
+			for _, rate := range trickleRates {
+				t.Run(fmt.Sprint(writer, "_", rate), func(t *testing.T) {
+					dir := fmt.Sprint(writer, time.Now().UnixNano())
+					requests.Store(0)
+					run(t, writer, s.URL(dir), rate, &s, s.Env()...)
+					t.Logf("%d requests", requests.Load())
+					if listed := s.Rclone(t, "lsf", "-R", "--files-only", s.Remote(dir)); !bytes.HasSuffix(listed, []byte(".gz\n")) {
+						t.Errorf("the store has %q, want a published file", listed)
+					}
+				})
+			}
 		}
 	})
 }

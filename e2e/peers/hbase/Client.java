@@ -74,6 +74,8 @@ public class Client {
         }
       }
       case "regions" -> admin.getRegions(name).forEach(region -> System.out.println(region.getEncodedName()));
+      case "requests" -> // of all tables
+          System.out.println(admin.getClusterMetrics().getLiveServerMetrics().values().stream().mapToLong(server -> server.getRequestCount()).sum());
       case "scan" -> { // a line for each cell: row, qualifier and value in base64
         Base64.Encoder base64 = Base64.getEncoder();
         StringBuilder out = new StringBuilder();
