@@ -262,6 +262,28 @@ func TestASinkOfATopicChannelLosesNothing(t *testing.T) {
 	}
 }
 
+func TestATrickleReachesAJavaSinkInBatches(t *testing.T) {
+	r := runAgent(t, writer+"sinks.k.size=1000 sinks.k.batchDurationMillis=2000 sources.r.type=taildir sources.r.filegroups=f "+
+		"sources.r.filegroups.f=DIR/in sources.r.positionFile=DIR/position")
+	log, err := os.Create(filepath.Join(r.dir, "in"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = log.Close() }()
+	for i := range 60 {
+		if _, err := fmt.Fprintln(log, i); err != nil {
+			t.Fatal(err)
+		}
+		if i == 0 {
+			r.numbers(1, "k") // the JVM has started
+		}
+		eventually(t, "the line is received", func() bool { return int(r.Status().Ledger.Received) > i })
+	}
+	if repeats, batches := r.numbers(60, "k"), strings.Count(r.read("k"), "\n"); repeats > 0 || batches > 15 {
+		t.Errorf("60 events came in %d transactions, with %d repeats", batches, repeats)
+	}
+}
+
 func TestJavaSinksShareAGroup(t *testing.T) {
 	const group = seq750 + writer + `sinks=k,l sinks.l.type=Plugins$Writer sinks.l.path=DIR/l sinks.l.channel=c sinks.k.size=30 sinks.l.size=130
 		sinkgroups=g sinkgroups.g.sinks=k,l `

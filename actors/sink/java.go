@@ -145,6 +145,7 @@ func (f *offered) more(ctx context.Context, patient bool) *channel.Lease {
 		defer cancel()
 		_ = f.taker.Await(short)
 	}
+	f.batching.cut = true // an open transaction does not wait again
 	l, err := f.lease()
 	if err != nil {
 		f.Counters.ChannelReadFail.Add(1)

@@ -65,6 +65,16 @@ func NeedsItsComponent(c kinds.Category) bool {
 
 // Kind returns the kind of s that runs class. It does not check the class. s may be nil.
 func Kind(s *kinds.Set, c kinds.Category, class Class) *kinds.Kind {
-	return s.Open(kinds.Kind{Category: c, Name: class.Name, Class: class.Name, Meaning: "A Java class.",
+	k := s.Open(kinds.Kind{Category: c, Name: class.Name, Class: class.Name, Meaning: "A Java class.",
 		Support: kinds.Noted, Note: "Runs in a JVM, from " + class.Origin + ".", Factory: &class})
+	if c == kinds.Sink {
+		k.Properties = append(k.Properties, sinkWait)
+	}
+	return k
+}
+
+// sinkWait is lenient, because a class may have a property of that name with other values.
+var sinkWait = kinds.Property{
+	Name: kinds.BatchDuration, Type: kinds.Duration, Unit: "ms", Default: "100", Max: 60_000, Lenient: true,
+	Meaning: "The longest that a partial batch waits for more events.",
 }
