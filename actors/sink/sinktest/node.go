@@ -95,6 +95,7 @@ func (n *node) open() {
 func (n *node) crash() {
 	left, p := n.sink, n.process
 	p.stop()
+	n.awaitIdle()
 	n.t.Cleanup(func() {
 		close(p.release)
 		_ = left.Close()

@@ -8,7 +8,9 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -147,8 +149,11 @@ func failureThenCrash(t *testing.T, target Target) {
 // crashEverywhere repeats one run, stopped one step later each time, until the
 // run comes to its end before it is stopped.
 func crashEverywhere(t *testing.T, target Target) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed, err := strconv.ParseUint(os.Getenv("SLUICE_SEED"), 10, 64)
+	if err != nil {
+		seed = rand.Uint64()
+	}
+	t.Logf("SLUICE_SEED=%d", seed)
 	n := newNode(t, target, 0)
 	for stopAt := 1; ; stopAt++ {
 		n.random = rand.New(rand.NewPCG(seed, 0))
