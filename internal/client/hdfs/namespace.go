@@ -105,6 +105,13 @@ func (c *Client) Rename(ctx context.Context, from, to string) error {
 	return err
 }
 
+// RenameOver atomically replaces the file to, if there is one.
+func (c *Client) RenameOver(ctx context.Context, from, to string) error {
+	const overwrite = true
+	_, err := c.callOn(ctx, "rename2", from, pb.Builder{}.String(2, to).Bool(3, overwrite))
+	return err
+}
+
 // Remove deletes a file or an empty directory, bypassing the trash.
 func (c *Client) Remove(ctx context.Context, name string) error {
 	reply, err := c.callOn(ctx, "delete", name, pb.Builder{}.Bool(2, false))

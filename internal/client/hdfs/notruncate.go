@@ -7,8 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"path"
-
-	"github.com/sluicehq/sluice/internal/pb"
 )
 
 // Hadoop before 2.7 has no truncate. This file does without it.
@@ -42,9 +40,7 @@ func (c *Client) truncateByCopy(ctx context.Context, name string, size int64) er
 			return errors.Join(pathError("truncate", name, errors.New("it was replaced or removed meanwhile")), err)
 		}
 	}
-	const overwrite = true
-	_, err = c.callOn(ctx, "rename2", scratch, pb.Builder{}.String(2, name).Bool(3, overwrite))
-	return err
+	return c.RenameOver(ctx, scratch, name)
 }
 
 // copyTo makes the first size bytes of a file durable in w.

@@ -25,8 +25,9 @@ import (
 //	stage a hidden copy → commit it as Output → write and sync it
 //	→ commit Output.Renaming → Replace the original → publish the copy under the original's name
 //
-// While the original exists, it is the one that counts after a crash. So a repack that fails,
-// or has no time, is simply given up. That is committed before the original is published.
+// A repack that fails before Replace, or has no time, is simply given up. That is committed before
+// the original is published. Once Replace may have begun, the copy is never discarded, even after a
+// crash: a store may carry out the request after the next run has found the original.
 
 // Replacer is a Backend whose files can be repacked. Its Reread does not publish.
 type Replacer interface {
@@ -35,8 +36,9 @@ type Replacer interface {
 	// it, and a user's script may have moved one that is written in place.
 	Holds(rec Record) (bool, error)
 	// Replace durably removes original, and may publish repacked in the same step.
-	// It is repeated after an error. A backend that takes both for one file, and so publishes
-	// only one of them, may leave the removal to Publish.
+	// It is repeated after an error or a crash, and a request that comes late must not remove
+	// the published copy. A backend that takes both for one file, and so publishes only one of
+	// them, may leave the removal to Publish.
 	Replace(original, repacked Record) error
 }
 
@@ -104,7 +106,11 @@ func (s *files) repack(ctx context.Context, f *file) {
 	}
 	original := f.rec
 	original.Length = f.size
-	out, err := s.writeRepacked(ctx, original, open, commit)
+	name := firstCopy(original)
+	if recovered := f.name == nil; recovered {
+		name = s.laterCopy(original)
+	}
+	out, err := s.writeRepacked(ctx, original, name, open, commit)
 	if err == nil {
 		err = s.backend.SyncNames()
 	}
@@ -183,7 +189,7 @@ func (s *files) checkHeld(repacked, original Record) error {
 
 // writeRepacked returns a synced or sealed copy of original, which it reads through open unless
 // that is nil. The caller commits the copy's record in staged, and discards that after an error.
-func (s *files) writeRepacked(ctx context.Context, original Record, open io.ReaderAt, staged func(*Record) error) (out Record, err error) {
+func (s *files) writeRepacked(ctx context.Context, original Record, name string, open io.ReaderAt, staged func(*Record) error) (out Record, err error) {
 	store, ok := s.backend.(Replacer)
 	if at := s.stores.at; !ok || original.Store != at.Store() || original.Dir != at.Dir {
 		return out, errors.New("the sink writes elsewhere now")
@@ -198,7 +204,10 @@ func (s *files) writeRepacked(ctx context.Context, original Record, open io.Read
 		}
 	}
 	defer func() { _ = src.Close() }()
-	w, out, err := s.stageRepack(ctx, original)
+	out = copyRecord(original, name)
+	out.Original = &original
+	w, err := s.backend.Stage(ctx, &out)
+	out.Original = nil
 	if err != nil {
 		return out, err
 	}
@@ -223,20 +232,25 @@ func (s *files) writeRepacked(ctx context.Context, original Record, open io.Read
 // unnamedSuffix makes the Final of an incomplete copy: an original that is written in place still has the real one.
 const unnamedSuffix = "~"
 
-// stageRepack first tries a name that follows from the original's, to find the empty file that a
-// crash before the commit of its record has left. A portable sink repacks no file twice.
-func (s *files) stageRepack(ctx context.Context, original Record) (w Writer, out Record, err error) {
-	sum := sha256.Sum256([]byte(original.Path))
-	for _, name := range []string{fmt.Sprintf("%x", sum[:8]), token()} {
-		name = path.Join(path.Dir(original.Path), repackPrefix+name+".tmp")
-		out = Record{Store: original.Store, Dir: original.Dir, Path: name, Final: name + unnamedSuffix, Original: &original}
-		if w, err = s.backend.Stage(ctx, &out); !errors.Is(err, ErrNameTaken) {
-			break
-		}
-		_ = s.backend.Discard(out) // HDFS leaves it to AdoptOrphans
+// firstCopy is the name of the copy in the run that wrote original. It follows from the record, so
+// that the next run finds the empty file that a crash before the copy's commit has left.
+func firstCopy(original Record) string {
+	sum := sha256.Sum256(fmt.Append(nil, original.Path, original.Inode, original.ID, original.Head))
+	return fmt.Sprintf("%x", sum[:8])
+}
+
+// laterCopy is the name of a recovered file's copy. No two runs use one name, so neither
+// can remove the other's copy.
+func (s *files) laterCopy(original Record) string {
+	if local := original.ID == ""; local { // HDFS leaves it to AdoptOrphans
+		_ = s.stores.of(original).Discard(copyRecord(original, firstCopy(original)))
 	}
-	out.Original = nil
-	return w, out, err
+	return token()
+}
+
+func copyRecord(original Record, name string) Record {
+	name = path.Join(path.Dir(original.Path), repackPrefix+name+".tmp")
+	return Record{Store: original.Store, Dir: original.Dir, Path: name, Final: name + unnamedSuffix}
 }
 
 func isRepackName(base string) bool { return strings.HasPrefix(base, repackPrefix) }
@@ -262,6 +276,16 @@ func (s *files) recoverRepack(original Record, found Recovered) (Record, Recover
 	foundOut, err := s.stores.recover(out)
 	if err != nil || out.Renaming && found.Path == "" {
 		return out, foundOut, err
+	}
+	if out.Renaming && foundOut.Size == out.Length && found.Path == original.Path {
+		// Recover in S3 takes a missing copy for published, but a backup may just lack it.
+		store := s.stores.of(out).(Replacer)
+		switch held, err := store.Holds(out); {
+		case err != nil:
+			return out, foundOut, err
+		case held:
+			return out, foundOut, store.Replace(original, out)
+		}
 	}
 	original.Output = nil
 	return original, found, s.stores.of(out).Discard(out)

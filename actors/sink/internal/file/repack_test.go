@@ -3,6 +3,7 @@ package file_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -190,6 +191,44 @@ func TestRemovingEitherFileDuringARepackNeitherLosesNorRepeatsEvents(t *testing.
 				t.Errorf("after the removal of %s, lines are missing", pattern)
 			}
 		}
+	}
+}
+
+// A store may still carry out an earlier run's request to remove its copy.
+func TestARecoveredFilesCopyHasANewName(t *testing.T) {
+	w, dir, lines := &world{}, t.TempDir(), accessLog(10)
+	copies := func() []string {
+		found, _ := filepath.Glob(filepath.Join(dir, ".sluice-repack-*"))
+		return found
+	}
+	var earlier []string
+	env := w.env(true)
+	env.Keep = func(_ context.Context, state sink.State) error {
+		if earlier = append(earlier, copies()...); len(earlier) > 0 {
+			return errors.New("the run has ended")
+		}
+		w.merge(state)
+		return nil
+	}
+	s := makeSink(t, "hdfs", oneFileTexts(dir, gzipStream), env)
+	w.writeInBatches(t, s, lines, 1)
+	if err := s.Close(); err == nil {
+		t.Fatal("the first run began no copy")
+	}
+	if err := os.Remove(earlier[0]); err != nil {
+		t.Fatal(err)
+	}
+
+	var later []string
+	env = w.env(true)
+	env.Keep = func(_ context.Context, state sink.State) error {
+		later = append(later, copies()...)
+		w.merge(state)
+		return nil
+	}
+	closeToOneFile(t, makeSink(t, "hdfs", oneFileTexts(dir, gzipStream), env), dir)
+	if len(later) == 0 || slices.Contains(later, earlier[0]) {
+		t.Errorf("the copies after %s are %q, want another name", earlier[0], later)
 	}
 }
 

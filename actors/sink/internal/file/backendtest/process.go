@@ -20,6 +20,9 @@ type process struct {
 	// At step pauseAt, meanwhile runs before the process goes on.
 	pauseAt   int64
 	meanwhile func()
+	// beforeReplace, if set, runs before the first step of each Replace.
+	beforeReplace func(original, repacked file.Record)
+	at            file.Location // of its backend
 
 	steps  atomic.Int64
 	killed atomic.Bool
@@ -72,6 +75,7 @@ func (p *process) onKill(release func()) {
 
 func (p *process) open(d Destination) file.Open {
 	return func(at file.Location) (file.Backend, error) {
+		p.at = at
 		b, err := d.Open(p.step)(at)
 		if err != nil {
 			return nil, err

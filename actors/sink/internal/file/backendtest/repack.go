@@ -16,31 +16,70 @@ import (
 
 // RepackAtEveryCall is CrashAtEveryCall for a trickle into Avro files, with a backend that is a
 // file.Replacer. A crash must not even cost the repack. Then each step fails just once, after
-// which the sink goes on, and may publish the original.
+// which the sink goes on, and may publish the original. Last, a crashed run's Replace comes late.
 func RepackAtEveryCall(t *testing.T, open func(t *testing.T) Destination, kind string, inPlace bool) {
 	properties := map[string]string{"serializer": "avro_event", "sink.serializer": "avro_event", "hdfs.emptyInUseSuffix": fmt.Sprint(inPlace)}
 	properties["serializer.compressionCodec"], properties["sink.serializer.compressionCodec"] = "snappy", "snappy"
-	records := []string{"record number 1", "record number 2", "record number 3", "record number 4"}
+	newAgent := func() *agent {
+		return &agent{Destination: open(t), kind: kind, properties: properties, records: trickle, state: api.State{}}
+	}
 	for _, fault := range []string{"crash", "failure"} {
 		for step, reached := int64(1), true; reached; step++ {
-			d := open(t)
-			a := &agent{Destination: d, kind: kind, properties: properties, records: records, state: api.State{}}
+			a := newAgent()
 			first := &process{crashAt: step, recovers: fault == "failure"}
 			err := a.runAs(t.Context(), first)
 			if reached = first.steps.Load() >= step; reached {
 				err = a.run(t.Context(), 0)
 			}
-			if left := d.Unpublished(t); err != nil || len(left) > 0 || len(a.state) > 0 {
-				t.Fatalf("%s at step %d: error %v, unpublished %q, state %q", fault, step, err, left, a.state)
+			a.expectTrickle(t, fmt.Sprint(fault, " at step ", step), err, fault == "crash")
+		}
+	}
+	for step, reached := int64(1), true; reached; step++ {
+		a := newAgent()
+		next := &process{pauseAt: step, meanwhile: a.crashWithReplaceInFlight(t)}
+		err := a.runAs(t.Context(), next)
+		a.expectTrickle(t, fmt.Sprint("late Replace at step ", step), err, true)
+		reached = next.steps.Load() >= step
+	}
+}
+
+var trickle = []string{"record number 1", "record number 2", "record number 3", "record number 4"}
+
+// crashWithReplaceInFlight returns what a NameNode does when it gets to the request in its queue.
+func (a *agent) crashWithReplaceInFlight(t *testing.T) (carryOut func()) {
+	t.Helper()
+	p := &process{}
+	p.beforeReplace = func(original, repacked file.Record) {
+		p.killed.Store(true)
+		carryOut = func() {
+			b, err := a.Open(func() error { return nil })(p.at)
+			if err == nil {
+				defer b.Close()
+				err = b.(file.Replacer).Replace(original, repacked)
 			}
-			var got []string
-			for _, content := range d.Files(t) {
-				got = append(got, avroBodies(t, content, fault == "crash")...)
-			}
-			if slices.Sort(got); !slices.Equal(got, records) {
-				t.Fatalf("%s at step %d: records %q", fault, step, got)
+			if err != nil {
+				t.Errorf("late Replace: %v", err)
 			}
 		}
+	}
+	if err := a.runAs(t.Context(), p); carryOut == nil {
+		t.Fatalf("the run replaced no file: %v", err)
+	}
+	return carryOut
+}
+
+// expectTrickle follows the last run, which ended with err.
+func (a *agent) expectTrickle(t *testing.T, fault string, err error, wantRepacked bool) {
+	t.Helper()
+	if left := a.Unpublished(t); err != nil || len(left) > 0 || len(a.state) > 0 {
+		t.Fatalf("%s: error %v, unpublished %q, state %q", fault, err, left, a.state)
+	}
+	var got []string
+	for _, content := range a.Files(t) {
+		got = append(got, avroBodies(t, content, wantRepacked)...)
+	}
+	if slices.Sort(got); !slices.Equal(got, trickle) {
+		t.Fatalf("%s: records %q", fault, got)
 	}
 }
 
@@ -76,6 +115,9 @@ func (b faultyBackend) Holds(rec file.Record) (held bool, err error) {
 }
 
 func (b faultyBackend) Replace(original, repacked file.Record) error {
+	if before := b.process.beforeReplace; before != nil {
+		before(original, repacked)
+	}
 	return b.process.around(func() error { return b.Backend.(file.Replacer).Replace(original, repacked) })
 }
 

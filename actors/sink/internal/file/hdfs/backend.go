@@ -224,8 +224,18 @@ func (b *backend) Holds(rec file.Record) (bool, error) {
 	return b.isFile(context.Background(), inUsePath(rec), rec)
 }
 
-// Replace implements file.Replacer.
-func (b *backend) Replace(original, _ file.Record) error { return b.Discard(original) }
+// Replace implements file.Replacer. A file that was written in place is not deleted: its copy
+// gets its name, so a delete that timed out and comes late would remove that.
+func (b *backend) Replace(original, repacked file.Record) error {
+	if original.Path != original.Final {
+		return b.Discard(original)
+	}
+	b.takeClosed(original)
+	if err := b.client.RenameOver(context.Background(), inUsePath(repacked), inUsePath(original)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
 
 func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 	ctx := context.Background()
