@@ -67,9 +67,17 @@ func (h *hdfs) finalName(name string) string {
 	if !prefixed || !suffixed || !ended || !numbered.MatchString(stem) {
 		return ""
 	}
-	literal, _, _ := strings.Cut(path.Base(h.filePrefix), "%")
-	if !strings.HasPrefix(stem, literal) {
+	if !h.hasOwnPrefix(stem) {
 		return ""
 	}
 	return folder + base
+}
+
+// hasOwnPrefix tells "log.N" from another sink's "log2.N". An escape may stand for anything.
+func (h *hdfs) hasOwnPrefix(stem string) bool {
+	_, prefix := path.Split(h.filePrefix)
+	if literal, _, escaped := strings.Cut(prefix, "%"); escaped {
+		return strings.HasPrefix(stem, literal)
+	}
+	return numbered.ReplaceAllString(stem, "") == prefix
 }

@@ -756,6 +756,7 @@ func TestHDFSClosesWhatAKilledFlumeLeft(t *testing.T) {
 	write("2023/ev.1700000000002.tmp", "", time.Hour)
 	write("2023/ev.1700000000003.tmp", "being written", 0)
 	write("2023/other.1700000000004.tmp", "another sink's", time.Hour)
+	write("2023/ev2.1700000000006.tmp", "another sink's", time.Hour)
 	write("2023/ev.draft.tmp", "a person's", time.Hour)
 	write("2024/ev.1700000000005.tmp", "taken", time.Hour)
 	write("2024/ev.1700000000005", "before", time.Hour)
@@ -775,7 +776,7 @@ func TestHDFSClosesWhatAKilledFlumeLeft(t *testing.T) {
 		}
 		return err
 	})
-	want := []string{"2023/ev.1700000000001", "2023/ev.1700000000003.tmp", "2023/ev.draft.tmp", "2023/other.1700000000004.tmp", "2024/ev.1700000000005", "2024/ev.1700000000005.1"}
+	want := []string{"2023/ev.1700000000001", "2023/ev.1700000000003.tmp", "2023/ev.draft.tmp", "2023/ev2.1700000000006.tmp", "2023/other.1700000000004.tmp", "2024/ev.1700000000005", "2024/ev.1700000000005.1"}
 	if !slices.Equal(paths, want) || contents["2023/ev.1700000000001"] != "left" || contents["2024/ev.1700000000005"] != "before" || contents["2024/ev.1700000000005.1"] != "taken" {
 		t.Fatalf("files %v with %v, want %v", paths, contents, want)
 	}
