@@ -87,7 +87,7 @@ type file struct {
 	set  *files
 	key  string
 	rec  Record
-	name func() (path, final string) // to make it with; nil if it was recovered
+	name func() (path, final string) // of a file that is not made yet
 
 	bucket  *bucket // of an hdfs sink
 	refusal error   // why it was cancelled: see Screener

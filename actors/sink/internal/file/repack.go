@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -106,11 +105,7 @@ func (s *files) repack(ctx context.Context, f *file) {
 	}
 	original := f.rec
 	original.Length = f.size
-	name := firstCopy(original)
-	if recovered := f.name == nil; recovered {
-		name = s.laterCopy(original)
-	}
-	out, err := s.writeRepacked(ctx, original, name, open, commit)
+	out, err := s.writeRepacked(ctx, original, open, commit)
 	if err == nil {
 		err = s.backend.SyncNames()
 	}
@@ -153,7 +148,7 @@ func (s *files) logNotRepacked(rec Record, err error) {
 	case s.repacker.ctx.Err() != nil:
 		s.env.Log.Info("the sink stops before a file is repacked", "file", rec.location())
 	default:
-		s.env.Log.Warn("cannot repack file; publishing it with its small blocks", "file", rec.location(), "err", err)
+		s.env.Log.Warn("cannot repack file; it keeps its small blocks", "file", rec.location(), "err", err)
 	}
 }
 
@@ -189,7 +184,7 @@ func (s *files) checkHeld(repacked, original Record) error {
 
 // writeRepacked returns a synced or sealed copy of original, which it reads through open unless
 // that is nil. The caller commits the copy's record in staged, and discards that after an error.
-func (s *files) writeRepacked(ctx context.Context, original Record, name string, open io.ReaderAt, staged func(*Record) error) (out Record, err error) {
+func (s *files) writeRepacked(ctx context.Context, original Record, open io.ReaderAt, staged func(*Record) error) (out Record, err error) {
 	store, ok := s.backend.(Replacer)
 	if at := s.stores.at; !ok || original.Store != at.Store() || original.Dir != at.Dir {
 		return out, errors.New("the sink writes elsewhere now")
@@ -204,10 +199,7 @@ func (s *files) writeRepacked(ctx context.Context, original Record, name string,
 		}
 	}
 	defer func() { _ = src.Close() }()
-	out = copyRecord(original, name)
-	out.Original = &original
-	w, err := s.backend.Stage(ctx, &out)
-	out.Original = nil
+	w, out, err := s.stageCopy(ctx, original, staged)
 	if err != nil {
 		return out, err
 	}
@@ -232,25 +224,21 @@ func (s *files) writeRepacked(ctx context.Context, original Record, name string,
 // unnamedSuffix makes the Final of an incomplete copy: an original that is written in place still has the real one.
 const unnamedSuffix = "~"
 
-// firstCopy is the name of the copy in the run that wrote original. It follows from the record, so
-// that the next run finds the empty file that a crash before the copy's commit has left.
-func firstCopy(original Record) string {
-	sum := sha256.Sum256(fmt.Append(nil, original.Path, original.Inode, original.ID, original.Head))
-	return fmt.Sprintf("%x", sum[:8])
-}
-
-// laterCopy is the name of a recovered file's copy. No two runs use one name, so neither
-// can remove the other's copy.
-func (s *files) laterCopy(original Record) string {
-	if local := original.ID == ""; local { // HDFS leaves it to AdoptOrphans
-		_ = s.stores.of(original).Discard(copyRecord(original, firstCopy(original)))
+// stageCopy takes a new name, so that a killed run's late request to remove its copy cannot hit this one.
+func (s *files) stageCopy(ctx context.Context, original Record, staged func(*Record) error) (w Writer, out Record, err error) {
+	name := path.Join(path.Dir(original.Path), repackPrefix+token()+".tmp")
+	out = Record{Store: original.Store, Dir: original.Dir, Path: name, Final: name + unnamedSuffix}
+	// A crash just after Stage leaves an empty file. On a file system its name is enough to
+	// discard it; HDFS leaves it to AdoptOrphans.
+	if local := original.ID == ""; local {
+		if err := staged(new(out)); err != nil {
+			return nil, out, err
+		}
 	}
-	return token()
-}
-
-func copyRecord(original Record, name string) Record {
-	name = path.Join(path.Dir(original.Path), repackPrefix+name+".tmp")
-	return Record{Store: original.Store, Dir: original.Dir, Path: name, Final: name + unnamedSuffix}
+	out.Original = &original
+	w, err = s.backend.Stage(ctx, &out)
+	out.Original = nil
+	return w, out, err
 }
 
 func isRepackName(base string) bool { return strings.HasPrefix(base, repackPrefix) }

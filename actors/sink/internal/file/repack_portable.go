@@ -66,7 +66,7 @@ func (f *pendingFile) replaceSynced(original Record) error {
 // repackNow is writeRepacked on the caller's goroutine. It logs its error.
 func (s *files) repackNow(original Record, open io.ReaderAt, staged func(*Record) error) (Record, error) {
 	defer s.repacker.takeTurn(original.Length)()
-	out, err := s.writeRepacked(s.repacker.ctx, original, token(), open, staged)
+	out, err := s.writeRepacked(s.repacker.ctx, original, open, staged)
 	if err != nil {
 		s.logNotRepacked(original, err)
 	}

@@ -194,41 +194,37 @@ func TestRemovingEitherFileDuringARepackNeitherLosesNorRepeatsEvents(t *testing.
 	}
 }
 
-// A store may still carry out an earlier run's request to remove its copy.
-func TestARecoveredFilesCopyHasANewName(t *testing.T) {
-	w, dir, lines := &world{}, t.TempDir(), accessLog(10)
+// A store may still carry out an earlier run's request to remove its copy, so no name is used twice.
+func TestKillsJustAfterACopyIsCreatedLeaveNoCopyAndReuseNoName(t *testing.T) {
+	w, dir := &world{}, t.TempDir()
 	copies := func() []string {
 		found, _ := filepath.Glob(filepath.Join(dir, ".sluice-repack-*"))
 		return found
 	}
-	var earlier []string
-	env := w.env(true)
-	env.Keep = func(_ context.Context, state sink.State) error {
-		if earlier = append(earlier, copies()...); len(earlier) > 0 {
-			return errors.New("the run has ended")
+	var names []string
+	for run := range 3 {
+		env := w.env(true)
+		env.Keep = func(_ context.Context, state sink.State) error {
+			if len(copies()) > 0 {
+				return errors.New("the run has ended")
+			}
+			w.merge(state)
+			return nil
 		}
-		w.merge(state)
-		return nil
+		s := makeSink(t, "hdfs", oneFileTexts(dir, gzipStream), env)
+		if run == 0 {
+			w.writeInBatches(t, s, accessLog(10), 1)
+		}
+		err := s.Close()
+		left := copies()
+		if err == nil || len(left) != 1 || slices.Contains(names, left[0]) {
+			t.Fatalf("run %d after the copies %q: error %v, copies %q, want one with a new name", run, names, err, left)
+		}
+		names = append(names, left[0])
 	}
-	s := makeSink(t, "hdfs", oneFileTexts(dir, gzipStream), env)
-	w.writeInBatches(t, s, lines, 1)
-	if err := s.Close(); err == nil {
-		t.Fatal("the first run began no copy")
-	}
-	if err := os.Remove(earlier[0]); err != nil {
-		t.Fatal(err)
-	}
-
-	var later []string
-	env = w.env(true)
-	env.Keep = func(_ context.Context, state sink.State) error {
-		later = append(later, copies()...)
-		w.merge(state)
-		return nil
-	}
-	closeToOneFile(t, makeSink(t, "hdfs", oneFileTexts(dir, gzipStream), env), dir)
-	if len(later) == 0 || slices.Contains(later, earlier[0]) {
-		t.Errorf("the copies after %s are %q, want another name", earlier[0], later)
+	closeToOneFile(t, makeSink(t, "hdfs", oneFileTexts(dir, gzipStream), w.env(true)), dir)
+	if left := copies(); len(left) > 0 {
+		t.Errorf("%q are left", left)
 	}
 }
 
