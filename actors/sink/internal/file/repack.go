@@ -24,9 +24,9 @@ import (
 //	stage a hidden copy → commit it as Output → write and sync it
 //	→ commit Output.Renaming → Replace the original → publish the copy under the original's name
 //
-// A repack that fails before Replace, or has no time, is simply given up. That is committed before
-// the original is published. Once Replace may have begun, the copy is never discarded, even after a
-// crash: a store may carry out the request after the next run has found the original.
+// A repack that fails before Replace, or has no time, is aborted. The abort is committed before
+// the original is published. Once Replace may have begun, an intact copy of committed events is
+// kept, even after a crash: a store may carry out the request after the next run has found the original.
 
 // Replacer is a Backend whose files can be repacked. Its Reread does not publish.
 type Replacer interface {
@@ -121,7 +121,7 @@ func (s *files) repack(ctx context.Context, f *file) {
 	s.endRepack(f, err)
 }
 
-// keepRecord is not cancelled with a repack, so that it cannot overtake the commit that gives that up.
+// keepRecord is not cancelled with a repack, so that it cannot overtake the commit of the abort.
 func (s *files) keepRecord(key string, rec Record) error {
 	ctx, cancel := context.WithTimeout(s.converter.ctx, closeWait)
 	defer cancel()
@@ -183,7 +183,7 @@ func (s *files) checkHeld(repacked, original Record) error {
 }
 
 // writeRepacked returns a synced or sealed copy of original, which it reads through open unless
-// that is nil. The caller commits the copy's record in staged, and discards that after an error.
+// that is nil. The caller commits the copy's record in each call of staged, and discards the last after an error.
 func (s *files) writeRepacked(ctx context.Context, original Record, open io.ReaderAt, staged func(*Record) error) (out Record, err error) {
 	store, ok := s.backend.(Replacer)
 	if at := s.stores.at; !ok || original.Store != at.Store() || original.Dir != at.Dir {
