@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -206,7 +207,7 @@ func (ap *appender) appendAt(node, epoch int32, id partition.ID, a partition.App
 			err = m.Failure.error()
 		} else {
 			m = Appended{-1, -1, -1, Failure{}}
-			err = fmt.Errorf("append to %s on node %d: %w: %w", id, node, partition.ErrInterrupted, err)
+			err = fmt.Errorf("append to %s on node %d: %w: %w", id, brokerid.Of(node), partition.ErrInterrupted, err)
 		}
 		return partition.Appended{Base: record.Offset(m.Base), LogAppendTime: m.LogAppendTime, LogStart: record.Offset(m.LogStart), Err: err}
 	})

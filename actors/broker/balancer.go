@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 // balancer chooses the leaders of the partitions that this node leads now. It has no state.
@@ -104,9 +105,9 @@ func (b *balancer) Elect(ctx context.Context, id partition.ID, to int32) error {
 func (b *balancer) electFor(m Elect, done func(Elected)) {
 	ref, err := b.catalog.here(m.ID, m.Epoch)
 	if err == nil && m.To != b.env.Node() && b.disks.isFull(m.To) {
-		err = fmt.Errorf("node %d cannot lead %s: %w", m.To, m.ID, errDiskFull)
+		err = fmt.Errorf("node %d cannot lead %s: %w", brokerid.Of(m.To), m.ID, errDiskFull)
 	} else if err == nil && m.To != b.env.Node() && !b.watchdog.fit(m.ID, uint64(m.To)) {
-		err = fmt.Errorf("node %d cannot lead %s: it is unhealthy; see sluice cluster health", m.To, m.ID)
+		err = fmt.Errorf("node %d cannot lead %s: it is unhealthy; see sluice cluster health", brokerid.Of(m.To), m.ID)
 	}
 	if err != nil {
 		done(Elected{failureOf(err)})

@@ -50,6 +50,8 @@ type Settings struct {
 	ControllerOnly bool
 	// NoListener says that the node will open no Kafka listener, which keeps replicas off it.
 	NoListener bool
+	// Zero asks for broker id 0; see controller.Broker.
+	Zero bool
 }
 
 // Endpoints are where clients reach a node; see controller.Broker.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 // coordinators are those of one internal topic, one for each partition of it
@@ -43,7 +44,7 @@ type coordinating[R coordinator] struct {
 type NotCoordinatorError struct{ Node int32 }
 
 func (e *NotCoordinatorError) Error() string {
-	return fmt.Sprintf("node %d is the coordinator", e.Node)
+	return fmt.Sprintf("node %d is the coordinator", brokerid.Of(e.Node))
 }
 
 // Is makes it ErrNotCoordinator.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -38,7 +39,7 @@ func TakeInventory(store *persistence.Store) (*Inventory, error) {
 	inv := &Inventory{Cluster: image.ClusterID, Epoch: int64(image.Epoch), Nodes: map[string]string{}}
 	names, self := map[int32]string{}, int32(0)
 	for _, member := range image.Brokers {
-		names[member.Node] = cmp.Or(member.Name, strconv.Itoa(int(member.Node)))
+		names[member.Node] = cmp.Or(member.Name, brokerid.Text(member.Node))
 		if member.State != controller.Gone {
 			inv.Nodes[member.Store] = names[member.Node]
 		}

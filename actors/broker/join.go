@@ -50,7 +50,7 @@ func (r *registrar) broker() controller.Broker {
 	is := controller.Broker{
 		Node: r.env.Settings.Node, Name: r.env.Name, Rack: r.env.Settings.Rack,
 		Host: r.endpoints.Host, Port: r.endpoints.Port, Listeners: r.endpoints.Listeners,
-		Store: r.env.StoreID, Incarnation: r.env.Incarnation, ControllerOnly: r.env.Settings.ControllerOnly,
+		Store: r.env.StoreID, Incarnation: r.env.Incarnation, ControllerOnly: r.env.Settings.ControllerOnly, Zero: r.env.Settings.Zero,
 	}
 	if r.env.Settings.NoListener {
 		is.Listeners = controller.NoListeners

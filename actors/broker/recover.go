@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -84,7 +85,7 @@ func known(store *persistence.Store, nodes []int32) (ids []uint64, err error) {
 		id := uint64(n)
 		if _, ok, err := store.Get(heardKey(id)); err != nil || !ok {
 			if err == nil {
-				err = fmt.Errorf("node %d is unknown to this data directory", n)
+				err = fmt.Errorf("node %d is unknown to this data directory", brokerid.Of(n))
 			}
 			return nil, err
 		}

@@ -65,5 +65,6 @@ func (d deadLetterTopics) create(ctx context.Context, name string) error {
 func (d deadLetterTopics) config(name string) string {
 	c, _ := configs.Broker.Find(name)
 	s := d.catalog.env.Settings
-	return d.catalog.image().Values(controller.Resource{Kind: controller.BrokerResource, Name: strconv.Itoa(int(s.Node))}, c, s.Node, s.Configs)[0].Text
+	image := d.catalog.image()
+	return image.Values(image.ResourceOf(s.Node), c, s.Node, s.Configs)[0].Text
 }

@@ -1,10 +1,11 @@
 package controller
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 // candidates are the nodes that may hold the replicas of a new partition, in tiers. A
@@ -69,7 +70,7 @@ func (c candidates) check(factor int) error {
 	}
 	var down []string
 	for _, node := range c[tierDown] {
-		down = append(down, fmt.Sprint(node))
+		down = append(down, brokerid.Text(node))
 	}
 	return refuse(kerr.InvalidReplicationFactor, "a replication factor of %d needs %d running brokers to elect a leader, and there are %d (down: %s)",
 		factor, factor/2+1, c.running(), listed(down))

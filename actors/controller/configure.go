@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/internal/logdirs"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -99,11 +100,12 @@ func (m *machine) checkBroker(name string) error {
 	if name == "" {
 		return nil // all of them
 	}
-	node, err := strconv.ParseInt(name, 10, 32)
+	id, err := strconv.ParseInt(name, 10, 32)
 	if err != nil {
 		return refuse(kerr.InvalidRequest, "%q is not a broker id", name)
 	}
-	if _, ok := m.now().Broker(int32(node)); !ok || strconv.FormatInt(node, 10) != name {
+	node := brokerid.Node(int32(id))
+	if _, ok := m.now().Broker(node); !ok || m.now().ResourceOf(node).Name != name {
 		return refuse(kerr.InvalidRequest, "there is no broker %s", name)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/internal/logdirs"
 )
 
@@ -53,7 +54,7 @@ func (r Ref) ReportCordon(ctx context.Context, cordoned bool) error {
 func (i *Image) checkCordons(replicas, current []int32) error {
 	for _, node := range replicas {
 		if i.Cordoned(node) && !slices.Contains(current, node) {
-			return refuse(kerr.InvalidReplicaAssignment, "the assignment includes broker %d, but all its log directories are cordoned", node)
+			return refuse(kerr.InvalidReplicaAssignment, "the assignment includes broker %d, but all its log directories are cordoned", brokerid.Of(node))
 		}
 	}
 	return nil
@@ -65,7 +66,7 @@ func (i *Image) checkUncordoned(factor, available int) error {
 		if factor > available && b.State != Gone && i.Cordoned(b.Node) {
 			return refuse(kerr.InvalidReplicationFactor,
 				"a replication factor of %d needs as many brokers, and %d can take replicas: broker %d has all its log directories cordoned (%s)",
-				factor, available, b.Node, logdirs.CordonConfig)
+				factor, available, brokerid.Of(b.Node), logdirs.CordonConfig)
 		}
 	}
 	return nil

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 func (m *machine) registerBroker(q RegisterBroker, in Input) []Result {
@@ -72,6 +74,7 @@ func completed(b, was Broker) Broker {
 		b.Store, b.Sequence = was.Store, max(b.Sequence, was.Sequence)
 	}
 	b.Incarnation = max(b.Incarnation, was.Incarnation)
+	b.Zero = was.Zero
 	return b
 }
 
@@ -80,15 +83,15 @@ func checkRegistration(was Broker, known bool, b Broker, in Input) error {
 	case b.Node < 1:
 		return refuse(kerr.InvalidRequest, "a node id must be 1 or more, not %d", b.Node)
 	case was.State == Gone && b.Incarnation != 0 && b.Incarnation == was.Incarnation:
-		return refuse(kerr.BrokerIDNotRegistered, "node %d was removed from the cluster; restart it to rejoin", b.Node)
+		return refuse(kerr.BrokerIDNotRegistered, "node %d was removed from the cluster; restart it to rejoin", brokerid.Of(b.Node))
 	case !known || b.Store == "" || was.Store == "":
 		return nil
 	case b.Store == was.Store && b.Incarnation < was.Incarnation:
-		return refuse(kerr.StaleBrokerEpoch, "node %d has restarted; this request is from its previous process", b.Node)
+		return refuse(kerr.StaleBrokerEpoch, "node %d has restarted; this request is from its previous process", brokerid.Of(b.Node))
 	// A node that came back with nothing answers, too: it is another one that has
 	// kept the lease of the directory before.
 	case b.Store != was.Store && was.Up() && in.up(b.Node) && !in.expired(b.Node):
-		return refuse(kerr.DuplicateBrokerRegistration, "node %d is already running with a different data directory", b.Node)
+		return refuse(kerr.DuplicateBrokerRegistration, "node %d is already running with a different data directory", brokerid.Of(b.Node))
 	}
 	return nil
 }
@@ -100,7 +103,7 @@ func (m *machine) drain(q Drain, in Input) []Result {
 func (m *machine) drainNode(q Drain, in Input) error {
 	b, ok := m.now().Broker(q.Node)
 	if !ok || b.State == Gone {
-		return refuse(kerr.BrokerIDNotRegistered, "there is no node %d", q.Node)
+		return refuse(kerr.BrokerIDNotRegistered, "there is no node %d", brokerid.Of(q.Node))
 	}
 	was := b
 	switch {
@@ -145,9 +148,9 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 			return err
 		}
 		if slices.ContainsFunc(m.now().Brokers, func(o Broker) bool { return o.Node != node && o.Live() }) {
-			return refuse(kerr.InvalidRequest, "without node %d no live node has a Kafka listener, so none could hold partitions: first start one with --kafka", node)
+			return refuse(kerr.InvalidRequest, "without node %d no live node has a Kafka listener, so none could hold partitions: first start one with --kafka", brokerid.Of(node))
 		}
-		return refuse(kerr.InvalidRequest, "node %d is the last live node", node)
+		return refuse(kerr.InvalidRequest, "node %d is the last live node", brokerid.Of(node))
 	}
 	for _, t := range m.now().sorted {
 		for n := range t.Partitions {
@@ -165,9 +168,9 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 		agent := m.now().agent(a)
 		switch {
 		case agent.Node == node:
-			return refuse(kerr.InvalidRequest, "agent %s is pinned to node %d: deploy it with another placement first", a.Agent, node)
+			return refuse(kerr.InvalidRequest, "agent %s is pinned to node %d: deploy it with another placement first", a.Agent, brokerid.Of(node))
 		case agent.Pinned && b.State == Fenced && !abandon:
-			return refuse(kerr.InvalidRequest, "agent %s may hold events on the disk of node %d, which is unreachable: start the node to deliver them, or leave them behind with --abandon", a.Agent, node)
+			return refuse(kerr.InvalidRequest, "agent %s may hold events on the disk of node %d, which is unreachable: start the node to deliver them, or leave them behind with --abandon", a.Agent, brokerid.Of(node))
 		}
 	}
 	return nil
@@ -389,9 +392,9 @@ func (m *machine) checkAgents(d Deployment) error {
 	for _, a := range d.Agents {
 		if a.Node != 0 {
 			if b, ok := m.now().Broker(a.Node); !ok || b.State == Gone {
-				return refuse(kerr.InvalidRequest, "agent %s is placed on node %d, which does not exist", a.Name, a.Node)
+				return refuse(kerr.InvalidRequest, "agent %s is placed on node %d, which does not exist", a.Name, brokerid.Of(a.Node))
 			} else if b.Remove {
-				return refuse(kerr.InvalidRequest, "agent %s is placed on node %d, which is being removed", a.Name, a.Node)
+				return refuse(kerr.InvalidRequest, "agent %s is placed on node %d, which is being removed", a.Name, brokerid.Of(a.Node))
 			}
 		}
 		if a.Instances < 0 || a.Instances > instancesMax {

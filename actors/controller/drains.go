@@ -5,6 +5,8 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 // drainOrder is what the metadata stores of an operator's drain of a node.
@@ -91,7 +93,7 @@ func (i *Image) checkDrains(replicas int, leaving int32) error {
 		case b.Live():
 			usable++
 		case b.Up() && i.Drained(b.Node):
-			drained = append(drained, strconv.Itoa(int(b.Node)))
+			drained = append(drained, brokerid.Text(b.Node))
 		}
 	}
 	if usable >= replicas || len(drained) == 0 {

@@ -64,7 +64,7 @@ func (i *Image) Values(r Resource, c *configs.Config, node int32, settings map[s
 // brokerValues calls found for each value that a config of brokers has on node,
 // the strongest first.
 func (i *Image) brokerValues(name string, node int32, settings map[string]string, found func(text string, from Source)) {
-	if v, ok := i.configs[brokerResource(node)][name]; ok {
+	if v, ok := i.configs[i.ResourceOf(node)][name]; ok {
 		found(v, FromBroker)
 	}
 	if v, ok := i.configs[Resource{BrokerResource, ""}][name]; ok {

@@ -177,7 +177,7 @@ type ResourceKind string
 // The kinds of resources that keep configs here; a topic keeps its own.
 const (
 	TopicResource  ResourceKind = "topic"
-	BrokerResource ResourceKind = "broker" // by node as a number; "" is every broker
+	BrokerResource ResourceKind = "broker" // by broker id; "" is every broker
 	GroupResource  ResourceKind = "group"
 )
 
@@ -207,7 +207,7 @@ func (i *Image) GroupConfig(group, name string) (string, bool) {
 
 // BrokerConfig is a value set at run time for node, or else for all nodes.
 func (i *Image) BrokerConfig(node int32, name string) (string, bool) {
-	if v, ok := i.configs[brokerResource(node)][name]; ok {
+	if v, ok := i.configs[i.ResourceOf(node)][name]; ok {
 		return v, ok
 	}
 	v, ok := i.configs[Resource{BrokerResource, ""}][name]
@@ -289,9 +289,4 @@ func quotaKey(entity []QuotaEntity) string {
 		b.WriteString("\x00n\x00" + e.Name + "\x00")
 	}
 	return b.String()
-}
-
-// brokerResource is the owner of the configs of one node.
-func brokerResource(node int32) Resource {
-	return Resource{BrokerResource, strconv.Itoa(int(node))}
 }

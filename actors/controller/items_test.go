@@ -48,7 +48,7 @@ func TestItemsSurviveACopyAndCanBeDeleted(t *testing.T) {
 	items := machineWith(
 		change{Features: map[string]int16{"share.version": 1}},
 		change{Configs: &configsSet{Resource{BrokerResource, ""}, values}},
-		change{Configs: &configsSet{brokerResource(1), values}},
+		change{Configs: &configsSet{Resource{BrokerResource, "1"}, values}},
 		change{Configs: &configsSet{Resource{GroupResource, "g"}, values}},
 		change{Configs: &configsSet{Resource{pauseResource, "t/a/0"}, values}},
 		change{Configs: &configsSet{drainOf(1), values}},

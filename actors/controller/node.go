@@ -38,6 +38,9 @@ type Broker struct {
 	Abandon bool `json:"abandon,omitempty"`
 	// ControllerOnly says that the node serves no clients, and so gets no replicas or agents.
 	ControllerOnly bool `json:"controllerOnly,omitempty"`
+	// Zero says that the node's broker id is 0 rather than its number. The node's first
+	// registration decides it, so that an id never changes under clients and scripts.
+	Zero bool `json:"zero,omitempty"`
 }
 
 // Live says whether new replicas and agents may go to the node.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -121,7 +122,7 @@ func (r Ref) ask(ctx context.Context, request any) ([]Result, error) {
 	c, err := r.change(ctx, request)
 	if err == nil {
 		if err = r.shared.await(ctx, c.Epoch); err != nil && r.shared.diskFull != nil && r.shared.diskFull(r.node) {
-			err = fmt.Errorf("%w; the disk of node %d is full: delete or trim a topic, or free space on its volume", err, r.node)
+			err = fmt.Errorf("%w; the disk of node %d is full: delete or trim a topic, or free space on its volume", err, brokerid.Of(r.node))
 		}
 	}
 	if err != nil {

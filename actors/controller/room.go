@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 // room is the disk space that nodes have for more replicas, after all that is being copied
@@ -81,7 +83,7 @@ func (r *room) check(t *Topic, p *Partition, nodes []int32) error {
 			continue
 		}
 		bytes, _ := r.need(t.ID, p, node)
-		name := fmt.Sprint(node)
+		name := brokerid.Text(node)
 		if b, _ := r.image.Broker(node); b.Name != "" {
 			name = b.Name
 		}

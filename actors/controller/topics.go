@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -206,14 +207,14 @@ func (m *machine) checkReplicas(replicas, current []int32, factor int) error {
 	}
 	for n, node := range replicas {
 		if slices.Contains(replicas[:n], node) {
-			return refuse(kerr.InvalidReplicaAssignment, "broker %d is named twice for one partition", node)
+			return refuse(kerr.InvalidReplicaAssignment, "broker %d is named twice for one partition", brokerid.Of(node))
 		}
 		if b, ok := m.now().Broker(node); !ok || b.State == Gone {
-			return refuse(kerr.InvalidReplicaAssignment, "there is no broker %d", node)
+			return refuse(kerr.InvalidReplicaAssignment, "there is no broker %d", brokerid.Of(node))
 		} else if b.ControllerOnly {
-			return refuse(kerr.InvalidReplicaAssignment, "node %d is only a controller, and holds no replicas", node)
+			return refuse(kerr.InvalidReplicaAssignment, "node %d is only a controller, and holds no replicas", brokerid.Of(node))
 		} else if !m.now().Stores(b) {
-			return refuse(kerr.InvalidReplicaAssignment, "node %d has no Kafka listener, and gets no replicas", node)
+			return refuse(kerr.InvalidReplicaAssignment, "node %d has no Kafka listener, and gets no replicas", brokerid.Of(node))
 		}
 	}
 	if len(replicas) != factor {

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 // checkAssigned refuses replicas chosen by a client that could not elect a leader.
@@ -16,7 +18,8 @@ func (c candidates) checkAssigned(partitions [][]int32) error {
 			}
 		}
 		if len(down) > 0 && 2*len(down) >= len(replicas) {
-			return refuse(kerr.InvalidReplicaAssignment, "a partition on brokers %v needs a majority of them to elect a leader (down: %v)", replicas, down)
+			return refuse(kerr.InvalidReplicaAssignment, "a partition on brokers %v needs a majority of them to elect a leader (down: %v)",
+				brokerid.Map(replicas, brokerid.Of), brokerid.Map(down, brokerid.Of))
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -70,14 +71,14 @@ func (c Cluster) Founders() []int32 {
 	return numbers
 }
 
-// NumberOf is the number at the end of a node's name.
+// NumberOf is the node number for the broker id at the end of a node's name. Id 0 has number 1000000.
 func NumberOf(name string) (n int32, ok bool) {
 	digits := name[len(strings.TrimRight(name, "0123456789")):]
 	i, err := strconv.ParseInt(digits, 10, 32)
-	if err != nil || i < 1 {
+	if err != nil {
 		return 0, false
 	}
-	return int32(i), true
+	return brokerid.Node(int32(i)), true
 }
 
 // routes reads nats://HOST:PORT,… ; the scheme may be left out.
@@ -103,10 +104,10 @@ func bootstrap(n *Node, v string) error {
 	for _, name := range configs.Members(v) {
 		number, ok := NumberOf(name)
 		if !ok {
-			return fmt.Errorf("%q must end in a broker id of 1 or more, as n1 does", name)
+			return fmt.Errorf("%q must end in a broker id, as n1 does", name)
 		}
 		if other, twice := numbers[number]; twice {
-			return fmt.Errorf("%s and %s are both node %d", other, name, number)
+			return fmt.Errorf("%s and %s are both node %d", other, name, brokerid.Of(number))
 		}
 		numbers[number] = name
 		n.Cluster.Bootstrap = append(n.Cluster.Bootstrap, name)
@@ -171,7 +172,7 @@ func (n Node) check() error {
 	case !numbered && n.Kafka.Node == 0:
 		return fmt.Errorf("node %q: a cluster node needs a broker id: end its name with one, as n1 does, or set broker-id", n.Name)
 	case numbered && n.Kafka.Node > 0 && n.Kafka.Node != number && slices.Contains(c.Bootstrap, n.Name):
-		return fmt.Errorf("node %s is node %d of the cluster by its name in bootstrap, and %d by broker-id", n.Name, number, n.Kafka.Node)
+		return fmt.Errorf("node %s is node %d of the cluster by its name in bootstrap, and %d by broker-id", n.Name, brokerid.Of(number), brokerid.Of(n.Kafka.Node))
 	case len(c.Bootstrap) == 1 && len(c.Routes) > 0 && c.Founders()[0] != n.BrokerID():
 		return fmt.Errorf("bootstrap names only %s: list all initial nodes, or none to join an existing cluster", c.Bootstrap[0])
 	}

@@ -135,7 +135,7 @@ var settings = []setting{
 	{"cluster-previous-routes", "", "with --cluster-previous: the node's former --routes", previousRoutes},
 	{"cluster-previous-key", "", "with --cluster-previous: the node's former --cluster-key, if it had one", text(func(n *Node) *string { return &n.Cluster.Previous.KeyFile })},
 	{"fleet", "", "HOST:PORT to listen on for edge agents, always with TLS and credentials (port 0: any free one); empty: no listener", text(func(n *Node) *string { return &n.Fleet })},
-	{"broker-id", "0", "the node's Kafka broker id, from 1; 0: the number at the end of its name, else 1", brokerID},
+	{"broker-id", "0", "the node's Kafka broker id; not set: the number at the end of its name, else 1; a number at the end of --node also overrides 0", brokerID},
 	{"rack", "", "the node's rack, as Kafka's broker.rack", text(func(n *Node) *string { return &n.Kafka.Rack })},
 	{"auto-create-topics", "false", "create topics when Kafka clients first ask for them", truth(func(n *Node) *bool { return &n.Kafka.AutoCreateTopics })},
 	{"num-partitions", "4", "default number of partitions of a new topic (1 to 10000)", within(1, 10_000, func(n *Node) *int64 { return &n.Kafka.NumPartitions })},
@@ -291,7 +291,7 @@ func reachable(addr string) error {
 func brokerID(n *Node, v string) error {
 	i, err := strconv.ParseInt(v, 10, 32)
 	if err != nil || i < 0 {
-		return fmt.Errorf("%q is not a broker id: want 1 or more", v)
+		return fmt.Errorf("%q is not a broker id: want 0 or more", v)
 	}
 	n.Kafka.Node = int32(i)
 	return nil

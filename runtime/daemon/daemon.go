@@ -218,6 +218,7 @@ func (d *Daemon) configure() (err error) {
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
 		return err
 	}
+	d.settleIDZero()
 	d.keepDefaultID()
 	if err := checkDataDirectory(*c); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -74,6 +75,6 @@ func (d *Daemon) keepDefaultID() {
 // sayStarted prints the words that Testcontainers and similar tools wait for in Kafka's log.
 func (d *Daemon) sayStarted() {
 	if kafkas := d.o.Config.ServerProperties; kafkas != nil && (kafkas.Variables || kafkas.StartScript) {
-		d.out.say("[KafkaServer id=%d] started (Kafka Server started; Transitioning from RECOVERY to RUNNING)", d.o.Config.BrokerID())
+		d.out.say("[KafkaServer id=%d] started (Kafka Server started; Transitioning from RECOVERY to RUNNING)", brokerid.Of(d.o.Config.BrokerID()))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/discovery"
@@ -41,7 +42,7 @@ func (d *Daemon) findBrokers(ctx context.Context, canRestart bool) (err error) {
 	if d.origin("http") == "default" && c.HTTP != "" && self.ID != cluster.Voters[0] && sharesHost(cluster) {
 		c.HTTP = "127.0.0.1:0"
 	}
-	d.out.say("cluster from ZooKeeper: bootstrap voters %v; other nodes reach this one at %s", cluster.Voters, cluster.Address)
+	d.out.say("cluster from ZooKeeper: bootstrap voters %v; other nodes reach this one at %s", brokerid.Map(cluster.Voters, brokerid.Of), cluster.Address)
 	return nil
 }
 
@@ -70,7 +71,7 @@ func placedIn(cluster discovery.Cluster, c config.Node) config.Node {
 	}
 	if slices.Contains(cluster.Voters, c.BrokerID()) {
 		for _, id := range cluster.Voters {
-			c.Cluster.Bootstrap = append(c.Cluster.Bootstrap, fmt.Sprint("n", id))
+			c.Cluster.Bootstrap = append(c.Cluster.Bootstrap, brokerid.Name(id))
 		}
 		c.Cluster.Expect = cmp.Or(c.Cluster.Expect, int64(1+len(cluster.Others)))
 	}

@@ -70,7 +70,7 @@ func (r *request) misrouted(req *kmsg.ApiVersionsRequest) bool {
 	if r.client.inProcess != nil { // it is routed by node id, not by address
 		return false
 	}
-	return !cluster.hasID(*req.ClusterID) || req.NodeID != cluster.catalog.Node()
+	return !cluster.hasID(*req.ClusterID) || req.NodeID != cluster.brokerID(cluster.catalog.Node())
 }
 
 // hasID reports whether id is the cluster's own or this node's CLUSTER_ID.
@@ -82,7 +82,7 @@ func (v *clusterView) hasID(id string) bool {
 func (v *clusterView) misroutedReason(req *kmsg.ApiVersionsRequest) string {
 	if v.hasID(*req.ClusterID) {
 		return fmt.Sprintf("the client expected node %d, but this is node %d; if this repeats, give each node an advertised address that reaches only it",
-			req.NodeID, v.catalog.Node())
+			req.NodeID, v.brokerID(v.catalog.Node()))
 	}
 	return fmt.Sprintf("the client expected cluster %.40s, but this is %.40s; if this repeats, check the advertised addresses, and that all nodes have the same CLUSTER_ID",
 		*req.ClusterID, cmp.Or(v.clusterID, v.image().ClusterID))

@@ -70,7 +70,7 @@ func (v *clusterView) appendEndpoints(b []byte, nodes []int32) []byte {
 	}
 	field := appendArray(nil, len(list), true)
 	for _, at := range list {
-		field = binary.BigEndian.AppendUint32(field, uint32(at.Node))
+		field = binary.BigEndian.AppendUint32(field, uint32(v.brokerID(at.Node)))
 		field = appendText(field, at.Host, true)
 		field = binary.BigEndian.AppendUint32(field, uint32(at.Port))
 		if at.Rack == "" {

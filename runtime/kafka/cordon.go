@@ -3,7 +3,6 @@ package kafka
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -33,7 +32,7 @@ func (h *configHandler) checkCordon(a controller.Alteration) error {
 
 func (h *configHandler) checkCordonEntries(brokerID string, entries []string) error {
 	hasPaths := slices.ContainsFunc(entries, func(entry string) bool { return entry != logdirs.All })
-	if hasPaths && brokerID != strconv.Itoa(int(h.catalog.Node())) {
+	if hasPaths && brokerID != h.ownID() {
 		return fmt.Errorf("only broker %s can check its %s; send the request there", brokerID, logdirs.CordonConfig)
 	}
 	return logdirs.CheckCordon(entries, h.logDirs.Paths())

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 // CreatePartitions (37), versions 0 to 3: more partitions for topics, while they
@@ -20,7 +21,7 @@ func (h *topicHandler) createPartitions(r *request) {
 		q := &req.Topics[i]
 		topics[i] = controller.MorePartitions{Name: q.Topic, Count: q.Count}
 		for _, a := range q.Assignment {
-			topics[i].Replicas = append(topics[i].Replicas, a.Replicas)
+			topics[i].Replicas = append(topics[i].Replicas, brokerid.Map(a.Replicas, brokerid.Node))
 		}
 	}
 	refused, more := make([]error, len(topics)), make([]int, len(topics))

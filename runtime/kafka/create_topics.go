@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -89,7 +90,7 @@ func newTopic(q *kmsg.CreateTopicsRequestTopic) (controller.NewTopic, error) {
 			t.Name = "" // no topic has this name
 			return t, &controller.Refusal{Code: kerr.InvalidReplicaAssignment, Why: "duplicate partition in the replica assignment"}
 		}
-		t.Replicas[a.Partition] = a.Replicas
+		t.Replicas[a.Partition] = brokerid.Map(a.Replicas, brokerid.Node)
 	}
 	for i := range q.Configs {
 		c := &q.Configs[i]

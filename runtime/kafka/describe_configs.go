@@ -49,7 +49,7 @@ func (h *configHandler) describable(image *controller.Image, q *kmsg.DescribeCon
 		}
 		return nil
 	case kmsg.ConfigResourceTypeBroker:
-		own := strconv.Itoa(int(h.catalog.Node()))
+		own := h.ownID()
 		if q.ResourceName != "" && q.ResourceName != own {
 			return &controller.Refusal{Code: kerr.InvalidRequest, Why: fmt.Sprintf("this is broker %s, not %q", own, q.ResourceName)}
 		}
@@ -96,7 +96,7 @@ func (h *configHandler) configsOf(image *controller.Image, q *kmsg.DescribeConfi
 // withListenerConfigs is table and those listener.name.* configs that are set.
 func (h *configHandler) withListenerConfigs(table configs.Table, image *controller.Image, settings map[string]string) configs.Table {
 	set := maps.Clone(settings)
-	for _, broker := range []string{"", strconv.Itoa(int(h.catalog.Node()))} {
+	for _, broker := range []string{"", h.ownID()} {
 		maps.Copy(set, image.Configs(controller.Resource{Kind: controller.BrokerResource, Name: broker}))
 	}
 	all := slices.Clip(table)
@@ -120,6 +120,9 @@ func (h *configHandler) settings(image *controller.Image) map[string]string {
 		with["advertised.listeners"] = fmt.Sprintf("PLAINTEXT://%s:%d", self.Host, self.Port)
 	}
 	maps.Copy(with, h.catalog.Settings().Configs)
+	if _, numbered := with["node.id"]; numbered {
+		with["node.id"], with["broker.id"] = h.ownID(), h.ownID()
+	}
 	return with
 }
 

@@ -237,7 +237,7 @@ func (f *fetch) partition(out *output, p *consumer.Part, res *consumer.Result, l
 		}
 	}
 	if version >= 11 {
-		b = binary.BigEndian.AppendUint32(b, uint32(p.Preferred))
+		b = binary.BigEndian.AppendUint32(b, uint32(f.handler.brokerID(p.Preferred)))
 	}
 	out.small = appendArray(b, res.Size(), flexible)
 	out.takeResult(res, log)
@@ -259,7 +259,7 @@ func (f *fetch) partitionTags(b []byte, p *consumer.Part, res *consumer.Result, 
 		if f.request.version >= fetchEndpoints {
 			f.moved = append(f.moved, leader)
 		}
-		return appendLeaderTag(append(b, 1), 1, leader, epoch)
+		return appendLeaderTag(append(b, 1), 1, f.handler.brokerID(leader), epoch)
 	}
 	return append(b, 0)
 }

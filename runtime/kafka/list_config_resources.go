@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -54,7 +53,7 @@ func resources(image *controller.Image, kind kmsg.ConfigResourceType) (names []s
 		}
 	case kmsg.ConfigResourceTypeBroker:
 		for _, b := range image.Brokers {
-			names = append(names, strconv.Itoa(int(b.Node)))
+			names = append(names, image.ResourceOf(b.Node).Name)
 		}
 	case kmsg.ConfigResourceTypeGroupConfig:
 		names = image.Configured(controller.GroupResource)

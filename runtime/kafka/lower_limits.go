@@ -103,7 +103,7 @@ func LogLowerLimits(log *slog.Logger, catalog *broker.Catalog, m *Memory) {
 		}
 	}
 	image := catalog.Controller().Image()
-	self := controller.Resource{Kind: controller.BrokerResource, Name: strconv.Itoa(int(catalog.Node()))}
+	self := image.ResourceOf(catalog.Node())
 	effective := map[string]string{}
 	maps.Copy(effective, catalog.Settings().Configs)
 	maps.Copy(effective, image.Configs(controller.Resource{Kind: controller.BrokerResource}))

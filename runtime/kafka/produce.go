@@ -404,7 +404,7 @@ func (p *producedPart) append(b []byte, r *request, t *producedTopic) []byte {
 	}
 	leader, epoch, _ := p.of.handler.leaders.Leader(partition.ID{Topic: t.name, Index: p.index})
 	p.of.moved = append(p.of.moved, leader)
-	return appendLeaderTag(append(b, 1), 0, leader, epoch)
+	return appendLeaderTag(append(b, 1), 0, p.of.handler.brokerID(leader), epoch)
 }
 
 // appendBlamed appends the records that err names as its cause.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 // AlterPartitionReassignments (45), versions 0 and 1: puts partitions on other
@@ -21,7 +22,7 @@ func (h *partitionHandler) alterReassignments(r *request) {
 	var list []controller.Placement
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
-			list = append(list, controller.Placement{Topic: req.Topics[i].Topic, Index: p.Partition, Replicas: p.Replicas})
+			list = append(list, controller.Placement{Topic: req.Topics[i].Topic, Index: p.Partition, Replicas: brokerid.Map(p.Replicas, brokerid.Node)})
 		}
 	}
 	failed := h.moveReplicas(ctx, list, r.version == 0 || req.AllowReplicationFactorChange)

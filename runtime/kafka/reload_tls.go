@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,7 +33,7 @@ func (h *configHandler) reloadStores(a controller.Alteration) ([]controller.Conf
 		}
 		listener, key := m[1], m[2]
 		p := security.Props{Configs: h.catalog.Settings().Configs, Listener: listener}
-		switch own := strconv.Itoa(int(h.catalog.Node())); {
+		switch own := h.ownID(); {
 		case a.Name != own:
 			return nil, invalidReload("config %s is set for one broker, by a request to that broker; this is broker %s", op.Name, own)
 		case listener == "":

@@ -93,6 +93,7 @@ func (r *request) encode(resp kmsg.Response, size int) []byte {
 	if r.amend != nil {
 		r.amend(resp)
 	}
+	r.conn.server.cluster.nameBrokers(resp)
 	resp.SetVersion(r.version)
 	r.countResponse(resp)
 	if told, ok := resp.(kmsg.SetThrottleResponse); ok {

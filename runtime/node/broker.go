@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/link"
@@ -175,6 +176,7 @@ func (ks *kafkaService) brokerSettings() broker.Settings {
 	}
 	s.LostAfter, s.ControllerOnly = ks.env.Config.Cluster.LostAfter, ks.env.Config.Cluster.ControllerOnly
 	s.MinProducerID = minProducerID
+	s.Zero = s.Node == brokerid.Zero && ks.env.Config.Name != brokerid.FormerName
 	s.NoListener = k.Listen == "" && ks.env.Config.Cluster.On()
 	s.Groups = group.Defaults().With(k.Configs)
 	s.Groups.InitialRebalanceDelay = k.RebalanceDelay

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -38,7 +39,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 	}
 	for _, founder := range image.Founders {
 		if _, came := image.Broker(founder); !came {
-			s.Missing = append(s.Missing, strconv.Itoa(int(founder)))
+			s.Missing = append(s.Missing, strconv.Itoa(int(image.BrokerID(founder))))
 		}
 	}
 	leads := map[int32]int{}
@@ -114,13 +115,13 @@ func nameOf(b controller.Broker) string {
 	if b.Name != "" {
 		return b.Name
 	}
-	return strconv.Itoa(int(b.Node))
+	return brokerid.Text(b.Node)
 }
 
 // peer finds a node by its name or its number.
 func peer(image *controller.Image, name string) (controller.Broker, error) {
 	for _, b := range image.Brokers {
-		if name != "" && b.Name == name || strconv.Itoa(int(b.Node)) == name {
+		if name != "" && b.Name == name || brokerid.Names(name, b.Node) {
 			return b, nil
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
@@ -66,7 +67,7 @@ func (ks *kafkaService) dialAs(address string, id inprocess.Identity) (net.Conn,
 	}
 	if node := brokers[at].Node; ks.agentAccess.isDown(node) {
 		// After ErrClosed the client retries with new metadata. In the tunnel it would wait out three timeouts.
-		return nil, fmt.Errorf("node %d is down: %w", node, net.ErrClosed)
+		return nil, fmt.Errorf("node %d is down: %w", brokerid.Of(node), net.ErrClosed)
 	}
 	greeting, _ := json.Marshal(id) // strings always encode
 	if id.Caller != "" {

@@ -119,7 +119,7 @@ func Open(o Options) (*Node, error) {
 		return nil, err
 	}
 	slowDisk := new(faults.SlowDisk)
-	store, err := openOwned(o.Config, persistence.Options{
+	store, err := openOwned(&o.Config, persistence.Options{
 		Flush: flush, Threshold: int(o.Config.ValueThreshold), MinFree: o.Config.MinFree, Log: o.Log, Fatal: o.Fatal, Keys: keys,
 		Faults: storeFaults(o.Config, slowDisk), Disks: o.Config.Disks, MainDiskLogs: broker.MainDiskLogs(),
 	})

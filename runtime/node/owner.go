@@ -6,11 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
@@ -43,7 +43,7 @@ func (e *wrongDirectory) Is(target error) bool { return target == admin.ErrBadCo
 func (o owner) check(c config.Node) error {
 	refuse := func(format string, args ...any) error { return &wrongDirectory{c.Dir, fmt.Sprintf(format, args...)} }
 	const otherwise = "or point --data at this node's own directory (an empty one for a new node)"
-	renamed := o.Name != "" && o.Name != c.Name
+	renamed := o.Name != "" && o.Name != c.Name && (o.Name != brokerid.FormerName || c.Name != brokerid.Name(brokerid.Zero))
 	renumbered := o.ID != 0 && o.ID != c.BrokerID()
 	bootstrap := c.Cluster.Founders()
 	switch {
@@ -55,7 +55,7 @@ func (o owner) check(c config.Node) error {
 	case renamed:
 		return refuse("belongs to node %s, not %s: start it with %s, %s", o.Name, c.Name, o.flags(), otherwise)
 	case renumbered:
-		return refuse("belongs to broker id %d, and node %s has broker id %d: start it with %s, %s", o.ID, c.Name, c.BrokerID(), o.flags(), otherwise)
+		return refuse("belongs to broker id %d, and node %s has broker id %d: start it with %s, %s", brokerid.Of(o.ID), c.Name, brokerid.Of(c.BrokerID()), o.flags(), otherwise)
 	case len(o.Peers) > 0 && !c.Cluster.On():
 		return refuse("belongs to a cluster with %s and cannot run standalone: start it with its --cluster and --routes (or --nats-url), "+
 			"or point --data at another directory; if the other nodes are permanently lost, see sluice cluster recover", strings.Join(o.Peers, ", "))
@@ -65,6 +65,14 @@ func (o owner) check(c config.Node) error {
 			"and new nodes without --bootstrap; to join or create another cluster, point --data at an empty directory", c.Name)
 	}
 	return nil
+}
+
+// keepID leaves a standalone node its id 1 where its settings ask for 0: earlier releases gave
+// it to a name that ends in 0, and to --broker-id 0.
+func (o owner) keepID(c *config.Node) {
+	if o.ID == 1 && c.BrokerID() == brokerid.Zero && !c.Cluster.On() {
+		c.Kafka.Node = 1
+	}
 }
 
 // flags are the command-line flags that start a node as the owner.
@@ -88,7 +96,7 @@ func (o owner) in(image *controller.Image) owner {
 	}
 	for _, id := range image.Founders {
 		if _, registered := image.Broker(id); !registered && id != o.ID {
-			o.Peers = append(o.Peers, "node "+strconv.Itoa(int(id)))
+			o.Peers = append(o.Peers, "node "+brokerid.Text(id))
 		}
 	}
 	o.solo = len(image.Brokers) == 1 && len(o.Peers) == 0
@@ -113,7 +121,7 @@ func ownerIn(image *controller.Image, storeID string, clustered bool, c config.N
 // openOwned opens the store in c.Dir unless the directory belongs to another node. A
 // refusal by the owner file leaves the directory untouched; without that file the store
 // is opened, read and closed again.
-func openOwned(c config.Node, o persistence.Options) (*persistence.Store, error) {
+func openOwned(c *config.Node, o persistence.Options) (*persistence.Store, error) {
 	var is owner
 	fresh := !persistence.Exists(c.Dir)
 	if !fresh {
@@ -121,7 +129,8 @@ func openOwned(c config.Node, o persistence.Options) (*persistence.Store, error)
 		if is, err = readOwner(c.Dir); err != nil {
 			o.Log.Warn("ignoring the owner file; the cluster metadata is checked instead", "err", err)
 		}
-		if err := is.check(c); err != nil {
+		is.keepID(c)
+		if err := is.check(*c); err != nil {
 			return nil, err
 		}
 	}
@@ -129,18 +138,19 @@ func openOwned(c config.Node, o persistence.Options) (*persistence.Store, error)
 	if err != nil {
 		return nil, err
 	}
-	copied := is.File != "" && is.File != fileID(filepath.Join(c.Dir, ownerFile)) || repairedMember(store, is, c)
+	copied := is.File != "" && is.File != fileID(filepath.Join(c.Dir, ownerFile)) || repairedMember(store, is, *c)
 	if image, clustered, err := broker.StoredMetadata(store); err != nil {
 		o.Log.Warn("cannot check the data directory's owner against the metadata", "err", err) // peers may repair the log
 	} else {
 		if is.ID == 0 {
-			is = ownerIn(image, store.ID(), clustered, c)
+			is = ownerIn(image, store.ID(), clustered, *c)
+			is.keepID(c)
 		}
 		if is.ID != 0 {
 			is = is.in(image)
 		}
 	}
-	if err = cmp.Or(is.check(c), checkRehearsal(c, store)); err == nil && copied {
+	if err = cmp.Or(is.check(*c), checkRehearsal(*c, store)); err == nil && copied {
 		err = broker.MarkCopied(store)
 	}
 	if err != nil {
@@ -150,7 +160,7 @@ func openOwned(c config.Node, o persistence.Options) (*persistence.Store, error)
 		return nil, err
 	}
 	// A used directory of unknown owner is claimed only once the node serves.
-	if runsBroker(c) && (fresh || is.ID != 0) {
+	if runsBroker(*c) && (fresh || is.ID != 0) {
 		is.Name, is.ID, is.Standalone = c.Name, c.BrokerID(), !c.Cluster.On()
 		is.save(c.Dir, true, o.Log)
 	}

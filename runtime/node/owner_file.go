@@ -55,6 +55,12 @@ func StandaloneID(dir string) int32 {
 	return 0
 }
 
+// OwnerName returns the name of the node that dir belongs to, or "" if the directory does not tell.
+func OwnerName(dir string) string {
+	o, _ := readOwner(dir) // Open reports the error
+	return o.Name
+}
+
 // save writes the owner file if it has changed, or to renew its identity: an older copy that
 // is written over it then shows too. A failure is only logged: a node must start on a full
 // disk, and the metadata names the owner too.

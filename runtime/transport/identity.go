@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -64,7 +65,7 @@ func (t *Transport) twin(r trailer, g greeting) {
 		return // this one has replaced it
 	}
 	if t.twins.heard() >= twinFor {
-		t.taken(fmt.Errorf("%w: node %d is already running as %s with %s: stop that process first, or choose another number in --node for a new node", ErrDuplicateNode, r.from, g.name, directory))
+		t.taken(fmt.Errorf("%w: node %d is already running as %s with %s: stop that process first, or choose another number in --node for a new node", ErrDuplicateNode, brokerid.Of(r.from), g.name, directory))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/runtime/internal/balance/planner"
 )
 
@@ -198,7 +199,7 @@ func (j *job) awaitLeader(m move, p partitionState, now time.Time) {
 	case p.leader == m.To[0] || j.Cancelling:
 		j.Moved++
 	case now.After(m.Deadline):
-		j.fail(m, fmt.Sprintf("node %d has not become its leader; see sluice cluster health", m.To[0]))
+		j.fail(m, fmt.Sprintf("node %d has not become its leader; see sluice cluster health", brokerid.Of(m.To[0])))
 	default:
 		j.Active = append(j.Active, m)
 	}

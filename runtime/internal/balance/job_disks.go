@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/runtime/internal/balance/planner"
 )
 
@@ -37,7 +38,7 @@ func (j *job) activeDiskMoves() (active []planner.DiskMove) {
 func (j *job) endDiskMove(m planner.DiskMove, refusal string) {
 	j.DiskMoves = slices.DeleteFunc(j.DiskMoves, func(other planner.DiskMove) bool { return other == m })
 	if refusal != "" {
-		j.Failure = fmt.Sprintf("%s-%d on node %d: %s", m.Topic, m.Partition, m.Node, refusal)
+		j.Failure = fmt.Sprintf("%s-%d on node %d: %s", m.Topic, m.Partition, brokerid.Of(m.Node), refusal)
 		return
 	}
 	j.Moved++

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -133,7 +134,7 @@ func (f *findings) addHealth(s *Service, link string) {
 			if p.Subject != "" && (explained || strings.HasSuffix(p.Text, errPaused.Error())) {
 				continue
 			}
-			f.problems = append(f.problems, problem{"", fmt.Sprintf("on node %d, %s", node.Node, p.Text)})
+			f.problems = append(f.problems, problem{"", fmt.Sprintf("on node %d, %s", brokerid.Of(node.Node), p.Text)})
 		}
 	}
 }

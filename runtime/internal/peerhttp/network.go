@@ -11,11 +11,11 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
@@ -80,7 +80,7 @@ func (n *Network) Find(name string) (Member, error) {
 	}
 	at := slices.IndexFunc(members, func(m Member) bool { return m.Name == name })
 	if at < 0 {
-		at = slices.IndexFunc(members, func(m Member) bool { return strconv.Itoa(int(m.ID)) == name })
+		at = slices.IndexFunc(members, func(m Member) bool { return brokerid.Names(name, m.ID) })
 	}
 	if at < 0 {
 		names := make([]string, len(members))

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
@@ -18,15 +19,12 @@ import (
 const (
 	votersKey  = "controller.quorum.voters"
 	serversKey = "controller.quorum.bootstrap.servers"
-
-	// idForZero stands in for Kafka's id 0, which Raft and the transport reserve for "no
-	// node". It is the same on every node, and data directories record it.
-	idForZero = 1_000_000
 )
 
+// parseID returns the node number of a broker id.
 func parseID(text string) (int32, bool) {
 	id, err := strconv.ParseInt(text, 10, 32)
-	return cmp.Or(int32(id), idForZero), err == nil && id >= 0 && id != idForZero
+	return brokerid.Node(int32(id)), err == nil && id >= 0 && int32(id) != brokerid.Zero
 }
 
 // nodeID sets the node's id and name. It returns 0 if the file has none.
@@ -47,15 +45,13 @@ func (t *translation) nodeID() int32 {
 	case text == "":
 		return 0
 	case !ok:
-		t.fail(key, fmt.Sprintf("%s is a number from 0 up, other than %d; not %q", key, idForZero, text), "")
+		t.fail(key, fmt.Sprintf("%s is a number from 0 up, other than %d; not %q", key, brokerid.Zero, text), "")
 		return 1
 	case other != "" && other != text:
 		t.fail(key, "node.id and broker.id differ", "remove broker.id")
-	case id == idForZero:
-		t.note(key, "ids begin at 1 here, so node 0 runs as node %d; clients and tools see that id", id)
 	}
 	t.set("broker-id", fmt.Sprint(id), key)
-	t.set("node", fmt.Sprint("n", id), key)
+	t.set("node", brokerid.Name(id), key)
 	return id
 }
 
@@ -221,10 +217,11 @@ func thisMachine(host string) bool {
 
 // name is what --bootstrap calls the node with this id.
 func (t *translation) name(m member, id int32) string {
-	if own := t.in.Given["node"]; id == m.id && strings.TrimLeft(own[len(strings.TrimRight(own, "0123456789")):], "0") == fmt.Sprint(id) {
+	own := t.in.Given["node"]
+	if ending, err := strconv.ParseInt(own[len(strings.TrimRight(own, "0123456789")):], 10, 32); err == nil && id == m.id && brokerid.Node(int32(ending)) == id {
 		return own
 	}
-	return fmt.Sprint("n", id)
+	return brokerid.Name(id)
 }
 
 // bootstrap names the nodes that start the cluster. Where the file has no ids, the

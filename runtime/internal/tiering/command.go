@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"fmt"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 const (
@@ -93,7 +95,7 @@ func (e *env) poll(ctx context.Context, c command) (outcome, error) {
 	case err != nil && !fromEarlierRelease(err):
 		return outcome{}, err
 	case report.Outcome == nil:
-		text := fmt.Sprintf("the controller, node %d, runs an earlier release; upgrade it, or name it with --server", e.view().Controller)
+		text := fmt.Sprintf("the controller, node %d, runs an earlier release; upgrade it, or name it with --server", brokerid.Of(e.view().Controller))
 		return outcome{Done: true, Failure: &commandError{Text: text, Refused: true}}, nil
 	}
 	return *report.Outcome, nil

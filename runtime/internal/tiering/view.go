@@ -125,7 +125,7 @@ func (e *env) inherited(v *view) map[string]string {
 
 func (e *env) settings(v *view) tiered.Settings {
 	b, image := e.Broker(), v.Image
-	self := controller.Resource{Kind: controller.BrokerResource, Name: strconv.Itoa(int(b.Node()))}
+	self := image.ResourceOf(b.Node())
 	number := func(name string) int64 {
 		c, _ := configs.Broker.Find(name)
 		n, _ := strconv.ParseInt(strings.TrimSpace(image.Values(self, c, b.Node(), b.Settings().Configs)[0].Text), 10, 64) // checked when it was set

@@ -228,5 +228,6 @@ func (t *Throttle) listed(topic *controller.Topic, config string, index, node in
 		}
 		t.lists[key] = list
 	}
-	return list.replicas["*"] || list.replicas[strconv.Itoa(int(index))+":"+strconv.Itoa(int(node))]
+	id := t.env.Image().BrokerID(node)
+	return list.replicas["*"] || list.replicas[strconv.Itoa(int(index))+":"+strconv.Itoa(int(id))]
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 // stopSlack is by how much a node's last heartbeat may be dated after its Stop. No node restarts that fast.
@@ -43,11 +45,11 @@ func (s Status) currentStops(nodes []int32) (stops []Stop, err error) {
 			return nil, errNotStopped
 		}
 		if stop.Sequence == 0 && (s.At == 0 || beat.After(stop.At)) {
-			return nil, fmt.Errorf("node %d has stopped under an earlier release, and may have run again", node)
+			return nil, fmt.Errorf("node %d has stopped under an earlier release, and may have run again", brokerid.Of(node))
 		}
 		for _, other := range s.stops {
 			if stop.Sequence != 0 && other.Runs[node] > stop.Runs[node] {
-				return nil, fmt.Errorf("%w (node %d ran again after its last clean stop)", errNotStopped, node)
+				return nil, fmt.Errorf("%w (node %d ran again after its last clean stop)", errNotStopped, brokerid.Of(node))
 			}
 		}
 		stops = append(stops, stop)

@@ -1,0 +1,54 @@
+// Package brokerid lets a node have Kafka's broker id 0.
+//
+// Raft, the transport and the stored formats use node number 0 for "no node". So the broker with
+// id 0 is node Zero in all of those, and every other broker's id is its node number. Numbers are
+// translated where they leave the cluster: in Kafka's protocol, the admin API and messages.
+//
+// Earlier releases showed Zero itself, and their clusters go on doing so. What programs read
+// therefore takes controller.Image.BrokerID, which knows the cluster; Of is for prose.
+package brokerid
+
+import "strconv"
+
+// Zero is the node number of the broker whose id is 0.
+const Zero int32 = 1_000_000
+
+// FormerName is what earlier releases called the node of a file with node.id=0.
+const FormerName = "n1000000"
+
+// Node returns the node number of the broker with this id.
+func Node(id int32) int32 {
+	if id == 0 {
+		return Zero
+	}
+	return id
+}
+
+// Of returns the id that node was configured with.
+func Of(node int32) int32 {
+	if node == Zero {
+		return 0
+	}
+	return node
+}
+
+// Text is Of in decimal.
+func Text(node int32) string { return strconv.Itoa(int(Of(node))) }
+
+// Name is the default name of node.
+func Name(node int32) string { return "n" + Text(node) }
+
+// Names reports whether text is node's id or its number.
+func Names(text string, node int32) bool { return text == Text(node) || text == strconv.Itoa(int(node)) }
+
+// Map returns a copy of list with translate applied to each element. It keeps nil apart from empty.
+func Map(list []int32, translate func(int32) int32) []int32 {
+	if list == nil {
+		return nil
+	}
+	mapped := make([]int32, len(list))
+	for i, n := range list {
+		mapped[i] = translate(n)
+	}
+	return mapped
+}

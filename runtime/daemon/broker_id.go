@@ -1,0 +1,22 @@
+package daemon
+
+import (
+	"strings"
+
+	"github.com/sluicehq/sluice/internal/brokerid"
+	"github.com/sluicehq/sluice/runtime/node"
+)
+
+// settleIDZero applies --broker-id 0, and keeps the name that an earlier release gave the node with that id.
+func (d *Daemon) settleIDZero() {
+	c := &d.o.Config
+	// The flag's 0 also means "from the name", which wins where a name is given that ends in a number.
+	from := d.origin("broker-id")
+	numbered := d.origin("node") != "default" && strings.TrimRight(c.Name, "0123456789") != c.Name
+	if c.Kafka.Node == 0 && from != "" && from != "default" && !numbered {
+		c.Kafka.Node = brokerid.Zero
+	}
+	if c.Name == brokerid.Name(brokerid.Zero) && node.OwnerName(c.Dir) == brokerid.FormerName {
+		c.Name = brokerid.FormerName
+	}
+}

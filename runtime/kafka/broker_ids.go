@@ -1,0 +1,123 @@
+package kafka
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/brokerid"
+)
+
+// brokerID is the id by which clients know node; see package brokerid.
+func (v *clusterView) brokerID(node int32) int32 {
+	if node != brokerid.Zero {
+		return node
+	}
+	return v.catalog.Controller().Image().BrokerID(node)
+}
+
+// ownID is this broker's id, as the name of a config resource.
+func (v *clusterView) ownID() string { return strconv.Itoa(int(v.brokerID(v.catalog.Node()))) }
+
+// nameBrokers turns the node numbers in resp into broker ids, so that handlers need not.
+// Produce and Fetch, which encode their responses themselves, call brokerID.
+func (v *clusterView) nameBrokers(resp kmsg.Response) {
+	if v.catalog == nil {
+		return
+	}
+	ids := func(fields ...*int32) {
+		for _, node := range fields {
+			*node = v.brokerID(*node)
+		}
+	}
+	lists := func(fields ...*[]int32) {
+		for _, nodes := range fields {
+			if slices.Contains(*nodes, brokerid.Zero) {
+				*nodes = brokerid.Map(*nodes, v.brokerID) // a copy: the list may be the metadata's own
+			}
+		}
+	}
+	switch resp := resp.(type) {
+	case *kmsg.MetadataResponse:
+		ids(&resp.ControllerID)
+		for b := range each(resp.Brokers) {
+			ids(&b.NodeID)
+		}
+		slices.SortFunc(resp.Brokers, func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
+		for _, t := range resp.Topics {
+			for p := range each(t.Partitions) {
+				ids(&p.Leader)
+				lists(&p.Replicas, &p.ISR, &p.OfflineReplicas)
+			}
+		}
+	case *kmsg.DescribeClusterResponse:
+		ids(&resp.ControllerID)
+		for b := range each(resp.Brokers) {
+			ids(&b.NodeID)
+		}
+		slices.SortFunc(resp.Brokers, func(a, b kmsg.DescribeClusterResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	case *kmsg.DescribeTopicPartitionsResponse:
+		for _, t := range resp.Topics {
+			for p := range each(t.Partitions) {
+				ids(&p.LeaderID)
+				lists(&p.Replicas, &p.ISR, &p.OfflineReplicas)
+			}
+		}
+	case *kmsg.FindCoordinatorResponse:
+		ids(&resp.NodeID)
+		for c := range each(resp.Coordinators) {
+			ids(&c.NodeID)
+		}
+	case *kmsg.ListPartitionReassignmentsResponse:
+		for _, t := range resp.Topics {
+			for p := range each(t.Partitions) {
+				lists(&p.Replicas, &p.AddingReplicas, &p.RemovingReplicas)
+			}
+		}
+	case *kmsg.DescribeQuorumResponse:
+		for n := range each(resp.Nodes) {
+			ids(&n.NodeID)
+		}
+		for _, t := range resp.Topics {
+			for p := range each(t.Partitions) {
+				ids(&p.LeaderID)
+				for _, states := range [][]kmsg.DescribeQuorumResponseTopicPartitionReplicaState{p.CurrentVoters, p.Observers} {
+					for s := range each(states) {
+						ids(&s.ReplicaID)
+					}
+				}
+			}
+		}
+	case *kmsg.ShareFetchResponse:
+		for n := range each(resp.NodeEndpoints) {
+			ids(&n.NodeID)
+		}
+		for _, t := range resp.Topics {
+			for p := range each(t.Partitions) {
+				ids(&p.CurrentLeader.LeaderID)
+			}
+		}
+	case *kmsg.ShareAcknowledgeResponse:
+		for n := range each(resp.NodeEndpoints) {
+			ids(&n.NodeID)
+		}
+		for _, t := range resp.Topics {
+			for p := range each(t.Partitions) {
+				ids(&p.CurrentLeader.LeaderID)
+			}
+		}
+	}
+}
+
+// each yields a pointer to each element of list.
+func each[T any](list []T) func(yield func(*T) bool) {
+	return func(yield func(*T) bool) {
+		for i := range list {
+			if !yield(&list[i]) {
+				return
+			}
+		}
+	}
+}
