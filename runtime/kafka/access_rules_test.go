@@ -21,6 +21,7 @@ var aclRules = []struct {
 }{
 	{"allowed topics are served beside denied ones", partialResults},
 	{"a denied topic looks the same whether or not it exists", existenceIsHidden},
+	{"a topic id with an empty name needs the ACL of its topic", describedByID},
 	{"a denied produce without acks closes the connection", deniedWithoutAcks},
 	{"a revoked ACL takes effect on a producer's connection", revokedForProducer},
 	{"a revoked ACL takes effect in a fetch session", revokedInFetchSession},
@@ -35,6 +36,18 @@ func (s *scene) wantCodes(what string, resp kmsg.Response, want ...*kerr.Error) 
 	if got := errorCodes(resp); !slices.Equal(got, codesOf(want...)) {
 		s.t.Errorf("%s: want the codes %v: %s", what, codesOf(want...), dump(resp))
 	}
+}
+
+func describedByID(s *scene) {
+	s.withTopic()
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(""), TopicID: s.id}}}
+	denied := on[*kmsg.MetadataResponse](s.user, 12, req)
+	s.wantCodes("without the ACL", denied, kerr.TopicAuthorizationFailed)
+	if t := denied.Topics[0]; t.Topic != nil || t.TopicID != s.id {
+		s.t.Errorf("want the id and no name: %s", dump(denied))
+	}
+	s.grant(topicACL(acl.Describe))
+	s.wantCodes("with the ACL", on[kmsg.Response](s.user, 12, req))
 }
 
 func partialResults(s *scene) {

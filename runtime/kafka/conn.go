@@ -320,6 +320,7 @@ func (c *conn) decode(r *request, asked int16, frame []byte) error {
 			r.body = kmsg.RequestForKey(r.key)
 			r.body.SetVersion(r.version)
 			err = r.body.ReadFrom(body)
+			normalize(r.body)
 		}
 	}
 	if r.api.copies || r.api.pooled {
