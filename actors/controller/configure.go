@@ -178,6 +178,11 @@ var (
 	clientQuotas = []string{"consumer_byte_rate", "controller_mutation_rate", "producer_byte_rate", "request_percentage"}
 )
 
+// wholeQuotas are the largest values of the quotas that are integers in Kafka.
+var wholeQuotas = map[string]float64{
+	"connection_creation_rate": math.MaxInt32, "consumer_byte_rate": math.MaxInt64, "producer_byte_rate": math.MaxInt64,
+}
+
 func (m *machine) alterQuotas(q AlterQuotas) []Result {
 	results := make([]Result, len(q.Quotas))
 	for n := range q.Quotas {
@@ -236,10 +241,13 @@ func checkQuota(a QuotaAlteration) error {
 	for _, name := range slices.Sorted(maps.Keys(a.Values)) {
 		v := a.Values[name]
 		switch {
+		case v == nil: // removing what is not set changes nothing
 		case !slices.Contains(allowed, name):
 			return refuse(kerr.InvalidRequest, "valid quota keys are %s, not %q", listed(allowed), name)
-		case v != nil && !(*v > 0) || v != nil && math.IsInf(*v, 0):
+		case !(*v > 0) || math.IsInf(*v, 0):
 			return refuse(kerr.InvalidRequest, "%s must be above 0, not %v", name, *v)
+		case wholeQuotas[name] > 0 && (*v > wholeQuotas[name] || math.Abs(*v-math.Trunc(*v)) > 1e-6):
+			return refuse(kerr.InvalidRequest, "%s must be a whole number up to %g, not %v", name, wholeQuotas[name], *v)
 		}
 	}
 	return nil

@@ -221,8 +221,6 @@ func (m *machine) checkFeature(f FeatureLevel, twice bool) error {
 	highest, known := featureLevels[f.Name]
 	has := m.now().features[f.Name]
 	switch {
-	case f.Name == "":
-		return refuse(kerr.InvalidRequest, "the feature name is empty")
 	case twice:
 		return refuse(kerr.InvalidRequest, "feature %s is named twice", f.Name)
 	case !known:
@@ -231,7 +229,7 @@ func (m *machine) checkFeature(f FeatureLevel, twice bool) error {
 		return refuse(kerr.InvalidUpdateVersion, "feature %s has levels 0 to %d, not %d", f.Name, highest, f.Level)
 	case f.Level < has && !f.Down:
 		return refuse(kerr.InvalidUpdateVersion, "feature %s is at level %d; level %d needs an explicit downgrade", f.Name, has, f.Level)
-	case f.Level >= has && f.Down && f.Level != 0:
+	case f.Level > has && f.Down:
 		return refuse(kerr.InvalidUpdateVersion, "feature %s is at level %d; %d is not below it", f.Name, has, f.Level)
 	}
 	return nil

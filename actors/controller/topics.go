@@ -132,6 +132,9 @@ func (m *machine) checkNew(name string) error {
 	if _, exists := m.now().topics[name]; exists {
 		return refuse(kerr.TopicAlreadyExists, "topic '%s' already exists", name)
 	}
+	if name == "__cluster_metadata" {
+		return refuse(kerr.InvalidRequest, "%s is reserved for the metadata log; choose another name", name)
+	}
 	if other, ok := m.now().alike[likeness(name)]; ok {
 		return refuse(kerr.InvalidTopicException, "%s collides with topic %s in metric names: they differ in '.' and '_' only", name, other)
 	}
