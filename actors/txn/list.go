@@ -73,7 +73,7 @@ func (f *filter) passes(now int64, t *transaction) bool {
 	switch {
 	case len(f.states) > 0 && !f.states[t.state],
 		len(f.ids) > 0 && !slices.Contains(f.ids, t.producer),
-		f.duration >= 0 && (t.started < 0 || now-t.started <= f.duration),
+		f.duration >= 0 && t.started >= 0 && now-t.started <= f.duration, // as in Kafka, one that never began passes
 		f.pattern != nil && !f.pattern.MatchString(t.id):
 		return false
 	}
