@@ -29,7 +29,7 @@ func (s *State) listGroups(r *Request, b *kmsg.ListGroupsRequest) {
 // wanted says whether a filter lets a name through; none lets all.
 func wanted(filter []string, name string) bool {
 	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool {
-		return strings.EqualFold(strings.ReplaceAll(f, "_", ""), name) // Kafka takes not_ready for NotReady
+		return strings.EqualFold(strings.ReplaceAll(strings.TrimSpace(f), "_", ""), name) // Kafka takes not_ready for NotReady
 	})
 }
 

@@ -150,7 +150,7 @@ func (s *State) heartbeatGrowth(group, id string, epoch int32, names, subscripti
 
 // addOffset adds a commit to need. One in a transaction is kept beside the committed offset.
 func (s *State) addOffset(need *growth, topic string, id TopicID, partition int32, metadata *string, txn bool) {
-	tp, _, code := s.target(topic, id, partition, metadata)
+	tp, _, code := s.target(committer{}, topic, id, partition, metadata)
 	if code != 0 {
 		return
 	}

@@ -410,7 +410,7 @@ func (c *consumer) loaded() {
 
 // mayCommit says why a member may not commit offsets.
 func (c *consumer) mayCommit(from committer) int16 {
-	if from.generation < 0 && (len(c.members) == 0 || from.txn && from.member == "") {
+	if from.generation < 0 && (len(c.members) == 0 || from.txn && from.member == "" && from.instance == nil) {
 		return 0
 	}
 	m := c.members[from.member]

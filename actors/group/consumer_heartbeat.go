@@ -47,20 +47,23 @@ func (s *State) consumerHeartbeat(r *Request, b *kmsg.ConsumerGroupHeartbeatRequ
 	s.answer(r, resp)
 }
 
+// blank reports whether an id is given, but is empty or only white space.
+func blank(id *string) bool { return id != nil && strings.TrimSpace(*id) == "" }
+
 // sound says what is wrong with a heartbeat whoever sends it.
 func (h beat) sound(allowed []string) *refusal {
 	b := h.b
 	assignor := nullable.OrEmpty(b.ServerAssignor)
 	switch {
-	case b.Group == "":
+	case blank(&b.Group):
 		return refused(kerr.InvalidRequest, "GroupId can't be empty.")
-	case b.InstanceID != nil && *b.InstanceID == "":
+	case blank(b.InstanceID):
 		return refused(kerr.InvalidRequest, "InstanceId can't be empty.")
-	case b.RackID != nil && *b.RackID == "":
+	case blank(b.RackID):
 		return refused(kerr.InvalidRequest, "RackId can't be empty.")
 	case b.MemberEpoch < leavingAWhile:
 		return refused(kerr.InvalidRequest, "MemberEpoch is invalid.")
-	case b.MemberID == "" && (b.Version >= 1 || b.MemberEpoch != joining):
+	case blank(&b.MemberID) && (b.Version >= 1 || b.MemberEpoch != joining):
 		return refused(kerr.InvalidRequest, "MemberId can't be empty.")
 	case b.MemberEpoch == leavingAWhile && b.InstanceID == nil:
 		return refused(kerr.InvalidRequest, "InstanceId can't be null.")

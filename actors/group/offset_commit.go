@@ -1,8 +1,10 @@
 package group
 
 import (
+	"cmp"
 	"iter"
 	"slices"
+	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,6 +29,16 @@ func (c committer) knowsMemberEpochs() bool {
 		return c.version >= 6
 	}
 	return c.version >= 9
+}
+
+// offsetsByID is the first version of OffsetCommit and OffsetFetch that has topic ids in place of names.
+const offsetsByID = 10
+
+func (c committer) namesTopicsByID() bool {
+	if c.txn {
+		return c.version >= 6
+	}
+	return c.version >= offsetsByID
 }
 
 // forCommit is the group to commit to. One that is not there is made for a
@@ -79,10 +91,10 @@ func (c *classic) mayCommit(from committer) int16 {
 }
 
 // target is the partition that a commit names, or why it cannot be committed.
-func (s *State) target(name string, id TopicID, partition int32, metadata *string) (topicPartition, TopicID, int16) {
+func (s *State) target(from committer, name string, id TopicID, partition int32, metadata *string) (topicPartition, TopicID, int16) {
 	t, known := s.world.Topic(name)
 	missing := kerr.UnknownTopicOrPartition.Code
-	if name == "" && id != (TopicID{}) {
+	if name == "" && (id != TopicID{} || from.namesTopicsByID()) {
 		t, known = s.world.TopicByID(id)
 		missing = kerr.UnknownTopicID.Code
 	}
@@ -91,10 +103,24 @@ func (s *State) target(name string, id TopicID, partition int32, metadata *strin
 		return topicPartition{}, id, missing
 	case partition < 0 || partition >= t.Partitions:
 		return topicPartition{}, id, kerr.UnknownTopicOrPartition.Code
-	case len(nullable.OrEmpty(metadata)) > s.config.OffsetMetadataMaxBytes:
+	case longerThan(nullable.OrEmpty(metadata), s.config.OffsetMetadataMaxBytes):
 		return topicPartition{}, id, kerr.OffsetMetadataTooLarge.Code
 	}
 	return topicPartition{t.Name, partition}, t.ID, 0
+}
+
+// longerThan measures as Kafka measures offset metadata: in UTF-16 code units, though the limit is named bytes.
+func longerThan(text string, limit int) bool {
+	return len(text) > limit && len(utf16.Encode([]rune(text))) > limit
+}
+
+// commitError is what a partition is answered with. As in Kafka, that it does not exist comes
+// before the group's refusal, and the size of its metadata after.
+func commitError(ofGroup, ofTarget int16) int16 {
+	if ofTarget == kerr.OffsetMetadataTooLarge.Code {
+		return cmp.Or(ofGroup, ofTarget)
+	}
+	return cmp.Or(ofTarget, ofGroup)
 }
 
 func (s *State) offsetCommit(r *Request, b *kmsg.OffsetCommitRequest) {
@@ -102,7 +128,7 @@ func (s *State) offsetCommit(r *Request, b *kmsg.OffsetCommitRequest) {
 	from.partitions = func(yield func(TopicID, int32) bool) {
 		for _, t := range b.Topics {
 			for _, p := range t.Partitions {
-				if _, id, code := s.target(t.Topic, t.TopicID, p.Partition, p.Metadata); code == 0 && !yield(id, p.Partition) {
+				if _, id, code := s.target(from, t.Topic, t.TopicID, p.Partition, p.Metadata); code == 0 && !yield(id, p.Partition) {
 					return
 				}
 			}
@@ -121,13 +147,9 @@ func (s *State) offsetCommit(r *Request, b *kmsg.OffsetCommitRequest) {
 		s.out.Records = slices.Grow(s.out.Records, len(t.Partitions))
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetCommitResponseTopicPartition()
-			rp.Partition, rp.ErrorCode = p.Partition, refused
-			tp, id, code := s.target(t.Topic, t.TopicID, p.Partition, p.Metadata)
-			switch {
-			case refused != 0:
-			case code != 0:
-				rp.ErrorCode = code
-			default:
+			tp, id, code := s.target(from, t.Topic, t.TopicID, p.Partition, p.Metadata)
+			rp.Partition, rp.ErrorCode = p.Partition, commitError(refused, code)
+			if rp.ErrorCode == 0 {
 				c := &commit{offset: p.Offset, epoch: p.LeaderEpoch, metadata: nullable.OrEmpty(p.Metadata), at: s.now, stamp: s.stamp(tp.topic), expires: -1, topicID: id}
 				if b.Version < 6 {
 					c.epoch = -1
@@ -159,7 +181,7 @@ func (s *State) txnOffsetCommit(r *Request, b *kmsg.TxnOffsetCommitRequest) {
 	from.partitions = func(yield func(TopicID, int32) bool) {
 		for _, t := range b.Topics {
 			for _, p := range t.Partitions {
-				if _, id, code := s.target(t.Topic, t.TopicID, p.Partition, p.Metadata); code == 0 && !yield(id, p.Partition) {
+				if _, id, code := s.target(from, t.Topic, t.TopicID, p.Partition, p.Metadata); code == 0 && !yield(id, p.Partition) {
 					return
 				}
 			}
@@ -178,15 +200,9 @@ func (s *State) txnOffsetCommit(r *Request, b *kmsg.TxnOffsetCommitRequest) {
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		for _, p := range t.Partitions {
 			rp := kmsg.NewTxnOffsetCommitResponseTopicPartition()
-			rp.Partition, rp.ErrorCode = p.Partition, refused
-			tp, id, code := s.target(t.Topic, t.TopicID, p.Partition, p.Metadata)
-			switch {
-			case refused != 0:
-			case b.Version >= 6 && t.TopicID == (TopicID{}):
-				rp.ErrorCode = kerr.UnknownTopicID.Code
-			case code != 0:
-				rp.ErrorCode = code
-			default:
+			tp, id, code := s.target(from, t.Topic, t.TopicID, p.Partition, p.Metadata)
+			rp.Partition, rp.ErrorCode = p.Partition, commitError(refused, code)
+			if rp.ErrorCode == 0 {
 				c := &commit{offset: p.Offset, epoch: p.LeaderEpoch, metadata: nullable.OrEmpty(p.Metadata), at: s.now, stamp: s.stamp(tp.topic), expires: -1, topicID: id}
 				if b.Version < 2 {
 					c.epoch = -1

@@ -19,7 +19,7 @@ func (s *State) offsetFetch(r *Request, b *kmsg.OffsetFetchRequest) {
 		return
 	}
 	for _, q := range b.Groups {
-		resp.Groups = append(resp.Groups, s.fetchGroup(q, b.RequireStable))
+		resp.Groups = append(resp.Groups, s.fetchGroup(q, b))
 	}
 	s.answer(r, resp)
 }
@@ -34,7 +34,7 @@ func (s *State) fetchOne(resp *kmsg.OffsetFetchResponse, b *kmsg.OffsetFetchRequ
 	if b.Topics != nil && q.Topics == nil {
 		q.Topics = []kmsg.OffsetFetchRequestGroupTopic{}
 	}
-	got := s.fetchGroup(q, b.RequireStable)
+	got := s.fetchGroup(q, b)
 	resp.ErrorCode = got.ErrorCode
 	for _, t := range got.Topics {
 		rt := kmsg.NewOffsetFetchResponseTopic()
@@ -51,7 +51,7 @@ func (s *State) fetchOne(resp *kmsg.OffsetFetchResponse, b *kmsg.OffsetFetchRequ
 	}
 }
 
-func (s *State) fetchGroup(q kmsg.OffsetFetchRequestGroup, requireStable bool) kmsg.OffsetFetchResponseGroup {
+func (s *State) fetchGroup(q kmsg.OffsetFetchRequestGroup, b *kmsg.OffsetFetchRequest) kmsg.OffsetFetchResponseGroup {
 	resp := kmsg.NewOffsetFetchResponseGroup()
 	resp.Group = q.Group
 	g := s.group(q.Group)
@@ -66,20 +66,20 @@ func (s *State) fetchGroup(q kmsg.OffsetFetchRequestGroup, requireStable bool) k
 		}
 	}
 	if q.Topics == nil {
-		resp.Topics = g.fetchAll(requireStable)
+		resp.Topics = g.fetchAll(b.RequireStable)
 		return resp
 	}
 	for _, t := range q.Topics {
 		rt := kmsg.NewOffsetFetchResponseGroupTopic()
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		name, known := t.Topic, true
-		if name == "" && t.TopicID != (TopicID{}) {
+		if name == "" && (t.TopicID != TopicID{} || b.Version >= offsetsByID) {
 			var topic Topic
 			topic, known = s.world.TopicByID(t.TopicID)
 			name = topic.Name
 		}
 		for _, p := range t.Partitions {
-			rp := g.fetch(topicPartition{name, p}, requireStable)
+			rp := g.fetch(topicPartition{name, p}, b.RequireStable)
 			if !known {
 				rp.ErrorCode = kerr.UnknownTopicID.Code
 			}

@@ -176,11 +176,11 @@ func (s *State) shareHeartbeat(r *Request, b *kmsg.ShareGroupHeartbeatRequest) {
 
 func (s *State) shareBeat(r *Request, b *kmsg.ShareGroupHeartbeatRequest, resp *kmsg.ShareGroupHeartbeatResponse) *refusal {
 	switch {
-	case b.GroupID == "":
+	case blank(&b.GroupID):
 		return refused(kerr.InvalidRequest, "GroupId can't be empty.")
-	case b.MemberID == "":
+	case blank(&b.MemberID):
 		return refused(kerr.InvalidRequest, "MemberId can't be empty.")
-	case b.RackID != nil && *b.RackID == "":
+	case blank(b.RackID):
 		return refused(kerr.InvalidRequest, "RackId can't be empty.")
 	case b.MemberEpoch < leaving:
 		return refused(kerr.InvalidRequest, "MemberEpoch is invalid.")

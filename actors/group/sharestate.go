@@ -196,22 +196,18 @@ func (s *State) describeShareOffsets(r *Request, b *kmsg.DescribeShareGroupOffse
 	for _, q := range b.Groups {
 		e := kmsg.NewDescribeShareGroupOffsetsResponseGroup()
 		e.GroupID = q.GroupID
-		switch g := s.group(q.GroupID); {
-		case q.GroupID == "":
-			e.ErrorCode = kerr.InvalidGroupID.Code
-		case g == nil:
-			e.ErrorCode, e.ErrorMessage = kerr.GroupIDNotFound.Code, ptr("Group "+q.GroupID+" not found.")
-		case g.share == nil:
-			e.ErrorCode, e.ErrorMessage = kerr.GroupIDNotFound.Code, ptr("Group "+q.GroupID+" is not a share group.")
-		case q.Topics == nil:
-			e.Topics = g.share.allOffsets()
-		default:
-			for _, t := range q.Topics {
-				e.Topics = append(e.Topics, g.share.topicOffsets(t.Topic, t.Partitions))
+		c := &share{s: s} // as in Kafka, what is no share group has no offsets, and that is no error
+		if g := s.group(q.GroupID); g != nil && g.share != nil {
+			c = g.share
+			if q.Topics == nil {
+				e.Topics = c.allOffsets()
 			}
 		}
-		if _, wanted := sharestate.Tagged(&q.UnknownTags); wanted && e.ErrorCode == 0 {
-			s.group(q.GroupID).share.addBatches(e.Topics)
+		for _, t := range q.Topics {
+			e.Topics = append(e.Topics, c.topicOffsets(t.Topic, t.Partitions))
+		}
+		if _, wanted := sharestate.Tagged(&q.UnknownTags); wanted {
+			c.addBatches(e.Topics)
 		}
 		resp.Groups = append(resp.Groups, e)
 	}
@@ -269,7 +265,7 @@ func (c *share) offsets(t Topic) []Offset {
 func (c *share) topicOffsets(topic string, list []int32) kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
 	rt := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
 	rt.Topic = topic
-	t, known := c.s.world.Topic(topic)
+	t, _ := c.s.world.Topic(topic)
 	rt.TopicID = t.ID
 	offsets := c.offsets(t)
 	for _, p := range list {
@@ -277,8 +273,7 @@ func (c *share) topicOffsets(topic string, list []int32) kmsg.DescribeShareGroup
 		rp.Partition, rp.StartOffset = p, -1
 		st := c.states[sharePartition{t.ID, p}]
 		switch {
-		case !known || p < 0 || p >= t.Partitions:
-			rp.ErrorCode, rp.ErrorMessage = kerr.UnknownTopicOrPartition.Code, ptr(kerr.UnknownTopicOrPartition.Description)
+		case p < 0 || p >= t.Partitions: // no offset, and no error
 		case st != nil:
 			rp.StartOffset, rp.LeaderEpoch, rp.Lag = st.Start, st.LeaderEpoch, int64(st.Done)
 		default:
@@ -350,8 +345,10 @@ func (s *State) deleteShareOffsets(r *Request, b *kmsg.DeleteShareGroupOffsetsRe
 	switch {
 	case b.GroupID == "":
 		resp.ErrorCode = kerr.InvalidGroupID.Code
-	case g == nil || g.share == nil:
+	case g == nil:
 		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, ptr("Group "+b.GroupID+" not found.")
+	case g.share == nil:
+		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, ptr("Group "+b.GroupID+" is not a share group.")
 	case len(g.share.members) > 0:
 		resp.ErrorCode, resp.ErrorMessage = kerr.NonEmptyGroup.Code, ptr(kerr.NonEmptyGroup.Description)
 	}
@@ -363,14 +360,18 @@ func (s *State) deleteShareOffsets(r *Request, b *kmsg.DeleteShareGroupOffsetsRe
 		rt := kmsg.NewDeleteShareGroupOffsetsResponseTopic()
 		topic, known := s.world.Topic(t.Topic)
 		rt.Topic, rt.TopicID = t.Topic, topic.ID
-		if !known {
-			rt.ErrorCode, rt.ErrorMessage = kerr.UnknownTopicOrPartition.Code, ptr(kerr.UnknownTopicOrPartition.Description)
-		}
+		before := len(g.share.states)
 		for _, p := range g.share.partitions() {
 			if known && p.topic == topic.ID {
 				s.write(Record{Key: p.key(g.id)})
 				delete(g.share.states, p)
 			}
+		}
+		switch {
+		case !known:
+			rt.ErrorCode, rt.ErrorMessage = kerr.UnknownTopicOrPartition.Code, ptr(kerr.UnknownTopicOrPartition.Description)
+		case len(g.share.states) == before:
+			rt.ErrorCode, rt.ErrorMessage = kerr.UnknownTopicOrPartition.Code, ptr("Group "+g.id+" has no offsets in this topic.")
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}

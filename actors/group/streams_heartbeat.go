@@ -3,7 +3,6 @@ package group
 import (
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,7 +34,6 @@ func (s *State) streamsHeartbeat(r *Request, b *kmsg.StreamsGroupHeartbeatReques
 
 // checkStreamsHeartbeat says what is wrong with a heartbeat whatever its group is.
 func checkStreamsHeartbeat(b *kmsg.StreamsGroupHeartbeatRequest) string {
-	blank := func(id *string) bool { return id != nil && strings.TrimSpace(*id) == "" }
 	byPattern := func(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) bool { return len(s.SourceTopicRegex) > 0 }
 	switch {
 	case blank(&b.MemberID):
