@@ -77,7 +77,7 @@ func (r *request) deny(op acl.Operation, on acl.ResourceType, name string) int16
 // requireTopic is require for a topic that is given by id, or else by name. An unknown
 // id is refused here, because it may be known by the time the handler looks.
 func (r *request) requireTopic(op acl.Operation, name string, id [16]byte) int16 {
-	if id != ([16]byte{}) {
+	if id != ([16]byte{}) || r.topicsByID() {
 		t, ok := r.conn.authorizer.cluster.image().TopicByID(id)
 		if !ok {
 			return kerr.UnknownTopicID.Code
@@ -85,6 +85,17 @@ func (r *request) requireTopic(op acl.Operation, name string, id [16]byte) int16
 		name = t.Name
 	}
 	return r.require(op, acl.Topic, name)
+}
+
+// topicsByID reports whether r has no field for names, so that the zero id is an unknown id.
+func (r *request) topicsByID() bool {
+	switch kmsg.Key(r.key) {
+	case kmsg.OffsetCommit, kmsg.OffsetFetch:
+		return r.version >= 10
+	case kmsg.TxnOffsetCommit:
+		return r.version >= 6
+	}
+	return false
 }
 
 // refuseIf returns the response that refuses all of r, or nil for code 0.

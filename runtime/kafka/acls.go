@@ -20,6 +20,7 @@ var (
 		Why: "No Authorizer is configured on the broker; start the node with --acls, or with authorizer.class.name"}
 	errACLFilter = &controller.Refusal{Code: kerr.InvalidRequest,
 		Why: "the ACL filter has an unknown resource type, pattern type, operation or permission type"}
+	errEmptyHost = &controller.Refusal{Code: kerr.InvalidRequest, Why: "the ACL's host is empty, and would match no client: use * for all hosts"}
 )
 
 // DescribeAcls (29): the ACLs that match a filter, grouped by resource pattern.
@@ -65,7 +66,7 @@ func (h *securityHandler) createACLs(r *request) {
 		}
 	}
 	resp := kmsg.NewPtrCreateACLsResponse()
-	for _, failed := range h.createValid(r.whileConnected(), rules) {
+	for _, failed := range h.createValid(r, rules) {
 		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: codeOf(failed), ErrorMessage: explain(failed)})
 	}
 	r.answer(resp)
@@ -73,7 +74,7 @@ func (h *securityHandler) createACLs(r *request) {
 
 // createValid returns why each rule was not created. It checks them here, because JSON
 // on the way to the controller would turn a name that is not UTF-8 into another name.
-func (h *securityHandler) createValid(ctx context.Context, rules []acl.Rule) []error {
+func (h *securityHandler) createValid(r *request, rules []acl.Rule) []error {
 	if !h.hasACLs {
 		return slices.Repeat([]error{errNoAuthorizer}, len(rules))
 	}
@@ -81,11 +82,13 @@ func (h *securityHandler) createValid(ctx context.Context, rules []acl.Rule) []e
 	var valid []acl.Rule
 	var positions []int
 	for i, a := range rules {
-		if failed[i] = a.Check(); failed[i] == nil {
+		if a.Host == "" && r.client.inProcess == nil { // a link copies those that Kafka took before 4.4
+			failed[i] = errEmptyHost
+		} else if failed[i] = a.Check(); failed[i] == nil {
 			valid, positions = append(valid, a), append(positions, i)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeMax)
+	ctx, cancel := context.WithTimeout(r.whileConnected(), changeMax)
 	defer cancel()
 	results, err := h.catalog.Controller().AlterACLs(ctx, controller.AlterACLs{Create: valid})
 	for n, i := range positions {

@@ -46,7 +46,7 @@ func TestFinalizedFeaturesAreAdvertised(t *testing.T) {
 		}
 		wantCode(t, "up", update(v, "transaction.version", 2, 1), nil)
 	}
-	wantCode(t, "neither up nor down", update(2, "transaction.version", 1, 7), kerr.InvalidRequest)
+	wantCode(t, "neither up nor down", update(2, "transaction.version", 1, 7), kerr.InvalidUpdateVersion)
 }
 
 func TestTheMetadataVersionIsThatOfKafka44(t *testing.T) {

@@ -99,8 +99,8 @@ func TestCreateTopicsRefusesWhatKafkaRefuses(t *testing.T) {
 		{"a factor of 0", func(q *kmsg.CreateTopicsRequestTopic) { q.ReplicationFactor = 0 }, kerr.InvalidReplicationFactor},
 		{"an unknown config", func(q *kmsg.CreateTopicsRequestTopic) { q.Configs = newConfigs("no.such", "1") }, kerr.InvalidConfig},
 		{"an invalid config", func(q *kmsg.CreateTopicsRequestTopic) { q.Configs = newConfigs("cleanup.policy", "shred") }, kerr.InvalidConfig},
-		{"a config twice", func(q *kmsg.CreateTopicsRequestTopic) {
-			q.Configs = newConfigs("retention.ms", "1", "retention.ms", "2")
+		{"a config twice, the last one invalid", func(q *kmsg.CreateTopicsRequestTopic) {
+			q.Configs = newConfigs("retention.ms", "1", "retention.ms", "soon")
 		}, kerr.InvalidConfig},
 		{"replicas and a number of partitions", func(q *kmsg.CreateTopicsRequestTopic) { q.ReplicaAssignment = assigned(1) }, kerr.InvalidRequest},
 		{"replicas on no broker", func(q *kmsg.CreateTopicsRequestTopic) {

@@ -48,8 +48,13 @@ func checkComponents(list []kmsg.DescribeClientQuotasRequestComponent) error {
 			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "unknown match type: use 0 (exact), 1 (default) or 2 (any)"}
 		case c.MatchType == 0 && c.Match == nil:
 			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "an exact match needs an entity name"}
+		case c.MatchType != 0 && c.Match != nil:
+			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "only an exact match takes an entity name; leave it null"}
 		}
 		seen[c.EntityType] = true
+	}
+	if seen["ip"] && len(seen) > 1 {
+		return &controller.Refusal{Code: kerr.InvalidRequest, Why: "an ip filter cannot be combined with user or client-id"}
 	}
 	return nil
 }

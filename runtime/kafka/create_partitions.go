@@ -1,11 +1,16 @@
 package kafka
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/brokerid"
 )
+
+var errEmptyAssignment = &controller.Refusal{
+	Code: kerr.InvalidReplicaAssignment, Why: "the replica assignment is empty: give one for each new partition, or null to have them placed",
+}
 
 // CreatePartitions (37), versions 0 to 3: more partitions for topics, while they
 // are in use. The number is that of all partitions and must be above what there
@@ -26,11 +31,18 @@ func (h *topicHandler) createPartitions(r *request) {
 	}
 	refused, more := make([]error, len(topics)), make([]int, len(topics))
 	for i := range topics {
-		if t, ok := h.image().Topic(topics[i].Name); ok && !req.ValidateOnly {
-			more[i] = max(0, int(topics[i].Count)-len(t.Partitions))
-			if refused[i] = h.throttler.mutates(r, more[i], 3); refused[i] != nil {
-				topics[i].Name = "" // no topic has this name
-			}
+		t, ok := h.image().Topic(topics[i].Name)
+		if !ok {
+			continue
+		}
+		switch added, given := max(0, int(topics[i].Count)-len(t.Partitions)), req.Topics[i].Assignment; {
+		case added > 0 && given != nil && len(given) == 0:
+			refused[i] = errEmptyAssignment
+		case !req.ValidateOnly:
+			more[i], refused[i] = added, h.throttler.mutates(r, added, 3)
+		}
+		if refused[i] != nil {
+			topics[i].Name = "" // no topic has this name
 		}
 	}
 	results, err := h.catalog.Controller().CreatePartitions(ctx, topics, req.ValidateOnly)

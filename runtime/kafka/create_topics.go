@@ -97,11 +97,7 @@ func newTopic(q *kmsg.CreateTopicsRequestTopic) (controller.NewTopic, error) {
 		if t.Configs == nil {
 			t.Configs = map[string]*string{}
 		}
-		if _, twice := t.Configs[c.Name]; twice {
-			t.Name = ""
-			return t, &controller.Refusal{Code: kerr.InvalidConfig, Why: "config " + c.Name + " is given twice"}
-		}
-		t.Configs[c.Name] = c.Value
+		t.Configs[c.Name] = c.Value // the last one counts, as in Kafka
 	}
 	return t, nil
 }

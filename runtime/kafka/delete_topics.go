@@ -39,6 +39,10 @@ func (h *topicHandler) deleteTopics(r *request) {
 			refused[i], refs[i] = deletionDisabled(r.version), controller.TopicRef{}
 			continue
 		}
+		if name := resp.Topics[i].Topic; name != nil && *name == "" { // which a TopicRef takes for no name
+			refused[i], refs[i] = emptyNameRefusal(ref.ID), controller.TopicRef{}
+			continue
+		}
 		if t, ok := h.topicOf(ref); ok {
 			sizes[i] = len(t.Partitions)
 			if refused[i] = h.throttler.mutates(r, sizes[i], 5); refused[i] != nil {
@@ -67,6 +71,15 @@ func (h *topicHandler) deleteTopics(r *request) {
 	}
 	_ = h.progress.AwaitTopics(ctx) // their partitions have ended
 	r.answer(resp)
+}
+
+// emptyNameRefusal takes "" for a name that no topic has. Unlike in Metadata, only null
+// leaves the choice to the id.
+func emptyNameRefusal(id controller.TopicID) error {
+	if id.IsZero() {
+		return &controller.Refusal{Code: kerr.UnknownTopicOrPartition, Why: "no topic has an empty name"}
+	}
+	return &controller.Refusal{Code: kerr.InvalidRequest, Why: "with a topic's id, its name must be null"}
 }
 
 // deletionDisabled is the refusal for delete.topic.enable=false. Versions before 3 do

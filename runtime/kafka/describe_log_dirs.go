@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -10,7 +12,7 @@ import (
 
 // DescribeLogDirs (35), versions 0 to 5: how much the partitions of this node take in each of its
 // directories. Every directory is in the answer, also without a partition that was asked for.
-// Without topics all are meant.
+// Null topics mean all; an empty list of topics or of partitions means none.
 func (h *partitionHandler) describeLogDirs(r *request) {
 	req := r.body.(*kmsg.DescribeLogDirsRequest)
 	indexes := map[string][]int32{}
@@ -18,8 +20,7 @@ func (h *partitionHandler) describeLogDirs(r *request) {
 		indexes[t.Topic] = append(indexes[t.Topic], t.Partitions...)
 	}
 	wanted := func(id partition.ID) bool {
-		list, named := indexes[id.Topic]
-		return req.Topics == nil || named && asked(list, id.Index)
+		return req.Topics == nil || slices.Contains(indexes[id.Topic], id.Index)
 	}
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	for _, dir := range h.logDirs.Describe(wanted) {

@@ -29,6 +29,9 @@ func (h *partitionHandler) producers(req *kmsg.DescribeProducersRequest, c *conf
 			p := kmsg.NewDescribeProducersResponseTopicPartition()
 			p.Partition = index
 			ref, err := h.partition(topic, index)
+			if topic == nil {
+				err = unknownTopic(t.Topic)
+			}
 			// A leader that lost its quorum meanwhile must not answer as a follower.
 			if err == nil && (c.led[ref] || ref.Leading() || !ref.Serves()) {
 				err = c.check(ref, -1)
@@ -41,7 +44,7 @@ func (h *partitionHandler) producers(req *kmsg.DescribeProducersRequest, c *conf
 				})
 			}
 			if p.ErrorCode = codeOf(err); err != nil {
-				p.ErrorMessage = kmsg.StringPtr(err.Error())
+				p.ErrorMessage = explain(err)
 			}
 			out.Partitions = append(out.Partitions, p)
 		}

@@ -11,6 +11,7 @@ import (
 // DescribeShareGroupOffsets (90), versions 0 and 1: where share groups are: the
 // first offset that is not done with, -1 before the group has looked at the
 // partition; from version 1 on how many records it has to do from there on.
+// An unknown group, topic or partition has no offsets, which is no error.
 func (h *groupHandler) describeShareGroupOffsets(r *request) {
 	type entry = kmsg.DescribeShareGroupOffsetsRequestGroup
 	spread(h, r, func(b *kmsg.DescribeShareGroupOffsetsRequest) *[]entry { return &b.Groups },

@@ -24,18 +24,14 @@ func (h *topicHandler) describeTopicPartitions(r *request) {
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	from := int32(0)
 	if c := req.Cursor; c != nil {
-		at, here := slices.BinarySearch(names, c.Topic)
+		at, _ := slices.BinarySearch(names, c.Topic)
 		names = names[at:]
-		if here {
-			from = max(c.Partition, 0)
-		}
 	}
 	left := min(max(int(req.ResponsePartitionLimit), 1), staticInt(h.catalog, "max.request.partition.size.limit", describedMax))
 	for _, name := range names {
 		topic := kmsg.NewDescribeTopicPartitionsResponseTopic()
-		topic.Topic = &name
+		topic.Topic, topic.AuthorizedOperations = &name, topicOperations
 		t, ok := image.Topic(name)
 		if !ok {
 			topic.ErrorCode = codeOf(unknownTopic(name))
@@ -43,10 +39,14 @@ func (h *topicHandler) describeTopicPartitions(r *request) {
 			continue
 		}
 		if left == 0 {
-			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name, Partition: from}
+			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name}
 			break
 		}
-		topic.TopicID, topic.IsInternal, topic.AuthorizedOperations = t.ID, t.Internal, topicOperations
+		topic.TopicID, topic.IsInternal = t.ID, t.Internal
+		from := int32(0)
+		if c := req.Cursor; c != nil && c.Topic == name {
+			from = c.Partition
+		}
 		for _, p := range t.Partitions[min(int(from), len(t.Partitions)):] {
 			if left == 0 {
 				resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name, Partition: p.Index}
@@ -60,7 +60,6 @@ func (h *topicHandler) describeTopicPartitions(r *request) {
 			topic.Partitions = append(topic.Partitions, q)
 			left--
 		}
-		from = 0
 		resp.Topics = append(resp.Topics, topic)
 		if resp.NextCursor != nil {
 			break

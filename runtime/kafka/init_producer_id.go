@@ -23,7 +23,7 @@ func (h *txnHandler) initProducerID(r *request) {
 	}
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	give := func(id int64, err error) {
-		resp.ProducerID, resp.ErrorCode = id, codeOf(err)
+		resp.ProducerID, resp.ProducerEpoch, resp.ErrorCode = id, -1, codeOf(err)
 		if err == nil {
 			resp.ProducerEpoch = 0
 		}

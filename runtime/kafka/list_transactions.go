@@ -1,11 +1,14 @@
 package kafka
 
 import (
+	"regexp"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/txn"
+	"github.com/sluicehq/sluice/internal/nullable"
 )
 
 // ListTransactions (66), versions 0 to 2: the transactional ids that this node
@@ -14,6 +17,11 @@ import (
 func (h *txnHandler) listTransactions(r *request) {
 	req := r.body.(*kmsg.ListTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
+	if _, err := regexp.Compile(nullable.OrEmpty(req.TransactionalIDPattern)); err != nil { // also on a node without coordinators
+		resp.ErrorCode = kerr.InvalidRegularExpression.Code
+		r.answer(resp)
+		return
+	}
 	refs := h.coordination.Txns()
 	if len(refs) == 0 {
 		resp.UnknownStateFilters = txn.UnknownStates(req.StateFilters)

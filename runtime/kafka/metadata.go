@@ -22,7 +22,7 @@ import (
 //   - Topics that are not there come into being if the server and, from version
 //     4 on, the client want it. The answer waits for that, unless the topic was
 //     deleted just now: then the client may ask whether it is gone.
-//   - Topics have ids from version 10 on, and may be asked for by id from 12 on.
+//   - Topics have ids from version 10 on, and may be asked for by id from 12 on; see normalize.
 //   - An epoch never goes back: clients ignore what is older than what they have.
 func (h *topicHandler) metadata(r *request) {
 	req := r.body.(*kmsg.MetadataRequest)

@@ -215,7 +215,7 @@ func (p *produce) topic(w *walker) {
 		}
 		part := p.part()
 		part.index = w.int32()
-		batch, null := w.bytes()
+		batch, _ := w.bytes()
 		part.batchBytes = len(batch)
 		w.tags()
 		t.count++
@@ -229,7 +229,7 @@ func (p *produce) topic(w *walker) {
 			err = kerr.UnknownTopicOrPartition
 		case topic.Internal: // a coordinator believes what stands there
 			err = kerr.InvalidTopicException
-		case null:
+		case len(batch) == 0: // null too; CORRUPT_MESSAGE would be retried
 			err = kerr.InvalidRecord
 		}
 		if err != nil {

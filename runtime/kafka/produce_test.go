@@ -62,7 +62,7 @@ func TestABatchThatIsWrongIsRefusedForItsPartitionOnly(t *testing.T) {
 		{"the CRC", crc, kerr.CorruptMessage},
 		{"cut off", batchOf("a", "b")[:65], kerr.CorruptMessage},
 		{"shorter than a header", batchOf("a")[:30], kerr.CorruptMessage},
-		{"empty", []byte{}, kerr.CorruptMessage},
+		{"empty", []byte{}, kerr.InvalidRecord},
 		{"null", nil, kerr.InvalidRecord},
 		{"magic 1", changed(func(b []byte) { b[16] = 1 }), kerr.InvalidRecord},
 		{"magic 0", changed(func(b []byte) { b[16] = 0 }), kerr.InvalidRecord},

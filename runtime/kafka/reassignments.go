@@ -51,8 +51,7 @@ func (h *partitionHandler) moveReplicas(ctx context.Context, list []controller.P
 	var at []int
 	image := h.image()
 	for n, p := range list {
-		t, ok := image.Topic(p.Topic)
-		if !factor && ok && p.Replicas != nil && len(p.Replicas) != int(t.ReplicationFactor()) {
+		if t, ok := image.Topic(p.Topic); !factor && ok && changesFactor(t, p) {
 			failed[n] = &controller.Refusal{Code: kerr.InvalidReplicationFactor, Why: "the replication factor would change, which the request does not allow"}
 			continue
 		}
@@ -63,6 +62,19 @@ func (h *partitionHandler) moveReplicas(ctx context.Context, list []controller.P
 		failed[n] = resultOf(results, err, k)
 	}
 	return failed
+}
+
+// changesFactor compares p with its own partition, as that will be after a move under way.
+// It leaves to the controller what is wrong in another way.
+func changesFactor(t *controller.Topic, p controller.Placement) bool {
+	if p.Index < 0 || int(p.Index) >= len(t.Partitions) || len(p.Replicas) == 0 {
+		return false
+	}
+	now := &t.Partitions[p.Index]
+	if now.Target != nil {
+		return len(p.Replicas) != len(now.Target)
+	}
+	return len(p.Replicas) != len(now.Replicas)
 }
 
 // ListPartitionReassignments (46), version 0: the partitions that are on their way

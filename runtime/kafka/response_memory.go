@@ -104,13 +104,6 @@ type topicKey struct {
 // the same topic, group or partition again and again.
 func dropRepeats(body kmsg.Request) {
 	switch b := body.(type) {
-	case *kmsg.MetadataRequest:
-		b.Topics = distinct(b.Topics, func(t kmsg.MetadataRequestTopic) topicKey {
-			if t.Topic != nil {
-				return topicKey{name: *t.Topic}
-			}
-			return topicKey{id: t.TopicID}
-		})
 	case *kmsg.DescribeConfigsRequest:
 		b.Resources = distinct(b.Resources, func(r kmsg.DescribeConfigsRequestResource) [3]string {
 			return [3]string{r.ResourceType.String(), r.ResourceName, strings.Join(r.ConfigNames, ",")}
@@ -128,9 +121,9 @@ func dropRepeats(body kmsg.Request) {
 	case *kmsg.DescribeShareGroupOffsetsRequest:
 		b.Groups = distinct(b.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
 	case *kmsg.DescribeProducersRequest:
-		b.Topics = distinct(b.Topics, func(t kmsg.DescribeProducersRequestTopic) string { return t.Topic })
+		seen := seenPartitions{}
 		for i := range b.Topics {
-			b.Topics[i].Partitions = distinct(b.Topics[i].Partitions, itself)
+			seen.dropRepeats(topicKey{name: b.Topics[i].Topic}, &b.Topics[i].Partitions)
 		}
 	case *kmsg.OffsetFetchRequest:
 		dropRepeatedOffsets(b)
@@ -138,16 +131,22 @@ func dropRepeats(body kmsg.Request) {
 }
 
 func dropRepeatedOffsets(b *kmsg.OffsetFetchRequest) {
-	b.Topics = distinct(b.Topics, func(t kmsg.OffsetFetchRequestTopic) string { return t.Topic })
+	seen := seenPartitions{}
 	for i := range b.Topics {
-		b.Topics[i].Partitions = distinct(b.Topics[i].Partitions, itself)
+		seen.dropRepeats(topicKey{name: b.Topics[i].Topic}, &b.Topics[i].Partitions)
 	}
-	b.Groups = distinct(b.Groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group })
-	for i := range b.Groups {
-		g := &b.Groups[i]
-		g.Topics = distinct(g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) topicKey { return topicKey{t.Topic, t.TopicID} })
-		for j := range g.Topics {
-			g.Topics[j].Partitions = distinct(g.Topics[j].Partitions, itself)
+	listings := occurrences[string]{}
+	b.Groups = slices.DeleteFunc(b.Groups, func(g kmsg.OffsetFetchRequestGroup) bool {
+		return g.Topics == nil && listings.add(g.Group) > repeatsKept
+	})
+	byGroup := map[string]seenPartitions{}
+	for _, g := range b.Groups {
+		if byGroup[g.Group] == nil {
+			byGroup[g.Group] = seenPartitions{}
+		}
+		for i := range g.Topics {
+			t := &g.Topics[i]
+			byGroup[g.Group].dropRepeats(topicKey{t.Topic, t.TopicID}, &t.Partitions)
 		}
 	}
 }
@@ -155,17 +154,39 @@ func dropRepeatedOffsets(b *kmsg.OffsetFetchRequest) {
 // repeatsKept is how often an entry may occur and be answered each time.
 const repeatsKept = 4
 
+// occurrences counts keys.
+type occurrences[K comparable] map[K]int
+
+// add returns how often key has occurred, this time included.
+func (o occurrences[K]) add(key K) int {
+	o[key]++
+	return o[key]
+}
+
+// seenPartitions counts partitions across a request's entries: a client may give each
+// partition of a topic an entry of its own.
+type seenPartitions map[topicKey]occurrences[int32]
+
+func (s seenPartitions) dropRepeats(topic topicKey, partitions *[]int32) {
+	if s[topic] == nil {
+		s[topic] = occurrences[int32]{}
+	}
+	seen := s[topic]
+	*partitions = slices.DeleteFunc(*partitions, func(p int32) bool { return seen.add(p) > repeatsKept })
+}
+
 // distinct drops the entries whose key has occurred repeatsKept times before.
 func distinct[T any, K comparable](list []T, key func(T) K) []T {
-	if len(list) <= repeatsKept {
+	return atMost(repeatsKept, list, key)
+}
+
+// atMost drops the entries whose key has occurred n times before.
+func atMost[T any, K comparable](n int, list []T, key func(T) K) []T {
+	if len(list) <= n {
 		return list
 	}
-	seen := make(map[K]int, len(list))
-	return slices.DeleteFunc(list, func(e T) bool {
-		k := key(e)
-		seen[k]++
-		return seen[k] > repeatsKept
-	})
+	seen := make(occurrences[K], len(list))
+	return slices.DeleteFunc(list, func(e T) bool { return seen.add(key(e)) > n })
 }
 
 func itself[T any](v T) T { return v }

@@ -307,6 +307,10 @@ func (s *Server) register(c *conn) (why string) {
 
 // serve authorizes r and runs its handler.
 func (s *Server) serve(r *request) {
+	if resp := refuseInvalid(r.body); resp != nil {
+		r.answer(resp)
+		return
+	}
 	if !s.authorizer.authorize(r) {
 		return
 	}

@@ -53,7 +53,7 @@ func (h *fetchHandler) nameLeaders(resp kmsg.Response) {
 	named := map[int32]bool{}
 	leader := func(topic [16]byte, index int32, codes ...int16) (node, epoch int32) {
 		t, ok := image.TopicByID(topic)
-		if !ok || !slices.Contains(codes, kerr.NotLeaderForPartition.Code) {
+		if !ok || !slices.Contains(codes, kerr.NotLeaderForPartition.Code) && !slices.Contains(codes, kerr.FencedLeaderEpoch.Code) {
 			return 0, 0
 		}
 		if node, epoch, _ = h.leaders.Leader(partition.ID{Topic: t.Name, Index: index}); node >= 0 {

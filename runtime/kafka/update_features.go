@@ -38,7 +38,7 @@ func (h *clusterHandler) updateFeatures(r *request) {
 		}
 		levels[i].Down = q.UpgradeType == safeDowngrade || q.UpgradeType == unsafeDowngrade
 		if q.UpgradeType < upgrade || q.UpgradeType > unsafeDowngrade {
-			bad = &controller.Refusal{Code: kerr.InvalidRequest, Why: "unknown upgrade type: use 1 (upgrade), 2 (safe downgrade) or 3 (unsafe downgrade)"}
+			bad = &controller.Refusal{Code: kerr.InvalidUpdateVersion, Why: "unknown upgrade type: use 1 (upgrade), 2 (safe downgrade) or 3 (unsafe downgrade)"}
 		}
 	}
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
