@@ -12,12 +12,14 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/link/moved"
 )
 
 // itemChange sets an item, or deletes it if it has no value.
 type itemChange struct {
 	key        string
 	old, value json.RawMessage
+	split      moved.Split // of an ACL that is deleted
 }
 
 // itemPlanner compares three ways. What differs here from the last copy is this cluster's own, and stays.
@@ -28,6 +30,7 @@ type itemPlanner struct {
 	copied  map[string]linkmeta.Item
 	mirrors map[string]mirror
 	brokers int
+	others  otherLinks
 }
 
 // plan returns what to change here, and the link's new records. source has all items of the kinds in complete.
@@ -55,18 +58,26 @@ func (p itemPlanner) plan(source linkmeta.Items, complete []string) (changes []i
 			if value != nil && here != "" && here != item.Sum && !p.link.Reversed && !merged(kind) {
 				p.note("%s exists here with other values, and is not taken over at a failover", key)
 			}
-		case here == item.Sum:
+		case here == item.Sum && p.isOperators(key):
+			continue
+		case here == item.Sum, value == nil && p.others.needed[key]:
 		case here == "" || here == p.copied[key].Sum || inventory.OfTopic(kind):
-			changes = append(changes, itemChange{key, p.local[key], value})
+			changes = append(changes, itemChange{key: key, old: p.local[key], value: value})
 		case value != nil:
 			p.note("%s exists here with other values, and is left alone", key)
 			continue
 		}
-		if was := p.copied[key]; item.Sum != was.Sum || item.Kept != nil && was.Kept == nil {
+		if was := p.copied[key]; item.Sum != was.Sum || was.Pending || item.Kept != nil && was.Kept == nil {
 			records[key] = item
 		}
 	}
 	return changes, records
+}
+
+// isOperators holds for an ACL or quota that is here although no link has copied it. Without a record it
+// outlives its twin at the source. A standby follows its primary in all that they have in common.
+func (p itemPlanner) isOperators(key string) bool {
+	return isAccessItem(key) && !p.link.Standby && !p.link.Reversed && p.copied[key].Sum == "" && !p.others.copied[key] && !p.others.deleted
 }
 
 // fits reports whether this cluster can take an item now.

@@ -26,6 +26,9 @@ import (
 // changesAtOnce is how many small changes are sent concurrently, to share an fsync.
 const changesAtOnce = 64
 
+// aclsAtOnce keeps a request to the controller below its size limit.
+const aclsAtOnce = 250
+
 // transactionalIDsMax bounds those that a standby keeps in its metadata.
 const transactionalIDsMax = 10_000
 
@@ -41,6 +44,8 @@ func sourceItems(ctx context.Context, s *session, mirrors []mirror) (items linkm
 			complete = append(complete, kind)
 		} else if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			s.fail("", fmt.Errorf("the link may not read the source's %s; grant it %s on the cluster, or use --skip %[1]s", skip, right))
+		} else if errors.Is(err, kerr.SecurityDisabled) {
+			noteUnfollowedACLs(s)
 		} else {
 			s.fail("", atSource("read "+skip, unlessUnsupported(err)))
 		}
@@ -187,7 +192,7 @@ func copiedItems(s *session) map[string]linkmeta.Item { return s.view().copied()
 
 func planItems(s *session, items linkmeta.Items, complete []string) (changes []itemChange, records map[string]linkmeta.Item) {
 	view := s.view()
-	planner := itemPlanner{findings: &s.findings, link: s.link, local: view.items(), copied: copiedItems(s), mirrors: view.mirrors}
+	planner := itemPlanner{findings: &s.findings, link: s.link, local: view.items(), copied: copiedItems(s), mirrors: view.mirrors, others: view.otherLinks(s.link)}
 	for _, b := range view.Brokers {
 		if view.Stores(b) && b.State != controller.Gone {
 			planner.brokers++
@@ -203,6 +208,9 @@ func syncItems(ctx context.Context, s *session) error {
 }
 
 func storeItems(ctx context.Context, s *session, changes []itemChange, records map[string]linkmeta.Item) error {
+	if err := s.put(ctx, recordsAhead(s.link.Name, changes, copiedItems(s))...); err != nil {
+		return err
+	}
 	for _, key := range applyItems(ctx, s, changes) {
 		delete(records, key)
 	}
@@ -238,6 +246,11 @@ func enableKeptFeatures(ctx context.Context, s *session) error {
 
 // applyItems returns the keys that it could not change.
 func applyItems(ctx context.Context, s *session, changes []itemChange) (failed []string) {
+	first, then := restrictionsFirst(changes)
+	return append(applyConcurrently(ctx, s, first), applyConcurrently(ctx, s, then)...)
+}
+
+func applyConcurrently(ctx context.Context, s *session, changes []itemChange) (failed []string) {
 	for i, err := range concurrently(changes, func(c itemChange) error { return c.apply(ctx, s.control()) }) {
 		if err == nil {
 			continue
@@ -264,6 +277,11 @@ func concurrently[T any](list []T, fn func(T) error) []error {
 func (c itemChange) apply(ctx context.Context, control controller.Ref) error {
 	switch kind, name, _ := strings.Cut(c.key, " "); kind {
 	case linkapi.ACL:
+		for some := range slices.Chunk(c.split.Keep, aclsAtOnce) { // apart, as a refused creation would not stop the deletion
+			if err := controller.FirstError(control.AlterACLs(ctx, controller.AlterACLs{Create: some})); err != nil {
+				return fmt.Errorf("keep it on the writable topics: %w", err)
+			}
+		}
 		q := controller.AlterACLs{Create: make([]controller.ACL, 1)}
 		if err := json.Unmarshal([]byte(name), &q.Create[0]); err != nil {
 			return err

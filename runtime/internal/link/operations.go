@@ -53,6 +53,14 @@ var Operations = []Operation{
 	{Name: "import", mayBeNew: true, run: importStep},
 }
 
+// Topics returns the names of a link's topics: those in one of states, or all.
+func (s *Service) Topics(link string, states ...linkapi.State) []string {
+	if !s.running() {
+		return nil
+	}
+	return topicNames(s.view().of(link, states...))
+}
+
 // allowStandbyName is the one operation whose name is a principal's.
 const allowStandbyName = "allow-standby"
 
@@ -210,6 +218,7 @@ func create(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	first.readItems(ctx)
 	s.fail("", first.copyItems(ctx))
 	s.syncOf(s.link.Name).publish(s.findings)
+	first.noteLocalGrants()
 	r.Summary = fmt.Sprintf("link %s was created, and mirrors %s", q.Name, countOf(s.mirrors()))
 	return r, nil
 }

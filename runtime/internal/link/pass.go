@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/link/moved"
 )
 
 const (
@@ -34,6 +35,7 @@ type pass struct {
 	items      linkmeta.Items
 	complete   []string        // kinds of items
 	held       map[string]bool // see moved.Decision
+	split      map[string]moved.Split
 	next       *checkpoint
 	groupsErr  error
 	offsetsErr error           // next is unusable

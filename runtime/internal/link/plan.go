@@ -68,6 +68,7 @@ func planAccess(ctx context.Context, s *session, mirrors []mirror) (counted stri
 	p := pass{session: s, plan: topicPlan{create: mirrors}}
 	p.readItems(ctx)
 	p.planItems()
+	p.noteLocalGrants()
 	items, complete := p.items, p.complete
 	counts := map[string]int{}
 	for key := range items {

@@ -137,6 +137,9 @@ func (p *pass) holdMoved(ctx context.Context) {
 		case m.movedIn(p.link):
 			state.Promoted = append(state.Promoted, m.Topic)
 		case m.Link != p.link.Name:
+			if m.State == linkapi.Promoted && !m.RolledBack {
+				state.Own = append(state.Own, m.Topic)
+			}
 		case m.ownedHere():
 			state.Kept = append(state.Kept, m.Topic)
 		default:
@@ -146,6 +149,12 @@ func (p *pass) holdMoved(ctx context.Context) {
 	if len(state.Promoted)+len(state.Kept) == 0 {
 		return
 	}
+	for _, t := range view.Topics() {
+		if _, copied := view.mirrors[t.Name]; !copied && !t.Internal && !slices.Contains(state.Promoted, t.Name) {
+			state.Own = append(state.Own, t.Name)
+		}
+	}
+	slices.Sort(state.Own)
 	slices.Sort(state.Promoted)
 	slices.Sort(state.Kept)
 	slices.Sort(state.Mirrored)
@@ -158,7 +167,7 @@ func (p *pass) holdMoved(ctx context.Context) {
 		return
 	}
 	decision := state.Decide(p.items, p.complete)
-	p.held = decision.Held
+	p.held, p.split = decision.Held, decision.Split
 	maps.Copy(p.items, decision.Literal)
 	for _, text := range decision.Notes {
 		p.note("%s", text)
@@ -184,6 +193,9 @@ func (p *pass) groupsHere(ctx context.Context) (map[string]bool, error) {
 func (p *pass) planItems() ([]itemChange, map[string]linkmeta.Item) {
 	changes, records := planItems(p.session, p.items, p.complete)
 	maps.DeleteFunc(records, func(key string, _ linkmeta.Item) bool { return p.held[key] })
+	for i := range changes {
+		changes[i].split = p.split[changes[i].key]
+	}
 	return slices.DeleteFunc(changes, func(c itemChange) bool { return p.held[c.key] }), records
 }
 

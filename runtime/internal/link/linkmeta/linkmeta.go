@@ -106,6 +106,8 @@ type Item struct {
 	Value json.RawMessage `json:"value,omitempty"`
 	// Kept is the value of any other Deferred item. Earlier releases would deploy a Value.
 	Kept json.RawMessage `json:"kept,omitempty"`
+	// Pending is set from before a new item is written here until that has succeeded.
+	Pending bool `json:"pending,omitempty"`
 }
 
 // Change writes the item for a link, or deletes it if it has no Sum.
@@ -118,7 +120,7 @@ func (i Item) Change(link string) controller.ObjectChange {
 }
 
 // Finding is something that a link must keep telling: while the mirror of Topic is the one that
-// was Created then, or while Topology is not deployed.
+// was Created then, or while Topology is not deployed. One with neither holds as long as its link.
 type Finding struct {
 	Topic    string `json:"topic,omitempty"`
 	Created  int64  `json:"created,omitempty"`

@@ -11,11 +11,15 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
-// literalMax bounds Decision.Literal.
+// literalMax bounds Decision.Literal, and each Split.
 const literalMax = 10_000
+
+// namedMax bounds the topics in a note.
+const namedMax = 3
 
 // ACLOf returns the ACL that an item's key names, if any.
 func ACLOf(key string) (a controller.ACL, ok bool) {
@@ -83,17 +87,33 @@ func (d decider) narrow(key string, result *Decision) bool {
 	if d.source[key] == nil || len(mirrors) == 0 || len(result.Literal)+len(mirrors) > literalMax {
 		return false
 	}
-	var list []controller.ACL
-	for _, topic := range mirrors {
-		literal := a
-		literal.Name = topic
-		literal.Pattern = kmsg.ACLResourcePatternTypeLiteral
-		list = append(list, literal)
-	}
-	maps.Copy(result.Literal, linkmeta.AccessItems(list, nil))
+	maps.Copy(result.Literal, linkmeta.AccessItems(literals(a, mirrors), nil))
 	result.Notes = append(result.Notes, fmt.Sprintf("%s is copied only for each mirror topic, since it also covers the promoted topic %s",
 		describe(a), covered(a, d.Promoted)[0]))
 	return true
+}
+
+// split takes a withdrawn ACL from the mirrors that it covers, and reports whether it has.
+func (d decider) split(key string, result *Decision) bool {
+	a, _ := ACLOf(key)
+	writable := slices.Concat(covered(a, d.Promoted), covered(a, d.Own))
+	if d.source[key] != nil || len(covered(a, d.Mirrored)) == 0 || len(writable) > literalMax {
+		return false
+	}
+	result.Split[key] = Split{Keep: literals(a, writable), Note: fmt.Sprintf(
+		"%s was removed at the source, and so from the mirrors; it stays as a literal ACL on %s, and does not cover new topics",
+		describe(a), plural.Some(writable, namedMax))}
+	return true
+}
+
+// literals returns a for each of topics alone.
+func literals(a controller.ACL, topics []string) (list []controller.ACL) {
+	a.Pattern = kmsg.ACLResourcePatternTypeLiteral
+	for _, topic := range topics {
+		a.Name = topic
+		list = append(list, a)
+	}
+	return list
 }
 
 func describe(a controller.ACL) string {

@@ -22,6 +22,7 @@ type State struct {
 	Promoted []string // their applications run here
 	Kept     []string // writable here, while the applications stay at the source
 	Mirrored []string
+	Own      []string // the other writable topics, which those applications may have created
 	// Groups has the groups with offsets for the link's topics: true if one of those is promoted.
 	Groups map[string]bool
 
@@ -35,7 +36,17 @@ type Decision struct {
 	Held map[string]bool
 	// Literal are ACLs on mirrors, to copy in place of new ones that also cover a promoted topic.
 	Literal linkmeta.Items
-	Notes   []string
+	// Split has, by key, the withdrawn ACLs that cover both promoted topics and mirrors.
+	Split map[string]Split
+	Notes []string
+}
+
+// Split takes a prefixed or wildcard ACL from the mirrors, and leaves it to the writable topics.
+type Split struct {
+	// Keep are the literal ACLs to create before it is deleted. They are this cluster's own.
+	Keep []controller.ACL
+	// Note must be stored: no later decision can tell what has happened.
+	Note string
 }
 
 // owner says who relies on an item.
@@ -56,7 +67,7 @@ type decider struct {
 // Decide takes the source's items, which are all those of the kinds in complete.
 func (s State) Decide(source linkmeta.Items, complete []string) Decision {
 	d := decider{s, source, s.grantees()}
-	result := Decision{Held: map[string]bool{}, Literal: linkmeta.Items{}}
+	result := Decision{Held: map[string]bool{}, Literal: linkmeta.Items{}, Split: map[string]Split{}}
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(source)), maps.Keys(s.Copied))
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
@@ -64,17 +75,29 @@ func (s State) Decide(source linkmeta.Items, complete []string) Decision {
 		if owner == atSource || d.onlyUnrecorded(key) {
 			continue
 		}
-		result.Held[key] = true
 		kind, _ := linkmeta.SplitKey(key)
 		read := source[key] != nil || slices.Contains(complete, kind)
-		if owner == both && read && d.changedAtSource(key) && !d.narrow(key, &result) {
+		changed := owner == both && read && d.changedAtSource(key)
+		if changed && d.split(key, &result) {
+			continue
+		}
+		result.Held[key] = true
+		if changed && !d.narrow(key, &result) {
 			result.Notes = append(result.Notes, d.note(key))
 		}
 	}
 	return result
 }
 
-func (d decider) wasCopied(key string) bool { return d.Copied[key].Sum != "" }
+func (d decider) wasCopied(key string) bool { return d.copiedSum(key) != "" }
+
+// copiedSum is "" for an item whose first copy has failed, which is not one that was removed here.
+func (d decider) copiedSum(key string) string {
+	if d.Copied[key].Pending && d.Local[key] == nil {
+		return ""
+	}
+	return d.Copied[key].Sum
+}
 
 // onlyUnrecorded holds for an item that another link has copied. To record it changes nothing here,
 // and lets this link name its removal.
@@ -85,7 +108,7 @@ func (d decider) onlyUnrecorded(key string) bool {
 // changedAtSource is false once the operator has made the same change here.
 func (d decider) changedAtSource(key string) bool {
 	sum := linkmeta.Sum(d.source[key])
-	return sum != d.Copied[key].Sum && sum != linkmeta.Sum(d.Local[key])
+	return sum != d.copiedSum(key) && sum != linkmeta.Sum(d.Local[key])
 }
 
 func (d decider) ownerOf(key string) owner {

@@ -51,6 +51,8 @@ func outcome(s State, key, event string) string {
 	}
 	kind, _ := linkmeta.SplitKey(key)
 	switch d := s.Decide(source, []string{kind}); {
+	case d.Split[key].Note != "" && !d.Held[key]:
+		return "split"
 	case !d.Held[key]:
 		return "follows"
 	case len(d.Notes) > 0:
@@ -62,8 +64,8 @@ func outcome(s State, key, event string) string {
 func TestOnlyWhatMovedClientsMayRelyOnIsHeld(t *testing.T) {
 	for key, want := range map[string]string{ // when it is added, withdrawn, and removed here
 		acl("deny shop topic eu.orders"):       "held held held",
-		acl("allow depot topic eu."):           "named named held",
-		acl("deny * topic *"):                  "named named held",
+		acl("allow depot topic eu."):           "named split held",
+		acl("deny * topic *"):                  "named split held",
 		acl("allow shop topic eu.stock"):       "follows follows follows",
 		acl("allow shop topic us."):            "follows follows follows",
 		acl("allow shop topic future."):        "follows named held",
@@ -125,5 +127,30 @@ func TestANewWideACLCountsForTheMirrorsUpToALimit(t *testing.T) {
 	slices.Sort(s.Mirrored)
 	if d := s.Decide(source, nil); len(d.Literal) > 0 || len(d.Notes) != 1 {
 		t.Errorf("beyond the limit: got %d ACLs and notes %q, want only a note", len(d.Literal), d.Notes)
+	}
+}
+
+func TestAWithdrawnWideACLStaysOnlyForWritableTopics(t *testing.T) {
+	s, key := shopHasMoved(), acl("allow shop topic eu.")
+	s.Own = []string{"eu.new", "other"}
+	s.Local[key], s.Copied[key] = linkmeta.Present, linkmeta.Item{Key: key, Sum: linkmeta.Sum(linkmeta.Present)}
+	got := slices.Sorted(maps.Keys(linkmeta.AccessItems(s.Decide(nil, []string{linkapi.ACL}).Split[key].Keep, nil)))
+	if want := []string{acl("allow shop topic eu.new"), acl("allow shop topic eu.orders")}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if d := s.Decide(nil, nil); !d.Held[key] || len(d.Split) > 0 {
+		t.Errorf("while the source's ACLs cannot be read: got %+v, want it held", d)
+	}
+	s.Own = slices.Repeat([]string{"eu.new"}, literalMax)
+	if d := s.Decide(nil, []string{linkapi.ACL}); !d.Held[key] || len(d.Notes) != 1 {
+		t.Errorf("beyond the limit: got notes %q, want it held and named", d.Notes)
+	}
+}
+
+func TestAFailedFirstCopyIsNotTakenForARemovalHere(t *testing.T) {
+	s, key := shopHasMoved(), acl("allow shop transactionalid t")
+	s.Copied[key] = linkmeta.Item{Key: key, Sum: linkmeta.Sum(linkmeta.Present), Pending: true}
+	if s.Decide(linkmeta.Items{key: linkmeta.Present}, nil).Held[key] {
+		t.Error("it is held, and so never copied")
 	}
 }
