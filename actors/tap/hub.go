@@ -155,6 +155,14 @@ func (h *Hub) Read(ctx context.Context, id string, cursor int64, wait time.Durat
 	return page, nil
 }
 
+// Tapped returns the path of an open tap's component.
+func (h *Hub) Tapped(id string) (path string, open bool) {
+	if t := h.lookup(id); t != nil {
+		return t.place.path, true
+	}
+	return "", false
+}
+
 // Close ends a tap, if it is open.
 func (h *Hub) Close(id string) {
 	if t := h.lookup(id); t != nil {

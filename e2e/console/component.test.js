@@ -119,7 +119,9 @@ scenario('a reader sees the last hour of a component, a topic and a node, but no
   await page.getByRole('link', { name: 'Last hour' }).click();
   await graph(page, 'Rate');
   await page.go('#/nodes');
+  page.allow(/403.*disks/);
   await page.getByRole('link', { name: 'n1', exact: true }).click();
+  await page.getByText('User:reader has no ACL to describe Cluster').waitFor();
   await graph(page, 'Rate');
   await graph(page, 'Disk');
 });

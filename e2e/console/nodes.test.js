@@ -28,7 +28,7 @@ scenario('a killed node shows as down, and its leadership moves to the others', 
 });
 
 scenario('a node shows each of its disks', async ({ cluster, open }) => {
-  const page = await open('#/nodes/n2', { user: 'reader' });
+  const page = await open('#/nodes/n2');
   const disks = page.getByRole('table', { name: 'Disks' }), dir = `${cluster.node('n2').data}-disk`;
   await disks.getByText('main', { exact: true }).waitFor();
   await cluster.sluice('disk', 'drain', dir, '--node', 'n2');

@@ -50,6 +50,7 @@ scenario('a message is found by filter, and hostile and large ones stay harmless
   await dialog.getByLabel('Format').selectOption('csv');
   assert.match(String(await saved(page, dialog.getByRole('button', { name: 'Export' }))), /^partition,.*\n.*Z,"'=1\+1<img.*\n$/);
 
+  await cluster.sluice('acl', 'allow', 'reader', 'describe', '--topic', 'haystack');
   const reader = await open('#/topics/haystack', { user: 'reader' });
   reader.allow(/403/);
   await reader.getByText('do not allow User:reader to READ topic haystack').waitFor();

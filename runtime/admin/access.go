@@ -20,6 +20,8 @@ var (
 // response is a ResponseWriter that knows its caller, and notes what the audit log needs.
 type response struct {
 	http.ResponseWriter
+	server  *Server
+	route   route
 	caller  httpauth.Caller
 	status  int // 0 is 200
 	request any // the decoded body
@@ -47,7 +49,7 @@ func auditAs(w http.ResponseWriter, request any) {
 	}
 }
 
-// checked serves a route to callers with its role, and audits what needs an admin.
+// checked serves a route to callers with its role and its ACLs, and audits what needs an admin.
 func (s *Server) checked(to route) http.HandlerFunc {
 	guard := s.o.Access
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -56,12 +58,16 @@ func (s *Server) checked(to route) http.HandlerFunc {
 			s.deny(w, r, refused)
 			return
 		}
-		out, finished := &response{ResponseWriter: w, caller: caller}, false
+		out, finished := &response{ResponseWriter: w, server: s, route: to, caller: caller}, false
 		if to.role == httpauth.Admin && to.pattern != tapPoll {
 			// Deferred, so that a request whose handler panics is recorded too.
 			defer func() { guard.Audit.Record(out.event(to.pattern, finished)) }()
 		}
-		to.handler(out, r)
+		if err := authorize(out, r); err != nil {
+			conclude(out, nil, err)
+		} else {
+			to.handler(out, r)
+		}
 		finished = true
 	}
 }
@@ -113,7 +119,7 @@ func VerifyAuditLog(path string, anchors ...string) (AuditReport, error) {
 
 var (
 	httpFailedLogins = desc("sluice_http_failed_logins_total", "Passwords, tokens and certificates that the admin API refused.", "node")
-	httpDenials      = desc("sluice_http_denials_total", "Admin API requests whose caller lacked the role.", "node")
+	httpDenials      = desc("sluice_http_denials_total", "Admin API requests whose caller lacked the role or an ACL.", "node")
 	auditWritable    = desc("sluice_audit_writable", "0 when the latest write to the audit log failed.", "node")
 	auditLines       = desc("sluice_audit_lines_total", "Lines written to the audit log.", "node")
 	auditSummarized  = desc("sluice_audit_events_summarized_total", "Repeated or rate-limited events that the audit log only counts.", "node")

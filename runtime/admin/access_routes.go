@@ -10,10 +10,8 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/access"
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
-	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
-	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
 // accessAPI has the handlers for users, ACLs and the audit log.
@@ -27,24 +25,22 @@ func (s *Server) accessRoutes() []route {
 	userQuery := func(v url.Values) (paging.Query, error) { return paging.Parse[access.User](v, nil) }
 	aclQuery := func(v url.Values) (paging.Query, error) { return paging.Parse(v, access.ACLOrders) }
 	return []route{
-		{"GET /api/v1/users", httpauth.Reader, withQuery(userQuery, a.users)},
-		{"POST /api/v1/user/create", httpauth.Admin, kafkaChange(s, access.CreateUser)},
-		{"POST /api/v1/user/password", httpauth.Admin, kafkaChange(s, access.ChangePassword)},
-		{"POST /api/v1/user/delete", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, n named) error {
+		{"GET /api/v1/users", httpauth.Reader, toListUsers, withQuery(userQuery, a.users)},
+		{"POST /api/v1/user/create", httpauth.Admin, toAlterUsers, kafkaChange(s, access.CreateUser)},
+		{"POST /api/v1/user/password", httpauth.Admin, toAlterUsers, kafkaChange(s, access.ChangePassword)},
+		{"POST /api/v1/user/delete", httpauth.Admin, toAlterUsers, kafkaChange(s, func(ctx context.Context, c *kgo.Client, n named) error {
 			return access.DeleteUser(ctx, c, n.Name)
 		})},
-		{"GET /api/v1/acls", httpauth.Reader, withQuery(aclQuery, a.acls)},
-		{"POST /api/v1/acl/create", httpauth.Admin, kafkaChange(s, access.CreateACL)},
-		{"POST /api/v1/acl/delete", httpauth.Admin, kafkaChange(s, access.DeleteACL)},
-		{access.AuditRoute, httpauth.Admin, withQuery(access.ParseAuditQuery, a.audit)},
-		{access.AuditRoute + "/verify", httpauth.Admin, a.verifyAudit},
+		{"GET /api/v1/acls", httpauth.Reader, toListACLs, withQuery(aclQuery, a.acls)},
+		{"POST /api/v1/acl/create", httpauth.Admin, toCreateACL, kafkaChange(s, access.CreateACL)},
+		{"POST /api/v1/acl/delete", httpauth.Admin, toDeleteACL, kafkaChange(s, access.DeleteACL)},
+		{access.AuditRoute, httpauth.Admin, noACL, withQuery(access.ParseAuditQuery, a.audit)},
+		{access.AuditRoute + "/verify", httpauth.Admin, noACL, a.verifyAudit},
 	}
 }
 
 func (a accessAPI) users(w http.ResponseWriter, r *http.Request, q paging.Query) {
-	roles := access.Roles{HTTP: a.o.Access.Roles, SuperUser: func(p security.Principal) bool {
-		return a.o.Authorizer.Decide(acl.Client{Principal: p}, acl.Alter, acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}).Reason == acl.SuperUser
-	}}
+	roles := access.Roles{HTTP: a.o.Access.Roles, SuperUser: a.o.Authorizer.IsSuperUser}
 	a.withKafka(w, func(c *kgo.Client) (any, error) {
 		page, err := access.Users(r.Context(), c, roles, q)
 		return access.UserList{Page: page, LoginRequired: a.o.Access.Required}, err

@@ -134,7 +134,7 @@ func command[Body any](do func(context.Context, Body) error) http.HandlerFunc {
 	return withBody(func(ctx context.Context, body Body) (struct{}, error) { return struct{}{}, do(ctx, body) }, conclude)
 }
 
-// read takes the request's body, exactly one JSON value of v's form.
+// read takes the request's body, exactly one JSON value of v's form, if the caller has the ACLs for it.
 func read(w http.ResponseWriter, r *http.Request, v any) bool {
 	d := json.NewDecoder(r.Body)
 	d.DisallowUnknownFields()
@@ -144,12 +144,17 @@ func read(w http.ResponseWriter, r *http.Request, v any) bool {
 			err = errors.New("unexpected data after the JSON value")
 		}
 	}
-	if err == nil {
-		auditAs(w, v)
-		return true
+	if err != nil {
+		refuseBody(w, err)
+		return false
 	}
-	refuseBody(w, err)
-	return false
+	// Before auditAs: only the handler knows which parts of v the audit log must not have.
+	if err := authorize(w, v); err != nil {
+		conclude(w, nil, err)
+		return false
+	}
+	auditAs(w, v)
+	return true
 }
 
 func refuseBody(w http.ResponseWriter, err error) {

@@ -42,10 +42,10 @@ type balanceAPI struct{ *Server }
 func (a balanceAPI) routes() []route {
 	cancel := func(ctx context.Context, _ struct{}) (BalanceStatus, error) { return a.o.Balancer.Cancel(ctx) }
 	return []route{
-		{"POST " + balancePath + "/plan", httpauth.Admin, withBody(a.o.Balancer.Plan, concludeBalance)},
-		{"POST " + balancePath + "/start", httpauth.Admin, withBody(a.o.Balancer.Start, concludeBalance)},
-		{"POST " + balancePath + "/cancel", httpauth.Admin, withBody(cancel, concludeBalance)},
-		{"GET " + balancePath + "/status", httpauth.Reader, a.status},
+		{"POST " + balancePath + "/plan", httpauth.Admin, toDescribeDisks, withBody(a.o.Balancer.Plan, concludeBalance)},
+		{"POST " + balancePath + "/start", httpauth.Admin, toStartBalance, withBody(a.o.Balancer.Start, concludeBalance)},
+		{"POST " + balancePath + "/cancel", httpauth.Admin, toReassign, withBody(cancel, concludeBalance)},
+		{"GET " + balancePath + "/status", httpauth.Reader, toListMoves, a.status},
 	}
 }
 

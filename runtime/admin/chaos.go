@@ -19,9 +19,9 @@ type chaosAPI struct{ cluster *faults.Cluster }
 
 func (c chaosAPI) routes() []route {
 	return []route{
-		{"GET " + chaosPath, httpauth.Reader, c.status},
-		{"POST " + chaosPath + "/inject", httpauth.Admin, toItsEnd(c.inject)},
-		{"POST " + chaosPath + "/heal", httpauth.Admin, toItsEnd(c.heal)},
+		{"GET " + chaosPath, httpauth.Reader, noACL, c.status},
+		{"POST " + chaosPath + "/inject", httpauth.Admin, noACL, toItsEnd(c.inject)},
+		{"POST " + chaosPath + "/heal", httpauth.Admin, noACL, toItsEnd(c.heal)},
 	}
 }
 
@@ -43,11 +43,11 @@ func (c chaosAPI) heal(w http.ResponseWriter, r *http.Request) {
 func (c chaosAPI) servePeers(checked func(route) http.HandlerFunc, log *slog.Logger) {
 	mux, local := http.NewServeMux(), c.cluster.Local
 	for _, r := range []route{
-		{"POST " + faults.ListPath, httpauth.Reader, serveChaos(local.List)},
-		{"POST " + faults.CheckPath, httpauth.Reader, serveChaos(local.Check)},
-		{"POST " + faults.CopyPath, httpauth.Reader, serveChaos(local.Copy)},
-		{"POST " + faults.InjectPath, httpauth.Admin, serveChaos(local.Inject)},
-		{"POST " + faults.HealPath, httpauth.Admin, serveChaos(local.Heal)},
+		{"POST " + faults.ListPath, httpauth.Reader, noACL, serveChaos(local.List)},
+		{"POST " + faults.CheckPath, httpauth.Reader, noACL, serveChaos(local.Check)},
+		{"POST " + faults.CopyPath, httpauth.Reader, noACL, serveChaos(local.Copy)},
+		{"POST " + faults.InjectPath, httpauth.Admin, noACL, serveChaos(local.Inject)},
+		{"POST " + faults.HealPath, httpauth.Admin, noACL, serveChaos(local.Heal)},
 	} {
 		mux.Handle(r.pattern, checked(r))
 	}

@@ -28,13 +28,13 @@ type pauseRequest struct {
 
 func (a componentAPI) routes() []route {
 	return []route{
-		{"GET " + clusterstate.HistoryPath, httpauth.Reader, historyAPI(a).serve},
-		{"GET /api/v1/component", httpauth.Reader, a.describe},
-		{"GET " + sourceFilesPath, httpauth.Reader, a.files},
+		{"GET " + clusterstate.HistoryPath, httpauth.Reader, toReadHistory, historyAPI(a).serve},
+		{"GET /api/v1/component", httpauth.Reader, monitoring, a.describe},
+		{"GET " + sourceFilesPath, httpauth.Reader, noACL, a.files},
 		// Not for readers, like a definition: a secret under an unusual name would get through.
-		{"GET /api/v1/component/details", httpauth.Admin, a.details},
-		{"POST /api/v1/component/pause", httpauth.Admin, a.pause},
-		{"POST /api/v1/component/resume", httpauth.Admin, a.resume},
+		{"GET /api/v1/component/details", httpauth.Admin, noACL, a.details},
+		{"POST /api/v1/component/pause", httpauth.Admin, noACL, a.pause},
+		{"POST /api/v1/component/resume", httpauth.Admin, noACL, a.resume},
 	}
 }
 

@@ -47,9 +47,9 @@ type diskAPI struct{ node Parts }
 
 func (a diskAPI) routes() []route {
 	return []route{
-		{"GET " + disksPath, httpauth.Reader, a.list},
-		{"POST " + drainDiskPath, httpauth.Admin, command(a.drain)},
-		{"POST " + removeDiskPath, httpauth.Admin, command(a.remove)},
+		{"GET " + disksPath, httpauth.Reader, toDescribeDisks, a.list},
+		{"POST " + drainDiskPath, httpauth.Admin, toAlterDisks, command(a.drain)},
+		{"POST " + removeDiskPath, httpauth.Admin, toAlterDisks, command(a.remove)},
 	}
 }
 

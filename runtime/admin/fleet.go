@@ -50,12 +50,12 @@ func (s *Server) fleet() fleetAPI {
 
 func (f fleetAPI) routes() []route {
 	return []route{
-		{"GET " + fleetPath, httpauth.Reader, f.view},
-		{"POST " + fleetPath + "/remove", httpauth.Admin, f.change((*fleet.Service).Remove)},
-		{"GET " + fleetPath + "/tokens", httpauth.Admin, f.tokens},
-		{"POST " + fleetPath + "/token/create", httpauth.Admin, f.createToken},
-		{"POST " + fleetPath + "/token/expire", httpauth.Admin, f.change((*fleet.Service).ExpireToken)},
-		{"POST " + fleetPath + "/token/revoke", httpauth.Admin, f.change((*fleet.Service).RevokeToken)},
+		{"GET " + fleetPath, httpauth.Reader, noACL, f.view},
+		{"POST " + fleetPath + "/remove", httpauth.Admin, noACL, f.change((*fleet.Service).Remove)},
+		{"GET " + fleetPath + "/tokens", httpauth.Admin, noACL, f.tokens},
+		{"POST " + fleetPath + "/token/create", httpauth.Admin, toCreateJoinToken, f.createToken},
+		{"POST " + fleetPath + "/token/expire", httpauth.Admin, noACL, f.change((*fleet.Service).ExpireToken)},
+		{"POST " + fleetPath + "/token/revoke", httpauth.Admin, noACL, f.change((*fleet.Service).RevokeToken)},
 	}
 }
 

@@ -25,7 +25,7 @@ func TestForwardedPollEndsWhenTheNodeStops(t *testing.T) {
 		closing, stop := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, stop)
 		w, began := httptest.NewRecorder(), time.Now()
-		forwardable(closing, peers, route{tapPoll, httpauth.Admin, nil}).handler(w, httptest.NewRequest(http.MethodGet, "/api/v1/tap/events?node=n2", nil))
+		forwardable(closing, peers, route{tapPoll, httpauth.Admin, toPollTap, nil}).handler(w, httptest.NewRequest(http.MethodGet, "/api/v1/tap/events?node=n2", nil))
 		if took := time.Since(began); w.Code != http.StatusServiceUnavailable || took != time.Second {
 			t.Errorf("got %d %s after %v, want 503 as the node stops", w.Code, w.Body, took)
 		}

@@ -25,14 +25,14 @@ type groupAPI struct{ *Server }
 func (s *Server) groupRoutes() []route {
 	a := groupAPI{s}
 	return []route{
-		{"GET /api/v1/groups", httpauth.Reader, fromSnapshot(s, groups.ParseListQuery, listGroups)},
-		{"GET /api/v1/group", httpauth.Reader, withQuery(groups.ParseDetailQuery, a.describe)},
-		{"GET " + groupLagPath, httpauth.Reader, a.lag},
-		{"GET /api/v1/group/reset/preview", httpauth.Reader, withQuery(groups.ParsePreviewQuery, a.preview)},
-		{"POST /api/v1/group/reset", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, r groups.GroupReset) error {
+		{"GET /api/v1/groups", httpauth.Reader, toListGroups, fromSnapshot(s, groups.ParseListQuery, listGroups)},
+		{"GET /api/v1/group", httpauth.Reader, toDescribeGroup, withQuery(groups.ParseDetailQuery, a.describe)},
+		{"GET " + groupLagPath, httpauth.Reader, toReadGroupLag, a.lag},
+		{"GET /api/v1/group/reset/preview", httpauth.Reader, toPreviewReset, withQuery(groups.ParsePreviewQuery, a.preview)},
+		{"POST /api/v1/group/reset", httpauth.Admin, toResetGroup, kafkaChange(s, func(ctx context.Context, c *kgo.Client, r groups.GroupReset) error {
 			return r.Apply(ctx, c)
 		})},
-		{"POST /api/v1/group/delete", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, n named) error {
+		{"POST /api/v1/group/delete", httpauth.Admin, toDeleteGroup, kafkaChange(s, func(ctx context.Context, c *kgo.Client, n named) error {
 			return groups.Delete(ctx, kadm.NewClient(c), n.Name)
 		})},
 	}
@@ -67,7 +67,7 @@ func listGroups(now *clusterstate.Snapshot, q groups.ListQuery) (any, error) {
 	return groups.List(now, q), nil
 }
 
-// describe asks as the node: like /metrics and the actor tree, it shows a reader every group.
+// describe asks as the node, so that a topic which the caller may not describe is left out, and does not hide the group.
 func (a groupAPI) describe(w http.ResponseWriter, r *http.Request, q groups.DetailQuery) {
 	client, err := a.o.Kafka.ForNode()
 	if err != nil {
@@ -80,13 +80,25 @@ func (a groupAPI) describe(w http.ResponseWriter, r *http.Request, q groups.Deta
 		conclude(w, nil, ErrStarting)
 		return
 	}
-	snapshot, err := a.state.Snapshot(r.Context())
+	snapshot, err := a.visibleState(w, r)
 	if err != nil {
 		concludeKafka(w, nil, err)
 		return
 	}
 	detail, err := groups.Describe(r.Context(), client, snapshot, b.LagReader.TimesAt, q)
 	concludeKafka(w, detail, err)
+}
+
+// topicsOfGroup returns those whose lag the history of the request's group sums up.
+func (s *Server) topicsOfGroup(r *http.Request) []string {
+	now, err := s.state.Snapshot(r.Context())
+	if err != nil {
+		return []string{every}
+	}
+	if g, listed := now.Group(r.URL.Query().Get("name")); listed {
+		return g.Topics
+	}
+	return nil
 }
 
 func (a groupAPI) lag(w http.ResponseWriter, r *http.Request) {

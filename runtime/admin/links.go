@@ -24,11 +24,11 @@ type linkAPI struct{ s *Server }
 
 func (l linkAPI) routes() []route {
 	routes := []route{
-		{"GET " + linkPath + "s", httpauth.Reader, l.atCoordinator(l.list)},
-		{"GET " + linkPath, httpauth.Reader, l.atCoordinator(l.status)},
+		{"GET " + linkPath + "s", httpauth.Reader, monitoring, l.atCoordinator(l.list)},
+		{"GET " + linkPath, httpauth.Reader, monitoring, l.atCoordinator(l.status)},
 	}
 	for _, op := range link.Operations {
-		routes = append(routes, route{"POST " + linkPath + "/" + op.Name, httpauth.Admin, l.operation(op)})
+		routes = append(routes, route{"POST " + linkPath + "/" + op.Name, httpauth.Admin, linkNeeds[op.Name], l.operation(op)})
 	}
 	return routes
 }

@@ -127,7 +127,7 @@ func (s *Server) overview(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	snapshot, err := s.state.Snapshot(r.Context())
+	snapshot, err := s.visibleState(w, r)
 	if err != nil {
 		conclude(w, nil, err)
 		return

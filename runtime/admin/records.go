@@ -15,11 +15,11 @@ import (
 func (s *Server) recordRoutes() []route {
 	browser := records.NewBrowser(s.o.Schemas.Decoder)
 	return []route{
-		{"GET /api/v1/records", httpauth.Reader, readRecords(s, browser.Page)},
-		{"GET /api/v1/records/export", httpauth.Reader, s.sendRecords(browser.Export)},
-		{"GET /api/v1/record", httpauth.Reader, readRecords(s, browser.Record)},
-		{"GET /api/v1/record/download", httpauth.Reader, s.sendRecords(browser.Download)},
-		{"POST /api/v1/record/produce", httpauth.Admin, s.produceRecord},
+		{"GET /api/v1/records", httpauth.Reader, toReadRecords, readRecords(s, browser.Page)},
+		{"GET /api/v1/records/export", httpauth.Reader, toReadRecords, s.sendRecords(browser.Export)},
+		{"GET /api/v1/record", httpauth.Reader, toReadRecords, readRecords(s, browser.Record)},
+		{"GET /api/v1/record/download", httpauth.Reader, toReadRecords, s.sendRecords(browser.Download)},
+		{"POST /api/v1/record/produce", httpauth.Admin, toProduce, s.produceRecord},
 	}
 }
 

@@ -139,7 +139,7 @@ func (r *reference) operation(to route, doc routeDoc) jsonObject {
 	for _, word := range wordOfPath.FindAllString(strings.TrimPrefix(path, "/api/v1"), -1) {
 		id += capitalized(word)
 	}
-	op := jsonObject{"operationId": id, "description": withoutLinks(doc.summary), "x-role": to.role.String(), "responses": r.responses(to.pattern, doc)}
+	op := jsonObject{"operationId": id, "description": withoutLinks(doc.summary), "x-role": to.role.String(), "x-acls": to.needs.text(), "responses": r.responses(to.pattern, doc)}
 	if to.role == httpauth.Open {
 		op["security"] = []any{}
 	}
@@ -181,7 +181,7 @@ func (r *reference) openAPI(table []route) string {
 		"openapi": "3.1.0",
 		"info": jsonObject{
 			"title": "sluice admin API", "version": "1",
-			"description": "`x-role` is the least role that an operation needs: open, reader or admin. " +
+			"description": "`x-role` is the least role that an operation needs: open, reader or admin. `x-acls` says which ACLs it needs. " +
 				"Requests refuse unknown fields, and omitted ones are zero. Responses may gain fields.",
 		},
 		"servers":  []any{jsonObject{"url": "/"}},

@@ -129,7 +129,7 @@ func (r *reference) object(t reflect.Type, request bool) string {
 }
 
 func (r *reference) route(to route, doc routeDoc) {
-	r.printf("\n### %s\n\n%s\n\n- Role: %s\n", to.pattern, doc.summary, to.role)
+	r.printf("\n### %s\n\n%s\n\n- Role: %s\n- ACLs: %s\n", to.pattern, doc.summary, to.role, to.needs.text())
 	if doc.query != "" {
 		r.printf("- Query: %s\n", doc.query)
 	}

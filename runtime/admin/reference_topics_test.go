@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	topicErrors  = "403 the caller's [ACLs](../secure/admin-access.md#topic-acls) do not allow it; 404 no such topic, or the node has no broker; 422 the request is invalid, and the error says why"
+	topicErrors  = "403 the caller's [ACLs](../secure/admin-access.md#acls) do not allow it; 404 no such topic, or the node has no broker; 422 the request is invalid, and the error says why"
 	recordErrors = topicErrors + "; 503 too many requests for records, or no leader"
 	recordsQuery = "`topic`: its name; `partition`: a number or a range such as 0-9, of at most 1,000 partitions, and all by default; " +
 		"`cursor`: begin at `older` or `newer` of an earlier page with the same partitions; `offset`: begin before this offset in each partition; " +

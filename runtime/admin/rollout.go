@@ -28,6 +28,9 @@ const (
 // deployOptions reads the query of a deployment or a rollback, or refuses the request.
 func deployOptions(w http.ResponseWriter, r *http.Request, peers *peerhttp.Network) (deploy.Options, bool) {
 	o := deploy.Options{IfRevision: r.URL.Query().Get("ifRevision")}
+	o.Check = func(t *topologies.Topology, plan topologies.Plan) error {
+		return authorize(w, deployment{r.Context(), t, plan})
+	}
 	if !r.URL.Query().Has("wait") {
 		return o, true
 	}

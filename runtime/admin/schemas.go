@@ -61,8 +61,8 @@ type SchemaVersion struct {
 
 func (s Schemas) routes() []route {
 	return []route{
-		{"GET /api/v1/schemas", httpauth.Reader, s.subjects},
-		{"GET /api/v1/schema", httpauth.Reader, s.version},
+		{"GET /api/v1/schemas", httpauth.Reader, toListSchemas, s.subjects},
+		{"GET /api/v1/schema", httpauth.Reader, toDescribeSchema, s.version},
 	}
 }
 

@@ -28,14 +28,14 @@ const tierPath = "/api/v1/tier"
 
 func tierRoutes(tier *tiering.Service) []route {
 	return []route{
-		{"GET " + tierPath, httpauth.Reader, func(w http.ResponseWriter, _ *http.Request) {
+		{"GET " + tierPath, httpauth.Reader, monitoring, func(w http.ResponseWriter, _ *http.Request) {
 			if tier == nil {
 				conclude(w, nil, fmt.Errorf("%w: this node was started without --tier", ErrNotFound))
 				return
 			}
 			conclude(w, tier.Status(), nil)
 		}},
-		{"POST " + tierPath + "/restore", httpauth.Admin, func(w http.ResponseWriter, r *http.Request) {
+		{"POST " + tierPath + "/restore", httpauth.Admin, toRestore, func(w http.ResponseWriter, r *http.Request) {
 			var q TierRestore
 			if read(w, r, &q) {
 				restored, err := tier.Restore(r.Context(), q)
@@ -43,7 +43,7 @@ func tierRoutes(tier *tiering.Service) []route {
 				concludeTier(w, restored, err)
 			}
 		}},
-		{"POST " + tierPath + "/take-over", httpauth.Admin, withBody(tier.TakeOver, concludeTier)},
+		{"POST " + tierPath + "/take-over", httpauth.Admin, toAlterCluster, withBody(tier.TakeOver, concludeTier)},
 	}
 }
 

@@ -12,23 +12,24 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/admin/internal/topics"
+	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 )
 
 func (s *Server) topicRoutes() []route {
 	return append([]route{
-		{"GET /api/v1/topics", httpauth.Reader, fromSnapshot(s, topics.ParseQuery, listTopics)},
-		{"GET /api/v1/topic", httpauth.Reader, fromSnapshot(s, topics.ParseQuery, describeTopic)},
-		{"GET /api/v1/topic/configs", httpauth.Reader, s.topicConfigs},
-		{"POST /api/v1/topic/configs", httpauth.Admin, changeTopic(s, "ALTER_CONFIGS", (*topics.AlterTopicConfigs).Apply, func(c topics.AlterTopicConfigs) string { return c.Topic })},
-		{"POST /api/v1/topic/create", httpauth.Admin, changeTopic(s, "CREATE", (*topics.NewTopic).Create, func(c topics.NewTopic) string { return c.Topic })},
-		{"POST /api/v1/topic/delete", httpauth.Admin, changeTopic(s, "DELETE", (*topics.DeleteTopic).Apply, func(c topics.DeleteTopic) string { return c.Topic })},
-		{"POST /api/v1/scale/partitions", httpauth.Admin, changeTopic(s, "ALTER", (*topics.ScalePartitions).Apply, func(c topics.ScalePartitions) string { return c.Topic })},
+		{"GET /api/v1/topics", httpauth.Reader, toListTopics, fromSnapshot(s, topics.ParseQuery, listTopics)},
+		{"GET /api/v1/topic", httpauth.Reader, toDescribeTopic, fromSnapshot(s, topics.ParseQuery, describeTopic)},
+		{"GET /api/v1/topic/configs", httpauth.Reader, toReadConfigs, s.topicConfigs},
+		{"POST /api/v1/topic/configs", httpauth.Admin, toAlterConfigs, changeTopic(s, "ALTER_CONFIGS", (*topics.AlterTopicConfigs).Apply, func(c topics.AlterTopicConfigs) string { return c.Topic })},
+		{"POST /api/v1/topic/create", httpauth.Admin, toCreateTopic, changeTopic(s, "CREATE", (*topics.NewTopic).Create, func(c topics.NewTopic) string { return c.Topic })},
+		{"POST /api/v1/topic/delete", httpauth.Admin, toDeleteTopic, changeTopic(s, "DELETE", (*topics.DeleteTopic).Apply, func(c topics.DeleteTopic) string { return c.Topic })},
+		{"POST /api/v1/scale/partitions", httpauth.Admin, toScaleTopic, changeTopic(s, "ALTER", (*topics.ScalePartitions).Apply, func(c topics.ScalePartitions) string { return c.Topic })},
 	}, s.recordRoutes()...)
 }
 
-// fromSnapshot answers from the cluster's shared state, to which ACLs do not apply.
+// fromSnapshot answers from the cluster's shared state, as far as the caller may see it.
 func fromSnapshot[Q any](s *Server, parse func(url.Values) (Q, error), fn func(*clusterstate.Snapshot, Q) (any, error)) http.HandlerFunc {
 	return withQuery(parse, func(w http.ResponseWriter, r *http.Request, q Q) {
 		if s.o.Kafka == nil {
@@ -36,12 +37,26 @@ func fromSnapshot[Q any](s *Server, parse func(url.Values) (Q, error), fn func(*
 			return
 		}
 		var page any
-		now, err := s.state.Snapshot(r.Context())
+		now, err := s.visibleState(w, r)
 		if err == nil {
 			page, err = fn(now, q)
 		}
 		concludeKafka(w, page, err)
 	})
+}
+
+// visibleState is the cluster's shared state without the topics and groups that the caller may not describe.
+func (s *Server) visibleState(w http.ResponseWriter, r *http.Request) (*clusterstate.Snapshot, error) {
+	now, err := s.state.Snapshot(r.Context())
+	p := s.permissionsOf(callerOf(w))
+	if err != nil || p.acls == nil {
+		return now, err
+	}
+	return now.Visible(clusterstate.Visibility{
+		Topic:     func(name string) bool { return p.may(acl.Describe, acl.Topic, name) },
+		Group:     func(name string) bool { return p.may(acl.Describe, acl.Group, name) },
+		AllGroups: p.may(acl.Describe, acl.Cluster, acl.ClusterName),
+	}), nil
 }
 
 func listTopics(now *clusterstate.Snapshot, q topics.Query) (any, error) {

@@ -107,6 +107,7 @@ func TestGroupsAreShownToReadersAndResetAsPreviewed(t *testing.T) {
 	produce(1, 9000*time.Second)
 	commit(1)
 
+	revoke := n.grant("bob", "DESCRIBE TOPIC orders", "DESCRIBE GROUP *")
 	n.call("bob", "groups?q=ORD&only=lagging&sort=-lag", "", 200, `"name":"billing".*"lag":2,"lagSeconds":20\d\d\b.*"total":1,"all":1`)
 	n.call("bob", "groups?only=active", "", 200, `"items":\[\],"total":0,"all":1`)
 	n.call("bob", "groups?sort=size", "", 400, `want one of`)
@@ -115,7 +116,9 @@ func TestGroupsAreShownToReadersAndResetAsPreviewed(t *testing.T) {
 	n.call("bob", "group/lag?name=nobody", "", 200, `"samples":\[\]}`)
 
 	const preview = "group/reset/preview?name=billing&to="
+	revoke()
 	n.call("bob", preview+"earliest", "", 403, `ACL that allows Describe on group`)
+	n.grant("bob", "DESCRIBE TOPIC orders", "DESCRIBE GROUP *")
 	n.call("root", preview+fmt.Sprint("@", now.Add(-1500*time.Second).UnixMilli()), "", 200, `\[{"topic":"orders","partition":0,"before":"1","after":"2","start":"0","end":"3"}\]`)
 	n.call("root", preview+"%2B1&topic=orders", "", 422, `no committed offset for orders-1`)
 	n.call("root", preview+"latest&topic=orders&partitions=7", "", 422, `orders-7`)

@@ -16,6 +16,8 @@ type Options struct {
 	IfRevision string
 	// NoWait returns as soon as the cluster has stored the change.
 	NoWait bool
+	// Check sees the plan for a cluster before anything is changed. Its error refuses the change.
+	Check func(*topologies.Topology, topologies.Plan) error
 	// Confirm returns when the new components run. If it fails, the change is undone.
 	Confirm func(context.Context, Rollout) error
 }
@@ -80,6 +82,11 @@ func (d *Deployments) commit(ctx context.Context, def Definition, commit commitF
 // rollOut takes the cluster from old to t, which store makes the newest version. If that
 // does not run, it restores the previous version and the topics' configs.
 func (d *Deployments) rollOut(ctx context.Context, old, t *topologies.Topology, plan topologies.Plan, o Options, store func() (int, error)) (int, error) {
+	if o.Check != nil {
+		if err := o.Check(t, plan); err != nil {
+			return 0, err
+		}
+	}
 	was, _ := d.before(t.Name)
 	previous, _ := d.get(t.Name)
 	first, more := reversible(t, plan)

@@ -99,6 +99,23 @@ func TestAllowedAny(t *testing.T) {
 	}
 }
 
+func TestAllowedAll(t *testing.T) {
+	for rules, want := range map[string][2]bool{ // without and with allow.everyone.if.no.acl.found
+		"":                         {false, true},
+		"allow User:a read t... *": {false, true},
+		"allow User:b read t *":    {false, false},
+		"allow User:a read * *;deny User:b read t *;deny User:a write t *": {true, true},
+		"allow User:a read * *;deny User:* read t *":                       {false, false},
+		"allow User:* all * *;deny User:a read t... *":                     {false, false},
+	} {
+		for i, open := range []bool{false, true} {
+			if got := withText(Config{AllowIfNoACL: open}, rules).AllowedAll(Client{"User:a", "::1"}, Read, Topic); got != want[i] {
+				t.Errorf("%q, open by default %t: %t", rules, open, got)
+			}
+		}
+	}
+}
+
 func TestTheIndexAgreesWithAScanOfAllRules(t *testing.T) {
 	word := func(t *rapid.T, words ...string) string { return rapid.SampledFrom(words).Draw(t, "word") + " " }
 	rule := rapid.Custom(func(t *rapid.T) Rule {

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -88,13 +89,38 @@ func (a *Authorizer) AllowedAny(client Client, op Operation, t ResourceType) boo
 	return false
 }
 
+// AllowedAll reports whether client may do op on every resource of a type, whatever its name.
+func (a *Authorizer) AllowedAll(client Client, op Operation, t ResourceType) bool {
+	d := a.Decide(client, op, Resource{t, ""})
+	if !d.Allowed || d.Reason == NoAuthorizer || d.Reason == SuperUser {
+		return d.Allowed
+	}
+	x := a.current()
+	if x == nil {
+		return false
+	}
+	// Any other name is decided like one that a rule spells out. Where the default allows, the rules of others count too.
+	return !slices.ContainsFunc(x.byType[t].entries(), func(e *entry) bool {
+		return !x.decide(client, op, Resource{t, nameOnlyIn(e.Rule)}, a.config.AllowIfNoACL).Allowed
+	})
+}
+
+// IsSuperUser reports whether p is in super.users.
+func (a *Authorizer) IsSuperUser(p security.Principal) bool {
+	return a != nil && a.config.SuperUsers[p]
+}
+
 // covered reports whether deny rules take away all that an allow rule gives.
 func (x *index) covered(client Client, op Operation, allow Rule) bool {
-	name := allow.Name
-	if allow.Pattern == kmsg.ACLResourcePatternTypePrefixed {
-		name += "\x00" // a name with the prefix that no literal rule has
+	return !x.decide(client, op, Resource{allow.Type, nameOnlyIn(allow)}, false).Allowed
+}
+
+// nameOnlyIn returns a name that r matches and no narrower rule does.
+func nameOnlyIn(r Rule) string {
+	if r.Pattern == kmsg.ACLResourcePatternTypePrefixed {
+		return r.Name + "\x00"
 	}
-	return !x.decide(client, op, Resource{allow.Type, name}, false).Allowed
+	return r.Name
 }
 
 // current returns the index of the newest ACLs, or nil while there is no metadata: an

@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
-// Missing is an ACL that a component of an agent lacks.
+// Missing is an ACL that a component of an agent, or a caller of the admin API, lacks.
 type Missing struct {
 	Component string // "" for a sink, which reports the error itself
 	Principal security.Principal
@@ -39,8 +39,12 @@ func (m Missing) Error() string {
 	if m.Resource.Type != acl.Cluster {
 		resource += " " + shellword.Quote(m.Resource.Name)
 	}
-	return fmt.Sprintf("%s has no ACL to %s %s; add it: sluice acl allow %s %s %s",
-		m.Principal, spelled(m.Operation), m.Resource, shellword.Quote(string(m.Principal)), spelled(m.Operation), resource)
+	principal := shellword.Quote(string(m.Principal))
+	command := fmt.Sprintf("sluice acl allow %s %s %s", principal, spelled(m.Operation), resource)
+	if m.Resource.Type == acl.User { // sluice acl has no flag for it
+		command = fmt.Sprintf("sluice kafka-acls --add --allow-principal %s --operation %s --user-principal %s", principal, acl.Title(m.Operation), shellword.Quote(m.Resource.Name))
+	}
+	return fmt.Sprintf("%s has no ACL to %s %s; add it: %s", m.Principal, spelled(m.Operation), m.Resource, command)
 }
 
 // Blocked is a Missing that keeps being denied.

@@ -145,6 +145,12 @@ func (s *Service) addJobs(q *DeadLetterQueue) {
 	}
 }
 
+// Lookup returns the parts of a queue's name, if the node has that queue.
+func (s *Service) Lookup(queue string) (deadletter.Name, bool) {
+	name, _, err := s.find(queue)
+	return name, err == nil
+}
+
 // find looks a name up among the files, so that no request can name another path.
 func (s *Service) find(queue string) (deadletter.Name, *deadletter.Queue, error) {
 	for _, name := range s.store.Names() {

@@ -39,23 +39,33 @@ type Factory struct {
 }
 
 // ForCaller returns a client with the caller's principal and host, which the handler
-// closes. The node's owner can read the data directory, so no ACLs apply to them.
+// closes.
 func (f *Factory) ForCaller(c httpauth.Caller, opts ...kgo.Opt) (*kgo.Client, error) {
+	id, err := f.Identify(c)
+	if err != nil {
+		return nil, err
+	}
+	return f.client(id, opts)
+}
+
+// Identify returns who a caller is to ACLs. The node's owner can read the data directory, so
+// none apply to them.
+func (f *Factory) Identify(c httpauth.Caller) (id inprocess.Identity, _ error) {
 	anonymous := c.Principal == security.Anonymous && c.Role < httpauth.Admin
 	switch {
 	case f == nil:
-		return nil, ErrNoBroker
+		return id, ErrNoBroker
 	case c.Principal == "", anonymous && !f.ServesAnonymous(c.Host):
-		return nil, ErrAnonymous
+		return id, ErrAnonymous
 	case anonymous && c.Via != "": // the node that the caller can reach may have other listeners
-		return nil, Reword(ErrAnonymous, "log in first, or ask without node=: any node serves all topics and groups")
+		return id, Reword(ErrAnonymous, "log in first, or ask without node=: any node serves all topics and groups")
 	}
 	owner := c.Role == httpauth.Admin && strings.HasPrefix(string(c.Principal), "Unix:")
-	return f.client(inprocess.Identity{Node: owner, Caller: c.Principal, Host: c.Host}, opts)
+	return inprocess.Identity{Node: owner, Caller: c.Principal, Host: c.Host}, nil
 }
 
-// ForNode returns a client to which no ACLs apply. It is for names and numbers that the
-// reader role may see, never for records.
+// ForNode returns a client to which no ACLs apply. It is for names and numbers, never
+// for records, and the route must declare the ACLs that they need.
 func (f *Factory) ForNode(opts ...kgo.Opt) (*kgo.Client, error) {
 	if f == nil {
 		return nil, ErrNoBroker

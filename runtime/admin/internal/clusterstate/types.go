@@ -290,6 +290,7 @@ type Snapshot struct {
 	Fleet *fleet.FleetTotals // nil without edge hosts
 
 	components map[string]counts // by ID
+	visibility Visibility        // zero unless it comes from Visible
 }
 
 // Topic finds a topic by name.

@@ -123,6 +123,7 @@ func Describe(ctx context.Context, c *kgo.Client, s *clusterstate.Snapshot, time
 	}
 	members := make([]GroupMember, len(live.Members))
 	for i, m := range live.Members {
+		maps.DeleteFunc(m.Assigned, func(topic string, _ []int32) bool { return s.Hides(topic) })
 		members[i] = GroupMember{m.ID, m.Instance, m.Client, strings.TrimPrefix(m.Host, "/"), m.Assigned} // the slash is Java's
 	}
 	slices.SortFunc(members, func(a, b GroupMember) int { return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.ID, b.ID)) })

@@ -17,8 +17,8 @@ var operations = map[registry.Access]acl.Operation{
 	registry.List: acl.Describe, registry.Read: acl.Describe, registry.Write: acl.Write, registry.Delete: acl.Delete, registry.Configure: acl.AlterConfigs,
 }
 
-// resourceOf maps a subject to its topic, so that a client's ACLs cover its schemas.
-func resourceOf(subject string) acl.Resource {
+// ResourceOf maps a subject to its topic, so that a client's ACLs cover its schemas.
+func ResourceOf(subject string) acl.Resource {
 	if _, name := schema.SplitSubject(subject); name == "" {
 		return acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}
 	}
@@ -33,7 +33,7 @@ func resourceOf(subject string) acl.Resource {
 func (r *Registry) authorize(c httpauth.Caller) func(registry.Access, string) error {
 	owner := c.Role == httpauth.Admin && (c.Principal == Node.Principal || strings.HasPrefix(string(c.Principal), "Unix:"))
 	return func(access registry.Access, subject string) error {
-		op, resource := operations[access], resourceOf(subject)
+		op, resource := operations[access], ResourceOf(subject)
 		if owner || r.o.Authorizer.Allowed(acl.Client{Principal: c.Principal, Host: c.Host}, op, resource) {
 			return nil
 		}

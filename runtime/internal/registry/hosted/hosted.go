@@ -81,9 +81,12 @@ func (r *Registry) Start() (stop func()) {
 // Node is the caller of what the node does by itself.
 var Node = httpauth.Caller{Principal: peerhttp.AsNode.Principal, Role: httpauth.Admin}
 
+// IsOutside reports whether Client reaches another registry than the cluster's. It works on nil.
+func (r *Registry) IsOutside() bool { return r != nil && r.o.Outside != nil }
+
 // Client returns a client of the registry that the node decodes with. It works on nil.
 func (r *Registry) Client(caller httpauth.Caller) *schema.Client {
-	if r != nil && r.o.Outside != nil {
+	if r.IsOutside() {
 		return r.o.Outside
 	}
 	return &schema.Client{Send: func(ctx context.Context, method, path string, body []byte) ([]byte, error) {
