@@ -170,14 +170,23 @@ func routesByNode(s *server.Server) map[int32][]*server.RouteInfo {
 	return routes
 }
 
-// Routed lists the nodes that have answered at a configured route. One that has only dialed this
-// node, or that another has introduced, is not among them.
-func (t *Transport) Routed() (nodes []int32) {
+// embedded is the carrier with this node's own NATS server, or nil.
+func (t *Transport) embedded() *wired {
 	w, ok := t.carrier.(*wired)
 	if m, migrates := t.carrier.(*migrating); migrates {
 		w, ok = m.wired, true
 	}
 	if !ok || w.server == nil {
+		return nil
+	}
+	return w
+}
+
+// Routed lists the nodes that have answered at a configured route. One that has only dialed this
+// node, or that another has introduced, is not among them.
+func (t *Transport) Routed() (nodes []int32) {
+	w := t.embedded()
+	if w == nil {
 		return nil
 	}
 	for node, routes := range routesByNode(w.server) {

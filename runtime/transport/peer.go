@@ -32,12 +32,14 @@ type peer struct {
 	tally       *tally
 
 	// Changed under Transport.mu.
-	hello  uint64 // number of the last one
-	theirs atomic.Uint32
-	known  bool          // they know our session
-	up     atomic.Bool   // see above
-	last   atomic.Int64  // when something came, in the transport's time; 0: nothing, or it left
-	open   atomic.Uint32 // lanes on which something came, a bit each
+	leaving bool   // it has announced its shutdown
+	relayed bool   // at its last heartbeat
+	hello   uint64 // number of the last one
+	theirs  atomic.Uint32
+	known   bool          // they know our session
+	up      atomic.Bool   // see above
+	last    atomic.Int64  // when something came, in the transport's time; 0: nothing, or it left
+	open    atomic.Uint32 // lanes on which something came, a bit each
 
 	ctx    context.Context // ends with the session
 	cancel context.CancelFunc

@@ -193,12 +193,14 @@ func (t *Transport) hello(r trailer, b []byte) {
 	}
 	p.hello = r.position
 	if g.leaving {
+		p.leaving = true
 		t.lose(p, "peer is shutting down")
 		return
 	}
 	if !t.router.hear(r, g) {
 		return
 	}
+	p.relayed = t.router.hop(p.node) != p.node
 	if p.last.Swap(t.now()) == 0 {
 		t.hasten()
 	}
@@ -239,6 +241,7 @@ func (t *Transport) agree(p *peer, h heard) {
 	if known && h.lanes == lanesOpen && p.open.Load() == lanesOpen && !p.up.Load() {
 		p.up.Store(true)
 		t.log.Info("peer connected", "peer", p.node, "name", p.name, "incarnation", p.incarnation)
+		t.forgetDeparture(p.node)
 		t.tell(p.peer(true))
 		t.hasten()
 	}
@@ -271,6 +274,7 @@ func (t *Transport) lose(p *peer, why string) {
 			level = slog.LevelDebug
 		}
 		t.log.Log(context.Background(), level, "peer disconnected", "peer", p.node, "name", p.name, "incarnation", p.incarnation, "why", why)
+		t.noteDeparture(p)
 		t.tell(p.peer(false))
 	}
 }

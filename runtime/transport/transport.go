@@ -107,6 +107,7 @@ type Transport struct {
 	router     router
 	twins      twins
 	foreigners foreigners
+	departures departures
 	outOfBand  OutOfBand
 	delayed    [lanes]delayQueue
 
