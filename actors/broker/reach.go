@@ -45,6 +45,16 @@ func (l *Leaders) cutOff(image *controller.Image) bool {
 	return 2*heard <= up && up > 1
 }
 
+// Absent returns the members that this node does not reach, and how many nodes it takes to elect a controller.
+func (l *Leaders) Absent(image *controller.Image) (absent []controller.Broker, quorum int) {
+	for _, at := range image.Brokers {
+		if at.State != controller.Gone && !l.Reachable(image, at.Node) {
+			absent = append(absent, at)
+		}
+	}
+	return absent, len(l.catalog.metadata.Load().Status().Voters)/2 + 1
+}
+
 // met says whether another node could be reached at some time since this one runs.
 func (l *Leaders) met(node int32) bool {
 	l.mu.RLock()

@@ -37,6 +37,9 @@ var exemptions = map[string][]string{
 		"runtime/internal/balance rateWindow",
 		"runtime/internal/verdict Recent",
 	},
+	"how long a guess about a peer is trusted during an outage, which a unit test ages": {
+		"runtime/kafka presumedDownMax",
+	},
 	"the expiry of a bounded cache, which a unit test ages": {
 		"internal/tiered idleTimeout",
 	},

@@ -14,7 +14,8 @@ import (
 
 // Clients send what any broker can answer over a connection that they already have, so they
 // would ask an isolated node for ever. It tells them of the other brokers, and closes the
-// connection of a client that it could not help.
+// connection of a client that it could not help. If those are down it keeps its clients: some
+// end when they lose their last connection.
 
 // redirectGrace lets the client learn of the other brokers first. librdkafka would report that all are down.
 const redirectGrace = 300 * time.Millisecond
@@ -33,9 +34,10 @@ func (r *request) isolated() bool { return r.whileConnected().Err() != nil }
 // redirect sends the client to another node if this one is isolated, and resp shows it.
 func (r *request) redirect(resp kmsg.Response) {
 	var failed bool
+	redirector := &r.conn.server.redirector
 	switch resp := resp.(type) {
 	case *kmsg.MetadataResponse:
-		failed = r.isolated() && redirectMetadata(resp)
+		failed = r.isolated() && redirectMetadata(resp, redirector.keepsClients())
 	case *kmsg.FindCoordinatorResponse:
 		failed = slices.ContainsFunc(resp.Coordinators, func(c kmsg.FindCoordinatorResponseCoordinator) bool { return c.ErrorCode != 0 })
 	case *kmsg.InitProducerIDResponse:
@@ -44,14 +46,15 @@ func (r *request) redirect(resp kmsg.Response) {
 		failed = r.api.changes && r.api.waits // it needs the controller
 	}
 	if failed && r.isolated() {
-		time.AfterFunc(redirectGrace, task.Guard(r.conn.crashed, r.conn.stopReading))
+		c := r.conn
+		time.AfterFunc(redirectGrace, task.Guard(c.crashed, func() { redirector.add(c) }))
 	}
 }
 
 // redirectMetadata takes back what an isolated node cannot know, and reports whether a leader is missing.
-func redirectMetadata(resp *kmsg.MetadataResponse) (incomplete bool) {
+func redirectMetadata(resp *kmsg.MetadataResponse, keepsClients bool) (incomplete bool) {
 	others := slices.DeleteFunc(slices.Clone(resp.Brokers), func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == resp.ControllerID })
-	if len(others) > 0 {
+	if len(others) > 0 && !keepsClients {
 		resp.ControllerID = others[rand.N(len(others))].NodeID // each forwards to the controller
 	}
 	for i := range resp.Topics {

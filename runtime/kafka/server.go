@@ -26,6 +26,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/requeststats"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/transport"
 )
 
 // Options are what a Server needs.
@@ -83,6 +84,8 @@ type Options struct {
 	}
 	// Audit records logins, denials and changes; nil records nothing.
 	Audit *audit.Log
+	// Departure says how a node that is down was lost; nil: that is unknown.
+	Departure func(node int32) transport.Departure
 }
 
 // listenerName is the listener as the audit log names it.
@@ -112,6 +115,7 @@ type Server struct {
 	authorizer *authorizer
 	throttler  *throttler
 	handlers   handlers
+	redirector redirector
 
 	pending  *pendingLogins
 	stopping chan struct{} // closed when the server stops: who waits answers
@@ -158,6 +162,7 @@ func New(o Options) *Server {
 		stopping:   make(chan struct{}), conns: map[*conn]struct{}{}, pending: newPendingLogins(),
 	}
 	s.idle.L = &s.mu
+	s.redirector.server = s
 	s.socket = socketConfigsOf(b.Catalog)
 	s.SetAutoCreate(o.AutoCreateTopics)
 	s.SetConnecting(l.Connecting)

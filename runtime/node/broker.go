@@ -281,6 +281,9 @@ func (ks *kafkaService) serverOptions(b *broker.Broker, o kafka.Options) kafka.O
 	o.Broker, o.Log, o.AutoCreateTopics = b, ks.env.Log, ks.env.Config.Kafka.AutoCreateTopics
 	o.Quotas, o.Authorizer, o.Audit = ks.quotas, ks.security.authorizer, ks.security.audit
 	o.Certificates = ks.security.certs
+	if met := ks.cluster.meeting; met != nil {
+		o.Departure = met.transport.Departure
+	}
 	o.Schemas, o.Registry = ks.schemas.decoder, ks.schemas.registry
 	o.Denials, o.Requests = &ks.agentAccess.denials, &ks.requests
 	o.Memory, o.SkipValidation = ks.memory, ks.env.Config.Kafka.SkipValidation

@@ -1,0 +1,68 @@
+package kafka
+
+import (
+	"time"
+
+	"github.com/sluicehq/sluice/runtime/transport"
+)
+
+const (
+	// presumedDownMax is how long a peer counts as down on evidence that a network fault could also give.
+	presumedDownMax = 5 * time.Minute
+	// rejoinWait gives peers that return the time to reach this node, before its clients are sent to them.
+	rejoinWait = 5 * time.Second
+)
+
+// absentPeer is a node that an isolated one does not reach.
+type absentPeer struct {
+	node      int32
+	departure transport.Departure
+	// hasListener is false for a node that is only a controller. Its probe is probeUnreachable.
+	hasListener bool
+	probe       probeResult
+}
+
+// down reports whether p is known not to serve, or can be presumed so.
+func (p absentPeer) down(presume, wasFrozen bool) bool {
+	switch p.probe {
+	case probeRefused:
+		// After a timeout, it may be a firewall that refuses, or an address that only clients can use.
+		return p.departure != transport.TimedOut || wasFrozen
+	case probeMute:
+		return presume // frozen, or behind a proxy that cannot reach it from here
+	case probeUnreachable:
+		return presume && p.departure == transport.Exited // a container's address goes with it
+	default:
+		return false
+	}
+}
+
+// redirectPolicy decides, for one period of isolation, whether clients may be served elsewhere.
+// In doubt they may: a client that stays with a node that is cut off never learns of new leaders.
+type redirectPolicy struct {
+	began  time.Time
+	keptAt time.Time      // when there last was nowhere to go; zero: never
+	frozen map[int32]bool // the nodes that were mute, and have not answered since
+}
+
+func newRedirectPolicy(now time.Time) *redirectPolicy {
+	return &redirectPolicy{began: now, frozen: map[int32]bool{}}
+}
+
+// step reports whether clients are sent away. quorum is how many nodes elect a controller.
+func (d *redirectPolicy) step(now time.Time, absent []absentPeer, quorum int) (redirect bool) {
+	// Every node counts as a voter: the others may have replaced one since.
+	running, listening := 0, false
+	for _, p := range absent {
+		d.frozen[p.node] = p.probe == probeMute || d.frozen[p.node] && p.probe != probeAnswered
+		if !p.down(now.Sub(d.began) < presumedDownMax, d.frozen[p.node]) {
+			running++
+			listening = listening || p.hasListener
+		}
+	}
+	if running < quorum || !listening {
+		d.keptAt = now
+		return false
+	}
+	return d.keptAt.IsZero() || now.Sub(d.keptAt) >= rejoinWait
+}
