@@ -47,6 +47,7 @@ func (t *translation) secureNodes(m member) {
 			return
 		}
 		t.add(t.Line(t.firstSet(key, protocolMapKey)), Noted, codeDiffers, topologies.Warning, message+", so records travel between nodes as "+string(control), hint)
+		t.noteWeakerListener(m)
 		if t.Keystore == m.interBroker {
 			t.Keystore = ""
 		}

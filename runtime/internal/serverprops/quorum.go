@@ -91,6 +91,7 @@ func (t *translation) quorum(id int32, e endpoints) {
 	if t.in.Given["nats-url"] == "" {
 		t.routes(m)
 		t.secureNodes(m)
+		t.noteSoleVoter(m)
 	}
 	if !m.isController {
 		for _, key := range []string{"num.partitions", "default.replication.factor"} {

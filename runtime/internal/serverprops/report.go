@@ -61,6 +61,7 @@ type Report struct {
 	// ZooKeeper is the connect string of a broker that looks for others there.
 	ZooKeeper string
 	Discovery Discovery
+	Remedies  Remedies
 
 	referred []string // the variables that config providers have read
 }
