@@ -101,6 +101,9 @@ type Env struct {
 	// Unled is told whether nobody leads the metadata, as far as those know whom the node
 	// asks to be taken in. nil: nobody is told.
 	Unled func(bool)
+	// Refused is told after each attempt to join or register why the controller refused it, or nil
+	// if it did not. It may be nil.
+	Refused func(error)
 	// Name of the node, StoreID of its directory, Incarnation of its process and
 	// the Sequence that its store has reached; see controller.Broker.
 	Name        string

@@ -97,6 +97,7 @@ func (r *registrar) join(ctx context.Context) ([]int32, error) {
 		asked, cancel := context.WithTimeout(ctx, joinMax)
 		joined, err := controller.AskToJoin(asked, r.env.under.system, controllerPath, r.leaders.peers, r.broker())
 		cancel()
+		r.noteRefusal(err)
 		if r.env.Unled != nil {
 			r.env.Unled(errors.Is(err, controller.ErrNotController))
 		}

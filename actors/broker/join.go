@@ -2,11 +2,14 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
@@ -92,6 +95,7 @@ func (r *registrar) keepRegistered(in *service.Run) {
 			continue
 		}
 		stale, err := r.register(in)
+		r.noteRefusal(err)
 		if stale {
 			r.stale.Store(true)
 		}
@@ -117,6 +121,20 @@ func (r *registrar) keepRegistered(in *service.Run) {
 		r.mu.Unlock()
 		r.announceRegistered()
 	}
+}
+
+// noteRefusal passes on the result of an attempt to join or register, unless no controller has answered.
+func (r *registrar) noteRefusal(err error) {
+	if r.env.Refused == nil {
+		return
+	}
+	unanswered := []error{
+		controller.ErrNoController, controller.ErrNotController, controller.ErrOutcomeUnknown, ask.ErrGone, context.Canceled, context.DeadlineExceeded,
+	}
+	if slices.ContainsFunc(unanswered, func(known error) bool { return errors.Is(err, known) }) {
+		err = nil
+	}
+	r.env.Refused(err)
 }
 
 func (r *registrar) announceRegistered() {

@@ -29,9 +29,14 @@ type bootstrapGate struct {
 func newBootstrapGate(c config.Cluster) bootstrapGate {
 	g := bootstrapGate{founders: c.Bootstrap, expect: int(c.Expect), controllerOnly: c.ControllerOnly}
 	if len(g.founders) == 1 {
-		g.routes = slices.DeleteFunc(routeAddresses(c), func(a string) bool { return a == c.Advertise || a == c.Listen || leadsTo(a, c.Listen) })
+		g.routes = otherRoutes(c)
 	}
 	return g
+}
+
+// otherRoutes are the routeAddresses that do not lead to this node.
+func otherRoutes(c config.Cluster) []string {
+	return slices.DeleteFunc(routeAddresses(c), func(a string) bool { return a == c.Advertise || a == c.Listen || leadsTo(a, c.Listen) })
 }
 
 // routeAddresses returns --routes as HOST:PORT, without passwords.

@@ -156,6 +156,7 @@ func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) 
 	env.AddressCurrent = ks.cluster.addressCheck()
 	env.Founded = ks.cluster.meeting.transport.Founded
 	env.Unled = ks.cluster.unled.Store
+	env.Refused = func(err error) { ks.cluster.refusal.Store(&err) }
 	c := ks.env.Config.Cluster
 	env.Others = len(c.Routes) > 0 || c.URL != "" || !strings.HasSuffix(c.Listen, ":0") // others may dial a fixed port
 	env.StoreID, env.Incarnation, env.Sequence = ks.env.store.ID(), ks.env.incarnation, ks.env.store.Sequence

@@ -3,12 +3,11 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
-	"github.com/sluicehq/sluice/runtime/transport"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // foreignAfter is how long a starting node hears only another cluster before it gives up.
@@ -19,7 +18,7 @@ const foreignAfter = 3 * time.Second
 // with them, so no harm is done meanwhile.
 func (m *membership) foreignCluster(least int) error {
 	t := m.meeting.transport
-	if slices.ContainsFunc(t.Peers(), func(p transport.Peer) bool { return p.Up }) {
+	if m.hasPeer() {
 		return nil
 	}
 	names, largest := map[string][]string{}, ""
@@ -68,6 +67,7 @@ func (m *membership) startInOwnCluster(ctx context.Context, startBroker func(con
 		}
 		return start(ctx)
 	}
+	defer task.Background(ctx, m.checkRoutes)()
 	ctx, cancel := while(ctx, m.env.Log, func() bool { return m.foreignCluster(2) == nil })
 	defer cancel()
 	err := start(ctx)

@@ -41,6 +41,7 @@ type meeting struct {
 	network   *faults.Network
 	unwatch   func()
 	stopTicks func()
+	clusterID func() string // as peers are told it; "" before the node is in a cluster
 
 	firstContacts firstContacts
 }
@@ -88,7 +89,7 @@ func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Clus
 	if err != nil {
 		return nil, err
 	}
-	met := &meeting{transport: t, network: network, exchange: replica.NewExchange(uint64(o.Node), t, m.env.Log)}
+	met := &meeting{transport: t, clusterID: cluster, network: network, exchange: replica.NewExchange(uint64(o.Node), t, m.env.Log)}
 	t.Deliver(func(from uint64, _ replica.Lane, frame []byte) { met.exchange.Receive(from, frame) }, met.exchange.Room)
 	met.unwatch = t.Watch(func(p transport.Peer) {
 		if p.Up {

@@ -31,6 +31,9 @@ type membership struct {
 	gatedFor  atomic.Int64           // how long it has waited, in nanoseconds
 	caughtUp  atomic.Bool            // the metadata is at least as new as this start of the node
 	unled     atomic.Bool            // those who could take the node in know of nobody who leads
+
+	routeProblem atomic.Pointer[string] // see routeCheck
+	refusal      atomic.Pointer[error]  // see broker.Env.Refused
 }
 
 // Broker is what serves topics on this node; nil where nothing does.
@@ -108,11 +111,22 @@ func (m *membership) waitsFor() string {
 	if peers := m.foreignPeers(); len(peers) > 0 && m.foreignCluster(1) != nil {
 		return peers[0]
 	}
+	if problem := m.routeProblem.Load(); problem != nil && *problem != "" && !m.reachesCluster() {
+		return m.waitsForNodes() + ". " + *problem
+	}
+	return m.waitsForNodes()
+}
+
+// waitsForNodes says which nodes the start waits for, or for what of them.
+func (m *membership) waitsForNodes() string {
 	if gated := m.gated.Load(); gated != nil {
 		return *gated
 	}
 	if b := m.Broker(); b != nil && b.CopyWaits() != "" {
 		return b.CopyWaits()
+	}
+	if err := m.refusal.Load(); err != nil && *err != nil {
+		return fmt.Sprintf("cannot register with the controller: %v", *err)
 	}
 	if obstacle := m.headless(); obstacle != "" {
 		return obstacle
@@ -126,9 +140,13 @@ func (m *membership) waitsFor() string {
 	slices.Sort(here)
 	with := strings.Join(here, ", ")
 	founders := m.env.Config.Cluster.Bootstrap
+	noCluster := len(here) > 1 && len(m.meeting.transport.Founded()) == 0 && m.meeting.clusterID() == "" && m.controllerOverdue()
 	switch missing := slices.ContainsFunc(m.env.Config.Cluster.Founders(), func(id int32) bool { return !slices.Contains(ids, id) }); {
 	case missing:
 		return fmt.Sprintf("waiting for a quorum of %s; connected: %s", strings.Join(founders, ", "), with)
+	case noCluster:
+		return "none of the connected nodes is in a cluster: " + with + ". If it exists, start one of its nodes. " +
+			"To create it, give each initial node the same --bootstrap (SLUICE_BOOTSTRAP), such as " + cmp.Or(strings.Join(founders, ","), strings.Join(here, ","))
 	case (len(founders) > 0 || m.unled.Load()) && m.controllerOverdue():
 		return "no active controller, although these nodes are connected: " + with + ". Start any other node of the cluster. " +
 			"A node whose data directory was replaced must be started with its original one; if that is lost, see sluice cluster recover"
