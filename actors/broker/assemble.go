@@ -37,7 +37,7 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	disks := &diskMonitor{env: e, catalog: c, leaders: l, reports: map[int32]receivedReport{}}
 	disks.loop = newLoop("disk-monitor", disks.monitor)
 	disks.peers.Store(new([]uint64))
-	w := &watchdog{env: e, catalog: c, leaders: l, disks: disks, probations: map[partition.ID]*probation{}, reports: map[int32]heardHealth{}}
+	w := &watchdog{env: e, catalog: c, leaders: l, disks: disks, groups: co, probations: map[partition.ID]*probation{}, reports: map[int32]heardHealth{}}
 	w.isolation, l.offline = newIsolation(l), w.offline
 	bal := &balancer{e, c, l, disks, w}
 	re := &reassignment{env: e, catalog: c, leaders: l, disks: disks, balancer: bal}

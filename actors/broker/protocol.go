@@ -202,6 +202,8 @@ type HealthReport struct {
 	Problems      []Problem
 	// Warnings need an operator soon, but keep the node from nothing.
 	Warnings []string `json:",omitempty"`
+	// GroupWarnings name the streams groups that it coordinates and that cannot work.
+	GroupWarnings []string `json:",omitempty"`
 }
 
 // Problem is one thing that keeps a node from doing its work.

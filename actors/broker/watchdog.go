@@ -34,6 +34,7 @@ type watchdog struct {
 	leaders   *Leaders
 	disks     *diskMonitor
 	isolation *isolation
+	groups    *Coordination
 
 	// These belong to run.
 	disk          slowDisk
@@ -68,6 +69,7 @@ func (w *watchdog) check() {
 	found := w.env.Tree.Check()
 	w.checkReplicas(&report, found, giveWay)
 	w.checkLinks(&report)
+	report.GroupWarnings = groupWarnings(w.groups.UnreadyGroups())
 	report.Problems = append(report.Problems, ActorProblems(found)...)
 	w.publishHealth(report)
 }
@@ -251,5 +253,5 @@ func (w *watchdog) Problems(node int32) []Problem {
 }
 
 func (r *HealthReport) notable() bool {
-	return r.DiskLatency >= reportedLatency || r.Probation || r.Unfit || len(r.Problems)+len(r.Warnings)+len(r.ProbationFor) > 0
+	return r.DiskLatency >= reportedLatency || r.Probation || r.Unfit || len(r.Problems)+len(r.Warnings)+len(r.GroupWarnings)+len(r.ProbationFor) > 0
 }

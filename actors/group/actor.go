@@ -128,6 +128,7 @@ func (a *Actor) begin() {
 	a.life = a.lives
 	a.meter.Release()
 	a.state, a.lost, a.waiting, a.early, a.handed, a.back = nil, false, nil, nil, 0, 0
+	a.unready.Store(nil)
 	a.txnBatches = 0
 	a.timer.Stop()
 	a.loading.Done()
@@ -460,6 +461,7 @@ func (a *Actor) loaded(m loaded) {
 	}
 	a.loading.Done()
 	a.state, a.world, a.applied = m.state, m.world, m.offset
+	a.unready.Store(&a.state.unready)
 	a.state.Loaded(a.now())
 	a.meter.Measure()
 	a.step(a.world)

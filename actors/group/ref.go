@@ -44,12 +44,13 @@ type Ref struct{ c *coordinator }
 // coordinator is what stays when the actor starts anew.
 type coordinator struct {
 	Env
-	system *actor.ActorSystem
-	clock  *clock.Clock
-	pid    *actor.PID                // as its parent knows it
-	self   atomic.Pointer[actor.PID] // set when the actor has begun
-	inbox  inbox.Inbox
-	lives  int
+	system  *actor.ActorSystem
+	clock   *clock.Clock
+	pid     *actor.PID                // as its parent knows it
+	self    atomic.Pointer[actor.PID] // set when the actor has begun
+	inbox   inbox.Inbox
+	unready atomic.Pointer[unreadyGroups] // of the actor's State; nil without one
+	lives   int
 	// open are the requests that have no answer. Only the actor looks at them.
 	open map[*Request]bool
 }

@@ -45,6 +45,8 @@ type State struct {
 	// coordinator without reaching the log; its whole group may be missing there.
 	lenientUntil int64
 	firstEpoch   bool // there was no previous coordinator
+
+	unready unreadyGroups
 }
 
 // wall is the wall time.

@@ -32,6 +32,7 @@ type streamsGroup struct {
 	seen       int   // the world of layout and settings
 	waiting    bool  // for more members, during the initial rebalance delay
 	assignedAt int64 // ms; -1: not since the group was loaded or empty
+	obstacle   obstacle
 }
 
 func newStreamsGroup(g *Group) *streamsGroup {
@@ -112,6 +113,7 @@ func (c *streamsGroup) fence(m *streamsMember) {
 	}
 	c.TargetEpoch = c.Epoch
 	c.ShutdownBy = ""
+	c.s.unready.remove(c.g.id)
 	c.EmptySince = c.s.wall()
 	c.write()
 	c.holders = streams.NewHolders() // maps do not shrink

@@ -143,6 +143,7 @@ func (h streamsBeat) serve() *refusal {
 	h.c.retarget()
 	reassigned := h.c.reconcile(m, owned)
 	h.c.s.after(h.c.settings.session, sessionTimer, h.c.g, m.id)
+	h.c.checkReadiness()
 	h.respond(m, reassigned, owned)
 	return nil
 }
@@ -243,6 +244,9 @@ func (h streamsBeat) leave(m *streamsMember) {
 // anything else calls for new targets.
 func (h streamsBeat) update(m *streamsMember, metadata streamsMetadata) {
 	c := h.c
+	if len(c.members) == 0 && c.s.wall()-c.EmptySince > restartGapMs {
+		c.obstacle = obstacle{}
+	}
 	if len(c.members) == 0 && c.settings.initialDelay > 0 {
 		c.waiting = true
 		c.s.after(c.settings.initialDelay, joinTimer, c.g, "")

@@ -194,7 +194,7 @@ func monitoringTargets(t *testing.T, dir string) []string {
 	return []string{secured.HTTP, nodes[0][1], nodes[1][1], nodes[2][1], nodes[3][1], startWithOptionalMetrics(t, dir, kafka)}
 }
 
-// startWithOptionalMetrics starts a node with a tiered topic, a link to source and a fleet with a rollout, and returns its HTTP address.
+// startWithOptionalMetrics starts a node with a tiered topic, a link to source, a fleet with a rollout and an unready streams group, and returns its HTTP address.
 func startWithOptionalMetrics(t *testing.T, dir, source string) string {
 	kafka, store := harness.FreeAddr(t), filepath.Join(dir, "tier")
 	harness.Must(t, os.Mkdir(store, 0o700))
@@ -215,6 +215,7 @@ func startWithOptionalMetrics(t *testing.T, dir, source string) string {
 			t.Fatalf("%s: %s", args, stderr)
 		}
 	}
+	leaveGroupUnready(t, n, kafka)
 	return n.HTTP
 }
 

@@ -89,7 +89,7 @@ type ClusterNode struct {
 	DiskFull *FullDisk `json:"diskFull,omitempty"`
 	// Problems keep the node from doing its work, although it runs.
 	Problems []NodeProblem `json:"problems,omitempty"`
-	// Warnings name its data disks that are full, while the others take their records.
+	// Warnings name its data disks that are full, while the others take their records, and the streams groups that it coordinates and that are not ready.
 	Warnings []string `json:"warnings,omitempty"`
 	// ControllerOnly is set for a node that serves no clients and holds no replicas.
 	ControllerOnly bool `json:"controllerOnly,omitempty"`

@@ -174,6 +174,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	labels := newTopicLabels(c.partitions, st.Kafka)
 	if st.Kafka != nil {
 		m.topics(st.Node, st.Kafka, labels)
+		m.unreadyGroups(st.Node, st.Kafka.UnreadyGroups)
 	}
 	m.actors(st.Node, c.tree())
 	ctx, cancel := context.WithTimeout(context.Background(), trafficMax)

@@ -131,6 +131,8 @@ type KafkaStatus struct {
 
 	// MissingACLs are the ACLs that sources and channels are being denied.
 	MissingACLs []Reason `json:"missing_acls,omitempty"`
+	// UnreadyGroups are the streams groups that the node coordinates, and that need an operator.
+	UnreadyGroups []UnreadyGroup `json:"unreadyGroups,omitempty"`
 }
 
 // TopicStatus is a topic with its partitions.

@@ -76,7 +76,8 @@ func checkTopicNames(topology *kmsg.StreamsGroupHeartbeatRequestTopology) error 
 }
 
 func (h *streamsHandler) toCoordinator(r *request) {
-	ref, err := h.coordination.Group(groupOf(r.body))
+	groupID := groupOf(r.body)
+	ref, err := h.coordination.Group(groupID)
 	if err != nil {
 		r.answer(group.Refuse(r.body, codeOf(err)))
 		return
@@ -92,6 +93,7 @@ func (h *streamsHandler) toCoordinator(r *request) {
 		r.background(func() {
 			if err := h.createInternalTopics(r, missing); err != nil {
 				statuses[at].StatusDetail += fmt.Sprintf("; cannot create them: %.1000s", err)
+				ref.CreateTopicsFailed(groupID, err)
 			}
 			r.answer(resp)
 		})

@@ -321,6 +321,9 @@ func (ks *kafkaService) kafkaStatus(withTopics bool) *admin.KafkaStatus {
 	for _, server := range s.kafka {
 		k.Connections += server.Figures().Connections
 	}
+	for _, g := range s.broker.Coordination.UnreadyGroups() {
+		k.UnreadyGroups = append(k.UnreadyGroups, admin.UnreadyGroup(g))
+	}
 	if !withTopics {
 		return k
 	}

@@ -90,7 +90,8 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 			Number: peer.Node, Name: ca.cluster.displayName(peer), Kafka: net.JoinHostPort(peer.Host, strconv.Itoa(int(peer.Port))), Rack: peer.Rack,
 			State: image.ShownState(peer).String(), Reached: b.Leaders.Reachable(image, peer.Node), Leaving: peer.Remove, Leaders: leads[peer.Node], Replicas: l.Replicas, Agents: l.Agents, Pinned: pinned,
 			DiskFull: fullDisk(b, peer.Node), Problems: nodeProblems(b.Problems(peer.Node)), ControllerOnly: peer.ControllerOnly, Fallback: image.IsFallback(peer),
-			UntilRestart: peer.State == controller.Draining && !peer.Remove && !image.Drained(peer.Node), Warnings: b.Warnings(peer.Node),
+			UntilRestart: peer.State == controller.Draining && !peer.Remove && !image.Drained(peer.Node),
+			Warnings:     slices.Concat(b.Warnings(peer.Node), b.GroupWarnings(peer.Node)),
 		})
 	}
 	s.Stopping = ca.stopping()

@@ -54,6 +54,17 @@ func (r *reporter) diskWarnings() []admin.Reason {
 	return nil
 }
 
+// groupWarnings name the streams groups that cannot work. An application's mistake does not make a node unhealthy.
+func groupWarnings(kafka *admin.KafkaStatus) (reasons []admin.Reason) {
+	if kafka == nil {
+		return nil
+	}
+	for _, g := range kafka.UnreadyGroups {
+		reasons = append(reasons, g.Warning())
+	}
+	return reasons
+}
+
 // drainWarnings reminds of an operator's drain of this node.
 func (r *reporter) drainWarnings() []admin.Reason {
 	b, image := r.cluster.Broker(), r.cluster.metadata()

@@ -98,7 +98,7 @@ func (r *reporter) statusWith(kafka *admin.KafkaStatus) admin.Status {
 		faultWarnings(r.faults), r.kafka.accessWarnings(), r.cluster.heldPartitions(), r.kafka.tierWarnings(), linkWarnings(r.links),
 		deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents, r.agents.identities),
 		reasonsOf("standby", agent.Backoff, r.kafka.standbys.Warnings()), r.kafka.schemas.warnings(), r.agents.notResumed(), r.drainWarnings(), r.diskWarnings(),
-		stopWarnings(&r.agents.stops, s.DeadLetterQueues),
+		stopWarnings(&r.agents.stops, s.DeadLetterQueues), groupWarnings(kafka),
 	)
 	r.cluster.reportFence(&s)
 	return s

@@ -17,6 +17,7 @@ tests:
       - {series: 'sluice_node_unhealthy{node="just-now"}', values: _x60 1}
       - {series: 'sluice_share_archived_records_total{group="jobs", topic="t", reason="delivery_limit"}', values: 0x55 1x4}
       - {series: 'sluice_share_archived_records_total{group="ok", topic="t", reason="rejected"}', values: 0x55 1x4}
+      - {series: 'sluice_streams_group_not_ready{node="n1", group="words", cause="missing_source_topics"}', values: 1x60}
       - {series: 'sluice_share_dead_letters_pending{group="jobs"}', values: 1x60}
       - {series: 'sluice_share_dead_letters_total{group="jobs"}', values: 5x60}
       - {series: 'sluice_share_dead_letters_pending{group="ok"}', values: 1x60}
@@ -94,6 +95,7 @@ tests:
           - {value: 1, labels: '{alertname="SluiceNodeNotReady", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceNodeUnhealthy", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceWorkStalled", node="n2", cause="stalled"}'}
+          - {value: 1, labels: '{alertname="SluiceStreamsGroupNotReady", group="words", cause="missing_source_topics"}'}
           - {value: 1, labels: '{alertname="SluiceShareRecordsArchived", group="jobs", topic="t"}'}
           - {value: 1, labels: '{alertname="SluiceShareDeadLettersStuck", group="jobs"}'}
           - {value: 1, labels: '{alertname="SluiceTierUploadsStalled", node="n1"}'}

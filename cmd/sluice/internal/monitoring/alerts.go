@@ -67,6 +67,8 @@ var nodeAlerts = []alert{
 		"Records for topic {topic} keep being refused.", "The log of the partition's leader has the client and the reason (docs/operate/monitoring.md#refused-requests)."},
 	{"SluiceGroupFallingBehind", warning, "max by (job, group, topic) (sluice_group_lag_seconds) > 300 and max by (job, group, topic) (delta(sluice_group_lag_seconds[10m])) > 0", "10m",
 		"Group {group} is over 5 minutes behind on {topic}, and the lag grows.", "`sluice group describe {group}` shows its members. Start or add consumers before retention overtakes them (docs/operate/troubleshooting.md#lag-grows)."},
+	{"SluiceStreamsGroupNotReady", warning, "max by (job, group, cause) (sluice_streams_group_not_ready) == 1", "5m",
+		"Streams group {group} cannot work: {cause}.", "`sluice cluster health` names the topics and the next step (docs/reference/streams-groups.md#a-group-that-is-not-ready)."},
 	{"SluiceShareRecordsArchived", warning, `sum by (job, group, topic) (increase(sluice_share_archived_records_total{reason!="rejected"}[10m])) > 0`, "",
 		"Share group {group} has archived records of {topic} that no member could process.", "The log of the partition's leader has their offsets, and so has the group's dead-letter topic (docs/kafka/share-groups.md#poison-records)."},
 	{"SluiceShareDeadLettersStuck", critical, "sluice_share_dead_letters_pending > 0 and increase(sluice_share_dead_letters_total[2m]) == 0", "2m",

@@ -101,6 +101,9 @@ func fraction(part, whole int64) float64 {
 // attach sets f's subject, and marks it.
 func attach(f *Failure, node string, agents []AgentState) {
 	f.Node, f.Subject = node, nodeID(node)
+	if name, ok := strings.CutPrefix(f.Path, GroupPath); ok {
+		f.Subject = groupID(name)
+	}
 	id := node + ":" + f.Path
 	for i := range agents {
 		a := &agents[i]

@@ -12,6 +12,9 @@ import (
 
 const offsetsTopic = "__consumer_offsets"
 
+// GroupPath, and a group's name, are the Path of a Failure of that group.
+const GroupPath = "group/"
+
 func (j *join) addGroups() {
 	offsets, ok := j.s.Topic(offsetsTopic)
 	if !ok {
@@ -47,6 +50,7 @@ func (j *join) addGroups() {
 	for i := range j.previous.Groups {
 		if last := &j.previous.Groups[i]; coordinatorOf(last.Name) == nil {
 			g := *last
+			g.NotReady = false
 			g.Offsets, g.Condition = slices.Clone(g.Offsets), Condition{Warning, "its coordinator does not answer; these are the last known offsets"}
 			j.s.Groups = append(j.s.Groups, g)
 		}
@@ -62,6 +66,14 @@ func (j *join) group(s *group.Summary, from *answer) Group {
 		Condition: Condition{Health: OK}, ID: groupID(s.ID), Name: s.ID, Type: s.Type, Protocol: s.Protocol, State: s.State,
 		Coordinator: from.Name, Members: s.Members, Topics: make([]string, 0, len(s.Topics)),
 	}}
+	if s.Type == "streams" {
+		for _, f := range from.report.Failures {
+			if f.Subject == g.ID {
+				g.worsen(f.Health, f.Reason)
+				g.NotReady = true
+			}
+		}
+	}
 	count := 0
 	for _, t := range s.Topics {
 		count += len(t.Offsets)

@@ -232,7 +232,8 @@ type GroupState struct {
 // Group is a group with its committed offsets.
 type Group struct {
 	GroupState
-	Offsets []GroupOffset // by topic and partition
+	NotReady bool          // its Condition says why a streams group cannot work
+	Offsets  []GroupOffset // by topic and partition
 
 	at int64 // when they were read
 }

@@ -893,6 +893,8 @@ export interface GroupDetail {
   /** Why the answer may be incomplete or out of date. */
   warning?: string;
   stalled?: boolean;
+  /** Why a streams group cannot work, and what to do. */
+  notReady?: string;
 }
 
 export interface LagHistory {
@@ -1479,6 +1481,8 @@ export interface KafkaStatus {
   led: boolean;
   topics: TopicStatus[] | null;
   missing_acls?: Reason[];
+  /** The streams groups that the node coordinates, and that have not been ready for 15 s. */
+  unreadyGroups?: UnreadyGroup[];
 }
 
 export interface AuditStatus {
@@ -2600,6 +2604,14 @@ export interface TopicStatus {
   /** Only those set on the topic. */
   configs?: { [key: string]: string };
   partitions: PartitionStatus[] | null;
+}
+
+export interface UnreadyGroup {
+  group: string;
+  /** missing_source_topics, incorrectly_partitioned_topics, missing_internal_topics or stale_topology. */
+  cause: string;
+  /** The details, and the next step. */
+  reason: string;
 }
 
 export interface Condition {

@@ -46,6 +46,8 @@ type GroupDetail struct {
 	Members        paging.Page[GroupMember]    `json:"members"`
 	Warning        string                      `json:"warning,omitempty"`
 	Stalled        bool                        `json:"stalled,omitempty"`
+	// NotReady says why a streams group cannot work, and what to do.
+	NotReady string `json:"notReady,omitempty"`
 }
 
 // GroupPartition is a group's position in a partition. -1 is none, or unknown.
@@ -111,6 +113,9 @@ func Describe(ctx context.Context, c *kgo.Client, s *clusterstate.Snapshot, time
 	}
 	if g.Stalled { // its reason does not make the figures stale
 		d.Stalled, d.Warning = len(live.Members) == 0, ""
+	}
+	if g.NotReady {
+		d.NotReady, d.Warning = g.Reason, ""
 	}
 	if err != nil {
 		d.Type, d.State, d.MemberCount, d.Coordinator, d.CoordinatorID = g.Type, g.State, g.Members, g.Coordinator, -1

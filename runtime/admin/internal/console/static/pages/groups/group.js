@@ -57,6 +57,7 @@ export function mountGroup(page, name) {
         { label: 'Coordinator', value: nodeChip(g.coordinator, g.coordinatorId) },
       ]),
       g.stalled && notice('warn', 'This group is stalled: it has lag and no members. Start its consumers, or delete it if it is no longer used.'),
+      g.notReady && notice('warn', `The ${g.notReady}.`),
       g.warning && notice('warn', `This may be out of date: ${g.warning}.`),
       g.unknown > 0 && notice('warn', `The lag is unknown: ${plural(g.unknown, 'partition has', 'partitions have')} no leader. `, h('a', { href: href('nodes') }, 'Check the nodes.')),
       errorState(historyError), history && lagCharts(history),
