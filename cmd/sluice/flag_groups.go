@@ -36,13 +36,14 @@ var flagGroups = map[string][]help.Group{
 	"sluice kafka-console-consumer": {
 		{Title: "Common flags", Flags: `bootstrap-server command-config topic group from-beginning partition offset max-messages
 			timeout-ms property`},
-		{Title: "Accepted for compatibility", Flags: "key-deserializer value-deserializer skip-message-on-error enable-systest-events"},
+		{Title: "Printing", Flags: "formatter formatter-config key-deserializer value-deserializer skip-message-on-error"},
+		{Title: "Accepted for compatibility", Flags: "enable-systest-events"},
 	},
 	"sluice kafka-console-producer": {
 		{Title: "Common flags", Flags: `bootstrap-server command-config topic property reader-config command-property
 			request-required-acks compression-codec batch-size timeout`},
-		{Title: "Accepted for compatibility", Flags: `line-reader max-memory-bytes max-partition-memory-bytes message-send-max-retries
-			metadata-expiry-ms request-timeout-ms retry-backoff-ms socket-buffer-size sync`},
+		{Title: "Tuning", Flags: "sync max-partition-memory-bytes message-send-max-retries metadata-expiry-ms request-timeout-ms retry-backoff-ms"},
+		{Title: "Accepted for compatibility", Flags: "line-reader max-memory-bytes socket-buffer-size"},
 	},
 	"sluice kafka-consumer-groups": {
 		{Title: "Common flags", Flags: `bootstrap-server command-config list describe reset-offsets delete delete-offsets group

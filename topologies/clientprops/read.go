@@ -29,6 +29,8 @@ type Client struct {
 	Options []kgo.Opt
 	// Remarks tell of settings that are taken and do nothing here, or otherwise.
 	Remarks []string
+	// QuietRemarks are, by name, those on tuning settings, which are too common to warn of in a log.
+	QuietRemarks map[string]string
 
 	values        map[string]string
 	numbers       map[string]int64 // numeric settings, after clamping
@@ -104,6 +106,7 @@ type mistake struct {
 func read(side Side, settings []Setting) (*Client, []mistake) {
 	c := &Client{AutoCommit: true, MaxPoll: 500, values: map[string]string{}, Options: []kgo.Opt{kgo.MetadataMinAge(LookAgain)}}
 	c.numbers, c.places = map[string]int64{}, map[string]topologies.Pos{}
+	c.QuietRemarks = map[string]string{}
 	last := map[string]Setting{}
 	var order []string
 	for _, s := range settings {
@@ -157,8 +160,11 @@ func (c *Client) take(side Side, s Setting) error {
 		c.Remarks = append(c.Remarks, fmt.Sprintf("%s%s is a setting of the %s and is ignored", place(s.Pos), s.Name, p.side))
 		return nil
 	case p.apply == nil:
-		if !p.quiet {
-			c.Remarks = append(c.Remarks, fmt.Sprintf("%s%s is accepted but has no effect: %s", place(s.Pos), s.Name, p.inert))
+		remark := fmt.Sprintf("%s%s is accepted but has no effect: %s", place(s.Pos), s.Name, p.inert)
+		if p.quiet {
+			c.QuietRemarks[s.Name] = remark
+		} else {
+			c.Remarks = append(c.Remarks, remark)
 		}
 		return nil
 	}

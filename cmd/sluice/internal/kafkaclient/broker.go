@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,13 +32,16 @@ const (
 
 // BrokerFlags are the flags of a command that speaks Kafka's protocol.
 type BrokerFlags struct {
-	servers  string
-	file     string   // of client properties, read after --command-config
-	Extra    []string // name=value, from flags
-	defaults []clientprops.Setting
-	asking   bool // for administration: settings of other clients are no news
+	servers   string
+	file      string   // of client properties, read after --command-config
+	Extra     []string // name=value, from flags
+	defaults  []clientprops.Setting
+	overrides []flagSetting
+	asking    bool // for administration: settings of other clients are no news
 	// Waits makes the command wait for a broker that is starting, as long as Kafka's tools do.
-	Waits     bool
+	Waits bool
+	// Sync makes a producer wait for each record's acknowledgement before it sends the next.
+	Sync      bool
 	zooKeeper string   // where to look up servers
 	groups    []string // see ForGroups
 }
@@ -62,9 +66,12 @@ func (f *BrokerFlags) WithConfig(cmd *cobra.Command, file, single string) *Broke
 // SetFromFlag sets a property to the value of a flag. The flag's default gives way to files.
 func (f *BrokerFlags) SetFromFlag(cmd *cobra.Command, flag, property string) {
 	given := cmd.Flags().Lookup(flag)
-	if given.Changed {
+	switch {
+	case given.Changed && f.Waits:
+		f.Override(flag, property, given.Value.String())
+	case given.Changed:
 		f.Extra = append([]string{property + "=" + given.Value.String()}, f.Extra...)
-	} else {
+	default:
 		f.SetDefault(property, given.Value.String())
 	}
 }
@@ -74,10 +81,10 @@ func (f *BrokerFlags) SetDefault(property, value string) {
 	f.defaults = append(f.defaults, clientprops.Setting{Name: property, Value: value})
 }
 
-// settings collects the properties. Later ones win: defaults, the environment, files, flags.
+// settings collects the properties. Later ones win: the environment, files, flags.
 func (f *BrokerFlags) settings(cmd *cobra.Command, side clientprops.Side) ([]clientprops.Setting, error) {
 	servers := clientprops.Setting{Name: "bootstrap.servers", Value: f.servers}
-	settings := append([]clientprops.Setting{servers}, f.defaults...)
+	settings := []clientprops.Setting{servers}
 	common, fromFlag := cli.CommandConfig(cmd)
 	for i, path := range []string{common, f.file} {
 		if path == "" {
@@ -111,6 +118,16 @@ func (f *BrokerFlags) Read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 	if err != nil {
 		return nil, err
 	}
+	remarks := f.overridden(settings)
+	settings = slices.Concat(f.defaults, settings)
+	for _, o := range f.overrides {
+		settings = append(settings, o.Setting)
+	}
+	if f.Waits && f.asking {
+		var more []string
+		settings, more = adminSettings(settings)
+		remarks = append(remarks, more...)
+	}
 	c, err := clientprops.Read(side, settings)
 	if err == nil && f.zooKeeper != "" && !cmd.Flags().Changed("bootstrap-server") {
 		server, failed := f.findInZooKeeper(cmd, c)
@@ -125,10 +142,8 @@ func (f *BrokerFlags) Read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 	if err != nil {
 		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
-	if !f.asking {
-		for _, r := range c.Remarks {
-			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", r)
-		}
+	for _, r := range append(remarks, f.remarks(c)...) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", r)
 	}
 	return c, nil
 }

@@ -90,13 +90,13 @@ func DeleteGroups(cmd *cobra.Command, broker *BrokerFlags, form string, names []
 }
 
 func DeleteOffsets(ctx context.Context, c *kadm.Client, o *cli.Outcome, topic string, groups []string) error {
-	found, err := Topics(ctx, c, topic)
+	rows, err := wanted(ctx, c, nil, []string{topic})
 	if err != nil {
 		return err
 	}
 	set := kadm.TopicsSet{}
-	for _, p := range found[0].Partitions {
-		set.Add(topic, p.Partition)
+	for _, row := range rows {
+		set.Add(row.Topic, row.Partition)
 	}
 	for _, g := range groups {
 		answers, err := c.DeleteOffsets(ctx, g, set)
@@ -223,7 +223,13 @@ func wanted(ctx context.Context, c *kadm.Client, committed kadm.OffsetResponses,
 		if err != nil {
 			return nil, err
 		}
-		picked := strings.Split(list, ",")
+		picked := strings.Split(strings.ReplaceAll(list, " ", ""), ",")
+		for _, p := range picked {
+			exists := func(row PartitionRow) bool { return fmt.Sprint(row.Partition) == p }
+			if some && p != "" && !slices.ContainsFunc(found[0].Partitions, exists) {
+				return nil, fmt.Errorf("--topic %s: the topic has no partition %q; want TOPIC or TOPIC:0,1", one, p)
+			}
+		}
 		for _, p := range found[0].Partitions {
 			if !some || slices.Contains(picked, fmt.Sprint(p.Partition)) {
 				rows = append(rows, SeekRow{name, p.Partition, before(committed, name, p.Partition), 0})

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os/signal"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -29,9 +30,10 @@ const lineMax = 16 << 20
 type LineFormat struct {
 	KeySeparator     string // "": the whole line is the value
 	HeadersDelimiter string // "": lines hold no headers
-	HeadersSeparator string
+	HeadersSeparator *regexp.Regexp
 	HeaderSeparator  string
 	NullMarker       string // "": there is none
+	EmptyIsNull      bool   // the empty text is the marker
 	IgnoreError      bool
 	// EncodeKey and EncodeValue, unless nil, turn JSON into a record with a schema id.
 	EncodeKey, EncodeValue func([]byte) ([]byte, error)
@@ -47,16 +49,11 @@ func (f LineFormat) Record(line []byte, number int) (*kgo.Record, error) {
 			return nil, fmt.Errorf("line %d: no headers delimiter %q in %.80q", number, f.HeadersDelimiter, line)
 		}
 		if ok {
-			rest = after
-			for _, h := range strings.Split(string(head), f.HeadersSeparator) {
-				k, v, ok := strings.Cut(h, f.HeaderSeparator)
-				if !ok && h != "" {
-					return nil, fmt.Errorf("line %d: header %.80q: want key%svalue", number, h, f.HeaderSeparator)
-				}
-				if h != "" {
-					r.Headers = append(r.Headers, kgo.RecordHeader{Key: k, Value: f.bytes([]byte(v))})
-				}
+			var err error
+			if r.Headers, err = f.headers(head); err != nil {
+				return nil, fmt.Errorf("line %d: %w", number, err)
 			}
+			rest = after
 		}
 	}
 	if f.KeySeparator != "" {
@@ -72,8 +69,26 @@ func (f LineFormat) Record(line []byte, number int) (*kgo.Record, error) {
 	return r, nil
 }
 
+func (f LineFormat) headers(text []byte) (headers []kgo.RecordHeader, err error) {
+	if f.bytes(text) == nil {
+		return nil, nil
+	}
+	for _, h := range f.HeadersSeparator.Split(string(text), -1) {
+		switch key, value, ok := strings.Cut(h, f.HeaderSeparator); {
+		case h == "":
+		case ok:
+			headers = append(headers, kgo.RecordHeader{Key: key, Value: f.bytes([]byte(value))})
+		case f.IgnoreError:
+			headers = append(headers, kgo.RecordHeader{Key: key})
+		default:
+			return nil, fmt.Errorf("header %.80q: want key%svalue", h, f.HeaderSeparator)
+		}
+	}
+	return headers, nil
+}
+
 func (f LineFormat) bytes(b []byte) []byte {
-	if f.NullMarker != "" && string(b) == f.NullMarker {
+	if (f.NullMarker != "" || f.EmptyIsNull) && string(b) == f.NullMarker {
 		return nil
 	}
 	return append([]byte{}, b...)
@@ -140,6 +155,9 @@ func ProduceLines(cmd *cobra.Command, broker *BrokerFlags, topic string, partiti
 		}
 	}
 	var out recordWriter = stallReporter{w, cmd.ErrOrStderr()}
+	if broker.Sync {
+		out = &syncWriter{recordWriter: out}
+	}
 	if broker.Waits {
 		out = &topicWaiter{recordWriter: out, client: cl, topic: topic, limit: blockTimeout(c), notes: cmd.ErrOrStderr()}
 	}

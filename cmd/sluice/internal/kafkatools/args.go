@@ -43,6 +43,20 @@ var remedies = map[string]string{
 	"delete-config":         "use kafka-configs --alter --topic NAME --delete-config",
 	"blacklist":             "name the topics to read with --include",
 	"disable-rack-aware":    "remove it, or place the replicas with --replica-assignment",
+	"validate-regex":        "use Kafka's own tool; " + otherTools,
+	"broker-logger":         "sluice has one log level; set it with --log-level on the node",
+	"client-metrics":        "sluice does not collect client telemetry",
+	"node-id":               "stop one node with kill",
+	"process-role":          "stop one node with kill",
+}
+
+const otherTools = "Kafka's Java tools work with sluice, and are in the image apache/kafka and at https://kafka.apache.org/downloads"
+
+// rareFlags are abbreviated only where no other flag fits, so --partition still
+// means --partitions, as it did before Kafka added a longer one.
+var rareFlags = []string{
+	"partition-size-limit-per-response", "message-send-max-retries", "max-memory-bytes", "max-partition-memory-bytes", "metadata-expiry-ms",
+	"request-timeout-ms", "retry-backoff-ms", "socket-buffer-size", "sync", "skip-message-on-error", "enable-systest-events",
 }
 
 // Rewrite turns the arguments of one of Kafka's tools into a form that pflag reads. As in
@@ -51,7 +65,7 @@ var remedies = map[string]string{
 func Rewrite(root *cobra.Command, args []string, notes io.Writer) ([]string, error) {
 	cmd, rest, _ := root.Find(args) // cobra reports an unknown command
 	if !slices.Contains(Names, cmd.Name()) {
-		return args, nil
+		return args, checkMissingTool(root, cmd, args)
 	}
 	if isFlag(args[0]) {
 		args = append([]string{cmd.Name()}, rest...)
@@ -70,6 +84,9 @@ func Rewrite(root *cobra.Command, args []string, notes io.Writer) ([]string, err
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", args[0], err)
 			}
+			if len(flag) == 0 {
+				warn(notes, "%s is obsolete and has no effect", word)
+			}
 			if out = append(out, flag...); usedNext {
 				i++
 			}
@@ -80,8 +97,16 @@ func Rewrite(root *cobra.Command, args []string, notes io.Writer) ([]string, err
 			strays = append(strays, i)
 		}
 	}
-	warnOfRepeatedTopic(cmd, out, notes)
+	warnOfRepeatedFlags(cmd, out, notes)
 	return out, checkStrays(out, strays, notes)
+}
+
+// checkMissingTool says where to get a tool of Kafka that is not built in. cobra reports a typo.
+func checkMissingTool(root, found *cobra.Command, args []string) error {
+	if found != root || len(args) == 0 || !strings.HasPrefix(args[0], "kafka-") || len(root.SuggestionsFor(toolName(args[0]))) > 0 {
+		return nil
+	}
+	return fmt.Errorf("%q is not built in; %s", args[0], otherTools)
 }
 
 // checkStrays handles the words at positions, which belong to no flag. Kafka ignores them, and health
@@ -153,12 +178,16 @@ func findFlag(flags *pflag.FlagSet, name string) (*pflag.Flag, error) {
 	}
 }
 
-// abbreviated returns the flags that begin with prefix. Ignored flags do not count, so
-// --partition still means --partitions, as it did before Kafka added a longer one.
+// abbreviated returns the flags that begin with prefix.
 func abbreviated(flags *pflag.FlagSet, prefix string) []string {
 	matches := map[string]bool{}
+	var rare []string
 	flags.VisitAll(func(flag *pflag.Flag) {
-		if strings.HasPrefix(flag.Name, prefix) && flag.Usage != "ignored" {
+		switch {
+		case !strings.HasPrefix(flag.Name, prefix):
+		case slices.Contains(rareFlags, flag.Name):
+			rare = append(rare, flag.Name)
+		default:
 			matches[flag.Name] = true
 		}
 	})
@@ -169,22 +198,32 @@ func abbreviated(flags *pflag.FlagSet, prefix string) []string {
 			}
 		}
 	}
+	if len(matches) == 0 {
+		return rare
+	}
 	return slices.Sorted(maps.Keys(matches))
 }
 
-// warnOfRepeatedTopic does not refuse as Kafka does, because earlier releases took the last one.
-func warnOfRepeatedTopic(cmd *cobra.Command, args []string, notes io.Writer) {
-	topics := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !strings.HasPrefix(arg, "--topic=") })
-	if len(topics) > 1 && cmd.Flags().Lookup("topic").Value.Type() == "string" {
-		_, _ = fmt.Fprintf(notes, "warning: %s uses only the last --topic; run it once for each\n", cmd.Name())
-	}
+// warnOfRepeatedFlags does not refuse as Kafka does, because earlier releases took the last value.
+func warnOfRepeatedFlags(cmd *cobra.Command, args []string, notes io.Writer) {
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		given := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !strings.HasPrefix(arg, "--"+flag.Name+"=") })
+		repeatable := slices.Contains([]string{"stringArray", "func", "boolfunc", "principal"}, flag.Value.Type())
+		if len(slices.Compact(given)) > 1 && !repeatable {
+			warn(notes, "%s uses only the last --%s", cmd.Name(), flag.Name)
+		}
+	})
 }
 
-// setTimeout sets property from a flag in milliseconds. Earlier releases accepted any value.
-func setTimeout(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, flag, property string) {
+// setNumber sets property from a flag. Earlier releases accepted any value.
+func setNumber(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, flag, property string) {
 	value := cmd.Flags().Lookup(flag).Value.String()
 	if _, err := strconv.ParseUint(value, 10, 63); err != nil {
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "warning: --%s %q is ignored: want milliseconds\n", flag, value)
+		want := "a number"
+		if strings.HasSuffix(property, ".ms") {
+			want = "milliseconds"
+		}
+		warn(cmd.ErrOrStderr(), "--%s %q is ignored: want %s", flag, value, want)
 		return
 	}
 	broker.SetFromFlag(cmd, flag, property)

@@ -1,21 +1,27 @@
 package kafkatools
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 )
+
+// tuningFlags of the producer set a property only if they are given.
+var tuningFlags = []struct{ flag, property, usage string }{
+	{"max-partition-memory-bytes", "batch.size", "the older name of --batch-size"},
+	{"message-send-max-retries", "retries", "how often a failed record is sent again"},
+	{"metadata-expiry-ms", "metadata.max.age.ms", "milliseconds between refreshes of the metadata"},
+	{"request-timeout-ms", "request.timeout.ms", "milliseconds to wait for a response"},
+	{"retry-backoff-ms", "retry.backoff.ms", "milliseconds before a retry"},
+}
 
 func newKafkaConsoleProducer() *cobra.Command {
 	cmd, broker := kafkaCommand("kafka-console-producer", "Produce lines as records, like kafka-console-producer.sh", `  sluice kafka-console-producer --bootstrap-server localhost:9092 --topic orders
@@ -33,12 +39,15 @@ func newKafkaConsoleProducer() *cobra.Command {
 	f.Int("timeout", 1000, "milliseconds to wait for a batch to fill (linger.ms)")
 	f.String("max-block-ms", "60000", "milliseconds to wait for a broker, and then for the topic (max.block.ms)")
 	help.SetType(f, "max-block-ms", "int")
-	for _, inert := range []string{"message-send-max-retries", "max-memory-bytes", "max-partition-memory-bytes",
-		"metadata-expiry-ms", "request-timeout-ms", "retry-backoff-ms", "socket-buffer-size"} {
-		f.String(inert, "", "ignored")
+	for _, tuning := range tuningFlags {
+		f.String(tuning.flag, "", tuning.usage+" ("+tuning.property+")")
+		help.SetType(f, tuning.flag, "int")
+	}
+	for _, inert := range []string{"max-memory-bytes", "socket-buffer-size"} {
+		f.String(inert, "", inertUsage)
 		help.SetType(f, inert, "int")
 	}
-	f.Bool("sync", false, "ignored")
+	f.BoolVar(&broker.Sync, "sync", false, "send one record at a time, and none after one that fails")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *topic == "" {
 			return &cli.UsageError{Err: errors.New("kafka-console-producer: want --topic")}
@@ -46,7 +55,7 @@ func newKafkaConsoleProducer() *cobra.Command {
 		if *class != defaultReader && *class != "kafka.tools.ConsoleProducer$LineMessageReader" {
 			return &cli.UsageError{Err: fmt.Errorf("--line-reader %s: Java classes cannot be loaded; want %s", *class, defaultReader)}
 		}
-		given, err := withFile(*file, *properties)
+		given, err := readProperties(*file, *properties, cmd.ErrOrStderr())
 		if err != nil {
 			return err
 		}
@@ -58,7 +67,12 @@ func newKafkaConsoleProducer() *cobra.Command {
 		broker.SetFromFlag(cmd, "request-required-acks", "acks")
 		broker.SetFromFlag(cmd, "batch-size", "batch.size")
 		broker.SetFromFlag(cmd, "timeout", "linger.ms")
-		setTimeout(cmd, broker, "max-block-ms", "max.block.ms")
+		setNumber(cmd, broker, "max-block-ms", "max.block.ms")
+		for _, tuning := range tuningFlags {
+			if f.Changed(tuning.flag) {
+				setNumber(cmd, broker, tuning.flag, tuning.property)
+			}
+		}
 		var prompt func()
 		if cli.IsTerminal(cmd.InOrStdin()) {
 			prompt = func() { fmt.Fprint(cmd.OutOrStdout(), ">") }
@@ -70,34 +84,46 @@ func newKafkaConsoleProducer() *cobra.Command {
 }
 
 // readerFormat reads the properties of Kafka's LineMessageReader.
-func readerFormat(properties []string) (kafkaclient.LineFormat, error) {
-	f := kafkaclient.LineFormat{}
-	values := map[string]string{"key.separator": "\t", "headers.delimiter": "\t", "headers.separator": ",", "headers.key.separator": ":"}
-	for _, p := range properties {
-		k, v, ok := strings.Cut(p, "=")
-		if !ok {
-			return f, &cli.UsageError{Err: fmt.Errorf("--property %s: want name=value", p)}
-		}
-		switch k {
-		case "parse.key", "key.separator", "parse.headers", "headers.delimiter", "headers.separator", "headers.key.separator", "null.marker", "ignore.error":
-			values[k] = v
-		default:
-			return f, &cli.UsageError{Err: fmt.Errorf("--property %s: kafka-console-producer has no such property", p)}
-		}
+func readerFormat(p *properties) (kafkaclient.LineFormat, error) {
+	marker, marked := p.lookup("null.marker")
+	f := kafkaclient.LineFormat{
+		KeySeparator:     separatorIf(p, "parse.key", "key.separator"),
+		HeadersDelimiter: separatorIf(p, "parse.headers", "headers.delimiter"),
+		HeadersSeparator: separatorPattern(p.text("headers.separator", ",")),
+		HeaderSeparator:  p.text("headers.key.separator", ":"),
+		NullMarker:       marker,
+		EmptyIsNull:      marked && marker == "",
+		IgnoreError:      p.boolean("ignore.error", false),
 	}
-	if values["parse.key"] == "true" {
-		f.KeySeparator = unescape(values["key.separator"])
+	if problems := p.unread(); len(problems) > 0 {
+		return f, &cli.UsageError{Err: fmt.Errorf("kafka-console-producer: the line reader has %s", strings.Join(problems, ", and "))}
 	}
-	if values["parse.headers"] == "true" {
-		f.HeadersDelimiter = unescape(values["headers.delimiter"])
-	}
-	f.HeadersSeparator, f.HeaderSeparator = values["headers.separator"], values["headers.key.separator"]
-	f.NullMarker, f.IgnoreError = values["null.marker"], values["ignore.error"] == "true"
 	return f, nil
 }
 
-// unescape lets people write \t in a shell.
-func unescape(s string) string { return strings.NewReplacer(`\t`, "\t", `\n`, "\n").Replace(s) }
+// separatorIf returns the separator of a part of the line, or "" if parse does not switch that part on.
+func separatorIf(p *properties, parse, name string) string {
+	_, given := p.lookup(name)
+	on, separator := p.boolean(parse, false), p.separator(name, "\t")
+	switch {
+	case on && separator == "":
+		warn(p.notes, "%s has no effect while %s is empty", parse, name)
+	case on:
+		return separator
+	case given:
+		warn(p.notes, "%s has no effect without %s=true", name, parse)
+	}
+	return ""
+}
+
+// separatorPattern reads a regular expression, as Kafka does. What could not separate
+// anything as one, such as | or a dot, stands for itself.
+func separatorPattern(text string) *regexp.Regexp {
+	if pattern, err := regexp.Compile(text); err == nil && len(text) > 1 && !pattern.MatchString("") {
+		return pattern
+	}
+	return regexp.MustCompile(regexp.QuoteMeta(strings.ToValidUTF8(text, "\uFFFD")))
+}
 
 func newKafkaConsoleConsumer() *cobra.Command {
 	cmd, broker := kafkaCommand("kafka-console-consumer", "Print records, like kafka-console-consumer.sh", `  sluice kafka-console-consumer --bootstrap-server localhost:9092 --topic orders --from-beginning
@@ -105,34 +131,42 @@ func newKafkaConsoleConsumer() *cobra.Command {
 	f := cmd.Flags()
 	topic := f.String("topic", "", "topic name")
 	broker.WithZooKeeper(cmd)
-	include := f.String("include", "", "regular expression of topics to consume")
+	include := f.String("include", "", "regular expression that matches the whole name of the topics to consume")
 	group := f.String("group", "", "consumer group id")
 	beginning := f.Bool("from-beginning", false, "start at the earliest offset if the group has no committed offset")
 	partition := f.Int32("partition", -1, "only this partition")
 	offset := f.String("offset", "latest", "with --partition: start at earliest, latest or this offset")
 	most := f.Int64("max-messages", 0, "exit after this many records")
 	idle := f.Int("timeout-ms", 0, "exit after this many milliseconds without a record")
-	isolation := f.String("isolation-level", "read_uncommitted", "read_uncommitted or read_committed")
-	properties := f.StringArray("property", nil, "formatter property as name=value: print.key, print.value, print.timestamp, print.offset, print.partition, print.headers, key.separator, line.separator, null.literal, headers.separator")
+	f.String("isolation-level", "read_uncommitted", "read_uncommitted or read_committed")
+	properties := f.StringArray("property", nil, "formatter property as name=value: print.key, print.value, print.timestamp, print.offset, print.partition, print.epoch, print.delivery, print.headers, key.separator, line.separator, null.literal, headers.separator, key.deserializer, value.deserializer, headers.deserializer")
 	f.StringArrayVar(&broker.Extra, "command-property", nil, "consumer property as name=value; repeatable")
 	class := f.String("formatter", defaultFormatter, "formatter class: the default, or OffsetsMessageFormatter for __consumer_offsets")
 	file := f.String("formatter-config", "", "properties file for the formatter")
-	for _, inert := range []string{"key-deserializer", "value-deserializer"} {
-		f.String(inert, "", "ignored: records are printed as bytes")
+	for _, part := range []string{"key", "value"} {
+		f.String(part+"-deserializer", "", "class that turns the "+part+"s into text, such as "+serializationPackage+"LongDeserializer")
 	}
-	f.Bool("skip-message-on-error", false, "ignored")
-	f.Bool("enable-systest-events", false, "ignored")
+	skip := f.Bool("skip-message-on-error", false, "warn of a record that cannot be deserialized, instead of exiting")
+	f.Bool("enable-systest-events", false, inertUsage)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if (*topic == "") == (*include == "") {
 			return &cli.UsageError{Err: errors.New("kafka-console-consumer: want exactly one of --topic, --include")}
 		}
-		print, err := formatterOf(*class, *file, *properties)
+		if *include != "" && *partition >= 0 {
+			return &cli.UsageError{Err: errors.New("kafka-console-consumer: --partition needs --topic, not --include")}
+		}
+		given, err := readProperties(*file, append(deserializerFlags(cmd), *properties...), cmd.ErrOrStderr())
+		if err != nil {
+			return err
+		}
+		print, err := formatterOf(*class, given)
 		if err != nil {
 			return err
 		}
 		start := "latest"
 		if *beginning {
 			start = "earliest"
+			broker.Override("from-beginning", "auto.offset.reset", start)
 		}
 		if cmd.Flags().Changed("offset") {
 			if *partition < 0 {
@@ -144,16 +178,25 @@ func newKafkaConsoleConsumer() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		broker.Extra = append([]string{"isolation.level=" + *isolation}, broker.Extra...)
-		r := kafkaclient.Reading{Broker: broker, Topics: []string{*topic}, Group: *group, Partition: *partition, At: at,
-			Asked: *beginning || cmd.Flags().Changed("offset"), Most: *most, Idle: time.Duration(*idle) * time.Millisecond, Print: print}
+		broker.SetFromFlag(cmd, "isolation-level", "isolation.level")
+		if *group != "" {
+			broker.Override("group", "group.id", *group)
+		}
+		r := kafkaclient.Reading{Broker: broker, Topics: []string{*topic}, Partition: *partition, At: at,
+			Asked: *beginning || f.Changed("offset"), Most: *most, Print: onUnreadable(print, *skip, cmd.ErrOrStderr())}
+		if f.Changed("timeout-ms") && *idle >= 0 {
+			r.Idle = time.Duration(max(*idle, 1)) * time.Millisecond
+		}
 		if *include != "" {
 			if _, err := regexp.Compile(*include); err != nil {
 				return &cli.UsageError{Err: fmt.Errorf("--include %s: %w", *include, err)}
 			}
-			r.Topics, r.Pattern = []string{*include}, true
+			r.Topics, r.Pattern = []string{"^(?:" + *include + ")$"}, true
 		}
-		n, err := r.Run(cmd)
+		var n int64
+		if *most != 0 || !f.Changed("max-messages") {
+			n, err = r.Run(cmd)
+		}
 		if err == nil || errors.Is(err, cmd.Context().Err()) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "Processed a total of %d messages\n", n)
 		}
@@ -162,56 +205,12 @@ func newKafkaConsoleConsumer() *cobra.Command {
 	return cmd
 }
 
-// formatter reads the properties of Kafka's DefaultMessageFormatter.
-func formatter(properties []string) (kafkaclient.PrintFunc, error) {
-	v := map[string]string{"print.value": "true", "key.separator": "\t", "line.separator": "\n", "headers.separator": ",", "null.literal": "null"}
-	for _, p := range properties {
-		k, value, ok := strings.Cut(p, "=")
-		if !ok {
-			return nil, &cli.UsageError{Err: fmt.Errorf("--property %s: want name=value", p)}
+// deserializerFlags returns the formatter's properties that flags stand for.
+func deserializerFlags(cmd *cobra.Command) (pairs []string) {
+	for _, part := range []string{"key", "value"} {
+		if class := cmd.Flags().Lookup(part + "-deserializer").Value.String(); class != "" {
+			pairs = append(pairs, part+".deserializer="+class)
 		}
-		v[k] = value
 	}
-	on := func(name string) bool { return v[name] == "true" }
-	separator, end, null := unescape(v["key.separator"]), unescape(v["line.separator"]), v["null.literal"]
-	text := func(b []byte) string {
-		if b == nil {
-			return null
-		}
-		return string(b)
-	}
-	return func(w *bufio.Writer, r *kgo.Record) error {
-		var parts []string
-		if on("print.timestamp") {
-			kind := "CreateTime"
-			if r.Attrs.TimestampType() == 1 {
-				kind = "LogAppendTime"
-			}
-			parts = append(parts, kind+":"+strconv.FormatInt(r.Timestamp.UnixMilli(), 10))
-		}
-		if on("print.partition") {
-			parts = append(parts, "Partition:"+strconv.Itoa(int(r.Partition)))
-		}
-		if on("print.offset") {
-			parts = append(parts, "Offset:"+strconv.FormatInt(r.Offset, 10))
-		}
-		if on("print.headers") {
-			var hs []string
-			for _, h := range r.Headers {
-				hs = append(hs, h.Key+":"+text(h.Value))
-			}
-			if len(hs) == 0 {
-				hs = []string{"NO_HEADERS"}
-			}
-			parts = append(parts, strings.Join(hs, v["headers.separator"]))
-		}
-		if on("print.key") {
-			parts = append(parts, text(r.Key))
-		}
-		if on("print.value") {
-			parts = append(parts, text(r.Value))
-		}
-		_, err := w.WriteString(strings.Join(parts, separator) + end)
-		return err
-	}, nil
+	return pairs
 }

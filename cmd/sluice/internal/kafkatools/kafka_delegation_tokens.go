@@ -64,6 +64,9 @@ func newKafkaDelegationTokens() *cobra.Command {
 		if a.hmac, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(*hmac, "=")); err != nil {
 			return &cli.UsageError{Err: fmt.Errorf("%s: --hmac is not base64; copy it from the HMAC column of --describe", cmd.Name())}
 		}
+		if action == "create" && len(a.owners) > 1 {
+			warn(cmd.ErrOrStderr(), "--create uses only the first --owner-principal")
+		}
 		return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
 			err := tokenActions[action].run(a, ctx, c, cmd.OutOrStdout())
 			code, _ := errors.AsType[*kerr.Error](err)

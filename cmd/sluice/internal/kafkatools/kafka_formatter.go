@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -15,7 +16,6 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
-	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
 const (
@@ -25,44 +25,46 @@ const (
 
 // formatters are the classes of kafka-console-consumer --formatter that there are
 // here, with the names they had before Kafka 4.
-var formatters = map[string]func(properties []string) (kafkaclient.PrintFunc, error){
+var formatters = map[string]func(*properties) kafkaclient.PrintFunc{
 	defaultFormatter:                                                       formatter,
 	"kafka.tools.DefaultMessageFormatter":                                  formatter,
 	"org.apache.kafka.tools.consumer.OffsetsMessageFormatter":              printing(commitAsJSON),
 	"kafka.coordinator.group.GroupMetadataManager$OffsetsMessageFormatter": printing(commitAsText),
 }
 
-func printing(print kafkaclient.PrintFunc) func([]string) (kafkaclient.PrintFunc, error) {
-	return func([]string) (kafkaclient.PrintFunc, error) { return print, nil }
+func printing(print kafkaclient.PrintFunc) func(*properties) kafkaclient.PrintFunc {
+	return func(*properties) kafkaclient.PrintFunc { return print }
 }
 
-// formatterOf finds a class, with the properties of a file before others.
-func formatterOf(class, file string, properties []string) (kafkaclient.PrintFunc, error) {
+// formatterOf finds a class, and warns of the properties that it does not read.
+func formatterOf(class string, p *properties) (kafkaclient.PrintFunc, error) {
 	format, known := formatters[class]
 	if !known {
 		return nil, &cli.UsageError{Err: fmt.Errorf("--formatter %s: Java classes cannot be loaded; want %s", class, strings.Join(slices.Sorted(maps.Keys(formatters)), ", "))}
 	}
-	properties, err := withFile(file, properties)
-	if err != nil {
-		return nil, err
+	print := format(p)
+	for _, problem := range p.unread() {
+		warn(p.notes, "the formatter has %s, and ignores it", problem)
 	}
-	return format(properties)
+	return print, nil
 }
 
-// withFile puts the properties of a file before those that were given.
-func withFile(file string, given []string) ([]string, error) {
-	if file == "" {
-		return given, nil
+// onUnreadable decides what follows a record that print cannot format: the next one, or the end.
+func onUnreadable(print kafkaclient.PrintFunc, skip bool, notes io.Writer) kafkaclient.PrintFunc {
+	return func(w *bufio.Writer, r *kgo.Record) error {
+		unreadable := print(w, r)
+		if unreadable == nil {
+			return nil
+		}
+		if err := w.Flush(); err != nil { // the fault is the output's, not the record's
+			return err
+		}
+		if !skip {
+			return fmt.Errorf("%w; --skip-message-on-error skips such records", unreadable)
+		}
+		warn(notes, "skipped a record: %v", unreadable)
+		return nil
 	}
-	settings, err := clientprops.ReadFile(file, "")
-	if err != nil {
-		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
-	}
-	var all []string
-	for _, s := range settings {
-		all = append(all, s.Name+"="+s.Value)
-	}
-	return append(all, given...), nil
 }
 
 // commitOf reads a record of __consumer_offsets. Others than those of committed

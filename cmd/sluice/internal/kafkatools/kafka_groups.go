@@ -41,7 +41,7 @@ func newKafkaConsumerGroups() *cobra.Command {
 	types := f.String("type", "", "with --list: show the group type, and optionally filter by it: classic,consumer")
 	f.Lookup("state").NoOptDefVal, f.Lookup("type").NoOptDefVal = noFilter, noFilter
 	f.Bool("offsets", false, "with --describe: show offsets and lag (the default)")
-	f.Bool("verbose", false, "with --members: show each member's assignment")
+	f.Bool("verbose", false, "with --describe: also show epochs, and each member's assignment")
 	execute := f.Bool("execute", false, "with --reset-offsets: commit the new offsets")
 	f.Bool("dry-run", false, "with --reset-offsets: only show the new offsets (the default)")
 	f.Bool("export", false, "with --reset-offsets: print the offsets as CSV, for --from-file")
@@ -64,10 +64,13 @@ func newKafkaConsumerGroups() *cobra.Command {
 		if action != "list" && len(*names) == 0 && !*every {
 			return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --%s: want --group or --all-groups", action)}
 		}
+		if action == "delete-offsets" && len(*only) == 0 {
+			return &cli.UsageError{Err: errors.New("kafka-consumer-groups --delete-offsets: want --topic")}
+		}
 		if action == "describe" && *states != "" && *states != noFilter {
 			return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --describe: --state takes no value (%s)", *states)}
 		}
-		setTimeout(cmd, broker, "timeout", "default.api.timeout.ms")
+		setNumber(cmd, broker, "timeout", "default.api.timeout.ms")
 		return broker.ForGroups(*names...).Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			c := kadm.NewClient(cl)
 			if action == "list" {
@@ -209,6 +212,16 @@ func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, cl *kgo.Client
 			for _, p := range g.Lag {
 				rows = append(rows, []string{g.Name, p.Topic, fmt.Sprint(p.Partition), kafkaclient.Known(p.Committed), kafkaclient.Known(p.End), kafkaclient.Known(p.Lag),
 					cli.OrDash(p.Member), cli.OrDash(p.Host), cli.OrDash(p.Client)})
+			}
+		}
+		if cmd.Flags().Changed("verbose") && !members {
+			add := addLeaderEpochs
+			if state {
+				add = addGroupEpochs
+			}
+			if err := add(ctx, kadm.NewClient(cl), g, rows); err != nil {
+				failed = errors.Join(failed, kafkaclient.Refusal("describe the epochs of group "+g.Name, err, ""))
+				continue
 			}
 		}
 		// Kafka's tool has an empty line before each group.

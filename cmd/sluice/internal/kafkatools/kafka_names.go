@@ -52,6 +52,7 @@ func Commands(version string) []*cobra.Command {
 		newKafkaDelegationTokens(), newKafkaCluster(), newKafkaMetadataQuorum(), newKafkaServerStop(), newCub(),
 	}
 	for _, cmd := range all {
+		reportUnusedFlags(cmd)
 		cmd.Version = version
 		cmd.SetVersionTemplate("sluice {{.Version}}\n")
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -53,7 +54,11 @@ func pickPartitions(topic, partitions, both string) (picked func(topic string, p
 	if both == "" {
 		wanted := map[string]bool{}
 		for _, p := range strings.Split(partitions, ",") {
-			wanted[strings.TrimSpace(p)] = true
+			p = strings.TrimSpace(p)
+			if _, err := strconv.ParseInt(p, 10, 32); err != nil && p != "" {
+				return nil, &cli.UsageError{Err: fmt.Errorf("--partitions %s: want numbers, such as 0,1; --topic-partitions takes ranges", partitions)}
+			}
+			wanted[p] = true
 		}
 		return func(_ string, p int32) bool { return partitions == "" || wanted[fmt.Sprint(p)] }, nil
 	}
@@ -127,6 +132,9 @@ func writeOffsets(ctx context.Context, w, warn io.Writer, c *kadm.Client, found 
 			return &cli.UsageError{Err: fmt.Errorf("--time %s: want latest, earliest, max-timestamp, earliest-local, latest-tiered or ms since the epoch", at)}
 		}
 		listed, err = c.ListOffsetsAfterMilli(ctx, ms, names...)
+		for _, partitions := range listed { // kadm gives the end offset where no record is that late
+			maps.DeleteFunc(partitions, func(_ int32, o kadm.ListedOffset) bool { return o.Timestamp < 0 })
+		}
 	}
 	if !kafkaclient.Leaderless(err) {
 		return kafkaclient.Refusal("list offsets", err, "")

@@ -59,7 +59,7 @@ func TestDurationsAreReadAsJavaWritesThem(t *testing.T) {
 
 // The line reader has the rules of Kafka's own.
 func TestALineBecomesARecordAsInKafka(t *testing.T) {
-	f, err := readerFormat([]string{"parse.key=true", "parse.headers=true", `headers.delimiter=\t`, "key.separator=:", "null.marker=NULL"})
+	f, err := readerFormat(propertiesOf(t, t.Output(), "parse.key=true", "parse.headers=true", `headers.delimiter=\t`, "key.separator=:", "null.marker=NULL"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestALineBecomesARecordAsInKafka(t *testing.T) {
 	if _, err := f.Record([]byte("a:1\tno key"), 7); err == nil || !strings.Contains(err.Error(), "line 7") {
 		t.Fatalf("a line without a key: %v", err)
 	}
-	if _, err := readerFormat([]string{"parse.kye=true"}); err == nil {
+	if _, err := readerFormat(propertiesOf(t, t.Output(), "parse.kye=true")); err == nil {
 		t.Fatal("a property that does not exist is taken")
 	}
 }

@@ -48,7 +48,7 @@ func newKafkaTopics() *cobra.Command {
 	f.Bool("unavailable-partitions", false, "with --describe: only partitions without a leader")
 	f.Bool("under-min-isr-partitions", false, "with --describe: only partitions with fewer replicas in sync than min.insync.replicas")
 	f.Bool("at-min-isr-partitions", false, "with --describe: only partitions with exactly min.insync.replicas in sync")
-	f.Int("partition-size-limit-per-response", 0, "ignored")
+	f.Int("partition-size-limit-per-response", 0, inertUsage)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		action, err := oneAction(cmd, "create", "list", "describe", "alter", "delete")
 		if err != nil {
@@ -258,7 +258,7 @@ func kafkaDescribe(ctx context.Context, cmd *cobra.Command, c *kadm.Client, foun
 	given := cmd.Flags().Changed
 	var reports []func(kafkaclient.PartitionRow, int) bool
 	for flag, report := range partitionReports {
-		if given(flag) {
+		if given(flag) && !given("topics-with-overrides") {
 			reports = append(reports, report)
 		}
 	}
