@@ -66,5 +66,6 @@ jobs:
           join "$version-jre" "$version-jre"
           if [[ $version != *-* ]]; then # not a prerelease
             join latest "$version"
+            join "8.$version" "$version" # Testcontainers reads a tag as Confluent's version
             join jre "$version-jre"
           fi

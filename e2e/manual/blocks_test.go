@@ -43,26 +43,28 @@ func unindented(text string) string {
 	return b.String()
 }
 
-// goExamples is the source of all test files that have an Example, unindented.
-func goExamples(t *testing.T) string {
+// testedExamples is the source of all test files that have an Example, and of the programs
+// that packaging/test/testcontainers.sh runs, unindented.
+func testedExamples(t *testing.T) string {
 	t.Helper()
 	var all strings.Builder
 	for _, path := range filesOf(t, repository) {
-		if !strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "e2e/") {
+		program := strings.HasPrefix(path, "packaging/test/testcontainers/") && strings.Contains(path, ".")
+		if !program && (!strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "e2e/")) {
 			continue
 		}
 		text, err := fs.ReadFile(repository, path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(string(text), "\nfunc Example") {
+		if program || strings.Contains(string(text), "\nfunc Example") {
 			all.WriteString(unindented(string(text)))
 		}
 	}
 	return all.String()
 }
 
-var elision = regexp.MustCompile(`(?m)^// (\.\.\.|…)\n`)
+var elision = regexp.MustCompile(`(?m)^(//|#) (\.\.\.|…)\n`)
 
 // uncheckedBlocks reports the blocks that break the conventions listed in run_test.go.
 func uncheckedBlocks(p docPage, examples string) (errs []error) {
@@ -83,14 +85,14 @@ func uncheckedBlocks(p docPage, examples string) (errs []error) {
 			if !b.notRun() && !json.Valid([]byte(b.text())) {
 				errs = append(errs, p.errorf(b.line, "the block is not valid JSON"))
 			}
-		case "go":
+		case "go", "java", "js", "python":
 			for _, part := range elision.Split(unindented(b.text()), -1) {
 				if !b.notRun() && !strings.Contains(examples, part) {
 					errs = append(errs, p.errorf(b.line, "this code is in no test file with an Example:\n%s", part))
 				}
 			}
 		default:
-			errs = append(errs, p.errorf(b.line, "unknown language %q: use sh, properties, yaml, json, go, mermaid or text", b.language))
+			errs = append(errs, p.errorf(b.line, "unknown language %q: use sh, properties, yaml, json, go, java, js, python, mermaid or text", b.language))
 		}
 	}
 	return errs
@@ -174,7 +176,7 @@ func unknownCommands(p docPage, help helpTexts) (errs []error) {
 }
 
 func TestDocsBlocksFollowTheConventions(t *testing.T) {
-	examples := goExamples(t)
+	examples := testedExamples(t)
 	var notRun []string
 	for _, p := range pagesOf(t, repository, inManual) {
 		reportAll(t, uncheckedBlocks(p, examples))

@@ -16,6 +16,10 @@ fi
 if ! have goreleaser actionlint helm kubelet && have micromamba; then
   micromamba create -y -q -p "$dir" -c conda-forge goreleaser actionlint etcd kubernetes-helm kubernetes-{server,client,node}=1.34
 fi
+# Testcontainers needs a newer Node.js than Debian 12 has.
+if [ ! -x "$dir/node/bin/node" ] && have micromamba; then
+  micromamba create -y -q -p "$dir/node" -c conda-forge nodejs=22
+fi
 # Debian 12's podman-compose mangles ${VAR-} and ignores profiles.
 if ! have podman-compose && have python3 && python3 -m venv "$dir/venv"; then
   "$dir/venv/bin/pip" install -q podman-compose==1.6.0
