@@ -25,7 +25,7 @@ func (r Ref) ServeStreamsGroups(ctx context.Context) error {
 		return err
 	}
 	if r.Image().Enabled(featureStreams) {
-		return refuse(kerr.UnsupportedVersion, "streams groups are switched off: run kafka-features upgrade --feature streams.version=1")
+		return refuse(kerr.UnsupportedVersion, "streams groups are switched off; with Kafka's tools, run: kafka-features upgrade --feature streams.version=1")
 	}
 	if err := r.confirmSupport(ctx, featureStreams); err != nil {
 		return err

@@ -93,6 +93,9 @@ exits 78 'PORT_COMMAND: the command failed' --env PORT_COMMAND=true --env 'KAFKA
 exits 78 'CUSTOM_INIT_SCRIPT failed' --env 'CUSTOM_INIT_SCRIPT=false; true' sluice
 exits 2 'password=PASSWORD' sluice kafka-storage format --add-scram 'SCRAM-SHA-256=[name=alice]'
 exits 2 'unknown command "topik"' sluice topik
+exits 0 'warning: kafka-storage: --feature has no effect' sluice kafka-storage format --feature share.version=1
+exits 127 'kafka-features.sh is not in this image; .*apache/kafka' sluice /opt/kafka/bin/kafka-features.sh describe
+exits 127 'kafka-log-dirs is not in this image' sluice kafka-log-dirs --describe
 
 step "SIGTERM ends a start step"
 echo 'sleep 600' >"$work/slow.sh"
@@ -122,7 +125,7 @@ echo client.id=init >"$work/client.properties"
 says '^good$' podman run --rm --network container:node --volume "$work/client.properties:/home/appuser/client.properties" \
   sluice kafka-topics --bootstrap-server localhost:9092 --command-config client.properties --list
 
-# The variables and scripts of Testcontainers' Kafka modules, in outline.
+# The variables and scripts of Testcontainers' Kafka modules, in outline. testcontainers.sh runs the modules.
 kafka=(--env CLUSTER_ID=4L6g3nShT-eMCtK--X86sw --env KAFKA_NODE_ID=1 --env 'KAFKA_PROCESS_ROLES=broker,controller'
   --env 'KAFKA_LISTENERS=PLAINTEXT://:9092,BROKER://:9093,CONTROLLER://:9094' --env KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9094
   --env 'KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT'
