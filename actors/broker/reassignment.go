@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -231,7 +232,7 @@ func (s *shepherd) done(at place, w way, err error) {
 		s.owner.loop.nudge()
 	} else {
 		if !errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrSuperseded) {
-			s.owner.env.Log.Warn("partition reassignment failed; retrying", "to", w.nodes, "err", err)
+			s.owner.env.Log.Warn("partition reassignment failed; retrying", "to", brokerid.Map(w.nodes, brokerid.Of), "err", err)
 		}
 		delete(s.ways, at) // the next look tries again
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -246,7 +247,7 @@ func (h *heldLogs) advance(ctx context.Context, held map[place]heldLog, takeover
 			}
 		}
 		if err != nil && ctx.Err() == nil {
-			h.env.Log.Warn("cannot move a partition that is being recovered; retrying", "partition", id, "to", target, "err", err)
+			h.env.Log.Warn("cannot move a partition that is being recovered; retrying", "partition", id, "to", brokerid.Map(target, brokerid.Of), "err", err)
 		}
 	}
 }

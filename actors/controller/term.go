@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -382,7 +383,7 @@ func (a *Actor) members(now time.Time) {
 	}
 	w := &wish{v, l}
 	a.wish = w
-	a.env.Log.Info("changing the metadata quorum", "voters", v, "learners", l)
+	a.env.Log.Info("changing the metadata quorum", "voters", brokerid.Map(v, brokerid.Of), "learners", brokerid.Map(l, brokerid.Of))
 	tell := a.tell
 	a.env.Metadata.SetMembers(v, l, func(err error) { tell(membered{w, err}) })
 }

@@ -18,8 +18,9 @@ import (
 type kraftNode struct {
 	id                 int
 	roles              string
-	client, controller string // addresses
-	more               string // further lines
+	client, controller string   // addresses
+	more               string   // further lines
+	wrap               []string // see harness.Command
 	*harness.Node
 }
 
@@ -58,7 +59,7 @@ func (n *kraftNode) begin(t *testing.T, dir, shared string, flags ...string) {
 	text := fmt.Sprintf("process.roles=%s\nnode.id=%d\nlisteners=%s\ncontroller.listener.names=CONTROLLER\nlog.dirs=%s\n", n.roles, n.id, strings.Join(listeners, ","), path)
 	harness.WriteFile(t, path+".properties", text+shared+n.more)
 	args := append([]string{"serve", "--server-properties", path + ".properties", "--http", "127.0.0.1:0", "--ready-json"}, flags...)
-	n.Node = harness.Start(t, path+".stderr", harness.Command(nil, args...))
+	n.Node = harness.Start(t, path+".stderr", harness.Command(n.wrap, args...))
 }
 
 func TestKRaftFilesFormACluster(t *testing.T) {
@@ -70,7 +71,7 @@ func TestKRaftFilesFormACluster(t *testing.T) {
 		ids     bool
 		want    []int32
 	}{
-		"voters from id 0":     {tier.Long, 0, []string{both, both, both}, true, []int32{1, 2, 1000000}},
+		"voters from id 0":     {tier.Long, 0, []string{both, both, both}, true, []int32{0, 1, 2}},
 		"bootstrap servers":    {tier.Full, 1, []string{both, both, both}, false, []int32{1, 2, 3}},
 		"separate controllers": {tier.Long, 1, []string{"controller", "controller", "controller", "broker", "broker", "broker"}, true, []int32{4, 5, 6}},
 	} {

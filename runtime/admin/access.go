@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
 // Errors of a request that is not served because of who sent it.
@@ -23,8 +24,9 @@ type response struct {
 	server  *Server
 	route   route
 	caller  httpauth.Caller
-	status  int // 0 is 200
-	request any // the decoded body
+	forNode bool // see peerhttp.ForOwnUse
+	status  int  // 0 is 200
+	request any  // the decoded body
 }
 
 func (w *response) WriteHeader(status int) {
@@ -58,7 +60,7 @@ func (s *Server) checked(to route) http.HandlerFunc {
 			s.deny(w, r, refused)
 			return
 		}
-		out, finished := &response{ResponseWriter: w, server: s, route: to, caller: caller}, false
+		out, finished := &response{ResponseWriter: w, server: s, route: to, caller: caller, forNode: peerhttp.ForOwnUse(r)}, false
 		if to.role == httpauth.Admin && to.pattern != tapPoll {
 			// Deferred, so that a request whose handler panics is recorded too.
 			defer func() { guard.Audit.Record(out.event(to.pattern, finished)) }()

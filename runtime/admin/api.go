@@ -166,7 +166,7 @@ func refuseBody(w http.ResponseWriter, err error) {
 }
 
 func answer(w http.ResponseWriter, code int, v any) {
-	text, err := json.Marshal(v)
+	text, err := json.Marshal(withBrokerIDs(w, v))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return

@@ -31,8 +31,8 @@ type Clustered interface {
 // ClusterStatus is a cluster at one moment, as one node sees it.
 type ClusterStatus struct {
 	ID         string `json:"id"`
-	Asked      string `json:"asked"`      // the node that answers
-	Controller int32  `json:"controller"` // the node that changes the metadata; -1: none
+	Asked      string `json:"asked"`                  // the node that answers
+	Controller int32  `json:"controller" broker:"id"` // the node that changes the metadata; -1: none
 	// Headless says why there is none, where an operator has to do something about it.
 	Headless string `json:"headless,omitempty"`
 	// Failed names an actor of the answering node's broker that is no longer restarted.
@@ -72,7 +72,7 @@ type ClusterStatus struct {
 
 // ClusterNode is a node of a cluster.
 type ClusterNode struct {
-	Number int32  `json:"number"`
+	Number int32  `json:"number" broker:"id"`
 	Name   string `json:"name"`
 	Kafka  string `json:"kafka"` // HOST:PORT as clients reach it
 	Rack   string `json:"rack,omitempty"`
@@ -133,8 +133,8 @@ func (a PinnedAgent) String() string {
 type Move struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
-	From      []int32 `json:"from,omitempty"`
-	To        []int32 `json:"to"` // nil takes back a move that is under way
+	From      []int32 `json:"from,omitempty" broker:"id"`
+	To        []int32 `json:"to" broker:"id"` // nil takes back a move that is under way
 }
 
 func (m Move) String() string { return fmt.Sprintf("%s-%d", m.Topic, m.Partition) }
@@ -143,8 +143,8 @@ func (m Move) String() string { return fmt.Sprintf("%s-%d", m.Topic, m.Partition
 type StuckPartition struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
-	Nodes     []int32 `json:"nodes"`  // that have a replica, or are to get one
-	Reason    string  `json:"reason"` // with the next step
+	Nodes     []int32 `json:"nodes" broker:"id"` // that have a replica, or are to get one
+	Reason    string  `json:"reason"`            // with the next step
 }
 
 func (p StuckPartition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }

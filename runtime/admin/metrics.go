@@ -23,7 +23,8 @@ import (
 // metrics serves the node's status in Prometheus' format, with the process' own.
 func (s *Server) metrics() http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(collector{s.snapshot, s.node.Actors.ActorTree, s.node.Reporter.Traffic, s.o.Access, s.o.PartitionMetrics, newBrokerCollector(s.o.JMXExporterMetrics)},
+	status := func() Status { return s.node.showBrokerIDs(s.snapshot()).(Status) }
+	r.MustRegister(collector{status, s.node.Actors.ActorTree, s.node.Reporter.Traffic, s.o.Access, s.o.PartitionMetrics, newBrokerCollector(s.o.JMXExporterMetrics)},
 		s.chaos, s.fleet(), linkAPI{s},
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -122,7 +122,7 @@ type Status struct {
 // KafkaStatus is a node in its role of a broker.
 type KafkaStatus struct {
 	Cluster     string        `json:"cluster"`
-	Broker      int32         `json:"broker"`
+	Broker      int32         `json:"broker" broker:"id"`
 	Address     string        `json:"address,omitempty"` // "" without a port
 	Connections int           `json:"connections"`
 	Starting    int           `json:"starting"` // partitions of this node that do not lead yet
@@ -148,7 +148,7 @@ type TopicStatus struct {
 // replica here.
 type PartitionStatus struct {
 	Index         int32 `json:"index"`
-	Leader        int32 `json:"leader"` // -1: none
+	Leader        int32 `json:"leader" broker:"id"` // -1: none
 	LeaderEpoch   int32 `json:"leaderEpoch"`
 	Replicas      int   `json:"replicas"`
 	InSync        int   `json:"inSync"`

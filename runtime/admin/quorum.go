@@ -19,7 +19,7 @@ type Quorum struct {
 	ClusterID string `json:"clusterId"` // as Kafka clients see it
 	// Listeners is that line of the answering node's server.properties or variables.
 	Listeners     string         `json:"listeners,omitempty"`
-	Leader        int32          `json:"leader"`
+	Leader        int32          `json:"leader" broker:"id"`
 	LeaderEpoch   int32          `json:"leaderEpoch"`
 	HighWatermark int64          `json:"highWatermark"`
 	Members       []QuorumMember `json:"members"`
@@ -27,7 +27,7 @@ type Quorum struct {
 
 // QuorumMember is a replica of the metadata log. A number that is unknown is -1.
 type QuorumMember struct {
-	ID             int32 `json:"id"`
+	ID             int32 `json:"id" broker:"id"`
 	Voter          bool  `json:"voter"`
 	LogEndOffset   int64 `json:"logEndOffset"`
 	LastFetchMs    int64 `json:"lastFetchMs"`    // since the epoch

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 // Node is what a node is started with.
@@ -135,7 +137,7 @@ var settings = []setting{
 	{"cluster-previous-routes", "", "with --cluster-previous: the node's former --routes", previousRoutes},
 	{"cluster-previous-key", "", "with --cluster-previous: the node's former --cluster-key, if it had one", text(func(n *Node) *string { return &n.Cluster.Previous.KeyFile })},
 	{"fleet", "", "HOST:PORT to listen on for edge agents, always with TLS and credentials (port 0: any free one); empty: no listener", text(func(n *Node) *string { return &n.Fleet })},
-	{"broker-id", "0", "the node's Kafka broker id; not set: the number at the end of its name, else 1; a number at the end of --node also overrides 0", brokerID},
+	{"broker-id", "0", "the node's Kafka broker id; not set: the number at the end of its name (0 only in a cluster), else 1; that number also overrides a 0 here", brokerID},
 	{"rack", "", "the node's rack, as Kafka's broker.rack", text(func(n *Node) *string { return &n.Kafka.Rack })},
 	{"auto-create-topics", "false", "create topics when Kafka clients first ask for them", truth(func(n *Node) *bool { return &n.Kafka.AutoCreateTopics })},
 	{"num-partitions", "4", "default number of partitions of a new topic (1 to 10000)", within(1, 10_000, func(n *Node) *int64 { return &n.Kafka.NumPartitions })},
@@ -298,12 +300,13 @@ func brokerID(n *Node, v string) error {
 }
 
 // BrokerID is the node's number as a broker: what is set, or the number at the
-// end of its name, or 1.
+// end of its name, or 1. In a cluster, a name that ends in 0 gives 1000000, which
+// clients see as 0.
 func (n Node) BrokerID() int32 {
 	if n.Kafka.Node > 0 {
 		return n.Kafka.Node
 	}
-	if i, ok := NumberOf(n.Name); ok {
+	if i, ok := NumberOf(n.Name); ok && (i != brokerid.Zero || n.Cluster.On()) {
 		return i
 	}
 	return 1

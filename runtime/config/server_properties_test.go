@@ -66,7 +66,7 @@ func TestAServerPropertiesBecomesSettings(t *testing.T) {
 			"kafka": "B://:9092", "cluster": ":9093", "cluster-advertise": "b:9093", "routes": "nats://a:9093,nats://c:9093", "bootstrap": "n1,n2,n3", "bootstrap-expect": "3", "http": "127.0.0.1:8484",
 		}},
 		"voters on one machine": {combined + plain + "node.id=1\ncontroller.quorum.voters=0@localhost:1,1@localhost:9093,2@127.0.0.1:3", []string{"broker-id=2"}, words{
-			"cluster": "127.0.0.1:9093", "bootstrap": "n1,n2,n1000000", "http": "127.0.0.1:8485",
+			"cluster": "127.0.0.1:9093", "bootstrap": "n1,n2,n0", "http": "127.0.0.1:8485",
 		}},
 		"the only voter":      {combined + plain + "node.id=1\ncontroller.quorum.voters=1@a:9093", nil, words{"cluster": "", "bootstrap": ""}},
 		"that lets others in": {combined + plain + "node.id=1\ncontroller.quorum.voters=1@a:9093", []string{"bootstrap=n1"}, words{"cluster": ":9093", "routes": ""}},

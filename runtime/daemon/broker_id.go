@@ -1,9 +1,8 @@
 package daemon
 
 import (
-	"strings"
-
 	"github.com/sluicehq/sluice/internal/brokerid"
+	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
 )
 
@@ -12,8 +11,9 @@ func (d *Daemon) settleIDZero() {
 	c := &d.o.Config
 	// The flag's 0 also means "from the name", which wins where a name is given that ends in a number.
 	from := d.origin("broker-id")
-	numbered := d.origin("node") != "default" && strings.TrimRight(c.Name, "0123456789") != c.Name
-	if c.Kafka.Node == 0 && from != "" && from != "default" && !numbered {
+	number, numbered := config.NumberOf(c.Name)
+	nameWins := numbered && number != brokerid.Zero && d.origin("node") != "default"
+	if c.Kafka.Node == 0 && from != "" && from != "default" && !nameWins {
 		c.Kafka.Node = brokerid.Zero
 	}
 	if c.Name == brokerid.Name(brokerid.Zero) && node.OwnerName(c.Dir) == brokerid.FormerName {

@@ -68,7 +68,7 @@ func (s *Share) same(o *Share) bool {
 
 // Host is where an instance of an agent runs.
 type Host struct {
-	Node  int32  `json:"node"`
+	Node  int32  `json:"node" broker:"id"`
 	Name  string `json:"name,omitempty"`
 	State string `json:"state"` // of the node: alive, draining, fenced, gone
 	Epoch int64  `json:"epoch"` // grows with every move

@@ -151,7 +151,7 @@ func (ca clusterAdmin) Move(ctx context.Context, moves []admin.Move) error {
 	}
 	var list []controller.Placement
 	for _, m := range moves {
-		list = append(list, controller.Placement{Topic: m.Topic, Index: m.Partition, Replicas: m.To})
+		list = append(list, controller.Placement{Topic: m.Topic, Index: m.Partition, Replicas: brokerid.Map(m.To, brokerid.Node)})
 	}
 	results, err := b.Controller().MoveReplicas(ctx, list)
 	for i, r := range results {

@@ -68,7 +68,7 @@ func (o owner) check(c config.Node) error {
 }
 
 // keepID leaves a standalone node its id 1 where its settings ask for 0: earlier releases gave
-// it to a name that ends in 0, and to --broker-id 0.
+// it to --broker-id 0.
 func (o owner) keepID(c *config.Node) {
 	if o.ID == 1 && c.BrokerID() == brokerid.Zero && !c.Cluster.On() {
 		c.Kafka.Node = 1

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
@@ -77,7 +78,7 @@ func (t *Transport) connectDirect(node int32, addresses []string, serverID strin
 				return
 			}
 			if failures == 1 { // the first may only mean that the peer has stopped
-				t.log.Warn("no direct connection to peer; replicating over the NATS route, which uses more CPU; check its --cluster-advertise and certificate", "peer", node, "err", err)
+				t.log.Warn("no direct connection to peer; replicating over the NATS route, which uses more CPU; check its --cluster-advertise and certificate", "peer", brokerid.Of(node), "err", err)
 			}
 		}
 	})
@@ -116,7 +117,7 @@ func (t *Transport) checkDirect(p *peer, idle bool) {
 	case idle || read != c.read:
 		c.read, c.since = read, now
 	case now-c.since > int64(stallTimeout):
-		t.log.Warn("closing stalled direct replication connection", "peer", p.node, "idle", stallTimeout)
+		t.log.Warn("closing stalled direct replication connection", "peer", brokerid.Of(p.node), "idle", stallTimeout)
 		c.abort(fmt.Errorf("the peer read nothing for %v", stallTimeout))
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 // Reason is why a frame is refused.
@@ -151,6 +153,6 @@ func (t *Transport) refuse(reason Reason, node int32, facts ...any) {
 	}
 	t.quiet.Unlock()
 	if say {
-		t.log.Warn("refused: "+reason.String(), append([]any{"from", node}, facts...)...)
+		t.log.Warn("refused: "+reason.String(), append([]any{"from", brokerid.Of(node)}, facts...)...)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+
+	"github.com/sluicehq/sluice/internal/brokerid"
 )
 
 // Previous is how the nodes reached each other before a rolling restart that gives them TLS
@@ -84,7 +86,7 @@ func (m *migrating) note(data []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.heard[r.from].incarnation != r.incarnation {
-		m.t.log.Info("peer is reachable on the new cluster port", "peer", r.from)
+		m.t.log.Info("peer is reachable on the new cluster port", "peer", brokerid.Of(r.from))
 	}
 	m.heard[r.from] = sighting{r.incarnation, m.t.now()}
 }

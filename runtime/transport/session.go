@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/transport/internal/paths"
 )
@@ -240,7 +241,7 @@ func (t *Transport) agree(p *peer, h heard) {
 	}
 	if known && h.lanes == lanesOpen && p.open.Load() == lanesOpen && !p.up.Load() {
 		p.up.Store(true)
-		t.log.Info("peer connected", "peer", p.node, "name", p.name, "incarnation", p.incarnation)
+		t.log.Info("peer connected", "peer", brokerid.Of(p.node), "name", p.name, "incarnation", p.incarnation)
 		t.forgetDeparture(p.node)
 		t.tell(p.peer(true))
 		t.hasten()
@@ -273,7 +274,7 @@ func (t *Transport) lose(p *peer, why string) {
 		if t.closed { // the peer is fine
 			level = slog.LevelDebug
 		}
-		t.log.Log(context.Background(), level, "peer disconnected", "peer", p.node, "name", p.name, "incarnation", p.incarnation, "why", why)
+		t.log.Log(context.Background(), level, "peer disconnected", "peer", brokerid.Of(p.node), "name", p.name, "incarnation", p.incarnation, "why", why)
 		t.noteDeparture(p)
 		t.tell(p.peer(false))
 	}

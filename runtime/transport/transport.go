@@ -32,6 +32,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -172,7 +173,7 @@ func start(o Options, open func(o Options, t *Transport, arrive arrival) (carrie
 		o.Incarnation = uint64(time.Now().UnixNano())
 	}
 	t := &Transport{
-		o: o, log: o.Log.With("node", o.Node), system: o.System, codecs: newCodecs(wire), started: time.Now(),
+		o: o, log: o.Log.With("node", brokerid.Of(o.Node)), system: o.System, codecs: newCodecs(wire), started: time.Now(),
 		tallies: map[int32]*tally{}, outcasts: map[int32]heard{}, watchers: map[*func(Peer)]struct{}{}, told: map[refusal]time.Time{},
 		news: newQueue[func()](), soon: make(chan struct{}, 1), done: make(chan struct{}),
 	}

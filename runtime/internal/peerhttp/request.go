@@ -18,6 +18,7 @@ import (
 
 const (
 	callerHeader = "Sluice-Caller"
+	ownUseHeader = "Sluice-Own-Use"
 	// ResponseMax bounds a response that is read into memory.
 	ResponseMax = 64 << 20
 )
@@ -28,7 +29,13 @@ type Request struct {
 	Method string // "" is GET
 	Path   string // with its query
 	Body   []byte // JSON
+
+	ownUse bool // see ForOwnUse
 }
+
+// ForOwnUse reports whether the node that sent r decodes the answer itself, rather than
+// passing it on to a client.
+func ForOwnUse(r *http.Request) bool { return r.Header.Get(ownUseHeader) != "" }
 
 // AsNode is the caller of a node's own reads. No login yields its principal.
 var AsNode = httpauth.Caller{Principal: "Node:sluice", Role: httpauth.Reader}
@@ -58,6 +65,9 @@ func (n *Network) Do(ctx context.Context, to Member, q Request) (*http.Response,
 	}
 	r.Header.Set(callerHeader, base64.StdEncoding.EncodeToString(caller))
 	r.Header.Set("Content-Type", "application/json")
+	if q.ownUse {
+		r.Header.Set(ownUseHeader, "1")
+	}
 	response, err := n.client.RoundTrip(r)
 	if err != nil {
 		return nil, explain(to, err)
@@ -89,6 +99,7 @@ func decodeCaller(header string) (c httpauth.Caller, err error) {
 
 // Read is Do for a response of at most ResponseMax bytes. A status other than 200 is a *StatusError.
 func (n *Network) Read(ctx context.Context, to Member, q Request) ([]byte, error) {
+	q.ownUse = true
 	response, err := n.Do(ctx, to, q)
 	if err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -131,7 +132,7 @@ func writeDescription(w io.Writer, d description) error {
 		for _, h := range d.Nodes[a] {
 			switch {
 			case h.Waits != 0:
-				_, _ = fmt.Fprintf(w, "\nagent %s starts on %s (%s) once node %d has stopped it\n", a, h.Name, h.State, h.Waits)
+				_, _ = fmt.Fprintf(w, "\nagent %s starts on %s (%s) once node %d has stopped it\n", a, h.Name, h.State, brokerid.Of(h.Waits))
 			case h.Name != d.asked:
 				_, _ = fmt.Fprintf(w, "\nagent %s is on %s (%s): use --node %[2]s to see its components\n", a, h.Name, h.State)
 			}

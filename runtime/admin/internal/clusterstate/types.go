@@ -63,7 +63,7 @@ type NodeState struct {
 	Condition
 	ID             string `json:"id"` // node:NAME
 	Name           string `json:"name"`
-	Number         int32  `json:"number"`
+	Number         int32  `json:"number" broker:"id"`
 	State          string `json:"state"` // alive, draining or fenced
 	Up             bool   `json:"up"`
 	Reporting      bool   `json:"reporting"`
@@ -166,7 +166,7 @@ type TopicState struct {
 	Rate            float64 `json:"rate"`
 	ByteRate        float64 `json:"byteRate"`
 	Groups          int     `json:"groups"`
-	Leaders         []int32 `json:"leaders"` // of the first leadersMax partitions; -1: none
+	Leaders         []int32 `json:"leaders" broker:"id"` // of the first leadersMax partitions; -1: none
 
 	// SizeUnknown says that Records and Bytes leave out a partition that no leader has reported.
 	SizeUnknown bool `json:"sizeUnknown,omitempty"`
@@ -268,8 +268,8 @@ type FlowEdge struct {
 type MoveState struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
-	From      []int32 `json:"from"`
-	To        []int32 `json:"to"`
+	From      []int32 `json:"from" broker:"id"`
+	To        []int32 `json:"to" broker:"id"`
 	Bytes     int64   `json:"bytes"`
 	Progress  float64 `json:"progress"` // 0 to 1: the offsets that the slowest new replica has
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
@@ -122,7 +123,7 @@ func Describe(ctx context.Context, c *kgo.Client, s *clusterstate.Snapshot, time
 		d.Warning = cmp.Or(d.Warning, "its coordinator does not answer, so its members are not shown")
 	}
 	for _, n := range s.Nodes {
-		if n.Number == d.CoordinatorID {
+		if n.Number == brokerid.Node(d.CoordinatorID) {
 			d.Coordinator = n.Name
 		}
 	}

@@ -45,7 +45,7 @@ type TopicList struct {
 
 // TopicBroker is a node that can hold replicas.
 type TopicBroker struct {
-	Number  int32  `json:"number"`
+	Number  int32  `json:"number" broker:"id"`
 	Name    string `json:"name"`
 	Address string `json:"address,omitempty"`
 }
@@ -83,11 +83,11 @@ type TopicDetail struct {
 // TopicPartition is a partition as its leader reports it.
 type TopicPartition struct {
 	Index       int32   `json:"index"`
-	Leader      int32   `json:"leader"`
+	Leader      int32   `json:"leader" broker:"id"`
 	LeaderEpoch int32   `json:"leaderEpoch"`
-	Replicas    []int32 `json:"replicas"`
-	InSync      []int32 `json:"inSync"`
-	Target      []int32 `json:"target,omitempty"`
+	Replicas    []int32 `json:"replicas" broker:"id"`
+	InSync      []int32 `json:"inSync" broker:"id"`
+	Target      []int32 `json:"target,omitempty" broker:"id"`
 	Start       int64   `json:"start,string"`
 	End         int64   `json:"end,string"`
 	Bytes       int64   `json:"bytes"`

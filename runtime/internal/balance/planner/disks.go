@@ -20,7 +20,7 @@ type Replica struct {
 
 // DiskMove gathers a replica on one disk of its node.
 type DiskMove struct {
-	Node      int32  `json:"node"`
+	Node      int32  `json:"node" broker:"id"`
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Dir       string `json:"dir"`

@@ -58,7 +58,7 @@ type Result struct {
 
 // NodePlan is a node before and after the moves.
 type NodePlan struct {
-	Number        int32    `json:"number"`
+	Number        int32    `json:"number" broker:"id"`
 	Name          string   `json:"name"`
 	CapacityBytes int64    `json:"capacityBytes"`
 	Before        NodeLoad `json:"before"`
@@ -78,9 +78,9 @@ type NodeLoad struct {
 type PlannedMove struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
-	From      []int32 `json:"from"`
-	To        []int32 `json:"to"`    // the first is to lead
-	Bytes     int64   `json:"bytes"` // to copy, for all new replicas
+	From      []int32 `json:"from" broker:"id"`
+	To        []int32 `json:"to" broker:"id"` // the first is to lead
+	Bytes     int64   `json:"bytes"`          // to copy, for all new replicas
 	// WriteBytesPerSecond is how fast Bytes grows. A throttle must be above it.
 	WriteBytesPerSecond int64 `json:"writeBytesPerSecond,omitempty"`
 }
