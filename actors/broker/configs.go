@@ -14,7 +14,10 @@ import (
 )
 
 // timingConfigs are the broker configs that partitions go by and that no topic can override.
-var timingConfigs = []string{"producer.id.expiration.ms", "replica.lag.time.max.ms", "log.retention.check.interval.ms", "log.cleaner.backoff.ms"}
+var timingConfigs = []string{
+	"producer.id.expiration.ms", "producer.id.expiration.check.interval.ms", "replica.lag.time.max.ms",
+	"log.retention.check.interval.ms", "log.cleaner.backoff.ms",
+}
 
 // configs are all configs that a topic's partitions go by, with the defaults.
 func (e *nodeEnv) configs(image *controller.Image, t *controller.Topic) map[string]string {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/period"
@@ -44,6 +45,9 @@ type Config struct {
 	StreamsStandbyReplicas    int           // group.streams.num.standby.replicas
 	StreamsRecoveryLag        int           // group.streams.acceptable.recovery.lag
 	StreamsClientTags         string        // group.streams.rack.aware.assignment.tags
+
+	// given are the broker configs of With, for their bounds on groups' configs. A pointer keeps Config comparable.
+	given *map[string]string
 }
 
 // Defaults are Kafka's own.
@@ -104,7 +108,19 @@ func (c Config) With(values map[string]string) Config {
 	}
 	c.StreamsClientTags = cmp.Or(values["group.streams.rack.aware.assignment.tags"], c.StreamsClientTags)
 	c.ConsumerAssignors = cmp.Or(values["group.consumer.assignors"], c.ConsumerAssignors)
+	if len(values) > 0 {
+		c.given = &values
+	}
 	return c
+}
+
+// Own is the value that a group has set for a config, within the broker's bounds.
+func (c *Config) Own(w World, group, name string) (value string, set bool) {
+	value, set = w.GroupConfig(group, name)
+	if set && c.given != nil {
+		value = configs.WithinGroupBounds(name, value, *c.given)
+	}
+	return strings.TrimSpace(value), set
 }
 
 // assignors are those that consumer groups may use, the default first.
@@ -117,7 +133,7 @@ func (c *Config) assignors() []string {
 
 // groupMillis is a group's own setting of a time in ms, or what holds for all.
 func (s *State) groupMillis(group, name string, all time.Duration) int64 {
-	if v, set := s.world.GroupConfig(group, name); set {
+	if v, set := s.config.Own(s.world, group, name); set {
 		if ms, err := strconv.ParseInt(v, 10, 64); err == nil && ms > 0 {
 			return ms
 		}

@@ -2,7 +2,6 @@ package group
 
 import (
 	"strconv"
-	"strings"
 
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -18,8 +17,8 @@ type streamsSettings struct {
 
 func (s *State) streamsSettings(group string) streamsSettings {
 	number := func(name string, fallback int64) int64 {
-		text, _ := s.world.GroupConfig(group, name)
-		if n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64); err == nil && n >= 0 {
+		text, _ := s.config.Own(s.world, group, name)
+		if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
 			return n
 		}
 		return fallback

@@ -11,7 +11,8 @@ import (
 type Timing struct {
 	ProducerExpiry time.Duration // producer.id.expiration.ms
 	ReplicaLag     time.Duration // replica.lag.time.max.ms
-	// CheckEvery is the lower of log.retention.check.interval.ms and log.cleaner.backoff.ms.
+	// CheckEvery is the lowest of log.retention.check.interval.ms, log.cleaner.backoff.ms
+	// and producer.id.expiration.check.interval.ms.
 	CheckEvery time.Duration
 	// RetentionCheck (log.retention.check.interval.ms) is how long batches stay that arrive
 	// in an expired segment; 0: until the next check.
@@ -54,7 +55,7 @@ func (t *Timing) set(name, text string) error {
 		to = &t.ProducerExpiry
 	case "replica.lag.time.max.ms":
 		to = &t.ReplicaLag
-	case "log.retention.check.interval.ms", "log.cleaner.backoff.ms":
+	case "log.retention.check.interval.ms", "log.cleaner.backoff.ms", "producer.id.expiration.check.interval.ms":
 		to = &t.CheckEvery
 	default:
 		return nil

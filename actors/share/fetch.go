@@ -139,7 +139,7 @@ func (a *Actor) acknowledge(f *fetch, acks map[place][]Ack) {
 			f.codes[at] = kerr.InvalidRequest.Code
 		case p != nil && !a.leads(p):
 			f.codes[at] = kerr.NotLeaderForPartition.Code
-		case p == nil || p.state == nil:
+		case p == nil || p.state == nil, renews(acks[at]) && !a.mayRenew(id.group):
 			f.codes[at] = kerr.InvalidRecordState.Code
 		case !p.state.Acknowledge(a.now()+a.lock(id.group), id.member, acks[at]):
 			f.codes[at] = kerr.InvalidRecordState.Code

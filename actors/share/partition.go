@@ -264,6 +264,10 @@ func sound(acks []Ack) bool {
 	return true
 }
 
+func renews(acks []Ack) bool {
+	return slices.ContainsFunc(acks, func(a Ack) bool { return slices.Contains(a.Types, ackRenew) })
+}
+
 // Acknowledge takes over what a member says, all of it or, when one of the
 // records is not in its hands, nothing. until is the end of renewed locks.
 func (p *Partition) Acknowledge(until int64, member string, acks []Ack) bool {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -106,7 +107,7 @@ func Refuse(body kmsg.Request, code int16) kmsg.Response {
 
 // config is a setting of a group by Kafka's name, "" where it is not set.
 func (s *shares) config(groupID, name string) string {
-	v, _ := s.World().GroupConfig(groupID, name)
+	v, _ := s.Config.Own(s.World(), groupID, name)
 	return v
 }
 
@@ -120,6 +121,11 @@ func (s *shares) number(groupID, name string, all int64) int64 {
 // lock is how long a member has a record, in ms.
 func (s *shares) lock(groupID string) int64 {
 	return s.number(groupID, "share.record.lock.duration.ms", s.Config.ShareRecordLock.Milliseconds())
+}
+
+// mayRenew reports whether the group's members may renew their locks.
+func (s *shares) mayRenew(groupID string) bool {
+	return !strings.EqualFold(s.config(groupID, "share.renew.acknowledge.enable"), "false")
 }
 
 // configure gives a partition's state the configs that its group has now.

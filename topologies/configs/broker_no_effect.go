@@ -128,7 +128,6 @@ var brokerNoEffect = join(
 	}),
 	noEffect("each partition does this with its retention check; see log.retention.check.interval.ms", Table{
 		{Name: "log.initial.task.delay.ms", Type: Long, Default: "30000", Max: math.MaxInt64, ReadOnly: true, AtStart: true, Hidden: true},
-		{Name: "producer.id.expiration.check.interval.ms", Type: Int, Default: "600000", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true, Hidden: true},
 	}),
 	noEffect("there are no checkpoint files and no flush scheduler; see --flush", Table{
 		{Name: "log.flush.offset.checkpoint.interval.ms", Type: Int, Default: "60000", Max: math.MaxInt32, ReadOnly: true, AtStart: true},

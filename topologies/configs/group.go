@@ -47,17 +47,17 @@ var groupHonoured = Table{
 		Doc: "How many records of a partition may be locked by members.", Synonyms: from("group.share.partition.max.record.locks")},
 	{Name: "share.record.lock.duration.ms", Type: Int, Default: "30000", Min: 1000, Max: 3600000,
 		Doc: "How long a member holds the lock on a record.", Synonyms: from("group.share.record.lock.duration.ms")},
-	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Only: "true", Why: "members can always renew their locks",
-		Doc: "Members can always renew their locks."},
+	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true",
+		Doc: "Whether the members of a share group may renew their locks."},
 	{Name: "share.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32,
 		Doc: "The session timeout of a share group's members.", Synonyms: from("group.share.session.timeout.ms")},
 }
 
 var groupNoEffect = join(
 	noEffect(noAssignmentInterval, Table{
-		{Name: "consumer.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32},
-		{Name: "consumer.assignor.offload.enable", Type: Boolean, Default: "true", Hidden: true},
-		{Name: "share.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32},
-		{Name: "share.assignor.offload.enable", Type: Boolean, Default: "true", Hidden: true},
+		{Name: "consumer.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32, Synonyms: from("group.consumer.assignment.interval.ms")},
+		{Name: "consumer.assignor.offload.enable", Type: Boolean, Default: "true", Synonyms: from("group.consumer.assignor.offload.enable")},
+		{Name: "share.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32, Synonyms: from("group.share.assignment.interval.ms")},
+		{Name: "share.assignor.offload.enable", Type: Boolean, Default: "true", Synonyms: from("group.share.assignor.offload.enable")},
 	}),
 )

@@ -58,7 +58,7 @@ var brokerStreams = join(
 // groupStreams are the configs of one streams group.
 var groupStreams = join(
 	Table{
-		{Name: "streams.acceptable.recovery.lag", Type: Long, Default: "10000", Max: math.MaxInt64, Hidden: true,
+		{Name: "streams.acceptable.recovery.lag", Type: Long, Default: "10000", Max: math.MaxInt64,
 			Doc: "The lag at which a task's state counts as caught up; it is only passed on to the members of a streams group.", Synonyms: from("group.streams.acceptable.recovery.lag")},
 		{Name: "streams.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32,
 			Doc: "The least time between two assignments of a streams group.", Synonyms: from("group.streams.assignment.interval.ms")},
@@ -72,14 +72,14 @@ var groupStreams = join(
 			Doc: "Client tags that the members of a streams group are warned to set; as in Kafka 4.4, they do not steer the assignment.", Synonyms: from("group.streams.rack.aware.assignment.tags")},
 		{Name: "streams.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32,
 			Doc: "The session timeout of a streams group's members.", Synonyms: from("group.streams.session.timeout.ms")},
-		{Name: "streams.task.offset.interval.ms", Type: Int, Default: "60000", Min: 1, Max: math.MaxInt32, Hidden: true,
+		{Name: "streams.task.offset.interval.ms", Type: Int, Default: "60000", Min: 1, Max: math.MaxInt32,
 			Doc: "How often the members of a streams group report the offsets of their local state.", Synonyms: from("group.streams.task.offset.interval.ms")},
 	},
 	noEffect(oneTaskAssignor, Table{
-		{Name: "streams.assignor.name", Type: String},
-		{Name: "streams.assignor.offload.enable", Type: Boolean, Default: "true", Hidden: true},
+		{Name: "streams.assignor.name", Type: String, Synonyms: from("group.streams.assignors")},
+		{Name: "streams.assignor.offload.enable", Type: Boolean, Default: "true", Synonyms: from("group.streams.assignor.offload.enable")},
 	}),
 	noEffect(noWarmupTasks, Table{
-		{Name: "streams.num.warmup.replicas", Type: Int, Default: "2", Max: math.MaxInt32, Hidden: true},
+		{Name: "streams.num.warmup.replicas", Type: Int, Default: "2", Max: math.MaxInt32, Synonyms: from("group.streams.num.warmup.replicas")},
 	}),
 )

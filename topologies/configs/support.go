@@ -84,22 +84,41 @@ func (t Table) forListener(name string) (*Config, bool) {
 // it, such as group.consumer.min.session.timeout.ms, or nil. given are the broker's
 // configs. A value that is no number is left to Check.
 func CheckGroupBounds(name, value string, given map[string]string) error {
+	bound, limit := exceededBound(name, value, given)
+	if bound == "" {
+		return nil
+	}
+	side := "less"
+	if strings.Contains(bound, ".min.") {
+		side = "greater"
+	}
+	return fmt.Errorf("%s must be %s than or equal to %s (%s), not %s", name, side, limit, bound, strings.TrimSpace(value))
+}
+
+// WithinGroupBounds is the value that a group goes by: its own, unless the broker's
+// bounds have narrowed since that was set.
+func WithinGroupBounds(name, value string, given map[string]string) string {
+	if bound, limit := exceededBound(name, value, given); given[bound] != "" {
+		return limit
+	}
+	return value
+}
+
+// exceededBound returns the broker config that value is beyond, if any, and its value.
+func exceededBound(name, value string, given map[string]string) (bound, limit string) {
 	kind, rest, _ := strings.Cut(name, ".")
 	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
 	if c, known := Group.Find(name); err != nil || !known || c.Passive {
-		return nil
+		return "", ""
 	}
 	for _, side := range []string{"min", "max"} {
-		bound := "group." + kind + "." + side + "." + strings.TrimPrefix(rest, "num.")
-		text, ok := given[bound]
-		if !ok {
-			text = Broker.Default(bound)
-		}
-		if limit, err := strconv.ParseInt(text, 10, 64); err == nil && (side == "min" && n < limit || side == "max" && n > limit) {
-			return fmt.Errorf("%s cannot be %d: %s is %d", name, n, bound, limit)
+		bound = "group." + kind + "." + side + "." + strings.TrimPrefix(rest, "num.")
+		limit = cmp.Or(given[bound], Broker.Default(bound))
+		if edge, err := strconv.ParseInt(limit, 10, 64); err == nil && (side == "min" && n < edge || side == "max" && n > edge) {
+			return bound, limit
 		}
 	}
-	return nil
+	return "", ""
 }
 
 // CheckGroupTiming says why a group's heartbeat interval and session timeout do not fit

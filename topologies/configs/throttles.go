@@ -14,9 +14,9 @@ var topicThrottles = Table{
 }
 
 var brokerThrottles = Table{
-	{Name: "follower.replication.throttled.rate", Type: Long, Default: longMax, Max: math.MaxInt64,
+	{Name: "follower.replication.throttled.rate", Type: Long, Default: longMax, Max: math.MaxInt64, Hidden: true,
 		Doc: "Bytes a second that the node receives for the replicas in follower.replication.throttled.replicas."},
-	{Name: "leader.replication.throttled.rate", Type: Long, Default: longMax, Max: math.MaxInt64,
+	{Name: "leader.replication.throttled.rate", Type: Long, Default: longMax, Max: math.MaxInt64, Hidden: true,
 		Doc: "Bytes a second that the node sends from the replicas in leader.replication.throttled.replicas."},
 	{Name: "reassignment.throttled.rate", Type: Long, Default: longMax, Min: 1, Max: math.MaxInt64, Shared: true,
 		Doc: "Bytes a second that each node sends to, and receives for, the replicas that reassignments add. sluice cluster throttle sets it. Kafka has no such config."},
