@@ -190,8 +190,10 @@ func (m *machine) replicasGiven(given map[int32][]int32) ([][]int32, error) {
 	list := make([][]int32, len(given))
 	for _, index := range slices.Sorted(maps.Keys(given)) {
 		if index < 0 || int(index) >= len(given) {
-			return nil, refuse(kerr.InvalidReplicaAssignment, "the assignment names partition %d, but %d partitions are numbered 0 to %d", index, len(given), len(given)-1)
+			return nil, refuse(kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence, 0 to %d here, but the assignment names partition %d", len(given)-1, index)
 		}
+	}
+	for index := range int32(len(given)) {
 		if err := m.checkReplicas(given[index], nil, len(given[0])); err != nil {
 			return nil, err
 		}

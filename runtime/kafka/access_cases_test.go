@@ -363,6 +363,7 @@ func clusterCases() []aclCase {
 			request: fixed(&kmsg.UpdateFeaturesRequest{TimeoutMillis: 10_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{
 				Feature: "group.version", MaxVersionLevel: 1, UpgradeType: upgrade,
 			}}})},
+		{key: kmsg.UnregisterBroker, needs: alter, request: fixed(&kmsg.UnregisterBrokerRequest{BrokerID: 99}), fails: []*kerr.Error{kerr.BrokerIDNotRegistered}},
 		{key: kmsg.AlterClientQuotas, needs: all(clusterACL(acl.AlterConfigs)), request: quota, effect: quotas},
 		{key: kmsg.DescribeClientQuotas, needs: all(clusterACL(acl.DescribeConfigs)), request: quotas, shows: "producer_byte_rate",
 			setup: func(s *scene) { must[kmsg.Response](s, 1, quota(s)) }},

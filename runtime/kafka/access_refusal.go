@@ -67,6 +67,8 @@ func refuseAdmin(body kmsg.Request, code int16) kmsg.Response {
 		r.ErrorCode, r.ErrorMessage = code, text
 	case *kmsg.UpdateFeaturesResponse:
 		r.ErrorCode, r.ErrorMessage = code, text
+	case *kmsg.UnregisterBrokerResponse:
+		r.ErrorCode, r.ErrorMessage = code, text
 	case *kmsg.DescribeClientQuotasResponse:
 		r.ErrorCode, r.ErrorMessage = code, text
 	case *kmsg.DescribeACLsResponse:

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,13 +38,52 @@ func (h *configHandler) alterConfigs(r *request) {
 	r.answer(resp)
 }
 
-// resourceOf gives a type without configs a name for the controller's refusal.
+// unsupportedKind and the type's number are the kind of a resource that has no configs.
+const unsupportedKind = "type "
+
 func resourceOf(kind kmsg.ConfigResourceType, name string) controller.Resource {
 	known, ok := resourceKinds[kind]
 	if !ok {
-		known = controller.ResourceKind(fmt.Sprintf("type %d", kind))
+		known = controller.ResourceKind(unsupportedKind + strconv.Itoa(int(kind)))
 	}
 	return controller.Resource{Kind: known, Name: name}
+}
+
+// noConfigs says why a type of resource has no configs here.
+func noConfigs(kind kmsg.ConfigResourceType) error {
+	why := fmt.Sprintf("unsupported config resource type %d", kind)
+	switch kind {
+	case kmsg.ConfigResourceTypeBrokerLogger:
+		why = "broker loggers are not supported; start the node with --log-level"
+	case kmsg.ConfigResourceTypeClientMetrics:
+		why = "client telemetry is not supported; the node's own metrics are at /metrics"
+	}
+	return &controller.Refusal{Code: kerr.InvalidRequest, Why: why}
+}
+
+// prepare makes the checks that the controller cannot, and leaves in a what is the controller's to do.
+func (h *configHandler) prepare(a *controller.Alteration) (err error) {
+	if kind, unsupported := strings.CutPrefix(string(a.Kind), unsupportedKind); unsupported {
+		number, _ := strconv.Atoi(kind) // resourceOf wrote it
+		return noConfigs(kmsg.ConfigResourceType(number))
+	}
+	if a.Kind == controller.TopicResource && a.Name == "" {
+		return &controller.Refusal{Code: kerr.InvalidRequest, Why: "the topic name is empty"}
+	}
+	for _, op := range a.Ops {
+		if op.Value == nil && op.Op != controller.Delete {
+			return &controller.Refusal{Code: kerr.InvalidRequest, Why: fmt.Sprintf("config %s has no value", op.Name)}
+		}
+	}
+	// Deleting what is not set succeeds, as in Kafka, also where it could never have been set.
+	a.Ops = slices.DeleteFunc(a.Ops, func(op controller.ConfigOp) bool {
+		c, known := controller.TableOf(a.Kind).Find(op.Name)
+		return op.Op == controller.Delete && (!known || c.ReadOnly)
+	})
+	if a.Ops, err = h.reloadStores(*a); err != nil {
+		return err
+	}
+	return cmp.Or(h.checkGroupBounds(*a), h.checkCordon(*a))
 }
 
 // alter changes configs, and waits until partitions go by them. It answers why
@@ -51,10 +93,7 @@ func (h *configHandler) alter(ctx context.Context, resources []controller.Altera
 	defer cancel()
 	failed := make([]error, len(resources))
 	for i := range resources {
-		if resources[i].Ops, failed[i] = h.reloadStores(resources[i]); failed[i] == nil {
-			failed[i] = cmp.Or(h.checkGroupBounds(resources[i]), h.checkCordon(resources[i]))
-		}
-		if failed[i] != nil {
+		if failed[i] = h.prepare(&resources[i]); failed[i] != nil {
 			resources[i].Full, resources[i].Ops = false, nil
 		}
 	}

@@ -169,6 +169,8 @@ func served(h handlers) []api {
 			needs: checks{clusterOperationsField(acl.Describe)}},
 		{key: 61, min: 0, max: 0, name: "DescribeProducers", maxBytes: sizeAdmin, handle: h.partitions.describeProducers,
 			needs: checks{eachTopic(acl.Read)}},
+		{key: 64, min: 0, max: 0, name: "UnregisterBroker", maxBytes: sizeSmall, changes: true, waits: true, handle: h.cluster.unregisterBroker,
+			needs: checks{onCluster(acl.Alter)}},
 		{key: 65, min: 0, max: 0, name: "DescribeTransactions", maxBytes: sizeAdmin, handle: h.txns.describeTransactions,
 			needs: checks{eachTxnID(acl.Describe), listed(acl.Describe, acl.Topic)}},
 		{key: 66, min: 0, max: 2, name: "ListTransactions", maxBytes: sizeSmall, handle: h.txns.listTransactions,

@@ -42,6 +42,7 @@ var auditors = map[kmsg.Key]auditor{
 	kmsg.DeleteShareGroupOffsets:   auditorOf(auditDeleteShareOffsets),
 	kmsg.AlterClientQuotas:         auditorOf(auditAlterClientQuotas),
 	kmsg.UpdateFeatures:            auditorOf(auditUpdateFeatures),
+	kmsg.UnregisterBroker:          auditorOf(auditUnregisterBroker),
 	kmsg.CreateACLs:                auditorOf(auditCreateACLs),
 	kmsg.DeleteACLs:                auditorOf(auditDeleteACLs),
 	kmsg.AlterUserSCRAMCredentials: auditorOf(auditAlterCredentials),
@@ -260,6 +261,10 @@ func auditUpdateFeatures(req *kmsg.UpdateFeaturesRequest, resp *kmsg.UpdateFeatu
 	for _, f := range req.FeatureUpdates {
 		record(clusterResource, fmt.Sprintf("%s=%d", f.Feature, f.MaxVersionLevel), resp.ErrorCode)
 	}
+}
+
+func auditUnregisterBroker(req *kmsg.UnregisterBrokerRequest, resp *kmsg.UnregisterBrokerResponse, record recordChange) {
+	record(clusterResource, fmt.Sprintf("broker %d", req.BrokerID), resp.ErrorCode)
 }
 
 func recordACL(record recordChange, rule kmsg.CreateACLsRequestCreation, code int16) {

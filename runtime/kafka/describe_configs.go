@@ -60,7 +60,7 @@ func (h *configHandler) describable(image *controller.Image, q *kmsg.DescribeCon
 		}
 		return nil
 	}
-	return &controller.Refusal{Code: kerr.InvalidRequest, Why: fmt.Sprintf("unsupported config resource type %d", q.ResourceType)}
+	return noConfigs(q.ResourceType)
 }
 
 func (h *configHandler) configsOf(image *controller.Image, q *kmsg.DescribeConfigsRequestResource, req *kmsg.DescribeConfigsRequest) []kmsg.DescribeConfigsResponseResourceConfig {

@@ -89,7 +89,7 @@ func (h *partitionHandler) election(ctx context.Context, image *controller.Image
 	case is.leader == first, is.leader >= 0 && kind == 1:
 		return &controller.Refusal{Code: kerr.ElectionNotNeeded, Why: "election not needed: the partition already has the requested leader"}
 	case kind == 1:
-		return &controller.Refusal{Code: kerr.EligibleLeadersNotAvailable, Why: "no replica with all acknowledged records is available"}
+		return &controller.Refusal{Code: kerr.EligibleLeadersNotAvailable, Why: "no replica with all acknowledged records is available; start the other replicas, or see sluice cluster recover"}
 	case is.leader < 0 || !slices.Contains(is.inSync, first) || slices.Contains(is.offline, first):
 		return &controller.Refusal{Code: kerr.PreferredLeaderNotAvailable, Why: "the preferred replica is not available"}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/consumer"
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -30,12 +31,15 @@ type handlers struct {
 func newHandlers(o Options, b *broker.Broker, l Limits, v *clusterView, t *throttler) handlers {
 	ceilings := ceilingsOf(b.Catalog, o.Memory)
 	return handlers{
-		produces:   &produceHandler{v, b.SpawnProducer, t, o.Memory, o.SkipValidation, o.Schemas},
-		fetches:    &fetchHandler{v, b.SpawnConsumer, t, o.Memory, consumer.NewSessionBudget(l.Sessions, o.Memory.sessions), l.FetchMax},
-		groups:     &groupHandler{b.Coordination, b.LagReader},
-		streams:    &streamsHandler{v, b.Coordination, t},
-		txns:       &txnHandler{clusterView: v, coordination: b.Coordination},
-		topics:     &topicHandler{clusterView: v, coordination: b.Coordination, progress: b.Progress, throttler: t, log: o.Log, ceilings: ceilings},
+		produces: &produceHandler{v, b.SpawnProducer, t, o.Memory, o.SkipValidation, o.Schemas},
+		fetches:  &fetchHandler{v, b.SpawnConsumer, t, o.Memory, consumer.NewSessionBudget(l.Sessions, o.Memory.sessions), l.FetchMax},
+		groups:   &groupHandler{b.Coordination, b.LagReader},
+		streams:  &streamsHandler{v, b.Coordination, t},
+		txns:     &txnHandler{clusterView: v, coordination: b.Coordination},
+		topics: &topicHandler{
+			clusterView: v, coordination: b.Coordination, progress: b.Progress, throttler: t, log: o.Log, ceilings: ceilings,
+			autoTopic: controller.NewTopic{Partitions: o.AutoCreatePartitions, Factor: o.AutoCreateFactor},
+		},
 		partitions: &partitionHandler{clusterView: v, logDirs: b.LogDirs, elect: b.Elect},
 		configs:    &configHandler{v, b.LogDirs, b.Progress, o.Log, o.Certificates, ceilings},
 		security:   &securityHandler{v, o.Authorizer != nil, o.Credentials},
@@ -53,6 +57,7 @@ type topicHandler struct {
 	log          *slog.Logger
 	ceilings     ceilings
 	autoCreate   atomic.Bool
+	autoTopic    controller.NewTopic // has the counts of Options.AutoCreatePartitions and AutoCreateFactor
 	deleted      deleted
 }
 

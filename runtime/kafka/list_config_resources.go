@@ -30,7 +30,10 @@ func (h *configHandler) listConfigResources(r *request) {
 		kinds = listedKinds
 	}
 	image := h.image()
-	for _, kind := range kinds {
+	for i, kind := range kinds {
+		if slices.Contains(kinds[:i], kind) {
+			continue
+		}
 		if !slices.Contains(listedKinds, kind) {
 			resp.ErrorCode, resp.ConfigResources = kerr.UnsupportedVersion.Code, nil
 			break
@@ -53,7 +56,9 @@ func resources(image *controller.Image, kind kmsg.ConfigResourceType) (names []s
 		}
 	case kmsg.ConfigResourceTypeBroker:
 		for _, b := range image.Brokers {
-			names = append(names, image.ResourceOf(b.Node).Name)
+			if b.State != controller.Gone && !b.ControllerOnly {
+				names = append(names, image.ResourceOf(b.Node).Name)
+			}
 		}
 	case kmsg.ConfigResourceTypeGroupConfig:
 		names = image.Configured(controller.GroupResource)

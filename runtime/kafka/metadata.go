@@ -80,7 +80,7 @@ func (h *topicHandler) createTopics(r *request, names []string) (partitions int,
 		case txn.Topic:
 			_, _ = h.coordination.Txn("")
 		default:
-			topics = append(topics, controller.NewTopic{Name: name, Partitions: -1, Factor: -1})
+			topics = append(topics, h.automaticTopic(name))
 		}
 	}
 	results, err := h.catalog.Controller().CreateTopics(ctx, topics, false)
@@ -182,4 +182,15 @@ func (h *topicHandler) describeTopic(image *controller.Image, t *controller.Topi
 		q.Replicas, q.ISR, q.OfflineReplicas = is.replicas, is.inSync, is.offline
 	}
 	return resp
+}
+
+// automaticTopic has the counts that were set for the cluster at run time, else this broker's
+// own, else -1 for the controller's.
+func (h *topicHandler) automaticTopic(name string) controller.NewTopic {
+	image := h.image()
+	return controller.NewTopic{
+		Name:       name,
+		Partitions: int32(image.Shared("num.partitions", int64(cmp.Or(h.autoTopic.Partitions, -1)))),
+		Factor:     int16(image.Shared("default.replication.factor", int64(cmp.Or(h.autoTopic.Factor, -1)))),
+	}
 }

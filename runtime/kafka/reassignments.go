@@ -1,7 +1,9 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -51,9 +53,10 @@ func (h *partitionHandler) moveReplicas(ctx context.Context, list []controller.P
 	var at []int
 	image := h.image()
 	for n, p := range list {
-		if t, ok := image.Topic(p.Topic); !factor && ok && changesFactor(t, p) {
-			failed[n] = &controller.Refusal{Code: kerr.InvalidReplicationFactor, Why: "the replication factor would change, which the request does not allow"}
-			continue
+		if t, ok := image.Topic(p.Topic); !factor && ok {
+			if failed[n] = checkSameFactor(t, p); failed[n] != nil {
+				continue
+			}
 		}
 		good, at = append(good, p), append(at, n)
 	}
@@ -64,17 +67,18 @@ func (h *partitionHandler) moveReplicas(ctx context.Context, list []controller.P
 	return failed
 }
 
-// changesFactor compares p with its own partition, as that will be after a move under way.
-// It leaves to the controller what is wrong in another way.
-func changesFactor(t *controller.Topic, p controller.Placement) bool {
+// checkSameFactor refuses a placement with another number of replicas than its partition has, or is moving to.
+func checkSameFactor(t *controller.Topic, p controller.Placement) error {
 	if p.Index < 0 || int(p.Index) >= len(t.Partitions) || len(p.Replicas) == 0 {
-		return false
+		return nil
 	}
 	now := &t.Partitions[p.Index]
-	if now.Target != nil {
-		return len(p.Replicas) != len(now.Target)
+	factor := cmp.Or(len(now.Target), len(now.Replicas))
+	if factor == len(p.Replicas) {
+		return nil
 	}
-	return len(p.Replicas) != len(now.Replicas)
+	// Kafka's words, which kafka-reassign-partitions prints.
+	return &controller.Refusal{Code: kerr.InvalidReplicationFactor, Why: fmt.Sprintf("The replication factor is changed from %d to %d", factor, len(p.Replicas))}
 }
 
 // ListPartitionReassignments (46), version 0: the partitions that are on their way
@@ -110,7 +114,7 @@ func (h *partitionHandler) listReassignments(r *request) {
 
 func reassignment(p *controller.Partition) kmsg.ListPartitionReassignmentsResponseTopicPartition {
 	to := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-	to.Partition, to.Replicas = p.Index, p.Nodes()
+	to.Partition, to.Replicas = p.Index, replicasOf(p)
 	for _, n := range to.Replicas {
 		switch {
 		case !slices.Contains(p.Target, n):

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -25,8 +26,15 @@ func TestAReassignmentKeepsTheFactorOfItsOwnPartition(t *testing.T) {
 		{1, nil, false},
 		{3, []int32{2, 3}, false},
 	} {
-		if got := changesFactor(topic, controller.Placement{Index: c.index, Replicas: c.replicas}); got != c.want {
+		if got := checkSameFactor(topic, controller.Placement{Index: c.index, Replicas: c.replicas}) != nil; got != c.want {
 			t.Errorf("partition %d to %v changes the factor: %v, want %v", c.index, c.replicas, got, c.want)
 		}
+	}
+}
+
+func TestDuringAReassignmentTheTargetIsListedFirst(t *testing.T) {
+	p := &controller.Partition{Replicas: []int32{1, 2, 3}, Target: []int32{4, 1, 2}}
+	if got := replicasOf(p); !slices.Equal(got, []int32{4, 1, 2, 3}) {
+		t.Errorf("got %v, want [4 1 2 3]", got)
 	}
 }

@@ -72,6 +72,7 @@ var schemas = map[int16]string{
 	57: "4 {s 2 0-0:1 1+:1} 1+:1",                                                                           // UpdateFeatures
 	60: "1 1+:1 2+:1",                                                                                       // DescribeCluster
 	61: "{s [4]}",                                                                                           // DescribeProducers
+	64: "4",                                                                                                 // UnregisterBroker
 	65: "[s]",                                                                                               // DescribeTransactions
 	66: "[s] [8] 1+:8 2+:s",                                                                                 // ListTransactions
 	68: "s s 4 s s 4 [s] 1+:s s {u [4]}",                                                                    // ConsumerGroupHeartbeat

@@ -37,6 +37,10 @@ type Options struct {
 	// AutoCreateTopics makes topics come into being when they are first asked
 	// for; SetAutoCreate changes it while the server runs.
 	AutoCreateTopics bool
+	// AutoCreatePartitions and AutoCreateFactor are this broker's own defaults for such
+	// topics; 0 leaves one to the controller.
+	AutoCreatePartitions int32
+	AutoCreateFactor     int16
 	// ClusterID is what clients are told in place of the cluster's own id; "" is that id.
 	// Nodes go on using the latter, which tells a cluster from one that was recreated.
 	ClusterID string

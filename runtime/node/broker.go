@@ -280,6 +280,13 @@ func (ks *kafkaService) AdvertisedAddr() string {
 // serverOptions are o with what all servers of the node have.
 func (ks *kafkaService) serverOptions(b *broker.Broker, o kafka.Options) kafka.Options {
 	o.Broker, o.Log, o.AutoCreateTopics = b, ks.env.Log, ks.env.Config.Kafka.AutoCreateTopics
+	// As in Kafka, only what a broker's file says counts before the controller's defaults.
+	if c := &ks.env.Config; c.ServerProperties.Line("num.partitions") != nil {
+		o.AutoCreatePartitions = int32(c.Kafka.NumPartitions)
+	}
+	if c := &ks.env.Config; c.ServerProperties.Line("default.replication.factor") != nil {
+		o.AutoCreateFactor = c.Factor()
+	}
 	o.Quotas, o.Authorizer, o.Audit = ks.quotas, ks.security.authorizer, ks.security.audit
 	o.Certificates = ks.security.certs
 	if met := ks.cluster.meeting; met != nil {

@@ -96,7 +96,7 @@ func (t *translation) quorum(id int32, e endpoints) {
 	if !m.isController {
 		for _, key := range []string{"num.partitions", "default.replication.factor"} {
 			if t.Line(key) != nil {
-				t.note(key, "the active controller applies %s, also to topics that are created automatically: set it in the controllers' files too", key)
+				t.note(key, "here %s counts only for topics that are created automatically: for the others, set it in the controllers' files", key)
 			}
 		}
 	}

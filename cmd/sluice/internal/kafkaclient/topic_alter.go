@@ -3,12 +3,15 @@ package kafkaclient
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // AlterTopics sets and unsets configs of the named topics.
@@ -26,6 +29,9 @@ func AlterTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names, se
 		if dry {
 			alter, done = c.ValidateAlterTopicConfigs, "would be altered"
 		}
+		if err := checkUnset(ctx, c, names, unset); err != nil {
+			return Refusal("alter topics", kerr.InvalidConfig, err.Error())
+		}
 		answers, err := alter(ctx, changes, names...)
 		if err != nil {
 			return Refusal("alter topics", err, "")
@@ -41,6 +47,24 @@ func AlterTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names, se
 		RemarkNoEffect(cmd.ErrOrStderr(), "topics", values)
 		return o.End()
 	})
+}
+
+// checkUnset finds a misspelt name, which Kafka's protocol lets pass. Another vendor's broker
+// may have configs that sluice does not know.
+func checkUnset(ctx context.Context, c *kadm.Client, topics, unset []string) error {
+	for _, name := range unset {
+		name = strings.TrimSpace(name)
+		if _, known := configs.Topic.Find(name); known {
+			continue
+		}
+		described, _ := c.DescribeTopicConfigs(ctx, topics...) // on an error, no topic has the config
+		if !slices.ContainsFunc(described, func(topic kadm.ResourceConfig) bool {
+			return slices.ContainsFunc(topic.Configs, func(c kadm.Config) bool { return c.Key == name })
+		}) {
+			return configs.Topic.Check(name, "")
+		}
+	}
+	return nil
 }
 
 func alterations(values map[string]*string, unset []string) []kadm.AlterConfig {

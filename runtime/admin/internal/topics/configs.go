@@ -6,9 +6,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -86,6 +88,9 @@ func (a *AlterTopicConfigs) Apply(ctx context.Context, client *kgo.Client) error
 		resource.Configs = append(resource.Configs, change{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(a.Set[name])})
 	}
 	for _, name := range a.Reset {
+		if _, known := configs.Topic.Find(name); !known { // Kafka's protocol lets a misspelling pass
+			return localclient.Reword(kerr.InvalidConfig, "%s", configs.Topic.Check(name, ""))
+		}
 		resource.Configs = append(resource.Configs, change{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
