@@ -7,7 +7,8 @@
   <version>1</version>
   <packaging>pom</packaging>
   <properties>
-    <kafka.tools>4.1.1</kafka.tools>
+    <kafka.tools>4.4.0</kafka.tools>
+    <kafka.apps>4.1.1</kafka.apps>
     <kafka.old>2.8.2</kafka.old>
   </properties>
   <profiles>
@@ -19,7 +20,7 @@
           <artifactId>kafka-tools</artifactId>
           <version>${kafka.tools}</version>
         </dependency>
-        <!-- kafka-configs is in the server, still. -->
+        <!-- Some tools use classes of the server. -->
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>kafka_2.13</artifactId>
@@ -39,22 +40,22 @@
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>kafka-streams</artifactId>
-          <version>${kafka.tools}</version>
+          <version>${kafka.apps}</version>
         </dependency>
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>connect-runtime</artifactId>
-          <version>${kafka.tools}</version>
+          <version>${kafka.apps}</version>
         </dependency>
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>connect-file</artifactId>
-          <version>${kafka.tools}</version>
+          <version>${kafka.apps}</version>
         </dependency>
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>connect-mirror</artifactId>
-          <version>${kafka.tools}</version>
+          <version>${kafka.apps}</version>
         </dependency>
         <dependency>
           <groupId>org.slf4j</groupId>

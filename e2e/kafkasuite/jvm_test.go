@@ -27,7 +27,7 @@ const (
 	maxJVMs     = 32
 )
 
-// jvm runs one test at a time. It starts at its first test, and again after it has died.
+// jvm runs one test at a time. It starts at its first test, and again after a failure.
 type jvm struct {
 	index     int
 	classPath string
@@ -50,11 +50,13 @@ func (j *jvm) run(test string) result {
 	log := filepath.Join(j.dir, "log")
 	answer, err := j.ask(test, log)
 	if err != nil {
-		j.stop()
 		answer = "fail the JVM gave no result: " + err.Error()
 	}
 	var r result
 	r.outcome, r.reason, _ = strings.Cut(strings.TrimSpace(answer), " ")
+	if r.outcome == "fail" {
+		j.stop() // the test's clients may still run
+	}
 	r.log = harness.LastLines(log, 2000)
 	return r
 }

@@ -21,9 +21,13 @@ const (
 )
 
 // knownFailure is an entry of the list. The reason of a difference is "PAGE: words that the page has".
-type knownFailure struct{ kind, reason string }
+type knownFailure struct {
+	kind, reason string
+	// message is what the test must fail with, so that the entry hides no other failure.
+	message string
+}
 
-// readKnownFailures reads the list: a line "KIND: REASON", and below it the tests, indented.
+// readKnownFailures reads the list: a line "KIND: REASON", and below it, indented, lines of "TEST MESSAGE".
 func readKnownFailures(t *testing.T) map[string]knownFailure {
 	t.Helper()
 	text, err := os.ReadFile(knownFailuresFile)
@@ -33,7 +37,8 @@ func readKnownFailures(t *testing.T) map[string]knownFailure {
 	known := map[string]knownFailure{}
 	var current knownFailure
 	for i, line := range strings.Split(string(text), "\n") {
-		name, indented := strings.CutPrefix(line, "  ")
+		entry, indented := strings.CutPrefix(line, "  ")
+		name, message, _ := strings.Cut(entry, " ")
 		_, repeated := known[name]
 		switch {
 		case line == "" || line[0] == '#':
@@ -42,7 +47,7 @@ func readKnownFailures(t *testing.T) map[string]knownFailure {
 		case repeated:
 			t.Errorf("%s:%d: %s is listed twice", knownFailuresFile, i+1, name)
 		default:
-			known[name] = current
+			known[name] = knownFailure{current.kind, current.reason, message}
 		}
 	}
 	return known
@@ -50,8 +55,8 @@ func readKnownFailures(t *testing.T) map[string]knownFailure {
 
 func TestEveryKnownFailureHasAnAcceptedReason(t *testing.T) {
 	for name, failure := range readKnownFailures(t) {
-		if !slices.Contains([]string{insideTheJVM, failsOnKafka, outOfScope, difference}, failure.kind) || failure.reason == "" {
-			t.Errorf("%s: %q is no kind of reason, or the reason is missing", name, failure.kind)
+		if !slices.Contains([]string{insideTheJVM, failsOnKafka, outOfScope, difference}, failure.kind) || failure.reason == "" || failure.message == "" {
+			t.Errorf("%s: %q is no kind of reason, or the reason or the message is missing", name, failure.kind)
 		}
 		if failure.kind != difference {
 			continue

@@ -38,6 +38,7 @@ func TestKafkasOwnTests(t *testing.T) {
 			j := <-jvms
 			r := j.run(test)
 			jvms <- j
+			t.Log(name, r.outcome) // with -v, progress
 			keepLog(t, name, r)
 			failure, listed := known[name]
 			judge(t, r, listed && (!onKafka || failure.kind == failsOnKafka), failure)
@@ -50,17 +51,17 @@ func judge(t *testing.T, r result, listed bool, failure knownFailure) {
 	switch {
 	case r.outcome == "skip":
 		t.Skip("skipped by Kafka: " + r.reason)
-	case r.outcome == "pass" && listed && failure.kind != failsOnKafka: // such a test may fail only at times
+	case r.outcome == "pass" && listed && (failure.kind == insideTheJVM || failure.kind == outOfScope): // the others may depend on timing
 		t.Errorf("it passes: remove it from %s", knownFailuresFile)
 	case r.outcome == "pass":
-	case listed:
+	case listed && strings.Contains(r.reason, failure.message):
 		t.Skipf("known failure (%s): %s\n%s", failure.kind, failure.reason, r.reason)
 	default:
 		t.Error(r.reason)
 	}
 }
 
-// keepLog saves the log of a test that did not pass, if the run has a directory for artifacts.
+// keepLog saves the log of a test that failed, if LOGS names a directory.
 func keepLog(t *testing.T, name string, r result) {
 	t.Helper()
 	if dir := os.Getenv("LOGS"); dir != "" && r.outcome == "fail" {

@@ -83,7 +83,7 @@ var TestedClients = []TestedClient{
 		Runs: "every compression, headers, offsets by number, tail and time, idempotence, transactions, large messages, groups with each assignor",
 	},
 	{
-		Name: "Java `kafka-clients`", Version: "4.1.1", Test: "TestJavaApplicationsRun", Jar: "tools/kafka-clients-4.1.1.jar",
+		Name: "Java `kafka-clients`", Version: "4.4.0", Test: "TestJavaApplicationsRun", Jar: "tools/kafka-clients-4.4.0.jar",
 		Runs: "administration, every compression, groups, consume-transform-produce in transactions with aborts, fencing",
 	},
 	{
@@ -91,14 +91,14 @@ var TestedClients = []TestedClient{
 		Runs: "the same program",
 	},
 	{
-		Name: "Kafka's tools", Version: "4.1.1", Test: "TestJava", Jar: "tools/kafka-tools-4.1.1.jar",
+		Name: "Kafka's tools", Version: "4.4.0", Test: "TestJava", Jar: "tools/kafka-tools-4.4.0.jar",
 		Runs: "`kafka-topics`, `-configs`, `-console-producer`, `-console-consumer`, `-consumer-groups` (both protocols), `-groups`, `-get-offsets`, " +
 			"`-delete-records`, `-log-dirs`, `-leader-election`, `-reassign-partitions --list`, `-features`, `-cluster`, `-broker-api-versions`, `-transactions`, " +
 			"`-producer-perf-test`, `-consumer-perf-test`, `-verifiable-producer`, `-verifiable-consumer`, `-console-share-consumer`, `-share-groups`, " +
 			"`-verifiable-share-consumer`, the transactional copier of Kafka's system tests with random aborts",
 	},
 	{
-		Name: "Kafka's tools over SASL_SSL", Version: "4.1.1", Test: "TestJavaToolsManageUsersAndACLs", Jar: "tools/kafka-tools-4.1.1.jar",
+		Name: "Kafka's tools over SASL_SSL", Version: "4.4.0", Test: "TestJavaToolsManageUsersAndACLs", Jar: "tools/kafka-tools-4.4.0.jar",
 		Runs: "`kafka-acls`, `kafka-configs` for SCRAM credentials and quotas, and the console producer and consumer with and without their ACLs",
 	},
 	{
@@ -112,6 +112,10 @@ var TestedClients = []TestedClient{
 	{
 		Name: "MirrorMaker 2", Version: "4.1.1", Test: "TestJavaMirrorMaker", Jar: "apps/connect-mirror-4.1.1.jar",
 		Runs: "topics, and the offsets of groups, from one node to another; with `sync.topic.acls.enabled=false`",
+	},
+	{
+		Name: "Java `kafka-clients` and Kafka's tools", Version: "4.4.0",
+		Runs: "[Kafka's own 790 cluster tests](../../e2e/kafkasuite/README.md) of clients and tools. 583 pass, 135 need Kafka's JVM or internals, and 72 meet [a difference](differences.md)",
 	},
 	{
 		Name: "Python `kafka-python`", Version: "2.0.2, 2.3.2, 3.0.11",

@@ -155,7 +155,7 @@ func (j *Java) Has(what, out string, wanted ...string) {
 // Classes of the tools.
 const (
 	TopicsTool   = "TopicCommand"                        // kafka-topics.sh
-	ConfigsTool  = "kafka.admin.ConfigCommand"           // kafka-configs.sh
+	ConfigsTool  = "ConfigCommand"                       // kafka-configs.sh
 	WriterTool   = "ConsoleProducer"                     // kafka-console-producer.sh
 	ReaderTool   = "consumer.ConsoleConsumer"            // kafka-console-consumer.sh
 	GroupsTool   = "consumer.group.ConsumerGroupCommand" // kafka-consumer-groups.sh

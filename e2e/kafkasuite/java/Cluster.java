@@ -32,7 +32,15 @@ import org.apache.kafka.server.fault.FaultHandlerException;
 
 /** The cluster of one test. Where Kafka's waits by looking into its brokers, this one asks as a client. */
 public final class Cluster implements ClusterInstance {
+    /** With fewer, brokers vote too. */
+    private static final int DEDICATED_CONTROLLERS = 3;
     private static final long WAIT_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(60);
+
+    /**
+     * Set once the running test has stopped brokers that vote on the metadata, and expects the quorum to go on.
+     * Runner then repeats the test with three dedicated controllers, and resets this afterwards.
+     */
+    static volatile boolean needsDedicatedControllers;
 
     private final ClusterConfig config;
     private final Type type;
@@ -44,15 +52,15 @@ public final class Cluster implements ClusterInstance {
 
     public Cluster(ClusterConfig config, Type type) {
         this.config = config;
-        this.type = type;
+        this.type = needsDedicatedControllers ? Type.KRAFT : type;
         try {
             dir = Files.createTempDirectory("cluster");
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        layout = new Layout(config, type, dir);
+        layout = new Layout(config, this.type, needsDedicatedControllers ? DEDICATED_CONTROLLERS : config.numControllers(), dir);
         for (Node node : layout.brokers()) {
-            brokers.put(node.id, node.asBroker(() -> startBroker(node.id), this::clusterId));
+            brokers.put(node.id, node.asBroker(this));
         }
     }
 
@@ -216,6 +224,12 @@ public final class Cluster implements ClusterInstance {
 
     @Override
     public void shutdownBroker(int id) {
+        boolean combined = broker(id).controllerPort != 0 && layout.nodes.size() > 1;
+        boolean lastOfMany = brokers.size() > 2 && aliveBrokers().keySet().equals(Set.of(id));
+        if (combined || lastOfMany && layout.controllers().size() < DEDICATED_CONTROLLERS) {
+            needsDedicatedControllers = true;
+            throw new UnsupportedOperationException("the test needs a quorum that does not depend on its brokers");
+        }
         broker(id).terminate();
     }
 
@@ -235,8 +249,8 @@ public final class Cluster implements ClusterInstance {
     public void restartBrokersWithSwappedClientListenerPorts(int firstId, int secondId) {
         Node first = broker(firstId);
         Node second = broker(secondId);
-        first.terminate();
-        second.terminate();
+        shutdownBroker(firstId);
+        shutdownBroker(secondId);
         int port = first.clientPort;
         first.clientPort = second.clientPort;
         second.clientPort = port;
@@ -282,14 +296,18 @@ public final class Cluster implements ClusterInstance {
             .allMatch(replica -> replica.logEndOffset() >= quorum.highWatermark());
     }
 
+    Admin adminOfRunningBrokers() {
+        return admin(Map.of("bootstrap.servers",
+            layout.brokers().stream().filter(Node::isRunning).map(node -> "localhost:" + node.clientPort).collect(Collectors.joining(","))));
+    }
+
     private interface Condition {
         boolean holds(Admin admin) throws ExecutionException, InterruptedException;
     }
 
     private void await(String what, Condition condition) throws InterruptedException {
         ExecutionException last = null;
-        String running = layout.brokers().stream().filter(Node::isRunning).map(node -> "localhost:" + node.clientPort).collect(Collectors.joining(","));
-        try (Admin admin = admin(Map.of("bootstrap.servers", running))) {
+        try (Admin admin = adminOfRunningBrokers()) {
             for (long begun = System.nanoTime(); System.nanoTime() - begun < WAIT_TIMEOUT_NANOS; Thread.sleep(50)) {
                 try {
                     if (condition.holds(admin)) {

@@ -8,9 +8,10 @@ import java.lang.reflect.Proxy;
 import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Properties;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Supplier;
 import kafka.server.KafkaBroker;
 import kafka.server.KafkaConfig;
 import org.apache.kafka.metadata.BrokerState;
@@ -22,6 +23,8 @@ final class Node {
     final int id;
     final Path dir;
     final Properties properties = new Properties();
+    /** Flags beside the file. */
+    final List<String> flags = new ArrayList<>(List.of("--http", "127.0.0.1:0"));
     /** The port for clients; 0 on a node that is only a controller. */
     int clientPort;
     /** The port for other nodes; 0 on a node that is only a broker. */
@@ -45,12 +48,14 @@ final class Node {
             return;
         }
         Path file = dir.resolve("server.properties");
+        List<String> command = new ArrayList<>(List.of(System.getProperty("sluice.binary"), "serve", "--server-properties", file.toString()));
+        command.addAll(flags);
         try {
             Files.createDirectories(dir);
             try (Writer out = Files.newBufferedWriter(file)) {
                 properties.store(out, null);
             }
-            process = new ProcessBuilder(System.getProperty("sluice.binary"), "serve", "--server-properties", file.toString(), "--http", "127.0.0.1:0")
+            process = new ProcessBuilder(command)
                 .redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(dir.resolve("log").toFile()))
                 .start();
@@ -100,15 +105,15 @@ final class Node {
     }
 
     /** Returns the node as tests see a broker. What only a broker in this JVM could answer fails the test. */
-    KafkaBroker asBroker(Runnable start, Supplier<String> clusterId) {
+    KafkaBroker asBroker(Cluster cluster) {
         return (KafkaBroker) Proxy.newProxyInstance(KafkaBroker.class.getClassLoader(), new Class<?>[] {KafkaBroker.class},
             (Object proxy, Method method, Object[] arguments) -> switch (method.getName()) {
                 case "startup" -> {
-                    start.run();
+                    cluster.startBroker(id);
                     yield null;
                 }
                 case "shutdown" -> {
-                    terminate();
+                    cluster.shutdownBroker(id);
                     yield null;
                 }
                 case "awaitShutdown" -> null; // shutdown has waited
@@ -116,7 +121,8 @@ final class Node {
                 case "brokerState" -> isRunning() ? BrokerState.RUNNING : BrokerState.NOT_RUNNING;
                 case "boundPort" -> clientPort;
                 case "config" -> new KafkaConfig(properties, false);
-                case "clusterId" -> clusterId.get();
+                case "clusterId" -> cluster.clusterId();
+                case "metadataCache" -> Metadata.of(cluster);
                 case "equals" -> proxy == arguments[0];
                 case "hashCode" -> id;
                 case "toString" -> "broker " + id;

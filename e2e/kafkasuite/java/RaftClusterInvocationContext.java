@@ -25,7 +25,7 @@ public final class RaftClusterInvocationContext implements TestTemplateInvocatio
 
     @Override
     public String getDisplayName(int invocation) {
-        return "[" + invocation + "] " + type + " " + config.displayTags();
+        return "[" + invocation + "] " + type;
     }
 
     @Override

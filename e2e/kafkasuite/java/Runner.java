@@ -39,7 +39,12 @@ public final class Runner {
         if (classes.length == 0) {
             BufferedReader tests = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
             for (String test = tests.readLine(); test != null; test = tests.readLine()) {
-                answers.println(run(test).replaceAll("\\s+", " "));
+                Cluster.needsDedicatedControllers = false;
+                String result = run(test);
+                if (Cluster.needsDedicatedControllers) {
+                    result = run(test);
+                }
+                answers.println(result.replaceAll("\\s+", " "));
             }
         }
         // Tests leave threads behind, and after a timeout also nodes.
