@@ -143,7 +143,9 @@ func (s *schedule) rebuilding(image *Image, lost func(int32) bool, in Input, now
 // internal gives the topics of coordinators more replicas when there are more
 // nodes, one partition after the other. It passes over those that are stuck.
 func (s *schedule) internal(m *machine, in Input, now time.Time) {
-	factor := min(internalFactor, len(m.now().liveStores()))
+	// Not a node that is down and has yet to be fenced: that would undo the scaling that its removal needs.
+	up := slices.DeleteFunc(m.now().liveStores(), func(node int32) bool { return !in.up(node) })
+	factor := min(internalFactor, len(up))
 	for _, t := range m.now().sorted {
 		if !t.Internal {
 			continue
@@ -154,7 +156,7 @@ func (s *schedule) internal(m *machine, in Input, now time.Time) {
 				continue
 			}
 			if p.Target == nil {
-				m.send(t, p.Index, newSpread(m.now()).resize(t, p, factor))
+				m.send(t, p.Index, newSpread(m.now()).only(up).resize(t, p, factor))
 				return
 			}
 			if in, ok := in.measured(); !ok || s.moves.advances(m.now(), t, p, in, now) {
