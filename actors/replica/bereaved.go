@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/raftstate"
 )
@@ -110,7 +111,8 @@ func (m *Member) bereave() error {
 			persistence.KV{Key: m.uncleanKey(), Value: []byte{1}})
 		m.submit(w)
 		m.conf.Unclean = true
-		m.conf.Logger.Warn("an operator declared a majority of replicas lost; continuing with the remaining ones", "log", m.conf.Log.Name(), "lost", m.givenUp, "left", left.GetVoters())
+		m.conf.Logger.Warn("an operator declared a majority of replicas lost; continuing with the remaining ones", "log", m.conf.Log.Name(),
+			"lost", brokerid.Map(m.givenUp, brokerid.Of), "left", brokerid.Map(left.GetVoters(), brokerid.Of))
 	}
 	m.conf.AcceptLoss = true
 	return nil

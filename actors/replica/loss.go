@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -119,7 +120,7 @@ func (m *Member) lost() {
 	if m.conf.Lost != nil {
 		m.conf.Lost()
 	}
-	m.conf.Logger.Error("unclean leader election: committed entries that this replica lacks are lost", "log", m.conf.Log.Name(), "certain", l.Commit, "index", l.Index, "term", l.Term, "unclean", l.Unclean)
+	m.conf.Logger.Error("unclean leader election: committed entries that this replica lacks are lost", "log", m.conf.Log.Name(), "certain", l.Commit, "index", l.Index, "term", l.Term, "unclean", brokerid.Map(l.Unclean, brokerid.Of))
 }
 
 // agrees says whether what a leader sends begins with what this member has applied. If

@@ -86,7 +86,14 @@ func TestBrokerZeroIsZeroWhereverItShows(t *testing.T) {
 		}
 		shown = append(shown, "metrics\n"+n.Get("/metrics"), "log\n"+harness.LastLines(n.Stderr, 1000))
 	}
-	for _, text := range shown {
+	for _, n := range nodes {
+		n.Kill()
+	}
+	plan, _, _ := harness.Call(t, "cluster", "recover", filepath.Join(dir, "1"), "--lost", "n0,n2")
+	if !strings.Contains(plan, "[0 1 2]") {
+		t.Errorf("the plan of a recovery:\n%s", plan)
+	}
+	for _, text := range append(shown, "cluster recover\n"+plan) {
 		what, output, _ := strings.Cut(text, "\n")
 		for line := range strings.Lines(output) {
 			if at := nodeZero.FindStringIndex(line); at != nil {

@@ -25,8 +25,8 @@ func Node(id int32) int32 {
 }
 
 // Of returns the id that node was configured with.
-func Of(node int32) int32 {
-	if node == Zero {
+func Of[N int32 | uint64](node N) N {
+	if node == N(Zero) {
 		return 0
 	}
 	return node
@@ -39,14 +39,16 @@ func Text(node int32) string { return strconv.Itoa(int(Of(node))) }
 func Name(node int32) string { return "n" + Text(node) }
 
 // Names reports whether text is node's id or its number.
-func Names(text string, node int32) bool { return text == Text(node) || text == strconv.Itoa(int(node)) }
+func Names(text string, node int32) bool {
+	return text == Text(node) || text == strconv.Itoa(int(node))
+}
 
 // Map returns a copy of list with translate applied to each element. It keeps nil apart from empty.
-func Map(list []int32, translate func(int32) int32) []int32 {
+func Map[N int32 | uint64](list []N, translate func(N) N) []N {
 	if list == nil {
 		return nil
 	}
-	mapped := make([]int32, len(list))
+	mapped := make([]N, len(list))
 	for i, n := range list {
 		mapped[i] = translate(n)
 	}

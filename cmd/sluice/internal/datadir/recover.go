@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/config"
@@ -57,7 +58,7 @@ func RecoverCluster(cmd *cobra.Command, form, dir string, lost []string, asIs, a
 		}
 	}
 	if len(lost) > 0 || form == "json" {
-		if err := writeBereft(cmd.OutOrStdout(), form, found, accept); err != nil {
+		if err := writeBereft(cmd.OutOrStdout(), form, withBrokerIDs(store, found), accept); err != nil {
 			return err
 		}
 	}
@@ -73,6 +74,21 @@ func RecoverCluster(cmd *cobra.Command, form, dir string, lost []string, asIs, a
 		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "now run the same command on every other surviving node, then start them all. Never start a lost node with its old data directory")
 	}
 	return nil
+}
+
+// withBrokerIDs returns b with broker ids in place of node numbers, if the metadata can tell them.
+func withBrokerIDs(store *persistence.Store, b broker.Bereft) broker.Bereft {
+	image, _, err := broker.StoredMetadata(store)
+	if err != nil {
+		return b
+	}
+	id := func(node uint64) uint64 { return uint64(image.BrokerID(int32(node))) }
+	b.Groups = slices.Clone(b.Groups)
+	for i := range b.Groups {
+		g := &b.Groups[i]
+		g.Voters, g.Left = brokerid.Map(g.Voters, id), brokerid.Map(g.Left, id)
+	}
+	return b
 }
 
 // numbersOf reads names of nodes, or their numbers.
