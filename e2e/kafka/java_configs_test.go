@@ -98,7 +98,7 @@ func TestJavaToolsThrottleAReassignmentAndAreToldWhatIsRefused(t *testing.T) {
 	harness.WriteFile(t, plan, `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1]}]}`)
 	j.Has("execute", j.Tool(harness.ReassignTool, "--execute", "--reassignment-json-file", plan, "--throttle", "1000000"), "Successfully started")
 	j.Has("verify", j.Tool(harness.ReassignTool, "--verify", "--reassignment-json-file", plan), "orders-0")
-	out, errs, err := j.Try("tools", "", harness.ConfigsTool, "--bootstrap-server", j.Addr, "--alter", "--entity-type", "brokers", "--entity-name", "1",
+	out, errs, err := j.Try("tools", "", "org.apache.kafka.tools."+harness.ConfigsTool, "--bootstrap-server", j.Addr, "--alter", "--entity-type", "brokers", "--entity-name", "1",
 		"--add-config", "listener.name.plaintext.ssl.client.auth=required")
 	if err == nil {
 		t.Error("ssl.client.auth was accepted")

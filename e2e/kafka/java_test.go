@@ -66,16 +66,16 @@ func TestJavaConsolesProduceAndConsume(t *testing.T) {
 			t.Errorf("%s: %d lines of 1000", codec, len(got))
 		}
 	}
-	j.ToolWith("h1:a,h2:b|k1;v1\n", harness.WriterTool, "--topic", "h", "--property", "parse.key=true", "--property", "key.separator=;",
-		"--property", "parse.headers=true", "--property", "headers.delimiter=|")
-	if got := j.Tool(harness.ReaderTool, "--topic", "h", "--from-beginning", "--max-messages", "1", "--property", "print.key=true", "--property", "print.headers=true"); got != "h1:a,h2:b\tk1\tv1\n" {
+	j.ToolWith("h1:a,h2:b|k1;v1\n", harness.WriterTool, "--topic", "h", "--reader-property", "parse.key=true", "--reader-property", "key.separator=;",
+		"--reader-property", "parse.headers=true", "--reader-property", "headers.delimiter=|")
+	if got := j.Tool(harness.ReaderTool, "--topic", "h", "--from-beginning", "--max-messages", "1", "--formatter-property", "print.key=true", "--formatter-property", "print.headers=true"); got != "h1:a,h2:b\tk1\tv1\n" {
 		t.Errorf("key, headers, value: %q", got)
 	}
 	// What groups have committed is where they go on, in both protocols.
 	for _, protocol := range []string{"classic", "consumer"} {
 		read := func(n string) string {
-			return j.Tool(harness.ReaderTool, "--topic", "none", "--group", protocol, "--consumer-property", "group.protocol="+protocol,
-				"--consumer-property", "auto.offset.reset=earliest", "--max-messages", n)
+			return j.Tool(harness.ReaderTool, "--topic", "none", "--group", protocol, "--command-property", "group.protocol="+protocol,
+				"--command-property", "auto.offset.reset=earliest", "--max-messages", n)
 		}
 		first := read("600")
 		if got := harness.SortedLines(first + read("400")); !slices.Equal(got, want) {
@@ -97,7 +97,7 @@ func TestJavaToolsAdministerGroupsAndOffsets(t *testing.T) {
 	j.Tool(harness.TopicsTool, "--create", "--topic", "orders", "--partitions", "1")
 	j.ToolWith(thousand(), harness.WriterTool, "--topic", "orders")
 	for _, protocol := range []string{"classic", "consumer"} {
-		j.Tool(harness.ReaderTool, "--topic", "orders", "--group", protocol, "--from-beginning", "--max-messages", "1000", "--consumer-property", "group.protocol="+protocol)
+		j.Tool(harness.ReaderTool, "--topic", "orders", "--group", protocol, "--from-beginning", "--max-messages", "1000", "--command-property", "group.protocol="+protocol)
 	}
 	for _, g := range []string{"classic", "consumer"} {
 		j.Has("list", j.Tool(harness.GroupsTool, "--list"), g)
@@ -128,7 +128,7 @@ func TestJavaToolsShowGroupsAtWork(t *testing.T) {
 	j := newJava(t)
 	j.Tool(harness.TopicsTool, "--create", "--topic", "orders", "--partitions", "2")
 	for _, g := range []string{"classic", "consumer"} {
-		j.Stay(harness.ReaderTool, "--topic", "orders", "--group", g, "--consumer-property", "group.protocol="+g)
+		j.Stay(harness.ReaderTool, "--topic", "orders", "--group", g, "--command-property", "group.protocol="+g)
 		harness.Until(t, "the member has its partitions", func() bool {
 			out, _, err := j.Try("tools", "", "org.apache.kafka.tools."+harness.GroupsTool, "--bootstrap-server", j.Addr, "--describe", "--group", g, "--members", "--verbose")
 			return err == nil && strings.Contains(out, "orders:0,1")

@@ -14,7 +14,7 @@ fetch_java() { mvn --quiet dependency:copy-dependencies -DoutputDirectory=jars; 
 run_java() { java -cp 'jars/*' StartKafka.java "$@"; }
 fetch_node() { npm install --silent --ignore-scripts --prefix . {@testcontainers/kafka,testcontainers}@12.2.0; }
 run_node() { node start-kafka.mjs "$@"; }
-fetch_go() { go build -C go -mod=mod -o start-kafka; }
+fetch_go() { go build -C go -mod=mod -o start-kafka && go vet -C go; }
 run_go() { go/start-kafka "$@"; }
 
 # The libraries come first: with_images leaves the network.
