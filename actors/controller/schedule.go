@@ -144,7 +144,7 @@ func (s *schedule) rebuilding(image *Image, lost func(int32) bool, in Input, now
 // nodes, one partition after the other. It passes over those that are stuck.
 func (s *schedule) internal(m *machine, in Input, now time.Time) {
 	// Not a node that is down and has yet to be fenced: that would undo the scaling that its removal needs.
-	up := slices.DeleteFunc(m.now().liveStores(), func(node int32) bool { return !in.up(node) })
+	up := slices.DeleteFunc(m.now().liveStores(), func(node int32) bool { return in.Up != nil && !in.Up(node) })
 	factor := min(internalFactor, len(up))
 	for _, t := range m.now().sorted {
 		if !t.Internal {
