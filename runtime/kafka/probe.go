@@ -39,8 +39,11 @@ func probeListener(address string, secure bool) probeResult {
 	_ = socket.SetDeadline(time.Now().Add(probeTimeout))
 	// A failed write shows in the read.
 	if secure {
+		// A version that is refused with a short alert. Key shares and certificates fill whole packets,
+		// so on a path that drops those, a running broker would look frozen.
 		host, _, _ := net.SplitHostPort(address)
-		_ = tls.Client(writeOnly{socket}, &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}).HandshakeContext(context.Background())
+		outdated := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS10}
+		_ = tls.Client(writeOnly{socket}, outdated).HandshakeContext(context.Background())
 	} else {
 		format := kmsg.NewRequestFormatter(kmsg.FormatterClientID("sluice-probe"))
 		_, _ = socket.Write(format.AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1))

@@ -48,3 +48,33 @@ func TestAProbeTellsAListenerThatAnswersFromOneThatIsFrozenOrClosed(t *testing.T
 	_ = frozen.Close()
 	expect("a closed port", frozen.Addr().String(), false, probeRefused)
 }
+
+// smallPackets is a listener behind a path that drops large packets.
+type smallPackets struct{ net.Listener }
+
+type smallPacketsConn struct{ net.Conn }
+
+const smallPacketMax = 500
+
+func (l smallPackets) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	return smallPacketsConn{c}, err
+}
+
+func (c smallPacketsConn) Write(b []byte) (int, error) {
+	if len(b) > smallPacketMax {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+func TestAProbeIsAnsweredOverAPathThatDropsLargePackets(t *testing.T) {
+	tier.Medium(t)
+	secure := httptest.NewUnstartedServer(http.NotFoundHandler())
+	secure.Listener = smallPackets{secure.Listener}
+	secure.StartTLS()
+	defer secure.Close()
+	if got := probeListener(secure.Listener.Addr().String(), true); got != probeAnswered {
+		t.Errorf("got result %d, want an answer", got)
+	}
+}
