@@ -85,6 +85,7 @@ var exemptions = map[string][]string{
 	},
 	"a Kafka config whose default has no effect": {
 		"topologies/configs log.retention.check.interval.ms",
+		"topologies/configs producer.id.expiration.check.interval.ms",
 		"topologies/configs sasl.login.refresh.buffer.seconds",
 		"topologies/configs sasl.oauthbearer.assertion.claim.exp.seconds",
 		"topologies/configs/broker_no_effect.go",

@@ -67,8 +67,8 @@ func (r *redirector) probe(b controller.Broker) absentPeer {
 	if p.hasListener {
 		p.probe = probeListener(net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), o.TLS != nil)
 	}
-	if o.Departure != nil {
-		p.departure = o.Departure(b.Node)
+	if o.Peers != nil {
+		p.departure = o.Peers.Departure(b.Node)
 	}
 	return p
 }

@@ -88,8 +88,10 @@ type Options struct {
 	}
 	// Audit records logins, denials and changes; nil records nothing.
 	Audit *audit.Log
-	// Departure says how a node that is down was lost; nil: that is unknown.
-	Departure func(node int32) transport.Departure
+	// Peers says how a node that is down was lost; nil: that is unknown.
+	Peers interface {
+		Departure(node int32) transport.Departure
+	}
 }
 
 // listenerName is the listener as the audit log names it.

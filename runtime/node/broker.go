@@ -290,7 +290,7 @@ func (ks *kafkaService) serverOptions(b *broker.Broker, o kafka.Options) kafka.O
 	o.Quotas, o.Authorizer, o.Audit = ks.quotas, ks.security.authorizer, ks.security.audit
 	o.Certificates = ks.security.certs
 	if met := ks.cluster.meeting; met != nil {
-		o.Departure = met.transport.Departure
+		o.Peers = met.transport
 	}
 	o.Schemas, o.Registry = ks.schemas.decoder, ks.schemas.registry
 	o.Denials, o.Requests = &ks.agentAccess.denials, &ks.requests

@@ -56,7 +56,7 @@ func TestDeniedGroupsAreAskedForOnceAMinute(t *testing.T) {
 func TestARefusedGroupConfigLeavesTheOthers(t *testing.T) {
 	want := map[string]string{"share.isolation.level": "read_committed"}
 	all := map[string]string{
-		"share.renew.acknowledge.enable": "false", "share.of.a.later.kafka": "1", "streams.num.standby.replicas": "3",
+		"share.renew.acknowledge.enable": "never", "share.of.a.later.kafka": "1", "streams.num.standby.replicas": "3",
 		"consumer.session.timeout.ms": "90000", "consumer.heartbeat.interval.ms": "50000",
 	}
 	maps.Copy(all, want)
