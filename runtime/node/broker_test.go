@@ -168,6 +168,7 @@ func TestAutoCreationIsSwitchedWhileTheNodeRuns(t *testing.T) {
 	admin := kadm.NewClient(client(t, n))
 	produce := func(topic string) error {
 		c := client(t, n, kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(0))
+		defer c.Close() // it would go on asking for its topic
 		return c.ProduceSync(soon(t), &kgo.Record{Topic: topic, Value: []byte("x")}).FirstErr()
 	}
 	if err := produce("first"); err == nil {
