@@ -26,6 +26,17 @@ const (
 	maxKeyStoreBytes = 1 << 20
 )
 
+// StoreKeys returns the keys in keyFile if that is set, else the EncryptionKeys of a, which may be nil.
+func StoreKeys(keyFile string, a *topologies.Agent) (*encryption.Keyring, error) {
+	switch {
+	case keyFile != "":
+		return encryption.ReadKeyFile(keyFile)
+	case a != nil:
+		return EncryptionKeys([]topologies.Agent{*a})
+	}
+	return nil, nil
+}
+
 // EncryptionKeys returns the keys that the agents' channels name in Flume's encryption.*
 // properties, or nil if none has any. The active key is that of the first such channel.
 func EncryptionKeys(agents []topologies.Agent) (keys *encryption.Keyring, err error) {

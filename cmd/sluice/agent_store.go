@@ -10,19 +10,19 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
 
 // findStore finds the store of t's agent, or takes that of --data. The caller releases it.
-func (f *agentFlags) findStore(cmd *cobra.Command, cfg config.Node, def deploy.Definition, t *topologies.Topology) (*daemon.AgentStore, error) {
+func (f *agentFlags) findStore(cmd *cobra.Command, cfg config.Node, def deploy.Definition, t *topologies.Topology) (*agentstore.Store, error) {
 	home, err := os.UserHomeDir()
 	if err != nil && cfg.Dir == "" {
 		return nil, fmt.Errorf("no --data, and no home directory: %w", err)
 	}
-	store, err := daemon.FindAgentStore(cmd.Context(), daemon.AgentStoreRequest{
+	store, err := agentstore.Find(cmd.Context(), agentstore.Request{
 		Agent: &t.Agents[0], OtherAgents: t.Origin.OtherAgents, Definition: def, URIs: f.conf.URIs,
 		Home: home, Data: cfg.Dir, KeyFile: cfg.EncryptionKeyFile, Drain: cfg.Drain, DryRun: f.dryRun,
 		Log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel),

@@ -2,11 +2,16 @@
 package durable
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // File is a file that is replaced as a whole: readers and a crash meet the old content or the
@@ -91,19 +96,50 @@ func SyncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
+// SameFile reports whether two paths lead to one existing file or directory.
+func SameFile(a, b string) bool {
+	one, errA := os.Stat(a)
+	two, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(one, two)
+}
+
 // LockDir takes an advisory lock on dir, for processes that change its files. how is as for flock(2).
+// After an error, unlock does nothing.
 func LockDir(dir string, how int) (unlock func(), err error) {
 	f, err := os.Open(dir)
 	if err != nil {
-		return nil, err
+		return func() {}, err
 	}
 	for err = syscall.EINTR; errors.Is(err, syscall.EINTR); {
 		err = syscall.Flock(int(f.Fd()), how)
 	}
 	if err != nil {
-		return nil, errors.Join(&fs.PathError{Op: "lock", Path: dir, Err: err}, f.Close())
+		return func() {}, errors.Join(&fs.PathError{Op: "lock", Path: dir, Err: err}, f.Close())
 	}
-	return func() { _ = f.Close() }, nil
+	return sync.OnceFunc(func() {
+		_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) // a forked child could keep it beyond Close
+		_ = f.Close()
+	}), nil
+}
+
+var lockRetry = backoff.Policy{Min: time.Millisecond, Max: 10 * time.Millisecond}
+
+// AwaitLock takes an exclusive [LockDir]. It fails with EWOULDBLOCK after limit, or when ctx ends.
+// It polls because flock cannot be interrupted.
+func AwaitLock(ctx context.Context, dir string, limit time.Duration) (unlock func(), err error) {
+	for attempt, began := 0, time.Now(); ; attempt++ {
+		unlock, err = LockDir(dir, syscall.LOCK_EX|syscall.LOCK_NB)
+		if !errors.Is(err, syscall.EWOULDBLOCK) || time.Since(began) >= limit || lockRetry.Wait(ctx, attempt) != nil {
+			return unlock, err
+		}
+	}
+}
+
+// Locked reports whether a file or directory has an exclusive lock.
+func Locked(path string) bool {
+	unlock, err := LockDir(path, syscall.LOCK_SH|syscall.LOCK_NB)
+	unlock()
+	return errors.Is(err, syscall.EWOULDBLOCK)
 }
 
 // WithDirLock calls do under an exclusive [LockDir].

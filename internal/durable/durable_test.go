@@ -1,10 +1,13 @@
 package durable_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/sluicehq/sluice/internal/durable"
 )
@@ -39,5 +42,25 @@ func TestAFailedReplaceLeavesNothingBehind(t *testing.T) {
 	err := durable.File{Path: filepath.Join(dir, "d")}.Replace([]byte("x"))
 	if names, _ := os.ReadDir(dir); err == nil || len(names) != 1 {
 		t.Errorf("replace a directory: got %v and %v; want an error and only the directory", err, names)
+	}
+}
+
+func TestAWaitForALockEndsWithItsLimitOrContext(t *testing.T) {
+	dir := t.TempDir()
+	unlock, err := durable.AwaitLock(t.Context(), dir, 0)
+	if err != nil || !durable.Locked(dir) {
+		t.Fatalf("a free directory is not locked: %v", err)
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for limit, ctx := range map[time.Duration]context.Context{time.Millisecond: t.Context(), time.Hour: ended} {
+		noop, err := durable.AwaitLock(ctx, dir, limit)
+		if noop(); !errors.Is(err, syscall.EWOULDBLOCK) || !durable.Locked(dir) {
+			t.Errorf("limit %s: got %v, want EWOULDBLOCK and the first lock kept", limit, err)
+		}
+	}
+	unlock()
+	if durable.Locked(dir) || durable.Locked(filepath.Join(dir, "missing")) {
+		t.Error("an unlocked or missing directory counts as locked")
 	}
 }

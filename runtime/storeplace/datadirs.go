@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -18,11 +19,8 @@ func (p *Places) Dirs() []string {
 	return slices.Compact(dirs)
 }
 
-func hasDataDirs(c topologies.Component) (has bool) {
-	if c.Kind != nil {
-		_, has = c.Kind.Property("dataDirs")
-	}
-	return has
+func hasDataDirs(c topologies.Component) bool {
+	return c.Kind != nil && (c.Kind.Name == "file" || c.Kind.Name == "spillablememory")
 }
 
 // dataDirsOf lists existing directories first: a missing one may be a disk that is not mounted.
@@ -81,5 +79,5 @@ func sameDisk(a, b string) bool {
 }
 
 func holds(places []place, dir string) bool {
-	return slices.ContainsFunc(places, func(c place) bool { return c.dir == dir || same(c.dir, dir) })
+	return slices.ContainsFunc(places, func(c place) bool { return c.dir == dir || durable.SameFile(c.dir, dir) })
 }

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/sluicehq/sluice/topologies"
 )
 
 // Found is a store, or a directory that an agent has reserved for one. At most one flag is set.
@@ -18,35 +20,48 @@ type Found struct {
 // Stores lists each store that can be found from here once, whoever owns it. missing tells of a
 // pointer in a checkpointDir that leads to nothing.
 func (p *Places) Stores() (all []Found, missing error) {
-	add := func(f Found) {
-		if isDir(f.Dir) && !slices.ContainsFunc(all, func(other Found) bool { return same(other.Dir, f.Dir) }) {
-			all = append(all, f)
-		}
-	}
+	var mine []place
 	own, shared := p.Split()
 	if own != nil {
-		var found []place
-		found, missing = own.ownStores()
-		for _, f := range found {
-			inside := holds(own.own, f.dir)
-			add(Found{Entry: f.entry(), Inside: inside, Linked: !inside})
-		}
+		mine, missing = own.ownStores()
 	}
-	withoutChannels := *p.agent
-	withoutChannels.Channels = nil
-	_, defaults := Of(&withoutChannels, p.home).Split()
+	_, defaults := Of(&topologies.Agent{Name: p.agent.Name, Sources: p.agent.Sources}, p.home).Split()
+	var byName []place
 	for _, e := range append(shared.Entries(), defaults.Entries()...) {
-		add(Found{Entry: e, Default: true})
+		byName = append(byName, place{dir: e.Dir, why: e.Why})
 	}
-	records, _ := os.ReadDir(p.recordsDir()) // a missing directory has none
-	for _, r := range records {
-		add(Found{Entry: Entry{Dir: Follow(filepath.Join(p.recordsDir(), r.Name())), Why: "where it was"}})
-	}
+	others := withPrefix(p.recordsDir()+"/", "where it was")
 	for _, dir := range shared.OfAnyAgent() {
 		name, tag, tagged := strings.Cut(strings.TrimPrefix(filepath.Base(dir), "sluice-"), ".")
 		if isDir(filepath.Join(dir, "agents", name)) && (!tagged || tagForm.MatchString("."+tag)) { // else it is set aside, as in a1.bak
-			add(Found{Entry: Entry{Dir: dir, Why: "where it was"}})
+			others = append(others, place{dir: dir, why: "where it was"})
 		}
 	}
+	for _, c := range directories(slices.Concat(mine, byName, others)) {
+		isMine, inside := holds(mine, c.dir), holds(p.own, c.dir)
+		all = append(all, Found{Entry: c.entry(), Inside: isMine && inside, Linked: isMine && !inside, Default: !isMine && holds(byName, c.dir)})
+	}
 	return all, missing
+}
+
+// withPrefix lists the entries of one directory whose paths begin with prefix.
+func withPrefix(prefix, why string) (found []place) {
+	parent, name := filepath.Split(prefix)
+	entries, _ := os.ReadDir(parent) // a missing directory has none
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), name) {
+			found = append(found, place{dir: parent + e.Name(), why: why})
+		}
+	}
+	return found
+}
+
+// directories are those that places are or point to, each once.
+func directories(places []place) (found []place) {
+	for _, p := range places {
+		if p.dir = Follow(p.dir); isDir(p.dir) && !holds(found, p.dir) {
+			found = append(found, p)
+		}
+	}
+	return found
 }

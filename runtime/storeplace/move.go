@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	dircopy "github.com/otiai10/copy"
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
 
@@ -28,16 +29,6 @@ const (
 
 const progressInterval = 5 * time.Second
 
-// interrupted finds a complete copy whose original is gone.
-func (p *Places) interrupted() []place {
-	for _, c := range p.all() {
-		if persistence.Exists(c.dir + copiedSuffix) {
-			return []place{{dir: c.dir + copiedSuffix, why: c.why}}
-		}
-	}
-	return nil
-}
-
 // Move takes the store that Find has returned out of the directories that Flume empties, and
 // returns where it is then, also after an error. A store that is open stays.
 func (p *Places) Move(dir string) (now string, err error) {
@@ -48,7 +39,7 @@ func (p *Places) Move(dir string) (now string, err error) {
 	if p.emptiedAround(dir) == "" || !ok || !isDir(dir) {
 		return dir, nil
 	}
-	if now, err = move(dir, safe.dir, func(int64) {}); now != dir {
+	if now, err = move(dir, safe.dir, slog.New(slog.DiscardHandler)); now != dir {
 		err = errors.Join(err, point(dir, now))
 	}
 	return now, err
@@ -63,16 +54,11 @@ func (p *Places) Relocate(dir string, log *slog.Logger) (now string, err error) 
 	if !ok || holds(right, dir) || !isDir(dir) || isLink(dir) {
 		return dir, nil
 	}
-	report := rate.Sometimes{Interval: progressInterval}
-	return move(dir, safe.dir, func(bytes int64) {
-		report.Do(func() {
-			log.Info("copying the store to another disk", "from", dir, "to", safe.dir, "copiedMiB", bytes>>20)
-		})
-	})
+	return move(dir, safe.dir, log)
 }
 
-func move(dir, to string, progress func(bytes int64)) (now string, err error) {
-	if persistence.Exists(to) && !same(dir, to) {
+func move(dir, to string, log *slog.Logger) (now string, err error) {
+	if persistence.Exists(to) && !durable.SameFile(dir, to) {
 		return dir, fmt.Errorf("move the store to %s: another store is there", to)
 	}
 	if persistence.Exists(dir) {
@@ -92,15 +78,11 @@ func move(dir, to string, progress func(bytes int64)) (now string, err error) {
 		_ = os.Remove(to) // if it stays, the rename fails
 	}
 	if isLink(dir) {
-		now, err = relink(dir, to)
-	} else {
-		_ = unix.Rmdir(to) // os.Rename replaces no directory, even an empty one
-		if now, err = renamed(dir, to); errors.Is(err, unix.EXDEV) {
-			now, err = moveByCopy(dir, to, progress)
-		}
+		return relink(dir, to)
 	}
-	if now == dir {
-		return dir, fmt.Errorf("move the store to %s: %w", to, err)
+	_ = unix.Rmdir(to) // os.Rename replaces no directory, even an empty one
+	if now, err = renamed(dir, to); errors.Is(err, unix.EXDEV) {
+		return moveByCopy(dir, to, log)
 	}
 	return now, err
 }
@@ -116,7 +98,7 @@ func renamed(from, to string) (now string, err error) {
 // relink leaves a store where the operator's link leads.
 func relink(from, to string) (now string, err error) {
 	target, err := filepath.EvalSymlinks(from)
-	if err == nil && !same(target, to) {
+	if err == nil && !durable.SameFile(target, to) {
 		err = os.Symlink(target, to)
 	}
 	if err != nil {
@@ -125,16 +107,16 @@ func relink(from, to string) (now string, err error) {
 	return to, durable.SyncDir(filepath.Dir(to))
 }
 
-func moveByCopy(from, to string, progress func(bytes int64)) (now string, err error) {
+func moveByCopy(from, to string, log *slog.Logger) (now string, err error) {
 	partial, copied := to+partialSuffix, to+copiedSuffix
-	for _, step := range []func() error{
-		func() error { return errors.Join(os.RemoveAll(partial), os.RemoveAll(copied)) },
-		func() error { return durable.CopyDir(from, partial, progress) },
-		func() error { return durable.Rename(partial, copied) },
-	} {
-		if err := step(); err != nil {
-			return from, errors.Join(err, os.RemoveAll(partial), os.RemoveAll(copied))
-		}
+	if err = errors.Join(os.RemoveAll(partial), os.RemoveAll(copied), os.Mkdir(partial, 0o700)); err == nil {
+		err = copyStore(from, partial, log)
+	}
+	if err == nil {
+		err = durable.Rename(partial, copied)
+	}
+	if err != nil {
+		return from, errors.Join(err, os.RemoveAll(partial), os.RemoveAll(copied))
 	}
 	if now, err = renamed(from, from+movedSuffix); now == from {
 		return from, errors.Join(err, os.RemoveAll(copied))
@@ -143,4 +125,22 @@ func moveByCopy(from, to string, progress func(bytes int64)) (now string, err er
 		return now, err
 	}
 	return to, os.RemoveAll(from + movedSuffix)
+}
+
+func copyStore(from, to string, log *slog.Logger) error {
+	dirs, report := []string{to}, rate.Sometimes{Interval: progressInterval}
+	var bytes int64
+	visit := func(info os.FileInfo, _, target string) (skip bool, err error) {
+		report.Do(func() { log.Info("copying the store to another disk", "from", from, "to", to, "copiedMiB", bytes>>20) })
+		bytes += info.Size()
+		if info.IsDir() {
+			dirs = append(dirs, target)
+		}
+		return info.Mode().Type() == os.ModeSocket, nil
+	}
+	err := dircopy.Copy(from, to, dircopy.Options{Skip: visit, Sync: true, PreserveTimes: true, PreserveOwner: os.Geteuid() == 0})
+	for _, dir := range dirs { // the library fsyncs only files
+		err = errors.Join(err, durable.SyncDir(dir))
+	}
+	return err
 }

@@ -2,10 +2,13 @@ package storeplace
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -116,11 +119,29 @@ func TestAnOpenStoreIsNotMoved(t *testing.T) {
 func TestAStoreCopiedToAnotherFileSystemOpens(t *testing.T) {
 	t.Chdir(t.TempDir())
 	must(t, open(t, "old").Close(), os.MkdirAll("new"+partialSuffix+"/badger", 0o700))
-	now, err := moveByCopy("old", "new", func(int64) {})
+	socket, err := net.Listen("unix", "old/admin.sock") // a kill leaves it behind
+	must(t, err)
+	defer func() { _ = socket.Close() }()
+	before := attributes(t, "old")
+	now, err := moveByCopy("old", "new", slog.New(slog.DiscardHandler))
 	if left, _ := filepath.Glob("*"); err != nil || now != "new" || len(left) != 1 || !persistence.Exists("new") {
 		t.Fatalf("got %s, %v; the directory has %q", now, err, left)
 	}
+	if after := attributes(t, "new"); !slices.Equal(after, before) {
+		t.Errorf("the copy has %q, want %q", after, before)
+	}
 	must(t, open(t, "new").Close())
+}
+
+// attributes has the mode and time of all but sockets. The choice of a store reads those times.
+func attributes(t *testing.T, dir string) (all []string) {
+	must(t, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if err == nil && info.Mode().Type() != fs.ModeSocket {
+			all = append(all, fmt.Sprint(strings.TrimPrefix(path, dir), info.Mode(), info.ModTime()))
+		}
+		return err
+	}))
+	return all
 }
 
 func TestAVanishedStoreIsReported(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -133,8 +134,10 @@ func (p *Places) Find() (dir, why string, err error) {
 // ownStores are those that the channels' directories lead to.
 func (p *Places) ownStores() (found []place, missing error) {
 	found, missing = stores(slices.Concat(p.own, p.pointers))
-	if len(found) == 0 {
-		found = p.interrupted()
+	for _, c := range p.all() {
+		if len(found) == 0 && persistence.Exists(c.dir+copiedSuffix) { // a move was interrupted
+			found = []place{{dir: c.dir + copiedSuffix, why: c.why}}
+		}
 	}
 	if len(found) == 0 && missing == nil {
 		found, _ = stores(p.records()) // Flume has deleted the pointers
@@ -170,10 +173,7 @@ func (p *Places) safe(places []place) (place, bool) {
 	return place{}, false
 }
 
-func (c place) fitsVolume() bool {
-	var inside, beside unix.Stat_t
-	return isDir(c.dir) || unix.Stat(c.volume, &inside) != nil || unix.Stat(filepath.Dir(c.dir), &beside) == nil && inside.Dev == beside.Dev
-}
+func (c place) fitsVolume() bool { return isDir(c.dir) || sameDisk(c.volume, filepath.Dir(c.dir)) }
 
 // creatable reports whether dir, or the nearest directory above it that exists, is writable.
 func creatable(dir string) bool { return unix.Access(nearestDir(dir), unix.W_OK|unix.X_OK) == nil }
@@ -189,7 +189,7 @@ func nearestDir(dir string) string {
 func (p *Places) emptiedAround(dir string) string {
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		for _, emptied := range p.emptied {
-			if emptied == dir || same(emptied, dir) {
+			if emptied == dir || durable.SameFile(emptied, dir) {
 				return emptied
 			}
 		}
@@ -230,7 +230,7 @@ func stores(places []place) (found []place, missing error) {
 		switch {
 		case !persistence.Exists(to) && pointer && !leftover:
 			missing = fmt.Errorf("the store %s is missing, and with it any events that were not delivered: restore it, or delete %s to start with an empty store", to, p.dir)
-		case !persistence.Exists(to), slices.ContainsFunc(found, func(f place) bool { return same(f.dir, to) }):
+		case !persistence.Exists(to), holds(found, to):
 		case pointer:
 			found = append(found, place{dir: to, why: p.dir + " leads there"})
 		default:
@@ -238,13 +238,6 @@ func stores(places []place) (found []place, missing error) {
 		}
 	}
 	return found, missing
-}
-
-// same says whether both are one directory, by whatever path.
-func same(a, b string) bool {
-	one, err := os.Stat(a)
-	two, err2 := os.Stat(b)
-	return err == nil && err2 == nil && os.SameFile(one, two)
 }
 
 func isDir(path string) bool {

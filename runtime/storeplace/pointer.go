@@ -37,7 +37,7 @@ func Follow(path string) string {
 // replaces a symbolic link, through which Flume would delete the store.
 func point(path, store string) error {
 	if to := Follow(path); isLink(path) {
-		if target, err := filepath.EvalSymlinks(path); err == nil && persistence.Exists(target) && !same(target, store) {
+		if target, err := filepath.EvalSymlinks(path); err == nil && persistence.Exists(target) && !durable.SameFile(target, store) {
 			store = target
 		}
 	} else if to == store || isDir(path) || persistence.Exists(to) {
@@ -65,7 +65,7 @@ func (p *Places) Link(store string) error {
 			}
 			pointer.dir = filepath.Join(dir, "sluice")
 		}
-		if !same(dir, filepath.Dir(store)) || len(p.own) == 0 {
+		if !durable.SameFile(dir, filepath.Dir(store)) || len(p.own) == 0 {
 			errs = append(errs, point(pointer.dir, store))
 		}
 	}
@@ -73,17 +73,17 @@ func (p *Places) Link(store string) error {
 	return errors.Join(errs...)
 }
 
-// Unlink removes the pointers that belong to dirs, which channels name or have named, if their target is stale.
-func (p *Places) Unlink(dirs []string, stale func(store string) bool) (err error) {
-	for _, dir := range dirs {
-		inside := filepath.Join(dir, "sluice")
+// Unlink removes the pointers to store from the directories that the agent no longer names, and
+// those to other stores from its Dirs.
+func (p *Places) Unlink(store string, formerDirs []string) {
+	for _, dir := range append(p.Dirs(), formerDirs...) {
+		inside, former := filepath.Join(dir, "sluice"), !slices.Contains(p.Dirs(), dir)
 		for _, pointer := range []string{inside, inside + "." + p.agent.Name, dir + besideSuffix, p.record(dir).dir} {
-			if to := Follow(pointer); to != pointer && stale(to) {
-				err = errors.Join(err, os.Remove(pointer))
+			if to := Follow(pointer); to != pointer && durable.SameFile(to, store) == former {
+				_ = os.Remove(pointer) // one that stays makes a start ask
 			}
 		}
 	}
-	return err
 }
 
 func (p *Places) recordsDir() string { return filepath.Join(p.home, ".flume", "sluice", ".stores") }
@@ -116,13 +116,4 @@ func (p *Places) Vanished(dir string) string {
 		}
 	}
 	return ""
-}
-
-// Emptied reports whether a checkpointDir has lost the pointer that an earlier start left there.
-func (p *Places) Emptied() bool {
-	return slices.ContainsFunc(p.checkpointDirs, func(dir string) bool {
-		_, err := os.Stat(p.record(dir).dir)
-		left, missing := stores([]place{{dir: filepath.Join(dir, "sluice")}, {dir: filepath.Join(dir, "sluice."+p.agent.Name)}})
-		return err == nil && len(left) == 0 && missing == nil
-	})
 }

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/sluicehq/sluice/internal/durable"
 )
 
 // Shared are the places that only an agent's name selects, so that all agents of that name
@@ -49,40 +51,37 @@ type Entry struct {
 
 // Entries lists each directory once, in the order in which Find prefers them.
 func (s Shared) Entries() (entries []Entry) {
-	add := func(e Entry) {
-		if isDir(e.Dir) && !slices.ContainsFunc(entries, func(o Entry) bool { return same(o.Dir, e.Dir) }) {
-			entries = append(entries, e)
-		}
-	}
-	addTarget := func(pointer string) {
-		found, _ := stores([]place{{dir: pointer}}) // Missing reports the error
-		for _, f := range found {
-			add(Entry{Dir: f.dir, Why: f.why})
-		}
-	}
+	var all []place
 	if s.wantsPointer() || !s.Usable() {
-		addTarget(s.pointer())
+		all, _ = stores([]place{{dir: s.pointer()}}) // Missing reports the error
 	}
 	for _, p := range s.all.shared {
-		for _, path := range append([]string{p.dir}, tagged(p.dir)...) {
-			add(Entry{Dir: Follow(path), Why: p.why})
-		}
+		all = append(append(all, p), p.tagged()...)
 	}
-	for _, pointer := range tagged(s.pointer()) {
-		addTarget(pointer)
+	targets, _ := stores(place{dir: s.pointer()}.tagged())
+	for _, p := range directories(append(all, targets...)) {
+		entries = append(entries, p.entry())
 	}
 	return entries
 }
 
-// tagged lists what has the name of path and a tag.
-func tagged(path string) (paths []string) {
-	files, _ := os.ReadDir(filepath.Dir(path)) // a missing directory has none
-	for _, f := range files {
-		if tag, ok := strings.CutPrefix(f.Name(), filepath.Base(path)); ok && tagForm.MatchString(tag) {
-			paths = append(paths, path+tag)
+// OfAnyAgent lists the directories that the places with the agent's name would be under other agents' names.
+func (s Shared) OfAnyAgent() (dirs []string) {
+	var all []place
+	for _, p := range slices.Concat(s.all.shared, s.all.own) {
+		if prefix, named := strings.CutSuffix(p.dir, s.all.agent.Name); named {
+			all = append(all, withPrefix(prefix, "")...)
 		}
 	}
-	return paths
+	for _, p := range directories(all) {
+		dirs = append(dirs, p.dir)
+	}
+	return dirs
+}
+
+// tagged lists what has the name of c and a tag.
+func (c place) tagged() []place {
+	return slices.DeleteFunc(withPrefix(c.dir, c.why), func(p place) bool { return !tagForm.MatchString(p.dir[len(c.dir):]) })
 }
 
 // Missing returns an error if a pointer or link that has this tag, or none, leads to no store.
@@ -98,27 +97,26 @@ func (s Shared) Missing(tag string) error {
 // First is the place of the first store. It needs Usable.
 func (s Shared) First() Entry {
 	i := max(0, slices.IndexFunc(s.all.shared, func(p place) bool { return s.all.emptiedAround(p.dir) == "" }))
-	return Entry{Dir: s.all.shared[i].dir, Why: s.all.shared[i].why}
+	return s.all.shared[i].entry()
 }
 
 // Link leaves one pointer to store in the home directory, if the agent has a lasting channel
 // without a checkpointDir. A tag is a dot, a word, an @ and 8 hex digits.
 func (s Shared) Link(store, tag string) error {
-	if !s.wantsPointer() || same(Follow(s.pointer()), store) {
+	if !s.wantsPointer() || durable.SameFile(Follow(s.pointer()), store) {
 		return nil
 	}
-	pointer := s.pointer() + tag
-	if err := point(pointer, store); err != nil || !same(Follow(pointer), store) {
+	err := s.Point(store, tag)
+	if err != nil || !durable.SameFile(Follow(s.pointer()+tag), store) {
 		return err
 	}
-	return s.removeOtherPointers(store, pointer)
-}
-
-func (s Shared) removeOtherPointers(store, keep string) (err error) {
-	for _, pointer := range tagged(s.pointer()) {
-		if to := Follow(pointer); pointer != keep && to != pointer && same(to, store) {
-			err = errors.Join(err, os.Remove(pointer))
+	for _, other := range (place{dir: s.pointer()}).tagged() {
+		if other.dir != s.pointer()+tag && !isDir(other.dir) && durable.SameFile(Follow(other.dir), store) {
+			err = errors.Join(err, os.Remove(other.dir))
 		}
 	}
 	return err
 }
+
+// Point makes store one of the Entries, wherever it lies. The tag is as for Link.
+func (s Shared) Point(store, tag string) error { return point(s.pointer()+tag, store) }

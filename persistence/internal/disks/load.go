@@ -68,7 +68,7 @@ func (s *Set) paths() (paths []string, err error) {
 		for _, e := range s.registry.Disks {
 			paths = append(paths, e.Path)
 		}
-		if len(paths) > 0 && !sameDirectory(s.Main, s.registry.Main) {
+		if len(paths) > 0 && !durable.SameFile(s.Main, s.registry.Main) {
 			return nil, fmt.Errorf("%w: this store was in %s, and has the data disks %q: name each of them with --disk", ErrList, s.registry.Main, paths)
 		}
 		return slices.Compact(slices.Sorted(slices.Values(paths))), nil
@@ -96,12 +96,6 @@ func (s *Set) ownFolderAround(path string) string {
 		}
 	}
 	return ""
-}
-
-func sameDirectory(a, b string) bool {
-	x, errA := os.Stat(a)
-	y, errB := os.Stat(b)
-	return errA == nil && errB == nil && os.SameFile(x, y)
 }
 
 // inspect reads what a directory says about itself, for at most hungAfter.
@@ -231,7 +225,7 @@ func (d *Disk) mark(stamp string) error {
 		if _, err := os.Readlink(filepath.Join(d.set.Main, "segments")); err == nil {
 			return errors.New("the main directory's segments folder is a symbolic link; make it a directory")
 		}
-		if sameDirectory(d.Path, d.set.Main) { // inspect cannot tell at the first start
+		if durable.SameFile(d.Path, d.set.Main) { // inspect cannot tell at the first start
 			return errors.New("it is another name of the main directory")
 		}
 		if err := os.MkdirAll(d.folder(), 0o700); err != nil {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -90,7 +91,7 @@ func (v *Salvage) rebuildRegistry() error {
 	r := &s.registry
 	for _, f := range task.Map(paths, inspect) {
 		m := f.marker
-		if !sameDirectory(m.Main, s.Main) || r.ID != "" && r.ID != m.Registry {
+		if !durable.SameFile(m.Main, s.Main) || r.ID != "" && r.ID != m.Registry {
 			return fmt.Errorf("the list of disks is lost, and %s is not one of this store's: mount them all, and name each with --disk", f.path)
 		}
 		r.ID, r.Last = m.Registry, max(r.Last, m.Number)

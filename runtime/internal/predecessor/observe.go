@@ -2,22 +2,20 @@ package predecessor
 
 import (
 	"context"
-	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/sluicehq/sluice/internal/bounded"
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 const (
 	answerTimeout = 2 * time.Second
-	maxLineBytes  = 256
+	maxLineBytes  = 512
 )
 
 // state is what the process that has a data directory is doing.
@@ -73,15 +71,7 @@ func ask(ctx context.Context, client *admin.Client) state {
 // readLock returns the text of a lock file, and whether it is locked. It leaves errors to the
 // opening of the store, which explains them.
 func readLock(path string) (text string, locked bool) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", false
-	}
-	defer func() { _ = f.Close() }()
-	err = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
-	if err == nil {
-		_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // a forked child could keep it beyond Close
-	}
-	line, _ := io.ReadAll(io.LimitReader(f, maxLineBytes))
-	return strings.TrimSpace(string(line)), errors.Is(err, unix.EWOULDBLOCK)
+	locked = durable.Locked(path) // first, since a Notice has its text before its lock
+	line, _ := bounded.ReadRegular(path, maxLineBytes)
+	return strings.TrimSpace(string(line)), locked
 }

@@ -1,13 +1,13 @@
 package agentlog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
 
 	"gopkg.in/natefinch/lumberjack.v2"
@@ -96,7 +96,8 @@ func (f *file) reopen(bytes int, now time.Time) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
-	defer lock(dir)()
+	unlock, _ := durable.AwaitLock(context.Background(), dir, lockWait) // logging goes on without it
+	defer unlock()
 	switch info, err := os.Stat(f.Path); {
 	case err != nil: // it is created below
 	case !info.Mode().IsRegular():
@@ -128,17 +129,4 @@ func (f *file) rotate() error {
 	}
 	time.Sleep(time.Millisecond) // two rotations in one millisecond would get the same name
 	return errors.Join(f.rotator.Rotate(), f.rotator.Close())
-}
-
-// lock goes on without the lock where there is none to be had.
-func lock(dir string) (unlock func()) {
-	for deadline := time.Now().Add(lockWait); ; time.Sleep(time.Millisecond) {
-		unlock, err := durable.LockDir(dir, syscall.LOCK_EX|syscall.LOCK_NB)
-		if err == nil {
-			return unlock
-		}
-		if !errors.Is(err, syscall.EWOULDBLOCK) || time.Now().After(deadline) {
-			return func() {}
-		}
-	}
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"github.com/sluicehq/sluice/internal/durable"
 )
 
 const mainClass = "org.apache.flume.node.Application"
@@ -50,14 +52,8 @@ func execWithClass() {
 		link = os.Args[0]
 	}
 	// The executed path names the process for pgrep. After "exec -a", link is another program.
-	if sameFile(link, self) {
+	if durable.SameFile(link, self) {
 		self = link
 	}
 	_ = syscall.Exec(self, slices.Concat([]string{link, mainClass}, os.Args), os.Environ())
-}
-
-func sameFile(a, b string) bool {
-	infoA, errA := os.Stat(a)
-	infoB, errB := os.Stat(b)
-	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }

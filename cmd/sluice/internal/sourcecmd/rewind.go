@@ -18,7 +18,6 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/rewind"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/topologies"
@@ -79,12 +78,7 @@ func (s Stopped) open(cmd *cobra.Command, dir string) (store *persistence.Store,
 	o := persistence.Options{
 		Offline: true, MinFree: s.Node.MinFree, Disks: s.Node.Disks, MainDiskLogs: broker.MainDiskLogs(), Log: cli.NewLogger(cmd.ErrOrStderr(), "warn"),
 	}
-	if s.Node.EncryptionKeyFile != "" {
-		o.Keys, err = encryption.ReadKeyFile(s.Node.EncryptionKeyFile)
-	} else if s.Agent != nil {
-		o.Keys, err = agent.EncryptionKeys([]topologies.Agent{*s.Agent})
-	}
-	if err != nil {
+	if o.Keys, err = agent.StoreKeys(s.Node.EncryptionKeyFile, s.Agent); err != nil {
 		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	store, err = persistence.Open(dir, o)

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
@@ -26,7 +26,7 @@ func flumeBacklogs(ctx context.Context, t *topologies.Topology, def deploy.Defin
 	}
 	for i := range t.Agents {
 		a, dir := &t.Agents[i], ""
-		store, err := daemon.FindAgentStore(ctx, daemon.AgentStoreRequest{
+		store, err := agentstore.Find(ctx, agentstore.Request{
 			Agent: a, OtherAgents: slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == a.Name }),
 			Definition: def, URIs: uris, Home: home, Data: storeplace.Follow(cmp.Or(data, os.Getenv(config.Variable("data")))),
 			DryRun: true, Log: slog.New(slog.DiscardHandler),

@@ -122,28 +122,26 @@ func predecessors(stores []*candidate) (dirs []string) {
 type stake struct {
 	newer   bool // all that has happened since the chosen store was copied from it
 	journal bool // a position
-	events  bool // in any channel
-	dropped bool // events of the channels that its owner has removed; while it runs, of those with the agent's names
+	events  bool // those that no running agent delivers
 }
 
 // stakeIn says what the agent me may leave behind in c if it runs with chosen, which is nil for a new
 // store. Only what it has gained since its last start counts, so each choice is asked for once.
 func stakeIn(c, chosen *candidate, me owner) (s stake) {
-	sources, dirs, journals := me.Sources.IDs, me.Dirs, c.journals
+	gained, journals := me.inputs(), c.journals
 	switch {
 	case chosen == nil:
-		s.events = c.sameName && c.sameFile && !c.otherDirs || c.isVariant() || c.fileGone && c.sharesSink || c.Default && c.name == "" && len(dirs) == 0
+		s.events = c.sameName && c.sameFile && !c.otherDirs || c.isVariant() || c.fileGone && c.sharesSink || c.Default && c.name == "" && len(me.Dirs) == 0
 	case c == chosen, c.isCopyOf(chosen):
 		return stake{newer: !chosen.sameDirs && chosen.dirsChanged && c.used.Sub(chosen.used) > time.Second} // tar rounds times
 	case chosen.name == "": // what it had is unknown, but an earlier release ran it with no second store in its directories
 		return stake{events: c.Inside || c.Linked}
 	default:
-		sources, dirs = without(sources, chosen.owner.Sources.IDs), without(dirs, chosen.owner.Dirs)
-		journals = without(journals, chosen.journals)
+		gained, journals = without(gained, chosen.owner.inputs()), without(journals, chosen.journals)
 	}
-	s.events = s.events || overlap(sources, c.owner.Sources.IDs) || overlap(dirs, c.owner.Dirs) || c.Inside && len(dirs) > 0
-	s.events = s.events && !c.running // its owner delivers them
-	s.dropped = overlap(dirs, c.owner.FormerDirs) || c.Linked && len(dirs) > 0
+	present := s.events || overlap(gained, c.owner.inputs()) || c.Inside && overlap(gained, me.Dirs)
+	removed := overlap(gained, c.owner.Former) || c.Linked && overlap(gained, me.Dirs)
+	s.events = present && !c.running || removed // a running owner delivers all but what it has removed
 	secondReader := c.running && c.readsJournal && !c.sharesSink
 	s.journal = len(journals) > 0 && !secondReader
 	return s

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -12,7 +13,6 @@ import (
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/shellword"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/topologies"
 )
 
 // readsMax is how many stores one start reads for warnings.
@@ -20,17 +20,13 @@ const readsMax = 8
 
 // refusal names the choices if running with chosen, or a new store for nil, leaves something behind.
 func (s *search) refusal(chosen *candidate) error {
-	var choices, advice string
+	var choices string
 	add := func(dir, meaning string) {
 		choices += fmt.Sprintf("  --data %s\n      %s\n", servertext.OneLine(shellword.Quote(dir)), meaning)
 	}
 	for _, c := range s.stores {
-		stake := stakeIn(c, chosen, s.me)
-		if held := s.held(c, stake); len(held) > 0 {
+		if held := s.held(c, stakeIn(c, chosen, s.me)); len(held) > 0 {
 			add(c.Dir, describe(c, held))
-		}
-		if stake.journal {
-			advice = "\nWithout its position, a journald source resends the whole journal, unless it has skipToEnd = true."
 		}
 	}
 	switch {
@@ -42,7 +38,7 @@ func (s *search) refusal(chosen *candidate) error {
 		add(chosen.Dir, describe(chosen, s.held(chosen, stake{events: true, journal: len(chosen.journals) > 0})))
 	}
 	return fmt.Errorf("cannot tell which store to use (SL0553). Start once with one of these; the choice is remembered:\n%s"+
-		"What the other stores hold stays in them. To split or merge agents, first run the old configuration until its channels are empty.%s", choices, advice)
+		"What the other stores hold stays in them. To split or merge agents, first run the old configuration until its channels are empty", choices)
 }
 
 func describe(c *candidate, held []string) string {
@@ -59,25 +55,22 @@ func (s *search) held(c *candidate, stake stake) (held []string) {
 		held = append(held, "newer content than its copy")
 	}
 	if stake.journal {
-		held = append(held, "the journal position of "+strings.Join(c.journals, ", "))
+		held = append(held, "the journal position of "+strings.Join(c.journals, ", ")+" (without it, the whole journal is resent unless skipToEnd is set)")
 	}
-	if !stake.events && !stake.dropped {
+	if !stake.events {
 		return held
 	}
 	state, err := s.readState(c)
 	if err != nil {
 		return append(held, "content that cannot be read ("+servertext.OneLine(err.Error())+")")
 	}
-	var events int64
-	for name, n := range state.Backlogs {
-		if stake.events || !c.running || slices.ContainsFunc(s.Agent.Channels, func(c topologies.Component) bool { return c.Name == name }) {
-			events += n
-		}
+	if c.running {
+		maps.DeleteFunc(state.Backlogs, func(channel string, _ int64) bool { return slices.Contains(c.owner.Channels, channel) })
 	}
-	if events > 0 {
+	if events := backlog(state); events > 0 {
 		held = append(held, plural.WithCommas(events, "undelivered event"))
 	}
-	if stake.events && hasStagedFiles(c.Dir) {
+	if !c.running && hasStagedFiles(c.Dir) {
 		held = append(held, "files that wait for upload")
 	}
 	return held
@@ -95,17 +88,6 @@ func (s *search) warnOfBacklogs(chosen *candidate) {
 			s.Log.Warn("the store of a stopped agent holds undelivered events; to deliver them, start its configuration with --data and its path",
 				"store", c.Dir, "owner", c.ownerName(), "holds", strings.Join(held, " and "))
 		}
-	}
-}
-
-// warnOfUncleared tells an operator who has deleted a channel's directories that its events remain.
-func (s *search) warnOfUncleared(c *candidate) {
-	if c == nil || !s.places.Emptied() {
-		return
-	}
-	if state, err := s.readState(c); err == nil && backlog(state) > 0 {
-		s.Log.Warn("a checkpointDir was emptied, but the store still has its events and delivers them; to discard those of all channels, stop the agent and delete the store too",
-			"store", c.Dir, "events", backlog(state))
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/runtime/internal/agentstore"
+	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -13,17 +13,15 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 )
-
-const formerDirsMax = 100
 
 // Request describes the agent that wants its store.
 type Request struct {
@@ -59,46 +57,36 @@ func Find(ctx context.Context, r Request) (*Store, error) {
 	search := newSearch(r)
 	s := &Store{search: search, unlock: func() {}}
 	if r.Data != "" {
-		return s, s.useData()
+		s.Dir, s.Why = absolute(r.Data), "--data"
+		if r.Home != "" { // it is remembered if it is one of the choices that a refusal names
+			search.scan()
+			s.listed = search.at(s.Dir) != nil || s.Dir == search.freePlace().Dir
+		}
+		return s, s.take(search.at(s.Dir))
 	}
-	unlock, err := search.lockAndScan(ctx)
+	unlock, err := search.afterPredecessors(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
 	chosen := choose(search.stores)
-	if chosen == nil {
-		err = search.missing
-	}
 	e := search.freePlace()
-	if chosen == nil && search.places.Vanished(e.Dir) == "" { // else the operator has cleared dataDirs
-		err = cmp.Or(err, search.shared.Missing(search.me.tag(0)))
+	if chosen != nil {
+		e = chosen.Entry
+	} else if err = search.missing; err == nil && search.places.Vanished(e.Dir) == "" { // else the operator has cleared dataDirs
+		err = search.shared.Missing(search.me.tag(0))
 	}
 	if err = cmp.Or(err, search.refusal(chosen)); err != nil {
 		return nil, fmt.Errorf("agent %s: %w", r.Agent.Name, err)
 	}
-	if chosen != nil {
-		e = chosen.Entry
-	}
 	s.Dir, s.Why, s.listed = absolute(e.Dir), e.Why, true
 	if r.Log.Enabled(ctx, slog.LevelWarn) {
 		search.warnOfBacklogs(chosen)
-		search.warnOfUncleared(chosen)
 	}
 	if chosen != nil && chosen.dirsChanged {
 		unlock() // a move may take long, and holds the store's own lock
 	}
 	return s, s.take(chosen)
-}
-
-// useData remembers --data if it is one of the choices that a refusal names.
-func (s *Store) useData() error {
-	s.Dir, s.Why = absolute(s.search.Data), "--data"
-	if s.search.Home != "" {
-		s.search.scan()
-		s.listed = s.search.at(s.Dir) != nil || s.Dir == s.search.freePlace().Dir
-	}
-	return s.take(s.search.at(s.Dir))
 }
 
 // take makes Dir the agent's. c is nil for a new store.
@@ -107,11 +95,7 @@ func (s *Store) take(c *candidate) error {
 	if gone := places.Vanished(s.Dir); gone != "" && (r.Data == "" || gone == s.Dir) {
 		r.Log.Error("the agent's store has vanished, and any events that it had not delivered are lost; starting with an empty one", "store", gone)
 	}
-	if c != nil {
-		former := without(append(without(c.owner.Dirs, c.owner.FormerDirs), c.owner.FormerDirs...), places.Dirs())
-		s.search.me.FormerDirs = former[:min(len(former), formerDirsMax)]
-		s.search.me.MoveDue = c.dirsChanged
-	}
+	s.search.me.MoveDue = c != nil && c.dirsChanged
 	if s.listed && !r.DryRun && !inUse(s.Dir) {
 		if err := s.adopt(c); err != nil {
 			return fmt.Errorf("take over the store %s: %w", s.Dir, err)
@@ -131,37 +115,41 @@ func (s *Store) take(c *candidate) error {
 
 // adopt changes what is on disk. Each step can be repeated after a crash, and the owner comes last.
 func (s *Store) adopt(c *candidate) error {
-	r, places := s.search.Request, s.search.places
-	renamed := c != nil && c.name != "" && !c.sameName && !c.sibling && (c.sharesSource || c.claim() != noClaim)
-	if renamed {
-		s.Why = "renamed from " + c.name
-		if err := agent.RenameIn(s.Dir, c.name, r.Agent.Name); err != nil {
+	byRule := s.search.Data == ""
+	if c != nil && c.name != "" && !c.sameName && !c.sibling && (c.sharesSource || c.claim() != noClaim) {
+		if err := s.rename(c); err != nil {
 			return err
 		}
 	}
-	leadsHere := func(store string) bool { return samePath(store, s.Dir) }
-	_ = places.Unlink(s.search.me.FormerDirs, leadsHere) // a pointer that stays makes a start ask
-	if c != nil && r.Data == "" {
+	last, _ := readOwner(s.Dir, s.search.Agent.Name)
+	s.search.places.Unlink(s.Dir, last.Dirs)
+	if c != nil && byRule {
 		s.move(c)
 	}
-	_ = places.Unlink(places.Dirs(), func(store string) bool { return !leadsHere(store) })
 	if os.MkdirAll(s.Dir, 0o700) != nil {
 		return nil // opening the store explains it
 	}
-	s.unlock, _ = tryLock(s.Dir)
-	if renamed {
-		if s.search.shared.Usable() {
-			_ = s.search.shared.Point(s.Dir, s.search.me.tag(0)) // a service user may have no home to write to
-		}
-		if err := s.search.me.write(s.Dir, r.Agent.Name); err != nil {
-			return err
-		}
-		return os.Remove(ownerFile(s.Dir, c.name))
-	}
-	if c == nil || r.Data == "" && c.claim() > byContent { // else it may be another's, and only a successful start counts
+	s.unlock, _ = durable.LockDir(s.Dir, syscall.LOCK_EX|syscall.LOCK_NB)
+	if c == nil || byRule && c.claim() > byContent { // else it may be another's, and only a successful start counts
 		s.record(s.search)
 	}
 	return nil
+}
+
+// rename gives the store's state and owner the agent's name.
+func (s *Store) rename(c *candidate) error {
+	name := s.search.Agent.Name
+	s.Why = "renamed from " + c.name
+	if s.search.shared.Usable() {
+		_ = s.search.shared.Point(s.Dir, s.search.me.tag(0)) // a service user may have no home to write to
+	}
+	if err := agent.RenameIn(s.Dir, c.name, name); err != nil {
+		return err
+	}
+	if err := c.owner.write(s.Dir, name); err != nil {
+		return err
+	}
+	return os.Remove(ownerFile(s.Dir, c.name))
 }
 
 // move takes the store out of Flume's reach, and to the directories that the agent names now.
@@ -175,6 +163,7 @@ func (s *Store) move(c *candidate) {
 	}
 	if dir != from {
 		s.Dir, s.Why = dir, "moved from "+from+", "+why
+		s.search.places.Unlink(dir, nil)
 	}
 	if err != nil {
 		s.search.Log.Warn("cannot move the store; the next start tries again", "store", from, "err", err)
@@ -193,8 +182,7 @@ func (s *Store) Record(a *topologies.Agent) {
 	if r.Data == "" && !slices.Equal(now.me.Dirs, s.search.me.Dirs) {
 		r.Log.Warn("dataDirs or checkpointDir has changed; the backlog stays in the store's present place until the agent restarts", "store", s.Dir)
 	}
-	atStart := s.search.me
-	now.me.Dirs, now.me.FormerDirs, now.me.MoveDue = atStart.Dirs, atStart.FormerDirs, atStart.MoveDue
+	now.me.Dirs, now.me.MoveDue = s.search.me.Dirs, s.search.me.MoveDue
 	if s.listed {
 		s.record(now)
 	} else if r.Home != "" && len(now.places.Exposed(s.Dir, true)) > 0 {
@@ -203,23 +191,24 @@ func (s *Store) Record(a *topologies.Agent) {
 }
 
 func (s *Store) record(now *search) {
-	err := now.me.write(s.Dir, now.Agent.Name)
+	me := now.me
+	last, _ := readOwner(s.Dir, now.Agent.Name)
+	former := without(append(last.inputs(), last.Former...), me.inputs())
+	me.Former = former[:min(len(former), formerMax)]
+	for _, c := range agent.IdentifiedIn(s.Dir, now.Agent).Channels {
+		me.Channels = append(me.Channels, c.StateName())
+	}
+	err := me.write(s.Dir, now.Agent.Name)
 	if persistence.Exists(s.Dir) {
-		err = errors.Join(err, link(now.places, s.Dir, now.me.tag(0)))
+		now.places.Record(s.Dir)
+		_ = now.shared.Link(s.Dir, me.tag(0)) // a service user may have no home to write to
+		if own, _ := now.places.Split(); own != nil {
+			err = errors.Join(err, own.Link(s.Dir))
+		}
 	}
 	if err != nil {
 		now.Log.Warn("cannot record which store is this agent's; pass --data if you change or move its configuration", "store", s.Dir, "err", err)
 	}
-}
-
-func link(places *storeplace.Places, store, tag string) error {
-	own, shared := places.Split()
-	if own != nil {
-		_ = shared.Link(store, tag) // a service user may have no home to write to
-		return own.Link(store)
-	}
-	places.Record(store)
-	return shared.Link(store, tag)
 }
 
 // Explain adds the next step to the error of a store that is in use.
@@ -232,14 +221,4 @@ func (s *Store) Explain(err error) error {
 		name, from = owner, " from "+o.String()
 	}
 	return fmt.Errorf("%w; agent %s seems to run already%s: stop it first, or give a second agent its own --data", err, name, from)
-}
-
-// Keys returns the keys of the store: those in KeyFile, else those that the agent's channels name.
-func (s *Store) Keys() (*encryption.Keyring, error) { return s.search.keys() }
-
-func (r Request) keys() (*encryption.Keyring, error) {
-	if r.KeyFile != "" {
-		return encryption.ReadKeyFile(r.KeyFile)
-	}
-	return agent.EncryptionKeys([]topologies.Agent{*r.Agent})
 }

@@ -1,6 +1,7 @@
 package agentstore
 
 import (
+	"cmp"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -10,11 +11,12 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
-// search is what one agent sees of the stores around it. A choice among them needs lockChoice.
+// search is what one agent sees of the stores around it. A choice among them needs lockAndScan.
 type search struct {
 	Request
 	me      owner
@@ -81,8 +83,8 @@ func (s *search) compare(c *candidate) {
 
 	sameText := me.Sources.Written == o.Sources.Written && me.Sinks.Written == o.Sinks.Written
 	movedAlong := c.fileGone && sameText // relative paths lead elsewhere now
-	c.sameSources = (me.Sources.equal(o.Sources) || movedAlong) && wantsJournal == c.readsJournal
-	c.sameSinks = me.Sinks.equal(o.Sinks) || movedAlong
+	c.sameSources = (slices.Equal(me.Sources.IDs, o.Sources.IDs) || movedAlong) && wantsJournal == c.readsJournal
+	c.sameSinks = slices.Equal(me.Sinks.IDs, o.Sinks.IDs) || movedAlong
 	c.sharesSource = overlap(me.Sources.IDs, o.Sources.IDs) || c.readsJournal
 	c.sharesSink = overlap(me.Sinks.IDs, o.Sinks.IDs)
 	// The members of a consumer group divide the work.
@@ -116,7 +118,7 @@ func (s *search) compareDirs(c *candidate) {
 // at returns the store at path, or nil.
 func (s *search) at(path string) *candidate {
 	for _, c := range s.stores {
-		if samePath(c.Dir, path) {
+		if durable.SameFile(c.Dir, path) {
 			return c
 		}
 	}
@@ -142,14 +144,12 @@ func (s *search) readState(c *candidate) (_ *persistence.AgentState, err error) 
 	}
 	o := persistence.Options{Log: slog.New(slog.DiscardHandler), Fatal: func(error) {}}
 	if wrapped, _ := persistence.WrappedKeys(c.Dir); len(wrapped) > 0 {
-		if o.Keys, err = s.keys(); err != nil {
+		if o.Keys, err = agent.StoreKeys(s.KeyFile, s.Agent); err != nil {
 			return nil, err
 		}
 	}
 	a := *s.Agent
-	if c.name != "" {
-		a.Name = c.name
-	}
+	a.Name = cmp.Or(c.name, a.Name)
 	return persistence.ReadAgentState(c.Dir, agent.StateNameIn(c.Dir, &a), o)
 }
 
@@ -161,13 +161,7 @@ func isTemporary(config []string) bool {
 }
 
 func sameConfig(a, b []string) bool {
-	return slices.EqualFunc(a, b, func(a, b string) bool { return anyRelease(a) == anyRelease(b) || samePath(a, b) })
-}
-
-func samePath(a, b string) bool {
-	one, err := os.Stat(a)
-	two, err2 := os.Stat(b)
-	return a == b || err == nil && err2 == nil && os.SameFile(one, two)
+	return slices.EqualFunc(a, b, func(a, b string) bool { return anyRelease(a) == anyRelease(b) || durable.SameFile(a, b) })
 }
 
 func isGone(path string) bool {

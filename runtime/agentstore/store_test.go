@@ -16,9 +16,9 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/runtime/internal/agentstore"
 )
 
 func must(t *testing.T, errs ...error) {

@@ -30,11 +30,18 @@ type owner struct {
 	// Dirs are the checkpointDirs and dataDirs at the last start. They are nil only if an earlier
 	// release wrote the file.
 	Dirs []string `json:"dirs"`
-	// FormerDirs were among Dirs before, newest first. The store may still hold their channels' events.
-	FormerDirs []string `json:"formerDirs,omitempty"`
+	// Former were among Dirs or the IDs of Sources before, newest first. The store may still hold their events.
+	Former []string `json:"former,omitempty"`
+	// Channels are the state names of those that the agent runs.
+	Channels []string `json:"channels,omitempty"`
 	// MoveDue is set until the store has followed a change of Dirs.
 	MoveDue bool `json:"moveDue,omitempty"`
 }
+
+const formerMax = 100
+
+// inputs are what an agent's events come from or lie in.
+func (o owner) inputs() []string { return slices.Concat(o.Dirs, o.Sources.IDs) }
 
 // endpoints are the files, ports, topics and servers that one side of an agent uses. They are
 // kept as hashes, since the file is not encrypted.
@@ -46,8 +53,6 @@ type endpoints struct {
 	// Variables are those whose values are part of the endpoints, by name.
 	Variables map[string]string `json:"variables,omitempty"`
 }
-
-func (e endpoints) equal(other endpoints) bool { return slices.Equal(e.IDs, other.IDs) }
 
 // variedFrom reports whether a variable, and not only an edit, makes the endpoints differ.
 func (e endpoints) variedFrom(other endpoints) bool {
@@ -72,25 +77,20 @@ var (
 	// releaseDir is a directory that deployment tools create for each version.
 	releaseDir = regexp.MustCompile(`/releases/[^/]*\d[^/]*/`)
 	date       = regexp.MustCompile(`20\d\d[-/._]?(0[1-9]|1[0-2])[-/._]?[0-3]\d+`)
+	descriptor = regexp.MustCompile(`^/(dev/stdin$|dev/fd/|proc/self/fd/)`)
 	notInTag   = regexp.MustCompile(`[^\w-]`)
 )
 
 func ownerOf(r Request) owner {
-	var o owner
+	o := owner{Sources: endpointsOf(r, r.Agent.Sources), Sinks: endpointsOf(r, r.Agent.Sinks)}
 	for _, path := range r.Definition.Paths {
 		if r.Definition.Remote != nil {
 			o.Config = append(o.Config, path)
-		} else if !isDescriptor(path) {
+		} else if !descriptor.MatchString(path) {
 			o.Config = append(o.Config, absolute(path))
 		}
 	}
-	o.Sources = endpointsOf(r, r.Agent.Sources)
-	o.Sinks = endpointsOf(r, r.Agent.Sinks)
 	return o
-}
-
-func isDescriptor(path string) bool {
-	return path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/self/fd/")
 }
 
 func endpointsOf(r Request, components []topologies.Component) endpoints {

@@ -42,6 +42,7 @@ func TestOnlyWhatAnAgentHasGainedIsAtStake(t *testing.T) {
 	}{
 		"a new agent":          {candidate{owner: db}, nil, stake{events: true}},
 		"its owner delivers":   {candidate{owner: db, running: true}, nil, stake{}},
+		"its owner removed it": {candidate{owner: owner{Former: []string{"db"}}, running: true}, nil, stake{events: true}},
 		"a gained source":      {candidate{owner: db}, &candidate{name: "a1"}, stake{events: true}},
 		"after the choice":     {candidate{owner: db}, &candidate{name: "a1", owner: me}, stake{}},
 		"a copy of the store":  {candidate{owner: db, id: "x"}, &candidate{name: "a1", id: "x"}, stake{}},
