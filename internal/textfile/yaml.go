@@ -58,6 +58,10 @@ func YAMLArtifacts(text []byte) (found Artifacts) {
 	blockIndent := -1 // of the line that began the current block scalar
 	for line := range strings.SplitSeq(string(text), "\n") {
 		number++
+		if a, ok := invalidByteIn(line); ok { // the parser refuses it in comments and quotes too
+			a.Line = number
+			return append(found, a)
+		}
 		indent := len(line) - len(strings.TrimLeft(line, " "))
 		if blockIndent >= 0 && (indent > blockIndent || indent == len(line)) {
 			continue
@@ -73,6 +77,19 @@ func YAMLArtifacts(text []byte) (found Artifacts) {
 		}
 	}
 	return found
+}
+
+func invalidByteIn(line string) (Artifact, bool) {
+	for at, r := range line {
+		switch {
+		case r != utf8.RuneError, strings.HasPrefix(line[at:], string(r)):
+		case line[at] == 0xa0:
+			return Artifact{Column: at + 1, Problem: "the line has a no-break space in Latin-1", Fix: "retype it with plain spaces, and save the file as UTF-8"}, true
+		default:
+			return Artifact{Column: at + 1, Problem: "the line is not UTF-8", Fix: "save the file as UTF-8"}, true
+		}
+	}
+	return Artifact{}, false
 }
 
 func artifactIn(line string) (Artifact, bool) {

@@ -18,6 +18,9 @@ func TestPastingIsBlamedOnlyOutsideLiteralText(t *testing.T) {
 		"a:\n  – b":                     "2:3 the list item begins with –",
 		"a：1":                           "1:2 the key ends with a full-width colon",
 		"a: '“\u00a0”' # \u00a0":        "nothing",
+		"a:\n\xa0\xa0b: 1":              "2:1 the line has a no-break space in Latin-1",
+		"a: 1 # caf\xe9":                "1:11 the line is not UTF-8",
+		"a: \ufffd":                     "nothing",
 		"a: it’s “fine”":                "nothing",
 		"a: [\nb: x\u00a0y":             "nothing",
 	} {
