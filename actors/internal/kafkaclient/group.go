@@ -108,7 +108,7 @@ func (c *Consumer) resumePartition(partition Partition, group Position, topic to
 		p.consumed = false
 		c.jump(partition, group.at(0, none))
 	case known && !recreated && (ours && (live || p.next.Offset >= group.Offset) || live && group.Offset == none):
-		if change == offsetExpired {
+		if change == offsetExpired || change == offsetMissing {
 			c.cfg.Log.Warn(string(change)+"; resuming at sluice's checkpoint. To read again, use sluice source rewind",
 				"group", c.cfg.Group, "partition", partition.String(), "offset", p.next.Offset)
 		}

@@ -17,6 +17,7 @@ type groupChange string
 const (
 	unchanged     groupChange = ""
 	offsetExpired groupChange = "the group's offset has expired"
+	offsetMissing groupChange = "the group has no offset, perhaps because the first commit was interrupted"
 	offsetDeleted groupChange = "the group or its offset was deleted"
 	offsetMoved   groupChange = "the group's offset was moved by another member or a tool"
 	otherGroup    groupChange = "group.id has changed"
@@ -24,7 +25,9 @@ const (
 )
 
 // overrides reports whether the group counts, and not the checkpoint.
-func (c groupChange) overrides() bool { return c != unchanged && c != offsetExpired }
+func (c groupChange) overrides() bool {
+	return c != unchanged && c != offsetExpired && c != offsetMissing
+}
 
 // groupState is what a member finds when it is first assigned a partition.
 type groupState struct {
@@ -42,6 +45,8 @@ func (c commitment) changeTo(now groupState, checkpoint int64) groupChange {
 		return otherGroup
 	case c.Overridden:
 		return offsetMoved
+	case now.offset == none && c.Before == none: // or it is deleted, or a new one after a release that recorded no group
+		return offsetMissing
 	case now.offset == c.Before || now.offset == c.Now: // also in a cluster that has taken the group over
 		return unchanged
 	case c.Cluster != "" && c.Cluster != now.cluster:

@@ -15,6 +15,7 @@ func TestOnlyADeliberateChangeOfTheGroupOverridesACheckpoint(t *testing.T) {
 		"a power cut":                   {last, groupState{"c", "g", 25, false}, unchanged},
 		"a cut-over":                    {last, groupState{"d", "g", 20, false}, unchanged},
 		"an upgrade":                    {commitment{Before: 20, Now: 20}, groupState{"c", "g", 20, false}, unchanged},
+		"an unconfirmed first commit":   {commitment{Before: none, Now: 20}, groupState{"c", "h", none, false}, offsetMissing},
 		"a long stop":                   {last, groupState{"c", "g", none, true}, offsetExpired},
 		"a deleted group":               {last, groupState{"c", "g", none, false}, offsetDeleted},
 		"a reset":                       {last, groupState{"c", "g", 15, true}, offsetMoved},
