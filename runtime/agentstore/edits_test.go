@@ -79,7 +79,7 @@ func TestAnOperatorsEdits(t *testing.T) {
 		"checkpoint deleted":              {"f a:ck:data = 1", "$ rm -r ck", "f a:ck:data = 1"},
 		"one of two channels cleared":     {"f a:ck:data = 1", "f a:ck:data b:ck2:data2 = 1 data.sluice", "$ rm -r ck data", "f a:ck:data b:ck2:data2 = 1"},
 		"split":                           {"f a b = 1", "g a = 2", "h b = 3"},
-		"split with a backlog":            {"f a:: b:: = 1", "backlog", "g a:: = first 1", "h b:: = last 2"},
+		"split with a backlog":            {"f a:: b:: = 1", "backlog", "g a:: = first 1", "h b:: = 2"},
 		"split with a journal":            {"f a journal = 1", "g a = 2", "h journal = first 1"},
 		"a journal split off":             {"f a journal = 1", "f a = 1", "g journal = first 1", "f a = 2"},
 		"split by directories":            {"f a:c1:d1 b:c2:d2 = 1", "g a:c1:d1 = 1 d1.sluice", "h b:c2:d2 = 2 d2/sluice-a1", "g a:c1:d1 = 1"},

@@ -15,38 +15,46 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 )
 
-// readsMax is how many stores one start reads for warnings.
-const readsMax = 8
+const (
+	readsMax   = 8 // stores that one start reads for warnings
+	retriesMax = 8 // of reading a running agent's store, whose files change meanwhile
+)
 
 // refusal names the choices if running with chosen, or a new store for nil, leaves something behind.
 func (s *search) refusal(chosen *candidate) error {
-	var choices string
-	add := func(dir, meaning string) {
-		choices += fmt.Sprintf("  --data %s\n      %s\n", servertext.OneLine(shellword.Quote(dir)), meaning)
-	}
+	var choices, stranded string
 	for _, c := range s.stores {
-		if held := s.held(c, stakeIn(c, chosen, s.me)); len(held) > 0 {
-			add(c.Dir, describe(c, held))
+		stake := stakeIn(c, chosen, s.me)
+		switch held := s.held(c, stake); {
+		case len(held) == 0:
+		case stake.events || stake.journal || stake.newer:
+			choices += c.offer(held)
+		default: // it is no choice: channels of one name would send its owner's events to this agent's sinks
+			stranded += fmt.Sprintf("The store of %s has %s in removed channels.\n", c.ownerName(), held[0])
 		}
 	}
 	switch {
-	case choices == "":
+	case choices == "" && stranded == "":
 		return nil
 	case chosen == nil:
-		add(s.freePlace().Dir, "starts with an empty store")
+		choices += choice(s.freePlace().Dir, "starts with an empty store")
 	default:
-		add(chosen.Dir, describe(chosen, s.held(chosen, stake{events: true, journal: len(chosen.journals) > 0})))
+		choices += chosen.offer(s.held(chosen, stake{events: true, journal: len(chosen.journals) > 0}))
 	}
-	return fmt.Errorf("cannot tell which store to use (SL0553). Start once with one of these; the choice is remembered:\n%s"+
-		"What the other stores hold stays in them. To split or merge agents, first run the old configuration until its channels are empty", choices)
+	return fmt.Errorf("cannot tell which store to use (SL0553). Start once with one of these; the choice is remembered:\n%s%s"+
+		"What the other stores hold stays in them. To split or merge agents, first run the old configuration until its channels are empty", choices, stranded)
 }
 
-func describe(c *candidate, held []string) string {
+func (c *candidate) offer(held []string) string {
 	text := fmt.Sprintf("takes the store of %s, with %s", c.ownerName(), cmp.Or(strings.Join(held, " and "), "no events"))
 	if c.running {
 		text += "; stop that agent first"
 	}
-	return text
+	return choice(c.Dir, text)
+}
+
+func choice(dir, meaning string) string {
+	return fmt.Sprintf("  --data %s\n      %s\n", servertext.OneLine(shellword.Quote(dir)), meaning)
 }
 
 // held describes what c really has of a stake.
@@ -57,20 +65,25 @@ func (s *search) held(c *candidate, stake stake) (held []string) {
 	if stake.journal {
 		held = append(held, "the journal position of "+strings.Join(c.journals, ", ")+" (without it, the whole journal is resent unless skipToEnd is set)")
 	}
-	if !stake.events {
+	if !stake.events && !stake.removed {
 		return held
 	}
 	state, err := s.readState(c)
-	if err != nil {
+	for try := 0; err != nil && c.running && try < retriesMax; try++ {
+		state, err = s.readState(c)
+	}
+	if err != nil && !stake.events { // its agent warns of removed channels too
+		return held
+	} else if err != nil {
 		return append(held, "content that cannot be read ("+servertext.OneLine(err.Error())+")")
 	}
-	if c.running {
+	if !stake.events {
 		maps.DeleteFunc(state.Backlogs, func(channel string, _ int64) bool { return slices.Contains(c.owner.Channels, channel) })
 	}
 	if events := backlog(state); events > 0 {
 		held = append(held, plural.WithCommas(events, "undelivered event"))
 	}
-	if !c.running && hasStagedFiles(c.Dir) {
+	if stake.events && hasStagedFiles(c.Dir) {
 		held = append(held, "files that wait for upload")
 	}
 	return held

@@ -30,7 +30,7 @@ type owner struct {
 	// Dirs are the checkpointDirs and dataDirs at the last start. They are nil only if an earlier
 	// release wrote the file.
 	Dirs []string `json:"dirs"`
-	// Former were among Dirs or the IDs of Sources before, newest first. The store may still hold their events.
+	// Former were among its uses before, newest first. The store may still hold their events.
 	Former []string `json:"former,omitempty"`
 	// Channels are the state names of those that the agent runs.
 	Channels []string `json:"channels,omitempty"`
@@ -40,8 +40,8 @@ type owner struct {
 
 const formerMax = 100
 
-// inputs are what an agent's events come from or lie in.
-func (o owner) inputs() []string { return slices.Concat(o.Dirs, o.Sources.IDs) }
+// uses are the directories, sources and sinks of an agent.
+func (o owner) uses() []string { return slices.Concat(o.Dirs, o.Sources.IDs, o.Sinks.IDs) }
 
 // endpoints are the files, ports, topics and servers that one side of an agent uses. They are
 // kept as hashes, since the file is not encrypted.
@@ -77,6 +77,7 @@ var (
 	// releaseDir is a directory that deployment tools create for each version.
 	releaseDir = regexp.MustCompile(`/releases/[^/]*\d[^/]*/`)
 	date       = regexp.MustCompile(`20\d\d[-/._]?(0[1-9]|1[0-2])[-/._]?[0-3]\d+`)
+	mktempFile = regexp.MustCompile(`/tmp\.[[:alnum:]]{10}(\.\w+)?$`)
 	descriptor = regexp.MustCompile(`^/(dev/stdin$|dev/fd/|proc/self/fd/)`)
 	notInTag   = regexp.MustCompile(`[^\w-]`)
 )

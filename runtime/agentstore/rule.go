@@ -122,13 +122,14 @@ func predecessors(stores []*candidate) (dirs []string) {
 type stake struct {
 	newer   bool // all that has happened since the chosen store was copied from it
 	journal bool // a position
-	events  bool // those that no running agent delivers
+	events  bool // in any channel
+	removed bool // events in the channels that its owner has removed
 }
 
 // stakeIn says what the agent me may leave behind in c if it runs with chosen, which is nil for a new
 // store. Only what it has gained since its last start counts, so each choice is asked for once.
 func stakeIn(c, chosen *candidate, me owner) (s stake) {
-	gained, journals := me.inputs(), c.journals
+	gained, journals := me.uses(), c.journals
 	switch {
 	case chosen == nil:
 		s.events = c.sameName && c.sameFile && !c.otherDirs || c.isVariant() || c.fileGone && c.sharesSink || c.Default && c.name == "" && len(me.Dirs) == 0
@@ -137,11 +138,12 @@ func stakeIn(c, chosen *candidate, me owner) (s stake) {
 	case chosen.name == "": // what it had is unknown, but an earlier release ran it with no second store in its directories
 		return stake{events: c.Inside || c.Linked}
 	default:
-		gained, journals = without(gained, chosen.owner.inputs()), without(journals, chosen.journals)
+		gained, journals = without(gained, chosen.owner.uses()), without(journals, chosen.journals)
 	}
-	present := s.events || overlap(gained, c.owner.inputs()) || c.Inside && overlap(gained, me.Dirs)
-	removed := overlap(gained, c.owner.Former) || c.Linked && overlap(gained, me.Dirs)
-	s.events = present && !c.running || removed // a running owner delivers all but what it has removed
+	inputs := without(gained, me.Sinks.IDs) // many agents have one destination
+	shares := overlap(inputs, c.owner.Dirs) || overlap(inputs, c.owner.Sources.IDs) || (c.Inside || c.Linked) && overlap(gained, me.Dirs)
+	s.events = (s.events || shares) && !c.running // its owner delivers them
+	s.removed = (shares || overlap(gained, c.owner.Former)) && c.owner.Channels != nil
 	secondReader := c.running && c.readsJournal && !c.sharesSink
 	s.journal = len(journals) > 0 && !secondReader
 	return s

@@ -33,7 +33,7 @@ func TestTheStrongestClaimWinsWhicheverStoreWasUsedLast(t *testing.T) {
 }
 
 func TestOnlyWhatAnAgentHasGainedIsAtStake(t *testing.T) {
-	me := owner{Sources: endpoints{IDs: []string{"web", "db"}}}
+	me := owner{Sources: endpoints{IDs: []string{"web", "db"}}, Sinks: endpoints{IDs: []string{"hdfs"}}}
 	db := owner{Sources: endpoints{IDs: []string{"db"}}}
 	for name, c := range map[string]struct {
 		other  candidate
@@ -42,7 +42,10 @@ func TestOnlyWhatAnAgentHasGainedIsAtStake(t *testing.T) {
 	}{
 		"a new agent":          {candidate{owner: db}, nil, stake{events: true}},
 		"its owner delivers":   {candidate{owner: db, running: true}, nil, stake{}},
-		"its owner removed it": {candidate{owner: owner{Former: []string{"db"}}, running: true}, nil, stake{events: true}},
+		"its owner removed it": {candidate{owner: owner{Former: []string{"db"}, Channels: []string{"c"}}}, nil, stake{removed: true}},
+		"a fan-out, split":     {candidate{owner: owner{Sources: db.Sources, Channels: []string{"c"}}, running: true}, nil, stake{removed: true}},
+		"a sink, split off":    {candidate{owner: owner{Former: []string{"hdfs"}, Channels: []string{"c"}}}, nil, stake{removed: true}},
+		"a common sink":        {candidate{owner: owner{Sinks: me.Sinks, Channels: []string{"c"}}}, nil, stake{}},
 		"a gained source":      {candidate{owner: db}, &candidate{name: "a1"}, stake{events: true}},
 		"after the choice":     {candidate{owner: db}, &candidate{name: "a1", owner: me}, stake{}},
 		"a copy of the store":  {candidate{owner: db, id: "x"}, &candidate{name: "a1", id: "x"}, stake{}},

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -152,8 +151,6 @@ func (s *search) readState(c *candidate) (_ *persistence.AgentState, err error) 
 	a.Name = cmp.Or(c.name, a.Name)
 	return persistence.ReadAgentState(c.Dir, agent.StateNameIn(c.Dir, &a), o)
 }
-
-var mktempFile = regexp.MustCompile(`/tmp\.[[:alnum:]]{10}(\.\w+)?$`)
 
 // isTemporary reports whether a configuration has no lasting path.
 func isTemporary(config []string) bool {

@@ -43,19 +43,19 @@ type Store struct {
 	Dir, Why string
 	// Warnings are about its place. Find has logged them.
 	Warnings []topologies.Fault
+	// Release ends the lock on Dir that tells other agents that this one runs, until the store is open.
+	Release func()
 
 	search *search
 	// listed is set unless --data names a directory that the rule does not know. Only then is the owner recorded.
 	listed bool
-	// unlock ends the lock on Dir that tells other agents that this one runs, until the store is open.
-	unlock func()
 }
 
 // Find chooses the store, moves it to where the configuration says, and reserves it until Release.
 // If the same agent runs already, it returns that store, and opening it fails.
 func Find(ctx context.Context, r Request) (*Store, error) {
 	search := newSearch(r)
-	s := &Store{search: search, unlock: func() {}}
+	s := &Store{search: search, Release: func() {}}
 	if r.Data != "" {
 		s.Dir, s.Why = absolute(r.Data), "--data"
 		if r.Home != "" { // it is remembered if it is one of the choices that a refusal names
@@ -129,7 +129,7 @@ func (s *Store) adopt(c *candidate) error {
 	if os.MkdirAll(s.Dir, 0o700) != nil {
 		return nil // opening the store explains it
 	}
-	s.unlock, _ = durable.LockDir(s.Dir, syscall.LOCK_EX|syscall.LOCK_NB)
+	s.Release, _ = durable.LockDir(s.Dir, syscall.LOCK_EX|syscall.LOCK_NB)
 	if c == nil || byRule && c.claim() > byContent { // else it may be another's, and only a successful start counts
 		s.record(s.search)
 	}
@@ -170,9 +170,6 @@ func (s *Store) move(c *candidate) {
 	}
 }
 
-// Release ends the reservation.
-func (s *Store) Release() { s.unlock() }
-
 // Record lets the next start find the store of a, which runs there, or miss it.
 func (s *Store) Record(a *topologies.Agent) {
 	s.Release() // the store's own lock has taken over
@@ -193,7 +190,7 @@ func (s *Store) Record(a *topologies.Agent) {
 func (s *Store) record(now *search) {
 	me := now.me
 	last, _ := readOwner(s.Dir, now.Agent.Name)
-	former := without(append(last.inputs(), last.Former...), me.inputs())
+	former := without(append(last.uses(), last.Former...), me.uses())
 	me.Former = former[:min(len(former), formerMax)]
 	for _, c := range agent.IdentifiedIn(s.Dir, now.Agent).Channels {
 		me.Channels = append(me.Channels, c.StateName())

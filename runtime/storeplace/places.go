@@ -78,10 +78,7 @@ func Of(a *topologies.Agent, home string) *Places {
 	p.own = slices.Concat(p.data, p.own)
 	if nameless || len(p.own) == 0 {
 		for _, s := range a.Sources {
-			if s.Kind == nil || !strings.EqualFold(s.Kind.Name, "taildir") {
-				continue
-			}
-			if file := p.path(s.Settings, "positionFile"); file != "" {
+			if file := p.path(s.Settings, "positionFile"); file != "" && s.Kind != nil && s.Kind.Name == "taildir" {
 				p.shared = append(p.shared, place{dir: filepath.Join(filepath.Dir(file), "sluice-"+a.Name), why: "beside positionFile of source " + s.Name})
 			}
 		}
@@ -229,7 +226,7 @@ func stores(places []place) (found []place, missing error) {
 		leftover := p.volume != "" && !isLink(p.dir)
 		switch {
 		case !persistence.Exists(to) && pointer && !leftover:
-			missing = fmt.Errorf("the store %s is missing, and with it any events that were not delivered: restore it, or delete %s to start with an empty store", to, p.dir)
+			missing = fmt.Errorf("the store %s is missing or unreadable, and with it any events that were not delivered: restore it, or delete %s to start with an empty store", to, p.dir)
 		case !persistence.Exists(to), holds(found, to):
 		case pointer:
 			found = append(found, place{dir: to, why: p.dir + " leads there"})
