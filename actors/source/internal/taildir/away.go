@@ -54,7 +54,7 @@ func (t *taildir) dropOrphans(ctx context.Context) error {
 		}
 		there := t.byPath[s.path]
 		switch {
-		case !late, f != nil && f.stream == "": // it is settled when the file is identified
+		case !late, f != nil && f.stream == "" && s.couldBeOf(f): // it is settled when the file is identified
 		case there != nil && there.stream == "" && there.dirty: // likewise; see renumbered
 		case t.copies != nil: // a copy may come at any time
 			if s.left.IsZero() {

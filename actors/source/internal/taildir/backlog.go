@@ -1,6 +1,7 @@
 package taildir
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"slices"
@@ -19,14 +20,17 @@ type extent struct {
 	Size      int64           `json:"size"`
 	LineBytes int64           `json:"lineBytes,omitempty"` // the average of a sample
 
-	sent  int64 // on its way to Emit
-	taken int64 // by Emit, in this run
-	print fingerprint
-	began time.Time // zero if it has a checkpoint of an earlier run
+	sent     int64 // on its way to Emit
+	taken    int64 // by Emit, in this run
+	print    fingerprint
+	identity identity
+	began    time.Time // zero if it has a checkpoint of an earlier run
 }
 
 func (e extent) asStored() *storedStream {
-	return newStoredStream(e.Stream, []api.Checkpoint{{Stream: e.Stream, Pos: uint64(e.Settled), Data: e.Data}})
+	s := newStoredStream(e.Stream, []api.Checkpoint{{Stream: e.Stream, Pos: uint64(e.Settled), Data: e.Data}})
+	s.prefix = e.identity.Prefix
+	return s
 }
 
 // backlog has the extent of each stream until its checkpoint is dropped. Checkpoints cannot
@@ -80,7 +84,7 @@ func (b *backlog) sending(at api.Checkpoint, events int) {
 	b.update(at.Stream, func(e *extent) {
 		pos := max(e.sent, int64(at.Pos))
 		if events > 0 {
-			e.LineBytes = (pos - e.sent) / int64(events)
+			e.LineBytes = max(0, pos-max(e.sent, e.identity.Prefix.From)) / int64(events)
 		}
 		e.sent = pos
 		e.Size = max(e.Size, pos)
@@ -127,50 +131,47 @@ func (b *backlog) begins(head []byte) bool {
 	return false
 }
 
-// prints indexes the fingerprints of the streams that began before a time.
-func (b *backlog) prints(before time.Time) printSet {
+func (b *backlog) identify(stream string, id identity) {
+	b.update(stream, func(e *extent) { e.identity = id })
+}
+
+func (b *backlog) hasIdentity(match func(identity) bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	set := printSet{}
 	for _, e := range b.streams {
-		if !e.began.After(before) {
-			set.add(e.print)
+		if match(e.identity) {
+			return true
 		}
 	}
-	return set
+	return false
+}
+
+// identities has, by stream, those of the logs that are unsettled or were rotated since a time.
+func (b *backlog) identities(since time.Time) map[string]identity {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	all := map[string]identity{}
+	for _, e := range b.streams {
+		if e.Size > e.Settled || e.identity.Rotated && e.identity.MTime > since.UnixNano() {
+			all[e.Stream] = e.identity
+		}
+	}
+	return all
+}
+
+// estimateLines takes the length of a stream's lines from some of its text.
+func (b *backlog) estimateLines(stream string, text []byte) {
+	if lines := bytes.Count(text, []byte("\n")); lines > 0 {
+		b.update(stream, func(e *extent) { e.LineBytes = int64((bytes.LastIndexByte(text, '\n') + 1) / lines) })
+	}
 }
 
 // assumedLineBytes stands in where no line of a stream was seen.
 const assumedLineBytes = 200
 
-// linesAfter estimates how many lines follow pos. It is 0 only if no byte does.
+// linesAfter estimates how many lines follow pos. It is 0 only if no byte does, leading NULs aside.
 func (e extent) linesAfter(pos int64) int64 {
+	pos = max(pos, e.identity.Prefix.From)
 	length := cmp.Or(e.LineBytes, assumedLineBytes)
 	return (max(0, e.Size-pos) + length - 1) / length
-}
-
-// printSet holds the sums of fingerprints by their length.
-type printSet map[int]map[uint64]bool
-
-func (s printSet) add(p fingerprint) {
-	if s[p.n] == nil {
-		s[p.n] = map[uint64]bool{}
-	}
-	s[p.n][p.sum] = true
-}
-
-// has reports whether head begins with one of the fingerprints.
-func (s printSet) has(head []byte) bool { return s.longest(head).n > 0 }
-
-// longest is the longest fingerprint that head begins with, or the zero value.
-func (s printSet) longest(head []byte) (best fingerprint) {
-	for n, sums := range s {
-		if n <= best.n || n > len(head) {
-			continue
-		}
-		if p := printOfBytes(head[:n]); sums[p.sum] {
-			best = p
-		}
-	}
-	return best
 }

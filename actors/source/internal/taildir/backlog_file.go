@@ -1,7 +1,8 @@
 package taildir
 
 import (
-	"bytes"
+	"cmp"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -9,17 +10,22 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 )
 
-const backlogFile = "taildir-backlog.json"
+const (
+	backlogFile = "taildir-backlog.json"
+	// finishedFile has rotations.finished, which is long and seldom changes.
+	finishedFile = "taildir-finished.json"
+)
 
 // savedBacklog tells the next start what this run had yet to deliver.
 //
 // Invariant: a stream is durably out of Unsettled before its checkpoint is dropped. So one
 // that is listed and has no checkpoint was never delivered.
 type savedBacklog struct {
-	Patterns  []string    `json:"patterns"`
-	Checked   time.Time   `json:"checked"`            // see rotations
-	Finished  [][2]uint64 `json:"finished,omitempty"` // likewise; length and sum
-	Unsettled []extent    `json:"unsettled,omitempty"`
+	Patterns   []string            `json:"patterns"`
+	Checked    time.Time           `json:"checked"`            // see rotations
+	Finished   [][2]uint64         `json:"finished,omitempty"` // only read; see rotations.oldPrints
+	Unsettled  []extent            `json:"unsettled,omitempty"`
+	Identities map[string]identity `json:"identities,omitempty"`
 }
 
 // backlogWriter is the state of saving the backlog.
@@ -42,9 +48,10 @@ func (t *taildir) loadBacklog() {
 	}
 	saved := loadState[savedBacklog](filepath.Join(t.dir, backlogFile))
 	if !t.readByOthers() {
-		t.rotations.regrouped = !slices.Equal(saved.Patterns, t.patterns)
+		t.rotations.regrouped = saved.Patterns != nil && !slices.Equal(saved.Patterns, t.patterns)
 		t.rotations.checked = saved.Checked
-		t.rotations.finished = saved.Finished
+		t.rotations.oldPrints = saved.Finished
+		t.rotations.finished = loadState[[]identity](filepath.Join(t.dir, finishedFile))
 	}
 	for _, e := range saved.Unsettled {
 		if t.skipsAll() {
@@ -59,6 +66,10 @@ func (t *taildir) loadBacklog() {
 			now.Size = max(now.Size, e.Size)
 			now.LineBytes = e.LineBytes
 		})
+	}
+	for _, s := range slices.AppendSeq(slices.Clone(t.rotations.unstored), maps.Values(t.stored.byName)) {
+		s.prefix = saved.Identities[s.name].Prefix
+		t.backlog.identify(s.name, saved.Identities[s.name])
 	}
 }
 
@@ -88,8 +99,16 @@ func (t *taildir) syncBacklog() bool {
 
 func (t *taildir) saveBacklog(save func(path string, state any) error) bool {
 	w := &t.backlogWriter
-	state := savedBacklog{t.patterns, t.rotations.checked, t.rotations.finished, t.backlog.unsettled()}
-	err := save(filepath.Join(t.dir, backlogFile), state)
+	r := &t.rotations
+	state := savedBacklog{Patterns: t.patterns, Checked: r.checked, Unsettled: t.backlog.unsettled(), Identities: t.backlog.identities(r.checked.Add(-copyAgeMax))}
+	var err error
+	if r.unsaved {
+		err = saveState(filepath.Join(t.dir, finishedFile), r.finished)
+		r.unsaved = err != nil
+	}
+	if err == nil {
+		err = save(filepath.Join(t.dir, backlogFile), state)
+	}
 	if err == nil {
 		w.last = state.Unsettled
 	} else if !w.failing {
@@ -104,35 +123,61 @@ func (t *taildir) saveBacklog(save func(path string, state any) error) bool {
 func (t *taildir) measureBacklog() {
 	for _, f := range t.order {
 		if f.dirty && f.gzip == nil && !t.hasLeft(f) {
-			f.peek(func() { t.measure(f) })
+			f.peek(func() {
+				if f.stream == "" && f.reserved == nil {
+					t.reserve(f)
+				}
+				if t.measure(f) {
+					t.rotations.ended = time.Now()
+				}
+			})
 		}
 	}
 }
 
-func (t *taildir) measure(f *tailFile) {
-	if f.stream == "" && f.reserved == nil {
-		t.reserve(f)
-	}
-	s := f.reserved
+// ownStream is the stream that f has or has reserved, or nil.
+func (f *tailFile) ownStream() *storedStream {
 	if f.stream != "" {
-		s = f.asStored()
+		return f.asStored()
 	}
-	if s == nil {
-		return
-	}
-	if size, held := s.sizeIn(f); held {
-		t.backlog.grew(s.name, size, s.print)
-	}
+	return f.reserved
 }
 
-// sizeIn returns the present size of the open, uncompressed file f, if that has the content of s.
-func (s *storedStream) sizeIn(f *tailFile) (size int64, held bool) {
-	info, err := f.f.Stat() // first, lest it be the size of the content that follows a truncation
-	if err != nil {
-		return 0, false
+// measure notes the size and the identity of the open file f, unless it has lost the content of its stream.
+func (t *taildir) measure(f *tailFile) (rewritten bool) {
+	s := f.ownStream()
+	info, err := f.f.Stat()
+	if s == nil || f.gzip != nil || err != nil {
+		return false
 	}
-	held, _ = s.heldBy(&tailFile{f: f.f, size: info.Size()})
-	return info.Size(), held
+	last := t.backlog.get(s.name).identity
+	s.prefix = last.Prefix
+	prefix, readErr := f.extendPrefix(s.prefix, info.Size())
+	held, err := s.heldBy(&tailFile{f: f.f, size: info.Size()}) // last, so that a truncation meanwhile is seen
+	if held && readErr == nil {
+		s.prefix = prefix
+		t.backlog.grew(s.name, info.Size(), s.print)
+		id := identity{Path: f.path, Prefix: prefix, Inode: f.id.Inode, Born: f.born, MTime: info.ModTime().UnixNano()}
+		id.FirstMTime = cmp.Or(last.FirstMTime, id.MTime)
+		t.backlog.identify(s.name, id)
+	}
+	return !held && err == nil
+}
+
+// measureEarly is measure until the whole prefix of f is read. Until then, all that a look compares may be a header.
+func (t *taildir) measureEarly(f *tailFile) (rewritten bool) {
+	id := t.backlog.get(f.stream).identity
+	return (id.Prefix.Len < prefixMax || f.pos < id.end()) && t.measure(f)
+}
+
+// isIn reports whether the open, uncompressed file f has the content of s now.
+func (s *storedStream) isIn(f *tailFile) bool {
+	info, err := f.f.Stat()
+	if err != nil {
+		return false
+	}
+	held, _ := s.heldBy(&tailFile{f: f.f, size: info.Size()})
+	return held
 }
 
 // reserve finds or names the stream of an open file before its first turn, since the file may be rotated first.
@@ -163,9 +208,7 @@ func (t *taildir) reserve(f *tailFile) {
 	ahead := tailFile{stream: t.freshStream(f), pos: pos, data: f.data, mtime: f.mtime, window: fileio.NewReadWindow(tail)}
 	f.reserved = ahead.storedAtPos()
 	t.backlog.add(f.reserved.at[0], f.print, time.Now())
-	if lines := bytes.Count(head, []byte("\n")); lines > 0 {
-		t.backlog.update(ahead.stream, func(e *extent) { e.LineBytes = int64((bytes.LastIndexByte(head, '\n') + 1) / lines) })
-	}
+	t.backlog.estimateLines(ahead.stream, head)
 	t.expect(f, pos)
 }
 

@@ -63,3 +63,14 @@ func TestANewLogIsNotExpectedAtThePositionOfItsInodesLastFile(t *testing.T) {
 		}
 	}
 }
+
+func TestAFileThatReturnsIsNotListedAtAnUnsettledPosition(t *testing.T) {
+	source := &taildir{backlog: backlog{streams: map[string]*extent{"s": {sent: 30}}}}
+	s := &storedStream{name: "s", at: []api.Checkpoint{{Stream: "s", Pos: 30}}}
+	for _, want := range []int64{0, 30} {
+		if got := source.safePos(s); got != want {
+			t.Errorf("with %d bytes settled the position is %d", want, got)
+		}
+		source.backlog.settle(s.at[0])
+	}
+}

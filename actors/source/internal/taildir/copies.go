@@ -139,7 +139,7 @@ func (t *taildir) identifyCopy(ctx context.Context, f *tailFile) (isCopy bool, e
 			return true, nil // until that file has had its turn
 		}
 	}
-	s, err := t.streamCopiedTo(f, head)
+	s, err := t.streamCopiedTo(ctx, f, head)
 	if s == nil {
 		return false, err
 	}
@@ -228,15 +228,22 @@ const (
 )
 
 // streamCopiedTo finds the ended stream that was read furthest of those whose content f has.
-func (t *taildir) streamCopiedTo(f *tailFile, head *fileHead) (*storedStream, error) {
+func (t *taildir) streamCopiedTo(ctx context.Context, f *tailFile, head *fileHead) (*storedStream, error) {
+	c, err := f.sample(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var exact, longer *storedStream
 	for _, s := range t.stored.byName {
-		if !head.has(s.print) || s.path == f.path || t.heldByOwnFile(s) {
+		if !head.has(s.print) || s.path == f.path || c.contradicts(t.backlog.get(s.name).identity) || t.heldByOwnFile(s) {
 			continue
 		}
 		if s.at[len(s.at)-1].Pos > uint64(f.size) {
 			if mayBeShortCopy(f, s) && (longer == nil || s.mtime < longer.mtime) {
-				longer = s
+				t.findRotated(ctx, s)
+				if c.is(t.backlog.get(s.name).identity) {
+					longer = s
+				}
 			}
 		} else if (exact == nil || s.at[0].Pos > exact.at[0].Pos) && t.mayBeCopy(f, s) {
 			held, err := s.heldBy(f)

@@ -201,14 +201,14 @@ func TestTaildirDoesNotReadAgainWhatItReadBeforeCompression(t *testing.T) {
 // Real logrotate rotates a log of multiline events in each of its ways, while the source
 // runs, is blocked, or crashes with only some of its batches stored.
 func TestTaildirLosesAndRepeatsNothingUnderLogrotate(t *testing.T) {
-	underLogrotate(t, func(t *testing.T, directives string, rnd *rand.Rand) {
+	underLogrotate(t, func(t *testing.T, directives string, w logWriter, rnd *rand.Rand) {
 		tl := newTail(t, `app\.log.*`, joining("gzipFiles", "read", "copyTruncate", fmt.Sprint(strings.Contains(directives, "copytruncate")),
 			"batchSize", fmt.Sprint(1+rnd.IntN(50)), "idleTimeout", fmt.Sprint(20+rnd.IntN(200)))...)
-		tl.logrotateAtRandom(directives, rnd, 2)
+		tl.logrotateAtRandom(directives, w, rnd, 2)
 	})
 }
 
-func underLogrotate(t *testing.T, run func(t *testing.T, directives string, rnd *rand.Rand)) {
+func underLogrotate(t *testing.T, run func(t *testing.T, directives string, w logWriter, rnd *rand.Rand)) {
 	tier.Long(t)
 	if _, err := exec.LookPath("logrotate"); err != nil {
 		t.Skip("needs logrotate on the PATH")
@@ -217,15 +217,20 @@ func underLogrotate(t *testing.T, run func(t *testing.T, directives string, rnd 
 		"copytruncate", "copytruncate compress", "copytruncate compress delaycompress",
 		"create compress", "create compress delaycompress",
 	} {
-		seed := rand.Uint64()
-		t.Run(fmt.Sprintf("%s, seed %d", directives, seed), func(t *testing.T) {
-			t.Parallel()
-			run(t, directives, rand.New(rand.NewPCG(seed, 0)))
-		})
+		for _, w := range logWriters {
+			if w.keepsOffset && strings.HasPrefix(directives, "create") {
+				continue
+			}
+			seed := rand.Uint64()
+			t.Run(fmt.Sprintf("%s, %s, seed %d", directives, w.name, seed), func(t *testing.T) {
+				t.Parallel()
+				run(t, directives, w, rand.New(rand.NewPCG(seed, 0)))
+			})
+		}
 	}
 }
 
-func (tl *tail) logrotateAtRandom(directives string, rnd *rand.Rand, moreLinesMax int) {
+func (tl *tail) logrotateAtRandom(directives string, w logWriter, rnd *rand.Rand, moreLinesMax int) {
 	t := tl.t
 	defer tl.wantsLost(0)
 	conf := filepath.Join(t.TempDir(), "conf")
@@ -236,7 +241,12 @@ func (tl *tail) logrotateAtRandom(directives string, rnd *rand.Rand, moreLinesMa
 		for _, line := range numbered(from, from+1+rnd.IntN(200)) {
 			written = append(written, line+strings.Repeat("\n\tat x", rnd.IntN(moreLinesMax+1)))
 		}
-		tl.write("app.log", textOf(written[from:]))
+		written = append(written[:from], w.write(tl, written[from:]...)...)
+	}
+	rotate := func() {
+		if text, err := exec.Command("logrotate", "-f", "-s", conf+".state", conf).CombinedOutput(); err != nil {
+			t.Fatalf("logrotate: %v: %s", err, text)
+		}
 	}
 	defer func() {
 		if got := append(kept, tl.out.Bodies()...); t.Failed() {
@@ -248,12 +258,14 @@ func (tl *tail) logrotateAtRandom(directives string, rnd *rand.Rand, moreLinesMa
 	for range 40 {
 		switch rnd.IntN(8) {
 		case 0, 1:
-			if text, err := exec.Command("logrotate", "-f", "-s", conf+".state", conf).CombinedOutput(); err != nil {
-				t.Fatalf("logrotate: %v: %s", err, text)
-			}
+			rotate()
 		case 2:
 			tl.run.Stop()
 			kept = append(kept, tl.crash(rnd.IntN(len(tl.out.Batches())+1))...)
+			for range rnd.IntN(3) {
+				write()
+				rotate()
+			}
 			tl.start()
 		case 3:
 			tl.out.SetFull(true)
@@ -269,8 +281,8 @@ func (tl *tail) logrotateAtRandom(directives string, rnd *rand.Rand, moreLinesMa
 	tl.out.WaitRecords(t, len(written)-len(kept))
 	tl.run.Stop()
 	kept = append(kept, tl.crash(len(tl.out.Batches()))...)
-	written = append(written, "the end")
-	tl.write("app.log", "the end\n")
+	written = append(written, w.write(tl, "the end")...)
+	slices.Sort(written)
 	tl.start().out.Wait(t, "the end", func() bool { return slices.Contains(tl.out.Bodies(), "the end") })
 	got := slices.Sorted(slices.Values(append(kept, tl.out.Bodies()...)))
 	for i := range max(len(got), len(written)) {

@@ -19,7 +19,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// printMax is how much of a file's beginning tells it from others.
+// printMax is how much of a file's beginning a checkpoint describes. See also prefixMax.
 const printMax = 1024
 
 // fingerprint is the hash of the first n bytes of a file. It grows with the

@@ -19,7 +19,6 @@ var twinWait = 10 * time.Second
 type fileHead struct {
 	bytes  []byte
 	packed bool
-	failed bool          // it cannot be decompressed
 	prints []fingerprint // by length, as far as they were needed
 }
 
@@ -47,14 +46,11 @@ func readHead(m found) (*fileHead, error) {
 	if c := codecOf(f.f, f.path); c != nil {
 		plain, err := c.reader(f.f)
 		if h.packed, content = true, plain; err != nil {
-			h.failed = true
 			return h, nil
 		}
 		defer func() { _ = plain.Close() }()
 	}
-	var err error
-	h.bytes, err = io.ReadAll(io.LimitReader(content, printMax))
-	h.failed = err != nil
+	h.bytes, _ = io.ReadAll(io.LimitReader(content, printMax))
 	return h, nil
 }
 

@@ -81,12 +81,14 @@ func (t *taildir) list() error {
 		order = append(order, f)
 	}
 	t.schedule.draining = false
+	var rotated []*tailFile // their lines are older than those of their successors
 	for _, f := range t.order {
 		if !seen[f] && !t.hasLeft(f) {
 			t.unlist(f, now)
-			order = append(order, f)
+			rotated = append(rotated, f)
 		}
 	}
+	order = append(rotated, order...)
 	t.order = order
 	clear(t.byPath)
 	for i, f := range order {
@@ -146,6 +148,9 @@ func (t *taildir) created(path string) {
 		if id, ok := fileio.IDOf(info); ok && t.files[id] == nil {
 			f := t.discover(found{path: path, id: id, group: g}, false)
 			f.rank = len(t.order)
+			if t.byPath[path] != nil {
+				t.rotations.ended = time.Now()
+			}
 			t.order, t.byPath[path] = append(t.order, f), f
 		}
 		return
@@ -246,6 +251,7 @@ func (t *taildir) renamed(f *tailFile, m found) {
 func (t *taildir) unlist(f *tailFile, now time.Time) {
 	if f.listed {
 		f.listed, f.unlisted = false, now
+		t.rotations.ended = now
 		t.recovered(f)
 		t.watch.dropped(f.path)
 		t.book.set(cmp.Or(f.stream, f.emptyName()), position{Inode: f.id.Inode, Path: f.path}, false)

@@ -1,6 +1,7 @@
 package taildir
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"sync"
@@ -28,6 +29,7 @@ type losses struct {
 func (t *taildir) reportLoss(s *storedStream, reached int64) {
 	e := t.backlog.get(s.name)
 	t.backlog.end(s.name)
+	reached = max(reached, e.identity.Prefix.From)
 	lines := e.linesAfter(reached)
 	if lines == 0 {
 		return
@@ -57,9 +59,10 @@ func (t *taildir) closeBacklog() {
 	clear(t.inodes)
 	t.losses.mu.Lock()
 	defer t.losses.mu.Unlock()
-	deadline := time.Now().Add(stopSearchMax)
+	ctx, cancel := context.WithTimeout(context.Background(), stopSearchMax)
+	defer cancel()
 	for _, e := range t.backlog.unsettled() {
-		if s := e.asStored(); time.Now().Before(deadline) && !t.outlastsStop(s) {
+		if s := e.asStored(); ctx.Err() == nil && !t.outlastsStop(ctx, s) {
 			taken := max(e.Settled, e.taken)
 			t.losses.untaken += e.linesAfter(taken)
 			t.losses.unsettled += e.linesAfter(e.Settled)
@@ -70,11 +73,10 @@ func (t *taildir) closeBacklog() {
 }
 
 // outlastsStop reports whether the next start can probably find the content of s.
-func (t *taildir) outlastsStop(s *storedStream) (found bool) {
+func (t *taildir) outlastsStop(ctx context.Context, s *storedStream) (found bool) {
 	if f := t.files[s.id]; f != nil && f.listed {
 		f.peek(func() {
-			_, held := s.sizeIn(f)
-			found = (held || f.gzip != nil) && !f.deleted(t.inodes)
+			found = (s.isIn(f) || f.gzip != nil) && !f.deleted(t.inodes)
 		})
 	} else if m, ok := t.inodes.find(filepath.Dir(s.path), s.id.Inode); ok {
 		found = s.isAt(m)
@@ -82,8 +84,11 @@ func (t *taildir) outlastsStop(s *storedStream) (found bool) {
 	if found {
 		return true
 	}
-	for range t.copiesOf(s, true) {
-		return true
+	id := t.backlog.get(s.name).identity
+	for f := range t.copiesOf(s, true) {
+		if c, err := f.sample(ctx); err != nil || !c.contradicts(id) {
+			return true
+		}
 	}
 	return false
 }

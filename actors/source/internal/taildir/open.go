@@ -39,6 +39,7 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 		t.failed(f, "read", err)
 		return false, nil
 	}
+	rewritten = rewritten || t.measureEarly(f)
 	if rewritten {
 		if err := t.restart(ctx, f); err != nil {
 			return false, err
@@ -47,6 +48,8 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 			t.schedule.wake(f)
 			return false, nil
 		}
+	}
+	if rewritten || f.stream == "" && f.listed && t.rotations.pending() {
 		if err := t.catchUp(ctx); err != nil {
 			return false, err
 		}
@@ -55,7 +58,7 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 			t.failed(f, "read", err)
 			return false, nil
 		}
-		if again { // while catching up
+		if again || t.measureEarly(f) { // while catching up
 			f.distrust()
 			t.schedule.wake(f)
 			return false, nil
@@ -73,6 +76,7 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 			t.failed(f, "read", err)
 			return false, nil
 		}
+		t.measure(f)
 	}
 	if f.stream == "" {
 		t.recovered(f)
@@ -118,7 +122,8 @@ func (t *taildir) forgetEnded(ctx context.Context) error {
 		if !t.book.reached(s.version) || e.Settled < e.sent {
 			break
 		}
-		t.rotations.finish(e.print)
+		t.rotations.finish(e.identity)
+		t.backlog.identify(s.name, identity{}) // a later stream may get its name
 		t.backlog.end(s.name)
 		due++
 	}

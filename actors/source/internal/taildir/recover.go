@@ -70,8 +70,7 @@ func (t *taildir) awaitsTurn(s *storedStream) bool {
 	awaits := true
 	if f.reserved != s {
 		f.peek(func() {
-			_, held := s.sizeIn(f)
-			awaits = held || s.born == f.born && t.copies != nil && codecOf(f.f, f.path) != nil
+			awaits = s.isIn(f) || s.born == f.born && t.copies != nil && codecOf(f.f, f.path) != nil
 		})
 	}
 	return awaits
@@ -112,17 +111,36 @@ func (t *taildir) recoverReserved(ctx context.Context, f *tailFile) error {
 
 // recoverUnstored recovers the streams that have no checkpoint, and ends them.
 func (t *taildir) recoverUnstored(ctx context.Context) error {
-	streams := t.rotations.unstored
-	t.rotations.unstored = nil
-	slices.SortStableFunc(streams, readEarlier)
-	for _, s := range streams {
+	r := &t.rotations
+	for { // more may be found while the channel is full
+		slices.SortStableFunc(r.unstored, readEarlier)
+		i := slices.IndexFunc(r.unstored, t.isNext)
+		if i < 0 {
+			return nil
+		}
+		s := r.unstored[i]
+		r.unstored = slices.Delete(r.unstored, i, i+1)
 		from := s.at[0].Pos
 		if err := t.recoverOrReport(ctx, s, cmp.Or(t.groupOf(filepath.Dir(s.path)), t.groups[0])); err != nil {
 			return err
 		}
 		t.keepOrForget(s, s.at[0].Pos > from)
 	}
-	return nil
+}
+
+// isNext is false while an earlier log of the path of s waits for its turn.
+func (t *taildir) isNext(s *storedStream) bool {
+	if f := t.byPath[s.path]; f != nil && f.dirty {
+		if own := f.ownStream(); own != nil && own.mtime <= s.mtime && t.backlog.get(own.name).identity.Rotated {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(t.order, func(f *tailFile) bool {
+		if f.listed || !f.dirty || f.mtime.After(time.Unix(0, s.mtime)) || !rotatedBeside(f.path, s.path) {
+			return false
+		}
+		return f.looked.IsZero() || f.scanned < max(f.size, t.backlog.get(f.stream).Size)
+	})
 }
 
 // keepOrForget ends a recovered stream. Where copies are recognized, its checkpoint stays for them.
@@ -149,11 +167,20 @@ func (t *taildir) recoverOrReport(ctx context.Context, s *storedStream, g *tailG
 func (t *taildir) readCopies(ctx context.Context, s *storedStream, g *tailGroup, have int64) (reached int64, err error) {
 	known := t.backlog.get(s.name).Size
 	reached = have
+	t.findRotated(ctx, s)
+	id := t.backlog.get(s.name).identity
+	// A copy with all known lines may be a backup of the live log, so the other rotated files are still tried.
+	enough := false
 	for c := range t.copiesOf(s, known > have) {
-		if known <= reached && c.endsBy(s) {
-			return reached, nil
+		rotated := c.path != s.path && related(c.path, s.path)
+		if enough && !rotated {
+			continue
 		}
-		if !c.continues(ctx, s) {
+		if known <= reached && c.endsBy(s) {
+			enough = true
+			continue
+		}
+		if start, err := c.sample(ctx); err != nil || !start.is(id) || !c.continues(ctx, s) {
 			continue
 		}
 		if t.readsAnyway(c.id, c.path, c.gzip != nil) {
@@ -165,11 +192,9 @@ func (t *taildir) readCopies(ctx context.Context, s *storedStream, g *tailGroup,
 			}
 			reached = max(reached, int64(s.at[0].Pos))
 		}
-		if reached >= known && c.path != s.path && related(c.path, s.path) {
-			return reached, nil
-		}
+		enough = reached >= known && rotated
 	}
-	if reached == have {
+	if !id.Rotated {
 		t.backlog.grew(s.name, t.sizeInXZ(s), s.print)
 	}
 	return reached, ctx.Err()
@@ -185,17 +210,26 @@ func (t *taildir) readsAnyway(id fileio.FileID, path string, packed bool) bool {
 }
 
 // copiesOf yields the files that begin like s and may have been made from its file. Each is open meanwhile.
+// It repeats the search until two listings agree, since one can miss a file that is being renamed.
 func (t *taildir) copiesOf(s *storedStream, unread bool) iter.Seq[*tailFile] {
 	since := time.Unix(0, s.mtime)
 	if !unread && s.left.IsZero() { // the last run would have seen earlier lines
 		since = later(since, t.rotations.downSince)
 	}
 	return func(yield func(*tailFile) bool) {
+		var tried map[string]fileio.FileID
 		for range listingsMax {
-			vanished := false
-			for _, m := range t.inodes.candidates(s.path, since.Add(-clockSlack)) {
+			files := t.inodes.candidates(s.path, since.Add(-clockSlack))
+			names := relatedNames(files, s.path)
+			if tried != nil && maps.Equal(names, tried) {
+				return
+			}
+			tried = names
+			for _, m := range files {
 				c, err := t.openIfCopy(m, s)
-				vanished = vanished || vanishedBy(err)
+				if vanishedBy(err) {
+					tried = nil
+				}
 				if c == nil {
 					continue
 				}
@@ -204,9 +238,6 @@ func (t *taildir) copiesOf(s *storedStream, unread bool) iter.Seq[*tailFile] {
 				if !more {
 					return
 				}
-			}
-			if changed := t.inodes.refresh(filepath.Dir(s.path)); !vanished && (!changed || !unread) {
-				return
 			}
 		}
 	}
@@ -218,7 +249,7 @@ func (t *taildir) openIfCopy(m found, s *storedStream) (*tailFile, error) {
 	if s.print.n == 0 || len(head.bytes) < s.print.n || printOfBytes(head.bytes[:s.print.n]) != s.print {
 		return nil, err
 	}
-	c := &tailFile{id: m.id, path: m.path, average: assumedLineBytes, opened: new(int)}
+	c := &tailFile{id: m.id, path: m.path, mtime: m.mtime, average: assumedLineBytes, opened: new(int)}
 	if err := c.open(); err != nil {
 		return nil, err
 	}
@@ -238,21 +269,28 @@ func (f *tailFile) endsBy(s *storedStream) bool {
 	return err == nil && codecOf(f.f, f.path) == gzipCodec && !gzipMayHaveMore(f.f, info.Size(), s)
 }
 
-// continues measures the open file f, and reports whether it has what was read of s.
-func (f *tailFile) continues(ctx context.Context, s *storedStream) bool {
+// measureContent sets the size of the open file f, which takes a pass over a compressed one.
+func (f *tailFile) measureContent(ctx context.Context) error {
 	info, err := f.f.Stat()
 	if err != nil {
-		return false
+		return err
 	}
 	f.size = info.Size()
 	if c := codecOf(f.f, f.path); c != nil {
 		f.gzip = newGzipContent(ctx, f, c)
-		if f.gzip.measure(f.f) != nil {
-			return false
-		}
+		err = f.gzip.measure(f.f)
 		f.size = f.gzip.size
 	}
+	return err
+}
+
+// continues measures the open file f, and reports whether it has what was read of s.
+func (f *tailFile) continues(ctx context.Context, s *storedStream) bool {
+	if f.measureContent(ctx) != nil {
+		return false
+	}
 	lowest := *s // a channel that is ahead may have lines that the copy lacks
+	lowest.prefix = fileio.Checksum{}
 	lowest.at = s.at[:1]
 	lowest.tails = s.tails[:min(1, len(s.tails))]
 	held, _ := lowest.heldBy(f)

@@ -119,8 +119,8 @@ func TestLinesThatAreOnlyInAnXZFileCountAsLost(t *testing.T) {
 }
 
 func TestLogrotateLosesAndRepeatsNothingWithDefaults(t *testing.T) {
-	underLogrotate(t, func(t *testing.T, directives string, rnd *rand.Rand) {
+	underLogrotate(t, func(t *testing.T, directives string, w logWriter, rnd *rand.Rand) {
 		tl := newTail(t, `app\.log`, "batchSize", fmt.Sprint(1+rnd.IntN(50)), "idleTimeout", fmt.Sprint(20+rnd.IntN(200)))
-		tl.logrotateAtRandom(directives, rnd, 0)
+		tl.logrotateAtRandom(directives, w, rnd, 0)
 	})
 }

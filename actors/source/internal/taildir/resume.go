@@ -54,7 +54,9 @@ func (t *taildir) start(ctx context.Context) error {
 	if err := t.list(); err != nil {
 		return err
 	}
-	t.startBacklog()
+	if err := t.startBacklog(ctx); err != nil {
+		return err
+	}
 	t.SetReady()
 	t.book.open()
 	if err := t.forgetEnded(ctx); err != nil {

@@ -69,6 +69,7 @@ func (t *taildir) groupOfStream(s *storedStream) *tailGroup {
 // followCopy looks beside the file of s for a copy with lines that were not read, whether
 // its name matches or not, and gives it the next turn.
 func (t *taildir) followCopy(ctx context.Context, s *storedStream, g *tailGroup) bool {
+	t.findRotated(ctx, s)
 	dir := filepath.Dir(s.path)
 	// A second listing has the compressed file of a copy that vanished after the first.
 	for range 2 {
@@ -127,7 +128,7 @@ func (t *taildir) laterFiles(dir string, s *storedStream) (files []found, vanish
 
 // hasMore reports whether m has the content of s and more. The error is that of opening it.
 func (t *taildir) hasMore(ctx context.Context, m found, s *storedStream) (bool, error) {
-	f := &tailFile{id: m.id, path: m.path, opened: new(int)}
+	f := &tailFile{id: m.id, path: m.path, mtime: m.mtime, opened: new(int)}
 	if err := f.open(); err != nil {
 		return false, err
 	}
@@ -140,6 +141,10 @@ func (t *taildir) hasMore(ctx context.Context, m found, s *storedStream) (bool, 
 		return false, err
 	}
 	if codecOf(f.f, f.path) != nil && t.finished(f, info) || f.endsBy(s) {
+		return false, nil
+	}
+	c, err := f.sample(ctx)
+	if err != nil || c.contradicts(t.backlog.get(s.name).identity) {
 		return false, nil
 	}
 	return f.continues(ctx, s) && uint64(f.size) > s.at[0].Pos, nil

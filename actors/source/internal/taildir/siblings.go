@@ -1,14 +1,16 @@
 package taildir
 
 import (
-	"bytes"
 	"cmp"
+	"context"
 	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 )
 
 const (
@@ -19,7 +21,7 @@ const (
 	// olderMax is how many rotated logs are compared with one that seems new, the newest ones.
 	olderMax = 64
 	// listingsMax is how often a search lists a directory whose files are being rotated meanwhile.
-	listingsMax = 3
+	listingsMax = 32
 	// mtimeTick is the most by which the kernel's file times lag behind the clock.
 	mtimeTick = 20 * time.Millisecond
 )
@@ -65,13 +67,12 @@ func (x inodeIndex) siblings(dir string) *siblings {
 }
 
 // refresh drops the listing of dir if its names may have changed.
-func (x inodeIndex) refresh(dir string) (dropped bool) {
+func (x inodeIndex) refresh(dir string) {
 	info, err := os.Stat(dir)
 	if d := x[dir]; d != nil && err == nil && info.ModTime().Equal(d.mtime) && d.at.Sub(d.mtime).Abs() > mtimeTick {
-		return false
+		return
 	}
 	delete(x, dir)
-	return true
 }
 
 // changedSince cuts files that are sorted by time.
@@ -91,16 +92,20 @@ func (x inodeIndex) archives(dir string, since time.Time) (dirs []string) {
 	return dirs
 }
 
-// hasOlderCopy reports whether a log that was rotated from path before a time has this head,
+// hasOlderCopy reports whether a log that was rotated from path before a time has the prefix of c,
 // as when somebody has unpacked that log to look at it.
-func (x inodeIndex) hasOlderCopy(path string, head []byte, before time.Time) bool {
+func (x inodeIndex) hasOlderCopy(ctx context.Context, path string, c sample, before time.Time) bool {
 	older := slices.DeleteFunc(x.candidates(path, time.Time{}), func(m found) bool {
 		return !m.mtime.Before(before) || !related(m.path, path)
 	})
 	slices.SortFunc(older, olderFirst)
+	print := printOfBytes(c.head().bytes)
 	return slices.ContainsFunc(older[max(0, len(older)-olderMax):], func(m found) bool {
-		other, _ := x.head(filepath.Dir(m.path), m) // empty after an error
-		return bytes.Equal(other.bytes, head)
+		if other, _ := x.head(filepath.Dir(m.path), m); !other.has(print) {
+			return false
+		}
+		other, _ := readSample(ctx, m) // empty after an error
+		return other.Prefix == c.Prefix
 	})
 }
 
@@ -121,8 +126,24 @@ func (x inodeIndex) candidates(path string, since time.Time) []found {
 	return append(related, others...)
 }
 
+// relatedNames has, by path, those of files that are related to path.
+func relatedNames(files []found, path string) map[string]fileio.FileID {
+	names := map[string]fileio.FileID{}
+	for _, m := range files {
+		if related(m.path, path) {
+			names[m.path] = m.id
+		}
+	}
+	return names
+}
+
 // related reports whether rotation usually makes a name like that of later from that of path.
 func related(later, path string) bool {
 	name := originalName(later)
 	return name == filepath.Base(path) || name == originalName(path)
+}
+
+// rotatedBeside is related for two files of one directory.
+func rotatedBeside(later, path string) bool {
+	return filepath.Dir(later) == filepath.Dir(path) && related(later, path)
 }

@@ -29,6 +29,7 @@ type storedStream struct {
 	at            []api.Checkpoint  // lowest first
 	tails         []fileio.Checksum // of those that have one
 	read          fileio.Checksum   // of all that was read up to at[0]
+	prefix        fileio.Checksum   // see identity; it may go beyond what was read
 	path          string            // "" where it cannot be read
 	print         fingerprint
 	born          int64     // see birth; 0 also where an older version stored it
@@ -73,7 +74,10 @@ func (s *storedStream) heldBy(f *tailFile) (bool, error) {
 			return false, err
 		}
 	}
-	return true, nil
+	if s.prefix.From+s.prefix.Len <= int64(s.at[0].Pos) {
+		return true, nil
+	}
+	return s.prefix.Matches(f.content())
 }
 
 // deleted says whether a file that does not match any more is gone for good, as far
@@ -111,10 +115,19 @@ func (t *taildir) expectedPos(f *tailFile) int64 {
 	}
 	for _, s := range t.stored.byInode[f.id.Inode] {
 		if s.path == f.path && s.couldBeOf(f) {
-			return int64(s.at[0].Pos)
+			return t.safePos(s)
 		}
 	}
 	return f.pos
+}
+
+// safePos is the position of s for the position file, which counts after a crash that leaves no
+// checkpoint. A file can leave and return while its batches are on their way.
+func (t *taildir) safePos(s *storedStream) int64 {
+	if e := t.backlog.get(s.name); e.Settled < e.sent {
+		return 0
+	}
+	return int64(s.at[0].Pos)
 }
 
 // couldBeOf is false if f has only inherited the inode of s, or its content has ended.
@@ -183,6 +196,7 @@ func (t *taildir) attach(f *tailFile, s *storedStream, pos, settled int64, tail 
 	f.holeEnd, f.fresh = pos, pos == 0
 	reserved := t.claimReserved(f)
 	if s != nil {
+		settled = min(settled, t.safePos(s))
 		t.backlog.remove(reserved)
 		f.firstPath = cmp.Or(s.path, f.path)
 		t.stored.remove(s)

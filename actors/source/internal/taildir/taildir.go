@@ -324,6 +324,7 @@ func (t *taildir) send(ctx context.Context, batch *record.Slab, at api.Checkpoin
 			// channel takes anything again.
 			if t.lookDue(true) {
 				_ = t.list()
+				t.checkRotations(ctx)
 				t.noteBacklog(0)
 			}
 		}

@@ -1,8 +1,13 @@
 package taildir_test
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,24 +72,184 @@ func TestAnOldLogThatSomebodyUnpacksIsNotDelivered(t *testing.T) {
 	tl.start().wantsOnly("last")
 }
 
-func TestAnUnseenLogThatBeginsLikeAnotherIsNamed(t *testing.T) {
-	tl := newTail(t, `.*\.log`)
-	tl.runAndRotate()
-	tl.writeAt("app.log.2", "one\ntwo\n", time.Now())
-	tl.writeAt("app.log.1", "one\nsix\n", time.Now())
-	wantsLogged := tl.captureLog()
-	tl.start().stop()
-	wantsLogged(`its lines are not delivered" file=` + tl.path("app.log.1"))
+// logWriter writes app.log as some program does.
+type logWriter struct {
+	name        string
+	header      string // the first line of each log
+	keepsOffset bool   // it has no O_APPEND
+	offset      int64
 }
 
-func TestAnUnseenLogIsNamedAfterAnUpgrade(t *testing.T) {
+var logWriters = []logWriter{
+	{name: "no header"},
+	{name: "short header", header: "#Fields: a b c"},
+	{name: "long header", header: "#Fields:" + strings.Repeat(" a", 600)},
+	{name: "no O_APPEND", keepsOffset: true},
+}
+
+// write returns lines, after the header if it had to write that too.
+func (w *logWriter) write(tl *tail, lines ...string) []string {
+	f, err := os.OpenFile(tl.path("app.log"), os.O_CREATE|os.O_WRONLY, 0o644)
+	tl.do(err)
+	if !w.keepsOffset {
+		w.offset = int64(len(tl.read("app.log")))
+	}
+	if w.offset == 0 && w.header != "" {
+		lines = append([]string{w.header}, lines...)
+	}
+	n, err := f.WriteAt([]byte(textOf(lines)), w.offset)
+	w.offset += int64(n)
+	tl.do(errors.Join(err, f.Close()))
+	return lines
+}
+
+// rotate copies app.log to a file, which it compresses if the name says so, and empties or replaces it.
+func (tl *tail) rotate(how, to string) {
+	text := tl.read("app.log")
+	if filepath.Ext(to) == ".gz" {
+		text = tl.gzipped(text)
+	}
+	tl.writeAt(to, text, time.Now())
+	if how == "create" {
+		tl.do(os.Remove(tl.path("app.log")))
+	}
+	tl.do(os.WriteFile(tl.path("app.log"), nil, 0o644))
+}
+
+func TestLogsThatBeginAlikeAreDeliveredOnceAndInOrder(t *testing.T) {
+	tier.Medium(t)
+	for _, w := range logWriters {
+		for _, how := range []string{"create", "copytruncate"} {
+			for _, when := range []string{"stopped", "crashed", "blocked"} {
+				for _, option := range []string{"false", "true"} {
+					t.Run(fmt.Sprint(w.name, " ", how, " ", when, " ", option), func(t *testing.T) {
+						t.Parallel()
+						newTail(t, `.*\.log`, "copyTruncate", option, "batchSize", "10").rotateUnseen(w, how, when)
+					})
+				}
+			}
+		}
+	}
+}
+
+func (tl *tail) rotateUnseen(w logWriter, how, when string) {
+	want := w.write(tl, numbered(0, 200)...)
+	tl.start().wants(want...)
+	switch when {
+	case "stopped":
+		tl.stop()
+		want = nil
+	case "crashed":
+		tl.crash(0)
+	default:
+		tl.out.SetFull(true)
+		want = append(want, w.write(tl, numbered(200, 400)...)...)
+		tl.out.WaitBlocked(tl.t)
+	}
+	for i, name := range []string{"app.log.4.gz", "app.log.3", "app.log.2.gz", "app.log.1.gz"} {
+		want = append(want, w.write(tl, numbered(400+10*i, 410+10*i)...)...)
+		tl.rotate(how, name)
+	}
+	tl.writeAt("app.log.3.gz", tl.gzipped(tl.read("app.log.3")), time.Now())
+	want = append(want, w.write(tl, "last")...)
+	if tl.out.SetFull(false); when != "blocked" {
+		tl.start()
+	}
+	tl.wantsOnly(want...)
+	tl.wantsLost(0)
+}
+
+func TestALogThatHadOnlyItsHeaderContinuesInOneRotatedFile(t *testing.T) {
+	for how, want := range map[string][]string{
+		"create":       {"one", "#", "two", "#", "last"},
+		"copytruncate": {"#", "one", "#", "two", "last"}, // the log still has all that was read
+	} {
+		tl := newTail(t, `.*\.log`)
+		tl.writeAt("app.log.3", "#\nbefore the first start\n", time.Now())
+		tl.write("app.log", "#\n")
+		tl.do(os.Link(tl.path("app.log"), tl.path("../keeps-the-inode")))
+		tl.start().wants("#")
+		tl.stop()
+		tl.write("app.log", "one\n")
+		tl.rotate(how, "app.log.2.gz")
+		tl.write("app.log", "#\ntwo\n")
+		tl.rotate(how, "app.log.1.gz")
+		tl.write("app.log", "#\nlast\n")
+		tl.start().wantsOnly(want...)
+		tl.wantsLost(0)
+	}
+}
+
+func TestACopyThatLacksTheLastLinesOfItsLogRepeatsNothing(t *testing.T) {
+	tl := newTail(t, `.*\.log`)
+	tl.write("app.log", textOf(numbered(0, 300)))
+	tl.start().wants(numbered(0, 300)...)
+	tl.write("app.log.1", tl.read("app.log"))
+	tl.write("app.log", textOf(numbered(300, 301)))
+	tl.wants(numbered(0, 301)...)
+	tl.do(os.Truncate(tl.path("app.log"), 0))
+	tl.wantsOnly(numbered(0, 301)...)
+}
+
+func TestABackupOfTheLiveLogHidesNoLaterLines(t *testing.T) {
 	tl := newTail(t, `.*\.log`)
 	tl.runAndRotate()
-	tl.do(os.Remove(filepath.Join(tl.env.Dir, "taildir-backlog.json")))
-	tl.writeAt("app.log.1", "two\n", time.Now())
-	wantsLogged := tl.captureLog()
+	tl.write("app.log", textOf(numbered(0, 5000)))
+	tl.write("app.log.20260101", tl.read("app.log"))
+	tl.write("app.log", textOf(numbered(5000, 5010)))
+	tl.rotate("create", "app.log.1.gz")
+	tl.start().wantsOnly(append([]string{"last"}, numbered(0, 5010)...)...)
+}
+
+func TestADeletedLogCountsAsLostAlthoughAnotherBeginsAlike(t *testing.T) {
+	tl := newTail(t, `.*\.log`)
+	tl.runAndRotate()
+	hole := strings.Repeat("\x00", 2000)
+	tl.writeAt("app.log.2.gz", tl.gzipped(hole+"two\nsix\n"), time.Now())
+	tl.writeAt("app.log.1.gz", tl.gzipped(hole+hole+"ten\n"), time.Now())
+	tl.start().wants("two", "six", "ten", "last")
+	tl.do(os.Remove(tl.path("app.log.2.gz")))
+	tl.crash(0)
+	tl.wantsLostAtStop(false, 2)
+	tl.start().wantsOnly("ten", "last")
+	tl.wantsLost(2)
+}
+
+func TestAnUnseenLogThatCannotBeReadCountsAsLostOnce(t *testing.T) {
+	tl := newTail(t, `.*\.log`)
+	tl.runAndRotate()
+	tl.writeAt("app.log.9.gz", "", time.Now())
+	tl.writeAt("app.log.1.xz", string(taildir.XZOfThreeLines), time.Now())
 	tl.start().wantsOnly("last")
-	wantsLogged(`lines that were not delivered" file=` + tl.path("app.log.1"))
+	tl.wantsLost(1) // an estimate from its 12 bytes
+}
+
+func TestHalfALineIsLostByATruncationUnlessACopyHasIt(t *testing.T) {
+	tl := newTail(t, `.*\.log`)
+	tl.write("app.log", "one\ntw")
+	tl.start().wants("one")
+	tl.rotate("copytruncate", "app.log.1")
+	tl.write("app.log", "six\nte")
+	tl.wants("one", "tw", "six")
+	tl.wantsLost(0)
+	tl.do(os.WriteFile(tl.path("app.log"), []byte("last\n"), 0o644))
+	tl.wantsOnly("one", "tw", "six", "last")
+	tl.wantsLost(1)
+}
+
+func TestAnUpgradeDeliversOnlyTheLogsOfItsStop(t *testing.T) {
+	sum := sha256.Sum256([]byte("old\n"))
+	withPrints := fmt.Sprintf(`{"checked":"NOW","finished":[[4,%d]]}`, binary.BigEndian.Uint64(sum[:]))
+	for _, backlog := range []string{"", withPrints} {
+		tl := newTail(t, `.*\.log`)
+		tl.write("app.log.10", "old\n")
+		tl.runAndRotate()
+		backlog = strings.Replace(backlog, "NOW", time.Now().Format(time.RFC3339Nano), 1)
+		tl.do(os.WriteFile(filepath.Join(tl.env.Dir, "taildir-backlog.json"), []byte(backlog), 0o644))
+		tl.do(os.Remove(filepath.Join(tl.env.Dir, "taildir-finished.json")))
+		tl.writeAt("app.log.1", "two\n", time.Now())
+		tl.start().wantsOnly("two", "last")
+	}
 }
 
 func TestSkipToEndWithoutThePositionFileSkipsRotatedLogsToo(t *testing.T) {

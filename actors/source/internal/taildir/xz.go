@@ -26,9 +26,13 @@ func (t *taildir) sizeInXZ(s *storedStream) int64 {
 	if down := t.rotations.downSince; s.left.IsZero() && (down.IsZero() || files[0].mtime.Before(down)) {
 		return 0 // it may be a later log, which an earlier run has read
 	}
-	var size int64
-	f := &tailFile{id: files[0].id, path: files[0].path, opened: new(int)}
-	f.peek(func() { size = xzContentSize(f.f, files[0].size) })
+	return files[0].sizeInXZ()
+}
+
+// sizeInXZ is the size of the content if m is an xz file, or else 0.
+func (m found) sizeInXZ() (size int64) {
+	f := &tailFile{id: m.id, path: m.path, opened: new(int)}
+	f.peek(func() { size = xzContentSize(f.f, m.size) })
 	return size
 }
 
