@@ -119,8 +119,10 @@ func (f *fleet) killHost(rnd *rand.Rand) error {
 	backoff.Sleep(f.site.ctx, time.Duration(rnd.IntN(3000))*time.Millisecond)
 	var err error
 	if h.binary == f.site.current && rnd.IntN(4) > 0 { // the last release saves nothing of a log that it has not read
-		f.site.note("  rotate and compress the unread log of %s", h.name)
-		err = errors.Join(h.log(), h.compressLogs())
+		f.site.note("  rotate and compress the unread logs of %s", h.name)
+		for range 3 {
+			err = errors.Join(err, h.log(), h.compressLogs())
+		}
 	}
 	return errors.Join(err, h.start(f.site.current))
 }
@@ -236,6 +238,10 @@ func (h *host) compressLogs() error {
 	defer h.logging.Unlock()
 	path := h.site.path("logs", h.name, "app.log")
 	if err := h.rotate(path); err != nil {
+		return err
+	}
+	// The next log begins with NULs, as under a writer without O_APPEND, so all have the same first KiB.
+	if err := os.Truncate(path, 2000); err != nil {
 		return err
 	}
 	rotated, err := filepath.Glob(path + ".*[0-9]")
