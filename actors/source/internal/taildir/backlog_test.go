@@ -1,8 +1,6 @@
 package taildir
 
 import (
-	"bytes"
-	"encoding/hex"
 	"testing"
 	"time"
 
@@ -39,18 +37,6 @@ func TestRotatedNamesAreToldFromThoseOfOtherLogs(t *testing.T) {
 			t.Errorf("%s is a rotated app.log: got %v, want %v", name, got, want)
 		}
 	}
-}
-
-// XZOfThreeLines is "one\ntwo\nsix\n" as xz writes it.
-var XZOfThreeLines, _ = hex.DecodeString("fd377a585a000004e6d6b4460200210116000000742fe5a301000b6f6e650a74776f0a7369780a00e812fc77e692f3780001240ca618d8d81fb6f37d010000000004595a")
-
-func FuzzXZContentSize(f *testing.F) {
-	f.Add(XZOfThreeLines)
-	f.Fuzz(func(t *testing.T, file []byte) {
-		if size := xzContentSize(bytes.NewReader(file), int64(len(file))); size < 0 {
-			t.Errorf("got the size %d", size)
-		}
-	})
 }
 
 // The position file gets that position, and counts after a crash that leaves no checkpoint.

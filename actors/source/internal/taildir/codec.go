@@ -2,7 +2,6 @@ package taildir
 
 import (
 	"bufio"
-	"errors"
 	"io"
 	"math"
 	"os"
@@ -18,11 +17,7 @@ const zstdWindowMax = 128 << 20
 type codec struct {
 	name  string
 	magic string
-	open  compression.Decoder
-}
-
-func notRead(io.Reader) (io.ReadCloser, error) {
-	return nil, errors.New("only gzip, bzip2, zstd and lz4 are read")
+	open  compression.Decoder // nil for zip, whose index is at its end
 }
 
 var (
@@ -32,8 +27,8 @@ var (
 		{"bzip2", "BZh", compression.OpenBzip2},
 		{"lz4", "\x04\x22\x4d\x18", compression.OpenLZ4},
 		{"zstd", "\x28\xb5\x2f\xfd", compression.ZstdDecoder(zstdWindowMax)},
-		{"xz", "\xfd7zXZ\x00", notRead},
-		{"zip", "PK\x03\x04", notRead},
+		{"xz", "\xfd7zXZ\x00", compression.OpenXZ},
+		{"zip", "PK\x03\x04", nil},
 	}
 	// bzip2Start has the number of the first block too, or of the end: a log may begin with BZh.
 	bzip2Start = regexp.MustCompile(`^BZh[1-9](1AY&SY|\x17rE8P)`)
@@ -56,5 +51,12 @@ func codecOf(file *os.File, name string) *codec {
 }
 
 func (c *codec) reader(file *os.File) (io.ReadCloser, error) {
-	return c.open(bufio.NewReaderSize(io.NewSectionReader(file, 0, math.MaxInt64), 64<<10))
+	if c.open != nil {
+		return c.open(bufio.NewReaderSize(io.NewSectionReader(file, 0, math.MaxInt64), 64<<10))
+	}
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	return compression.OpenZip(file, info.Size())
 }

@@ -34,7 +34,7 @@ func (t *taildir) reportLoss(s *storedStream, reached int64) {
 	if lines == 0 {
 		return
 	}
-	const next = "keep rotated logs longer, beside the log, and do not compress them with xz or zip"
+	const next = "keep rotated logs longer, beside the log, and readable for the agent"
 	t.losses.reportEnd = time.Now().Add(lossReportTime)
 	t.Report(problemLoss, fmt.Errorf("%d unread bytes of %s (about %d lines) are lost: it was deleted or truncated, and no readable copy was found; %s",
 		e.Size-reached, s.path, lines, next))

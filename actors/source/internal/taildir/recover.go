@@ -194,9 +194,6 @@ func (t *taildir) readCopies(ctx context.Context, s *storedStream, g *tailGroup,
 		}
 		enough = reached >= known && rotated
 	}
-	if !id.Rotated {
-		t.backlog.grew(s.name, t.sizeInXZ(s), s.print)
-	}
 	return reached, ctx.Err()
 }
 

@@ -1,16 +1,20 @@
 package taildir_test
 
 import (
+	"archive/zip"
+	"bytes"
+	"encoding/hex"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
@@ -104,18 +108,24 @@ func TestUndeliveredLinesThatAreGoneAreReportedOnce(t *testing.T) {
 	}
 }
 
-func TestLinesThatAreOnlyInAnXZFileCountAsLost(t *testing.T) {
-	tl := newTail(t, `.*\.log`)
-	tl.write("app.log", "one\n")
-	tl.start().wants("one")
-	tl.stop()
-	tl.write("app.log.1.xz", string(taildir.XZOfThreeLines))
-	tl.do(os.Chtimes(tl.path("app.log.1.xz"), time.Time{}, time.Now()))
-	tl.do(os.Remove(tl.path("app.log")))
-	wantsLogged := tl.captureLog()
-	tl.start().wantsOnly()
-	wantsLogged("unread lines are lost", "from=4 bytes=8")
-	tl.wantsLost(2)
+func TestTheRestOfALogIsReadFromXZAndZip(t *testing.T) {
+	const text = "one\ntwo\nsix\n"
+	xz, _ := hex.DecodeString("fd377a585a000004e6d6b4460200210116000000742fe5a301000b6f6e650a74776f0a7369780a00e812fc77e692f3780001240ca618d8d81fb6f37d010000000004595a")
+	var zipped bytes.Buffer
+	archive := zip.NewWriter(&zipped)
+	if err := errors.Join(archive.AddFS(fstest.MapFS{"app.log": {Data: []byte(text)}}), archive.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for name, content := range map[string]string{"app.log.1.xz": string(xz), "app.1.log.zip": zipped.String()} {
+		tl := newTail(t, `.*\.log`)
+		tl.write("app.log", "one\n")
+		tl.start().wants("one")
+		tl.stop()
+		tl.writeAt(name, content, time.Now())
+		tl.do(os.Remove(tl.path("app.log")))
+		tl.start().wantsOnly("two", "six")
+		tl.wantsLost(0)
+	}
 }
 
 func TestLogrotateLosesAndRepeatsNothingWithDefaults(t *testing.T) {

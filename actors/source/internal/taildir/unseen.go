@@ -326,7 +326,7 @@ func (t *taildir) noteUnreadable(m found, original string) {
 	beingPacked := slices.ContainsFunc(files, func(o found) bool { return o.path+filepath.Ext(m.path) == m.path })
 	if slices.Index(files, m) > 0 && !beingPacked && !t.skipToEnd && birthAt(filepath.Dir(m.path)) <= r.checked.UnixNano() {
 		r.finish(id)
-		t.addUnseen(m, sample{identity: id}, cmp.Or(m.sizeInXZ(), m.size))
+		t.addUnseen(m, sample{identity: id}, m.size)
 	}
 }
 

@@ -219,9 +219,9 @@ func TestAnUnseenLogThatCannotBeReadCountsAsLostOnce(t *testing.T) {
 	tl := newTail(t, `.*\.log`)
 	tl.runAndRotate()
 	tl.writeAt("app.log.9.gz", "", time.Now())
-	tl.writeAt("app.log.1.xz", string(taildir.XZOfThreeLines), time.Now())
+	tl.writeAt("app.log.1.gz", "not a gzip file", time.Now())
 	tl.start().wantsOnly("last")
-	tl.wantsLost(1) // an estimate from its 12 bytes
+	tl.wantsLost(1) // an estimate from its 15 bytes
 }
 
 func TestHalfALineIsLostByATruncationUnlessACopyHasIt(t *testing.T) {
