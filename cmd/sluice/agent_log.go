@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/agentlog"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/flumeng"
 	"github.com/sluicehq/sluice/runtime/config"
 )
@@ -14,7 +15,8 @@ func (f *agentFlags) openLog(cmd *cobra.Command, properties map[string]string, c
 	if !ok {
 		return
 	}
-	options := agentlog.Options{Agent: f.name, ConfDir: f.script.ConfDir, Properties: properties, DryRun: f.dryRun}
+	classpath := cli.Java(cmd, properties).Classpath
+	options := agentlog.Options{Agent: f.name, ConfDir: f.script.ConfDir, Classpath: classpath, Properties: properties, DryRun: f.dryRun}
 	if f.node.given("log-level") {
 		options.Level = cfg.LogLevel
 	}
@@ -24,8 +26,8 @@ func (f *agentFlags) openLog(cmd *cobra.Command, properties map[string]string, c
 // endLog also gets an error into the files that came before openLog, such as an unknown flag.
 func endLog(out *agentlog.Output, args []string, code int) {
 	if code != 0 {
-		confDir, properties, dryRun := flumeng.Scan(args)
-		out.Open(agentlog.Options{ConfDir: confDir, Properties: properties, DryRun: dryRun})
+		confDir, classpath, properties, dryRun := flumeng.Scan(args)
+		out.Open(agentlog.Options{ConfDir: confDir, Classpath: classpath, Properties: properties, DryRun: dryRun})
 	}
 	out.LogExit(code)
 }

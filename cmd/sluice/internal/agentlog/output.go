@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -44,13 +45,24 @@ func (o *Output) Stderr() io.Writer { return o.stderr }
 
 // Options say where an agent's files are named.
 type Options struct {
-	Agent      string
-	ConfDir    string
+	Agent   string
+	ConfDir string
+	// Classpath has the values of -C, which are lists with colons.
+	Classpath  []string
 	Properties map[string]string
 	// Level, unless empty, replaces the levels of the files.
 	Level string
 	// DryRun only says which files would be written.
 	DryRun bool
+}
+
+// classpath is in flume-ng's order.
+func (o Options) classpath() []string {
+	entries := []string{o.ConfDir}
+	for _, list := range o.Classpath {
+		entries = append(entries, filepath.SplitList(list)...)
+	}
+	return append(entries, filepath.SplitList(os.Getenv("FLUME_CLASSPATH"))...)
 }
 
 // Open adds the files, for the loggers that are made after it. Only its first call counts.
@@ -62,7 +74,7 @@ func (o *Output) Open(options Options) {
 	if again {
 		return
 	}
-	files, notes := log4j.Read(options.ConfDir, options.Properties)
+	files, notes := log4j.Read(options.classpath(), options.Properties)
 	for _, f := range files {
 		if !options.DryRun {
 			o.add(f, options)

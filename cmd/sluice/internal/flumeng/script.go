@@ -58,7 +58,7 @@ func (s *Script) MonitoringFromEnvironment(properties map[string]string) bool {
 }
 
 // Scan finds flume-ng's own options in arguments that may not parse. It does not run flume-env.sh.
-func Scan(args []string) (confDir string, properties map[string]string, dryRun bool) {
+func Scan(args []string) (confDir string, classpath []string, properties map[string]string, dryRun bool) {
 	var defines []string
 	for i, word := range args {
 		switch {
@@ -68,10 +68,14 @@ func Scan(args []string) (confDir string, properties map[string]string, dryRun b
 			confDir = args[i+1]
 		case strings.HasPrefix(word, "--conf="):
 			confDir = strings.TrimPrefix(word, "--conf=")
+		case (word == "-C" || word == "--classpath") && i+1 < len(args):
+			classpath = append(classpath, args[i+1])
+		case strings.HasPrefix(word, "--classpath="):
+			classpath = append(classpath, strings.TrimPrefix(word, "--classpath="))
 		case strings.HasPrefix(word, "-D") && len(word) > 2:
 			defines = append(defines, word[2:])
 		}
 	}
 	properties, _ = systemProperties("", defines) // the command has reported a bad one
-	return confDir, properties, dryRun
+	return confDir, classpath, properties, dryRun
 }

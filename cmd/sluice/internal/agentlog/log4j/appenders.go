@@ -33,8 +33,9 @@ func (d *document) fileOf(a *node) (f File, ok bool) {
 		d.skip("appender %s, which names no file", name)
 		return f, false
 	}
+	circular := d.version1 && strings.Contains(path, "${")
 	var err error
-	if f.Path, err = filepath.Abs(path); err != nil || strings.Contains(path, "${") {
+	if f.Path, err = filepath.Abs(path); err != nil || circular {
 		d.skip("appender %s, as %.200q cannot be resolved", name, path)
 		return f, false
 	}

@@ -42,6 +42,9 @@ func (d *document) read(path string) error {
 	if err != nil {
 		return err
 	}
+	if d.location, err = filepath.Abs(path); err != nil {
+		return err
+	}
 	if strings.EqualFold(filepath.Ext(path), ".xml") {
 		err = d.parseXML(text)
 	} else {
@@ -86,7 +89,7 @@ func (d *document) parseProperties(path string, text []byte) error {
 }
 
 func (d *document) addVersion1(settings []clientprops.Setting, tree *node) {
-	d.systemFirst = true
+	d.version1 = true
 	d.own["flume.log.dir"] = "./logs"
 	d.own["flume.log.file"] = "flume.log"
 	for _, s := range settings {

@@ -54,10 +54,10 @@ const (
 // fileNames are in log4j's order, but with the formats that are not read last.
 var fileNames = []string{"log4j2.properties", "log4j2.xml", "log4j.properties", "log4j2.yaml", "log4j2.yml", "log4j2.json", "log4j.xml"}
 
-// Read returns the files, each path once, and the lines to show. confDir is that of -c, or "".
-func Read(confDir string, properties map[string]string) (files []File, notes []string) {
+// Read returns the files, each path once, and the lines to show. classpath begins with the directory of -c.
+func Read(classpath []string, properties map[string]string) (files []File, notes []string) {
 	var d *document
-	for _, path := range candidates(confDir, properties) {
+	for _, path := range candidates(classpath, properties) {
 		if d != nil {
 			notes = append(notes, fmt.Sprintf("note: %s is not read, since another log4j file comes first", path))
 			continue
@@ -77,32 +77,40 @@ func Read(confDir string, properties map[string]string) (files []File, notes []s
 	return merged(files), append(notes, more...)
 }
 
-func candidates(confDir string, properties map[string]string) (paths []string) {
+func candidates(classpath []string, properties map[string]string) (paths []string) {
 	named := cmp.Or(properties["log4j2.configurationFile"], properties["log4j.configurationFile"],
 		os.Getenv("LOG4J_CONFIGURATION_FILE"), properties["log4j.configuration"])
 	for _, name := range strings.FieldsFunc(named, func(r rune) bool { return r == ',' }) {
-		paths = append(paths, locate(confDir, name))
+		paths = append(paths, locate(classpath, name))
 	}
-	if confDir == "" || slices.ContainsFunc(paths, exists) {
+	if slices.ContainsFunc(paths, exists) {
 		return paths
 	}
 	for _, name := range fileNames {
-		if path := filepath.Join(confDir, name); exists(path) {
+		if path := resource(classpath, name); path != "" {
 			paths = append(paths, path)
 		}
 	}
 	return paths
 }
 
-// locate takes a path, a file: URL, or a name on the class path, which begins with confDir.
-func locate(confDir, name string) string {
+// locate takes a path, a file: URL, or a name on the class path.
+func locate(classpath []string, name string) string {
 	if u, err := url.Parse(name); err == nil && u.Scheme == "file" {
 		return cmp.Or(u.Opaque, u.Path)
 	}
-	if inConf := filepath.Join(confDir, strings.TrimPrefix(name, "classpath:")); exists(inConf) {
-		return inConf
+	name = strings.TrimPrefix(name, "classpath:")
+	return cmp.Or(resource(classpath, name), name)
+}
+
+// resource returns the first file of that name in the directories of classpath, or "". It opens no jar.
+func resource(classpath []string, name string) string {
+	for _, dir := range classpath {
+		if path := filepath.Join(dir, name); dir != "" && exists(path) {
+			return path
+		}
 	}
-	return name
+	return ""
 }
 
 func exists(path string) bool {

@@ -5,10 +5,13 @@ package log4j
 import (
 	"log/slog"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 const version1 = `flume.root.logger=INFO,LOGFILE
@@ -70,6 +73,7 @@ func TestTheFilesOfAnInstallationAreFound(t *testing.T) {
 		{"log4j.properties", version1, "flume.root.logger=INFO,typo", "typo, which is not defined", nil},
 		{"log4j.properties", version1, "flume.root.logger=WARN,LOGFILE flume.log.file=b", "", []File{{"/logs/b", warn, warn, small}}},
 		{"log4j.properties", version1 + "flume.log.dir=${flume.log.dir}${flume.log.dir}", "", "cannot be resolved", nil},
+		{"log4j.properties", version1 + "flume.log.file=a${unset}.log", "", "${unset}, which has no value", []File{{"/logs/a.log", info, info, small}}},
 		{"log4j.properties", version1 + "log4j.logger." + sink + "=INFO,hours\nlog4j.additivity." + sink + "=false", "", "",
 			[]File{{"/hours.log", off, info, Rotation{Period: Hourly}}, {"/logs/flume.log", info, off, small}}},
 		{"log4j2.properties", version2, "", "", []File{{"/two/a.log", warn, warn, Rotation{MaxBytes: 3 << 19, MaxFiles: 7, Compress: true}}}},
@@ -91,12 +95,44 @@ func TestTheFilesOfAnInstallationAreFound(t *testing.T) {
 				name, value, _ := strings.Cut(pair, "=")
 				properties[name] = strings.Replace(value, "CONF", dir, 1)
 			}
-			files, notes := Read(dir, properties)
+			files, notes := Read([]string{dir}, properties)
 			if !slices.Equal(files, c.want) || !strings.Contains(strings.Join(notes, "\n"), c.note) {
 				t.Errorf("case %d: got %+v and %q, want %+v and %q", i, files, notes, c.want, c.note)
 			}
 		}
 	}
+}
+
+func TestLookupsNameTheFileThatLog4j2Writes(t *testing.T) {
+	me, err := user.Current()
+	if err != nil {
+		t.Skip(err)
+	}
+	host, _ := os.Hostname()
+	dir := t.TempDir()
+	t.Setenv("USER", "")
+	t.Setenv("HOME", "")
+	t.Setenv("SET_HERE", "Set")
+	synctest.Test(t, func(t *testing.T) { // its clock stands still
+		for name, want := range map[string]string{
+			"/${date:yyyy-MM-dd_HH:mm'h'}":                    time.Now().Format("/2006-01-02_15:04h"),
+			"/${sys:user.name}-${hostName}":                   "/" + me.Username + "-" + host,
+			"${sys:user.home}${sys:file.separator}a":          filepath.Join(me.HomeDir, "a"),
+			"${log4j:configParentLocation}/logs/a":            dir + "/logs/a",
+			"${log4j:configLocation}.log":                     dir + "/log4j2.xml.log",
+			"/${lower:${env:SET_HERE}}-${upper:a}":            "/set-A",
+			"/${env:NOT_SET_HERE}-${env:NOT_SET_HERE:-b}":     "/${env:NOT_SET_HERE}-b",
+			"/${env:SET_HERE:-${sys:unset}}-${date:notADate}": "/Set-${date:notADate}",
+		} {
+			text := strings.Replace(asXML, "${DIR}/a.log", name, 1)
+			if err := os.WriteFile(filepath.Join(dir, "log4j2.xml"), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if files, notes := Read([]string{dir}, nil); len(files) != 1 || files[0].Path != want {
+				t.Errorf("%s: got %+v and %q, want %s", name, files, notes, want)
+			}
+		}
+	})
 }
 
 func FuzzConfiguration(f *testing.F) {

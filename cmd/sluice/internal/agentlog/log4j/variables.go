@@ -1,78 +1,130 @@
 package log4j
 
 import (
+	"cmp"
 	"os"
+	"os/user"
+	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source/interceptor"
 )
 
 // maxValueBytes ends the expansion of variables that contain each other.
 const maxValueBytes = 4096
 
-var innermostVariable = regexp.MustCompile(`\$+\{([^{}]*)\}`)
+// These stand for "${" and "}" around a variable without a value, so that the expansion goes on past it.
+const hiddenOpen, hiddenClose = "\x00", "\x01"
+
+var (
+	innermostVariable = regexp.MustCompile(`\$+\{([^{}]*)\}`)
+	unhide            = strings.NewReplacer(hiddenOpen, "${", hiddenClose, "}")
+)
 
 // variables resolves ${…} in one configuration.
 type variables struct {
 	own, system map[string]string
-	// systemFirst is log4j 1's order.
-	systemFirst bool
+	// version1 puts system properties first, and makes a variable without a value empty.
+	version1 bool
+	// location is the absolute path of the configuration.
+	location string
 	// used are the system properties that have been resolved.
 	used map[string]bool
 }
 
-// expand leaves a variable without a value as it is.
-func (v variables) expand(text string) string {
+// expand replaces the variables in text. Log4j 2 leaves one without a value as it is.
+func (d *document) expand(text string) string {
 	for range maxDepth {
 		at := innermostVariable.FindStringSubmatchIndex(text)
 		if at == nil || len(text) > maxValueBytes {
 			break
 		}
-		name, fallback, hasFallback := strings.Cut(text[at[2]:at[3]], ":-")
-		value, found := v.lookup(name)
-		if !found && !hasFallback {
-			break
-		}
-		if !found {
-			value = fallback
-		}
-		text = text[:at[0]] + value + text[at[1]:]
+		text = text[:at[0]] + d.resolve(text[at[2]:at[3]]) + text[at[1]:]
 	}
-	return strings.TrimSpace(text)
+	return strings.TrimSpace(unhide.Replace(text))
+}
+
+func (d *document) resolve(variable string) string {
+	reference, fallback, hasFallback := strings.Cut(variable, ":-")
+	if value, found := d.lookup(reference); found {
+		return value
+	}
+	if hasFallback {
+		return fallback
+	}
+	d.skip("${%.80s}, which has no value", unhide.Replace(variable))
+	if d.version1 {
+		return ""
+	}
+	return hiddenOpen + variable + hiddenClose
 }
 
 func (v variables) lookup(reference string) (string, bool) {
 	prefix, name, prefixed := strings.Cut(reference, ":")
 	if !prefixed {
 		name = reference
-	}
-	if value, ok := os.LookupEnv(name); ok && prefix == "env" {
+	} else if value, ok := v.lookupIn(prefix, name); ok {
 		return value, true
 	}
 	own, isOwn := v.own[name]
-	if value, ok := v.system[name]; ok && (v.systemFirst || prefix == "sys" || !isOwn) {
+	if value, ok := v.system[name]; ok && (v.version1 || prefix == "sys" || !isOwn) {
 		v.used[name] = true
 		return value, true
 	}
 	if isOwn && !strings.Contains(own, "${"+reference+":-") {
 		return strings.TrimSpace(own), true
 	}
-	return builtIn(name)
+	value := builtIn(name)
+	return value, value != ""
 }
 
-// builtIn returns what the JVM and log4j define themselves.
-func builtIn(name string) (value string, found bool) {
-	var err error
+// lookupIn has log4j 2's lookups, other than that of system properties.
+func (v variables) lookupIn(prefix, name string) (string, bool) {
+	switch {
+	case prefix == "env":
+		return os.LookupEnv(name)
+	case prefix == "date":
+		if format, err := interceptor.ParseDateFormat(name, interceptor.SimpleDate, time.Local); err == nil {
+			return string(format.Append(nil, time.Now())), true
+		}
+	case prefix == "lower":
+		return strings.ToLower(name), true
+	case prefix == "upper":
+		return strings.ToUpper(name), true
+	case prefix == "log4j" && name == "configLocation":
+		return v.location, true
+	case prefix == "log4j" && name == "configParentLocation":
+		return filepath.Dir(v.location), true
+	}
+	return "", false
+}
+
+// builtIn returns what the JVM and log4j define themselves, or "".
+func builtIn(name string) (value string) {
 	switch name {
 	case "user.home":
-		value, err = os.UserHomeDir()
+		value = cmp.Or(os.Getenv("HOME"), account().HomeDir)
 	case "user.dir":
-		value, err = os.Getwd()
+		value, _ = os.Getwd()
 	case "user.name":
-		value = os.Getenv("USER")
+		value = cmp.Or(account().Username, os.Getenv("USER"))
 	case "java.io.tmpdir":
 		value = "/tmp"
+	case "file.separator":
+		value = "/"
 	case "hostName":
-		value, err = os.Hostname()
+		value, _ = os.Hostname()
 	}
-	return value, err == nil && value != ""
+	return value
+}
+
+// account is this process's entry in the user database, which may have none. Cron and service
+// managers need not set $USER or $HOME.
+func account() user.User {
+	if u, err := user.Current(); err == nil {
+		return *u
+	}
+	return user.User{}
 }
