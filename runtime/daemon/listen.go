@@ -97,29 +97,33 @@ func (d *Daemon) serveKafka(ctx context.Context) error {
 	}
 }
 
-func (d *Daemon) serveAPI(context.Context) error {
+func (d *Daemon) serveAPI(ctx context.Context) error {
 	if err := d.server.ListenUnix(d.o.Config.Dir); err != nil {
 		return err
 	}
-	if d.o.Config.HTTP != "" {
-		if _, err := d.server.ListenTCP(d.o.Config.HTTP); err != nil {
+	if addr := d.o.Config.HTTP; addr != "" {
+		err := d.bind(ctx, addr, func() error {
+			_, err := d.server.ListenTCP(addr)
+			return err
+		})
+		if err != nil {
 			return portTaken(err, "--http")
 		}
 	}
 	if addr := d.o.Config.Registry; addr != "" {
-		if err := d.server.ListenRegistry(addr); err != nil {
+		if err := d.bind(ctx, addr, func() error { return d.server.ListenRegistry(addr) }); err != nil {
 			return portTaken(err, "--registry")
 		}
 	}
-	err := d.serveFlumeMonitoring()
-	if err != nil && d.o.OptionalMonitoring {
+	err := d.serveFlumeMonitoring(ctx)
+	if err != nil && ctx.Err() == nil && d.o.OptionalMonitoring {
 		d.out.warn("warning: running without Flume's monitoring: %v", err)
 		return nil
 	}
 	return err
 }
 
-func (d *Daemon) serveFlumeMonitoring() error {
+func (d *Daemon) serveFlumeMonitoring(ctx context.Context) error {
 	p := d.o.Properties
 	typ := d.listeningMonitor()
 	if typ == "" {
@@ -132,12 +136,14 @@ func (d *Daemon) serveFlumeMonitoring() error {
 	if admin.CheckBind("flume.monitoring", addr, false) != nil {
 		d.out.warn("flume.monitoring on %s can be read from other machines, without a password", addr)
 	}
-	m, err := admin.ListenFlume(addr, typ, d.node.Status, d.o.Log)
+	err := d.bind(ctx, addr, func() (err error) {
+		d.monitor, err = admin.ListenFlume(addr, typ, d.node.Status, d.o.Log)
+		return err
+	})
 	if err != nil {
 		return portTaken(err, "-Dflume.monitoring.port")
 	}
-	d.monitor = m
-	d.server.Announce("flume", m.Addr.String())
+	d.server.Announce("flume", d.monitor.Addr.String())
 	return nil
 }
 

@@ -14,14 +14,32 @@ import (
 func (d *Daemon) awaitPredecessor(ctx context.Context) error {
 	err := predecessor.Await(ctx, d.o.Config.Dir, d.o.Config.Drain, func(pid int, left time.Duration) {
 		d.out.warn("waiting: the previous process (pid %d) is stopping; at most %s more", pid, left)
-		if d.o.Standalone {
-			notifySystemd(fmt.Sprint("EXTEND_TIMEOUT_USEC=", (left + closeAllowance).Microseconds()))
-		}
+		d.extendStart(left)
 	})
 	if err != nil && ctx.Err() != nil {
 		d.out.say("stopping before the node was ready")
 	}
 	return err
+}
+
+// bind calls listen, which binds addr. It waits for a stopping process with another store,
+// which keeps its ports to report its drain.
+func (d *Daemon) bind(ctx context.Context, addr string, listen func() error) error {
+	err := predecessor.Bind(ctx, addr, listen, d.o.Config.Drain, func(left time.Duration) {
+		d.out.warn("waiting: the process that has %s is stopping; at most %s more", addr, left)
+		d.extendStart(left)
+	})
+	if err == nil {
+		d.stopNotice.AddPort(addr)
+	}
+	return err
+}
+
+// extendStart keeps systemd from ending a start that waits.
+func (d *Daemon) extendStart(left time.Duration) {
+	if d.o.Standalone {
+		notifySystemd(fmt.Sprint("EXTEND_TIMEOUT_USEC=", (left + closeAllowance).Microseconds()))
+	}
 }
 
 // openNode announces a stop that is asked for meanwhile, since a recovery cannot be interrupted.

@@ -2,6 +2,7 @@ package predecessor
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -16,13 +17,15 @@ const (
 	lockTries = 100
 )
 
-// Notice tells starts in Dir that this process is stopping. It counts only while its file is
-// locked, so it ends with a process that is killed. It is safe for concurrent use.
+// Notice tells starts that need Dir or one of its ports that this process is stopping. Its file counts
+// only while it is locked, so it ends with a process that is killed. It is safe for concurrent use.
 type Notice struct {
 	Dir string
 
 	mu        sync.Mutex
 	file      *os.File // locked, or nil
+	addrs     []string // from AddPort, until they are posted
+	sockets   []io.Closer
 	withdrawn bool
 }
 
@@ -34,6 +37,7 @@ func (n *Notice) Post(deadline time.Time) {
 	if n.file != nil || n.withdrawn {
 		return
 	}
+	n.postPorts()
 	f, err := os.OpenFile(filepath.Join(n.Dir, noticeFile), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return
@@ -58,6 +62,10 @@ func (n *Notice) Withdraw() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.withdrawn = true
+	for _, socket := range n.sockets {
+		_ = socket.Close()
+	}
+	n.sockets = nil
 	if n.file == nil {
 		return
 	}

@@ -1,4 +1,4 @@
-// Package predecessor lets a start wait for the process that has its data directory and is stopping.
+// Package predecessor lets a start wait for the process that is stopping and has its data directory or a port.
 //
 // It only decides how long to wait. The store's own lock keeps a second process out, so of
 // two starts that wait, one runs and the other fails.
