@@ -34,3 +34,20 @@ func TestNetcatUDPTakesADatagramUpToItsEndOfLine(t *testing.T) {
 		t.Errorf("%d datagrams were cut", env.Counters.Truncated.Load())
 	}
 }
+
+func TestWithFlumesDefectsNetcatUDPNamesTheSenderInTheHeaderNull(t *testing.T) {
+	var out sourcetest.Out
+	env := sourcetest.Env(t)
+	env.Compat = true
+	src := sourcetest.New(t, "netcatudp", kindtest.Settings(), env)
+	sourcetest.Start(t, src, &out)
+	conn, err := kindtest.Connect(t.Context(), "udp", src)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	fmt.Fprint(conn, "one")
+	if got, want := out.WaitRecords(t, 1)[0].Headers, "/"+conn.LocalAddr().String(); got["null"] != want {
+		t.Errorf("got %v, want null=%s", got, want)
+	}
+}

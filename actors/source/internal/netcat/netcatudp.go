@@ -17,6 +17,9 @@ type netcatUDP struct{ netio.Datagrams }
 func NewUDP(s topologies.Settings, env api.Env) (api.Source, error) {
 	u := &netcatUDP{netio.NewDatagrams(s.String("bind"), s.Int("port"), env)}
 	header := s.String("remoteAddressHeader")
+	if header == "" && env.Compat {
+		header = "null" // Flume sets it under a null key
+	}
 	var b *record.Slab
 	u.Begin = func(size int) *record.Slab { b = record.NewSlab(size); return b }
 	u.Begun = func() { b.SetTime(time.Now().UnixMilli()) }

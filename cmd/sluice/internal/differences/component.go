@@ -71,8 +71,9 @@ func only(holds bool, property string) string {
 
 // Values for setting.
 const (
-	isTrue  = "(?i)^true$"
-	isFalse = "(?i)^false$"
+	isTrue   = "(?i)^true$"
+	isFalse  = "(?i)^false$"
+	isLatin1 = "(?i)8859.1$|latin1$" // in which every byte is valid
 )
 
 // setting finds a property that is set. The first expression matches all of its name, and the

@@ -87,6 +87,9 @@ var examples = map[string]struct{ meets, avoids string }{
 	"JSON in another character set": {
 		"r.type=http", "r.type=http r.handler=blob",
 	},
+	"a JSON header whose value is `null`": {
+		"r.type=http", "r.type=http r.handler=blob",
+	},
 	"a request with `Content-Encoding`": {
 		"r.type=http", "",
 	},
@@ -95,6 +98,15 @@ var examples = map[string]struct{ meets, avoids string }{
 	},
 	"a call over 65 MiB": {
 		"r.type=avro", "",
+	},
+	"bytes that are invalid in `encoding`": {
+		"r.type=netcat", "r.encoding=ISO-8859-1",
+	},
+	"no `remoteAddressHeader`": {
+		"r.type=netcatudp", "r.type=netcatudp r.remoteAddressHeader=from",
+	},
+	"a datagram over 2,048 bytes": {
+		"r.type=syslogudp", "r.type=syslogtcp",
 	},
 	"messages while the channel is full": {
 		"r.type=syslogudp", "",

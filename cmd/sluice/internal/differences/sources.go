@@ -60,7 +60,7 @@ func ofAllSources() []difference {
 			flume:    "replace them",
 			sluice:   "keeps them",
 			restored: true,
-			at:       without(setting("charset", "(?i)8859.1$|latin1$")),
+			at:       without(setting("charset", isLatin1)),
 		},
 		{
 			kinds:  "exec",
@@ -190,6 +190,13 @@ func ofNetworkSources() []difference {
 		},
 		{
 			kinds:  "http",
+			when:   "a JSON header whose value is `null`",
+			flume:  "set a header without a value",
+			sluice: "sets no header",
+			at:     part(kinds.Handler, "json"),
+		},
+		{
+			kinds:  "http",
 			when:   "a request with `Content-Encoding`",
 			flume:  "take the body as it is",
 			sluice: "decompresses gzip and deflate, and refuses others",
@@ -209,6 +216,29 @@ func ofNetworkSources() []difference {
 			flume:  "accept it, if its heap allows",
 			sluice: "disconnects the client",
 			remedy: "lower the sender's batch size",
+			at:     always,
+		},
+		{
+			kinds:  "netcat",
+			when:   "bytes that are invalid in `encoding`",
+			flume:  "close the connection, and lose the lines that it has not answered",
+			sluice: "delivers every line",
+			at:     without(setting("encoding", isLatin1)),
+		},
+		{
+			kinds:    "netcatudp",
+			when:     "no `remoteAddressHeader`",
+			flume:    "put the sender's address into a header without a name, written as `null`",
+			sluice:   "sets no header",
+			restored: true,
+			remedy:   "set `remoteAddressHeader = null`",
+			at:       without(setting("remoteAddressHeader", "")),
+		},
+		{
+			kinds:  "netcatudp syslogudp",
+			when:   "a datagram over 2,048 bytes",
+			flume:  "cut it there",
+			sluice: "reads all of it",
 			at:     always,
 		},
 		{
