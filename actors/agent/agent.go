@@ -505,7 +505,7 @@ func (g *Agent) drainMemory(ctx context.Context, channels map[string]channelPart
 		}
 	}
 	for name, c := range channels {
-		for drained[name] && c.ref.Volatile() {
+		for drained[name] && c.ref.Volatile() && ctx.Err() == nil { // a later Inspect would fail for an empty channel too
 			s, err := c.ref.Inspect(ctx)
 			if err != nil {
 				g.env.Log.Warn("channel not drained", "channel", name, "err", err)
@@ -514,9 +514,7 @@ func (g *Agent) drainMemory(ctx context.Context, channels map[string]channelPart
 			if s.Held == 0 {
 				break
 			}
-			if !backoff.Sleep(ctx, 20*time.Millisecond) {
-				drained[name] = false
-			}
+			backoff.Sleep(ctx, 20*time.Millisecond)
 		}
 	}
 }

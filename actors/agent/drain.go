@@ -143,12 +143,14 @@ func (g *Agent) inputLeft(lost, letters int64) (left error) {
 }
 
 func (g *Agent) endSinks(ctx, grace context.Context, sinks map[string]sinkPart) {
-	// When one sink has used up ctx, the others must still commit what they have delivered.
+	// When one sink has used up ctx, or nearly, the others must still commit what they have delivered.
 	halting := ctx
-	if end, bounded := grace.Deadline(); bounded && ctx.Err() != nil {
-		var cancel context.CancelFunc
-		halting, cancel = context.WithTimeout(grace, min(time.Until(end)/2, lateHaltMax))
-		defer cancel()
+	if end, bounded := grace.Deadline(); bounded {
+		if late := min(time.Until(end)/2, lateHaltMax); endsWithin(ctx, late) {
+			var cancel context.CancelFunc
+			halting, cancel = context.WithTimeout(grace, late)
+			defer cancel()
+		}
 	}
 	var wait task.Group
 	for _, p := range sinks {
@@ -161,4 +163,9 @@ func (g *Agent) endSinks(ctx, grace context.Context, sinks map[string]sinkPart) 
 		})
 	}
 	wait.Wait()
+}
+
+func endsWithin(ctx context.Context, limit time.Duration) bool {
+	end, bounded := ctx.Deadline()
+	return ctx.Err() != nil || bounded && time.Until(end) < limit
 }

@@ -1,9 +1,13 @@
 package agent_test
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,7 +15,9 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/agent/internal/removal"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/topologies"
 )
 
 // twoChannels has a replayable source copy 500 events into c1 and c2. k1 reads c1.
@@ -90,6 +96,53 @@ func TestARemovedChannelIsDrainedOrItsEventsAreKept(t *testing.T) {
 				}
 				if got != c.want {
 					t.Errorf("got %+v, want %+v", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+// slowToClose is a healthy sink that has a file to finish.
+type slowToClose struct{}
+
+func (slowToClose) Deliver(context.Context, *api.Batch) error { return nil }
+
+func (slowToClose) Close() error {
+	<-time.After(100 * time.Millisecond)
+	return nil
+}
+
+func TestASinkThatUsesUpTheDrainLeavesOthersTimeToStop(t *testing.T) {
+	for name, next := range map[string]string{"its channel stays": twoChannels, "its channel is removed": sinkRemoved} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			kind := *defined(t, dir, twoChannels).Sinks[1].Kind
+			kind.Factory = func(topologies.Settings, api.Env) (api.Sink, error) { return slowToClose{}, nil }
+			define := func(conf string) *topologies.Agent {
+				a := defined(t, filepath.Join(os.DevNull, "out"), conf+"a1.sources.r1.type = org.apache.flume.source.StressSource\n")
+				k2 := &a.Sinks[len(a.Sinks)-1]
+				k2.Kind = &kind
+				k2.Settings = topologies.NewSettings(&kind, k2.Settings.Name(), k2.Settings.Values())
+				return a
+			}
+			synctest.Test(t, func(t *testing.T) {
+				n := channeltest.Open(t, dir)
+				defer n.Close()
+				var log bytes.Buffer
+				n.Log = slog.New(slog.NewTextHandler(&log, nil))
+				g := start(t, n, define(twoChannels))
+				n.Until("k2 has delivered", func() bool { return g.Status().Ledger.Delivered == 500 })
+				if err := g.Apply(t.Context(), define(next)); err != nil {
+					t.Fatal(err)
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+				defer cancel()
+				grace, cancel := context.WithTimeout(t.Context(), 7*time.Second)
+				defer cancel()
+				g.Drain(ctx, grace, true)
+				g.Stop(ctx)
+				if strings.Contains(log.String(), "did not stop in time") || letters(t, n, "k1") != 500 {
+					t.Errorf("want 500 dead letters, and no sink blamed; got %d and:\n%s", letters(t, n, "k1"), &log)
 				}
 			})
 		})
