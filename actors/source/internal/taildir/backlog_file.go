@@ -42,17 +42,16 @@ type backlogWriter struct {
 func (t *taildir) loadBacklog() {
 	for _, s := range t.stored.byName {
 		t.backlog.add(s.at[0], s.print, time.Time{})
+		t.noteFormerLog(s.path)
 	}
 	if t.backlogStale {
 		return
 	}
 	saved := loadState[savedBacklog](filepath.Join(t.dir, backlogFile))
-	if !t.readByOthers() {
-		t.rotations.regrouped = saved.Patterns != nil && !slices.Equal(saved.Patterns, t.patterns)
-		t.rotations.checked = saved.Checked
-		t.rotations.oldPrints = saved.Finished
-		t.rotations.finished = loadState[[]identity](filepath.Join(t.dir, finishedFile))
-	}
+	t.rotations.regrouped = saved.Patterns != nil && !slices.Equal(saved.Patterns, t.patterns)
+	t.rotations.checked = saved.Checked
+	t.rotations.oldPrints = saved.Finished
+	t.rotations.finished = loadState[[]identity](filepath.Join(t.dir, finishedFile))
 	for _, e := range saved.Unsettled {
 		if t.skipsAll() {
 			t.log.Warn("position file was cleared and skipToEnd is set; skipping unread lines", "file", e.asStored().path, "bytes", e.Size-e.Settled)

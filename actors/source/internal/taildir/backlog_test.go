@@ -30,8 +30,8 @@ func TestRotatedNamesAreToldFromThoseOfOtherLogs(t *testing.T) {
 	for name, want := range map[string]bool{
 		"app.log.1": true, "app.log.12.gz": true, "app.log-20260101.zst": true, "app.log.2026-01-01-13": true,
 		"app.log.gz": true, "app.1.log": true, "app-2026-01-01.0.log.gz": true,
-		"app-01-31-2026-1.log.gz": true, "app_2026_01_31.log": true,
-		"app-2.log": false, "app-debug.log.1": false, "app.err": false, "app.log.lock": false, "app.log2": false,
+		"app-01-31-2026-1.log.gz": true, "app_2026_01_31.log": true, "app-2.log.gz": true, "app.log.20260101.bak": true,
+		"app-2.log": false, "app-2.log.1.gz": false, "app-debug.log.1": false, "app.err": false, "app.log.lock": false, "app.log2": false,
 	} {
 		if got := related(name, "app.log"); got != want {
 			t.Errorf("%s is a rotated app.log: got %v, want %v", name, got, want)

@@ -37,8 +37,9 @@ func (x inodeIndex) find(dir string, inode uint64) (found, bool) {
 func (x inodeIndex) head(dir string, m found) (h *fileHead, err error) {
 	d := x.read(dir)
 	if h = d.heads[m.id.Inode]; h == nil {
-		h, err = readHead(m)
-		d.heads[m.id.Inode] = h
+		if h, err = readHead(m); !vanishedBy(err) { // m may be from an earlier listing
+			d.heads[m.id.Inode] = h
+		}
 	}
 	return h, err
 }

@@ -252,6 +252,7 @@ func (t *taildir) unlist(f *tailFile, now time.Time) {
 	if f.listed {
 		f.listed, f.unlisted = false, now
 		t.rotations.ended = now
+		t.noteFormerLog(f.path)
 		t.recovered(f)
 		t.watch.dropped(f.path)
 		t.book.set(cmp.Or(f.stream, f.emptyName()), position{Inode: f.id.Inode, Path: f.path}, false)

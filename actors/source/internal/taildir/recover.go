@@ -27,7 +27,10 @@ func (t *taildir) recoverAtStart(ctx context.Context) error {
 		}
 	}
 	for _, f := range slices.Clone(t.order) {
-		if !f.listed && len(t.rotations.unstored) > 0 { // it is older than those
+		if !f.listed && len(t.rotations.unstored) > 0 {
+			if err := t.recoverUnstored(ctx); err != nil { // those that are older than f
+				return err
+			}
 			if _, err := t.turn(ctx, f, false); err != nil {
 				return err
 			}

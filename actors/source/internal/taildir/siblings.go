@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
@@ -28,15 +29,19 @@ const (
 
 var (
 	packedSuffix = regexp.MustCompile(`\.(gz|bz2|zst|lz4|xz|zip)$`)
-	// numberAtEnd is as in app.log.1 and app.log-20260101.
-	numberAtEnd = regexp.MustCompile(`^(.+?)[._-]\d[\d._T:-]*$`)
+	// numberAtEnd is as in app.log.1, app.log-20260101 and app.log.20260101.bak.
+	numberAtEnd = regexp.MustCompile(`^(.+?)[._-]\d[\d._T:-]*(?:bak|old)?$`)
 	// numberInside is as in app.1.log, app-2026-01-01.0.log and app-01-31-2026-1.log. app-2.log is more likely another log.
 	numberInside = regexp.MustCompile(`^(.+?)(?:\.\d+|[._-](?:\d{4}[._-]?\d\d[._-]?\d\d|\d\d-\d\d-\d{4})[\d._T:-]*)(\.[A-Za-z]+)$`)
+	// indexInside is as in log4j2's app-2.log.gz, which may also be the compressed log app-2.log.
+	indexInside = regexp.MustCompile(`^(.+)-\d+(\.[A-Za-z]+)` + packedSuffix.String())
 )
+
+func unpacked(path string) string { return packedSuffix.ReplaceAllString(path, "") }
 
 // originalName is the name of a file without what rotation usually adds.
 func originalName(path string) string {
-	name := packedSuffix.ReplaceAllString(filepath.Base(path), "")
+	name := unpacked(filepath.Base(path))
 	if m := numberAtEnd.FindStringSubmatch(name); m != nil {
 		return m[1]
 	}
@@ -44,6 +49,30 @@ func originalName(path string) string {
 		return m[1] + m[2]
 	}
 	return name
+}
+
+// indexedName is app.log for app-2.log.gz, and "" for other forms.
+func indexedName(path string) string {
+	if m := indexInside.FindStringSubmatch(filepath.Base(path)); m != nil {
+		return m[1] + m[2]
+	}
+	return ""
+}
+
+// originalNames are all that a file may have been rotated from, the likeliest first. A log's own
+// name may end in digits: web-01.2.gz is from web, web-01 or web-01.2.
+func originalNames(path string) []string {
+	base := filepath.Base(path)
+	name := unpacked(base)
+	names := []string{originalName(path), indexedName(path)}
+	if m := numberAtEnd.FindStringSubmatch(name); m != nil {
+		for end := len(m[1]) + 1; end < len(name); end++ {
+			if strings.IndexByte("._-", name[end]) >= 0 {
+				names = append(names, name[:end])
+			}
+		}
+	}
+	return slices.DeleteFunc(append(names, name), func(n string) bool { return n == "" || n == base })
 }
 
 // siblings orders the files of a directory, so that the search for one log's copies does not grow with their number.
@@ -59,8 +88,9 @@ func (x inodeIndex) siblings(dir string) *siblings {
 	if d.siblings == nil {
 		d.siblings = &siblings{slices.SortedFunc(maps.Values(d.files), olderFirst), map[string][]found{}}
 		for _, m := range d.siblings.byTime {
-			name := originalName(m.path)
-			d.siblings.byOriginal[name] = append(d.siblings.byOriginal[name], m)
+			for _, name := range slices.Compact([]string{originalName(m.path), indexedName(m.path)}) {
+				d.siblings.byOriginal[name] = append(d.siblings.byOriginal[name], m)
+			}
 		}
 	}
 	return d.siblings
@@ -140,7 +170,7 @@ func relatedNames(files []found, path string) map[string]fileio.FileID {
 // related reports whether rotation usually makes a name like that of later from that of path.
 func related(later, path string) bool {
 	name := originalName(later)
-	return name == filepath.Base(path) || name == originalName(path)
+	return name == filepath.Base(path) || name == originalName(path) || indexedName(later) == filepath.Base(path)
 }
 
 // rotatedBeside is related for two files of one directory.

@@ -36,6 +36,8 @@ type rotations struct {
 	unsaved  bool // finished has changed
 	// oldPrints is finished as an earlier version has saved it: the length and sum of fingerprints.
 	oldPrints [][2]uint64
+	// formerLogs are the paths that have had a stream.
+	formerLogs map[string]bool
 	// accounted has the files of the last check that need no other.
 	accounted map[found]bool
 	// unstored are streams that have neither a checkpoint nor a followed file.
@@ -55,6 +57,7 @@ func (r *rotations) pending() bool { return len(r.unstored) > 0 || r.ended.After
 
 func (t *taildir) addUnstored(s *storedStream) {
 	t.backlog.add(s.at[0], s.print, time.Now())
+	t.noteFormerLog(s.path)
 	t.rotations.unstored = append(t.rotations.unstored, s)
 }
 
@@ -100,7 +103,7 @@ func (t *taildir) noteOldRotations(ctx context.Context, files []found) {
 	r := &t.rotations
 	lastRun := t.started
 	hashes, err := os.Stat(filepath.Join(t.dir, hashesFile))
-	first := err != nil || t.readByOthers()
+	first := err != nil
 	if !first {
 		lastRun = hashes.ModTime()
 	}
@@ -117,6 +120,9 @@ func (t *taildir) noteOldRotations(ctx context.Context, files []found) {
 				c.Path = t.originalOf(m.path)
 				r.finish(c.identity)
 			}
+			if first && t.readByOthers() && m.mtime.UnixNano() > t.listedAt {
+				t.warnReadByOthers(m)
+			}
 		}
 	}
 }
@@ -130,68 +136,6 @@ func (t *taildir) hasOldPrint(m found, afterLastRun bool) bool {
 		}
 		return !afterLastRun || !t.byPath[t.originalOf(m.path)].has(checksumAt(0, head.bytes[:p[0]]))
 	})
-}
-
-// rotatedFiles lists the files that are named like a rotated log and changed since a time, oldest first.
-func (t *taildir) rotatedFiles(since time.Time) (files []found) {
-	for _, g := range t.groups {
-		for dir, l := range g.listings {
-			if !g.holds(dir) || l.mtime.Before(since) {
-				continue
-			}
-			t.inodes.refresh(dir)
-			for _, m := range changedSince(t.inodes.siblings(dir).byTime, since) {
-				packed := packedSuffix.MatchString(m.path)
-				followed := !packed && t.files[m.id] != nil // perhaps still under its old name
-				if !followed && t.originalOf(m.path) != "" && !t.readsAnyway(m.id, m.path, packed) {
-					files = append(files, m)
-				}
-			}
-		}
-	}
-	slices.SortFunc(files, olderFirst)
-	return slices.Compact(files)
-}
-
-// archivedFiles lists the rotated logs one directory below their log, as with logrotate's olddir.
-func (t *taildir) archivedFiles() (files []found) {
-	dirs := map[string]bool{}
-	for path := range t.byPath {
-		dirs[filepath.Dir(path)] = true
-	}
-	for dir := range dirs {
-		for _, archive := range t.inodes.archives(dir, t.rotations.checked.Add(-clockSlack)) {
-			for _, m := range t.inodes.siblings(archive).byTime {
-				if t.originalAbove(m.path) != "" {
-					files = append(files, m)
-				}
-			}
-		}
-	}
-	return files
-}
-
-// originalAbove is originalOf for a file that lies one directory below a followed log.
-func (t *taildir) originalAbove(path string) string {
-	dir, name := filepath.Dir(path), originalName(path)
-	original := filepath.Join(filepath.Dir(dir), name)
-	if t.byPath[original] == nil || t.groupOf(dir) != nil {
-		return ""
-	}
-	if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
-		return "" // the directory has its own log of that name
-	}
-	return original
-}
-
-// originalOf is the path under which a file group matched a rotated file, or "".
-func (t *taildir) originalOf(path string) string {
-	for _, original := range []string{filepath.Join(filepath.Dir(path), originalName(path)), packedSuffix.ReplaceAllString(path, "")} {
-		if original != path && t.matches(original) {
-			return original
-		}
-	}
-	return t.originalAbove(path)
 }
 
 // findAllRotated calls findRotated for the streams that wait for recovery. Those that fit the fewest files go first.
@@ -240,9 +184,14 @@ func (t *taildir) findUnseen(ctx context.Context, files []found, starting bool) 
 			r.accounted[m] = true
 		case m.changed() || ctx.Err() != nil:
 			complete = false
-		case err != nil:
-			if starting && m.mtime.After(r.checked) {
+		case err != nil && starting:
+			if m.mtime.After(r.checked) {
 				t.noteUnreadable(m, original)
+			}
+		case err != nil:
+			if time.Since(m.mtime) > clockSlack && m.mtime.After(t.started) { // else it may be half-written, or was named at the start
+				t.warnUnreadable(m)
+				r.accounted[m] = true
 			}
 		case !t.isFollowed(c, original):
 			unknown = append(unknown, m)
@@ -276,9 +225,11 @@ func (t *taildir) accountFor(ctx context.Context, m found, starting bool) bool {
 		return false
 	case t.isKnown(c, c.Path):
 		return true
-	case t.isOtherFile(c), !starting && t.byPath[c.Path] == nil:
+	case t.isOtherFile(c), !starting && !t.isOfLog(m, c.Path):
 	case starting && r.regrouped && len(t.stored.byPath[c.Path]) == 0:
-	case birthAt(filepath.Dir(m.path)) > r.checked.UnixNano(): // a copied directory has new times throughout
+	case starting && t.mayBeReadByOthers(c.Path):
+		t.warnReadByOthers(m)
+	case t.inNewDir(c.Path):
 		t.log.Warn("rotated log in a new directory is not read; it may have lines that were not delivered", "file", m.path)
 	case t.inodes.hasOlderCopy(ctx, c.Path, c, r.checked.Add(-clockSlack)):
 	case starting && t.skipToEnd:
@@ -294,6 +245,20 @@ func (t *taildir) accountFor(ctx context.Context, m found, starting bool) bool {
 	}
 	r.finish(c.identity)
 	return true
+}
+
+// inNewDir reports whether the directory of a log was made since the last check. A copied one has new times throughout.
+func (t *taildir) inNewDir(log string) bool {
+	return birthAt(filepath.Dir(log)) > t.rotations.checked.UnixNano()
+}
+
+// mayBeReadByOthers is readByOthers for one log: not if the position file still has it where this source left it.
+func (t *taildir) mayBeReadByOthers(log string) bool {
+	return t.readByOthers() && !slices.ContainsFunc(t.stored.byPath[log], t.confirmed)
+}
+
+func (t *taildir) warnReadByOthers(m found) {
+	t.log.Warn("rotated log is not read, since the position file does not say whether another program has read it; it may have lines that were not delivered", "file", m.path)
 }
 
 // isOtherFile reports whether c only has the name of a rotated file: the log begins otherwise, and was not rotated since the last check.
@@ -315,7 +280,7 @@ func (t *taildir) noteUnreadable(m found, original string) {
 	if slices.Contains(r.finished, id) {
 		return
 	}
-	t.log.Warn("cannot read rotated log; it may have lines that were not delivered", "file", m.path)
+	t.warnUnreadable(m)
 	since := r.checked
 	for _, s := range slices.Concat(t.stored.byPath[original], r.unstored) {
 		if s.path == original && s.id.Inode != 0 {
@@ -324,10 +289,14 @@ func (t *taildir) noteUnreadable(m found, original string) {
 	}
 	files := changedSince(t.inodes.siblings(filepath.Dir(m.path)).byOriginal[originalName(m.path)], since)
 	beingPacked := slices.ContainsFunc(files, func(o found) bool { return o.path+filepath.Ext(m.path) == m.path })
-	if slices.Index(files, m) > 0 && !beingPacked && !t.skipToEnd && birthAt(filepath.Dir(m.path)) <= r.checked.UnixNano() {
+	if slices.Index(files, m) > 0 && !beingPacked && !t.skipToEnd && !t.inNewDir(original) && !t.mayBeReadByOthers(original) {
 		r.finish(id)
 		t.addUnseen(m, sample{identity: id}, m.size)
 	}
+}
+
+func (t *taildir) warnUnreadable(m found) {
+	t.log.Warn("cannot read rotated log; it may have lines that were not delivered", "file", m.path)
 }
 
 // changed reports whether the file is no longer as it was found.
