@@ -12,7 +12,7 @@ type componentMatch struct {
 	before, after graph
 }
 
-// matchComponents finds the predecessors in old of some components of next. With byName, only names and journals count.
+// matchComponents finds the predecessors in old of some components of next. With byName, only names, directories and journals count.
 func matchComponents(old, next *Agent, components []*Component, byName bool) *pairing[*Component] {
 	m := componentMatch{newPairing(components), newGraph(old), newGraph(next)}
 	step := func(olds []*Component, rules ...rule[*Component]) func() bool {
@@ -21,7 +21,7 @@ func matchComponents(old, next *Agent, components []*Component, byName bool) *pa
 	if byName {
 		// A journal's position is nowhere else, so it follows its source into another file.
 		m.apply(step(old.Components, bothJournals, sameEndpoints), step(old.Components, bothJournals),
-			step(old.Components, m.carriesJournal), step(old.Components, sameName))
+			step(old.Components, sameDirs), step(old.Components, m.carriesJournal), step(old.Components, sameName))
 		return m.pairing
 	}
 	sources, channels, sinks := old.present(kinds.Source), old.present(kinds.Channel), old.present(kinds.Sink)
@@ -34,6 +34,7 @@ func matchComponents(old, next *Agent, components []*Component, byName bool) *pa
 		step(present, m.sameShape),
 		// The cluster has seen each version, which this machine may not have.
 		step(old.Components, sameID),
+		step(channels, sameDirs),
 		// It was edited, and still reads, writes or connects some of the same.
 		step(distinct(present), sameName, sharesEndpoint),
 		step(distinct(sources), sameEndpoints),
@@ -88,6 +89,8 @@ func (m componentMatch) carriesJournal(old, next *Component) bool {
 		return before != nil && bothJournals(before, source) && slices.Contains(before.Channels, old.State)
 	})
 }
+
+func sameDirs(old, next *Component) bool { return old.Dirs != "" && old.Dirs == next.Dirs }
 
 func sameKind(old, next *Component) bool { return old.Kind == next.Kind }
 

@@ -40,6 +40,9 @@ func describe(a *topologies.Agent, t *topologies.Topology) *Agent {
 				d.Kind = c.Kind.Name
 			}
 			d.Settings, d.Endpoints = settingsHash(d.Kind, c.Settings), endpoints(category, d.Kind, c.Settings.Afresh())
+			if category == kinds.Channel {
+				d.Dirs = dirsHash(c.Settings.Afresh())
+			}
 			for _, instance := range a.Sinks {
 				if category == kinds.Sink && instance.Of == c.Name {
 					d.Instances = append(d.Instances, strings.TrimPrefix(instance.Name, c.Name))
@@ -87,6 +90,15 @@ func settingsHash(kind string, s topologies.Settings) string {
 		}
 	}
 	return hash(lines...)
+}
+
+func dirsHash(s topologies.Settings) string {
+	checkpoint, _ := s.Value("checkpointDir")
+	data, _ := s.Value("dataDirs")
+	if checkpoint.Text == "" && data.Text == "" {
+		return ""
+	}
+	return hash(checkpoint.Text, data.Text)
 }
 
 // PlacedByHost reports whether v is the path that an edge host gives a source for its own files.

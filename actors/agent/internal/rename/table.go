@@ -48,6 +48,8 @@ type Component struct {
 	Settings string `json:"settings"`
 	// Endpoints are hashes of each thing that it reads or writes, sorted.
 	Endpoints []string `json:"endpoints,omitempty"`
+	// Dirs is a hash of a channel's checkpointDir and dataDirs, by which Flume knows it. It is empty if it names neither.
+	Dirs string `json:"dirs,omitempty"`
 	// Channels are the state names of the channels of a source or sink.
 	Channels []string `json:"channels,omitempty"`
 	// Instances are what the further instances of a sink have after its name, such as "-2".
