@@ -188,6 +188,12 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	if !f.noReload {
 		o.PollInterval = time.Duration(f.interval) * time.Second
 	}
+	o.BeforeDeploy = func(t *topologies.Topology) error {
+		if a, ok := t.Agent(f.name); ok {
+			return store.CheckReload(a)
+		}
+		return nil
+	}
 	o.OnDeploy = func(t *topologies.Topology) {
 		if a, ok := t.Agent(f.name); ok {
 			store.Record(a)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -100,6 +101,9 @@ func TestAnOperatorsEdits(t *testing.T) {
 		"a failed move is repeated":       {"f a:ck:data = 1", "$ mkdir -p big/sluice-a1/x", "f a:ck:big = 1 data/sluice-a1", "$ rm -r big", "f a:ck:big = 1 big/sluice-a1"},
 		"an interrupted move":             {"f a = 1", "$ mkdir data; cp -a .flume/sluice/a1 data/sluice-a1.copied", "f a:ck:data = 1 data/sluice-a1", "$ test ! -e .flume/sluice/a1"},
 		"a backlog for another agent":     {"f a:s/ck:s/data = 1", "backlog", "$ mv s old", "f a:s/ck:s/data = 2", "g b:old/ck:old/data = 1"},
+		"a copy from before a kill":       {"f a:x/ck:x/data = 1", "$ touch -t 202001010000 x/data/*/witness; cp -a x y; touch -t 202101010000 x/data/sluice-a1/badger/1.mem", "f a:y/ck:y/data = last 1 y/data/sluice-a1"},
+		"an edit to a copy, reverted":     {"f a:ck:data = 1", "$ cp -a data big", "f a:ck:big = 1 big/sluice-a1", "$ touch -t 202001010000 data/*/witness", "f a:ck:data = last 1 data/sluice-a1"},
+		"dataDirs is not writable yet":    {"f a:ck:data = 1", "f a:ck:/proc/sys/big = 1 data/sluice-a1", "f a:ck:big = 1 big/sluice-a1"},
 		"a store set aside":               {"f a = 1", "$ mv .flume/sluice/a1 .flume/sluice/a1_old", "f a = 2"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -164,5 +168,23 @@ func TestADiskOfDataDirsThatStaysUnusedIsNamed(t *testing.T) {
 	s := start(t, flows(t, enterHome(t), "f", []string{"a:c1:d1", "b:c2:/dev/nowhere"}))
 	if len(s.Warnings) != 1 || s.Warnings[0].Code != "SL0552" || !strings.Contains(s.Warnings[0].Message, "channel b") {
 		t.Errorf("got %v, want SL0552 for channel b", s.Warnings)
+	}
+}
+
+func TestAStartNamesWhatAnEditLeavesOnDisk(t *testing.T) {
+	for _, c := range []struct{ command, file, flow, want string }{
+		{"true", "f", "a", "keep it when you delete those directories"},
+		{"mkdir big; cp -a data/* big; mv data/sluice-a1 data/sluice-a1.moved", "f", "a:ck:big", "data/sluice-a1.moved"},
+		{"rm f; cd data/sluice-a1; mkdir -p " + deadletter.Dir + "/a1; echo {} >" + deadletter.Dir + "/a1/a.jsonl", "g", "a:ck2:big", "dead letters"},
+	} {
+		home := enterHome(t)
+		run(t, flows(t, home, "f", []string{"a:ck:data"}))
+		must(t, exec.Command("sh", "-ec", c.command).Run())
+		var log strings.Builder
+		r := flows(t, home, c.file, []string{c.flow})
+		r.Log = slog.New(slog.NewTextHandler(&log, nil))
+		if run(t, r); !strings.Contains(log.String(), c.want) {
+			t.Errorf("after %s, the log lacks %q:\n%s", c.command, c.want, &log)
+		}
 	}
 }

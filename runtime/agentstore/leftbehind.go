@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/shellword"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 )
 
 const (
@@ -97,7 +98,11 @@ func (s *search) warnOfBacklogs(chosen *candidate) {
 		return c.running || chosen != nil && c.id == chosen.id || !abandoned && (chosen != nil || !near)
 	})
 	for _, c := range stores[:min(len(stores), readsMax)] {
-		if held := s.held(c, stake{events: true}); len(held) > 0 {
+		held := s.held(c, stake{events: true})
+		if hasDeadLetters(c.Dir) {
+			held = append(held, "dead letters")
+		}
+		if len(held) > 0 {
 			s.Log.Warn("the store of a stopped agent holds undelivered events; to deliver them, start its configuration with --data and its path",
 				"store", c.Dir, "owner", c.ownerName(), "holds", strings.Join(held, " and "))
 		}
@@ -116,6 +121,14 @@ func backlog(state *persistence.AgentState) (events int64) {
 		events += n
 	}
 	return events
+}
+
+func hasDeadLetters(store string) bool {
+	queues := deadletter.NewStore(store, nil)
+	return slices.ContainsFunc(queues.Names(), func(name deadletter.Name) bool {
+		info, err := os.Stat(queues.InFile(name).Path())
+		return err == nil && info.Size() > 0
+	})
 }
 
 func hasStagedFiles(store string) bool {

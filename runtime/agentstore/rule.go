@@ -134,7 +134,8 @@ func stakeIn(c, chosen *candidate, me owner) (s stake) {
 	case chosen == nil:
 		s.events = c.sameName && c.sameFile && !c.otherDirs || c.isVariant() || c.fileGone && c.sharesSink || c.Default && c.name == "" && len(me.Dirs) == 0
 	case c == chosen, c.isCopyOf(chosen):
-		return stake{newer: !chosen.sameDirs && chosen.dirsChanged && c.used.Sub(chosen.used) > time.Second} // tar rounds times
+		mine := !chosen.sameDirs && chosen.dirsChanged || c.sameName && c.sameFile
+		return stake{newer: mine && c.used.Sub(chosen.used) > time.Second} // tar rounds times
 	case chosen.name == "": // what it had is unknown, but an earlier release ran it with no second store in its directories
 		return stake{events: c.Inside || c.Linked}
 	default:
@@ -144,7 +145,7 @@ func stakeIn(c, chosen *candidate, me owner) (s stake) {
 	shares := overlap(inputs, c.owner.Dirs) || overlap(inputs, c.owner.Sources.IDs) || (c.Inside || c.Linked) && overlap(gained, me.Dirs)
 	s.events = (s.events || shares) && !c.running // its owner delivers them
 	s.removed = (shares || overlap(gained, c.owner.Former)) && c.owner.Channels != nil
-	secondReader := c.running && c.readsJournal && !c.sharesSink
+	secondReader := c.running && c.readsJournal && !c.sharesSink && !overlap(me.Sinks.IDs, c.owner.Former)
 	s.journal = len(journals) > 0 && !secondReader
 	return s
 }

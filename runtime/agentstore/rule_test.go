@@ -40,18 +40,19 @@ func TestOnlyWhatAnAgentHasGainedIsAtStake(t *testing.T) {
 		chosen *candidate
 		want   stake
 	}{
-		"a new agent":          {candidate{owner: db}, nil, stake{events: true}},
-		"its owner delivers":   {candidate{owner: db, running: true}, nil, stake{}},
-		"its owner removed it": {candidate{owner: owner{Former: []string{"db"}, Channels: []string{"c"}}}, nil, stake{removed: true}},
-		"a fan-out, split":     {candidate{owner: owner{Sources: db.Sources, Channels: []string{"c"}}, running: true}, nil, stake{removed: true}},
-		"a sink, split off":    {candidate{owner: owner{Former: []string{"hdfs"}, Channels: []string{"c"}}}, nil, stake{removed: true}},
-		"a common sink":        {candidate{owner: owner{Sinks: me.Sinks, Channels: []string{"c"}}}, nil, stake{}},
-		"a gained source":      {candidate{owner: db}, &candidate{name: "a1"}, stake{events: true}},
-		"after the choice":     {candidate{owner: db}, &candidate{name: "a1", owner: me}, stake{}},
-		"a copy of the store":  {candidate{owner: db, id: "x"}, &candidate{name: "a1", id: "x"}, stake{}},
-		"a journal, split off": {candidate{journals: []string{"j"}, running: true}, nil, stake{journal: true}},
-		"a stale copy":         {candidate{id: "x", used: time.Unix(9, 0)}, &candidate{id: "x", dirsChanged: true, used: time.Unix(1, 0)}, stake{newer: true}},
-		"a second reader":      {candidate{journals: []string{"j"}, readsJournal: true, running: true}, nil, stake{}},
+		"a new agent":             {candidate{owner: db}, nil, stake{events: true}},
+		"its owner delivers":      {candidate{owner: db, running: true}, nil, stake{}},
+		"its owner removed it":    {candidate{owner: owner{Former: []string{"db"}, Channels: []string{"c"}}}, nil, stake{removed: true}},
+		"a fan-out, split":        {candidate{owner: owner{Sources: db.Sources, Channels: []string{"c"}}, running: true}, nil, stake{removed: true}},
+		"a sink, split off":       {candidate{owner: owner{Former: []string{"hdfs"}, Channels: []string{"c"}}}, nil, stake{removed: true}},
+		"a common sink":           {candidate{owner: owner{Sinks: me.Sinks, Channels: []string{"c"}}}, nil, stake{}},
+		"a gained source":         {candidate{owner: db}, &candidate{name: "a1"}, stake{events: true}},
+		"after the choice":        {candidate{owner: db}, &candidate{name: "a1", owner: me}, stake{}},
+		"a copy of the store":     {candidate{owner: db, id: "x"}, &candidate{name: "a1", id: "x"}, stake{}},
+		"a journal, split off":    {candidate{journals: []string{"j"}, running: true}, nil, stake{journal: true}},
+		"a stale copy":            {candidate{id: "x", used: time.Unix(9, 0)}, &candidate{id: "x", dirsChanged: true, used: time.Unix(1, 0)}, stake{newer: true}},
+		"a journal's sink, split": {candidate{journals: []string{"j"}, readsJournal: true, running: true, owner: owner{Former: []string{"hdfs"}}}, nil, stake{journal: true}},
+		"a second reader":         {candidate{journals: []string{"j"}, readsJournal: true, running: true}, nil, stake{}},
 	} {
 		if got := stakeIn(&c.other, c.chosen, me); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)

@@ -2,6 +2,7 @@ package agentstore
 
 import (
 	"cmp"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/storeplace"
+	"github.com/sluicehq/sluice/topologies"
 )
 
 // search is what one agent sees of the stores around it. A choice among them needs lockAndScan.
@@ -32,6 +34,13 @@ func newSearch(r Request) *search {
 	return s
 }
 
+// with returns a new search for the agent as it is after a reload.
+func (s *search) with(a *topologies.Agent) *search {
+	r := s.Request
+	r.Agent = a
+	return newSearch(r)
+}
+
 // scan lists the stores. It changes nothing.
 func (s *search) scan() {
 	var found []storeplace.Found
@@ -39,8 +48,7 @@ func (s *search) scan() {
 	s.stores = nil
 	for _, f := range found {
 		id, _ := os.ReadFile(filepath.Join(f.Dir, "id")) // a reserved directory has none
-		c := &candidate{Found: f, id: string(id), running: s.Data == "" && inUse(f.Dir)}
-		c.used = modified(filepath.Join(f.Dir, "witness")) // each start and stop writes it
+		c := &candidate{Found: f, id: string(id), used: lastUse(f.Dir), running: s.Data == "" && inUse(f.Dir)}
 		c.owner, c.name = readOwner(f.Dir, s.Agent.Name)
 		if c.name != "" || persistence.Exists(f.Dir) {
 			s.compare(c)
@@ -164,6 +172,16 @@ func sameConfig(a, b []string) bool {
 func isGone(path string) bool {
 	_, err := os.Stat(path)
 	return filepath.IsAbs(path) && os.IsNotExist(err)
+}
+
+// lastUse is the time of a store's last start or stop, or of its last write if it was killed.
+func lastUse(store string) time.Time {
+	times := []time.Time{modified(filepath.Join(store, "witness"))}
+	logs, _ := fs.Glob(os.DirFS(store), "badger/*.mem") // fails only for a bad pattern
+	for _, log := range logs {
+		times = append(times, modified(filepath.Join(store, log)))
+	}
+	return slices.MaxFunc(times, time.Time.Compare)
 }
 
 // modified is zero for a missing file.

@@ -49,6 +49,10 @@ type Store struct {
 	search *search
 	// listed is set unless --data names a directory that the rule does not know. Only then is the owner recorded.
 	listed bool
+	// running is set once the agent has started.
+	running bool
+	// unmade is why Dir could not be created.
+	unmade error
 }
 
 // Find chooses the store, moves it to where the configuration says, and reserves it until Release.
@@ -123,11 +127,14 @@ func (s *Store) adopt(c *candidate) error {
 	}
 	last, _ := readOwner(s.Dir, s.search.Agent.Name)
 	s.search.places.Unlink(s.Dir, last.Dirs)
+	if byRule && len(last.Dirs) > 0 && len(s.search.me.Dirs) == 0 {
+		s.search.Log.Warn("no channel names dataDirs or checkpointDir any more, but the store stays where it is; keep it when you delete those directories", "store", s.Dir)
+	}
 	if c != nil && byRule {
 		s.move(c)
 	}
-	if os.MkdirAll(s.Dir, 0o700) != nil {
-		return nil // opening the store explains it
+	if s.unmade = os.MkdirAll(s.Dir, 0o700); s.unmade != nil {
+		return nil // opening the store fails
 	}
 	s.Release, _ = durable.LockDir(s.Dir, syscall.LOCK_EX|syscall.LOCK_NB)
 	if c == nil || byRule && c.claim() > byContent { // else it may be another's, and only a successful start counts
@@ -170,12 +177,25 @@ func (s *Store) move(c *candidate) {
 	}
 }
 
+// CheckReload refuses a change of the running agent if a start with it would be refused.
+func (s *Store) CheckReload(a *topologies.Agent) error {
+	if !s.running || s.search.Data != "" {
+		return nil
+	}
+	now := s.search.with(a)
+	now.scan()
+	if own := now.at(s.Dir); own != nil {
+		return now.refusal(own)
+	}
+	return nil
+}
+
 // Record lets the next start find the store of a, which runs there, or miss it.
 func (s *Store) Record(a *topologies.Agent) {
 	s.Release() // the store's own lock has taken over
-	r := s.search.Request
-	r.Agent = a
-	now := newSearch(r)
+	s.running = true
+	now := s.search.with(a)
+	r := now.Request
 	if r.Data == "" && !slices.Equal(now.me.Dirs, s.search.me.Dirs) {
 		r.Log.Warn("dataDirs or checkpointDir has changed; the backlog stays in the store's present place until the agent restarts", "store", s.Dir)
 	}
@@ -208,8 +228,11 @@ func (s *Store) record(now *search) {
 	}
 }
 
-// Explain adds the next step to the error of a store that is in use.
+// Explain adds the next step to the error of a store that is in use, or could not be made.
 func (s *Store) Explain(err error) error {
+	if err != nil && s.search.Data == "" && s.unmade != nil {
+		return fmt.Errorf("create the store %s: %w; make that directory for the agent's user, or name another with --data", s.Dir, s.unmade)
+	}
 	if !errors.Is(err, persistence.ErrInUse) || s.search.Data != "" {
 		return err
 	}

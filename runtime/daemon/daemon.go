@@ -196,7 +196,7 @@ func open(ctx context.Context, o Options, restart func()) (_ *Daemon, err error)
 	if !d.o.Ephemeral {
 		dir = filepath.Join(c.Dir, "deployed")
 	}
-	d.deploys = deploy.NewDeployments(observedNode{d.node, d.deployed}, d.load, dir, d.o.Log)
+	d.deploys = deploy.NewDeployments(observedNode{d.node, d.o.BeforeDeploy, d.deployed}, d.load, dir, d.o.Log)
 	d.keys = d.followKeys()
 	d.deploys.EncryptWith(d.node.Cipher())
 	d.deploys.AuditTo(d.node.AdminAccess().Audit)
@@ -337,13 +337,19 @@ func (d *Daemon) deployed(t *topologies.Topology) {
 	}
 }
 
-// observedNode reports successful deployments.
+// observedNode asks before deployments, and reports successful ones.
 type observedNode struct {
 	deploy.Node
+	before   func(*topologies.Topology) error // may be nil
 	onDeploy func(*topologies.Topology)
 }
 
 func (n observedNode) Deploy(ctx context.Context, t *topologies.Topology) (topologies.Plan, error) {
+	if n.before != nil {
+		if err := n.before(t); err != nil {
+			return topologies.Plan{}, err
+		}
+	}
 	plan, err := n.Node.Deploy(ctx, t)
 	if err == nil {
 		n.onDeploy(t)

@@ -65,6 +65,8 @@ type Options struct {
 	// OnDeploy is called with each topology that this node starts or changes on its
 	// own, rather than as its share of a cluster-wide deployment.
 	OnDeploy func(*topologies.Topology)
+	// BeforeDeploy is called with such a topology first. An error refuses it.
+	BeforeDeploy func(*topologies.Topology) error
 }
 
 const defaultPollInterval = 30 * time.Second
