@@ -1,6 +1,7 @@
 package taildir
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -97,10 +98,31 @@ func (t *taildir) knownOriginal(path, dir string) (absent string) {
 	return absent
 }
 
-// isOfLog reports whether more than a number in its name says that m was rotated from original.
-// The JVM writes gc.log.0, for example, and never gc.log.
+// isOfLog reports whether a running source has more than the name of m to say that it was rotated
+// from original. The JVM writes gc.log.0 and never gc.log, and an operator may put an archive back.
 func (t *taildir) isOfLog(m found, original string) bool {
-	return t.byPath[original] != nil || t.rotations.formerLogs[original] || unpacked(m.path) == original
+	r := &t.rotations
+	switch {
+	case t.byPath[original] != nil:
+		return true
+	case unpacked(m.path) == original:
+		return r.blocked.After(r.checked) // else the source would have seen it uncompressed
+	}
+	return r.formerLogs[original]
+}
+
+// isOfOtherInstance reports whether m is named like app-2.log.gz, and no stream of app.log is in a file with such a name.
+func (t *taildir) isOfOtherInstance(ctx context.Context, m found, original string) bool {
+	name := filepath.Base(original)
+	if indexedName(m.path) != name {
+		return false
+	}
+	files := slices.DeleteFunc(t.inodes.candidates(original, time.Time{}), func(o found) bool { return indexedName(o.path) != name })
+	slices.SortFunc(files, olderFirst)
+	return !slices.ContainsFunc(files[max(0, len(files)-olderMax):], func(o found) bool {
+		c, err := readSample(ctx, o)
+		return err == nil && t.backlog.hasIdentity(c.is)
+	})
 }
 
 // noteFormerLog remembers that path was a log. It may be absent until its writer reopens it.

@@ -22,6 +22,14 @@ func (tl *tail) block(log string) []string {
 	return numbered(0, 400)
 }
 
+// waitUnsettled waits until the blocked source has looked, and has saved the size of a log with these lines.
+func (tl *tail) waitUnsettled(lines []string) {
+	tl.eventually("the source has saved its backlog", func() bool {
+		saved, _ := os.ReadFile(filepath.Join(tl.env.Dir, "taildir-backlog.json"))
+		return strings.Contains(string(saved), fmt.Sprintf(`"size":%d`, len(textOf(lines))))
+	})
+}
+
 // No log is there between the rotations, nor afterwards, as with logrotate's nocreate.
 func TestUnseenLogsAreFoundWhateverTheirNameAndPlace(t *testing.T) {
 	tier.Medium(t)
@@ -32,7 +40,6 @@ func TestUnseenLogsAreFoundWhateverTheirNameAndPlace(t *testing.T) {
 		{`app\.log`, "app.log", "2026-01/app-01-31-2026-%d.log.gz"},
 		{`web-01`, "web-01", "web-01.%d.gz"},
 		{`10\.0\.0\.1`, "10.0.0.1", "old/10.0.0.1.%d"},
-		{`job.*\.log`, "job-0.log", "job-%d.log.gz"},
 	} {
 		for _, stopped := range []bool{false, true} {
 			t.Run(fmt.Sprint(c.rotated, " stopped ", stopped), func(t *testing.T) {
@@ -49,6 +56,9 @@ func TestUnseenLogsAreFoundWhateverTheirNameAndPlace(t *testing.T) {
 					tl.archive(c.log, rotated)
 					tl.do(os.Chtimes(tl.path(rotated), time.Time{}, time.Now()))
 				}
+				if !stopped {
+					tl.waitUnsettled(numbered(0, 410))
+				}
 				if tl.out.SetFull(false); stopped {
 					tl.start()
 				}
@@ -59,15 +69,33 @@ func TestUnseenLogsAreFoundWhateverTheirNameAndPlace(t *testing.T) {
 	}
 }
 
-func TestARunningSourceReadsNoNumberedFileOfALogThatNeverWas(t *testing.T) {
+func TestALogThatIsWrittenAndCompressedWhileTheChannelIsFullIsDelivered(t *testing.T) {
+	tier.Medium(t)
+	tl := newTail(t, `.*\.log`, "batchSize", "10")
+	tl.block("app.log")
+	tl.write("job-1.log.gz", tl.gzipped(textOf(numbered(400, 410))))
+	tl.waitUnsettled(numbered(400, 410))
+	tl.out.SetFull(false)
+	tl.wantsOnly(numbered(0, 410)...)
+}
+
+func TestARunningSourceReadsNoFileOfALogThatNeverWas(t *testing.T) {
 	tier.Medium(t)
 	tl := newTail(t, `.*\.log`)
 	tl.write("app.log", "one\n")
 	tl.start().wants("one")
 	tl.write("gc.log.0", "pause\n")
+	tl.write("restored.log.gz", tl.gzipped("old\n"))
 	tl.write("app.log.1", "two\n")
 	tl.do(os.Truncate(tl.path("app.log"), 0))
 	tl.wantsOnly("one", "two")
+}
+
+func TestTheCompressedLogOfAnotherInstanceIsNotRead(t *testing.T) {
+	tl := newTail(t, `(app|zz-last)\.log`)
+	tl.runAndRotate()
+	tl.writeAt("app-2.log.gz", tl.gzipped("of another instance\n"), time.Now())
+	tl.start().wantsOnly("last")
 }
 
 func TestRotationsWhileARotatedLogWaitsForTheChannelLoseNothingAndKeepTheOrder(t *testing.T) {
@@ -94,10 +122,7 @@ func TestRotationsWhileARotatedLogWaitsForTheChannelLoseNothingAndKeepTheOrder(t
 	tl.run = sourcetest.Start(t, tl.src, tl.out)
 	tl.out.WaitBlocked(t)
 	rotate(numbered(410, 420))
-	tl.eventually("the blocked source has listed the directory", func() bool {
-		saved, _ := os.ReadFile(filepath.Join(tl.env.Dir, "taildir-backlog.json"))
-		return strings.Contains(string(saved), fmt.Sprintf(`"size":%d`, len(textOf(numbered(400, 420)))))
-	})
+	tl.waitUnsettled(numbered(400, 420))
 	tl.out.SetFull(false)
 	tl.wantsOnly(numbered(0, 420)...)
 	tl.wantsLost(0)

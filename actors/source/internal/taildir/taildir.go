@@ -320,6 +320,7 @@ func (t *taildir) send(ctx context.Context, batch *record.Slab, at api.Checkpoin
 			batch.Release()
 			return ctx.Err()
 		case <-t.again.C:
+			t.rotations.blocked = time.Now()
 			// What came since is opened: it may be deleted or renamed before the
 			// channel takes anything again.
 			if t.lookDue(true) {

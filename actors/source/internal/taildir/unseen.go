@@ -29,6 +29,8 @@ type rotations struct {
 	downSince time.Time
 	// ended is when a followed file was last found truncated, renamed or deleted.
 	ended time.Time
+	// blocked is when the channel has last kept the source waiting for a lookInterval.
+	blocked time.Time
 	// regrouped says that the file groups have changed since, so some logs are new to the source.
 	regrouped bool
 	// finished has the logs that need no stream, since compressing one may give it a new time.
@@ -189,7 +191,7 @@ func (t *taildir) findUnseen(ctx context.Context, files []found, starting bool) 
 				t.noteUnreadable(m, original)
 			}
 		case err != nil:
-			if time.Since(m.mtime) > clockSlack && m.mtime.After(t.started) { // else it may be half-written, or was named at the start
+			if time.Since(m.mtime) > clockSlack && !m.beingPacked() && m.mtime.After(t.started) { // else it may be half-written, or was named at the start
 				t.warnUnreadable(m)
 				r.accounted[m] = true
 			}
@@ -227,6 +229,10 @@ func (t *taildir) accountFor(ctx context.Context, m found, starting bool) bool {
 		return true
 	case t.isOtherFile(c), !starting && !t.isOfLog(m, c.Path):
 	case starting && r.regrouped && len(t.stored.byPath[c.Path]) == 0:
+	case t.isOfOtherInstance(ctx, m, c.Path):
+		if starting {
+			t.log.Warn("compressed file is not read, since it seems to be of another log", "file", m.path, "log", c.Path)
+		}
 	case starting && t.mayBeReadByOthers(c.Path):
 		t.warnReadByOthers(m)
 	case t.inNewDir(c.Path):
@@ -288,8 +294,7 @@ func (t *taildir) noteUnreadable(m found, original string) {
 		}
 	}
 	files := changedSince(t.inodes.siblings(filepath.Dir(m.path)).byOriginal[originalName(m.path)], since)
-	beingPacked := slices.ContainsFunc(files, func(o found) bool { return o.path+filepath.Ext(m.path) == m.path })
-	if slices.Index(files, m) > 0 && !beingPacked && !t.skipToEnd && !t.inNewDir(original) && !t.mayBeReadByOthers(original) {
+	if slices.Index(files, m) > 0 && !m.beingPacked() && !t.skipToEnd && !t.inNewDir(original) && !t.mayBeReadByOthers(original) {
 		r.finish(id)
 		t.addUnseen(m, sample{identity: id}, m.size)
 	}
@@ -297,6 +302,12 @@ func (t *taildir) noteUnreadable(m found, original string) {
 
 func (t *taildir) warnUnreadable(m found) {
 	t.log.Warn("cannot read rotated log; it may have lines that were not delivered", "file", m.path)
+}
+
+// beingPacked reports whether m is a compressed file whose original is still there.
+func (m found) beingPacked() bool {
+	_, err := os.Lstat(unpacked(m.path))
+	return err == nil && unpacked(m.path) != m.path
 }
 
 // changed reports whether the file is no longer as it was found.
