@@ -26,6 +26,8 @@ type identity struct {
 	FirstMTime int64 `json:"firstMtime,omitempty"`
 	// Rotated says that this is of a rotated file, so another file with a longer prefix is another log.
 	Rotated bool `json:"rotated,omitempty"`
+	// Followed says that another stream has that file and delivers it, also after its next rotation.
+	Followed bool `json:"followed,omitempty"`
 }
 
 func (id identity) end() int64 { return id.Prefix.From + id.Prefix.Len }
@@ -130,6 +132,11 @@ func (t *taildir) isKnown(c sample, path string) bool {
 	return slices.ContainsFunc(t.rotations.finished, same) || t.backlog.hasIdentity(same)
 }
 
+// isTaken reports whether c is known as another log than that of s.
+func (t *taildir) isTaken(c sample, s *storedStream) bool {
+	return !c.is(t.backlog.get(s.name).identity) && t.isKnown(c, s.path)
+}
+
 // findRotated gives s, whose file has lost its content, the identity of the one file that it was rotated to.
 // If little of s was seen, several may fit: then it is the first one since.
 func (t *taildir) findRotated(ctx context.Context, s *storedStream) {
@@ -147,6 +154,7 @@ func (t *taildir) findRotated(ctx context.Context, s *storedStream) {
 		}
 		if fit := t.fitOf(ctx, f, c, s, seen); fit > bestFit || fit == bestFit && c.MTime > best.MTime {
 			best, bestFit = c.identity, fit
+			best.Followed = t.isTaken(c, s) && t.readsAnyway(f.id, f.path, codecOf(f.f, f.path) != nil)
 		}
 		if bestFit == fitsFully {
 			break
@@ -179,7 +187,7 @@ func (t *taildir) fitOf(ctx context.Context, f *tailFile, c sample, s *storedStr
 	if c.contradicts(id) {
 		return fitsNot
 	}
-	taken := !c.is(id) && t.isKnown(c, s.path)
+	taken := t.isTaken(c, s)
 	if taken && pos < c.end() && !t.readsAnyway(f.id, f.path, codecOf(f.f, f.path) != nil) {
 		return fitsNot
 	}

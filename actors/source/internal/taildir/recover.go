@@ -186,7 +186,7 @@ func (t *taildir) readCopies(ctx context.Context, s *storedStream, g *tailGroup,
 		if start, err := c.sample(ctx); err != nil || !start.is(id) || !c.continues(ctx, s) {
 			continue
 		}
-		if t.readsAnyway(c.id, c.path, c.gzip != nil) {
+		if id.Followed || t.readsAnyway(c.id, c.path, c.gzip != nil) {
 			reached = max(reached, c.size)
 		} else if c.size > reached {
 			c.group = g

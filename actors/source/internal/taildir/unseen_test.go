@@ -180,6 +180,21 @@ func TestALogThatHadOnlyItsHeaderContinuesInOneRotatedFile(t *testing.T) {
 	}
 }
 
+func TestALogThatHadOnlyItsHeaderDoesNotRepeatItsSuccessor(t *testing.T) {
+	tl := newTail(t, `.*\.log`)
+	tl.write("app.log", "#\n")
+	tl.do(os.Link(tl.path("app.log"), tl.path("../keeps-the-inode")))
+	tl.start().wants("#")
+	tl.stop()
+	tl.do(os.Remove(tl.path("app.log")))
+	tl.writeAt("app.log", "#\none\n", time.Now())
+	tl.start().wants("#", "one")
+	tl.stop()
+	tl.rotate("create", "app.log.1.gz")
+	tl.start().wantsOnly()
+	tl.wantsLost(0)
+}
+
 func TestACopyThatLacksTheLastLinesOfItsLogRepeatsNothing(t *testing.T) {
 	tl := newTail(t, `.*\.log`)
 	tl.write("app.log", textOf(numbered(0, 300)))
