@@ -46,16 +46,24 @@ export async function eventually(what, check, timeout = 30_000) {
   }
 }
 
-let nextPort = Number(process.env.SLUICE_PORT_BASE ?? 0);
+// Below the kernel's ephemeral ports, which an outgoing connection can take before a node binds them,
+// and below those of internal/freeport.
+let nextPort = Number(process.env.SLUICE_PORT_BASE || 10_000 + Math.floor(Math.random() * 9000));
 
-/** Counts up from SLUICE_PORT_BASE if that is set, and otherwise asks the kernel. */
+/** The next port that nothing listens on. */
 export async function freePort() {
-  if (nextPort) return nextPort++;
-  const server = net.createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address();
-  server.unref().close();
-  return port;
+  for (;;) {
+    const port = nextPort++;
+    const server = net.createServer().listen(port, '127.0.0.1');
+    try {
+      await once(server, 'listening');
+    } catch (error) {
+      if (error.code === 'EADDRINUSE') continue;
+      throw error;
+    }
+    await once(server.close(), 'close');
+    return port;
+  }
 }
 
 /** A directory that is removed at the end. */

@@ -22,10 +22,12 @@ let shared;
 
 /** Starts the cluster and the browser when they are first asked for. */
 export function setUp() {
-  return shared ??= Promise.all([Cluster.start(), launch()]).then(([cluster, browser]) => ({
-    cluster, browser,
+  return shared ??= Cluster.start().then(async (cluster) => ({
+    cluster,
+    browser: await launch(), // only now: after a failed start nothing would close it, and the run would hang
     /** A tab at a hash, logged in as `user` (null: nobody) on `node`, or at another `url` without a login. Further options: theme, width, height. */
     async open(hash = '', { user = 'admin', node = 'n1', url: other, ...options } = {}) {
+      const { browser } = await shared;
       if (other) return openTab(browser, other + hash, options);
       const { url } = cluster.node(node);
       return openTab(browser, `${url}/${hash}`, { session: user && await logIn(url, user), ...options });
