@@ -51,8 +51,8 @@ type Store struct {
 	listed bool
 	// running is set once the agent has started.
 	running bool
-	// unmade is why Dir could not be created.
-	unmade error
+	// mkdirErr is why Dir could not be created.
+	mkdirErr error
 }
 
 // Find chooses the store, moves it to where the configuration says, and reserves it until Release.
@@ -133,8 +133,9 @@ func (s *Store) adopt(c *candidate) error {
 	if c != nil && byRule {
 		s.move(c)
 	}
-	if s.unmade = os.MkdirAll(s.Dir, 0o700); s.unmade != nil {
-		return nil // opening the store fails
+	s.mkdirErr = os.MkdirAll(s.Dir, 0o700)
+	if s.mkdirErr != nil {
+		return nil // opening the store fails, and Explain says why
 	}
 	s.Release, _ = durable.LockDir(s.Dir, syscall.LOCK_EX|syscall.LOCK_NB)
 	if c == nil || byRule && c.claim() > byContent { // else it may be another's, and only a successful start counts
@@ -195,14 +196,13 @@ func (s *Store) Record(a *topologies.Agent) {
 	s.Release() // the store's own lock has taken over
 	s.running = true
 	now := s.search.with(a)
-	r := now.Request
-	if r.Data == "" && !slices.Equal(now.me.Dirs, s.search.me.Dirs) {
-		r.Log.Warn("dataDirs or checkpointDir has changed; the backlog stays in the store's present place until the agent restarts", "store", s.Dir)
+	if now.Data == "" && !slices.Equal(now.me.Dirs, s.search.me.Dirs) {
+		now.Log.Warn("dataDirs or checkpointDir has changed; the backlog stays in the store's present place until the agent restarts", "store", s.Dir)
 	}
 	now.me.Dirs, now.me.MoveDue = s.search.me.Dirs, s.search.me.MoveDue
 	if s.listed {
 		s.record(now)
-	} else if r.Home != "" && len(now.places.Exposed(s.Dir, true)) > 0 {
+	} else if now.Home != "" && len(now.places.Exposed(s.Dir, true)) > 0 {
 		now.places.Record(s.Dir)
 	}
 }
@@ -230,8 +230,8 @@ func (s *Store) record(now *search) {
 
 // Explain adds the next step to the error of a store that is in use, or could not be made.
 func (s *Store) Explain(err error) error {
-	if err != nil && s.search.Data == "" && s.unmade != nil {
-		return fmt.Errorf("create the store %s: %w; make that directory for the agent's user, or name another with --data", s.Dir, s.unmade)
+	if err != nil && s.search.Data == "" && s.mkdirErr != nil {
+		return fmt.Errorf("create the store %s: %w; make that directory for the agent's user, or name another with --data", s.Dir, s.mkdirErr)
 	}
 	if !errors.Is(err, persistence.ErrInUse) || s.search.Data != "" {
 		return err

@@ -47,15 +47,11 @@ func (p *Places) Move(dir string) (now string, err error) {
 
 // Relocate is like Move, for an agent whose Dirs have changed: it takes the store to them.
 func (p *Places) Relocate(dir string, log *slog.Logger) (now string, err error) {
-	for _, r := range withPrefix(p.recordsDir()+"/"+p.agent.Name+".", "") {
-		if left := Follow(r.dir) + movedSuffix; isDir(left) {
-			log.Warn("an interrupted move has left a copy of a store; delete it to free its disk", "copy", left)
-			break
-		}
-	}
+	p.warnOfMovedCopy(log)
 	safe, ok := p.safe(p.own)
-	if i := slices.IndexFunc(p.data, func(c place) bool { return p.emptiedAround(c.dir) == "" }); i >= 0 && !slices.Contains(p.data, safe) && !holds(p.data, dir) {
-		return dir, fmt.Errorf("%s is not writable", nearestDir(p.data[i].dir))
+	wanted := slices.IndexFunc(p.data, func(c place) bool { return p.emptiedAround(c.dir) == "" })
+	if wanted >= 0 && !slices.Contains(p.data, safe) && !holds(p.data, dir) { // safe may be on the disk of checkpointDir
+		return dir, fmt.Errorf("%s is not writable", nearestDir(p.data[wanted].dir))
 	}
 	right := slices.DeleteFunc(slices.Clone(p.own), func(c place) bool {
 		return c.avoided || slices.Contains(p.data, c) != slices.Contains(p.data, safe)
@@ -64,6 +60,16 @@ func (p *Places) Relocate(dir string, log *slog.Logger) (now string, err error) 
 		return dir, nil
 	}
 	return move(dir, safe.dir, log)
+}
+
+// warnOfMovedCopy names the original that stays if a move is killed in its last step.
+func (p *Places) warnOfMovedCopy(log *slog.Logger) {
+	for _, r := range withPrefix(p.recordsDir()+"/"+p.agent.Name+".", "") {
+		if left := Follow(r.dir) + movedSuffix; isDir(left) {
+			log.Warn("an interrupted move has left a copy of a store; delete it to free its disk", "copy", left)
+			return
+		}
+	}
 }
 
 func move(dir, to string, log *slog.Logger) (now string, err error) {

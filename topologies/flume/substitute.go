@@ -3,13 +3,12 @@ package flume
 import (
 	"errors"
 	"fmt"
-	"os"
-	"os/user"
 	"runtime"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/javaprops"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
 
@@ -172,7 +171,7 @@ func (s *substitutor) prefixed(prefix, name string) (string, bool) {
 		found, ok = s.env[name]
 	case "sys":
 		if found, ok = s.sys[name]; !ok {
-			found, ok = systemProperty(name)
+			found, ok = javaprops.BuiltIn(name)
 		}
 	case "java":
 		found, ok = platform(name)
@@ -182,29 +181,6 @@ func (s *substitutor) prefixed(prefix, name string) (string, bool) {
 		ok = false
 	}
 	return found, ok
-}
-
-// systemProperty is what Java's virtual machine always tells, where no option -D
-// says otherwise.
-func systemProperty(name string) (string, bool) {
-	var found string
-	var err error
-	switch name {
-	case "user.home":
-		found, err = os.UserHomeDir()
-	case "user.name":
-		var u *user.User
-		if u, err = user.Current(); err == nil {
-			found = u.Username
-		}
-	case "user.dir":
-		found, err = os.Getwd()
-	case "java.io.tmpdir":
-		found = "/tmp" // whatever TMPDIR says
-	case "file.separator":
-		found = "/"
-	}
-	return found, err == nil && found != ""
 }
 
 // platform answers ${java:…} with what runs instead of Java.

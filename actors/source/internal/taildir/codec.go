@@ -15,20 +15,20 @@ const zstdWindowMax = 128 << 20
 
 // codec is a format of compressed files, known by their first bytes.
 type codec struct {
-	name  string
-	magic string
-	open  compression.Decoder // nil for zip, whose index is at its end
+	name   string
+	magic  string
+	reader func(*os.File) (io.ReadCloser, error)
 }
 
 var (
-	gzipCodec = &codec{"gzip", "\x1f\x8b\x08", compression.OpenGzip}
+	gzipCodec = &codec{"gzip", "\x1f\x8b\x08", streamed(compression.OpenGzip)}
 	codecs    = []*codec{
 		gzipCodec,
-		{"bzip2", "BZh", compression.OpenBzip2},
-		{"lz4", "\x04\x22\x4d\x18", compression.OpenLZ4},
-		{"zstd", "\x28\xb5\x2f\xfd", compression.ZstdDecoder(zstdWindowMax)},
-		{"xz", "\xfd7zXZ\x00", compression.OpenXZ},
-		{"zip", "PK\x03\x04", nil},
+		{"bzip2", "BZh", streamed(compression.OpenBzip2)},
+		{"lz4", "\x04\x22\x4d\x18", streamed(compression.OpenLZ4)},
+		{"zstd", "\x28\xb5\x2f\xfd", streamed(compression.ZstdDecoder(zstdWindowMax))},
+		{"xz", "\xfd7zXZ\x00", streamed(compression.OpenXZ)},
+		{"zip", "PK\x03\x04", openZip},
 	}
 	// bzip2Start has the number of the first block too, or of the end: a log may begin with BZh.
 	bzip2Start = regexp.MustCompile(`^BZh[1-9](1AY&SY|\x17rE8P)`)
@@ -50,10 +50,15 @@ func codecOf(file *os.File, name string) *codec {
 	return nil
 }
 
-func (c *codec) reader(file *os.File) (io.ReadCloser, error) {
-	if c.open != nil {
-		return c.open(bufio.NewReaderSize(io.NewSectionReader(file, 0, math.MaxInt64), 64<<10))
+// streamed reads a file from its start, whatever its offset.
+func streamed(open compression.Decoder) func(*os.File) (io.ReadCloser, error) {
+	return func(file *os.File) (io.ReadCloser, error) {
+		return open(bufio.NewReaderSize(io.NewSectionReader(file, 0, math.MaxInt64), 64<<10))
 	}
+}
+
+// openZip needs the file's size, since the index is at its end.
+func openZip(file *os.File) (io.ReadCloser, error) {
 	info, err := file.Stat()
 	if err != nil {
 		return nil, err

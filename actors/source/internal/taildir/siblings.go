@@ -88,8 +88,10 @@ func (x inodeIndex) siblings(dir string) *siblings {
 	if d.siblings == nil {
 		d.siblings = &siblings{slices.SortedFunc(maps.Values(d.files), olderFirst), map[string][]found{}}
 		for _, m := range d.siblings.byTime {
-			for _, name := range slices.Compact([]string{originalName(m.path), indexedName(m.path)}) {
-				d.siblings.byOriginal[name] = append(d.siblings.byOriginal[name], m)
+			name := originalName(m.path)
+			d.siblings.byOriginal[name] = append(d.siblings.byOriginal[name], m)
+			if indexed := indexedName(m.path); indexed != "" && indexed != name {
+				d.siblings.byOriginal[indexed] = append(d.siblings.byOriginal[indexed], m)
 			}
 		}
 	}

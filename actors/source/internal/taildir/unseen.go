@@ -38,7 +38,7 @@ type rotations struct {
 	unsaved  bool // finished has changed
 	// oldPrints is finished as an earlier version has saved it: the length and sum of fingerprints.
 	oldPrints [][2]uint64
-	// formerLogs are the paths that have had a stream.
+	// formerLogs are paths that have had a stream. All are forgotten when they far outnumber the files.
 	formerLogs map[string]bool
 	// accounted has the files of the last check that need no other.
 	accounted map[found]bool

@@ -1,7 +1,6 @@
 package log4j
 
 import (
-	"cmp"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/internal/javaprops"
 )
 
 // maxValueBytes ends the expansion of variables that contain each other.
@@ -103,28 +103,18 @@ func (v variables) lookupIn(prefix, name string) (string, bool) {
 
 // builtIn returns what the JVM and log4j define themselves, or "".
 func builtIn(name string) (value string) {
+	if value, ok := javaprops.BuiltIn(name); ok {
+		return value
+	}
 	switch name {
-	case "user.home":
-		value = cmp.Or(os.Getenv("HOME"), account().HomeDir)
-	case "user.dir":
-		value, _ = os.Getwd()
-	case "user.name":
-		value = cmp.Or(account().Username, os.Getenv("USER"))
-	case "java.io.tmpdir":
-		value = "/tmp"
-	case "file.separator":
-		value = "/"
+	case "user.home": // cron and service managers need not set $HOME
+		if account, err := user.Current(); err == nil {
+			value = account.HomeDir
+		}
+	case "user.name": // a container's user may have no account
+		value = os.Getenv("USER")
 	case "hostName":
 		value, _ = os.Hostname()
 	}
 	return value
-}
-
-// account is this process's entry in the user database, which may have none. Cron and service
-// managers need not set $USER or $HOME.
-func account() user.User {
-	if u, err := user.Current(); err == nil {
-		return *u
-	}
-	return user.User{}
 }
