@@ -83,6 +83,7 @@ func component(c kinds.Category, name, typ string, texts map[string]string) topo
 }
 
 func TestAnAgentsStoreLiesWhereItsConfigurationKeepsState(t *testing.T) {
+	home := t.TempDir() // the place depends on what the user may write
 	file := component(kinds.Channel, "c2", "file", map[string]string{"checkpointDir": "~/cp"})
 	memory := component(kinds.Channel, "c1", "memory", nil)
 	tail := component(kinds.Source, "r1", "TAILDIR", map[string]string{"positionFile": "/var/pos/p.json"})
@@ -91,12 +92,12 @@ func TestAnAgentsStoreLiesWhereItsConfigurationKeepsState(t *testing.T) {
 		agent topologies.Agent
 		want  string
 	}{
-		{"file channel", topologies.Agent{Name: "a1", Channels: []topologies.Component{memory, file}, Sources: []topologies.Component{tail}}, "/home/u/cp.sluice"},
+		{"file channel", topologies.Agent{Name: "a1", Channels: []topologies.Component{memory, file}, Sources: []topologies.Component{tail}}, home + "/cp.sluice"},
 		{"position file", topologies.Agent{Name: "a1", Channels: []topologies.Component{memory}, Sources: []topologies.Component{tail}}, "/var/pos/sluice-a1"},
-		{"neither", topologies.Agent{Name: "a1", Channels: []topologies.Component{memory}}, "/home/u/.flume/sluice/a1"},
+		{"neither", topologies.Agent{Name: "a1", Channels: []topologies.Component{memory}}, home + "/.flume/sluice/a1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got, why, err := config.AgentDir(&c.agent, "/home/u")
+			got, why, err := config.AgentDir(&c.agent, home)
 			if err != nil || got != c.want || !strings.HasPrefix(why, "new, ") {
 				t.Errorf("got %q (%s), %v; want %q, new", got, why, err, c.want)
 			}
