@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -27,7 +28,8 @@ func (f *agentFlags) findStore(cmd *cobra.Command, cfg config.Node, def deploy.D
 		Home: home, Data: cfg.Dir, KeyFile: cfg.EncryptionKeyFile, Drain: cfg.Drain, DryRun: f.dryRun,
 		Log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel),
 	})
-	if errors.Is(err, context.Canceled) || errors.Is(err, persistence.ErrInUse) { // while it waited for its predecessor
+	// A wait for the predecessor, or a disk, is no fault of the configuration, and a restart may succeed.
+	if _, onDisk := errors.AsType[*fs.PathError](err); onDisk || errors.Is(err, context.Canceled) || errors.Is(err, persistence.ErrInUse) {
 		return nil, err
 	}
 	if err != nil {

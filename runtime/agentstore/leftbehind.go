@@ -3,7 +3,6 @@ package agentstore
 import (
 	"cmp"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"slices"
@@ -84,7 +83,7 @@ func (s *search) held(c *candidate, stake stake) (held []string) {
 	if events := backlog(state); events > 0 {
 		held = append(held, plural.WithCommas(events, "undelivered event"))
 	}
-	if stake.events && hasStagedFiles(c.Dir) {
+	if stake.events && !lastWrite(c.Dir, "staging/*/*/*").IsZero() {
 		held = append(held, "files that wait for upload")
 	}
 	return held
@@ -129,9 +128,4 @@ func hasDeadLetters(store string) bool {
 		info, err := os.Stat(queues.InFile(name).Path())
 		return err == nil && info.Size() > 0
 	})
-}
-
-func hasStagedFiles(store string) bool {
-	files, _ := fs.Glob(os.DirFS(store), "staging/*/*/*") // fails only for a bad pattern
-	return len(files) > 0
 }

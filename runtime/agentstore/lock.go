@@ -23,8 +23,9 @@ func inUse(store string) bool {
 	return durable.Locked(store) || durable.Locked(filepath.Join(store, "lock"))
 }
 
-// lockAndScan lets agents that start at the same time choose their stores in turn.
-func (s *search) lockAndScan(ctx context.Context) (unlock func(), err error) {
+// lockAndScan lets agents that start at the same time choose their stores in turn. With wait, the
+// stopping agents end first whose stores may become this one's.
+func (s *search) lockAndScan(ctx context.Context, wait bool) (unlock func(), err error) {
 	dir := s.shared.Home()
 	if !s.DryRun && os.MkdirAll(dir, 0o700) != nil && s.shared.Usable() { // a service user may have no home to write to
 		dir = filepath.Dir(s.shared.First().Dir)
@@ -35,16 +36,9 @@ func (s *search) lockAndScan(ctx context.Context) (unlock func(), err error) {
 		return nil, cmp.Or(ctx.Err(), err)
 	}
 	s.scan()
-	return unlock, nil
-}
-
-// afterPredecessors is lockAndScan once the stopping agents have ended whose stores may become this
-// one's. The daemon itself waits for an agent that is restarted unchanged.
-func (s *search) afterPredecessors(ctx context.Context) (unlock func(), err error) {
-	unlock, err = s.lockAndScan(ctx)
 	dirs := predecessors(s.stores)
-	if err != nil || s.DryRun || len(dirs) == 0 {
-		return unlock, err
+	if !wait || len(dirs) == 0 {
+		return unlock, nil
 	}
 	unlock()
 	err = task.All(dirs, len(dirs), func(dir string) error {
@@ -55,5 +49,5 @@ func (s *search) afterPredecessors(ctx context.Context) (unlock func(), err erro
 	if err != nil {
 		return nil, err
 	}
-	return s.lockAndScan(ctx)
+	return s.lockAndScan(ctx, false)
 }

@@ -108,7 +108,7 @@ func choose(stores []*candidate) *candidate {
 // predecessors are the running stores whose stop could change the outcome.
 func predecessors(stores []*candidate) (dirs []string) {
 	if c := choose(stores); c != nil && c.sameName && c.sameSources && !c.dirsChanged {
-		return nil
+		return nil // the daemon itself waits for an agent that is restarted unchanged
 	}
 	for _, c := range stores {
 		if c.running && (c.claim() != noClaim || c.isVariant() || c.sharesSource) {

@@ -51,14 +51,12 @@ type Store struct {
 	listed bool
 	// running is set once the agent has started.
 	running bool
-	// mkdirErr is why Dir could not be created.
-	mkdirErr error
 }
 
 // Find chooses the store, moves it to where the configuration says, and reserves it until Release.
 // If the same agent runs already, it returns that store, and opening it fails.
 func Find(ctx context.Context, r Request) (*Store, error) {
-	search := newSearch(r)
+	search := newSearch(r, r.Agent)
 	s := &Store{search: search, Release: func() {}}
 	if r.Data != "" {
 		s.Dir, s.Why = absolute(r.Data), "--data"
@@ -68,7 +66,7 @@ func Find(ctx context.Context, r Request) (*Store, error) {
 		}
 		return s, s.take(search.at(s.Dir))
 	}
-	unlock, err := search.afterPredecessors(ctx)
+	unlock, err := search.lockAndScan(ctx, !r.DryRun)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +100,7 @@ func (s *Store) take(c *candidate) error {
 	s.search.me.MoveDue = c != nil && c.dirsChanged
 	if s.listed && !r.DryRun && !inUse(s.Dir) {
 		if err := s.adopt(c); err != nil {
-			return fmt.Errorf("take over the store %s: %w", s.Dir, err)
+			return err
 		}
 	}
 	s.Warnings = places.Exposed(s.Dir, r.Data != "" || !r.DryRun)
@@ -122,7 +120,7 @@ func (s *Store) adopt(c *candidate) error {
 	byRule := s.search.Data == ""
 	if c != nil && c.name != "" && !c.sameName && !c.sibling && (c.sharesSource || c.claim() != noClaim) {
 		if err := s.rename(c); err != nil {
-			return err
+			return fmt.Errorf("take over the store %s: %w", s.Dir, err)
 		}
 	}
 	last, _ := readOwner(s.Dir, s.search.Agent.Name)
@@ -133,9 +131,8 @@ func (s *Store) adopt(c *candidate) error {
 	if c != nil && byRule {
 		s.move(c)
 	}
-	s.mkdirErr = os.MkdirAll(s.Dir, 0o700)
-	if s.mkdirErr != nil {
-		return nil // opening the store fails, and Explain says why
+	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
+		return fmt.Errorf("create the store %s: %w; make that directory for the agent's user, or name another with --data", s.Dir, err)
 	}
 	s.Release, _ = durable.LockDir(s.Dir, syscall.LOCK_EX|syscall.LOCK_NB)
 	if c == nil || byRule && c.claim() > byContent { // else it may be another's, and only a successful start counts
@@ -183,7 +180,7 @@ func (s *Store) CheckReload(a *topologies.Agent) error {
 	if !s.running || s.search.Data != "" {
 		return nil
 	}
-	now := s.search.with(a)
+	now := newSearch(s.search.Request, a)
 	now.scan()
 	if own := now.at(s.Dir); own != nil {
 		return now.refusal(own)
@@ -195,7 +192,7 @@ func (s *Store) CheckReload(a *topologies.Agent) error {
 func (s *Store) Record(a *topologies.Agent) {
 	s.Release() // the store's own lock has taken over
 	s.running = true
-	now := s.search.with(a)
+	now := newSearch(s.search.Request, a)
 	if now.Data == "" && !slices.Equal(now.me.Dirs, s.search.me.Dirs) {
 		now.Log.Warn("dataDirs or checkpointDir has changed; the backlog stays in the store's present place until the agent restarts", "store", s.Dir)
 	}
@@ -228,11 +225,8 @@ func (s *Store) record(now *search) {
 	}
 }
 
-// Explain adds the next step to the error of a store that is in use, or could not be made.
+// Explain adds the next step to the error of a store that is in use.
 func (s *Store) Explain(err error) error {
-	if err != nil && s.search.Data == "" && s.mkdirErr != nil {
-		return fmt.Errorf("create the store %s: %w; make that directory for the agent's user, or name another with --data", s.Dir, s.mkdirErr)
-	}
 	if !errors.Is(err, persistence.ErrInUse) || s.search.Data != "" {
 		return err
 	}

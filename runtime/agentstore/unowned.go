@@ -17,7 +17,10 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-const positionFileBytesMax = 16 << 20
+const (
+	positionHashes       = "taildir-position.sha256"
+	positionFileBytesMax = 16 << 20
+)
 
 // fits is the migration from the releases that recorded no owner and went by the name alone. Their
 // store stays with an agent whose sources can have run there, and which can deliver its events.
@@ -45,8 +48,8 @@ func (s *search) fits(c *candidate) bool {
 
 // canHaveRun compares a source with what TAILDIR and spooldir leave behind.
 func (s *search) canHaveRun(source topologies.Component, store string, state *persistence.AgentState) bool {
-	hashFile := filepath.Join(store, "agents", s.Agent.Name, source.Name, "taildir-position.sha256")
-	hashes, _ := os.ReadFile(hashFile) // a kill can come before the first write
+	own := filepath.Join(store, "agents", s.Agent.Name, source.Name)
+	hashes, _ := os.ReadFile(filepath.Join(own, positionHashes)) // a kill can come before the first write
 	wrote := func(path string) bool {
 		text, _ := bounded.ReadRegular(path, positionFileBytesMax)
 		return len(text) > 0 && bytes.Contains(hashes, fmt.Appendf(nil, "%x", sha256.Sum256(text)))
@@ -67,8 +70,8 @@ func (s *search) canHaveRun(source topologies.Component, store string, state *pe
 		return len(logs) == 0
 	}
 	// If the store was opened and took events after TAILDIR last wrote, the source had changed its kind by then.
-	last := modified(hashFile)
-	return last.Before(modified(filepath.Join(store, "lock"))) && last.UnixMilli() < state.LastEventMillis
+	last := lastWrite(own, positionHashes)
+	return last.Before(lastWrite(store, "lock")) && last.UnixMilli() < state.LastEventMillis
 }
 
 // tailedLogs are the paths in TAILDIR's checkpoints.
