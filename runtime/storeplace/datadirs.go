@@ -46,9 +46,11 @@ func (p *Places) addDataDirs(c topologies.Component) {
 		return other.Name != c.Name && hasDataDirs(other)
 	})
 	for _, dir := range p.dataDirsOf(c) {
-		inside := place{dir: filepath.Join(dir, "sluice-"+p.agent.Name), why: "in dataDirs of channel " + c.Name}
-		beside := place{dir: dir + besideSuffix, why: "beside dataDirs of channel " + c.Name, volume: dir}
-		inside.avoided = several && beside.fitsVolume() && creatable(beside.dir)
+		inside := Entry{Dir: filepath.Join(dir, "sluice-"+p.agent.Name), Why: "in dataDirs of channel " + c.Name}
+		beside := Entry{Dir: dir + besideSuffix, Why: "beside dataDirs of channel " + c.Name}
+		if several && fitsVolume(beside.Dir) && creatable(beside.Dir) {
+			p.avoided = append(p.avoided, inside)
+		}
 		p.data = append(p.data, inside, beside)
 		p.dataDirs = append(p.dataDirs, dir)
 	}
@@ -78,6 +80,6 @@ func sameDisk(a, b string) bool {
 	return unix.Stat(nearestDir(a), &one) != nil || unix.Stat(nearestDir(b), &two) != nil || one.Dev == two.Dev
 }
 
-func holds(places []place, dir string) bool {
-	return slices.ContainsFunc(places, func(c place) bool { return c.dir == dir || durable.SameFile(c.dir, dir) })
+func holds(places []Entry, dir string) bool {
+	return slices.ContainsFunc(places, func(c Entry) bool { return c.Dir == dir || durable.SameFile(c.Dir, dir) })
 }

@@ -20,46 +20,43 @@ type Found struct {
 // Stores lists each store that can be found from here once, whoever owns it. missing tells of a
 // pointer in a checkpointDir that leads to nothing.
 func (p *Places) Stores() (all []Found, missing error) {
-	var mine []place
+	var mine []Entry
 	own, shared := p.Split()
 	if own != nil {
 		mine, missing = own.ownStores()
 	}
 	_, defaults := Of(&topologies.Agent{Name: p.agent.Name, Sources: p.agent.Sources}, p.home).Split()
-	var byName []place
-	for _, e := range append(shared.Entries(), defaults.Entries()...) {
-		byName = append(byName, place{dir: e.Dir, why: e.Why})
-	}
+	byName := append(shared.Entries(), defaults.Entries()...)
 	others := withPrefix(p.recordsDir()+"/", "where it was")
 	for _, dir := range shared.OfAnyAgent() {
 		name, tag, tagged := strings.Cut(strings.TrimPrefix(filepath.Base(dir), "sluice-"), ".")
 		if isDir(filepath.Join(dir, "agents", name)) && (!tagged || tagForm.MatchString("."+tag)) { // else it is set aside, as in a1.bak
-			others = append(others, place{dir: dir, why: "where it was"})
+			others = append(others, Entry{Dir: dir, Why: "where it was"})
 		}
 	}
 	for _, c := range directories(slices.Concat(mine, byName, others)) {
-		isMine, inside := holds(mine, c.dir), holds(p.own, c.dir)
-		all = append(all, Found{Entry: c.entry(), Inside: isMine && inside, Linked: isMine && !inside, Default: !isMine && holds(byName, c.dir)})
+		isMine, inside := holds(mine, c.Dir), holds(p.own, c.Dir)
+		all = append(all, Found{Entry: c, Inside: isMine && inside, Linked: isMine && !inside, Default: !isMine && holds(byName, c.Dir)})
 	}
 	return all, missing
 }
 
 // withPrefix lists the entries of one directory whose paths begin with prefix.
-func withPrefix(prefix, why string) (found []place) {
+func withPrefix(prefix, why string) (found []Entry) {
 	parent, name := filepath.Split(prefix)
 	entries, _ := os.ReadDir(parent) // a missing directory has none
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), name) {
-			found = append(found, place{dir: parent + e.Name(), why: why})
+			found = append(found, Entry{Dir: parent + e.Name(), Why: why})
 		}
 	}
 	return found
 }
 
 // directories are those that places are or point to, each once.
-func directories(places []place) (found []place) {
+func directories(places []Entry) (found []Entry) {
 	for _, p := range places {
-		if p.dir = Follow(p.dir); isDir(p.dir) && !holds(found, p.dir) {
+		if p.Dir = Follow(p.Dir); isDir(p.Dir) && !holds(found, p.Dir) {
 			found = append(found, p)
 		}
 	}

@@ -39,7 +39,7 @@ func (p *Places) Move(dir string) (now string, err error) {
 	if p.emptiedAround(dir) == "" || !ok || !isDir(dir) {
 		return dir, nil
 	}
-	if now, err = move(dir, safe.dir, slog.New(slog.DiscardHandler)); now != dir {
+	if now, err = move(dir, safe.Dir, slog.New(slog.DiscardHandler)); now != dir {
 		err = errors.Join(err, point(dir, now))
 	}
 	return now, err
@@ -49,23 +49,23 @@ func (p *Places) Move(dir string) (now string, err error) {
 func (p *Places) Relocate(dir string, log *slog.Logger) (now string, err error) {
 	p.warnOfMovedCopy(log)
 	safe, ok := p.safe(p.own)
-	wanted := slices.IndexFunc(p.data, func(c place) bool { return p.emptiedAround(c.dir) == "" })
+	wanted := slices.IndexFunc(p.data, func(c Entry) bool { return p.emptiedAround(c.Dir) == "" })
 	if wanted >= 0 && !slices.Contains(p.data, safe) && !holds(p.data, dir) { // safe may be on the disk of checkpointDir
-		return dir, fmt.Errorf("%s is not writable", nearestDir(p.data[wanted].dir))
+		return dir, fmt.Errorf("%s is not writable", nearestDir(p.data[wanted].Dir))
 	}
-	right := slices.DeleteFunc(slices.Clone(p.own), func(c place) bool {
-		return c.avoided || slices.Contains(p.data, c) != slices.Contains(p.data, safe)
+	right := slices.DeleteFunc(slices.Clone(p.own), func(c Entry) bool {
+		return slices.Contains(p.avoided, c) || slices.Contains(p.data, c) != slices.Contains(p.data, safe)
 	})
 	if !ok || holds(right, dir) || !isDir(dir) || isLink(dir) {
 		return dir, nil
 	}
-	return move(dir, safe.dir, log)
+	return move(dir, safe.Dir, log)
 }
 
 // warnOfMovedCopy names the original that stays if a move is killed in its last step.
 func (p *Places) warnOfMovedCopy(log *slog.Logger) {
 	for _, r := range withPrefix(p.recordsDir()+"/"+p.agent.Name+".", "") {
-		if left := Follow(r.dir) + movedSuffix; isDir(left) {
+		if left := Follow(r.Dir) + movedSuffix; isDir(left) {
 			log.Warn("an interrupted move has left a copy of a store; delete it to free its disk", "copy", left)
 			return
 		}

@@ -169,7 +169,7 @@ func TestAStoreAvoidsEveryCheckpointDirOrIsWarnedOf(t *testing.T) {
 	if p := placesOf("c"); len(p.Exposed("c/store", true)) != 1 || len(p.Exposed("c/sluice", false))+len(p.Exposed("c.sluice", true)) != 0 {
 		t.Error("want a warning only for --data in checkpointDir")
 	}
-	if _, err := os.Stat("/dev/shm"); errors.Is(err, fs.ErrNotExist) || (place{dir: "/dev/shm.sluice", volume: "/dev/shm"}).fitsVolume() {
+	if _, err := os.Stat("/dev/shm"); errors.Is(err, fs.ErrNotExist) || fitsVolume("/dev/shm.sluice") {
 		t.Skip("needs a mount point")
 	}
 	must(t, os.Symlink("/dev/shm", "volume")) // it is only looked at

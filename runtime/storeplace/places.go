@@ -24,15 +24,10 @@ import (
 // besideSuffix makes the name of a store of the directory that it lies beside.
 const besideSuffix = ".sluice"
 
-// place is a path where a store, or a pointer to it, may lie.
-type place struct {
-	dir string
-	why string // for people; empty for a place that only holds pointers
-	// volume, if set, is a directory whose file system a new store must share: its parent
-	// may be that of a container, which does not last.
-	volume string
-	// avoided is set where a store may lie, but another place on that disk is better.
-	avoided bool
+// Entry is a path where a store, or a pointer to it, may lie.
+type Entry struct {
+	Dir string
+	Why string // for people; empty for a place that only holds pointers
 }
 
 // Places are those that an agent's configuration names.
@@ -40,15 +35,16 @@ type Places struct {
 	agent *topologies.Agent
 	home  string
 	// own are named by channels, in order of preference. They begin with those in data.
-	own  []place
-	data []place
+	own     []Entry
+	data    []Entry
+	avoided []Entry // of data: a store may lie there, but another place on that disk is better
 	// pointers bear the agent's name, since a checkpointDir may become another agent's; the
 	// dot keeps them apart from stores, as no agent has one in its name.
-	pointers []place
+	pointers []Entry
 	// Agents of one name may share the directory of their position files, and the home
 	// directory: these count only where a channel on disk names no checkpointDir, or
 	// nothing else is named.
-	shared         []place
+	shared         []Entry
 	checkpointDirs []string // as named by file channels
 	dataDirs       []string
 	emptied        []string // all that Flume may empty
@@ -70,19 +66,19 @@ func Of(a *topologies.Agent, home string) *Places {
 			p.emptied = append(p.emptied, filepath.Join(home, ".flume", "file-channel", "checkpoint"))
 		} else {
 			p.checkpointDirs = append(p.checkpointDirs, dir)
-			p.own = append(p.own, place{dir: dir + besideSuffix, why: "beside checkpointDir of channel " + c.Name, volume: dir})
-			p.own = append(p.own, place{dir: filepath.Join(dir, "sluice"), why: "in checkpointDir of channel " + c.Name})
+			p.own = append(p.own, Entry{Dir: dir + besideSuffix, Why: "beside checkpointDir of channel " + c.Name})
+			p.own = append(p.own, Entry{Dir: filepath.Join(dir, "sluice"), Why: "in checkpointDir of channel " + c.Name})
 		}
-		p.pointers = append(p.pointers, place{dir: filepath.Join(dir, "sluice."+a.Name)})
+		p.pointers = append(p.pointers, Entry{Dir: filepath.Join(dir, "sluice."+a.Name)})
 	}
 	p.own = slices.Concat(p.data, p.own)
 	if nameless || len(p.own) == 0 {
 		for _, s := range a.Sources {
 			if file := p.path(s.Settings, "positionFile"); file != "" && s.Kind != nil && s.Kind.Name == "taildir" {
-				p.shared = append(p.shared, place{dir: filepath.Join(filepath.Dir(file), "sluice-"+a.Name), why: "beside positionFile of source " + s.Name})
+				p.shared = append(p.shared, Entry{Dir: filepath.Join(filepath.Dir(file), "sluice-"+a.Name), Why: "beside positionFile of source " + s.Name})
 			}
 		}
-		p.shared = append(p.shared, place{dir: filepath.Join(inHome, a.Name), why: "in the home directory"})
+		p.shared = append(p.shared, Entry{Dir: filepath.Join(inHome, a.Name), Why: "in the home directory"})
 	}
 	return p
 }
@@ -114,7 +110,7 @@ func (p *Places) Find() (dir, why string, err error) {
 	}
 	switch {
 	case len(found) == 1:
-		return found[0].dir, found[0].why, nil
+		return found[0].Dir, found[0].Why, nil
 	case len(found) == 0 && err != nil:
 		return "", "", fmt.Errorf("agent %s: %w", p.agent.Name, err)
 	case len(found) == 0:
@@ -123,17 +119,17 @@ func (p *Places) Find() (dir, why string, err error) {
 	}
 	var list []string
 	for _, f := range found {
-		list = append(list, fmt.Sprintf("%s (%s)", f.dir, f.why))
+		list = append(list, fmt.Sprintf("%s (%s)", f.Dir, f.Why))
 	}
 	return "", "", fmt.Errorf("agent %s has %d stores: %s; choose one with --data", p.agent.Name, len(found), strings.Join(list, ", "))
 }
 
 // ownStores are those that the channels' directories lead to.
-func (p *Places) ownStores() (found []place, missing error) {
+func (p *Places) ownStores() (found []Entry, missing error) {
 	found, missing = stores(slices.Concat(p.own, p.pointers))
 	for _, c := range p.all() {
-		if len(found) == 0 && persistence.Exists(c.dir+copiedSuffix) { // a move was interrupted
-			found = []place{{dir: c.dir + copiedSuffix, why: c.why}}
+		if len(found) == 0 && persistence.Exists(c.Dir+copiedSuffix) { // a move was interrupted
+			found = []Entry{{Dir: c.Dir + copiedSuffix, Why: c.Why}}
 		}
 	}
 	if len(found) == 0 && missing == nil {
@@ -145,32 +141,35 @@ func (p *Places) ownStores() (found []place, missing error) {
 // New is the place for a new store.
 func (p *Places) New() Entry {
 	for _, own := range p.own {
-		if isDir(own.dir) && isLink(own.dir) { // the operator has chosen a disk
-			return own.entry()
+		if isDir(own.Dir) && isLink(own.Dir) { // the operator has chosen a disk
+			return own
 		}
 	}
 	if safe, ok := p.safe(p.all()); ok {
-		return safe.entry()
+		return safe
 	}
-	exposed := slices.IndexFunc(p.own, func(own place) bool { return p.emptiedAround(own.dir) != "" })
-	return p.all()[max(exposed, 0)].entry()
+	exposed := slices.IndexFunc(p.own, func(own Entry) bool { return p.emptiedAround(own.Dir) != "" })
+	return p.all()[max(exposed, 0)]
 }
 
-func (p *Places) all() []place { return slices.Concat(p.own, p.shared) }
-
-func (c place) entry() Entry { return Entry{Dir: c.dir, Why: c.why} }
+func (p *Places) all() []Entry { return slices.Concat(p.own, p.shared) }
 
 // safe is the first place that Flume leaves alone and that can hold a store.
-func (p *Places) safe(places []place) (place, bool) {
+func (p *Places) safe(places []Entry) (Entry, bool) {
 	for _, c := range places {
-		if !c.avoided && p.emptiedAround(c.dir) == "" && (c.volume == "" || c.fitsVolume()) && (len(p.own) == 0 || creatable(c.dir)) {
+		if !slices.Contains(p.avoided, c) && p.emptiedAround(c.Dir) == "" && fitsVolume(c.Dir) && (len(p.own) == 0 || creatable(c.Dir)) {
 			return c, true
 		}
 	}
-	return place{}, false
+	return Entry{}, false
 }
 
-func (c place) fitsVolume() bool { return isDir(c.dir) || sameDisk(c.volume, filepath.Dir(c.dir)) }
+// fitsVolume is false for a new store beside a directory on another file system: its parent
+// may be that of a container, which does not last.
+func fitsVolume(dir string) bool {
+	volume, beside := strings.CutSuffix(dir, besideSuffix)
+	return !beside || isDir(dir) || sameDisk(volume, filepath.Dir(dir))
+}
 
 // creatable reports whether dir, or the nearest directory above it that exists, is writable.
 func creatable(dir string) bool { return unix.Access(nearestDir(dir), unix.W_OK|unix.X_OK) == nil }
@@ -211,25 +210,25 @@ func (p *Places) Exposed(dir string, fixed bool) []topologies.Fault {
 
 // stores are the places where a store is, each once. missing tells of a pointer or link that
 // leads to nothing, as to a disk that is not mounted.
-func stores(places []place) (found []place, missing error) {
+func stores(places []Entry) (found []Entry, missing error) {
 	for _, p := range places {
-		to := Follow(p.dir)
-		pointer := to != p.dir
-		if link, err := os.Readlink(p.dir); err == nil && (p.why == "" || !isDir(p.dir)) {
+		to := Follow(p.Dir)
+		pointer := to != p.Dir
+		if link, err := os.Readlink(p.Dir); err == nil && (p.Why == "" || !isDir(p.Dir)) {
 			to, pointer = link, true
 			if !filepath.IsAbs(link) {
-				to = filepath.Join(filepath.Dir(p.dir), link)
+				to = filepath.Join(filepath.Dir(p.Dir), link)
 			}
 			to = Follow(to)
 		}
 		// A pointer beside checkpointDir stays behind when an operator clears the channel.
-		leftover := p.volume != "" && !isLink(p.dir)
+		leftover := p.Why != "" && strings.HasSuffix(p.Dir, besideSuffix) && !isLink(p.Dir)
 		switch {
 		case !persistence.Exists(to) && pointer && !leftover:
-			missing = fmt.Errorf("the store %s is missing or unreadable, and with it any events that were not delivered: restore it, or delete %s to start with an empty store", to, p.dir)
+			missing = fmt.Errorf("the store %s is missing or unreadable, and with it any events that were not delivered: restore it, or delete %s to start with an empty store", to, p.Dir)
 		case !persistence.Exists(to), holds(found, to):
 		case pointer:
-			found = append(found, place{dir: to, why: p.dir + " leads there"})
+			found = append(found, Entry{Dir: to, Why: p.Dir + " leads there"})
 		default:
 			found = append(found, p)
 		}

@@ -54,19 +54,19 @@ func point(path, store string) error {
 func (p *Places) Link(store string) error {
 	var errs []error
 	for _, pointer := range p.pointers {
-		dir := filepath.Dir(pointer.dir)
+		dir := filepath.Dir(pointer.Dir)
 		// Scripts name the store by its places in older versions.
 		if slices.Index(p.checkpointDirs, dir) == 0 && holds(p.data, store) {
 			_ = point(dir+besideSuffix, store) // the parent need not be writable
 		}
 		if Follow(dir+besideSuffix) == store {
-			if isLink(pointer.dir) {
-				errs = append(errs, os.Remove(pointer.dir))
+			if isLink(pointer.Dir) {
+				errs = append(errs, os.Remove(pointer.Dir))
 			}
-			pointer.dir = filepath.Join(dir, "sluice")
+			pointer.Dir = filepath.Join(dir, "sluice")
 		}
 		if !durable.SameFile(dir, filepath.Dir(store)) || len(p.own) == 0 {
-			errs = append(errs, point(pointer.dir, store))
+			errs = append(errs, point(pointer.Dir, store))
 		}
 	}
 	p.Record(store)
@@ -78,7 +78,7 @@ func (p *Places) Link(store string) error {
 func (p *Places) Unlink(store string, formerDirs []string) {
 	for _, dir := range append(p.Dirs(), formerDirs...) {
 		inside, former := filepath.Join(dir, "sluice"), !slices.Contains(p.Dirs(), dir)
-		for _, pointer := range []string{inside, inside + "." + p.agent.Name, dir + besideSuffix, p.record(dir).dir} {
+		for _, pointer := range []string{inside, inside + "." + p.agent.Name, dir + besideSuffix, p.record(dir).Dir} {
 			if to := Follow(pointer); to != pointer && durable.SameFile(to, store) == former {
 				_ = os.Remove(pointer) // one that stays makes a start ask
 			}
@@ -88,13 +88,13 @@ func (p *Places) Unlink(store string, formerDirs []string) {
 
 func (p *Places) recordsDir() string { return filepath.Join(p.home, ".flume", "sluice", ".stores") }
 
-func (p *Places) record(dir string) place {
+func (p *Places) record(dir string) Entry {
 	name := fmt.Sprintf("%s.%.8x", p.agent.Name, sha256.Sum256([]byte(dir)))
-	return place{dir: filepath.Join(p.recordsDir(), name)}
+	return Entry{Dir: filepath.Join(p.recordsDir(), name)}
 }
 
 // records are pointers in the home directory, one for each of Dirs. They outlast what Flume deletes.
-func (p *Places) records() (records []place) {
+func (p *Places) records() (records []Entry) {
 	for _, dir := range p.Dirs() {
 		records = append(records, p.record(dir))
 	}
@@ -104,14 +104,14 @@ func (p *Places) records() (records []place) {
 // Record notes store in the home directory, for Vanished and Stores.
 func (p *Places) Record(store string) {
 	for _, r := range append(p.records(), p.record(store)) {
-		_ = point(r.dir, store) // a service user may have no home to write to
+		_ = point(r.Dir, store) // a service user may have no home to write to
 	}
 }
 
 // Vanished returns a recorded store that is gone with its pointers, if dir holds none, or "".
 func (p *Places) Vanished(dir string) string {
 	for _, r := range p.records() {
-		if to := Follow(r.dir); to != r.dir && !persistence.Exists(to) && !persistence.Exists(dir) {
+		if to := Follow(r.Dir); to != r.Dir && !persistence.Exists(to) && !persistence.Exists(dir) {
 			return to
 		}
 	}

@@ -36,7 +36,7 @@ func (p *Places) Split() (own *Places, shared Shared) {
 func (s Shared) Home() string { return filepath.Join(s.all.home, ".flume", "sluice") }
 
 func (s Shared) pointer() string        { return filepath.Join(s.Home(), "sluice."+s.all.agent.Name) }
-func (s Shared) isPointer(p place) bool { return p.dir == s.pointer() }
+func (s Shared) isPointer(p Entry) bool { return p.Dir == s.pointer() }
 
 // wantsPointer reports whether the agent has a lasting channel without a checkpointDir.
 func (s Shared) wantsPointer() bool { return slices.ContainsFunc(s.all.pointers, s.isPointer) }
@@ -44,51 +44,44 @@ func (s Shared) wantsPointer() bool { return slices.ContainsFunc(s.all.pointers,
 // Usable reports whether the agent's store may be in a shared place.
 func (s Shared) Usable() bool { return len(s.all.shared) > 0 }
 
-// Entry is a directory in a shared place, or one that a pointer there leads to.
-type Entry struct {
-	Dir, Why string
-}
-
-// Entries lists each directory once, in the order in which Find prefers them.
-func (s Shared) Entries() (entries []Entry) {
-	var all []place
+// Entries lists the directories in shared places, and those that pointers there lead to: each
+// once, in the order in which Find prefers them.
+func (s Shared) Entries() []Entry {
+	var all []Entry
 	if s.wantsPointer() || !s.Usable() {
-		all, _ = stores([]place{{dir: s.pointer()}}) // Missing reports the error
+		all, _ = stores([]Entry{{Dir: s.pointer()}}) // Missing reports the error
 	}
 	for _, p := range s.all.shared {
 		all = append(append(all, p), p.tagged()...)
 	}
-	targets, _ := stores(place{dir: s.pointer()}.tagged())
-	for _, p := range directories(append(all, targets...)) {
-		entries = append(entries, p.entry())
-	}
-	return entries
+	targets, _ := stores(Entry{Dir: s.pointer()}.tagged())
+	return directories(append(all, targets...))
 }
 
 // OfAnyAgent lists the directories that the places with the agent's name would be under other agents' names.
 func (s Shared) OfAnyAgent() (dirs []string) {
-	var all []place
+	var all []Entry
 	for _, p := range slices.Concat(s.all.shared, s.all.own) {
-		if prefix, named := strings.CutSuffix(p.dir, s.all.agent.Name); named {
+		if prefix, named := strings.CutSuffix(p.Dir, s.all.agent.Name); named {
 			all = append(all, withPrefix(prefix, "")...)
 		}
 	}
 	for _, p := range directories(all) {
-		dirs = append(dirs, p.dir)
+		dirs = append(dirs, p.Dir)
 	}
 	return dirs
 }
 
 // tagged lists what has the name of c and a tag.
-func (c place) tagged() []place {
-	return slices.DeleteFunc(withPrefix(c.dir, c.why), func(p place) bool { return !tagForm.MatchString(p.dir[len(c.dir):]) })
+func (c Entry) tagged() []Entry {
+	return slices.DeleteFunc(withPrefix(c.Dir, c.Why), func(p Entry) bool { return !tagForm.MatchString(p.Dir[len(c.Dir):]) })
 }
 
 // Missing returns an error if a pointer or link that has this tag, or none, leads to no store.
 func (s Shared) Missing(tag string) error {
 	places := slices.Clone(s.all.shared)
 	if s.wantsPointer() {
-		places = append(places, place{dir: s.pointer()}, place{dir: s.pointer() + tag})
+		places = append(places, Entry{Dir: s.pointer()}, Entry{Dir: s.pointer() + tag})
 	}
 	_, err := stores(places)
 	return err
@@ -96,8 +89,8 @@ func (s Shared) Missing(tag string) error {
 
 // First is the place of the first store. It needs Usable.
 func (s Shared) First() Entry {
-	i := max(0, slices.IndexFunc(s.all.shared, func(p place) bool { return s.all.emptiedAround(p.dir) == "" }))
-	return s.all.shared[i].entry()
+	i := max(0, slices.IndexFunc(s.all.shared, func(p Entry) bool { return s.all.emptiedAround(p.Dir) == "" }))
+	return s.all.shared[i]
 }
 
 // Link leaves one pointer to store in the home directory, if the agent has a lasting channel
@@ -110,9 +103,9 @@ func (s Shared) Link(store, tag string) error {
 	if err != nil || !durable.SameFile(Follow(s.pointer()+tag), store) {
 		return err
 	}
-	for _, other := range (place{dir: s.pointer()}).tagged() {
-		if other.dir != s.pointer()+tag && !isDir(other.dir) && durable.SameFile(Follow(other.dir), store) {
-			err = errors.Join(err, os.Remove(other.dir))
+	for _, other := range (Entry{Dir: s.pointer()}).tagged() {
+		if other.Dir != s.pointer()+tag && !isDir(other.Dir) && durable.SameFile(Follow(other.Dir), store) {
+			err = errors.Join(err, os.Remove(other.Dir))
 		}
 	}
 	return err
