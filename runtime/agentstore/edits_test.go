@@ -61,6 +61,11 @@ func flows(t *testing.T, home, file string, flows []string) agentstore.Request {
 
 var choice = regexp.MustCompile(`--data (\S+)\n`)
 
+// ownerOfFifthRelease is a step that leaves a store as da169a4f did: without its directories, or a record of itself.
+func ownerOfFifthRelease(store string) string {
+	return `$ rm -r .flume/sluice/.stores; sed -i.old 's/"dirs"/"x"/' ` + store + "/agents/a1/owner.json"
+}
+
 // A step is "$ COMMAND", "backlog" for events in the last store, or "FILE FLOW... = STORE [PLACE]".
 // Stores are numbered as they are made. Before STORE, "first" or "last" expects a refusal and takes that choice.
 func TestAnOperatorsEdits(t *testing.T) {
@@ -96,6 +101,9 @@ func TestAnOperatorsEdits(t *testing.T) {
 		"only dataDirs, edited":           {"f a::data = 1", "backlog", "f a::big = 1 big/sluice-a1"},
 		"a copy with its own directories": {"f a:: = 1", "g a:ck:data = 2", "f a:: = 1"},
 		"likewise, after an upgrade":      {"f a:ck: = 1", `$ sed -i.old 's/"dirs"/"x"/' ck.sluice/agents/a1/owner.json`, "g a:ck2:data = 2", "f a:ck: = 1 ck.sluice"},
+		"an upgrade, then a file channel": {"f journal = 1", ownerOfFifthRelease(".flume/sluice/a1"), "f journal:ck:data = 1 data/sluice-a1"},
+		"an upgrade with dataDirs":        {"f a:: = 1", ownerOfFifthRelease(".flume/sluice/a1"), "f a::data = 1 .flume/sluice/a1", "f a::data = 1 .flume/sluice/a1"},
+		"an upgrade, then other dataDirs": {"f a:ck: = 1", ownerOfFifthRelease("ck.sluice"), "f a:ck:data = 1 ck.sluice", "f a:ck:big = 1 big/sluice-a1"},
 		"two agents in one dataDirs":      {"f a:c1:data = 1", "g b:c2:data = 2", "f a:c1:data = 1", "g b:c2:data = 2"},
 		"agents rendered to one path":     {"f a:c1:d1 = 1", "backlog", "f b:c2:d2 = 2", "f a:c1:d1 = 1"},
 		"a failed move is repeated":       {"f a:ck:data = 1", "$ mkdir -p big/sluice-a1/x", "f a:ck:big = 1 data/sluice-a1", "$ rm -r big", "f a:ck:big = 1 big/sluice-a1"},

@@ -25,29 +25,29 @@ func inUse(store string) bool {
 
 // lockAndScan lets agents that start at the same time choose their stores in turn. With wait, the
 // stopping agents end first whose stores may become this one's.
-func (s *search) lockAndScan(ctx context.Context, wait bool) (unlock func(), err error) {
+func (s *search) lockAndScan(ctx context.Context, wait bool) (err error) {
 	dir := s.shared.Home()
 	if !s.DryRun && os.MkdirAll(dir, 0o700) != nil && s.shared.Usable() { // a service user may have no home to write to
 		dir = filepath.Dir(s.shared.First().Dir)
 	}
 	// If dir cannot be locked at all, the store's own lock still keeps a second process out.
-	if unlock, err = durable.AwaitLock(ctx, dir, choiceWaitMax); errors.Is(err, syscall.EWOULDBLOCK) {
+	if s.unlock, err = durable.AwaitLock(ctx, dir, choiceWaitMax); errors.Is(err, syscall.EWOULDBLOCK) {
 		err = fmt.Errorf("choose a store: another process has kept %s locked for %s; try again, or pass --data", dir, choiceWaitMax)
-		return nil, cmp.Or(ctx.Err(), err)
+		return cmp.Or(ctx.Err(), err)
 	}
 	s.scan()
 	dirs := predecessors(s.stores)
 	if !wait || len(dirs) == 0 {
-		return unlock, nil
+		return nil
 	}
-	unlock()
+	s.unlock()
 	err = task.All(dirs, len(dirs), func(dir string) error {
 		return predecessor.Await(ctx, dir, s.Drain, func(pid int, left time.Duration) {
 			s.Log.Warn("waiting: the previous process is stopping", "store", dir, "pid", pid, "limit", left)
 		})
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	return s.lockAndScan(ctx, false)
 }

@@ -24,6 +24,7 @@ type search struct {
 	places  *storeplace.Places
 	shared  storeplace.Shared
 	stores  []*candidate // by last use, newest first
+	unlock  func()       // ends lockAndScan's lock; it may be called twice
 	missing error        // a pointer in a checkpointDir leads to nothing
 }
 

@@ -54,7 +54,7 @@ type Store struct {
 }
 
 // Find chooses the store, moves it to where the configuration says, and reserves it until Release.
-// If the same agent runs already, it returns that store, and opening it fails.
+// If the same agent runs already, Find or the opening of its store fails.
 func Find(ctx context.Context, r Request) (*Store, error) {
 	search := newSearch(r, r.Agent)
 	s := &Store{search: search, Release: func() {}}
@@ -66,11 +66,11 @@ func Find(ctx context.Context, r Request) (*Store, error) {
 		}
 		return s, s.take(search.at(s.Dir))
 	}
-	unlock, err := search.lockAndScan(ctx, !r.DryRun)
+	err := search.lockAndScan(ctx, !r.DryRun)
 	if err != nil {
 		return nil, err
 	}
-	defer unlock()
+	defer search.unlock()
 	chosen := choose(search.stores)
 	e := search.freePlace()
 	if chosen != nil {
@@ -85,8 +85,8 @@ func Find(ctx context.Context, r Request) (*Store, error) {
 	if r.Log.Enabled(ctx, slog.LevelWarn) {
 		search.warnOfBacklogs(chosen)
 	}
-	if chosen != nil && chosen.dirsChanged {
-		unlock() // a move may take long, and holds the store's own lock
+	if chosen != nil && chosen.running && chosen.dirsChanged && !r.DryRun {
+		return nil, s.Explain(persistence.ErrInUse) // it may be moving, and opening its old path would make a new store
 	}
 	return s, s.take(chosen)
 }
@@ -162,6 +162,9 @@ func (s *Store) move(c *candidate) {
 	from, why := s.Dir, "where Flume could delete it"
 	dir, err := s.search.places.Move(from)
 	if err == nil && c.dirsChanged {
+		release, _ := durable.LockDir(dir, syscall.LOCK_EX|syscall.LOCK_NB)
+		defer release()
+		s.search.unlock() // a copy may take long, so other agents may choose meanwhile
 		why = "since dataDirs or checkpointDir has changed"
 		dir, err = s.search.places.Relocate(dir, s.search.Log)
 		s.search.me.MoveDue = err != nil
