@@ -28,6 +28,8 @@ type Location struct {
 	// VerifyOnly says that only Verify, Check and Close follow. Open must then create
 	// and clean up nothing: a running sink may use the same place.
 	VerifyOnly bool
+	// RecoverOnly says that no new file is written here, so Dir need not be writable.
+	RecoverOnly bool
 
 	// The rest is for remote stores.
 	Hadoop      hadoopconf.Conf

@@ -102,6 +102,9 @@ func TestAPathMeansWhatItMeansToHadoop(t *testing.T) {
 // below root; a store called "gone" does not answer.
 func storesOnDisk(root string) file.Open {
 	return func(at file.Location) (file.Backend, error) {
+		if at.URL == nil && at.Dir == "/" && !at.RecoverOnly {
+			return nil, os.ErrPermission // as for any user but root
+		}
 		if at.URL == nil {
 			return local.Open(at)
 		}

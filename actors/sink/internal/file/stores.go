@@ -85,7 +85,7 @@ func (s *stores) recover(rec Record) (Recovered, error) {
 // earlier is the Location of a record from another store, with today's credentials.
 func (s *stores) earlier(rec Record) (at Location, err error) {
 	at = s.at
-	at.URL, at.Dir, at.MakeDir = nil, "/", false
+	at.URL, at.Dir, at.MakeDir, at.RecoverOnly = nil, "/", false, true
 	if rec.Store == "" {
 		return at, nil
 	}

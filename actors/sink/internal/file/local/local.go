@@ -33,6 +33,9 @@ func Open(at file.Location) (file.Backend, error) {
 		return nil, fmt.Errorf("directory %s is not absolute", at.Dir)
 	}
 	b := &backend{Location: at, roots: map[string]*os.Root{}}
+	if at.RecoverOnly {
+		return b, nil
+	}
 	if at.MakeDir && !at.VerifyOnly {
 		if _, err := b.ownRoot(); err != nil {
 			return nil, err
