@@ -446,6 +446,7 @@ func TestSpooldirFailsAtOnceWhereItCouldNotRename(t *testing.T) {
 	sp := newSpool(t)
 	sp.do(os.Mkdir(sp.path(".flumespool"), 0o755))
 	sp.do(os.Chmod(sp.dir, 0o555))
+	t.Cleanup(func() { sp.do(os.Chmod(sp.dir, 0o755)) })
 	if err := sp.start(false).run.Wait(); err == nil || !strings.Contains(err.Error(), "cannot create and delete files") {
 		t.Errorf("got %v", err)
 	}
