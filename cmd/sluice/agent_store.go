@@ -28,9 +28,9 @@ func (f *agentFlags) findStore(cmd *cobra.Command, cfg config.Node, def deploy.D
 		Home: home, Data: cfg.Dir, KeyFile: cfg.EncryptionKeyFile, Drain: cfg.Drain, DryRun: f.dryRun,
 		Log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel),
 	})
-	// A wait for the predecessor, or a disk, is no fault of the configuration, and a restart may succeed.
-	if _, onDisk := errors.AsType[*fs.PathError](err); onDisk || errors.Is(err, context.Canceled) || errors.Is(err, persistence.ErrInUse) {
-		return nil, err
+	_, onDisk := errors.AsType[*fs.PathError](err)
+	if onDisk || errors.Is(err, context.Canceled) || errors.Is(err, persistence.ErrInUse) {
+		return nil, err // no fault of the configuration, so a restart may succeed
 	}
 	if err != nil {
 		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}

@@ -83,7 +83,7 @@ func (s *search) held(c *candidate, stake stake) (held []string) {
 	if events := backlog(state); events > 0 {
 		held = append(held, plural.WithCommas(events, "undelivered event"))
 	}
-	if stake.events && !lastWrite(c.Dir, "staging/*/*/*").IsZero() {
+	if stake.events && hasStagedFiles(c.Dir) {
 		held = append(held, "files that wait for upload")
 	}
 	return held
@@ -129,3 +129,5 @@ func hasDeadLetters(store string) bool {
 		return err == nil && info.Size() > 0
 	})
 }
+
+func hasStagedFiles(store string) bool { return !lastWrite(store, "staging/*/*/*").IsZero() }

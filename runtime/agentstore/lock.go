@@ -23,22 +23,28 @@ func inUse(store string) bool {
 	return durable.Locked(store) || durable.Locked(filepath.Join(store, "lock"))
 }
 
-// lockAndScan lets agents that start at the same time choose their stores in turn. With wait, the
-// stopping agents end first whose stores may become this one's.
-func (s *search) lockAndScan(ctx context.Context, wait bool) (err error) {
+// lockAndScan lets agents that start at the same time choose their stores in turn.
+func (s *search) lockAndScan(ctx context.Context) (err error) {
 	dir := s.shared.Home()
 	if !s.DryRun && os.MkdirAll(dir, 0o700) != nil && s.shared.Usable() { // a service user may have no home to write to
 		dir = filepath.Dir(s.shared.First().Dir)
 	}
 	// If dir cannot be locked at all, the store's own lock still keeps a second process out.
-	if s.unlock, err = durable.AwaitLock(ctx, dir, choiceWaitMax); errors.Is(err, syscall.EWOULDBLOCK) {
+	s.unlock, err = durable.AwaitLock(ctx, dir, choiceWaitMax)
+	if errors.Is(err, syscall.EWOULDBLOCK) {
 		err = fmt.Errorf("choose a store: another process has kept %s locked for %s; try again, or pass --data", dir, choiceWaitMax)
 		return cmp.Or(ctx.Err(), err)
 	}
 	s.scan()
+	return nil
+}
+
+// afterPredecessors is lockAndScan, after a wait for the stopping agents whose stores may become this one's.
+func (s *search) afterPredecessors(ctx context.Context) error {
+	err := s.lockAndScan(ctx)
 	dirs := predecessors(s.stores)
-	if !wait || len(dirs) == 0 {
-		return nil
+	if err != nil || s.DryRun || len(dirs) == 0 {
+		return err
 	}
 	s.unlock()
 	err = task.All(dirs, len(dirs), func(dir string) error {
@@ -49,5 +55,5 @@ func (s *search) lockAndScan(ctx context.Context, wait bool) (err error) {
 	if err != nil {
 		return err
 	}
-	return s.lockAndScan(ctx, false)
+	return s.lockAndScan(ctx)
 }

@@ -28,13 +28,18 @@ type search struct {
 	missing error        // a pointer in a checkpointDir leads to nothing
 }
 
-// newSearch is for the agent as it is in a, which a reload changes.
-func newSearch(r Request, a *topologies.Agent) *search {
-	r.Agent = a
-	s := &search{Request: r, me: ownerOf(r), places: storeplace.Of(a, r.Home)}
+func newSearch(r Request) *search {
+	s := &search{Request: r, me: ownerOf(r), places: storeplace.Of(r.Agent, r.Home)}
 	s.me.Dirs = s.places.Dirs()
 	_, s.shared = s.places.Split()
 	return s
+}
+
+// with returns a new search for the agent as it is after a reload.
+func (s *search) with(a *topologies.Agent) *search {
+	r := s.Request
+	r.Agent = a
+	return newSearch(r)
 }
 
 // scan lists the stores. It changes nothing.
@@ -44,8 +49,7 @@ func (s *search) scan() {
 	s.stores = nil
 	for _, f := range found {
 		id, _ := os.ReadFile(filepath.Join(f.Dir, "id")) // a reserved directory has none
-		c := &candidate{Found: f, id: string(id), running: s.Data == "" && inUse(f.Dir)}
-		c.used = lastWrite(f.Dir, "witness", "badger/*.mem") // at a start or stop, or before a kill
+		c := &candidate{Found: f, id: string(id), used: lastUse(f.Dir), running: s.Data == "" && inUse(f.Dir)}
 		c.owner, c.name = readOwner(f.Dir, s.Agent.Name)
 		if c.name != "" || persistence.Exists(f.Dir) {
 			s.compare(c)
@@ -171,12 +175,15 @@ func isGone(path string) bool {
 	return filepath.IsAbs(path) && os.IsNotExist(err)
 }
 
-// lastWrite is the newest time of the store's files that match a pattern, or zero if there are none.
-func lastWrite(store string, patterns ...string) (last time.Time) {
+// lastUse is the time of a store's last start or stop, or of its last write if it was killed.
+func lastUse(store string) time.Time { return lastWrite(store, "witness", "badger/*.mem") }
+
+// lastWrite is the newest time of the files in dir that match a pattern, or zero if there are none.
+func lastWrite(dir string, patterns ...string) (last time.Time) {
 	for _, pattern := range patterns {
-		names, _ := fs.Glob(os.DirFS(store), pattern) // fails only for a bad pattern
+		names, _ := fs.Glob(os.DirFS(dir), pattern) // fails only for a bad pattern
 		for _, name := range names {
-			if info, err := os.Stat(filepath.Join(store, name)); err == nil && info.ModTime().After(last) {
+			if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.ModTime().After(last) {
 				last = info.ModTime()
 			}
 		}

@@ -56,7 +56,7 @@ type Store struct {
 // Find chooses the store, moves it to where the configuration says, and reserves it until Release.
 // If the same agent runs already, Find or the opening of its store fails.
 func Find(ctx context.Context, r Request) (*Store, error) {
-	search := newSearch(r, r.Agent)
+	search := newSearch(r)
 	s := &Store{search: search, Release: func() {}}
 	if r.Data != "" {
 		s.Dir, s.Why = absolute(r.Data), "--data"
@@ -66,7 +66,7 @@ func Find(ctx context.Context, r Request) (*Store, error) {
 		}
 		return s, s.take(search.at(s.Dir))
 	}
-	err := search.lockAndScan(ctx, !r.DryRun)
+	err := search.afterPredecessors(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +162,7 @@ func (s *Store) move(c *candidate) {
 	from, why := s.Dir, "where Flume could delete it"
 	dir, err := s.search.places.Move(from)
 	if err == nil && c.dirsChanged {
-		release, _ := durable.LockDir(dir, syscall.LOCK_EX|syscall.LOCK_NB)
+		release, _ := durable.LockDir(dir, syscall.LOCK_EX|syscall.LOCK_NB) // a second start sees it as running
 		defer release()
 		s.search.unlock() // a copy may take long, so other agents may choose meanwhile
 		why = "since dataDirs or checkpointDir has changed"
@@ -183,7 +183,7 @@ func (s *Store) CheckReload(a *topologies.Agent) error {
 	if !s.running || s.search.Data != "" {
 		return nil
 	}
-	now := newSearch(s.search.Request, a)
+	now := s.search.with(a)
 	now.scan()
 	if own := now.at(s.Dir); own != nil {
 		return now.refusal(own)
@@ -195,7 +195,7 @@ func (s *Store) CheckReload(a *topologies.Agent) error {
 func (s *Store) Record(a *topologies.Agent) {
 	s.Release() // the store's own lock has taken over
 	s.running = true
-	now := newSearch(s.search.Request, a)
+	now := s.search.with(a)
 	if now.Data == "" && !slices.Equal(now.me.Dirs, s.search.me.Dirs) {
 		now.Log.Warn("dataDirs or checkpointDir has changed; the backlog stays in the store's present place until the agent restarts", "store", s.Dir)
 	}

@@ -56,7 +56,8 @@ func withPrefix(prefix, why string) (found []Entry) {
 // directories are those that places are or point to, each once.
 func directories(places []Entry) (found []Entry) {
 	for _, p := range places {
-		if p.Dir = Follow(p.Dir); isDir(p.Dir) && !holds(found, p.Dir) {
+		p.Dir = Follow(p.Dir)
+		if isDir(p.Dir) && !holds(found, p.Dir) {
 			found = append(found, p)
 		}
 	}
