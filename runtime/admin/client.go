@@ -193,6 +193,7 @@ func ask[T any](ctx context.Context, c *Client, method, path string, body any) (
 		return out, fmt.Errorf("--server %s: %w", c.server, err)
 	}
 	r.Header.Set("Content-Type", "application/json")
+	r.Header.Set("User-Agent", userAgent)
 	res, err := c.http.Do(r)
 	if err != nil {
 		return out, c.noAnswer(ctx, err)

@@ -239,6 +239,9 @@ func (s *Server) cluster(w http.ResponseWriter, r *http.Request) {
 	if err == nil && r.URL.Query().Has("confirm") && len(c.Nodes) > 1 && len(c.StopBlockers()) == 0 {
 		c.Unconfirmed = unconfirmed(r.Context(), s.node.Peers, c.Epoch)
 	}
+	if withheld := s.withheld.Load(); withheld != nil && fromEarlierClient(r) {
+		withheld.explain(&c, time.Now())
+	}
 	conclude(w, c, err)
 }
 

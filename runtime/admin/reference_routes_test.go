@@ -97,7 +97,7 @@ var routeDocs = map[string]routeDoc{
 		summary: "The metadata quorum as its leader sees it.", response: Quorum{}, errors: "404 the node has no broker; 503 the quorum has no leader",
 	},
 	"POST /api/v1/cluster/drain": {
-		summary: "Starts to move leadership off a node, or to remove the node, or cancels that. `GET /api/v1/cluster` shows the progress. A node with dead letters or `stranded` events needs `abandon`. Stopping agents can add some: check the removed node's status before deleting its data.",
+		summary: "Starts to move leadership off a node, or to remove the node, or cancels that. `GET /api/v1/cluster` shows the progress. A node with dead letters or `stranded` events needs `abandon`. Without it the request is refused; with Go's default `User-Agent`, which earlier releases' commands send, it gets 200 and changes nothing. Stopping agents can add some: check the removed node's status before deleting its data.",
 		request: DrainNode{}, response: struct{}{}, errors: changeErrors,
 	},
 	"POST /api/v1/cluster/move": {summary: "Starts or cancels partition reassignments.", request: []Move{}, response: struct{}{}, errors: changeErrors},
