@@ -142,6 +142,8 @@ type TopicStatus struct {
 	Internal   bool              `json:"internal,omitempty"`
 	Configs    map[string]string `json:"configs,omitempty"` // those of its own
 	Partitions []PartitionStatus `json:"partitions"`
+	// Assignment has the replicas of each partition, the preferred leader first.
+	Assignment [][]int32 `json:"assignment,omitempty" broker:"id"`
 }
 
 // PartitionStatus is a partition as this node sees it. Offsets are those of its

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -55,11 +56,40 @@ func Move(cmd *cobra.Command, c *admin.Client, form string, partitions []string,
 	if err != nil || wait == 0 {
 		return err
 	}
+	if err := confirmMoves(cmd.Context(), c, moves); err != nil {
+		return err
+	}
 	o := cli.Outcomes(cmd, form)
 	for _, m := range moves {
 		o.Did(m, "%s is on %s", m, strings.Join(to, ", "))
 	}
 	return o.End()
+}
+
+// confirmMoves checks where ended moves have left their partitions: one also ends when it is cancelled or replaced.
+func confirmMoves(ctx context.Context, c *admin.Client, moves []admin.Move) error {
+	s, err := c.Status(ctx)
+	if err != nil || s.Kafka == nil {
+		return err
+	}
+	var errs []error
+	for _, m := range moves {
+		if !arrived(s.Kafka.Topics, m) {
+			errs = append(errs, fmt.Errorf("move %s: it was cancelled or replaced meanwhile, or its topic was deleted", m))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func arrived(topics []admin.TopicStatus, m admin.Move) bool {
+	at := slices.IndexFunc(topics, func(t admin.TopicStatus) bool { return t.Name == m.Topic })
+	switch {
+	case at < 0 || int(m.Partition) >= len(topics[at].Partitions):
+		return false
+	case int(m.Partition) >= len(topics[at].Assignment): // earlier releases report only the count
+		return topics[at].Partitions[m.Partition].Replicas == len(m.To)
+	}
+	return slices.Equal(topics[at].Assignment[m.Partition], m.To)
 }
 
 // among returns the moves of the partitions in asked.

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,6 +36,14 @@ func ScaleReplicas(cmd *cobra.Command, c *admin.Client, form string, topic strin
 	})
 	if err != nil || wait == 0 {
 		return err
+	}
+	after, err := currentReplicas(cmd.Context(), c)
+	if err != nil {
+		return err
+	}
+	if len(after[topic]) == 0 || slices.ContainsFunc(after[topic], func(count int) bool { return count != replicas }) {
+		return fmt.Errorf("scale topic %s: not every partition has %s: a reassignment was cancelled or replaced meanwhile, or the topic was deleted",
+			topic, plural.Count(replicas, "replica"))
 	}
 	return cli.Did(cmd, form, map[string]any{"topic": topic, "replicas": replicas}, "%s has %s per partition", topic, plural.Count(replicas, "replica"))
 }

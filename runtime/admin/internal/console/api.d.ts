@@ -2612,6 +2612,8 @@ export interface TopicStatus {
   /** Only those set on the topic. */
   configs?: { [key: string]: string };
   partitions: PartitionStatus[] | null;
+  /** The replicas of each partition, the preferred leader first. */
+  assignment?: (number[] | null)[];
 }
 
 export interface UnreadyGroup {
