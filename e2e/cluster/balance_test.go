@@ -108,6 +108,53 @@ func expectSkewedRecords(t *testing.T, c *harness.Cluster) {
 	}
 }
 
+func TestWithoutTrafficABalanceIsExactOrFails(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	// Only the commands may move leaders back.
+	c := harness.NewCluster(t, harness.ClusterSettings{Args: []string{"--broker-configs", "auto.leader.rebalance.enable=false"}})
+	n1, n3 := c.Nodes[1], c.Nodes[3]
+	c.Create("orders", 12, 3)
+	c.AwaitInSync("orders", 12, 3)
+	fails := func(text string, args ...string) {
+		t.Helper()
+		harness.ExpectExit(t, 1, text, append(args, "--server", n1.Data)...)
+	}
+	// It asks the node whose view has ended the command, and does not wait.
+	expect := func(after string, replicas, leaders int) {
+		t.Helper()
+		for _, n := range clusterInfo(n1).Nodes {
+			if n.Replicas != replicas || n.Leaders != leaders {
+				t.Fatalf("after %s, %s has %d replicas and leads %d, want %d and %d", after, n.Name, n.Replicas, n.Leaders, replicas, leaders)
+			}
+		}
+	}
+	stopN3 := func() {
+		n3.Stop()
+		harness.Until(t, "n1 misses n3", func() bool { return !clusterInfo(n1).Nodes[2].Reached })
+	}
+
+	stopN3()
+	fails("n3 is down", "cluster", "balance") // the first balance of a cluster takes another path
+	n3.Start()
+	c.AwaitInSync("orders", 12, 3)
+	n1.Do("cluster", "move", "orders/0", "orders/1", "orders/2", "orders/3", "orders/4", "orders/5", "--to", "n1,n2,n3")
+	n1.Do("cluster", "balance")
+	expect("a balance", 12, 4)
+
+	n1.Do("cluster", "drain", "n2")
+	fails("n2 is draining", "cluster", "balance")
+	n1.Do("cluster", "drain", "n2", "--off")
+
+	stopN3()
+	c.Add().Begin()
+	fails("n3 is down", "cluster", "add", "n4")
+	n3.Start()
+	n1.Do("cluster", "add", "n3")
+	expect("the return of n3", 9, 3)
+	c.StopAll()
+}
+
 func TestABalanceFillsANewDisk(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -98,7 +98,7 @@ func TestTheManualsClusterCommandsWorkUnderLoad(t *testing.T) {
 		prints(n1, "cluster balance --dry-run", "orders-")
 	}
 	n1.Do("cluster", "balance")
-	// Traffic comes before counts, and the new partitions have had less. The planner's tests have the exact counts.
+	// Traffic comes before counts, and the new partitions have had less. TestWithoutTrafficABalanceIsExactOrFails has the exact counts.
 	between := func(counts []int, least, most int) bool {
 		return slices.Min(counts[1:]) >= least && slices.Max(counts[1:]) <= most
 	}

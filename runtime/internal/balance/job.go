@@ -77,8 +77,8 @@ func (j *job) adopt(p plan) {
 	j.Warnings = p.Warnings
 	hasWork := len(p.moves)+len(p.DiskMoves) > 0 || p.provisional
 	switch {
-	case !hasWork && p.Obstacle != "":
-		j.end(Incomplete, p.Obstacle)
+	case !hasWork && p.shortfall() != "":
+		j.end(Incomplete, p.shortfall())
 	case !hasWork:
 		j.end(Done, "")
 	case j.Retries > retriesMax:
@@ -93,7 +93,7 @@ func (j *job) adoptMoves(p plan) {
 	j.Replan = p.provisional || len(j.queue) < len(p.moves)
 	j.Failure = ""
 	if !j.Replan {
-		j.Failure = p.Obstacle // the moves may free the space
+		j.Failure = p.shortfall() // the moves may free the space, or a node may return meanwhile
 	}
 	j.DisksDue = p.severalDisks
 	j.Planned = j.Moved + len(p.moves) + len(p.DiskMoves)

@@ -118,16 +118,21 @@ func TestAFailedMoveLeadsToANewPlan(t *testing.T) {
 	}
 }
 
-func TestALackOfRoomLeavesItIncomplete(t *testing.T) {
-	w := newWorld(t, 1)
-	w.plan.Obstacle = "no room"
-	w.adopt(w.plan)
-	w.partitions[0] = arrived
-	w.expectReplan()
-	w.plan.moves = nil
-	w.adopt(w.plan)
-	if w.State != Incomplete || w.Reason != "no room" {
-		t.Errorf("it is %s: %s", w.State, w.Reason)
+func TestWhatAPlanCannotDoLeavesItIncomplete(t *testing.T) {
+	for want, hinder := range map[string]func(*plan){
+		"no room":    func(p *plan) { p.Obstacle = "no room" },
+		"n3 is down": func(p *plan) { p.leftOut = "n3 is down" },
+	} {
+		w := newWorld(t, 1)
+		hinder(&w.plan)
+		w.adopt(w.plan)
+		w.partitions[0] = arrived
+		w.expectReplan()
+		w.plan.moves = nil
+		w.adopt(w.plan)
+		if w.State != Incomplete || w.Reason != want {
+			t.Errorf("it is %s: %s; want it incomplete: %s", w.State, w.Reason, want)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -23,7 +24,12 @@ type plan struct {
 	provisional bool
 	// severalDisks says that a node has disks to even out.
 	severalDisks bool
+	// leftOut says why nodes or partitions that a balance should cover take no part; "" if all do.
+	leftOut string
 }
+
+// shortfall says why the plan's moves do not complete a balance; "" if they do.
+func (p plan) shortfall() string { return cmp.Or(p.Obstacle, p.leftOut) }
 
 // measureWait is how long a plan waits for a node that is starting, or not yet known to be down.
 const measureWait = 20 * time.Second
@@ -65,7 +71,7 @@ func (s *Service) tryPlan(ctx context.Context, b *broker.Broker, tolerancePercen
 	}
 	result := planner.Plan(cluster, float64(tolerancePercent)/100)
 
-	p := plan{provisional: v.reassigning(image), BalancePlan: BalancePlan{
+	p := plan{provisional: v.reassigning(image), leftOut: leftOut(image, v, partitions), BalancePlan: BalancePlan{
 		Nodes: result.Nodes, Moves: result.Moves, TolerancePercent: tolerancePercent,
 		Warnings: warnings(image, v, result, tolerancePercent), Obstacle: obstacle(image, v, cluster, result),
 	}}
@@ -100,7 +106,7 @@ func describePartitions(image *controller.Image, v view, sums map[partitionKey]m
 			list = append(list, planner.Partition{
 				Topic: t.Name, Index: index, Replicas: replicas, Bytes: sum.bytes, WriteRate: sum.writeRate, ReadRate: sum.readRate,
 				Fixed:         state.target != nil || state.offline,
-				NeedsElection: state.leader != replicas[0] && slices.Contains(state.inSync, replicas[0]),
+				NeedsElection: state.leader != replicas[0],
 			})
 		}
 	}
@@ -134,6 +140,21 @@ func warnings(image *controller.Image, v view, result planner.Result, toleranceP
 		list = append(list, fmt.Sprintf("%s: nodes stay over %d%% apart, as partition sizes, racks and disks allow no better", load, tolerancePercent))
 	}
 	return list
+}
+
+// leftOut accepts a node that an operator has drained, cordoned or is removing, once it has no replicas.
+func leftOut(image *controller.Image, v view, partitions []planner.Partition) string {
+	for _, node := range slices.Sorted(maps.Keys(v.unavailable)) {
+		n, _ := image.Broker(node)
+		holds := slices.ContainsFunc(partitions, func(p planner.Partition) bool { return slices.Contains(p.Replicas, node) })
+		if holds || v.down[node] && !n.Remove {
+			return v.unavailable[node] + ", so it and its partitions are left out; bring it back or remove it, and balance again"
+		}
+	}
+	if moving := namePartitions(image, v, func(p partitionState) bool { return p.target != nil && v.stuck(p) }); moving != "" {
+		return fmt.Sprintf("partitions with a stuck reassignment are left out: %s; see sluice cluster info", moving)
+	}
+	return ""
 }
 
 func obstacle(image *controller.Image, v view, cluster planner.Cluster, result planner.Result) string {

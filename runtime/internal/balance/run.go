@@ -74,7 +74,7 @@ func (s *Service) advance(ctx context.Context) (running bool, err error) {
 		return false, nil
 	}
 	err = reassign(ctx, b, j)
-	s.elect(ctx, b, j.Active)
+	s.elect(ctx, b, v, j.Active)
 	return true, err
 }
 
@@ -122,12 +122,12 @@ func reassign(ctx context.Context, b *broker.Broker, j *job) error {
 	})
 }
 
-// elect transfers leadership now, whatever auto.leader.rebalance.enable says.
-func (s *Service) elect(ctx context.Context, b *broker.Broker, active []move) {
+// elect transfers leadership now, whatever auto.leader.rebalance.enable says. A replica that is behind catches up first.
+func (s *Service) elect(ctx context.Context, b *broker.Broker, v view, active []move) {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	task.Parallel(active, func(_ int, m move) {
-		if m.Phase != electing {
+		if p, _ := v.partition(m.key()); m.Phase != electing || !slices.Contains(p.inSync, m.To[0]) {
 			return
 		}
 		if err := b.Elect(ctx, partition.ID{Topic: m.Topic, Index: m.Partition}, m.To[0]); err != nil {

@@ -17,7 +17,7 @@ type view struct {
 	partition func(partitionKey) (partitionState, bool)
 	// unavailable says of the nodes that are down, draining or cordoned which it is.
 	unavailable map[int32]string
-	full        map[int32]bool
+	down, full  map[int32]bool
 	// throttle is the cluster's, in bytes a second; 0: none.
 	throttle int64
 }
@@ -29,7 +29,7 @@ type partitionState struct {
 }
 
 func newView(b *broker.Broker, image *controller.Image) view {
-	v := view{unavailable: map[int32]string{}, full: map[int32]bool{}}
+	v := view{unavailable: map[int32]string{}, down: map[int32]bool{}, full: map[int32]bool{}}
 	v.partition = func(key partitionKey) (partitionState, bool) {
 		t, ok := image.TopicByID(key.TopicID)
 		if !ok || int(key.Index) >= len(t.Partitions) {
@@ -48,6 +48,7 @@ func newView(b *broker.Broker, image *controller.Image) view {
 		case n.State == controller.Gone || !image.Stores(n):
 		case !n.Up() || !b.Leaders.Reachable(image, n.Node):
 			v.unavailable[n.Node] = fmt.Sprintf("node %s is down", name)
+			v.down[n.Node] = true
 		case !n.Live():
 			v.unavailable[n.Node] = fmt.Sprintf("node %s is draining", name)
 		case image.Cordoned(n.Node):

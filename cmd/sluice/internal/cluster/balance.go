@@ -33,14 +33,15 @@ func awaitBalance(cmd *cobra.Command, c *admin.Client, wait time.Duration, start
 		}
 		started, err = c.Balance(cmd.Context(), false)
 		if err == nil && len(started) == 0 {
-			err = leftOutAsFull(last.Nodes)
+			err = leftOutNode(last.Nodes)
 		}
 		if err != nil {
 			return moved, fmt.Errorf("balance: incomplete after %s moved: %w", plural.Count(moved, "partition"), err)
 		}
 		if len(started) == 0 && !slices.ContainsFunc(last.Moves, isOwn) {
-			for _, line := range stuckLines(last) {
-				_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "warning: left out as", line)
+			if len(last.Moves) > 0 {
+				return moved, fmt.Errorf("balance: incomplete after %s moved: partitions with another reassignment are left out%s",
+					plural.Count(moved, "partition"), unfinished(last))
 			}
 			return moved, nil
 		}
@@ -51,11 +52,18 @@ func awaitBalance(cmd *cobra.Command, c *admin.Client, wait time.Duration, start
 	}
 }
 
-// leftOutAsFull names a node that balancing passes over because its disk is full.
-func leftOutAsFull(nodes []admin.ClusterNode) error {
-	at := slices.IndexFunc(nodes, func(n admin.ClusterNode) bool { return n.DiskFull != nil && n.State == "alive" && !n.ControllerOnly })
-	if at < 0 {
-		return nil
+// leftOutNode names a node that balancing passes over, unless it is drained or leaving and has no replicas.
+func leftOutNode(nodes []admin.ClusterNode) error {
+	for _, n := range nodes {
+		switch {
+		case n.State == "gone" || n.ControllerOnly || n.Leaving && n.Replicas == 0:
+		case n.State == "fenced" || !n.Reached:
+			return fmt.Errorf("node %s is down, so it and its partitions are left out; bring it back or remove it, and balance again", n.Name)
+		case n.State == "draining" && n.Replicas > 0:
+			return fmt.Errorf("node %s is draining, so it and its partitions are left out; bring it back or remove it, and balance again", n.Name)
+		case n.State == "alive" && n.DiskFull != nil:
+			return fmt.Errorf("node %s was left out because its disk is full: %s", n.Name, n.DiskFull)
+		}
 	}
-	return fmt.Errorf("node %s was left out because its disk is full: %s", nodes[at].Name, nodes[at].DiskFull)
+	return nil
 }

@@ -3,6 +3,8 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +20,8 @@ type BalanceFlags struct {
 	Wait                       time.Duration
 	Throttle                   string
 	TolerancePercent, MaxMoves int
+	// added is the name of a node that has to take part.
+	added string
 }
 
 func (f BalanceFlags) options() (admin.BalanceOptions, error) {
@@ -102,6 +106,10 @@ func Balance(cmd *cobra.Command, c *admin.Client, f BalanceFlags, done string) e
 	moved := plural.Count(status.Moved, "partition")
 	if status.State != admin.BalanceDone {
 		return fmt.Errorf("balance: %s after %s moved: %s", status.State, moved, status.Reason)
+	}
+	// A balance is complete without an empty node that is cordoned or drained; the addition of that node is not.
+	if i := slices.IndexFunc(status.Warnings, func(w string) bool { return strings.HasPrefix(w, "node "+f.added+" ") }); i >= 0 {
+		return fmt.Errorf("balance: incomplete after %s moved: %s", moved, status.Warnings[i])
 	}
 	result := map[string]any{"moved": status.Moved, "copiedBytes": status.CopiedBytes}
 	if status.Warnings != nil {

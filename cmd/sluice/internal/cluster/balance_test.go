@@ -48,7 +48,11 @@ func (b *balancer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestAThrottledBalanceSaysHowItEndedAndRestoresTheRate(t *testing.T) {
-	full := []admin.ClusterNode{{Name: "n2", State: "alive", DiskFull: &admin.FullDisk{}}}
+	full := []admin.ClusterNode{{Name: "n2", State: "alive", Reached: true, DiskFull: &admin.FullDisk{}}}
+	with := func(n admin.ClusterNode) *balancer {
+		n.Name = "n3"
+		return &balancer{passes: []int{0, 0}, status: admin.ClusterStatus{Nodes: []admin.ClusterNode{n}}}
+	}
 	stuck := func(topic string) admin.ClusterStatus {
 		return admin.ClusterStatus{Moves: []admin.Move{{Topic: topic}}, Stuck: []admin.StuckPartition{{Topic: topic, Reason: "no leader"}}}
 	}
@@ -60,7 +64,10 @@ func TestAThrottledBalanceSaysHowItEndedAndRestoresTheRate(t *testing.T) {
 		"two passes":       {&balancer{passes: []int{3, 1, 0}, status: admin.ClusterStatus{ThrottleBytesPerSecond: 7}}, time.Minute, "balanced: 4 partitions moved", "[2048 7]"},
 		"no room":          {&balancer{passes: []int{3, -1}}, time.Minute, "incomplete after 3 partitions moved: node n4 has no room", "[2048 0]"},
 		"a full node":      {&balancer{passes: []int{0, 0}, status: admin.ClusterStatus{Nodes: full}}, time.Minute, "node n2 was left out", "[2048 0]"},
-		"another is stuck": {&balancer{passes: []int{3, 1, 0}, status: stuck("old")}, time.Minute, "stuck: old-0: no leader\nbalanced: 4", "[2048]"},
+		"another is stuck": {&balancer{passes: []int{3, 1, 0}, status: stuck("old")}, time.Minute, "4 partitions moved: partitions with another reassignment are left out\nstuck: old-0", "[2048]"},
+		"a node is down":   {with(admin.ClusterNode{State: "alive"}), time.Minute, "incomplete after 0 partitions moved: node n3 is down", "[2048 0]"},
+		"a drained node":   {with(admin.ClusterNode{State: "draining", Reached: true, Replicas: 1}), time.Minute, "node n3 is draining", "[2048 0]"},
+		"a removed node":   {with(admin.ClusterNode{State: "gone"}), time.Minute, "balanced: 0", "[2048 0]"},
 		"its own is stuck": {&balancer{passes: []int{1, 0}, status: stuck("")}, 2 * time.Second, "shows the progress\nstuck: -0: no leader", "[2048]"},
 		"still moving":     {&balancer{passes: []int{1}, status: admin.ClusterStatus{Moves: make([]admin.Move, 1)}}, 0, "until: sluice cluster throttle off", "[2048]"},
 	} {

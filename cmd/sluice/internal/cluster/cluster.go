@@ -155,6 +155,7 @@ func Add(cmd *cobra.Command, c *admin.Client, node string, f BalanceFlags) error
 	defer cancel()
 	if err := c.AwaitCluster(ctx, func(s admin.ClusterStatus) bool {
 		n, there := s.Named(node)
+		f.added = n.Name
 		return there && n.State == "alive" && n.Reached
 	}); err != nil {
 		if ctx.Err() != nil && cmd.Context().Err() == nil {

@@ -41,7 +41,7 @@ type Partition struct {
 	WriteRate, ReadRate int64
 	// Fixed partitions count as load, and do not move.
 	Fixed bool
-	// NeedsElection says that the preferred leader could lead, and does not.
+	// NeedsElection says that the preferred leader does not lead.
 	NeedsElection bool
 }
 
