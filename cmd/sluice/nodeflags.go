@@ -58,9 +58,9 @@ func withNodeFlags(cmd *cobra.Command, standard map[string]string, names ...stri
 			cmd.Flags().StringArray(name, nil, meaning)
 			cmd.Flags().Lookup(name).DefValue = usual
 		case name == "broker-configs":
-			cmd.Flags().String(name, usual, meaning)
+			cmd.Flags().String(name, usual, meaning+"; repeatable")
 			flag := cmd.Flags().Lookup(name)
-			flag.Value = lastConfigs{flag.Value, f}
+			flag.Value = repeatedConfigs{flag.Value, f}
 		default:
 			cmd.Flags().String(name, usual, meaning)
 		}
@@ -111,17 +111,16 @@ func (f *nodeFlags) read() (config.Node, error) {
 	return n, nil
 }
 
-// lastConfigs is --broker-configs. It remembers the values that it replaces, since they may have set retention.
-type lastConfigs struct {
+// repeatedConfigs is --broker-configs. It keeps its earlier values for runtime/config to merge.
+type repeatedConfigs struct {
 	pflag.Value
 	flags *nodeFlags
 }
 
-func (v lastConfigs) Set(text string) error {
-	if v.String() != "" && v.String() != text {
-		earlier := config.Origin{Name: "broker-configs", Value: v.String(), From: "an earlier flag"}
+func (v repeatedConfigs) Set(text string) error {
+	if v.String() != "" {
+		earlier := config.Origin{Name: "broker-configs", Value: v.String(), From: "flag"}
 		v.flags.earlierConfigs = append([]config.Origin{earlier}, v.flags.earlierConfigs...)
-		v.flags.cmd.PrintErrln("warning: only the last --broker-configs applies, apart from longer retention; put all configs into one, with spaces between them")
 	}
 	return v.Value.Set(text)
 }

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -25,6 +26,52 @@ func brokerConfigs(n *Node, v string) (err error) {
 		}
 	}
 	return nil
+}
+
+// mergeBrokerConfigs makes one value of broker-configs from several, the strongest first. A config also
+// overrides the synonyms in weaker values, or their log.retention.ms would beat its log.retention.hours.
+func mergeBrokerConfigs(places []Origin) (string, error) {
+	var words []string
+	overridden := map[string]bool{}
+	for _, o := range places {
+		values, err := configs.AtStart(o.Value)
+		if err != nil {
+			return "", fmt.Errorf("%s (%s): %w", o.Name, o.From, err)
+		}
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			if !overridden[name] {
+				words = append(words, name+"="+quoteConfig(values[name]))
+			}
+		}
+		for name := range values {
+			overridden[name] = true
+			for _, synonym := range synonymsOf(name) {
+				overridden[synonym.Name] = true
+			}
+		}
+	}
+	return strings.Join(words, " "), nil
+}
+
+// synonymsOf returns the broker configs that set the same default for topics as name does.
+func synonymsOf(name string) []configs.Synonym {
+	for _, c := range configs.Topic {
+		if slices.ContainsFunc(c.Synonyms, func(s configs.Synonym) bool { return s.Name == name }) {
+			return c.Synonyms
+		}
+	}
+	return nil
+}
+
+// quoteConfig writes a value that configs.AtStart has read. One that needed quotes lacks one kind of them.
+func quoteConfig(value string) string {
+	switch {
+	case !strings.ContainsFunc(value, unicode.IsSpace) && strings.IndexAny(value, `'"`) != 0:
+		return value
+	case strings.Contains(value, "'"):
+		return `"` + value + `"`
+	}
+	return "'" + value + "'"
 }
 
 // withoutSecrets is the value of broker-configs as it may be shown. It refuses a secret

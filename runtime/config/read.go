@@ -41,6 +41,7 @@ type Input struct {
 	// Overrides are broker configs as name=value. They win over that file and the KAFKA_* variables.
 	Overrides []string
 	// EarlierBrokerConfigs are the values of a repeated --broker-configs before the one in Flags, the last first.
+	// They are merged with it; a later value of a config wins.
 	EarlierBrokerConfigs []Origin
 }
 
@@ -93,6 +94,11 @@ func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result) (n 
 		if places := given[s.name]; places != nil {
 			o, replaced = places[0], places[1:]
 		}
+		if s.name == "broker-configs" && len(in.EarlierBrokerConfigs) > 0 {
+			if o.Value, err = mergeBrokerConfigs(append([]Origin{o}, in.EarlierBrokerConfigs...)); err != nil {
+				return Node{}, nil, err
+			}
+		}
 		if err := s.set(&n, o.Value); err != nil {
 			return Node{}, nil, fmt.Errorf("%s (%s): %w", o.Name, o.From, err)
 		}
@@ -105,7 +111,7 @@ func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result) (n 
 			}
 			strongest := maps.Clone(n.Kafka.Configs)
 			n.adopt(kafkas) // before the settings that override single configs
-			if err := n.Kafka.keepRetention(strongest, slices.Concat(in.EarlierBrokerConfigs, replaced)); err != nil {
+			if err := n.Kafka.keepRetention(strongest, replaced); err != nil {
 				return Node{}, nil, err
 			}
 		}
