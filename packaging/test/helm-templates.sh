@@ -46,6 +46,11 @@ each Deployment '.spec.template.spec.containers[0].args == ["kubernetes", "rollo
 holds 'all(.metadata.namespace)'
 each StatefulSet '.spec.template.spec.containers[0] | any(.env[]; . == {name: "SLUICE_KAFKA_ENV", value: "false"}) and all(.args[]; test("jmx") | not)'
 
+step "RollingUpdate has no partition that kubectl rollout status would take for the end"
+render updateStrategy=RollingUpdate
+each StatefulSet '.spec.updateStrategy == {type: "RollingUpdate", rollingUpdate: {partition: 0}}'
+refused updateStrategy updateStrategy=Recreate
+
 step "it is a subchart, twice, of a parent with the same name"
 parent=$work/sluice
 helm create "$parent" >/dev/null

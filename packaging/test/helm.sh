@@ -70,7 +70,7 @@ END
 }
 
 ctr images import "$work/image.tar"
-[ $# -gt 0 ] || set -- lifecycle open subchart rollout tls template storage
+[ $# -gt 0 ] || set -- lifecycle open subchart rollout status tls template storage
 for part; do
   mkdir "$work/$part" && cd "$work/$part"
   kubectl create namespace "$part"

@@ -19,6 +19,10 @@ replicas: 3
 # cannot: set 1 for them before such a cluster grows.
 bootstrapNodes: 0
 
+# With OnDelete, an update takes no pod while another is down; kubectl rollout status needs deployment/NAME-rollout.
+# With RollingUpdate it also accepts the StatefulSet, but Kubernetes may take a second pod, which stops a cluster of three.
+updateStrategy: OnDelete
+
 # Refuses a kubectl scale to anything but `replicas` or 0, and any scale-down before the drain.
 # It installs ValidatingAdmissionPolicies.
 scaleGuard: true

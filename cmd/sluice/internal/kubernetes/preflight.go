@@ -20,7 +20,7 @@ func newPreflight() *cobra.Command {
 		Use:   "preflight STATEFULSET",
 		Short: "Refuse an upgrade that does not fit the installed cluster",
 		Long: `Compares the flags with what is installed, which helm template cannot do. If they fit, it removes
-from the StatefulSet the record of an earlier drain, and the options of a RollingUpdate.`,
+from the StatefulSet the record of an earlier drain, and options that OnDelete forbids.`,
 		Example: `  sluice kubernetes preflight sluice --release sluice --replicas 3
   sluice kubernetes preflight shop-bus --release shop --app bus --replicas 3 --bootstrap-nodes 1`,
 		Args: cobra.ExactArgs(1),
@@ -32,6 +32,7 @@ from the StatefulSet the record of an earlier drain, and the options of a Rollin
 	flags.StringVar(&u.app, "app", "sluice", "the pods' label "+nameLabel)
 	flags.IntVar(&u.bootstrapNodes, "bootstrap-nodes", 3, "how many pods started the cluster")
 	flags.BoolVar(&u.insecure, "insecure", false, "the cluster has no TLS and no logins")
+	flags.BoolVar(&u.rollingUpdate, "rolling-update", false, "the update strategy is to be RollingUpdate, not OnDelete")
 	cmd.RunE = withAPI(func(cmd *cobra.Command, a *api, args []string) error {
 		u.name, u.replicas = args[0], int(*replicas)
 		return u.preflight(cmd.Context(), a)
@@ -45,7 +46,7 @@ type upgrade struct {
 	caChecksum               string // empty unless the release has a newly generated Secret
 	installedCA              string // a file, which is missing before the install
 	replicas, bootstrapNodes int
-	insecure                 bool
+	insecure, rollingUpdate  bool
 }
 
 func (u upgrade) preflight(ctx context.Context, a *api) error {
@@ -62,6 +63,9 @@ func (u upgrade) preflight(ctx context.Context, a *api) error {
 	}
 	if app := sets[at].Metadata.Labels[nameLabel]; app != u.app {
 		return fmt.Errorf("after this upgrade the Services would select no pod; set fullnameOverride: %s and nameOverride: %s", u.name, app)
+	}
+	if u.rollingUpdate {
+		return a.patchStatefulSet(ctx, u.name, fmt.Sprintf(`{"metadata": {"annotations": {%q: null}}}`, drainedAnnotation))
 	}
 	// Kubernetes gave the StatefulSet of an earlier chart a default rollingUpdate. OnDelete
 	// forbids that field, and a server-side apply cannot remove what it does not own.

@@ -27,8 +27,8 @@ func newRollout() *cobra.Command {
 	return &cobra.Command{
 		Use:   "rollout STATEFULSET",
 		Short: "Replace a StatefulSet's outdated pods, and never a ready one while another is down",
-		Long: `Runs until it is stopped. The StatefulSet must have the update strategy OnDelete. A ready pod is
-evicted when all others are ready and answer. An outdated pod that is down goes first, after 30s.
+		Long: `Runs until it is stopped. A ready pod is evicted when all others are ready and answer, unless the
+update strategy is RollingUpdate. An outdated pod that is down goes first, after 30s.
 Port 8484 answers a readiness probe with 200 while all pods are updated and ready.`,
 		Example: `  sluice kubernetes rollout sluice
   sluice kubernetes rollout shop-sluice`,
@@ -42,7 +42,8 @@ Port 8484 answers a readiness probe with 200 while all pods are updated and read
 
 // rollout updates the pods of a StatefulSet in place of Kubernetes. The nodes need the pod
 // management policy Parallel to form a quorum, and under it a RollingUpdate waits only for
-// higher ordinals: it deletes the last pod although the first is down.
+// higher ordinals: it deletes the last pod although the first is down. A partition would
+// prevent that, but kubectl rollout status takes a partition's hold for a completed update.
 //
 // A rollout keeps no state, so it may restart at any time. Two that overlap choose the same pod.
 type rollout struct {
@@ -97,8 +98,6 @@ func (r *rollout) step(ctx context.Context, now time.Time) (status string, err e
 	switch {
 	case err != nil:
 		return "", err
-	case set.Spec.UpdateStrategy.Type != "OnDelete":
-		return "", errors.New("the update strategy is not OnDelete, so Kubernetes updates the pods")
 	case !set.observed():
 		return "waiting: Kubernetes has not seen the latest change", nil
 	case min(set.Status.UpdatedReplicas, set.Status.ReadyReplicas) >= set.Spec.Replicas:
@@ -115,6 +114,8 @@ func (r *rollout) step(ctx context.Context, now time.Time) (status string, err e
 		return "waiting: " + waitsFor, nil
 	case next == nil:
 		return rolloutDone, nil
+	case next.state == available && set.Spec.UpdateStrategy.Type != "OnDelete":
+		return "waiting: Kubernetes replaces the ready pods", nil
 	case next.state != stopped:
 		err = r.probeOthers(ctx, replicas, next.name)
 	}

@@ -94,6 +94,24 @@ func TestARolloutReplacesBrokenPodsFirstAndThenTheLast(t *testing.T) {
 	}
 }
 
+func TestUnderRollingUpdateARolloutReplacesOnlyPodsThatAreDown(t *testing.T) {
+	for pods, want := range map[string]struct {
+		status string
+		writes int
+	}{
+		"old ready, old ready, new ready":     {"Kubernetes replaces", 0},
+		"old crashed, old ready, new unready": {"replacing s-0", 1},
+		"new ready, new ready, new ready":     {rolloutDone, 0},
+	} {
+		now := time.Now()
+		r, server := rolloutOf(pods, now)
+		server.objects["statefulsets/s"] = strings.Replace(server.objects["statefulsets/s"], "OnDelete", "RollingUpdate", 1)
+		if got := fmt.Sprint(r.step(t.Context(), now)); len(server.writes) != want.writes || !strings.Contains(got, want.status) {
+			t.Errorf("%s: got %q and the requests %q, want %v", pods, got, server.writes, want)
+		}
+	}
+}
+
 func TestARefusedEvictionIsNotRepeatedWithoutANewDecision(t *testing.T) {
 	r, server := rolloutOf("old ready, old ready, old ready", time.Now())
 	server.writeStatus = http.StatusTooManyRequests

@@ -23,7 +23,7 @@ spec:
       message: change the replicas of sluice with helm upgrade, which moves their data; kubectl may only stop and start all {{ .Values.replicas }}
 ---
 # Nor do kubectl apply and helm --no-hooks wait for the drain. Diff tools use dry runs, which pass.
-# So does a rollback to a chart with RollingUpdate, whose hook drains without recording it.
+# So does a rollback to one of the first charts, whose hook drains without recording it.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -34,7 +34,8 @@ spec:
       - {apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [statefulsets], resourceNames: [{{ include "sluice.clusterName" . }}]}
   validations:
     - expression: >-
-        request.dryRun || object.spec.updateStrategy.type != "OnDelete" ||
+        request.dryRun ||
+        (object.spec.updateStrategy.type != "OnDelete" && !object.metadata.?annotations["sluice/records-drain"].hasValue()) ||
         object.spec.replicas == 0 || object.spec.replicas == oldObject.spec.replicas ||
         object.spec.replicas >= int(oldObject.metadata.?annotations["sluice/replicas"].orValue("0")) ||
         oldObject.metadata.?annotations["sluice/drained-to"].orValue("") == string(object.spec.replicas) + "@" + string(oldObject.metadata.generation)

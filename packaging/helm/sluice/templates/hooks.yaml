@@ -28,6 +28,9 @@
 
 {{- $preflight := list "kubernetes" "preflight" $name $replicas (printf "--release=%s" .Release.Name)
   (printf "--app=%s" (include "sluice.appName" .)) (printf "--bootstrap-nodes=%s" (include "sluice.bootstrapNodes" .)) (printf "--insecure=%t" (not (empty .Values.insecure))) }}
+{{- if eq (toString .Values.updateStrategy) "RollingUpdate" }}
+{{- $preflight = append $preflight "--rolling-update" }}
+{{- end }}
 {{- include "sluice.generateCA" . }}
 {{- with .newCA }}
 {{- $preflight = append $preflight (printf "--ca-checksum=%s" (sha256sum .Cert)) }}

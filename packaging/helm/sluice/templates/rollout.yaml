@@ -6,6 +6,7 @@
 {{- $pods = append $pods (printf "%s-%d" $name .) }}
 {{- end }}
 # Replaces outdated pods. The StatefulSet's own RollingUpdate would take one while another is down.
+# If the values ask for that strategy, this only replaces the pods that are down.
 # Each change of the StatefulSet starts a new pod, which is ready when all nodes are updated and ready.
 apiVersion: apps/v1
 kind: Deployment

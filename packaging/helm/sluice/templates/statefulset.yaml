@@ -1,6 +1,7 @@
 {{- $name := include "sluice.clusterName" . }}
 {{- $domain := include "sluice.domain" . }}
 {{- $secure := not .Values.insecure }}
+{{- $rolling := eq (toString .Values.updateStrategy) "RollingUpdate" }}
 {{- $external := .Values.external }}
 {{- $hosts := printf "%s,%[1]s.%s,%[1]s.%[2]s.svc,%s" $name .Release.Namespace (include "sluice.service" .) }}
 
@@ -57,13 +58,21 @@ metadata:
   annotations:
     sluice/replicas: {{ quote .Values.replicas }}
     sluice/storage: {{ quote .Values.storage.size }}
+    {{- if $rolling }}
+    sluice/records-drain: "true" # see disruption.yaml
+    {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
   podManagementPolicy: Parallel # no node is ready before a quorum runs
   updateStrategy:
+    {{- if $rolling }}
+    type: RollingUpdate
+    rollingUpdate: {partition: 0} # without it, Kubernetes recreates some deleted pods as they were
+    {{- else }}
     type: OnDelete # see rollout.yaml
     rollingUpdate: null # removes the default that an earlier chart's StatefulSet got
+    {{- end }}
   minReadySeconds: {{ .Values.minReadySeconds }}
   selector:
     matchLabels:
