@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/logcleaner"
@@ -268,6 +269,9 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 		Tier: pl.env.Tier, Restored: restoredHead(image, t, index),
 		Stats: pl.catalog.stats.Topic(t.ID), ElectedUnclean: func() { pl.catalog.uncleanElections.Add(1) },
 	}
+	// Only its coordinator ends a transaction, so that must not forget one, or its outcome. The gap
+	// after a power cut makes it abort the open ones, which may have lost records.
+	env.Strict = t.Name == txn.Topic
 	// What this node has promised in another directory is lost with that one, and
 	// what it promised before the partition moved away with the log. Two that came
 	// back and have read as far as when they were voters would elect each other.

@@ -58,6 +58,9 @@ type Env struct {
 	Throttle Throttle
 	// Priority says how much of the disk reserve the partition's records may use.
 	Priority persistence.Priority
+	// Strict has every append fsynced under every flush policy. Unlike with the policy
+	// always, a power cut still leaves a gap in the log.
+	Strict bool
 	// ProducerMemory is the node's pool for the state of producers; nil: there is none.
 	ProducerMemory *membudget.Pool
 	// Cleaners limits the compactions of the node; nil: those of the process run one at a time.
