@@ -192,6 +192,10 @@ func (ap *appender) appendAt(node, epoch int32, id partition.ID, a partition.App
 		ap.appendSurely(ref, a)
 		return
 	}
+	if len(a.Batch) > partition.ReplicatedBatchMax { // the leader would refuse it, if the transport took it there
+		a.Done(notAppended(fmt.Errorf("%w: %d bytes, the limit for replication is %d", partition.ErrTooLarge, len(a.Batch), partition.ReplicatedBatchMax)))
+		return
+	}
 	if a.All && a.MarkerCoordinatorEpoch < 0 {
 		a.MarkerCoordinatorEpoch = epochAcksAll
 	}

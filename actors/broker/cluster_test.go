@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,6 +63,28 @@ func appended(to producer.Target, b record.Batch) partition.Appended {
 	done := make(chan partition.Appended, 1)
 	to.Append(partition.Append{Batch: b, Origin: partition.Sink, LeaderEpoch: -1, MarkerCoordinatorEpoch: -1, Done: func(a partition.Appended) { done <- a }})
 	return <-done
+}
+
+func TestABatchTooLargeToForwardIsRefusedOnEveryNode(t *testing.T) {
+	tier.Medium(t)
+	c := brokertest.StartCluster(t, "a", "b", "c")
+	id := partition.ID{Topic: "orders"}
+	makeTopic(t, c, id.Topic, 1)
+	large := batchOf(t, strings.Repeat("x", 32<<20))
+	for number, n := range c.Nodes {
+		appendTo(t, n, id, "small")
+		var err error
+		eventually(t, "a leader is reached", func() bool {
+			var to producer.Target
+			if to, err = n.Target(id); err == nil {
+				err = appended(to, large).Err
+			}
+			return !errors.Is(err, partition.ErrNotLeader)
+		})
+		if !errors.Is(err, partition.ErrTooLarge) {
+			t.Errorf("through node %d: %v, want %v", number, err, partition.ErrTooLarge)
+		}
+	}
 }
 
 func TestEveryNodeKnowsWhoLeadsAndReachesHim(t *testing.T) {

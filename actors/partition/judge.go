@@ -9,8 +9,8 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// replicatedMax bounds a batch of a partition that may have other replicas: a message
-// with it still fits into one frame between nodes.
+// replicatedMax bounds a producer's batch in a partition that may have other replicas: a message
+// with it still fits into one frame between nodes, so those of any release take it.
 const replicatedMax = 31 << 20
 
 // ReplicatedBatchMax is the largest batch that a node of a cluster takes, in bytes.

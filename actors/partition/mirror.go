@@ -39,6 +39,8 @@ const (
 	sourceEpochMax = math.MaxInt32 - 1<<26
 	// gapMax bounds a gap between batches, which takes an entry for each 2^31 offsets.
 	gapMax = 1 << 46
+	// mirroredMax is just below what the store and a message between nodes hold.
+	mirroredMax = 255 << 20
 )
 
 // fillGaps returns batches with blank ones in between, so that they take all offsets from next on,
@@ -76,8 +78,8 @@ func checkMirrored(b record.Batch) error {
 	switch err := b.Validate(); {
 	case err != nil:
 		return err
-	case len(b) > replicatedMax:
-		return fmt.Errorf("%w: %d bytes, the limit for a mirror is %d", ErrInvalid, len(b), replicatedMax)
+	case len(b) > mirroredMax:
+		return fmt.Errorf("%w: %d bytes, the limit for a mirror is %d", ErrInvalid, len(b), mirroredMax)
 	case b.LastOffsetDelta() < 0, b.LeaderEpoch() > sourceEpochMax, b.ProducerID() >= 0 && b.ProducerEpoch() < 0:
 		return fmt.Errorf("%w: last offset delta %d, leader epoch %d, producer epoch %d", ErrInvalid, b.LastOffsetDelta(), b.LeaderEpoch(), b.ProducerEpoch())
 	}

@@ -23,6 +23,9 @@ func (m MirrorRef) Copy(ctx context.Context, next record.Offset, batches []recor
 		return err
 	}
 	for _, b := range batches {
+		if err := m.p.checkReplicable(b); err != nil {
+			return err
+		}
 		if err := m.RaiseEpoch(ctx, b.LeaderEpoch()); err != nil {
 			return err
 		}

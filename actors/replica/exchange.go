@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 const (
@@ -224,9 +225,21 @@ func (x *Exchange) Receive(from uint64, frame []byte) {
 	if p == nil {
 		return
 	}
+	p.reassembles.Store(h.reassembles)
 	if !x.trace(p, &h) {
 		x.figures.stale.Add(1)
 		return
+	}
+	if h.fragment {
+		b, err = p.reassembly.add(b)
+		record.PutBuffer(frame)
+		if err != nil {
+			x.refuse(from, err)
+		}
+		if b == nil {
+			return
+		}
+		frame = b
 	}
 	shared := wirebuf.Share(frame)
 	defer shared.Release()

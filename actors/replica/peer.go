@@ -22,6 +22,10 @@ type peer struct {
 	linked    atomic.Bool // it is in Exchange.down
 	reconnect reconnect
 
+	reassembles atomic.Bool // by its last frame
+	fragmenting sync.Mutex  // taken before mu
+	reassembly  reassembly
+
 	mu    sync.Mutex
 	lanes [2]outbox
 	full  bool // the network has not taken the last frame of the bulk lane
@@ -34,12 +38,29 @@ const backlogScale = 4
 
 // outbox is what waits in a lane: frames with room for their heads.
 type outbox struct {
-	chunks []wirebuf.Vector
-	bytes  int
+	chunks []chunk
+	bytes  int // of messages that are not fragmented
+}
+
+// chunk is a frame that waits: whole messages, or a fragment of one.
+type chunk struct {
+	wirebuf.Vector
+	fragment bool
+}
+
+// counted is what c adds to the bytes of its outbox.
+func (c *chunk) counted() int {
+	if c.fragment {
+		return 0
+	}
+	return c.Len() - headBytes
 }
 
 func (p *peer) put(g Group, m *raftpb.Message, splice bool) bool {
 	lane, size := laneOf(m), sizeOf(m)
+	if size > wholeMax && p.reassembles.Load() {
+		return p.putFragments(g, m, size)
+	}
 	copied := size
 	if splice {
 		copied -= splicedBytes(m)
@@ -55,14 +76,14 @@ func (p *peer) put(g Group, m *raftpb.Message, splice bool) bool {
 		return false
 	}
 	n := len(o.chunks)
-	if n == 0 || o.chunks[n-1].Len()+size > chunkMax || len(o.chunks[n-1].Own)+copied > cap(o.chunks[n-1].Own) {
+	if n == 0 || o.chunks[n-1].fragment || o.chunks[n-1].Len()+size > chunkMax || len(o.chunks[n-1].Own)+copied > cap(o.chunks[n-1].Own) {
 		if n > 0 && o.chunks[n-1].Len()+size <= chunkMax { // small messages have filled a frame
 			least *= backlogScale
 		}
-		o.chunks = append(o.chunks, newFrame(max(headBytes+copied, least)))
+		o.chunks = append(o.chunks, newChunk(max(headBytes+copied, least)))
 		n++
 	}
-	frame := &o.chunks[n-1]
+	frame := &o.chunks[n-1].Vector
 	before := frame.Len()
 	appendMessage(frame, g, m, splice)
 	o.bytes += frame.Len() - before
@@ -71,9 +92,9 @@ func (p *peer) put(g Group, m *raftpb.Message, splice bool) bool {
 	return true
 }
 
-// newFrame has room for its head. The network returns its buffer to the pool.
-func newFrame(size int) wirebuf.Vector {
-	return wirebuf.Vector{Own: record.GetBuffer(size)[:headBytes]}
+// newChunk has room for its head. The network returns its buffer to the pool.
+func newChunk(size int) chunk {
+	return chunk{Vector: wirebuf.Vector{Own: record.GetBuffer(size)[:headBytes]}}
 }
 
 // nod sends a frame without messages, unless one with some is about to go.
@@ -81,7 +102,7 @@ func (p *peer) nod() {
 	p.mu.Lock()
 	o := &p.lanes[Control]
 	if p.up && len(o.chunks) == 0 {
-		o.chunks = append(o.chunks, newFrame(headBytes))
+		o.chunks = append(o.chunks, newChunk(headBytes))
 	}
 	p.mu.Unlock()
 	p.signal()
@@ -111,7 +132,7 @@ func (p *peer) push() bool {
 	if frame.Own == nil {
 		return false
 	}
-	if !p.send(lane, &frame) {
+	if !p.send(lane, &frame.Vector) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.lanes[Bulk].unpop(frame) // the network may have room by now: full tells
@@ -131,7 +152,7 @@ func (p *peer) send(lane Lane, frame *wirebuf.Vector) bool {
 	return p.x.net.Send(p.id, lane, frame.Flatten())
 }
 
-func (p *peer) next() (Lane, wirebuf.Vector) {
+func (p *peer) next() (Lane, chunk) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	lane, frame := Control, p.lanes[Control].pop()
@@ -143,7 +164,7 @@ func (p *peer) next() (Lane, wirebuf.Vector) {
 	if frame.Own == nil {
 		return lane, frame
 	}
-	h := head{session: p.x.session}
+	h := head{session: p.x.session, fragment: frame.fragment}
 	p.x.sign(&h, p.id)
 	h.put(frame.Own)
 	return lane, frame
@@ -156,26 +177,27 @@ func (p *peer) room() {
 	p.full = false
 }
 
-func (o *outbox) pop() wirebuf.Vector {
+func (o *outbox) pop() chunk {
 	if len(o.chunks) == 0 {
-		return wirebuf.Vector{}
+		return chunk{}
 	}
 	b := o.chunks[0]
-	o.bytes -= b.Len() - headBytes
+	o.bytes -= b.counted()
 	n := copy(o.chunks, o.chunks[1:])
-	o.chunks[n] = wirebuf.Vector{}
+	o.chunks[n] = chunk{}
 	o.chunks = o.chunks[:n]
 	return b
 }
 
 // unpop undoes a pop.
-func (o *outbox) unpop(b wirebuf.Vector) {
-	o.bytes += b.Len() - headBytes
+func (o *outbox) unpop(b chunk) {
+	o.bytes += b.counted()
 	o.chunks = slices.Insert(o.chunks, 0, b)
 }
 
 // forget drops what waits, as the node can or cannot be reached from now on.
 func (p *peer) forget(up bool) {
+	p.reassembly.drop()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lanes, p.full, p.up = [2]outbox{}, false, up

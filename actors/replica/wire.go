@@ -71,8 +71,10 @@ var errFrame = errors.New("invalid replication frame")
 
 const (
 	frameVersion = 2
-	headBytes    = 4 + 4*8
-	groupBytes   = len(Group{})
+	// fragmentVersion is that of a frame with a part of a message; see fragment.go.
+	fragmentVersion = 3
+	headBytes       = 4 + 4*8
+	groupBytes      = len(Group{})
 )
 
 // head begins a frame.
@@ -80,13 +82,18 @@ type head struct {
 	aware           bool // the sender's members know that its store has less than it had
 	settled         bool // the cluster knows the sender's store
 	note            bool // no messages follow: the rest says how far the receiver's store was once
+	reassembles     bool // the sender takes fragments; put always says so
+	fragment        bool // a part of one message follows
 	store, sequence uint64
 	opened          uint64 // the sequence when the store was opened
 	session         uint64
 }
 
 func (h *head) put(b []byte) {
-	b[0], b[1], b[2], b[3] = 'S', 'X', frameVersion, 0
+	b[0], b[1], b[2], b[3] = 'S', 'X', frameVersion, 8
+	if h.fragment {
+		b[2] = fragmentVersion
+	}
 	if h.aware {
 		b[3] |= 1
 	}
@@ -105,10 +112,11 @@ func readHead(b []byte) (h head, rest []byte, err error) {
 	if len(b) < headBytes || b[0] != 'S' || b[1] != 'X' {
 		return h, nil, errFrame
 	}
-	if b[2] != frameVersion {
+	if b[2] != frameVersion && b[2] != fragmentVersion {
 		return h, nil, fmt.Errorf("%w: version %d", errFrame, b[2])
 	}
 	h.aware, h.settled, h.note = b[3]&1 != 0, b[3]&2 != 0, b[3]&4 != 0
+	h.reassembles, h.fragment = b[3]&8 != 0, b[2] == fragmentVersion
 	for i, to := range [...]*uint64{&h.store, &h.sequence, &h.opened, &h.session} {
 		*to = binary.BigEndian.Uint64(b[4+8*i:])
 	}
