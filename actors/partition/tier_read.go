@@ -53,7 +53,7 @@ func (r Ref) withTier(ctx context.Context, from record.Offset, wait bool, read f
 
 func (r Ref) readTier(from, to record.Offset, limit int, buf []byte, wait bool) ([]byte, error) {
 	err := r.withTier(r.p.life, from, wait, func(t tiered.Reader, h tiered.Head) (err error) {
-		if buf, err = t.Read(from, to, limit, buf); errors.Is(err, tiered.ErrGap) {
+		if buf, err = t.WithEpochs(r.EpochAt).Read(from, to, limit, buf); errors.Is(err, tiered.ErrGap) {
 			buf, err = appendGapMarker(buf, min(to, h.End)), nil
 		}
 		return err

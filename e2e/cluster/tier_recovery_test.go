@@ -152,7 +152,12 @@ func TestTierIsScrubbed(t *testing.T) {
 	damaged := slices.Clone(intact)
 	damaged[1000] ^= 1
 	harness.Must(t, os.WriteFile(object, damaged, 0o600))
-	n.awaitWarning("scrub cannot read tiered offsets 5 to 9 of orders-0")
+	n.awaitWarning("scrub cannot read tiered offsets 5 to 5 of orders-0")
+	after := n.newClient(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"orders": {0: kgo.NewOffset().At(6)}}))
+	defer after.Close()
+	if r := pollOrFail(t, after).Records()[0]; r.Offset != 6 || r.LeaderEpoch != 0 || !strings.Contains(string(r.Value), n.tags[6]) {
+		t.Errorf("after the damaged batch: %.30q at offset %d of leader epoch %d, want %q at 6 of 0", r.Value, r.Offset, r.LeaderEpoch, n.tags[6])
+	}
 	harness.Must(t, os.WriteFile(object, intact, 0o600))
 	harness.Until(t, "the warning ends", func() bool { return !strings.Contains(n.Run.Get("/api/v1/status"), "scrub cannot") })
 }

@@ -32,6 +32,10 @@ type Aborted struct {
 type footer struct {
 	Blocks  []block   `json:"blocks"`
 	Aborted []Aborted `json:"aborted,omitempty"` // all that overlap the object, by marker
+
+	// A footer that stands in for a damaged one has its error, and no Aborted.
+	cause     error
+	rebuiltAt time.Time
 }
 
 func (f *footer) memory() int64 { return int64(256 + 56*len(f.Blocks) + 24*len(f.Aborted)) }
@@ -42,6 +46,9 @@ type block struct {
 	At        int64 `json:"at"`
 	Size      int64 `json:"size"`
 	FirstTime int64 `json:"firstTime"` // of its first batch
+
+	rebuilt     bool // it is not from the stored footer
+	abortedLost bool // and may have transactional batches
 }
 
 // timeAt estimates the timestamp at an offset. The block of a merged object may span days, so there it interpolates.

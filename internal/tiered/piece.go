@@ -24,6 +24,7 @@ type piece struct {
 type content struct {
 	batches batches
 	aborted []Aborted
+	damage
 }
 
 func readWhole(o Extent) bool { return max(o.Size, o.Bytes) <= wholeObjectBytes }
@@ -68,15 +69,21 @@ func (f files) getPiece(ctx context.Context, p piece) (content, error) {
 		return content{}, err
 	}
 	data, err := moved.Read(p.First, p.End, math.MaxInt, record.GetBuffer(int(p.Bytes)))
-	return content{data, moved.Aborted(p.First, p.End)}, err
+	return content{batches: data, aborted: moved.Aborted(p.First, p.End)}, err
 }
 
-func (f files) getPieceInPlace(ctx context.Context, p piece) (content, error) {
+// getPieceInPlace leaves out the batches that are damaged, unless all are.
+func (f files) getPieceInPlace(ctx context.Context, p piece) (got content, err error) {
 	if readWhole(p.object) {
-		return f.getObject(ctx, p.object)
+		got, err = f.getObject(ctx, p.object)
+	} else {
+		got.aborted, got.abortedLost = p.aborted, p.abortedLost
+		got.batches, err = f.getBlock(ctx, p.object, p.block)
 	}
-	data, err := f.getBlock(ctx, p.object, p.block)
-	return content{data, p.aborted}, err
+	if err != nil {
+		return f.salvage(ctx, p, err)
+	}
+	return got, nil
 }
 
 // getObject downloads all of o in one request.
@@ -89,15 +96,13 @@ func (f files) getObject(ctx context.Context, o Extent) (content, error) {
 		return content{}, err
 	}
 	defer record.PutBuffer(file)
-	// Opening a frame takes over its buffer.
-	copyOf := func(frame []byte) []byte { return append(record.GetBuffer(len(frame)), frame...) }
-	index, err := f.openFooter(o, copyOf(file[o.FooterAt:]))
+	index, err := f.openFooter(o, pooledCopy(file[o.FooterAt:]))
 	if err != nil {
 		return content{}, err
 	}
 	var all batches
 	for _, b := range index.Blocks {
-		data, err := f.openBlock(o, b, copyOf(file[b.At:b.At+b.Size]))
+		data, err := f.openBlock(o, b, pooledCopy(file[b.At:b.At+b.Size]))
 		if err != nil {
 			return content{}, err
 		}
@@ -108,7 +113,7 @@ func (f files) getObject(ctx context.Context, o Extent) (content, error) {
 		all = append(all, data...)
 		record.PutBuffer(data)
 	}
-	return content{all, index.Aborted}, nil
+	return content{batches: all, aborted: index.Aborted}, nil
 }
 
 // A pieceGroup is full with this many pieces or bytes.
@@ -130,14 +135,14 @@ func (g pieceGroup) full() bool {
 
 // download is the outcome of getPiece.
 type download struct {
-	piece   piece
-	batches batches
-	err     error
+	piece piece
+	content
+	err error
 }
 
 func (f files) getGroup(ctx context.Context, g pieceGroup) []download {
 	return task.Map(g, func(p piece) download {
 		got, err := f.getPiece(ctx, p)
-		return download{p, got.batches, err}
+		return download{p, got, err}
 	})
 }

@@ -61,14 +61,16 @@ type cursor struct {
 
 // lease keeps the batches of a piece valid until it is released.
 type lease struct {
-	piece    *cachedPiece
+	piece *cachedPiece
+	// end is that of the piece, or the next damaged batch.
+	end      record.Offset
 	inMemory batches
 	onDisk   *spilled
 }
 
 // each visits the batches from the one that holds from, until visit returns false. Only the disk can make it fail.
 func (l lease) each(from record.Offset, visit func(record.Batch) bool) error {
-	wanted := func(b record.Batch) bool { return b.LastOffset() < from || visit(b) }
+	wanted := func(b record.Batch) bool { return b.LastOffset() < from || b.BaseOffset() < l.end && visit(b) }
 	if l.onDisk != nil {
 		return l.onDisk.each(from, wanted)
 	}
@@ -134,28 +136,31 @@ func (c *pieceCache) request(p *cachedPiece, demand bool) {
 }
 
 // acquire returns the piece at which a read begins. After ErrPending it wakes waker.
-// A failed load is returned with its piece, which needs no release.
-func (c *pieceCache) acquire(at cursor, waker Waker) (lease, error) {
+// Any other failure comes with the offsets that it concerns.
+func (c *pieceCache) acquire(at cursor, waker Waker) (held lease, failed Span, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.consumeBefore(at)
 	p := c.table.find(at.log, at.offset)
 	switch {
 	case p == nil:
-		return lease{}, errNotLocated
+		return held, failed, errNotLocated
+	case p.loaded() && p.damagedAt(at.offset):
+		failed, _ = p.content.next(at.offset)
+		return held, failed, c.damageOf(p)
 	case p.loaded():
-		return c.pin(p), nil
+		return c.pin(p, at.offset), failed, nil
 	case p.state == stateFailed && p.needsSearch(at.manifest):
 		c.markOutdated(p.log, at.manifest)
 	case p.state == stateFailed:
-		return lease{piece: p}, c.failureOf(p, at)
+		return held, p.Span, c.failureOf(p, at)
 	}
 	c.request(p, true)
 	if p.wakers == nil {
 		p.wakers = map[Waker]bool{}
 	}
 	p.demanded, p.wakers[waker] = true, true
-	return lease{}, ErrPending
+	return held, failed, ErrPending
 }
 
 // markOutdated lets the missing pieces of a manifest be loaded again, with a search.
@@ -183,24 +188,38 @@ func (c *pieceCache) failureOf(p *cachedPiece, at cursor) error {
 	return errNotLocated
 }
 
+// damageOf is failureOf for a piece that was loaded in part.
+func (c *pieceCache) damageOf(p *cachedPiece) error {
+	if !p.reported || time.Since(p.loadedAt) < failureLifetime {
+		p.reported = true
+		return p.content.cause
+	}
+	c.table.remove(p)
+	return errNotLocated
+}
+
 // acquireLoaded returns the piece with which a read continues, if it is loaded and no gap precedes it.
 func (c *pieceCache) acquireLoaded(at cursor) (lease, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p := c.table.find(at.log, at.offset); p != nil && p.loaded() && p.First <= at.offset {
-		return c.pin(p), true
+	if p := c.table.find(at.log, at.offset); p != nil && p.loaded() && p.First <= at.offset && !p.damagedAt(at.offset) {
+		return c.pin(p, at.offset), true
 	}
 	return lease{}, false
 }
 
-func (c *pieceCache) pin(p *cachedPiece) lease {
+func (c *pieceCache) pin(p *cachedPiece, from record.Offset) lease {
 	p.users++
+	end := p.End
+	if damaged, ok := p.content.next(from); ok {
+		end = damaged.First
+	}
 	if p.state == stateSpilled {
 		c.table.move(p, stateSpilled)
-		return lease{piece: p, onDisk: p.onDisk}
+		return lease{piece: p, end: end, onDisk: p.onDisk}
 	}
 	c.table.move(p, stateUnread)
-	return lease{piece: p, inMemory: p.content.batches}
+	return lease{piece: p, end: end, inMemory: p.content.batches}
 }
 
 // release ends a lease. delivered says that its reader expects to need no more of the piece.
@@ -244,7 +263,7 @@ func (c *pieceCache) aborted(at cursor, to record.Offset) (list []Aborted, end r
 	defer c.mu.Unlock()
 	for end = at.offset; end < to; {
 		p := c.table.find(at.log, end)
-		if p == nil || !p.loaded() {
+		if p == nil || !p.loaded() || p.content.abortedLost {
 			break
 		}
 		list, end = appendAborted(list, p.content.aborted, end, to), p.End

@@ -84,6 +84,12 @@ func (p *cachedPiece) loaded() bool {
 	return p.state == stateUnread || p.state == stateConsumed || p.state == stateSpilled
 }
 
+// damagedAt reports that a read of a loaded piece at from would begin with a damaged batch.
+func (p *cachedPiece) damagedAt(from record.Offset) bool {
+	damaged, ok := p.content.next(from)
+	return ok && damaged.First <= max(from, p.First)
+}
+
 // needsSearch reports that the object of p is gone, and that a reader with this manifest knows no other.
 func (p *cachedPiece) needsSearch(manifest FileID) bool {
 	return !p.searched && p.manifest == manifest && p.log.key.mayBeMerged(p.err)

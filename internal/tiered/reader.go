@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -28,12 +29,20 @@ type Reader struct {
 	head  Head
 	ctx   context.Context
 	waker Waker
+	// epochAt knows the leader epochs of the batches of a damaged block; nil: they are served without.
+	epochAt func(record.Offset) int32
 }
 
 // Reader returns a Reader that waits for the store until ctx ends. With a waker it never waits:
 // what is not cached is requested, and the answer is ErrPending.
 func (t *Tier) Reader(ctx context.Context, p Partition, h Head, waker Waker) Reader {
-	return Reader{files{t, p, h.Lineage}, h, ctx, waker}
+	return Reader{files: files{t, p, h.Lineage}, head: h, ctx: ctx, waker: waker}
+}
+
+// WithEpochs returns a Reader that asks the partition for the leader epochs that it cannot verify.
+func (r Reader) WithEpochs(at func(record.Offset) int32) Reader {
+	r.epochAt = at
+	return r
 }
 
 // unavailable names the offsets that err keeps from being read.
@@ -83,10 +92,17 @@ func (r Reader) pageRequest(e Extent) request {
 func (r Reader) page(e Extent) (*Manifest, error) { return index[*Manifest](r, e, r.pageRequest(e)) }
 
 func (r Reader) footerRequest(o Extent) request {
-	return r.indexRequest(o, "", func() (cached, error) { return r.findFooter(r.tier.life, o) })
+	return r.indexRequest(o, "", func() (cached, error) { return r.footerOrRebuilt(r.tier.life, o, r.findFooter) })
 }
 
-func (r Reader) footer(o Extent) (*footer, error) { return index[*footer](r, o, r.footerRequest(o)) }
+func (r Reader) footer(o Extent) (*footer, error) {
+	wanted := r.footerRequest(o)
+	f, err := index[*footer](r, o, wanted)
+	if err == nil && f.cause != nil && time.Since(f.rebuiltAt) > rebuiltLifetime {
+		r.tier.indexes.forget(wanted.key)
+	}
+	return f, err
+}
 
 // selection is what a walk visits: all that overlaps [from, to), unless skip is set and refuses it.
 type selection struct {
@@ -179,6 +195,11 @@ func (r Reader) Aborted(from, to record.Offset) ([]Aborted, error) {
 		return list, nil
 	}
 	err := r.footers(selection{from: from, to: to}, func(_ Extent, f *footer) error {
+		for _, b := range f.Blocks {
+			if b.abortedLost && b.End > from && b.First < to {
+				return r.unavailable(b.Span, fmt.Errorf("the outcomes of their transactions: %w", f.cause))
+			}
+		}
 		list = appendAborted(list, f.Aborted, from, to)
 		return nil
 	})

@@ -45,8 +45,12 @@ func (r Reader) locate(from record.Offset) error {
 	if err != nil {
 		return err
 	}
-	defer r.tier.lookups.release(found, true)
-	r.tier.pieces.add(r.cursor(from), found.value.(piece), true)
+	first := found.value.(piece)
+	r.tier.lookups.release(found, true)
+	if first.rebuilt { // the file may be put back
+		r.tier.lookups.forget(key)
+	}
+	r.tier.pieces.add(r.cursor(from), first, true)
 	return nil
 }
 
@@ -73,14 +77,14 @@ func (r Reader) acquire(from record.Offset) (lease, error) {
 		waker = woken
 	}
 	for {
-		held, err := r.tier.pieces.acquire(r.cursor(from), waker)
+		held, failed, err := r.tier.pieces.acquire(r.cursor(from), waker)
 		switch {
 		case err == nil:
 			return held, nil
 		case errors.Is(err, errNotLocated):
 			err = r.locate(from)
 		case !errors.Is(err, ErrPending):
-			err = r.unavailable(held.piece.Span, err)
+			err = r.unavailable(failed, err)
 		case woken != nil:
 			err = task.Wait(r.ctx, woken)
 		}
@@ -91,7 +95,7 @@ func (r Reader) acquire(from record.Offset) (lease, error) {
 }
 
 // take offers the batches of a lease from an offset on until accept refuses one, and releases it.
-// It returns the offset after the accepted ones, which is also short of the piece's end if the disk has failed.
+// It returns the offset after the accepted ones, which is also short of the lease's end if the disk has failed.
 func (r Reader) take(held lease, from record.Offset, accept func(record.Batch) bool) (next record.Offset, refused bool) {
 	next = from
 	defer func() { r.tier.pieces.release(held, next >= held.piece.End) }()
@@ -99,12 +103,12 @@ func (r Reader) take(held lease, from record.Offset, accept func(record.Batch) b
 		if refused = !accept(b); !refused {
 			next = b.LastOffset() + 1
 		}
-		return !refused && next < held.piece.End
+		return !refused && next < held.end
 	})
 	if err != nil {
 		r.tier.pieces.discard(held, err)
 	} else if !refused {
-		next = max(next, held.piece.End)
+		next = max(next, held.end)
 	}
 	return next, refused
 }
@@ -113,26 +117,33 @@ func (r Reader) take(held lease, from record.Offset, accept func(record.Batch) b
 // at most limit bytes, but at least one batch. It waits only for the first.
 func (r Reader) Read(from, to record.Offset, limit int, buf []byte) ([]byte, error) {
 	to = min(to, r.head.End)
-	before, full := len(buf), false
+	before, full, salvaged := len(buf), false, false
 	accept := func(b record.Batch) bool {
 		if n := len(buf) - before; b.LastOffset() >= to || n > 0 && n+len(b) > limit {
 			return false
 		}
 		buf = append(buf, b...)
+		if salvaged && b.LeaderEpoch() == unknownEpoch && !IsGap(b) && r.epochAt != nil {
+			record.SetLeaderEpoch(buf[len(buf)-len(b):], r.epochAt(b.BaseOffset()))
+		}
 		return true
+	}
+	take := func(held lease) {
+		salvaged = held.piece.content.cause != nil
+		from, full = r.take(held, from, accept)
 	}
 	for len(buf) == before && !full {
 		held, err := r.acquireBelow(from, to)
 		if err != nil {
 			return buf, r.report(err)
 		}
-		from, full = r.take(held, from, accept)
+		take(held)
 	}
 	var finished int64 // pieces
 	for ; !full && from < to; finished++ {
 		held, ok := r.tier.pieces.acquireLoaded(r.cursor(from))
 		if full = !ok; ok {
-			from, full = r.take(held, from, accept)
+			take(held)
 		}
 	}
 	if len(buf) > before {
@@ -179,7 +190,7 @@ func (r Reader) eachBatch(s selection, visit func(record.Batch) bool) error {
 			if err != nil {
 				r.tier.pieces.discard(held, err)
 			} else {
-				from = max(from, held.piece.End)
+				from = max(from, held.end)
 			}
 			r.tier.pieces.release(held, true)
 			if !more {

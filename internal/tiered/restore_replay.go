@@ -8,7 +8,7 @@ import (
 )
 
 // Replay passes the batches that end in (from, to] to use, a block at a time; use may keep them.
-// It goes on after an object that is missing or damaged, and returns those.
+// It goes on after batches that are missing or damaged, and returns their offsets.
 func (r Recoverable) Replay(ctx context.Context, from, to record.Offset, use func([]record.Batch) error) (unreadable []Span, err error) {
 	if !r.Found() {
 		return nil, nil
@@ -33,15 +33,16 @@ type replayer struct {
 }
 
 func (r *replayer) addObject(o Extent) error {
-	pieces, footerErr := piecesOf(o, func(o Extent) (*footer, error) { return r.source.files.getFooter(r.ctx, o) })
+	f := r.source.files
+	pieces, footerErr := piecesOf(o, func(o Extent) (*footer, error) { return f.footerOrRebuilt(r.ctx, o, f.getFooter) })
 	if footerErr != nil {
 		if err := r.flush(); err != nil {
 			return err
 		}
-		return r.skip(o, footerErr)
+		return r.skip(o.Span, footerErr)
 	}
 	for _, p := range pieces {
-		if r.wanted.skips(p.Span) || r.skipped(o) {
+		if r.wanted.skips(p.Span) {
 			continue
 		}
 		if r.pending = append(r.pending, p); r.pending.full() {
@@ -53,40 +54,51 @@ func (r *replayer) addObject(o Extent) error {
 	return nil
 }
 
-func (r *replayer) flush() (err error) {
+func (r *replayer) flush() error {
 	group := r.pending
 	r.pending = nil
 	for _, d := range r.source.files.getGroup(r.ctx, group) {
-		switch {
-		case r.skipped(d.piece.object):
-		case d.err != nil:
-			err = r.skip(d.piece.object, d.err)
-		default:
-			from, to := max(r.wanted.from, d.piece.First), min(r.wanted.to, d.piece.End)
-			err = r.use(slices.DeleteFunc(slices.Collect(d.batches.all), func(b record.Batch) bool {
-				return IsGap(b) || b.LastOffset() < from || b.LastOffset() >= to
-			}))
-		}
-		if err != nil {
+		if err := r.replay(d); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// skip gives up the rest of o if cause shows that it is lost for good. Otherwise it fails.
-func (r *replayer) skip(o Extent, cause error) error {
-	if !lost(cause) && !r.source.files.isTruncated(r.ctx, o) {
+func (r *replayer) replay(d download) error {
+	switch {
+	case d.err != nil:
+		return r.skip(d.piece.Span, d.err)
+	case d.abortedLost, len(d.unreadable) > 0 && len(d.aborted) > 0:
+		// An abort marker may be lost, and then the producer's next commit would cover its records.
+		return r.skip(d.piece.Span, ErrDamaged)
+	}
+	for _, s := range d.unreadable {
+		if err := r.skip(s, d.cause); err != nil {
+			return err
+		}
+	}
+	from, to := max(r.wanted.from, d.piece.First), min(r.wanted.to, d.piece.End)
+	return r.use(slices.DeleteFunc(slices.Collect(d.batches.all), func(b record.Batch) bool {
+		return IsGap(b) || b.LastOffset() < from || b.LastOffset() >= to
+	}))
+}
+
+// skip gives up some offsets if cause shows that they are lost for good. Otherwise it fails.
+func (r *replayer) skip(s Span, cause error) error {
+	if !lost(cause) {
 		return cause
 	}
 	// A cluster that still runs deletes the manifest before the objects that it has replaced.
-	_, err := r.source.files.findManifest(r.ctx, r.source.manifest.id)
-	if err == nil {
-		r.unreadable = append(r.unreadable, o.Span)
+	if _, err := r.source.files.findManifest(r.ctx, r.source.manifest.id); err != nil {
+		return err
 	}
-	return err
-}
-
-func (r *replayer) skipped(o Extent) bool {
-	return len(r.unreadable) > 0 && r.unreadable[len(r.unreadable)-1] == o.Span
+	switch n := len(r.unreadable); {
+	case r.wanted.skips(s):
+	case n > 0 && r.unreadable[n-1].End == s.First:
+		r.unreadable[n-1].End = s.End
+	default:
+		r.unreadable = append(r.unreadable, s)
+	}
+	return nil
 }

@@ -3,9 +3,7 @@ package tiered
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"math"
 	"slices"
 
@@ -23,11 +21,8 @@ type loadedObject struct {
 // loadObject downloads and verifies a whole object with one request.
 func (f files) loadObject(ctx context.Context, o Extent) (loadedObject, error) {
 	got, err := f.getObject(ctx, o)
-	if (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) && f.isTruncated(ctx, o) {
-		err = fmt.Errorf("%w: %w", ErrDamaged, err)
-	}
 	if err != nil {
-		return loadedObject{}, err
+		return loadedObject{}, f.asDamage(ctx, o, err)
 	}
 	defer record.PutBuffer(got.batches)
 	data := slices.Clone(got.batches) // a pooled buffer may be much larger

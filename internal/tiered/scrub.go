@@ -1,16 +1,16 @@
 package tiered
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Scrub verifies the first few pieces that overlap [from, to), and with an object's first block its footer,
 // past the cache. It returns the offsets that it has covered, and the bytes that it has read. The
-// error matches ErrDamaged if the store has answered, and those offsets cannot be read.
+// error matches ErrDamaged if the store has answered, and what it has of those offsets is damaged.
 func (r Reader) Scrub(from, to record.Offset) (covered Span, err error) {
 	from, to = max(from, r.head.Start), min(to, r.head.End)
 	if from >= to {
@@ -18,11 +18,11 @@ func (r Reader) Scrub(from, to record.Offset) (covered Span, err error) {
 	}
 	group, covered, err := r.nextToScrub(selection{from: from, to: to})
 	if len(group) > 0 { // an error beyond them is the next step's
-		covered, err = r.scrubGroup(group)
+		covered, err = r.scrubGroup(group, from)
 	}
 	switch {
 	case errors.Is(err, ErrDamaged):
-	case lost(err), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+	case lost(err), cutShort(err):
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return covered, err
@@ -57,14 +57,19 @@ func (r Reader) nextToScrub(s selection) (group pieceGroup, rest Span, err error
 	return group, rest, err
 }
 
-// scrubGroup returns the first piece that fails, or else all of them.
-func (r Reader) scrubGroup(group pieceGroup) (covered Span, err error) {
+// scrubGroup returns the first offsets that fail, of those that end after from; or else all of them.
+func (r Reader) scrubGroup(group pieceGroup, from record.Offset) (covered Span, err error) {
 	covered = Span{First: group[0].First, End: group[len(group)-1].End}
 	for _, d := range r.getGroup(r.ctx, group) {
 		record.PutBuffer(d.batches)
 		covered.Bytes += d.piece.Size
-		if d.err != nil && err == nil {
-			covered.First, covered.End, err = d.piece.First, d.piece.End, d.err
+		if err != nil {
+			continue
+		}
+		if s, ok := d.next(from); ok {
+			covered.First, covered.End, err = s.First, s.End, d.cause
+		} else if cause := cmp.Or(d.err, d.cause); cause != nil && len(d.unreadable) == 0 {
+			covered.First, covered.End, err = d.piece.First, d.piece.End, cause
 		}
 	}
 	return covered, err

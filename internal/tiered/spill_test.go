@@ -28,7 +28,7 @@ func TestSpilledBatchesAreEncryptedVerifiedAndFoundByOffset(t *testing.T) {
 		f.must(err)
 		for from := range f.log {
 			var got []byte
-			f.must(lease{onDisk: onDisk}.each(record.Offset(from), func(b record.Batch) bool {
+			f.must(lease{onDisk: onDisk, end: record.Offset(len(f.log))}.each(record.Offset(from), func(b record.Batch) bool {
 				got = append(got, b...)
 				return true
 			}))

@@ -289,7 +289,7 @@ func (r *refiller) replay(ctx context.Context, found tiered.Recoverable, from, t
 		return nil
 	})
 	if len(unreadable) > 0 {
-		r.problem = fmt.Sprintf("the object of offsets %d to %d is missing or damaged (such objects: %d)", unreadable[0].First, unreadable[0].End-1, len(unreadable))
+		r.problem = fmt.Sprintf("the object of offsets %d to %d is missing or damaged (such ranges: %d)", unreadable[0].First, unreadable[0].End-1, len(unreadable))
 	}
 	return err
 }
