@@ -49,6 +49,7 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	pl := &placement{
 		env: e, catalog: c, registrar: reg, heldLogs: held, coordination: co, progress: co.progress, leaders: l, disks: disks,
 		logDirs:    dirs,
+		copier:     &metadataCopier{env: e, wake: newBell()},
 		recovery:   &recovery{env: e, restored: restored},
 		deleted:    &DeletedLogs{store: env.Store, logs: map[string]DeletedLog{}},
 		configSync: newConfigSync(co.progress.awaitConfigs),

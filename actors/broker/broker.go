@@ -67,6 +67,8 @@ type Env struct {
 	Tree     *supervise.Tree
 	Log      *slog.Logger
 	Settings Settings
+	// Dir is the store's directory, which gets a second copy of the metadata; "": there is none.
+	Dir string
 	// Memory bounds the state of producers, groups and transactions, and compaction; zero: nothing does.
 	Memory membudget.State
 	// Tier reads tiered records; nil: the node has no store.

@@ -147,6 +147,11 @@ func (lc *lifecycle) startMetadata(ctx context.Context, founders []int32) error 
 	}
 	status := metadata.Status()
 	lc.decidedAlone = !stale && !status.Unclean && len(status.Learners) == 0 && slices.Equal(status.Voters, []uint64{uint64(lc.env.Settings.Node)})
+	if lc.decidedAlone {
+		if err := lc.recovery.rebuildMetadata(ctx, metadata); err != nil {
+			return err
+		}
+	}
 	if stale {
 		lc.catalog.Controller().Forget()
 	}

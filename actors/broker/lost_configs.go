@@ -24,7 +24,7 @@ func noCleanup() map[string]*string {
 func (pl *placement) disableCleanup(ctx context.Context, image *controller.Image) error {
 	logs := raftLogs(pl.env.Store)
 	metadata := logs[metadataLogName]
-	if len(image.Brokers) > 1 || metadata == nil {
+	if len(image.Brokers) > 1 || metadata == nil || pl.recovery.metadataWhole.Load() {
 		return nil
 	}
 	if _, survived, err := metadata.Get(metadata.StateKey(repaired.Key)); !survived {

@@ -39,6 +39,7 @@ type placement struct {
 	coordination *Coordination
 	progress     *Progress
 	deleted      *DeletedLogs
+	copier       *metadataCopier
 	// These are handed to the partitions.
 	leaders    *Leaders
 	disks      *diskMonitor
@@ -63,8 +64,10 @@ func (pl *placement) reconcile(in *service.Run) {
 	var newest atomic.Pointer[controller.Image]
 	defer pl.catalog.Controller().Watch(func(i *controller.Image) {
 		newest.Store(i)
+		pl.copier.follow(i)
 		pl.loop.nudge()
 	})()
+	in.Start(func() { pl.copier.run(ctx) })
 	again := time.NewTimer(0) // the first look, also when nothing has changed
 	defer again.Stop()
 	first, started := true, time.Now()
@@ -96,6 +99,7 @@ func (pl *placement) reconcile(in *service.Run) {
 			err = pl.recovery.recreatePartitionLogs(image)
 		}
 		if err == nil && current {
+			pl.copier.begin()
 			err = pl.heldLogs.reconcile(image)
 		}
 		if err == nil && pl.last == nil {

@@ -15,6 +15,8 @@ type recovery struct {
 	env      *nodeEnv
 	restored persistence.Restored // the last restore of the store, if any
 	repaired atomic.Bool          // logs may be missing; see persistence.RepairedKey
+	// metadataWhole says that the second copy has made up for all that the repair has dropped from the metadata.
+	metadataWhole atomic.Bool
 }
 
 // adoptRestored prepares the logs of a node that was restored into a cluster, once, before
@@ -65,6 +67,9 @@ func (r *recovery) recreatePartitionLogs(image *controller.Image) error {
 	err := r.resolveUnknownMembers(image)
 	if err == nil && r.env.Exchange != nil {
 		err = r.env.Store.RecreateLogs(r.expectedLogs(image))
+	}
+	if err == nil {
+		err = r.markEmptyLogs(image)
 	}
 	if err == nil {
 		err = r.env.Store.Do(&persistence.Write{Deletes: [][]byte{persistence.RepairedKey()}})

@@ -18,12 +18,7 @@ import (
 // keeps those that are a partition's only replica, and deletes the others. In a cluster it also
 // deletes empty ones, since a recreated log is refilled from the tier.
 func (r *recovery) resolveUnknownMembers(image *controller.Image) error {
-	onlyHere := map[string]bool{}
-	for _, t := range image.Topics() {
-		for n := range t.Partitions {
-			onlyHere[partition.LogName(t.ID, int32(n))] = slices.Equal(t.Partitions[n].Nodes(), []int32{r.env.Node()})
-		}
-	}
+	onlyHere := r.onlyHere(image)
 	for _, log := range r.env.Store.RaftLogs() {
 		why, err := log.Unclean()
 		switch {
@@ -38,6 +33,34 @@ func (r *recovery) resolveUnknownMembers(image *controller.Image) error {
 		}
 	}
 	return nil
+}
+
+// markEmptyLogs has the only replicas of which a repair has left nothing refilled from the tier.
+func (r *recovery) markEmptyLogs(image *controller.Image) error {
+	for name, alone := range r.onlyHere(image) {
+		if log := r.env.Store.FindLog(name); !alone || log != nil && log.Next() > 0 {
+			continue
+		}
+		log, err := r.env.Store.OpenLog(name, persistence.LogOptions{Raft: true})
+		if err == nil {
+			err = r.env.Store.Do(partition.MarkRepaired(log))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// onlyHere says, by the name of its log, whether this node has a partition's only replica.
+func (r *recovery) onlyHere(image *controller.Image) map[string]bool {
+	alone := map[string]bool{}
+	for _, t := range image.Topics() {
+		for n := range t.Partitions {
+			alone[partition.LogName(t.ID, int32(n))] = slices.Equal(t.Partitions[n].Nodes(), []int32{r.env.Node()})
+		}
+	}
+	return alone
 }
 
 func (r *recovery) makeOnlyVoter(log *persistence.Log) error {

@@ -63,6 +63,9 @@ func (a *Actor) start(in *supervise.Incarnation) {
 		err = a.noteDiskRefill(log)
 	}
 	if err == nil && log.Offline() == nil {
+		err = a.loadRepairMark(log)
+	}
+	if err == nil && log.Offline() == nil && !a.repairHeld.Load() {
 		err = a.seed(log)
 	}
 	if err != nil {

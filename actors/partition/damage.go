@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/raftstate"
 )
@@ -27,8 +28,13 @@ func (a *Actor) refill() {
 		return
 	}
 	a.Log.Info("copying the replica again", "partition", a.ID.String(), "why", errMissedDeletes)
+	a.restartEmpty(a.core.member.RefillReason())
+}
+
+// restartEmpty has the next life begin with an empty log, which is unclean for that reason.
+func (a *Actor) restartEmpty(reason string) {
 	a.serving.Store(false)
-	a.refillReason = a.core.member.RefillReason()
+	a.refillReason = reason
 	_ = a.Tree.Restart(a.pid.Load().Id) // fails only if the partition has stopped
 }
 
@@ -46,7 +52,8 @@ func (a *Actor) openLog() (*persistence.Log, error) {
 		if log, err = a.Store.RenewLog(name, options, true, a.refillReason); err != nil {
 			return nil, fmt.Errorf("discard the outdated replica: %w", err)
 		}
-		a.refillReason, a.refilled = "", true
+		a.refilled = a.refillReason != repaired.Discarded // that has no other replica to hear from
+		a.refillReason = ""
 	}
 	if err != nil || a.discard.Load() != log {
 		return log, err

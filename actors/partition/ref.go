@@ -96,9 +96,16 @@ func (r Ref) ReadZeroCopy(from, to record.Offset, limit int, buf []byte, files *
 }
 
 func (r Ref) read(from, to record.Offset, limit int, buf []byte, files *persistence.FileBatches, waitForTier bool) ([]byte, error) {
+	if r.p.awaitsTier() {
+		return buf, fmt.Errorf("read %s: %w", r.p.ID, r.p.notServing())
+	}
+	return r.readCommitted(from, to, limit, buf, files, waitForTier)
+}
+
+func (r Ref) readCommitted(from, to record.Offset, limit int, buf []byte, files *persistence.FileBatches, waitForTier bool) ([]byte, error) {
 	p := r.p
 	log := p.log.Load()
-	if log == nil || !p.serving.Load() || p.awaitsTier() {
+	if log == nil || !p.serving.Load() {
 		return buf, fmt.Errorf("read %s: %w", p.ID, p.notServing())
 	}
 	start, hw := r.LogStart(), r.HighWatermark()

@@ -39,6 +39,7 @@ type shared struct {
 	startedOver                                 atomic.Bool            // see awaitsTier
 	gapUnchecked                                atomic.Bool            // see awaitsGapCheck
 	refillBegins                                atomic.Bool            // see refillProposed
+	repairMarked, repairHeld                    atomic.Bool            // see loadRepairMark
 	outage                                      atomic.Pointer[outage] // nil unless the log is offline
 	leader                                      atomic.Pointer[leadership]
 	status                                      atomic.Pointer[Status]

@@ -64,7 +64,10 @@ func (c *core) headMayBeStale() bool {
 }
 
 // awaitsTier reports that the replica must not serve yet. A mirror has gaps of its own, and a source.
-func (s *shared) awaitsTier() bool {
+func (s *shared) awaitsTier() bool { return s.awaitsHead() || s.awaitsBackupCheck() }
+
+// awaitsHead reports that a new Head ends the wait.
+func (s *shared) awaitsHead() bool {
 	if s.refillBegins.Load() || s.refilling() {
 		return true
 	}

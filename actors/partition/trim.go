@@ -74,7 +74,7 @@ func (c *core) startKnown(start record.Offset) (record.Offset, error) {
 
 // deleteRecords gives back what lies below to, and tells done when that holds.
 func (c *core) deleteRecords(to record.Offset, done func(record.Offset, error)) {
-	if !c.view.leading || (c.headMayBeStale() || c.awaitsGapCheck()) && c.awaitsTier() {
+	if !c.view.leading || (c.headMayBeStale() || c.awaitsGapCheck()) && c.awaitsTier() || c.awaitsBackupCheck() && !c.refilling() {
 		done(-1, fmt.Errorf("delete records of %s: %w", c.id, ErrNotLeader))
 		return
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/metacopy"
 	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
@@ -23,6 +24,12 @@ func repairWithoutBadger(t *testing.T, m *harness.Member) {
 	t.Helper()
 	harness.Must(t, os.RemoveAll(filepath.Join(m.Data, "badger")))
 	harness.ExpectExit(t, 0, "repaired", "repair", m.Data, "--accept-loss")
+}
+
+// removeMetadataCopy makes the data directory one that an earlier release has left.
+func removeMetadataCopy(t *testing.T, m *harness.Member) {
+	t.Helper()
+	harness.Must(t, os.Remove(filepath.Join(m.Data, metacopy.Name)))
 }
 
 func TestTierServesItsRecordsAfterARepairWithoutBadger(t *testing.T) {
@@ -64,7 +71,7 @@ func TestTierServesItsRecordsAfterARepairWithoutBadger(t *testing.T) {
 	}
 }
 
-func TestTierBackupKeepsWhatARepairDrops(t *testing.T) {
+func TestTierBackupKeepsWhatAnEarlierRepairHasDropped(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	store := directoryStore(t)
@@ -84,6 +91,7 @@ func TestTierBackupKeepsWhatARepairDrops(t *testing.T) {
 		harness.Must(t, os.WriteFile(path, bytes.Replace(content, []byte("xxxx"), []byte("xxxy"), 1), 0o600))
 	}
 	harness.ExpectExit(t, 0, "repaired", "repair", m.Data, "--accept-loss")
+	asEarlierRepair(t, m)
 	m.Start()
 	harness.Until(t, "health names the old backup", func() bool {
 		return strings.Contains(m.Is().Get("/api/v1/status"), "records of orders in "+source)
@@ -110,6 +118,7 @@ func TestTierRestoreNamesTheRecoveredTopicThatIsInItsWay(t *testing.T) {
 	m.Stop()
 	dir := filepath.Join(store.named(".records")[0], "../..")
 	recovered := "recovered-" + filepath.Base(dir)
+	removeMetadataCopy(t, m)
 	repairWithoutBadger(t, m)
 	m.Start()
 	c.ReadCommitted(recovered, 1, large)
@@ -201,7 +210,7 @@ func asEarlierRepair(t *testing.T, m *harness.Member) {
 	store, err := persistence.Open(m.Data, persistence.Options{})
 	harness.Must(t, err)
 	for _, log := range store.RaftLogs() {
-		harness.Must(t, store.Do(&persistence.Write{Deletes: [][]byte{log.StateKey(repaired.Key)}}))
+		harness.Must(t, store.Do(&persistence.Write{Deletes: [][]byte{log.StateKey(repaired.Key), log.StateKey(persistence.KeyConfState, repaired.Unchecked)}}))
 	}
 	harness.Must(t, store.Close())
 }
@@ -241,6 +250,7 @@ func TestTierOutlivesARepairThatLosesItsTopicsConfig(t *testing.T) {
 	uploaded := func(u tiered.Usage, end int64) bool { return u.TieredEnd == end }
 	awaitTier(t, m.Kafka, "orders", "is uploaded", uploaded)
 	m.Stop()
+	removeMetadataCopy(t, m)
 	repairWithoutBatches(t, m, "remote.storage.enable")
 	m.Start()
 	harness.ProduceTo(t, c.NewClient(), "orders", 1, "last")

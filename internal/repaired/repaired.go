@@ -12,6 +12,11 @@ import (
 const (
 	// Key is the family of the log's state key that holds a Loss.
 	Key = 'q'
+	// Unchecked follows the family of the log's members, in the key of a mark: the store may have records that
+	// the log has lost. Once the log is to be refilled from there, the value is its start offset.
+	Unchecked = 'r'
+	// Discarded is the reason why the empty log is unclean that replaces such a log.
+	Discarded = "repaired: it is refilled from the tier"
 	// UnknownMembers is the reason why a log is unclean that was repaired as if it had no other replica.
 	// Its node must delete it, unless the cluster's metadata confirms that.
 	UnknownMembers = "repaired: the list of its replicas is lost"

@@ -307,7 +307,12 @@ func (t *Tier) ExtendBackupIn(ctx context.Context, term uint32, p Partition, ide
 	if m.Peak > 0 {
 		m.Peak = max(m.Peak, lineage.PeakOf(int64(to-m.End)))
 	}
-	w := &Writer{Reader: Reader{files: f, ctx: ctx}, log: log, leader: Leader{Term: max(term, found.id.Term)}}
+	return f.putExtended(ctx, max(term, found.id.Term), m, log, to, limit)
+}
+
+// putExtended uploads the batches from the end of m up to to, and then a manifest with them.
+func (f files) putExtended(ctx context.Context, term uint32, m Manifest, log Log, to record.Offset, limit int64) (err error) {
+	w := &Writer{Reader: Reader{files: f, ctx: ctx}, log: log, leader: Leader{Term: term}}
 	for m.End < to {
 		if m, _, err = w.extend(m, to, limit, nil); err != nil {
 			return err

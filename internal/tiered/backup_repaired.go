@@ -41,7 +41,7 @@ func hasRecords(read ReadFunc, from, to record.Offset) (bool, error) {
 		}
 		b := record.Batch(data)
 		if b.Count() > 0 && !b.Control() {
-			return true, nil
+			return b.BaseOffset() < to, nil
 		}
 		from = b.LastOffset() + 1
 	}

@@ -139,6 +139,7 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 // startAlone starts the broker with what is on this node.
 func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) {
 	env := broker.Env{Store: ks.env.store, Tree: ks.env.tree, Log: ks.env.Log, Settings: ks.brokerSettings(), Memory: ks.memory.State(), Tier: ks.tiering.Tier()}
+	env.Dir = ks.env.Config.Dir
 	env.Admitted = ks.cluster.caughtUp.Load
 	listeners, _ := ks.env.Config.Kafka.Listeners() // listen reports the error
 	if self := endpointsOf(listeners); self.Port != 0 {

@@ -125,6 +125,7 @@ func TestRecordsOutliveARepairThatLosesTheListOfTopics(t *testing.T) {
 		return errors.Join(s.DeleteLog(partition.LogName(controller.TopicID{15: 1}, 0)),
 			s.Do(&persistence.Write{Sets: []persistence.KV{{Key: persistence.RepairedKey(), Value: []byte{1}}}}))
 	})
+	removeMetadataCopy(t, dir)
 	n := withKafka(t, dir)
 	defer stop(t, n)
 	noError(t, client(t, n, kgo.ConsumeRegex(), kgo.ConsumeTopics("^recovered-")).PollRecords(soon(t), 1).Err())

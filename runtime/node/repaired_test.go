@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,6 +22,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/metacopy"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -100,7 +102,6 @@ func TestARepairWithoutBadgerAbortsTheTransactionAtTheEndOfALog(t *testing.T) {
 	n := withOrders(t, dir)
 	till := client(t, n, kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("till"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	noError(t, till.BeginTransaction(), till.ProduceSync(soon(t), kgo.SliceRecord(make([]byte, 40_000))).FirstErr(), till.EndTransaction(soon(t), kgo.TryAbort))
-	orders, _ := n.Broker().Controller().Image().Topic("orders")
 	stop(t, n)
 	noError(t, os.RemoveAll(filepath.Join(dir, "badger")))
 	report, err := persistence.Repair(dir, true, persistence.Options{})
@@ -108,8 +109,7 @@ func TestARepairWithoutBadgerAbortsTheTransactionAtTheEndOfALog(t *testing.T) {
 		t.Errorf("the repair reports %v, want the transaction", report.Doubts)
 	}
 	n = withKafka(t, dir)
-	topic := "recovered-" + orders.ID.Hex()
-	both := client(t, n, kgo.DefaultProduceTopic(topic), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	both := client(t, n, kgo.DefaultProduceTopic("orders"), kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	noError(t, both.ProduceSync(soon(t), kgo.StringRecord("later")).FirstErr())
 	fetches := both.PollRecords(soon(t), 1)
 	if noError(t, fetches.Err()); string(fetches.Records()[0].Value) != "later" {
@@ -141,8 +141,15 @@ func writeTransactions(t *testing.T, dir string, versions *kversion.Versions) (l
 
 func TestATopicKeepsItsRecordsWhenARepairLosesAMetadataChange(t *testing.T) {
 	tier.Long(t)
-	for lost, text := range map[string]string{"creation": "86400001", "configs": "86400002"} {
-		t.Run(lost, func(t *testing.T) {
+	for name, c := range map[string]struct {
+		lost      string
+		withCopy  bool
+		retention string
+	}{
+		"creation": {"86400001", false, "-1"}, "creation, with the copy": {"86400001", true, "86400002"},
+		"configs": {"86400002", false, "-1"}, "configs, with the copy": {"86400002", true, "86400002"},
+	} {
+		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			n := withKafka(t, dir)
 			admin := kadm.NewClient(client(t, n))
@@ -150,9 +157,12 @@ func TestATopicKeepsItsRecordsWhenARepairLosesAMetadataChange(t *testing.T) {
 			_, alterErr := admin.AlterTopicConfigs(soon(t), []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400002")}}, "orders")
 			noError(t, createErr, alterErr, produceOrder(t, client(t, n)))
 			stop(t, n)
-			repairWithout(t, dir, broker.MainDiskLogs()[0], func(b record.Batch) bool { return bytes.Contains(b, []byte(text)) })
+			repairWithout(t, dir, broker.MainDiskLogs()[0], func(b record.Batch) bool { return bytes.Contains(b, []byte(c.lost)) })
+			if !c.withCopy {
+				removeMetadataCopy(t, dir)
+			}
 
-			for _, want := range []string{"-1", "86400003"} { // the second start keeps what the operator has set
+			for _, want := range []string{c.retention, "86400003"} { // the second start keeps what the operator has set
 				n = withKafka(t, dir)
 				noError(t, client(t, n, kgo.ConsumeRegex(), kgo.ConsumeTopics("^(orders|recovered-)")).PollRecords(soon(t), 1).Err())
 				topic, _ := n.Broker().Controller().Image().TopicByID(controller.TopicID(created.ID))
@@ -161,6 +171,74 @@ func TestATopicKeepsItsRecordsWhenARepairLosesAMetadataChange(t *testing.T) {
 				}
 				_, err := kadm.NewClient(client(t, n)).AlterTopicConfigs(soon(t), []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400003")}}, topic.Name)
 				noError(t, err)
+				stop(t, n)
+			}
+		})
+	}
+}
+
+func removeMetadataCopy(t *testing.T, dir string) {
+	t.Helper()
+	noError(t, os.Remove(filepath.Join(dir, metacopy.Name)))
+}
+
+func TestAnOldCopyOfTheMetadataDeletesNoRecords(t *testing.T) {
+	tier.Long(t)
+	dir := t.TempDir()
+	stop(t, withOrders(t, dir))
+	old, err := os.ReadFile(filepath.Join(dir, metacopy.Name))
+	n := withKafka(t, dir)
+	admin := kadm.NewClient(client(t, n))
+	_, alterErr := admin.AlterTopicConfigs(soon(t), []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400002")}}, "orders")
+	_, createErr := admin.CreateTopic(soon(t), 1, 1, nil, "later")
+	noError(t, err, alterErr, createErr)
+	stop(t, n)
+	repairWithout(t, dir, broker.MainDiskLogs()[0], func(b record.Batch) bool { return bytes.Contains(b, []byte("86400002")) })
+	noError(t, os.WriteFile(filepath.Join(dir, metacopy.Name), old, 0o600))
+
+	n = withKafka(t, dir)
+	defer stop(t, n)
+	noError(t, produceOrder(t, client(t, n)))
+	image := n.Broker().Controller().Image()
+	orders, _ := image.Topic("orders")
+	if _, known := image.Topic("later"); !known || orders.Configs["retention.ms"] != "-1" {
+		t.Errorf("the topic that is newer than the copy is known: %t; orders has %v, want no retention", known, orders.Configs)
+	}
+}
+
+func TestANodeStartsAfterARepairHasLostItsMetadataSnapshot(t *testing.T) {
+	tier.Long(t)
+	for want, withCopy := range map[string]bool{"^orders$": true, "^recovered-": false} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			n := withOrders(t, dir)
+			admin := kadm.NewClient(client(t, n))
+			for range 60 { // over the 1 MiB that makes a snapshot due
+				var replicas []string
+				for range 1500 {
+					replicas = append(replicas, fmt.Sprintf("%d:%d", rand.Int32(), rand.Int32N(1<<30)))
+				}
+				change := []kadm.AlterConfig{{Name: "leader.replication.throttled.replicas", Value: new(strings.Join(replicas, ","))}}
+				altered, err := admin.AlterTopicConfigs(soon(t), change, "orders")
+				noError(t, err)
+				noError(t, altered[0].Err)
+			}
+			stop(t, n)
+			changeStore(t, dir, func(s *persistence.Store) error {
+				log := s.FindLog(broker.MainDiskLogs()[0])
+				if log.Start() == 0 {
+					return errors.New("the metadata has no snapshot")
+				}
+				return log.Corrupt(log.Start())
+			})
+			_, err := persistence.Repair(dir, true, persistence.Options{})
+			if noError(t, err); !withCopy {
+				removeMetadataCopy(t, dir)
+			}
+			for range 2 {
+				n = withKafka(t, dir)
+				noError(t, client(t, n, kgo.ConsumeRegex(), kgo.ConsumeTopics(want)).PollRecords(soon(t), 1).Err())
 				stop(t, n)
 			}
 		})

@@ -153,6 +153,9 @@ func (r *Repair) findGaps(m *logRepair, p *datadir.Pass) (err error) {
 	if m.several, err = l.Several(); err != nil {
 		return err
 	}
+	if err := r.markIfDoubted(m); err != nil { // first: a repeated repair no longer sees the damage
+		return err
+	}
 	at := l.Start()
 	// A whole disk's batches are too many to replace one by one.
 	keep := m.several && r.KeepReplicated && !r.onLostDisk[l.GID]
@@ -255,6 +258,9 @@ func (r *Repair) mendIndex(m *logRepair, p *datadir.Pass, c *candidates, w witne
 		}
 		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: gap.First, Next: gap.Next, What: "permanently lost"})
 		sets := []layout.KV{layout.VoidOf(l.GID, gap, layout.LostInRepair)}
+		if l.IsRaft() && !m.several {
+			sets = append(sets, uncheckedMark(l))
+		}
 		if l.Name == metadataLog && !m.several { // or the node would delete the logs of topics that it no longer knows
 			sets = append(sets, layout.KV{Key: keys.Repaired(), Value: []byte{1}})
 		}

@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/internal/repaired"
+	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
@@ -47,6 +48,21 @@ func lastTierHead(l *index.Log) (head []byte, outdated bool, err error) {
 		return nil
 	})
 	return head, outdated, err
+}
+
+// uncheckedMark has the partition of l compare it with its backup before it serves.
+func uncheckedMark(l *index.Log) layout.KV {
+	return layout.KV{Key: append(keys.Log(l.GID, keys.ConfState), repaired.Unchecked), Value: []byte{1}}
+}
+
+// markIfDoubted marks the only replica of a partition that may have lost records.
+func (r *Repair) markIfDoubted(m *logRepair) error {
+	l := m.log
+	doubted := r.behind || r.onLostDisk[l.GID] || slices.ContainsFunc(r.doubts, func(d health.Doubt) bool { return d.Log == l.Name })
+	if m.several || !l.IsRaft() || !doubted {
+		return nil
+	}
+	return r.Queue.Apply(writes.Changes{Sets: []layout.KV{uncheckedMark(l)}})
 }
 
 // recordLoss tells the partition of l what to look for in the tier's store. It can be repeated.

@@ -96,6 +96,8 @@ func (j *job) perform(step action) {
 	switch step {
 	case refillLog:
 		j.tryRefill(j.u.view())
+	case checkBackup:
+		j.tryCheckBackup(j.u.view())
 	case continueLog:
 		j.try(&j.upkeep, j.continueLog)
 	case uploadTier:
@@ -139,7 +141,7 @@ func (j *job) situation() (is situation) {
 		writable: in != 0 && in == j.u.writable.Load(), verified: in == j.u.verified.Load(), wait: j.wait(),
 		orphans: orphanCauses{owned: len(v.owned), drops: j.u.tier.DeleteDrops()},
 		lost:    j.log.Lost(), branched: v.branched(), switchedOff: !j.log.Enabled() && head.Manifest != (tiered.FileID{}),
-		mayUpkeep: j.upkeep.due(), maySweep: j.sweeps.due(),
+		repaired: j.log.Repaired().CheckDue(), mayUpkeep: j.upkeep.due(), maySweep: j.sweeps.due(),
 		mayMerge: !head.Empty() && j.u.tier.Settings().AllUpgraded && j.merges.due(), changes: j.tierChanges(),
 	}
 	way := routeOf(j.ref, v.BackedUp())

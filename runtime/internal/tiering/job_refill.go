@@ -49,6 +49,11 @@ func (j *job) refillLost(v *view) error {
 	unseen := time.Since(cmp.Or(s.Point.At, p.newest().Written, time.Now()))
 	offsets := offsetGap(t.Name, unseen, p.peak(), max(p.point.Peak, p.newest().Peak) > 0)
 	t.plan(p, gaps{offsets: offsets, terms: int32(lineage.TermGap(0))}, true, true) // each turn must ask for the same epoch
+	start, err := j.log.Repaired().DiscardedStart()
+	if err != nil {
+		return err
+	}
+	p.refill.Start = max(p.refill.Start, start) // records that were deleted since the last point stay so
 
 	r := refiller{refill: *p.refill, env: j.u.env, log: partition.MirrorRef{Ref: j.ref, Epoch: j.epoch}, sources: sources, until: time.Now().Add(refillTurn)}
 	err = r.fill(j.ctx)

@@ -2,11 +2,73 @@ package tiering
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"slices"
 
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/tiered"
 )
+
+var errUnchecked = errors.New("it was repaired, and is offline until it has been compared with its backup in the tier")
+
+// tryCheckBackup keeps the cluster unhealthy for as long as the check takes.
+func (j *job) tryCheckBackup(v *view) {
+	j.upkeep.work.Blocked(cmp.Or(j.upkeep.err(), errUnchecked))
+	err := j.checkBackup(v)
+	if err != nil {
+		err = fmt.Errorf("%w: %w", errUnchecked, err)
+	}
+	j.conclude(&j.upkeep, v.state.current().ID, err)
+}
+
+// checkBackup takes a repaired partition one step towards serving; see partition.RepairedLog.
+func (j *job) checkBackup(v *view) error {
+	log := j.log.Repaired()
+	leader, err := log.Confirm(j.ctx)
+	if err != nil {
+		return err
+	}
+	if j.ref.LogEnd() == 0 {
+		_, err := log.Commit(j.ctx, leader.Term, tiered.Head{Refilling: true})
+		return err
+	}
+	at := place{j.ref.TopicID(), j.ref.ID().Index}
+	backup, err := j.u.tier.Find(j.ctx, at.in(j.ref.ID().Topic, true), idsOf(v.state.Incarnations))
+	if err != nil {
+		return err
+	}
+	hasDropped, err := backup.HasAny(j.ctx, leader.Dropped, log.Next())
+	if err != nil {
+		return err
+	}
+	if !hasDropped {
+		return log.Unmark()
+	}
+	j.u.Log.Info("the backup has records that a repair has dropped; copying the partition from there", "partition", j.ref.ID())
+	if err = j.discardForBackup(v, backup, leader); !errors.Is(err, tiered.ErrForked) && !errors.Is(err, partition.ErrNotAlone) {
+		return err
+	}
+	j.u.Log.Warn("the repaired partition cannot be refilled from its backup", "partition", j.ref.ID(), "why", err)
+	if err := j.fork(backup.Incarnation()); err != nil {
+		return err
+	}
+	return log.Unmark()
+}
+
+// discardForBackup ends the job if it succeeds: the empty log has another leader epoch.
+func (j *job) discardForBackup(v *view, backup tiered.Recoverable, leader tiered.Leader) error {
+	log, limit := j.log.Repaired(), min(max(j.u.UploadBytes/parallelPartitions, minObjectBytes), tiered.MaxObjectBytes)
+	if err := j.u.tier.CompleteBackup(j.ctx, backup, v.backupKey(j.ref).identity(), log, leader, limit); err != nil {
+		return err
+	}
+	if err := log.Discard(j.ctx, leader.HighWatermark); err != nil {
+		return err
+	}
+	j.cancel()
+	return nil
+}
 
 // recoverHead replaces a Head that a repair may have left outdated by the store's. The tier then
 // serves all that it has, and the log keeps its later records.

@@ -38,6 +38,8 @@ type keeper struct {
 	besideOthers atomic.Bool
 	pointWork    *supervise.Work
 
+	groups retry // belongs to pointPass
+
 	purges   retry
 	purger   *purger
 	probedAt time.Time
@@ -48,6 +50,7 @@ func newKeeper(e *env, g *guard, run *service.Run) *keeper {
 	k.checks.work = run.Work("finding the cluster in the store")
 	k.writes.work = run.Work("writing the catalog")
 	k.pointWork = run.Work("making a restore point")
+	k.groups.work = run.Work("putting back the groups' offsets after a repair")
 	k.purges.work = run.Work("purging deleted topics")
 	return k
 }
@@ -175,7 +178,17 @@ func (k *keeper) catalogPass(ctx context.Context) {
 }
 
 func (k *keeper) pointPass(ctx context.Context) {
-	if p := k.publisher.Load(); p != nil && k.view().usesStore() {
+	v, p := k.view(), k.publisher.Load()
+	if !v.usesStore() || v.paused() {
+		k.groups.reset()
+		return
+	}
+	if !k.groups.due() {
+		return
+	}
+	err := k.refillGroups(ctx, v)
+	k.groups.note(ctx, err, k.Log, "put back the groups' offsets")
+	if err == nil && p != nil {
 		p.points.pass(ctx)
 	}
 }

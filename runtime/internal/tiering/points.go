@@ -114,6 +114,9 @@ func (p *points) make(ctx context.Context, how effort) error {
 	found := sample{backup: e.view().BackedUp()}
 	// Without the groups there is no point, but the records are still worth uploading.
 	noGroups := e.readCoordinators(ctx, how, &found, &point)
+	if noGroups == nil && len(e.repairedOffsets(e.view())) > 0 {
+		noGroups = errGroupsRepaired
+	}
 	var before outcomes
 	if how == final && len(point.TransactionalIDs) > 0 {
 		before = readOutcomes(ctx, e)

@@ -35,6 +35,7 @@ type action int
 const (
 	noAction action = iota
 	refillLog
+	checkBackup
 	continueLog
 	uploadTier
 	uploadBackup
@@ -66,6 +67,8 @@ type situation struct {
 	orphans            orphanCauses
 	// refilling and lost say that the log must get its records from the store.
 	refilling, lost bool
+	// repaired says that it is lost only until it has been compared with its backup.
+	repaired bool
 	// branched is view.branched: the cluster goes on without having caught up with its store.
 	branched bool
 	// switchedOff says that the tier is to be deleted.
@@ -169,7 +172,9 @@ func (s *schedule) upload(is situation, now time.Time) action {
 	switch {
 	case is.refilling && is.mayUpkeep:
 		return refillLog
-	case is.lost && (is.writable && is.verified || is.branched) && is.mayUpkeep:
+	case is.repaired && is.writable && is.verified && is.mayUpkeep:
+		return checkBackup
+	case is.lost && !is.repaired && (is.writable && is.verified || is.branched) && is.mayUpkeep:
 		return continueLog
 	case !is.ready():
 		return noAction
