@@ -198,7 +198,7 @@ func (d *disasters) awaitRestorePoint() {
 	d.must("a restore point", eventually(d.ctx, func(ctx context.Context) (behind error) {
 		for _, n := range d.cluster.all() {
 			status, err := n.api.Tier(ctx)
-			if status.RestorePoint.After(d.known.at) {
+			if status.RestorePoint.After(d.known.at) && status.RestorePointLacks == "" {
 				return nil
 			}
 			behind = errors.Join(behind, err, fmt.Errorf("%s says %+v", n.Name(), status))

@@ -79,7 +79,7 @@ var (
 	tierLag        = desc("sluice_tier_upload_lag_seconds", "Age of the oldest record that waits for its upload, in the partitions that this node leads.", "node")
 	tierFailing    = desc("sluice_tier_failing", "Partitions, and steps for the whole cluster, whose last change in the tier has failed.", "node")
 	tierUnreadable = desc("sluice_tier_unreadable", "1 if tiered objects are missing, or a read has failed within the last minute.", "node")
-	tierPointAge   = desc("sluice_tier_restore_point_age_seconds", "Age of the last complete restore point in the tier.", "node")
+	tierPointAge   = desc("sluice_tier_restore_point_age_seconds", "Age of the last restore point in the tier, which leaves out offline partitions.", "node")
 	topicTiered    = desc("sluice_topic_tiered_bytes", "Bytes in the tier, before its compression, of the topic's partitions that this node leads.", "node", "topic")
 	topicUploadLag = desc("sluice_topic_upload_lag_bytes", "Bytes not yet in the tier of the topic's partitions that this node leads.", "node", "topic")
 )

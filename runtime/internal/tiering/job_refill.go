@@ -46,7 +46,7 @@ func (j *job) refillLost(v *view) error {
 	}
 	s.describe(t, p)
 	p.first = v.FirstOffset(p.Topic, p.Index)
-	unseen := time.Since(cmp.Or(s.Point.At, p.newest().Written, time.Now()))
+	unseen := time.Since(cmp.Or(p.offlineSince, s.Point.At, p.newest().Written, time.Now()))
 	offsets := offsetGap(t.Name, unseen, p.peak(), max(p.point.Peak, p.newest().Peak) > 0)
 	t.plan(p, gaps{offsets: offsets, terms: int32(lineage.TermGap(0))}, true, true) // each turn must ask for the same epoch
 	start, err := j.log.Repaired().DiscardedStart()

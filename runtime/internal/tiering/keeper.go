@@ -226,6 +226,10 @@ func (k *keeper) describe(status *TierStatus) {
 		}
 		since := cmp.Or(status.RestorePoint, time.UnixMicro(v.state.current().Since))
 		status.Backup, status.RestorePointAgeSeconds = v.BackedUp(), max(time.Since(since), time.Millisecond).Seconds()
+		status.RestorePointLacks, _ = object[string](v.Image, lacksName)
+	}
+	if status.RestorePointLacks != "" {
+		status.warn("the last restore point lacks %s, which had no leader; the tier keeps what was uploaded before", status.RestorePointLacks)
 	}
 	k.describeGrace(v, status)
 	lastRefill, _ := object[TierRestored](v.Image, refilledName)

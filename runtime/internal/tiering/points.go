@@ -31,6 +31,7 @@ const (
 // points makes the restore points of a publisher.
 type points struct {
 	publisher *publisher
+	outages   *outages
 	since     time.Time
 	triedAt   time.Time // belongs to pass
 
@@ -112,16 +113,21 @@ func (p *points) make(ctx context.Context, how effort) error {
 	e, began := p.publisher.env, time.Now()
 	point := catalog.Point{At: began.UTC()}
 	found := sample{backup: e.view().BackedUp()}
+	point.Offline = p.offlineCoordinators(coordinated.OffsetsTopic)
+	if found.backup {
+		point.Offline = append(point.Offline, p.offlineCoordinators(coordinated.TransactionsTopic)...)
+	}
 	// Without the groups there is no point, but the records are still worth uploading.
 	noGroups := e.readCoordinators(ctx, how, &found, &point)
 	if noGroups == nil && len(e.repairedOffsets(e.view())) > 0 {
 		noGroups = errGroupsRepaired
 	}
 	var before outcomes
-	if how == final && len(point.TransactionalIDs) > 0 {
+	r := newRound(how == final, p.outages)
+	r.uncoordinated = point.Lacks(coordinated.TransactionsTopic)
+	if how == final && len(point.TransactionalIDs) > 0 && !r.uncoordinated {
 		before = readOutcomes(ctx, e)
 	}
-	r := newRound(how == final)
 	var v verdict
 	for sampledAt, movedAt := began, time.Now(); ; {
 		now := e.view()
@@ -137,7 +143,7 @@ func (p *points) make(ctx context.Context, how effort) error {
 		}
 		switch {
 		case v.done && noGroups == nil:
-			point.Topics = r.ranges(topics)
+			point.Topics, point.Offline = r.ranges(topics), append(r.offline(topics), point.Offline...)
 			if len(before) > 0 {
 				point.Outcomes = encodeOutcomes(point.TransactionalIDs, before, readOutcomes(ctx, e))
 			}
@@ -163,12 +169,17 @@ func (p *points) store(ctx context.Context, began time.Time, found sample, repor
 	if began.Before(p.newest) {
 		return nil
 	}
+	if len(found.point.Offline) > 0 { // first, so that no node takes the point for a whole one
+		if err := p.publisher.noteLacks(ctx, *found.point); err != nil {
+			return err
+		}
+	}
 	if err := p.publisher.publish(ctx, &found); err != nil {
 		return err
 	}
 	p.newest = began
 	p.publisher.askLeaders(ctx, PeerRequest{Demands: trims(*found.point, reports), Made: found.point.At})
-	return nil
+	return p.publisher.noteLacks(ctx, *found.point)
 }
 
 func (e *env) readCoordinators(ctx context.Context, how effort, found *sample, point *catalog.Point) error {
@@ -184,12 +195,21 @@ func (e *env) readCoordinators(ctx context.Context, how effort, found *sample, p
 			return err
 		}
 		defer client.Close()
-		groups, err := coordinated.Groups(ctx, client)
+		var groups []coordinated.Group
+		if point.Lacks(coordinated.OffsetsTopic) {
+			groups = coordinated.ReachableGroups(ctx, client)
+		} else {
+			groups, err = coordinated.Groups(ctx, client)
+		}
 		found.groups = nil
 		for _, g := range groups {
 			found.groups = append(found.groups, catalog.Group{Group: g})
 		}
-		if err == nil && found.backup {
+		switch {
+		case err != nil || !found.backup:
+		case point.Lacks(coordinated.TransactionsTopic):
+			point.TransactionalIDs = coordinated.ReachableTransactionalIDs(ctx, client)
+		default:
 			point.TransactionalIDs, err = coordinated.TransactionalIDs(ctx, client)
 		}
 		return err

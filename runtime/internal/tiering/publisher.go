@@ -40,7 +40,7 @@ type publisher struct {
 
 func newPublisher(g *guard, v *view) *publisher {
 	p := &publisher{guard: g, in: v.state.current().ID}
-	p.points = &points{publisher: p, since: time.Now()}
+	p.points = &points{publisher: p, outages: newOutages(g.Interval), since: time.Now()}
 	return p
 }
 
@@ -168,7 +168,8 @@ func nextCatalog(last, next catalog.Catalog, found *sample) (_ catalog.Catalog, 
 	}
 	next.Groups = found.groups
 	next.Point.Topics, next.Point.TransactionalIDs = found.point.Topics, found.point.TransactionalIDs
-	next.Point.Outcomes = found.point.Outcomes
+	next.Point.Outcomes, next.Point.Offline = found.point.Outcomes, found.point.Offline
+	keepOffline(&next, &last)
 	changed = next.Point.At.IsZero() || !reflect.DeepEqual(next, last)
 	next.Point.At = found.point.At
 	if changed {

@@ -103,7 +103,7 @@ func (p *partitionPlan) peak() lineage.Peak {
 }
 
 func (r *restorer) gaps(t *topicPlan, p *partitionPlan, earlier earlierRestores, now time.Time) gaps {
-	unseen := now.Sub(r.source.branch())
+	unseen := now.Sub(cmp.Or(p.offlineSince, r.source.branch()))
 	if t.deleted != nil {
 		unseen = max(unseen, now.Sub(cmp.Or(p.newest().Written, time.UnixMilli(t.deleted.At))))
 	}

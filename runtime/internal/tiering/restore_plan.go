@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
@@ -46,6 +47,8 @@ type partitionPlan struct {
 	reached record.Offset
 	// newerThanPoint says that it was empty at the restore point, or did not exist yet.
 	newerThanPoint bool
+	// offlineSince is when the store last had all of it, if the restore point lacks it.
+	offlineSince time.Time
 	// highest is the last log end that the source has told of.
 	highest record.Offset
 	// first is its controller.Image.FirstOffset, which the store may not have reached.

@@ -51,7 +51,7 @@ func (r *restorer) unknown(whole bool) (list []string) {
 		positions = "the time of these disks"
 	}
 	unsaved := slices.IndexFunc(s.stops, func(stop catalog.Stop) bool { return stop.Unsaved != "" })
-	list = r.unknownOfDeleted()
+	list = append(r.unknownOfDeleted(), r.unknownOfOffline()...)
 	switch {
 	case r.onlyUndeletes(): // those had ended before the source did
 	case s.stops == nil && s.point().IsZero():

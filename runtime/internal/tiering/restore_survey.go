@@ -52,7 +52,7 @@ func (r *restorer) survey(ctx context.Context) error {
 		}
 	}
 	earlier, now := r.readEarlierRestores(ctx), time.Now()
-	exact := r.source.stops != nil
+	exact := r.source.stops != nil && len(r.source.Point.Offline) == 0
 	for _, p := range r.partitions() {
 		exact = exact && p.reached <= p.newest().Next
 	}
@@ -210,7 +210,8 @@ func (s *source) savedState(p *partitionPlan) partition.SavedState {
 // a point of the newest has no manifest there, which would hide what a discarded clone has left in the others.
 func (s *source) holders(at place, dirs []tiered.IncarnationID) []tiered.IncarnationID {
 	point, known := s.Point.Range(at.Topic, at.Index)
-	if known && point.End == 0 && len(s.Unused) == 0 && s.Point.At.After(time.UnixMicro(s.Incarnations[0].Since)) {
+	_, offline := s.Point.FindOffline(at.Topic, at.Index)
+	if known && !offline && point.End == 0 && len(s.Unused) == 0 && s.Point.At.After(time.UnixMicro(s.Incarnations[0].Since)) {
 		return dirs[:1]
 	}
 	return dirs
@@ -233,6 +234,10 @@ func (p *partitionPlan) find(ctx context.Context, store *tiered.Tier, t *topicPl
 // describe adds what the catalog and the stopped nodes say of a partition.
 func (s *source) describe(t *topicPlan, p *partitionPlan) {
 	p.point, _ = s.Point.Range(t.ID, p.Index)
+	outage, offline := s.Point.FindOffline(t.ID, p.Index)
+	if offline {
+		p.offlineSince = cmp.Or(outage.Since, p.newest().Written)
+	}
 	p.newerThanPoint = p.point.End == 0 && !s.Point.At.IsZero() && t.deleted == nil
 	if all := s.HighWatermarks[t.Name]; int(p.Index) < len(all) && t.deleted == nil {
 		p.highest = all[p.Index]
@@ -243,7 +248,7 @@ func (s *source) describe(t *topicPlan, p *partitionPlan) {
 	for _, stop := range s.stops {
 		p.reached = max(p.reached, stop.Ends[t.ID][p.Index])
 	}
-	p.endKnown = t.deleted == nil && s.provesEnd(p)
+	p.endKnown = t.deleted == nil && !offline && s.provesEnd(p)
 	p.row.Problem = cmp.Or(p.row.Problem, p.tier.Problem, p.backup.Problem)
 	if p.row.Problem == "" && s.Backup && !s.Point.At.IsZero() && p.point.End > max(p.point.Start, p.newest().Next) {
 		p.row.Problem = fmt.Sprintf("it was uploaded up to offset %d, and the store no longer has that", p.point.End-1)

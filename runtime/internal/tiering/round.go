@@ -60,6 +60,10 @@ type round struct {
 	secondAt time.Time
 	// listed says that the second step has seen the topics. Any later one is newer than the point.
 	listed bool
+	// outages decides which partitions it goes on without.
+	outages *outages
+	// uncoordinated says that a transaction coordinator is offline, so that open transactions may stay so.
+	uncoordinated bool
 }
 
 // target is a partition's part of a round.
@@ -67,12 +71,14 @@ type target struct {
 	first leaderReport // zero until its leader has answered
 	// reached says that the store has all that the current step needs.
 	reached bool
+	// offline says that the round goes on without it, even if it comes back.
+	offline bool
 }
 
-func newRound(final bool) round {
+func newRound(final bool, known *outages) round {
 	consumed := consistent.Consumed[place]{Starts: map[place]int64{}, Positions: map[place]int64{}}
 	cut := consistent.Cut[place]{Consumed: consumed, Committing: true, Ends: map[place]int64{}}
-	return round{final: final, cut: cut, targets: map[place]*target{}}
+	return round{final: final, cut: cut, targets: map[place]*target{}, outages: known}
 }
 
 // verdict is the result of a step.
@@ -94,7 +100,7 @@ func (v *verdict) wait(stuck bool, format string, args ...any) {
 // step takes the present topics and the reports of their leaders. backup says that all topics count.
 func (r *round) step(topics []controller.TopicSpec, backup bool, reports map[place]leaderReport, now time.Time) (v verdict) {
 	second := !r.secondAt.IsZero()
-	if second && r.final && now.Sub(r.secondAt) >= markerWait {
+	if second && (r.final || r.uncoordinated) && now.Sub(r.secondAt) >= markerWait {
 		r.cut.Committing = false
 	}
 	for _, t := range topics {
@@ -105,8 +111,11 @@ func (r *round) step(topics []controller.TopicSpec, backup bool, reports map[pla
 			if r.targets[at] == nil && !r.listed && (led || needed) {
 				r.targets[at] = &target{}
 			}
+			offline := r.outages.step(at, led || !needed, now)
 			switch goal := r.targets[at]; {
-			case goal == nil || goal.reached:
+			case goal == nil || goal.reached || goal.offline:
+			case offline:
+				goal.offline = true
 			case led:
 				goal.first = cmp.Or(goal.first, report)
 				if second {
@@ -188,6 +197,18 @@ func (r *round) ranges(topics []controller.TopicSpec) map[controller.TopicID][]c
 		}
 	}
 	return all
+}
+
+// offline is catalog.Point.Offline of a round that is done, without the coordinators.
+func (r *round) offline(topics []controller.TopicSpec) (list []catalog.Offline) {
+	for _, t := range topics {
+		for index := range t.Partitions {
+			if at := (place{t.ID, index}); r.targets[at] != nil && r.targets[at].offline {
+				list = append(list, offlineAt(at, partition.ID{Topic: t.Name, Index: index}))
+			}
+		}
+	}
+	return list
 }
 
 // trims lets the backups drop what lies before a point that is in the store.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
 )
 
@@ -20,7 +21,7 @@ type leaders struct {
 }
 
 func newLeaders(names ...string) *leaders {
-	l := &leaders{round: newRound(false), reports: map[string]*leaderReport{}}
+	l := &leaders{round: newRound(false, newOutages(5*time.Minute)), reports: map[string]*leaderReport{}}
 	for i, name := range names {
 		id := controller.TopicID{byte(i)}
 		l.topics = append(l.topics, controller.TopicSpec{Name: name, ID: id, Partitions: 1})
@@ -112,6 +113,54 @@ func TestAPointNeedsEveryPartitionThatExists(t *testing.T) {
 	l.topics = l.topics[:1]
 	l.next(time.Hour)
 	want(t, "deleted", l.next(time.Hour), "done")
+}
+
+func TestAPointGoesOnWithoutAPartitionThatStaysOffline(t *testing.T) {
+	l := newLeaders("a", "b")
+	b := l.reports["b"]
+	l.reports["a"].Stored, b.Stored = 10, 10
+	again := func() { l.round = newRound(false, l.outages) }
+	delete(l.reports, "b")
+	l.next(0)
+	want(t, "it may be an election", l.next(offlineWaitMax-1), "b-0 has no leader that answers")
+	l.next(offlineWaitMax)
+	l.reports["b"] = b
+	want(t, "it is back too late for this point", l.next(offlineWaitMax), "done")
+	want(t, "the point lacks", describeOffline(l.offline(l.topics)), "b-0")
+
+	again()
+	delete(l.reports, "b")
+	want(t, "another outage", l.next(time.Hour), "b-0 has no leader that answers")
+	again()
+	l.next(2 * time.Hour)
+	want(t, "a later round does not wait again", l.next(2*time.Hour), "done")
+}
+
+func TestAPointDoesNotWaitForATransactionWithoutACoordinator(t *testing.T) {
+	l := newLeaders("a")
+	l.uncoordinated, l.reports["a"].Stable, l.reports["a"].Stored = true, 4, 10
+	l.next(0)
+	want(t, "its marker may be on the way", l.next(markerWait-1), "a-0 has an open transaction at offset 4")
+	want(t, "later", l.next(markerWait), "done")
+}
+
+func TestAPointKeepsWhatTheLastHadOfOfflinePartitions(t *testing.T) {
+	group := func(name string, offset int64) catalog.Group {
+		return catalog.Group{Group: coordinated.Group{Name: name, Offsets: []coordinated.Offset{{Offset: offset}}}}
+	}
+	last := catalog.Catalog{Groups: []catalog.Group{group("away", 1), group("here", 1)}}
+	last.Point = catalog.Point{At: noon, Topics: map[controller.TopicID][]catalog.Range{{}: {{Start: 2, End: 7}, {End: 7}}}, TransactionalIDs: []string{"away"}}
+	for hours := range time.Duration(2) {
+		point := catalog.Point{At: noon.Add((hours + 1) * time.Hour), Topics: map[controller.TopicID][]catalog.Range{{}: {{}, {End: 9}}}, TransactionalIDs: []string{"here"}}
+		point.Offline = []catalog.Offline{{Name: "a-0"}, {Topic: controller.TopicID{1}, Name: "__consumer_offsets-0"}, {Topic: controller.TopicID{2}, Name: "__transaction_state-0"}}
+		next, changed := nextCatalog(last, catalog.Catalog{}, &sample{point: &point, groups: []catalog.Group{group("here", 2)}})
+		want(t, "changed", changed, hours == 0)
+		want(t, "ranges", next.Point.Topics[controller.TopicID{}], []catalog.Range{{Start: 2, End: 7}, {End: 9}})
+		want(t, "groups", next.Groups, []catalog.Group{group("here", 2), group("away", 1)})
+		want(t, "ids", next.Point.TransactionalIDs, []string{"away", "here"})
+		want(t, "since", next.Point.Offline[0].Since, noon)
+		last = next
+	}
 }
 
 func TestBackupsAreTrimmedOnlyToThePoint(t *testing.T) {

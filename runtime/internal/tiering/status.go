@@ -26,6 +26,8 @@ type TierStatus struct {
 	RestorePoint           time.Time `json:"restorePoint,omitzero"`
 	RestorePointAgeSeconds float64   `json:"restorePointAgeSeconds,omitempty"`
 	Backup                 bool      `json:"backup,omitempty"`
+	// RestorePointLacks names the partitions of which RestorePoint does not hold, since they were offline.
+	RestorePointLacks string `json:"restorePointLacks,omitempty"`
 	// RestoreStep is what a restore is doing that this node runs or waits for.
 	RestoreStep string `json:"restoreStep,omitempty"`
 	// RestoreDone and RestoreTotal count the partitions of that step.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -21,6 +22,8 @@ func WriteRestorePoint(ctx context.Context, w io.Writer, c *admin.Client) {
 	case err != nil || s.RestorePointAgeSeconds == 0:
 	case s.RestorePoint.IsZero():
 		_, _ = fmt.Fprintf(w, "no %s yet\n", what)
+	case s.RestorePointLacks != "":
+		_, _ = fmt.Fprintf(w, "last %s: %s ago, without %s\n", what, time.Duration(s.RestorePointAgeSeconds)*time.Second, terminal.Escape(s.RestorePointLacks))
 	default:
 		_, _ = fmt.Fprintf(w, "last %s: %s ago\n", what, time.Duration(s.RestorePointAgeSeconds)*time.Second)
 	}

@@ -1169,6 +1169,7 @@ export interface TierStatus {
   restorePoint?: string;
   restorePointAgeSeconds?: number;
   backup?: boolean;
+  restorePointLacks?: string;
   restoreStep?: string;
   restoreDone?: number;
   restoreTotal?: number;

@@ -6,6 +6,7 @@ package catalog
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -70,6 +71,34 @@ type Point struct {
 	TransactionalIDs []string                       `json:"transactionalIds,omitempty"`
 	// Outcomes has a txnimport.Import for each of TransactionalIDs, if a stopping node made the point.
 	Outcomes []byte `json:"outcomes,omitempty"`
+	// Offline are the partitions of which none of this holds. They have their Range, groups and
+	// transactional ids from the point before.
+	Offline []Offline `json:"offline,omitempty"`
+}
+
+// Offline is a partition that had no leader when a point was made.
+type Offline struct {
+	Topic controller.TopicID `json:"topic"`
+	Index int32              `json:"partition"`
+	Name  string             `json:"name"` // TOPIC-INDEX
+	// Since is the time of the last point that had it; zero if none did.
+	Since time.Time `json:"since,omitzero"`
+}
+
+// TopicName is the name that its topic had.
+func (o Offline) TopicName() string { return o.Name[:max(strings.LastIndexByte(o.Name, '-'), 0)] }
+
+// Lacks reports whether a partition of a topic is Offline.
+func (p Point) Lacks(topic string) bool {
+	return slices.ContainsFunc(p.Offline, func(o Offline) bool { return o.TopicName() == topic })
+}
+
+// FindOffline returns the entry of a partition, if it is Offline.
+func (p Point) FindOffline(topic controller.TopicID, index int32) (Offline, bool) {
+	if at := slices.IndexFunc(p.Offline, func(o Offline) bool { return o.Index == index && o.Topic == topic }); at >= 0 {
+		return p.Offline[at], true
+	}
+	return Offline{}, false
 }
 
 // Range is the offsets of a partition from Start up to End.
