@@ -50,6 +50,8 @@ type Options struct {
 	// Progress is told how many bytes each step of Check and Repair has read, beginning with 0.
 	// total is an estimate.
 	Progress func(step string, done, total int64)
+	// Verified is given each intact batch that Check and Repair verify, until it returns. It may be nil.
+	Verified func(log string, batch []byte)
 	// Offline is for a command that opens the store of a stopped node. Nothing is packed, so the
 	// release that wrote the store can still open it.
 	Offline bool
@@ -126,7 +128,7 @@ type LogOptions struct {
 
 func (o Options) forDir() datadir.Options {
 	return datadir.Options{
-		Log: o.Log, Faults: o.Faults, Keys: o.Keys, Progress: o.Progress, SegmentBytes: o.SegmentBytes,
+		Log: o.Log, Faults: o.Faults, Keys: o.Keys, Progress: o.Progress, Verified: o.Verified, SegmentBytes: o.SegmentBytes,
 		OpenFiles: o.OpenFiles, Offline: o.Offline, SkipChild: o.SkipChild, BootID: o.BootID,
 		DataDisks: o.Disks, MainDiskLogs: o.MainDiskLogs, MinFree: o.MinFree,
 	}

@@ -317,6 +317,9 @@ func readLog(l *index.Log, p *datadir.Pass, whyMissing func(path string) string)
 			doubts = appendDoubt(doubts, health.Doubt{Log: l.Name, First: e.Base, Next: e.Last + 1, What: err.Error()})
 		} else {
 			r.Records += recordsIn(e, out, r.Start)
+			if l.Dir.Verified != nil {
+				l.Dir.Verified(l.Name, out)
+			}
 		}
 		return true
 	}

@@ -28,6 +28,7 @@ type Options struct {
 	Faults       segment.Faults
 	Keys         *encryption.Keyring
 	Progress     func(step string, done, total int64)
+	Verified     func(log string, batch []byte)
 	SegmentBytes int64
 	OpenFiles    int
 	Offline      bool

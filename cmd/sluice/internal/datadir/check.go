@@ -9,13 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/metacopy"
 	"github.com/sluicehq/sluice/persistence"
 )
 
 const (
 	metadataLog     = "topic/00000000000000000000000000000001/0"
-	metadataWarning = "warning: " + metadataLog + " is the cluster metadata. Unless another node has it, a repair loses the names and configs of " +
-		"topics, whose intact records are then in topics named recovered-ID, and switches retention and compaction off; restore a backup instead, or copy the directory first"
+	metadataWarning = "warning: the cluster metadata is damaged. After a repair, the node gets it from the other nodes, or from the file " + metacopy.Name + " in its directory. " +
+		"Without either, topics may lose their names and configs: their intact records are then in topics named recovered-ID, and retention and compaction are switched off"
 )
 
 // Check verifies the store in dir and prints what it holds.
@@ -25,16 +26,17 @@ func Check(cmd *cobra.Command, form, dir string) error {
 		return err
 	}
 	end := prepareScan(cmd.ErrOrStderr(), &o)
+	names := collectTopicNames(dir, &o)
 	r, err := persistence.Check(dir, o)
 	end()
 	if err != nil {
-		return err
+		return namedError{err, names}
 	}
 	queues, err := checkDeadLetters(cmd, dir)
 	if err != nil {
 		return err
 	}
-	if err := writeReport(cmd.OutOrStdout(), form, dir, r, queues...); err != nil {
+	if err := writeReport(cmd.OutOrStdout(), form, dir, r, names, queues...); err != nil {
 		return err
 	}
 	if len(r.Doubts) > 0 {
@@ -68,6 +70,7 @@ type logJSON struct {
 	Next    int64  `json:"next"`
 	Batches int    `json:"batches"`
 	Bytes   int64  `json:"bytes"`
+	partitionJSON
 }
 
 type doubtJSON struct {
@@ -75,28 +78,29 @@ type doubtJSON struct {
 	First int64  `json:"first"`
 	Next  int64  `json:"next"`
 	What  string `json:"what"`
+	partitionJSON
 }
 
-func writeReport(w io.Writer, form, dir string, r persistence.Report, queues ...queueJSON) error {
+func writeReport(w io.Writer, form, dir string, r persistence.Report, names topicNames, queues ...queueJSON) error {
 	if form == "json" {
 		out := ReportJSON{Dir: dir, Sequence: r.Sequence, Logs: []logJSON{}, Doubts: []doubtJSON{}, Remarks: []doubtJSON{}, Kept: r.Kept, DeadLetters: queues, LostDisks: r.LostDisks}
 		for _, d := range r.Disks {
 			out.Disks = append(out.Disks, diskJSON(d))
 		}
 		for _, l := range r.Logs {
-			out.Logs = append(out.Logs, logJSON{l.Name, int64(l.Start), int64(l.Next), l.Batches, l.Bytes})
+			out.Logs = append(out.Logs, logJSON{l.Name, int64(l.Start), int64(l.Next), l.Batches, l.Bytes, names.partitionOf(l.Name)})
 		}
 		for _, d := range r.Doubts {
-			out.Doubts = append(out.Doubts, doubtJSON{d.Log, int64(d.First), int64(d.Next), d.What})
+			out.Doubts = append(out.Doubts, doubtJSON{d.Log, int64(d.First), int64(d.Next), d.What, names.partitionOf(d.Log)})
 		}
 		for _, d := range r.Remarks {
-			out.Remarks = append(out.Remarks, doubtJSON{d.Log, int64(d.First), int64(d.Next), d.What})
+			out.Remarks = append(out.Remarks, doubtJSON{d.Log, int64(d.First), int64(d.Next), d.What, names.partitionOf(d.Log)})
 		}
 		return cli.WriteJSON(w, out)
 	}
 	var rows [][]string
 	for _, l := range r.Logs {
-		rows = append(rows, []string{l.Name, fmt.Sprint(l.Start), fmt.Sprint(l.Next), fmt.Sprint(l.Records), fmt.Sprint(l.Batches), fmt.Sprint(l.Bytes)})
+		rows = append(rows, []string{names.in(l.Name), fmt.Sprint(l.Start), fmt.Sprint(l.Next), fmt.Sprint(l.Records), fmt.Sprint(l.Batches), fmt.Sprint(l.Bytes)})
 	}
 	if err := cli.Table(w, "LOG START NEXT RECORDS BATCHES BYTES", rows); err != nil {
 		return err
@@ -106,10 +110,10 @@ func writeReport(w io.Writer, form, dir string, r persistence.Report, queues ...
 	}
 	writeDeadLetters(w, queues)
 	for _, d := range r.Remarks {
-		_, _ = fmt.Fprintf(w, "offset gap: %s\n", d)
+		_, _ = fmt.Fprintf(w, "offset gap: %s\n", names.in(d.String()))
 	}
 	for _, d := range r.Doubts {
-		_, _ = fmt.Fprintf(w, "possibly lost: %s\n", d)
+		_, _ = fmt.Fprintf(w, "possibly lost: %s\n", names.in(d.String()))
 	}
 	if slices.ContainsFunc(r.Doubts, func(d persistence.Doubt) bool { return d.Log == metadataLog }) {
 		_, _ = fmt.Fprintln(w, metadataWarning)

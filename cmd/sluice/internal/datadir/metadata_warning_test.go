@@ -10,7 +10,7 @@ import (
 func TestAReportSaysWhatLostMetadataMeans(t *testing.T) {
 	for log, want := range map[string]bool{metadataLog: true, "channel/a/c": false} {
 		var out strings.Builder
-		err := writeReport(&out, "text", "data", persistence.Report{Doubts: []persistence.Doubt{{Log: log, Next: 4}}})
+		err := writeReport(&out, "text", "data", persistence.Report{Doubts: []persistence.Doubt{{Log: log, Next: 4}}}, nil)
 		if err != nil || strings.Contains(out.String(), "recovered-ID") != want {
 			t.Errorf("damage to %s: %v\n%s", log, err, &out)
 		}

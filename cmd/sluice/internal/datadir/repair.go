@@ -17,12 +17,16 @@ func Repair(cmd *cobra.Command, form, dir string, accept, truncate bool, lostDis
 	}
 	o.KeepReplicated, o.LostDisks = !truncate, lostDisks
 	end := prepareScan(cmd.ErrOrStderr(), &o)
+	names := collectTopicNames(dir, &o)
 	r, err := persistence.Repair(dir, accept, o)
 	end()
+	if err != nil {
+		err = namedError{err, names}
+	}
 	if err != nil && len(r.Doubts) == 0 {
 		return err
 	}
-	if err := writeReport(cmd.OutOrStdout(), form, dir, r); err != nil {
+	if err := writeReport(cmd.OutOrStdout(), form, dir, r, names); err != nil {
 		return err
 	}
 	for _, disk := range r.LostDisks {
