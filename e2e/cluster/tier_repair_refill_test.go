@@ -51,8 +51,11 @@ func TestTierBackupRefillsWhatARepairDrops(t *testing.T) {
 	t.Log("without the store, readers would skip its records")
 	m.Begin()
 	harness.Until(t, "health names the partition", func() bool {
-		stdout, stderr, code := harness.Call(t, "health", "--server", m.Data)
-		return code != 0 && strings.Contains(stdout+stderr, "orders-0")
+		stdout, stderr, code := harness.Call(t, "cluster", "health", "--server", m.Data)
+		if code == 0 {
+			t.Fatalf("the cluster is healthy without the partition:\n%s", stdout)
+		}
+		return strings.Contains(stdout+stderr, "without a leader: orders-0")
 	})
 	m.Kill()
 	store.up()

@@ -54,7 +54,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 			id := partition.ID{Topic: t.Name, Index: p.Index}
 			leader, _, inSync, ok := b.Leaders.Leadership(id)
 			switch {
-			case !ok:
+			case !ok, leader == b.Node() && awaitsTier(b, id):
 				s.Leaderless = append(s.Leaderless, id.String())
 			case len(inSync) < len(p.Replicas):
 				leads[leader]++
@@ -102,6 +102,12 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 func awaitsDisk(b *broker.Broker, id partition.ID) bool {
 	ref, err := b.Catalog.Partition(id)
 	return b.Leaders.QuorumOffline(id) || err == nil && ref.DiskState() == partition.AwaitsRoom
+}
+
+// awaitsTier reports that this node's replica serves nobody yet. Its Work says so too, but up to a second late.
+func awaitsTier(b *broker.Broker, id partition.ID) bool {
+	ref, err := b.Catalog.Partition(id)
+	return err == nil && ref.Tier().Lost()
 }
 
 func fullDisk(b *broker.Broker, node int32) *admin.FullDisk {
