@@ -97,8 +97,6 @@ type Agent struct {
 	lostInDrain error                 // by the other sources, under changing
 	stopped     bool                  // under changing
 
-	lastSnapshots map[string]channel.Snapshot // by path, under mu; see snapshot
-
 	fields atomic.Pointer[fieldsWanted] // set before any part starts
 }
 

@@ -26,9 +26,9 @@ func (g *Agent) holds(name string, removed bool) string {
 	if !ok {
 		return ""
 	}
-	held, err := p.held()
+	held := p.counts().Held
 	switch {
-	case err != nil || held == 0:
+	case held == 0:
 		return ""
 	case removed && p.spec.Log != nil:
 		return fmt.Sprintf("holds %d events: what its sinks cannot deliver is kept", held)
@@ -56,11 +56,7 @@ func (g *Agent) loses(name string, p channelPart) int64 {
 	if !p.ref.Volatile() {
 		return 0
 	}
-	held, err := p.held()
-	if err != nil {
-		g.env.Log.Warn("cannot count the events of a stopping memory channel", "agent", g.name, "channel", name, "err", err)
-		return 0
-	}
+	held := p.counts().Held
 	if held > 0 && g.replays(g.now, name) {
 		g.env.Log.Info("memory channel stopped with events in it: they are read again", "agent", g.name, "channel", name, "events", held)
 		return 0

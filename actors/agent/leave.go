@@ -172,7 +172,7 @@ func (c *catchUp) done(sources []SourceStatus, now time.Time) bool {
 }
 
 // Deliverable is the part of Held that a sink of the agent can still deliver. A channel that does not
-// answer counts as one event.
+// answer counts as at least one event.
 func (g *Agent) Deliverable() (events int64) {
 	s := g.Status()
 	for _, c := range s.Channels {
@@ -180,7 +180,7 @@ func (g *Agent) Deliverable() (events int64) {
 		switch {
 		case !hasSink, c.Kind == "topic": // nothing of a topic channel is on this machine
 		case c.Stale:
-			events++
+			events += max(c.Ledger.Held, 1)
 		default:
 			events += c.Ledger.Held
 		}

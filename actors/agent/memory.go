@@ -53,7 +53,7 @@ func (g *Agent) drainBeforeExit(ctx context.Context, channels map[string]channel
 func (g *Agent) timeForLetters(channels map[string]channelPart) (total time.Duration) {
 	for name, p := range channels {
 		if g.hasOnlyCopy(name, p) {
-			s, _ := p.inspect() // one that does not answer cannot be emptied either
+			s := p.counts()
 			total += time.Duration(s.Held)*timePerLetter + time.Duration(s.Bytes)*timePerLetterByte
 		}
 	}
@@ -113,8 +113,8 @@ func (g *Agent) emptyMemory(name string, p channelPart) (lost int64, left error)
 
 // letterBatch goes by the average size of a channel's events.
 func letterBatch(p channelPart) int {
-	s, err := p.inspect()
-	if err != nil || s.Bytes == 0 {
+	s := p.counts()
+	if s.Bytes == 0 {
 		return lettersPerSync
 	}
 	return int(min(1+s.Held*bytesPerSync/int64(s.Bytes), lettersPerSync))

@@ -228,7 +228,7 @@ func (g *Agent) warnOfUndrained(name string, p channelPart) {
 	if !known || !p.ref.Volatile() || !g.replays(g.now, name) || removal.Find(g.removed.wanted.Channels, c) != nil {
 		return
 	}
-	if held, _ := p.held(); held > 0 { // emptyMemory has logged a failure
+	if held := p.counts().Held; held > 0 {
 		g.env.Log.Warn("a removed memory channel was not drained; its events are read again only if their source runs", "agent", g.name, "channel", name, "events", held)
 	}
 }

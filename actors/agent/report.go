@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -18,7 +19,7 @@ import (
 const inspectMax = 500 * time.Millisecond
 
 // Status is how the agent is now. A channel that does not answer in time shows
-// what is known without it.
+// the counts that it last published.
 func (g *Agent) Status() Status {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -44,8 +45,11 @@ func (g *Agent) Status() Status {
 	arrived, complete := int64(0), true
 	for name, p := range g.channels {
 		path := base + "channel/" + name
-		snap, ok := g.snapshot(path, p)
+		snap, ok, counted := g.snapshot(path, p)
 		st := channelStatus(p, parts[path], snap)
+		if !counted {
+			st.markUncounted()
+		}
 		st.NextOffset, st.DeadTotal, st.Replayed, st.Stale = snap.NextOffset, snap.DeadTotal, st.Durable || g.replays(g.now, name), !ok
 		complete = complete && ok
 		arrived += snap.Put
@@ -172,6 +176,35 @@ func (p channelPart) inspect() (channel.Snapshot, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), inspectMax)
 	defer cancel()
 	return p.ref.Inspect(ctx)
+}
+
+// counts is inspect for a caller that can do with the last published ones.
+func (p channelPart) counts() channel.Snapshot {
+	s, err := p.inspect()
+	if err != nil {
+		s, _ = p.ref.Published() // only a channel with a log can lack them
+	}
+	return s
+}
+
+// snapshot returns a channel's counts, whether it has answered, and whether it has any.
+func (g *Agent) snapshot(path string, p channelPart) (s channel.Snapshot, answered, counted bool) {
+	if !g.env.Tree.Suspended(path) { // else asking would only delay the status
+		if s, err := p.inspect(); err == nil {
+			return s, true, true
+		}
+	}
+	s, counted = p.ref.Published()
+	return s, false, counted
+}
+
+// markUncounted keeps a channel that has yet to read its log from passing for an empty one.
+func (c *ChannelStatus) markUncounted() {
+	c.Uncounted = true
+	if c.State == Running {
+		c.State = Starting
+	}
+	c.Reason = cmp.Or(c.Reason, "it has not counted its events yet")
 }
 
 func channelStatus(p channelPart, tree supervise.Part, s channel.Snapshot) ChannelStatus {

@@ -116,7 +116,8 @@ type ChannelStatus struct {
 	NextOffset int64  `json:"-"` // of the channel's log; 0 without one
 	DeadTotal  int64  `json:"-"` // its dead letters, also those of earlier runs
 	Replayed   bool   `json:"-"` // what it holds is offered again after a crash
-	Stale      bool   `json:"-"` // it has not answered, so its counts mean nothing
+	Stale      bool   `json:"-"` // it has not answered, so its counts are those that it last published
+	Uncounted  bool   `json:"-"` // it is Stale and has yet to read its log, so its counts mean nothing
 
 	// JavaCounters are what a Java class counts itself, by group and name. The pointer keeps the struct comparable.
 	JavaCounters *map[string]map[string]string `json:"javaCounters,omitempty"`

@@ -45,6 +45,7 @@ type Actor struct {
 	rounds        []*round        // to be used again
 	later         *time.Timer
 	count         Snapshot
+	sinceOldest   int // messages since findOldest
 	dead          deadCount
 }
 
@@ -105,7 +106,9 @@ func (a *Actor) Receive(ctx actor.Context) {
 		ctx.Respond(a.inspect())
 	case *actor.Stopping, *actor.Restarting:
 		a.stop(ctx)
+		return
 	}
+	a.publish()
 }
 
 // start takes up the queue: from the log, or from the life before.
@@ -271,38 +274,4 @@ func (a *Actor) adjust(ctx actor.Context, m Adjust) {
 	a.capacity.Store(int64(m.Capacity))
 	a.keepAlive.Store(int64(m.KeepAlive))
 	a.grant(ctx)
-}
-
-func (a *Actor) inspect() Snapshot {
-	if a.topic != nil {
-		return topicSnapshot(a.topic.Stats())
-	}
-	s := a.count
-	s.Held = int64(a.queue.Held())
-	s.Size = s.Held - int64(a.goneRecords)
-	if a.Log != nil {
-		s.NextOffset, s.DeadTotal = int64(a.queue.Next()), int64(a.dead)
-	}
-	if a.Remote != nil && a.Remote.own != nil {
-		// What was not put here was put before, or by another instance.
-		s.Held += a.Remote.own.left.events()
-		s.Carried = s.Held + s.Delivered + s.Dead - s.Put
-	}
-	if j := a.java(); j != nil {
-		inside := j.held()
-		s.Held, s.Size = s.Held+inside, s.Size+inside
-		s.PutAttempt = s.Put                              // without what was taken from the class
-		s.Carried = s.Held + s.Delivered + s.Dead - s.Put // negative if the class has dropped events
-	}
-	s.Capacity, s.ByteCapacity = a.Capacity, a.ByteCapacity
-	s.Bytes, s.MemoryBytes = int64(a.bytes), int64(a.memory)
-	s.Oldest = a.queue.OldestTime()
-	s.BySink = make(map[string]int64, len(a.count.BySink))
-	for k, v := range a.count.BySink {
-		s.BySink[k] = v
-	}
-	if s.Waiting = len(a.waiting); s.Waiting > 0 {
-		s.Full = a.waiting[0].since
-	}
-	return s
 }

@@ -25,17 +25,34 @@ type arrival struct {
 }
 
 // inbox holds arrivals, in their order, until the channel's actor takes note of
-// them. It outlives the actor: what stands in a mailbox does not.
+// them. It outlives the actor: what stands in a mailbox does not. It also has the
+// counts that the actor last published, for when that does not answer.
+//
+// Invariant: each record that a source has put here is in published or in uncounted, not in both.
 type inbox struct {
 	mu   sync.Mutex
 	list []arrival
 	at   int
+
+	published    Snapshot
+	hasPublished bool
+	uncounted    int64 // records that published does not know
+	taken        int64 // of uncounted, those that next has returned
+}
+
+// stored is the number of records that a source has added to what the channel holds.
+func (a arrival) stored() int64 {
+	if a.batch == nil || a.foreign {
+		return 0
+	}
+	return int64(a.batch.Len())
 }
 
 func (b *inbox) put(a arrival) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.list = append(b.list, a)
+	b.uncounted += a.stored()
 }
 
 // next returns the oldest arrival.
@@ -49,5 +66,26 @@ func (b *inbox) next() (a arrival, ok bool) {
 	a = b.list[b.at]
 	b.list[b.at] = arrival{}
 	b.at++
+	b.taken += a.stored()
 	return a, true
+}
+
+// publish takes counts that include all arrivals that next has returned.
+func (b *inbox) publish(s Snapshot) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.published, b.hasPublished = s, true
+	b.uncounted -= b.taken
+	b.taken = 0
+}
+
+// counts returns the published ones and what has arrived since; false if none were published.
+func (b *inbox) counts() (Snapshot, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s := b.published
+	s.Put += b.uncounted
+	s.Held += b.uncounted
+	s.Size += b.uncounted
+	return s, b.hasPublished
 }

@@ -209,6 +209,9 @@ func channelCounts(c agent.ChannelStatus) []flumeCount {
 		number("EventPutSuccessCount", c.PutSuccess),
 		number("EventTakeAttemptCount", c.TakeAttempt),
 		number("EventTakeSuccessCount", c.TakeSuccess))
+	if c.Uncounted {
+		counts = slices.DeleteFunc(counts, func(n flumeCount) bool { return n.name == "ChannelSize" || n.name == "ChannelFillPercentage" })
+	}
 	if c.Kind != "file" {
 		return counts
 	}

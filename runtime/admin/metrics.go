@@ -327,6 +327,9 @@ func (m meter) channel(on []string, c agent.ChannelStatus) {
 	if c.JavaCounters != nil {
 		m.java(on, *c.JavaCounters)
 	}
+	if c.Uncounted {
+		return
+	}
 	m.gauge(channelEvents, float64(c.Size), on...)
 	m.gauge(channelBytes, float64(c.Bytes), on...)
 	if c.Capacity > 0 {

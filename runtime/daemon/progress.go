@@ -103,14 +103,14 @@ func (p progress) ready(status admin.Status, advertised string, https bool, took
 	}
 }
 
-// backlog says what channels and sinks still hold, and which channels did not answer:
+// backlog says what channels and sinks still hold, and which channels have yet to read their logs:
 // "312 events held in c1; no count from c2".
 func backlog(status admin.Status) string {
 	var n int64
 	var where, silent []string
 	for _, a := range status.Agents {
 		for _, c := range a.Channels {
-			if c.Stale {
+			if c.Uncounted {
 				silent = append(silent, c.Name)
 			} else if c.Size > 0 {
 				n += c.Size

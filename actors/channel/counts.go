@@ -1,0 +1,76 @@
+package channel
+
+import "maps"
+
+func (a *Actor) inspect() Snapshot {
+	a.findOldest()
+	s := a.withOutside(a.counts())
+	s.BySink = map[string]int64{}
+	maps.Copy(s.BySink, a.count.BySink)
+	return s
+}
+
+// publish follows each message, so that Ref.Published need not wait for the actor.
+func (a *Actor) publish() {
+	if a.queue == nil { // its start has failed
+		return
+	}
+	a.sinceOldest++
+	if a.sinceOldest*leasesPerMessage >= len(a.out) {
+		a.findOldest()
+	}
+	a.inbox.publish(a.counts())
+}
+
+// leasesPerMessage bounds the average cost of findOldest, which visits every lease. A sink that
+// writes files may have thousands out.
+const leasesPerMessage = 4
+
+func (a *Actor) findOldest() { a.count.Oldest, a.sinceOldest = a.queue.OldestTime(), 0 }
+
+// Published is Inspect, without BySink, for a channel that is busy or down: the counts after the last
+// message that it has handled, and what sources have put since. It is false until a channel with a log
+// has read that for the first time.
+func (r Ref) Published() (Snapshot, bool) {
+	s, published := r.spec.inbox.counts()
+	if !published {
+		s.Capacity = r.Capacity()
+	}
+	return r.spec.withOutside(s), published || r.spec.Log == nil
+}
+
+// counts are those that only the actor knows. It allocates nothing.
+func (a *Actor) counts() Snapshot {
+	s := a.count
+	s.BySink = nil
+	s.Held = int64(a.queue.Held())
+	s.Size = s.Held - int64(a.goneRecords)
+	if a.Log != nil {
+		s.NextOffset, s.DeadTotal = int64(a.queue.Next()), int64(a.dead)
+	}
+	s.Capacity, s.ByteCapacity = a.Capacity, a.ByteCapacity
+	s.Bytes, s.MemoryBytes = int64(a.bytes), int64(a.memory)
+	if s.Waiting = len(a.waiting); s.Waiting > 0 {
+		s.Full = a.waiting[0].since
+	}
+	return s
+}
+
+// withOutside adds what the channel holds in a topic or a Java class. Any goroutine may call it.
+func (spec *Spec) withOutside(s Snapshot) Snapshot {
+	if spec.topic != nil {
+		return topicSnapshot(spec.topic.Stats())
+	}
+	if spec.Remote != nil && spec.Remote.own != nil {
+		// What was not put here was put before, or by another instance.
+		s.Held += spec.Remote.own.left.events()
+		s.Carried = s.Held + s.Delivered + s.Dead - s.Put
+	}
+	if j := spec.java(); j != nil {
+		inside := j.held()
+		s.Held, s.Size = s.Held+inside, s.Size+inside
+		s.PutAttempt = s.Put                              // without what was taken from the class
+		s.Carried = s.Held + s.Delivered + s.Dead - s.Put // negative if the class has dropped events
+	}
+	return s
+}
