@@ -44,6 +44,20 @@ func (c *Coordination) Group(groupID string) (group.Ref, error) { return c.group
 // Groups are all coordinators of groups on this node.
 func (c *Coordination) Groups() []group.Ref { return c.groups.here() }
 
+// GroupsToList is Groups, and the error code for a ListGroups while some groups have no coordinator.
+func (c *Coordination) GroupsToList() ([]group.Ref, int16) { return toList(&c.groups) }
+
+// TxnsToList is GroupsToList for a ListTransactions.
+func (c *Coordination) TxnsToList() ([]txn.Ref, int16) { return toList(&c.txns) }
+
+func toList[R coordinator](c *coordinators[R]) ([]R, int16) {
+	list, err := c.listed()
+	if err != nil {
+		return list, coordinatorCode(err)
+	}
+	return list, 0
+}
+
 // HasGroups says whether the coordinators of groups have somewhere to be. Their
 // topic is made when Group is first asked, and AwaitGroups waits for that.
 func (c *Coordination) HasGroups() bool { return c.groups.made() }

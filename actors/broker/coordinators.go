@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -65,6 +66,12 @@ func (c *coordinators[R]) find(key string) (R, error) {
 	if err != nil {
 		return none, err
 	}
+	return c.at(index)
+}
+
+// at is the coordinator of a partition, if it is on this node.
+func (c *coordinators[R]) at(index int32) (R, error) {
+	var none R
 	id := partition.ID{Topic: c.topic.Name, Index: index}
 	node, _, ok := c.leaders.Leader(id)
 	switch {
@@ -110,6 +117,24 @@ func (c *coordinators[R]) here() (list []R) {
 		}
 	}
 	return list
+}
+
+// listed is here for a list that clients join from all nodes. It fails, with those coordinators all the
+// same, while a partition has none on any node: no answer would have its part, or say so.
+func (c *coordinators[R]) listed() (list []R, err error) {
+	t, there := c.catalog.image().Topic(c.topic.Name)
+	if !there {
+		return nil, nil
+	}
+	for index := range t.Partitions {
+		switch ref, missing := c.at(int32(index)); {
+		case missing == nil:
+			list = append(list, ref)
+		case !errors.Is(missing, ErrNotCoordinator):
+			err = missing
+		}
+	}
+	return list, err
 }
 
 // makeMax is how long the making of a topic may take.

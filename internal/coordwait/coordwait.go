@@ -16,7 +16,8 @@ var pauses = backoff.Policy{Min: 50 * time.Millisecond, Max: 500 * time.Millisec
 
 // NotReady reports whether err says that a coordinator is loading, moving or not yet elected.
 func NotReady(err error) bool {
-	return errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.NotCoordinator)
+	return errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.NotCoordinator) ||
+		errors.Is(err, ErrNoCoordinator)
 }
 
 // Retry repeats try while a coordinator is not ready, for up to limit. It returns the last error.

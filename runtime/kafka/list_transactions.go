@@ -13,7 +13,8 @@ import (
 
 // ListTransactions (66), versions 0 to 2: the transactional ids that this node
 // coordinates, by state, producer, age (from version 1) and name (from version
-// 2). While one of the coordinators still reads its log the whole answer says so.
+// 2). While a coordinator here reads its log, or one of any node is missing, the
+// whole answer says so.
 func (h *txnHandler) listTransactions(r *request) {
 	req := r.body.(*kmsg.ListTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
@@ -22,8 +23,9 @@ func (h *txnHandler) listTransactions(r *request) {
 		r.answer(resp)
 		return
 	}
-	refs := h.coordination.Txns()
-	if len(refs) == 0 {
+	refs, missing := h.coordination.TxnsToList()
+	if len(refs) == 0 || missing != 0 {
+		resp.ErrorCode = missing
 		resp.UnknownStateFilters = txn.UnknownStates(req.StateFilters)
 		r.answer(resp)
 		return

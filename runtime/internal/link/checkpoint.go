@@ -27,7 +27,9 @@ type checkpoint struct {
 	at     time.Time // before the first request
 	since  time.Time // see checkpoints.since
 	groups map[string]*group
-	// whole says that no group is missing, and that the metadata of that time is copied.
+	// allGroups says that no group is missing. A checkpoint may be applied passes after it was read.
+	allGroups bool
+	// whole says that allGroups holds, and that the metadata of that time is copied.
 	whole bool
 }
 

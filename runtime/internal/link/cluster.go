@@ -43,6 +43,8 @@ type cluster struct {
 	id    string // the cluster id that it must have; "" is any
 	// hidesCommits keeps a link from being denied, and audited, on every pass.
 	hidesCommits bool
+	// unseen has the internal topics that topics did not find. To ask for one could be denied, and audited.
+	unseen       sync.Map
 	groupConfigs settings.GroupReader
 	// byName fetches from topics that have no id.
 	byName      func() (*kgo.Client, error)
@@ -146,6 +148,7 @@ func (c *cluster) topics(ctx context.Context) (all map[string]sourceTopic, clust
 	if c.id != "" && clusterID != c.id {
 		return nil, clusterID, fmt.Errorf("the address leads to cluster %.40q, and the link is to %q; correct it with sluice link update --from", clusterID, c.id)
 	}
+	c.noteUnseen(resp.Topics)
 	all = map[string]sourceTopic{}
 	for _, t := range resp.Topics {
 		if t.Topic == nil || t.IsInternal || linkapi.Internal(*t.Topic) || controller.CheckName(*t.Topic) != nil {

@@ -23,6 +23,7 @@ type copyBack struct {
 	s             *session
 	source, local *wireLog
 	store         checkpointStore
+	tracked       map[string]*group // see trackGroups
 }
 
 // newCopyBack fills in the options, apart from Force and Paced.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/linkapi"
@@ -68,8 +69,12 @@ func (c *copyBack) trackGroups(ctx context.Context, mirrors []mirror) (map[strin
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	groups, err := readGroups(ctx, c.s, c.s.local, mirrors)
+	if err == nil || c.tracked == nil { // else a missing group keeps its place, or the copier would forget how to translate it
+		c.tracked = map[string]*group{}
+	}
+	maps.Copy(c.tracked, groups)
 	tracked := map[partition.ID][]int64{}
-	for _, g := range groups {
+	for _, g := range c.tracked {
 		for id, at := range g.commits {
 			tracked[id] = append(tracked[id], at.offset)
 		}

@@ -67,7 +67,7 @@ func listGroups(ctx context.Context, s *session, c *cluster) (map[string]*group,
 	}
 	wanted := groupFilter(s.link)
 	idle := func(state string) bool { return strings.EqualFold(state, "Empty") || strings.EqualFold(state, "Dead") }
-	listed, err := c.admin.ListGroups(ctx)
+	listed, err := c.groups(ctx)
 	var stateless []string // brokers before 2.6 list no states
 	for name, l := range listed {
 		if wanted(name) {

@@ -81,7 +81,7 @@ func sourceItems(ctx context.Context, s *session, mirrors []mirror) (items linkm
 
 // addTransactionalIDs reports whether it has added all that the link may describe.
 func addTransactionalIDs(ctx context.Context, s *session, items linkmeta.Items) bool {
-	listed, err := s.source.admin.ListTransactions(ctx, nil, nil)
+	listed, err := s.source.transactions(ctx)
 	if err != nil {
 		s.note("%s", atSource("list transactional ids", err))
 	}

@@ -78,7 +78,7 @@ func (p *pass) run(ctx context.Context) error {
 	}
 	before := p.state.checkpoints.applied
 	p.fail("", p.applyCheckpoint(ctx))
-	if c := p.state.checkpoints.applied; c != before && p.groupsErr == nil {
+	if c := p.state.checkpoints.applied; c != before && c.allGroups {
 		p.fail("", dropDeletedCommits(ctx, p.session, c.groups, anyTopic))
 		p.plan.applyShrinks(ctx, p.session, c.Ends)
 	}
@@ -134,6 +134,7 @@ func (p *pass) readPositions(ctx context.Context, mirrors []mirror) {
 	}
 	var startsErr, positionsErr error
 	p.next.groups, p.groupsErr = readGroups(ctx, p.session, p.source, mirrors)
+	p.next.allGroups = p.groupsErr == nil
 	p.next.Starts, startsErr = p.source.list(ctx, logStart, trimmed)
 	p.next.Positions, positionsErr = p.source.list(ctx, highWatermark, positions)
 	p.offsetsErr = cmp.Or(startsErr, positionsErr)
@@ -142,7 +143,7 @@ func (p *pass) readPositions(ctx context.Context, mirrors []mirror) {
 
 // mayBeCommitting also holds if the cluster shows no transaction, as it may hide them from the link.
 func mayBeCommitting(ctx context.Context, c *cluster) bool {
-	listed, err := c.admin.ListTransactions(ctx, nil, []string{"Ongoing", "PrepareCommit"})
+	listed, err := c.transactions(ctx, "Ongoing", "PrepareCommit")
 	for _, t := range listed {
 		if t.State != "Ongoing" {
 			return true

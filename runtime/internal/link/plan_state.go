@@ -104,7 +104,7 @@ func noteGroupConfigs(s *session, mirrors []mirror, items linkmeta.Items) {
 
 // noteOtherGroups names the groups that only coordinate their members, and have no offsets to copy.
 func noteOtherGroups(ctx context.Context, s *session) {
-	listed, err := s.source.admin.ListGroups(ctx)
+	listed, err := s.source.groups(ctx)
 	if err != nil {
 		s.note("%s", atSource("list groups", err))
 	}

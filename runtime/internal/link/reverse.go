@@ -280,7 +280,7 @@ func (f *failback) copyTopics(ctx context.Context) error {
 
 // commitsDone fails while an acknowledged commit lacks markers, which a frozen topic would refuse.
 func commitsDone(ctx context.Context, c *cluster) error {
-	pending, err := c.admin.ListTransactions(ctx, nil, []string{"PrepareCommit"})
+	pending, err := c.transactions(ctx, "PrepareCommit")
 	if len(pending) > 0 {
 		return errors.New("transactions are being committed here; stop their producers, and see sluice cluster health")
 	}

@@ -54,7 +54,7 @@ func readSavepoint(ctx context.Context, s *session) (p savepoint, err error) {
 	var listed kadm.ListedGroups
 	err = retry(ctx, cutoverWait, func() (err error) {
 		if groups, err = coordinated.Groups(ctx, s.local.Client); err == nil {
-			listed, err = s.local.admin.ListGroups(ctx)
+			listed, err = s.local.groups(ctx)
 		}
 		return err
 	})

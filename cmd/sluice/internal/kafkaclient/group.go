@@ -12,8 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
@@ -42,15 +44,15 @@ type ListedGroup struct {
 // type after the other, as the answers do not tell it; a broker that has only
 // classic groups answers with them each time. What one broker does not tell hides
 // nothing of the others.
-func ListGroups(ctx context.Context, c *kadm.Client, states ...string) ([]ListedGroup, error) {
-	return FromAllBrokers(ctx, func(ctx context.Context) ([]ListedGroup, error) { return listGroupsOnce(ctx, c, states) })
+func ListGroups(ctx context.Context, cl *kgo.Client, states ...string) ([]ListedGroup, error) {
+	return FromAllBrokers(ctx, func(ctx context.Context) ([]ListedGroup, error) { return listGroupsOnce(ctx, cl, states) })
 }
 
-func listGroupsOnce(ctx context.Context, c *kadm.Client, states []string) ([]ListedGroup, error) {
+func listGroupsOnce(ctx context.Context, cl *kgo.Client, states []string) ([]ListedGroup, error) {
 	found := map[string]ListedGroup{}
 	var failed error
 	for _, kind := range []string{"classic", "consumer", "share", "streams"} {
-		listed, err := c.ListGroupsByType(ctx, []string{kind}, states...)
+		listed, err := coordwait.ListGroups(ctx, cl, kmsg.ListGroupsRequest{StatesFilter: states, TypesFilter: []string{kind}})
 		if err != nil {
 			failed = Refusal("list groups", err, "")
 		}

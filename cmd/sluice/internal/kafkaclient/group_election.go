@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/backoff"
@@ -19,7 +18,7 @@ const electionMax = 2 * failoverMax
 // listEveryGroup is ListGroups, repeated while a coordinator moves: no broker lists its groups then.
 func listEveryGroup(ctx context.Context, cl *kgo.Client, states []string) (listed []ListedGroup, failed error) {
 	list := func() error {
-		listed, failed = ListGroups(ctx, kadm.NewClient(cl), states...)
+		listed, failed = ListGroups(ctx, cl, states...)
 		return failed
 	}
 	for deadline := time.Now().Add(electionMax); ; {

@@ -74,12 +74,12 @@ func newKafkaConsumerGroups() *cobra.Command {
 		return broker.ForGroups(*names...).Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			c := kadm.NewClient(cl)
 			if action == "list" {
-				return kafkaListGroups(ctx, cmd, c, *states, *types)
+				return kafkaListGroups(ctx, cmd, cl, *states, *types)
 			}
 			var unlisted error // what one broker does not tell
 			if *every {
 				var listed []kafkaclient.ListedGroup
-				if listed, unlisted = consumerGroups(ctx, c); unlisted != nil && action != "describe" {
+				if listed, unlisted = consumerGroups(ctx, cl); unlisted != nil && action != "describe" {
 					return unlisted
 				}
 				*names = nil
@@ -116,14 +116,14 @@ func newKafkaConsumerGroups() *cobra.Command {
 
 // consumerGroups lists what Kafka's tool is about: groups of either protocol whose
 // members are consumers, and those that only commit.
-func consumerGroups(ctx context.Context, c *kadm.Client, states ...string) ([]kafkaclient.ListedGroup, error) {
-	all, err := kafkaclient.ListGroups(ctx, c, states...)
+func consumerGroups(ctx context.Context, cl *kgo.Client, states ...string) ([]kafkaclient.ListedGroup, error) {
+	all, err := kafkaclient.ListGroups(ctx, cl, states...)
 	return slices.DeleteFunc(all, func(g kafkaclient.ListedGroup) bool {
 		return g.Type != "classic" && g.Type != "consumer" || g.ProtocolType != "consumer" && g.ProtocolType != ""
 	}), err
 }
 
-func kafkaListGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client, state, kind string) error {
+func kafkaListGroups(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, state, kind string) error {
 	states, err := oneOf("state", state, "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling")
 	if err != nil {
 		return err
@@ -132,7 +132,7 @@ func kafkaListGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client, st
 	if err != nil {
 		return err
 	}
-	found, failed := consumerGroups(ctx, c, states...)
+	found, failed := consumerGroups(ctx, cl, states...)
 	if failed != nil && len(found) == 0 {
 		return failed
 	}

@@ -7,12 +7,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/registry"
 )
@@ -220,7 +221,7 @@ func (w *writer) checkAlone(ctx context.Context, is *controller.Topic) error {
 		ctx, cancel = context.WithTimeout(ctx, time.Second)
 		defer cancel()
 	}
-	groups, err := kadm.NewClient(client).ListGroups(ctx)
+	groups, err := coordwait.ListGroups(ctx, client, kmsg.ListGroupsRequest{})
 	for _, g := range groups {
 		if g.ProtocolType == "sr" && g.State != "Empty" && g.State != "Dead" {
 			w.shared = true
