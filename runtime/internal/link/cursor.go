@@ -44,6 +44,7 @@ type followRules struct {
 	link       linkmeta.Link
 	mirror     mirror
 	index      int32
+	first      int64 // where the source's leading gap ends; only for refused
 	limit      int64 // no offset from here on is copied yet
 	compacted  bool
 	tombstones time.Duration // how long the source keeps them
@@ -220,6 +221,9 @@ type skipStep struct {
 func (c *cursor) refused(rules followRules, d doubt, start, end int64) (step skipStep, err error) {
 	topic := rules.mirror.Topic
 	missed := max(int64(c.next), offsetAt(rules.mirror.Starts, rules.index))
+	if missed == 0 {
+		missed = rules.first
+	}
 	switch {
 	case end < int64(c.next):
 		return step, c.shorter(end)

@@ -112,6 +112,16 @@ func TestAFollowerThatTheLogStartHasOvertakenDeletesNothing(t *testing.T) {
 	}
 }
 
+func TestADeletedLeadingGapIsNoLoss(t *testing.T) {
+	rules := rulesOf("orders")
+	rules.first = 20
+	for start, want := range map[int64]string{20: "", 25: "the source deleted offsets 20 to 24 before they were copied"} {
+		step, err := new(cursor).refused(rules, doubt{}, start, 30)
+		wantError(t, "an empty copy", err, "")
+		wantEqual(t, "the finding", step.gap, want)
+	}
+}
+
 func TestAFollowerComparesAgainAfterAPauseAndBacksOff(t *testing.T) {
 	f, rules := cursor{next: 10}, rulesOf("orders")
 	rules.compacted = true

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
@@ -66,15 +67,18 @@ func TestAFailoverNamesWhatIsLostAndWhatMayRepeat(t *testing.T) {
 		end, sourceEnd, sourceOffset int64
 		lost, repeats                []string
 	}{
-		"zero lag":       {5, 5, 3, nil, nil},
-		"a later commit": {5, 5, 4, nil, []string{"group job: orders-0 from offset 3 on"}},
-		"later records":  {6, 9, 3, []string{"orders-0: offsets 6 to 8"}, []string{"group job: orders-0 from offset 3 on"}},
+		"zero lag":             {5, 5, 3, nil, nil},
+		"a later commit":       {5, 5, 4, nil, []string{"group job: orders-0 from offset 3 on"}},
+		"later records":        {6, 9, 3, []string{"orders-0: offsets 6 to 8"}, []string{"group job: orders-0 from offset 3 on"}},
+		"only the leading gap": {0, 4, 3, nil, nil},
+		"records after it":     {0, 7, 3, []string{"orders-0: offsets 4 to 6"}, nil},
 	} {
 		m := mirrorNamed("orders").stopped(copiedTo(0, offsets{input: c.end}).reports, nil, nil)
 		m.State = linkapi.Promoted
 		q := checkpoints{applied: &checkpoint{groups: groupAt(3), Cut: cutAt(offsets{input: 5})}, pending: []*checkpoint{{groups: groupAt(c.sourceOffset)}}}
 		r := linkapi.LinkResult{Point: second(0)}
-		outcome{map[string]mirror{"orders": m}, &q, anyTopic, nil}.report(&r, []linkapi.LinkPartition{{Topic: "orders", SourceEnd: c.sourceEnd}})
+		gaps := func(linkapi.LinkPartition) offsetgap.List { return offsetgap.List{{To: 4}} }
+		outcome{map[string]mirror{"orders": m}, &q, anyTopic, gaps}.report(&r, []linkapi.LinkPartition{{Topic: "orders", SourceEnd: c.sourceEnd}})
 		wantEqual(t, name, [][]string{r.Lost, r.MayRepeat}, [][]string{c.lost, c.repeats})
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
-	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
+	"github.com/sluicehq/sluice/internal/offsetgap"
 )
 
 func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.LinkResult, error) {
@@ -62,7 +62,9 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 		return r, err
 	}
 	s.addRecorded(s.view(), s.link.Name, wanted)
-	outcome{s.view().mirrors, &p.state.checkpoints, wanted, p.state.report().gaps}.report(&r, before.Partitions)
+	view, told := s.view(), p.state.report().gaps
+	gaps := func(of linkapi.LinkPartition) offsetgap.List { return view.gapsAtSource(told, of) }
+	outcome{view.mirrors, &p.state.checkpoints, wanted, gaps}.report(&r, before.Partitions)
 	if len(r.Partitions) > 0 {
 		addEarlierTrouble(p, &r, wanted)
 	}
@@ -150,7 +152,7 @@ type outcome struct {
 	mirrors     map[string]mirror
 	checkpoints *checkpoints
 	wanted      func(topic string) bool
-	sourceGaps  gapquery.Gaps
+	sourceGaps  func(linkapi.LinkPartition) offsetgap.List
 }
 
 // report fills in r, which has its Point. before are the partitions as they were while they were copied.
@@ -164,7 +166,8 @@ func (o outcome) report(r *linkapi.LinkResult, before []linkapi.LinkPartition) {
 		p.State = m.State
 		p.End = offsetAt(m.Ends, p.Partition)
 		p.Next = offsetAt(m.Next, p.Partition)
-		p.Lag = lagOf(p, o.sourceGaps)
+		gaps := o.sourceGaps(p)
+		p.Lag = lagOf(p, gaps)
 		p.Problem = ""
 		r.Partitions = append(r.Partitions, p)
 
@@ -172,7 +175,7 @@ func (o outcome) report(r *linkapi.LinkResult, before []linkapi.LinkPartition) {
 		if p.Lag < 0 {
 			unseen = append(unseen, id.String())
 		} else if p.Lag > 0 && !holdsPositions(p.Topic) {
-			r.Lost = append(r.Lost, fmt.Sprintf("%s: offsets %d to %d", id, p.End, p.SourceEnd-1))
+			r.Lost = append(r.Lost, fmt.Sprintf("%s: offsets %d to %d", id, gaps.Past(p.End), gaps.Before(p.SourceEnd)-1))
 		}
 		if stable := offsetAt(m.Stable, p.Partition); stable < p.End {
 			r.Lost = append(r.Lost, fmt.Sprintf("%s: the transactions that were open, from offset %d on", id, stable))

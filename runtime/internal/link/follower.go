@@ -184,7 +184,9 @@ func (f *follower) outOfRange(ctx context.Context, doubts doubts, start, end int
 	if err != nil {
 		return err
 	}
-	step, err := f.refused(f.rules(), d, start, end)
+	rules := f.rules()
+	rules.first = int64(f.of.view().FirstOffset(rules.mirror.ID, rules.index))
+	step, err := f.refused(rules, d, start, end)
 	if err != nil {
 		return err
 	}

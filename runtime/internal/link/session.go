@@ -381,9 +381,12 @@ func watchEnds(ctx context.Context, s *session, topics map[string]sourceTopic) {
 	}
 	for _, m := range mirrors {
 		for _, id := range partitionsOf(m) {
-			switch end := offsetAt(m.Ends, id.Index); {
-			case m.State != linkapi.Promoted || ends[id] <= end:
-			case gaps[id.Topic][id.Index].Count(end, ends[id]) == 0:
+			if m.State != linkapi.Promoted {
+				continue
+			}
+			copied := linkapi.LinkPartition{Topic: id.Topic, Partition: id.Index, End: offsetAt(m.Ends, id.Index)}
+			switch end := s.view().gapsAtSource(gaps, copied).Past(copied.End); {
+			case ends[id] <= end:
 			case s.view().copiedBack(id): // backLoop tells copies from late writes
 			case m.Failover:
 				s.note("%s: offsets %d to %d of the source were not copied", id, end, ends[id]-1)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
@@ -79,7 +80,7 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 			p.End = min(p.End, offsetAt(m.Ends, id.Index))
 		}
 		if m.State == linkapi.Mirroring || m.Rehearsal {
-			p.Lag = lagOf(p, last.gaps)
+			p.Lag = lagOf(p, view.gapsAtSource(last.gaps, p))
 		}
 		if status.Lag >= 0 {
 			if status.Lag += p.Lag; p.Lag < 0 {
@@ -128,9 +129,18 @@ func sourceGaps(ctx context.Context, s *session, ends offsets) gapquery.Gaps {
 	return gaps
 }
 
-func lagOf(p linkapi.LinkPartition, gaps gapquery.Gaps) int64 {
+// gapsAtSource adds to those that the source has told the leading gap, if the copy has yet to reach that.
+func (v *view) gapsAtSource(told gapquery.Gaps, p linkapi.LinkPartition) offsetgap.List {
+	gaps := told[p.Topic][p.Partition]
+	if p.End != 0 {
+		return gaps
+	}
+	return gaps.With(offsetgap.Gap{To: int64(v.FirstOffset(v.mirrors[p.Topic].ID, p.Partition))})
+}
+
+func lagOf(p linkapi.LinkPartition, gaps offsetgap.List) int64 {
 	if p.SourceEnd < 0 || p.End < 0 {
 		return -1
 	}
-	return gaps[p.Topic][p.Partition].Count(p.End, p.SourceEnd)
+	return gaps.Count(p.End, p.SourceEnd)
 }

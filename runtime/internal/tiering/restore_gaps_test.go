@@ -52,6 +52,17 @@ func TestAGapFollowsTheLeadingOneThatTheStoreLacks(t *testing.T) {
 	want(t, "the next offset", int64(r.gaps(r.topics[0], p, earlierRestores{}, noon).next(p)), 1_000_000+lineage.Gap{}.Offsets(1))
 }
 
+func TestALeadingGapIsNotLost(t *testing.T) {
+	for reached, lost := range map[record.Offset]int64{0: 0, 9000: 0, 9003: 3} {
+		p := &partitionPlan{first: 9000, reached: reached}
+		(&topicPlan{action: create}).plan(p, gaps{}, true, false)
+		want(t, "the lost offsets", p.row.NotUploaded, lost)
+		if lost > 0 {
+			want(t, "the first of them", p.row.End, 9000)
+		}
+	}
+}
+
 func TestOnlyACleanStopProvesAnEnd(t *testing.T) {
 	proves := func(reached record.Offset, stops ...catalog.Stop) bool {
 		s := source{stops: stops}

@@ -212,6 +212,13 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 			p.refill = &job
 		}
 	}
+	if has == 0 && !t.mirror { // no record was lost in the leading gap
+		has = p.first
+		if p.reached > has {
+			end = has
+			start = max(start, has)
+		}
+	}
 	p.row.Start, p.row.End = int64(start), int64(max(start, end))
 	if !t.mirror { // its source still has the rest
 		p.row.NotUploaded = int64(max(p.reached-max(has, p.start()), 0))
