@@ -22,7 +22,8 @@ const (
 
 // gapSkipper moves the committed offsets that stand at an offset gap past it, in the groups that this
 // node coordinates. Kafka's tools subtract offsets, and would show the gap as lag until a record
-// after it is committed. It does no more than a consumer that fetched now, and keeps no state.
+// after it is committed. It does no more than a consumer that fetched now, and records those
+// gaps in the metadata for the inventory's digests.
 type gapSkipper struct {
 	loop      *loop
 	env       *nodeEnv
@@ -56,6 +57,7 @@ func (s *gapSkipper) pass(ctx context.Context, commits *commitCache) {
 	image := s.catalog.image()
 	groups := commits.read(ctx, s.lagReader, image)
 	gaps := s.gapsAhead(ctx, groups)
+	records := s.unrecorded(ctx, image, groups, gaps)
 	skips := map[group.Ref][]group.GapSkip{}
 	for _, g := range groups {
 		for _, p := range g.positions {
@@ -66,7 +68,11 @@ func (s *gapSkipper) pass(ctx context.Context, commits *commitCache) {
 		}
 	}
 	// A leader may know of a restore before this node does. Any change brings another pass.
-	if len(skips) == 0 || s.catalog.Controller().CatchUp(ctx) != nil || s.catalog.image() != image {
+	current := func() bool { return s.catalog.Controller().CatchUp(ctx) == nil && s.catalog.image() == image }
+	if len(records) > 0 && current() {
+		s.record(ctx, records) // first, so that no copy has a moved group without its gap
+	}
+	if len(skips) == 0 || !current() {
 		return
 	}
 	for coordinator, list := range skips {
@@ -80,16 +86,22 @@ func gapsAreFinal(image *controller.Image, topic controller.TopicID) bool {
 	return !restoring && !image.Fence().RefusesWrites() && !isMirror(image, topic)
 }
 
-// gapsAhead returns the gaps that some group has yet to pass. It asks about each partition once.
+// gapsAhead returns the gaps that some group has yet to pass, or has just passed.
 func (s *gapSkipper) gapsAhead(ctx context.Context, groups []groupCommits) map[partition.ID]offsetgap.List {
 	lowest := map[partition.ID]int64{}
 	for _, g := range groups {
 		for _, p := range g.positions {
-			if known, ok := lowest[p.id]; !ok || p.offset < known {
-				lowest[p.id] = p.offset
+			from := max(p.offset-1, 0)
+			if known, ok := lowest[p.id]; !ok || from < known {
+				lowest[p.id] = from
 			}
 		}
 	}
+	return s.gapsFrom(ctx, lowest)
+}
+
+// gapsFrom returns the gaps of partitions, each from an offset on. It asks about each partition once.
+func (s *gapSkipper) gapsFrom(ctx context.Context, lowest map[partition.ID]int64) map[partition.ID]offsetgap.List {
 	var q Ends
 	for id, offset := range lowest {
 		q.IDs = append(q.IDs, id)

@@ -70,3 +70,10 @@ func (m *machine) dropUsedOffsets(topic TopicID) {
 		}
 	}
 }
+
+// dropRecordedGaps keeps those of a deleted topic from a later one of its name.
+func (m *machine) dropRecordedGaps(topic string) {
+	if _, exists := m.now().Object(inventory.OffsetGaps, topic); exists {
+		m.putObject(Object{Kind: inventory.OffsetGaps, Name: topic})
+	}
+}

@@ -262,6 +262,7 @@ func (m *machine) deleteTopics(q DeleteTopics, in Input) []Result {
 			m.stage(change{Gone: &topicGone{r.Topic.Name, r.Topic.ID}})
 			m.rememberDeleted(r.Topic, in)
 			m.dropUsedOffsets(r.Topic.ID)
+			m.dropRecordedGaps(r.Topic.Name)
 		}
 	}
 	return results

@@ -90,9 +90,6 @@ that you can compare a rehearsal or a standby with the original. Records are not
 schemas, which are records of _schemas. A standby lists its copies of topologies and hosts as
 link-item, and gets the transactional ids when it takes over.
 
-The digest of a group that waits behind an offset gap changes when retention deletes the gap.
-Compare such a group with sluice group describe.
-
 It shows no secret, but a digest can confirm a guess at a weak one. Only administrators may run it.`,
 		Example: `  sluice cluster inventory
   sluice cluster inventory --server ./rehearsal -o json`,

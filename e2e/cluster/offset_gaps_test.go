@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -80,6 +81,8 @@ func TestOffsetGapsAreNoRecords(t *testing.T) {
 		harness.Must(t, client.ProduceSync(t.Context(), r).FirstErr())
 		return r.Offset
 	}
+	c.Create("visits", 1, 1)
+	commitAt(t, c, "idle", "visits", send(c.Client(), "visits", "read")+1)
 	for i, nodes := range []int{1, 3} {
 		producer := c.NewClient(kgo.TransactionalID("shop"))
 		var last int64
@@ -98,6 +101,8 @@ func TestOffsetGapsAreNoRecords(t *testing.T) {
 		for _, topic := range topics {
 			awaitAtEnd(t, c, "done", topic)
 		}
+		// A digest outlasts the gap that its group waits behind, also in a copy that has never had that gap.
+		deleteAll(t, c, "visits", awaitAtEnd(t, c, "idle", "visits"))
 		if after := groupDigests(t, c.Nodes[1]); after != before || before == "" {
 			t.Errorf("the inventory has\n%sand had\n%s", after, before)
 		}
@@ -122,7 +127,7 @@ func TestOffsetGapsAreNoRecords(t *testing.T) {
 		}
 	}
 	const allLag = 3 * 2 * (4 + 1) // in each topic, of both kinds of "slow" and "done"
-	m.Do("group", "delete", "after-marker", "--yes")
+	m.Do("group", "delete", "after-marker", "idle", "idle-share", "--yes")
 	harness.Until(t, "the metrics count records", func() bool {
 		var sum float64
 		for _, m := range c.Others() {
@@ -149,6 +154,14 @@ func TestOffsetGapsAreNoRecords(t *testing.T) {
 		m.Do("group", "seek", "replay", "--topic", "tiered", "--to", seek)
 	}
 	wantConsumed(t, m, "tiered", "--group replay", "a1 b1 c")
+}
+
+// deleteAll does what retention would to a topic that gets no more records.
+func deleteAll(t *testing.T, c *harness.Cluster, topic string, end int64) {
+	var ends kadm.Offsets
+	ends.AddOffset(topic, 0, end, -1)
+	deleted, err := c.Admin().DeleteRecords(t.Context(), ends)
+	harness.Must(t, cmp.Or(err, deleted.Error()))
 }
 
 func crashAtAPoint(t *testing.T, c *harness.Cluster) {

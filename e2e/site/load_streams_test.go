@@ -14,9 +14,8 @@ import (
 	"github.com/sluicehq/sluice/internal/period"
 )
 
-// streamsInput is kept forever. The inventory's digest of an offset behind a gap goes by the last
-// record before it, and so changes when retention deletes the gap.
-const streamsInput = "orders"
+// streamsInput has retention, which deletes the offset gap that an idle group waits behind.
+const streamsInput = "visits"
 
 // streamsVisitors each join a streams group of their own, which must expire. Some go silent,
 // and the others leave an offset. A visit may fail during a fault, or before the upgrade.

@@ -45,6 +45,7 @@ const (
 	Scaling      = "scaling"      // the history of an ordered topic, by its name
 	RemovedEnds  = "removed-ends" // its scaling.RemovedEnds, by its name
 	GrowthFloor  = "growth-floor" // of a recovered topic, by its name
+	OffsetGaps   = "offset-gaps"  // its offsetgap.Recorded, by its name
 	Topology     = "topology"
 	SinkScale    = "sink-scale"
 	Pause        = "pause"
@@ -71,6 +72,7 @@ var kinds = []Kind{
 	{Name: Scaling, Feature: "recovery"},
 	{Name: RemovedEnds},
 	{Name: GrowthFloor},
+	{Name: OffsetGaps, Feature: "recovery"},
 
 	{Name: "fleet-certificate", Scope: AtFailover, Feature: "fleet"},
 	{Name: "fleet-token", Scope: AtFailover, Feature: "fleet"},
@@ -125,7 +127,7 @@ func KindOf(name string) (k Kind, declared bool) {
 }
 
 // OfTopic reports whether the items of a kind are named after a topic, and go wherever that goes.
-func OfTopic(kind string) bool { return kind == Scaling || OnlyRises(kind) }
+func OfTopic(kind string) bool { return kind == Scaling || kind == OffsetGaps || OnlyRises(kind) }
 
 // OnlyRises reports whether the items of a kind are offsets that no put lowers or deletes.
 func OnlyRises(kind string) bool { return kind == RemovedEnds || kind == GrowthFloor }

@@ -83,7 +83,7 @@ func (h handover) items(local, source linkmeta.Items) yield {
 		switch {
 		case slices.Contains([]string{linkmeta.TopologyVersion, linkapi.MirrorKind, linkmeta.LinkKind, linkmeta.ItemKind, linkmeta.FindingKind}, kind):
 			continue // a history stays, and standDown sees to links
-		case inventory.OnlyRises(kind):
+		case inventory.OnlyRises(kind), kind == inventory.OffsetGaps:
 			continue
 		case !h.superseded && (onlyHere || changedHere && kind != linkapi.Topology):
 			continue

@@ -88,7 +88,7 @@ func (r *restorer) restoreItems(ctx context.Context) error {
 	var changes []inventory.Item
 	var refusals []error
 	for _, item := range r.itemChanges(carried(r.view().Items(), r.source.Backup), r.items()) {
-		if item.Value == nil && item.Kind != inventory.User { // see notePasswords
+		if item.Value == nil && item.Kind != inventory.User && item.Kind != inventory.OffsetGaps { // see notePasswords; no user made the gaps
 			addf(&r.report.Notes, "%s %.250s is removed, as the source does not have it", item.Kind, item.Name)
 		}
 	}

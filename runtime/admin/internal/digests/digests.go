@@ -59,14 +59,14 @@ func Read(ctx context.Context, image *controller.Image, client *kgo.Client) (Inv
 	}
 	items := []InventoryItem{}
 	for _, i := range image.Items() {
-		if i.Kind != inventory.GrowthFloor { // a recovery raises it
+		if i.Kind != inventory.GrowthFloor && i.Kind != inventory.OffsetGaps { // a recovery changes them
 			items = append(items, ofItem(i)...)
 		}
 	}
 	for _, t := range image.Topics() {
 		items = append(items, ofTopic(t)...)
 	}
-	normalizeOffsets(ctx, client, groups)
+	normalizeOffsets(ctx, image, client, groups)
 	for _, g := range groups {
 		items = append(items, ofGroup(g)...)
 	}
