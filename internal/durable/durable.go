@@ -96,6 +96,27 @@ func SyncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
+// MakeDir is os.MkdirAll, and makes the names durable.
+func MakeDir(dir string, perm os.FileMode) error {
+	parent := filepath.Dir(dir)
+	if info, err := os.Stat(dir); err == nil && info.IsDir() {
+		_ = SyncDir(parent) // in case its maker was killed; the parent may be read-only
+		return nil
+	}
+	if parent != dir {
+		if err := MakeDir(parent, perm); err != nil {
+			return err
+		}
+	}
+	if err := os.MkdirAll(dir, perm); err != nil {
+		return err
+	}
+	if err := SyncDir(parent); !errors.Is(err, os.ErrPermission) { // it may be unreadable
+		return err
+	}
+	return nil
+}
+
 // SameFile reports whether two paths lead to one existing file or directory.
 func SameFile(a, b string) bool {
 	one, errA := os.Stat(a)

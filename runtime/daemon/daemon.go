@@ -12,11 +12,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -173,7 +173,7 @@ func open(ctx context.Context, o Options, restart func()) (_ *Daemon, err error)
 		return nil, badConfig{err}
 	}
 	c := d.o.Config
-	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
+	if err := durable.MakeDir(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("--data: %w", err)
 	}
 	d.failed, d.fail = context.WithCancelCause(context.Background())

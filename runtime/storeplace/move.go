@@ -86,7 +86,7 @@ func move(dir, to string, log *slog.Logger) (now string, err error) {
 			return dir, persistence.ErrInUse
 		}
 	}
-	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+	if err := durable.MakeDir(filepath.Dir(to), 0o700); err != nil {
 		return dir, err
 	}
 	if Follow(to) == dir {

@@ -32,20 +32,7 @@ func openStaging(dir string, cipher *encryption.Cipher) (*staging, error) {
 	}
 	s := &staging{dir: dir, cipher: cipher}
 	s.changed.Store(true) // an earlier run may have removed files without a sync
-	return s, stagingError(makeDirDurably(dir))
-}
-
-func makeDirDurably(dir string) error {
-	err := os.Mkdir(dir, 0o700)
-	if parent := filepath.Dir(dir); errors.Is(err, fs.ErrNotExist) && parent != dir {
-		if err = makeDirDurably(parent); err == nil {
-			err = os.Mkdir(dir, 0o700)
-		}
-	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return durable.SyncDir(filepath.Dir(dir))
+	return s, stagingError(durable.MakeDir(dir, 0o700))
 }
 
 func (s *staging) path(id string) string { return filepath.Join(s.dir, id) }
@@ -54,7 +41,7 @@ func (s *staging) create(path string) (*encryption.File, error) {
 	const flags = os.O_CREATE | os.O_EXCL | os.O_RDWR | os.O_APPEND
 	f, err := s.cipher.OpenFile(path, flags)
 	if errors.Is(err, fs.ErrNotExist) { // somebody has removed the directory
-		if err = makeDirDurably(s.dir); err == nil {
+		if err = durable.MakeDir(s.dir, 0o700); err == nil {
 			f, err = s.cipher.OpenFile(path, flags)
 		}
 	}
