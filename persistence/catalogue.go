@@ -207,6 +207,9 @@ func (c *catalogue) unusedGID() uint32 {
 	return c.nextGID
 }
 
+// NextGID implements recovery.Catalogue.
+func (c *catalogue) NextGID() uint32 { return c.unusedGID() }
+
 // ReserveBelow keeps new logs from getting a gid below next.
 func (c *catalogue) ReserveBelow(next uint32) {
 	c.mu.Lock()

@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/sluicehq/sluice/persistence/internal/disks"
@@ -62,6 +63,16 @@ func (s *Store) RemoveDisk(dir string) error {
 	return s.dir.Disks.Forget(d)
 }
 
+// ReplaceDisk has the next start take an empty directory in the place of an offline disk for a new disk.
+// Logs that need the old one stay offline until they are renewed, or a start finds that disk.
+func (s *Store) ReplaceDisk(dir string) error {
+	d, err := s.dir.Disks.Find(dir)
+	if err != nil {
+		return err
+	}
+	return s.dir.Disks.Replace(d)
+}
+
 // MoveLog has all segments of l moved to dir in the background, also after a restart. The log stays
 // there unless that disk becomes full or slow, or is drained.
 func (s *Store) MoveLog(l *Log, dir string) error {
@@ -88,9 +99,19 @@ func (s *Store) MoveLog(l *Log, dir string) error {
 func (s *Store) SetMoveRate(bytes int64) { s.mover.SetRate(bytes) }
 
 // Offline returns an ErrOffline if a segment of the log is on a disk that has failed or is missing.
-// Until a restart with that disk, its appends, trims and reads of segments fail with that error.
-// RenewLog and DeleteLog work.
-func (l *Log) Offline() error { return l.index.Placement.Failure() }
+// Until ReopenLog or a restart with that disk, its appends, trims and reads of segments fail with that
+// error. RenewLog and DeleteLog work.
+func (l *Log) Offline() error {
+	if l.index.Placement == nil {
+		return nil
+	}
+	// ReopenLog sets heldOffline before the failure ends, and clears it after a new one is set.
+	failure := l.index.Placement.Failure()
+	if held := l.heldOffline.Load(); failure == nil && held != nil {
+		return *held
+	}
+	return cmp.Or(failure, l.index.Placement.Failure())
+}
 
 // OnSlowDisk reports whether a segment of the log is on a slow data disk.
 func (l *Log) OnSlowDisk() bool { return l.index.Placement.OnSlowDisk() }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -317,10 +316,11 @@ func TestAStoreOpensWithoutADiskThatWasLostInACrash(t *testing.T) {
 			must(t, d.Do(m.write(1, size)))
 		}
 		synctest.Wait()
-		crashed := t.TempDir() + "/main"
-		must(t, exec.Command("cp", "-a", d.main, crashed).Run())
+		crashed, a, b := d.copyOf(d.main), d.copyOf(d.a), d.copyOf(d.b)
 		d.stop()
 		d.main = crashed
+		d.exchange(d.a, a)
+		d.exchange(d.b, b)
 		must(t, os.Rename(d.a, d.a+".away"))
 		d.start(m, other)
 		mustBeOffline(t, m.l.Offline())
@@ -332,7 +332,7 @@ func TestAStoreOpensWithoutADiskThatWasLostInACrash(t *testing.T) {
 	})
 }
 
-func TestAStartKeepsTheFileOfALostLink(t *testing.T) {
+func TestAStartWithALostLinkIsRefusedAndKeepsItsFile(t *testing.T) {
 	tier.Medium(t)
 	d := openThreeDisks(t)
 	m, other := d.logOn(d.a, "a"), d.logOn(d.b, "b")
@@ -342,9 +342,8 @@ func TestAStartKeepsTheFileOfALostLink(t *testing.T) {
 	d.stop()
 	links, _ := filepath.Glob(d.main + "/segments/00000001/*.seg")
 	must(t, os.Rename(links[0], d.b))
-	d.start(m)
-	mustBeOffline(t, m.l.Offline())
-	d.stop()
+	_, err := tryOpen(t, d.main, d.options)
+	wantErrorWith(t, err, "the main directory is incomplete")
 	must(t, os.Rename(d.b, links[0]))
 	d.start(m)
 	d.mustWork(m)

@@ -2,6 +2,7 @@ package persistence
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/sluicehq/sluice/persistence/internal/batchio"
 	"github.com/sluicehq/sluice/persistence/internal/compaction"
@@ -28,6 +29,9 @@ type Log struct {
 	queue *writeQueue
 	space *space.Gate
 	fresh bool // made since the store was opened
+
+	heldOffline     atomic.Pointer[error] // refuses writes while ReopenLog replays
+	endBeforeOutage record.Offset         // under catalogue.openMu
 }
 
 // Name of the log.

@@ -1,13 +1,17 @@
 package persistence
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 
+	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
+	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
 	"github.com/sluicehq/sluice/persistence/internal/repair"
 	"github.com/sluicehq/sluice/persistence/internal/witness"
@@ -27,7 +31,7 @@ func (rc *opening) run() (err error) {
 	if err := disks.CheckMain(rc.dir.Path); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(rc.dir.Path, 0o700); err != nil {
+	if err := durable.MakeDir(rc.dir.Path, 0o700); err != nil {
 		return err
 	}
 	if err := rc.dir.LockWithKeys(); err != nil {
@@ -40,9 +44,6 @@ func (rc *opening) run() (err error) {
 	}()
 	old := datadir.Exists(rc.dir.Path)
 	if err := rc.loadDisks(old); err != nil {
-		return err
-	}
-	if err := rc.dir.RemoveSnapshotLinks(); err != nil { // left by a crash during a backup
 		return err
 	}
 	if err := rc.dir.CheckFormat(old); err != nil {
@@ -68,6 +69,7 @@ func (rc *opening) run() (err error) {
 	if err != nil && !rc.repair.Accepts(err) {
 		return err
 	}
+	w.Sequence = max(w.Sequence, rc.repair.SequenceOfDisks())
 	for _, d := range []string{rc.dir.BadgerDir(), rc.dir.SegmentDir()} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
 			return err
@@ -108,7 +110,10 @@ func (rc *opening) run() (err error) {
 	if err := rc.recover(old, w); err != nil {
 		return err
 	}
-	if err := rc.dir.Disks.Activate(); err != nil {
+	if err := rc.dir.RemoveSnapshotLinks(); err != nil { // left by a crash during a backup
+		return err
+	}
+	if err := rc.dir.Disks.Activate(rc.loader); err != nil {
 		return err
 	}
 	rc.queue.resume(rc.catalogue.sortedLogs())
@@ -149,6 +154,10 @@ func (rc *opening) startBackground() {
 	if rc.dir.Disks.Several() && !rc.opt.Offline {
 		rc.dir.Disks.Monitor()
 		rc.mover.Start()
+		rc.stopReadmitting = task.Background(context.Background(), func(ctx context.Context) {
+			defer task.Recover(health.StopNode)
+			rc.dir.Disks.Readmit(ctx, rc.loader)
+		})
 	}
 }
 
@@ -191,6 +200,11 @@ func (rc *opening) recover(old bool, w witness.Testimony) (err error) {
 	}
 	if old {
 		if err := rc.loader.Examine(w); err != nil && !rc.repair.Accepts(err) {
+			return err
+		}
+	}
+	if rc.repair == nil {
+		if err := rc.dir.Disks.Verify(rc.loader); err != nil {
 			return err
 		}
 	}

@@ -29,6 +29,10 @@ func (q *writeQueue) indexTails(order []*recovery.Tail) error {
 	slices.SortStableFunc(all, func(a, b indexing) int { return cmp.Compare(a.f.Write, b.f.Write) })
 	var b *bundle
 	q.mu.Lock()
+	if err := q.health.Refusal(); err != nil {
+		q.mu.Unlock()
+		return err
+	}
 	open := map[*Log]*bundle{} // of shared frames alone, which become one run
 	for i, x := range all {
 		l, shared := q.byGID(x.t.Log.GID), logindex.Shared(x.f.At.Segment)

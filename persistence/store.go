@@ -43,7 +43,8 @@ type Store struct {
 	snapshots *backup.Snapshotter
 	indexEnv  index.Env
 
-	stopBackground context.CancelFunc // stops the purger, the packer, the tender and the mover
+	stopBackground  context.CancelFunc // stops the purger, the packer, the tender and the mover
+	stopReadmitting func()
 
 	openedAt uint64  // the last transaction before this opening
 	doubts   []Doubt // of this start
@@ -74,6 +75,7 @@ func (s *Store) open(r *repair.Repair) error {
 func (s *Store) Close() error {
 	s.snapshots.Close()
 	s.purger.BeforeStop()
+	s.stopReadmitting()
 	s.stopBackground()
 	s.mover.Wait()
 	s.tender.Wait()

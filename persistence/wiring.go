@@ -26,7 +26,7 @@ import (
 func newStore(path string, o Options) *Store {
 	o = o.withDefaults()
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Store{opt: &o, dir: datadir.New(path, o.forDir()), health: health.New(o.Fatal), stopBackground: stop}
+	s := &Store{opt: &o, dir: datadir.New(path, o.forDir()), health: health.New(o.Fatal), stopBackground: stop, stopReadmitting: func() {}}
 	s.dir.SurveyLogs = func() []Doubt { return survey.DoubtLogs(s.dir) }
 	s.kv = badgerdb.New(s.dir, s.health)
 	s.space = space.New(space.Env{

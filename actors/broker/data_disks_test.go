@@ -208,6 +208,28 @@ func TestAnOnlyReplicaStaysOfflineAndReturnsWithItsDisk(t *testing.T) {
 	c.awaitProblem(n, "No replica needs it any more")
 }
 
+func TestReplicasComeBackWithTheirDisksWithoutARestart(t *testing.T) {
+	tier.Long(t)
+	c := startDiskCluster(t, 3)
+	rename := func(from, to string) {
+		for _, n := range c.replicas {
+			if err := os.Rename(c.Disk(n).Dir+from, c.Disk(n).Dir+to); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for range 2 {
+		rename("", ".unmounted")
+		for _, n := range c.replicas {
+			awaitReplica(t, c.Nodes[n], c.id, "the replica is offline", func(r partition.Ref) bool { return r.DiskState() != partition.DiskWorks })
+		}
+		rename(".unmounted", "")
+		c.awaitWhole(c.replicas...)
+		c.write(c.awaitISR(3))
+		c.awaitWhole(c.replicas...)
+	}
+}
+
 func TestNoLogIsDiscardedWhileAllDisksAreOffline(t *testing.T) {
 	tier.Full(t)
 	c := startDiskCluster(t, 3)

@@ -34,7 +34,7 @@ func (s ReplicaSet) has(id partition.ID) bool {
 
 // diskSurvey collects the replicas that are affected by this node's data disks, by name.
 type diskSurvey struct {
-	onDisk  map[string][]string // by directory; only for those that are full or slow
+	onDisk  map[string][]string // by directory; only for those that are full, slow or read-only
 	offline map[string][]string // by the text of the error
 	inState map[partition.DiskState][]string
 }
@@ -43,7 +43,7 @@ type diskSurvey struct {
 // makes the node unready or unfit: its other replicas work.
 func (w *watchdog) checkDataDisks(report *HealthReport) {
 	disks := w.disks.dataDisks()
-	locate := slices.ContainsFunc(disks, func(d persistence.DiskInfo) bool { return d.Full || d.Slow })
+	locate := slices.ContainsFunc(disks, func(d persistence.DiskInfo) bool { return d.Full || d.Slow || d.ReadOnly })
 	s := diskSurvey{map[string][]string{}, map[string][]string{}, map[partition.DiskState][]string{}}
 	w.catalog.Partitions(func(r partition.Ref) {
 		if state := r.DiskState(); state != partition.DiskWorks {
@@ -79,6 +79,10 @@ func (s diskSurvey) describeDisks(report *HealthReport, disks []persistence.Disk
 		case d.Offline != "":
 			problems = append(problems, offlineProblem(offlineText(d, s.offline[d.Offline])))
 			delete(s.offline, d.Offline)
+		case d.ReadOnly:
+			problems = append(problems, offlineProblem(fmt.Sprintf(
+				"disk %s is read-only. It holds %s, and new records go to the other disks; make it writable and restart the node, or run on that node: sluice disk drain %[1]s",
+				d.Dir, someReplicas(s.onDisk[d.Dir]))))
 		case d.Slow:
 			problems = append(problems, Problem{Cause: causeDataDisk, Text: fmt.Sprintf(
 				"disk %s is slow: a write takes %s. It holds %s, led by other nodes where possible; check or replace the disk",
@@ -100,9 +104,9 @@ func (s diskSurvey) describeDisks(report *HealthReport, disks []persistence.Disk
 func offlineText(d persistence.DiskInfo, replicas []string) string {
 	switch {
 	case d.Logs == 0:
-		return fmt.Sprintf("%s. No replica needs it any more; repair it and restart the node, or run on that node: sluice disk remove %s", d.Offline, d.Dir)
+		return fmt.Sprintf("%s. No replica needs it any more; to give it up, run on that node: sluice disk remove %s", d.Offline, d.Dir)
 	case len(replicas) == 0: // they have not started, are being deleted, or have lost another disk first
-		return fmt.Sprintf("%s. It holds %s; repair or mount it, and restart the node", d.Offline, plural.Count(d.Logs, "replica"))
+		return fmt.Sprintf("%s. It holds %s", d.Offline, plural.Count(d.Logs, "replica"))
 	}
 	return fmt.Sprintf("%s. It holds %s", d.Offline, someReplicas(replicas))
 }
@@ -112,11 +116,11 @@ const lostDiskHelp = "(docs/reference/log-dirs.md#replicas-that-stay-offline)"
 // nextSteps follow the names of the replicas that are in each state.
 var nextSteps = map[partition.DiskState]string{
 	partition.AwaitsCopy: "will be refilled once another replica is known to have every record; " +
-		"if this lasts, start the nodes that are down, or restart a node with its missing disk. " +
+		"if this lasts, start the nodes that are down, or give a node its missing disk back. " +
 		"If all those disks are lost, stop each of their nodes in turn and run sluice repair " + lostDiskHelp,
-	partition.AwaitsRoom: "cannot be refilled, as the other disks lack the room; add a disk, lower retention, or move replicas to other nodes",
-	partition.OnlyCopy: "cannot be refilled, as there is no other copy; restart the node with the disk. " +
-		"If that is lost, restore the topic from a backup, or else stop the node and run sluice repair " + lostDiskHelp,
+	partition.AwaitsRoom: "cannot be refilled, as the other disks lack the room; mount a new disk and run sluice disk replace, lower retention, or move replicas to other nodes",
+	partition.OnlyCopy: "cannot be refilled, as there is no other copy; bring the disk back, and if a write to it has failed, restart the node. " +
+		"If the disk is lost, stop the node and run sluice repair, after which --tier-backup refills it " + lostDiskHelp,
 	partition.Refilling: "will be in sync after the refill on the other disks, which is under way",
 }
 

@@ -50,6 +50,9 @@ func (d *LogDirs) Drain(dir string, drain bool) error { return d.env.Store.Drain
 // Remove is persistence.Store.RemoveDisk.
 func (d *LogDirs) Remove(dir string) error { return d.env.Store.RemoveDisk(dir) }
 
+// Replace is persistence.Store.ReplaceDisk.
+func (d *LogDirs) Replace(dir string) error { return d.env.Store.ReplaceDisk(dir) }
+
 // Move starts to move replicas to dir, in place of any earlier move. It returns an error of
 // AlterReplicaLogDirs, or nil, for each. A replica that is not here goes to dir once it is.
 func (d *LogDirs) Move(dir string, ids []partition.ID) []error {
@@ -75,7 +78,7 @@ func (d *LogDirs) checkDestination(dir string) error {
 	for _, disk := range d.env.Store.Disks() {
 		switch {
 		case disk.Dir != dir:
-		case disk.Offline != "":
+		case disk.Offline != "", disk.ReadOnly:
 			return kerr.KafkaStorageError
 		case disk.Cordoned, disk.Draining:
 			return kerr.InvalidReplicaAssignment
@@ -159,7 +162,7 @@ func (d *LogDirs) allCordoned() bool {
 	}
 	var usable []string
 	for _, disk := range d.env.Store.Disks() {
-		if disk.Offline == "" && !disk.Draining {
+		if disk.Offline == "" && !disk.ReadOnly && !disk.Draining {
 			usable = append(usable, disk.Dir)
 		}
 	}

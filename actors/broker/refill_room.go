@@ -76,7 +76,7 @@ type capacity struct{ size, free, room int64 }
 func capacityOf(disks []persistence.DiskInfo) (sum capacity) {
 	counted := map[uint64]bool{}
 	for _, d := range disks {
-		if d.Offline != "" || d.Draining || counted[d.Device] {
+		if d.Offline != "" || d.ReadOnly || d.Draining || counted[d.Device] {
 			continue
 		}
 		counted[d.Device] = true

@@ -18,12 +18,14 @@ import (
 //     members so.
 //   - Nothing is written to the log or its state, so a start with the disk finds it as after a crash.
 //
-// It ends when the log is replaced by an empty one: see offline_refill.go.
+// It ends with a restart of the actor, once the log is back or was replaced by an empty one. One
+// goroutine tries both, so a log that is back is never discarded: see offline_refill.go.
 type outage struct {
 	log      *persistence.Log
 	refusal  error                // answers requests
 	promised *persistence.EntryID // see replica.Member.Promised
 	state    atomic.Int32         // a DiskState
+	reopened atomic.Bool
 }
 
 // DiskState says what a replica does about a failed disk.
@@ -80,13 +82,10 @@ func (s *shared) notServing() error {
 // offline reports whether the log is, and begins the outage if that is news.
 func (a *Actor) offline() bool {
 	log := a.log.Load()
-	if log == nil || log.Offline() == nil {
-		return false
-	}
-	if a.outage.Load() == nil {
+	if a.outage.Load() == nil && log != nil && log.Offline() != nil {
 		a.beginOutage(log)
 	}
-	return true
+	return a.outage.Load() != nil
 }
 
 func (a *Actor) beginOutage(log *persistence.Log) {
@@ -105,10 +104,10 @@ func (a *Actor) beginOutage(log *persistence.Log) {
 	a.abandonPass()
 	if a.Exchange != nil {
 		a.wakeFollowers() // for earlier releases
-		a.whileAlive(func() { a.replaceOffline(o) })
 	}
 	a.inbox.settle() // the store may still read the batches that are refused next
 	a.stopServing(log)
+	a.whileAlive(func() { a.endOutage(o) })
 }
 
 // stopServing answers whoever waits, and publishes that the replica knows no leader.

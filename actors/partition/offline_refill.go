@@ -28,6 +28,8 @@ import (
 const (
 	// offlineGrace lets other nodes notice the disks that have failed at the same moment.
 	offlineGrace = 2 * time.Second
+	// reopenEvery is how often an offline replica asks whether its disk is back.
+	reopenEvery = 500 * time.Millisecond
 	// renewWait is how long a consent may wait for its turn.
 	renewWait = 2 * time.Second
 )
@@ -51,27 +53,45 @@ type RefillRoom interface {
 	Exhausted() bool
 }
 
-// replaceOffline runs until the log is replaced by an empty one, or the partition stops.
-func (p *part) replaceOffline(o *outage) {
-	peers, _ := p.otherMembers(o.log) // renewOffline reports the error
-	p.announceOffline(peers)
-	wait := offlineGrace
-	for attempt := 0; p.RefillRoom != nil && backoff.Sleep(p.life, wait+rand.N(wait/4)); attempt++ {
-		err := p.renewOffline(o)
-		switch {
-		case err == nil:
+// endOutage runs until the log is back or replaced by an empty one, or the partition stops.
+func (p *part) endOutage(o *outage) {
+	if p.Exchange != nil {
+		peers, _ := p.otherMembers(o.log) // renewOffline reports the error
+		p.announceOffline(peers)
+	}
+	refills, attempt := p.Exchange != nil && p.RefillRoom != nil, 0
+	jittered := func(wait time.Duration) time.Time { return time.Now().Add(wait + rand.N(wait/4)) }
+	due := jittered(offlineGrace)
+	for backoff.Sleep(p.life, reopenEvery) {
+		over := p.Store.ReopenLog(o.log) == nil
+		o.reopened.Store(over)
+		if !over && refills && time.Now().After(due) {
+			over = p.replaceOffline(o)
+			due = jittered(refillBackoff.Delay(attempt))
+			attempt++
+		}
+		if over {
 			_ = p.Tree.Restart(p.pid.Load().Id) // fails only if the partition has stopped
 			return
-		case errors.Is(err, errNoPeers):
-			o.state.Store(int32(OnlyCopy))
-		case errors.Is(err, errNoRoom), errors.Is(err, persistence.ErrNoSpace):
-			o.state.Store(int32(AwaitsRoom))
-		default:
-			o.state.Store(int32(AwaitsCopy))
 		}
-		p.Log.Debug("cannot refill the offline replica yet", "partition", p.ID.String(), "why", err)
-		wait = refillBackoff.Delay(attempt)
 	}
+}
+
+// replaceOffline reports whether it has replaced the log.
+func (p *part) replaceOffline(o *outage) bool {
+	err := p.renewOffline(o)
+	switch {
+	case err == nil:
+		return true
+	case errors.Is(err, errNoPeers):
+		o.state.Store(int32(OnlyCopy))
+	case errors.Is(err, errNoRoom), errors.Is(err, persistence.ErrNoSpace):
+		o.state.Store(int32(AwaitsRoom))
+	default:
+		o.state.Store(int32(AwaitsCopy))
+	}
+	p.Log.Debug("cannot refill the offline replica yet", "partition", p.ID.String(), "why", err)
+	return false
 }
 
 func (p *part) renewOffline(o *outage) error {
@@ -164,12 +184,16 @@ func (p *part) hasSpareCopy(s *Status, node uint64) bool {
 	return !s.Joint() && working >= 2 && working > len(s.Voters)/2
 }
 
-// noteDiskRefill ends the outage of a log that was replaced, and finds out whether log is being
+// noteDiskRefill ends the outage of a log that is back or was replaced, and finds out whether log is being
 // refilled. That may have begun before the node restarted.
 func (a *Actor) noteDiskRefill(log *persistence.Log) error {
-	if o := a.outage.Load(); o != nil && o.log != log {
+	switch o := a.outage.Load(); {
+	case o == nil:
+	case o.log != log:
 		a.outage.Store(nil)
 		a.Unclean, a.refilled = o.promised == nil, true
+	case o.reopened.Load():
+		a.outage.Store(nil)
 	}
 	if a.RefillRoom == nil || log.Offline() != nil {
 		return nil

@@ -176,7 +176,7 @@ func missingOutput(p docPage, printed string) (errs []error) {
 }
 
 // optionalTools may be missing on a developer's machine. The README uses none of them.
-var optionalTools = regexp.MustCompile(`\b(curl|kcat|jq|openssl) `)
+var optionalTools = regexp.MustCompile(`\b(curl|kcat|jq|openssl|rsync) `)
 
 func TestDocsRun(t *testing.T) {
 	t.Parallel()

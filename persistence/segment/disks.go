@@ -91,7 +91,7 @@ func (l *Log) onDisk(id uint32, op func() error) error {
 // hung disk may fill it long after d has gone offline.
 func readFrom(d *disks.Disk, buf []byte, read func() ([]byte, error)) ([]byte, error) {
 	var own []byte
-	if err := d.Do(func() (err error) { own, err = read(); return err }); err != nil {
+	if err := d.Read(func() (err error) { own, err = read(); return err }); err != nil {
 		return buf, err
 	}
 	if buf == nil {
@@ -99,6 +99,23 @@ func readFrom(d *disks.Disk, buf []byte, read func() ([]byte, error)) ([]byte, e
 	}
 	defer record.PutBuffer(own)
 	return append(buf, own...), nil
+}
+
+// Reaches reports whether the file of segment id has so many bytes.
+func (l *Log) Reaches(id uint32, bytes int64) bool {
+	var info os.FileInfo
+	return l.onDisk(id, func() (err error) { info, err = os.Stat(l.path(id)); return err }) == nil && info.Size() >= bytes
+}
+
+// Reopen measures the files again after their disk was offline, and forgets what was written to them without
+// an fsync. The next frame begins a new segment. Nothing may append or delete meanwhile.
+func (l *Log) Reopen() {
+	found := &Log{dir: l.dir, opt: l.opt, segs: l.Segments()}
+	found.measureFiles()
+	l.fresh, l.dirty, l.made, l.active = true, nil, false, found.active
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.segs, l.bytes, l.hole = found.segs, found.bytes, found.hole
 }
 
 // SealedLast is ReadFooter for segment id. It returns false for any error.

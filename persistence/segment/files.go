@@ -2,9 +2,11 @@ package segment
 
 import (
 	"container/list"
+	"errors"
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
@@ -117,6 +119,9 @@ func (s *Files) openFile(l *Log, key fileKey) (err error) {
 		s.mu.Unlock()
 	}
 	f.File, err = os.OpenFile(l.path(key.segment), flags, 0)
+	if f.placed && errors.Is(err, syscall.EROFS) && !key.direct {
+		f.File, err = os.Open(l.path(key.segment))
+	}
 	if f.placed {
 		s.mu.Lock()
 	}

@@ -23,7 +23,7 @@ func (l *Log) Punch(live Place) error {
 	l.mu.Lock()
 	sealed := l.oldestMayGo() && l.segs[0].ID == live.Segment
 	l.mu.Unlock()
-	if !sealed {
+	if d := l.dataDisk(live.Segment); !sealed || d != nil && d.ReadOnly() {
 		return nil
 	}
 	if l.moving.Load() == live.Segment {

@@ -2,6 +2,8 @@ package segment
 
 import (
 	"errors"
+	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -58,6 +60,30 @@ func (l *Log) Pin(places []Place, trust bool) (*Span, error) {
 	if !l.zeroCopy() || l.files.crowded() {
 		return nil, errors.ErrUnsupported
 	}
+	d := l.dataDisk(places[0].Segment)
+	if d == nil {
+		return l.pin(places, trust)
+	}
+	// If the read is abandoned, whichever side comes second releases the span.
+	var span *Span
+	var second atomic.Bool
+	own := slices.Clone(places)
+	err := d.Read(func() (err error) {
+		if span, err = l.pin(own, trust); err == nil && second.Swap(true) {
+			span.Release()
+		}
+		return err
+	})
+	if err == nil {
+		return span, nil
+	}
+	if second.Swap(true) {
+		span.Release()
+	}
+	return nil, err
+}
+
+func (l *Log) pin(places []Place, trust bool) (*Span, error) {
 	l.noteRead()
 	f, err := l.files.acquire(l, places[0].Segment)
 	if err != nil {
@@ -111,7 +137,7 @@ func (s *Span) Send(socket int, at int64, n int) (int, error) {
 	v := &s.file.view
 	v.mapping.RLock()
 	defer v.mapping.RUnlock()
-	if v.data == nil { // the store was closed
+	if v.data == nil || s.log.opt.Placement.Failure() != nil { // the store was closed, or a disk may hang
 		return 0, ErrStale
 	}
 	if time.Since(s.checked) > recheckAfter {
@@ -125,8 +151,17 @@ func (s *Span) Send(socket int, at int64, n int) (int, error) {
 
 // Head copies the first bytes of a payload in the span.
 func (s *Span) Head(p Place, b []byte) error {
-	_, err := s.file.ReadAt(b, p.Offset)
-	return err
+	d := s.log.dataDisk(p.Segment)
+	if d == nil {
+		_, err := s.file.ReadAt(b, p.Offset)
+		return err
+	}
+	own := make([]byte, len(b))
+	if err := d.Read(func() error { _, err := s.file.ReadAt(own, p.Offset); return err }); err != nil {
+		return err
+	}
+	copy(b, own)
+	return nil
 }
 
 // Release ends the span. Pages that are queued in a socket stay as they are.

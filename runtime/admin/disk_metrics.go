@@ -3,7 +3,7 @@ package admin
 import "strings"
 
 var (
-	diskStates   = desc("sluice_disk_state", "1 for the state that a broker's disk is in: ok, full, slow or offline.", "node", "dir", "state")
+	diskStates   = desc("sluice_disk_state", "1 for the state that a broker's disk is in: ok, full, slow, read-only or offline.", "node", "dir", "state")
 	diskSize     = desc("sluice_disk_size_bytes", "Size of the disk's volume; absent while it is offline.", "node", "dir")
 	diskFree     = desc("sluice_disk_free_bytes", "Free space on the disk's volume; absent while it is offline.", "node", "dir")
 	diskUsed     = desc("sluice_disk_used_bytes", "Bytes of replicas on the disk.", "node", "dir")
@@ -15,7 +15,7 @@ var (
 func (m meter) disks(disks []Disk) {
 	for _, d := range disks {
 		dir := strings.ToValidUTF8(d.Dir, "?")
-		for _, state := range []string{DiskOK, DiskFull, DiskSlow, DiskOffline} {
+		for _, state := range []string{DiskOK, DiskFull, DiskSlow, DiskOffline, DiskReadOnly} {
 			m.gauge(diskStates, truth(d.State == state), d.Node, dir, state)
 		}
 		if d.SizeBytes > 0 {

@@ -10,10 +10,11 @@ import (
 
 // The values of Disk.State.
 const (
-	DiskOK      = "ok"
-	DiskFull    = "full"
-	DiskSlow    = "slow"
-	DiskOffline = "offline"
+	DiskOK       = "ok"
+	DiskFull     = "full"
+	DiskSlow     = "slow"
+	DiskOffline  = "offline"
+	DiskReadOnly = "read-only"
 )
 
 // Disk is one directory of a node.
@@ -55,6 +56,8 @@ func diskState(dir broker.LogDir) (state, reason string) {
 	switch {
 	case dir.Offline != "":
 		return DiskOffline, dir.Offline
+	case dir.ReadOnly:
+		return DiskReadOnly, "its records are served, and new ones go to the other disks"
 	case dir.Full && dir.Main:
 		return DiskFull, "the node refuses records"
 	case dir.Full:

@@ -16,10 +16,11 @@ import (
 )
 
 const (
-	disksPath      = "/api/v1/disks"
-	localDisksPath = disksPath + "?local=true"
-	drainDiskPath  = "/api/v1/disk/drain"
-	removeDiskPath = "/api/v1/disk/remove"
+	disksPath       = "/api/v1/disks"
+	localDisksPath  = disksPath + "?local=true"
+	drainDiskPath   = "/api/v1/disk/drain"
+	removeDiskPath  = "/api/v1/disk/remove"
+	replaceDiskPath = "/api/v1/disk/replace"
 	// disksTimeout is how long a list waits for another node.
 	disksTimeout = 5 * time.Second
 )
@@ -42,6 +43,11 @@ type RemoveDisk struct {
 	Dir string `json:"dir"`
 }
 
+// ReplaceDisk asks a node to take a new disk, from its next start on, at the path of an offline one.
+type ReplaceDisk struct {
+	Dir string `json:"dir"`
+}
+
 // diskAPI has the handlers for disks.
 type diskAPI struct{ node Parts }
 
@@ -50,6 +56,7 @@ func (a diskAPI) routes() []route {
 		{"GET " + disksPath, httpauth.Reader, toDescribeDisks, a.list},
 		{"POST " + drainDiskPath, httpauth.Admin, toAlterDisks, command(a.drain)},
 		{"POST " + removeDiskPath, httpauth.Admin, toAlterDisks, command(a.remove)},
+		{"POST " + replaceDiskPath, httpauth.Admin, toAlterDisks, command(a.replace)},
 	}
 }
 
@@ -98,6 +105,10 @@ func (a diskAPI) remove(_ context.Context, q RemoveDisk) error {
 	return a.change(func(dirs *broker.LogDirs) error { return dirs.Remove(q.Dir) })
 }
 
+func (a diskAPI) replace(_ context.Context, q ReplaceDisk) error {
+	return a.change(func(dirs *broker.LogDirs) error { return dirs.Replace(q.Dir) })
+}
+
 func (a diskAPI) change(do func(*broker.LogDirs) error) error {
 	b := a.node.Broker()
 	if b == nil {
@@ -130,4 +141,9 @@ func (c *Client) DrainDisk(ctx context.Context, q DrainDisk) error {
 // RemoveDisk has the node forget an empty data disk.
 func (c *Client) RemoveDisk(ctx context.Context, q RemoveDisk) error {
 	return c.command(ctx, removeDiskPath, q)
+}
+
+// ReplaceDisk has the node take a new disk, from its next start on, at the path of an offline one.
+func (c *Client) ReplaceDisk(ctx context.Context, q ReplaceDisk) error {
+	return c.command(ctx, replaceDiskPath, q)
 }

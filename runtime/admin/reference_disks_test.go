@@ -6,6 +6,10 @@ var _ = describe(map[string]routeDoc{
 		summary: "Starts to move all segments off a data disk of this node. It is empty when its `replicas` is 0.",
 		request: DrainDisk{}, response: struct{}{}, errors: "404 no such disk; 409 it is the main disk, or offline",
 	},
+	"POST /api/v1/disk/replace": {
+		summary: "Has this node take an empty directory at the path of an offline disk for a new disk, at its next start.",
+		request: ReplaceDisk{}, response: struct{}{}, errors: "404 no such disk; 409 it is not offline",
+	},
 	"POST /api/v1/disk/remove": {
 		summary: "Has this node forget an empty data disk.",
 		request: RemoveDisk{}, response: struct{}{}, errors: "404 no such disk; 409 it is the main disk, or has segments",

@@ -35,6 +35,8 @@ func checkMainDisk(c config.Node) error {
 	for _, dir := range directories(c) {
 		switch main, isDataDisk := persistence.MainDirectoryOf(dir); {
 		case !isDataDisk:
+		case dir == main:
+			return fmt.Errorf("the main disk is %w: a data disk is mounted in its place, %s; check which disk is mounted where", persistence.ErrOffline, dir)
 		case persistence.Exists(main):
 			return badConfig{fmt.Errorf("%s is a data disk of the store in %s; name that directory with --data or in log.dirs", dir, main)}
 		default:

@@ -60,6 +60,7 @@ func TestRoutesThatManageTheClusterNeedTheACLsOfKafkasRequests(t *testing.T) {
 	n.needs("disks", "", 200, describe)
 	n.needs("disk/drain", `{"dir":"/none"}`, 404, alter)
 	n.needs("disk/remove", `{"dir":"/none"}`, 404, alter)
+	n.needs("disk/replace", `{"dir":"/none"}`, 404, alter)
 	n.needs("debug/settings", "", 200, "DESCRIBE_CONFIGS CLUSTER")
 	n.needs("cluster/move", `[{"topic":"orders","partition":0,"to":[1]}]`, 200, alter)
 	n.needs("scale/replicas", `{"topic":"orders","replicas":1}`, 200, alter)

@@ -66,17 +66,41 @@ func OwnerName(dir string) string {
 // disk, and the metadata names the owner too.
 func (o owner) save(dir string, renew bool, log *slog.Logger) {
 	path := filepath.Join(dir, ownerFile)
-	content := func(path string) []byte {
-		o.File = fileID(path)
-		body, _ := json.Marshal(o) // strings and numbers
-		return ownerLine(body)
-	}
-	if old, err := os.ReadFile(path); err == nil && !renew && bytes.Equal(old, content(path)) {
+	if old, err := os.ReadFile(path); err == nil && !renew && bytes.Equal(old, o.content(path)) {
 		return
 	}
-	if err := (durable.File{Path: path, Temp: path + ".new"}).ReplaceFunc(content); err != nil {
+	if err := o.write(path); err != nil {
 		log.Warn("cannot record the data directory's owner", "err", err)
 	}
+}
+
+func (o owner) write(path string) error {
+	return durable.File{Path: path, Temp: path + ".new", KeepOwner: true}.ReplaceFunc(o.content)
+}
+
+// content is that of the owner file which is at path.
+func (o owner) content(path string) []byte {
+	o.File = fileID(path)
+	body, _ := json.Marshal(o) // strings and numbers
+	return ownerLine(body)
+}
+
+// ConfirmMove has the next start take dir, a copy of a stopped node's main directory, for that directory itself.
+func ConfirmMove(dir string) error {
+	if err := persistence.CheckMainDirectory(dir); err != nil {
+		return fmt.Errorf("%w; a data disk needs no such step", err)
+	}
+	if !persistence.Exists(dir) {
+		return errors.New("it holds no sluice data; name the copy of the node's --data")
+	}
+	if durable.Locked(filepath.Join(dir, "lock")) {
+		return fmt.Errorf("%w; this step comes before the first start on the copy", persistence.ErrInUse)
+	}
+	o, err := readOwner(dir)
+	if err != nil || o.File == "" { // then nothing tells it from the original
+		return err
+	}
+	return o.write(filepath.Join(dir, ownerFile))
 }
 
 // fileID is what a file keeps through a rename, chown or reboot, and a copy of it lacks: its

@@ -47,7 +47,7 @@ type snapshotSegment struct {
 }
 
 func (seg *snapshotSegment) release() error {
-	return seg.disk.Do(func() error { return os.Remove(seg.link) })
+	return seg.disk.UnlinkForBackup(seg.link)
 }
 
 func (seg *snapshotSegment) stat() (os.FileInfo, error) {

@@ -141,9 +141,6 @@ func (p *Snapshot) capture() error {
 	if err != nil {
 		return err
 	}
-	if err := checkOnline(logs); err != nil {
-		return err
-	}
 	if err := errors.Join(s.Dir.RemoveSnapshotLinks(), os.Mkdir(s.Dir.SnapshotDir(), 0o700)); err != nil {
 		return err
 	}
@@ -171,15 +168,16 @@ func (p *Snapshot) capture() error {
 // record. So they acknowledge only after the commit until the transaction is open.
 func (p *Snapshot) begin() (logs []*index.Log, err error) {
 	s := p.s
+	var offline error
 	err = s.Freeze(func(all []*index.Log, high int64, nextGID uint32) {
 		p.txn = s.KV.View()
-		logs = all
+		logs, offline = all, checkOnline(all) // now: one that returns later has more than the transaction sees
 		p.Info = SnapshotInfo{
 			Format: int(s.Dir.BackupFormat()), ID: s.Dir.ID, Taken: time.Now().UTC(), High: high, NextGID: nextGID, Logs: len(logs),
 			Sequence: s.KV.Sequence() + 1, // the committer counts a transaction after it is visible
 		}
 	})
-	return logs, err
+	return logs, errors.Join(err, offline)
 }
 
 // snapshotPageBytes is how much Keys reads at a time. An iterator keeps Badger's tables on

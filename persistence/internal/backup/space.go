@@ -25,7 +25,7 @@ func (p *Snapshot) checkSpace() error {
 	}
 	p.checked = time.Now()
 	for _, d := range p.s.Dir.Disks.All()[1:] {
-		if d.Failure() != nil || d.Room() >= SnapshotPinnedMax {
+		if d.Failure() != nil || d.ReadOnly() || d.Room() >= SnapshotPinnedMax {
 			continue
 		}
 		if err := p.checkPinned(d, fmt.Errorf("%s: %w", d.Path, space.ErrNoSpace)); err != nil {

@@ -3,7 +3,6 @@ package batchio
 import (
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
@@ -31,8 +30,7 @@ func Patch(l *index.Log, e layout.Entry, batch []byte) (partial bool, err error)
 	}
 	segs := l.SegsOf(now.At.Segment)
 	if now.At.Segment != 0 {
-		info, err := os.Stat(segs.Path(now.At.Segment))
-		partial = err != nil || info.Size() < now.At.Offset+int64(now.At.Bytes)
+		partial = !segs.Reaches(now.At.Segment, now.At.Offset+int64(now.At.Bytes))
 	}
 	// Into Badger if it fits: that avoids a bad sector, and the frame's header may be damaged too.
 	if len(batch) > patchLimit(old) && now.At.Segment != 0 {

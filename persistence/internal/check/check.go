@@ -164,6 +164,11 @@ func (in *inspector) openCopy(from, copied string, w witness.Testimony) error {
 	if err := badgerdb.RemoveEmpty(copied); err != nil {
 		return err
 	}
+	if w.Clean {
+		if err := in.Dir.RemoveLeftovers(copied); err != nil {
+			return err
+		}
+	}
 	if err := w.Manifest.Check(from); err != nil {
 		return in.Dir.Broken(err)
 	}
@@ -182,7 +187,11 @@ func (in *inspector) inspectLogs(r Report, w witness.Testimony) (Report, error) 
 		return r, err
 	}
 	r.Sequence = in.KV.Sequence()
+	in.Catalogue.ReserveBelow(w.NextGID)
 	if err := in.LoadLogs(); err != nil {
+		return r, err
+	}
+	if err := in.disks.weigh(in.Loader); err != nil {
 		return r, err
 	}
 	err := in.Examine(w)

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/recovery"
+	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
 // DiskReport is one directory of a Report.
@@ -38,10 +39,12 @@ type diskView struct {
 	dir      *datadir.Dir
 	byPath   map[string]disks.Link
 	dangling map[uint32][]disks.Link // by gid
+	// objections are what a start would say against the contents of the disks.
+	objections []health.Doubt
 }
 
 func openDisks(dir *datadir.Dir) (*diskView, error) {
-	found, err := dir.Disks.Salvage()
+	found, err := dir.Disks.Salvage(witness.LastSequence(dir.Path))
 	if err != nil {
 		return nil, err
 	}
@@ -52,6 +55,16 @@ func openDisks(dir *datadir.Dir) (*diskView, error) {
 		}
 	}
 	return v, nil
+}
+
+// weigh makes the decision of a start. A link that this would drop is no damage.
+func (v *diskView) weigh(ld *recovery.Loader) (err error) {
+	var dead []disks.Link
+	v.objections, dead, err = v.Weigh(ld)
+	for _, link := range dead {
+		v.dangling[link.GID] = slices.DeleteFunc(v.dangling[link.GID], func(other disks.Link) bool { return other == link })
+	}
+	return err
 }
 
 func needs(d *disks.Disk) string { return "needs the disk " + d.Path }
@@ -71,7 +84,7 @@ func (v *diskView) whyMissing(path string) string {
 	}
 }
 
-// doubtDangling has a doubt for each file that l lacks. It goes offline also for one without live records.
+// doubtDangling has a doubt for each file that l lacks.
 func (v *diskView) doubtDangling(l *index.Log) (doubts []health.Doubt) {
 	for _, link := range v.dangling[l.GID] {
 		doubts = append(doubts, health.Doubt{Log: l.Name, What: v.whyMissing(link.Path)})
@@ -84,6 +97,9 @@ func (v *diskView) describe(r *Report) {
 	r.Doubts, r.Disks = v.explain(r.Doubts), ListDisks(v.dir)
 	for _, defect := range v.Defects {
 		r.Doubts = append(r.Doubts, health.Doubt{What: defect})
+	}
+	if len(r.Doubts) == 0 { // the others say more exactly what is missing
+		r.Doubts = v.objections
 	}
 	for i, d := range r.Disks {
 		if !d.Missed() {

@@ -18,6 +18,9 @@ var ErrInUse = errors.New("the store is in use")
 // Lock takes the directory for this process alone. The file says by whom.
 func Lock(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
+	if errors.Is(err, unix.EROFS) {
+		return nil, fmt.Errorf("%w; make it writable, or copy the directory to another volume (docs/operate/disks.md#move-to-a-larger-volume)", err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -23,13 +23,24 @@ func (s *Set) LinkForBackup(path, onMain string) (d *Disk, name string, err erro
 		return nil, "", fmt.Errorf("%s is on a disk that was removed", path)
 	}
 	from, to := d.File(link.GID, link.Segment), filepath.Join(d.folder(), backupPrefix+filepath.Base(onMain))
+	if d.ReadOnly() { // nothing deletes or changes its files
+		return d, from, nil
+	}
 	return d, to, d.Do(func() error { return os.Link(from, to) })
+}
+
+// UnlinkForBackup undoes LinkForBackup.
+func (d *Disk) UnlinkForBackup(name string) error {
+	if !d.Main() && !strings.HasPrefix(filepath.Base(name), backupPrefix) {
+		return nil
+	}
+	return d.Do(func() error { return os.Remove(name) })
 }
 
 // RemoveBackupLinks deletes those on the data disks. An offline disk keeps them until a start finds it.
 func (s *Set) RemoveBackupLinks() {
 	for _, d := range s.all[1:] {
-		_ = d.Write(func() error { // an error takes the disk offline
+		_ = d.change(func() error { // an error takes the disk offline
 			return eachFile(d.folder(), func(path string, entry fs.DirEntry) {
 				if strings.HasPrefix(entry.Name(), backupPrefix) {
 					d.discard(path)

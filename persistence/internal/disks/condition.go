@@ -17,7 +17,7 @@ const (
 	recoveryTicks = 20
 	// After evacuateTicks of that, its segments move to other disks.
 	evacuateTicks = 120
-	// A data disk has failed when a probe takes hungAfter longer than the main disk's.
+	// A data disk goes offline when a probe or a read takes hungAfter longer than the main disk's.
 	hungAfter = 30 * time.Second
 
 	// A full disk takes segments again with resumeBytes of room, and refusedTicks after it has refused
@@ -66,6 +66,17 @@ func (c *condition) stepProbe(mainStalled bool) (failed bool) {
 		c.hung++
 	}
 	return time.Duration(c.hung)*tick >= hungAfter
+}
+
+// stepReads is stepProbe for the running reads, given as the ticks for which each has hung.
+func stepReads(reads map[*int]struct{}, mainStalled bool) (failed bool) {
+	for ticks := range reads {
+		if !mainStalled {
+			*ticks++
+		}
+		failed = failed || time.Duration(*ticks)*tick >= hungAfter
+	}
+	return failed
 }
 
 // stepSpeed compares the disk with the others, of which there is at least one.

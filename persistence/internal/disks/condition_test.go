@@ -47,3 +47,15 @@ func TestAFullDiskNeedsAMarginAndTimeToResume(t *testing.T) {
 		t.Errorf("it resumed after %d ticks", got)
 	}
 }
+
+func TestAReadThatHangsFailsItsDiskUnlessTheMainDiskHangsToo(t *testing.T) {
+	reads := map[*int]struct{}{new(int): {}}
+	for i := range int(hungAfter/tick) - 1 {
+		if stepReads(reads, false) || stepReads(reads, true) {
+			t.Fatalf("the disk has failed after %d ticks", i+1)
+		}
+	}
+	if !stepReads(reads, false) {
+		t.Errorf("the disk works after %v", hungAfter)
+	}
+}

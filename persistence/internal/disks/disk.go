@@ -2,11 +2,11 @@ package disks
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -21,10 +21,15 @@ type Disk struct {
 	Index  int    // in Set.All
 	Path   string
 
-	set  *Set
-	life context.Context // ends when it goes offline
-	end  context.CancelCauseFunc
-	lock atomic.Pointer[os.File] // flocked; probes write to it
+	set      *Set
+	life     atomic.Pointer[life]    // changes under Set.mu
+	lock     atomic.Pointer[os.File] // flocked; probes write to it
+	running  atomic.Int32            // calls, abandoned ones included
+	readOnly atomic.Bool             // as it was found when it came online
+
+	stamping  sync.Mutex
+	stamped   atomic.Bool // since it came online
+	nextStamp string      // changes only while it is offline and no call runs
 
 	size, free atomic.Int64 // as last measured, less what was written since
 	floor      atomic.Int64 // the free bytes that segments leave
@@ -32,12 +37,27 @@ type Disk struct {
 
 	// Under Set.mu.
 	listed, registered bool
+	final              bool // it stays offline until a restart
+	replaced           bool // see Set.Replace
 	stamps             stamps
+	absentSince        uint64
+	reads              map[*int]struct{} // the ticks for which each running Read has hung
 	cordoned, draining bool
 	segments           int     // of all placements, and those being created
 	load               float64 // the weights of the logs that write to it
 	logged             string  // the state that the log has last named
 	condition
+}
+
+// life ends when a disk goes offline. One that returns gets another.
+type life struct {
+	context.Context
+	end context.CancelCauseFunc
+}
+
+func newLife() *life {
+	ctx, end := context.WithCancelCause(context.Background())
+	return &life{ctx, end}
 }
 
 // Main reports whether d has Badger.
@@ -47,35 +67,67 @@ func (d *Disk) Main() bool { return d.Index == 0 }
 func (d *Disk) present() bool { return d.listed || d.segments > 0 }
 
 // Failure returns why d is offline, or nil.
-func (d *Disk) Failure() error { return context.Cause(d.life) }
+func (d *Disk) Failure() error { return context.Cause(d.life.Load()) }
+
+// ReadOnly reports whether d is on a read-only volume. Its segments are read and moved, but not deleted.
+func (d *Disk) ReadOnly() bool { return d.readOnly.Load() }
 
 // room is what segments may still take.
 func (d *Disk) room() int64 { return d.free.Load() - d.floor.Load() }
 
-// Fail takes a data disk offline, with every log that has a segment on it.
-func (d *Disk) Fail(why error) {
-	if d.fail(why) && !d.set.salvaging {
+// Fail takes a data disk offline until a restart, with every log that has a segment on it.
+func (d *Disk) Fail(why error) { d.report(why, d.goOffline(why, true)) }
+
+// suspend is Fail for a cause that may pass: see Set.Readmit.
+func (d *Disk) suspend(why error) { d.report(why, d.goOffline(why, false)) }
+
+func (d *Disk) report(why error, news bool) {
+	if news && !d.set.salvaging {
 		d.set.Log.Error("a data disk is offline, and so are the replicas that have bytes on it", "dir", d.Path, "err", why)
 	}
 }
 
-func (d *Disk) fail(why error) (news bool) {
+// goOffline also changes the reason of a disk that is offline, unless that was final.
+func (d *Disk) goOffline(why error, final bool) (news bool) {
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()
-	if d.Main() || d.Failure() != nil {
+	if d.Main() || d.final {
 		return false
 	}
+	d.final = final
 	// The path of a link would point the operator to the main disk.
 	reason := strings.ReplaceAll(why.Error(), filepath.Join(d.set.Main, "segments")+"/", "segment ")
 	// Not wrapped: callers must not take it for damage, or for a full disk.
 	err := fmt.Errorf("disk %s is %w: %s", d.Path, ErrOffline, reason)
+	was := d.Failure()
+	if was != nil && was.Error() == err.Error() {
+		return false
+	}
 	for _, p := range d.set.placements {
-		if p.count[d.Index] > 0 {
-			p.failure.CompareAndSwap(nil, &err)
+		if p.count[d.Index] > 0 && !p.damaged {
+			p.failure.Store(&err)
 		}
 	}
-	d.end(err)
-	task.Go(health.StopNode, d.unlock) // so that it can be unmounted
+	ended := newLife()
+	ended.end(err)
+	d.life.Swap(ended).end(err)
+	d.running.Add(1)
+	task.Go(health.StopNode, func() {
+		defer d.running.Add(-1)
+		d.unlock() // so that it can be unmounted
+	})
+	return true
+}
+
+// revive brings d online, unless it has failed or was removed meanwhile.
+func (d *Disk) revive() bool {
+	d.set.mu.Lock()
+	defer d.set.mu.Unlock()
+	if d.final || !d.listed {
+		return false
+	}
+	d.condition = condition{}
+	d.life.Store(newLife())
 	return true
 }
 
@@ -86,53 +138,6 @@ func (d *Disk) unlock() {
 	}
 }
 
-// Do runs op, but stops waiting for it when d goes offline: a call on a hung disk may never return.
-// So op must write to no memory that its caller reuses.
-func (d *Disk) Do(op func() error) error {
-	if d.Main() {
-		return op()
-	}
-	if err := d.Failure(); err != nil {
-		return err
-	}
-	done := make(chan error, 1)
-	task.Go(health.StopNode, func() { done <- op() })
-	select {
-	case err := <-done:
-		return err
-	case <-d.life.Done():
-		return d.Failure()
-	}
-}
-
-// Write is Do for a change. On a data disk its error is ErrFull, or takes the disk offline.
-func (d *Disk) Write(op func() error) error {
-	err := d.Do(op)
-	if d.Main() || !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
-		return d.blame(err)
-	}
-	d.set.mu.Lock()
-	defer d.set.mu.Unlock()
-	d.refused()
-	return fmt.Errorf("%w: %w", ErrFull, err)
-}
-
-// Sync is Write for an fsync, of which every error is final.
-func (d *Disk) Sync(op func() error) error { return d.blame(d.Do(op)) }
-
-// blame takes a data disk offline for err, unless that says nothing about the disk. A file may have
-// gone with its log; the probe notices a directory that is gone.
-func (d *Disk) blame(err error) error {
-	switch {
-	case err == nil, d.Main(), errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
-		return err
-	case errors.Is(err, os.ErrNotExist) && d.Do(d.inPlace) == nil:
-		return err
-	}
-	d.Fail(err)
-	return d.Failure()
-}
-
 // Status is the state of one disk.
 type Status struct {
 	Dir     string
@@ -141,6 +146,7 @@ type Status struct {
 	Offline string // why it has failed or is missing; "" if it works
 	// Full data disks get no new bytes. When the main disk is full, the store refuses records.
 	Full     bool
+	ReadOnly bool // it serves its records, and gets no new ones
 	Slow     bool
 	Latency  time.Duration // of a small write with its fsync
 	Cordoned bool
@@ -175,7 +181,10 @@ func (d *Disk) status() Status {
 		st.Offline = err.Error()
 		return st
 	}
-	st.Full, st.Slow, st.Latency = d.full, d.slow, d.latency
-	st.Size, st.Free, st.Room = d.size.Load(), max(d.free.Load(), 0), max(d.room(), 0)
+	st.Full, st.ReadOnly, st.Slow, st.Latency = d.full, d.ReadOnly(), d.slow, d.latency
+	st.Size, st.Free = d.size.Load(), max(d.free.Load(), 0)
+	if !st.ReadOnly {
+		st.Room = max(d.room(), 0)
+	}
 	return st
 }

@@ -109,16 +109,8 @@ func (p *Placement) Found(segment uint32, path string) {
 		return
 	}
 	link, _ := readLink(path)
-	d := p.set.byNumber(link.Disk)
-	if d == nil {
-		p.Fail(fmt.Errorf("%s is on a disk that was removed", path))
-		return
-	}
-	if p.note(segment, d); d.Main() {
-		return
-	}
-	if _, err := os.Stat(path); err != nil {
-		p.Fail(fmt.Errorf("%s: %w", d.File(p.gid, segment), errors.Unwrap(err)))
+	if d := p.set.byNumber(link.Disk); d != nil { // otherwise Verify refuses or drops it
+		p.note(segment, d)
 	}
 }
 
@@ -148,10 +140,13 @@ func (p *Placement) createOn(d *Disk, segment uint32, path string) (err error) {
 	} else if err = d.createFile(d.File(p.gid, segment)); err == nil {
 		err = p.link(d, segment, path, path)
 	}
-	if err == nil {
-		p.note(segment, d)
+	if err != nil {
+		return err
 	}
-	return err
+	if p.note(segment, d); d.Main() {
+		return nil
+	}
+	return durable.SyncDir(filepath.Dir(path)) // so a file with bytes and no link proves that the main disk is older
 }
 
 // hold keeps d from being forgotten while a file is on its way there.
@@ -228,7 +223,11 @@ func (p *Placement) Remove(path string) error {
 }
 
 // discard deletes a file that has no link. If that fails, the next start does it.
-func (d *Disk) discard(path string) { _ = d.Write(func() error { return remove(path) }) }
+func (d *Disk) discard(path string) {
+	if !d.ReadOnly() {
+		_ = d.change(func() error { return remove(path) })
+	}
+}
 
 // Erase deletes the folder of a log that is gone, and forgets its placement.
 func (s *Set) Erase(gid uint32, folder string) error {

@@ -1,56 +1,62 @@
 package disks
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
+	"math"
 	"path/filepath"
 	"slices"
-	"syscall"
-	"time"
 
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/persistence/internal/health"
 )
 
-// Load finds the data disks, and locks them. It writes to none that it does not recognize. One that is
-// missing or broken is offline; an error means that the store must not open.
-func (s *Set) Load(exists bool) error {
+// UnknownSequence stands for that of a checkpoint which is missing or unreadable.
+const UnknownSequence = math.MaxUint64
+
+// Load finds the data disks, and locks them. It changes none. One that is missing or broken is offline;
+// an error means that the store must not open. sequence is that of the main disk's checkpoint.
+func (s *Set) Load(exists bool, sequence uint64) error {
 	if err := s.loadRegistry(); err != nil {
 		return fmt.Errorf("the data disks are %w: read the list of disks: %w; see sluice check", ErrOffline, err)
 	}
-	return s.loadDisks(exists, inspect)
-}
-
-func (s *Set) loadDisks(exists bool, inspect func(path string) finding) error {
 	paths, err := s.paths()
-	if err != nil || len(paths)+len(s.registry.Disks) == 0 {
+	if err != nil {
 		return err
 	}
-	found := task.Map(paths, inspect)
-	for _, f := range found {
+	e := evidence{registry: s.registry, sequence: sequence, found: task.Map(paths, inspect)}
+	for _, f := range e.found {
 		if !exists && f.marker.Registry != "" && f.marker.Registry != s.registry.ID {
 			return fmt.Errorf("%s is a data disk of the store that was in %s, but %s is empty: mount that disk; if it is lost for good, empty the node's other directories too",
 				f.path, f.marker.Main, s.Main)
 		}
 	}
-	listed, unlisted := match(s.registry, found)
-	for _, m := range listed {
+	return s.addDisks(e)
+}
+
+// addDisks adds and locks the disks, unless the evidence refuses the store.
+func (s *Set) addDisks(e evidence) error {
+	s.loaded = e
+	if len(e.found)+len(s.registry.Disks) == 0 {
+		return nil
+	}
+	verdict := decide(e)
+	if err := s.refuse(verdict); err != nil {
+		return err
+	}
+	for _, m := range verdict.listed {
 		if m.known || !s.Offline {
 			s.addMatched(m)
 		}
 	}
-	if err := s.addUnlisted(unlisted); err != nil {
+	if err := s.addUnlisted(verdict.unlisted); err != nil {
 		return err
 	}
 	for _, d := range s.all[1:] {
 		if !d.registered {
 			continue
 		}
-		d.writeAtStart(d.attach)
+		d.atStart(d.attach)
 		if err := d.point(d.Failure() == nil); err != nil {
 			return err
 		}
@@ -98,35 +104,15 @@ func (s *Set) ownFolderAround(path string) string {
 	return ""
 }
 
-// inspect reads what a directory says about itself, for at most hungAfter.
-func inspect(path string) finding {
-	f, done := finding{path: path}, make(chan struct{})
-	task.Go(health.StopNode, func() {
-		defer close(done)
-		if f.err = readLine(filepath.Join(path, markerName), &f.marker); errors.Is(f.err, fs.ErrNotExist) {
-			f.err = nil
-		}
-		if _, err := os.Stat(filepath.Join(path, "witness")); err == nil {
-			f.err = errors.New("it is the main directory of a store")
-		}
-		files, _ := os.ReadDir(filepath.Join(path, dataFolder)) // a probe reports the error
-		f.hasSegments = len(files) > 0
-	})
-	if !task.WaitAtMost(done, hungAfter) {
-		return finding{path: path, err: errHung}
-	}
-	return f
-}
-
 func (s *Set) addMatched(m matched) *Disk {
 	if !m.known {
 		s.registry.Last++
 		m.Number = s.registry.Last
 	}
 	d := s.add(m.Number, m.Path)
-	d.registered, d.stamps, d.draining = m.known, m.Stamps, m.Draining
+	d.registered, d.stamps, d.draining, d.absentSince = m.known, m.Stamps, m.Draining, m.AbsentSince
 	if m.err != nil {
-		d.Fail(m.err)
+		d.suspend(m.err)
 	}
 	return d
 }
@@ -147,101 +133,11 @@ func (s *Set) addUnlisted(unlisted []entry) error {
 		if f := inspect(e.Path); f.marker.Number == e.Number && s.registry.check(f) == nil {
 			return fmt.Errorf("%w: the data disk %s has records of this node, but is not listed: name it with --disk or in log.dirs; to remove it, run sluice disk drain first, or unmount it if it is broken", ErrList, e.Path)
 		}
-		s.addMatched(matched{entry: e, known: true, err: errors.New("it is missing, and not listed")}).listed = false
+		why := errors.New("it is missing, and not listed")
+		if e.wasReplaced() {
+			why = errors.New("it was replaced")
+		}
+		s.addMatched(matched{entry: e, known: true, err: why}).listed = false
 	}
 	return nil
-}
-
-// writeAtStart is Write for the time before the monitor runs. It reports success.
-func (d *Disk) writeAtStart(op func() error) bool {
-	defer time.AfterFunc(hungAfter, task.Guard(health.StopNode, func() { d.Fail(errHung) })).Stop()
-	err := d.Write(op)
-	if err != nil && (!errors.Is(err, ErrFull) || !d.registered) {
-		d.Fail(err)
-	}
-	return err == nil
-}
-
-// attach locks and probes the disk.
-func (d *Disk) attach() error {
-	path := filepath.Join(d.Path, lockName)
-	if d.Main() {
-		path = filepath.Join(d.Path, Folder, lockName)
-	}
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return err
-	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return errors.Join(fmt.Errorf("it is listed twice, or another process uses it: %w", err), f.Close())
-	}
-	d.lock.Store(f)
-	return d.probe()
-}
-
-// Activate records this start on every disk, takes the new disks into use, and deletes the files that
-// no link leads to. The store calls it once it has found itself whole.
-func (s *Set) Activate() error {
-	if s.Offline || !s.Several() && len(s.registry.Disks) == 0 {
-		return nil
-	}
-	if s.registry.ID == "" {
-		s.registry.ID = rand.Text()
-	}
-	s.registry.Main = s.Main
-	stamp := rand.Text()
-	for _, d := range s.all[1:] {
-		if d.Failure() == nil {
-			d.stamps = append(d.stamps, stamp)
-		}
-	}
-	if err := errors.Join(os.MkdirAll(filepath.Join(s.Main, Folder), 0o700), durable.SyncDir(s.Main), s.all[0].attach()); err != nil {
-		return err
-	}
-	if err := s.save(); err != nil {
-		return err
-	}
-	for _, d := range s.all[1:] {
-		if !d.writeAtStart(func() error { return d.mark(stamp) }) {
-			continue
-		}
-		if !d.registered {
-			s.Log.Info("added a data disk", "dir", d.Path)
-		}
-		d.registered, d.stamps = true, stamps{stamp}
-		if err := d.point(true); err != nil {
-			return err
-		}
-	}
-	if err := errors.Join(s.save(), s.all[0].measure()); err != nil { // its headroom depends on the new disks
-		return err
-	}
-	return s.sweep()
-}
-
-// mark writes the disk's marker, and first prepares a new disk.
-func (d *Disk) mark(stamp string) error {
-	if !d.registered {
-		if _, err := os.Readlink(filepath.Join(d.set.Main, "segments")); err == nil {
-			return errors.New("the main directory's segments folder is a symbolic link; make it a directory")
-		}
-		if durable.SameFile(d.Path, d.set.Main) { // inspect cannot tell at the first start
-			return errors.New("it is another name of the main directory")
-		}
-		if err := os.MkdirAll(d.folder(), 0o700); err != nil {
-			return err
-		}
-		_ = durable.SyncDir(filepath.Dir(d.Path)) // it may be unreadable, or a read-only root
-		if err := d.attach(); err != nil {
-			return err
-		}
-	}
-	r := &d.set.registry
-	return writeLine(filepath.Join(d.Path, markerName), marker{Registry: r.ID, Main: r.Main, Number: d.Number, Stamp: stamp})
-}
-
-// erase deletes what the store has in the directory of a forgotten disk.
-func (d *Disk) erase() error {
-	d.unlock()
-	return errors.Join(os.RemoveAll(d.folder()), remove(filepath.Join(d.Path, lockName)), remove(filepath.Join(d.Path, markerName)))
 }

@@ -6,14 +6,6 @@ import (
 	"slices"
 )
 
-// finding is what a listed directory says about itself.
-type finding struct {
-	path        string
-	marker      marker // zero if it has none
-	hasSegments bool
-	err         error
-}
-
 // matched is a listed directory with its entry in the registry, if it is known.
 type matched struct {
 	entry
@@ -21,7 +13,7 @@ type matched struct {
 	err   error // why it is offline
 }
 
-var errNotMounted = errors.New("it is empty or not mounted; mount it and restart the node, or run sluice disk remove if it was replaced")
+var errNotMounted = errors.New("it is empty or not mounted; mount it, or if it is a new disk, run sluice disk replace")
 
 // match decides which disk each directory is. A marker counts wherever it is found, so mount points
 // may change. While a disk is not found, no empty directory at a known path is taken for a new disk.
@@ -63,16 +55,16 @@ func match(r registry, found []finding) (listed []matched, unlisted []entry) {
 // check returns why the store cannot use what was found.
 func (r registry) check(f finding) error {
 	m := f.marker
-	known := slices.IndexFunc(r.Disks, func(e entry) bool { return e.Number == m.Number })
+	e, known := r.find(m.Number)
 	switch {
 	case f.err != nil:
 		return f.err
 	case m.Registry != "" && m.Registry != r.ID:
 		return fmt.Errorf("it belongs to another store, which was in %s; mount the right disk, or empty this one", m.Main)
-	case known < 0 && f.hasSegments:
-		return fmt.Errorf("it has segments, but no %s that this node knows; empty it to use it as a new disk", markerName)
-	case known >= 0 && !slices.Contains(r.Disks[known].Stamps, m.Stamp):
-		return errors.New("it is from another start than the main directory: one of the two is an old copy")
+	case !known && f.hasSegments:
+		return fmt.Errorf("it has segments, but no %s that this node knows; if it is a copy, finish that, or else empty it to use it as a new disk", markerName)
+	case known && !slices.Contains(e.Stamps, m.Stamp):
+		return errors.New("it is not the disk that the node last wrote to, but an old copy; mount that disk")
 	}
 	return nil
 }

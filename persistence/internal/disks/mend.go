@@ -19,7 +19,7 @@ func (v *Salvage) Mend(lost []string, nameOf func(gid, segment uint32) string) e
 	s := v.set
 	for _, link := range v.Links {
 		if d := v.DiskOf(link); d != nil && !slices.Contains(lost, d.Path) {
-			if err := d.Write(d.inPlace); err != nil { // it has gone since the check
+			if err := d.change(d.inPlace); err != nil { // it has gone since the check
 				return err
 			}
 		}
@@ -27,10 +27,10 @@ func (v *Salvage) Mend(lost []string, nameOf func(gid, segment uint32) string) e
 	if err := v.mendFiles(); err != nil {
 		return err
 	}
-	if err := v.relink(nameOf); err != nil {
+	if err := v.removeDangling(); err != nil { // first: the segment may have moved to another disk
 		return err
 	}
-	if err := v.removeDangling(); err != nil {
+	if err := v.relink(nameOf); err != nil {
 		return err
 	}
 	for _, d := range s.all[1:] {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 )
 
@@ -18,17 +19,37 @@ const OpProbe = "disk.probe"
 // Monitor watches the disks, and directs the logs to those with room, until Close. A store that is
 // closing still needs it, to stop waiting for a hung disk.
 func (s *Set) Monitor() {
-	s.stopMonitor = task.Background(context.Background(), func(ctx context.Context) {
+	stop := task.Background(context.Background(), func(ctx context.Context) {
 		defer task.Recover(health.StopNode)
 		for range task.Ticks(ctx.Done(), tick) {
 			for _, d := range s.step() {
-				d.Fail(errHung)
+				d.suspend(errHung)
 			}
+		}
+	})
+	s.stopMonitor = func() {
+		stop()
+		s.probeLast()
+	}
+}
+
+// lastProbeWait is how long a stop waits for a disk to record the last transaction.
+const lastProbeWait = 2 * time.Second
+
+func (s *Set) probeLast() {
+	ctx, cancel := context.WithTimeout(context.Background(), lastProbeWait)
+	defer cancel()
+	task.Parallel(s.all[1:], func(_ int, d *Disk) {
+		if d.Failure() == nil {
+			_ = d.try(ctx, d.probe) // an earlier transaction is true too
 		}
 	})
 }
 
-var errHung = fmt.Errorf("a write has not returned for %s", hungAfter)
+var (
+	errHung      = fmt.Errorf("it has not answered for %s, and comes back when it does", hungAfter)
+	errUnmounted = errors.New("it was unmounted, or its files were deleted")
+)
 
 // step is one tick. It returns the disks that hang.
 func (s *Set) step() (hung []*Disk) {
@@ -39,7 +60,7 @@ func (s *Set) step() (hung []*Disk) {
 		if d.Failure() != nil {
 			continue
 		}
-		if d.stepProbe(mainStalled) {
+		if probeHangs := d.stepProbe(mainStalled); stepReads(d.reads, mainStalled) || probeHangs {
 			hung = append(hung, d)
 		}
 		d.stepSpace(d.room())
@@ -49,6 +70,7 @@ func (s *Set) step() (hung []*Disk) {
 		}
 		if !d.probing {
 			d.probing = true
+			d.running.Add(1)
 			task.Go(health.StopNode, d.timeProbe)
 		}
 	}
@@ -85,22 +107,23 @@ func (d *Disk) logChanges() {
 }
 
 func (d *Disk) timeProbe() {
+	defer d.running.Add(-1)
 	began := time.Now()
-	_ = d.Write(d.probe) // has marked a data disk; the store's own writes find the main disk's errors
+	_ = d.change(d.probe) // has marked a data disk; the store's own writes find the main disk's errors
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()
 	d.probed(time.Since(began))
 }
 
-// probe measures the volume, and makes a small write with an fsync.
+// probe measures the volume, and records the main disk's last transaction with an fsync.
 func (d *Disk) probe() error {
 	f := d.lock.Load()
-	if err := cmp.Or(d.inPlace(), d.measure()); err != nil || f == nil || d.set.Offline {
+	if err := cmp.Or(d.inPlace(), d.measure()); err != nil || f == nil || d.set.Offline || d.ReadOnly() {
 		return err
 	}
 	err := d.set.Before(OpProbe, f.Name())
 	if err == nil {
-		_, err = f.WriteAt([]byte{'\n'}, 0)
+		_, err = f.WriteAt([]byte(checksum.Line(fmt.Sprintf("%20d", d.set.sequence.Load()))), 0)
 	}
 	if err == nil {
 		err = f.Sync()
@@ -128,7 +151,7 @@ func (d *Disk) inPlace() error {
 		_, err = os.Stat(d.folder())
 	}
 	if errors.Is(err, os.ErrNotExist) || err == nil && !os.SameFile(locked, found) {
-		return errors.New("it was unmounted, or its files were deleted")
+		return errUnmounted
 	}
 	return err
 }

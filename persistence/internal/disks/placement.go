@@ -12,9 +12,10 @@ import (
 type Placement struct {
 	set     *Set
 	gid     uint32
-	failure atomic.Pointer[error] // set once
+	failure atomic.Pointer[error] // changes under Set.mu
 
 	// Under Set.mu.
+	damaged  bool             // the failure is the log's own, and lasts until a restart
 	on       map[uint32]*Disk // by segment
 	count    []int            // of those, by Disk.Index
 	home     *Disk            // nil until it is asked for
@@ -51,9 +52,45 @@ func (p *Placement) Failure() error {
 // Fail takes this log alone offline, for a file on a data disk that is missing or unreadable.
 func (p *Placement) Fail(why error) {
 	err := fmt.Errorf("the log is %w: %s", ErrOffline, why.Error())
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
 	if p.failure.CompareAndSwap(nil, &err) {
+		p.damaged = true
 		p.set.Log.Error("a replica is offline because of its files on a data disk", "err", why)
 	}
+}
+
+// MayResume reports whether the log is offline only because of disks that are back. It works on nil.
+func (p *Placement) MayResume() bool {
+	if p.Failure() == nil {
+		return false
+	}
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	return p.mayResume()
+}
+
+func (p *Placement) mayResume() bool {
+	return !p.damaged && !slices.ContainsFunc(p.set.all, func(d *Disk) bool { return p.count[d.Index] > 0 && d.Failure() != nil })
+}
+
+// Resume ends the log's failure if it may, and otherwise returns it.
+func (p *Placement) Resume() error {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	if p.mayResume() {
+		p.failure.Store(nil)
+	}
+	return p.Failure()
+}
+
+// Do is Disk.Do for an op that may use any of the log's disks.
+func (p *Placement) Do(op func() error) error {
+	for _, d := range p.DataDisks() {
+		inner := op
+		op = func() error { return d.Do(inner) }
+	}
+	return op()
 }
 
 // Verify probes the log's data disks, which tells a failed disk from a damaged file, and returns
@@ -61,7 +98,7 @@ func (p *Placement) Fail(why error) {
 func (p *Placement) Verify() error {
 	for _, d := range p.DataDisks() {
 		if p.Failure() == nil {
-			_ = d.Write(d.probe) // an error has taken the log offline, unless the disk is only full
+			_ = d.change(d.probe) // an error has taken the log offline, unless the disk is only full
 		}
 	}
 	return p.Failure()
@@ -156,6 +193,8 @@ func (p *Placement) Assign(d *Disk, bytes int64) error {
 		return d.Failure()
 	case d.draining || d.cordoned && d != p.home:
 		return fmt.Errorf("%s: %w", d.Path, ErrCordoned)
+	case d.ReadOnly():
+		return fmt.Errorf("%s is read-only", d.Path)
 	case d.full || bytes > 0 && d.room() < bytes+resumeBytes:
 		return fmt.Errorf("%s: %w", d.Path, ErrFull)
 	}

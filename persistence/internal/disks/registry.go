@@ -27,10 +27,29 @@ type entry struct {
 	Path     string `json:"path"`
 	Stamps   stamps `json:"stamps"`
 	Draining bool   `json:"draining,omitempty"`
+	// AbsentSince is the main disk's last transaction before it went on without writing to this disk.
+	// A disk that has recorded a later one has run with a newer main disk.
+	AbsentSince uint64 `json:"absentSince,omitempty"`
 }
 
-// stamps are what a disk's marker may say. Each start gives it a new random stamp, and lists both the
-// old and the new one meanwhile. Any other shows that the disk or the main directory is an old copy.
+// replacedSuffix follows the former path of a disk that has left it to another one.
+const replacedSuffix = ".replaced-"
+
+func (e entry) wasReplaced() bool {
+	return strings.HasSuffix(e.Path, fmt.Sprint(replacedSuffix, e.Number))
+}
+
+func (r registry) find(number uint32) (entry, bool) {
+	for _, e := range r.Disks {
+		if e.Number == number {
+			return e, true
+		}
+	}
+	return entry{}, false
+}
+
+// stamps are what a disk's marker may say. Each run that writes to the disk gives it a new random stamp,
+// and lists both the old and the new one meanwhile. Any other shows that the disk is an old copy.
 type stamps []string
 
 // marker is a data disk's own record of what it is.
@@ -91,9 +110,14 @@ func (s *Set) entries() (all []entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range s.all {
-		if d.registered {
-			all = append(all, entry{Number: d.Number, Path: d.Path, Stamps: d.stamps, Draining: d.draining})
+		if !d.registered {
+			continue
 		}
+		e := entry{Number: d.Number, Path: d.Path, Stamps: d.stamps, Draining: d.draining, AbsentSince: d.absentSince}
+		if d.replaced && !e.wasReplaced() {
+			e.Path += fmt.Sprint(replacedSuffix, d.Number)
+		}
+		all = append(all, e)
 	}
 	return all
 }

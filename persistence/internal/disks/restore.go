@@ -25,8 +25,8 @@ func (s *Set) Claim() error {
 			return fmt.Errorf("cannot restore onto the disk %s: %w", f.path, err)
 		}
 	}
-	if err = s.Load(false); err == nil {
-		err = s.Activate()
+	if err = s.Load(false, UnknownSequence); err == nil {
+		err = s.Activate(nil) // there is no link yet
 	}
 	for _, d := range s.all {
 		err = errors.Join(err, d.Failure())

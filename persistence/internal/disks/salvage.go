@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/health"
 )
 
 // Salvage is the disks of a stopped store as a check or a repair finds them. It reads past a damaged
@@ -20,6 +21,9 @@ type Salvage struct {
 	set     *Set
 	Links   []Link
 	Defects []string // what Mend would rewrite
+	// MainIsOlder says that a data disk has run with a newer main disk. Mend takes it all the same.
+	MainIsOlder bool
+	Sequence    uint64 // the last transaction that any data disk has recorded
 
 	pointers map[string]string // as they were found
 	mu       sync.Mutex        // guards Defects and markers while the disks are inspected
@@ -27,7 +31,7 @@ type Salvage struct {
 }
 
 // Salvage is Load for a check or a repair. The caller closes the result or the set.
-func (s *Set) Salvage() (*Salvage, error) {
+func (s *Set) Salvage(sequence uint64) (*Salvage, error) {
 	s.salvaging = true
 	links, err := s.Links()
 	if err != nil {
@@ -39,13 +43,50 @@ func (s *Set) Salvage() (*Salvage, error) {
 		err = v.rebuildRegistry()
 	}
 	if err == nil {
-		err = s.loadDisks(true, v.inspect)
+		err = v.addDisks(sequence)
 	}
 	if err != nil {
 		v.Close()
 		return nil, err
 	}
 	return v, nil
+}
+
+// addDisks lists the disks that are newer than the main one as they are now.
+func (v *Salvage) addDisks(sequence uint64) error {
+	s := v.set
+	paths, err := s.paths()
+	if err != nil {
+		return err
+	}
+	e := evidence{registry: s.registry, sequence: sequence, found: task.Map(paths, v.inspect)}
+	for _, f := range e.found {
+		if f.marker.Registry == s.registry.ID {
+			v.Sequence = max(v.Sequence, f.sequence)
+		}
+		if !e.isNewer(f) {
+			continue
+		}
+		v.MainIsOlder, v.Defects = true, append(v.Defects, olderMain(f.path).What)
+		others := slices.DeleteFunc(slices.Clone(s.registry.Disks), func(e entry) bool { return e.Number == f.marker.Number })
+		s.registry.Disks = append(others, entry{Number: f.marker.Number, Path: f.path, Stamps: stamps{f.marker.Stamp}})
+		s.registry.Last = max(s.registry.Last, f.marker.Number)
+	}
+	return s.addDisks(evidence{registry: s.registry, sequence: UnknownSequence, found: e.found})
+}
+
+// Weigh returns what a start would say against the contents of the disks, and the links that it would drop.
+func (v *Salvage) Weigh(index Index) (doubts []health.Doubt, dead []Link, err error) {
+	if v.set.registry.ID == "" {
+		return nil, nil, nil
+	}
+	verdict, err := v.set.weigh(index)
+	for _, d := range v.set.all[1:] {
+		if why := verdict.incomplete[d.Number]; why != nil {
+			verdict.refusal = append(verdict.refusal, health.Doubt{What: fmt.Sprintf("disk %s: %v", d.Path, why)})
+		}
+	}
+	return verdict.refusal, verdict.deadLinks, err
 }
 
 // readPointers returns where each disk's pointer leads, by its path.

@@ -5,20 +5,23 @@
 // link there. So whatever only reads a store needs to know nothing of disks, and the logs that need
 // a disk are known while it is absent. The invariants:
 //
-//   - A file is durable before its link is made, and is removed only after its link is durably gone.
-//   - Links lead through disks/NUMBER, which exists only if the last start recognized that disk.
-//   - A disk that fails stays offline until a restart, and so does each log with a segment on it.
+//   - A file is durable before its link is made, and the link before the file's first byte. The file is
+//     removed only after its link is durably gone.
+//   - Links lead through disks/NUMBER, which exists only if the store has recognized that disk.
+//   - A disk is used, and a file deleted at a start, only as decide says.
+//   - A log is offline from when one of its disks is. A disk whose write has failed stays so until a restart.
 //   - New segments can always go to the main disk, so a store is full only when that is.
 package disks
 
 import (
-	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/sluicehq/sluice/internal/plural"
 )
@@ -60,6 +63,10 @@ type Set struct {
 	stopMonitor func()
 	salvaging   bool // for a check or repair, whose report names the offline disks
 
+	loaded   evidence // what Load has found
+	verified decision // from Verify until Activate
+	sequence atomic.Uint64
+
 	saving   sync.Mutex // taken before mu
 	registry registry
 
@@ -75,11 +82,15 @@ func New(env Env) *Set {
 }
 
 func (s *Set) add(number uint32, path string) *Disk {
-	d := &Disk{Number: number, Path: path, Index: len(s.all), set: s, listed: true}
-	d.life, d.end = context.WithCancelCause(context.Background())
+	d := &Disk{Number: number, Path: path, Index: len(s.all), set: s, listed: true, nextStamp: rand.Text(), reads: map[*int]struct{}{}}
+	d.life.Store(newLife())
 	s.all = append(s.all, d)
 	return d
 }
+
+// Checkpointed is told each transaction that the main disk's checkpoint durably names. The probes record it
+// on the data disks, by which a start knows an older copy of the main disk.
+func (s *Set) Checkpointed(sequence uint64) { s.sequence.Store(sequence) }
 
 // All returns the disks by their Index, offline ones included. The slice is read-only.
 func (s *Set) All() []*Disk { return s.all }
@@ -137,10 +148,26 @@ func (s *Set) Forget(d *Disk) error {
 	if err := s.save(); err != nil {
 		return err
 	}
-	_ = d.Do(d.erase) // a start also takes a disk with these files for a new one
-	d.fail(errors.New("it was removed"))
+	if !d.ReadOnly() {
+		_ = d.Do(d.erase) // a start also takes a disk with these files for a new one
+	}
+	d.goOffline(errors.New("it was removed"), true)
 	return d.point(false)
 }
+
+// Replace gives up the path of an offline disk, so that the next start takes an empty directory there
+// for a new disk. The old one stays in the list while logs need it, and counts wherever it is mounted.
+func (s *Set) Replace(d *Disk) error {
+	if d.Failure() == nil {
+		return fmt.Errorf("%s is not offline", d.Path)
+	}
+	s.mu.Lock()
+	d.replaced = true
+	s.mu.Unlock()
+	return s.save()
+}
+
+var errReplaced = errors.New("it was replaced; restart the node to use the new disk")
 
 func (s *Set) unlist(d *Disk) error {
 	s.mu.Lock()

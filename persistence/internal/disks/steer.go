@@ -16,7 +16,7 @@ const (
 type rank int
 
 const (
-	unusable   rank = iota // offline, full or draining
+	unusable   rank = iota // offline, full, read-only or draining
 	lastResort             // the main disk in its headroom
 	avoided                // slow or cordoned
 	usable
@@ -64,7 +64,7 @@ func (d *Disk) rankFor(atHome bool) rank {
 	switch {
 	case d.Main() && d.full:
 		return lastResort
-	case d.full || d.draining || !d.Main() && !d.registered || d.life.Err() != nil:
+	case d.full || d.draining || d.ReadOnly() || !d.Main() && !d.registered || d.life.Load().Err() != nil:
 		return unusable
 	case d.slow || d.cordoned && !atHome:
 		return avoided

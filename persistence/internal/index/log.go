@@ -190,6 +190,9 @@ func (l *Log) SyncFailed(err error) error {
 	if offline := l.Placement.Failure(); offline != nil {
 		return offline
 	}
+	if errors.Is(err, disks.ErrOffline) { // and the disk is back already
+		return err
+	}
 	l.Health.Fail(err)
 	return l.Health.Failure()
 }

@@ -114,7 +114,9 @@ func (m *Mover) Pass() error {
 
 // closeIfOffline closes the files of an offline log, so that its disk can be unmounted.
 func (m *Mover) closeIfOffline(l *index.Log) {
-	if l.Placement.Failure() != nil && !m.closed[l.GID] {
+	if l.Placement.Failure() == nil {
+		delete(m.closed, l.GID)
+	} else if !m.closed[l.GID] {
 		m.closed[l.GID] = true
 		l.Dir.Files.Forget(l.GID)
 	}

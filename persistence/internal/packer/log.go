@@ -56,6 +56,9 @@ func (l *Log) Committed(entries ...layout.Entry) {
 	l.packer.grew(l, weight)
 }
 
+// Resume schedules a log that has been offline.
+func (l *Log) Resume() { l.packer.enqueue(l, packRetry) }
+
 // Pack packs all that Badger has of the log, due or not.
 func (l *Log) Pack() error {
 	_, err := l.packer.pack(newPackJob(l), -1)

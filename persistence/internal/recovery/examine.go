@@ -49,9 +49,9 @@ func (ld *Loader) Examine(w witness.Testimony) error {
 			if err != nil {
 				return err
 			}
-			if several, _ := l.Several(); ld.Starting { // the node repairs these as it runs, or does without the log
+			if several, _ := l.Several(); ld.Starting { // the node repairs these as it runs; with data disks, their Verify decides
 				more = slices.DeleteFunc(more, func(d health.Doubt) bool {
-					return strings.HasSuffix(d.What, SegmentMissing) && (several || !ld.Repairing && takeOffline(l, errors.New(d.What)))
+					return strings.HasSuffix(d.What, SegmentMissing) && (several || !ld.Repairing && len(l.Placement.DataDisks()) > 0)
 				})
 			}
 			doubts = append(doubts, more...)

@@ -30,6 +30,8 @@ type Catalogue interface {
 	Index(gid uint32) *index.Log
 	// Indexes returns all logs, by number.
 	Indexes() []*index.Log
+	// NextGID is above the number of every log that there ever was.
+	NextGID() uint32
 	// ReserveBelow keeps new logs from getting a number below next.
 	ReserveBelow(next uint32)
 }
@@ -191,7 +193,10 @@ func PrepareBadger(dd *datadir.Dir, gate *space.Gate, old bool, w witness.Testim
 		if err == nil && len(doubts) > 0 {
 			err = dd.Damaged(doubts...)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return dd.RemoveLeftovers(dd.BadgerDir())
 	}
 	if err := badgerdb.SetAsideIfRoom(dd, gate); err != nil {
 		return err
@@ -216,7 +221,7 @@ func PrepareBadger(dd *datadir.Dir, gate *space.Gate, old bool, w witness.Testim
 // loadGeneration learns at start which generation counts.
 func loadGeneration(l *index.Log, repairing bool) error {
 	v, ok, err := l.KV.Get(keys.Generation(l.GID))
-	if err != nil || !ok {
+	if err != nil || !ok || l.Generation() != nil { // or the log is reloaded
 		return err
 	}
 	g, last, err := index.DecodeGeneration(v)

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
+	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -40,11 +41,22 @@ func lostDisks(found check.Report, named []string) (lost []string, err error) {
 
 // LoadDisks finds the data disks; for a repair, also past damage.
 func (r *Repair) LoadDisks(dd *datadir.Dir, exists bool) (err error) {
+	sequence := witness.LastSequence(dd.Path)
 	if r == nil {
-		return dd.Disks.Load(exists)
+		return dd.Disks.Load(exists, sequence)
 	}
-	r.disks, err = dd.Disks.Salvage()
+	r.disks, err = dd.Disks.Salvage(sequence)
+	r.behind = r.behind || err == nil && r.disks.MainIsOlder
 	return err
+}
+
+// SequenceOfDisks is the last transaction that a data disk has recorded, for a repair; otherwise 0.
+// The repaired store goes on from there, or it would still be older than that disk.
+func (r *Repair) SequenceOfDisks() uint64 {
+	if r == nil {
+		return 0
+	}
+	return r.disks.Sequence
 }
 
 // MendDisks runs once Badger is open, and before the logs are.
@@ -87,7 +99,7 @@ func (r *Repair) mayBeLive(gid uint32, folder string) bool {
 	if registration, err := layout.DecodeRegistration(value); err == nil {
 		return !registration.Deleted
 	}
-	if _, err := os.Stat(folder); err == nil {
+	if _, err := os.Stat(folder); err == nil || !r.fresh { // Badger never forgets a log, so it is older than this one
 		return true
 	}
 	folders, err := os.ReadDir(r.Dir.SegmentDir())

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
+	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -152,6 +153,15 @@ func Read(dir string) (Testimony, error) {
 		return best, errNoWitness
 	}
 	return best, nil
+}
+
+// LastSequence returns the last transaction that the witness in dir names, for disks.Set.Load.
+func LastSequence(dir string) uint64 {
+	w, err := Read(dir)
+	if err != nil { // Load reports that
+		return disks.UnknownSequence
+	}
+	return w.Sequence
 }
 
 // Load reads the witness and weighs it against what is there.

@@ -167,5 +167,6 @@ func (w *Witness) write(clean bool) error {
 	if err := segment.Fdatasync(w.f); err != nil {
 		return fmt.Errorf("write the durability checkpoint: %w", err)
 	}
+	w.dir.Disks.Checkpointed(w.now.Sequence)
 	return nil
 }

@@ -22,7 +22,9 @@ type DiskMoveState struct {
 	Refusal string `json:"refusal,omitempty"`
 }
 
-func usable(d persistence.DiskInfo) bool { return d.Offline == "" && !d.Cordoned && !d.Draining }
+func usable(d persistence.DiskInfo) bool {
+	return d.Offline == "" && !d.ReadOnly && !d.Cordoned && !d.Draining
+}
 
 // volumes returns one usable directory of each volume.
 func volumes(disks []persistence.DiskInfo) (list []persistence.DiskInfo) {

@@ -20,13 +20,13 @@ import (
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "disk",
-		Short: "List the disks of nodes; empty and remove one",
+		Short: "List the disks of nodes; empty, remove, replace or move one",
 		Long: `A node's main disk is its --data. To add a data disk, restart the node with --disk DIR, or with
 one more entry in log.dirs.`,
 		Example: `  sluice disk list
   sluice disk drain /mnt/d2/sluice --node n2`,
 	}
-	cmd.AddCommand(newList(), newDrain(), newRemove())
+	cmd.AddCommand(newList(), newDrain(), newRemove(), newReplace(), newMoved())
 	return cmd
 }
 
@@ -50,12 +50,35 @@ replicas are refilled. Then take DIR out of log.dirs or --disk, or the next star
 	return cmd
 }
 
+func newReplace() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "replace DIR",
+		Short: "Have a node take a new disk at the path of an offline one",
+		Long: `Mount the new, empty disk at DIR, run this, and restart the node. Replicas are then refilled from
+other nodes, also onto the new disk. Nothing is deleted: while a replica has no other copy, the old
+disk is listed as DIR.replaced-N, and the node takes it back wherever it is named with --disk.`,
+		Example: `  sluice disk replace /mnt/d2/sluice --node n2`,
+		Args:    cobra.ExactArgs(1),
+	}
+	form := cli.WithOutput(cmd, "table", "json")
+	cmd.RunE = withDisk(cmd, func(c *admin.Client, disk admin.Disk) error {
+		if disk.State != admin.DiskOffline {
+			return fmt.Errorf("%s on %s is not offline; for a disk that can be read, run sluice disk drain and sluice disk remove", disk.Dir, disk.Node)
+		}
+		if err := c.ReplaceDisk(cmd.Context(), admin.ReplaceDisk{Dir: disk.Dir}); err != nil {
+			return fmt.Errorf("replace a disk of %s: %w", disk.Node, err)
+		}
+		return cli.Did(cmd, *form, disk, "restart %s: it then takes an empty directory at %s for a new disk", disk.Node, disk.Dir)
+	})
+	return cmd
+}
+
 func removalAdvice(disk admin.Disk) string {
 	switch {
 	case disk.Main || disk.Replicas == 0:
 		return ""
 	case disk.State == admin.DiskOffline:
-		return fmt.Sprintf("; %s must first be refilled or deleted: see sluice cluster health", plural.Count(disk.Replicas, "replica"))
+		return fmt.Sprintf("; %s must first be refilled or deleted: see sluice cluster health. To refill onto a new disk at this path, run sluice disk replace", plural.Count(disk.Replicas, "replica"))
 	}
 	return "; run sluice disk drain first"
 }

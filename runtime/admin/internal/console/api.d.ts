@@ -125,6 +125,7 @@ export interface Post {
   '/api/v1/link/import': { request: Input<LinkRequest>; response: LinkResult };
   '/api/v1/disk/drain': { request: Input<DrainDisk>; response: { [key: string]: never } };
   '/api/v1/disk/remove': { request: Input<RemoveDisk>; response: { [key: string]: never } };
+  '/api/v1/disk/replace': { request: Input<ReplaceDisk>; response: { [key: string]: never } };
   '/api/v1/cluster/balance/plan': { request: Input<BalanceOptions>; response: BalancePlan };
   '/api/v1/cluster/balance/start': { request: Input<BalanceOptions>; response: BalanceStarted };
   '/api/v1/cluster/balance/cancel': { request: Input<{ [key: string]: never }>; response: BalanceStatus };
@@ -1349,6 +1350,11 @@ export interface RemoveDisk {
   dir: string;
 }
 
+export interface ReplaceDisk {
+  /** The absolute path, as the list has it. */
+  dir: string;
+}
+
 export interface BalanceOptions {
   /** How far two nodes may differ, relative to the average: 1 to 100; 10 if absent. */
   tolerancePercent?: number;
@@ -2424,7 +2430,7 @@ export interface Disk {
   dir: string;
   /** It has the node's index and state, and cannot be drained. */
   main: boolean;
-  /** `ok`, `full`, `slow` or `offline` */
+  /** `ok`, `full`, `slow`, `read-only` or `offline` */
   state: string;
   reason?: string;
   /** Of the volume, like `freeBytes`; 0 if the disk is offline, or its node runs an older release. */

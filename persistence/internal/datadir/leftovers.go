@@ -1,0 +1,32 @@
+package datadir
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// RemoveLeftovers deletes from dir, which is Badger's or a copy of it, the files that the clean stop has not
+// listed. A copy in two passes leaves them, and Badger would replay an old memtable's log, which brings
+// deleted keys back. The caller has made sure that there was no start since that stop.
+func (dd *Dir) RemoveLeftovers(dir string) error {
+	b, _ := os.ReadFile(filepath.Join(dd.Path, "sums")) // CheckSums reports the error
+	listed, ok := parseSums(b)
+	if !ok {
+		return nil
+	}
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		_, known := listed[filepath.Join("badger", f.Name())]
+		if known || !slices.Contains([]string{".mem", ".vlog", ".sst"}, filepath.Ext(f.Name())) {
+			continue
+		}
+		if err := os.Remove(filepath.Join(dir, f.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
