@@ -51,6 +51,7 @@ func newDiskSteps(o *operator) *diskSteps {
 
 func (d *diskSteps) takeAll() {
 	d.drainDisk()
+	d.mountDiskAgain()
 	d.loseDisk()
 	d.settle()
 	d.note("balance")
@@ -67,6 +68,19 @@ func (d *diskSteps) drainDisk() {
 		return sameSequence("its segments", segmentsIn(dir), nil)
 	}))
 	d.cluster.must("disk", "drain", dir, "--node", n.Name(), "--undo")
+}
+
+// mountDiskAgain takes a data disk from a running node for a moment. Some replicas are refilled
+// meanwhile, and the others come back with it.
+func (d *diskSteps) mountDiskAgain() {
+	n, dir := d.loadDisk(d.veteran)
+	d.note("unmount the disk %s, and mount it again", dir)
+	d.must("unmount a disk", os.Rename(dir, dir+".unmounted"))
+	d.awaitDisk("an unmounted disk is offline", n, dir, func(disk admin.Disk) bool { return disk.State == "offline" })
+	d.scans.write()
+	d.must("mount a disk", os.Rename(dir+".unmounted", dir))
+	d.awaitDisk("a disk comes back by itself", n, dir, func(disk admin.Disk) bool { return disk.State == "ok" })
+	awaitHealthy(d.cluster)
 }
 
 // loseDisk takes a data disk from a running node, and then gives it an empty one.
