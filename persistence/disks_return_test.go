@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -132,14 +133,16 @@ func TestADiskWhoseWriteFailsAfterItHungStaysOffline(t *testing.T) {
 
 func TestADiskWhoseFsyncFailedStaysOffline(t *testing.T) {
 	tier.Medium(t)
-	synctest.Test(t, func(t *testing.T) {
-		d := openThreeDisks(t)
-		m := d.logOn(d.a, "a")
-		d.failAt(segment.OpSync, syscall.EIO)
-		mustBeOffline(t, d.Do(m.write(1, 20_000)))
-		d.fault.Store(nil)
-		mustBeOffline(t, d.reopen(m))
-	})
+	for _, cause := range []error{syscall.EIO, syscall.EACCES} {
+		synctest.Test(t, func(t *testing.T) {
+			d := openThreeDisks(t)
+			m := d.logOn(d.a, "a")
+			d.failAt(segment.OpSync, cause)
+			mustBeOffline(t, d.Do(m.write(1, 20_000)))
+			d.fault.Store(nil)
+			mustBeOffline(t, d.reopen(m))
+		})
+	}
 }
 
 func (d *threeDisks) copyOf(dir string) string {
@@ -310,4 +313,61 @@ func TestAReplacedDiskLeavesItsPathAndStillCountsElsewhere(t *testing.T) {
 	d.listed = append(d.listed, old)
 	d.start(d.onA, d.spanning)
 	d.mustWork(d.onA, d.spanning)
+}
+
+func TestADiskThatIsBackIsListedSoBeforeItIsProbed(t *testing.T) {
+	tier.Medium(t)
+	d := newStoppedDisks(t)
+	away := t.TempDir()
+	d.exchange(d.a, away)
+	d.start(d.onB)
+	d.mustWork(d.onB)
+	d.stop()
+	d.exchange(d.a, away)
+
+	var probes atomic.Int32
+	d.inject(func(string) error {
+		probes.Add(1)
+		if list, err := os.ReadFile(d.main + "/disks/list"); err != nil || strings.Contains(string(list), "absentSince") {
+			t.Errorf("after a kill, the probe would contradict the list %s (%v)", list, err)
+		}
+		return nil
+	})
+	d.Store = open(t, d.main, d.options)
+	if d.stop(); probes.Load() == 0 {
+		t.Error("the disk was not probed")
+	}
+}
+
+func TestANewDiskThatIsAdmittedLateStillAgreesAfterARestart(t *testing.T) {
+	tier.Medium(t)
+	synctest.Test(t, func(t *testing.T) {
+		d := newStoppedDisks(t)
+		late := filepath.Join(t.TempDir(), "late")
+		must(t, errors.Join(os.Mkdir(late, 0o700), os.WriteFile(late+"/witness", nil, 0o600)))
+		d.listed = append(d.listed, late)
+		d.start()
+		must(t, os.Remove(late+"/witness"))
+		must(t, d.reopen())
+		m := d.logOn(late, "late")
+		d.stop()
+		d.start(m)
+		d.mustWork(m)
+	})
+}
+
+func TestFoldersThatAreSymbolicLinksKeepTheirFiles(t *testing.T) {
+	tier.Medium(t)
+	for _, folder := range []string{"badger", "segments"} {
+		d := openThreeDisks(t)
+		m := d.logOn(d.main, "moved")
+		path, moved := filepath.Join(d.main, folder), filepath.Join(t.TempDir(), "moved")
+		must(t, errors.Join(os.Rename(path, moved), os.Symlink(moved, path)))
+		d.stop() // after the move, or sums would differ
+		for range 2 {
+			d.start(m)
+			d.mustWork(m)
+			d.stop()
+		}
+	}
 }

@@ -46,6 +46,9 @@ func (rc *opening) run() (err error) {
 	if err := rc.loadDisks(old); err != nil {
 		return err
 	}
+	if err := os.RemoveAll(rc.dir.SnapshotDir()); err != nil { // left by a crash during a backup
+		return err
+	}
 	if err := rc.dir.CheckFormat(old); err != nil {
 		if !rc.repair.Accepts(err) {
 			return err
@@ -110,9 +113,7 @@ func (rc *opening) run() (err error) {
 	if err := rc.recover(old, w); err != nil {
 		return err
 	}
-	if err := rc.dir.RemoveSnapshotLinks(); err != nil { // left by a crash during a backup
-		return err
-	}
+	rc.dir.Disks.RemoveBackupLinks() // only now are those disks accepted
 	if err := rc.dir.Disks.Activate(rc.loader); err != nil {
 		return err
 	}

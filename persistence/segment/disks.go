@@ -79,10 +79,10 @@ func (l *Log) unlessMissing(err error) error {
 	return l.opt.Placement.Failure()
 }
 
-// onDisk runs op on segment id, but does not wait for a disk that has gone offline.
+// onDisk runs a short op on segment id, but does not wait for a disk that hangs.
 func (l *Log) onDisk(id uint32, op func() error) error {
 	if d := l.dataDisk(id); d != nil {
-		return d.Do(op)
+		return d.Read(op)
 	}
 	return op()
 }

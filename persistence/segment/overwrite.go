@@ -15,8 +15,13 @@ func (l *Log) Overwrite(p Place, payload []byte) (crc uint32, err error) {
 		payload = l.opt.Cipher.Seal(nil, payload, context.of(partPayload, l.gid, p.Segment, p.end()))
 	}
 	l.moving.CompareAndSwap(p.Segment, 0)
+	crc = crc32.Checksum(payload, Table)
+	d := l.dataDisk(p.Segment)
+	if d == nil {
+		return crc, l.overwrite(p, payload)
+	}
 	own := bytes.Clone(payload) // see disks.Disk.Do
-	return crc32.Checksum(own, Table), l.onDisk(p.Segment, func() error { return l.overwrite(p, own) })
+	return crc, d.Write(func() error { return l.overwrite(p, own) })
 }
 
 func (l *Log) overwrite(p Place, stored []byte) error {

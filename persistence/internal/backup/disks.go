@@ -20,11 +20,11 @@ func checkOnline(logs []*index.Log) error {
 	return nil
 }
 
-// onDisk is Disk.Do for an op with a result. All of a snapshot's I/O on segments goes through that,
+// onDisk is Disk.Read for an op with a result. All of a snapshot's I/O on segments goes through that,
 // so that a hung disk holds up neither the next backup nor the node's stop.
 func onDisk[T any](d *disks.Disk, op func() (T, error)) (T, error) {
 	var result, none T
-	if err := d.Do(func() (err error) { result, err = op(); return err }); err != nil {
+	if err := d.Read(func() (err error) { result, err = op(); return err }); err != nil {
 		return none, err
 	}
 	return result, nil

@@ -12,7 +12,7 @@ import (
 func (dd *Dir) RemoveLeftovers(dir string) error {
 	b, _ := os.ReadFile(filepath.Join(dd.Path, "sums")) // CheckSums reports the error
 	listed, ok := parseSums(b)
-	if !ok {
+	if _, hasBadger := listed[filepath.Join("badger", "MANIFEST")]; !ok || !hasBadger { // sums follows no symbolic link
 		return nil
 	}
 	files, err := os.ReadDir(dir)
@@ -21,7 +21,7 @@ func (dd *Dir) RemoveLeftovers(dir string) error {
 	}
 	for _, f := range files {
 		_, known := listed[filepath.Join("badger", f.Name())]
-		if known || !slices.Contains([]string{".mem", ".vlog", ".sst"}, filepath.Ext(f.Name())) {
+		if known || !f.Type().IsRegular() || !slices.Contains([]string{".mem", ".vlog", ".sst"}, filepath.Ext(f.Name())) {
 			continue
 		}
 		if err := os.Remove(filepath.Join(dir, f.Name())); err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // A call on a hung disk may never return, so each one on a data disk has a goroutine of its own.
-// An abandoned call still counts as running, and its error still counts against the disk.
+// An abandoned call still counts as running, and if it writes, its error still counts against the disk.
 
 // Do runs op, but stops waiting for it when d goes offline. So op must write to no memory that its caller reuses.
 func (d *Disk) Do(op func() error) error {
@@ -98,7 +98,13 @@ func (d *Disk) Sync(op func() error) error {
 	if d.ReadOnly() {
 		return nil
 	}
-	return d.Do(func() error { return d.blame(op()) })
+	return d.Do(func() error {
+		err := op()
+		if errors.Is(err, os.ErrPermission) { // NFS says so of pages that it has dropped
+			d.Fail(err)
+		}
+		return d.blame(err)
+	})
 }
 
 // blame takes a data disk offline for err, unless that says nothing about the disk. A file may have

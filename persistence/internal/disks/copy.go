@@ -62,7 +62,7 @@ func (p *Placement) BeginCopy(segment uint32, path string, to *Disk) (c *Copy, e
 // After the last step the copy is durable.
 func (c *Copy) Step() (written int, last bool, err error) {
 	var chunk []byte
-	if err := c.from.Do(func() (err error) { chunk, err = c.read(); return err }); err != nil {
+	if err := c.from.Read(func() (err error) { chunk, err = c.read(); return err }); err != nil {
 		return 0, false, err
 	}
 	at, last := c.done, len(chunk) < CopyChunk

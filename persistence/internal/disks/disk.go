@@ -119,11 +119,11 @@ func (d *Disk) goOffline(why error, final bool) (news bool) {
 	return true
 }
 
-// revive brings d online, unless it has failed or was removed meanwhile.
+// revive brings d online, unless it has failed, or was removed or replaced meanwhile.
 func (d *Disk) revive() bool {
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()
-	if d.final || !d.listed {
+	if d.final || !d.listed || d.replaced {
 		return false
 	}
 	d.condition = condition{}

@@ -57,19 +57,19 @@ type sizes map[SegmentID]int64
 // listFiles returns the segments on a data disk.
 func (d *Disk) listFiles() (sizes, error) {
 	files := sizes{}
-	err := walk(d.folder(), func(_ string, entry fs.DirEntry) error {
+	err := walk(d.folder(), func(path string, entry fs.DirEntry) error {
 		var id SegmentID
 		// The comparison leaves out what a copy has not finished, such as NAME.part.
 		if _, err := fmt.Sscanf(entry.Name(), "%08x-%08x.seg", &id.GID, &id.Number); err != nil || entry.Name() != fileName(id.GID, id.Number) {
 			return nil
 		}
-		return files.add(id, entry)
+		return files.add(id, path)
 	})
 	return files, err
 }
 
-func (s sizes) add(id SegmentID, entry fs.DirEntry) error {
-	info, err := entry.Info()
+func (s sizes) add(id SegmentID, path string) error {
+	info, err := os.Stat(path)
 	if err == nil {
 		s[id] = info.Size()
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -82,7 +82,11 @@ func (s sizes) add(id SegmentID, entry fs.DirEntry) error {
 func (s *Set) listMain() (names map[SegmentID]Link, files sizes, err error) {
 	names, files = map[SegmentID]Link{}, sizes{}
 	root := filepath.Join(s.Main, "segments")
-	err = walk(root, func(path string, entry fs.DirEntry) error {
+	var visit func(path string, entry fs.DirEntry) error
+	visit = func(path string, entry fs.DirEntry) error {
+		if entry.Type() == fs.ModeSymlink && filepath.Ext(path) == "" { // an operator has moved a folder
+			return walk(path+"/", visit)
+		}
 		var id SegmentID
 		_, noLog := fmt.Sscanf(path[len(root):], "/%08x/", &id.GID)
 		_, noSegment := fmt.Sscanf(entry.Name(), "%08x.seg", &id.Number)
@@ -96,7 +100,8 @@ func (s *Set) listMain() (names map[SegmentID]Link, files sizes, err error) {
 			}
 		}
 		names[id] = Link{Path: path, GID: id.GID, Segment: id.Number}
-		return files.add(id, entry)
-	})
+		return files.add(id, path)
+	}
+	err = walk(root, visit)
 	return names, files, err
 }

@@ -118,12 +118,13 @@ func (d *Disk) timeProbe() {
 // probe measures the volume, and records the main disk's last transaction with an fsync.
 func (d *Disk) probe() error {
 	f := d.lock.Load()
+	sequence := d.set.sequence.Load() // now: after a hang, a later one would contradict entry.AbsentSince
 	if err := cmp.Or(d.inPlace(), d.measure()); err != nil || f == nil || d.set.Offline || d.ReadOnly() {
 		return err
 	}
 	err := d.set.Before(OpProbe, f.Name())
 	if err == nil {
-		_, err = f.WriteAt([]byte(checksum.Line(fmt.Sprintf("%20d", d.set.sequence.Load()))), 0)
+		_, err = f.WriteAt([]byte(checksum.Line(fmt.Sprintf("%20d", sequence))), 0)
 	}
 	if err == nil {
 		err = f.Sync()

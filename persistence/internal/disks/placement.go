@@ -54,7 +54,8 @@ func (p *Placement) Fail(why error) {
 	err := fmt.Errorf("the log is %w: %s", ErrOffline, why.Error())
 	p.set.mu.Lock()
 	defer p.set.mu.Unlock()
-	if p.failure.CompareAndSwap(nil, &err) {
+	if p.Failure() == nil || p.mayResume() {
+		p.failure.Store(&err)
 		p.damaged = true
 		p.set.Log.Error("a replica is offline because of its files on a data disk", "err", why)
 	}
@@ -84,11 +85,11 @@ func (p *Placement) Resume() error {
 	return p.Failure()
 }
 
-// Do is Disk.Do for an op that may use any of the log's disks.
-func (p *Placement) Do(op func() error) error {
+// Read is Disk.Read for an op that may use any of the log's disks.
+func (p *Placement) Read(op func() error) error {
 	for _, d := range p.DataDisks() {
 		inner := op
-		op = func() error { return d.Do(inner) }
+		op = func() error { return d.Read(inner) }
 	}
 	return op()
 }

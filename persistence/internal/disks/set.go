@@ -158,12 +158,13 @@ func (s *Set) Forget(d *Disk) error {
 // Replace gives up the path of an offline disk, so that the next start takes an empty directory there
 // for a new disk. The old one stays in the list while logs need it, and counts wherever it is mounted.
 func (s *Set) Replace(d *Disk) error {
-	if d.Failure() == nil {
+	s.mu.Lock()
+	offline := d.Failure() != nil
+	d.replaced = offline
+	s.mu.Unlock()
+	if !offline {
 		return fmt.Errorf("%s is not offline", d.Path)
 	}
-	s.mu.Lock()
-	d.replaced = true
-	s.mu.Unlock()
 	return s.save()
 }
 

@@ -1,10 +1,12 @@
 package disks
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/task"
@@ -33,19 +35,24 @@ func (s *Set) Verify(index Index) error {
 		return err
 	}
 	s.verified = verdict
-	task.Parallel(s.all[1:], func(_ int, d *Disk) {
+	known := slices.DeleteFunc(slices.Clone(s.all[1:]), func(d *Disk) bool { return !d.registered })
+	returned := false
+	for _, d := range known {
 		if why := verdict.incomplete[d.Number]; why != nil {
 			d.Fail(why)
-		} else if d.registered {
-			d.atStart(d.firstProbe)
 		}
-	})
-	for _, d := range s.all[1:] {
+		returned = d.notePresence(s.loaded.sequence) || returned
+	}
+	if returned && !s.Offline { // before a probe records a later sequence
+		if err := s.save(); err != nil {
+			return err
+		}
+	}
+	task.Parallel(known, func(_ int, d *Disk) { d.atStart(d.firstProbe) })
+	for _, d := range known {
 		d.notePresence(s.loaded.sequence)
-		if d.registered {
-			if err := d.point(d.Failure() == nil); err != nil {
-				return err
-			}
+		if err := d.point(d.Failure() == nil); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -96,15 +103,17 @@ func (s *Set) refuse(verdict decision) error {
 	return &health.ErrDamaged{Dir: s.Main, Doubts: verdict.refusal}
 }
 
-// notePresence sets entry.AbsentSince, for the next save.
-func (d *Disk) notePresence(sequence uint64) {
+// notePresence sets entry.AbsentSince, for the next save. It reports whether an absence has ended.
+func (d *Disk) notePresence(sequence uint64) (returned bool) {
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()
-	if d.Failure() == nil && !d.ReadOnly() {
-		d.absentSince = 0
-	} else if d.absentSince == 0 {
-		d.absentSince = sequence
+	if d.Failure() != nil || d.ReadOnly() {
+		d.absentSince = cmp.Or(d.absentSince, sequence)
+		return false
 	}
+	returned = d.absentSince != 0
+	d.absentSince = 0
+	return returned
 }
 
 func dropLinks(verdict decision, index Index) error {

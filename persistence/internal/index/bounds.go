@@ -9,7 +9,7 @@ import (
 )
 
 // bounds are where a log begins and ends. Anyone may read them. They move when a write is
-// acknowledged or the log is deleted. Outside this package, only a start or a repair calls the setters.
+// acknowledged or the log is deleted. Outside this package, only a start, a repair or the return of its disk calls the setters.
 type bounds struct {
 	start, next atomic.Int64
 	// lastIndex and lastTerm are of the last acknowledged raft entry.

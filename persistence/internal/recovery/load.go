@@ -37,7 +37,7 @@ type Catalogue interface {
 }
 
 // Loader fills the catalogue from Badger and the segments, and looks for what is
-// missing. It writes nothing, so that Check can use it too.
+// missing. Only Drop changes a file, so Check can use it too.
 type Loader struct {
 	Dir       *datadir.Dir
 	KV        *badgerdb.DB

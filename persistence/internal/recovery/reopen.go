@@ -16,7 +16,7 @@ func (ld *Loader) Reload(l *index.Log) error {
 	l.Editor.Lock()
 	defer l.Editor.Unlock()
 	l.Dir.Files.Forget(l.GID) // they may be those of an earlier mount
-	err := l.Placement.Do(func() error {
+	err := l.Placement.Read(func() error {
 		l.Segs.Reopen()
 		l.Packs.Reopen()
 		if g := l.Generation(); g != nil {
@@ -36,7 +36,7 @@ func (ld *Loader) Reload(l *index.Log) error {
 // ReplayOne is Replay for a log that was reloaded.
 func ReplayOne(l *index.Log, commit func([]*Tail) error) error {
 	var t *Tail
-	if err := l.Placement.Do(func() (err error) { t, err = ReadTail(l, nil); return err }); err != nil {
+	if err := l.Placement.Read(func() (err error) { t, err = ReadTail(l, nil); return err }); err != nil {
 		return err
 	}
 	if err := dropUnpaired(map[uint32]*Tail{l.GID: t}, []*Tail{t}); err != nil {
