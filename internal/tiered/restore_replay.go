@@ -10,10 +10,16 @@ import (
 // Replay passes the batches that end in (from, to] to use, a block at a time; use may keep them.
 // It goes on after batches that are missing or damaged, and returns their offsets.
 func (r Recoverable) Replay(ctx context.Context, from, to record.Offset, use func([]record.Batch) error) (unreadable []Span, err error) {
+	return r.ReplayTransactions(ctx, from, to, use, func() {})
+}
+
+// ReplayTransactions is Replay for a caller that rebuilds transactions from the batches. Where it leaves
+// out offsets that may have an abort marker, it calls abortLost, in order with use.
+func (r Recoverable) ReplayTransactions(ctx context.Context, from, to record.Offset, use func([]record.Batch) error, abortLost func()) (unreadable []Span, err error) {
 	if !r.Found() {
 		return nil, nil
 	}
-	p := replayer{source: r, ctx: ctx, wanted: selection{from: from, to: to}, use: use}
+	p := replayer{source: r, ctx: ctx, wanted: selection{from: from, to: to}, use: use, abortLost: abortLost}
 	err = Reader{files: r.files, ctx: ctx}.walk(r.manifest.Manifest, p.wanted, p.addObject)
 	if flushErr := p.flush(); err == nil {
 		err = flushErr
@@ -23,10 +29,11 @@ func (r Recoverable) Replay(ctx context.Context, from, to record.Offset, use fun
 
 // replayer downloads several pieces at a time, and uses them in order.
 type replayer struct {
-	source Recoverable
-	ctx    context.Context
-	wanted selection
-	use    func([]record.Batch) error
+	source    Recoverable
+	ctx       context.Context
+	wanted    selection
+	use       func([]record.Batch) error
+	abortLost func()
 
 	pending    pieceGroup
 	unreadable []Span
@@ -39,7 +46,7 @@ func (r *replayer) addObject(o Extent) error {
 		if err := r.flush(); err != nil {
 			return err
 		}
-		return r.skip(o.Span, footerErr)
+		return r.skipWithMarkers(o.Span, footerErr)
 	}
 	for _, p := range pieces {
 		if r.wanted.skips(p.Span) {
@@ -67,11 +74,13 @@ func (r *replayer) flush() error {
 
 func (r *replayer) replay(d download) error {
 	switch {
-	case d.err != nil:
+	case d.err != nil && d.piece.hasNoAborts():
 		return r.skip(d.piece.Span, d.err)
+	case d.err != nil:
+		return r.skipWithMarkers(d.piece.Span, d.err)
 	case d.abortedLost, len(d.unreadable) > 0 && len(d.aborted) > 0:
-		// An abort marker may be lost, and then the producer's next commit would cover its records.
-		return r.skip(d.piece.Span, ErrDamaged)
+		// All of it, so that there are offsets for the markers that replace a lost one.
+		return r.skipWithMarkers(d.piece.Span, ErrDamaged)
 	}
 	for _, s := range d.unreadable {
 		if err := r.skip(s, d.cause); err != nil {
@@ -82,6 +91,18 @@ func (r *replayer) replay(d download) error {
 	return r.use(slices.DeleteFunc(slices.Collect(d.batches.all), func(b record.Batch) bool {
 		return IsGap(b) || b.LastOffset() < from || b.LastOffset() >= to
 	}))
+}
+
+// hasNoAborts reports that an intact footer has shown, before the download, that no aborted transaction overlaps p.
+func (p piece) hasNoAborts() bool { return !readWhole(p.object) && !p.rebuilt && len(p.aborted) == 0 }
+
+// skipWithMarkers is skip for offsets that may have an abort marker.
+func (r *replayer) skipWithMarkers(s Span, cause error) error {
+	err := r.skip(s, cause)
+	if err == nil && !r.wanted.skips(s) {
+		r.abortLost()
+	}
+	return err
 }
 
 // skip gives up some offsets if cause shows that they are lost for good. Otherwise it fails.

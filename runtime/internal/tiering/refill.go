@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
@@ -166,6 +168,8 @@ type refiller struct {
 	sources []tiered.IncarnationID
 	until   time.Time
 	problem string
+	// abortLost says that offsets which may have an abort marker were left out since the last batch.
+	abortLost bool
 }
 
 // run returns how far it has got.
@@ -266,18 +270,27 @@ func (r *refiller) copyStaged(ctx context.Context) error {
 // replay appends the batches that end in (from, to], as far as the log lacks them.
 func (r *refiller) replay(ctx context.Context, found tiered.Recoverable, from, to record.Offset) error {
 	next := r.log.HighWatermark()
-	unreadable, err := found.Replay(ctx, max(next, from), to, func(batches []record.Batch) error {
+	var displaced []string
+	unreadable, err := found.ReplayTransactions(ctx, max(next, from), to, func(batches []record.Batch) error {
 		// Where retention has deleted a part of a batch, two objects may have it.
-		batches = slices.DeleteFunc(batches, func(b record.Batch) bool { return b.BaseOffset() < next })
-		if len(batches) == 0 {
+		taken := func(b record.Batch) bool { return b.BaseOffset() < next }
+		if batches = slices.DeleteFunc(batches, taken); len(batches) == 0 {
 			return nil
 		}
 		// A transaction may have been aborted in the hole, and its producer's next marker must not commit it.
-		if r.Hole && next < r.StagedEnd && from >= r.StagedEnd {
-			if err := r.log.AbortTransactions(ctx, batches[0].BaseOffset()); err != nil {
+		// Any open one may be it, so markers for which the hole has no room take the offsets after it.
+		if r.abortLost || r.Hole && next < r.StagedEnd && from >= r.StagedEnd {
+			if err := r.log.AbortTransactions(ctx, max(to, r.End)); err != nil {
 				return err
 			}
-			next = r.log.HighWatermark()
+			r.abortLost, next = false, r.log.HighWatermark()
+		}
+		for len(batches) > 0 && taken(batches[0]) {
+			displaced = append(displaced, fmt.Sprintf("%d to %d", batches[0].BaseOffset(), batches[0].LastOffset()))
+			batches = batches[1:]
+		}
+		if len(batches) == 0 {
+			return nil
 		}
 		end := batches[len(batches)-1].LastOffset() + 1
 		if err := r.log.Copy(ctx, next, batches, end); err != nil {
@@ -287,9 +300,12 @@ func (r *refiller) replay(ctx context.Context, found tiered.Recoverable, from, t
 			return errTurnOver
 		}
 		return nil
-	})
+	}, func() { r.abortLost = true })
 	if len(unreadable) > 0 {
 		r.problem = fmt.Sprintf("the object of offsets %d to %d is missing or damaged (such ranges: %d)", unreadable[0].First, unreadable[0].End-1, len(unreadable))
+	}
+	if len(displaced) > 0 {
+		r.problem = cmp.Or(r.problem, "the store lacks some offsets") + "; markers that abort the transactions open there replace offsets " + plural.Some(displaced, 3)
 	}
 	return err
 }
