@@ -27,6 +27,7 @@ type appendQueue struct {
 	strict      int           // writes that lazy acks must wait for
 	late        int           // parts of a lazy log that are acknowledged after their commit, and are not yet
 	armed       bool          // a lazy sync will be due
+	armedSoon   bool          // one will be due after indexFsyncedAfter
 	syncing     chan struct{} // closed when the lazy sync that runs beside the writes is over; nil: none runs
 	flushDue    bool
 	flushed     []chan error

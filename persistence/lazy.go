@@ -2,6 +2,7 @@ package persistence
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -12,6 +13,29 @@ import (
 
 // Under a lazy policy a write is acknowledged once the operating system has
 // its frames; its changes wait in the log's bundleList until those are synced.
+
+// indexFsyncedAfter is short under every interval, for the reason of indexOwnAfter.
+const indexFsyncedAfter = 50 * time.Millisecond
+
+// fsyncIfAsked makes the log durable if the group has a write with Fsync, which acknowledge may then answer.
+func (g *group) fsyncIfAsked(q *writeQueue) error {
+	l := g.log
+	if g.strict || !slices.ContainsFunc(g.parts, func(p *part) bool { return p.w.Fsync }) {
+		return nil
+	}
+	// That sync has the earlier frames. If it has failed, another one could succeed without them.
+	q.awaitSync(l)
+	if err := cmp.Or(q.health.Failure(), l.Offline()); err != nil {
+		return err
+	}
+	if err := l.index.Segs.Sync(); err != nil {
+		return err
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.flushAfter(l, indexFsyncedAfter, &l.appends.armedSoon)
+	return nil
+}
 
 // acknowledge tells the callers of as many parts as may be told after the
 // write: those before the first that needs a commit.
@@ -163,15 +187,22 @@ func (q *writeQueue) arm(l *Log) {
 		l.appends.flushDue = true
 		return
 	}
-	if l.appends.armed {
+	if !l.appends.armed {
+		half := max(l.appends.flush.Every()/2, 1)
+		q.flushAfter(l, half-time.Duration(time.Now().UnixNano())%half, &l.appends.armed)
+	}
+}
+
+// flushAfter starts the timer that armed stands for, unless it runs; q.mu is held.
+func (q *writeQueue) flushAfter(l *Log, wait time.Duration, armed *bool) {
+	if *armed {
 		return
 	}
-	l.appends.armed = true
-	half := max(l.appends.flush.Every()/2, 1)
-	time.AfterFunc(half-time.Duration(time.Now().UnixNano())%half, task.Guard(health.StopNode, func() {
+	*armed = true
+	time.AfterFunc(wait, task.Guard(health.StopNode, func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		l.appends.armed = false
+		*armed = false
 		if q.health.Refusal() == nil {
 			l.appends.flushDue = true
 			q.schedule(l)

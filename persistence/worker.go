@@ -87,6 +87,9 @@ func (g *group) store(q *writeQueue) error {
 		return err
 	}
 	if g.lazy {
+		if err := g.fsyncIfAsked(q); err != nil {
+			return err
+		}
 		g.acknowledge(q)
 		if g.acked == len(g.parts) {
 			g.syncBeside(q)

@@ -35,6 +35,9 @@ type Write struct {
 	Admitted bool
 	// Strict: the write is on disk before it is acknowledged, under every policy.
 	Strict bool
+	// Fsync: under a lazy policy too, the write's frames and all before them are fsynced before it is
+	// acknowledged. Unlike Strict it does not also wait for Badger, since a start replays them.
+	Fsync bool
 	// Direct: its batches may pass the page cache by, if they are synced before they are
 	// acknowledged and nobody has read their log lately. The first reader waits for the disk then.
 	Direct bool
@@ -190,7 +193,7 @@ func (q *writeQueue) check(w *Write) error {
 		if i > 0 && w.Appends[i-1].Log != a.Log {
 			same = 0
 		}
-		w.segs = w.segs || len(a.Payload) > q.opt.Threshold || a.Log.appends.flush.Lazy() || q.busy(a.Log, same) || a.overtaken()
+		w.segs = w.segs || len(a.Payload) > q.opt.Threshold || a.needsFrame(w) || q.busy(a.Log, same) || a.overtaken()
 		w.segs = w.segs || a.Count > 0 && q.crowded()
 		same += len(a.Payload)
 		w.size += layout.EntryBytes
@@ -242,6 +245,12 @@ func (q *writeQueue) check(w *Write) error {
 		return nil // what a start brings in order gives space back, or makes it known
 	}
 	return q.admit(w.footprint())
+}
+
+// needsFrame says that the flush policy keeps a out of Badger. The batch of a strict Raft entry waits
+// for a commit anyway, which all logs share; a frame would add an fsync of its own.
+func (a *Append) needsFrame(w *Write) bool {
+	return a.Log.appends.flush.Lazy() && !(w.Strict && a.Index > 0 && a.Count > 0)
 }
 
 // overtaken says that what comes behind a must not reach the disk before it. A

@@ -138,7 +138,7 @@ func (a *Actor) submit(list []*replica.Write) {
 	for _, w := range list {
 		head := hasHead(w)
 		w.Strict = w.Strict || head // files in the tier are deleted on the strength of it
-		w.Strict = w.Strict || a.needsFsync(w)
+		a.overrideFlush(w)
 		if head || a.head.Load() != nil {
 			if err := a.Store.UpgradeFormat(); err != nil {
 				panic(fmt.Errorf("write to %s: %w", a.ID, err))
