@@ -57,8 +57,9 @@ func newReplace() *cobra.Command {
 		Long: `Mount the new, empty disk at DIR, run this, and restart the node. Replicas are then refilled from
 other nodes, also onto the new disk. Nothing is deleted: while a replica has no other copy, the old
 disk is listed as DIR.replaced-N, and the node takes it back wherever it is named with --disk.`,
-		Example: `  sluice disk replace /mnt/d2/sluice --node n2`,
-		Args:    cobra.ExactArgs(1),
+		Example: `  sluice disk replace /mnt/d2/sluice
+  sluice disk replace /mnt/d2/sluice --node n2`,
+		Args: cobra.ExactArgs(1),
 	}
 	form := cli.WithOutput(cmd, "table", "json")
 	cmd.RunE = withDisk(cmd, func(c *admin.Client, disk admin.Disk) error {

@@ -16,8 +16,9 @@ func newMoved() *cobra.Command {
 		Long: `Run it after the copy and before the first start on DIR, and never start the original again.
 Without it the node takes DIR for a copy that may be old: it waits for the other nodes, and a tier
 treats it as a restore. The start still checks that DIR is complete. A data disk needs no such step.`,
-		Example: `  sluice disk moved /mnt/new/sluice`,
-		Args:    cobra.ExactArgs(1),
+		Example: `  sluice disk moved /mnt/new/sluice
+  sluice disk moved /mnt/new/sluice -o json`,
+		Args: cobra.ExactArgs(1),
 	}
 	form := cli.WithOutput(cmd, "table", "json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
