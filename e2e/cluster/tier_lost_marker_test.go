@@ -26,7 +26,7 @@ func TestARestoreThatLacksAnAbortMarkerServesNoAbortedRecords(t *testing.T) {
 	}
 	topics := []string{"alone", "crowded"}
 	uploaded := func(suffix string) {
-		harness.Until(t, "both topics have an object "+suffix, func() bool { return len(objectsOfData(t, store, suffix)) == 2 })
+		harness.Until(t, "both topics have an object "+suffix, func() bool { return len(store.named(suffix)) == 2 })
 	}
 	c.Create("alone", 1, 1)
 	c.Create("crowded", 1, 1)
@@ -46,7 +46,7 @@ func TestARestoreThatLacksAnAbortMarkerServesNoAbortedRecords(t *testing.T) {
 	}
 	harness.Must(t, producers["other"].EndTransaction(t.Context(), kgo.TryAbort))
 	c.StopAll()
-	for _, object := range objectsOfData(t, store, ".2-2.records") {
+	for _, object := range store.named(".2-2.records") {
 		harness.Must(t, os.Remove(object))
 	}
 

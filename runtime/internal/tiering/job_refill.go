@@ -57,13 +57,14 @@ func (j *job) refillLost(v *view) error {
 
 	r := refiller{refill: *p.refill, env: j.u.env, log: partition.MirrorRef{Ref: j.ref, Epoch: j.epoch}, sources: sources, until: time.Now().Add(refillTurn)}
 	err = r.fill(j.ctx)
-	j.unrefilled = cmp.Or(j.unrefilled, r.problem, p.backup.Problem)
+	j.unrefilled = refilled{Problem: cmp.Or(r.problem, p.backup.Problem), Replaced: r.replaced}.addTo(j.unrefilled)
 	if errors.Is(err, errTurnOver) {
 		return nil
 	}
 	if err == nil && j.unrefilled != "" { // the missing files may be put back, so the next upload must not replace the rest
 		err = j.u.fork(j.ctx, in, recordsOf(t.Name, in))
 	}
+	p.row.Problem = cmp.Or(j.unrefilled, p.row.Problem)
 	if err == nil && !p.row.whole() {
 		err = j.u.controller().AlterObjects(j.ctx, put(refilledName, TierRestored{Finished: time.Now().UTC(), Partitions: []RestoredPartition{p.row}}))
 	}
@@ -74,7 +75,7 @@ func (j *job) refillLost(v *view) error {
 		return err
 	}
 	j.u.Log.Error("the partition had lost its log, and is refilled from the tier; any records from end on were not uploaded, and are lost",
-		"partition", j.ref.ID(), "start", p.row.Start, "end", p.row.End, "next", j.ref.HighWatermark(), "lost_at_least", p.row.NotUploaded, "problem", cmp.Or(j.unrefilled, p.row.Problem))
+		"partition", j.ref.ID(), "start", p.row.Start, "end", p.row.End, "next", j.ref.HighWatermark(), "lost_at_least", p.row.NotUploaded, "problem", p.row.Problem)
 	return nil
 }
 

@@ -131,6 +131,17 @@ type refilled struct {
 	place
 	End              record.Offset
 	Problem, Failure string
+	// Replaced are the offsets of intact batches that gave way to abort markers.
+	Replaced []string `json:",omitempty"`
+}
+
+// addTo returns the problem to report, given the one that was known before this turn.
+func (r refilled) addTo(known string) string {
+	problem := cmp.Or(known, r.Problem)
+	if len(r.Replaced) > 0 {
+		problem += "; markers that abort the transactions open there replace offsets " + plural.Some(r.Replaced, 3)
+	}
+	return problem
 }
 
 var errTurnOver = errors.New("the copy goes on")
@@ -148,7 +159,7 @@ func (e *env) refill(ctx context.Context, list []refill, sources []tiered.Incarn
 			defer slots.Release(1)
 			r := refiller{refill: job, env: e, log: partition.MirrorRef{Ref: ref, Epoch: ref.LeaderEpoch()}, sources: sources, until: until}
 			end, err := r.run(ctx)
-			result := refilled{place: job.place, End: end, Problem: r.problem}
+			result := refilled{place: job.place, End: end, Problem: r.problem, Replaced: r.replaced}
 			if err != nil {
 				result.Failure = err.Error()
 			}
@@ -170,6 +181,7 @@ type refiller struct {
 	problem string
 	// abortLost says that offsets which may have an abort marker were left out since the last batch.
 	abortLost bool
+	replaced  []string // see refilled.Replaced
 }
 
 // run returns how far it has got.
@@ -270,7 +282,6 @@ func (r *refiller) copyStaged(ctx context.Context) error {
 // replay appends the batches that end in (from, to], as far as the log lacks them.
 func (r *refiller) replay(ctx context.Context, found tiered.Recoverable, from, to record.Offset) error {
 	next := r.log.HighWatermark()
-	var displaced []string
 	unreadable, err := found.ReplayTransactions(ctx, max(next, from), to, func(batches []record.Batch) error {
 		// Where retention has deleted a part of a batch, two objects may have it.
 		taken := func(b record.Batch) bool { return b.BaseOffset() < next }
@@ -286,7 +297,7 @@ func (r *refiller) replay(ctx context.Context, found tiered.Recoverable, from, t
 			r.abortLost, next = false, r.log.HighWatermark()
 		}
 		for len(batches) > 0 && taken(batches[0]) {
-			displaced = append(displaced, fmt.Sprintf("%d to %d", batches[0].BaseOffset(), batches[0].LastOffset()))
+			r.replaced = append(r.replaced, fmt.Sprintf("%d to %d", batches[0].BaseOffset(), batches[0].LastOffset()))
 			batches = batches[1:]
 		}
 		if len(batches) == 0 {
@@ -304,8 +315,8 @@ func (r *refiller) replay(ctx context.Context, found tiered.Recoverable, from, t
 	if len(unreadable) > 0 {
 		r.problem = fmt.Sprintf("the object of offsets %d to %d is missing or damaged (such ranges: %d)", unreadable[0].First, unreadable[0].End-1, len(unreadable))
 	}
-	if len(displaced) > 0 {
-		r.problem = cmp.Or(r.problem, "the store lacks some offsets") + "; markers that abort the transactions open there replace offsets " + plural.Some(displaced, 3)
+	if len(r.replaced) > 0 {
+		r.problem = cmp.Or(r.problem, "the store lacks some offsets")
 	}
 	return err
 }

@@ -218,7 +218,7 @@ func (r *restorer) runRefills(ctx context.Context, step string, parts []*partiti
 				if result.End > ends[p.place] || result.Failure == "" {
 					ends[p.place], movedAt = result.End, time.Now()
 				}
-				p.row.Problem, p.row.Next = cmp.Or(p.row.Problem, result.Problem), int64(result.End)
+				p.row.Problem, p.row.Next = result.addTo(p.row.Problem), int64(result.End)
 				if result.Problem != "" { // the next turn does not know of it
 					p.refill.SavedState = partition.SavedState{}
 				}
