@@ -252,7 +252,7 @@ func TestASnapshotThatACrashCutOffCountsForNothing(t *testing.T) {
 		}
 		create(t, n, all...)
 		want := names(n.Image())
-		parts, err := n.Image().Snapshot()
+		parts, err := n.Image().SnapshotParts()
 		if err != nil || len(parts) < 3 {
 			t.Fatalf("%d parts: %v", len(parts), err)
 		}

@@ -1,4 +1,4 @@
 package controller
 
-// Snapshot is what a snapshot of the image would be.
-func (i *Image) Snapshot() ([][]byte, error) { return i.snapshot(0) }
+// SnapshotParts is what a snapshot of the image would be.
+func (i *Image) SnapshotParts() ([][]byte, error) { return i.snapshot(0) }
