@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/restore"
 	"github.com/sluicehq/sluice/persistence/internal/space"
+	"github.com/sluicehq/sluice/persistence/internal/witness"
 )
 
 // The part of the API that is declared below internal, beside the code that owns it.
@@ -111,6 +112,12 @@ func ParsePolicy(s string) (Policy, error) { return layout.ParsePolicy(s) }
 
 // Exists says whether dir holds a store that was ever written to.
 func Exists(dir string) bool { return datadir.Exists(dir) }
+
+// StoppedCleanly reports whether the store in dir was closed with all its records on disk.
+func StoppedCleanly(dir string) bool {
+	w, err := witness.Read(dir)
+	return err == nil && (w.Clean || w.Flushed)
+}
 
 // WrappedKeys returns the data keys of the store in dir, which may be open: nothing if it
 // is not encrypted, else each intact copy, newest first. The copies differ only during a

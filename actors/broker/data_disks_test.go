@@ -205,7 +205,7 @@ func TestAnOnlyReplicaStaysOfflineAndReturnsWithItsDisk(t *testing.T) {
 	if err := controller.FirstError(c.Nodes[n].Controller().DeleteTopics(within(t), []controller.TopicRef{{Name: c.id.Topic}})); err != nil {
 		t.Fatal(err)
 	}
-	c.awaitProblem(n, "No replica needs it any more")
+	c.awaitProblem(n, "No replica of this node needs it")
 }
 
 func TestReplicasComeBackWithTheirDisksWithoutARestart(t *testing.T) {

@@ -82,7 +82,7 @@ func (s diskSurvey) describeDisks(report *HealthReport, disks []persistence.Disk
 		case d.ReadOnly:
 			problems = append(problems, offlineProblem(fmt.Sprintf(
 				"disk %s is read-only. It holds %s, and new records go to the other disks; make it writable and restart the node, or run on that node: sluice disk drain %[1]s",
-				d.Dir, someReplicas(s.onDisk[d.Dir]))))
+				d.Dir, heldBy(d, s.onDisk[d.Dir]))))
 		case d.Slow:
 			problems = append(problems, Problem{Cause: causeDataDisk, Text: fmt.Sprintf(
 				"disk %s is slow: a write takes %s. It holds %s, led by other nodes where possible; check or replace the disk",
@@ -102,13 +102,17 @@ func (s diskSurvey) describeDisks(report *HealthReport, disks []persistence.Disk
 
 // offlineText leaves the next step for replicas to nextSteps.
 func offlineText(d persistence.DiskInfo, replicas []string) string {
-	switch {
-	case d.Logs == 0:
-		return fmt.Sprintf("%s. No replica needs it any more; to give it up, run on that node: sluice disk remove %s", d.Offline, d.Dir)
-	case len(replicas) == 0: // they have not started, are being deleted, or have lost another disk first
-		return fmt.Sprintf("%s. It holds %s", d.Offline, plural.Count(d.Logs, "replica"))
+	if d.Logs == 0 {
+		return fmt.Sprintf("%s. No replica of this node needs it; to give it up, run on that node: sluice disk remove %s", d.Offline, d.Dir)
 	}
-	return fmt.Sprintf("%s. It holds %s", d.Offline, someReplicas(replicas))
+	return fmt.Sprintf("%s. It holds %s", d.Offline, heldBy(d, replicas))
+}
+
+func heldBy(d persistence.DiskInfo, replicas []string) string {
+	if len(replicas) == 0 && d.Logs > 0 { // they have not started, are being deleted, or have lost another disk first
+		return plural.Count(d.Logs, "replica")
+	}
+	return someReplicas(replicas)
 }
 
 const lostDiskHelp = "(docs/reference/log-dirs.md#replicas-that-stay-offline)"

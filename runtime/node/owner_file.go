@@ -86,7 +86,8 @@ func (o owner) content(path string) []byte {
 }
 
 // ConfirmMove has the next start take dir, a copy of a stopped node's main directory, for that directory itself.
-func ConfirmMove(dir string) error {
+// afterCrash accepts a copy that has no clean shutdown.
+func ConfirmMove(dir string, afterCrash bool) error {
 	if err := persistence.CheckMainDirectory(dir); err != nil {
 		return fmt.Errorf("%w; a data disk needs no such step", err)
 	}
@@ -95,6 +96,9 @@ func ConfirmMove(dir string) error {
 	}
 	if durable.Locked(filepath.Join(dir, "lock")) {
 		return fmt.Errorf("%w; this step comes before the first start on the copy", persistence.ErrInUse)
+	}
+	if !afterCrash && !persistence.StoppedCleanly(dir) {
+		return errors.New("it was copied while its node ran, and may lack the newest records: stop the node, and copy again. If the node had crashed or failed before the copy, add --after-crash")
 	}
 	o, err := readOwner(dir)
 	if err != nil || o.File == "" { // then nothing tells it from the original

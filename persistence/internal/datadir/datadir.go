@@ -67,6 +67,7 @@ func New(path string, opt Options) *Dir {
 		Reserve:       func(size int64) int64 { return cmp.Or(opt.MinFree, space.DefaultReserve(size)) },
 		Before:        func(op, path string) error { return segment.Before(opt.Faults, op, path) },
 		UpgradeFormat: func() error { return dd.UpgradeFormat(DisksFormat) },
+		Owner:         dd.owner,
 	})
 	return dd
 }
@@ -122,7 +123,11 @@ func GenerationsIn(dir string) (numbers []uint32, err error) {
 
 // Exists implements persistence.Exists.
 func Exists(dir string) bool {
-	if _, err := os.Stat(filepath.Join(dir, "badger", "MANIFEST")); err == nil {
+	has := func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name))
+		return err == nil
+	}
+	if has("badger/MANIFEST") || has("format") && has("sums") { // a copy may have got no further
 		return true
 	}
 	logs, _ := os.ReadDir(filepath.Join(dir, "segments"))

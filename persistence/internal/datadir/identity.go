@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -36,6 +37,23 @@ func (dd *Dir) ReadID() error {
 		return dd.DoubtAll(fmt.Sprintf("the \"id\" file is corrupt: %.60q", b))
 	}
 	return nil
+}
+
+// RestoredFile tells a restored store from its original, whose id it keeps.
+const RestoredFile = "restored"
+
+// MarkRestored writes RestoredFile.
+func (dd *Dir) MarkRestored() error { return dd.writeFile(RestoredFile, []byte(rand.Text()+"\n")) }
+
+// owner implements disks.Env.Owner. It is asked before ReadID, which reports damage.
+func (dd *Dir) owner() string {
+	id, err := os.ReadFile(filepath.Join(dd.Path, "id"))
+	if err != nil {
+		return ""
+	}
+	restored, _ := os.ReadFile(filepath.Join(dd.Path, RestoredFile)) // most stores have none
+	sum := sha256.Sum256(append(id, restored...))
+	return hex.EncodeToString(sum[:16])
 }
 
 // NewID gives the store a name: to others it is a new one.

@@ -86,7 +86,8 @@ func (dd *Dir) sumFiles(skipMissing bool) (map[string]uint32, error) {
 		if _, err := os.Lstat(filepath.Join(dd.Path, folder)); skipMissing && os.IsNotExist(err) {
 			continue
 		}
-		err := filepath.WalkDir(filepath.Join(dd.Path, folder), func(path string, d fs.DirEntry, err error) error {
+		root := filepath.Join(dd.Path, folder)
+		visit := func(path string, d fs.DirEntry, err error) error {
 			if err != nil || !d.Type().IsRegular() && (folder != "segments" || d.Type() != fs.ModeSymlink) || d.Name() == "LOCK" {
 				return err
 			}
@@ -110,7 +111,11 @@ func (dd *Dir) sumFiles(skipMissing bool) (map[string]uint32, error) {
 			_, err = io.Copy(sum, h)
 			sums[name] = sum.Sum32()
 			return err
-		})
+		}
+		err := filepath.WalkDir(root, visit)
+		if _, notLink := os.Readlink(root); err == nil && notLink == nil && skipMissing { // it may have moved since the stop
+			err = filepath.WalkDir(root+"/", visit)
+		}
 		if err != nil {
 			return nil, err
 		}

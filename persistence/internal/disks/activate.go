@@ -125,7 +125,7 @@ func (d *Disk) register() error {
 
 func (d *Disk) mark(stamp string) error {
 	r := &d.set.registry
-	return writeLine(filepath.Join(d.Path, markerName), marker{Registry: r.ID, Main: r.Main, Number: d.Number, Stamp: stamp})
+	return writeLine(filepath.Join(d.Path, markerName), marker{Registry: r.ID, Main: r.Main, Number: d.Number, Stamp: stamp, Owner: d.set.owner()})
 }
 
 // stamp outdates all copies of a data disk, before its first segment is written in this run. Until

@@ -38,6 +38,7 @@ func (l LogNeeds) replays(id SegmentID) bool { return l.Tail <= id.Number && id.
 // the contents. So does a running node before it takes a disk back.
 type evidence struct {
 	registry registry
+	owner    string // see Env.Owner
 	sequence uint64 // of the main disk's checkpoint; UnknownSequence if that is lost
 	found    []finding
 	contents *contents
@@ -79,7 +80,10 @@ func decide(e evidence) (d decision) {
 
 // isNewer reports whether a data disk has seen transactions that the main disk lacks.
 func (e evidence) isNewer(f finding) bool {
-	if f.marker.Registry == "" || f.marker.Registry != e.registry.ID {
+	if e.registry.ID == "" { // the list is saved before any disk is marked
+		return e.owner != "" && f.marker.Owner == e.owner
+	}
+	if f.marker.Registry != e.registry.ID {
 		return false
 	}
 	known, _ := e.registry.find(f.marker.Number)

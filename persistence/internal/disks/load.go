@@ -24,7 +24,7 @@ func (s *Set) Load(exists bool, sequence uint64) error {
 	if err != nil {
 		return err
 	}
-	e := evidence{registry: s.registry, sequence: sequence, found: task.Map(paths, inspect)}
+	e := evidence{registry: s.registry, owner: s.owner(), sequence: sequence, found: task.Map(paths, inspect)}
 	for _, f := range e.found {
 		if !exists && f.marker.Registry != "" && f.marker.Registry != s.registry.ID {
 			return fmt.Errorf("%s is a data disk of the store that was in %s, but %s is empty: mount that disk; if it is lost for good, empty the node's other directories too",
@@ -132,6 +132,9 @@ func (s *Set) addUnlisted(unlisted []entry) error {
 		}
 		if f := inspect(e.Path); f.marker.Number == e.Number && s.registry.check(f) == nil {
 			return fmt.Errorf("%w: the data disk %s has records of this node, but is not listed: name it with --disk or in log.dirs; to remove it, run sluice disk drain first, or unmount it if it is broken", ErrList, e.Path)
+		}
+		if slices.ContainsFunc(s.all, func(d *Disk) bool { return d.Path == e.Path }) { // paths name disks
+			e.Path += fmt.Sprint(replacedSuffix, e.Number)
 		}
 		why := errors.New("it is missing, and not listed")
 		if e.wasReplaced() {

@@ -60,7 +60,7 @@ func (r registry) check(f finding) error {
 	case f.err != nil:
 		return f.err
 	case m.Registry != "" && m.Registry != r.ID:
-		return fmt.Errorf("it belongs to another store, which was in %s; mount the right disk, or empty this one", m.Main)
+		return fmt.Errorf("it belongs to another store, which was in %s, and may have the only copy of its records; mount the right disk, or empty this one if that store is gone for good", m.Main)
 	case !known && f.hasSegments:
 		return fmt.Errorf("it has segments, but no %s that this node knows; if it is a copy, finish that, or else empty it to use it as a new disk", markerName)
 	case known && !slices.Contains(e.Stamps, m.Stamp):

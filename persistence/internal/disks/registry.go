@@ -58,6 +58,8 @@ type marker struct {
 	Main     string `json:"main"`
 	Number   uint32 `json:"number"`
 	Stamp    string `json:"stamp"`
+	// Owner is Env.Owner of the main directory; "" from an earlier release.
+	Owner string `json:"owner,omitempty"`
 }
 
 // registryNames are written in this order, and the first whole one counts.

@@ -59,8 +59,14 @@ func (v *Salvage) addDisks(sequence uint64) error {
 	if err != nil {
 		return err
 	}
-	e := evidence{registry: s.registry, sequence: sequence, found: task.Map(paths, v.inspect)}
+	e := evidence{registry: s.registry, owner: s.owner(), sequence: sequence, found: task.Map(paths, v.inspect)}
 	for _, f := range e.found {
+		if s.registry.ID == "" && e.isNewer(f) {
+			s.registry.ID, s.registry.Main = f.marker.Registry, s.Main
+			if err := os.MkdirAll(filepath.Join(s.Main, Folder), 0o700); err != nil {
+				return err
+			}
+		}
 		if f.marker.Registry == s.registry.ID {
 			v.Sequence = max(v.Sequence, f.sequence)
 		}
@@ -112,7 +118,7 @@ func (v *Salvage) Close() {
 		}
 	}
 	if len(v.pointers) == 0 {
-		_ = os.Remove(filepath.Join(v.set.Main, Folder)) // it is empty only if rebuildRegistry has made it
+		_ = os.Remove(filepath.Join(v.set.Main, Folder)) // it is empty only if it was made for a list that is missing
 	}
 }
 
@@ -175,6 +181,18 @@ func (v *Salvage) hasItsFiles(e entry) (has bool) {
 		has = true
 	}
 	return has
+}
+
+// EachFile calls fn for each segment on the data disks that are online.
+func (v *Salvage) EachFile(fn func(disk string, id SegmentID, path string) error) error {
+	for _, d := range v.set.all[1:] {
+		for _, id := range slices.SortedFunc(maps.Keys(d.listAtStart()), SegmentID.compare) {
+			if err := fn(d.Path, id, d.File(id.GID, id.Number)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // DiskOf returns nil if the list lacks the link's disk.

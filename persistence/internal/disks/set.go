@@ -54,6 +54,8 @@ type Env struct {
 	Reserve       func(size int64) int64      // what stays free on a volume of that size
 	Before        func(op, path string) error // asks the injected faults
 	UpgradeFormat func() error                // before the first link
+	// Owner names the main directory and its copies, also before it has a list of disks; "": unknown. It may be nil.
+	Owner func() string
 }
 
 // Set is the disks of one store.
@@ -79,6 +81,13 @@ func New(env Env) *Set {
 	s := &Set{Env: env, stopMonitor: func() {}, placements: map[uint32]*Placement{}}
 	s.add(0, env.Main)
 	return s
+}
+
+func (s *Set) owner() string {
+	if s.Owner == nil {
+		return ""
+	}
+	return s.Owner()
 }
 
 func (s *Set) add(number uint32, path string) *Disk {

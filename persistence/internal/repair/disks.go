@@ -24,7 +24,7 @@ func lostDisks(found check.Report, named []string) (lost []string, err error) {
 			return nil, err
 		}
 		if !slices.ContainsFunc(found.Disks, func(d check.DiskReport) bool { return d.Dir == dir && d.Offline != "" }) {
-			return nil, fmt.Errorf("nothing was changed: --lost-disk %s is not an offline disk of this node; unmount a broken disk first", dir)
+			return nil, fmt.Errorf("nothing was changed: --lost-disk %s is not an offline disk of this node; unmount a broken disk first, and name a replaced one as sluice check lists it", dir)
 		}
 		lost = append(lost, dir)
 	}
@@ -45,8 +45,13 @@ func (r *Repair) LoadDisks(dd *datadir.Dir, exists bool) (err error) {
 	if r == nil {
 		return dd.Disks.Load(exists, sequence)
 	}
-	r.disks, err = dd.Disks.Salvage(sequence)
-	r.behind = r.behind || err == nil && r.disks.MainIsOlder
+	if r.disks, err = dd.Disks.Salvage(sequence); err != nil || !r.disks.MainIsOlder {
+		return err
+	}
+	r.behind = true
+	if err = refuseDiverged(dd, r.disks); err != nil {
+		r.disks.Close()
+	}
 	return err
 }
 

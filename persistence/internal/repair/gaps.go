@@ -244,12 +244,14 @@ func (r *Repair) mendIndex(m *logRepair, p *datadir.Pass, c *candidates, w witne
 	if err != nil {
 		return err
 	}
-	if high := record.Offset(w.High); r.behind && end < high {
+	if high := record.Offset(w.High); r.disks.MainIsOlder { // w is as old
+		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: end, Next: end, What: "what only the newer main directory had is permanently lost"})
+	} else if r.behind && end < high {
 		r.doubts = append(r.doubts, health.Doubt{Log: l.Name, First: end, Next: high, What: "permanently lost, if they were assigned"})
 	} else if l.Policy().Lazy() && witness.MachineStopped(r.Dir, w) {
 		r.doubts = append(r.doubts, recovery.LazyDoubt(l, end, w))
 	}
-	if r.behind {
+	if r.behind && !r.disks.MainIsOlder {
 		r.doubts = append(r.doubts, w.Unrecorded(l.Name, end)...)
 	}
 	for _, gap := range lost {

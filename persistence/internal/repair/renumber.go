@@ -42,7 +42,11 @@ func (r *Repair) mendOnlyReplica(m *logRepair, p *datadir.Pass, w witness.Testim
 	if err := r.Queue.Apply(writes.Changes{Deletes: [][]byte{pendingAbortsKey(l.GID)}}); err != nil {
 		return err
 	}
-	if err := recovery.Skip(l, end, unused, layout.SkippedByRepair); err != nil {
+	why := layout.SkippedByRepair
+	if l.Name == metadataLog && r.disks.MainIsOlder { // its second copy is as old, and must not pass for whole
+		why = layout.LostInRepair
+	}
+	if err := recovery.Skip(l, end, unused, why); err != nil {
 		return err
 	}
 	return recordLoss(l, 0)

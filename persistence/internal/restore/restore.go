@@ -38,7 +38,7 @@ const restoreReserve = 64 << 20
 
 // storeFiles are the names that a store creates in its directory while it is restored.
 var storeFiles = []string{"badger", "segments", "aside", "format", "format.new", "id", "id.new", "witness", "sums", "sums.new", witness.NamesFile, space.BallastName, "lock",
-	"keys", "keys.new", "keys.copy", "keys.copy.new", movesFolder, disks.Folder}
+	"keys", "keys.new", "keys.copy", "keys.copy.new", movesFolder, disks.Folder, datadir.RestoredFile, datadir.RestoredFile + ".new"}
 
 // Env has the settings of persistence.RestoreOptions, and the way to open the result.
 type Env struct {
@@ -362,6 +362,7 @@ func (r *Restore) seal(next incarnation) error {
 	return errors.Join(
 		r.dir.WriteFormat(max(datadir.Format(r.info.Format), r.dir.CurrentFormat()).Plain()),
 		r.dir.WriteID(r.info.ID),
+		r.dir.MarkRestored(),
 		os.WriteFile(filepath.Join(r.dir.Path, "witness"), w.Encode(), 0o600), // Open rewrites and syncs it
 	)
 }
