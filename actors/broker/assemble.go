@@ -20,7 +20,7 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	l := &Leaders{env: e, catalog: c, run: rand.Uint64(), known: map[place]leading{}, nodes: map[int32]*heard{}, told: map[place]Lead{}}
 	l.loop = newLoop("leader-updates", l.announce)
 
-	reg := &registrar{env: e, catalog: c, leaders: l, endpoints: env.Endpoints}
+	reg := &registrar{env: e, catalog: c, leaders: l, endpoints: env.Endpoints, superseded: supersession{env: e}}
 	reg.loop = newLoop("registration", reg.keepRegistered)
 	held := &heldLogs{env: e, catalog: c, leaders: l, logs: map[place]heldLog{}, takeovers: map[place][]int32{}}
 	held.loop = newLoop("salvage", held.salvage)

@@ -112,6 +112,8 @@ type Env struct {
 	StoreID     string
 	Incarnation uint64
 	Sequence    func() uint64 // nil: it is not told
+	// LastIncarnation is that of the last process which used the store; 0: unknown.
+	LastIncarnation uint64
 	// Admitted reports that the cluster is fenced by now if it is behind its tier; nil: it has none.
 	Admitted func() bool
 }

@@ -22,6 +22,7 @@ type Catalog struct {
 	stats  topicstats.Registry
 
 	uncleanElections atomic.Int64
+	losses           recentLosses
 }
 
 // running is a topic with its partitions on this node.

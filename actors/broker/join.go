@@ -28,6 +28,7 @@ type registrar struct {
 	placementWake bell
 	copyWaits     bool // see guardCopiedMetadata
 	branch        brancher
+	superseded    supersession
 
 	founders atomic.Pointer[[]int32] // set by foundersOf, before the loop starts
 	// stale: the store is an old copy of what it once was; nothing in it counts
@@ -198,10 +199,18 @@ func (r *registrar) current(image *controller.Image) bool {
 	return r.registered() && (known || r.env.Exchange == nil)
 }
 
+// informed is current, once the node also knows what has run in its store's absence.
+func (r *registrar) informed(image *controller.Image) bool {
+	return r.current(image) && r.superseded.noticed.Load()
+}
+
+// behind says that the node has acknowledged more than its store has.
+func (r *registrar) behind() bool { return r.stale.Load() || r.superseded.happened() }
+
 // only says whether no other node has a replica of a partition, or is about to. An old
 // copy of the metadata does not know that, and waits for the cluster to tell.
 func (r *registrar) only(id partition.ID) bool {
-	if r.stale.Load() && !r.registered() && !r.untold() {
+	if r.stale.Load() && (!r.registered() || !r.superseded.noticed.Load()) && !r.untold() {
 		return false
 	}
 	_, p := r.catalog.described(id)

@@ -87,6 +87,9 @@ func (pl *placement) reconcile(in *service.Run) {
 			continue
 		}
 		current := pl.registrar.current(image)
+		if current {
+			pl.registrar.superseded.notice(image)
+		}
 		err := pl.recovery.adoptRestored(image)
 		if err == nil && pl.recovery.repaired.Load() {
 			if err = pl.recoverTopics(ctx, image); err == nil {
@@ -225,7 +228,7 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 			continue
 		case runs || !belongs:
 			continue
-		case pl.heldLogs.blocks(place{t.ID, int32(n)}, &t.Partitions[n], logs), !pl.registrar.current(image) && !pl.catalog.alone(partition.ID{Topic: t.Name, Index: int32(n)}):
+		case pl.heldLogs.blocks(place{t.ID, int32(n)}, &t.Partitions[n], logs), !pl.registrar.informed(image) && !pl.catalog.alone(partition.ID{Topic: t.Name, Index: int32(n)}):
 			is.whole = false // see holdBack
 			continue
 		}
@@ -271,7 +274,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 		Exchange: pl.env.Exchange, Founders: numbers[uint64](p.Founders), Leads: pl.leaders.leads, ISRChanged: pl.leaders.touch,
 		Disks: pl.disks, RefillRoom: &pl.disks.refills, Throttle: pl.throttle, Cleaners: pl.cleaners, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
 		Tier: pl.env.Tier, Restored: restoredHead(image, t, index),
-		Stats: pl.catalog.stats.Topic(t.ID), ElectedUnclean: func() { pl.catalog.uncleanElections.Add(1) },
+		Stats: pl.catalog.stats.Topic(t.ID), HadStandIn: pl.registrar.superseded.hadStandIn,
 	}
 	// Only its coordinator ends a transaction, so that must not forget one, or its outcome. The gap
 	// after a power cut makes it abort the open ones, which may have lost records.
@@ -283,13 +286,20 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 	me, _ := image.Broker(pl.env.Settings.Node)
 	lateFounder := p.FirstMove && slices.Contains(p.Founders, me.Node)
 	lost := pl.env.Exchange != nil && (me.Since > p.Created || p.Moved && !lateFounder) && !logs()[partition.LogName(t.ID, index)]
-	env.Unclean = lost || pl.registrar.stale.Load() && pl.registrar.had(image, p.Created)
+	env.Unclean = lost || pl.registrar.behind() && pl.registrar.had(image, p.Created)
 	env.InStore = func() bool { return inStore(pl.catalog.image(), env.TopicID) }
 	if lost && pl.registrar.only(env.ID) && !env.InStore() {
 		pl.env.Log.Error("the only replica of the partition was lost with this node's data directory; it starts empty", "partition", env.ID)
 	}
 	env.Only = func() bool { return pl.registrar.only(env.ID) }
 	id := env.ID
+	env.ElectedUnclean = func() {
+		pl.catalog.uncleanElections.Add(1)
+		// The tier reports what it cannot bring back, and a restore what it has lost.
+		if (lost || pl.registrar.behind()) && pl.catalog.alone(id) && !env.InStore() {
+			pl.catalog.losses.add(id, time.Now())
+		}
+	}
 	env.Assigned = func() []uint64 {
 		if _, p := pl.catalog.described(id); p != nil {
 			return numbers[uint64](p.Nodes())

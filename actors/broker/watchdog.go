@@ -66,6 +66,7 @@ func (w *watchdog) check() {
 	report := HealthReport{Node: w.env.Node(), DiskLatency: w.env.Store.SampleLatency(len(peers) > 0)}
 	giveWay := w.checkDisk(&report, peers)
 	w.checkDataDisks(&report)
+	report.Warnings = append(report.Warnings, w.catalog.losses.warnings(time.Now())...)
 	found := w.env.Tree.Check()
 	w.checkReplicas(&report, found, giveWay)
 	w.checkLinks(&report)

@@ -97,6 +97,12 @@ func (e *edit) broker(b Broker) {
 	case b.Store != "":
 		b.Since = e.at
 	}
+	if found && list[at].Incarnation != b.Incarnation {
+		before := map[int32]Broker{}
+		maps.Copy(before, e.image.predecessors)
+		before[b.Node] = list[at]
+		e.image.predecessors = before
+	}
 	if found {
 		list[at] = b
 	} else {

@@ -32,6 +32,9 @@ type Image struct {
 	// Brokers are in the order of their nodes.
 	Brokers []Broker
 
+	// predecessors are the registrations that the current incarnations have replaced. No snapshot has them.
+	predecessors map[int32]Broker
+
 	topics map[string]*Topic
 	byID   map[TopicID]*Topic
 	sorted []*Topic          // by name

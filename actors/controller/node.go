@@ -100,6 +100,9 @@ func (i *Image) By(listener string) *Image {
 	return &by
 }
 
+// Predecessor is how a node was registered before its current incarnation; zero if the image does not reach back so far.
+func (i *Image) Predecessor(node int32) Broker { return i.predecessors[node] }
+
 // Live are the nodes that replicas and agents may go to, in their order.
 func (i *Image) Live() []int32 {
 	var list []int32

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Actor is one replica of a partition: its core, driven by what comes into the
@@ -122,11 +123,20 @@ func (a *Actor) openMember(c *core, applied uint64) (*replica.Member, error) {
 	}
 	return replica.Open(replica.Config{
 		ID: a.Node, Group: a.group(), Founders: a.Founders, Log: log, Applied: applied, Records: records,
-		Snapshot: c.snapshot, Unclean: a.Unclean, AcceptLoss: accepted || log.Lazy() && !a.Unclean, Only: a.only, Unused: log.Unused, First: a.Founders[0] == a.Node, Logger: a.Log,
+		Snapshot: c.snapshot, Unclean: a.Unclean, AcceptLoss: accepted || log.Lazy() && !a.Unclean, Only: a.only, Unused: a.unused, First: a.Founders[0] == a.Node, Logger: a.Log,
 		Paused: func(id uint64) bool { return a.paused(id) || c.holdsBack(id) }, Unfit: a.unfit.Load, Unreadable: a.unreadable,
 		Assigned: a.Assigned, Crowded: a.Exchange.Crowded, Stalled: func() { a.stalled.Store(true) }, Lost: a.ElectedUnclean,
 		Refill: func(term uint64) []byte { return c.beginRefill(term, a.InStore) },
 	})
+}
+
+// unused is an offset from which on this node has given out none.
+func (a *Actor) unused() record.Offset {
+	log := a.log.Load()
+	if a.HadStandIn != nil && a.HadStandIn() {
+		return log.UnusedByCopies()
+	}
+	return log.Unused()
 }
 
 // only says whether no other node has a replica. One whose log was begun anew has heard

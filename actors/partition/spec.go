@@ -72,6 +72,9 @@ type Env struct {
 	// ElectedUnclean is called when this replica was elected although it may lack committed entries.
 	// It may be nil, and must not block.
 	ElectedUnclean func()
+	// HadStandIn reports that the node has run on another directory, which may have skipped offsets of
+	// this partition. It may be nil, and must not block.
+	HadStandIn func() bool
 	// Restored is the tier that a new log continues; zero: it starts empty.
 	Restored tiered.Head
 	// Stats counts the batches that are committed through this replica; it may be nil.

@@ -101,6 +101,22 @@ func (x *Exchange) Behind(node uint64) bool {
 	return p.known.behind
 }
 
+// Superseded tells the members that their node has acknowledged entries with another store. The group
+// that all others depend on has caught up by the time that is known.
+func (x *Exchange) Superseded() {
+	id := x.lineage.id.Load()
+	if id == nil || !x.lineage.outdated.CompareAndSwap(nil, new(time.Now())) {
+		return
+	}
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	for g, j := range x.members {
+		if g != id.First {
+			j.deliver(x.notice(msgStale, x.self))
+		}
+	}
+}
+
 // sign puts into h what is said of this node's store.
 func (x *Exchange) sign(h *head, to uint64) {
 	if id := x.lineage.id.Load(); id != nil {

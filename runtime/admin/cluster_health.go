@@ -28,7 +28,7 @@ func (s ClusterStatus) StopBlockers() []string {
 }
 
 // Warnings name what an operator has ordered and may have forgotten: a rehearsal, and drains.
-// They also name the data disks that are full, and the streams groups that are not ready.
+// They also name the data disks that are full, recent losses, and the streams groups that are not ready.
 func (s ClusterStatus) Warnings() (list []string) {
 	if s.Fence.Set() && !s.Fence.RefusesWrites() {
 		list = append(list, s.Fence.String())

@@ -4,7 +4,6 @@ package node
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -72,8 +71,7 @@ type environment struct {
 	store   *persistence.Store
 	tree    *supervise.Tree
 	started time.Time
-	// incarnation tells this process of the node from an earlier one.
-	incarnation uint64
+	incarnations
 }
 
 var _ admin.FullNode = (*Node)(nil)
@@ -135,7 +133,7 @@ func Open(o Options) (*Node, error) {
 	)
 	shrinkRegistry(system)
 	started := time.Now()
-	env := &environment{Options: o, store: store, started: started, incarnation: nextIncarnation(store, started, o.Log)}
+	env := &environment{Options: o, store: store, started: started, incarnations: nextIncarnation(store, started, o.Log)}
 	cluster := &membership{env: env, rehearsal: broker.IsRehearsal(store)}
 	sec := newSecurity(o.Config, o.Log, aclConfig, cluster)
 	abort := func(err error) (*Node, error) {
@@ -193,25 +191,6 @@ func (n *Node) AdminParts() admin.Parts {
 	})
 }
 
-var incarnationKey = persistence.NodeKey("incarnation")
-
-// nextIncarnation is the time, in nanoseconds, or more where the clock was set back:
-// of two processes of a node others take the one with the higher number.
-func nextIncarnation(store *persistence.Store, now time.Time, log *slog.Logger) uint64 {
-	next := uint64(now.UnixNano())
-	v, _, err := store.Get(incarnationKey)
-	if len(v) == 8 {
-		next = max(next, binary.BigEndian.Uint64(v)+1)
-	}
-	if err == nil {
-		err = store.Do(&persistence.Write{Sets: []persistence.KV{{Key: incarnationKey, Value: binary.BigEndian.AppendUint64(nil, next)}}})
-	}
-	if err != nil { // it matters only where the clock is set back
-		log.Warn("cannot store the node's incarnation number", "err", err)
-	}
-	return next
-}
-
 // Serve starts what serves topics, and returns when it does. A node of a cluster
 // waits for as many others as are needed, until ctx ends; Status says for whom.
 func (n *Node) Serve(ctx context.Context) error {
@@ -220,6 +199,7 @@ func (n *Node) Serve(ctx context.Context) error {
 			return err
 		}
 	}
+	n.env.saveIncarnation(n.env.store, n.env.Log)
 	n.cluster.waiting.Store(nil)
 	n.forClients.start()
 	n.background.start()
