@@ -17,14 +17,20 @@ import (
 // not ask that broker again, as the missing groups may turn up on one that has answered before.
 func ListGroups(ctx context.Context, client *kgo.Client, filter kmsg.ListGroupsRequest) (kadm.ListedGroups, error) {
 	listed := kadm.ListedGroups{}
-	metadata, err := kadm.NewClient(client).BrokerMetadata(ctx)
+	noTopics := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+	metadata, err := noTopics.RequestWith(ctx, client) // kadm's cache would keep a dead broker
 	if err != nil {
 		return listed, err
 	}
-	shards := task.Map(metadata.Brokers, func(broker kadm.BrokerDetail) kgo.ResponseShard {
+	shards := task.Map(metadata.Brokers, func(b kmsg.MetadataResponseBroker) kgo.ResponseShard {
 		req := filter // the client sets its version
-		resp, err := client.Broker(int(broker.NodeID)).RetriableRequest(ctx, &req)
-		return kgo.ResponseShard{Meta: broker, Req: &req, Resp: resp, Err: err}
+		broker := client.Broker(int(b.NodeID))
+		// Not RetriableRequest, which dials a dead broker until ctx ends. One repeat covers a closed idle connection.
+		resp, err := broker.Request(ctx, &req)
+		if kgo.IsRetryableBrokerErr(err) {
+			resp, err = broker.Request(ctx, &req)
+		}
+		return kgo.ResponseShard{Meta: kgo.BrokerMetadata{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack}, Req: &req, Resp: resp, Err: err}
 	})
 	var failed []kadm.ShardError
 	for _, shard := range shards {
