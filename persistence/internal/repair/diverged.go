@@ -54,7 +54,7 @@ func logNameIn(dd *datadir.Dir, path string, id uint32) (name string) {
 	if err != nil {
 		return ""
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }()
 	info, err := file.Stat()
 	if err != nil {
 		return ""
