@@ -22,6 +22,7 @@ var exemptions = map[string][]string{
 		"actors/sink/internal/file longestCall",
 		"actors/sink/internal/file openFiles",
 		"actors/source/internal/java defaultTimeout",
+		"runtime/admin withheldFor",
 		"runtime/internal/link purgeWait",
 		"runtime/internal/dlq deliverTimeout",
 		"runtime/internal/link syncTimeout",
@@ -50,6 +51,7 @@ var exemptions = map[string][]string{
 		"runtime/internal/tiering trimSlackMax",
 	},
 	"how long a past loss is shown, which changes nothing else": {
+		"actors/broker lossWarningLasts",
 		"actors/source/internal/journald gapReportTime",
 		"actors/source/internal/taildir lossReportTime",
 		"internal/stopreport reportTime",
