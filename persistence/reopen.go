@@ -10,7 +10,7 @@ import (
 
 // ReopenLog brings an offline log back once its disks are, as a restart would. It returns nil if the log is
 // online, and is cheap while a disk is away. The log may then end elsewhere than before, as after a crash:
-// its owner must read it anew, and use it for nothing else meanwhile.
+// its owner must reload it, and use it for nothing else meanwhile.
 func (s *Store) ReopenLog(l *Log) error {
 	if !l.index.Placement.MayResume() {
 		return l.Offline()

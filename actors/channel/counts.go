@@ -50,7 +50,8 @@ func (a *Actor) counts() Snapshot {
 	}
 	s.Capacity, s.ByteCapacity = a.Capacity, a.ByteCapacity
 	s.Bytes, s.MemoryBytes = int64(a.bytes), int64(a.memory)
-	if s.Waiting = len(a.waiting); s.Waiting > 0 {
+	s.Waiting = len(a.waiting)
+	if s.Waiting > 0 {
 		s.Full = a.waiting[0].since
 	}
 	return s

@@ -54,7 +54,7 @@ func Salvage(base *Image, batches iter.Seq2[record.Batch, error]) (*Image, error
 	}
 	image.Brokers = slices.Clone(image.Brokers)
 	for n := range image.Brokers {
-		image.Brokers[n].Sequence = 0 // a repaired store counts anew, and is no old copy for that
+		image.Brokers[n].Sequence = 0 // a repair restarts the count, which must not make the store look stale
 	}
 	return image, nil
 }

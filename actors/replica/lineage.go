@@ -60,7 +60,7 @@ type lineage struct {
 	id atomic.Pointer[Identity]
 	// aware: the members know that their store has less than it had.
 	aware atomic.Bool
-	// outdated is since when the store is known to be an old copy.
+	// outdated is since when the store is known to be an old copy, or superseded.
 	outdated    atomic.Pointer[time.Time]
 	peerStarted atomic.Bool
 }

@@ -103,7 +103,8 @@ func (h *diskHistory) work() {
 	h.snapshot()
 	harness.Must(h.t, h.node.Cmd.Process.Signal(syscall.SIGCONT))
 	h.change()
-	switch h.settled = true; h.rnd.IntN(3) {
+	h.settled = true
+	switch h.rnd.IntN(3) {
 	case 0:
 		h.t.Log("stop")
 		h.node.Stop()

@@ -95,7 +95,8 @@ func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result) (n 
 			o, replaced = places[0], places[1:]
 		}
 		if s.name == "broker-configs" && len(in.EarlierBrokerConfigs) > 0 {
-			if o.Value, err = mergeBrokerConfigs(append([]Origin{o}, in.EarlierBrokerConfigs...)); err != nil {
+			o.Value, err = mergeBrokerConfigs(append([]Origin{o}, in.EarlierBrokerConfigs...))
+			if err != nil {
 				return Node{}, nil, err
 			}
 		}

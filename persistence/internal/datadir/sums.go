@@ -79,11 +79,12 @@ func (dd *Dir) LastEnds() (all []Ended, err error) {
 	return all, nil
 }
 
-func (dd *Dir) sumFiles(skipMissing bool) (map[string]uint32, error) {
+// sumFiles skips a missing folder if it is checking, and follows one that is a link.
+func (dd *Dir) sumFiles(checking bool) (map[string]uint32, error) {
 	sums := map[string]uint32{}
 	sum := crc32.New(segment.Table)
 	for _, folder := range []string{"badger", "segments"} {
-		if _, err := os.Lstat(filepath.Join(dd.Path, folder)); skipMissing && os.IsNotExist(err) {
+		if _, err := os.Lstat(filepath.Join(dd.Path, folder)); checking && os.IsNotExist(err) {
 			continue
 		}
 		root := filepath.Join(dd.Path, folder)
@@ -113,7 +114,7 @@ func (dd *Dir) sumFiles(skipMissing bool) (map[string]uint32, error) {
 			return err
 		}
 		err := filepath.WalkDir(root, visit)
-		if _, notLink := os.Readlink(root); err == nil && notLink == nil && skipMissing { // it may have moved since the stop
+		if _, notLink := os.Readlink(root); err == nil && notLink == nil && checking { // it may have moved since the stop
 			err = filepath.WalkDir(root+"/", visit)
 		}
 		if err != nil {

@@ -55,6 +55,9 @@ func TestAStartUsesAndDeletesOnlyWhatAllDisksAgreeOn(t *testing.T) {
 	lostFile := func(e *evidence) { delete(e.contents.files[1], SegmentID{1, 2}) }
 	unlistable := func(e *evidence) { delete(e.contents.files, 1) }
 	later := func(e *evidence) { e.found[1].sequence = 101 }
+	unlisted := func(owner string) change {
+		return func(e *evidence) { e.registry, e.owner, e.contents = registry{}, owner, nil }
+	}
 	const olderThanB = "older than the data disk b"
 	for name, c := range map[string]struct {
 		changes []change
@@ -67,6 +70,9 @@ func TestAStartUsesAndDeletesOnlyWhatAllDisksAgreeOn(t *testing.T) {
 		"of another store":              {[]change{later, func(e *evidence) { e.found[1].marker.Registry = "x" }}, ""},
 		"without a checkpoint":          {[]change{later, func(e *evidence) { e.sequence = UnknownSequence }}, ""},
 		"overtaken while it was absent": {[]change{func(e *evidence) { e.registry.Disks[1].AbsentSince = 80 }}, olderThanB},
+		"from before the list":          {[]change{unlisted("o"), func(e *evidence) { e.found[1].marker.Owner = "o" }}, olderThanB},
+		"restored without a list":       {[]change{unlisted("restored"), func(e *evidence) { e.found[1].marker.Owner = "o" }}, ""},
+		"no owner is known":             {[]change{unlisted("")}, ""},
 		"absent, and unchanged":         {[]change{func(e *evidence) { e.registry.Disks[1].AbsentSince = 90 }}, ""},
 
 		"a later segment":          {[]change{file(2, 1, 4, 5), file(1, 1, 1, 5)}, olderThanB},

@@ -36,8 +36,8 @@ func inspect(path string) finding {
 
 func readFinding(path string) finding {
 	f := finding{path: path}
-	if f.err = readLine(filepath.Join(path, markerName), &f.marker); errors.Is(f.err, fs.ErrNotExist) {
-		f.err = nil
+	if err := readLine(filepath.Join(path, markerName), &f.marker); !errors.Is(err, fs.ErrNotExist) {
+		f.err = err
 	}
 	if _, err := os.Stat(filepath.Join(path, "witness")); err == nil {
 		f.err = errors.New("it is the main directory of a store")

@@ -17,7 +17,7 @@ type Void struct {
 	Why string
 }
 
-// LostInRepair is the Why of a void that once had records.
+// LostInRepair is the Why of a void that once had records, or must count as if it had.
 const LostInRepair = "permanently lost; accepted in a repair"
 
 // SkippedByRepair is the Why of the void with which a repair ends a log.

@@ -45,7 +45,8 @@ func (r *Repair) LoadDisks(dd *datadir.Dir, exists bool) (err error) {
 	if r == nil {
 		return dd.Disks.Load(exists, sequence)
 	}
-	if r.disks, err = dd.Disks.Salvage(sequence); err != nil || !r.disks.MainIsOlder {
+	r.disks, err = dd.Disks.Salvage(sequence)
+	if err != nil || !r.disks.MainIsOlder {
 		return err
 	}
 	r.behind = true

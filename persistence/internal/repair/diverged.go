@@ -4,25 +4,18 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
-	"github.com/sluicehq/sluice/persistence/internal/witness"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // refuseDiverged fails if an older main disk has run on without a data disk, and has given one of that
 // disk's gids to another log. A repair would mix the records of the two.
 func refuseDiverged(dd *datadir.Dir, found *disks.Salvage) error {
-	atLastStop, _ := dd.LastEnds() // the segments stand in for these two
-	since, _ := witness.NewNames(dd)
-	names := map[uint32]string{}
-	for _, e := range slices.Concat(atLastStop, since) {
-		names[e.GID] = e.Name
-	}
+	names := notedNames(dd)
 	return found.EachFile(func(disk string, id disks.SegmentID, path string) error {
 		if !logindex.Own(id.Number) {
 			return nil

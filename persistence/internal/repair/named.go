@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 	"github.com/sluicehq/sluice/persistence/internal/survey"
@@ -18,18 +19,24 @@ import (
 // metadataLog is of no use without its first batches, so it is never recovered by name.
 const metadataLog = "topic/00000000000000000000000000000001/0"
 
+// notedNames returns the names of the logs that the main directory knows without Badger or a segment, by gid.
+func notedNames(dd *datadir.Dir) map[uint32]string {
+	// The check has reported damage to these two files.
+	atLastStop, _ := dd.LastEnds()
+	since, _ := witness.NewNames(dd)
+	names := map[uint32]string{}
+	for _, e := range slices.Concat(atLastStop, since) {
+		names[e.GID] = e.Name
+	}
+	return names
+}
+
 // lostPartitions returns the names of the partitions that Badger has lost, by gid.
 func (r *Repair) lostPartitions() map[uint32]string {
 	if !r.behind {
 		return nil
 	}
-	// The check has reported damage to these two files.
-	atLastStop, _ := r.Dir.LastEnds()
-	since, _ := witness.NewNames(r.Dir)
-	names := map[uint32]string{}
-	for _, e := range slices.Concat(atLastStop, since) {
-		names[e.GID] = e.Name
-	}
+	names := notedNames(r.Dir)
 	newest := map[string]uint32{}
 	for gid, name := range names {
 		newest[name] = max(newest[name], gid)
