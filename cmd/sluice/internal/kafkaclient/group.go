@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -12,10 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
@@ -23,7 +20,7 @@ import (
 // PrintGroupList prints one row for each group in one of states, or in any state.
 func PrintGroupList(cmd *cobra.Command, broker *BrokerFlags, form string, states []string) error {
 	return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
-		listed, failed := listEveryGroup(ctx, cl, states)
+		listed, failed := ListGroups(ctx, cl, states...)
 		found := withLag(ctx, cl, cmd.ErrOrStderr(), listed)
 		var rows [][]string
 		for _, g := range found {
@@ -31,42 +28,6 @@ func PrintGroupList(cmd *cobra.Command, broker *BrokerFlags, form string, states
 		}
 		return errors.Join(cli.TableOrJSON(cmd.OutOrStdout(), form, found, "NAME STATE TYPE COORDINATOR LAG", rows), failed)
 	})
-}
-
-// ListedGroup is a group in a list, with its type: classic, consumer, share or
-// streams.
-type ListedGroup struct {
-	kadm.ListedGroup
-	Type string
-}
-
-// ListGroups lists groups of all types in these states, or in any. It asks for one
-// type after the other, as the answers do not tell it; a broker that has only
-// classic groups answers with them each time. What one broker does not tell hides
-// nothing of the others.
-func ListGroups(ctx context.Context, cl *kgo.Client, states ...string) ([]ListedGroup, error) {
-	return FromAllBrokers(ctx, func(ctx context.Context) ([]ListedGroup, error) { return listGroupsOnce(ctx, cl, states) })
-}
-
-func listGroupsOnce(ctx context.Context, cl *kgo.Client, states []string) ([]ListedGroup, error) {
-	found := map[string]ListedGroup{}
-	var failed error
-	for _, kind := range []string{"classic", "consumer", "share", "streams"} {
-		listed, err := coordwait.ListGroups(ctx, cl, kmsg.ListGroupsRequest{StatesFilter: states, TypesFilter: []string{kind}})
-		if err != nil {
-			failed = Refusal("list groups", err, "")
-		}
-		for name, g := range listed {
-			if _, ok := found[name]; !ok {
-				found[name] = ListedGroup{g, kind}
-			}
-		}
-	}
-	all := []ListedGroup{}
-	for _, name := range slices.Sorted(maps.Keys(found)) {
-		all = append(all, found[name])
-	}
-	return all, failed
 }
 
 // DeleteGroups deletes the named groups, or only their offsets for topic if it is set.

@@ -212,7 +212,7 @@ func PrintTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names []s
 		for i := range found {
 			addTier(ctx, client, &found[i])
 		}
-		if err := addScaling(ctx, c, found); err != nil {
+		if err := addScaling(ctx, client, cmd.ErrOrStderr(), found); err != nil {
 			return err
 		}
 		if form == "json" {

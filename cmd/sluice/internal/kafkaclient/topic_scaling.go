@@ -3,34 +3,44 @@ package kafkaclient
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/plural"
 )
 
 // addScaling says of topics that were scaled in order what waits, and for what.
-func addScaling(ctx context.Context, c *kadm.Client, to []TopicRow) error {
+func addScaling(ctx context.Context, client *kgo.Client, warn io.Writer, to []TopicRow) error {
+	c := kadm.NewClient(client)
 	all, err := c.DescribeTopicConfigs(ctx, TopicNames(to)...)
 	if err != nil {
 		return Refusal("describe configs", err, "")
 	}
+	groupOffsets := sync.OnceValue(func() kadm.FetchOffsetsResponses {
+		groups, err := ListGroups(ctx, client)
+		if err != nil { // a topic is described also while a coordinator is offline
+			_, _ = fmt.Fprintln(warn, "warning: more groups may wait for new partitions:", err)
+		}
+		var names []string
+		for _, g := range groups {
+			names = append(names, g.Group)
+		}
+		return c.FetchManyOffsets(ctx, names...)
+	})
 	for i := range to {
 		r, _ := all.On(to[i].Name, nil) // that it is there has been seen
 		at := slices.IndexFunc(r.Configs, func(one kadm.Config) bool { return one.Key == "scale.generations" })
 		if at < 0 {
 			continue
 		}
-		groups, err := FromAllBrokers(ctx, func(ctx context.Context) (kadm.ListedGroups, error) { return c.ListGroups(ctx) })
-		if err != nil {
-			return Refusal("list groups", err, "")
-		}
-		offsets := c.FetchManyOffsets(ctx, groups.Groups()...)
-		to[i].Scaling = scaling(to[i].Name, generationsOf(r.Configs[at].MaybeValue()), offsets)
+		to[i].Scaling = scaling(to[i].Name, generationsOf(r.Configs[at].MaybeValue()), groupOffsets())
 	}
 	return nil
 }
