@@ -13,40 +13,62 @@ import (
 
 // ListGroups asks each broker for the groups that match filter. With an error they may not be all.
 //
-// It differs from kadm's in two ways. It keeps the groups of an answer that has an error. And it does
-// not ask that broker again, as the missing groups may turn up on one that has answered before.
+// It differs from kadm's in two ways. It keeps the groups of an answer that has an error, as every
+// node's has while one coordinator is offline. And it does not ask that broker again, as the missing
+// groups may turn up on one that has answered before.
 func ListGroups(ctx context.Context, client *kgo.Client, filter kmsg.ListGroupsRequest) (kadm.ListedGroups, error) {
 	listed := kadm.ListedGroups{}
+	return listed, askEachBroker(ctx, client, func() kmsg.Request { return new(filter) }, func(broker int32, answer kmsg.Response) error {
+		resp := answer.(*kmsg.ListGroupsResponse)
+		for _, g := range resp.Groups {
+			listed[g.Group] = kadm.ListedGroup{Coordinator: broker, Group: g.Group, ProtocolType: g.ProtocolType, State: g.GroupState}
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+}
+
+// ListTransactions is ListGroups for the transactional ids in one of states, or in any.
+func ListTransactions(ctx context.Context, client *kgo.Client, states ...string) (kadm.ListedTransactions, error) {
+	filter := kmsg.NewListTransactionsRequest()
+	filter.StateFilters = states
+	listed := kadm.ListedTransactions{}
+	return listed, askEachBroker(ctx, client, func() kmsg.Request { return new(filter) }, func(broker int32, answer kmsg.Response) error {
+		resp := answer.(*kmsg.ListTransactionsResponse)
+		for _, t := range resp.TransactionStates {
+			listed[t.TransactionalID] = kadm.ListedTransaction{Coordinator: broker, TxnID: t.TransactionalID, ProducerID: t.ProducerID, State: t.TransactionState}
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+}
+
+// askEachBroker sends each broker a request of its own, since the client sets its version, and
+// hands the answers to add, one at a time. What fails at a broker is a *kadm.ShardErrors.
+func askEachBroker(ctx context.Context, client *kgo.Client, request func() kmsg.Request, add func(broker int32, answer kmsg.Response) error) error {
 	noTopics := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
 	metadata, err := noTopics.RequestWith(ctx, client) // kadm's cache would keep a dead broker
 	if err != nil {
-		return listed, err
+		return err
 	}
 	shards := task.Map(metadata.Brokers, func(b kmsg.MetadataResponseBroker) kgo.ResponseShard {
-		req := filter // the client sets its version
-		broker := client.Broker(int(b.NodeID))
+		req, broker := request(), client.Broker(int(b.NodeID))
 		// Not RetriableRequest, which dials a dead broker until ctx ends. One repeat covers a closed idle connection.
-		resp, err := broker.Request(ctx, &req)
+		resp, err := broker.Request(ctx, req)
 		if kgo.IsRetryableBrokerErr(err) {
-			resp, err = broker.Request(ctx, &req)
+			resp, err = broker.Request(ctx, req)
 		}
-		return kgo.ResponseShard{Meta: kgo.BrokerMetadata{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack}, Req: &req, Resp: resp, Err: err}
+		return kgo.ResponseShard{Meta: kgo.BrokerMetadata{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack}, Req: req, Resp: resp, Err: err}
 	})
 	var failed []kadm.ShardError
 	for _, shard := range shards {
 		if shard.Err == nil {
-			resp := shard.Resp.(*kmsg.ListGroupsResponse)
-			shard.Err = kerr.ErrorForCode(resp.ErrorCode)
-			for _, g := range resp.Groups {
-				listed[g.Group] = kadm.ListedGroup{Coordinator: shard.Meta.NodeID, Group: g.Group, ProtocolType: g.ProtocolType, State: g.GroupState}
-			}
+			shard.Err = add(shard.Meta.NodeID, shard.Resp)
 		}
 		if shard.Err != nil {
 			failed = append(failed, kadm.ShardError{Req: shard.Req, Err: shard.Err, Broker: shard.Meta})
 		}
 	}
 	if len(failed) > 0 {
-		return listed, &kadm.ShardErrors{Name: kmsg.ListGroups.Name(), AllFailed: len(failed) == len(shards), Errs: failed}
+		return &kadm.ShardErrors{Name: kmsg.NameForKey(failed[0].Req.Key()), AllFailed: len(failed) == len(shards), Errs: failed}
 	}
-	return listed, nil
+	return nil
 }

@@ -13,8 +13,8 @@ import (
 
 // ListTransactions (66), versions 0 to 2: the transactional ids that this node
 // coordinates, by state, producer, age (from version 1) and name (from version
-// 2). While a coordinator here reads its log, or one of any node is missing, the
-// whole answer says so.
+// 2). While a coordinator here reads its log the whole answer says so. While one of
+// any node is missing, the answer has an error besides the ids that are known.
 func (h *txnHandler) listTransactions(r *request) {
 	req := r.body.(*kmsg.ListTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
@@ -24,7 +24,7 @@ func (h *txnHandler) listTransactions(r *request) {
 		return
 	}
 	refs, missing := h.coordination.TxnsToList()
-	if len(refs) == 0 || missing != 0 {
+	if len(refs) == 0 {
 		resp.ErrorCode = missing
 		resp.UnknownStateFilters = txn.UnknownStates(req.StateFilters)
 		r.answer(resp)
@@ -34,6 +34,8 @@ func (h *txnHandler) listTransactions(r *request) {
 	answered := countdown(len(refs), func() {
 		if resp.ErrorCode != 0 {
 			resp.TransactionStates = nil
+		} else {
+			resp.ErrorCode = missing
 		}
 		r.answer(resp)
 	})

@@ -33,7 +33,7 @@ func (c *cluster) groups(ctx context.Context, states ...string) (kadm.ListedGrou
 func (c *cluster) transactions(ctx context.Context, states ...string) (kadm.ListedTransactions, error) {
 	all := kadm.ListedTransactions{}
 	return all, c.listWhole(ctx, coordinated.TransactionsTopic, func() error {
-		listed, err := c.admin.ListTransactions(ctx, nil, states)
+		listed, err := coordwait.ListTransactions(ctx, c.Client, states...)
 		maps.Copy(all, listed)
 		return err
 	})

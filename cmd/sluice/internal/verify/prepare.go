@@ -11,9 +11,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -141,8 +143,7 @@ func otherRecords(ctx context.Context, t *topic, s snapshot) (why string) {
 func consumers(ctx context.Context, t *topic) (why string) {
 	ctx, cancel := context.WithTimeout(ctx, requestMax)
 	defer cancel()
-	admin := kadm.NewClient(t.client)
-	listed, _ := admin.ListGroups(ctx) // a partial list is better than none
+	listed, _ := coordwait.ListGroups(ctx, t.client, kmsg.ListGroupsRequest{}) // a partial list is better than none
 	var active []string
 	for name, g := range listed {
 		if g.State != "Empty" {
