@@ -19,7 +19,7 @@ import (
 // input as consumed whose results only that partition has.
 const offlineWaitMin, offlineWaitMax = 10 * time.Second, time.Minute
 
-// outages knows since when partitions have had no leader that answers. It outlives the rounds, so
+// outages knows since when partitions have been offline. It outlives the rounds, so
 // that only one of them waits. It is safe for concurrent use.
 type outages struct {
 	wait time.Duration
@@ -46,6 +46,16 @@ func (o *outages) step(at place, led bool, now time.Time) (offline bool) {
 		offline = now.Sub(since) >= o.wait
 	}
 	return offline
+}
+
+// silentLeader tells the partitions that have a leader on a node that is not among those that answered.
+// They take records, unlike one that an answering leader leaves out because it waits for the tier.
+func (e *env) silentLeader(answered map[int32]PeerReport) func(partition.ID) bool {
+	return func(name partition.ID) bool {
+		node, _, led := e.Broker().Leaders.Leader(name)
+		_, answers := answered[node]
+		return led && !answers
+	}
 }
 
 func offlineAt(at place, name partition.ID) catalog.Offline {

@@ -197,9 +197,14 @@ func (e *env) allNodes(ctx context.Context, agrees func(PeerReport) bool) bool {
 
 // askLeaders returns the reports of the partitions whose leaders answer.
 func (e *env) askLeaders(ctx context.Context, q PeerRequest) map[place]leaderReport {
-	leaders := map[place]leaderReport{}
 	reports, _ := e.askAll(ctx, reportTimeout, q)
-	for _, node := range reports {
+	return leaderReports(reports)
+}
+
+// leaderReports keeps the report of the latest leader of each partition.
+func leaderReports(nodes map[int32]PeerReport) map[place]leaderReport {
+	leaders := map[place]leaderReport{}
+	for _, node := range nodes {
 		for _, r := range node.Leaders {
 			if r.Epoch >= leaders[r.place].Epoch {
 				leaders[r.place] = r

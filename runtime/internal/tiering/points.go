@@ -134,8 +134,10 @@ func (p *points) make(ctx context.Context, how effort) error {
 		if p.publisher.retired.Load() || now.BackedUp() != found.backup {
 			return controller.ErrNotController
 		}
-		topics, reports := now.settledTopics(), e.askLeaders(ctx, PeerRequest{Report: true, Final: r.final, Demands: v.demands})
-		v = r.step(topics, found.backup, reports, time.Now())
+		topics := now.settledTopics()
+		nodes, _ := e.askAll(ctx, reportTimeout, PeerRequest{Report: true, Final: r.final, Demands: v.demands})
+		reports := leaderReports(nodes)
+		v = r.step(topics, found.backup, reports, e.silentLeader(nodes), time.Now())
 		found.highWatermarks = highWatermarks(topics, reports)
 		p.wait(v.waitsFor)
 		if !v.stuck {

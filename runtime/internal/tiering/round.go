@@ -98,7 +98,8 @@ func (v *verdict) wait(stuck bool, format string, args ...any) {
 }
 
 // step takes the present topics and the reports of their leaders. backup says that all topics count.
-func (r *round) step(topics []controller.TopicSpec, backup bool, reports map[place]leaderReport, now time.Time) (v verdict) {
+// A partition whose leader is silent is not offline: the round waits for it, however long.
+func (r *round) step(topics []controller.TopicSpec, backup bool, reports map[place]leaderReport, silent func(partition.ID) bool, now time.Time) (v verdict) {
 	second := !r.secondAt.IsZero()
 	if second && (r.final || r.uncoordinated) && now.Sub(r.secondAt) >= markerWait {
 		r.cut.Committing = false
@@ -111,7 +112,7 @@ func (r *round) step(topics []controller.TopicSpec, backup bool, reports map[pla
 			if r.targets[at] == nil && !r.listed && (led || needed) {
 				r.targets[at] = &target{}
 			}
-			offline := r.outages.step(at, led || !needed, now)
+			offline := r.outages.step(at, led || !needed || silent(name), now)
 			switch goal := r.targets[at]; {
 			case goal == nil || goal.reached || goal.offline:
 			case offline:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/tiering/catalog"
@@ -18,6 +19,7 @@ type leaders struct {
 	round
 	topics  []controller.TopicSpec
 	reports map[string]*leaderReport
+	silent  string // the topic whose leader does not answer
 }
 
 func newLeaders(names ...string) *leaders {
@@ -36,7 +38,7 @@ func (l *leaders) next(after time.Duration) string {
 	for _, r := range l.reports {
 		reports[r.place] = *r
 	}
-	v := l.step(l.topics, true, reports, noon.Add(after))
+	v := l.step(l.topics, true, reports, func(id partition.ID) bool { return id.Topic == l.silent }, noon.Add(after))
 	if v.done {
 		return "done"
 	}
@@ -134,6 +136,16 @@ func TestAPointGoesOnWithoutAPartitionThatStaysOffline(t *testing.T) {
 	again()
 	l.next(2 * time.Hour)
 	want(t, "a later round does not wait again", l.next(2*time.Hour), "done")
+}
+
+func TestAPointWaitsForAPartitionThatTakesRecordsButIsNotUploaded(t *testing.T) {
+	l := newLeaders("a")
+	delete(l.reports, "a")
+	l.silent = "a" // as on a node that was started without --tier
+	l.next(0)
+	want(t, "a day later", l.next(24*time.Hour), "a-0 has no leader that answers")
+	l.silent = ""
+	want(t, "its outage begins only now", l.next(25*time.Hour), "a-0 has no leader that answers")
 }
 
 func TestAPointDoesNotWaitForATransactionWithoutACoordinator(t *testing.T) {
