@@ -11,6 +11,10 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
+// LeftOutError is a balance that has made the moves it could, but is incomplete for a reason other
+// than a disk: a node is down or drained, say, or a reassignment is stuck.
+type LeftOutError struct{ error }
+
 // awaitBalance waits for the moves that were started, and balances again until nothing moves:
 // a pass leaves out partitions that are being moved, and those for which there is no space yet.
 // A stuck move delays no pass. It is waited for last, and only if this balance started it.
@@ -40,8 +44,8 @@ func awaitBalance(cmd *cobra.Command, c *admin.Client, wait time.Duration, start
 		}
 		if len(started) == 0 && !slices.ContainsFunc(last.Moves, isOwn) {
 			if len(last.Moves) > 0 {
-				return moved, fmt.Errorf("balance: incomplete after %s moved: partitions with another reassignment are left out%s",
-					plural.Count(moved, "partition"), unfinished(last))
+				return moved, LeftOutError{fmt.Errorf("balance: incomplete after %s moved: partitions with another reassignment are left out%s",
+					plural.Count(moved, "partition"), unfinished(last))}
 			}
 			return moved, nil
 		}
@@ -58,9 +62,9 @@ func leftOutNode(nodes []admin.ClusterNode) error {
 		switch {
 		case n.State == "gone" || n.ControllerOnly || n.Leaving && n.Replicas == 0:
 		case n.State == "fenced" || !n.Reached:
-			return fmt.Errorf("node %s is down, so it and its partitions are left out; bring it back or remove it, and balance again", n.Name)
+			return LeftOutError{fmt.Errorf("node %s is down, so it and its partitions are left out; bring it back or remove it, and balance again", n.Name)}
 		case n.State == "draining" && n.Replicas > 0:
-			return fmt.Errorf("node %s is draining, so it and its partitions are left out; bring it back or remove it, and balance again", n.Name)
+			return LeftOutError{fmt.Errorf("node %s is draining, so it and its partitions are left out; bring it back or remove it, and balance again", n.Name)}
 		case n.State == "alive" && n.DiskFull != nil:
 			return fmt.Errorf("node %s was left out because its disk is full: %s", n.Name, n.DiskFull)
 		}

@@ -105,7 +105,11 @@ func Balance(cmd *cobra.Command, c *admin.Client, f BalanceFlags, done string) e
 	}
 	moved := plural.Count(status.Moved, "partition")
 	if status.State != admin.BalanceDone {
-		return fmt.Errorf("balance: %s after %s moved: %s", status.State, moved, status.Reason)
+		err := fmt.Errorf("balance: %s after %s moved: %s", status.State, moved, status.Reason)
+		if status.State == admin.BalanceIncomplete && started.Plan != nil && started.Plan.Obstacle == "" {
+			return LeftOutError{err}
+		}
+		return err
 	}
 	// A balance is complete without an empty node that is cordoned or drained; the addition of that node is not.
 	if i := slices.IndexFunc(status.Warnings, func(w string) bool { return strings.HasPrefix(w, "node "+f.added+" ") }); i >= 0 {

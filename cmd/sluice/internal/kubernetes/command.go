@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,7 +13,9 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/users"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // balanceWait is as long as the chart lets a hook run.
@@ -160,9 +163,20 @@ func newSettle() *cobra.Command {
 		if err != nil || !hasNewNode(status) {
 			return err
 		}
-		return cluster.Balance(cmd, c, cluster.BalanceFlags{Form: "table", Wait: balanceWait}, "balanced")
+		return rebalance(cmd, c)
 	})
 	return cmd
+}
+
+// rebalance only warns of nodes that are left out. To fail would skip the release's users, ACLs and
+// topologies, and block every upgrade and rollback while one node is down or cordoned.
+func rebalance(cmd *cobra.Command, c *admin.Client) error {
+	err := cluster.Balance(cmd, c, cluster.BalanceFlags{Form: "table", Wait: balanceWait}, "balanced")
+	if _, leftOut := errors.AsType[cluster.LeftOutError](err); !leftOut {
+		return err
+	}
+	_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s\nwarning: the release goes on; run sluice cluster balance later\n", terminal.Escape(err.Error()))
+	return nil
 }
 
 func newUsers() *cobra.Command {
