@@ -36,20 +36,34 @@ func (r *recovery) resolveUnknownMembers(image *controller.Image) error {
 }
 
 // markEmptyLogs has the only replicas of which a repair has left nothing refilled from the tier.
+// They include those that are being moved.
 func (r *recovery) markEmptyLogs(image *controller.Image) error {
-	for name, alone := range r.onlyHere(image) {
-		if log := r.env.Store.FindLog(name); !alone || log != nil && log.Next() > 0 {
-			continue
-		}
-		log, err := r.env.Store.OpenLog(name, persistence.LogOptions{Raft: true})
-		if err == nil {
-			err = r.env.Store.Do(partition.MarkRepaired(log))
-		}
-		if err != nil {
-			return err
+	for _, t := range image.Topics() {
+		for n := range t.Partitions {
+			name, alone := partition.LogName(t.ID, int32(n)), slices.Equal(t.Partitions[n].Replicas, []int32{r.env.Node()})
+			if log := r.env.Store.FindLog(name); !alone || log != nil && log.Next() > 0 {
+				continue
+			}
+			log, err := r.env.Store.OpenLog(name, persistence.LogOptions{Raft: true})
+			if err == nil {
+				err = r.env.Store.Do(partition.MarkRepaired(log))
+			}
+			if err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// emptiedByRepair reports that log, which may be nil, is the only replica of p, and that a repair
+// has left nothing of it. The operator has accepted that loss with the repair.
+func emptiedByRepair(self int32, p *controller.Partition, log *persistence.Log) bool {
+	if log == nil || log.LastEntry().Index > 0 || !slices.Equal(p.Replicas, []int32{self}) {
+		return false
+	}
+	marked, err := partition.MarkedRepaired(log)
+	return marked && err == nil // else it stays offline, which loses nothing
 }
 
 // onlyHere says, by the name of its log, whether this node has a partition's only replica.

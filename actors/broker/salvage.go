@@ -100,8 +100,9 @@ func (h *heldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeov
 		} else if _, _, led := h.leaders.Leader(id); !led {
 			next = decide(h.env.Node(), p, nodes, i)
 		}
-		if next.why == missing && slices.Equal(p.Replicas, []int32{h.env.Node()}) && inStore(image, at.topic) && allEmpty(nodes, i) {
-			next = heldLog{takeOver, "it is refilled from the tier"}
+		if next.why == missing && slices.Equal(p.Replicas, []int32{h.env.Node()}) {
+			repaired := emptiedByRepair(h.env.Node(), p, h.env.Store.FindLog(at.logName()))
+			next = decideOnlyReplica(allEmpty(nodes, i), inStore(image, at.topic), repaired)
 		}
 		switch {
 		case next == held[at]:
@@ -119,6 +120,18 @@ func (h *heldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeov
 		}
 		h.mu.Unlock()
 	}
+}
+
+// decideOnlyReplica says what becomes of an only replica of which no node has a complete copy. It
+// needs no operator only if no node has a part of it either.
+func decideOnlyReplica(allEmpty, inTier, repaired bool) heldLog {
+	switch {
+	case allEmpty && inTier:
+		return heldLog{takeOver, "it is refilled from the tier"}
+	case allEmpty && repaired:
+		return heldLog{takeOver, "it starts empty, as the repair has reported"}
+	}
+	return heldLog{why: missing}
 }
 
 // allEmpty reports that every node has answered, and has no entry of log i.

@@ -48,3 +48,19 @@ func TestWhatBecomesOfAHeldLog(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatBecomesOfALostOnlyReplica(t *testing.T) {
+	for name, c := range map[string]struct {
+		allEmpty, inTier, repaired bool
+		want                       verdict
+	}{
+		"the tier has it":              {true, true, false, takeOver},
+		"a repair accepted the loss":   {true, false, true, takeOver},
+		"nobody has accepted the loss": {true, false, false, undecided},
+		"another node has a part":      {false, true, true, undecided},
+	} {
+		if got := decideOnlyReplica(c.allEmpty, c.inTier, c.repaired); got.verdict != c.want {
+			t.Errorf("%s: got %v, want the verdict %d", name, got, c.want)
+		}
+	}
+}

@@ -30,9 +30,15 @@ func MarkRepaired(log *persistence.Log) *persistence.Write {
 	return &persistence.Write{Sets: []persistence.KV{{Key: repairMarkKey(log), Value: []byte{1}}}}
 }
 
+// MarkedRepaired reports whether log still has the mark of MarkRepaired.
+func MarkedRepaired(log *persistence.Log) (bool, error) {
+	_, marked, err := log.Get(repairMarkKey(log))
+	return marked, err
+}
+
 // loadRepairMark runs before the replica is opened.
 func (a *Actor) loadRepairMark(log *persistence.Log) error {
-	_, marked, err := log.Get(repairMarkKey(log))
+	marked, err := MarkedRepaired(log)
 	if err != nil {
 		return err
 	}
