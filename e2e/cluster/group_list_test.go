@@ -39,12 +39,35 @@ func loseCoordinators(t *testing.T, c *harness.Cluster, topics ...string) (lost 
 			if len(withoutQuorum(details["orders"], lost)) == 0 && !slices.ContainsFunc(topics, unfit) {
 				first.Kill()
 				second.Kill()
+				for _, topic := range topics {
+					for _, m := range c.Others(lost...) {
+						awaitElections(t, m, topic, withoutQuorum(details[topic], lost))
+					}
+				}
 				return lost
 			}
 		}
 	}
 	t.Fatalf("no two nodes have some of the coordinators: %v", details)
 	return nil
+}
+
+// awaitElections waits until m leads none of the offline partitions, which it may for a moment
+// yet, and knows the leaders of the others.
+func awaitElections(t *testing.T, m *harness.Member, topic string, offline []int32) {
+	t.Helper()
+	client := harness.NewClient(t, kgo.SeedBrokers(m.Kafka))
+	request := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+	unsettled := func(p kmsg.MetadataResponseTopicPartition) bool {
+		if slices.Contains(offline, p.Partition) {
+			return p.Leader == int32(m.Number)
+		}
+		return p.Leader < 0
+	}
+	harness.Until(t, "the elections are over on "+m.Name(), func() bool {
+		answer, err := request.RequestWith(t.Context(), client.SeedBrokers()[0])
+		return err == nil && !slices.ContainsFunc(answer.Topics[0].Partitions, unsettled)
+	})
 }
 
 // withoutQuorum returns the partitions that have both lost nodes among their three replicas.

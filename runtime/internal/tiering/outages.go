@@ -70,11 +70,18 @@ func (p *points) offlineCoordinators(topic string) (list []catalog.Offline) {
 	}
 	for index := range int32(len(t.Partitions)) {
 		at, name := place{t.ID, index}, partition.ID{Topic: topic, Index: index}
-		if _, _, led := p.publisher.Broker().Leaders.Leader(name); p.outages.step(at, led, time.Now()) {
+		_, _, inSync, led := p.publisher.Broker().Leaders.Leadership(name)
+		if p.outages.step(at, led && hasQuorum(inSync, t.Partitions[index].Replicas), time.Now()) {
 			list = append(list, offlineAt(at, name))
 		}
 	}
 	return list
+}
+
+// hasQuorum judges the last known leader by its ISR, nil if that is unknown: one that steps down
+// without a successor tells no other node.
+func hasQuorum(inSync, replicas []int32) bool {
+	return inSync == nil || 2*len(inSync) > len(replicas)
 }
 
 // keepOffline completes the new point of next with what last has of the partitions that are offline.

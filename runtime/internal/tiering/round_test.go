@@ -148,6 +148,14 @@ func TestAPointWaitsForAPartitionThatTakesRecordsButIsNotUploaded(t *testing.T) 
 	want(t, "its outage begins only now", l.next(25*time.Hour), "a-0 has no leader that answers")
 }
 
+func TestACoordinatorThatIsAloneInItsISRIsOffline(t *testing.T) {
+	three := []int32{1, 2, 3}
+	want(t, "one of three", hasQuorum([]int32{1}, three), false)
+	want(t, "two of three", hasQuorum([]int32{1, 3}, three), true)
+	want(t, "one of one", hasQuorum([]int32{1}, []int32{1}), true)
+	want(t, "it has yet to tell", hasQuorum(nil, three), true)
+}
+
 func TestAPointDoesNotWaitForATransactionWithoutACoordinator(t *testing.T) {
 	l := newLeaders("a")
 	l.uncoordinated, l.reports["a"].Stable, l.reports["a"].Stored = true, 4, 10
