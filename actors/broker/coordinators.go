@@ -120,16 +120,20 @@ func (c *coordinators[R]) here() (list []R) {
 }
 
 // listed is here for a list that clients join from all nodes. It fails, with those coordinators all the
-// same, while a partition has none on any node: no answer would have its part, or say so.
+// same, while a partition has none on any node: no answer would have its part, or say so. One that is
+// loading here comes first: a client can see the missing leaders in the metadata, but not that.
 func (c *coordinators[R]) listed() (list []R, err error) {
 	t, there := c.catalog.image().Topic(c.topic.Name)
 	if !there {
 		return nil, nil
 	}
 	for index := range t.Partitions {
+		_, _, led := c.leaders.Leader(partition.ID{Topic: t.Name, Index: int32(index)})
 		switch ref, missing := c.at(int32(index)); {
 		case missing == nil:
 			list = append(list, ref)
+		case !led:
+			err = cmp.Or(err, ErrNoCoordinator)
 		case !errors.Is(missing, ErrNotCoordinator):
 			err = missing
 		}

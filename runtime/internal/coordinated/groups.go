@@ -43,6 +43,11 @@ func Groups(ctx context.Context, client *kgo.Client) (groups []Group, err error)
 	if err != nil {
 		return nil, fmt.Errorf("list groups: %w", err)
 	}
+	return withOffsets(ctx, client, listed)
+}
+
+// withOffsets returns those of the listed groups that have offsets.
+func withOffsets(ctx context.Context, client *kgo.Client, listed kadm.ListedGroups) (groups []Group, err error) {
 	for _, l := range listed.Sorted() {
 		groups = append(groups, Group{Name: l.Group, Share: l.ProtocolType == "share"})
 	}

@@ -2,26 +2,37 @@ package coordinated
 
 import (
 	"context"
-	"slices"
+	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/coordwait"
 )
 
-// ReachableGroups is Groups while a coordinator is offline: it leaves out the groups that it cannot read.
-func ReachableGroups(ctx context.Context, client *kgo.Client) (groups []Group) {
-	listed, _ := coordwait.ListGroups(ctx, client, kmsg.ListGroupsRequest{}) // with an error, those of the other coordinators
-	for _, l := range listed.Sorted() {
-		groups = append(groups, Group{Name: l.Group, Share: l.ProtocolType == "share"})
+// ReachableGroups is Groups while some partitions of OffsetsTopic are offline. It leaves out only their groups.
+func ReachableGroups(ctx context.Context, client *kgo.Client, offline []int32) ([]Group, error) {
+	var listed kadm.ListedGroups
+	err := coordwait.ListAllBut(ctx, client, OffsetsTopic, offline, func() (err error) {
+		listed, err = coordwait.ListGroups(ctx, client, kmsg.ListGroupsRequest{})
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list groups: %w", err)
 	}
-	groups, _ = FetchAll(ctx, client, groups) // likewise
-	return slices.DeleteFunc(groups, func(g Group) bool { return len(g.Offsets) == 0 })
+	return withOffsets(ctx, client, listed)
 }
 
-// ReachableTransactionalIDs is TransactionalIDs while a coordinator is offline: it leaves out that one's.
-func ReachableTransactionalIDs(ctx context.Context, client *kgo.Client) []string {
-	listed, _ := coordwait.ListTransactions(ctx, client) // with an error, those of the other coordinators
-	return listed.TransactionalIDs()
+// ReachableTransactionalIDs is ReachableGroups for TransactionalIDs and TransactionsTopic.
+func ReachableTransactionalIDs(ctx context.Context, client *kgo.Client, offline []int32) (ids []string, err error) {
+	err = coordwait.ListAllBut(ctx, client, TransactionsTopic, offline, func() error {
+		listed, err := coordwait.ListTransactions(ctx, client)
+		ids = listed.TransactionalIDs()
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list transactional ids: %w", err)
+	}
+	return ids, nil
 }

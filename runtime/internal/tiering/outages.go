@@ -78,6 +78,16 @@ func (p *points) offlineCoordinators(topic string) (list []catalog.Offline) {
 	return list
 }
 
+// offlineIndexes returns the partitions of topic in list.
+func offlineIndexes(list []catalog.Offline, topic string) (indexes []int32) {
+	for _, o := range list {
+		if o.TopicName() == topic {
+			indexes = append(indexes, o.Index)
+		}
+	}
+	return indexes
+}
+
 // hasQuorum judges the last known leader by its ISR, nil if that is unknown: one that steps down
 // without a successor tells no other node.
 func hasQuorum(inSync, replicas []int32) bool {

@@ -199,7 +199,7 @@ func (e *env) readCoordinators(ctx context.Context, how effort, found *sample, p
 		defer client.Close()
 		var groups []coordinated.Group
 		if point.Lacks(coordinated.OffsetsTopic) {
-			groups = coordinated.ReachableGroups(ctx, client)
+			groups, err = coordinated.ReachableGroups(ctx, client, offlineIndexes(point.Offline, coordinated.OffsetsTopic))
 		} else {
 			groups, err = coordinated.Groups(ctx, client)
 		}
@@ -210,7 +210,7 @@ func (e *env) readCoordinators(ctx context.Context, how effort, found *sample, p
 		switch {
 		case err != nil || !found.backup:
 		case point.Lacks(coordinated.TransactionsTopic):
-			point.TransactionalIDs = coordinated.ReachableTransactionalIDs(ctx, client)
+			point.TransactionalIDs, err = coordinated.ReachableTransactionalIDs(ctx, client, offlineIndexes(point.Offline, coordinated.TransactionsTopic))
 		default:
 			point.TransactionalIDs, err = coordinated.TransactionalIDs(ctx, client)
 		}
