@@ -52,6 +52,7 @@ type diskHistory struct {
 	// settled says that the last run's disks have recorded all that it acknowledged. After a kill under
 	// load, nothing tells a copy that lacks the last moments from a crash.
 	settled bool
+	swapped bool // the data disks were, at the last start with the right ones
 }
 
 func newDiskHistory(t *testing.T, seed uint64, outcomes map[string]int) *diskHistory {
@@ -85,7 +86,7 @@ func (h *diskHistory) chance(in int) bool { return h.rnd.IntN(in) == 0 }
 
 func (h *diskHistory) startRight() {
 	disks := h.right
-	if h.chance(4) {
+	if h.swapped = h.chance(4); h.swapped {
 		h.t.Log("the data disks are swapped")
 		disks[1], disks[2] = disks[2], disks[1]
 	}
@@ -251,9 +252,7 @@ func (h *diskHistory) checkRun(kinds [3]diskKind, disks [3]string) {
 	}
 	onlyMissing := !slices.ContainsFunc(kinds[1:], func(kind diskKind) bool { return kind != rightDisk && kind != missingDisk })
 	if offline && onlyMissing && h.chance(2) {
-		h.t.Log("the missing disks are mounted late")
-		disks[1], disks[2] = h.right[1], h.right[2]
-		h.mount(disks)
+		h.mountLate(disks[0], kinds[1] == kinds[2])
 		h.awaitHealthy()
 		h.mustServeAll()
 		h.write(10)
@@ -266,6 +265,26 @@ func (h *diskHistory) checkRun(kinds [3]diskKind, disks [3]string) {
 		h.node.Kill()
 	}
 	h.settled = h.settled || !offline && !slices.Contains(kinds[1:], readOnlyDisk)
+}
+
+// mountLate brings the right data disks. A node that has started without either expects each at the
+// path of its last run, and must say so until it is there.
+func (h *diskHistory) mountLate(main string, bothMissing bool) {
+	h.t.Log("the missing disks are mounted late")
+	h.mount([3]string{main, h.right[1], h.right[2]})
+	if !bothMissing || !h.swapped {
+		return
+	}
+	misplaced := false
+	harness.Until(h.t, "the disks are back, or the node says why not", func() bool {
+		out, errs, code := harness.Call(h.t, "cluster", "health", "--server", h.bay(0))
+		misplaced = strings.Contains(out+errs, "another of the node's disks is mounted here")
+		return code == 0 || misplaced
+	})
+	if misplaced {
+		h.t.Log("each is mounted at the path of its last run")
+		h.mount([3]string{main, h.right[2], h.right[1]})
+	}
 }
 
 // awaitProbes waits until each data disk that works has been probed for over a second. By then the index

@@ -79,7 +79,7 @@ func (d *Disk) recognize(verdict decision) error {
 	case m.err != nil:
 		return m.err
 	case m.known && m.Number != d.Number:
-		return errors.New("another of the node's disks is mounted here; restart the node")
+		return errors.New("another of the node's disks is mounted here; mount each at the path of its last run, or restart the node")
 	case !m.known && d.isRegistered():
 		return errReplaced
 	}
