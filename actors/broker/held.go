@@ -21,7 +21,8 @@ import (
 //   - The partition can elect a leader without it. The replica starts, or the log is deleted.
 //   - It cannot, and a node has a complete log. The node with the longest takes over: it
 //     becomes the only replica, and then moves the partition to where it belongs.
-//   - No node has a complete log. The partition stays offline until an operator accepts that.
+//   - No node has a complete log. The partition stays offline until an operator accepts that. An
+//     only replica of which nothing is left need not wait if the tier has it, or after a repair.
 
 // heldLogs are the logs that this node holds back. The reconciler acts on them, and
 // broker/salvage decides. mu guards the fields below it, and is not held during I/O. Logs are

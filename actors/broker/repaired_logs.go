@@ -18,12 +18,14 @@ import (
 // keeps those that are a partition's only replica, and deletes the others. In a cluster it also
 // deletes empty ones, since a recreated log is refilled from the tier.
 func (r *recovery) resolveUnknownMembers(image *controller.Image) error {
-	onlyHere := r.onlyHere(image)
+	partitions := partitionsByLog(image)
 	for _, log := range r.env.Store.RaftLogs() {
+		p := partitions[log.Name()]
+		onlyHere := p != nil && slices.Equal(p.Nodes(), []int32{r.env.Node()})
 		why, err := log.Unclean()
 		switch {
 		case why != repaired.UnknownMembers:
-		case onlyHere[log.Name()] && (r.env.Exchange == nil || mayHaveRecords(log)):
+		case onlyHere && (r.env.Exchange == nil || mayHaveRecords(log)):
 			err = r.makeOnlyVoter(log)
 		default:
 			err = r.env.Store.DeleteLog(log.Name())
@@ -35,22 +37,20 @@ func (r *recovery) resolveUnknownMembers(image *controller.Image) error {
 	return nil
 }
 
-// markEmptyLogs has the only replicas of which a repair has left nothing refilled from the tier.
-// They include those that are being moved.
+// markEmptyLogs marks the only replicas of which a repair has left nothing, also those that are
+// being moved. They are refilled from the tier, or else start empty.
 func (r *recovery) markEmptyLogs(image *controller.Image) error {
-	for _, t := range image.Topics() {
-		for n := range t.Partitions {
-			name, alone := partition.LogName(t.ID, int32(n)), slices.Equal(t.Partitions[n].Replicas, []int32{r.env.Node()})
-			if log := r.env.Store.FindLog(name); !alone || log != nil && log.Next() > 0 {
-				continue
-			}
-			log, err := r.env.Store.OpenLog(name, persistence.LogOptions{Raft: true})
-			if err == nil {
-				err = r.env.Store.Do(partition.MarkRepaired(log))
-			}
-			if err != nil {
-				return err
-			}
+	for name, p := range partitionsByLog(image) {
+		alone := slices.Equal(p.Replicas, []int32{r.env.Node()})
+		if log := r.env.Store.FindLog(name); !alone || log != nil && log.Next() > 0 {
+			continue
+		}
+		log, err := r.env.Store.OpenLog(name, persistence.LogOptions{Raft: true})
+		if err == nil {
+			err = r.env.Store.Do(partition.MarkRepaired(log))
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -66,15 +66,14 @@ func emptiedByRepair(self int32, p *controller.Partition, log *persistence.Log) 
 	return marked && err == nil // else it stays offline, which loses nothing
 }
 
-// onlyHere says, by the name of its log, whether this node has a partition's only replica.
-func (r *recovery) onlyHere(image *controller.Image) map[string]bool {
-	alone := map[string]bool{}
+func partitionsByLog(image *controller.Image) map[string]*controller.Partition {
+	all := map[string]*controller.Partition{}
 	for _, t := range image.Topics() {
 		for n := range t.Partitions {
-			alone[partition.LogName(t.ID, int32(n))] = slices.Equal(t.Partitions[n].Nodes(), []int32{r.env.Node()})
+			all[partition.LogName(t.ID, int32(n))] = &t.Partitions[n]
 		}
 	}
-	return alone
+	return all
 }
 
 func (r *recovery) makeOnlyVoter(log *persistence.Log) error {

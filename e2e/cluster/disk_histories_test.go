@@ -86,7 +86,8 @@ func (h *diskHistory) chance(in int) bool { return h.rnd.IntN(in) == 0 }
 
 func (h *diskHistory) startRight() {
 	disks := h.right
-	if h.swapped = h.chance(4); h.swapped {
+	h.swapped = h.chance(4)
+	if h.swapped {
 		h.t.Log("the data disks are swapped")
 		disks[1], disks[2] = disks[2], disks[1]
 	}

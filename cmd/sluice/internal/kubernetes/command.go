@@ -168,7 +168,7 @@ func newSettle() *cobra.Command {
 	return cmd
 }
 
-// rebalance only warns of nodes that are left out. To fail would skip the release's users, ACLs and
+// rebalance only warns of a cluster.LeftOutError. To fail would skip the release's users, ACLs and
 // topologies, and block every upgrade and rollback while one node is down or cordoned.
 func rebalance(cmd *cobra.Command, c *admin.Client) error {
 	err := cluster.Balance(cmd, c, cluster.BalanceFlags{Form: "table", Wait: balanceWait}, "balanced")
