@@ -8,7 +8,7 @@ func (v *validator) multiline(c *Component) {
 		return
 	}
 	for _, prefix := range []string{"", "deserializer."} {
-		if value, ok := c.Settings.Value(prefix + "multilinePattern"); ok && !c.Settings.Has(prefix+"multiline") {
+		if value, ok := c.Settings.Value(prefix + "multilinePattern"); ok && !c.Settings.Has(prefix+"multiline") && !c.Settings.Has(prefix+kinds.MultilinePreset) {
 			v.atValue("SL0560", Warning, value, "%s: %smultilinePattern has no effect", title(kinds.Source, c.Name), prefix).
 				Hint = "add " + prefix + "multiline = true"
 		}

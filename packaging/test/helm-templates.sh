@@ -15,7 +15,7 @@ holds() { jq -e "$1" "$work/objects" >/dev/null || fail "want $1"; }
 # each KIND CONDITION: there is an object of that kind, and all meet the condition.
 each() { holds "map(select(.kind == \"$1\")) | length > 0 and all($2)"; }
 # shellcheck disable=SC2016
-everything='podLogs.enabled=true,serviceMonitor.enabled=true,external.enabled=true,external.host=$(POD).example.com'
+everything='podLogs.enabled=true,podLogs.multilinePresets={java,go},serviceMonitor.enabled=true,external.enabled=true,external.host=$(POD).example.com'
 
 step "the chart lints, and refuses bad values"
 helm lint --strict --quiet "$chart" --set "$everything"

@@ -2,9 +2,13 @@ package kinds
 
 import "slices"
 
+// MultilinePreset is the property that names the languages whose stack traces are joined.
+const MultilinePreset = "multiline.preset"
+
 // multiline has the names of the patch that many copies of Flume's TAILDIR carry.
 var multiline = sluiceOnly(
 	Property{Name: "multiline", Type: Bool, Default: "false", Meaning: "Whether lines are joined into events, as multilinePattern says."},
+	Property{Name: MultilinePreset, Type: List, Meaning: "Joins the stack traces of java, python or go, or of several, in place of multiline and multilinePattern."},
 	Property{Name: "multilinePattern", Type: Regex, Meaning: "What is searched for in each line."},
 	Property{Name: "multilineMatched", Type: Bool, Default: "true", Meaning: "Whether the lines that match are joined to a neighbour, or those that do not."},
 	Property{Name: "multilinePatternMatched", Type: Bool, Meaning: "Another name of multilineMatched."},

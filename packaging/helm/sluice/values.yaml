@@ -104,6 +104,8 @@ podLogs:
   topicConfigs: {retention.ms: 259200000}
   # Which folders of /var/log/pods, which are called NAMESPACE_POD_UID: "shop_*" is one namespace.
   pods: "*"
+  # Whose stack traces become one record: any of java, python and go.
+  multilinePresets: []
   # Lines that wait on the host's disk while the cluster is away.
   capacity: 1000000
   # Where the files in /var/log/pods link to, such as /var/lib/docker/containers.

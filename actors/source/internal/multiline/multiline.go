@@ -12,12 +12,14 @@ import (
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Joiner collects the lines of one event at a time. For each line, in UTF-8 and without
 // its newline, call EndsBefore and then Add; when either is true, Take the event. A
 // Joiner belongs to one goroutine.
 type Joiner struct {
+	presets  presets // if there are none, the pattern decides
 	pattern  interceptor.Matcher
 	matched  bool // lines that match are joined, or else those that do not
 	previous bool // to the line before them, or else to the one after
@@ -26,18 +28,24 @@ type Joiner struct {
 
 	body  []byte
 	lines int
+	trace trace // where body ends, with presets
 }
 
 // New reads the multiline properties, and is nil unless they are switched on. Errors are
 // recorded in settings.
 func New(settings topologies.Settings) *Joiner {
-	if !settings.Bool("multiline") {
+	hasPreset := len(settings.List(kinds.MultilinePreset)) > 0
+	if !settings.Bool("multiline") && (!hasPreset || settings.Has("multiline")) {
 		return nil
 	}
 	j := &Joiner{
 		matched:  settings.Bool("multilineMatched"),
 		maxLines: settings.Int("multilineMaxLines"),
 		maxBytes: min(settings.Int("multilineMaxBytes"), batching.LineMax),
+	}
+	if hasPreset {
+		j.presets = readPresets(settings)
+		return j
 	}
 	if settings.Has("multilinePatternMatched") && !settings.Has("multilineMatched") {
 		j.matched = settings.Bool("multilinePatternMatched")
@@ -48,7 +56,7 @@ func New(settings topologies.Settings) *Joiner {
 	}
 	var err error
 	if pattern := settings.String("multilinePattern"); pattern == "" {
-		settings.Fail("multilinePattern", "is missing: set a regular expression for the lines to join")
+		settings.Fail("multilinePattern", "is missing: set a regular expression for the lines to join, or multiline.preset")
 	} else if j.pattern, err = interceptor.CompileJava(pattern); err != nil {
 		settings.Fail("multilinePattern", err.Error())
 	}
@@ -62,17 +70,35 @@ func Timeout(settings topologies.Settings) time.Duration {
 
 // EndsBefore reports whether the pending event is complete without line.
 func (j *Joiner) EndsBefore(line []byte) bool {
-	return j.Pending() && (j.previous && !j.joins(line) || len(j.body)+1+len(line) > j.maxBytes)
+	switch {
+	case !j.Pending():
+		return false
+	case len(j.body)+1+len(line) > j.maxBytes:
+		return true
+	case j.presets != 0:
+		_, continues := j.presets.step(j.trace, j.body, line)
+		return !continues
+	}
+	return j.previous && !j.joins(line)
 }
 
 // Add appends line to the pending event and reports whether that completes it.
 func (j *Joiner) Add(line []byte) bool {
+	if j.presets != 0 {
+		j.trace, _ = j.presets.step(j.trace, j.body, line)
+	}
 	if j.Pending() {
 		j.body = append(j.body, '\n')
 	}
 	j.body = append(j.body, line...)
 	j.lines++
-	return j.lines >= j.maxLines || len(j.body) >= j.maxBytes || !j.previous && !j.joins(line)
+	switch {
+	case j.lines >= j.maxLines, len(j.body) >= j.maxBytes:
+		return true
+	case j.presets != 0:
+		return j.lines == 1 && isJSONObject(line) // another line would make it invalid
+	}
+	return !j.previous && !j.joins(line)
 }
 
 // joins reports whether line belongs to its neighbour. One that takes too long to match
@@ -84,7 +110,18 @@ func (j *Joiner) joins(line []byte) bool {
 
 // Resume makes body, an incomplete event from Take, the pending one.
 func (j *Joiner) Resume(body []byte) {
-	j.body, j.lines = append(j.body[:0], body...), 1+bytes.Count(body, []byte("\n"))
+	j.Take()
+	for line := range bytes.SplitSeq(body, []byte("\n")) {
+		j.Add(line)
+	}
+}
+
+// Clone returns a Joiner with the same settings and no pending event. It belongs to the same goroutine.
+func (j *Joiner) Clone() *Joiner {
+	clone := *j
+	clone.body = nil
+	clone.Take()
+	return &clone
 }
 
 // Pending reports whether there is an event to take.
@@ -93,7 +130,7 @@ func (j *Joiner) Pending() bool { return j.lines > 0 }
 // Take returns the pending event, which is valid until the next Add, and starts another.
 func (j *Joiner) Take() []byte {
 	body := j.body
-	j.body, j.lines = body[:0], 0
+	j.body, j.lines, j.trace = body[:0], 0, trace{}
 	if cap(body) > batching.BlockMax {
 		j.body = nil // one huge event does not stay
 	}

@@ -1,10 +1,13 @@
 package taildir
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,8 +18,8 @@ import (
 
 // A rotation may fall between two lines of a multiline event. The event that waits at the
 // end of the old log is then carried over: the first lines of the new one may continue it.
-// The joined event goes with the new file's checkpoint, and the old file's follows, so a
-// crash between the two repeats the first part and loses nothing.
+// The joined event goes with the new file's checkpoint, and the old file's follows. The first
+// holds a copy of the second, so a crash between the two repeats nothing.
 
 const (
 	// keptPrefix begins the stream of an event whose file was truncated. Its checkpoint holds
@@ -67,18 +70,49 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// endCarried moves old past its waiting event, which was emitted as part of another.
-func (t *taildir) endCarried(ctx context.Context, old *tailFile) error {
+// carriedData is the part of a checkpoint's data that has the checkpoints of other streams.
+type carriedData struct {
+	Carried []carriedEnd `json:"carried"`
+}
+
+type carriedEnd struct {
+	Stream string          `json:"stream"`
+	Pos    uint64          `json:"pos"`
+	Data   json.RawMessage `json:"data,omitempty"`
+}
+
+// sendCarried sends a batch that begins with the waiting event of old, unless that is nil.
+func (t *taildir) sendCarried(ctx context.Context, batch *record.Slab, at api.Checkpoint, old *tailFile) error {
+	ends := t.passCarried(old)
+	if len(ends) > 0 {
+		more, _ := json.Marshal(carriedData{ends}) // it cannot fail
+		at.Data = slices.Concat(bytes.TrimSuffix(at.Data, []byte("}")), []byte(","), more[1:])
+	}
+	if err := t.send(ctx, batch, at); err != nil {
+		return err
+	}
+	for _, end := range ends {
+		at := api.Checkpoint{Stream: end.Stream, Pos: end.Pos, Data: end.Data}
+		if strings.HasPrefix(end.Stream, keptPrefix) {
+			at = api.Checkpoint{Stream: end.Stream, Gone: true}
+		}
+		if err := t.send(ctx, record.NewSlab(0), at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// passCarried moves old past its waiting event, and likewise the files in which that began.
+func (t *taildir) passCarried(old *tailFile) []carriedEnd {
 	e, ok := t.text.waiting.events[old]
 	if !ok {
 		return nil
 	}
 	delete(t.text.waiting.events, old)
-	if err := t.endCarried(ctx, e.from); err != nil {
-		return err
-	}
+	ends := t.passCarried(e.from)
 	if old.kept() {
-		return t.forgetStream(ctx, old.stream)
+		return append(ends, carriedEnd{Stream: old.stream, Pos: uint64(e.end)})
 	}
 	tail := fileio.Checksum{From: e.end}
 	old.peek(func() {
@@ -87,8 +121,44 @@ func (t *taildir) endCarried(ctx context.Context, old *tailFile) error {
 		}
 	})
 	old.pos, old.scanned, old.window = e.end, e.end, fileio.NewReadWindow(tail)
-	old.markSent()
-	return t.sendPosition(ctx, old)
+	at := old.markSent()
+	return append(ends, carriedEnd{at.Stream, at.Pos, at.Data})
+}
+
+// withCarried returns the checkpoints as they would be had no crash interrupted sendCarried,
+// and those that it raised.
+func withCarried(stored map[string][]api.Checkpoint) (all map[string][]api.Checkpoint, raised []api.Checkpoint) {
+	all = maps.Clone(stored)
+	for _, at := range stored {
+		var d carriedData
+		if len(at) == 0 || !bytes.Contains(at[0].Data, []byte(`"carried"`)) || json.Unmarshal(at[0].Data, &d) != nil {
+			continue
+		}
+		for _, end := range d.Carried {
+			old := all[end.Stream]
+			if len(old) > 0 && old[0].Pos >= end.Pos || len(old) == 0 && strings.HasPrefix(end.Stream, keptPrefix) {
+				continue
+			}
+			passed := api.Checkpoint{Stream: end.Stream, Pos: end.Pos, Data: end.Data}
+			ahead := slices.DeleteFunc(slices.Clone(old), func(c api.Checkpoint) bool { return c.Pos <= end.Pos })
+			all[end.Stream] = slices.Insert(ahead, 0, passed)
+			raised = append(raised, passed)
+		}
+	}
+	return all, raised
+}
+
+// storePassed stores what withCarried has raised, before a later checkpoint replaces the copy.
+func (t *taildir) storePassed(ctx context.Context) error {
+	for _, at := range t.passed {
+		if t.stored.byName[at.Stream] == nil && !strings.HasPrefix(at.Stream, keptPrefix) {
+			continue // the position file has overruled it
+		}
+		if err := t.send(ctx, record.NewSlab(0), at); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // keepWaiting stores the waiting event of a truncated file, for the new content to continue.

@@ -5,9 +5,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/source/sourcetest"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 const stamp = "2026-01-02T03:04:05.678901234Z"
@@ -90,4 +94,87 @@ func TestTaildirFollowsTheKubeletsRotation(t *testing.T) {
 	rotate(5, "stdout F h")
 	tl.do(os.Chtimes(tl.path(previous), time.Time{}, time.Now().Add(-time.Minute))) // before the compressions
 	tl.start().wants("e", "f", "g", "h")
+}
+
+const frame = "\tat a.B.c(B.java:1)"
+
+func joiningTraces(more ...string) []string {
+	return append([]string{"format", "container", "multiline.preset", "java", "multilineEventTimeoutSeconds", "0"}, more...)
+}
+
+func TestTaildirJoinsTheTracesOfEachStreamWhereverItResumes(t *testing.T) {
+	tl := newTail(t, `.*\.log`, joiningTraces("batchSize", "1", "byteOffsetHeader", "true")...)
+	tl.write("0.log", cri("stdout F a", "stderr F b", "stdout P \ta", "stderr F "+frame, "stdout F "+frame[2:], "stderr F c", "stdout F d")+
+		docker("stdout", `\t`+frame[1:]+`\n`)+cri("stdout F held", "stderr F held"))
+	for want := []string{"a\n" + frame, "b\n" + frame, "c", "d\n" + frame}; len(want) > 0; {
+		tl.start().wants(want...)
+		want = want[len(tl.crash(1)):]
+	}
+}
+
+func TestTaildirEndsAContainersLastTraceAtItsTimeout(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	tl := newTail(t, `.*\.log`, joiningTraces("multilineEventTimeoutSeconds", "1")...)
+	tl.write("0.log", cri("stderr F a", "stdout F b", "stderr F "+frame))
+	tl.start().wants("a\n"+frame, "b")
+}
+
+func TestTaildirRepeatsNoLineOfATraceThatSpansARotationWhereverItCrashes(t *testing.T) {
+	rename := func(tl *tail) { tl.do(os.Rename(tl.path("0.log"), tl.path("0.log.1"))) }
+	truncate := func(tl *tail) { tl.do(os.Truncate(tl.path("0.log"), 0)) }
+	plain := func(entries ...string) string {
+		return strings.ReplaceAll(strings.Join(entries, "\n")+"\n", "stdout F ", "")
+	}
+	for name, c := range map[string]struct {
+		format string
+		text   func(...string) string
+		rotate func(*tail)
+	}{
+		"container, renamed": {"container", cri, rename},
+		"text, renamed":      {"text", plain, rename},
+		"text, truncated":    {"text", plain, truncate},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			tl := newTail(t, `0\.log.*`, joiningTraces("format", c.format, "batchSize", "1")...)
+			tl.write("0.log", c.text("stdout F a", "stdout F b", "stdout F "+frame))
+			tl.start().wants("a")
+			tl.write("0.log.marker", c.text("stdout F {\"x\":1}")) // by its turn, 0.log was read to its end
+			tl.wants("a", `{"x":1}`)
+			c.rotate(tl)
+			tl.write("0.log", c.text("stdout F "+frame, "stdout F c"))
+			trace := "b\n" + frame + "\n" + frame
+			tl.wants("a", `{"x":1}`, trace)
+			tl.run.Stop()
+			tl.crash(1 + slices.IndexFunc(tl.out.Batches(), func(b sourcetest.Batch) bool { return len(b.Records) > 0 && b.Records[0].Body == trace }))
+			// The second start has only what the first has stored again.
+			for _, lines := range [][2]string{{"c", "d"}, {"d", "e"}} {
+				tl.write("0.log", c.text("stdout F "+lines[1]))
+				tl.start().wants(lines[0])
+				tl.stop()
+			}
+			tl.settings["idleTimeout"] = "20"
+			tl.start().wants("e")
+			tl.write("0.log", c.text("stdout F f"))
+			tl.wants("e", "f")
+		})
+	}
+}
+
+func TestTaildirNamesADockerContainerThatIsRemovedWhileItsLastLineWaits(t *testing.T) {
+	id := strings.Repeat("f", 64)
+	tl := newTail(t, `.*\.log`, joiningTraces()...)
+	tl.write("config.v2.json", `{"ID":"`+id+`","Name":"/web","Config":{"Image":"shop:1"}}`)
+	tl.write(id+"-json.log", docker("stderr", `a\n`))
+	tl.start()
+	tl.write("z.log", docker("stderr", `x\n`)+docker("stderr", `y\n`)) // by its turn, the first was read
+	tl.wants("x")
+	tl.do(os.Remove(tl.path("config.v2.json")))
+	tl.write(id+"-json.log", docker("stderr", `b\n`))
+	tl.wants("x", "a")
+	want := map[string]string{"container": "web", "container_id": id, "image": "shop:1", "stream": "stderr", "timestamp": "1767323045678"}
+	if got := tl.out.Records()[1].Headers; !maps.Equal(got, want) {
+		t.Errorf("the headers are %v, want %v", got, want)
+	}
 }

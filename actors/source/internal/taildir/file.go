@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/containerlog"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -95,6 +96,8 @@ type tailFile struct {
 	bounds  batching.Bounds
 	average int   // bytes a line
 	starts  []int // where the lines of the last batch begin, from its first
+
+	container containerlog.Origin // with format = container
 
 	mtime    time.Time
 	looked   time.Time // when size and mtime were last seen

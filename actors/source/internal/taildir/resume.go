@@ -24,7 +24,9 @@ const (
 
 // load takes up the checkpoints and the position file.
 func (t *taildir) load(env api.Env) {
-	for stream, at := range env.Checkpoints {
+	var checkpoints map[string][]api.Checkpoint
+	checkpoints, t.passed = withCarried(env.Checkpoints)
+	for stream, at := range checkpoints {
 		if id, generation, ok := parseStream(stream); ok && len(at) > 0 {
 			t.stored.add(newStoredStream(stream, at))
 			t.lives[id.Inode] = max(t.lives[id.Inode], generation+1)
@@ -59,6 +61,9 @@ func (t *taildir) start(ctx context.Context) error {
 	}
 	t.SetReady()
 	t.book.open()
+	if err := t.storePassed(ctx); err != nil {
+		return err
+	}
 	if err := t.forgetEnded(ctx); err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
-	"github.com/sluicehq/sluice/actors/source/internal/containerlog"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -61,6 +60,7 @@ type taildir struct {
 	writeEvery      time.Duration
 
 	stored     storedIndex           // until their file is found
+	passed     []api.Checkpoint      // that a crash kept from being stored; see withCarried
 	ended      []endedStream         // of truncated files, until they can be forgotten
 	lives      map[uint64]int        // by inode: the first generation that no stream of an earlier run has
 	listed     map[uint64][]position // the position file's entries by inode
@@ -185,6 +185,9 @@ func (t *taildir) Settled(at api.Checkpoint) {
 }
 
 func (t *taildir) Run(ctx context.Context, out api.Out) error {
+	if j := t.text.container; j != nil {
+		j.FitBatch(batching.Fit(out, math.MaxInt))
+	}
 	t.watch = newTailWatch(t.log)
 	defer t.watch.close()
 	defer t.closeAll()
@@ -353,6 +356,9 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 		return 0, err
 	}
 	t.backlog.grew(f.stream, f.size, f.print)
+	if t.text.container != nil {
+		f.container.Update(f.path) // the container may be removed while its last event waits
+	}
 	timedOut := t.text.waiting.timedOut(f)
 	for n := int64(0); ; n++ {
 		if n >= t.turnMax {
@@ -407,10 +413,10 @@ func (t *taildir) sendRead(ctx context.Context, batch *record.Slab, f *tailFile)
 			return err
 		}
 	}
-	if err := t.send(ctx, batch, f.markSent()); err != nil || !continued {
-		return err
+	if !continued {
+		old = nil
 	}
-	return t.endCarried(ctx, old)
+	return t.sendCarried(ctx, batch, f.markSent(), old)
 }
 
 // dress gives the records their headers.
@@ -422,7 +428,8 @@ func (t *taildir) dress(batch *record.Slab, f *tailFile, from int64) {
 		}
 	}
 	if t.text.container != nil {
-		containerlog.SetOrigin(batch, f.path)
+		f.container.Update(f.path)
+		f.container.SetHeaders(batch)
 	}
 	for _, h := range f.group.headers {
 		batch.SetCommon(h.key, []byte(h.value))

@@ -20,8 +20,8 @@ import (
 type textReader struct {
 	charset   *charsets.Charset
 	dropBOM   bool
-	joiner    joiner               // nil: an event is a line
-	container *containerlog.Joiner // the joiner, with format = container
+	joiner    *multiline.Joiner    // nil: an event is a line, or container joins them
+	container *containerlog.Joiner // nil unless format = container
 	waiting   waitingEvents
 	counters  *api.Counters
 	decoded   []byte
@@ -29,15 +29,6 @@ type textReader struct {
 	// event continues that one's.
 	predecessor *tailFile
 	continued   bool
-}
-
-// joiner has the methods of multiline.Joiner.
-type joiner interface {
-	EndsBefore(line []byte) bool
-	Add(line []byte) bool
-	Resume(body []byte)
-	Pending() bool
-	Take() []byte
 }
 
 func newTextReader(settings topologies.Settings, counters *api.Counters) *textReader {
@@ -48,18 +39,18 @@ func newTextReader(settings topologies.Settings, counters *api.Counters) *textRe
 		settings.Fail("inputCharset", err.Error())
 		return r
 	}
-	if j := multiline.New(settings); j != nil {
-		r.joiner = j
-	}
+	r.joiner = multiline.New(settings)
 	switch format := strings.ToLower(settings.String("format")); {
 	case format == "text":
 	case format != "container":
 		settings.Fail("format", fmt.Sprintf("%q is neither text nor container", format))
-	case r.joiner != nil || !r.charset.UTF8():
-		settings.Fail("format", "container cannot be combined with multiline or inputCharset")
+	case !r.charset.UTF8():
+		settings.Fail("format", "container cannot be combined with inputCharset")
 	default:
-		r.container = &containerlog.Joiner{MaxEvents: settings.Int("batchSize"), MaxBytes: settings.Int("multilineMaxBytes")}
-		r.joiner = r.container
+		r.container = containerlog.NewJoiner(r.joiner, containerlog.Limits{
+			BatchSize: settings.Int("batchSize"), LineBytes: settings.Int("multilineMaxBytes"), Timeout: r.waiting.timeout,
+		})
+		r.joiner = nil
 	}
 	return r
 }
@@ -67,10 +58,11 @@ func newTextReader(settings topologies.Settings, counters *api.Counters) *textRe
 // next is tailFile.next with the reader's options. With flushEvent, the last whole line
 // of the file ends an event.
 func (r *textReader) next(f *tailFile, batchSize int, flush, flushEvent bool) (batch *record.Slab, cut bool, err error) {
-	if r.predecessor, r.continued = nil, false; r.joiner != nil {
+	joins := r.joiner != nil || r.container != nil
+	if r.predecessor, r.continued = nil, false; joins {
 		r.predecessor = r.waiting.predecessor(f)
 	}
-	if r.charset.UTF8() && !r.dropBOM && r.joiner == nil && f.gzip == nil {
+	if r.charset.UTF8() && !r.dropBOM && !joins && f.gzip == nil {
 		return f.next(batchSize, flush)
 	}
 	end := int64(f.bounds.Limit(uint64(f.pos), uint64(f.size)))
@@ -172,18 +164,18 @@ type textBlock struct {
 // endsEvent an event.
 func (b *textBlock) cutEvents(batchSize int, endsLine, endsEvent bool) {
 	b.file.starts = b.file.starts[:0]
+	if b.container != nil {
+		b.cutContainerEvents(batchSize, endsLine, endsEvent)
+		return
+	}
 	j := b.joiner
 	for b.batch.Len() < batchSize && b.at < len(b.raw) && !b.cut {
 		line, next, cut := b.line(endsLine)
 		if next == b.at {
 			break
 		}
-		if b.container != nil && b.used > 0 && b.batch.Len()+b.container.Len() >= batchSize {
-			j.Take() // the group may not fit, so it begins the next batch
-			return
-		}
 		text, valid := b.decode(line)
-		if !cut && b.container == nil {
+		if !cut {
 			text = bytes.TrimSuffix(text, []byte("\r"))
 		}
 		if b.predecessor != nil && !cut && b.used == 0 && !j.Pending() {
@@ -193,7 +185,7 @@ func (b *textBlock) cutEvents(batchSize int, endsLine, endsEvent bool) {
 			}
 		}
 		if j != nil && (cut && j.Pending() || j.EndsBefore(text)) {
-			if b.emitPending(); b.batch.Len() >= batchSize {
+			if b.emit(j.Take()); b.batch.Len() >= batchSize {
 				return
 			}
 		}
@@ -203,13 +195,13 @@ func (b *textBlock) cutEvents(batchSize int, endsLine, endsEvent bool) {
 		if j == nil || cut {
 			b.emit(text)
 		} else if j.Add(text) {
-			b.emitPending()
+			b.emit(j.Take())
 		}
 	}
 	switch {
 	case j == nil || !j.Pending():
 	case endsEvent:
-		b.emitPending()
+		b.emit(j.Take())
 	default:
 		b.rest = append([]byte{}, j.Take()...)
 	}
@@ -245,22 +237,6 @@ func (b *textBlock) decode(line []byte) (text []byte, valid bool) {
 // emit makes a record of the lines between used and at.
 func (b *textBlock) emit(body []byte) {
 	b.batch.Append(body)
-	b.markUsed()
-}
-
-// emitPending is emit for what the joiner holds.
-func (b *textBlock) emitPending() {
-	if b.container == nil {
-		b.emit(b.joiner.Take())
-		return
-	}
-	b.flawed += b.container.TakeInto(b.batch)
-	b.markUsed()
-}
-
-func (b *textBlock) markUsed() {
-	for len(b.file.starts) < b.batch.Len() {
-		b.file.starts = append(b.file.starts, b.used)
-	}
+	b.file.starts = append(b.file.starts, b.used)
 	b.used, b.malformed = b.at, b.flawed
 }

@@ -140,7 +140,7 @@ func TestTaildirResumesInUTF16AtAPositionThatCountedBytes(t *testing.T) {
 func TestTaildirRefusesBadTextOptions(t *testing.T) {
 	for _, c := range [][2]string{
 		{"multilinePattern", ""}, {"multilinePattern", "("}, {"multilinePatternBelong", "up"},
-		{"multilineMaxLines", "0"}, {"inputCharset", "no"}, {"gzipFiles", "x"}, {"format", "x"}, {"format", "container"},
+		{"multilineMaxLines", "0"}, {"inputCharset", "no"}, {"gzipFiles", "x"}, {"format", "x"}, {"multiline.preset", "java"},
 	} {
 		tl := newTail(t, "x", joining(c[:]...)...)
 		if _, err := kindtest.NewSource("taildir", tl.settings, sourcetest.Env(t)); err == nil || !strings.Contains(err.Error(), c[0]) {

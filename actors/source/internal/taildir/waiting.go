@@ -88,8 +88,7 @@ func (t *taildir) flushWaiting(ctx context.Context, f *tailFile) error {
 	delete(t.text.waiting.events, f)
 	batch := record.NewSlab(len(e.body) + batching.Headroom)
 	if j := t.text.container; j != nil {
-		j.Resume(e.body)
-		t.counters.Malformed.Add(j.TakeInto(batch))
+		t.counters.Malformed.Add(j.AppendAll(batch, e.body))
 	} else {
 		batch.Append(e.body)
 	}
@@ -98,11 +97,8 @@ func (t *taildir) flushWaiting(ctx context.Context, f *tailFile) error {
 	t.dress(batch, f, f.pos)
 	f.sent.at = api.Checkpoint{Stream: f.stream, Pos: uint64(e.end), Data: f.sent.at.Data}
 	f.pos = e.end
-	if err := t.send(ctx, batch, f.sent.at); err != nil {
+	if err := t.sendCarried(ctx, batch, f.sent.at, e.from); err != nil || !f.kept() {
 		return err
 	}
-	if f.kept() {
-		return t.forgetStream(ctx, f.stream)
-	}
-	return t.endCarried(ctx, e.from)
+	return t.forgetStream(ctx, f.stream)
 }

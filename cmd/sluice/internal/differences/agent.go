@@ -84,13 +84,16 @@ func writtenOutsideASCII(c component) string {
 // extension finds a property that Flume lacks, unless it has its default.
 func extension(c component) string {
 	for _, name := range []string{
-		"multiline", "recursive", "inputCharset", "dropBOM", "format", "copyTruncate", "gzipFiles", "splitAtNul",
+		"multiline", "multiline.preset", "recursive", "inputCharset", "dropBOM", "format", "copyTruncate", "gzipFiles", "splitAtNul",
 		"timeField", "batchFormat", "eventFormat", "documentId", "deadLetter.afterFailures",
 	} {
 		p, known := c.kind.Property(name)
 		if known && strings.HasPrefix(p.Note, "sluice only") && !strings.EqualFold(c.String(name), p.Default) {
 			return name
 		}
+	}
+	if c.String("deserializer.multiline.preset") != "" {
+		return "deserializer.multiline.preset"
 	}
 	return setting(`deserializer\.(multiline|dropBOM)|serializer\.disableIncrement`, isTrue)(c)
 }

@@ -23,6 +23,9 @@ data:
             format: container
             gzipFiles: read # what the kubelet rotated while this pod was down
             multilineMaxBytes: 900000 # a longer line goes in pieces, which the topic accepts
+            {{- with $logs.multilinePresets }}
+            multiline.preset: {{ toJson . }}
+            {{- end }}
             channels: [buffer]
             interceptors:
               key: # keeps the lines of a container in one partition, and so in order
