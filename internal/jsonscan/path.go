@@ -37,6 +37,28 @@ func ParsePath(path string) ([]Step, error) {
 	return steps, nil
 }
 
+// joinedMax is the longest path of which Spellings joins any steps. A longer one is joined whole or not at all.
+const joinedMax = 6
+
+// Spellings returns path, followed by the paths in which names are joined with dots: log.level is
+// level within log, or else the member "log.level". Logs in the Elastic Common Schema have both forms.
+func Spellings(path []Step) [][]Step {
+	if len(path) < 2 {
+		return [][]Step{path}
+	}
+	var nested, joined [][]Step
+	for _, rest := range Spellings(path[1:]) {
+		isPlain, isOneStep := len(rest) == len(path)-1, len(rest) == 1
+		if len(path) <= joinedMax || isPlain {
+			nested = append(nested, append([]Step{path[0]}, rest...))
+		}
+		if path[0].Index < 0 && rest[0].Index < 0 && (len(path) <= joinedMax || isOneStep) {
+			joined = append(joined, append([]Step{{path[0].Name + "." + rest[0].Name, -1}}, rest[1:]...))
+		}
+	}
+	return append(nested, joined...)
+}
+
 func parseStep(s string) (Step, string, error) {
 	switch {
 	case s[0] == '.':

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 )
 
 // DepthMax is how deeply arrays and objects may nest.
@@ -34,6 +35,7 @@ type Scanner struct {
 	Visitor Visitor
 
 	root    node
+	wanted  [][]int // for each path, the fields of its spellings
 	fields  []Span
 	text    []byte
 	name    []byte // the last member name that had escapes, decoded
@@ -42,8 +44,20 @@ type Scanner struct {
 	tooDeep bool
 }
 
-// Want adds a path to look for, and returns its number for Field.
+// Want adds a path to look for in all its Spellings, and returns its number for Field.
 func (s *Scanner) Want(path []Step) int {
+	var fields []int
+	for _, spelling := range Spellings(path) {
+		fields = append(fields, s.want(spelling))
+	}
+	at := slices.IndexFunc(s.wanted, func(other []int) bool { return other[0] == fields[0] })
+	if at < 0 {
+		at, s.wanted = len(s.wanted), append(s.wanted, fields)
+	}
+	return at
+}
+
+func (s *Scanner) want(path []Step) int {
 	n := &s.root
 	var above []*node
 	for _, step := range path {
@@ -60,7 +74,14 @@ func (s *Scanner) Want(path []Step) int {
 
 // Field is the value at a wanted path in the last valid text. Of duplicate members the last
 // one counts, as in Java's parsers.
-func (s *Scanner) Field(n int) Span { return s.fields[n] }
+func (s *Scanner) Field(n int) Span {
+	for _, field := range s.wanted[n] {
+		if span := s.fields[field]; span.End > 0 {
+			return span
+		}
+	}
+	return Span{}
+}
 
 // Top is the outermost value of the last valid text.
 func (s *Scanner) Top() Span { return s.top }

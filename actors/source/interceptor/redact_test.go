@@ -144,3 +144,8 @@ func BenchmarkRedact(b *testing.B) {
 		"hash-fields": {"fields", "uid mid", "mode", "hash", "hash.secret", "0123456789abcdef"},
 	})
 }
+
+func TestRedactTakesTheQuotedNamesOfFieldPaths(t *testing.T) {
+	one := newOne(t, false, "redact", "fields", `['user.name'] $["@key"]`)
+	check(t, intercept(t, one, bodies(`{"user.name":"a","@key":1,"name":"b"}`)), `|{"user.name":"***","@key":"***","name":"b"}`)
+}

@@ -54,6 +54,16 @@ func ClockNamed(name string) *Clock {
 	return nil
 }
 
+// In returns the logical type of c's family that counts unit, or nil.
+func (c *Clock) In(unit time.Duration) *Clock {
+	for _, other := range clocks {
+		if other.Family == c.Family && other.Unit == unit {
+			return other
+		}
+	}
+	return nil
+}
+
 // The lowest counts that stand for "infinity": those of PostgreSQL's driver and of Debezium.
 const infiniteTimestamp, infiniteDate = 9223372036825200000, 2146033979
 

@@ -27,6 +27,9 @@ type Encoder struct {
 	Refuse, Keep Loss
 	// CheckUnits refuses a time whose number was most likely meant in another unit.
 	CheckUnits bool
+	// Loose is for JSON without a schema, whose types are all nullable. A number or boolean and the string
+	// that spells it stand for each other, a number is no time, and a null is no unknown member.
+	Loose bool
 
 	// Of the last value:
 	Unmapped   Unmapped
@@ -96,6 +99,8 @@ func (e *Encoder) value(dst []byte, t *Type, value []byte, depth int) ([]byte, e
 		return e.record(dst, t, value, depth+1)
 	case t.Kind == Map && value[0] == '{', t.Kind == Array && value[0] == '[':
 		return e.items(dst, t, value, depth+1)
+	case e.Loose:
+		return e.looseScalar(dst, t, value)
 	}
 	return e.scalar(dst, t, value)
 }
@@ -181,6 +186,8 @@ func (e *Encoder) record(dst []byte, t *Type, object []byte, depth int) (_ []byt
 		f, first := &t.Fields[i], e.Unmapped.Len()
 		if value := e.members[base+i]; value != nil {
 			dst, err = e.value(dst, f.Type, value, depth)
+		} else if e.Loose { // most columns of a wide table
+			dst = append(dst, NullBranch)
 		} else {
 			dst, err = e.missing(dst, f, depth)
 		}
@@ -205,9 +212,11 @@ func (e *Encoder) findMembers(members [][]byte, t *Type, object []byte) error {
 			i, known = t.index[string(name)]
 		}
 		switch {
+		case known && e.Loose:
+			e.placeLoosely(members, t, i, value)
 		case known:
 			members[i] = value
-		case e.inDefault:
+		case e.inDefault, e.Loose && value[0] == 'n':
 		case e.Refuse&UnknownMember != 0:
 			return fmt.Errorf("%w %s", errNoField, Quote(name))
 		default:

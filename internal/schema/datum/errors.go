@@ -14,11 +14,13 @@ const (
 	MaxDigits = 1000     // of a number, which keeps exact arithmetic cheap
 )
 
+// Limits of a table's columns: their levels, and their fields and items.
+const MaxColumnDepth, MaxColumnMembers = 14, 900
+
 // GetsColumns reports whether a type with count fields or items gets columns for them, at a depth
 // of a table that has members already. If not, it is one column of JSON.
 func GetsColumns(depth, members, count int) bool {
-	const maxDepth, maxMembers = 14, 900
-	return count > 0 && depth < maxDepth && (depth == 0 || members+count <= maxMembers)
+	return count > 0 && depth < MaxColumnDepth && (depth == 0 || members+count <= MaxColumnMembers)
 }
 
 // What can be wrong with any record.

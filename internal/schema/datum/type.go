@@ -107,6 +107,9 @@ type Field struct {
 	Default []byte // JSON as in an Avro schema; nil without one
 	Number  int    // in Protobuf; else 0
 	ID      int    // Iceberg's field id; 0 without one
+	// Twin is 1 + the index of the other field of this name, or 0. A loose Encoder gives
+	// fractions to the later of the two, and all else to the earlier.
+	Twin int
 	// OmitEmpty leaves a null or an empty list out of JSON.
 	OmitEmpty bool
 }

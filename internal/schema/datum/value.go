@@ -1,6 +1,7 @@
 package datum
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -232,6 +233,30 @@ func (v Value) jsonMember(name string) (member Value, found bool) {
 		}
 	}
 	return member, member.Data != nil
+}
+
+// Item returns an item of an array.
+func (v Value) Item(index int) (_ Value, found bool) {
+	v = v.Branch()
+	switch t := v.Type.Target(); {
+	case v.IsJSON && v.Data[0] == '[':
+		c := jsonscan.Open(v.Data)
+		for item := c.Next(); item != nil; item = c.Next() {
+			if index--; index < 0 {
+				return Value{Type: cmp.Or(t.Items, Any), Data: item, IsJSON: true}, true
+			}
+		}
+	case v.IsJSON:
+	case t.Form == Inline:
+		return v.inlined().Item(index)
+	case t.Kind == Array:
+		for items := ItemsOf(t, v.Data); items.Next(); {
+			if index--; index < 0 {
+				return Value{Type: t.Items, Data: items.Data}, true
+			}
+		}
+	}
+	return Value{}, false
 }
 
 // Interpreted returns JSON that counts time or encodes a decimal as a datum, which prints as what it means.

@@ -18,7 +18,7 @@ type ConnectReader struct {
 	bytes int
 }
 
-var errNotConnect = errors.New(`it is not {"schema": …, "payload": …}: set schemas.enable=true for Connect's JsonConverter`)
+var errNotConnect = errors.New(`it is not {"schema": …, "payload": …}: set schemas.enable=true for Connect's JsonConverter, or remove serializer.input`)
 
 // Read returns the payload of a body.
 func (r *ConnectReader) Read(body []byte) (datum.Value, error) {

@@ -4,11 +4,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/columnname"
+	"github.com/sluicehq/sluice/internal/eventtime"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
@@ -58,7 +59,7 @@ func (s *Sample) add(at *shape, v any) {
 			at.widen("json") // a double would round it
 		}
 	case string:
-		if t, err := time.Parse(time.RFC3339Nano, v); err == nil && t.Nanosecond()%1000 == 0 {
+		if t, _ := eventtime.ISO(v, time.UTC); datum.IsInstant(v) && t.Nanosecond()%1000 == 0 { // a schema in the settings would cut the rest
 			at.widen("timestamp")
 		} else {
 			at.widen("string")
@@ -106,8 +107,6 @@ func (s *Sample) Schema(name string) (schema.Definition, error) {
 	return d, err
 }
 
-var notInName = regexp.MustCompile(`\W`)
-
 // proposal writes the Avro schema of a sample.
 type proposal struct{ members, records int }
 
@@ -136,13 +135,15 @@ func (p *proposal) typeOf(s *shape, depth int) any {
 }
 
 func (p *proposal) fieldsOf(s *shape, depth int) (fields []any) {
-	taken := map[string]bool{}
+	taken, keys := map[string]bool{}, map[string]bool{} // in lower case, as DuckDB, Hive and Spark compare names
 	for _, key := range s.names {
-		name := notInName.ReplaceAllString(key, "_")
-		for name == "" || name[0] <= '9' || taken[name] || name != key && s.fields[name] != nil {
-			name = "_" + name
-		}
-		taken[name] = true
+		keys[strings.ToLower(key)] = true
+	}
+	for _, key := range s.names {
+		name := columnname.Free(columnname.Of(key), func(name string) bool {
+			return taken[strings.ToLower(name)] || name != key && keys[strings.ToLower(name)]
+		})
+		taken[strings.ToLower(name)] = true
 		field := object{{"name", name}, {"type", []any{"null", p.typeOf(s.fields[key], depth)}}, {"default", nil}}
 		if name != key {
 			field = append(field, member{"aliases", []any{key}})

@@ -130,6 +130,9 @@ func (e *Escaper) compile(pattern string) error {
 	literal := 0 // where the literal being read began
 	for i := 0; i < len(pattern); {
 		esc := EscapeAt(pattern[i:])
+		if esc == "" && e.Missing != nil {
+			esc = FieldEscapeAt(pattern[i:])
+		}
 		if esc == "" {
 			i++
 			continue
@@ -159,6 +162,14 @@ func EscapeAt(text string) string {
 		return bracketed(text, ']', isWord)
 	}
 	return ""
+}
+
+// FieldEscapeAt is the %{body.PATH} that text begins with, or "". A path has more characters than Flume allows in a header's name.
+func FieldEscapeAt(text string) string {
+	if !strings.HasPrefix(text, "%{body.") && !strings.HasPrefix(text, "%{body[") {
+		return ""
+	}
+	return bracketed(text, '}', func(c byte) bool { return c != '/' })
 }
 
 func bracketed(text string, closing byte, allowed func(byte) bool) string {

@@ -136,7 +136,7 @@ func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 	defer h.files.load.delivered(batch, time.Now())
 	ctx, done := h.java.Batch(ctx)
 	defer done()
-	if err := h.parquet.BeginBatch(ctx); err != nil {
+	if err := h.parquet.BeginBatch(ctx, batch.Views); err != nil {
 		return err
 	}
 	err := h.stage(batch)

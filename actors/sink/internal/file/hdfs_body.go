@@ -2,7 +2,6 @@ package file
 
 import (
 	"cmp"
-	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
@@ -22,18 +21,17 @@ type bodyTime struct {
 }
 
 func (h *hdfsSettings) readBodyFields(s topologies.Settings, compat bool) {
-	var escapes string
+	if !compat {
+		h.fields = typed.NewFields(h.below + h.filePrefix)
+	}
 	if path := s.String("timeField"); path != "" {
-		h.timeField = "body." + path
-		if escapes = "%{" + h.timeField + "}"; typed.NewFields(escapes) == nil || strings.Contains(path, "}") {
-			s.Fail("timeField", "want the path of a field in the body, such as placed or order.placed")
+		h.timeField, h.fields = "body."+path, cmp.Or(h.fields, new(typed.Fields))
+		if err := h.fields.Want(h.timeField, path); err != nil {
+			s.Fail("timeField", err.Error())
 		}
 		h.timeFormat, _ = eventtime.New("auto", cmp.Or(h.escapes.Location, time.Local), nil) // only a pattern can fail
 	}
-	if !compat {
-		escapes += h.below + h.filePrefix
-	}
-	if h.fields = typed.NewFields(escapes); h.fields != nil && !compat {
+	if h.fields != nil && !compat {
 		h.escapes.Missing = h.fields.Value
 	}
 }
@@ -66,6 +64,10 @@ func (h *hdfs) timeOfBody(s *record.Slab, i int) (time.Time, bool) {
 		return time.Time{}, false
 	}
 	t, ok := h.timeFormat.Parse(string(h.fields.Time(h.timeField)))
+	// Debezium fills a deleted row's columns with null or zero, unless the database logs them.
+	if (!ok || t.Sub(time.Unix(0, 0)).Abs() < 24*time.Hour) && h.parquet.IsRemoval() {
+		t, ok = h.timeFormat.Parse(string(h.parquet.ChangeTime()))
+	}
 	if !ok {
 		if h.env.Counters.TimestampMissing.Add(1); !h.warnedOfIt {
 			h.env.Log.Warn("events have no time in their timeField; using their timestamps for the path's escapes", "field", h.timeField)

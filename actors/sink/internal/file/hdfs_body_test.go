@@ -19,12 +19,18 @@ import (
 // landEach delivers each body in a run of its own, and returns the folder and the columns of each file.
 func landEach(t *testing.T, d *schema.Decoder, settings map[string]string, bodies ...string) (files []string) {
 	t.Helper()
+	return landEachIn(t, "/line=%{body.line}/%Y-%m-%d", d, settings, bodies...)
+}
+
+// landEachIn removes the settings whose value is "-".
+func landEachIn(t *testing.T, folders string, d *schema.Decoder, settings map[string]string, bodies ...string) (files []string) {
+	t.Helper()
 	w, dir := &world{}, t.TempDir()
 	settings["hdfs.timeZone"] = "UTC"
 	for _, body := range bodies {
 		env := w.env(true).API()
 		env.Schemas = d
-		s, err := file.HDFS(local.Open)(parquetSettings(dir+"/line=%{body.line}/%Y-%m-%d", settings), env)
+		s, err := file.HDFS(local.Open)(parquetSettings(dir+folders, settings), env)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,5 +84,57 @@ func TestPathsTakeARenamedFieldsNewNameButNoTimeWithoutADate(t *testing.T) {
 		string(schematest.Record(t, d, 2, `{"line":"c","until":"infinity"}`)))
 	if want := []string{"/line=b/2020-01-01[at route]", "/line=c/2023-11-14[at route]"}; len(got) != 3 || !slices.Equal(got[1:], want) {
 		t.Errorf("the files are %q, want one and then %q", got, want)
+	}
+}
+
+func TestEveryInputTakesTheSamePaths(t *testing.T) {
+	const nested, flat = `{"@timestamp":"2024-03-05T10:00:00Z","log":{"level":"a"},"l":["x"]}`, `{"@timestamp":"2024-03-05T10:00:00Z","log.level":"a","l":["x"]}`
+	d := schematest.Decoder("", schema.Definition{Type: schema.JSON, Text: `{"properties":{"n":{"type":"integer"}}}`})
+	for input, settings := range map[string]map[string]string{
+		"fixed":    {"serializer.schema": `{"type":"record","name":"R","fields":[{"name":"n","type":["null","int"]}]}`},
+		"plain":    {"serializer.schema": "-"},
+		"registry": {"serializer.schema": "-", "serializer.input": "registry"},
+	} {
+		for _, c := range []struct{ timeField, folder, body, want string }{
+			{"@timestamp", "%{body.log.level}", nested, "a"},
+			{"['@timestamp']", "%{body.log.level}", flat, "a"},
+			{"$.@timestamp", "%{body['log.level']}", flat, "a"},
+			{"@timestamp", "%{body['log.level']}", nested, "__HIVE_DEFAULT_PARTITION__"},
+			{"@timestamp", "%{body.l[0]}", flat, "x"},
+			{"@timestamp", "%{body.@timestamp}", flat, "2024-03-05T10%3A00%3A00Z"},
+		} {
+			if settings["timeField"] = c.timeField; input == "registry" {
+				c.body = string(schematest.Record(t, d, 1, c.body))
+			}
+			got := landEachIn(t, "/v="+c.folder+"/%Y-%m-%d", d, settings, c.body)
+			if len(got) != 1 || !strings.HasPrefix(got[0], "/v="+c.want+"/2024-03-05[") {
+				t.Errorf("%s with %+v: the files are %q", input, c, got)
+			}
+		}
+	}
+}
+
+func TestPlainJSONHasATableForEachDirectoryThatIsNoPartition(t *testing.T) {
+	settings := map[string]string{"serializer.schema": "-", "serializer.headerColumns": "timestamp"}
+	got := landEachIn(t, "/%{body.app}/line=%{body.line}", nil, settings, `{"app":"a","line":1,"x":1}`, `{"app":"a","line":2,"y":1}`, "\ufeff"+`{"app":"b","line":1}`)
+	want := []string{"/a/line=1[_timestamp _unknown app line_2 x]", "/a/line=2[_timestamp _unknown app line_2 x y]", "/b/line=1[_timestamp _unknown app line_2]"}
+	if !slices.Equal(got, want) {
+		t.Errorf("the files are %q, want %q", got, want)
+	}
+}
+
+func TestADeletionWithoutItsTimeLandsOnTheDayOfTheChange(t *testing.T) {
+	const source = `"source":{"ts_ms":1600000000000}`
+	got := landEach(t, nil, map[string]string{"serializer.schema": "-", "serializer.unwrap": "debezium", "timeField": "placed"},
+		`{"op":"c","before":null,"after":{"line":"a","placed":"1970-01-01T00:00:00Z"},`+source+`}`,
+		`{"op":"d","before":{"line":"b","placed":0},"after":null,`+source+`}`,
+		`{"op":"d","before":{"line":"c","placed":"1970-01-01T00:00:00Z"},"after":null,`+source+`}`,
+		`{"op":"d","before":{"line":"d","placed":null},"after":null,`+source+`}`,
+		`{"op":"d","before":{"line":"e","placed":"2001-02-03T04:05:06Z"},"after":null,`+source+`}`,
+		`{"op":"t",`+source+`}`)
+	for i, want := range []string{"__HIVE_DEFAULT_PARTITION__/2020-09-13", "a/1970-01-01", "b/2020-09-13", "c/2020-09-13", "d/2020-09-13", "e/2001-02-03"} {
+		if len(got) != 6 || got[i] != "/line="+want+"[_op _source _unknown line_2 placed]" {
+			t.Fatalf("the files are %q, want one in %s", got, want)
+		}
 	}
 }

@@ -120,7 +120,7 @@ func expandHost(host string) (string, error) {
 // splitPattern cuts an absolute pattern behind the last directory without an escape.
 func splitPattern(pattern string) (dir, below string) {
 	for i := range pattern {
-		if escape.EscapeAt(pattern[i:]) != "" {
+		if escape.EscapeAt(pattern[i:]) != "" || escape.FieldEscapeAt(pattern[i:]) != "" {
 			cut := strings.LastIndexByte(pattern[:i], '/')
 			return path.Clean(pattern[:cut+1]), pattern[cut+1:]
 		}

@@ -44,6 +44,9 @@ func newRewriter(h *hdfsSettings, env api.Env) (r rewriter, err error) {
 	if e.Nested { // the rules that earlier releases have stored stay valid
 		r.rule = crc32.Update(r.rule, crc32.IEEETable, []byte("nested"))
 	}
+	if h.fields != nil { // earlier releases found fewer fields, and put deletions elsewhere
+		r.rule = crc32.Update(r.rule, crc32.IEEETable, []byte("fields"))
+	}
 	r.plan, err = rewrite.Load(env.State)
 	return r, err
 }

@@ -54,6 +54,7 @@ func parquetSettings(dir string, more map[string]string) topologies.Settings {
 		"serializer.schema": `{"type":"record","name":"Line","fields":[{"name":"line","type":"string"}]}`,
 	}
 	maps.Copy(properties, more)
+	maps.DeleteFunc(properties, func(_, value string) bool { return value == "-" })
 	return topologies.SettingsOf(kinds.Sink, "hdfs", properties)
 }
 
@@ -216,6 +217,8 @@ func TestParquetSettingsAreChecked(t *testing.T) {
 		{"serializer.schema", "", "set either schema or schemaFile"},
 		{"serializer.schemaFile", "a.avsc", "set either schema or schemaFile"},
 		{"serializer.schema", `"int"`, "must be a record"},
+		{"serializer.headerColumns", "pod Unknown", "would repeat the column _Unknown"},
+		{"timeField", "a[b", "is not a field path"},
 		{"serializer.compression", "gzip", "zstd, snappy"},
 		{"hdfs.fileType", "SequenceFile", "use DataStream"},
 		{"hdfs.codeC", "snappy", "set serializer.compression"},

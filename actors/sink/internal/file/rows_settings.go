@@ -44,7 +44,7 @@ func (f *fileRoll) readParquetFormat(s topologies.Settings, env api.Env) error {
 		return s.Err()
 	}
 	if p.Attach(env); p.Evolves() || strings.EqualFold(s.String("sink.serializer.tombstones"), "skip") {
-		s.Fail("sink.serializer", "input = registry or connect, and tombstones = skip need the hdfs sink: use it with hdfs.path file:///…")
+		s.Fail("sink.serializer", "file_roll needs a schema or schemaFile, and cannot skip tombstones: otherwise use the hdfs sink with hdfs.path file:///…")
 	}
 	if f.names.extension == "" {
 		f.names.extension = parquetExtension

@@ -14,7 +14,11 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-const rowGroupBytesKey = "sluice.parquet.rowGroupBytes"
+// Keys in the header of a row file.
+const (
+	rowGroupBytesKey = "sluice.parquet.rowGroupBytes"
+	strictKey        = "sluice.parquet.strict" // "true" or missing
+)
 
 // IsParquet says whether typ names the parquet serializer.
 func IsParquet(typ string) bool {
@@ -33,8 +37,8 @@ type Parquet struct {
 	compression, rowGroupBytes               string
 	columns                                  []recordColumn
 
-	fixed   *fixedSchema // nil if the records bring their schemas
-	tables  *tables      // with fixed, only to learn whether the lake is inherited
+	fixed   *fixedSchema // nil unless the schema is in the settings
+	tables  *tables      // with fixed, only to learn which release began the lake
 	folders []string     // of the lake's partitions, until their columns are renamed or warned of
 
 	layouts map[*table.Columns]*layout
@@ -71,13 +75,22 @@ func NewParquet(settings topologies.Settings) (*Parquet, error) {
 	if p.tombstones == "row" && !strings.Contains(settings.String("recordColumns"), "key") {
 		settings.Fail("tombstones", "a row for a tombstone needs key or keyBytes in recordColumns")
 	}
+	hasSchema := settings.String("schema")+settings.String("schemaFile") != ""
+	if p.input == "json" && !settings.Has("schema") && !settings.Has("schemaFile") { // an empty one is a mistake
+		p.input = plainInput
+	}
 	switch {
+	case p.input == plainInput:
+		if p.unknown == "ignore" || p.unknown == "reject" {
+			settings.Fail("unknownFields", "without a schema every member is kept: remove this, or set schemaFile")
+		}
+		p.lake = "strict" // no earlier release has such tables
 	case p.Evolves():
-		if settings.String("schema")+settings.String("schemaFile") != "" {
+		if hasSchema {
 			settings.Fail("input", "with "+p.input+" the records name their schemas: remove schema and schemaFile")
 		}
 	case p.unwrap == "debezium", p.jsonTimes:
-		settings.Fail("input", "unwrap and jsonTimes need the records' own schemas: use registry, or connect for Kafka Connect's JsonConverter")
+		settings.Fail("input", "unwrap and jsonTimes do not work with schema or schemaFile: remove that, and for records with their own schemas use registry or connect")
 	default:
 		if p.fixed = readFixedSchema(settings, p.input, p.unknown); p.fixed != nil {
 			if err := p.layoutOf(p.fixed.columns).err; err != nil {
@@ -91,11 +104,20 @@ func NewParquet(settings topologies.Settings) (*Parquet, error) {
 // Attach gives p the sink's registry and counters.
 func (p *Parquet) Attach(env api.Env) { p.schemas, p.counters = env.Schemas, env.Counters }
 
-// Evolves reports whether the records bring their schemas. It works on nil.
-func (p *Parquet) Evolves() bool { return p != nil && (p.input == "registry" || p.input == "connect") }
+// plainInput is the input json without a schema.
+const plainInput = "plain"
+
+// Evolves reports whether the records decide on the columns. It works on nil.
+func (p *Parquet) Evolves() bool {
+	return p != nil && (p.input == "registry" || p.input == "connect" || p.input == plainInput)
+}
 
 func newParquetConverter(dst io.Writer, metadata map[string]string) (converter, error) {
-	schema, err := parquet.ParseSchema(metadata["avro.schema"])
+	parse := parquet.ParseSchema
+	if metadata[strictKey] == "true" {
+		parse = parquet.ParseStrictSchema
+	}
+	schema, err := parse(metadata["avro.schema"])
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
+	"github.com/sluicehq/sluice/internal/columnname"
 	"github.com/sluicehq/sluice/internal/eventtime"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -63,7 +64,22 @@ func readRecordColumns(s topologies.Settings) (columns []recordColumn) {
 		columns = append(columns, left[at])
 		left = slices.Delete(left, at, at+1)
 	}
+	for _, header := range strings.Fields(strings.ReplaceAll(s.String("headerColumns"), ",", " ")) {
+		c := headerColumn(header)
+		if slices.ContainsFunc(slices.Concat(columns, changeColumns, []recordColumn{unknownColumn}), func(other recordColumn) bool { return strings.EqualFold(other.name, c.name) }) {
+			s.Fail("headerColumns", fmt.Sprintf("%q would repeat the column _%s: remove it, or rename the header", header, c.name))
+			break
+		}
+		columns = append(columns, c)
+	}
 	return columns
+}
+
+func headerColumn(header string) recordColumn {
+	return recordColumn{columnname.Of(header), `"string"`, func(dst []byte, _ *Parquet, s *record.Slab, i int) ([]byte, error) {
+		value, ok := s.Header(i, header)
+		return appendNullable(dst, value, ok), nil
+	}}
 }
 
 func appendNullable(dst, value []byte, present bool) []byte {

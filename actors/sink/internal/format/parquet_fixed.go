@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
+	"github.com/sluicehq/sluice/internal/columnname"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/schema/formats"
 	"github.com/sluicehq/sluice/topologies"
@@ -29,7 +30,7 @@ func readFixedSchema(settings topologies.Settings, input, unknownFields string) 
 	text := settings.String(property)
 	switch {
 	case (text == "") == (where == ""):
-		settings.Fail(property, "the parquet serializer needs an Avro schema: set either schema or schemaFile, or input = registry")
+		settings.Fail(property, "set either schema or schemaFile to an Avro schema; JSON also works without both, and records with a schema id with input = registry")
 		return nil
 	case len(text) > schemaBytesMax:
 		settings.Fail(property, "it is larger than 1 MiB")
@@ -85,7 +86,7 @@ func (f *fixedSchema) avoid(names []string) error {
 	}
 	for i, field := range f.typ.Fields {
 		if slices.Contains(names, field.Name) {
-			row.Fields[i]["name"] = datum.AppendString(nil, table.FreeName(field.Name, func(name string) bool { return f.has(name) || slices.Contains(names, name) }))
+			row.Fields[i]["name"] = datum.AppendString(nil, columnname.Free(field.Name, func(name string) bool { return f.has(name) || slices.Contains(names, name) }))
 		}
 	}
 	text, err := json.Marshal(row)

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/internal/schema/formats"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 var (
@@ -50,7 +51,8 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 			o.Reserved = append(o.Reserved, "_"+c.name)
 		}
 	}
-	if p.fixed != nil && !p.fixed.has(p.folders...) {
+	canBeNew := p.lake == "auto" && env.Checkpoints != nil
+	if p.fixed != nil && !p.fixed.has(p.folders...) && !canBeNew {
 		return nil
 	}
 	t := &tables{env: env, unwrap: p.unwrap == "debezium"}
@@ -61,9 +63,13 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 		o.Lake += "+debezium"
 	}
 	o.Debezium, o.ConnectTypes, o.JSONTimes = t.unwrap, t.unwrap || t.connect != nil, p.jsonTimes
+	if p.input == plainInput {
+		t.plain = newPlainJSON(pattern, t.unwrap)
+		o.Lake, o.Plain, o.ByTopic = o.Lake+"+json", true, true
+	}
 	o.RejectUnknown, o.IgnoreUnknown = p.unknown == "reject", p.unknown == "ignore"
 	if p.lake != "auto" {
-		o.Inherited = new(p.lake == "existing")
+		o.Inherited, o.Strict = new(p.lake == "existing"), new(p.lake == "strict")
 	}
 	o.Memory, o.OnDrop = env.Schemas.Pool(), func() { clear(p.layouts) }
 	p.tables = t
@@ -79,26 +85,35 @@ func (p *Parquet) CloseLake() {
 }
 
 // BeginBatch precedes the records of a batch. It works on nil.
-func (p *Parquet) BeginBatch(ctx context.Context) error {
+func (p *Parquet) BeginBatch(ctx context.Context, batch []record.View) error {
 	if p == nil || p.tables == nil {
 		return nil
+	}
+	if plain := p.tables.plain; plain != nil {
+		if plain.batch = batch; !p.tables.Begun() {
+			p.tables.Begin(false, table.Recent{})
+		}
 	}
 	if !p.tables.Begun() {
 		if err := p.tables.begin(ctx, p.Evolves()); err != nil {
 			return err
 		}
+		clear(p.layouts) // they depend on isStrict
 	}
-	if folders := p.folders; p.fixed != nil && folders != nil && !p.tables.Inherited() {
+	if folders := p.folders; p.fixed != nil && p.fixed.has(folders...) && !p.tables.Inherited() {
 		p.folders = nil
 		return p.fixed.avoid(folders)
 	}
 	return nil
 }
 
+// isStrict reports whether the files suit Spark and Iceberg.
+func (p *Parquet) isStrict() bool { return p.lake == "strict" || p.tables != nil && p.tables.Strict() }
+
 // warnOfFolders says once that a file has a column which readers also make of a folder.
 func (p *Parquet) warnOfFolders(l *layout) {
 	if i := slices.IndexFunc(p.folders, l.schema.Has); i >= 0 && p.tables != nil && p.lake == "auto" {
-		p.tables.env.Log.Warn("a column has the name of a folder, which pyarrow refuses; rename the folder, or set serializer.lake = new in a new sink and directory", "column", p.folders[i])
+		p.tables.env.Log.Warn("a column has the name of a folder, which pyarrow refuses; rename the folder, or set serializer.lake = strict in a new sink and directory", "column", p.folders[i])
 		p.folders = nil
 	}
 }

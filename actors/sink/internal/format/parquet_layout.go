@@ -51,6 +51,9 @@ func (p *Parquet) newLayout(body *table.Columns) *layout {
 	}
 	l.name = fmt.Sprintf("-%08x", crc32.ChecksumIEEE([]byte(text)))
 	l.metadata = rowMetadata("parquet", text, p.compression, rowGroupBytesKey, p.rowGroupBytes)
+	if p.isStrict() {
+		l.metadata = append(l.metadata, strictKey, "true")
+	}
 	return l
 }
 

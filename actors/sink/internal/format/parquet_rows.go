@@ -84,6 +84,19 @@ func (p *Parquet) Loaded() (tableName string, _ typed.Values) {
 	return p.row.Columns.Table, typed.Values{p.row.Named, p.row.written, p.row.event}
 }
 
+// IsRemoval reports whether the loaded row is a deletion or truncation from Debezium. It works on nil.
+func (p *Parquet) IsRemoval() bool {
+	if p == nil || p.row.event.Data == nil {
+		return false
+	}
+	var room [16]byte
+	op := typed.Text(room[:0], p.row.event, "op")
+	return string(op) == "d" || string(op) == "t"
+}
+
+// ChangeTime returns the text of the time at which the database made the loaded change.
+func (p *Parquet) ChangeTime() []byte { return typed.Text(nil, p.row.event, "source", "ts_ms") }
+
 // LayoutName is a hash of the loaded row's columns, for the name of its file; "" unless p.Evolves. It works on nil.
 func (p *Parquet) LayoutName() string {
 	if !p.Evolves() {

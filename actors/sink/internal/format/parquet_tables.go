@@ -14,11 +14,12 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// tables makes rows of bodies that bring their schemas.
+// tables makes rows of bodies that decide on their columns.
 type tables struct {
 	*table.Set
 	env     api.Env
-	connect *formats.ConnectReader // nil with a registry
+	connect *formats.ConnectReader // nil for other inputs
+	plain   *plainJSON             // likewise
 	unwrap  bool
 	opener  typed.Opener
 	room    [typed.RoomBytes]byte
@@ -51,7 +52,20 @@ func (t *tables) read(s *record.Slab, i int) (b typedBody, err error) {
 	return b, err
 }
 
+func (t *tables) loadPlain(r *parquetRow, dst []byte, s *record.Slab, i int) error {
+	b, err := t.plain.read(t.room[:0], s, i)
+	if err != nil {
+		return err
+	}
+	r.Row, err = t.PlainRow(dst, b.Record, t.plain.records)
+	r.event, r.unknown = b.event, r.Unmapped.Len()
+	return err
+}
+
 func (t *tables) load(r *parquetRow, dst []byte, s *record.Slab, i int) error {
+	if t.plain != nil {
+		return t.loadPlain(r, dst, s, i)
+	}
 	b, err := t.read(s, i)
 	if err != nil {
 		return err

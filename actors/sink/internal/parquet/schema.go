@@ -33,19 +33,20 @@ type Schema struct {
 type node struct {
 	kind datum.Kind
 	path []string // in the Parquet schema
-	id   int      // the field id; 0 for the root
+	id   int      // the field id, or 0
 
 	// A union has one branch with a value and, if it is nullable, one with null.
 	union, nullable bool
 	valueBranch     int64
 
-	size    int // of a fixed
-	decimal *decimal
-	clock   *datum.Clock
-	symbols []string
-	fields  []field
-	key     *node // of a map
-	items   *node // of an array or map
+	size     int // of a fixed
+	decimal  *decimal
+	clock    *datum.Clock
+	storedAs timeForm
+	symbols  []string
+	fields   []field
+	key      *node // of a map
+	items    *node // of an array or map
 
 	first, end     int   // the columns at and below this node
 	maxDef, maxRep uint8 // the levels of a value that is present; of an array or map, of its items
@@ -58,6 +59,14 @@ type field struct {
 
 // ParseSchema reads an Avro schema. Its error names the field that Parquet cannot hold.
 func ParseSchema(text string) (*Schema, error) {
+	s, err := parseUnnumbered(text)
+	if err == nil {
+		assignIDs(s.root)
+	}
+	return s, err
+}
+
+func parseUnnumbered(text string) (*Schema, error) {
 	parsed, err := avro.Parse(text, avro.WithLaxNames(nil)) // JSON Schema allows any name
 	if err != nil {
 		return nil, fmt.Errorf("not an Avro schema: %w", err)
@@ -70,7 +79,6 @@ func ParseSchema(text string) (*Schema, error) {
 	if s.root, err = s.build(root.ExpandReferences(), place{}); err != nil {
 		return nil, err
 	}
-	assignIDs(s.root)
 	return s, nil
 }
 

@@ -46,6 +46,7 @@ type shredder struct {
 	values  int      // in the row so far
 	keys    [][]byte // a stack: the keys of each open map
 	scratch [decimalBytes]byte
+	text    []byte // of a time
 	number  big.Int
 }
 
@@ -209,6 +210,13 @@ func (s *shredder) leaf(n *node) ([]byte, error) {
 		return nil, fmt.Errorf("want a 32-bit integer, got %d", v)
 	case n.clock != nil:
 		v, err = storedTime(n.clock, v)
+	}
+	switch {
+	case n.storedAs == asText:
+		s.text = appendTimeText(s.text[:0], n.clock, v)
+		return s.text, err
+	case n.storedAs == asMicros && n.clock.Infinite(v) == 0:
+		v *= 1000 // storedTime has left room
 	}
 	binary.LittleEndian.PutUint64(s.scratch[:], uint64(v))
 	if n.kind == datum.Int {

@@ -57,6 +57,7 @@ func (n *node) physical() (typ, width int) {
 		width = n.decimal.width()
 	}
 	switch {
+	case n.storedAs == asText:
 	case n.kind == datum.Boolean:
 		return typeBoolean, 1
 	case n.kind == datum.Int || width == 4:
@@ -122,11 +123,11 @@ func (n *node) element(c *compact) {
 func (n *node) annotate(c *compact) {
 	simple := func(converted int, logical byte) {
 		c.i32(6, converted)
-		c.i32(9, n.id)
+		fieldID(c, n.id)
 		c.nested(10, func() { c.nested(logical, nil) })
 	}
 	switch {
-	case n.kind == datum.String || n.kind == datum.Enum: // pyarrow reads an ENUM as bytes
+	case n.kind == datum.String || n.kind == datum.Enum || n.storedAs == asText: // pyarrow reads an ENUM as bytes
 		simple(convertedUTF8, logicalString)
 	case n.kind == datum.Array:
 		simple(convertedList, logicalList)
@@ -134,21 +135,29 @@ func (n *node) annotate(c *compact) {
 		simple(convertedMap, logicalMap)
 	case n.clock != nil && n.clock.Family == datum.Date:
 		simple(convertedDate, logicalDate)
+	case n.storedAs == asMicros:
+		annotateTime(c, n.clock.In(time.Microsecond), n.id)
 	case n.clock != nil:
 		annotateTime(c, n.clock, n.id)
 	case n.decimal != nil:
 		c.i32(6, convertedDecimal)
 		c.i32(7, n.decimal.scale)
 		c.i32(8, n.decimal.precision)
-		c.i32(9, n.id)
+		fieldID(c, n.id)
 		c.nested(10, func() {
 			c.nested(logicalDecimal, func() {
 				c.i32(1, n.decimal.scale)
 				c.i32(2, n.decimal.precision)
 			})
 		})
-	case n.id != 0:
-		c.i32(9, n.id)
+	default:
+		fieldID(c, n.id)
+	}
+}
+
+func fieldID(c *compact, id int) {
+	if id != 0 {
+		c.i32(9, id)
 	}
 }
 
@@ -160,7 +169,7 @@ func annotateTime(c *compact, k *datum.Clock, id int) {
 	if k.Unit != time.Nanosecond {
 		c.i32(6, converted+int(timeUnits[k.Unit])-1)
 	}
-	c.i32(9, id)
+	fieldID(c, id)
 	c.nested(10, func() {
 		c.nested(logical, func() {
 			c.bool(1, k.Family == datum.Instant) // isAdjustedToUTC

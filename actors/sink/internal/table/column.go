@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+	"github.com/sluicehq/sluice/internal/columnname"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
@@ -90,7 +91,7 @@ func (c *column) nameFields(reserved []string, fold func(string) string) {
 	}
 	for _, f := range c.Fields {
 		if f.Name == "" {
-			f.Name = FreeName(f.wantedName, func(name string) bool { return taken[fold(name)] || name != f.Field && fields[fold(name)] })
+			f.Name = columnname.Free(f.wantedName, func(name string) bool { return taken[fold(name)] || name != f.Field && fields[fold(name)] })
 			taken[fold(f.Name)] = true
 		}
 		f.nameFields(nil, fold)
@@ -100,22 +101,13 @@ func (c *column) nameFields(reserved []string, fold func(string) string) {
 	}
 }
 
-// FreeName returns name or, if that is taken, NAME_2, NAME_3 and so on.
-func FreeName(name string, taken func(string) bool) string {
-	free := name
-	for n := 2; taken(free); n++ {
-		free = name + "_" + strconv.Itoa(n)
-	}
-	return free
-}
-
-// assignIDs numbers the new columns below c, which stands at path.
-func (c *column) assignIDs(path []string) {
+// assignIDs numbers the new columns below c, which stands at path, and reports whether a schema has chosen an id.
+func (c *column) assignIDs(path []string) (chosen bool) {
 	taken := map[int]bool{0: true}
 	c.walk(path, func(c *column, _ []string) { taken[c.ID], taken[c.KeyID] = true, true })
 	c.walk(path, func(c *column, _ []string) {
 		if c.ID == 0 && c.wantedID > 0 && c.wantedID <= math.MaxInt32 && !taken[c.wantedID] {
-			c.ID, taken[c.wantedID] = c.wantedID, true
+			c.ID, taken[c.wantedID], chosen = c.wantedID, true, true
 		}
 	})
 	c.walk(path, func(c *column, path []string) {
@@ -126,22 +118,33 @@ func (c *column) assignIDs(path []string) {
 			c.KeyID = parquet.FieldID(slices.Concat(path, []string{"key_value", "key"}), taken)
 		}
 	})
+	return chosen
 }
 
 // avro returns the Avro schema of c, for encoding/json.
-func (c *column) avro() any {
+func (c *column) avro(withIDs bool) any {
 	t := map[string]any{"type": c.Kind}
+	setID := func(in map[string]any, property string, id int) {
+		if withIDs {
+			in[property] = id
+		}
+	}
 	switch c.Kind {
 	case datum.Record:
 		fields := make([]any, len(c.Fields))
 		for i, f := range c.Fields {
-			fields[i] = map[string]any{"name": f.Name, "type": f.avro(), "field-id": f.ID}
+			field := map[string]any{"name": f.Name, "type": f.avro(withIDs)}
+			setID(field, "field-id", f.ID)
+			fields[i] = field
 		}
 		t["name"], t["fields"] = "T"+strconv.Itoa(c.ID), fields
 	case datum.Array:
-		t["items"], t["element-id"] = c.Items.avro(), c.Items.ID
+		t["items"] = c.Items.avro(withIDs)
+		setID(t, "element-id", c.Items.ID)
 	case datum.Map:
-		t["values"], t["key-id"], t["value-id"] = c.Items.avro(), c.KeyID, c.Items.ID
+		t["values"] = c.Items.avro(withIDs)
+		setID(t, "key-id", c.KeyID)
+		setID(t, "value-id", c.Items.ID)
 	case datum.Fixed:
 		t["name"], t["size"] = "T"+strconv.Itoa(c.ID), c.Size
 	case datum.JSON:

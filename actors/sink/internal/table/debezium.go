@@ -27,3 +27,23 @@ func Unwrap(event datum.Value) (datum.Value, error) {
 	}
 	return datum.Value{Type: types[0], IsJSON: event.IsJSON}, nil
 }
+
+// UnwrapPlain is Unwrap for JSON without a schema. The row of a truncation is an empty object.
+func UnwrapPlain(event datum.Value) (datum.Value, error) {
+	op, hasOp := event.Member("op")
+	if _, hasSource := event.Member("source"); !hasOp || !hasSource {
+		if _, hasPayload := event.Member("payload"); hasPayload {
+			return event, errors.New("it has its schema beside its payload: set serializer.input = connect")
+		}
+		return event, errNoEnvelope
+	}
+	for _, name := range []string{"after", "before"} {
+		if row, ok := event.Member(name); ok && row.Data[0] == '{' {
+			return row, nil
+		}
+	}
+	if string(op.Data) != `"t"` && string(op.Data) != `"d"` { // such as a message of the log
+		return event, errNoEnvelope
+	}
+	return datum.Value{Type: datum.Any, Data: []byte("{}"), IsJSON: true}, nil
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/columnname"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
@@ -100,6 +101,9 @@ func (e *evolver) addField(record *column, f datum.Field, nullable bool) *column
 	if f.OmitEmpty { // the extension [package.name]
 		c.wantedName = unqualified(strings.NewReplacer("[", "", "]", "").Replace(f.Name))
 	}
+	if e.options.strict {
+		c.wantedName = columnname.Of(c.wantedName)
+	}
 	record.Fields = append(record.Fields, c)
 	return c
 }
@@ -142,7 +146,7 @@ func (e *evolver) column(c *column, t *datum.Type) {
 			e.column(c, datum.Nullable(t.Items))
 		case c.isScalar():
 			if promoted {
-				c.widen(e.options.scalarColumn(t))
+				c.widen(e.options.scalarColumn(t), e.options.strict)
 			}
 			if promoted = promoted && !e.holds(c, t); c.countsTime(t) {
 				c.Counts = cmp.Or(c.Counts, t.Clock.Name)

@@ -12,9 +12,10 @@ import (
 // is inherited: its tables begin with the columns of its last files.
 
 const (
-	// originKey in a sink's state is newLake, or inheritedFrom and that lake's Options.Lake.
+	// originKey in a sink's state is strictLake, or inheritedFrom and that lake's Options.Lake.
+	// Release da169a4f wrote "new", which is neither.
 	originKey     = "tables"
-	newLake       = "new"
+	strictLake    = "strict"
 	inheritedFrom = "inherited "
 )
 
@@ -48,11 +49,12 @@ func (s *Set) Begun() bool { return s.stored[originKey] != nil }
 
 // Begin precedes a sink's first row. Where recent schemas disagree, the latest decides.
 func (s *Set) Begin(inherited bool, recent Recent) {
-	origin := newLake
+	origin := strictLake
 	if inherited {
 		origin = inheritedFrom + s.options.Lake
 	}
 	s.store(originKey, []byte(origin))
+	s.options.strict = s.Strict()
 	slices.SortStableFunc(recent.records, func(a, b recentRecord) int { return cmp.Compare(b.schemaID, a.schemaID) })
 	for _, r := range recent.records {
 		_, _ = s.plan(r.Record) // a record that fails here is not in the lake
@@ -65,4 +67,12 @@ func (s *Set) Inherited() bool {
 		return *s.options.Inherited
 	}
 	return string(s.stored[originKey]) == inheritedFrom+s.options.Lake
+}
+
+// Strict reports whether the files suit Spark and Iceberg; see parquet.ParseStrictSchema.
+func (s *Set) Strict() bool {
+	if s.options.Strict != nil {
+		return *s.options.Strict
+	}
+	return string(s.stored[originKey]) == strictLake
 }

@@ -1,6 +1,8 @@
 package table
 
 import (
+	"time"
+
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/schema/formats"
@@ -62,6 +64,8 @@ func (o *Options) scalarColumn(t *datum.Type) *column {
 	switch {
 	case t.Clock != nil && t.Kind == datum.Record: // nanoseconds would end in 2262
 		return &column{Kind: datum.Long, Clock: "timestamp-micros"}
+	case t.Clock != nil && o.strict && t.Clock.Family != datum.Date:
+		return &column{Kind: datum.Long, Clock: t.Clock.In(time.Microsecond).Name}
 	case t.Clock != nil:
 		return &column{Kind: t.Clock.Kind, Clock: t.Clock.Name}
 	case t.Form == datum.VariableDecimal:
@@ -80,11 +84,14 @@ func (o *Options) scalarColumn(t *datum.Type) *column {
 }
 
 // widen makes a numeric column hold the values of another too, where readers unify the two types.
-func (c *column) widen(other *column) {
+func (c *column) widen(other *column, strict bool) {
 	isFloat := func(c *column) bool { return c.Kind == datum.Float || c.Kind == datum.Double }
 	whole, wholeOther := c.wholeDigits(), other.wholeDigits()
+	if strict && c.isLong() {
+		whole++ // Spark reads a long as a decimal only from 20 digits on
+	}
 	switch {
-	case c.Clock != "":
+	case c.Clock != "", strict && c.isLong() && isFloat(other): // see matcher.keepLongs
 	case c.Precision > 0 || other.Precision > 0:
 		scale := max(c.Scale, other.Scale)
 		precision := min(max(whole, wholeOther)+scale, parquet.MaxPrecision)

@@ -14,6 +14,9 @@ type matcher struct {
 	// avro reads a decimal as a string, so a union of the two can become either.
 	avro   bool
 	strict bool // see takesAny
+	// keepLongs gives a field that goes from long to floating point a new column. Spark cannot read
+	// a long as a double, and others round it.
+	keepLongs bool
 }
 
 // columnsOf returns the column in c of each field of t, or nil.
@@ -47,6 +50,9 @@ func (m matcher) columnsOf(c *column, t *datum.Type) []*column {
 // keeps a type whose values another version leaves unmapped: in a new column they would differ from those.
 func (m matcher) takesAny(c *column, t *datum.Type) bool {
 	types, _ := t.Alternatives()
+	if m.keepLongs && c.isLong() && !c.Mixed && len(types) == 1 && (types[0].Kind == datum.Float || types[0].Kind == datum.Double) {
+		return false
+	}
 	several := m.compete(c, types)
 	return len(types) == 0 || slices.ContainsFunc(types, func(t *datum.Type) bool {
 		return m.takes(c, t, several) || !m.strict && (c.Mixed || m.avro && isBytes(c.Kind) && isBytes(t.Kind))

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/sluicehq/sluice/internal/columnname"
 )
 
 // A type, a field and a value of a Protobuf enum have a stable name: the one that the table saw first.
@@ -126,7 +128,7 @@ func (n *namedType) identify(members []member, related func(key string) []string
 	}
 	for _, i := range added {
 		m := members[i]
-		name := FreeName(m.name, func(name string) bool { return taken[name] || name != m.name && own[name] })
+		name := columnname.Free(m.name, func(name string) bool { return taken[name] || name != m.name && own[name] })
 		keys := slices.DeleteFunc(slices.Clone(m.aliases), func(alias string) bool { return own[alias] || taken[alias] })
 		places[i], taken[name] = len(n.Fields), true
 		n.Fields = append(n.Fields, &namedField{name, append(keys, m.key())})

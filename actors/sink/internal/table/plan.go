@@ -46,11 +46,16 @@ func (p *plan) jsonRow(e *datum.Encoder, dst []byte, v datum.Value) (row Row, er
 	if err != nil {
 		return row, err
 	}
-	object := text
-	stray := !p.wrapped && text[0] != '{'
 	if p.wrapped {
-		object = fmt.Appendf(nil, `{%q:%s}`, valueField, text)
-	} else if stray {
+		text = fmt.Appendf(nil, `{%q:%s}`, valueField, text)
+	}
+	return p.objectRow(e, dst, text)
+}
+
+// objectRow keeps JSON that is no object as unmapped.
+func (p *plan) objectRow(e *datum.Encoder, dst, text []byte) (row Row, err error) {
+	object, stray := text, text[0] != '{'
+	if stray {
 		object = []byte("{}")
 	}
 	row.Data, err = e.Append(dst, datum.Value{Type: p.json, Data: object, IsJSON: true})

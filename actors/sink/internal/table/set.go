@@ -20,6 +20,11 @@ type Options struct {
 	Lake string
 	// Inherited, if set, overrides what Begin was told.
 	Inherited *bool
+	// Strict, if set, overrides whether the tables suit Spark and Iceberg, as those of a new lake do.
+	Strict *bool
+	strict bool // once that is known
+	// Plain is for JSON without a schema. It needs ByTopic and Strict.
+	Plain bool
 	// ByTopic and ByType say that there is a table for each topic, and for each record type.
 	ByTopic, ByType bool
 	// Path leads to a table's columns within a file, and Reserved are the names beside them.
@@ -43,6 +48,7 @@ type Options struct {
 
 // Record is a value on its way into a table.
 type Record struct {
+	// Topic is, with Options.Plain, whatever sets its table apart.
 	Topic []byte
 	// Value has no Data for a row of nulls, which needs ConnectTypes.
 	Value datum.Value
@@ -69,6 +75,8 @@ type Set struct {
 	options Options
 	stored  map[string][]byte
 	changes map[string][]byte
+	// storedBytes is the size of the tables in stored.
+	storedBytes int
 
 	open   map[string]*table
 	plans  map[planKey]*plan
@@ -101,7 +109,9 @@ func NewSet(options Options, state map[string][]byte) (*Set, error) {
 			return nil, fmt.Errorf("read the sink's state %q: %w", key, err)
 		}
 		s.stored[key] = text
+		s.storedBytes += len(text)
 	}
+	s.encoder.Loose, s.options.strict = options.Plain, s.Strict()
 	s.lease = options.Memory.Lease()
 	s.DropCache()
 	return s, nil
@@ -117,6 +127,7 @@ func (s *Set) DropCache() {
 
 func (s *Set) store(key string, value []byte) {
 	if !bytes.Equal(s.stored[key], value) {
+		s.storedBytes += len(value) - len(s.stored[key])
 		s.stored[key], s.changes[key] = value, value
 	}
 }
@@ -166,7 +177,7 @@ func (s *Set) KeepUnmapped(c *Columns) (*Columns, error) {
 
 // commit stores the changes to an open table, or undoes them.
 func (s *Set) commit(name string, t *table) error {
-	text, err := t.encode(name)
+	text, err := t.encode(name, s.options.strict)
 	if err != nil {
 		s.discard(name)
 		return err
@@ -202,6 +213,9 @@ func (s *Set) plan(r Record) (*plan, error) {
 
 // newPlan fails only if r.Versions does.
 func (s *Set) newPlan(r Record) (_ *plan, outage error) {
+	if s.options.Plain {
+		return s.newPlainPlan(r), nil
+	}
 	history := sync.OnceValue(func() (all namedTypes) {
 		var versions []*datum.Type
 		if r.Versions != nil {
@@ -213,10 +227,7 @@ func (s *Set) newPlan(r Record) (_ *plan, outage error) {
 		return all
 	})
 	name := s.tableName(r, history)
-	if s.open[name] == nil {
-		s.open[name], _ = decodeTable(s.stored[name]) // NewSet or encode has checked it
-	}
-	t := s.open[name]
+	t := s.table(name)
 	known, names := slices.Clip(t.Types), renamer{options: &s.options, known: &t.Types, history: history}
 	if r.Value.Type = names.rename(r.Value.Type); outage != nil {
 		s.discard(name)
@@ -228,10 +239,23 @@ func (s *Set) newPlan(r Record) (_ *plan, outage error) {
 	if p.columns = t.columns; p.columns == before && p.json == nil {
 		leaves /= 32 // the plan has only a step for each
 	}
-	s.fields += len(names.copies) + names.fields + leaves
+	s.account(len(names.copies) + names.fields + leaves)
+	return p, nil
+}
+
+// table opens a table, which may be new.
+func (s *Set) table(name string) *table {
+	if s.open[name] == nil {
+		s.open[name], _ = decodeTable(s.stored[name]) // NewSet or encode has checked it
+	}
+	return s.open[name]
+}
+
+// account charges a new plan to Options.Memory.
+func (s *Set) account(fields int) {
+	s.fields += fields
 	s.made++
 	s.lease.Resize(int64(s.fields) * fieldBytes)
-	return p, nil
 }
 
 // tableName is the key of r's table in the sink's state.

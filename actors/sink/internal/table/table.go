@@ -2,6 +2,7 @@
 //
 // For each schema, once: its types get their stable names (rename.go), the table gains what it
 // lacks (evolve.go), and a plan is made (resolve.go). A record then only runs that plan.
+// Plain JSON has no schema, so its values make the table grow (plain.go, grow.go).
 package table
 
 import (
@@ -28,6 +29,8 @@ type table struct {
 	Wrapped bool `json:"wrapped,omitempty"`
 	// Sorted says that Avro's maps are sorted by key, since DuckDB compares them entry by entry.
 	Sorted bool `json:"sorted,omitempty"`
+	// Numbered says that a schema has chosen field ids, which files then have in a strict lake too.
+	Numbered bool `json:"numbered,omitempty"`
 	// Unmapped says that a row has had values without a column.
 	Unmapped  bool                  `json:"unmapped,omitempty"`
 	Members   int                   `json:"members"` // see datum.GetsColumns
@@ -62,14 +65,14 @@ func decodeTable(text []byte) (*table, error) {
 }
 
 // encode returns t as it is stored, and brings t.columns up to date. It fails if no file could have them.
-func (t *table) encode(name string) ([]byte, error) {
+func (t *table) encode(name string, strict bool) ([]byte, error) {
 	stored, _ := json.Marshal(t) // these always encode
-	avro, _ := json.Marshal(t.Root.avro())
+	avro, _ := json.Marshal(t.Root.avro(!strict || t.Numbered))
 	if max(len(stored), len(avro)) > maxStoredBytes {
 		return nil, fmt.Errorf("with this schema, that of the table would be larger than %d KiB", maxStoredBytes>>10)
 	}
 	if now := (Columns{name, string(avro), t.Unmapped}); t.columns == nil || *t.columns != now {
-		if _, err := parquet.ParseSchema(now.Avro); err != nil {
+		if _, err := parquet.ParseSchema(now.Avro); err != nil && len(t.Root.Fields) > 0 { // plain JSON may begin without any
 			return nil, err
 		}
 		t.columns = &now
@@ -83,7 +86,7 @@ const valueField = "value"
 // planFor evolves t for v, whose types have their stable names. known are the names from before.
 func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 	own := v.Branch().Type.Target()
-	e.matcher, e.members = matcher{types: t.Types, protobuf: isProtobuf(own)}, t.Members
+	e.matcher, e.members = matcher{types: t.Types, protobuf: isProtobuf(own), keepLongs: e.options.strict}, t.Members
 	e.avro = !v.IsJSON && !e.protobuf && !e.options.Debezium // whose unions only add null
 	if t.Root == nil {
 		t.begin(v.Type, e)
@@ -102,7 +105,7 @@ func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 	} else {
 		t.Root.nameFields(e.options.Reserved, strings.ToLower) // DuckDB, Hive and Spark ignore case
 	}
-	t.Root.assignIDs(e.options.Path)
+	t.Numbered = t.Root.assignIDs(e.options.Path) || t.Numbered
 	if v.IsJSON {
 		p.json = e.jsonType(t.Root, own)
 	} else {

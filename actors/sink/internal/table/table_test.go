@@ -85,6 +85,11 @@ func (s *sink) land(r Record) (text string, err error) {
 	if s.run(func(set *Set) { row, err = set.Row(nil, r) }); err != nil {
 		return "", err
 	}
+	return s.print(row)
+}
+
+func (s *sink) print(row Row) (string, error) {
+	s.Helper()
 	columns, err := formats.Parse(schema.Definition{Text: row.Columns.Avro}, nil)
 	var out []byte
 	if err == nil {

@@ -24,7 +24,7 @@ func Read(s schema.Schema, room, payload []byte) (v datum.Value, err error) {
 	return v, err
 }
 
-// Fields are the values of the escapes %{body.PATH} for one event at a time.
+// Fields are the values of the escapes %{body.PATH} for one event at a time. The zero value wants none.
 type Fields struct {
 	wanted map[string]wantedField
 
@@ -40,24 +40,35 @@ type Fields struct {
 type Values [3]datum.Value
 
 type wantedField struct {
-	path    []string
-	scanned int
+	spellings [][]jsonscan.Step
+	scanned   int
 }
 
-var fieldEscape = regexp.MustCompile(`%\{(body\.([\w.-]+))\}`)
+var fieldEscape = regexp.MustCompile(`%\{(body(?:\.|\[)[^}/]+)\}`)
 
 // NewFields returns the fields that pattern names, or nil if it names none.
 func NewFields(pattern string) *Fields {
-	f := &Fields{wanted: map[string]wantedField{}}
+	f := new(Fields)
 	for _, match := range fieldEscape.FindAllStringSubmatch(pattern, -1) {
-		if path, err := jsonscan.ParsePath(match[2]); err == nil { // else it can only be a header
-			f.wanted[match[1]] = wantedField{strings.Split(match[2], "."), f.scanner.Want(path)}
-		}
+		_ = f.Want(match[1], "$"+strings.TrimPrefix(match[1], "body")) // after an error it can only be a header
 	}
 	if len(f.wanted) == 0 {
 		return nil
 	}
 	return f
+}
+
+// Want makes name stand for the field at a path.
+func (f *Fields) Want(name, path string) error {
+	steps, err := jsonscan.ParsePath(path)
+	if err != nil {
+		return err
+	}
+	if f.wanted == nil {
+		f.wanted = map[string]wantedField{}
+	}
+	f.wanted[name] = wantedField{jsonscan.Spellings(steps), f.scanner.Want(steps)}
+	return nil
 }
 
 // Load moves to event i. A plain body that is not JSON has no fields.
@@ -94,13 +105,13 @@ func (f *Fields) Value(name string) []byte {
 		span := f.scanner.Field(field.scanned)
 		return textOf(f.text[span.Start:span.End])
 	}
-	return Text(f.printed[:0], f.values.find(field.path))
+	return Text(f.printed[:0], f.values.find(field.spellings))
 }
 
 // Time is Value, but nil for a typed time that has no date, such as "infinity" or a time of day.
 // Those print as counts, which would be read in another unit.
 func (f *Fields) Time(name string) []byte {
-	v := f.values.find(f.wanted[name].path)
+	v := f.values.find(f.wanted[name].spellings)
 	if v.Data == nil {
 		return f.Value(name)
 	}
@@ -112,26 +123,36 @@ func (f *Fields) Time(name string) []byte {
 	return textOf(text)
 }
 
-func (all *Values) find(path []string) datum.Value {
+func (all *Values) find(spellings [][]jsonscan.Step) datum.Value {
 	for _, v := range all {
-		if v, ok := find(v, path); ok {
-			return v
+		for _, path := range spellings {
+			if v, ok := find(v, path); ok {
+				return v
+			}
 		}
 	}
 	return datum.Value{}
 }
 
-func find(v datum.Value, path []string) (_ datum.Value, ok bool) {
+func find(v datum.Value, path []jsonscan.Step) (_ datum.Value, ok bool) {
 	ok = v.Data != nil
 	for i := 0; ok && i < len(path); i++ {
-		v, ok = v.Member(path[i])
+		if step := path[i]; step.Index < 0 {
+			v, ok = v.Member(step.Name)
+		} else {
+			v, ok = v.Item(step.Index)
+		}
 	}
 	return v, ok
 }
 
 // Text returns what is at a path of v as JSON, a string without its quotes, or nil for null. It may use room.
 func Text(room []byte, v datum.Value, path ...string) []byte {
-	if v, ok := find(v, path); ok {
+	ok := v.Data != nil
+	for i := 0; ok && i < len(path); i++ {
+		v, ok = v.Member(path[i])
+	}
+	if ok {
 		if text, err := v.Interpreted().AppendJSON(room); err == nil {
 			return textOf(text)
 		}

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
+	"github.com/sluicehq/sluice/internal/jsonscan"
 	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -85,15 +86,32 @@ func readDetectors(s topologies.Settings) (all []detector) {
 func readFields(s topologies.Settings) map[string]bool {
 	fields := map[string]bool{}
 	for _, name := range words(s, "fields") {
-		if strings.ContainsAny(name, `[]*"'`) {
+		dotted, ok := dottedName(name)
+		if !ok {
 			s.Fail("fields", fmt.Sprintf("%q is not a field name; write it like password or user.name, which match at any depth and inside arrays", name))
 		}
-		fields[string(appendLower(nil, []byte(strings.TrimPrefix(name, "$."))))] = true
+		fields[string(appendLower(nil, []byte(dotted)))] = true
 	}
 	if len(fields) > fieldsMax {
 		s.Fail("fields", fmt.Sprintf("there are more than %d", fieldsMax))
 	}
 	return fields
+}
+
+// dottedName joins the names of a field path that has no index.
+func dottedName(path string) (string, bool) {
+	if !strings.ContainsAny(path, `[]*"'`) {
+		return strings.TrimPrefix(path, "$."), true
+	}
+	steps, err := jsonscan.ParsePath(path)
+	var names []string
+	for _, step := range steps {
+		if step.Index >= 0 || strings.ContainsAny(step.Name, `[]*"'`) {
+			return "", false
+		}
+		names = append(names, step.Name)
+	}
+	return strings.Join(names, "."), err == nil
 }
 
 // Intercept implements interceptor.Interceptor.

@@ -1,0 +1,72 @@
+package parquet
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
+
+// ParseStrictSchema is ParseSchema for files that Spark and Iceberg read right. It takes the same rows.
+//
+//   - Iceberg matches columns by their ids, and by name only in a file without any. So there
+//     are none, unless the schema has its own.
+//   - Iceberg takes the bounds of every timestamp for microseconds.
+//   - Spark refuses a file with a time of day or with nanoseconds, so those are text.
+func ParseStrictSchema(text string) (*Schema, error) {
+	s, err := parseUnnumbered(text)
+	if err != nil {
+		return nil, err
+	}
+	if s.root.hasIDs() {
+		assignIDs(s.root)
+	}
+	for _, n := range s.leaves {
+		switch c := n.clock; {
+		case c == nil:
+		case c.Family == datum.TimeOfDay, c.Unit == time.Nanosecond:
+			n.storedAs = asText
+		case c.Unit == time.Millisecond:
+			n.storedAs = asMicros
+		}
+	}
+	return s, nil
+}
+
+// timeForm is how a column stores a time.
+type timeForm uint8
+
+const (
+	asWritten timeForm = iota
+	asMicros
+	asText
+)
+
+// hasIDs reports whether n or a node below it has an id. It works on nil.
+func (n *node) hasIDs() bool {
+	if n == nil {
+		return false
+	}
+	for _, f := range n.fields {
+		if f.typ.hasIDs() {
+			return true
+		}
+	}
+	return n.id != 0 || n.key.hasIDs() || n.items.hasIDs()
+}
+
+// appendTimeText writes ISO 8601 with a fixed number of digits, so that the texts sort as the times do.
+func appendTimeText(dst []byte, c *datum.Clock, count int64) []byte {
+	switch sign := c.Infinite(count); {
+	case sign > 0:
+		return append(dst, "infinity"...)
+	case sign < 0:
+		return append(dst, "-infinity"...)
+	case c.Family == datum.Instant:
+		return time.Unix(0, count).UTC().AppendFormat(dst, "2006-01-02T15:04:05.000000000Z")
+	case c.Family == datum.Local:
+		return time.Unix(0, count).UTC().AppendFormat(dst, "2006-01-02T15:04:05.000000000")
+	}
+	d := time.Duration(count) * c.Unit // which may be 24:00:00
+	return fmt.Appendf(dst, "%02d:%02d:%02d.%06d", int(d.Hours()), int(d.Minutes())%60, int(d.Seconds())%60, d.Microseconds()%1e6)
+}

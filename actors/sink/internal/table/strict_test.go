@@ -1,0 +1,55 @@
+package table
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestOnlyAStrictTableKeepsToWhatSparkReads(t *testing.T) {
+	nanos, millis := `{"type":"long","logicalType":"timestamp-nanos"}`, `{"type":"long","logicalType":"timestamp-millis"}`
+	for name, steps := range map[string][]struct {
+		landing
+		strict string
+	}{
+		"a long becomes a double": {
+			{landing{avroV(`"long"`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
+			{landing{avroV(`"double"`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":null,"v_2":1.5}`},
+			{landing{avroV(`"long"`), `{"v":2}`, `{"v":2}`}, `{"v":2,"v_2":null}`},
+		},
+		"an int becomes a double": {
+			{landing{avroV(`"int"`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
+			{landing{avroV(`"double"`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":1.5}`},
+		},
+		"nanoseconds": {
+			{landing{avroV(nanos), `{"v":1001}`, `{"v":"1970-01-01T00:00:00.000001001Z"}`}, `{"v":"1970-01-01T00:00:00.000001Z"} {"v":"1970-01-01T00:00:00.000001001Z"}`},
+		},
+		"milliseconds, then more": {
+			{landing{avroV(millis), `{"v":1}`, `{"v":"1970-01-01T00:00:00.001Z"}`}, `{"v":"1970-01-01T00:00:00.001Z"}`},
+			{landing{avroV(nanos), `{"v":1000}`, `{"v":"1970-01-01T00:00:00Z"} {"v":"1970-01-01T00:00:00.000001Z"}`}, `{"v":"1970-01-01T00:00:00.000001Z"}`},
+		},
+		"names": {
+			{landing{jsonSchema(`{"properties":{"log.level":{"type":"string"}}}`), `{"log.level":"x"}`, `{"log.level":"x"}`}, `{"log_level":"x"}`},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			earlier, strict := newSink(t, Options{}), newSink(t, Options{})
+			earlier.state[originKey] = []byte("new")
+			strict.run(func(set *Set) { set.Begin(false, Recent{}) })
+			for _, step := range steps {
+				earlier.mustLand(Record{Value: valueOf(t, step.Definition, step.value)}, step.row)
+				strict.mustLand(Record{Value: valueOf(t, step.Definition, step.value)}, step.strict)
+			}
+		})
+	}
+}
+
+func TestAStrictTableHasOnlyFieldIDsThatASchemaHasChosen(t *testing.T) {
+	for field, want := range map[string]bool{`{"name":"v","type":"long"}`: false, `{"name":"v","type":"long","field-id":7}`: true} {
+		newSink(t, Options{Strict: new(true)}).run(func(set *Set) {
+			row, err := set.Row(nil, Record{Value: valueOf(t, avro(field), `{"v":1}`)})
+			if err != nil || strings.Contains(row.Columns.Avro, "field-id") != want {
+				t.Errorf("%s gives %+v (%v)", field, row.Columns, err)
+			}
+		})
+	}
+}
