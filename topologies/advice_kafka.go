@@ -96,6 +96,8 @@ func mayChangeHeader(s Settings, header string) bool {
 		return replaces && s.String("hostHeader") == header
 	case "json", "expr":
 		return replaces && s.Has("headers."+header)
+	case "parse":
+		return header == "parseError" || replaces && header == "timestamp"
 	case "redact":
 		return slices.Contains(s.List("headers"), header)
 	case "regex_extractor":

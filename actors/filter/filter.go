@@ -16,6 +16,7 @@ import (
 	"github.com/expr-lang/expr/vm"
 
 	"github.com/sluicehq/sluice/actors/internal/exprjson"
+	"github.com/sluicehq/sluice/actors/internal/exprtime"
 )
 
 // The limits of an expression, and of its evaluation on one record.
@@ -117,6 +118,7 @@ func (f *Filter) compile() error {
 	b := &f.budget
 	options := []expr.Option{
 		expr.Env(&variables{}),
+		exprtime.Date(time.Local),
 		expr.Function("toJSON", func(args ...any) (any, error) { return exprjson.Encode(args[0], b.use) }, new(func(any) string)),
 		expr.Function("fromJSON", func(args ...any) (any, error) { return exprjson.Decode(args[0].(string), b.use) }, new(func(string) any)),
 	}

@@ -176,7 +176,9 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 		return err
 	}
 	letters := newDeadLetters(s, self)
-	chain, err := interceptor.Chain(s.Settings, interceptor.Env{Compat: s.Compat, Log: s.Log, DeadLetters: letters, Faults: s.Tree.Faults()})
+	chain, err := interceptor.Chain(s.Settings, interceptor.Env{
+		Compat: s.Compat, Log: s.Log, DeadLetters: letters, Faults: s.Tree.Faults(), Malformed: &s.Counters.Malformed,
+	})
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ package interceptor
 import (
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 
 	"github.com/sluicehq/sluice/internal/faultpoint"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -29,6 +30,8 @@ type Env struct {
 	DeadLetters DeadLetters
 	// Faults.Now is the node's wall time, which sluice chaos can shift. It works on nil.
 	Faults *faultpoint.Set
+	// Malformed counts the events that an interceptor marks as invalid. It may be nil.
+	Malformed *atomic.Int64
 }
 
 // DeadLetters takes the events that an interceptor rejects.
@@ -47,6 +50,7 @@ var makers = map[string]func(topologies.Settings, Env) (Interceptor, error){
 	"expr":            newExpr,
 	"host":            newHost,
 	"json":            newJSON,
+	"parse":           newParse,
 	"redact":          newRedact,
 	"regex_extractor": newRegexExtractor,
 	"regex_filter":    newRegexFilter,

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/expression"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/jsonheaders"
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/lineparse"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/redaction"
 	"github.com/sluicehq/sluice/internal/eventtime"
 	"github.com/sluicehq/sluice/topologies"
@@ -18,6 +19,13 @@ func newJSON(s topologies.Settings, env Env) (Interceptor, error) {
 
 func newExpr(s topologies.Settings, env Env) (Interceptor, error) {
 	return expression.New(s, env.DeadLetters, env.Log)
+}
+
+func newParse(s topologies.Settings, env Env) (Interceptor, error) {
+	return lineparse.New(s, lineparse.Env{
+		DeadLetters: env.DeadLetters, Unmatched: env.Malformed, Now: env.Faults.Now, Dates: simpleDateFormat,
+		Regex: func(pattern string) (lineparse.Matcher, error) { return CompileJava(pattern) },
+	})
 }
 
 func newRedact(s topologies.Settings, env Env) (Interceptor, error) {

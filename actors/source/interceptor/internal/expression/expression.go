@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"time"
 	"unsafe"
 
 	"github.com/expr-lang/expr"
 	"github.com/expr-lang/expr/vm"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
+	"github.com/sluicehq/sluice/internal/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -33,6 +35,7 @@ type Interceptor struct {
 	filter  *program
 	outputs []output
 	onError reject.Policy
+	zone    *time.Location
 	log     *slog.Logger
 	warned  bool
 
@@ -62,6 +65,10 @@ func New(s topologies.Settings, letters reject.DeadLetters, log *slog.Logger) (*
 		vars:    variables{Headers: map[string]any{}},
 	}
 	in.machine.MemoryBudget = uint(max(1, in.budget.limits.bytes/elementSize))
+	var err error
+	if in.zone, err = eventtime.Zone(strings.TrimSpace(s.String("timeZone"))); err != nil {
+		s.Fail("timeZone", err.Error())
+	}
 	if s.Has("filter") {
 		in.filter = in.compile(s, "filter", expr.AsBool())
 	}

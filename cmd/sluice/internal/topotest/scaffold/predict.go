@@ -87,8 +87,8 @@ func (g graph) enter(o *outcome, c component, a arrival, hops int) (ends []arriv
 			o.stopped = "interceptor " + strings.Split(p.Prefix, ".")[1] + " of source " + g.name(c)
 			return nil
 		}
-		// An expression can use the time, and a hash has another key in the test.
-		a.exact = a.exact && (p.Kind.Name != "expr" && p.Kind.Name != "redact" || a.Body == before)
+		// An expression can use the time, a parser's reasons quote columns, and a hash has another key in the test.
+		a.exact = a.exact && (!slices.Contains([]string{"expr", "parse", "redact"}, p.Kind.Name) || a.Body == before)
 	}
 	channels, shared := selectChannels(o, c, a.Headers)
 	if len(channels) == 0 {

@@ -1,0 +1,169 @@
+package lineparse
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode/utf8"
+	"unsafe"
+)
+
+var (
+	errOtherOrder     = errors.New("this header line has the columns in another order than the property columns")
+	errSeveralRecords = errors.New("the body has more than one record")
+)
+
+// table reads a record of RFC 4180.
+//
+// The columns come from the settings and never from a header line: an interceptor sees the lines
+// of many files mixed, and after a restart not their first ones.
+type table struct {
+	layout *layout
+	// headers are the lines to drop: the names of the columns, and the property header.
+	headers [][]string
+	line    bytes.Reader
+	buffer  *bufio.Reader
+	records *csv.Reader
+}
+
+func newCSV(c *config) format {
+	t := &table{}
+	t.buffer = bufio.NewReader(&t.line)
+	t.records = csv.NewReader(t.buffer)
+	t.records.FieldsPerRecord, t.records.ReuseRecord = -1, true
+	delimiter := c.String("delimiter")
+	if named, ok := map[string]string{"tab": "\t", `\t`: "\t", "space": " "}[strings.ToLower(delimiter)]; ok {
+		delimiter = named
+	}
+	t.records.Comma, _ = utf8.DecodeRuneInString(delimiter)
+	if utf8.RuneCountInString(delimiter) != 1 || strings.ContainsAny(delimiter, "\"\r\n\x00\ufffd") {
+		c.Fail("delimiter", "write one character other than a quote, or tab, or space")
+		return nil
+	}
+	// So that a quoted value may follow ", ". With a blank as the delimiter it would skip empty values.
+	t.records.TrimLeadingSpace = strings.TrimSpace(delimiter) != ""
+
+	names, err := t.names(c.String("columns"))
+	var fields []*field
+	for i, name := range names {
+		if name == "" {
+			name = fmt.Sprint("column_", i+1)
+		}
+		if err == nil && i < fieldsMax && slices.ContainsFunc(fields, func(f *field) bool { return f.name == name }) {
+			err = fmt.Errorf("two columns are called %q; rename one, and give the file's own line as header", name)
+		}
+		f := &field{name: name, typ: typeAuto}
+		if name == "message" || name == "msg" {
+			f.typ, f.verbatim = typeString, true
+		}
+		fields = append(fields, f)
+	}
+	if err == nil {
+		t.layout, err = newLayout(fields)
+	}
+	if err != nil {
+		return c.refusePattern("columns", err)
+	}
+	t.headers = [][]string{names}
+	if c.Has("header") {
+		header, err := t.names(c.String("header"))
+		if err != nil {
+			return c.refusePattern("header", err)
+		}
+		t.headers = append(t.headers, header)
+	}
+	c.apply(t.layout)
+	return t
+}
+
+// names reads a header line, or a list separated by commas or spaces.
+func (t *table) names(text string) ([]string, error) {
+	line := trimLine([]byte(text))
+	if len(bytes.TrimSpace(line)) == 0 {
+		return nil, errors.New("format csv needs the names of the columns; paste the file's header line")
+	}
+	defer func(delimiter rune) { t.records.Comma = delimiter }(t.records.Comma)
+	if !bytes.ContainsRune(line, t.records.Comma) {
+		if i := bytes.IndexAny(line, ";|\t"); i >= 0 {
+			return nil, fmt.Errorf("the names are separated by %q; set that as delimiter", line[i])
+		}
+		if t.records.Comma = ','; !bytes.Contains(line, []byte(",")) {
+			return strings.Fields(string(line)), nil
+		}
+	}
+	names, err := t.read(line)
+	if err != nil {
+		return nil, fmt.Errorf("%w; write the names as a line of the file", err)
+	}
+	names = slices.Clone(names)
+	for i := range names {
+		names[i] = strings.TrimSpace(names[i])
+	}
+	return names, nil
+}
+
+// read returns values that are valid until the next call.
+func (t *table) read(line []byte) ([]string, error) {
+	t.line.Reset(line)
+	t.buffer.Reset(&t.line)
+	values, err := t.records.Read()
+	if err == nil && t.buffer.Buffered()+t.line.Len() > 0 {
+		return nil, errSeveralRecords
+	}
+	if errors.Is(err, io.EOF) {
+		return nil, errEmpty
+	}
+	if bad, ok := errors.AsType[*csv.ParseError](err); ok {
+		return nil, fmt.Errorf("value %d: %w", len(values)+1, bad.Err)
+	}
+	return values, err
+}
+
+func (t *table) parse(w *writer, line []byte) error {
+	values, err := t.read(line)
+	if err != nil {
+		return err
+	}
+	for _, header := range t.headers {
+		if slices.EqualFunc(values, header, sameName) {
+			return errHeaderLine
+		}
+		if len(values) == len(header) && hasAll(values, header) {
+			return errOtherOrder
+		}
+	}
+	fields := t.layout.fields
+	for len(values) > len(fields) && values[len(values)-1] == "" { // spreadsheets pad rows
+		values = values[:len(values)-1]
+	}
+	if len(values) != len(fields) {
+		return fmt.Errorf("expected %d values separated by %q, found %d", len(fields), t.records.Comma, len(values))
+	}
+	empty := true
+	for i, f := range fields {
+		if f.text = nil; values[i] != "" {
+			f.text, empty = unsafe.Slice(unsafe.StringData(values[i]), len(values[i])), false
+		}
+	}
+	if empty {
+		return errEmpty
+	}
+	t.layout.write(w)
+	return nil
+}
+
+func sameName(value, name string) bool { return strings.EqualFold(strings.TrimSpace(value), name) }
+
+func hasAll(values, names []string) bool {
+	for _, name := range names {
+		if !slices.ContainsFunc(values, func(value string) bool { return sameName(value, name) }) {
+			return false
+		}
+	}
+	return true
+}

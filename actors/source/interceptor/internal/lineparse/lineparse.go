@@ -1,0 +1,135 @@
+// Package lineparse is the parse interceptor: it makes a JSON object with typed fields of a line
+// of text.
+//
+// A format cuts a line into the texts of its fields, and a writer gives each text its type.
+// Nothing is lost on the way: a line that does not match is kept whole, and a value that does not
+// fit its type is kept as text.
+package lineparse
+
+import (
+	"bytes"
+	"errors"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
+	"github.com/sluicehq/sluice/internal/eventtime"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+const (
+	// fieldsMax bounds the fields of a pattern, and those of a logfmt line.
+	fieldsMax = 1000
+	// patternMax bounds the bytes of a pattern as it is written.
+	patternMax = 16 << 10
+	// depthMax bounds the parts of a dotted name.
+	depthMax = 16
+
+	timeHeader  = "timestamp"
+	errorHeader = "parseError"
+)
+
+var (
+	byteOrderMark = []byte("\ufeff")
+	marked        = []byte("true")
+
+	errEmpty = errors.New("the line is empty")
+	// errHeaderLine is the result for a line that names the columns. It is no event.
+	errHeaderLine = errors.New("header line")
+)
+
+// format reads the lines of one kind of log.
+type format interface {
+	// parse writes line as an object. An error says why the line does not match, without quoting it.
+	parse(w *writer, line []byte) error
+}
+
+// Env is what the interceptor needs of its node and of the package above.
+type Env struct {
+	DeadLetters reject.DeadLetters
+	// Unmatched counts the lines that do not match. It may be nil.
+	Unmatched *atomic.Int64
+	// Now gives a year to times that have none.
+	Now   func() time.Time
+	Dates eventtime.Compiler
+	Regex func(pattern string) (Matcher, error)
+}
+
+// Interceptor replaces each body with its fields.
+type Interceptor struct {
+	format    format
+	out       writer
+	preserve  bool
+	onInvalid reject.Policy
+	unmatched *atomic.Int64
+}
+
+// New checks the settings and compiles the pattern.
+func New(s topologies.Settings, env Env) (*Interceptor, error) {
+	in := &Interceptor{
+		format:    newFormat(s, env),
+		preserve:  s.Bool("preserveExisting"),
+		onInvalid: reject.Read(s, "onInvalid", env.DeadLetters),
+		unmatched: env.Unmatched,
+	}
+	return in, s.Err()
+}
+
+// Intercept implements interceptor.Interceptor.
+func (in *Interceptor) Intercept(batch *record.Slab) error {
+	batch.Keep(func(i int) bool { return in.event(batch, i) })
+	return nil
+}
+
+// event reports whether record i stays.
+func (in *Interceptor) event(batch *record.Slab, i int) bool {
+	w := &in.out
+	w.reset()
+	err := errEmpty
+	if line := trimLine(batch.Body(i)); len(line) > 0 {
+		err = in.format.parse(w, line)
+	}
+	if err != nil {
+		return !errors.Is(err, errHeaderLine) && in.mismatch(batch, i, err)
+	}
+	batch.SetBody(i, w.buf)
+	if !w.hasTime {
+		return true
+	}
+	if in.preserve {
+		if _, exists := batch.Header(i, timeHeader); exists {
+			return true
+		}
+	}
+	batch.SetHeader(i, timeHeader, strconv.AppendInt(w.buf[:0], w.millis, 10))
+	return true
+}
+
+// trimLine removes what Windows programs put around a line.
+func trimLine(body []byte) []byte {
+	line := bytes.TrimPrefix(body, byteOrderMark)
+	for len(line) > 0 && (line[len(line)-1] == '\r' || line[len(line)-1] == '\n') {
+		line = line[:len(line)-1]
+	}
+	return line
+}
+
+// mismatch handles a line that does not match. A dead letter is the line as it came, so that it
+// can be redriven through a corrected pattern.
+func (in *Interceptor) mismatch(batch *record.Slab, i int, reason error) (keep bool) {
+	if in.unmatched != nil {
+		in.unmatched.Add(1)
+	}
+	if !in.onInvalid.Apply(batch, i, "parse_failed", reason.Error) {
+		return false
+	}
+	w := &in.out
+	w.buf = appendString(append(w.buf[:0], `{"message":`...), batch.Body(i))
+	w.buf = appendString(append(w.buf, `,"_parse_error":`...), []byte(reason.Error()))
+	w.buf = append(w.buf, '}')
+	batch.SetBody(i, w.buf)
+	batch.SetHeader(i, errorHeader, marked)
+	return true
+}

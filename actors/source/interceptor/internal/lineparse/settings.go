@@ -1,0 +1,199 @@
+package lineparse
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/internal/eventtime"
+	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// formats has, for each value of the property format, its constructor and those of the properties
+// in ownProperties that it reads. A constructor reports a failure through the settings.
+var formats = map[string]struct {
+	build func(*config) format
+	reads string
+}{
+	"nginx":        {newNginx, "pattern"},
+	"apache":       {newApache, "pattern"},
+	"nginx-error":  {presetOf(nginxError), ""},
+	"apache-error": {presetOf(apacheError), ""},
+	"spring":       {newSpring, ""},
+	"regex":        {newRegex, "pattern"},
+	"grok":         {newGrok, "pattern definitions."},
+	"logfmt":       {newLogfmt, ""},
+	"csv":          {newCSV, "columns delimiter header"},
+}
+
+// ownProperties are the prefixes of the properties that only some formats read.
+var ownProperties = []string{"pattern", "definitions.", "columns", "delimiter", "header"}
+
+// timeNames are the fields that hold the event's time, unless time.field names another.
+var timeNames = []string{"time", "timestamp", "@timestamp", "ts"}
+
+// config is the settings that all formats share.
+type config struct {
+	topologies.Settings
+	env       Env
+	types     map[string]typeSetting // by the field's dotted name
+	timeField string
+	// auto reads the common forms of a time. stated reads time.format, and is nil without it.
+	auto, stated *clock
+}
+
+// typeSetting is one of the properties types.*.
+type typeSetting struct {
+	property string
+	typ      valueType
+}
+
+func newFormat(s topologies.Settings, env Env) format {
+	name := strings.ToLower(strings.TrimSpace(s.String("format")))
+	entry, ok := formats[name]
+	if !ok {
+		s.Fail("format", "choose nginx, apache, nginx-error, apache-error, spring, logfmt, csv, regex or grok")
+		return nil
+	}
+	for _, prefix := range ownProperties {
+		if keys := s.Keys(prefix); len(keys) > 0 && !strings.Contains(entry.reads, prefix) {
+			s.Fail(prefix+keys[0], fmt.Sprintf("format %s does not use it; remove it, or choose another format", name))
+		}
+	}
+	if len(s.String("pattern")) > patternMax {
+		s.Fail("pattern", fmt.Sprintf("the pattern is longer than %d KiB; shorten it", patternMax>>10))
+		return nil
+	}
+	c := &config{Settings: s, env: env, types: map[string]typeSetting{}}
+	c.readTypes()
+	if !c.readTime() {
+		return nil
+	}
+	return entry.build(c)
+}
+
+func (c *config) readTypes() {
+	for _, key := range c.Keys("types.") {
+		property := "types." + key
+		typ, err := typeNamed(strings.TrimSpace(c.String(property)))
+		if err != nil {
+			c.Fail(property, err.Error())
+		}
+		c.types[c.fieldName(property, key)] = typeSetting{property, typ}
+	}
+}
+
+func (c *config) readTime() (ok bool) {
+	zone, err := eventtime.Zone(strings.TrimSpace(c.String("timeZone")))
+	if err != nil {
+		c.Fail("timeZone", err.Error())
+		return false
+	}
+	c.auto = &clock{zone: zone, now: c.env.Now}
+	if c.Has("time.field") {
+		c.timeField = c.fieldName("time.field", c.String("time.field"))
+	}
+	if name := strings.TrimSpace(c.String("time.format")); !strings.EqualFold(name, "auto") {
+		if c.stated, err = c.auto.withFormat(name, c.env.Dates); err != nil {
+			c.Fail("time.format", err.Error())
+		}
+	}
+	return err == nil
+}
+
+// fieldName is the dotted name of the field at path.
+func (c *config) fieldName(property, path string) string {
+	steps, err := jsonscan.ParsePath(path)
+	if err != nil {
+		c.Fail(property, err.Error())
+	}
+	names := make([]string, len(steps))
+	for i, step := range steps {
+		if step.Index >= 0 {
+			c.Fail(property, "a parsed line has no arrays; name a field, such as status or source.port")
+		}
+		names[i] = step.Name
+	}
+	return strings.Join(names, ".")
+}
+
+// apply gives the fields of a format's layouts the types and the time that the settings state.
+func (c *config) apply(layouts ...*layout) {
+	var names []string
+	for _, l := range layouts {
+		for _, f := range l.fields {
+			if setting, ok := c.types[f.name]; ok {
+				f.typ, f.verbatim = setting.typ, setting.typ == typeString
+			}
+			if !slices.Contains(names, f.name) {
+				names = append(names, f.name)
+			}
+		}
+		eventTime := c.eventTimeOf(l)
+		for _, f := range l.fields {
+			f.isEventTime = f.name == eventTime
+			c.setClock(f)
+		}
+		if eventTime == "" && c.stated != nil && !slices.ContainsFunc(l.fields, isTime) {
+			c.Fail("time.format", "no field is known to hold a time; name one in time.field")
+		}
+	}
+	unknown := func(property, name string) {
+		if !slices.Contains(names, name) {
+			c.Fail(property, fmt.Sprintf("there is no field %q; the fields are %s", name, strings.Join(names, ", ")))
+		}
+	}
+	for _, key := range c.Keys("types.") {
+		unknown("types."+key, c.fieldName("types."+key, key))
+	}
+	if c.timeField != "" {
+		unknown("time.field", c.timeField)
+	}
+}
+
+func isTime(f *field) bool { return f.typ == typeTime }
+
+// eventTimeOf is the name of the field that has the event's time, or empty.
+func (c *config) eventTimeOf(l *layout) string {
+	if c.timeField != "" {
+		return c.timeField
+	}
+	both := func(f *field) bool { return isTime(f) && c.namesTime(f.name) }
+	named := func(f *field) bool { return c.namesTime(f.name) }
+	for _, fits := range []func(*field) bool{both, isTime, named} {
+		if i := slices.IndexFunc(l.fields, fits); i >= 0 {
+			return l.fields[i].name
+		}
+	}
+	return ""
+}
+
+// namesTime reports whether name is one of timeNames, and not given another type.
+func (c *config) namesTime(name string) bool {
+	setting, typed := c.types[name]
+	return slices.Contains(timeNames, strings.ToLower(name)) && (!typed || setting.typ == typeTime)
+}
+
+// setClock lets time.format read the event's time and the fields that types.* makes times.
+// Other times are in a form that their pattern or variable tells.
+func (c *config) setClock(f *field) {
+	switch {
+	case !f.isEventTime && !isTime(f):
+		f.clock = nil
+	case c.stated != nil && (f.isEventTime || c.types[f.name].typ == typeTime):
+		f.clock = c.stated
+	case f.clock == nil:
+		f.clock = c.auto
+	}
+}
+
+// refusePattern records why a pattern cannot be used. The reason may quote it.
+func (c *config) refusePattern(property string, reason error) format {
+	if v, _ := c.Value(property); v.Secret {
+		c.Fail(property, "the pattern is not valid")
+		return nil
+	}
+	c.Fail(property, reason.Error())
+	return nil
+}

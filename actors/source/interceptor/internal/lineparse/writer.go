@@ -1,0 +1,220 @@
+package lineparse
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+	"unsafe"
+)
+
+// valueType is the JSON type that a field's text is written as, if it fits.
+type valueType int
+
+const (
+	typeString valueType = iota
+	typeAuto             // a number or boolean if the text is written as JSON writes one
+	typeInt
+	typeFloat
+	typeBool
+	typeTime
+)
+
+// typeNamed also knows the names that grok patterns use.
+func typeNamed(name string) (valueType, error) {
+	switch strings.ToLower(name) {
+	case "string":
+		return typeString, nil
+	case "auto":
+		return typeAuto, nil
+	case "int", "integer", "long":
+		return typeInt, nil
+	case "float", "double":
+		return typeFloat, nil
+	case "bool", "boolean":
+		return typeBool, nil
+	case "time", "timestamp":
+		return typeTime, nil
+	}
+	return 0, fmt.Errorf("unknown type %q; use string, int, float, bool, time or auto", name)
+}
+
+// writer builds the body of one event.
+type writer struct {
+	buf     []byte
+	hasTime bool
+	millis  int64 // the event's time
+}
+
+// bufferKept is the largest buffer that outlives its line.
+const bufferKept = 1 << 20
+
+func (w *writer) reset() {
+	w.buf, w.hasTime = w.buf[:0], false
+	if cap(w.buf) > bufferKept {
+		w.buf = nil
+	}
+}
+
+func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+
+// value writes text as f's type, or as a string if it does not fit.
+func (w *writer) value(f *field, text []byte) {
+	if f.clock != nil && w.time(f, text) {
+		return
+	}
+	fits := false
+	switch f.typ {
+	case typeAuto:
+		if fits = isPlainNumber(text) || string(text) == "true" || string(text) == "false"; fits {
+			w.buf = append(w.buf, text...)
+		}
+	case typeInt:
+		fits = w.integer(bytes.TrimSpace(text))
+	case typeFloat:
+		fits = w.float(bytes.TrimSpace(text))
+	case typeBool:
+		fits = w.boolean(view(bytes.TrimSpace(text)))
+	case typeString, typeTime:
+	}
+	if !fits {
+		w.buf = appendString(w.buf, text)
+	}
+}
+
+// isPlainNumber reports whether text is a number that nobody would mean as a name. 007, +49 and
+// 1e5 may be codes, and an integer beyond 64 bits would be rounded.
+func isPlainNumber(text []byte) bool {
+	s := strings.TrimPrefix(view(text), "-")
+	n := leadingDigits(s)
+	switch {
+	case n == 0 || n > 19 || n > 1 && s[0] == '0':
+		return false
+	case n == len(s):
+		return n < 19 || s <= "9223372036854775807"
+	}
+	return s[n] == '.' && n+1 < len(s) && leadingDigits(s[n+1:]) == len(s)-n-1
+}
+
+func leadingDigits(s string) (n int) {
+	for n < len(s) && s[n]-'0' <= 9 {
+		n++
+	}
+	return n
+}
+
+func (w *writer) integer(text []byte) bool {
+	if n := len(text); 0 < n && n < 19 && text[0] != '0' && leadingDigits(view(text)) == n {
+		w.buf = append(w.buf, text...)
+		return true
+	}
+	n, err := strconv.ParseInt(view(text), 10, 64)
+	if err == nil {
+		w.buf = strconv.AppendInt(w.buf, n, 10)
+	}
+	return err == nil
+}
+
+// float always writes a decimal point, so that a column does not begin as one of integers.
+func (w *writer) float(text []byte) bool {
+	start := len(w.buf)
+	if isPlainNumber(text) {
+		w.buf = append(w.buf, text...)
+	} else {
+		// ParseFloat also reads hexadecimal numbers, with underscores.
+		x, err := strconv.ParseFloat(view(text), 64)
+		if err != nil || math.IsNaN(x) || math.IsInf(x, 0) || bytes.ContainsAny(text, "xX_") {
+			return false
+		}
+		w.buf = strconv.AppendFloat(w.buf, x, 'f', -1, 64)
+	}
+	if bytes.IndexByte(w.buf[start:], '.') < 0 {
+		w.buf = append(w.buf, ".0"...)
+	}
+	return true
+}
+
+func (w *writer) boolean(text string) bool {
+	for i, word := range [...]string{"false", "true", "0", "1", "no", "yes", "off", "on", "f", "t"} {
+		if strings.EqualFold(text, word) {
+			w.buf = strconv.AppendBool(w.buf, i%2 == 1)
+			return true
+		}
+	}
+	return false
+}
+
+// time writes RFC 3339 in UTC, with 0, 3, 6 or 9 digits after the second.
+func (w *writer) time(f *field, text []byte) bool {
+	t, ok := f.clock.read(strings.TrimSpace(view(text)))
+	if !ok {
+		return false
+	}
+	if f.isEventTime && !w.hasTime {
+		w.hasTime, w.millis = true, t.UnixMilli()
+	}
+	w.buf = t.UTC().AppendFormat(append(w.buf, '"'), time.RFC3339)
+	if nanos := t.Nanosecond(); nanos != 0 {
+		point := len(w.buf) - 1
+		w.buf = strconv.AppendInt(w.buf[:point], int64(1e9+nanos), 10)
+		w.buf[point] = '.' // in place of the leading 1
+		for bytes.HasSuffix(w.buf, []byte("000")) {
+			w.buf = w.buf[:len(w.buf)-3]
+		}
+		w.buf = append(w.buf, 'Z')
+	}
+	w.buf = append(w.buf, '"')
+	return true
+}
+
+// appendString appends text as a JSON string. A byte that is not UTF-8 becomes the four characters
+// \xHH, as nginx and Apache write it: encoding/json would replace it with U+FFFD.
+func appendString(dst, text []byte) []byte {
+	const hex = "0123456789ABCDEF"
+	dst = append(dst, '"')
+	for {
+		n := plainPrefix(text)
+		dst = append(dst, text[:n]...)
+		if text = text[n:]; len(text) == 0 {
+			return append(dst, '"')
+		}
+		size := 1
+		switch c := text[0]; {
+		case c == '"' || c == '\\':
+			dst = append(dst, '\\', c)
+		case c == '\n':
+			dst = append(dst, `\n`...)
+		case c == '\t':
+			dst = append(dst, `\t`...)
+		case c < ' ':
+			dst = append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
+		default:
+			if _, size = utf8.DecodeRune(text); size > 1 {
+				dst = append(dst, text[:size]...)
+			} else {
+				dst = append(dst, '\\', '\\', 'x', hex[c>>4], hex[c&15])
+			}
+		}
+		text = text[size:]
+	}
+}
+
+// plainPrefix counts the leading bytes that are ASCII and need no escape in JSON.
+func plainPrefix(text []byte) (n int) {
+	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	for ; n+8 <= len(text); n += 8 {
+		// A subtraction sets the high bit of a byte that was below the number subtracted.
+		x := binary.LittleEndian.Uint64(text[n:])
+		if (x|(x-ones*' ')|((x^ones*'"')-ones)|((x^ones*'\\')-ones))&highs != 0 {
+			break
+		}
+	}
+	for n < len(text) && ' ' <= text[n] && text[n] < utf8.RuneSelf && text[n] != '"' && text[n] != '\\' {
+		n++
+	}
+	return n
+}

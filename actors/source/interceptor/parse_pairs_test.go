@@ -1,0 +1,34 @@
+package interceptor_test
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestParseReadsLogfmt(t *testing.T) {
+	checkParsed(t, []string{"format", "logfmt", "types.http.took", "float", "types.version", "string"},
+		`time="2024-03-05 10:00:00" msg=42 n=1 q="1" ok=true http.took=2 version=1.10 url=/a?b=c e= s="" debug`,
+		`{"time":"2024-03-05T10:00:00Z","msg":"42","n":1,"q":"1","ok":true,"http.took":2.0,"version":"1.10","url":"/a?b=c","e":null,"s":"","debug":true}`,
+		`a="x\"y\\ \n\u00e9\ud83d\ude00\x1b\xff" b="C:\dir"`, `{"a":"x\"y\\ \né😀\u001B\\xFF","b":"C:\\dir"}`,
+		`tag=a n=1 tag="b c"`, `{"tag":["a","b c"],"n":1}`,
+		`time=0.25 ts=12345`, `{"time":0.25,"ts":12345}`,
+		`Starting server port=80`, "the line does not begin with key=value",
+		`a=1 b="open`, "column 7: the quote is not closed",
+		`a="x"y`, "column 6: expected a space after the quote",
+		"a=1\n\tat a.B.c(B.java:1)", "column 9: expected key=value",
+		strings.Repeat("a=1 ", 1001), "the line has more than 1000 keys")
+}
+
+func TestParseReadsCSV(t *testing.T) {
+	checkParsed(t, []string{"format", "csv", "columns", "id,Full Name,geo.zip,time"},
+		"\ufeffID, Full Name,\"geo.zip\",time\r", "dropped",
+		"1,\"Doe, \"\"J\"\"\nJr\",01234,2024-03-05 10:00\r", `{"id":1,"Full Name":"Doe, \"J\"\nJr","geo":{"zip":"01234"},"time":"2024-03-05T10:00:00Z"}`,
+		`2, "a,b",-,01/02/2024,,`, `{"id":2,"Full Name":"a,b","time":"01/02/2024"}`,
+		"time,id,geo.zip,Full Name", "this header line has the columns in another order than the property columns",
+		"1;a;b;c", "expected 4 values separated by ',', found 1",
+		"1,a,b,c,d", "expected 4 values separated by ',', found 5",
+		`1,"a`, `value 2: extraneous or missing " in quoted-field`,
+		"1,a,b,c\n2,a,b,c", "the body has more than one record",
+		",,,", "the line is empty")
+	checkParsed(t, []string{"format", "csv", "columns", "a b c", "delimiter", "tab", "header", "X\tY y\tZ"}, "X\tY y\tZ", "dropped", "1,5\t\tx", `{"a":"1,5","c":"x"}`)
+}

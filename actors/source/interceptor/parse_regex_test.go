@@ -1,0 +1,76 @@
+package interceptor_test
+
+import (
+	"testing"
+
+	"github.com/elastic/go-grok/patterns"
+
+	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+func TestParseReadsNamedGroups(t *testing.T) {
+	checkParsed(t, []string{"format", "regex", "pattern", `(?P<ts>\S+) (?<log.level>[[:upper:]]+) (?<took_ms>[\d.]+)?ms {(?<id>\w+)} (?<message>.*)`},
+		"2024-03-05T10:00:00Z INFO 1.5ms {12} 42", `{"ts":"2024-03-05T10:00:00Z","log":{"level":"INFO"},"took_ms":1.5,"id":"12","message":"42"}`,
+		"soon WARN ms {a} x\n\tat y", `{"ts":"soon","log":{"level":"WARN"},"id":"a","message":"x\n\tat y"}`,
+		"other", "the pattern does not match")
+	checkParsed(t, []string{"format", "regex", "pattern", `(?<q>["'])(?<a>.*?)\k<q>(?= )`}, `é 'b"c' d`, `{"q":"'","a":"b\"c","_line":"é 'b\"c' d"}`)
+}
+
+func TestParseReadsGrok(t *testing.T) {
+	for _, c := range [][]string{
+		{`%{COMMONAPACHELOG}`, commonLine,
+			`{"source":{"address":"::1"},"timestamp":"2024-03-05T10:00:00Z","http":{"request":{"method":"GET"},"version":"2.0","response":{"status_code":304}},"url":{"original":"/"}}`},
+		{`%{SYSLOGLINE}`, "2024-03-05T10:00:00.5Z web sshd[12]: hello",
+			`{"timestamp":"2024-03-05T10:00:00.500Z","host":{"name":"web"},"process":{"name":"sshd","pid":12},"message":"hello"}`},
+		{`%{IP:[client][ip]} %{URIPATHPARAM:path} %{NUMBER:n} %{NUMBER:f:float} %{INT:s:string} %{ORDER:order}`, "10.0.0.1 / -0.5 2 3 A-12",
+			`{"client":{"ip":"10.0.0.1"},"path":"/","n":-0.5,"f":2.0,"s":"3","order":"A-12","id":12}`},
+		{`%{WORD:a} %{WORD:a.b} %{WORD:c} %{WORD:c}`, "w x y z", `{"a":"w","a.b":"x","c":["y","z"]}`},
+		{`a=%{INT:v}|b=%{DATA:v}`, "a=1", `{"v":1}`, "b=x y", `{"v":"x y"}`},
+		{`.*%{IP:ip}`, "from 192.168.0.1", `{"ip":"192.168.0.1"}`, "from 192.168.0.1 port 1", `{"ip":"192.168.0.1","_line":"from 192.168.0.1 port 1"}`},
+	} {
+		checkParsed(t, []string{"format", "grok", "pattern", c[0], "definitions.ORDER", `[A-Z]-%{POSINT:id}`}, c[1:]...)
+	}
+}
+
+func TestEveryStandardGrokPatternCompiles(t *testing.T) {
+	tier.Medium(t)
+	for _, set := range []map[string]string{
+		patterns.Default, patterns.AWS, patterns.Bind9, patterns.Bro, patterns.Exim, patterns.Firewalls, patterns.HAProxy,
+		patterns.Httpd, patterns.Java, patterns.Junos, patterns.Maven, patterns.MCollective, patterns.MongoDB,
+		patterns.PostgreSQL, patterns.Rails, patterns.Redis, patterns.Ruby, patterns.Squid, patterns.Syslog,
+	} {
+		for name := range set {
+			if _, err := interceptor.Chain(settingsOf("parse", "format", "grok", "pattern", "%{"+name+":all}"), interceptor.Env{}); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	}
+}
+
+func TestParseReadsSpringBoot(t *testing.T) {
+	const time3, start = "2024-03-05T11:00:00.123+01:00  INFO 7 --- ", `{"time":"2024-03-05T10:00:00.123Z","level":"INFO",`
+	checkParsed(t, []string{"format", "spring"},
+		"2024-03-05 10:00:00.123  INFO 7 --- [           main] c.e.App      : Started [x] : y", start+`"pid":7,"thread":"main","logger":"c.e.App","message":"Started [x] : y"}`,
+		time3+"[shop] [nio-8080-exec-1] o.a.c.c.C.[.[.[/].[dispatcherServlet] : Failed\n\njava.lang.Error: x\n\tat a.B.c(B.java:1)",
+		start+`"application":"shop","pid":7,"thread":"nio-8080-exec-1","logger":"o.a.c.c.C.[.[.[/].[dispatcherServlet]","message":"Failed\n\njava.lang.Error: x\n\tat a.B.c(B.java:1)"}`,
+		time3+"[shop] [eu] [ Thread[a,5,b]] c.e.App :", start+`"application":"shop","pid":7,"group":"eu","thread":"Thread[a,5,b]","logger":"c.e.App","message":""}`,
+		time3+"[shop] [main] [0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331] c.e.App : -",
+		start+`"application":"shop","trace_id":"0af7651916cd43dd8448eb211c80319c","span_id":"b7ad6b7169203331","pid":7,"thread":"main","logger":"c.e.App","message":"-"}`,
+		time3+"[main] [                                                 ] c.e.App : x", start+`"pid":7,"thread":"main","logger":"c.e.App","message":"x"}`,
+		"2024-03-05 10:00:00.123  INFO [shop,12,34] 7 --- [main] c.e.App : x", start+`"application":"shop","trace_id":"12","span_id":"34","pid":7,"thread":"main","logger":"c.e.App","message":"x"}`,
+		"\x1b[2m2024-03-05 10:00:00.123\x1b[0;39m \x1b[32m INFO\x1b[0;39m 7 --- [main] c.e.App : x", start+`"pid":7,"thread":"main","logger":"c.e.App","message":"x"}`,
+		" :: Spring Boot ::", "the line does not begin like '2024-03-05T10:00:00.123Z  INFO 1 --- [main] com.example.App :'")
+}
+
+func TestParseReadsErrorLogs(t *testing.T) {
+	const start = `{"time":"2024-03-05T10:00:00Z","level":"error",`
+	checkParsed(t, []string{"format", "nginx-error"},
+		"2024/03/05 10:00:00 [error] 7#8: bind() failed", start+`"pid":7,"tid":8,"message":"bind() failed"}`,
+		`2024/03/05 10:00:00 [error] 7#8: *9 open() "/a, b" failed, client: ::1, server: , request: "GET /a HTTP/1.1", host: "h", referrer: "r"`,
+		start+`"pid":7,"tid":8,"connection":9,"message":"open() \"/a, b\" failed","remote_addr":"::1","request":"GET /a HTTP/1.1","host":"h","http_referer":"r"}`)
+	checkParsed(t, []string{"format", "apache-error"},
+		"[Tue Mar 05 10:00:00 2024] [error] [client 2001:db8::1] No such file", start+`"remote_addr":"2001:db8::1","message":"No such file"}`,
+		"[Tue Mar 05 10:00:00.000000 2024] [proxy:error] [pid 7:tid 8] (111)Connection refused: [client ::1:5000] AH00957: failed",
+		start+`"remote_addr":"::1","module":"proxy","pid":7,"tid":8,"os_error":"(111)Connection refused","remote_port":5000,"code":"AH00957","message":"failed"}`)
+}
