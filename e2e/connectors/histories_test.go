@@ -22,6 +22,7 @@ const historiesPerNode = 150
 
 var historyAgents = []string{"plain", "tuned"}
 
+// historyLake has a strict lake, and one with the layout of release da169a4f.
 const historyLake = `version: 1
 topics: # a pattern must match something
   plain-empty: {partitions: 1}
@@ -51,6 +52,7 @@ agents:
         serializer.recordColumns: offset
         serializer.unknownFields: keep
         serializer.jsonTimes: true
+        serializer.lake: new
 `
 
 // ../testdata/histories draws and checks the histories. SLUICE_HISTORIES is their count, or a

@@ -79,8 +79,9 @@ class History:
     def check(self, lake):
         files = sorted(map(str, (lake / self.topic).rglob("*.parquet")))
         rows = readers.read_each(files)
-        oracle.check_rows(self.values, rows)
-        readers.check_columns(rows)
+        strict = self.sink == "plain"
+        oracle.check_rows(self.values, rows, strict)
+        readers.check_columns(rows, strict)
         readers.check_queries(files, rows, {"region": "north"} if self.sink == "tuned" else {})
         if self.sink == "tuned" and not all("_unknown" in row for row, _ in rows):
             raise readers.Mismatch("a file lacks _unknown, despite unknownFields: keep")

@@ -17,7 +17,7 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from model import Field, Identity, Type
-from readers import ITEMS, NUMBERS, Column, Mismatch, same, unique, unit_of
+from readers import ITEMS, NUMBERS, TIMES, Column, Mismatch, same, unique, unit_of
 from values import EPOCH, SECOND, Value, count_of, float32
 
 PARSED = Column("parsed", "JSON")  # a place inside a JSON text
@@ -32,6 +32,7 @@ class Cell(NamedTuple):
     offset: int
     unknown: dict  # of its row
     symbols: dict  # see Identity
+    strict: bool  # its lake
     steps: tuple = ()
     reused: bool = False  # its column may have been made for another field
 
@@ -40,7 +41,7 @@ class Cell(NamedTuple):
         return ".".join(self.steps)
 
     def child(self, step, written, read, column):
-        return Cell(written, read, column, self.offset, self.unknown, self.symbols, (*self.steps, str(step)), self.reused)
+        return Cell(written, read, column, self.offset, self.unknown, self.symbols, self.strict, (*self.steps, str(step)), self.reused)
 
     def require(self, holds, problem):
         if not holds:
@@ -56,14 +57,14 @@ def parse(text):
         raise Mismatch(f"{text!r} is not JSON") from None
 
 
-def check_rows(written, rows):
+def check_rows(written, rows, strict):
     if (offsets := [row["_offset"] for row, _ in rows]) != list(range(len(written))):
         raise Mismatch(f"{len(written)} records were written, and the lake has the offsets {offsets}")
     cells = []
     for value, (row, column) in zip(written, rows, strict=True):
         body = dict(row)
         offset, unknown = body.pop("_offset"), parse(body.pop("_unknown", None) or "{}")
-        cells.append(Cell(value, body, column, offset, unknown, value.type.identity.symbols))
+        cells.append(Cell(value, body, column, offset, unknown, value.type.identity.symbols, strict))
     used = check_records(cells)
     for c in cells:
         left = {path: v for path, v in c.unknown.items() if (c.offset, path) not in used and v is not None}
@@ -119,6 +120,8 @@ def reshape(c):
     c = c._replace(written=value)
     if c.column.kind == "json":
         return c._replace(read=None if c.read is None else parse(c.read), column=PARSED)
+    if c.column.kind in ("time", "timestamp") and isinstance(c.read, str):
+        c = c._replace(read=nanos_of_column(c.read))
     if not value or schemaless or c.column is PARSED:
         return c
     if c.column.kind == "list" and value.type.kind != "list" and c.read and len(c.read) == 1:
@@ -173,26 +176,26 @@ def check_records(cells):
     uses, named, used, claimed = defaultdict(list), defaultdict(set), set(), set()
     for c in cells:
         for f in c.written.data:
-            uses[f.identity].append((c, f))
+            uses[f.identity, c.strict and has_left_longs(f)].append((c, f))
     # To a table, a number in the union of a field whose name is used again is a promotion.
     for f in {f for c in cells for f in c.written.data if f.identity.reused and f.type}:
         f.identity.columns.update(t.column for t in f.type.descendants() if t.kind in NUMBERS)
     for name in {name for c in cells for name in c.read}:
         for stem in stems_of(name):
             named[stem].add(name)
-    for identity, pairs in uses.items():
+    for (identity, _), pairs in uses.items():
         first, f = pairs[0]
         # Only at the top is a field's first value also the first sight of its name.
-        stems = identity.names if first.steps or identity.reused else [f.name]
-        names = sorted({name for stem in stems for name in named[stem]})
+        stems = identity.names if first.steps or identity.reused or (first.strict and has_left_longs(f)) else [f.name]
+        names = sorted({name for stem in stems for name in named[column_name(stem) if first.strict and first.column is not PARSED else stem]})
         if not f.declared or not names or first.column is PARSED:  # JSON may leave a field out
             names.append(None)
         problems = []
-        for name, step, as_json in readings(pairs, names):
+        for name, step, view in readings(pairs, names):
             taken = {(id(c), name) for c, _ in pairs if c.read.get(name) is not None}
             try:
                 first.require(not taken & claimed, f"{name} belongs to another field than {f.name}")
-                used |= check_field(pairs, name, step, as_json)
+                used |= check_field(pairs, name, step, view)
             except Mismatch as problem:
                 problems.append(str(problem))
             else:
@@ -206,6 +209,15 @@ def check_records(cells):
     return used
 
 
+def has_left_longs(f):
+    """Says whether a field that has been a long is floating point in this version."""
+    return bool(f.type) and "int64" in f.identity.columns and f.type.columns() <= {"float", "double"}
+
+
+def column_name(name):
+    return re.sub(r"^(?=\d|$)", "_", "_".join(re.findall(r"\w+", name)))
+
+
 def stems_of(name):
     """Returns the names of which NAME_2 can have been made, and itself."""
     stem = re.sub(r"_\d+$", "", name)
@@ -213,19 +225,23 @@ def stems_of(name):
 
 
 def readings(pairs, names):
-    """Yields the ways to read a field: the name of a column, its name in paths, and whether it is JSON."""
+    """Yields the ways to read a field: the name of a column, its name in paths, and a function that says what the column stands for."""
     c, f = pairs[-1]
     promised = f.identity.columns if f.declared else {"json", "string"}
     for name in names:
-        may_be_json = "json" in promised and c.column.children.get(name, PARSED).leaf().kind == "string"
-        for step in stems_of(name) if name else [None]:
+        column = c.column.children.get(name, PARSED)
+        may_be_json = "json" in promised and column.leaf().kind == "string"
+        times = [TIMES[p] for p in sorted(promised) if c.strict and p in TIMES and column.as_time(TIMES[p])]
+        for step in stems_of(name) + sorted(n for n in f.identity.names if column_name(n) != n) if name else [None]:
             if may_be_json:
-                yield name, step, True
+                yield name, step, Column.as_json
+            for t in times:
+                yield name, step, lambda column, t=t: column.as_time(t)
             if not may_be_json or "string" in promised:
-                yield name, step, False
+                yield name, step, lambda column: column
 
 
-def check_field(pairs, name, step, as_json):
+def check_field(pairs, name, step, view):
     """Checks that the column of this name holds a field; None is no column."""
     cells = []
     for c, f in pairs:
@@ -234,7 +250,7 @@ def check_field(pairs, name, step, as_json):
         if not column:
             c.require(not f.declared, f"{f.name} has no column {name or ''}")
             return check_unknown(c.child(f.name, value, None, PARSED))
-        column = column.as_json() if as_json else column
+        column = view(column)
         read = c.read.get(name)
         if f.extension and column is PARSED and value and value.data == []:
             read = read or []
@@ -354,3 +370,13 @@ def nanos_of(text):
     day, time, fraction, zone = match.groups("")
     since = datetime.fromisoformat(day + (time or "T00:00:00") + (zone or "Z")) - EPOCH
     return since // timedelta(seconds=1) * SECOND + int(fraction.ljust(9, "0"))
+
+
+def nanos_of_column(text):
+    """Reads a time that a strict lake has as text."""
+    if text.endswith("infinity"):
+        return float(text)
+    if clock := re.fullmatch(r"(\d\d):(\d\d):(\d\d)\.(\d{6})", text):
+        hours, minutes, seconds, micros = map(int, clock.groups())
+        return ((hours * 60 + minutes) * 60 + seconds) * SECOND + micros * 1000
+    return nanos_of(text)

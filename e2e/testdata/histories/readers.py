@@ -17,6 +17,7 @@ KINDS = {
     "timestamp": pa.types.is_timestamp, "bytes": lambda t: "binary" in str(t),
 }
 NUMBERS = ("integer", "decimal", "real")  # in the order of promotion
+TIMES = {str(t): t for t in [pa.time32("ms"), pa.time64("us"), *(pa.timestamp(unit, tz) for unit in ("ms", "us", "ns") for tz in (None, "UTC"))]}
 ITEMS = "[]"
 workarounds = Counter()  # how many tables a reader could not take in the usual way
 
@@ -43,6 +44,14 @@ class Column:
         if ITEMS in self.children:
             return Column(self.kind, children={ITEMS: self.children[ITEMS].as_json()})
         return Column("json") if self.kind == "string" else self
+
+    def as_time(self, written):
+        """Takes a column of a strict lake for one of the type that it stands for, if it has that type's form."""
+        if ITEMS in self.children:
+            items = self.children[ITEMS].as_time(written)
+            return items and Column(self.kind, children={ITEMS: items})
+        is_text = pa.types.is_time(written) or written.unit == "ns"
+        return column_of(written) if self.type == (pa.string() if is_text else pa.timestamp("us", written.tz)) else None
 
     def walk(self, path=()):
         for name, child in self.children.items():
@@ -113,13 +122,23 @@ def is_promotion(old, new):
     return new.type.bit_width > old.type.bit_width
 
 
-def check_columns(rows):
+def check_strict(columns, before):
+    """Checks for what Spark or Iceberg would refuse or misread."""
+    for path, c in columns.items():
+        refused = c.kind == "time" or (c.kind == "timestamp" and c.type.unit != "us") or (c.kind == "real" and str(before.get(path)) == "int64")
+        if c.id or refused or not (path[-1] == ITEMS or path[-1].isidentifier()):
+            raise Mismatch(f"a strict lake has the column {path}, of type {c} with id {c.id}")
+
+
+def check_columns(rows, strict):
     """Checks that each file has the columns of the one before, with their types and field ids."""
     before = {}
     for file in {id(column): column for _, column in rows}.values():
         columns = dict(file.walk())
         ids = [column.id for column in columns.values()]
-        if None in ids or len(set(ids)) < len(ids):
+        if strict:
+            check_strict(columns, before)
+        elif None in ids or len(set(ids)) < len(ids):
             raise Mismatch(f"field ids are missing or repeated: {dict(zip(columns, ids, strict=True))}")
         for path, old in before.items():
             new = columns.get(path)

@@ -1,8 +1,6 @@
 package table
 
 import (
-	"time"
-
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/schema/formats"
@@ -64,8 +62,6 @@ func (o *Options) scalarColumn(t *datum.Type) *column {
 	switch {
 	case t.Clock != nil && t.Kind == datum.Record: // nanoseconds would end in 2262
 		return &column{Kind: datum.Long, Clock: "timestamp-micros"}
-	case t.Clock != nil && o.strict && t.Clock.Family != datum.Date:
-		return &column{Kind: datum.Long, Clock: t.Clock.In(time.Microsecond).Name}
 	case t.Clock != nil:
 		return &column{Kind: t.Clock.Kind, Clock: t.Clock.Name}
 	case t.Form == datum.VariableDecimal:

@@ -6,7 +6,7 @@ import (
 )
 
 func TestOnlyAStrictTableKeepsToWhatSparkReads(t *testing.T) {
-	nanos, millis := `{"type":"long","logicalType":"timestamp-nanos"}`, `{"type":"long","logicalType":"timestamp-millis"}`
+	const millis = `{"type":"long","logicalType":"timestamp-millis"}`
 	for name, steps := range map[string][]struct {
 		landing
 		strict string
@@ -20,12 +20,9 @@ func TestOnlyAStrictTableKeepsToWhatSparkReads(t *testing.T) {
 			{landing{avroV(`"int"`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
 			{landing{avroV(`"double"`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":1.5}`},
 		},
-		"nanoseconds": {
-			{landing{avroV(nanos), `{"v":1001}`, `{"v":"1970-01-01T00:00:00.000001001Z"}`}, `{"v":"1970-01-01T00:00:00.000001Z"} {"v":"1970-01-01T00:00:00.000001001Z"}`},
-		},
-		"milliseconds, then more": {
+		"a time becomes its count": {
 			{landing{avroV(millis), `{"v":1}`, `{"v":"1970-01-01T00:00:00.001Z"}`}, `{"v":"1970-01-01T00:00:00.001Z"}`},
-			{landing{avroV(nanos), `{"v":1000}`, `{"v":"1970-01-01T00:00:00Z"} {"v":"1970-01-01T00:00:00.000001Z"}`}, `{"v":"1970-01-01T00:00:00.000001Z"}`},
+			{landing{avroV(`"long"`), `{"v":2}`, `{"v":"1970-01-01T00:00:00.002Z"}`}, `{"v":"1970-01-01T00:00:00.002Z"}`},
 		},
 		"names": {
 			{landing{jsonSchema(`{"properties":{"log.level":{"type":"string"}}}`), `{"log.level":"x"}`, `{"log.level":"x"}`}, `{"log_level":"x"}`},
