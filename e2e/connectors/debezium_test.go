@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -17,7 +18,7 @@ import (
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
-// debeziumAgent writes the topics of the connector that is named after its serializer.input.
+// debeziumAgent is the manual's recipe, for the connector that is named after its serializer.input.
 const debeziumAgent = `
   INPUT:
     channels:
@@ -26,11 +27,12 @@ const debeziumAgent = `
       files:
         type: hdfs
         channel: changes
-        hdfs: {path: "file://DIR/lake/%{topic}", rollInterval: 1, rollSize: 0, rollCount: 0}
+        hdfs: {path: "file://DIR/lake/%{topic}/year=%Y", timeZone: UTC, rollInterval: 1, rollSize: 0, rollCount: 0}
+        timeField: created
         serializer: parquet
         serializer.input: INPUT
         serializer.unwrap: debezium
-        serializer.recordColumns: key offset
+        serializer.recordColumns: key partition offset timestamp
 `
 
 func TestTheLastRowOfEachKeyFromDebeziumEqualsTheTable(t *testing.T) {
@@ -44,11 +46,12 @@ func TestTheLastRowOfEachKeyFromDebeziumEqualsTheTable(t *testing.T) {
 	connect := peers.Start(t, "debezium", "DEBEZIUM_BROKERS="+m.Kafka)
 	psql(t, postgres, "-f", "../testdata/debezium/snapshot.sql")
 
-	converters := map[string]string{"connect": "org.apache.kafka.connect.json.JsonConverter", "registry": "RegistryAvroConverter"}
+	const jsonConverter = "org.apache.kafka.connect.json.JsonConverter"
+	converters := map[string]string{"connect": jsonConverter, "json": jsonConverter, "registry": "RegistryAvroConverter"}
 	topology := "version: 1\nagents:"
 	for input, converter := range converters {
 		topology += strings.NewReplacer("INPUT", input, "DIR", m.C.Dir).Replace(debeziumAgent)
-		m.C.Create(input+".public.orders", 1, 1) // a pattern must match something
+		m.C.Create(input+".public.orders", 2, 1) // a pattern must match something
 		startDebezium(t, connect, postgres, input, converter, registry)
 	}
 	file := filepath.Join(m.C.Dir, "lake.yaml")
@@ -59,7 +62,7 @@ func TestTheLastRowOfEachKeyFromDebeziumEqualsTheTable(t *testing.T) {
 		for _, table := range []string{"orders", "carts"} {
 			harness.WriteFile(t, filepath.Join(m.C.Dir, table+".jsonl"), psql(t, postgres, "-Atc", "select to_json(t) from "+table+" t"))
 		}
-		out, err := pythonOf(t, "parquet-readers", "", nil, "../testdata/debezium/compare.py", m.C.Dir)
+		out, err := pythonOf(t, "parquet-readers", "", nil, "../testdata/debezium/compare.py", m.C.Dir, "../../docs/pipelines/tables.md")
 		for input := range converters {
 			mustHaveNoDeadLetters(t, m, input+"/files")
 		}
@@ -68,6 +71,10 @@ func TestTheLastRowOfEachKeyFromDebeziumEqualsTheTable(t *testing.T) {
 		}
 	}
 	lakeEqualsTables()
+	for input := range converters {
+		_, err := m.C.Admin().UpdatePartitions(t.Context(), 3, input+".public.orders")
+		harness.Must(t, err)
+	}
 	m.Kill()
 	m.Start()
 	psql(t, postgres, "-f", "../testdata/debezium/changes.sql")
@@ -90,7 +97,7 @@ func psql(t *testing.T, postgres *peers.Peer, args ...string) string {
 func startDebezium(t *testing.T, connect, postgres *peers.Peer, name, converter, registry string) {
 	db, err := url.Parse(strings.TrimPrefix(postgres.Values["url"], "jdbc:"))
 	harness.Must(t, err)
-	body, err := json.Marshal(map[string]any{"name": name, "config": map[string]string{
+	config := map[string]string{
 		"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput", "skipped.operations": "none",
 		"database.hostname": db.Hostname(), "database.port": db.Port(), "database.dbname": "postgres",
 		"database.user": postgres.Values["user"], "database.password": postgres.Values["password"],
@@ -98,7 +105,15 @@ func startDebezium(t *testing.T, connect, postgres *peers.Peer, name, converter,
 		"topic.creation.default.partitions": "1", "topic.creation.default.replication.factor": "1",
 		"key.converter": converter, "key.converter.schema.registry.url": registry,
 		"value.converter": converter, "value.converter.schema.registry.url": registry,
-	}})
+		"value.converter.replace.null.with.default": "false", "producer.override.metadata.max.age.ms": "1000",
+	}
+	if name == "json" {
+		maps.Copy(config, map[string]string{
+			"key.converter.schemas.enable": "false", "value.converter.schemas.enable": "false",
+			"decimal.handling.mode": "string", "time.precision.mode": "isostring",
+		})
+	}
+	body, err := json.Marshal(map[string]any{"name": name, "config": config})
 	harness.Must(t, err)
 	response, err := http.Post(connect.Values["url"]+"/connectors", "application/json", bytes.NewReader(body))
 	harness.Must(t, err)
