@@ -18,8 +18,9 @@ import (
 
 // A rotation may fall between two lines of a multiline event. The event that waits at the
 // end of the old log is then carried over: the first lines of the new one may continue it.
-// The joined event goes with the new file's checkpoint, and the old file's follows. The first
-// holds a copy of the second, so a crash between the two repeats nothing.
+// The joined event goes with the new file's checkpoint, and the old file's follows. That one
+// has no records, so it reaches the disk later, and nothing says when. The new file's
+// checkpoints therefore hold a copy of it, until a start finds it stored.
 
 const (
 	// keptPrefix begins the stream of an event whose file was truncated. Its checkpoint holds
@@ -40,14 +41,15 @@ type keptData struct {
 // kept reports whether f only stands for such an event.
 func (f *tailFile) kept() bool { return strings.HasPrefix(f.stream, keptPrefix) }
 
-// predecessor is the rotated log whose waiting event the first lines of f may continue, or nil.
-func (w *waitingEvents) predecessor(f *tailFile) (best *tailFile) {
+// predecessorOf is the rotated log whose waiting event the first lines of f may continue, or nil.
+func (r *textReader) predecessorOf(f *tailFile) (best *tailFile) {
 	if f.pos != f.holeEnd || !f.fresh || !f.listed {
 		return nil
 	}
-	for old, e := range w.events {
+	for old, e := range r.waiting.events {
 		switch {
-		case old == f, old.firstPath != f.path, e.end != old.size:
+		case old == f, e.end != old.size:
+		case old.firstPath != f.path && (r.container == nil || !isEarlierLog(old, f)):
 		case !old.kept() && f.born != 0 && time.Unix(0, f.born).Sub(old.mtime) > rotationMax:
 		case best == nil || old.mtime.After(best.mtime):
 			best = old
@@ -79,20 +81,40 @@ type carriedEnd struct {
 	Stream string          `json:"stream"`
 	Pos    uint64          `json:"pos"`
 	Data   json.RawMessage `json:"data,omitempty"`
+	// First says that the stream had no checkpoint before. Any other that has none was forgotten.
+	First bool `json:"first,omitempty"`
+}
+
+func (e carriedEnd) checkpoint() api.Checkpoint {
+	return api.Checkpoint{Stream: e.Stream, Pos: e.Pos, Data: e.Data}
+}
+
+// carriedEnds has, by stream, the encoded carriedData for its checkpoints.
+type carriedEnds map[string][]byte
+
+func (c carriedEnds) set(stream string, ends []carriedEnd) {
+	if len(ends) > 0 {
+		c[stream], _ = json.Marshal(carriedData{ends}) // it cannot fail
+	}
+}
+
+// addTo merges that into the data of at, which is a JSON object.
+func (c carriedEnds) addTo(at api.Checkpoint) api.Checkpoint {
+	if more, ok := c[at.Stream]; ok && len(at.Data) > 0 {
+		at.Data = slices.Concat(at.Data[:len(at.Data)-1], []byte(","), more[1:])
+	}
+	return at
 }
 
 // sendCarried sends a batch that begins with the waiting event of old, unless that is nil.
 func (t *taildir) sendCarried(ctx context.Context, batch *record.Slab, at api.Checkpoint, old *tailFile) error {
 	ends := t.passCarried(old)
-	if len(ends) > 0 {
-		more, _ := json.Marshal(carriedData{ends}) // it cannot fail
-		at.Data = slices.Concat(bytes.TrimSuffix(at.Data, []byte("}")), []byte(","), more[1:])
-	}
-	if err := t.send(ctx, batch, at); err != nil {
+	t.carried.set(at.Stream, ends)
+	if err := t.send(ctx, batch, t.carried.addTo(at)); err != nil {
 		return err
 	}
 	for _, end := range ends {
-		at := api.Checkpoint{Stream: end.Stream, Pos: end.Pos, Data: end.Data}
+		at := end.checkpoint()
 		if strings.HasPrefix(end.Stream, keptPrefix) {
 			at = api.Checkpoint{Stream: end.Stream, Gone: true}
 		}
@@ -120,35 +142,35 @@ func (t *taildir) passCarried(old *tailFile) []carriedEnd {
 			tail = sum
 		}
 	})
+	first := old.fresh && old.pos == old.holeEnd
 	old.pos, old.scanned, old.window = e.end, e.end, fileio.NewReadWindow(tail)
 	at := old.markSent()
-	return append(ends, carriedEnd{at.Stream, at.Pos, at.Data})
+	return append(ends, carriedEnd{at.Stream, at.Pos, at.Data, first})
 }
 
-// withCarried returns the checkpoints as they would be had no crash interrupted sendCarried,
-// and those that it raised.
-func withCarried(stored map[string][]api.Checkpoint) (all map[string][]api.Checkpoint, raised []api.Checkpoint) {
-	all = maps.Clone(stored)
-	for _, at := range stored {
+// withCarried returns the checkpoints as they would be had no crash kept those of sendCarried from the disk.
+func (t *taildir) withCarried(stored map[string][]api.Checkpoint) map[string][]api.Checkpoint {
+	all := maps.Clone(stored)
+	for stream, at := range stored {
 		var d carriedData
 		if len(at) == 0 || !bytes.Contains(at[0].Data, []byte(`"carried"`)) || json.Unmarshal(at[0].Data, &d) != nil {
 			continue
 		}
-		for _, end := range d.Carried {
+		missing := slices.DeleteFunc(d.Carried, func(end carriedEnd) bool {
 			old := all[end.Stream]
-			if len(old) > 0 && old[0].Pos >= end.Pos || len(old) == 0 && strings.HasPrefix(end.Stream, keptPrefix) {
-				continue
-			}
-			passed := api.Checkpoint{Stream: end.Stream, Pos: end.Pos, Data: end.Data}
-			ahead := slices.DeleteFunc(slices.Clone(old), func(c api.Checkpoint) bool { return c.Pos <= end.Pos })
-			all[end.Stream] = slices.Insert(ahead, 0, passed)
-			raised = append(raised, passed)
+			return len(old) == 0 && !end.First || len(old) > 0 && old[0].Pos >= end.Pos
+		})
+		for _, end := range missing {
+			ahead := slices.DeleteFunc(slices.Clone(all[end.Stream]), func(c api.Checkpoint) bool { return c.Pos <= end.Pos })
+			all[end.Stream] = slices.Insert(ahead, 0, end.checkpoint())
+			t.passed = append(t.passed, end.checkpoint())
 		}
+		t.carried.set(stream, missing)
 	}
-	return all, raised
+	return all
 }
 
-// storePassed stores what withCarried has raised, before a later checkpoint replaces the copy.
+// storePassed stores what withCarried has raised.
 func (t *taildir) storePassed(ctx context.Context) error {
 	for _, at := range t.passed {
 		if t.stored.byName[at.Stream] == nil && !strings.HasPrefix(at.Stream, keptPrefix) {

@@ -1,6 +1,20 @@
 package taildir
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
+
+// isEarlierLog reports whether old is a rotated log of the same container as f, and precedes it.
+// The names tell that even if the source has never seen them renamed.
+func isEarlierLog(old, f *tailFile) bool {
+	i := strings.LastIndex(old.path, ".log.")
+	if i < 0 || old.rank >= f.rank {
+		return false
+	}
+	live := old.path[:i+len(".log")]
+	return f.path == live || strings.HasPrefix(f.path, live+".")
+}
 
 // cutContainerEvents is cutEvents with format = container. What waits at the end of a file
 // are entries as the runtime wrote them.

@@ -5,12 +5,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source/sourcetest"
+	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
@@ -120,6 +119,19 @@ func TestTaildirEndsAContainersLastTraceAtItsTimeout(t *testing.T) {
 	tl.start().wants("a\n"+frame, "b")
 }
 
+// crashBeforeLatePositions stores all records, but no checkpoint without records, which a node
+// writes up to a second later. Only a truncated file's waiting event was stored in time.
+func (tl *tail) crashBeforeLatePositions() {
+	tl.crash(0)
+	started := len(tl.env.Checkpoints) > 0
+	for _, b := range tl.out.Batches() {
+		keptEvent := strings.HasPrefix(b.At.Stream, "kept:") && !b.At.Gone && !started
+		if len(b.Records) > 0 || keptEvent {
+			tl.env.Checkpoints[b.At.Stream] = []source.Checkpoint{b.At}
+		}
+	}
+}
+
 func TestTaildirRepeatsNoLineOfATraceThatSpansARotationWhereverItCrashes(t *testing.T) {
 	rename := func(tl *tail) { tl.do(os.Rename(tl.path("0.log"), tl.path("0.log.1"))) }
 	truncate := func(tl *tail) { tl.do(os.Truncate(tl.path("0.log"), 0)) }
@@ -146,14 +158,12 @@ func TestTaildirRepeatsNoLineOfATraceThatSpansARotationWhereverItCrashes(t *test
 			tl.write("0.log", c.text("stdout F "+frame, "stdout F c"))
 			trace := "b\n" + frame + "\n" + frame
 			tl.wants("a", `{"x":1}`, trace)
-			tl.run.Stop()
-			tl.crash(1 + slices.IndexFunc(tl.out.Batches(), func(b sourcetest.Batch) bool { return len(b.Records) > 0 && b.Records[0].Body == trace }))
-			// The second start has only what the first has stored again.
 			for _, lines := range [][2]string{{"c", "d"}, {"d", "e"}} {
+				tl.crashBeforeLatePositions()
 				tl.write("0.log", c.text("stdout F "+lines[1]))
 				tl.start().wants(lines[0])
-				tl.stop()
 			}
+			tl.crashBeforeLatePositions()
 			tl.settings["idleTimeout"] = "20"
 			tl.start().wants("e")
 			tl.write("0.log", c.text("stdout F f"))
@@ -177,4 +187,18 @@ func TestTaildirNamesADockerContainerThatIsRemovedWhileItsLastLineWaits(t *testi
 	if got := tl.out.Records()[1].Headers; !maps.Equal(got, want) {
 		t.Errorf("the headers are %v, want %v", got, want)
 	}
+}
+
+func TestTaildirJoinsATraceAcrossRotationsThatItHasNotSeen(t *testing.T) {
+	tl := newTail(t, `[0-9]\.log.*`, joiningTraces()...)
+	for i, log := range [][2]string{
+		{"0.log.20260102-030401", cri("stdout F a", "stdout F b")},
+		{"0.log.20260102-030402", cri("stdout F " + frame)},
+		{"1.log", cri("stdout F " + frame)},
+		{"0.log", cri("stdout F "+frame, "stdout F c")},
+	} {
+		tl.write(log[0], log[1])
+		tl.do(os.Chtimes(tl.path(log[0]), time.Time{}, time.Now().Add(time.Duration(i-5)*time.Second)))
+	}
+	tl.start().wants("a", "b\n"+frame+"\n"+frame)
 }

@@ -141,6 +141,7 @@ func (t *taildir) forgetEnded(ctx context.Context) error {
 }
 
 func (t *taildir) forgetStream(ctx context.Context, stream string) error {
+	delete(t.carried, stream)
 	return t.send(ctx, record.NewSlab(0), api.Checkpoint{Stream: stream, Gone: true})
 }
 

@@ -24,9 +24,7 @@ const (
 
 // load takes up the checkpoints and the position file.
 func (t *taildir) load(env api.Env) {
-	var checkpoints map[string][]api.Checkpoint
-	checkpoints, t.passed = withCarried(env.Checkpoints)
-	for stream, at := range checkpoints {
+	for stream, at := range t.withCarried(env.Checkpoints) {
 		if id, generation, ok := parseStream(stream); ok && len(at) > 0 {
 			t.stored.add(newStoredStream(stream, at))
 			t.lives[id.Inode] = max(t.lives[id.Inode], generation+1)

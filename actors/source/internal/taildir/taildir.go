@@ -59,7 +59,8 @@ type taildir struct {
 	positionSetting string // see chosenPositionFile
 	writeEvery      time.Duration
 
-	stored     storedIndex           // until their file is found
+	stored     storedIndex // until their file is found
+	carried    carriedEnds
 	passed     []api.Checkpoint      // that a crash kept from being stored; see withCarried
 	ended      []endedStream         // of truncated files, until they can be forgotten
 	lives      map[uint64]int        // by inode: the first generation that no stream of an earlier run has
@@ -140,6 +141,7 @@ func readTaildir(settings topologies.Settings, env api.Env) (*taildir, error) {
 		copies:         newCopyFinder(settings),
 		stored:         newStoredIndex(),
 		backlog:        backlog{streams: map[string]*extent{}},
+		carried:        carriedEnds{},
 		inodes:         inodeIndex{},
 		writeEvery:     settings.Duration("writePosInterval"),
 		lives:          map[uint64]int{},

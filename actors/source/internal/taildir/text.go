@@ -60,7 +60,7 @@ func newTextReader(settings topologies.Settings, counters *api.Counters) *textRe
 func (r *textReader) next(f *tailFile, batchSize int, flush, flushEvent bool) (batch *record.Slab, cut bool, err error) {
 	joins := r.joiner != nil || r.container != nil
 	if r.predecessor, r.continued = nil, false; joins {
-		r.predecessor = r.waiting.predecessor(f)
+		r.predecessor = r.predecessorOf(f)
 	}
 	if r.charset.UTF8() && !r.dropBOM && !joins && f.gzip == nil {
 		return f.next(batchSize, flush)
