@@ -202,7 +202,7 @@ func stamped(a *Agent, sink *Component) bool {
 }
 
 func stamps(s *Component) bool {
-	if s.Kind.Has(kinds.SetsTimestamp) {
+	if s.Kind.Has(kinds.SetsTimestamp) || s.Kind.Name == "taildir" && strings.EqualFold(s.Settings.String("format"), "container") {
 		return true
 	}
 	if s.Kind.Factory != nil {
@@ -216,7 +216,7 @@ func stamps(s *Component) bool {
 			return true
 		}
 		switch part.Kind.Name {
-		case "timestamp", "regex_extractor", "static":
+		case "timestamp", "regex_extractor", "static", "parse":
 			return true
 		}
 	}
