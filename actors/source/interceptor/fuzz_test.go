@@ -23,6 +23,7 @@ var fuzzLinks = [][]string{
 	{"json", "headers.h", "a", "accept", "any", "onInvalid", "keep"},
 	{"expr", "headers.h", "headers.k ?? body[0:2]", "body", "upper(body)"},
 	{"redact", "find", "email card phone ipv4 ipv6", "headers", "h"},
+	{"parse", "format", "regex", "pattern", `(?<word>\w)(?<time>\d*)`},
 }
 
 // Whatever stands in a batch and in whatever order interceptors stand: none

@@ -16,7 +16,7 @@ func TestParseReadsTheStandardAccessLogsWithoutAPattern(t *testing.T) {
 			start+`"\x16\x03 \xFC" 400 big`, fields+`"request":"\u0016\u0003 \\xFC","status":400,"body_bytes_sent":"big"}`,
 			start+`"GET /a b HTTP/1.0" 400 0`, fields+`"request":"GET /a b HTTP/1.0","method":"GET","path":"/a b","protocol":"HTTP/1.0","status":400,"body_bytes_sent":0}`,
 			start+`"-" 200 1 "a\" \"b\\" "\x22caf\xC3\xA9\x5Cn"`, fields+`"status":200,"body_bytes_sent":1,"http_referer":"a\" \"b\\","http_user_agent":"\"café\\n"}`,
-			`1.2.3.4 - a [b] [05/Mar/2024:10:00:00 +0000] "-" 401 0`, `{"remote_addr":"1.2.3.4","remote_user":"a [b]","time":"2024-03-05T10:00:00Z","status":401,"body_bytes_sent":0}`,
+			`1.2.3.4 - a [1] [05/Mar/2024:10:00:00 +0000] "-" 401 0`, `{"remote_addr":"1.2.3.4","remote_user":"a [1]","time":"2024-03-05T10:00:00Z","status":401,"body_bytes_sent":0}`,
 			`1.2.3.4 - - [31/Feb/2024:10:00:00 +0000] "-" 200 0`, `{"remote_addr":"1.2.3.4","time":"31/Feb/2024:10:00:00 +0000","status":200,"body_bytes_sent":0}`,
 			start+`"-" 200 1 "-" "cut off`, `column 57: expected http_user_agent and then '"'`,
 		)
@@ -28,6 +28,7 @@ func TestParseReadsTheStandardAccessLogsWithoutAPattern(t *testing.T) {
 	checkParsed(t, []string{"format", "apache"},
 		"example.com:80 "+commonLine+` "-" "-"`, `{"server_name":"example.com","server_port":80,`+commonFields+"}",
 		`::1 - "" [05/Mar/2024:10:00:00 +0000] "GET / HTTP/2.0" 304 -`, "{"+commonFields+"}",
+		"Mar 5 10:00:00 web httpd: "+commonLine, "column 7: the text is no remote_user",
 		"example.com "+commonLine, "column 17: the text is no remote_user")
 }
 
@@ -43,6 +44,9 @@ func TestParseReadsAPastedLogFormat(t *testing.T) {
 		{`log_format j escape=json '{"t":"$time_iso8601",' '"ua":"$http_user_agent","ref":"$http_referer","s":$status}';`,
 			`{"t":"2024-03-05T11:00:00+01:00","ua":"a\",\"ref\":\"\u0001\\","ref":"","s":200}`, `{"time":"2024-03-05T10:00:00Z","http_user_agent":"a\",\"ref\":\"\u0001\\","status":200}`},
 		{`escape=none '"$request_body"\t${status}s'`, "\"a\\x22\\\"\t200s", `{"request_body":"a\\x22\\","status":200}`},
+		{`"\"$host\" $status"`, `"a" 200`, `{"host":"a","status":200}`},
+		{`"$host" "$status"`, `"a" "200"`, `{"host":"a","status":200}`},
+		{`$host - $remote_user [$status]`, `a - b - c [200]`, `{"host":"a","remote_user":"b - c","status":200}`},
 		{`$scheme://$host$request_uri $status $status`, `https://a/b 200 200`, `{"scheme":"https","host_request_uri":"a/b","status":200}`},
 		{`$http_user_agent $status $http_referer`, `curl 200 a b`, `{"http_user_agent":"curl","status":200,"http_referer":"a b"}`,
 			`Mozilla/5.0 (X11) 200 -`, "column 13: the text is no status"},

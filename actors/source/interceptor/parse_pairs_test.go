@@ -15,7 +15,8 @@ func TestParseReadsLogfmt(t *testing.T) {
 		`Starting server port=80`, "the line does not begin with key=value",
 		`a=1 b="open`, "column 7: the quote is not closed",
 		`a="x"y`, "column 6: expected a space after the quote",
-		"a=1\n\tat a.B.c(B.java:1)", "column 9: expected key=value",
+		"a=1\n\tat a.B.c(B.java:1)", "column 4: another line follows",
+		`error=open /etc/x: denied`, "column 12: expected key=value",
 		strings.Repeat("a=1 ", 1001), "the line has more than 1000 keys")
 }
 
@@ -24,6 +25,8 @@ func TestParseReadsCSV(t *testing.T) {
 		"\ufeffID, Full Name,\"geo.zip\",time\r", "dropped",
 		"1,\"Doe, \"\"J\"\"\nJr\",01234,2024-03-05 10:00\r", `{"id":1,"Full Name":"Doe, \"J\"\nJr","geo":{"zip":"01234"},"time":"2024-03-05T10:00:00Z"}`,
 		`2, "a,b",-,01/02/2024,,`, `{"id":2,"Full Name":"a,b","time":"01/02/2024"}`,
+		"id,full_name,geo.zip,time,", "dropped",
+		"3, a , 4 ,", `{"id":3,"Full Name":" a ","geo":{"zip":4}}`,
 		"time,id,geo.zip,Full Name", "this header line has the columns in another order than the property columns",
 		"1;a;b;c", "expected 4 values separated by ',', found 1",
 		"1,a,b,c,d", "expected 4 values separated by ',', found 5",

@@ -25,7 +25,9 @@ func TestParseReadsGrok(t *testing.T) {
 			`{"timestamp":"2024-03-05T10:00:00.500Z","host":{"name":"web"},"process":{"name":"sshd","pid":12},"message":"hello"}`},
 		{`%{IP:[client][ip]} %{URIPATHPARAM:path} %{NUMBER:n} %{NUMBER:f:float} %{INT:s:string} %{ORDER:order}`, "10.0.0.1 / -0.5 2 3 A-12",
 			`{"client":{"ip":"10.0.0.1"},"path":"/","n":-0.5,"f":2.0,"s":"3","order":"A-12","id":12}`},
+		{`%{UNIXPATH:a} %{URN:b} %{WINPATH:c}`, `/ urn:a:%2F \\host\dir\`, `{"a":"/","b":"urn:a:%2F","c":"\\\\host\\dir\\"}`},
 		{`%{WORD:a} %{WORD:a.b} %{WORD:c} %{WORD:c}`, "w x y z", `{"a":"w","a.b":"x","c":["y","z"]}`},
+		{"%{INT:in_block}\n", "1", `{"in_block":1}`},
 		{`a=%{INT:v}|b=%{DATA:v}`, "a=1", `{"v":1}`, "b=x y", `{"v":"x y"}`},
 		{`.*%{IP:ip}`, "from 192.168.0.1", `{"ip":"192.168.0.1"}`, "from 192.168.0.1 port 1", `{"ip":"192.168.0.1","_line":"from 192.168.0.1 port 1"}`},
 	} {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 	"unsafe"
 )
@@ -45,8 +46,6 @@ func newCSV(c *config) format {
 		c.Fail("delimiter", "write one character other than a quote, or tab, or space")
 		return nil
 	}
-	// So that a quoted value may follow ", ". With a blank as the delimiter it would skip empty values.
-	t.records.TrimLeadingSpace = strings.TrimSpace(delimiter) != ""
 
 	names, err := t.names(c.String("columns"))
 	var fields []*field
@@ -109,9 +108,11 @@ func (t *table) names(text string) ([]string, error) {
 
 // read returns values that are valid until the next call.
 func (t *table) read(line []byte) ([]string, error) {
-	t.line.Reset(line)
-	t.buffer.Reset(&t.line)
-	values, err := t.records.Read()
+	values, err := t.readRecord(line, false)
+	// Blanks are part of a value, except before a quote. Skipping them would also skip blank delimiters.
+	if errors.Is(err, csv.ErrBareQuote) && !unicode.IsSpace(t.records.Comma) {
+		values, err = t.readRecord(line, true)
+	}
 	if err == nil && t.buffer.Buffered()+t.line.Len() > 0 {
 		return nil, errSeveralRecords
 	}
@@ -124,10 +125,21 @@ func (t *table) read(line []byte) ([]string, error) {
 	return values, err
 }
 
+func (t *table) readRecord(line []byte, skipBlanks bool) ([]string, error) {
+	t.line.Reset(line)
+	t.buffer.Reset(&t.line)
+	t.records.TrimLeadingSpace = skipBlanks
+	return t.records.Read()
+}
+
 func (t *table) parse(w *writer, line []byte) error {
 	values, err := t.read(line)
 	if err != nil {
 		return err
+	}
+	fields := t.layout.fields
+	for len(values) > len(fields) && values[len(values)-1] == "" { // spreadsheets pad rows
+		values = values[:len(values)-1]
 	}
 	for _, header := range t.headers {
 		if slices.EqualFunc(values, header, sameName) {
@@ -136,10 +148,6 @@ func (t *table) parse(w *writer, line []byte) error {
 		if len(values) == len(header) && hasAll(values, header) {
 			return errOtherOrder
 		}
-	}
-	fields := t.layout.fields
-	for len(values) > len(fields) && values[len(values)-1] == "" { // spreadsheets pad rows
-		values = values[:len(values)-1]
 	}
 	if len(values) != len(fields) {
 		return fmt.Errorf("expected %d values separated by %q, found %d", len(fields), t.records.Comma, len(values))
@@ -157,7 +165,21 @@ func (t *table) parse(w *writer, line []byte) error {
 	return nil
 }
 
-func sameName(value, name string) bool { return strings.EqualFold(strings.TrimSpace(value), name) }
+// sameName takes "First Name" for first_name.
+func sameName(value, name string) bool {
+	for {
+		value, name = strings.TrimLeft(value, " _"), strings.TrimLeft(name, " _")
+		if value == "" || name == "" {
+			return value == name
+		}
+		a, n := utf8.DecodeRuneInString(value)
+		b, m := utf8.DecodeRuneInString(name)
+		if unicode.ToLower(a) != unicode.ToLower(b) {
+			return false
+		}
+		value, name = value[n:], name[m:]
+	}
+}
 
 func hasAll(values, names []string) bool {
 	for _, name := range names {

@@ -50,7 +50,8 @@ func (x *expander) expand(property, text string, standard bool) (string, error) 
 	// has the right position.
 	var out, masked strings.Builder
 	classes := 0
-	for rest := text; rest != ""; {
+	// A YAML block ends with a line break, and a line has none at its end.
+	for rest := strings.TrimRight(text, "\r\n"); rest != ""; {
 		piece, n, err := x.next(property, rest, standard, &classes)
 		if err != nil {
 			return "", err

@@ -33,9 +33,13 @@ var corrections = map[string]string{
 	"MONTHNUM":       `1[0-2]|0?[1-9]`,
 	"MONTHNUM2":      `1[0-2]|0[1-9]`,
 	"SECOND":         `(?:60|[0-5]?\d)(?:[:.,]\d+)?`,
-	"EMAILLOCALPART": `[\w.+=:%&'*/?^~!#$-]+`,
-	"UNIXPATH":       `/[\w/%!$@:.,+~\x{80}-\x{10FFFF}-]*`,
-	"URIPATH":        `/[\w/$.+!*'(){},~:;=@#%&-]*`,
+	"EMAILLOCALPART": `[\w.+=:%&'*/?^~!#$|{}-]+`,
+	"URN":            `urn:[0-9A-Za-z][0-9A-Za-z-]{0,31}:(?:[\w()+,.:=@;$!*'/?#-]|%[0-9A-Fa-f]{2})+`,
+	"WINPATH":        `(?:[A-Za-z]+:|\\)\\[^?*]*`,
+	"SYSLOGPAMSESSION": `%{SYSLOGBASE} (?<message>%{WORD:system.auth.pam.module}\(%{DATA:system.auth.pam.origin}\): ` +
+		`session %{WORD:system.auth.pam.session_state} for user %{USERNAME:user.name}.*)`,
+	"UNIXPATH": `/[\w/%!$@:.,+~\x{80}-\x{10FFFF}-]*`,
+	"URIPATH":  `/[\w/$.+!*'(){},~:;=@#%&-]*`,
 }
 
 // impliedType is the type of a field that states none. The standard patterns state one for each

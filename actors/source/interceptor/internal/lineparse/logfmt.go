@@ -113,6 +113,9 @@ func (l *logfmt) split(line []byte) error {
 		return fmt.Errorf("column %d: %s", utf8.RuneCount(line[:i])+1, problem)
 	}
 	for i := 0; i < len(line); {
+		if line[i] == '\n' || line[i] == '\r' {
+			return failAt(i, "another line follows")
+		}
 		if line[i] <= ' ' {
 			i++
 			continue
@@ -130,7 +133,7 @@ func (l *logfmt) split(line []byte) error {
 			return errTooManyPairs
 		case i == start || i < len(line) && line[i] == '"':
 			return failAt(start, "expected a key")
-		case !hasValue && (!isLetter(line[start]) || bytes.ContainsAny(p.key, "(:,/")): // a stack trace, or a value without its quotes
+		case !hasValue && (!isLetter(line[start]) || bytes.ContainsAny(p.key, "(:,/")): // a value without its quotes
 			return failAt(start, "expected key=value")
 		case !hasValue:
 		case i+1 < len(line) && line[i+1] == '"':

@@ -98,7 +98,9 @@ func isNameRune(r rune) bool {
 // readLogFormat returns the format that pattern states, and sets t.escaping.
 func (t *template) readLogFormat(pattern string) (string, error) {
 	whole := isDirective(pattern, "log_format")
-	if !whole && !strings.HasPrefix(pattern, "'") && !strings.HasPrefix(pattern, "escape=") {
+	// A format itself may begin with a double quote, as in "$request" $status.
+	quoted := strings.HasPrefix(pattern, "'") || strings.HasPrefix(pattern, `"`) && (strings.HasSuffix(pattern, ";") || strings.Contains(pattern, `\"`))
+	if !whole && !quoted && !strings.HasPrefix(pattern, "escape=") {
 		return strings.ReplaceAll(pattern, `\t`, "\t"), nil
 	}
 	words, err := arguments(pattern)

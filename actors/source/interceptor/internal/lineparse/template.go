@@ -34,8 +34,10 @@ type variable struct {
 	// spaced is set if until could be part of the text before this one, so that only this one's
 	// type shows whether the line was cut in the right place.
 	spaced bool
-	// beforeTime is set if a time follows until.
-	beforeTime bool
+	// afterIdent is set for the user in Apache's "%l %u".
+	afterIdent bool
+	// nextExample is the example of the variable after this one.
+	nextExample string
 	// skipped is the number of leading bytes in which until is not looked for.
 	skipped   int
 	unescaped []byte
@@ -100,7 +102,8 @@ func (t *template) finish() (err error) {
 		}
 		if i > 0 {
 			before := t.variables[i-1]
-			before.beforeTime = v.shape == shapeTime && leadingDigits(v.example) > 0
+			before.nextExample = v.example
+			v.afterIdent = before.name == "remote_ident" && string(before.until) == " "
 			v.spaced = (before.shape == shapeText || before.shape == shapeUser || before.spaced) && string(before.until) == " "
 		}
 	}
@@ -188,8 +191,8 @@ func (v *variable) end(rest []byte, escaped bool) int {
 		if i := bytes.Index(rest, []byte(" HTTP/")); i >= 0 {
 			end = index(rest, i+1, v.until, escaped)
 		}
-	case v.shape == shapeUser && v.beforeTime: // a name may have " [" in it
-		for end >= 0 && leadingDigits(view(rest[end+len(v.until):])) == 0 {
+	case v.shape == shapeUser: // a name may have " [" in it, but no colon and so no time
+		for end >= 0 && !beginsLike(rest[end+len(v.until):], v.nextExample) {
 			end = index(rest, end+1, v.until, escaped)
 		}
 		if end < 0 {
@@ -218,6 +221,19 @@ func index(text []byte, from int, literal []byte, escaped bool) int {
 	}
 }
 
+// beginsLike reports whether text has its digits and colons where example has them.
+func beginsLike(text []byte, example string) bool {
+	if len(text) < len(example) {
+		return false
+	}
+	for i := range len(example) {
+		if (text[i]-'0' <= 9) != (example[i]-'0' <= 9) || (text[i] == ':') != (example[i] == ':') {
+			return false
+		}
+	}
+	return true
+}
+
 // continuesList reports whether text[i] is part of a separator.
 func continuesList(text []byte, i int) bool {
 	return text[i] == ' ' && (text[i-1] == ',' || bytes.HasSuffix(text[:i], []byte(" :")) || bytes.HasPrefix(text[i:], []byte(" : ")))
@@ -237,8 +253,8 @@ func (v *variable) hasShape() bool {
 				return false
 			}
 		}
-	case shapeUser:
-		return !bytes.HasPrefix(v.text, []byte("- "))
+	case shapeUser: // with more before the address, the name would take in the ident's "-"
+		return !v.afterIdent || !bytes.HasPrefix(v.text, []byte("- ")) && !bytes.Contains(v.text, []byte(" - "))
 	case shapeText, shapeRequest, shapeTime:
 	}
 	return true

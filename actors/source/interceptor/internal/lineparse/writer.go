@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -70,9 +69,7 @@ func (w *writer) value(f *field, text []byte) {
 	fits := false
 	switch f.typ {
 	case typeAuto:
-		if fits = isPlainNumber(text) || string(text) == "true" || string(text) == "false"; fits {
-			w.buf = append(w.buf, text...)
-		}
+		fits = w.auto(bytes.Trim(text, " "))
 	case typeInt:
 		fits = w.integer(bytes.TrimSpace(text))
 	case typeFloat:
@@ -84,6 +81,16 @@ func (w *writer) value(f *field, text []byte) {
 	if !fits {
 		w.buf = appendString(w.buf, text)
 	}
+}
+
+func (w *writer) auto(text []byte) bool {
+	if isPlainNumber(text) || string(text) == "true" || string(text) == "false" {
+		w.buf = append(w.buf, text...)
+		return true
+	}
+	// Only the sign tells 1e+05 from a hexadecimal id.
+	e := len(text) - len("e+05")
+	return e > 0 && text[e]|0x20 == 'e' && (text[e+1] == '+' || text[e+1] == '-') && isPlainNumber(text[:e]) && w.float(text)
 }
 
 // isPlainNumber reports whether text is a number that nobody would mean as a name. 007, +49 and
@@ -112,6 +119,9 @@ func (w *writer) integer(text []byte) bool {
 		w.buf = append(w.buf, text...)
 		return true
 	}
+	if len(bytes.TrimLeft(text, "+-0123456789")) > 0 {
+		return false
+	}
 	n, err := strconv.ParseInt(view(text), 10, 64)
 	if err == nil {
 		w.buf = strconv.AppendInt(w.buf, n, 10)
@@ -125,9 +135,12 @@ func (w *writer) float(text []byte) bool {
 	if isPlainNumber(text) {
 		w.buf = append(w.buf, text...)
 	} else {
-		// ParseFloat also reads hexadecimal numbers, with underscores.
+		// ParseFloat also reads NaN and hexadecimal numbers, and allocates its errors.
+		if len(bytes.TrimLeft(text, "+-.0123456789eE")) > 0 {
+			return false
+		}
 		x, err := strconv.ParseFloat(view(text), 64)
-		if err != nil || math.IsNaN(x) || math.IsInf(x, 0) || bytes.ContainsAny(text, "xX_") {
+		if err != nil {
 			return false
 		}
 		w.buf = strconv.AppendFloat(w.buf, x, 'f', -1, 64)
