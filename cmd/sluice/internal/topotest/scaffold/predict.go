@@ -87,7 +87,7 @@ func (g graph) enter(o *outcome, c component, a arrival, hops int) (ends []arriv
 			o.stopped = "interceptor " + strings.Split(p.Prefix, ".")[1] + " of source " + g.name(c)
 			return nil
 		}
-		// An expression can use the time, a parser's reasons quote columns, and a hash has another key in the test.
+		// An expression can use the time, a parser's result can depend on it, and a hash has another key in the test.
 		a.exact = a.exact && (!slices.Contains([]string{"expr", "parse", "redact"}, p.Kind.Name) || a.Body == before)
 	}
 	channels, shared := selectChannels(o, c, a.Headers)

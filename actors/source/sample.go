@@ -1,0 +1,118 @@
+package source
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/source/internal/containerlog"
+	"github.com/sluicehq/sluice/actors/source/internal/multiline"
+	"github.com/sluicehq/sluice/internal/charsets"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+// SplitSample cuts text into the events that a source with these settings would make of it: it
+// decodes it, unwraps a container's log and joins lines. It calls each with every body and the
+// number of its first line, and touches nothing else.
+func SplitSample(s topologies.Settings, text []byte, each func(line int, body []byte)) error {
+	has := func(s topologies.Settings, property string) bool {
+		_, ok := s.Kind().Property(property)
+		return ok
+	}
+	name := ""
+	for _, property := range []string{"inputCharset", "charset", "encoding"} {
+		if name == "" && has(s, property) {
+			name = s.String(property)
+		}
+	}
+	text, err := decodeSample(name, text)
+	if err != nil {
+		return err
+	}
+	joining := s
+	for _, part := range topologies.Parts(s.Kind(), s.Values()) {
+		if part.Property.Category == kinds.Deserializer && part.Kind != nil {
+			joining = s.Sub(part.Prefix, part.Kind)
+		}
+	}
+	var joiner *multiline.Joiner
+	if has(joining, "multiline") {
+		joiner = multiline.New(joining)
+	}
+	if err := s.Err(); err != nil {
+		return err
+	}
+	if has(s, "format") && strings.EqualFold(s.String("format"), "container") {
+		limits := containerlog.Limits{BatchSize: s.Int("batchSize"), LineBytes: s.Int("multilineMaxBytes"), Timeout: multiline.Timeout(s)}
+		splitContainerLog(containerlog.NewJoiner(joiner, limits), text, each)
+		return nil
+	}
+	splitLines(joiner, text, each)
+	return nil
+}
+
+func decodeSample(name string, text []byte) ([]byte, error) {
+	charset, err := charsets.Lookup(name)
+	switch {
+	case err != nil:
+		return nil, err
+	case !charset.UTF8():
+		if known, mark := charset.Sniff(text); known != nil {
+			return known.Decode(nil, text[mark:]), nil
+		}
+	case bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")):
+		return nil, errors.New("the text is in UTF-16; state that as its character set")
+	}
+	return text, nil
+}
+
+// splitLines joins lines unless joiner is nil.
+func splitLines(joiner *multiline.Joiner, text []byte, each func(line int, body []byte)) {
+	number, first := 0, 0
+	for line := range bytes.Lines(text) {
+		number++
+		line = bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r"))
+		if joiner == nil {
+			each(number, line)
+			continue
+		}
+		if joiner.EndsBefore(line) {
+			each(first, joiner.Take())
+		}
+		if !joiner.Pending() {
+			first = number
+		}
+		if joiner.Add(line) {
+			each(first, joiner.Take())
+		}
+	}
+	if joiner != nil && joiner.Pending() {
+		each(first, joiner.Take())
+	}
+}
+
+func splitContainerLog(joiner *containerlog.Joiner, text []byte, each func(line int, body []byte)) {
+	offsets := []int{0} // of each line, and of the end
+	take := func() {
+		for group, complete := joiner.Next(); complete; group, complete = joiner.Next() {
+			batch := record.NewSlab(0)
+			starts, _ := joiner.Take(batch, group, nil)
+			for i, start := range starts {
+				before, _ := slices.BinarySearch(offsets, start)
+				each(before+1, batch.Body(i))
+			}
+			batch.Release()
+		}
+	}
+	for line := range bytes.Lines(text) {
+		end := offsets[len(offsets)-1] + len(line)
+		offsets = append(offsets, end)
+		joiner.Add(bytes.TrimSuffix(line, []byte("\n")), end)
+		take()
+	}
+	joiner.End()
+	take()
+}
