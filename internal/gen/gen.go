@@ -72,6 +72,23 @@ func (l *Lines) Next(dst []byte) []byte {
 	return l.message(dst, from+l.length())
 }
 
+var userAgents = [...]string{
+	"Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/122.0.0.0 Safari/537.36",
+	"Mozilla/5.0 (iPhone; CPU iPhone OS 17_3 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/17.3 Mobile/15E148 Safari/604.1",
+	"Mozilla/5.0 (X11; Linux x86_64; rv:123.0) Gecko/20100101 Firefox/123.0",
+	"curl/8.5.0",
+}
+
+// NextAccess is Next for a web server's combined log. The line's number is in the referrer.
+func (l *Lines) NextAccess(dst []byte) []byte {
+	id := l.next
+	l.next++
+	dst = fmt.Appendf(dst, "10.%d.%d.%d - - [", l.below(256), l.below(256), l.below(256))
+	dst = start.Add(time.Duration(id)*time.Millisecond).AppendFormat(dst, "02/Jan/2006:15:04:05 -0700")
+	return fmt.Appendf(dst, `] "GET /api/v1/%s/%d HTTP/1.1" %d00 %d "https://example.com/%s?seq=%09d" "%s"`+"\n",
+		l.word(), l.below(10_000), 2+l.below(4), l.below(50_000), l.word(), id, userAgents[l.below(len(userAgents))])
+}
+
 // Number finds the first seq=%09d in text, and returns what follows it.
 func Number(text []byte) (n int, rest []byte, ok bool) {
 	for {

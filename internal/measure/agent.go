@@ -33,6 +33,7 @@ var Workloads = map[string]Workload{
 	"e": {Input: Plain, Rule: Rule{Form: "matching", Split: 1}},
 	"f": {Input: JSON, Rule: Rule{Form: "json", Split: 1}},
 	"g": {Input: Plain, Rule: Rule{Form: "equal", Split: 1}, Posts: true},
+	"h": {Input: Access, Rule: Rule{Form: "ids", Split: 1}},
 }
 
 // Agent is one run of an agent. In Command and Config, @IN@ stands for Input, @DIR@ for Dir, @OUT@

@@ -20,6 +20,7 @@ const (
 	Plain  Format = "log"
 	Syslog Format = "syslog"
 	JSON   Format = "json"
+	Access Format = "access"
 )
 
 // WriteInput writes a file of generated lines, the same on every machine.
@@ -30,9 +31,13 @@ func WriteInput(path string, format Format, count int) error {
 	}
 	out, lines := bufio.NewWriterSize(f, 1<<20), gen.New(gen.Seed)
 	lines.Syslog = format == Syslog
+	next := lines.Next
+	if format == Access {
+		next = lines.NextAccess
+	}
 	var line []byte
 	for id := 0; id < count && err == nil; id++ {
-		if line = lines.Next(line[:0]); format == JSON {
+		if line = next(line[:0]); format == JSON {
 			line = fmt.Appendf(nil, `{"common":{"mid":"mid_%d","os":"Android"},"log":"%s","ts":%d}`, id%9973, bytes.TrimSpace(line), 1_700_000_000_000+int64(id))
 			if id%100 == 50 {
 				line = line[:len(line)-10]

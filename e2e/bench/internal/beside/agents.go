@@ -22,6 +22,8 @@ const (
 	agentQuiet  = 2 * time.Second
 )
 
+func (r row) isAgent() bool { return strings.HasPrefix(r.name, agentPrefix) }
+
 // tool is an agent with its configuration for one workload.
 type tool struct {
 	measure.Agent
@@ -134,7 +136,7 @@ func (s settings) tool(name, letter, jar string) (tool, error) {
 		env = "LD_LIBRARY_PATH=" + home + "/usr/lib/syslog-ng:" + lib + ":" + home + "/lib/x86_64-linux-gnu"
 		t.Command = append([]string{home + "/usr/sbin/syslog-ng", "--module-path=" + home + "/usr/lib/syslog-ng/3.38"},
 			strings.Fields("-F --no-caps -f @CONF@ -R @DIR@/persist -p @DIR@/pid -c @DIR@/ctl")...)
-	case "otel":
+	case otelName:
 		t.config, t.Command = configs+"otel/"+letter+".yaml", []string{home + "/otelcol", "--config", "file:@CONF@"}
 		t.HTTPForm, t.HTTPPath, t.anyForm = "otlp", "/v1/logs", true
 		t.anyOrder = letter == "c" // its syslog receiver hands batches on side by side

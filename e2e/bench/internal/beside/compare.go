@@ -63,7 +63,7 @@ func (c *comparison) stopExcept(keep ...serverKind) error {
 }
 
 func (c *comparison) row(ctx context.Context, r row) error {
-	if r.peer == flumeName {
+	if r.isAgent() {
 		return c.agents(ctx, r)
 	}
 	pair := []serverKind{

@@ -27,6 +27,7 @@ var sections = []section{
 	{"Start", kafkaName, strings.Fields("r1 r3"), []string{"ready_ms", "first_ack_ms"}},
 	{"Other brokers", "peer", strings.Fields("kfake1 kfake2 js1 js2 js3"), []string{"produce_mbs", "produce_cpu", "consume_mbs", "consume_cpu"}},
 	{"Agents", "Flume", strings.Fields("agent-a agent-b agent-c agent-d agent-e agent-f agent-g"), []string{"agent_mbs", "agent_cpu", "lines_per_s", "rss_mb"}},
+	{"Parsing", "Collector", []string{"agent-h"}, []string{"agent_mbs", "agent_cpu", "lines_per_s", "rss_mb"}},
 }
 
 // report renders the rows that were measured.

@@ -27,6 +27,7 @@ const (
 	kafkaName     = "Kafka"
 	sluiceName    = "sluice"
 	flumeName     = "flume"
+	otelName      = "otel"
 	kfakeName     = "kfake"
 	jetStreamName = "JetStream"
 )
@@ -146,7 +147,7 @@ type pair struct {
 // pairs has one for each server but the peer. A broker's rounds count only beside its peer's.
 func (all results) pairs(r row) (pairs []pair) {
 	servers := all[r.name]
-	alone := r.peer == flumeName && (servers[r.peer] == nil || len(servers) == 1)
+	alone := r.isAgent() && (servers[r.peer] == nil || len(servers) == 1)
 	for _, server := range slices.Sorted(maps.Keys(servers)) {
 		p := pair{row: r, server: server}
 		for round, own := range servers[server] {

@@ -36,7 +36,7 @@ type row struct {
 }
 
 func (r row) title() string {
-	if r.peer == flumeName || r.load.Mode == modeEveryday {
+	if r.isAgent() || r.load.Mode == modeEveryday {
 		return r.work
 	}
 	if r.load.Mode == modeReady {
@@ -98,6 +98,7 @@ func (s settings) rows() []row {
 		{name: "agent-e", peer: flumeName, work: "TAILDIR, regex filter and two headers"},
 		{name: "agent-f", peer: flumeName, work: "TAILDIR, JSON interceptor"},
 		{name: "agent-g", peer: flumeName, work: "TAILDIR, HTTP sink"},
+		{name: "agent-h", peer: otelName, work: "TAILDIR, nginx lines parsed"},
 	}
 	rows = append(s.everydayRows(), rows...)
 	for i := range rows {
