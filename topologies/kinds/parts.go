@@ -221,6 +221,7 @@ var avroFile = []Property{
 var deserializers = []*Kind{
 	{
 		Category: Deserializer, Name: "line", Class: "org.apache.flume.serialization.LineDeserializer$Builder",
+		StandIn: StandIn{Keep: MultilinePreset},
 		Meaning: "Makes an event of each line.",
 		Properties: slices.Concat([]Property{
 			{Name: "maxLineLength", Type: Int, Unit: "characters", Default: "2048", Min: 1, Max: maxInt, Meaning: "The longest line; a longer one becomes several events."},

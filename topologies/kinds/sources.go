@@ -46,7 +46,7 @@ var sources = []*Kind{
 	{
 		Category: Source, Name: "taildir", Class: "org.apache.flume.source.taildir.TaildirSource",
 		Abilities:     ListsFiles,
-		StandIn:       StandIn{Name: "log files", Set: "filegroups.* positionFile skipToEnd", Keep: "filegroups headers.* fileHeaderKey"},
+		StandIn:       StandIn{Name: "log files", Set: "filegroups.* positionFile skipToEnd", Keep: "filegroups headers.* fileHeaderKey multiline.preset"},
 		Meaning:       "Follows the files of directories and makes an event of each line that is appended.",
 		BatchProperty: "batchSize",
 		Note:          "A renamed file is followed, where Flume would read it again from its beginning.",
