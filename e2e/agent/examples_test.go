@@ -74,6 +74,7 @@ var runs = map[string]example{
 	"orders.yaml":          {agent: "shop", kafka: true},
 	"otlp.conf":            {agent: "relay", alone: true, quiet: true},
 	"parquet.conf":         {agent: "a1"},
+	"parse.conf":           {agent: "web"},
 	"replay.conf":          {agent: "a1", kafka: true, alone: true, quiet: true},
 	"s3.conf":              {agent: "web", alone: true, quiet: true},
 	"seq.conf":             {agent: "a1"},
@@ -85,6 +86,9 @@ var runs = map[string]example{
 	"sql.conf":             {agent: "shop", alone: true, quiet: true},
 	"stress.conf":          {agent: "bench"},
 	"syslog.conf":          {agent: "rack", send: write("tcp", "<134>Nov 22 12:00:00 web01 app: hello\n")},
+	"table-ecs.yaml":       {agent: "ecs"},
+	"table-nginx.yaml":     {agent: "nginx"},
+	"table-spring.yaml":    {agent: "spring"},
 	"taildir.conf":         {agent: "web"},
 	"taildir.yaml":         {agent: "web"},
 	"thrift.conf":          {agent: "relay", alone: true, quiet: true},
@@ -136,7 +140,7 @@ func runExample(t *testing.T, file, compat string) {
 	if e.kafka {
 		c.Args = append(c.Args, "--kafka", "127.0.0.1:"+port, "--auto-create-topics")
 	}
-	c.Env = append(os.Environ(), "USER=someone", "STATE="+dir+"/var/lib/sluice")
+	c.Env = append(os.Environ(), "USER=someone", "HOME="+dir, "STATE="+dir+"/var/lib/sluice")
 	// No example may reach a real bucket with the keys of whoever runs the test.
 	c.Env = append(c.Env, "AWS_ENDPOINT_URL_S3=http://"+harness.FreeAddr(t), "AWS_ACCESS_KEY_ID=example", "AWS_SECRET_ACCESS_KEY=example")
 	n := harness.Start(t, filepath.Join(dir, "stderr"), c)

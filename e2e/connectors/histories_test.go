@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -82,8 +83,14 @@ func TestSchemaHistoriesLandWithTheirValues(t *testing.T) {
 	}
 }
 
+func TestSparkReadsTheStrictLakesOfSchemaHistories(t *testing.T) {
+	tier.Full(t)
+	packages := peers.Home(t, "confluent-python") + ":" + peers.Home(t, "parquet-readers")
+	runHistories(t, packages, harness.Seed(), harness.Times(60, 60, historiesPerNode), "SPARK="+jsonOf(sparkCommand(t)))
+}
+
 // runHistories uses a new node, which it kills twice: after a commit, and with open files.
-func runHistories(t *testing.T, packages string, seed uint64, count int) (records int64) {
+func runHistories(t *testing.T, packages string, seed uint64, count int, env ...string) (records int64) {
 	m := harness.Standalone(t)
 	registry, _ := m.WithRegistry()
 	m.Start()
@@ -93,7 +100,7 @@ func runHistories(t *testing.T, packages string, seed uint64, count int) (record
 
 	var report strings.Builder
 	python := exec.CommandContext(t.Context(), "python3", "../testdata/histories/main.py", m.Kafka, registry, m.C.Dir, fmt.Sprint(seed), fmt.Sprint(count))
-	python.Env, python.Stderr = append(os.Environ(), "PYTHONPATH="+packages), &report
+	python.Env, python.Stderr = slices.Concat(os.Environ(), env, []string{"PYTHONPATH=" + packages}), &report
 	resume, err := python.StdinPipe()
 	harness.Must(t, err)
 	progress, err := python.StdoutPipe()

@@ -82,7 +82,7 @@ class History:
         strict = self.sink == "plain"
         oracle.check_rows(self.values, rows, strict)
         readers.check_columns(rows, strict)
-        readers.check_queries(files, rows, {"region": "north"} if self.sink == "tuned" else {})
+        readers.check_queries(files, rows, {"region": "north"} if self.sink == "tuned" else {}, strict)
         if self.sink == "tuned" and not all("_unknown" in row for row, _ in rows):
             raise readers.Mismatch("a file lacks _unknown, despite unknownFields: keep")
 

@@ -1,4 +1,4 @@
-"""Reads a table file by file, and checks that one query of DuckDB or pyarrow gives the same."""
+"""Reads a table file by file, and checks that one query of DuckDB, pyarrow or Spark gives the same."""
 import math
 from collections import Counter
 from dataclasses import dataclass, field
@@ -9,6 +9,7 @@ import pyarrow as pa
 import pyarrow.dataset as ds
 import pyarrow.parquet as pq
 
+import spark
 from values import DAY, UNITS, float32
 
 KINDS = {
@@ -202,7 +203,11 @@ def query_pyarrow(files):
     return pa.concat_tables([t.cast(pa.schema(map(schema.field, t.column_names)), safe=False) for t in tables], promote_options="default")
 
 
-def check_queries(files, rows, folders):
-    for query in (query_duckdb, query_pyarrow):
+def query_spark(files):
+    return spark.query(files, workarounds)
+
+
+def check_queries(files, rows, folders, strict):
+    for query in [query_duckdb, query_pyarrow] + ([query_spark] if strict and spark.COMMAND else []):
         for (stored, _), (read, column) in zip(rows, by_offset(rows_of(query(files))), strict=True):
             compare(folders | stored, read, column, f"{query.__name__}: row {stored['_offset']}")

@@ -1,0 +1,50 @@
+"""Reads a table with Spark, if SPARK is the command of e2e/peers/spark/Sql.java as a JSON list."""
+import functools
+import json
+import os
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pyarrow.parquet as pq
+
+COMMAND = json.loads(os.environ.get("SPARK", "null"))
+
+
+class SparkError(Exception):
+    pass
+
+
+@functools.cache
+def session():
+    return subprocess.Popen(COMMAND, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, encoding="utf-8")
+
+
+def sql(statement):
+    print(statement, file=session().stdin, flush=True)
+    lines = []
+    while (line := session().stdout.readline()) != "\n":
+        if not line:
+            raise SparkError("Spark has ended")
+        lines.append(line)
+    if lines and lines[-1].startswith("!"):
+        raise SparkError(lines[-1][1:])
+    return [json.loads(line) for line in lines]
+
+
+def query(files, workarounds):
+    """Returns what Spark has read, which it hands over as Parquet."""
+    folder = Path(files[0]).parent
+    try:
+        sql(f"CREATE OR REPLACE TEMPORARY VIEW lake USING parquet OPTIONS (path '{folder}', mergeSchema 'true')")
+    except SparkError as e:
+        if "CANNOT_MERGE" not in str(e):
+            raise
+        workarounds["Spark needed the newest file's schema"] += 1
+        newest = max(files, key=lambda file: pq.read_table(file, columns=["_offset"])["_offset"][0].as_py())
+        sql("SET spark.sql.debug.maxToStringFields = 10000")
+        columns = ", ".join(f"`{c['col_name']}` {c['data_type']}" for c in sql(f"DESCRIBE QUERY SELECT * FROM parquet.`{newest}`"))
+        sql(f"CREATE OR REPLACE TEMPORARY VIEW lake ({columns}) USING parquet OPTIONS (path '{folder}')")
+    with tempfile.TemporaryDirectory() as out:
+        sql(f"INSERT OVERWRITE DIRECTORY '{out}/rows' USING parquet SELECT * FROM lake")
+        return pq.read_table(f"{out}/rows", use_threads=False)
