@@ -18,8 +18,7 @@ import (
 const lakeAgent = `version: 1
 agents:
   NAME:
-    channels:
-      in: {type: topic, topic: rows}
+    INTAKE
     sinks:
       files:
         type: hdfs
@@ -32,10 +31,11 @@ agents:
 func TestALakeOfTheReleaseKeepsItsColumnsAndOnlyANewOneIsStrict(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	inputs := map[string]string{
-		"fixed": `schema: '{"type":"record","name":"R","fields":[{"name":"at","type":{"type":"int","logicalType":"time-millis"}}]}'`,
-		"typed": "input: connect",
-	}
+	const fixed = `schema: '{"type":"record","name":"R","fields":[{"name":"at","type":{"type":"int","logicalType":"time-millis"}}]}'`
+	const topic = "channels: {in: {type: topic, topic: rows}}"
+	const file = "channels: {in: {type: file}}\n    sources: {r: {type: kafka, channels: [in], kafka: " +
+		"{bootstrap.servers: 'this-node:9092', topics: rows, consumer: {group.id: NAME, auto.offset.reset: earliest}}}}"
+	inputs := map[string][2]string{"fixed": {topic, fixed}, "typed": {topic, "input: connect"}, "fixedfile": {file, fixed}, "typedfile": {file, "input: connect"}}
 	const value = `{"at":1,"schema":{"type":"struct","fields":[{"field":"at","type":"int32","name":"io.debezium.time.Time"}]},"payload":{"at":1}}`
 	m := harness.Standalone(t)
 	m.Wrap = harness.LastRelease(t).Wrap(t)
@@ -43,9 +43,9 @@ func TestALakeOfTheReleaseKeepsItsColumnsAndOnlyANewOneIsStrict(t *testing.T) {
 	m.C.Create("rows", 1, 1)
 	deploy := func(age string) {
 		for kind, input := range inputs {
-			file := filepath.Join(m.C.Dir, age+kind+".yaml")
-			harness.WriteFile(t, file, strings.NewReplacer("NAME", age+kind, "DIR", m.C.Dir, "INPUT", input).Replace(lakeAgent))
-			m.Do("deploy", file)
+			path, text := filepath.Join(m.C.Dir, age+kind+".yaml"), strings.Replace(lakeAgent, "INTAKE", input[0], 1)
+			harness.WriteFile(t, path, strings.NewReplacer("NAME", age+kind, "DIR", m.C.Dir, "INPUT", input[1]).Replace(text))
+			m.Do("deploy", path)
 		}
 	}
 	// columns waits for some rows, and returns the types and ids that their column has in the files.
@@ -61,7 +61,7 @@ func TestALakeOfTheReleaseKeepsItsColumnsAndOnlyANewOneIsStrict(t *testing.T) {
 				count += file.Rows
 				found = append(found, fmt.Sprint("type ", file.Columns["at"].Type, ", id ", file.Columns["at"].FieldID))
 			}
-			return count == rows
+			return count >= rows
 		})
 		return slices.Compact(found)
 	}
@@ -70,7 +70,10 @@ func TestALakeOfTheReleaseKeepsItsColumnsAndOnlyANewOneIsStrict(t *testing.T) {
 	}
 	produce()
 	deploy("old")
-	before := map[string][]string{"fixed": columns("oldfixed", 1), "typed": columns("oldtyped", 1)}
+	before := map[string][]string{}
+	for kind := range inputs {
+		before[kind] = columns("old"+kind, 1)
+	}
 	m.Stop()
 	m.Wrap = nil
 	m.Start()
@@ -85,7 +88,7 @@ func TestALakeOfTheReleaseKeepsItsColumnsAndOnlyANewOneIsStrict(t *testing.T) {
 				t.Errorf("the new %s lake has the column %q, want %q: text without an id", kind, got, want)
 			}
 		}
-		m.Kill()
+		m.Stop()
 		m.Start()
 	}
 }

@@ -53,7 +53,7 @@ func landEachIn(t *testing.T, folders string, d *schema.Decoder, settings map[st
 }
 
 func TestFoldersFollowTheBodyAndOnlyANewLakeRenamesTheirColumns(t *testing.T) {
-	for lake, column := range map[string]string{"auto": "[line]", "new": "[line_2]"} {
+	for lake, column := range map[string]string{"existing": "[line]", "auto": "[line_2]", "new": "[line_2]"} {
 		got := landEach(t, nil, map[string]string{"timeField": "o.at", "serializer.lake": lake},
 			`{"line":"a","o":{"at":"2020-01-01T00:30:00+01:00"}}`, `{"line":"b","o":{"at":1600000000}}`, `{"line":"c"}`)
 		if want := []string{"/line=a/2019-12-31" + column, "/line=b/2020-09-13" + column, "/line=c/2023-11-14" + column}; !slices.Equal(got, want) {

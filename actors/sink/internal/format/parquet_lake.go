@@ -51,8 +51,11 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 			o.Reserved = append(o.Reserved, "_"+c.name)
 		}
 	}
-	canBeNew := p.lake == "auto" && env.Checkpoints != nil
-	if p.fixed != nil && !p.fixed.has(p.folders...) && !canBeNew {
+	if p.fixed != nil && !p.fixed.has(p.folders...) && (p.lake != "auto" || env.Checkpoints == nil) { // it needs no state
+		if p.lake == "auto" && !isFromEarlierRelease(env) {
+			p.lake = "strict"
+			clear(p.layouts)
+		}
 		return nil
 	}
 	t := &tables{env: env, unwrap: p.unwrap == "debezium"}
@@ -71,11 +74,16 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 	if p.lake != "auto" {
 		o.Inherited, o.Strict = new(p.lake == "existing"), new(p.lake == "strict")
 	}
+	o.OldSink = isFromEarlierRelease(env)
 	o.Memory, o.OnDrop = env.Schemas.Pool(), func() { clear(p.layouts) }
 	p.tables = t
 	t.Set, err = table.NewSet(o, env.State)
 	return err
 }
+
+// isFromEarlierRelease reports whether the sink's store knows it from a release up to da169a4f.
+// Those had neither nested paths nor strict files.
+func isFromEarlierRelease(env api.Env) bool { return env.FlatPaths }
 
 // CloseLake follows an OpenLake that has succeeded. It works on nil.
 func (p *Parquet) CloseLake() {

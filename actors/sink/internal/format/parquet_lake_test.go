@@ -53,13 +53,15 @@ func TestOnlyALakeThatIsKnownToBeNewIsStrict(t *testing.T) {
 		lake   string
 		strict bool
 	}{
-		"a new topic channel":             {api.Env{Checkpoints: topicChannel{}}, "auto", true},
-		"the same after a restart":        {api.Env{Checkpoints: topicChannel{delivered: true}, State: api.State{"tables": []byte("strict")}}, "auto", true},
-		"one that has delivered":          {api.Env{Checkpoints: topicChannel{delivered: true}}, "auto", false},
-		"one that a release has begun":    {api.Env{Checkpoints: topicChannel{}, State: api.State{"tables": []byte("new")}}, "auto", false},
-		"the setting of that release":     {api.Env{Checkpoints: topicChannel{}}, "new", false},
-		"another channel":                 {api.Env{}, "auto", false},
-		"another channel, by the setting": {api.Env{}, "strict", true},
+		"a new topic channel":               {api.Env{Checkpoints: topicChannel{}}, "auto", true},
+		"the same after a restart":          {api.Env{Checkpoints: topicChannel{delivered: true}, State: api.State{"tables": []byte("strict")}}, "auto", true},
+		"one that has delivered":            {api.Env{Checkpoints: topicChannel{delivered: true}}, "auto", false},
+		"one that a release has begun":      {api.Env{Checkpoints: topicChannel{}, State: api.State{"tables": []byte("new")}}, "auto", false},
+		"a new one for an older sink":       {api.Env{Checkpoints: topicChannel{}, FlatPaths: true}, "auto", false},
+		"the setting of that release":       {api.Env{Checkpoints: topicChannel{}}, "new", false},
+		"a new sink behind another channel": {api.Env{}, "auto", true},
+		"an older one":                      {api.Env{FlatPaths: true}, "auto", false},
+		"the same with the setting":         {api.Env{FlatPaths: true}, "strict", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := landed(t, begunParquet(t, c.env, map[string]string{"schema": text, "lake": c.lake}), slab)

@@ -92,11 +92,11 @@ func (t *tables) getVersions() (types []*datum.Type, _ error) {
 	return types, err
 }
 
-// begin finds out whether a release without tables has written to the lake, and with which
-// schemas. Only a topic channel can tell: other sinks may share their lake.
+// begin finds out whether an earlier release has written to the lake and, if a topic channel
+// can tell, with which schemas.
 func (t *tables) begin(ctx context.Context, withSchemas bool) error {
 	if t.env.Checkpoints == nil {
-		t.Begin(true, table.Recent{})
+		t.Begin(isFromEarlierRelease(t.env), table.Recent{})
 		return nil
 	}
 	var recent table.Recent

@@ -20,6 +20,8 @@ type Options struct {
 	Lake string
 	// Inherited, if set, overrides what Begin was told.
 	Inherited *bool
+	// OldSink says that an earlier release has run the sink, perhaps behind another channel.
+	OldSink bool
 	// Strict, if set, overrides whether the tables suit Spark and Iceberg, as those of a new lake do.
 	Strict *bool
 	strict bool // once that is known
