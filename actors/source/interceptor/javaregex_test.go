@@ -3,9 +3,13 @@ package interceptor_test
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
+
+	"pgregory.net/rapid"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/e2e/tier"
@@ -258,6 +262,34 @@ func FuzzJavaRegex(f *testing.F) {
 		}
 		if full, err := m.Full([]byte(text)); err == nil && full && !found {
 			t.Fatalf("%q is all of %q and not in it", pattern, text)
+		}
+	})
+}
+
+// The machine passes over the branches that the next character rules out.
+func TestTheMachineFindsTheGroupsThatPackageRegexpFinds(t *testing.T) {
+	atom := rapid.SampledFrom([]string{"a", "b", "é", "[ab]", "[^a]", `\w`, " ", "(?i:A)", `\b`, "^", ""})
+	repeat := rapid.SampledFrom([]string{"", "", "*", "+", "?", "*?", "+?", "{1,2}"})
+	var draw func(t *rapid.T, depth int) string
+	draw = func(t *rapid.T, depth int) string {
+		if depth == 0 {
+			return "(?:" + atom.Draw(t, "atom") + ")" + repeat.Draw(t, "repeat")
+		}
+		between := rapid.SampledFrom([]string{"", "", "|"}).Draw(t, "between")
+		return "(" + draw(t, depth-1) + between + draw(t, depth-1) + ")" + repeat.Draw(t, "repeat")
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		pattern := draw(t, rapid.IntRange(0, 3).Draw(t, "depth"))
+		m, err := interceptor.CompileJava(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		reference := regexp.MustCompile(pattern)
+		for _, text := range rapid.SliceOfN(rapid.StringOfN(rapid.RuneFrom([]rune("aabé ")), 0, 12, -1), 5, 5).Draw(t, "texts") {
+			got, _ := m.Find([]byte(text), 0, nil)
+			if want := reference.FindSubmatchIndex([]byte(text)); !slices.Equal(got, want) {
+				t.Fatalf("%q in %q: got %v, want %v", pattern, text, got, want)
+			}
 		}
 	})
 }

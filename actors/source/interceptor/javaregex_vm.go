@@ -13,6 +13,7 @@ import (
 // before the last line terminator.
 type machine struct {
 	prog     *syntax.Prog
+	hints    []hint // by instruction; made for the first search
 	prefix   []byte
 	anchored bool
 	multi    bool     // an end of line is what multi-line mode says
@@ -38,6 +39,9 @@ func (v *machine) init(prog *syntax.Prog, multi bool) {
 func (v *machine) scratch(n int) int { return len(v.prog.Inst) * (n + 1) / 8 }
 
 func (v *machine) find(b []byte, at int, loc []int) []int {
+	if v.hints == nil {
+		v.hints = hintsOf(v.prog)
+	}
 	words := (len(v.prog.Inst)*(len(b)-at+1) + 63) / 64
 	if len(v.visited) < words {
 		v.visited = make([]uint64, words)
@@ -96,15 +100,21 @@ func (v *machine) try(b []byte, at, p int) int {
 // on the stack.
 func (v *machine) follow(b []byte, at, width, pc, pos int) int {
 	for {
-		bit := pc*width + pos - at
-		word := &v.visited[bit>>6]
-		switch {
-		case *word&(1<<(bit&63)) != 0:
-			return -1
-		case *word == 0:
-			v.touched = append(v.touched, uint32(bit>>6))
+		for h, row := &v.hints[pc], pc*width-at; h.joins; pos++ {
+			bit := row + pos
+			word := &v.visited[bit>>6]
+			switch {
+			case *word&(1<<(bit&63)) != 0:
+				return -1
+			case *word == 0:
+				v.touched = append(v.touched, uint32(bit>>6))
+			}
+			*word |= 1 << (bit & 63)
+			if pos == len(b) || b[pos] >= utf8.RuneSelf || !h.run.has(b[pos]) {
+				break
+			}
 		}
-		*word |= 1 << (bit & 63)
+		isASCII := pos < len(b) && b[pos] < utf8.RuneSelf
 		in := &v.prog.Inst[pc]
 		switch in.Op {
 		case syntax.InstMatch:
@@ -112,7 +122,13 @@ func (v *machine) follow(b []byte, at, width, pc, pos int) int {
 		case syntax.InstFail:
 			return -1
 		case syntax.InstAlt, syntax.InstAltMatch:
-			v.stack = append(v.stack, job{int(in.Arg), pos})
+			if isASCII && !v.hints[in.Out].first.has(b[pos]) {
+				pc = int(in.Arg)
+				continue
+			}
+			if !isASCII || v.hints[in.Arg].first.has(b[pos]) {
+				v.stack = append(v.stack, job{int(in.Arg), pos})
+			}
 		case syntax.InstCapture:
 			if int(in.Arg) < len(v.caps) {
 				v.stack = append(v.stack, job{-int(in.Arg) - 1, v.caps[in.Arg]})
@@ -124,7 +140,12 @@ func (v *machine) follow(b []byte, at, width, pc, pos int) int {
 			}
 		case syntax.InstNop:
 		default:
-			n := step(in, b, pos)
+			n := 0
+			if !isASCII {
+				n = step(in, b, pos)
+			} else if v.hints[pc].first.has(b[pos]) {
+				n = 1
+			}
 			if n == 0 {
 				return -1
 			}
