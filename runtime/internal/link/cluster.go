@@ -43,6 +43,8 @@ type cluster struct {
 	id    string // the cluster id that it must have; "" is any
 	// hidesCommits keeps a link from being denied, and audited, on every pass.
 	hidesCommits bool
+	// hidesLag leaves out the offsets that only show a topic channel's lag.
+	hidesLag bool
 	// unseen has the internal topics that topics did not find. To ask for one could be denied, and audited.
 	unseen       sync.Map
 	groupConfigs settings.GroupReader
@@ -75,8 +77,15 @@ func connectSource(l linkmeta.Link) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return connect(dial, l.Cluster)
+	c, err := connect(dial, l.Cluster)
+	if err == nil {
+		c.hidesLag = hidesLag(l)
+	}
+	return c, err
 }
+
+// hidesLag is false for a standby, which gets the channels themselves, and must have the primary's inventory.
+func hidesLag(l linkmeta.Link) bool { return !l.Standby }
 
 func connect(dial dialer, id string) (*cluster, error) {
 	client, err := dial()

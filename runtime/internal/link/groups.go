@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/coordwait"
 	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/laggroup"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -115,7 +116,9 @@ func fetchCommits(ctx context.Context, c *cluster, groups map[string]*group) err
 	for _, g := range read {
 		answered[g.Name] = true
 		for _, o := range g.Offsets {
-			groups[g.Name].commits[partition.ID{Topic: o.Topic, Index: o.Partition}] = commit{o.Offset, o.Metadata}
+			if o.Metadata != laggroup.Metadata || !c.hidesLag {
+				groups[g.Name].commits[partition.ID{Topic: o.Topic, Index: o.Partition}] = commit{o.Offset, o.Metadata}
+			}
 		}
 	}
 	maps.DeleteFunc(groups, func(name string, _ *group) bool { return !answered[name] })

@@ -85,7 +85,9 @@ func (s *Service) newSession(l linkmeta.Link) *session {
 
 func (s *session) connect() (err error) {
 	if s.local == nil {
-		s.local, err = connect(s.Clients.ForNode, "")
+		if s.local, err = connect(s.Clients.ForNode, ""); err == nil {
+			s.local.hidesLag = hidesLag(s.link)
+		}
 	}
 	if s.source == nil && s.link.From != "" && err == nil {
 		s.source, err = connectSource(s.link)
