@@ -5,6 +5,8 @@ package scaling
 import (
 	"cmp"
 	"fmt"
+
+	"github.com/sluicehq/sluice/internal/topiccopy"
 )
 
 // Config is the topic config whose value is a History as JSON. A broker describes it only if it is
@@ -16,6 +18,8 @@ type History struct {
 	Ordered    bool     `json:"ordered,omitempty"`
 	Partitions int32    `json:"partitions"`
 	Growths    []Growth `json:"growths,omitempty"` // oldest first
+	// Copy is set for a topic that a link has made, ordered or not.
+	Copy topiccopy.Copy `json:"copy,omitzero"`
 }
 
 // Growth added the partitions from len(Seals) to before To.

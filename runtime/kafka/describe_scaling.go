@@ -6,7 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/scaling"
+	"github.com/sluicehq/sluice/internal/topiccopy"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -17,8 +19,23 @@ func asksScaling(q *kmsg.DescribeConfigsRequestResource) bool {
 	return q.ResourceType == kmsg.ConfigResourceTypeTopic && len(q.ConfigNames) == 1 && q.ConfigNames[0] == scaling.Config
 }
 
-func describeScaling(t *controller.Topic, req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
-	h := scaling.History{Ordered: t.KeepsOrder(), Partitions: int32(len(t.Partitions))}
+// copyOf is zero unless a link has made the topic.
+func copyOf(image *controller.Image, t *controller.Topic) topiccopy.Copy {
+	var m struct {
+		topiccopy.Copy
+		State linkapi.State `json:"state"`
+	}
+	if o, ok := image.Object(linkapi.MirrorKind, t.ID.String()); !ok || json.Unmarshal(o.Value, &m) != nil {
+		return topiccopy.Copy{}
+	}
+	if m.Mirroring = m.State == linkapi.Mirroring; !m.Mirroring {
+		m.SourceEnds = nil
+	}
+	return m.Copy
+}
+
+func describeScaling(image *controller.Image, t *controller.Topic, req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
+	h := scaling.History{Ordered: t.KeepsOrder(), Partitions: int32(len(t.Partitions)), Copy: copyOf(image, t)}
 	for n := range len(t.Generations) - 1 {
 		if g, next := t.Generations[n], t.Generations[n+1]; g.Partitions < next.Partitions {
 			growth := scaling.Growth{To: next.Partitions, AtMs: g.Until}

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/topiccopy"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -23,7 +24,9 @@ const drainPatience = time.Minute
 // drained is the outcome of drainBack.
 type drained struct {
 	records, groups int
-	failed          map[string]error // by topic
+	// These are by topic.
+	failed map[string]error
+	shifts map[string][]topiccopy.Shift
 }
 
 // backDrain is one operation's use of the copier. A topic is either among mirrors, or has failed.
@@ -49,10 +52,12 @@ func drainBack(ctx context.Context, s *session, mirrors []mirror, ends map[parti
 	d.check(ctx)
 	_, _ = d.trackGroups(ctx, d.mirrors) // it only speeds up their translation
 	d.repeat(ctx, d.copy, func(id partition.ID, p copyback.Progress) bool { return p.Local >= ends[id].End && !p.Suspect })
-	result := drained{groups: d.finishGroups(ctx), failed: d.failed}
+	groups := d.finishGroups(ctx)
+	result := drained{groups: groups.groups, failed: d.failed, shifts: map[string][]topiccopy.Shift{}}
 	d.Save(ctx)
 	for _, m := range d.mirrors {
 		s.noteDifferences(s.Service, m, d.Progress)
+		result.shifts[m.Topic] = m.shifts(d.Progress, groups.translated)
 	}
 	var settled []controller.Object // late writes are where the clients are now
 	for _, id := range partitionsOf(d.mirrors...) {
@@ -165,8 +170,8 @@ func (d *backDrain) failure(m mirror) error {
 	return nil
 }
 
-// finishGroups returns how many groups go on at the source where they were here.
-func (d *backDrain) finishGroups(ctx context.Context) int {
+// finishGroups returns its last attempt.
+func (d *backDrain) finishGroups(ctx context.Context) *groupsBack {
 	d.s.progress("copying the group offsets back")
 	var last *groupsBack
 	_ = retry(ctx, cutoverWait, func() error {
@@ -182,7 +187,7 @@ func (d *backDrain) finishGroups(ctx context.Context) int {
 	})
 	d.s.addNotes(last.findings)
 	d.drop(func(m mirror) error { return last.failed[m.Topic] })
-	return last.groups
+	return last
 }
 
 // previewBack adds the notes and problems, by topic, that drainBack would meet. It changes nothing.

@@ -192,7 +192,9 @@ func (f *failback) seal(ctx context.Context, m mirror) (forkedTopic, error) {
 // follow stores the cuts with the state, so that no partition copies without them.
 func (f *failback) follow(ctx context.Context, m mirror, t forkedTopic, plan rejoin) error {
 	s := f.s
+	earlier := m.Earlier
 	m = newMirror(s, m.Topic, m.ID, m.partitions)
+	m.Earlier = earlier
 	m.Cuts = plan.cuts
 	m.Created = f.handover().currentAt(m.Topic, t)
 	for _, p := range t.partitions {

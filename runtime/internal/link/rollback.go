@@ -186,7 +186,11 @@ func (a *rollbackAttempt) act(ctx context.Context) (r linkapi.LinkResult, err er
 	if len(done) == 0 {
 		return r, a.refusal()
 	}
-	if err := changeMirrors(ctx, a.session, done, mirror.asRolledBack); err != nil {
+	finish := func(m mirror) mirror {
+		m.Shifts = back.shifts[m.Topic]
+		return m.asRolledBack()
+	}
+	if err := changeMirrors(ctx, a.session, done, finish); err != nil {
 		return r, fmt.Errorf("%w; run the command again", err)
 	}
 	r.Summary = fmt.Sprintf("the source has %s more and the offsets of %s; %s read-only here", plural.Count(back.records, "record"), plural.Count(back.groups, "group"), countOf(done))

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/topiccopy"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -182,14 +183,20 @@ func creatable(ctx context.Context, s *session, mirrors []mirror) (good []mirror
 func createMirrors(ctx context.Context, s *session, mirrors []mirror) error {
 	mirrors, topics, err := creatable(ctx, s, withoutLeftovers(ctx, s, mirrors))
 	var objects []controller.ObjectChange
-	var starts offsets
+	var starts, ends offsets
 	if s.source != nil {
-		starts, _ = s.source.list(ctx, logStart, partitionsOf(mirrors...)) // a missing one costs only a note about a gap
+		starts, _ = s.source.list(ctx, logStart, partitionsOf(mirrors...))    // a missing one costs only a note about a gap
+		ends, _ = s.source.list(ctx, highWatermark, partitionsOf(mirrors...)) // and here, that readers of an earlier copy may wait longer
 	}
 	for _, m := range mirrors {
 		for _, id := range partitionsOf(m) {
 			m.Starts = append(m.Starts, starts[id])
+			if end, ok := ends[id]; ok && m.Version != controller.ObjectAbsent && len(m.SourceEnds) == int(id.Index) {
+				m.SourceEnds = append(m.SourceEnds, end)
+			}
 		}
+		// The positions of a sluice source's channels may come here with their topics.
+		m.Earlier = topiccopy.Append(earlierCopies(s.view().mirrorOf(m.ID)), s.export.Mirrors[m.Topic].Earlier...)
 		objects = append(objects, m.Change())
 	}
 	if err == nil {
@@ -217,14 +224,11 @@ func withoutLeftovers(ctx context.Context, s *session, mirrors []mirror) []mirro
 	if len(reused) == 0 {
 		return mirrors
 	}
-	wentBack := func(id controller.TopicID) bool {
-		return canRollBack(s.link) && s.view().mirrorOf(id).State == linkapi.Frozen
-	}
 	err := retry(ctx, reportTimeout, func() error {
 		_, err := s.askLeaders(ctx, PeerRequest{Link: s.link.Name, Deleted: reused})
-		if err == nil && s.local != nil && slices.ContainsFunc(reused, wentBack) {
+		if err == nil && s.local != nil && canRollBack(s.link) {
 			// A coordinator drops a deleted topic's offsets at its next request, unless the id is back
-			// by then. After a rollback, they do not fit the source's records.
+			// by then. They may not fit the source's records.
 			_, err = coordinated.Groups(ctx, s.local.Client)
 		}
 		return err

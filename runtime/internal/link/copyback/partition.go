@@ -36,10 +36,10 @@ type Partition struct {
 type Progress struct {
 	// Known says that the copy was found in the source's log. Without it only Err is set.
 	Known bool
-	// The source has the records before the offset Local.
-	Local   int64
-	End     int64 // of the local log, when it was last seen
-	Records int64 // written since the promotion
+	// The source has the records before the offset Local, up to its offset Source. Those before Equal have kept their offsets.
+	Local, Source, Equal int64
+	End                  int64 // of the local log, when it was last seen
+	Records              int64 // written since the promotion
 	// Shifted says that some records have other offsets at the source, or that the logs' ends differ.
 	Shifted bool
 	// Suspect says that the source may have keys that were deleted here.
@@ -214,11 +214,13 @@ func (p *partitionCopy) progress() Progress {
 	}
 	at := p.position()
 	progress := Progress{
-		Known: true, Local: at.Local, End: max(p.end, at.Local), Records: max(at.Source-p.Points[0].Source-p.Late.Count, 0),
+		Known: true, Local: at.Local, Source: at.Source, End: max(p.end, at.Local), Records: max(at.Source-p.Points[0].Source-p.Late.Count, 0),
 		Suspect: p.Suspect, Expired: p.Expired, Late: p.Late, Lost: p.Lost, Err: p.err, Failing: p.failing,
 	}
 	for _, known := range p.Points {
-		progress.Shifted = progress.Shifted || !linear(point{}, known)
+		if progress.Shifted = progress.Shifted || !linear(point{}, known); !progress.Shifted {
+			progress.Equal = known.Local
+		}
 	}
 	return progress
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/topiccopy"
 )
 
 // The kinds of objects, besides linkapi.MirrorKind.
@@ -59,6 +60,9 @@ type Mirror struct {
 	// Created is when the copy began, in Unix milliseconds, and Starts are the source's log starts then.
 	Created int64   `json:"created,omitempty"`
 	Starts  []int64 `json:"starts,omitempty"`
+	topiccopy.Origins
+	// Shifts are by partition, as the last rollback has left them.
+	Shifts []topiccopy.Shift `json:"shifts,omitempty"`
 	// OwnID says that the source had no topic ids.
 	OwnID bool `json:"ownId,omitempty"`
 	// Origin is the cluster id of a source that is a sluice.

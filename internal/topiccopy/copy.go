@@ -1,0 +1,99 @@
+// Package topiccopy tells a reader where its position lies in a topic that a link has copied again. Such a
+// topic keeps its id, but records that were written after a promotion can have other offsets, or be gone.
+// The JSON is stored in mirror objects: persistence/FORMAT.md describes it.
+package topiccopy
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+)
+
+// Copy describes the log that a link has last made of a topic. It is zero for other topics, and
+// from a broker of an earlier release.
+type Copy struct {
+	// Created tells the copies of a topic apart.
+	Created int64 `json:"created,omitempty"`
+	// Mirroring says that the link still appends.
+	Mirroring bool `json:"mirroring,omitempty"`
+	Origins
+}
+
+// Origins is what a mirror keeps for the readers of its earlier copies.
+type Origins struct {
+	// SourceEnds are the source's high watermarks when this copy began.
+	SourceEnds []int64 `json:"sourceEnds,omitempty"`
+	// Earlier are the copies that were promoted, oldest first.
+	Earlier []Earlier `json:"earlier,omitempty"`
+}
+
+// Earlier is a deleted copy. A partition without a Shift shares no offsets with the source.
+type Earlier struct {
+	Created int64   `json:"created"`
+	Shifts  []Shift `json:"shifts,omitempty"`
+}
+
+// Replaces reports whether c is known to be another copy than the one that was created then.
+func (c Copy) Replaces(created int64) bool { return c.Created != 0 && c.Created != created }
+
+// First is the copy that a position of an earlier release must be taken to lie in.
+func (c Copy) First() (created int64) {
+	if len(c.Earlier) > 0 {
+		return c.Earlier[0].Created
+	}
+	return c.Created
+}
+
+// ShiftOf returns false for a copy that was never promoted, or that another cluster has made.
+func (c Copy) ShiftOf(created int64, partition int32) (s Shift, promoted bool) {
+	at := slices.IndexFunc(c.Earlier, func(e Earlier) bool { return e.Created == created })
+	if at >= 0 && int(partition) < len(c.Earlier[at].Shifts) {
+		s = c.Earlier[at].Shifts[partition]
+	}
+	return s, at >= 0
+}
+
+// Await returns an error that says what to wait for, if a partition that ends at end has yet to get offset.
+func (c Copy) Await(topic string, partition int32, end, offset int64) error {
+	if int(partition) < len(c.SourceEnds) {
+		offset = min(offset, c.SourceEnds[partition])
+	}
+	if !c.Mirroring || end >= offset {
+		return nil
+	}
+	return fmt.Errorf("a link is copying topic %s again, and reading continues when partition %d has reached offset %d; see sluice link status", topic, partition, offset)
+}
+
+// A mirror object must fit into a request of 1 MiB, with shifts of its own and of earlier copies.
+const (
+	shiftsBytesMax = 256 << 10
+	earlierMax     = 8
+)
+
+// Bounded returns nil for shifts that are too large to store.
+func Bounded(shifts []Shift) []Shift {
+	if size(shifts) > shiftsBytesMax {
+		return nil
+	}
+	return shifts
+}
+
+// Append returns the last copies of both lists. The oldest lose their shifts first.
+func Append(list []Earlier, more ...Earlier) []Earlier {
+	list = slices.Clone(list)
+	for _, e := range more {
+		if !slices.ContainsFunc(list, func(known Earlier) bool { return known.Created == e.Created }) {
+			list = append(list, e)
+		}
+	}
+	list = list[max(0, len(list)-earlierMax):]
+	for i := 0; i < len(list) && size(list) > shiftsBytesMax; i++ {
+		list[i].Shifts = nil
+	}
+	return list
+}
+
+func size(v any) int {
+	text, _ := json.Marshal(v) // it always encodes
+	return len(text)
+}
