@@ -77,7 +77,12 @@ func rewindLost(session *topicreader.Session, at topicreader.Position) (State, t
 	if err != nil {
 		return nil, nil, err
 	}
-	planned, to, err := rewrite.Rewind(state, session.Origin(), at)
+	planned, to := rewrite.RewindCopied(state, session.Origin(), at, session.Floor)
+	if planned == nil {
+		planned, to, err = rewrite.Rewind(state, session.Origin(), at)
+	} else {
+		session.NoteRepeats("an upload with records of an earlier copy of the topic was lost; reading resumes before them, so records can repeat")
+	}
 	maps.Copy(changes, planned)
 	return changes, to, err
 }

@@ -34,7 +34,10 @@ func (s *Session) adopt(ctx context.Context, l checkpoint.Lake, c comparison) er
 	if err != nil {
 		return fmt.Errorf("read the lake's checkpoint %s: %w", s.lake.store, err)
 	}
-	maps.DeleteFunc(values, func(key string, _ []byte) bool { return strings.HasPrefix(key, sinkPrefix) })
+	// This cluster may have other records at the offsets to skip.
+	maps.DeleteFunc(values, func(key string, _ []byte) bool {
+		return strings.HasPrefix(key, sinkPrefix) || strings.HasPrefix(key, skipPrefix)
+	})
 	maps.Copy(values, s.changes(nil, state))
 
 	leaveOtherBranches(values, s.reader.cfg.lineage())

@@ -37,7 +37,9 @@ type fetcher struct {
 	waiting  []*kgo.Record
 	peeked   int // of waiting, in the last Batch
 	polls    polls
-	ordered  atomic.Bool // a topic has scale=ordered; the watcher sets it too
+	// The watcher sets these too.
+	replaceable atomic.Bool // a topic has scale=ordered, or is a link's copy
+	skipping    atomic.Bool // a partition has offsets.skip
 }
 
 func (s *Session) start(ctx context.Context, topics kadm.TopicDetails) error {
@@ -84,7 +86,7 @@ func (s *Session) Peek(b *Batch, limit int) {
 	size := 0
 	for s.peeked = 0; s.peeked < min(limit, len(s.waiting)) && size < batchBytes; s.peeked++ {
 		r := s.waiting[s.peeked]
-		if r.Attrs.IsControl() || r.Topic != s.waiting[0].Topic {
+		if s.passes(r) || r.Topic != s.waiting[0].Topic {
 			break
 		}
 		size += len(r.Key) + len(r.Value) + headerBytes
@@ -137,6 +139,7 @@ func (s *Session) Advance() {
 		if i == len(batch)-1 || batch[i+1].Partition != r.Partition || batch[i+1].LeaderEpoch != r.LeaderEpoch || batch[i+1].Offset-r.Offset >= gapMin {
 			s.progress.change(s.slots.Load().of(r), func(o *offsets) {
 				o.noteStart(batch[first])
+				o.last.advance(batch[first : i+1])
 				o.enter(batch[first].Offset, r.LeaderEpoch)
 				o.pass(batch[first].Offset)
 				o.delivered, o.read = r.Offset+1, r.Offset+1
@@ -150,7 +153,7 @@ func (s *Session) Advance() {
 
 // Position is what a commit of everything delivered would store.
 func (s *Session) Position() Position {
-	return s.progress.position(func(o *offsets) int64 { return o.delivered })
+	return s.progress.position((*offsets).mark)
 }
 
 // Await returns when there may be records, or ctx ends.
@@ -162,7 +165,7 @@ var noWait context.Context
 // fill says whether a record is waiting.
 func (s *Session) fill(ctx context.Context) bool {
 	for s.ctx.Err() == nil {
-		for len(s.waiting) > 0 && s.waiting[0].Attrs.IsControl() {
+		for len(s.waiting) > 0 && s.passes(s.waiting[0]) {
 			r := s.waiting[0]
 			s.progress.change(s.slots.Load().of(r), func(o *offsets) {
 				o.enter(r.Offset, r.LeaderEpoch)
@@ -190,7 +193,7 @@ func (s *Session) poll(ctx context.Context) bool {
 	}
 	s.waiting = slices.AppendSeq(slices.Grow(s.waiting, records), fetches.RecordsAll())
 	s.polls.last++
-	if s.ordered.Load() {
+	if s.replaceable.Load() {
 		s.checkPolled(fetches)
 	}
 	return true

@@ -73,8 +73,17 @@ func (s *Session) admit(ctx context.Context, topics kadm.TopicDetails) error {
 		s.progress.change(slot, func(o *offsets) { o.partitionID = id })
 	}
 	for slot := range start {
-		epoch := epochIn(s.journal.values, s.offsetKey(slot))
-		s.progress.change(slot, func(o *offsets) { o.epoch = epoch })
+		values, key := s.journal.values, s.offsetKey(slot)
+		s.progress.change(slot, func(o *offsets) {
+			o.fetched = true
+			o.epoch, o.last, o.skip = epochIn(values, key), lastIn(values, key), skipIn(values, key)
+			if o.copied = offsetIn(values, copyKey(slots.sources[slot].id)); o.copied != 0 {
+				s.replaceable.Store(true)
+			}
+			if o.skip.to > o.read {
+				s.skipping.Store(true)
+			}
+		})
 	}
 	s.consumer.AddConsumePartitions(slots.offsets(start))
 	return nil
@@ -84,18 +93,21 @@ func regrownError(topic string) error {
 	return fmt.Errorf("topic %s has shrunk and grown again; reading its new partitions from their start", topic)
 }
 
-// checkRegrown ends the Session if a partition that it fetches was removed and added again, which the
-// client does not notice. The next Session drops the position.
+// checkRegrown ends the Session if a partition that it fetches was removed and added again, or copied
+// again by a link, which the client does not notice. The next Session moves the position.
 func (s *Session) checkRegrown(ctx context.Context, topics []string) error {
 	histories, err := scaling.Describe(ctx, s.client, topics)
 	for slot, from := range s.slots.Load().sources {
 		h := histories[from.topic]
 		if h.Ordered {
-			s.ordered.Store(true)
+			s.replaceable.Store(true)
 		}
 		s.progress.change(slot, func(o *offsets) {
 			if o.incarnation.ReplacedBy(h.Incarnation(from.partition)) {
 				s.end(regrownError(from.topic))
+			}
+			if from.partition == 0 && o.fetched && h.Copy.Replaces(o.copied) {
+				s.end(fmt.Errorf("a link has copied topic %s again; finding the position in the new copy", from.topic))
 			}
 		})
 	}
@@ -131,7 +143,10 @@ func noteAdded(values map[string][]byte, topic kadm.TopicID, h scaling.History, 
 			added = append(added, at)
 		case at != 0 && at != added[p]:
 			added[p], restart = at, true
-			changes[source{topicPartition{partition: p}, topic}.offsetKey()] = []byte("0")
+			offsetKey := source{topicPartition{partition: p}, topic}.offsetKey()
+			if changes[offsetKey] = []byte("0"); values[skipPrefix+offsetKey] != nil {
+				changes[skipPrefix+offsetKey] = nil
+			}
 		}
 	}
 	if !slices.Equal(added, known) {

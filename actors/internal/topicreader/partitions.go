@@ -40,7 +40,7 @@ func (s *Session) PartitionID(slot int32) (id string) {
 
 // PartitionKey is "TOPICID/PARTITION" for a slot of any Origin that the channel has had.
 func (s *Session) PartitionKey(origin string, slot int32) string {
-	if origin != s.Origin() {
+	if !SameSlots(origin, s.Origin()) {
 		topic, _, _ := strings.Cut(strings.TrimPrefix(origin, "topic/"), "/")
 		return fmt.Sprint(topic, "/", slot)
 	}

@@ -30,6 +30,12 @@ type offsets struct {
 	deliveredEpoch int32        // that of the last one, if hasDelivered
 	hasDelivered   bool
 
+	fetched bool         // it is admitted, which sets last, copied and skip
+	last    lastRecord   // that was delivered
+	marked  []lastRecord // before the positions that may yet be committed
+	copied  int64        // the topiccopy.Copy that the offsets are of
+	skip    gap          // records that were delivered from an earlier copy
+
 	gapsAhead   offsetgap.List      // as the leader has told
 	incarnation scaling.Incarnation // when fetching began
 }
@@ -126,6 +132,7 @@ func (p *progress) commit(position Position) (lag int64) {
 	for partition, o := range p.partitions {
 		o.committed = max(o.committed, position[partition])
 		o.starts = o.starts[len(startsBefore(o.starts, o.committed)):]
+		o.marked = o.marked[o.markedBefore(o.committed):]
 		lag += o.lag()
 	}
 	return lag

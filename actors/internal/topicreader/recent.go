@@ -30,11 +30,7 @@ func (s *Session) Recent(ctx context.Context, each func(s *record.Slab, i int)) 
 	if !delivered {
 		return false, nil
 	}
-	options, err := fetchguard.New(func(fetchguard.Skipped) {}).Options(s.reader.cfg.Options)
-	if err != nil {
-		return true, err
-	}
-	client, err := kgo.NewClient(options...)
+	client, err := s.reader.scanner()
 	if err != nil {
 		return true, err
 	}
@@ -69,6 +65,15 @@ func (s *Session) Recent(ctx context.Context, each func(s *record.Slab, i int)) 
 		}
 	}
 	return true, nil
+}
+
+// scanner returns a client for a partitionLog, which passes over broken batches.
+func (r *Reader) scanner() (*kgo.Client, error) {
+	options, err := fetchguard.New(func(fetchguard.Skipped) {}).Options(r.cfg.Options)
+	if err != nil {
+		return nil, err
+	}
+	return kgo.NewClient(options...)
 }
 
 // partitionLog reads ranges of a partition. Unlike a consumer, it can tell that a range is empty.

@@ -30,6 +30,7 @@ type Session struct {
 	end     context.CancelCauseFunc
 	client  *kgo.Client  // for everything but reading the topic
 	topicID kadm.TopicID // zero with a pattern
+	moved   string       // the value of movedKey
 	slots   atomic.Pointer[slots]
 	fetcher
 	progress progress
@@ -94,12 +95,18 @@ func (s *Session) open(ctx context.Context) (err error) {
 	}
 	s.topicID = topics[cfg.Topic].ID
 	s.slots.Store(new(slots))
+	moves, err := s.followCopies(ctx, topics)
+	if err != nil || len(topics) == 0 {
+		return cmp.Or(err, moves.waiting)
+	}
 	if _, err := s.track(ctx, topics); err != nil {
 		return err
 	}
-	if err := s.beginTopics(ctx, topics); err != nil {
+	if err := s.beginTopics(ctx, topics, moves.changes); err != nil {
 		return err
 	}
+	s.noteMoves(moves)
+	s.moved = string(s.journal.values[movedKey])
 	position, err := s.resume(ctx, s.slots.Load().sources, topics.Names())
 	if err != nil {
 		return err
@@ -142,15 +149,14 @@ func (s *Session) beginEmpty(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.beginTopics(ctx, nil)
+	return s.beginTopics(ctx, nil, map[string][]byte{})
 }
 
 // beginTopics commits where to start in the topics that the channel has never read, so that
-// whatever is deleted from here on shows as skipped.
-func (s *Session) beginTopics(ctx context.Context, topics kadm.TopicDetails) error {
+// whatever is deleted from here on shows as skipped. It commits changes with that.
+func (s *Session) beginTopics(ctx context.Context, topics kadm.TopicDetails, changes map[string][]byte) error {
 	cfg, admin := &s.reader.cfg, kadm.NewClient(s.client)
 	var names []string
-	changes := map[string][]byte{}
 	for name, t := range topics {
 		if first := (source{id: t.ID}).offsetKey(); s.journal.values[first] == nil {
 			names, changes[first] = append(names, name), []byte("0")
@@ -208,10 +214,17 @@ func (s *Session) resume(ctx context.Context, sources map[int32]source, topics [
 }
 
 // Origin names the sequence in which a Batch's Places count: it is the same on every node,
-// and differs for another channel or a recreated topic.
+// and differs for another channel, a recreated topic, or a new copy with other offsets.
 func (s *Session) Origin() string {
-	return fmt.Sprintf("topic/%x/%s", s.topicID[:], s.reader.cfg.StateTopic)
+	origin := fmt.Sprintf("topic/%x/%s", s.topicID[:], s.reader.cfg.StateTopic)
+	if s.moved != "" {
+		origin += "@" + s.moved
+	}
+	return origin
 }
+
+// SameSlots reports whether two Origins differ at most by a new copy of a topic.
+func SameSlots(a, b string) bool { return KeyOf(a) == KeyOf(b) }
 
 // Context ends with the Session; its cause says why.
 func (s *Session) Context() context.Context { return s.ctx }
@@ -314,6 +327,7 @@ func (s *Session) changes(position Position, state map[string][]byte) map[string
 			changes[key] = value
 		}
 	}
+	s.noteLast(changes, position)
 	if s.lake != nil && len(position) > 0 {
 		s.noteBranches(changes, position)
 		s.noteEpochs(changes, position)

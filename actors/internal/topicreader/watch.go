@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicehq/sluice/internal/laggroup"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -21,8 +22,6 @@ const (
 	// would otherwise expire.
 	mirrorRefresh     = time.Minute
 	lastMirrorTimeout = time.Second
-	// mirrorMetadata tells the channel's commits from those of a tool.
-	mirrorMetadata = "sluice topic channel"
 )
 
 // watch follows the topic's partitions and publishes the lag until the Session ends.
@@ -69,6 +68,10 @@ func (s *Session) refresh(ctx context.Context) error {
 	if err := s.checkRegrown(ctx, topics.Names()); err != nil || s.ctx.Err() != nil {
 		return err
 	}
+	moves, err := s.followCopies(ctx, topics)
+	if err = cmp.Or(err, s.commitMoves(moves)); err != nil {
+		return err
+	}
 	added, err := s.track(ctx, topics)
 	if err != nil {
 		return err
@@ -90,7 +93,7 @@ func (s *Session) refresh(ctx context.Context) error {
 	if err = errors.Join(err, ends.Error()); err != nil {
 		return fmt.Errorf("list offsets of topic %s: %w", s.reader.cfg.Topic, err)
 	}
-	return nil
+	return moves.waiting
 }
 
 // commitGaps moves committed positions past the markers and gaps that follow them. No delivery
@@ -119,7 +122,7 @@ func (s *Session) mirror(ctx context.Context) bool {
 	cfg, done := &s.reader.cfg, kadm.Offsets{}
 	for slot, offset := range s.progress.position((*offsets).done) {
 		from := s.slots.Load().sources[slot]
-		done.Add(kadm.Offset{Topic: from.topic, Partition: from.partition, At: offset, LeaderEpoch: -1, Metadata: mirrorMetadata})
+		done.Add(kadm.Offset{Topic: from.topic, Partition: from.partition, At: offset, LeaderEpoch: -1, Metadata: laggroup.Metadata})
 	}
 	before, _ := kadm.NewClient(s.client).FetchOffsets(ctx, cfg.Group) // only for the warning
 	err := kadm.NewClient(s.client).CommitAllOffsets(ctx, cfg.Group, done)
@@ -136,7 +139,7 @@ func (s *Session) mirror(ctx context.Context) bool {
 func wasReset(group kadm.OffsetResponses, done kadm.Offsets) (reset bool) {
 	done.Each(func(own kadm.Offset) {
 		found, ok := group.Lookup(own.Topic, own.Partition)
-		if ok && found.Err == nil && found.At >= 0 && found.At != own.At && found.Metadata != mirrorMetadata {
+		if ok && found.Err == nil && found.At >= 0 && found.At != own.At && found.Metadata != laggroup.Metadata {
 			reset = true
 		}
 	})

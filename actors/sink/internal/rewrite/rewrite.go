@@ -160,6 +160,38 @@ func Rewind(state map[string][]byte, origin string, at topicreader.Position) (ch
 	return changes, to, nil
 }
 
+// RewindCopied takes the place of Rewind if a lost file has records of an earlier copy of a topic; else
+// it returns nil. Their offsets have changed, so no plan can pick them, and all records from floor on repeat.
+func RewindCopied(state map[string][]byte, origin string, at topicreader.Position, floor func(slot int32, offset int64) int64) (changes map[string][]byte, to topicreader.Position) {
+	changes, to = map[string][]byte{planKey: nil}, topicreader.Position{}
+	copied := false
+	for key, value := range state {
+		var span Span
+		if !IsLost(key) || json.Unmarshal(value, &span) != nil { // Rewind reports that
+			continue
+		}
+		if changes[key] = nil; !topicreader.SameSlots(span.Origin, origin) {
+			continue
+		}
+		for _, r := range span.Ranges {
+			slot, from := int32(r[0]), r[1]
+			if span.Origin != origin {
+				copied, from = true, floor(slot, from)
+			}
+			for _, known := range []topicreader.Position{at, to} {
+				if offset, ok := known[slot]; ok {
+					from = min(from, offset)
+				}
+			}
+			to[slot] = from
+		}
+	}
+	if !copied {
+		return nil, nil
+	}
+	return changes, to
+}
+
 // dropBefore removes what has been written again already, and says whether anything is left.
 func (s *Span) dropBefore(at topicreader.Position) bool {
 	for i, r := range s.Ranges {

@@ -51,3 +51,17 @@ func TestASecondLossKeepsWhatIsLeftOfTheFirst(t *testing.T) {
 		t.Errorf("after the plan is carried out, the position moves to %v and the state is %q", to, state)
 	}
 }
+
+func TestALostFileOfAnEarlierCopyIsReadAgainFromTheSharedOffsets(t *testing.T) {
+	state, at := map[string][]byte{planKey: []byte("{}")}, topicreader.Position{0: 20}
+	floor := func(_ int32, offset int64) int64 { return min(offset, 10) }
+	MarkLost(state, "id", &Span{Origin: "o", Ranges: [][3]int64{{0, 26, 29}}})
+	for _, origin := range []string{"o", "a recreated topic"} {
+		if changes, _ := RewindCopied(state, origin, at, floor); changes != nil {
+			t.Errorf("in the origin %q it changes %q", origin, changes)
+		}
+	}
+	if changes, to := RewindCopied(state, "o@1", at, floor); to[0] != 10 || len(changes) != 2 || changes[planKey] != nil {
+		t.Errorf("it moves to %v and changes %q; want offset 10, and neither a span nor a plan", to, changes)
+	}
+}

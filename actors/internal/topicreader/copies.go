@@ -1,0 +1,202 @@
+package topicreader
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/scaling"
+	"github.com/sluicehq/sluice/internal/topiccopy"
+)
+
+// A topic that a link copies again keeps its id, so the journal also names the copy that its positions
+// lie in. A topic is read only once they lie in the present one.
+
+const (
+	// copyPrefix begins the journal's keys copy/TOPICID, each a topiccopy.Copy.Created.
+	copyPrefix = "copy/"
+	// skipPrefix begins the keys skip/offset/…, a gap ahead of the position whose records are delivered.
+	skipPrefix = "skip/"
+	// equalPrefix begins the keys equal/offset/…, an offset below which all copies had the same records.
+	equalPrefix = "equal/"
+	// movedKey counts the new copies in which records may have other offsets.
+	movedKey = "moved"
+)
+
+func copyKey(topic kadm.TopicID) string { return fmt.Sprintf("%s%x", copyPrefix, topic[:]) }
+
+func decimal(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
+
+// copyMoves is what must be committed before some topics are read.
+type copyMoves struct {
+	changes map[string][]byte
+	// repeats says which records may be delivered again, or is "".
+	repeats string
+	// waiting is why some of the topics cannot be read yet.
+	waiting error
+}
+
+// moved reports whether the changes give the channel another Origin.
+func (m copyMoves) moved() bool { return m.changes[movedKey] != nil }
+
+// followCopies plans the moves for the topics that have no slots yet, and removes from topics those that must wait.
+func (s *Session) followCopies(ctx context.Context, topics kadm.TopicDetails) (copyMoves, error) {
+	moves := copyMoves{changes: map[string][]byte{}}
+	var names []string
+	for name := range topics {
+		if _, tracked := s.slots.Load().byName[topicPartition{name, 0}]; !tracked {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return moves, nil
+	}
+	histories, err := scaling.Describe(ctx, s.client, names)
+	if err != nil {
+		return moves, err
+	}
+	s.mu.Lock()
+	values := maps.Clone(s.journal.values)
+	s.mu.Unlock()
+	for _, name := range names {
+		t, now := topics[name], histories[name].Copy
+		if !now.Replaces(offsetIn(values, copyKey(t.ID))) {
+			continue
+		}
+		positions := relocations(values, t.ID, now)
+		starts, err := s.relocate(ctx, t, now, positions)
+		if err != nil {
+			moves.waiting = err
+			delete(topics, name)
+			continue
+		}
+		moves.changes[copyKey(t.ID)] = decimal(now.Created)
+		for partition, start := range starts {
+			moves.add(values, source{topicPartition{name, partition}, t.ID}, positions[partition], start)
+		}
+	}
+	return moves, nil
+}
+
+// relocations returns the positions that a topic has in values, as far as they need to be looked at.
+func relocations(values map[string][]byte, topic kadm.TopicID, now topiccopy.Copy) map[int32]relocation {
+	all, prefix := map[int32]relocation{}, path.Dir(source{id: topic}.offsetKey())+"/"
+	for key := range values {
+		text, ours := strings.CutPrefix(key, prefix)
+		partition, err := strconv.ParseInt(text, 10, 32)
+		if !ours || err != nil || offsetIn(values, key) == 0 {
+			continue
+		}
+		r, created := relocation{position: offsetIn(values, key), last: lastIn(values, key)}, offsetIn(values, copyKey(topic))
+		if created == 0 && r.last.Run == 0 {
+			created = now.First()
+		}
+		if r.shift, r.promoted = now.ShiftOf(created, int32(partition)); now.Replaces(created) {
+			all[int32(partition)] = r
+		}
+	}
+	return all
+}
+
+// add notes where reading continues in a partition, after the copyKey of its topic.
+func (m *copyMoves) add(values map[string][]byte, from source, r relocation, start topiccopy.Start) {
+	key := from.offsetKey()
+	stays := start == topiccopy.Start{Offset: r.position} && !r.wentBack()
+	if stays && !r.promoted {
+		return
+	}
+	// Even if the position stays, the sink may know of later offsets.
+	m.changes[movedKey] = decimal(offsetIn(values, movedKey) + 1)
+	m.changes[epochPrefix+key], m.changes[startsPrefix+key] = nil, nil
+	equal := start.Offset
+	if r.promoted {
+		equal = min(equal, r.shift.Equal)
+	}
+	if values[equalPrefix+key] == nil || equal < offsetIn(values, equalPrefix+key) {
+		m.changes[equalPrefix+key] = decimal(equal)
+	}
+	if stays {
+		return
+	}
+	for other := range values {
+		if _, offsetKey, ok := cutBranchKey(other); ok && offsetKey == key {
+			m.changes[other] = nil
+		}
+	}
+	m.changes[lastPrefix+key], m.changes[skipPrefix+key] = nil, nil
+	m.changes[key], m.changes[reusedKey(key)] = decimal(start.Offset), m.changes[copyKey(from.id)]
+	if start.SkipTo > 0 {
+		m.changes[skipPrefix+key], _ = json.Marshal([2]int64{start.SkipFrom, start.SkipTo}) // it always encodes
+	}
+	if start.Repeats {
+		m.repeats = fmt.Sprintf("a link has copied topic %s again, and the position %d in partition %d has no exact match there; "+
+			"reading resumes at offset %d, so records can repeat", from.topic, r.position, from.partition, start.Offset)
+	}
+}
+
+// noteMoves follows the commit of their changes.
+func (s *Session) noteMoves(m copyMoves) {
+	if m.repeats != "" {
+		s.NoteRepeats(m.repeats)
+	} else if m.moved() {
+		s.reader.cfg.Log.Info("a link has copied the topic again; continuing at the same records", "topic", s.reader.cfg.Topic)
+	}
+}
+
+// NoteRepeats warns, in the log and in health, of records that may be delivered again.
+func (s *Session) NoteRepeats(why string) {
+	s.reader.cfg.Log.Warn(why)
+	s.reader.update(func(stats *Stats) { stats.Skipped = why })
+}
+
+// errMoved ends a Session, as its Origin must not change.
+var errMoved = errors.New("a link has copied a topic again; continuing at its new offsets")
+
+// commitMoves is for a Session that runs.
+func (s *Session) commitMoves(m copyMoves) error {
+	if len(m.changes) == 0 {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.writeInTime(m.changes); err != nil {
+		return err
+	}
+	if s.noteMoves(m); m.moved() {
+		s.end(errMoved)
+		return errMoved
+	}
+	return nil
+}
+
+func skipIn(values map[string][]byte, offsetKey string) gap {
+	var offsets [2]int64
+	_ = json.Unmarshal(values[skipPrefix+offsetKey], &offsets) // it is mostly missing
+	return gap{offsets[0], offsets[1]}
+}
+
+// passes reports whether r is not for the sink: a marker, or a record that it got from an earlier copy.
+func (s *Session) passes(r *kgo.Record) (yes bool) {
+	if yes = r.Attrs.IsControl(); !yes && s.skipping.Load() {
+		s.progress.change(s.slots.Load().of(r), func(o *offsets) { yes = o.skip.from <= r.Offset && r.Offset < o.skip.to })
+	}
+	return yes
+}
+
+// Floor returns an offset of a slot at or before the record that had offset in an earlier Origin.
+func (s *Session) Floor(slot int32, offset int64) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if key := equalPrefix + s.offsetKey(slot); s.journal.values[key] != nil {
+		return min(offset, offsetIn(s.journal.values, key))
+	}
+	return offset
+}

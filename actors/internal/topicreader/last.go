@@ -1,0 +1,98 @@
+package topicreader
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// lastPrefix begins the journal's keys last/offset/…, the lastRecord before each position.
+const lastPrefix = "last/"
+
+// lastRecord identifies the last record that was delivered from a partition, also in a copy that has
+// it at another offset.
+type lastRecord struct {
+	Offset int64  `json:"o"`
+	Epoch  int32  `json:"e"`
+	AtMs   int64  `json:"t"`
+	Sum    uint32 `json:"s"`
+	// Run counts the consecutive records with its timestamp that end with it, which tells equal ones
+	// apart. It is 0 if there is no record.
+	Run int64 `json:"n"`
+}
+
+func contentSum(r *kgo.Record) uint32 {
+	sum := crc32.ChecksumIEEE(fmt.Appendln(nil, len(r.Key), len(r.Value)))
+	sum = crc32.Update(crc32.Update(sum, crc32.IEEETable, r.Key), crc32.IEEETable, r.Value)
+	for _, h := range r.Headers {
+		sum = crc32.Update(sum, crc32.IEEETable, h.Value)
+	}
+	return sum
+}
+
+// count extends the run by r.
+func (l *lastRecord) count(r *kgo.Record) {
+	if at := r.Timestamp.UnixMilli(); at != l.AtMs {
+		l.AtMs, l.Run = at, 0
+	}
+	l.Run++
+}
+
+// advance notes that records, at least one, are delivered.
+func (l *lastRecord) advance(records []*kgo.Record) {
+	for _, r := range records {
+		l.count(r)
+	}
+	r := records[len(records)-1]
+	l.Offset, l.Epoch, l.Sum = r.Offset, r.LeaderEpoch, contentSum(r)
+}
+
+// hasAppendTime means that a copy of r would have got another timestamp.
+func hasAppendTime(r *kgo.Record) bool { return r.Attrs.TimestampType() == 1 }
+
+// equals compares only what a copy back keeps.
+func (l lastRecord) equals(r *kgo.Record) bool {
+	return (hasAppendTime(r) || r.Timestamp.UnixMilli() == l.AtMs) && contentSum(r) == l.Sum
+}
+
+// lastIn has no record for a position of an earlier release, or one that was taken back.
+func lastIn(values map[string][]byte, offsetKey string) (l lastRecord) {
+	if json.Unmarshal(values[lastPrefix+offsetKey], &l) != nil || l.Offset >= offsetIn(values, offsetKey) {
+		return lastRecord{}
+	}
+	return l
+}
+
+// mark returns the position after what is delivered, and keeps its last record until the commit.
+func (o *offsets) mark() int64 {
+	if o.last.Run > 0 && o.last.Offset >= o.committed && (len(o.marked) == 0 || o.marked[len(o.marked)-1] != o.last) {
+		o.marked = append(o.marked, o.last)
+	}
+	return o.delivered
+}
+
+// markedBefore counts the marked records before offset.
+func (o *offsets) markedBefore(offset int64) int {
+	if n := slices.IndexFunc(o.marked, func(l lastRecord) bool { return l.Offset >= offset }); n >= 0 {
+		return n
+	}
+	return len(o.marked)
+}
+
+// noteLast adds to changes the last records that position has passed. Under mu.
+func (s *Session) noteLast(changes map[string][]byte, position Position) {
+	for slot, offset := range position {
+		var last lastRecord
+		s.progress.change(slot, func(o *offsets) {
+			if n := o.markedBefore(offset); n > 0 {
+				last = o.marked[n-1]
+			}
+		})
+		if last.Run > 0 {
+			changes[lastPrefix+s.offsetKey(slot)], _ = json.Marshal(last) // it always encodes
+		}
+	}
+}

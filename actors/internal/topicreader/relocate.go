@@ -1,0 +1,115 @@
+package topicreader
+
+import (
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/topiccopy"
+)
+
+// This file decides where a position of an earlier copy of a partition lies in the present one. It does no I/O.
+
+// newLog is the present copy of a partition.
+type newLog interface {
+	// lastBefore returns the last committed record before end, or nil.
+	lastBefore(end int64) (*kgo.Record, error)
+	// search visits the committed records in [from, end) while visit returns true. It may give up early.
+	search(from, end int64, visit func(*kgo.Record) bool) error
+	// epochEnd returns where a leader epoch ends, or -1 if the log lacks it.
+	epochEnd(epoch int32) (int64, error)
+}
+
+// relocation is one position, and what is known of both copies.
+type relocation struct {
+	position int64
+	last     lastRecord
+	// shift is valid if the earlier copy was promoted.
+	shift    topiccopy.Shift
+	promoted bool
+
+	log        newLog
+	start, end int64
+}
+
+// wentBack reports whether a rollback has given the position another offset.
+func (r relocation) wentBack() bool {
+	return r.promoted && r.position > r.shift.Equal && r.position <= r.shift.End
+}
+
+// needs is the offset that the copy must have reached before decide.
+func (r relocation) needs() int64 {
+	if _, high := r.shift.Bounds(r.position); r.wentBack() {
+		return high
+	}
+	return r.position
+}
+
+func (r relocation) decide() (topiccopy.Start, error) {
+	if r.wentBack() {
+		return r.translate()
+	}
+	var found *kgo.Record
+	var err error
+	if r.last.Run > 0 {
+		if found, err = r.log.lastBefore(r.last.Offset + 1); err != nil {
+			return topiccopy.Start{}, err
+		}
+	}
+	inPlace := found != nil && found.Offset == r.last.Offset
+	same := inPlace && r.last.equals(found)
+	switch {
+	case same && found.LeaderEpoch == r.last.Epoch && r.position <= r.end:
+	case r.promoted && r.position > r.shift.End && r.shift.SourceEnd <= r.end: // the source may lack its last records
+		return r.shift.StartAt(r.shift.SourceEnd, false), nil
+	case r.position > r.end, inPlace && !same, found != nil && !inPlace && found.LeaderEpoch > r.last.Epoch:
+		return r.diverged()
+	}
+	return topiccopy.Start{Offset: r.position}, nil // compaction or retention may have removed the record
+}
+
+// diverged is for a log that has other records before the position.
+func (r relocation) diverged() (topiccopy.Start, error) {
+	if r.last.Run > 0 && !r.promoted {
+		end, err := r.log.epochEnd(r.last.Epoch)
+		if err != nil || end >= 0 && end <= r.last.Offset {
+			return topiccopy.Start{Offset: end}, err
+		}
+	}
+	return topiccopy.Start{Offset: r.start, Repeats: true}, nil
+}
+
+// translate looks for the last record between the bounds of the position.
+func (r relocation) translate() (topiccopy.Start, error) {
+	low, high := r.shift.Bounds(r.position)
+	if high > r.end {
+		return r.diverged()
+	}
+	if r.last.Run == 0 || low == high && r.shift.Late > 0 { // late writes may follow the record
+		return r.shift.StartAt(low, low == high), nil
+	}
+	var run lastRecord
+	var matches []int64 // the first two
+	var seen int64
+	err := r.log.search(max(r.start, low-r.last.Run), high, func(found *kgo.Record) bool {
+		if run.count(found); found.Offset < low-1 {
+			return true
+		}
+		if seen++; !r.last.equals(found) {
+			return true
+		}
+		if !hasAppendTime(found) && run.Run >= r.last.Run {
+			matches = []int64{found.Offset}
+			return false
+		}
+		matches = append(matches[:min(len(matches), 1)], found.Offset)
+		return true
+	})
+	switch {
+	case err != nil:
+		return topiccopy.Start{}, err
+	case len(matches) > 0:
+		return r.shift.StartAt(matches[0]+1, len(matches) == 1), nil
+	case seen > high-low: // other records have every offset that it could have
+		return topiccopy.Start{Offset: r.shift.Equal, Repeats: true}, nil
+	}
+	return r.shift.StartAt(low, low == high), nil
+}

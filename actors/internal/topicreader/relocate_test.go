@@ -1,0 +1,124 @@
+package topicreader
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/topiccopy"
+)
+
+// textLog has a character for each offset. A dot is no record, and a | begins a leader epoch.
+type textLog []*kgo.Record
+
+func parseLog(text string) (l textLog, end int64) {
+	for epoch, part := range strings.Split(text, "|") {
+		for _, c := range part {
+			if c != '.' {
+				l = append(l, &kgo.Record{Offset: end, LeaderEpoch: int32(epoch), Value: []byte{byte(c)}, Timestamp: time.UnixMilli(int64(c))})
+			}
+			end++
+		}
+	}
+	return l, end
+}
+
+func (l textLog) lastBefore(end int64) (last *kgo.Record, err error) {
+	err = l.search(0, end, func(r *kgo.Record) bool {
+		last = r
+		return true
+	})
+	return last, err
+}
+
+func (l textLog) search(from, end int64, visit func(*kgo.Record) bool) error {
+	for _, r := range l {
+		if r.Offset >= from && (r.Offset >= end || !visit(r)) {
+			break
+		}
+	}
+	return nil
+}
+
+func (l textLog) epochEnd(epoch int32) (int64, error) {
+	for _, r := range l {
+		if r.LeaderEpoch > epoch {
+			return r.Offset, nil
+		}
+	}
+	return l[len(l)-1].Offset + 1, nil
+}
+
+func TestAPositionFindsItsRecordInANewCopy(t *testing.T) {
+	type shift = topiccopy.Shift
+	type start = topiccopy.Start
+	rolledBack := &shift{Equal: 2, End: 10, SourceEnd: 6}
+	for _, c := range []struct {
+		name, read, now string
+		shift           *shift
+		want            start
+	}{
+		{"the same log", "abc", "abcd", nil, start{Offset: 3}},
+		{"the record is compacted away", "abc", "ab.d", nil, start{Offset: 3}},
+		{"an offset gap", "abc", "a...|d", nil, start{Offset: 3}},
+		{"the source was truncated", "abc", "a|xyz", nil, start{Offset: 1}},
+		{"a marker is in the record's place", "abc", "a|x.z", nil, start{Offset: 1}},
+		{"the source reuses its epoch", "abc", "axyz", nil, start{Repeats: true}},
+		{"the source is shorter", "abc", "a", nil, start{Offset: 1}},
+		{"before the promotion", "ab", "abcdefg", rolledBack, start{Offset: 2}},
+		{"at the end", "ab|c.d.e.f.", "abcdefg", rolledBack, start{Offset: 6}},
+		{"in the middle", "ab|c.d.", "abcdefg", rolledBack, start{Offset: 4}},
+		{"among equal records", "ab|c.c.", "abccccc", rolledBack, start{Offset: 4}},
+		{"shifted and compacted away", "ab|c.d.", "abc.efg", rolledBack, start{Offset: 2, Repeats: true}},
+		{"the source has lost it since", "ab|c.d.e.f.", "abcxyzz", rolledBack, start{Offset: 2, Repeats: true}},
+		{"no offset has changed", "ab|cd", "abcde", &shift{Equal: 4, End: 4, SourceEnd: 4}, start{Offset: 4}},
+		{"late writes", "ab|c.d", "abxcde", &shift{Equal: 2, End: 8, SourceEnd: 6, Late: 1, LateFrom: 2, LateTo: 3}, start{Offset: 2, SkipFrom: 3, SkipTo: 5}},
+		{"no rollback", "ab|cd", "abxyz", new(topiccopy.Unshifted(2)), start{Offset: 2, Repeats: true}},
+		{"no rollback, and a shorter source", "ab|cd", "ab", new(topiccopy.Unshifted(2)), start{Offset: 2, Repeats: true}},
+		{"a successor has the promoted records", "ab|cd", "ab|cd|e", new(topiccopy.Unshifted(2)), start{Offset: 4}},
+	} {
+		var r relocation
+		read, position := parseLog(c.read)
+		r.position = position
+		r.last.advance(read)
+		if r.log, r.end = parseLog(c.now); c.shift != nil {
+			r.shift, r.promoted = *c.shift, true
+		}
+		if got, err := r.decide(); got != c.want || err != nil {
+			t.Errorf("%s: after %s, reading %s starts at %+v (%v), want %+v", c.name, c.read, c.now, got, err, c.want)
+		}
+	}
+}
+
+func TestAPositionOfAnEarlierReleaseIsOfTheFirstCopy(t *testing.T) {
+	values := map[string][]byte{source{}.offsetKey(): []byte("28")}
+	now := topiccopy.Copy{Created: 2}
+	if got := relocations(values, kadm.TopicID{}, now); len(got) > 0 {
+		t.Errorf("the only copy needs %+v", got)
+	}
+	now.Earlier = []topiccopy.Earlier{{Created: 1, Shifts: []topiccopy.Shift{{Equal: 10, End: 30, SourceEnd: 20}}}}
+	r := relocations(values, kadm.TopicID{}, now)[0]
+	r.end = 60
+	if got, err := r.decide(); got != (topiccopy.Start{Offset: 18, Repeats: true}) || err != nil {
+		t.Errorf("reading starts at %+v (%v), want 18 with repeats", got, err)
+	}
+}
+
+func TestACommitStoresTheLastRecordBeforeItsOwnPosition(t *testing.T) {
+	c := newCluster(t)
+	c.produce(0, "a0", "a1", "a2")
+	s := c.open(c.node())
+	c.deliver(s, "a0", "a1")
+	position := s.Position()
+	c.deliver(s, "a2")
+	s.Position()
+	c.check(s.Commit(Commit{Position: position}))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if last := lastIn(s.journal.values, s.offsetKey(0)); last.Offset != 1 || last.Sum != contentSum(&kgo.Record{Value: []byte("a1")}) {
+		t.Errorf("stored %+v, want the record a1 at offset 1", last)
+	}
+}
