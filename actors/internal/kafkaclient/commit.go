@@ -261,7 +261,7 @@ func (c *Consumer) uncommitted() (offsets map[string]map[int32]kgo.EpochOffset, 
 			continue
 		}
 		owner = true
-		if !p.dirty {
+		if !p.dirty || p.recopied {
 			c.commits.touch(partition)
 			continue
 		}

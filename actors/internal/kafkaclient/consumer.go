@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -88,6 +89,7 @@ type Consumer struct {
 	session *sessionErrors // of the current client; only Run's goroutine uses the field
 
 	fetchHook fetchHook
+	readsCopy atomic.Bool // a link has made one of the topics
 
 	mu           sync.Mutex
 	subscription subscription
@@ -110,6 +112,7 @@ func NewConsumer(cfg Config) *Consumer {
 	c.commits.init(cfg.Group, cfg.CommitLog, cfg.Log)
 	for p, at := range cfg.Checkpoints {
 		c.partitions[p] = &progress{next: at, settled: Position{Offset: none}}
+		c.readsCopy.CompareAndSwap(false, at.Copy != 0)
 	}
 	return c
 }
@@ -265,7 +268,7 @@ func (c *Consumer) collect(fetches kgo.Fetches) []Batch {
 		if first.Offset < p.next.Offset {
 			c.jump(partition, p.next.at(first.Offset, none))
 		}
-		p.advance(p.next.at(last.Offset+1, last.LeaderEpoch))
+		p.advance(p.next.After(last))
 		p.consumed, p.since = true, last.Timestamp.Add(time.Millisecond)
 		if f.Err == nil {
 			c.health.clear(partition)

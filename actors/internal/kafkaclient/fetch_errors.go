@@ -46,10 +46,10 @@ func (c *Consumer) handleErrors(ctx context.Context, client *kgo.Client, fetches
 
 // truncated follows franz-go to where a partition's log diverges from what was read.
 func (c *Consumer) truncated(partition Partition, loss *kgo.ErrDataLoss) {
-	c.cfg.Log.Warn("partition was truncated; resuming where it diverges", "partition", partition.String(), "was", loss.ConsumedTo, "offset", loss.ResetTo)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p := c.progress(partition); !p.outdated {
+		c.cfg.Log.Warn("partition was truncated; resuming where it diverges", "partition", partition.String(), "was", loss.ConsumedTo, "offset", loss.ResetTo)
 		c.jump(partition, p.next.at(loss.ResetTo, none))
 	}
 }

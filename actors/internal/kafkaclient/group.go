@@ -48,6 +48,7 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 		return nil, err
 	}
 	absence := c.commits.enter(cluster.id)
+	moves := c.awaitCopies(ctx, offsets, cluster, histories)
 	mayHaveExpired := c.lacksOffset(offsets) && absence >= c.monitor.offsetRetention(ctx, cluster.brokers)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -56,8 +57,11 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 	defer c.mu.Unlock()
 	for topic, partitions := range offsets {
 		for index, fetched := range partitions {
-			group := Position{cluster.topics[topic].id, max(fetched.EpochOffset().Offset, none), fetched.EpochOffset().Epoch, histories[topic].Incarnation(index)}
-			if start, ok := c.resumePartition(Partition{topic, index}, group, cluster.topics[topic], mayHaveExpired); ok {
+			committed, h := fetched.EpochOffset(), histories[topic]
+			group := Position{
+				TopicID: cluster.topics[topic].id, Offset: max(committed.Offset, none), Epoch: committed.Epoch, Incarnation: h.Incarnation(index), Copy: h.Copy.Created,
+			}
+			if start, ok := c.resumePartition(Partition{topic, index}, group, cluster.topics[topic], mayHaveExpired, moves); ok {
 				partitions[index] = start
 			} else {
 				delete(partitions, index)
@@ -79,11 +83,14 @@ func (c *Consumer) lacksOffset(offsets map[string]map[int32]kgo.Offset) bool {
 }
 
 // resumePartition is resume for one partition; false leaves it unread. c.mu is held.
-func (c *Consumer) resumePartition(partition Partition, group Position, topic topicInfo, mayHaveExpired bool) (kgo.Offset, bool) {
+func (c *Consumer) resumePartition(partition Partition, group Position, topic topicInfo, mayHaveExpired bool, moves map[Partition]relocated) (kgo.Offset, bool) {
 	p := c.progress(partition)
 	known, live := p.next.Offset != none, p.live
 	group.TopicID = cmp.Or(group.TopicID, p.next.TopicID) // the topic may be missing just now
 	group.Incarnation = cmp.Or(group.Incarnation, p.next.Incarnation)
+	if !c.commits.elsewhere(partition) && !differ(p.next.TopicID, group.TopicID) {
+		group.Copy = cmp.Or(group.Copy, p.next.Copy)
+	}
 	// Only sluice has incarnations, and it expires no offset of a running member: its disks have gone back.
 	rolledBack := live && group.Incarnation != 0 && c.commits.confirmedHere(partition)
 	lost := p.next.Offset > 0 && group.Offset == none && topic.addedAfterRecovery(partition.Index, rolledBack)
@@ -96,12 +103,14 @@ func (c *Consumer) resumePartition(partition Partition, group Position, topic to
 		change = offsetMoved
 	}
 	ours := !change.overrides()
-	p.owned, p.live, p.outdated = true, true, false
+	p.owned, p.live, p.outdated, p.recopied = true, true, false, false
 	if !p.consumed {
 		p.since = time.Now()
 	}
 	c.health.clear(partition)
-	switch {
+	switch to, recopied := moves[partition]; {
+	case recopied && !followsGroup(to, group.Offset, change, live):
+		c.resumeInCopy(partition, to, group)
 	case recreated && !migrated && change != otherGroup && (ours || group.Offset == none) && c.cfg.Reset != "none":
 		// Whatever the new topic holds was written after what this member has read.
 		c.cfg.Log.Warn("reading a recreated topic or partition from its start", "partition", partition.String())
@@ -112,7 +121,7 @@ func (c *Consumer) resumePartition(partition Partition, group Position, topic to
 			c.cfg.Log.Warn(string(change)+"; resuming at sluice's checkpoint. To read again, use sluice source rewind",
 				"group", c.cfg.Group, "partition", partition.String(), "offset", p.next.Offset)
 		}
-		p.next = group.at(p.next.Offset, p.next.Epoch)
+		p.next = group.with(p.next)
 		if !live { // new partitions may wait for the commit of this checkpoint
 			p.settled = p.next
 		}

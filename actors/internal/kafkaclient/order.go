@@ -117,6 +117,9 @@ func (c *Consumer) watchScaling(ctx context.Context, subscribed map[string]topic
 		return // the next probe asks again
 	}
 	o.topics, o.answered = topics, len(histories) > 0
+	if slices.ContainsFunc(topics, func(topic string) bool { return histories[topic].Copy.Created != 0 }) {
+		c.readsCopy.Store(true)
+	}
 	c.rewindRegrown(histories)
 	if !o.found && slices.ContainsFunc(topics, func(topic string) bool { return histories[topic].Ordered }) {
 		c.mu.Lock()

@@ -1,6 +1,7 @@
 package kafkaclient
 
 import (
+	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,6 +35,8 @@ type Position struct {
 	Offset      int64    // of the next record; none if unknown
 	Epoch       int32    // leader epoch of the record before; none if unknown
 	Incarnation scaling.Incarnation
+	Copy        int64  // a topiccopy.Copy.Created; zero: none, or unknown
+	Sum         uint32 // in a Copy, that of the record before; zero: unknown
 }
 
 // none stands for an unknown offset or epoch.
@@ -46,7 +49,21 @@ func (p Position) start() kgo.Offset {
 
 // at is another position in the same log.
 func (p Position) at(offset int64, epoch int32) Position {
-	p.Offset, p.Epoch = offset, epoch
+	p.Offset, p.Epoch, p.Sum = offset, epoch, 0
+	return p
+}
+
+// with is the same place as other, in what p knows of the log.
+func (p Position) with(other Position) Position {
+	p.Offset, p.Epoch, p.Sum = other.Offset, other.Epoch, other.Sum
+	return p
+}
+
+// After is the position that follows a record of the same log.
+func (p Position) After(r *kgo.Record) Position {
+	if p = p.at(r.Offset+1, r.LeaderEpoch); p.Copy != 0 {
+		p.Sum = crc32.Update(uint32(r.Timestamp.UnixMilli()), crc32.IEEETable, r.Value)
+	}
 	return p
 }
 
@@ -77,7 +94,8 @@ type progress struct {
 	dirty     bool  // settled has to be committed
 	owned     bool  // assigned to this member
 	live      bool  // next comes from this run, not from a checkpoint
-	outdated  bool  // the client fetches at an offset of a removed partition
+	outdated  bool  // the client fetches at an offset of a removed partition, or of an earlier copy
+	recopied  bool  // the latter; nothing may be committed
 	// consumed is set once a record was read; since is just after that record's
 	// timestamp, and before that the time of the assignment.
 	consumed bool

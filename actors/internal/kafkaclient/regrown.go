@@ -22,11 +22,11 @@ func (h *fetchHook) OnFetchBatchRead(kgo.BrokerMetadata, string, int32, kgo.Fetc
 	h.fetched.Store(true)
 }
 
-// describeHistories leaves out topics with one partition, which is never removed.
+// describeHistories leaves out topics with one partition, which is never removed, unless a link may replace them.
 func (c *Consumer) describeHistories(ctx context.Context, topics map[string]topicInfo) (map[string]scaling.History, error) {
 	var names []string
 	for name, t := range topics {
-		if len(t.leaders) > 1 {
+		if len(t.leaders) > 1 || c.readsCopy.Load() {
 			names = append(names, name)
 		}
 	}
@@ -41,7 +41,7 @@ func (c *Consumer) checkRegrown(ctx context.Context, fetches kgo.Fetches) {
 	c.mu.Lock()
 	ordered, topics := c.order.found, c.subscription.topics
 	c.mu.Unlock()
-	if ordered && (c.fetchHook.fetched.Swap(false) || fetches.Err() != nil) {
+	if (ordered || c.readsCopy.Load()) && (c.fetchHook.fetched.Swap(false) || fetches.Err() != nil) {
 		histories, _ := c.describeHistories(ctx, topics)
 		c.rewindRegrown(histories)
 	}
@@ -55,13 +55,14 @@ func (c *Consumer) rewindRegrown(histories map[string]scaling.History) {
 		if !p.owned {
 			continue // resume looks at it
 		}
+		c.noteCopy(p, histories[partition.Topic].Copy)
 		now := histories[partition.Topic].Incarnation(partition.Index)
 		p.next.Incarnation = cmp.Or(p.next.Incarnation, now)
 		if !p.next.Incarnation.ReplacedBy(now) {
 			continue
 		}
 		c.cfg.Log.Warn("topic has shrunk and grown again; reading its new partition from the start", "partition", partition.String())
-		c.jump(partition, Position{p.next.TopicID, 0, none, now})
+		c.jump(partition, Position{TopicID: p.next.TopicID, Epoch: none, Incarnation: now, Copy: p.next.Copy})
 		// An old offset may have reached the group meanwhile, and the next owner may be another member.
 		p.settled, p.dirty = p.next, true
 		p.consumed, p.outdated, c.subscription.stale = false, true, true

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/rewind"
+	"github.com/sluicehq/sluice/internal/scaling"
 )
 
 // rewindTimeout bounds the planning of a rewind, and its commit.
@@ -47,7 +48,7 @@ func (c *Consumer) PlanRewind(ctx context.Context, r rewind.Request, highest map
 			to, moves := rewind.Back(max(first, offset), low, high)
 			plan.Moves = append(plan.Moves, rewind.Between(partition.String(), high, to, "offsets"))
 			if moves {
-				moved[partition] = Position{TopicID: topic.id, Offset: to, Epoch: none}
+				moved[partition] = Position{TopicID: topic.id, Offset: to, Epoch: none, Copy: now.histories[name].Copy.Created}
 			}
 		}
 	}
@@ -62,6 +63,7 @@ type clusterOffsets struct {
 	clusterInfo
 	group          kadm.OffsetResponses
 	firsts, ends   kadm.ListedOffsets
+	histories      map[string]scaling.History
 	mayHaveExpired bool
 }
 
@@ -99,6 +101,9 @@ func (c *Consumer) listOffsets(ctx context.Context, since time.Time) (now cluste
 	if err != nil {
 		return now, fmt.Errorf("list offsets: %w", explain(err))
 	}
+	if now.histories, err = scaling.Describe(ctx, c.monitor.client, topics); err != nil {
+		return now, err
+	}
 	now.mayHaveExpired = c.commits.enter(now.id) >= c.monitor.offsetRetention(ctx, now.brokers)
 	return now, nil
 }
@@ -110,6 +115,9 @@ func (c *Consumer) positionAtStart(partition Partition, now clusterOffsets, high
 		group = committed.At
 	}
 	at, stored := c.cfg.Checkpoints[partition]
+	if to, moved := relocate(at, partition.Index, now.histories[partition.Topic].Copy, false); stored && moved && !c.commits.elsewhere(partition) {
+		at, highest = to.at, to.at.Offset
+	}
 	recreated := differ(at.TopicID, now.topics[partition.Topic].id)
 	change := c.commits.rejoin(partition, group, at.Offset, now.mayHaveExpired) // never saved
 	switch {

@@ -166,7 +166,7 @@ func (c *Consumer) findOrigin(ctx context.Context, topics map[string]topicInfo) 
 	listed := 0
 	for name, t := range topics {
 		for i := range int32(len(t.leaders)) {
-			at := Position{t.id, none, none, histories[name].Incarnation(i)}
+			at := Position{TopicID: t.id, Offset: none, Epoch: none, Incarnation: histories[name].Incarnation(i), Copy: histories[name].Copy.Created}
 			if end, ok := ends.Lookup(name, i); ok && end.Err == nil {
 				at.Offset, at.Epoch, listed = end.Offset, end.LeaderEpoch, listed+1
 			}

@@ -11,14 +11,17 @@ import (
 )
 
 // kafkaDataSize is the size of a Kafka checkpoint's data: the topic ID, then the leader epoch.
-// The partition's incarnation follows if it is known.
-const kafkaDataSize, incarnationSize = 16 + 4, 8
+// The partition's incarnation follows if it is known, and then the copy and the sum if a link has made the topic.
+const kafkaDataSize, incarnationSize, copySize = 16 + 4, 8, 8 + 4
 
 func kafkaCheckpoint(partition kafkaclient.Partition, at kafkaclient.Position) api.Checkpoint {
-	data := append(make([]byte, 0, kafkaDataSize+incarnationSize), at.TopicID[:]...)
+	data := append(make([]byte, 0, kafkaDataSize+incarnationSize+copySize), at.TopicID[:]...)
 	data = binary.BigEndian.AppendUint32(data, uint32(at.Epoch))
-	if at.Incarnation != 0 {
+	if at.Incarnation != 0 || at.Copy != 0 {
 		data = binary.BigEndian.AppendUint64(data, uint64(at.Incarnation))
+	}
+	if at.Copy != 0 {
+		data = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(data, uint64(at.Copy)), at.Sum)
 	}
 	return api.Checkpoint{Stream: partition.String(), Pos: uint64(at.Offset), Data: data}
 }
@@ -29,8 +32,12 @@ func kafkaPosition(at api.Checkpoint) kafkaclient.Position {
 	if len(at.Data) >= kafkaDataSize {
 		position.TopicID, position.Epoch = [16]byte(at.Data), int32(binary.BigEndian.Uint32(at.Data[16:]))
 	}
-	if len(at.Data) == kafkaDataSize+incarnationSize {
+	if len(at.Data) >= kafkaDataSize+incarnationSize {
 		position.Incarnation = scaling.Incarnation(binary.BigEndian.Uint64(at.Data[kafkaDataSize:]))
+	}
+	if len(at.Data) == kafkaDataSize+incarnationSize+copySize {
+		rest := at.Data[kafkaDataSize+incarnationSize:]
+		position.Copy, position.Sum = int64(binary.BigEndian.Uint64(rest)), binary.BigEndian.Uint32(rest[8:])
 	}
 	return position
 }

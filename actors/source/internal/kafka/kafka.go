@@ -143,7 +143,7 @@ func (k *kafka) emit(ctx context.Context, b kafkaclient.Batch) error {
 		}
 		next := b.Next
 		if n < len(rest) {
-			next.Offset, next.Epoch = rest[n-1].Offset+1, rest[n-1].LeaderEpoch
+			next = next.After(rest[n-1])
 		}
 		if err := k.merger.Emit(ctx, slab, kafkaCheckpoint(b.Partition, next)); err != nil {
 			return err

@@ -1,0 +1,176 @@
+package kafkaclient
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/scaling"
+	"github.com/sluicehq/sluice/internal/topiccopy"
+)
+
+// A topic that a link copies again keeps its id, and its records can have other offsets. No error tells of it.
+
+// relocated is where reading continues in the present copy of a partition.
+type relocated struct {
+	at      Position
+	repeats bool
+}
+
+// relocate returns false if at lies in the present copy. live says that it is not a checkpoint.
+func relocate(at Position, partition int32, now topiccopy.Copy, live bool) (relocated, bool) {
+	created := at.Copy
+	if created == 0 && !live { // of an earlier release
+		created = now.First()
+	}
+	if at.Offset == none || created == 0 || !now.Replaces(created) {
+		return relocated{}, false
+	}
+	at.Copy = now.Created
+	shift, promoted := now.ShiftOf(created, partition)
+	if !promoted { // see inPlace
+		return relocated{at: at}, true
+	}
+	low, high := shift.Bounds(at.Offset)
+	start := shift.StartAt(low, low == high && at.Offset <= shift.End)
+	return relocated{at.at(start.Offset, none), start.Repeats || start.SkipTo > 0}, true
+}
+
+// awaitCopies returns the assigned partitions whose positions are of an earlier copy, once the present
+// one has reached them. Before that, a fetch would be out of range.
+func (c *Consumer) awaitCopies(ctx context.Context, assigned map[string]map[int32]kgo.Offset, cluster clusterInfo, histories map[string]scaling.History) map[Partition]relocated {
+	defer c.health.clear(wholeCopy)
+	for {
+		moves := c.relocations(assigned, cluster, histories)
+		if len(moves) == 0 {
+			return nil
+		}
+		err := c.checkCopied(ctx, moves, histories)
+		if err == nil {
+			return moves
+		}
+		if c.health.failForGood(wholeCopy, err); !backoff.Sleep(ctx, probeEveryFailing) {
+			return nil
+		}
+		if now, err := c.describeHistories(ctx, cluster.topics); err == nil { // else the last ones hold
+			histories = now
+		}
+	}
+}
+
+// wholeCopy is the key of the health problem of awaitCopies.
+var wholeCopy = Partition{Index: -3}
+
+func (c *Consumer) relocations(assigned map[string]map[int32]kgo.Offset, cluster clusterInfo, histories map[string]scaling.History) map[Partition]relocated {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	moves := map[Partition]relocated{}
+	for partition, p := range c.partitions {
+		_, ours := assigned[partition.Topic][partition.Index]
+		if !ours || differ(p.next.TopicID, cluster.topics[partition.Topic].id) || c.commits.elsewhere(partition) {
+			continue
+		}
+		if to, moved := relocate(p.next, partition.Index, histories[partition.Topic].Copy, p.live); moved {
+			moves[partition] = to
+		}
+	}
+	return moves
+}
+
+// checkCopied takes back the moves that the copy has no record for.
+func (c *Consumer) checkCopied(ctx context.Context, moves map[Partition]relocated, histories map[string]scaling.History) error {
+	ctx, cancel := context.WithTimeout(ctx, rewindTimeout)
+	defer cancel()
+	admin, topics := kadm.NewClient(c.monitor.client), slices.Collect(maps.Keys(histories))
+	starts, startsErr := admin.ListStartOffsets(ctx, topics...)
+	ends, endsErr := admin.ListEndOffsets(ctx, topics...)
+	before := map[string]map[int32]kgo.Offset{}
+	count := 0
+	for partition, to := range moves {
+		start, startErr := listed(starts, startsErr, partition)
+		end, endErr := listed(ends, endsErr, partition)
+		if err := cmp.Or(startErr, endErr, histories[partition.Topic].Copy.Await(partition.Topic, partition.Index, end, to.at.Offset)); err != nil {
+			return err
+		}
+		if to.at.Offset > end {
+			moves[partition] = relocated{to.at.at(start, none), true}
+		} else if to.at.Sum != 0 && to.at.Offset > start {
+			if before[partition.Topic] == nil {
+				before[partition.Topic] = map[int32]kgo.Offset{}
+			}
+			before[partition.Topic][partition.Index] = kgo.NewOffset().At(to.at.Offset - 1)
+			count++
+		}
+	}
+	found, err := c.firstRecords(ctx, before, count)
+	for partition, r := range found {
+		if to := moves[partition]; !inPlace(to.at, r) {
+			moves[partition] = relocated{to.at.at(starts[partition.Topic][partition.Index].Offset, none), true}
+		}
+	}
+	return err
+}
+
+// inPlace reports whether a position holds in a log that has r at or after the offset before it. The
+// client finds where leader epochs diverge, but a source that has gone back to a disk snapshot reuses them.
+func inPlace(at Position, r *kgo.Record) bool {
+	return r.Offset >= at.Offset || r.LeaderEpoch != at.Epoch || at.After(r) == at
+}
+
+// firstRecords reads one record or marker from each of count offsets. It leaves out a partition that has
+// none, as when it ends in an offset gap.
+func (c *Consumer) firstRecords(ctx context.Context, from map[string]map[int32]kgo.Offset, count int) (map[Partition]*kgo.Record, error) {
+	if count == 0 {
+		return nil, nil
+	}
+	client, err := kgo.NewClient(append(slices.Clone(c.cfg.Options),
+		kgo.ConsumePartitions(from), kgo.KeepControlRecords(), kgo.FetchIsolationLevel(kgo.ReadUncommitted()))...)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	found := map[Partition]*kgo.Record{}
+	for idle := false; !idle && len(found) < count; {
+		polling, cancel := context.WithTimeout(ctx, probeTimeout)
+		client.PollFetches(polling).EachRecord(func(r *kgo.Record) {
+			if partition := (Partition{r.Topic, r.Partition}); found[partition] == nil {
+				found[partition] = r
+				client.PauseFetchPartitions(map[string][]int32{r.Topic: {r.Partition}})
+			}
+		})
+		idle = polling.Err() != nil
+		cancel()
+	}
+	return found, ctx.Err()
+}
+
+// followsGroup reports whether the group counts, and not a relocated position. The link has translated
+// the group's offset, but a running member may have read on since the rollback.
+func followsGroup(to relocated, group int64, change groupChange, live bool) bool {
+	return change == otherGroup || group != none && change.overrides() && (!live || group > to.at.Offset)
+}
+
+// resumeInCopy moves a partition into the present copy. c.mu is held.
+func (c *Consumer) resumeInCopy(partition Partition, to relocated, group Position) {
+	args := []any{"partition", partition.String(), "was", c.progress(partition).next.Offset, "offset", to.at.Offset}
+	if to.repeats {
+		c.cfg.Log.Warn("a link has copied the topic again, and the position has no exact match there; records can repeat", args...)
+	} else {
+		c.cfg.Log.Info("a link has copied the topic again; resuming at the same record", args...)
+	}
+	group.Copy = to.at.Copy
+	c.jump(partition, group.with(to.at))
+}
+
+// noteCopy has the client replaced if it fetches from another copy than its position lies in. c.mu is held.
+func (c *Consumer) noteCopy(p *progress, now topiccopy.Copy) {
+	if p.next.Copy = cmp.Or(p.next.Copy, now.Created); now.Replaces(p.next.Copy) {
+		p.outdated, p.recopied, c.subscription.stale = true, true, true
+		c.interrupt()
+	}
+}

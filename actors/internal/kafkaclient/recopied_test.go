@@ -1,0 +1,61 @@
+package kafkaclient
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/topiccopy"
+)
+
+func TestAPositionOfAnEarlierCopyNeverPassesOverRecords(t *testing.T) {
+	now := topiccopy.Copy{Created: 3}
+	now.Earlier = []topiccopy.Earlier{{Created: 1, Shifts: []topiccopy.Shift{{Equal: 10, End: 30, SourceEnd: 20}}}}
+	for _, c := range []struct {
+		name         string
+		copy, offset int64
+		live         bool
+		want         relocated // zero: it stays
+	}{
+		{name: "the present copy", copy: 3, offset: 30},
+		{name: "no link had made the topic", offset: 30, live: true},
+		{name: "an earlier release", offset: 30, want: relocated{at: Position{Offset: 20, Epoch: none, Copy: 3}}},
+		{name: "the end", copy: 1, offset: 30, want: relocated{at: Position{Offset: 20, Epoch: none, Copy: 3}}},
+		{name: "the middle", copy: 1, offset: 28, want: relocated{Position{Offset: 18, Epoch: none, Copy: 3}, true}},
+		{name: "never promoted", copy: 2, offset: 28, want: relocated{at: Position{Offset: 28, Epoch: 7, Copy: 3}}},
+	} {
+		if got, _ := relocate(Position{Offset: c.offset, Epoch: 7, Copy: c.copy}, 0, now, c.live); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestAnotherRecordInTheSameLeaderEpochShowsAnotherLog(t *testing.T) {
+	read := kgo.Record{Offset: 9, LeaderEpoch: 2, Value: []byte("a")}
+	at := Position{Copy: 1}.After(&read)
+	other, compacted := read, read
+	other.Value, compacted.Offset = []byte("b"), 12
+	if !inPlace(at, &read) || !inPlace(at, &compacted) || inPlace(at, &other) {
+		t.Error("only another record at the same offset may move the position")
+	}
+}
+
+func TestTheGroupCountsInANewCopyOnlyIfOthersHaveCommitted(t *testing.T) {
+	to := relocated{at: Position{Offset: 20}}
+	for _, c := range []struct {
+		group      int64
+		change     groupChange
+		live, want bool
+	}{
+		{none, offsetDeleted, false, false}, // with the topic
+		{30, unchanged, false, false},       // an offset of the earlier copy
+		{15, offsetMoved, false, true},
+		{15, offsetMoved, true, false},
+		{25, offsetMoved, true, true},
+		{none, otherGroup, false, true},
+	} {
+		if got := followsGroup(to, c.group, c.change, c.live); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
