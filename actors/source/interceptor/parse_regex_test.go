@@ -69,6 +69,8 @@ func TestParseReadsErrorLogs(t *testing.T) {
 	const start = `{"time":"2024-03-05T10:00:00Z","level":"error",`
 	checkParsed(t, []string{"format", "nginx-error"},
 		"2024/03/05 10:00:00 [error] 7#8: bind() failed", start+`"pid":7,"tid":8,"message":"bind() failed"}`,
+		"2024/03/05 10:00:00 [error] 7#8: a\rb, client: ::1, server: s ", start+`"pid":7,"tid":8,"message":"a\u000Db","remote_addr":"::1","server_name":"s"}`,
+		"2024/03/05 10:00:00 [error] 7#8: a\r2024/03/05 10:00:01 [error] 7#8: b", "lines end with a carriage return alone; convert the file to line feeds",
 		`2024/03/05 10:00:00 [error] 7#8: *9 open() "/a, b" failed, client: ::1, server: , request: "GET /a HTTP/1.1", host: "h", referrer: "r"`,
 		start+`"pid":7,"tid":8,"connection":9,"message":"open() \"/a, b\" failed","remote_addr":"::1","request":"GET /a HTTP/1.1","host":"h","http_referer":"r"}`)
 	checkParsed(t, []string{"format", "apache-error"},

@@ -17,7 +17,7 @@ type preset struct {
 var nginxError = preset{
 	pattern: `(?s)(?<time>\d{4}/\d\d/\d\d [\d:]{8}) \[(?<level>[a-z]+)\] (?<pid>\d+)#(?<tid>\d+): (?:\*(?<connection>\d+) )?(?<message>.*?)` +
 		`(?:, client: (?<remote_addr>[^ ,]+), server: (?<server_name>[^ ,]*)(?:, request: "(?<request>.*?)")?(?:, subrequest: "(?<subrequest>.*?)")?` +
-		`(?:, upstream: "(?<upstream>.*?)")?(?:, host: "(?<host>.*?)")?(?:, referrer: "(?<http_referer>.*)")?)?\z`,
+		`(?:, upstream: "(?<upstream>.*?)")?(?:, host: "(?<host>.*?)")?(?:, referrer: "(?<http_referer>.*)")?)? *\z`,
 	example: "2024/03/05 10:00:00 [error] 7#7:",
 }
 

@@ -1,6 +1,7 @@
 package lineparse
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 )
@@ -12,7 +13,8 @@ type Matcher interface {
 }
 
 var (
-	errNoMatch = errors.New("the pattern does not match")
+	errCarriageReturns = errors.New("lines end with a carriage return alone; convert the file to line feeds")
+	errNoMatch         = errors.New("the pattern does not match")
 	// errTimeout stands for the engine's own error, which quotes the line.
 	errTimeout = errors.New("matching took over a second; write the pattern without look-around, back references and atomic groups")
 )
@@ -95,6 +97,9 @@ func (e *expression) compile(c *config, whole string) (err error) {
 }
 
 func (e *expression) parse(w *writer, line []byte) (err error) {
+	if e.hasSecondLine(line) {
+		return errCarriageReturns
+	}
 	e.line.text = nil
 	e.loc, err = e.whole.Find(line, 0, e.loc)
 	if err == nil && len(e.loc) == 0 && e.part != nil {
@@ -116,4 +121,16 @@ func (e *expression) parse(w *writer, line []byte) (err error) {
 	e.rest.text = line[e.loc[1]:]
 	e.layout.write(w)
 	return nil
+}
+
+// hasSecondLine reports whether a carriage return is followed by what matches on its own. Sources
+// end a line only at a line feed, so the last field would take the rest of such a file.
+func (e *expression) hasSecondLine(line []byte) bool {
+	_, rest, found := bytes.Cut(line, []byte("\r"))
+	if !found || bytes.IndexByte(line, '\n') >= 0 {
+		return false
+	}
+	second, _, _ := bytes.Cut(bytes.TrimLeft(rest, "\r"), []byte("\r"))
+	e.loc, _ = e.whole.Find(second, 0, e.loc)
+	return len(e.loc) > 0
 }
