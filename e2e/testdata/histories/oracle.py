@@ -211,7 +211,11 @@ def check_records(cells):
 
 def has_left_longs(f):
     """Says whether a field that has been a long is floating point in this version."""
-    return bool(f.type) and "int64" in f.identity.columns and f.type.columns() <= {"float", "double"}
+    branches = f.type.branches() if f.type else []
+    while len(branches) == 1 and branches[0].kind in ("list", "map"):
+        branches = branches[0].parts[0].branches()
+    kinds = {t.kind for t in branches}
+    return "int64" in f.identity.columns and "real" in kinds and "integer" not in kinds
 
 
 def column_name(name):

@@ -183,7 +183,7 @@ func (e *Encoder) record(dst []byte, t *Type, object []byte, depth int) (_ []byt
 		return dst, err
 	}
 	for i := range t.Fields {
-		f, first := &t.Fields[i], e.Unmapped.Len()
+		f, first, start := &t.Fields[i], e.Unmapped.Len(), len(dst)
 		if value := e.members[base+i]; value != nil {
 			dst, err = e.value(dst, f.Type, value, depth)
 		} else if e.Loose { // most columns of a wide table
@@ -193,6 +193,9 @@ func (e *Encoder) record(dst []byte, t *Type, object []byte, depth int) (_ []byt
 		}
 		if err != nil {
 			return dst, InField(f.Name, err)
+		}
+		if e.Loose && dst[start] == NullBranch {
+			dst = appendAbsent(dst[:start], f.Type)
 		}
 		e.Unmapped.InField(first, f.Name)
 	}

@@ -80,3 +80,17 @@ func (e *Encoder) placeLoosely(members [][]byte, t *Type, i int, value []byte) {
 	}
 	members[i] = value
 }
+
+// appendAbsent appends null for a field, but a record of nulls for a record. DuckDB 2.0.1 fails
+// on a whole table once a struct that has nulls gains a struct, as those of logs soon do.
+func appendAbsent(dst []byte, nullable *Type) []byte {
+	t := nullable.Branches[1]
+	if t.Kind != Record {
+		return append(dst, NullBranch)
+	}
+	dst = append(dst, ValueBranch)
+	for i := range t.Fields {
+		dst = appendAbsent(dst, t.Fields[i].Type)
+	}
+	return dst
+}

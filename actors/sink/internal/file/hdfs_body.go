@@ -23,6 +23,12 @@ type bodyTime struct {
 func (h *hdfsSettings) readBodyFields(s topologies.Settings, compat bool) {
 	if !compat {
 		h.fields = typed.NewFields(h.below + h.filePrefix)
+		if err := typed.CheckFields(h.below); err != nil {
+			s.Fail("hdfs.path", err.Error())
+		}
+		if err := typed.CheckFields(h.filePrefix); err != nil {
+			s.Fail("hdfs.filePrefix", err.Error())
+		}
 	}
 	if path := s.String("timeField"); path != "" {
 		h.timeField, h.fields = "body."+path, cmp.Or(h.fields, new(typed.Fields))

@@ -218,6 +218,7 @@ func TestParquetSettingsAreChecked(t *testing.T) {
 		{"serializer.schemaFile", "a.avsc", "set either schema or schemaFile"},
 		{"serializer.schema", `"int"`, "must be a record"},
 		{"serializer.headerColumns", "pod Unknown", "would repeat the column _Unknown"},
+		{"hdfs.filePrefix", "%{body.a[}", "is not a field path"},
 		{"timeField", "a[b", "is not a field path"},
 		{"serializer.compression", "gzip", "zstd, snappy"},
 		{"hdfs.fileType", "SequenceFile", "use DataStream"},

@@ -5,6 +5,7 @@ package format
 import (
 	"context"
 	"encoding/binary"
+	"maps"
 	"math"
 	"testing"
 
@@ -104,4 +105,18 @@ func TestAnInferredSchemaAndPlainJSONNameColumnsAlike(t *testing.T) {
 			t.Errorf("the column name %s becomes %s", name, again)
 		}
 	}
+}
+
+func TestAnAddedColumnYieldsToAMemberThatHasItsName(t *testing.T) {
+	env, slab := api.Env{State: api.State{}}, slabOfRecords(t, []byte(`{"_key":"own"}`))
+	env.Keep = func(_ context.Context, state api.State) error {
+		maps.Copy(env.State, state)
+		return nil
+	}
+	p := begunParquet(t, env, nil)
+	landed(t, p, slab)
+	if err := p.SaveTables(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	mustHaveColumns(t, landed(t, begunParquet(t, env, map[string]string{"headerColumns": "key"}), slab), map[string]string{"_key": "own", "_key_2": "k"})
 }

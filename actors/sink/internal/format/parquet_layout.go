@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
+	"github.com/sluicehq/sluice/internal/columnname"
 )
 
 // LayoutNameBytes is the length of what LayoutName returns.
@@ -65,6 +66,11 @@ type avroRecord struct {
 	Fields    []map[string]json.RawMessage `json:"fields"`
 }
 
+func (r *avroRecord) has(name string) bool {
+	quoted := fmt.Sprintf("%q", name)
+	return slices.ContainsFunc(r.Fields, func(f map[string]json.RawMessage) bool { return string(f["name"]) == quoted })
+}
+
 // withColumns returns the schema of a row whose body has a schema, or none.
 func (p *Parquet) withColumns(body string, added []recordColumn) (string, error) {
 	row := avroRecord{Type: "record", Name: "SluiceRow"}
@@ -79,7 +85,11 @@ func (p *Parquet) withColumns(body string, added []recordColumn) (string, error)
 		add("value", body)
 	}
 	for _, c := range added {
-		add("_"+c.name, c.typ)
+		name := "_" + c.name
+		if p.Evolves() { // the table may have had the name before the setting asked for it
+			name = columnname.Free(name, row.has)
+		}
+		add(name, c.typ)
 	}
 	text, err := json.Marshal(row)
 	return string(text), err

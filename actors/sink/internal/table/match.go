@@ -50,13 +50,19 @@ func (m matcher) columnsOf(c *column, t *datum.Type) []*column {
 // keeps a type whose values another version leaves unmapped: in a new column they would differ from those.
 func (m matcher) takesAny(c *column, t *datum.Type) bool {
 	types, _ := t.Alternatives()
-	if m.keepLongs && c.isLong() && !c.Mixed && len(types) == 1 && (types[0].Kind == datum.Float || types[0].Kind == datum.Double) {
+	if m.keepLongs && c.isLong() && hasKind(types, datum.Float, datum.Double) && !hasKind(types, datum.Int, datum.Long) {
 		return false
 	}
 	several := m.compete(c, types)
 	return len(types) == 0 || slices.ContainsFunc(types, func(t *datum.Type) bool {
 		return m.takes(c, t, several) || !m.strict && (c.Mixed || m.avro && isBytes(c.Kind) && isBytes(t.Kind))
 	})
+}
+
+// hasKind reports whether one of the types, or of those that JSON may have, is of one of the kinds.
+func hasKind(types []*datum.Type, kinds ...datum.Kind) bool {
+	is := func(t *datum.Type) bool { return slices.Contains(kinds, t.Target().Kind) }
+	return slices.ContainsFunc(types, func(t *datum.Type) bool { return is(t) || slices.ContainsFunc(t.Branches, is) })
 }
 
 func isBytes(k datum.Kind) bool { return k == datum.String || k == datum.Bytes }

@@ -41,6 +41,12 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 			{`{"o":{"b":true,"l":[null,{"x":"y"}]}}`, `{"a":null,"o":{"b":true,"l":[null,{"x":"y"}]}}`},
 			{`{"n":"x", "o":{"l":[{"z":1.5}]}}`, `{"a":null,"o":{"b":null,"l":[{"x":null,"z":1.5}]},"n":"x"}`},
 		},
+		"an absent object has nulls": {
+			{`{"o":{"a":1,"p":{"b":2}}}`, `{"o":{"a":1,"p":{"b":2}}}`},
+			{`{}`, `{"o":{"a":null,"p":{"b":null}}}`},
+			{`{"o":{"a":1,"p":null}}`, `{"o":{"a":1,"p":{"b":null}}}`},
+			{`{"o":"x"}`, `{"o":{"a":null,"p":{"b":null}}} {"o":"x"}`},
+		},
 		"a string that spells a number or boolean": {
 			{`{"n":200,"b":true,"f":0.5}`, `{"n":200,"b":true,"f":0.5}`},
 			{`{"n":"200","b":"false","f":"-1e2"}`, `{"n":200,"b":false,"f":-100}`},

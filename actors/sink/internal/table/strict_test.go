@@ -16,6 +16,12 @@ func TestOnlyAStrictTableKeepsToWhatSparkReads(t *testing.T) {
 			{landing{avroV(`"double"`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":null,"v_2":1.5}`},
 			{landing{avroV(`"long"`), `{"v":2}`, `{"v":2}`}, `{"v":2,"v_2":null}`},
 		},
+		"a long becomes a double, then a union": {
+			{landing{jsonV(`{"type":"integer"}`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
+			{landing{jsonV(`{"type":"number"}`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":null,"v_2":1.5}`},
+			{landing{jsonV(`{"oneOf":[{"type":"number"},{"type":"string"}]}`), `{"v":2.5}`, `{"v":2.5}`}, `{"v":null,"v_2":2.5}`},
+			{landing{jsonV(`{"type":"number"}`), `{"v":3.5}`, `{"v":3.5}`}, `{"v":null,"v_2":3.5}`},
+		},
 		"an int becomes a double": {
 			{landing{avroV(`"int"`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
 			{landing{avroV(`"double"`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":1.5}`},

@@ -3,9 +3,11 @@ package typed
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/internal/jsonscan"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/datum"
@@ -50,13 +52,25 @@ var fieldEscape = regexp.MustCompile(`%\{(body(?:\.|\[)[^}/]+)\}`)
 func NewFields(pattern string) *Fields {
 	f := new(Fields)
 	for _, match := range fieldEscape.FindAllStringSubmatch(pattern, -1) {
-		_ = f.Want(match[1], "$"+strings.TrimPrefix(match[1], "body")) // after an error it can only be a header
+		_ = f.Want(match[1], pathOf(match[1])) // after an error it can only be a header
 	}
 	if len(f.wanted) == 0 {
 		return nil
 	}
 	return f
 }
+
+// CheckFields fails for an escape of pattern that has neither a valid path nor the name of a header.
+func CheckFields(pattern string) error {
+	for _, match := range fieldEscape.FindAllStringSubmatch(pattern, -1) {
+		if _, err := jsonscan.ParsePath(pathOf(match[1])); err != nil && escape.EscapeAt(match[0]) == "" {
+			return fmt.Errorf("%s: %w", match[0], err)
+		}
+	}
+	return nil
+}
+
+func pathOf(escapeName string) string { return "$" + strings.TrimPrefix(escapeName, "body") }
 
 // Want makes name stand for the field at a path.
 func (f *Fields) Want(name, path string) error {
