@@ -147,6 +147,7 @@ var schemeName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*$`)
 func (v *validator) hdfs(a *Agent, c *Component) {
 	who := title(kinds.Sink, c.Name)
 	v.smallFiles(c, who)
+	v.sharedTable(a, c, who)
 	target := strings.TrimSpace(c.Settings.String("hdfs.path"))
 	switch scheme, _, ok := strings.Cut(target, ":/"); {
 	case strings.HasPrefix(target, "/") || !ok && target != "":

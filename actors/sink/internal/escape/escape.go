@@ -169,7 +169,7 @@ func FieldEscapeAt(text string) string {
 	if !strings.HasPrefix(text, "%{body.") && !strings.HasPrefix(text, "%{body[") {
 		return ""
 	}
-	return bracketed(text, '}', func(c byte) bool { return c != '/' })
+	return bracketed(text, '}', func(c byte) bool { return c != '}' })
 }
 
 func bracketed(text string, closing byte, allowed func(byte) bool) string {

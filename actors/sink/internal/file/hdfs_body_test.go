@@ -88,7 +88,7 @@ func TestPathsTakeARenamedFieldsNewNameButNoTimeWithoutADate(t *testing.T) {
 }
 
 func TestEveryInputTakesTheSamePaths(t *testing.T) {
-	const nested, flat = `{"@timestamp":"2024-03-05T10:00:00Z","log":{"level":"a"},"l":["x"]}`, `{"@timestamp":"2024-03-05T10:00:00Z","log.level":"a","l":["x"]}`
+	const nested, flat = `{"@timestamp":"2024-03-05T10:00:00Z","log":{"level":"a"},"l":["x"]}`, `{"@timestamp":"2024-03-05T10:00:00Z","log.level":"a","l":["x"],"k":{"a.io/name":"y"}}`
 	d := schematest.Decoder("", schema.Definition{Type: schema.JSON, Text: `{"properties":{"n":{"type":"integer"}}}`})
 	for input, settings := range map[string]map[string]string{
 		"fixed":    {"serializer.schema": `{"type":"record","name":"R","fields":[{"name":"n","type":["null","int"]}]}`},
@@ -100,6 +100,7 @@ func TestEveryInputTakesTheSamePaths(t *testing.T) {
 			{"['@timestamp']", "%{body.log.level}", flat, "a"},
 			{"$.@timestamp", "%{body['log.level']}", flat, "a"},
 			{"@timestamp", "%{body['log.level']}", nested, "__HIVE_DEFAULT_PARTITION__"},
+			{"@timestamp", "%{body.k['a.io/name']}", flat, "y"},
 			{"@timestamp", "%{body.l[0]}", flat, "x"},
 			{"@timestamp", "%{body.@timestamp}", flat, "2024-03-05T10%3A00%3A00Z"},
 		} {

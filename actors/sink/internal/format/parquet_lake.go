@@ -16,12 +16,13 @@ import (
 var (
 	partitionFolder = regexp.MustCompile(`^([^=%]+)=`)
 	headerEscape    = regexp.MustCompile(`%\{[^}]*\}`)
+	patternPart     = regexp.MustCompile(`(?:%\{body[^}]*\}|[^/])*`) // the path of a field may have slashes
 )
 
 // readLake finds what the pattern of the files' names says about their tables. A folder NAME=VALUE
 // is a partition within a table, and any other header may set unrelated records apart.
 func readLake(pattern string) (o table.Options, folders []string) {
-	parts := strings.Split(pattern, "/")
+	parts := patternPart.FindAllString(pattern, -1)
 	for n, part := range parts {
 		partition := partitionFolder.FindStringSubmatch(part)
 		isPartition := partition != nil && n < len(parts)-1

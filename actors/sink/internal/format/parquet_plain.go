@@ -3,7 +3,6 @@ package format
 import (
 	"bytes"
 	"fmt"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
@@ -22,7 +21,7 @@ type plainJSON struct {
 
 func newPlainJSON(pattern string, unwrap bool) *plainJSON {
 	p := &plainJSON{unwrap: unwrap}
-	directories := strings.Split(pattern, "/")
+	directories := patternPart.FindAllString(pattern, -1)
 	for _, directory := range directories[:len(directories)-1] {
 		for _, escape := range headerEscape.FindAllString(directory, -1) {
 			if escape == "%{topic}" || !partitionFolder.MatchString(directory) {

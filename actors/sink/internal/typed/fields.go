@@ -46,7 +46,7 @@ type wantedField struct {
 	scanned   int
 }
 
-var fieldEscape = regexp.MustCompile(`%\{(body(?:\.|\[)[^}/]+)\}`)
+var fieldEscape = regexp.MustCompile(`%\{(body(?:\.|\[)[^}]+)\}`)
 
 // NewFields returns the fields that pattern names, or nil if it names none.
 func NewFields(pattern string) *Fields {
