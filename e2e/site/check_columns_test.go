@@ -22,18 +22,24 @@ func (t tableColumns) read(columns map[string]*parquettest.Column, versions []in
 		t[name] = is
 	}
 	for row, value := range columns["number"].Strings() {
-		number, got := int64(binary.LittleEndian.Uint64([]byte(value))), map[string]string{}
-		for name, column := range columns {
-			if value := column.Entries[row].Value; value != "" {
-				got[name] = value
-			}
-		}
+		number, got := int64(binary.LittleEndian.Uint64([]byte(value))), valuesOf(columns, row)
 		if want := typedRow(number, versions[number]); !maps.Equal(got, want) {
 			return nil, fmt.Errorf("row %d is %q, want %q", number, got, want)
 		}
 		numbers = append(numbers, number)
 	}
 	return numbers, nil
+}
+
+// valuesOf returns those of a row that are not null.
+func valuesOf(columns map[string]*parquettest.Column, row int) map[string]string {
+	values := map[string]string{}
+	for name, column := range columns {
+		if value := column.Entries[row].Value; value != "" {
+			values[name] = value
+		}
+	}
+	return values
 }
 
 // typedRow has the values of a record that are not null, in their plain encoding.

@@ -30,7 +30,7 @@ agents:
         filegroups: {app: "%s/${host:name}/app[.]log[.0-9]*"}
         headers: {app: {key: "${host:name}"}}
         batchSize: %d
-        channels: [disk]
+        channels: [disk]%s
     channels:
       disk: {type: file}
     sinks:
@@ -45,6 +45,7 @@ type fleet struct {
 	site        *site
 	hosts       []*host
 	lake        *lake
+	parsed      *parsed // nil if the site begins on the last release, which cannot parse
 	deployments int
 	// newest is the highest version that runNewest has seen.
 	newest int
@@ -68,6 +69,7 @@ func startFleet(s *site) workload {
 	f := &fleet{site: s}
 	s.fleet = f
 	s.cluster.must("acl", "allow", "web", "write", "--topic", "lines")
+	s.cluster.must("acl", "allow", "web", "write", "--topic", "parsed")
 	s.must("deploy to the hosts", f.deploy(nil))
 	f.lake = deployLake(s, "lines", "serializer: text", gzipStream)
 	for _, name := range []string{"web-1", "web-2"} {
@@ -77,7 +79,7 @@ func startFleet(s *site) workload {
 		f.hosts = append(f.hosts, h)
 	}
 	s.writers.every(20*time.Second, f.autoscale)
-	return workload{
+	w := workload{
 		name:    "edge hosts",
 		probes:  []*probe{f.lake.probe()},
 		changes: []change{{"deploy to the hosts", f.deploy}, {"kill a host, and start it", f.killHost}, {"kill the fleet's actors on a host", f.killActors}, f.lake.change()},
@@ -85,13 +87,22 @@ func startFleet(s *site) workload {
 		drain:   func(ctx context.Context) error { return eventually(ctx, f.verify) },
 		verify:  f.verify,
 	}
+	if !s.layout.upgraded {
+		f.parsed = startParsed(s, f.hosts[0])
+		w.changes = append(w.changes, f.parsed.lake.change())
+	}
+	return w
 }
 
 func (f *fleet) deploy(*rand.Rand) error { return f.rollOut("--soak", "2s") }
 
 func (f *fleet) rollOut(flags ...string) error {
 	f.deployments++
-	return deploy(f.site, "web", fmt.Sprintf(edgeTopology, f.site.path("logs"), 10+f.deployments), flags...)
+	var more string
+	if !f.site.layout.upgraded {
+		more = fmt.Sprintf(parsedSource, f.site.path("logs"))
+	}
+	return deploy(f.site, "web", fmt.Sprintf(edgeTopology, f.site.path("logs"), 10+f.deployments, more), flags...)
 }
 
 // runNewest checks that each host runs the newest version, even if the active cluster has lost that.
@@ -181,6 +192,9 @@ func (f *fleet) verify(ctx context.Context) error {
 		err = errors.Join(err,
 			sameSequence("lines of "+h.name+" in the topic", h.numbersIn(topic), want),
 			sameSequence("lines of "+h.name+" in the lake", joinFiles(files), want))
+	}
+	if f.parsed != nil {
+		err = errors.Join(err, f.parsed.verify())
 	}
 	return errors.Join(err, f.lake.checkSize(f.upgraded))
 }

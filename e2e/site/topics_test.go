@@ -53,6 +53,7 @@ var topics = map[string]struct {
 	"archive":    {partitions, forever + " " + tiered},
 	"typed":      {1, forever + " confluent.value.schema.validation=true"},
 	"lines":      {partitions, forever},
+	"parsed":     {1, forever},
 	"elastic":    {partitions, forever},
 	"events":     {1, forever},
 	"trickle":    {1, forever},
