@@ -107,6 +107,7 @@ func (table logTable) land(t *testing.T, dir string, rnd *rand.Rand) []fields {
 	harness.Must(t, os.MkdirAll(filepath.Dir(w.path), 0o700))
 	w.write()
 	start := func() *harness.Node {
+		w.flush(len(w.unwritten)) // half a trace would time out during a slow start
 		n := harness.Start(t, filepath.Join(dir, "stderr"),
 			harness.Command([]string{"env", "HOME=" + dir}, "agent", "-n", table.name, "-f", conf, "--data", filepath.Join(dir, "data"), "--http", "127.0.0.1:0", "--ready-json"))
 		n.MustBeReady()

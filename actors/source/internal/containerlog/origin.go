@@ -68,7 +68,7 @@ func (o *Origin) readConfig(path string) {
 	if err != nil {
 		return
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }()
 	o.config = info
 	var config struct {
 		Name   string
