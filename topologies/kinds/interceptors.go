@@ -28,7 +28,7 @@ var nativeInterceptors = []*Kind{
 		StandIn: StandIn{Keep: "pattern definitions.* columns delimiter header types.* time.field time.format timeZone"},
 		Meaning: "Replaces a line of text with a JSON object of typed fields, and sets the header timestamp to the line's time.",
 		Properties: with(typeOnly,
-			Property{Name: "format", Type: Enum, Values: []string{"nginx", "apache", "nginx-error", "apache-error", "spring", "logfmt", "csv", "regex", "grok"}, Required: true, Meaning: "The kind of line."},
+			Property{Name: "format", Type: Enum, Values: []string{"nginx", "apache", "nginx-error", "apache-error", "spring", "logfmt", "json", "csv", "regex", "grok"}, Required: true, Meaning: "The kind of line."},
 			Property{Name: "pattern", Type: String, Meaning: "The log_format of nginx or the LogFormat of Apache, if it is not a standard one; a regular expression with named groups; or a grok pattern."},
 			Property{Name: "definitions.*", Type: String, Meaning: "The grok pattern with this name."},
 			Property{Name: "columns", Type: String, Meaning: "The names of the CSV columns, as a header line or a list. A line that equals them is dropped."},

@@ -27,6 +27,7 @@ var parseCases = []struct {
 	{"nginx-error", `2024/03/05 10:00:00 [error] 7#8: *9 open() "/a" failed, client: ::1, server: a, request: "GET /a HTTP/1.1"`, []string{"format", "nginx-error"}},
 	{"apache-error", "[Tue Mar 05 10:00:00.123456 2024] [core:error] [pid 7:tid 8] [client ::1:5000] AH00037: denied", []string{"format", "apache-error"}},
 	{"logfmt", `time=2024-03-05T10:00:00.123Z level=info msg="placed \"order\"" id=12345 took=0.25 ok=true`, []string{"format", "logfmt", "types.took", "float"}},
+	{"json", `{"ts":1709632800.25,"level":"info","took":"1","o":{"id":7}}`, []string{"format", "json", "types.took", "float", "types.o.id", "string"}},
 	{"csv", `12345,"Doe, J",2024-03-05 10:00:00,19.99`, []string{"format", "csv", "columns", "id name time total"}},
 }
 

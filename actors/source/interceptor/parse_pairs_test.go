@@ -35,3 +35,12 @@ func TestParseReadsCSV(t *testing.T) {
 		",,,", "the line is empty")
 	checkParsed(t, []string{"format", "csv", "columns", "a b c", "delimiter", "tab", "header", "X\tY y\tZ"}, "X\tY y\tZ", "dropped", "1,5\t\tx", `{"a":"1,5","c":"x"}`)
 }
+
+func TestParseReadsJSONAndKeepsTheLinesBetween(t *testing.T) {
+	checkParsed(t, []string{"format", "json", "types.took", "float", "types.user.id", "string", "timeZone", "UTC"},
+		` {"user.id":12345678901234567890, "took":"2","time":1709632800123,"o":{"ts":1}} `,
+		`{"user.id":"12345678901234567890", "took":2.0,"time":"2024-03-05T10:00:00.123Z","o":{"ts":1}}`,
+		`{"user":{"id":7},"took":null,"ts":"12"}`, `{"user":{"id":"7"},"took":null,"ts":"12"}`,
+		`panic: boom`, "the line is not a JSON object",
+		`[1]`, "the line is not a JSON object")
+}

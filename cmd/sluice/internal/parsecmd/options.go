@@ -20,7 +20,7 @@ const prefix = "interceptors.parse."
 
 // flagProperties are the flags that stand for a property of a taildir source.
 var flagProperties = []struct{ flag, property, usage string }{
-	{"format", prefix + "format", "kind of line: nginx, apache, nginx-error, apache-error, spring, logfmt, csv, regex or grok"},
+	{"format", prefix + "format", "kind of line: nginx, apache, nginx-error, apache-error, spring, logfmt, json, csv, regex or grok"},
 	{"pattern", prefix + "pattern", "log_format, LogFormat, regular expression or grok pattern"},
 	{"time-zone", prefix + "timeZone", "zone of times without an offset (default: the local one)"},
 	{"multiline", kinds.MultilinePreset, "join the stack traces of java, python or go"},

@@ -33,22 +33,11 @@ type pair struct {
 }
 
 func newLogfmt(c *config) format {
-	l := &logfmt{known: map[string]*field{"msg": {}, "message": {}}, auto: field{typ: typeAuto}}
-	for name, setting := range c.types {
-		l.known[name] = &field{name: name, typ: setting.typ}
-	}
-	names := timeNames
-	if c.timeField != "" {
-		names = []string{c.timeField}
-	}
-	for _, name := range names {
+	l := &logfmt{known: c.namedFields(), auto: field{typ: typeAuto}}
+	for _, name := range []string{"msg", "message"} {
 		if l.known[name] == nil {
-			l.known[name] = &field{name: name, typ: typeAuto}
+			l.known[name] = &l.text
 		}
-		l.known[name].isEventTime = name == c.timeField || c.namesTime(name)
-	}
-	for _, f := range l.known {
-		c.setClock(f)
 	}
 	return l
 }

@@ -24,6 +24,7 @@ var formats = map[string]struct {
 	"regex":        {newRegex, "pattern"},
 	"grok":         {newGrok, "pattern definitions."},
 	"logfmt":       {newLogfmt, ""},
+	"json":         {newJSONLines, ""},
 	"csv":          {newCSV, "columns delimiter header"},
 }
 
@@ -53,7 +54,7 @@ func newFormat(s topologies.Settings, env Env) format {
 	name := strings.ToLower(strings.TrimSpace(s.String("format")))
 	entry, ok := formats[name]
 	if !ok {
-		s.Fail("format", "choose nginx, apache, nginx-error, apache-error, spring, logfmt, csv, regex or grok")
+		s.Fail("format", "choose nginx, apache, nginx-error, apache-error, spring, logfmt, json, csv, regex or grok")
 		return nil
 	}
 	for _, prefix := range ownProperties {
@@ -116,6 +117,29 @@ func (c *config) fieldName(property, path string) string {
 		names[i] = step.Name
 	}
 	return strings.Join(names, ".")
+}
+
+// namedFields returns, for a format whose lines name their own fields, those that have a type in
+// the settings or may hold the event's time.
+func (c *config) namedFields() map[string]*field {
+	known := map[string]*field{}
+	for name, setting := range c.types {
+		known[name] = &field{name: name, typ: setting.typ}
+	}
+	names := timeNames
+	if c.timeField != "" {
+		names = []string{c.timeField}
+	}
+	for _, name := range names {
+		if known[name] == nil {
+			known[name] = &field{name: name, typ: typeAuto}
+		}
+		known[name].isEventTime = name == c.timeField || c.namesTime(name)
+	}
+	for _, f := range known {
+		c.setClock(f)
+	}
+	return known
 }
 
 // apply gives the fields of a format's layouts the types and the time that the settings state.
