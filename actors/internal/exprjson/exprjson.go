@@ -29,7 +29,29 @@ func Encode(v any, use Charge) (string, error) {
 	e := json.NewEncoder(&out)
 	e.SetEscapeHTML(false)
 	err := e.Encode(v)
+	if _, ok := errors.AsType[*json.UnsupportedTypeError](err); ok {
+		err = e.Encode(withTextKeys(v))
+	}
 	return strings.TrimSuffix(out.String(), "\n"), err
+}
+
+// withTextKeys copies v for encoding/json, which refuses the maps of fromPairs.
+func withTextKeys(v any) any {
+	switch value := reflect.ValueOf(v); {
+	case value.Kind() == reflect.Map:
+		object := map[string]any{}
+		for key, member := range value.Seq2() {
+			object[fmt.Sprint(key)] = withTextKeys(member.Interface())
+		}
+		return object
+	case value.Kind() == reflect.Slice && value.Type().Elem().Kind() == reflect.Interface:
+		items := make([]any, value.Len())
+		for i := range items {
+			items[i] = withTextKeys(value.Index(i).Interface())
+		}
+		return items
+	}
+	return v
 }
 
 // Measure charges the size of v's encoding before it is made: v may hold one array many times.

@@ -149,3 +149,8 @@ func TestRedactTakesTheQuotedNamesOfFieldPaths(t *testing.T) {
 	one := newOne(t, false, "redact", "fields", `['user.name'] $["@key"]`)
 	check(t, intercept(t, one, bodies(`{"user.name":"a","@key":1,"name":"b"}`)), `|{"user.name":"***","@key":"***","name":"b"}`)
 }
+
+func TestRedactFindsAFieldThatIsPartOfADottedName(t *testing.T) {
+	one := newOne(t, false, "redact", "fields", "user")
+	check(t, intercept(t, one, bodies(`{"user.email":"a","x.user.id":1,"users.n":2}`)), `|{"user.email":"***","x.user.id":"***","users.n":2}`)
+}

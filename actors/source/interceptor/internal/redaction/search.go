@@ -118,12 +118,23 @@ func (l *level) Enter(quoted jsonscan.Span, name []byte, index int) {
 	if len(l.fields) == 0 {
 		return
 	}
+	start := len(l.path) + 1
 	l.path = appendLower(append(l.path, '.'), name)
-	for i := len(l.path) - 1; i >= max(0, len(l.path)-1-l.longest); i-- {
-		if l.path[i] == '.' && l.fields[string(l.path[i+1:])] {
+	for end := start; end <= len(l.path); end++ { // the member "user.email" lies within user
+		if (end == len(l.path) || l.path[end] == '.') && l.endsInField(l.path[:end]) {
 			l.hiding = len(l.open)
+			return
 		}
 	}
+}
+
+func (s *search) endsInField(path []byte) bool {
+	for i := len(path) - 1; i >= max(0, len(path)-1-s.longest); i-- {
+		if path[i] == '.' && s.fields[string(path[i+1:])] {
+			return true
+		}
+	}
+	return false
 }
 
 // Leave implements jsonscan.Visitor.
