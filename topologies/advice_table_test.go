@@ -10,20 +10,24 @@ import (
 	"github.com/sluicehq/sluice/topologies/load"
 )
 
-func TestSeveralWritersOfATableWithoutASchemaAreWarned(t *testing.T) {
+func TestSeveralWritersOfATableWithoutASchemaAreRefusedOrWarned(t *testing.T) {
 	for _, c := range []struct {
 		placement, sink string
-		warned          bool
+		code            string
 	}{
-		{"any", "hdfs.path: 's3a://lake/x'", false},
-		{"any", "hdfs.path: 'file:///x', instances: 2", true},
-		{"any", "hdfs.path: 'file:///x', instances: 2, serializer.schemaFile: a.avsc", false},
-		{"every", "hdfs.path: 's3a://lake/x'", true},
-		{"every", "hdfs.path: 'file:///x'", false},
+		{"any", "hdfs.path: 's3a://lake/x'", ""},
+		{"any", "hdfs.path: 'file:///x', instances: 2", "SL0157"},
+		{"any", "hdfs.path: 'file:///x', instances: 2, serializer.schemaFile: a.avsc", ""},
+		{"every", "hdfs.path: 's3a://lake/x'", "SL0353"},
+		{"every", "hdfs.path: 'file:///x'", ""},
 	} {
 		text := fmt.Sprintf("version: 1\nagents:\n  a:\n    placement: %s\n    channels: {c: {type: file}}\n    sinks: {k: {type: hdfs, channel: c, serializer: parquet, %s}}\n", c.placement, c.sink)
 		_, faults, err := load.Read([]flume.File{{Name: "a.yaml", Data: []byte(text)}}, load.Options{})
-		if warned := slices.ContainsFunc(faults, func(f topologies.Fault) bool { return f.Code == "SL0353" }); err != nil || warned != c.warned {
+		var code string
+		if i := slices.IndexFunc(faults, func(f topologies.Fault) bool { return f.Code == "SL0353" || f.Code == "SL0157" }); i >= 0 {
+			code = faults[i].Code
+		}
+		if err != nil || code != c.code {
 			t.Errorf("%+v: error %v, faults %v", c, err, faults)
 		}
 	}

@@ -241,9 +241,9 @@ to, except those that begin with a dot. A fixed prefix, as in app-%{header}, kee
 every event within the indexes of that prefix.`,
 
 	"SL0353": `
-Several instances of a sink write one Parquet table without a schema.
+Several nodes write one Parquet table without a schema.
 
-A column's type follows the first value that an instance sees. If one sees 1 and
+A column's type follows the first value that a node sees. If one sees 1 and
 another 1.5, their files disagree, and Spark cannot read them together. Send the
 events to a topic that one sink reads, or give the sink a schema.`,
 

@@ -136,6 +136,8 @@ func (a *Agent) Scalable(sink string) error {
 		return fmt.Errorf("sink %s drains a topic channel, which has a single sink", sink)
 	case a.Sinks[i].Kind != nil && a.Sinks[i].Kind.Name == "kafka":
 		return fmt.Errorf("sink %s writes to topics and cannot be scaled: exactly-once delivery needs a single instance", sink)
+	case a.Sinks[i].infersColumns():
+		return fmt.Errorf("sink %s writes Parquet without a schema, and its instances could choose different types for a column: set serializer.schemaFile, or keep one instance", sink)
 	}
 	return nil
 }

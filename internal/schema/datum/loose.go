@@ -3,6 +3,7 @@ package datum
 import (
 	"bytes"
 	"time"
+	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/internal/eventtime"
 	"github.com/sluicehq/sluice/internal/jsonscan"
@@ -61,12 +62,25 @@ func (e *Encoder) looseScalar(dst []byte, t *Type, value []byte) ([]byte, error)
 	case t.Kind == Null, value[0] == '{', value[0] == '[':
 	case t.Kind == String && !isText:
 		return AppendBytes(dst, value), nil
+	case t.Kind == String && hasLoneSurrogate(value): // half an emoji, which UTF-8 cannot hold
+		e.Unmapped.Add(value)
 	case t.Clock != nil && !isText: // its unit is unknown
 		return dst, mismatch(t, value)
 	case t.Kind != String && t.Clock == nil:
 		value = unquoteLiteral(value)
 	}
 	return e.scalar(dst, t, value)
+}
+
+func hasLoneSurrogate(text []byte) bool {
+	for at := bytes.IndexByte(text, '\\'); at >= 0; at = bytes.IndexByte(text, '\\') {
+		r, size := jsonscan.Escape(text[at:])
+		if r == utf8.RuneError && text[at+2]|0x20 == 'd' {
+			return true
+		}
+		text = text[at+size:]
+	}
+	return false
 }
 
 // placeLoosely puts the value of field i into members. It keeps the value of a repeated member that it replaces.

@@ -2,6 +2,7 @@ package file
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
@@ -76,7 +77,7 @@ func (h *hdfs) timeOfBody(s *record.Slab, i int) (time.Time, bool) {
 	}
 	if !ok {
 		if h.env.Counters.TimestampMissing.Add(1); !h.warnedOfIt {
-			h.env.Log.Warn("events have no time in their timeField; using their timestamps for the path's escapes", "field", h.timeField)
+			h.env.Log.Warn("events have no time in their timeField; using their timestamps for the path's escapes", "field", strings.TrimPrefix(h.timeField, "body."))
 		}
 		h.warnedOfIt = true
 	}

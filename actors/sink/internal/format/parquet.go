@@ -3,6 +3,7 @@ package format
 import (
 	"errors"
 	"io"
+	"log/slog"
 	"strconv"
 	"strings"
 
@@ -31,6 +32,7 @@ func IsParquet(typ string) bool {
 type Parquet struct {
 	schemas  *schema.Decoder
 	counters *api.Counters // may be nil
+	log      *slog.Logger  // of an hdfs sink
 
 	input, unknown, tombstones, unwrap, lake string
 	jsonTimes                                bool
@@ -40,6 +42,8 @@ type Parquet struct {
 	fixed   *fixedSchema // nil unless the schema is in the settings
 	tables  *tables      // with fixed, only to learn which release began the lake
 	folders []string     // of the lake's partitions, until their columns are renamed or warned of
+
+	toldOfLayout bool
 
 	layouts map[*table.Columns]*layout
 	row     parquetRow // the last that was loaded
@@ -63,6 +67,7 @@ func NewParquet(settings topologies.Settings) (*Parquet, error) {
 		return ""
 	}
 	p := &Parquet{
+		log:   slog.New(slog.DiscardHandler),
 		input: choice("input"), unknown: choice("unknownFields"), tombstones: choice("tombstones"), compression: choice("compression"),
 		unwrap: choice("unwrap"), lake: choice("lake"), jsonTimes: settings.Bool("jsonTimes"),
 		rowGroupBytes: strconv.Itoa(settings.Int("rowGroupBytes")), columns: readRecordColumns(settings), layouts: map[*table.Columns]*layout{},

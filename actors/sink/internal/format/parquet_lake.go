@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -44,6 +45,7 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 		return nil
 	}
 	o, folders := readLake(pattern)
+	p.log = cmp.Or(env.Log, p.log)
 	if p.tombstones == "row" {
 		o.Path = []string{"value"}
 	} else {
@@ -70,20 +72,22 @@ func (p *Parquet) OpenLake(env api.Env, pattern string) (err error) {
 	if p.input == plainInput {
 		t.plain = newPlainJSON(pattern, t.unwrap)
 		o.Lake, o.Plain, o.ByTopic = o.Lake+"+json", true, true
+		o.OnFractions = func(member string) {
+			p.log.Warn("a member that was a whole number has a fraction; its fractions go into a second column, NAME_2, so query both", "member", member)
+		}
 	}
 	o.RejectUnknown, o.IgnoreUnknown = p.unknown == "reject", p.unknown == "ignore"
 	if p.lake != "auto" {
 		o.Inherited, o.Strict = new(p.lake == "existing"), new(p.lake == "strict")
 	}
-	o.OldSink = isFromEarlierRelease(env)
 	o.Memory, o.OnDrop = env.Schemas.Pool(), func() { clear(p.layouts) }
 	p.tables = t
 	t.Set, err = table.NewSet(o, env.State)
 	return err
 }
 
-// isFromEarlierRelease reports whether the sink's store knows it from a release up to da169a4f.
-// Those had neither nested paths nor strict files.
+// isFromEarlierRelease reports whether the store knows the sink, or one whose work it may continue,
+// from a release up to da169a4f. Those had neither nested paths nor strict files.
 func isFromEarlierRelease(env api.Env) bool { return env.FlatPaths }
 
 // CloseLake follows an OpenLake that has succeeded. It works on nil.
@@ -119,10 +123,18 @@ func (p *Parquet) BeginBatch(ctx context.Context, batch []record.View) error {
 // isStrict reports whether the files suit Spark and Iceberg.
 func (p *Parquet) isStrict() bool { return p.lake == "strict" || p.tables != nil && p.tables.Strict() }
 
+// tellOfLayout says once that the sink has decided against strict files.
+func (p *Parquet) tellOfLayout() {
+	if !p.toldOfLayout && p.lake == "auto" && !p.isStrict() {
+		p.log.Info("keeping the Parquet layout of an earlier release, which Iceberg's add_files reads as nulls; for a new lake, set serializer.lake = strict")
+	}
+	p.toldOfLayout = true
+}
+
 // warnOfFolders says once that a file has a column which readers also make of a folder.
 func (p *Parquet) warnOfFolders(l *layout) {
 	if i := slices.IndexFunc(p.folders, l.schema.Has); i >= 0 && p.tables != nil && p.lake == "auto" {
-		p.tables.env.Log.Warn("a column has the name of a folder, which pyarrow refuses; rename the folder, or set serializer.lake = strict in a new sink and directory", "column", p.folders[i])
+		p.log.Warn("a column has the name of a folder, which pyarrow refuses; rename the folder, or set serializer.lake = strict in a new sink and directory", "column", p.folders[i])
 		p.folders = nil
 	}
 }

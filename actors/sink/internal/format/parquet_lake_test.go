@@ -58,7 +58,7 @@ func TestOnlyALakeThatIsKnownToBeNewIsStrict(t *testing.T) {
 		"the same after a restart":          {api.Env{Checkpoints: topicChannel{delivered: true}, State: api.State{"tables": []byte("strict")}}, "auto", true},
 		"one that has delivered":            {api.Env{Checkpoints: topicChannel{delivered: true}}, "auto", false},
 		"one that a release has begun":      {api.Env{Checkpoints: topicChannel{}, State: api.State{"tables": []byte("new")}}, "auto", false},
-		"a new one for an older sink":       {api.Env{Checkpoints: topicChannel{}, FlatPaths: true}, "auto", false},
+		"a new one in an older agent":       {api.Env{Checkpoints: topicChannel{}, FlatPaths: true}, "auto", true},
 		"the setting of that release":       {api.Env{Checkpoints: topicChannel{}}, "new", false},
 		"a new sink behind another channel": {api.Env{}, "auto", true},
 		"an older one":                      {api.Env{FlatPaths: true}, "auto", false},
@@ -119,4 +119,11 @@ func TestAnAddedColumnYieldsToAMemberThatHasItsName(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustHaveColumns(t, landed(t, begunParquet(t, env, map[string]string{"headerColumns": "key"}), slab), map[string]string{"_key": "own", "_key_2": "k"})
+}
+
+func TestPlainJSONMayBeginWithoutAColumn(t *testing.T) {
+	for _, settings := range []map[string]string{{}, {"tombstones": "row", "recordColumns": "key"}} {
+		file := landed(t, begunParquet(t, api.Env{}, settings), slabOfRecords(t, []byte(`{"a":null}`), []byte(`7`)))
+		mustHaveColumns(t, file, map[string]string{"_unknown": `|{"value":7}`})
+	}
 }

@@ -77,12 +77,14 @@ func (p *Parquet) withColumns(body string, added []recordColumn) (string, error)
 	add := func(name, typ string) {
 		row.Fields = append(row.Fields, map[string]json.RawMessage{"name": fmt.Appendf(nil, "%q", name), "type": fmt.Appendf(nil, `["null",%s]`, typ)})
 	}
-	if p.tombstones != "row" {
+	switch {
+	case body == "":
+	case p.tombstones == "row":
+		add("value", body)
+	default:
 		if err := json.Unmarshal([]byte(body), &row); err != nil {
 			return "", err
 		}
-	} else if body != "" {
-		add("value", body)
 	}
 	for _, c := range added {
 		name := "_" + c.name

@@ -127,6 +127,7 @@ func (f *parquetRows) Begin(dst []byte) []byte {
 }
 
 func (f *parquetRows) begin(dst []byte, l *layout) []byte {
+	f.of.tellOfLayout()
 	f.of.warnOfFolders(l)
 	f.layout, f.metadata = l, l.metadata
 	return f.rowFile.Begin(dst)

@@ -58,6 +58,9 @@ func (t *tables) loadPlain(r *parquetRow, dst []byte, s *record.Slab, i int) err
 		return err
 	}
 	r.Row, err = t.PlainRow(dst, b.Record, t.plain.records)
+	if err == nil && r.Columns.Avro == "" {
+		r.Data = r.Data[:0] // nor is there a column "value"
+	}
 	r.event, r.unknown = b.event, r.Unmapped.Len()
 	return err
 }

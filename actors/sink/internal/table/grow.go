@@ -10,9 +10,10 @@ import (
 
 // Limits of a table of plain JSON, beside those of datum.GetsColumns. Further members are unmapped.
 const (
-	// maxBelowMember fields and items leave room for others beside an object whose keys are ids.
-	maxBelowMember = 250
-	maxMemberBytes = 128 // of a name
+	// These two leave room for other members beside an object whose keys are ids.
+	maxNestedFields = 150 // of an object within the record
+	maxBelowMember  = 600 // fields and items, at and below a top-level member
+	maxMemberBytes  = 128 // of a name
 )
 
 // grower adds columns for the members of plain JSON. A member's first value gives its type, and
@@ -20,7 +21,8 @@ const (
 type grower struct {
 	table   *table
 	changed bool
-	below   int // the fields and items of the current top-level member
+	split   []string // the members that have got a second column
+	below   int      // the fields and items of the current top-level member
 }
 
 func (g *grower) add(value []byte) {
@@ -44,9 +46,17 @@ func (g *grower) members(record *column, object []byte, depth int) {
 			g.column(c, value, depth+1)
 			continue
 		}
-		if c = g.newColumn(value, depth+1, record.hasField(name)); c != nil {
-			c.Field, c.wantedName = name, columnname.Of(name)
-			record.Fields = append(record.Fields, c)
+		if depth > 0 && len(record.Fields) >= maxNestedFields {
+			continue
+		}
+		isSecond := record.hasField(name)
+		if c = g.newColumn(value, depth+1, isSecond); c == nil {
+			continue
+		}
+		c.Field, c.wantedName = name, columnname.Of(name)
+		record.Fields = append(record.Fields, c)
+		if isSecond {
+			g.split = append(g.split, name)
 		}
 	}
 }

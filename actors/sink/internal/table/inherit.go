@@ -12,10 +12,10 @@ import (
 // is inherited: its tables begin with the columns of its last files.
 
 const (
-	// originKey in a sink's state is strictLake, newLake, or inheritedFrom and that lake's Options.Lake.
+	// originKey in a sink's state is strictLake, or inheritedFrom and that lake's Options.Lake.
+	// Release da169a4f wrote "new", which is neither.
 	originKey     = "tables"
 	strictLake    = "strict"
-	newLake       = "new" // the layout of release da169a4f
 	inheritedFrom = "inherited "
 )
 
@@ -52,8 +52,6 @@ func (s *Set) Begin(inherited bool, recent Recent) {
 	origin := strictLake
 	if inherited {
 		origin = inheritedFrom + s.options.Lake
-	} else if s.options.OldSink {
-		origin = newLake
 	}
 	s.store(originKey, []byte(origin))
 	s.options.strict = s.Strict()

@@ -35,6 +35,11 @@ func (s *Set) PlainRow(dst []byte, r Record, batch iter.Seq[Record]) (Row, error
 	if err := s.commit(p.columns.Table, p.table); err != nil {
 		return row, err
 	}
+	for _, member := range g.split {
+		if s.options.OnFractions != nil {
+			s.options.OnFractions(member)
+		}
+	}
 	_, row, err = s.plainRow(dst, r)
 	return row, err
 }

@@ -56,6 +56,8 @@ func TestPlainJSONGainsColumns(t *testing.T) {
 		"text takes every scalar": {
 			{`{"s":"x"}`, `{"s":"x"}`},
 			{`{"s":1.50}`, `{"s":"1.50"}`},
+			{`{"s":"\ud83d\ude00 \\ud83d"}`, `{"s":"😀 \\ud83d"}`},
+			{`{"s":"cut \ud83d"}`, `{"s":"cut �"} {"s":"cut \ud83d"}`},
 			{`{"s":null}`, `{"s":null}`},
 			{`{"s":{"a":[1]}}`, `{"s":null} {"s":{"a":[1]}}`},
 		},
@@ -106,14 +108,18 @@ func TestIDsAsKeysLeaveRoomForOtherMembers(t *testing.T) {
 	ids := func(from int) string {
 		var members []string
 		for i := range 1000 {
-			members = append(members, fmt.Sprintf(`"u%d":{"n":1}`, from+i))
+			members = append(members, fmt.Sprintf(`"u%d":{"a":1,"b":1,"c":1,"d":1}`, from+i))
 		}
 		return "{" + strings.Join(members, ",") + "}"
 	}
 	first := s.landPlain(plainRecord("", `{"users":`+ids(0)+`}`))
 	again := s.landPlain(plainRecord("", `{"users":`+ids(1000)+`}`))
-	if first.Columns.Avro != again.Columns.Avro || again.Unmapped.Len() != 1000 || strings.Count(first.Columns.Avro, `"long"`) != (maxBelowMember-1)/2 {
-		t.Errorf("%d ids have columns, and %d of the next 1000 are unmapped", strings.Count(first.Columns.Avro, `"long"`), again.Unmapped.Len())
+	if first.Columns.Avro != again.Columns.Avro || again.Unmapped.Len() != 1000 || strings.Count(first.Columns.Avro, `"null"`) != maxBelowMember {
+		t.Errorf("the table has %d fields, and %d of the next 1000 ids are unmapped", strings.Count(first.Columns.Avro, `"null"`), again.Unmapped.Len())
+	}
+	counts := strings.ReplaceAll(ids(0), `{"a":1,"b":1,"c":1,"d":1}`, "1")
+	if row := s.landPlain(plainRecord("", `{"counts":`+counts+`}`)); row.Unmapped.Len() != 1000-maxNestedFields {
+		t.Errorf("%d of 1000 counts are unmapped", row.Unmapped.Len())
 	}
 	if row := s.landPlain(plainRecord("", `{"status":200}`)); row.Unmapped.Len() > 0 {
 		t.Error("a later member has no column")
@@ -162,4 +168,17 @@ func FuzzAnyTwoJSONValuesShareATable(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestASecondColumnIsAnnouncedOnce(t *testing.T) {
+	var told []string
+	options := plainOptions
+	options.OnFractions = func(member string) { told = append(told, member) }
+	s := newSink(t, options)
+	for _, text := range []string{`{"ms":1}`, `{"ms":1.5}`, `{"ms":2.5,"more":0.5}`} {
+		s.landPlain(plainRecord("", text))
+	}
+	if !slices.Equal(told, []string{"ms"}) {
+		t.Errorf("told of %q, want ms", told)
+	}
 }

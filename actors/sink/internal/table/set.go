@@ -20,13 +20,13 @@ type Options struct {
 	Lake string
 	// Inherited, if set, overrides what Begin was told.
 	Inherited *bool
-	// OldSink says that an earlier release has run the sink, perhaps behind another channel.
-	OldSink bool
 	// Strict, if set, overrides whether the tables suit Spark and Iceberg, as those of a new lake do.
 	Strict *bool
 	strict bool // once that is known
 	// Plain is for JSON without a schema. It needs ByTopic and Strict.
 	Plain bool
+	// OnFractions, if set, is told of a member that gets a second column.
+	OnFractions func(member string)
 	// ByTopic and ByType say that there is a table for each topic, and for each record type.
 	ByTopic, ByType bool
 	// Path leads to a table's columns within a file, and Reserved are the names beside them.

@@ -44,7 +44,7 @@ type table struct {
 type Columns struct {
 	// Table is the same for all versions.
 	Table string
-	// Avro is the schema of the rows.
+	// Avro is the schema of the rows. It is empty while plain JSON has given no column.
 	Avro string
 	// Unmapped says that files need a column for Row.Unmapped.
 	Unmapped bool
@@ -71,8 +71,11 @@ func (t *table) encode(name string, strict bool) ([]byte, error) {
 	if max(len(stored), len(avro)) > maxStoredBytes {
 		return nil, fmt.Errorf("with this schema, that of the table would be larger than %d KiB", maxStoredBytes>>10)
 	}
+	if len(t.Root.Fields) == 0 {
+		avro = nil
+	}
 	if now := (Columns{name, string(avro), t.Unmapped}); t.columns == nil || *t.columns != now {
-		if _, err := parquet.ParseSchema(now.Avro); err != nil && len(t.Root.Fields) > 0 { // plain JSON may begin without any
+		if _, err := parquet.ParseSchema(now.Avro); err != nil && avro != nil {
 			return nil, err
 		}
 		t.columns = &now
