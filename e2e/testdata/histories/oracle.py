@@ -209,11 +209,15 @@ def check_records(cells):
     return used
 
 
+def alternatives(t):
+    return t.branches() if t.kind == "union" else [t]
+
+
 def has_left_longs(f):
     """Says whether a field that has been a long is floating point in this version."""
-    branches = f.type.branches() if f.type else []
+    branches = alternatives(f.type) if f.type else []
     while len(branches) == 1 and branches[0].kind in ("list", "map"):
-        branches = branches[0].parts[0].branches()
+        branches = alternatives(branches[0].parts[0])
     kinds = {t.kind for t in branches}
     return "int64" in f.identity.columns and "real" in kinds and "integer" not in kinds
 
