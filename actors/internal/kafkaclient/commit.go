@@ -123,6 +123,15 @@ func (m *committer) rejoin(partition Partition, offset, checkpoint int64, mayHav
 	return change
 }
 
+// override has a restart follow the group, until the next commit.
+func (m *committer) override(partition Partition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.get(partition)
+	c.Overridden = true
+	m.set(partition, c)
+}
+
 // elsewhere reports whether the last commit of a partition went to another cluster.
 func (m *committer) elsewhere(partition Partition) bool {
 	m.mu.Lock()

@@ -61,10 +61,15 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 			group := Position{
 				TopicID: cluster.topics[topic].id, Offset: max(committed.Offset, none), Epoch: committed.Epoch, Incarnation: h.Incarnation(index), Copy: h.Copy.Created,
 			}
-			if start, ok := c.resumePartition(Partition{topic, index}, group, cluster.topics[topic], mayHaveExpired, moves); ok {
-				partitions[index] = start
-			} else {
+			partition := Partition{topic, index}
+			arrives := c.commits.elsewhere(partition) && c.progress(partition).next.Offset != none
+			start, ok := c.resumePartition(partition, group, cluster.topics[topic], mayHaveExpired, moves)
+			if !ok {
 				delete(partitions, index)
+				continue
+			}
+			if partitions[index] = start; arrives && len(h.Copy.Earlier) > 0 {
+				c.storeCopy(partition)
 			}
 		}
 	}

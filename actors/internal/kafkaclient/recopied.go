@@ -167,6 +167,12 @@ func (c *Consumer) resumeInCopy(partition Partition, to relocated, group Positio
 	c.jump(partition, group.with(to.at))
 }
 
+// storeCopy replaces a checkpoint from another cluster, which a restart would take for one of an earlier copy. c.mu is held.
+func (c *Consumer) storeCopy(partition Partition) {
+	c.commits.override(partition)
+	c.jump(partition, c.progress(partition).next)
+}
+
 // noteCopy has the client replaced if it fetches from another copy than its position lies in. c.mu is held.
 func (c *Consumer) noteCopy(p *progress, now topiccopy.Copy) {
 	if p.next.Copy = cmp.Or(p.next.Copy, now.Created); now.Replaces(p.next.Copy) {
