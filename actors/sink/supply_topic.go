@@ -79,6 +79,9 @@ func rewindLost(session *topicreader.Session, at topicreader.Position) (State, t
 	}
 	planned, to := rewrite.RewindCopied(state, session.Origin(), at, session.Floor)
 	if planned == nil {
+		if rewrite.Outdated(state, session.Origin(), at) {
+			session.NoteRepeats("a link has copied the topic again while the records of a lost upload were written again, so records can repeat")
+		}
 		planned, to, err = rewrite.Rewind(state, session.Origin(), at)
 	} else {
 		session.NoteRepeats("an upload with records of an earlier copy of the topic was lost; reading resumes before them, so records can repeat")

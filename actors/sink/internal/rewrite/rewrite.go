@@ -94,6 +94,23 @@ func (p *Plan) Wants(origin string, place record.Offset, inBucket func(*Span) bo
 	})
 }
 
+// pending reports whether records before Until have yet to be read from at on.
+func (p *Plan) pending(at topicreader.Position) bool {
+	for partition, until := range p.Until {
+		if at[partition] < until {
+			return true
+		}
+	}
+	return false
+}
+
+// Outdated reports whether state has an unfinished plan for an earlier copy of a topic. Rewind
+// drops it, so the published records that it would have skipped repeat.
+func Outdated(state map[string][]byte, origin string, at topicreader.Position) bool {
+	plan, _ := Load(state) // Rewind reports that
+	return plan != nil && plan.Origin != origin && topicreader.SameSlots(plan.Origin, origin) && plan.pending(at)
+}
+
 // MarkLost adds the span of a lost file to changes of a sink's state.
 func MarkLost(changes map[string][]byte, id string, span *Span) {
 	changes[lostPrefix+id] = encode(span)
@@ -125,10 +142,7 @@ func Rewind(state map[string][]byte, origin string, at topicreader.Position) (ch
 		plan = old
 	}
 	changes, to = map[string][]byte{}, topicreader.Position{}
-	pending := false
-	for partition, until := range plan.Until {
-		pending = pending || at[partition] < until
-	}
+	pending := plan.pending(at)
 	plan.Spans = slices.DeleteFunc(plan.Spans, func(s *Span) bool { return !s.dropBefore(at) })
 	for key, value := range state {
 		if !IsLost(key) {

@@ -65,3 +65,16 @@ func TestALostFileOfAnEarlierCopyIsReadAgainFromTheSharedOffsets(t *testing.T) {
 		t.Errorf("it moves to %v and changes %q; want offset 10, and neither a span nor a plan", to, changes)
 	}
 }
+
+func TestOnlyAnUnfinishedPlanOfAnEarlierCopyIsOutdated(t *testing.T) {
+	state := map[string][]byte{planKey: encode(Plan{Origin: "o", Until: topicreader.Position{0: 8}})}
+	for _, c := range []struct {
+		origin string
+		at     int64
+		want   bool
+	}{{"o@1", 5, true}, {"o@1", 8, false}, {"o", 5, false}, {"a recreated topic", 5, false}} {
+		if got := Outdated(state, c.origin, topicreader.Position{0: c.at}); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
