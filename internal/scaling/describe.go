@@ -28,8 +28,8 @@ func Describe(ctx context.Context, client kmsg.Requestor, topics []string) (map[
 		return nil, fmt.Errorf("describe the scaling of topic %s: %w", topics[0], err)
 	}
 	for _, r := range response.Resources {
-		if kerr.IsRetriable(kerr.ErrorForCode(r.ErrorCode)) { // as for a topic that is new to the broker
-			histories[r.ResourceName] = History{Partitions: 1}
+		if kerr.IsRetriable(kerr.ErrorForCode(r.ErrorCode)) {
+			histories[r.ResourceName] = History{Partitions: 1, Unknown: true}
 		}
 		for _, c := range r.Configs {
 			if c.Name != Config || c.Value == nil {
@@ -43,6 +43,11 @@ func Describe(ctx context.Context, client kmsg.Requestor, topics []string) (map[
 		}
 	}
 	return histories, nil
+}
+
+// UnknownError is for a reader that cannot go on while a topic's History is Unknown.
+func UnknownError(topic string) error {
+	return fmt.Errorf("a broker does not know topic %s yet, so the position in it cannot be checked", topic)
 }
 
 // lacks reports whether the broker says that it has no such request.

@@ -20,6 +20,8 @@ type History struct {
 	Growths    []Growth `json:"growths,omitempty"` // oldest first
 	// Copy is set for a topic that a link has made, ordered or not.
 	Copy topiccopy.Copy `json:"copy,omitzero"`
+	// Unknown says that the broker could not tell yet, as for a topic that was just created, or copied again.
+	Unknown bool `json:"-"`
 }
 
 // Growth added the partitions from len(Seals) to before To.

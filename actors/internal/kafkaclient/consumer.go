@@ -257,10 +257,13 @@ func (c *Consumer) collect(fetches kgo.Fetches) []Batch {
 	defer c.mu.Unlock()
 	var batches []Batch
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
-		if c.cfg.OnGap != nil && len(f.Records) > 0 {
+		if len(f.Records) == 0 || c.progress(Partition{f.Topic, f.Partition}).outdated {
+			return
+		}
+		if c.cfg.OnGap != nil {
 			f.Records = c.dropMarkers(Partition{f.Topic, f.Partition}, f.Records)
 		}
-		if len(f.Records) == 0 || c.progress(Partition{f.Topic, f.Partition}).outdated {
+		if len(f.Records) == 0 {
 			return
 		}
 		partition, first, last := Partition{f.Topic, f.Partition}, f.Records[0], f.Records[len(f.Records)-1]

@@ -39,7 +39,7 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 	cluster, err := c.monitor.describe(ctx, slices.Collect(maps.Keys(offsets)))
 	var histories map[string]scaling.History
 	if err == nil {
-		histories, err = c.describeHistories(ctx, cluster.topics)
+		histories, err = c.describeAssigned(ctx, cluster.topics)
 	}
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -48,7 +48,10 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 		return nil, err
 	}
 	absence := c.commits.enter(cluster.id)
-	moves := c.awaitCopies(ctx, offsets, cluster, histories)
+	moves, err := c.awaitCopies(ctx, offsets, cluster, histories)
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
 	mayHaveExpired := c.lacksOffset(offsets) && absence >= c.monitor.offsetRetention(ctx, cluster.brokers)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()

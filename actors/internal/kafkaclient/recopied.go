@@ -41,24 +41,43 @@ func relocate(at Position, partition int32, now topiccopy.Copy, live bool) (relo
 	return relocated{at.at(start.Offset, none), start.Repeats || start.SkipTo > 0}, true
 }
 
+// describeAssigned returns the histories of newly assigned topics. It fails while one is unknown that has a position.
+func (c *Consumer) describeAssigned(ctx context.Context, topics map[string]topicInfo) (map[string]scaling.History, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	// A checkpoint of an earlier release does not say whether it is of a copy.
+	histories, err := scaling.Describe(ctx, c.monitor.client, replaceable(topics, c.readsCopy.Load() || len(c.cfg.Checkpoints) > 0))
+	for _, h := range histories {
+		c.readsCopy.CompareAndSwap(false, h.Copy.Created != 0)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for partition, p := range c.partitions {
+		if histories[partition.Topic].Unknown && p.next.Offset != none {
+			return nil, scaling.UnknownError(partition.Topic)
+		}
+	}
+	return histories, err
+}
+
 // awaitCopies returns the assigned partitions whose positions are of an earlier copy, once the present
 // one has reached them. Before that, a fetch would be out of range.
-func (c *Consumer) awaitCopies(ctx context.Context, assigned map[string]map[int32]kgo.Offset, cluster clusterInfo, histories map[string]scaling.History) map[Partition]relocated {
+func (c *Consumer) awaitCopies(ctx context.Context, assigned map[string]map[int32]kgo.Offset, cluster clusterInfo, histories map[string]scaling.History) (map[Partition]relocated, error) {
 	defer c.health.clear(wholeCopy)
 	for {
 		moves := c.relocations(assigned, cluster, histories)
 		if len(moves) == 0 {
-			return nil
+			return moves, nil
 		}
 		err := c.checkCopied(ctx, moves, histories)
 		if err == nil {
-			return moves
+			return moves, nil
 		}
 		if c.health.failForGood(wholeCopy, err); !backoff.Sleep(ctx, probeEveryFailing) {
-			return nil
+			return nil, ctx.Err()
 		}
-		if now, err := c.describeHistories(ctx, cluster.topics); err == nil { // else the last ones hold
-			histories = now
+		if histories, err = c.describeAssigned(ctx, cluster.topics); err != nil {
+			return nil, err
 		}
 	}
 }
@@ -176,7 +195,32 @@ func (c *Consumer) storeCopy(partition Partition) {
 // noteCopy has the client replaced if it fetches from another copy than its position lies in. c.mu is held.
 func (c *Consumer) noteCopy(p *progress, now topiccopy.Copy) {
 	if p.next.Copy = cmp.Or(p.next.Copy, now.Created); now.Replaces(p.next.Copy) {
-		p.outdated, p.recopied, c.subscription.stale = true, true, true
-		c.interrupt()
+		c.leaveCopy(p)
+	}
+}
+
+// leaveCopy discards what the client fetches of a partition, and has resume look at its position. c.mu is held.
+func (c *Consumer) leaveCopy(p *progress) {
+	p.outdated, p.recopied, c.subscription.stale = true, true, true
+	c.interrupt()
+}
+
+// dropUnchecked discards what a poll has of a link's copy whose check has failed: it may lie past unread records.
+// A topic that the poll has nothing of may be deleted, and must not hold up the others.
+func (c *Consumer) dropUnchecked(fetches kgo.Fetches, unchecked func(topic string) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	doubtful := func(topic string, p *progress) bool {
+		return p != nil && p.owned && p.next.Copy != 0 && unchecked(topic)
+	}
+	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
+		if p := c.partitions[Partition{f.Topic, f.Partition}]; doubtful(f.Topic, p) && (len(f.Records) > 0 || f.Err != nil) {
+			c.leaveCopy(p)
+		}
+	})
+	for partition, p := range c.partitions {
+		if doubtful(partition.Topic, p) {
+			c.fetchHook.fetched.Store(true) // the next poll may have records of the same fetch
+		}
 	}
 }

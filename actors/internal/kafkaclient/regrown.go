@@ -22,28 +22,32 @@ func (h *fetchHook) OnFetchBatchRead(kgo.BrokerMetadata, string, int32, kgo.Fetc
 	h.fetched.Store(true)
 }
 
-// describeHistories leaves out topics with one partition, which is never removed, unless a link may replace them.
-func (c *Consumer) describeHistories(ctx context.Context, topics map[string]topicInfo) (map[string]scaling.History, error) {
-	var names []string
+// replaceable leaves out topics with one partition, which is never removed, unless they may be a link's copies.
+func replaceable(topics map[string]topicInfo, copies bool) (names []string) {
 	for name, t := range topics {
-		if len(t.leaders) > 1 || c.readsCopy.Load() {
+		if len(t.leaders) > 1 || copies {
 			names = append(names, name)
 		}
 	}
+	return names
+}
+
+func (c *Consumer) describeHistories(ctx context.Context, topics map[string]topicInfo) (map[string]scaling.History, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	return scaling.Describe(ctx, c.monitor.client, names)
+	return scaling.Describe(ctx, c.monitor.client, replaceable(topics, c.readsCopy.Load()))
 }
 
 // checkRegrown runs between a poll and the use of its result. After a failure the probe's check
-// follows, which may repeat records.
+// follows, which may repeat records; but see dropUnchecked.
 func (c *Consumer) checkRegrown(ctx context.Context, fetches kgo.Fetches) {
 	c.mu.Lock()
 	ordered, topics := c.order.found, c.subscription.topics
 	c.mu.Unlock()
 	if (ordered || c.readsCopy.Load()) && (c.fetchHook.fetched.Swap(false) || fetches.Err() != nil) {
-		histories, _ := c.describeHistories(ctx, topics)
+		histories, err := c.describeHistories(ctx, topics)
 		c.rewindRegrown(histories)
+		c.dropUnchecked(fetches, func(topic string) bool { return err != nil || histories[topic].Unknown })
 	}
 }
 

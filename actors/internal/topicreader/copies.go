@@ -68,6 +68,11 @@ func (s *Session) followCopies(ctx context.Context, topics kadm.TopicDetails) (c
 	s.mu.Unlock()
 	for _, name := range names {
 		t, now := topics[name], histories[name].Copy
+		if histories[name].Unknown && len(positionKeys(values, t.ID)) > 0 {
+			moves.waiting = scaling.UnknownError(name)
+			delete(topics, name)
+			continue
+		}
 		if !now.Replaces(offsetIn(values, copyKey(t.ID))) {
 			continue
 		}
@@ -86,21 +91,28 @@ func (s *Session) followCopies(ctx context.Context, topics kadm.TopicDetails) (c
 	return moves, nil
 }
 
-// relocations returns the positions that a topic has in values, as far as they need to be looked at.
-func relocations(values map[string][]byte, topic kadm.TopicID, now topiccopy.Copy) map[int32]relocation {
-	all, prefix := map[int32]relocation{}, path.Dir(source{id: topic}.offsetKey())+"/"
+// positionKeys returns the keys of a topic's positions other than 0, by partition.
+func positionKeys(values map[string][]byte, topic kadm.TopicID) map[int32]string {
+	keys, prefix := map[int32]string{}, path.Dir(source{id: topic}.offsetKey())+"/"
 	for key := range values {
 		text, ours := strings.CutPrefix(key, prefix)
-		partition, err := strconv.ParseInt(text, 10, 32)
-		if !ours || err != nil || offsetIn(values, key) == 0 {
-			continue
+		if partition, err := strconv.ParseInt(text, 10, 32); ours && err == nil && offsetIn(values, key) != 0 {
+			keys[int32(partition)] = key
 		}
+	}
+	return keys
+}
+
+// relocations returns the positions that a topic has in values, as far as they need to be looked at.
+func relocations(values map[string][]byte, topic kadm.TopicID, now topiccopy.Copy) map[int32]relocation {
+	all := map[int32]relocation{}
+	for partition, key := range positionKeys(values, topic) {
 		r, created := relocation{position: offsetIn(values, key), last: lastIn(values, key)}, offsetIn(values, copyKey(topic))
 		if created == 0 && r.last.Run == 0 {
 			created = now.First()
 		}
-		if r.shift, r.promoted = now.ShiftOf(created, int32(partition)); now.Replaces(created) {
-			all[int32(partition)] = r
+		if r.shift, r.promoted = now.ShiftOf(created, partition); now.Replaces(created) {
+			all[partition] = r
 		}
 	}
 	return all

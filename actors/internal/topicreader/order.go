@@ -1,6 +1,7 @@
 package topicreader
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -95,8 +96,7 @@ func regrownError(topic string) error {
 
 // checkRegrown ends the Session if a partition that it fetches was removed and added again, or copied
 // again by a link, which the client does not notice. The next Session moves the position.
-func (s *Session) checkRegrown(ctx context.Context, topics []string) error {
-	histories, err := scaling.Describe(ctx, s.client, topics)
+func (s *Session) checkRegrown(histories map[string]scaling.History) {
 	for slot, from := range s.slots.Load().sources {
 		h := histories[from.topic]
 		if h.Ordered {
@@ -111,17 +111,27 @@ func (s *Session) checkRegrown(ctx context.Context, topics []string) error {
 			}
 		})
 	}
-	return err
 }
 
-// checkPolled is checkRegrown before fetched records are delivered. After a failure the watcher's
-// check follows, which may repeat them.
+// checkPolled is checkRegrown before fetched records are delivered. Without an answer it ends the Session
+// if they are of a link's copy, as they may lie past unread ones. Otherwise the watcher's check follows, which may repeat them.
 func (s *Session) checkPolled(fetches kgo.Fetches) {
 	var topics []string
 	fetches.EachTopic(func(t kgo.FetchTopic) { topics = append(topics, t.Topic) })
 	ctx, cancel := context.WithTimeout(s.ctx, watchTimeout)
 	defer cancel()
-	_ = s.checkRegrown(ctx, topics)
+	histories, err := scaling.Describe(ctx, s.client, topics)
+	s.checkRegrown(histories)
+	for _, topic := range topics {
+		if err == nil && !histories[topic].Unknown {
+			continue
+		}
+		s.progress.change(s.slots.Load().byName[topicPartition{topic, 0}], func(o *offsets) {
+			if o.copied != 0 {
+				s.end(cmp.Or(err, scaling.UnknownError(topic)))
+			}
+		})
+	}
 }
 
 // removed reports whether a shrink has taken a partition that the metadata lacks. That may only be out of date.

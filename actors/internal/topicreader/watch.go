@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/internal/laggroup"
+	"github.com/sluicehq/sluice/internal/scaling"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -65,7 +66,8 @@ func (s *Session) refresh(ctx context.Context) error {
 			return nil
 		}
 	}
-	if err := s.checkRegrown(ctx, topics.Names()); err != nil || s.ctx.Err() != nil {
+	histories, err := scaling.Describe(ctx, s.client, topics.Names())
+	if s.checkRegrown(histories); err != nil || s.ctx.Err() != nil {
 		return err
 	}
 	moves, err := s.followCopies(ctx, topics)

@@ -1,0 +1,62 @@
+package topicreader
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// describeCopy has the broker describe orders as a link's copy, unless an error is stored in the result.
+func (c *cluster) describeCopy() *atomic.Pointer[kerr.Error] {
+	refusal := new(atomic.Pointer[kerr.Error])
+	c.fake.ControlKey(kmsg.DescribeConfigs.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
+		c.fake.KeepControl()
+		asked := request.(*kmsg.DescribeConfigsRequest).Resources[0]
+		if asked.ResourceName != "orders" {
+			return nil, nil, false
+		}
+		resource := kmsg.DescribeConfigsResponseResource{ResourceName: "orders"}
+		if err := refusal.Load(); err != nil {
+			resource.ErrorCode = err.Code
+		} else {
+			resource.Configs = []kmsg.DescribeConfigsResponseResourceConfig{{Name: asked.ConfigNames[0], Value: new(`{"partitions":3,"copy":{"created":1}}`)}}
+		}
+		response := request.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		response.Resources = append(response.Resources, resource)
+		return response, nil, true
+	})
+	return refusal
+}
+
+func TestRecordsAreNotDeliveredWhileTheirCopyIsUnknown(t *testing.T) {
+	c := newCluster(t)
+	refusal := c.describeCopy()
+	s := c.open(c.node())
+	refusal.Store(kerr.TopicAuthorizationFailed) // an answer, unlike the next
+	c.produce(0, "a0")
+	c.deliver(s, "a0")
+	c.check(commit(s, "file", "one"))
+
+	refusal.Store(kerr.UnknownTopicOrPartition)
+	c.produce(0, "a1")
+	s.Await(c.ctx)
+	var b Batch
+	if s.Peek(&b, 1); b.Records > 0 || s.Context().Err() == nil {
+		t.Errorf("got %d records of an unknown copy; want none, and the end of the session", b.Records)
+	}
+	if next, err := c.node().Open(c.ctx, c.ctx); err == nil {
+		next.Close()
+		t.Error("a session resumes in an unknown copy")
+	}
+	refusal.Store(nil)
+	c.deliver(c.open(c.node()), "a1")
+}
+
+func TestATopicWithoutAPositionIsReadBeforeAllBrokersKnowIt(t *testing.T) {
+	c := newCluster(t)
+	c.describeCopy().Store(kerr.UnknownTopicOrPartition)
+	c.produce(0, "a0")
+	c.deliver(c.open(c.node()), "a0")
+}
