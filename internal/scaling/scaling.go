@@ -13,6 +13,9 @@ import (
 // asked for alone, and to anybody who may describe the topic.
 const Config = "scale.history"
 
+// OriginsConfig is Config with the whole Copy, which can be large. Config has only its Created, as readers ask after each fetch.
+const OriginsConfig = "scale.history.origins"
+
 // History is one broker's view of a topic. It may be out of date, which only holds a reader longer.
 type History struct {
 	Ordered    bool     `json:"ordered,omitempty"`

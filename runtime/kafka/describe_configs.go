@@ -65,7 +65,7 @@ func (h *configHandler) describable(image *controller.Image, q *kmsg.DescribeCon
 
 func (h *configHandler) configsOf(image *controller.Image, q *kmsg.DescribeConfigsRequestResource, req *kmsg.DescribeConfigsRequest) []kmsg.DescribeConfigsResponseResourceConfig {
 	if t, ok := image.Topic(q.ResourceName); ok && asksScaling(q) {
-		return []kmsg.DescribeConfigsResponseResourceConfig{describeScaling(image, t, req)}
+		return []kmsg.DescribeConfigsResponseResourceConfig{describeScaling(image, t, q.ConfigNames[0], req)}
 	}
 	kind := resourceKinds[q.ResourceType]
 	table, settings := controller.TableOf(kind), h.settings(image)

@@ -46,7 +46,7 @@ func (c *Consumer) describeAssigned(ctx context.Context, topics map[string]topic
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	// A checkpoint of an earlier release does not say whether it is of a copy.
-	histories, err := scaling.Describe(ctx, c.monitor.client, replaceable(topics, c.readsCopy.Load() || len(c.cfg.Checkpoints) > 0))
+	histories, err := scaling.DescribeOrigins(ctx, c.monitor.client, replaceable(topics, c.readsCopy.Load() || len(c.cfg.Checkpoints) > 0))
 	for _, h := range histories {
 		c.readsCopy.CompareAndSwap(false, h.Copy.Created != 0)
 	}

@@ -101,7 +101,7 @@ func (c *Consumer) listOffsets(ctx context.Context, since time.Time) (now cluste
 	if err != nil {
 		return now, fmt.Errorf("list offsets: %w", explain(err))
 	}
-	if now.histories, err = scaling.Describe(ctx, c.monitor.client, topics); err != nil {
+	if now.histories, err = scaling.DescribeOrigins(ctx, c.monitor.client, topics); err != nil {
 		return now, err
 	}
 	now.mayHaveExpired = c.commits.enter(now.id) >= c.monitor.offsetRetention(ctx, now.brokers)

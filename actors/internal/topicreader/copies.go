@@ -59,7 +59,7 @@ func (s *Session) followCopies(ctx context.Context, topics kadm.TopicDetails) (c
 	if len(names) == 0 {
 		return moves, nil
 	}
-	histories, err := scaling.Describe(ctx, s.client, names)
+	histories, err := scaling.DescribeOrigins(ctx, s.client, names)
 	if err != nil {
 		return moves, err
 	}
