@@ -23,6 +23,8 @@ type engine struct {
 	stderr string // a file
 	in     io.Writer
 	out    *bufio.Reader
+	// plainJSON takes a struct of nulls for an absent object, as such a table has it.
+	plainJSON bool
 }
 
 // sparkCommand runs e2e/peers/spark/Sql.java. It skips the test if Spark is not fetched.
@@ -80,7 +82,7 @@ func (e *engine) query(t *testing.T, sql string) (rows []string) {
 			_, _ = e.out.ReadString('\n')
 			t.Fatalf("%s: %s: %.2000s", e.name, sql, line[1:])
 		}
-		rows = append(rows, canonical(t, line))
+		rows = append(rows, e.canonical(t, line))
 	}
 }
 
@@ -93,7 +95,7 @@ func (e *engine) mustReturn(t *testing.T, sql string, want []string) {
 		surplus[row]++
 	}
 	for _, row := range want {
-		surplus[canonical(t, row)]--
+		surplus[e.canonical(t, row)]--
 	}
 	var wrong, missing []string
 	for row, n := range surplus {
@@ -110,7 +112,7 @@ func (e *engine) mustReturn(t *testing.T, sql string, want []string) {
 }
 
 // canonical sorts the members of JSON and leaves out the null ones, as Spark does. Numbers keep their digits.
-func canonical(t *testing.T, text string) string {
+func (e *engine) canonical(t *testing.T, text string) string {
 	t.Helper()
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()
@@ -118,20 +120,21 @@ func canonical(t *testing.T, text string) string {
 	if err := d.Decode(&value); err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
-	dropNulls(value)
+	e.dropNulls(value)
 	return jsonOf(value)
 }
 
-func dropNulls(value any) {
+func (e *engine) dropNulls(value any) {
 	switch v := value.(type) {
 	case map[string]any:
-		maps.DeleteFunc(v, func(_ string, member any) bool { return member == nil })
-		for _, member := range v {
-			dropNulls(member)
-		}
+		maps.DeleteFunc(v, func(_ string, member any) bool {
+			e.dropNulls(member)
+			object, isObject := member.(map[string]any)
+			return member == nil || e.plainJSON && isObject && len(object) == 0
+		})
 	case []any:
 		for _, item := range v {
-			dropNulls(item)
+			e.dropNulls(item)
 		}
 	}
 }

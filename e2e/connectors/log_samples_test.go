@@ -100,7 +100,11 @@ func ecsSample(rnd *rand.Rand, n int, at time.Time) (string, []fields) {
 	// Later entries have more fields, so the table grows.
 	if n > 300 && rnd.IntN(2) == 0 {
 		shared["tags"] = []string{"shop", "eu"}
-		shared["user"] = fields{"name": "ann", "verified": n%2 == 0}
+		user := fields{"name": "ann", "verified": n%2 == 0}
+		if n > 1200 { // DuckDB 2.0.1 fails on this if earlier files have null for user
+			user["group"] = fields{"id": n % 7}
+		}
+		shared["user"] = user
 	}
 	response := fields{"status_code": status}
 	entry := fields{"@timestamp": at.Format(time.RFC3339Nano), "log.level": level, "ecs.version": "8.11", "http": fields{"response": response}}

@@ -63,6 +63,7 @@ func testLogTables(t *testing.T, starts ...func(*testing.T) *engine) {
 			reading.Lock()
 			defer reading.Unlock()
 			for _, e := range engines {
+				e.plainJSON = true
 				e.open(t, filepath.Join(dir, "var/lake", table.name))
 				table.mustHave(t, e, rows)
 			}

@@ -28,6 +28,7 @@ a.sinks.snappy.hdfs.rollCount = 700
 a.sinks.snappy.serializer.rowGroupBytes = 65536
 `
 
+// parquetSinkConf has the layout of earlier releases, in which every time keeps its type. Spark reads the strict one.
 const parquetSinkConf = `a.channels.CODEC.type = file
 a.sinks.CODEC.type = hdfs
 a.sinks.CODEC.channel = CODEC
@@ -37,6 +38,7 @@ a.sinks.CODEC.hdfs.rollInterval = 0
 a.sinks.CODEC.serializer = parquet
 a.sinks.CODEC.serializer.schemaFile = ../testdata/parquet/all.avsc
 a.sinks.CODEC.serializer.compression = CODEC
+a.sinks.CODEC.serializer.lake = existing
 `
 
 func TestDuckDBPyarrowAndJavaReadEveryParquetRowOnceAfterKills(t *testing.T) {

@@ -75,7 +75,7 @@ import duckdb
 print(duckdb.sql("""select count(*), count(distinct id), count(coupon), count(distinct (_topic, _partition, _offset)),
   bool_and(c = country and _key = id::text and _headers['by'] = 'test' and _timestamp > now() - interval 1 day)
   from read_parquet('out/*/*.parquet', union_by_name = true)""").fetchall()[0])
-print(duckdb.sql("select count(distinct field_id), bool_and(field_id is not null) from parquet_schema('out/*/*.parquet') where name in ('id', 'coupon')").fetchall()[0])
+print(duckdb.sql("select count(distinct name), bool_and(field_id is null) from parquet_schema('out/*/*.parquet') where name in ('id', 'coupon')").fetchall()[0])
 `
 
 // The registry is another node's, so that it can be down while the sink runs.
