@@ -79,6 +79,7 @@ var walkNeeds = map[string]string{
 	"sink elasticsearch":          "hostNames=SEARCH",
 	"interceptor regex_extractor": "regex=(.) serializers=x serializers.x.name=n",
 	"interceptor expr":            "filter=true",
+	"interceptor parse":           "format=logfmt",
 	"interceptor redact":          "find=email",
 	"interceptor json":            "accept=any onInvalid=keep",
 	"interceptor search_replace":  "searchPattern=x",

@@ -85,6 +85,10 @@ var exemptions = map[string][]string{
 	"a unit or calendar arithmetic": {
 		"actors/share duration",
 		"actors/sink/internal/escape/escape_time.go",
+		"actors/sink/internal/file timeOfBody",
+		"actors/source/interceptor/internal/lineparse aheadMax",
+		"actors/source/interceptor/internal/lineparse readSpelled",
+		"internal/eventtime InZone",
 		"internal/schema/datum Day",
 	},
 	"a Kafka config whose default has no effect": {
