@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
@@ -19,8 +20,10 @@ func newOwner(t *testing.T, store tierStore) backedUpNode {
 	return n
 }
 
+// awaitPoint waits for a restore point that has all that was acknowledged so far.
 func (n backedUpNode) awaitPoint() {
-	harness.Until(n.T, "a restore point", func() bool { return strings.Contains(n.Run.Get("/api/v1/tier"), `"restorePoint"`) })
+	now := time.Now()
+	harness.Until(n.T, "a restore point", func() bool { return tierOf(n.T, n.Run.HTTP).RestorePoint.After(now) })
 }
 
 func (n backedUpNode) command(code int, says string, args ...string) {

@@ -198,6 +198,10 @@ func fetchFrom(ctx context.Context, client *kgo.Client, node int32, id [16]byte,
 		ft.Partitions = append(ft.Partitions, fp)
 		req.Topics = append(req.Topics, ft)
 		answer, err := client.Broker(int(node)).RetriableRequest(ctx, req)
+		// Metadata leaves out a node that was cut off until its next heartbeat. The client does not export this error.
+		if err != nil && err.Error() == "unknown broker" && backoff.Sleep(ctx, 50*time.Millisecond) {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
