@@ -67,7 +67,8 @@ func (m *secondMove) write(s *site, count int, topics ...string) {
 		for range count {
 			m.count++
 			value := fmt.Sprint(topic, "-", m.count)
-			if m.written = append(m.written, value); s == m.old || topic == "in.plain" {
+			m.written = append(m.written, value)
+			if s == m.old || topic == "in.plain" {
 				s.produce(plain, topic, value)
 				continue
 			}

@@ -25,7 +25,8 @@ func TestAReaderGoesBackForLateWrites(t *testing.T) {
 			t.Errorf("after offset %d it starts at %+v, want %+v", offset, got, want)
 		}
 	}
-	if s.Late = 3; !s.StartAt(20, true).Repeats {
+	s.Late = 3
+	if !s.StartAt(20, true).Repeats {
 		t.Error("copied records lie among the late writes, and no repeats are announced")
 	}
 }
@@ -35,7 +36,8 @@ func TestAReaderWaitsOnlyForOffsetsThatTheCopyWillGet(t *testing.T) {
 	if c.Await("t", 0, 5, 30) == nil || c.Await("t", 0, 8, 30) != nil || c.Await("t", 0, 5, 5) != nil || c.Await("t", 1, 8, 30) == nil {
 		t.Error("it must wait for its offset, or else for the source's end if that is known")
 	}
-	if c.Mirroring = false; c.Await("t", 0, 5, 30) != nil {
+	c.Mirroring = false
+	if c.Await("t", 0, 5, 30) != nil {
 		t.Error("it waits for a copy that has stopped")
 	}
 }

@@ -41,7 +41,8 @@ func copyOf(mirror []byte) topiccopy.Copy {
 	if json.Unmarshal(mirror, &m) != nil {
 		return topiccopy.Copy{}
 	}
-	if m.Mirroring = m.State == linkapi.Mirroring; !m.Mirroring {
+	m.Mirroring = m.State == linkapi.Mirroring
+	if !m.Mirroring {
 		m.SourceEnds = nil
 	}
 	return m.Copy

@@ -71,7 +71,8 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 				delete(partitions, index)
 				continue
 			}
-			if partitions[index] = start; arrives && len(h.Copy.Earlier) > 0 {
+			partitions[index] = start
+			if arrives && len(h.Copy.Earlier) > 0 {
 				c.storeCopy(partition)
 			}
 		}

@@ -194,7 +194,8 @@ func (c *Consumer) storeCopy(partition Partition) {
 
 // noteCopy has the client replaced if it fetches from another copy than its position lies in. c.mu is held.
 func (c *Consumer) noteCopy(p *progress, now topiccopy.Copy) {
-	if p.next.Copy = cmp.Or(p.next.Copy, now.Created); now.Replaces(p.next.Copy) {
+	p.next.Copy = cmp.Or(p.next.Copy, now.Created)
+	if now.Replaces(p.next.Copy) {
 		c.leaveCopy(p)
 	}
 }

@@ -111,7 +111,8 @@ func relocations(values map[string][]byte, topic kadm.TopicID, now topiccopy.Cop
 		if created == 0 && r.last.Run == 0 {
 			created = now.First()
 		}
-		if r.shift, r.promoted = now.ShiftOf(created, partition); now.Replaces(created) {
+		r.shift, r.promoted = now.ShiftOf(created, partition)
+		if now.Replaces(created) {
 			all[partition] = r
 		}
 	}

@@ -78,7 +78,8 @@ func (s *Session) admit(ctx context.Context, topics kadm.TopicDetails) error {
 		s.progress.change(slot, func(o *offsets) {
 			o.fetched = true
 			o.epoch, o.last, o.skip = epochIn(values, key), lastIn(values, key), skipIn(values, key)
-			if o.copied = offsetIn(values, copyKey(slots.sources[slot].id)); o.copied != 0 {
+			o.copied = offsetIn(values, copyKey(slots.sources[slot].id))
+			if o.copied != 0 {
 				s.replaceable.Store(true)
 			}
 			if o.skip.to > o.read {
@@ -154,7 +155,8 @@ func noteAdded(values map[string][]byte, topic kadm.TopicID, h scaling.History, 
 		case at != 0 && at != added[p]:
 			added[p], restart = at, true
 			offsetKey := source{topicPartition{partition: p}, topic}.offsetKey()
-			if changes[offsetKey] = []byte("0"); values[skipPrefix+offsetKey] != nil {
+			changes[offsetKey] = []byte("0")
+			if values[skipPrefix+offsetKey] != nil {
 				changes[skipPrefix+offsetKey] = nil
 			}
 		}

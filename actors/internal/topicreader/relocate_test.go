@@ -84,7 +84,8 @@ func TestAPositionFindsItsRecordInANewCopy(t *testing.T) {
 		read, position := parseLog(c.read)
 		r.position = position
 		r.last.advance(read)
-		if r.log, r.end = parseLog(c.now); c.shift != nil {
+		r.log, r.end = parseLog(c.now)
+		if c.shift != nil {
 			r.shift, r.promoted = *c.shift, true
 		}
 		if got, err := r.decide(); got != c.want || err != nil {

@@ -38,7 +38,7 @@ func TestParseReadsTimesInTheStatedZone(t *testing.T) {
 			{"Jan  9 00:00:00", "", "", "1999-01-09T00:00:00Z"},
 			{"0229 10:00", "MMdd HH:mm", "", "1996-02-29T10:00:00Z"},
 
-			// These are in doubt or wrong, and stay text.
+			// These are ambiguous or wrong, and stay text.
 			{"01/02/2024 10:00:00", "", "", ""},
 			{"Tue Mar 5 10:00:00 CST 2024", "", "", ""},
 			{"Feb 30 10:00:00", "", "", ""},

@@ -104,7 +104,8 @@ func TestEveryInputTakesTheSamePaths(t *testing.T) {
 			{"@timestamp", "%{body.l[0]}", flat, "x"},
 			{"@timestamp", "%{body.@timestamp}", flat, "2024-03-05T10%3A00%3A00Z"},
 		} {
-			if settings["timeField"] = c.timeField; input == "registry" {
+			settings["timeField"] = c.timeField
+			if input == "registry" {
 				c.body = string(schematest.Record(t, d, 1, c.body))
 			}
 			got := landEachIn(t, "/v="+c.folder+"/%Y-%m-%d", d, settings, c.body)

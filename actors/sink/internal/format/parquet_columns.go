@@ -53,9 +53,10 @@ func envelopeColumn(name string) recordColumn {
 	}}
 }
 
+// readRecordColumns returns those of recordColumns, and then those of headerColumns.
 func readRecordColumns(s topologies.Settings) (columns []recordColumn) {
 	left := slices.Clone(recordColumns)
-	for _, name := range strings.Fields(strings.ReplaceAll(s.String("recordColumns"), ",", " ")) {
+	for _, name := range namesIn(s, "recordColumns") {
 		at := slices.IndexFunc(left, func(c recordColumn) bool { return c.name == name })
 		if at < 0 {
 			s.Fail("recordColumns", fmt.Sprintf("%q is unknown or repeated: use key, keyBytes, topic, partition, offset, timestamp and headers", name))
@@ -64,7 +65,7 @@ func readRecordColumns(s topologies.Settings) (columns []recordColumn) {
 		columns = append(columns, left[at])
 		left = slices.Delete(left, at, at+1)
 	}
-	for _, header := range strings.Fields(strings.ReplaceAll(s.String("headerColumns"), ",", " ")) {
+	for _, header := range namesIn(s, "headerColumns") {
 		c := headerColumn(header)
 		if slices.ContainsFunc(slices.Concat(columns, changeColumns, []recordColumn{unknownColumn}), func(other recordColumn) bool { return strings.EqualFold(other.name, c.name) }) {
 			s.Fail("headerColumns", fmt.Sprintf("%q would repeat the column _%s: remove it, or rename the header", header, c.name))
@@ -73,6 +74,11 @@ func readRecordColumns(s topologies.Settings) (columns []recordColumn) {
 		columns = append(columns, c)
 	}
 	return columns
+}
+
+// namesIn splits a property at spaces and commas.
+func namesIn(s topologies.Settings, property string) []string {
+	return strings.Fields(strings.ReplaceAll(s.String(property), ",", " "))
 }
 
 func headerColumn(header string) recordColumn {

@@ -102,10 +102,8 @@ func (p *Parquet) BeginBatch(ctx context.Context, batch []record.View) error {
 	if p == nil || p.tables == nil {
 		return nil
 	}
-	if plain := p.tables.plain; plain != nil {
-		if plain.batch = batch; !p.tables.Begun() {
-			p.tables.Begin(false, table.Recent{})
-		}
+	if p.tables.plain != nil {
+		p.tables.plain.batch = batch
 	}
 	if !p.tables.Begun() {
 		if err := p.tables.begin(ctx, p.Evolves()); err != nil {

@@ -98,6 +98,10 @@ func (t *tables) getVersions() (types []*datum.Type, _ error) {
 // begin finds out whether an earlier release has written to the lake and, if a topic channel
 // can tell, with which schemas.
 func (t *tables) begin(ctx context.Context, withSchemas bool) error {
+	if t.plain != nil { // no earlier release has such tables
+		t.Begin(false, table.Recent{})
+		return nil
+	}
 	if t.env.Checkpoints == nil {
 		t.Begin(isFromEarlierRelease(t.env), table.Recent{})
 		return nil

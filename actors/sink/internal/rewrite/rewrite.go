@@ -184,7 +184,8 @@ func RewindCopied(state map[string][]byte, origin string, at topicreader.Positio
 		if !IsLost(key) || json.Unmarshal(value, &span) != nil { // Rewind reports that
 			continue
 		}
-		if changes[key] = nil; !topicreader.SameSlots(span.Origin, origin) {
+		changes[key] = nil
+		if !topicreader.SameSlots(span.Origin, origin) {
 			continue
 		}
 		for _, r := range span.Ranges {

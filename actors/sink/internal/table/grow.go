@@ -117,7 +117,8 @@ func (g *grower) newColumn(value []byte, depth int, fractions bool) *column {
 		c.Kind = datum.Double
 	case !nested:
 		t := datum.ScalarOf(value)
-		if c.Kind = t.Kind; t.Clock != nil {
+		c.Kind = t.Kind
+		if t.Clock != nil {
 			c.Clock = t.Clock.Name
 		}
 	case depth >= datum.MaxColumnDepth:

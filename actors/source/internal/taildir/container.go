@@ -38,7 +38,8 @@ func (b *textBlock) cutContainerEvents(batchSize int, endsLine, endsEvent bool) 
 		if b.predecessor != nil && b.at == from {
 			// Either stream may continue, so all that waits there goes with this file.
 			body := b.waiting.events[b.predecessor].body
-			if b.continued = j.Resume(body); b.continued {
+			b.continued = j.Resume(body)
+			if b.continued {
 				carried = body
 			}
 		}

@@ -59,7 +59,8 @@ func newTextReader(settings topologies.Settings, counters *api.Counters) *textRe
 // of the file ends an event.
 func (r *textReader) next(f *tailFile, batchSize int, flush, flushEvent bool) (batch *record.Slab, cut bool, err error) {
 	joins := r.joiner != nil || r.container != nil
-	if r.predecessor, r.continued = nil, false; joins {
+	r.predecessor, r.continued = nil, false
+	if joins {
 		r.predecessor = r.predecessorOf(f)
 	}
 	if r.charset.UTF8() && !r.dropBOM && !joins && f.gzip == nil {

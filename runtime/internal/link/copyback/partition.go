@@ -218,7 +218,8 @@ func (p *partitionCopy) progress() Progress {
 		Suspect: p.Suspect, Expired: p.Expired, Late: p.Late, Lost: p.Lost, Err: p.err, Failing: p.failing,
 	}
 	for _, known := range p.Points {
-		if progress.Shifted = progress.Shifted || !linear(point{}, known); !progress.Shifted {
+		progress.Shifted = progress.Shifted || !linear(point{}, known)
+		if !progress.Shifted {
 			progress.Equal = known.Local
 		}
 	}

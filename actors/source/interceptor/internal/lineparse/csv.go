@@ -91,7 +91,8 @@ func (t *table) names(text string) ([]string, error) {
 		if i := bytes.IndexAny(line, ";|\t"); i >= 0 {
 			return nil, fmt.Errorf("the names are separated by %q; set that as delimiter", line[i])
 		}
-		if t.records.Comma = ','; !bytes.Contains(line, []byte(",")) {
+		t.records.Comma = ','
+		if !bytes.Contains(line, []byte(",")) {
 			return strings.Fields(string(line)), nil
 		}
 	}
@@ -154,7 +155,8 @@ func (t *table) parse(w *writer, line []byte) error {
 	}
 	empty := true
 	for i, f := range fields {
-		if f.text = nil; values[i] != "" {
+		f.text = nil
+		if values[i] != "" {
 			f.text, empty = unsafe.Slice(unsafe.StringData(values[i]), len(values[i])), false
 		}
 	}

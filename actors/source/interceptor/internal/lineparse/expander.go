@@ -56,7 +56,8 @@ func (x *expander) expand(property, text string, standard bool) (string, error) 
 		if err != nil {
 			return "", err
 		}
-		if x.size += n; x.size > expandedMax {
+		x.size += n
+		if x.size > expandedMax {
 			return "", x.blame("pattern", fmt.Errorf("with its definitions the pattern is longer than %d KiB; use fewer of them", expandedMax>>10))
 		}
 		out.WriteString(piece)

@@ -86,7 +86,8 @@ func (e *expression) compile(c *config, whole string) (err error) {
 		fields = append(fields, &one.field)
 	}
 	for _, f := range []*field{&e.rest, &e.line} {
-		if f.verbatim = true; f.name != "" {
+		f.verbatim = true
+		if f.name != "" {
 			fields = append(fields, f)
 		}
 	}

@@ -83,11 +83,14 @@ func (d *spelled) readDate() bool {
 }
 
 func (d *spelled) readClock() bool {
-	if d.hour = d.number(1, 2); !d.take(":") {
+	d.hour = d.number(1, 2)
+	if !d.take(":") {
 		return false
 	}
-	if d.minute = d.number(2, 2); d.take(":") {
-		if d.second = d.number(2, 2); d.take(".,") {
+	d.minute = d.number(2, 2)
+	if d.take(":") {
+		d.second = d.number(2, 2)
+		if d.take(".,") {
 			n := leadingDigits(d.rest)
 			for i := range 9 {
 				if d.nanos *= 10; i < n {
@@ -137,7 +140,8 @@ func (d *spelled) readOffset() bool {
 	} else if hours = d.number(1, 2); d.take(":") {
 		minutes = d.number(2, 2)
 	}
-	if d.hasOffset, d.offset = true, hours*3600+minutes*60; west {
+	d.hasOffset, d.offset = true, hours*3600+minutes*60
+	if west {
 		d.offset = -d.offset
 	}
 	return min(hours, minutes) >= 0 && hours <= 23 && minutes <= 59

@@ -123,7 +123,8 @@ func (t *template) match(line []byte) bool {
 		if end < 0 {
 			return t.fail(len(line)-len(rest), v, noLiteral)
 		}
-		if v.text = rest[:end]; !v.hasShape() {
+		v.text = rest[:end]
+		if !v.hasShape() {
 			return t.fail(len(line)-len(rest), v, wrongShape)
 		}
 		if escaped && bytes.IndexByte(v.text, '\\') >= 0 {
