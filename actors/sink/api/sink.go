@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/internal/faultpoint"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/tablestatus"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -233,4 +234,6 @@ type Counters struct {
 	Java jvm.Counters
 	// Lost is for sluice, which sets it before the sink starts. It may be nil.
 	Lost *Losses
+	// Tables is for sluice's iceberg sink.
+	Tables tablestatus.Board
 }
