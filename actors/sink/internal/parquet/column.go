@@ -22,10 +22,12 @@ type column struct {
 	total      int64    // entries in pages
 	dictionary dictionary
 	statistics statistics
+
+	summary *summary // of the whole file
 }
 
-func newColumn(leaf *node) column {
-	c := column{leaf: leaf}
+func newColumn(leaf *node, s *summary) column {
+	c := column{leaf: leaf, summary: s}
 	c.typ, c.width = leaf.physical()
 	c.dictionary.closed = c.typ == typeBoolean || c.typ == typeFixed // not all readers have dictionaries for these
 	return c

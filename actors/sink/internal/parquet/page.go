@@ -53,6 +53,9 @@ func (e *pageEncoder) finishPage(c *column) {
 	}
 	for value := range c.values() {
 		c.statistics.observe(c, value)
+		if c.statistics.unusable {
+			c.summary.observe(c, value)
+		}
 	}
 	e.raw = appendLevels(e.raw[:0], c.reps, c.leaf.maxRep)
 	e.raw = appendLevels(e.raw, c.defs, c.leaf.maxDef)

@@ -27,14 +27,14 @@ type Writer struct {
 	rows      int64 // in the open row group
 	totalRows int64
 	groups    compact // metadata of the finished row groups
-	finished  int
+	starts    []int64 // their offsets
 }
 
 // NewWriter begins a file. A row group ends when it takes rowGroupBytes of memory.
 func NewWriter(out io.Writer, schema *Schema, codec Codec, rowGroupBytes int64) *Writer {
 	w := &Writer{out: out, schema: schema, rowGroupBytes: rowGroupBytes, encoder: pageEncoder{codec: codec}}
 	for _, leaf := range schema.leaves {
-		w.shredder.columns = append(w.shredder.columns, newColumn(leaf))
+		w.shredder.columns = append(w.shredder.columns, newColumn(leaf, &summary{}))
 	}
 	w.write([]byte(magic))
 	return w
@@ -66,6 +66,12 @@ func (w *Writer) WriteRows(rows []byte) (err error) {
 // Rows is the number of rows so far.
 func (w *Writer) Rows() int64 { return w.totalRows + w.rows }
 
+// RowGroupOffsets says where each finished row group begins.
+func (w *Writer) RowGroupOffsets() []int64 { return w.starts }
+
+// Size is the number of bytes written so far, which leaves out the open row group.
+func (w *Writer) Size() int64 { return w.offset }
+
 func (w *Writer) write(p []byte) {
 	if w.err == nil {
 		_, w.err = w.out.Write(p)
@@ -85,7 +91,8 @@ func (w *Writer) finishRowGroup() {
 			c := &w.shredder.columns[i]
 			g.structItem(func() { w.writeChunk(c) })
 			rawSize += c.rawSize
-			*c = newColumn(c.leaf)
+			c.summary.addChunk(c)
+			*c = newColumn(c.leaf, c.summary)
 		}
 		g.i64(2, rawSize)
 		g.i64(3, w.rows)
@@ -93,7 +100,7 @@ func (w *Writer) finishRowGroup() {
 		g.i64(6, w.offset-start)
 	})
 	w.totalRows, w.rows = w.Rows(), 0
-	w.finished++
+	w.starts = append(w.starts, start)
 }
 
 // writeChunk writes the pages of c, and adds the fields of its ColumnChunk to groups.
@@ -141,7 +148,7 @@ func (w *Writer) Close() error {
 		footer.list(2, thriftStruct, count)
 		footer.buf = append(footer.buf, elements.buf...)
 		footer.i64(3, w.totalRows)
-		footer.list(4, thriftStruct, w.finished)
+		footer.list(4, thriftStruct, len(w.starts))
 		footer.buf = append(footer.buf, w.groups.buf...)
 		footer.string(6, "sluice version 1") // Java's reader distrusts statistics without this form
 		footer.list(7, thriftStruct, len(w.schema.leaves))

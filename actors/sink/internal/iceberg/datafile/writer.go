@@ -1,0 +1,118 @@
+// Package datafile writes and reads the data files and position delete files of Iceberg tables.
+package datafile
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/apache/iceberg-go"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/storage"
+	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+)
+
+const (
+	rowGroupBytes      = 16 << 20
+	scratchBufferBytes = 64 << 10
+)
+
+// Scratch is a local temporary file, which Close removes. It is read only after its last Write.
+type Scratch interface {
+	io.Writer
+	io.ReaderAt
+	io.Closer
+}
+
+// Target is where files go.
+type Target struct {
+	Files   storage.Files
+	Namer   Namer
+	Scratch func() (Scratch, error)
+}
+
+// Writer writes one data file, and holds one row group in memory. The table's storage sees
+// nothing before Finish. It is not safe for concurrent use.
+type Writer struct {
+	files     storage.Files
+	location  string
+	spec      *iceberg.PartitionSpec
+	partition map[int]any
+
+	scratch Scratch // nil after Finish and Abort
+	buffer  *bufio.Writer
+	parquet *parquet.Writer
+}
+
+// NewWriter begins a file of one partition, whose values are given by partition field id.
+func NewWriter(to Target, schema *parquet.Schema, spec *iceberg.PartitionSpec, partition map[int]any) (*Writer, error) {
+	return newWriter(to, ".parquet", schema, spec, partition)
+}
+
+func newWriter(to Target, suffix string, schema *parquet.Schema, spec *iceberg.PartitionSpec, partition map[int]any) (*Writer, error) {
+	scratch, err := to.Scratch()
+	if err != nil {
+		return nil, fmt.Errorf("create a temporary file: %w", err)
+	}
+	buffer := bufio.NewWriterSize(scratch, scratchBufferBytes)
+	return &Writer{
+		files: to.Files, location: to.Namer.Data(suffix), spec: spec, partition: partition,
+		scratch: scratch, buffer: buffer, parquet: parquet.NewWriter(buffer, schema, parquet.Zstd, rowGroupBytes),
+	}, nil
+}
+
+// Write adds Avro datums of the schema, one after the other. After an error only Abort is left.
+func (w *Writer) Write(rows []byte) error {
+	if err := w.parquet.WriteRows(rows); err != nil {
+		return fmt.Errorf("write a temporary Parquet file: %w", err)
+	}
+	return nil
+}
+
+// Rows is the number of rows so far, and so the position of the next.
+func (w *Writer) Rows() int64 { return w.parquet.Rows() }
+
+// Size is the number of bytes so far, without the open row group.
+func (w *Writer) Size() int64 { return w.parquet.Size() }
+
+// Location is where Finish puts the file.
+func (w *Writer) Location() string { return w.location }
+
+// Finish uploads the file, and ends the Writer even if it fails. A failure may leave an orphan.
+func (w *Writer) Finish(ctx context.Context) (iceberg.DataFile, error) {
+	file, err := w.upload(ctx, iceberg.EntryContentData)
+	if err != nil {
+		return nil, err
+	}
+	addMetrics(file, w.parquet.Summaries())
+	return file.Build(), nil
+}
+
+func (w *Writer) upload(ctx context.Context, content iceberg.ManifestEntryContent) (*iceberg.DataFileBuilder, error) {
+	defer w.Abort()
+	err := w.parquet.Close()
+	if err == nil {
+		err = w.buffer.Flush()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("write a temporary Parquet file: %w", err)
+	}
+	file, err := iceberg.NewDataFileBuilder(*w.spec, content, w.location, iceberg.ParquetFile,
+		wholePartition(w.spec, w.partition), nil, nil, w.Rows(), w.Size())
+	if err == nil {
+		err = w.files.Create(ctx, w.location, io.NewSectionReader(w.scratch, 0, w.Size()))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("write a data file: %w", err)
+	}
+	return file.SplitOffsets(w.parquet.RowGroupOffsets()), nil
+}
+
+// Abort removes the temporary file. After Finish it does nothing.
+func (w *Writer) Abort() {
+	if w.scratch != nil {
+		_ = w.scratch.Close() // its content is no longer needed
+		w.scratch = nil
+	}
+}
