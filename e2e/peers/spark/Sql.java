@@ -6,7 +6,9 @@ import org.apache.spark.sql.*;
 /**
  * Runs each line of stdin in Spark. The answer is a JSON object for each row, or "!" and the
  * error, and then an empty line. A time has its type in front, so that it differs from text.
- * The argument is a directory for Spark's files and for the Iceberg catalog "iceberg".
+ * The first argument is a directory for Spark's files and for the Iceberg catalog "iceberg". Each
+ * further one is NAME=LOCATION, another catalog: the URL of a REST catalog, with ,ID:SECRET if it
+ * requires OAuth2, or else a directory of tables.
  */
 public class Sql {
   public static void main(String[] args) throws IOException {
@@ -26,6 +28,7 @@ public class Sql {
         Map.entry("spark.sql.catalog.iceberg", "org.apache.iceberg.spark.SparkCatalog"),
         Map.entry("spark.sql.catalog.iceberg.type", "hadoop"),
         Map.entry("spark.sql.catalog.iceberg.warehouse", args[0] + "/iceberg"))).getOrCreate();
+    for (int i = 1; i < args.length; i++) addCatalog(spark.conf(), args[i].split("[=,]"));
     var times = Map.of(
         "timestampFormat", "'timestamp 'yyyy-MM-dd'T'HH:mm:ss.SSSSSSXXX",
         "timestampNTZFormat", "'timestamp 'yyyy-MM-dd'T'HH:mm:ss.SSSSSS",
@@ -45,5 +48,15 @@ public class Sql {
       }
     }
     System.exit(0);
+  }
+
+  static void addCatalog(RuntimeConfig conf, String[] parts) {
+    var key = "spark.sql.catalog." + parts[0];
+    var rest = parts[1].startsWith("http");
+    conf.set(key, "org.apache.iceberg.spark.SparkCatalog");
+    conf.set(key + ".cache-enabled", false); // others write to these tables
+    conf.set(key + ".type", rest ? "rest" : "hadoop");
+    conf.set(key + (rest ? ".uri" : ".warehouse"), parts[1]);
+    if (parts.length > 2) conf.set(key + ".credential", parts[2]);
   }
 }
