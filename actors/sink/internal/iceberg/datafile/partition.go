@@ -13,6 +13,9 @@ import (
 // PartitionKey is equal for the files of one spec and partition, whether they were just written
 // or come from a manifest, and also across a promotion of the source column.
 func PartitionKey(f iceberg.DataFile) string {
+	if listed, ok := f.(interface{ PartitionKey() string }); ok {
+		return listed.PartitionKey()
+	}
 	key := strconv.AppendInt(nil, int64(f.SpecID()), 10)
 	partition := f.Partition()
 	for _, id := range slices.Sorted(maps.Keys(partition)) {
