@@ -1,0 +1,74 @@
+// Package rows turns records into the rows of an Iceberg table, and says what schema they need.
+//
+// A body is read (body.go), and package table makes a datum of it. The Iceberg schema is the truth:
+// the table's columns follow it (reconcile.go), and it gains what they have gained (schema.go).
+// The datum then gets the table's constraints (conform.go), the record columns (columns.go) and
+// its partition (partition.go).
+package rows
+
+import (
+	"errors"
+
+	"github.com/apache/iceberg-go"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+)
+
+// The names that the record columns get. Another engine may rename them: see Layout.ColumnID.
+const (
+	KeyColumn            = "_key"
+	PartitionColumn      = "_topic_partition"
+	OffsetColumn         = "_offset"
+	TimestampColumn      = "_timestamp"
+	SourceMsColumn       = "_source_ms"
+	SourcePositionColumn = "_source_position"
+	UnknownColumn        = "_unknown"
+)
+
+// ErrSkip is the error for a record that is left out on purpose, and is no dead letter.
+var ErrSkip = errors.New("the record has no row")
+
+// Op is what a record does to its table.
+type Op uint8
+
+// The operations. Only an upsert has others than Put.
+const (
+	Put Op = iota
+	Delete
+	Truncate
+)
+
+// Row is what a record means for its table.
+type Row struct {
+	Layout *Layout // nil unless Op is Put
+	Data   []byte  // an Avro datum of Layout.Parquet, which a parquet.Checker has accepted
+	Op     Op
+	// Partition is equal for the rows of one partition of Layout.Spec. It is valid until the next Row.
+	Partition []byte
+	// Key is the text of KeyColumn, for an upsert's Put or Delete. It is valid until the next Row.
+	Key   []byte
+	Order Order
+	// Unchanged says that the row has Debezium's placeholder for a long value; see Layout.Fill.
+	Unchanged bool
+	// Unknown counts the values that went to UnknownColumn.
+	Unknown int
+}
+
+// Order is where a record stands in its topic and in its database's log, as the record columns have it.
+// What the record lacks is 0.
+type Order struct {
+	Partition                                     int32
+	Offset, TimestampMs, SourceMs, SourcePosition int64
+}
+
+// Layout is the columns and partitions of rows. It does not change, and any goroutine may use it.
+type Layout struct {
+	// Schema is what the table must have before the rows are committed. It is the very pointer
+	// that Maker.Use got, unless the rows need a change.
+	Schema *iceberg.Schema
+	// Mapping is what Maker.Use needs besides Schema, and must be committed together with it.
+	Mapping string
+	// Parquet has those columns of Schema that are filled, with their ids and types.
+	Parquet *parquet.Schema
+	Spec    *iceberg.PartitionSpec
+}
