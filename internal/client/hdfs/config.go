@@ -64,6 +64,15 @@ func Configure(conf hadoopconf.Conf, authority string) (Config, error) {
 	return cfg, errors.Join(errs[:]...)
 }
 
+// ConfigureAs is Configure with a Kerberos login of the caller's own.
+func ConfigureAs(conf hadoopconf.Conf, authority string, login kerberos.Config) (Config, error) {
+	cfg, err := Configure(conf, authority)
+	if err == nil {
+		cfg.Security, err = hadoopsasl.New(conf, login)
+	}
+	return cfg, err
+}
+
 func nameNodeAddresses(conf hadoopconf.Conf, authority string) ([]string, error) {
 	service := authority
 	if host, _, err := net.SplitHostPort(authority); err == nil {

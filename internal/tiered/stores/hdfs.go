@@ -6,7 +6,6 @@ import (
 	"path"
 
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
-	"github.com/sluicehq/sluice/internal/client/hadoopsasl"
 	"github.com/sluicehq/sluice/internal/client/hdfs"
 	"github.com/sluicehq/sluice/internal/client/kerberos"
 	"github.com/sluicehq/sluice/internal/tiered"
@@ -18,11 +17,8 @@ type hdfsDir struct {
 }
 
 func openHDFS(at hadoopconf.Path, conf hadoopconf.Conf, login kerberos.Config) (tiered.Store, error) {
-	cfg, err := hdfs.Configure(conf, at.Host)
+	cfg, err := hdfs.ConfigureAs(conf, at.Host, login)
 	if err != nil {
-		return nil, err
-	}
-	if cfg.Security, err = hadoopsasl.New(conf, login); err != nil {
 		return nil, err
 	}
 	cfg.MinReplicas = min(cfg.Replication, 2) // all local replicas are deleted on the strength of this file

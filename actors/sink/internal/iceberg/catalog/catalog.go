@@ -36,6 +36,8 @@ type Table struct {
 	Metadata
 	// Files has the table's credentials, and works until the Catalog is closed.
 	Files storage.Files
+
+	version *version // of a table in a directory
 }
 
 // Change is a commit. It conflicts if the table was replaced by another of its name.

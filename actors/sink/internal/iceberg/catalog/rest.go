@@ -1,0 +1,7 @@
+package catalog
+
+import "errors"
+
+func openREST(Config) (Catalog, error) { return nil, errors.ErrUnsupported }
+
+var _ = isLoopback
