@@ -13,8 +13,8 @@ var icebergCatalogProperties = []Property{
 	{Name: "catalog.signingRegion", Type: String, Meaning: "The region of those signatures; the default is that in the catalog's host name, or else the node's."},
 	{Name: "catalog.header.<name>", Type: String, Secret: true, Meaning: "An HTTP header for every request to the catalog."},
 	{Name: "catalog.caFile", Type: Path, Meaning: "A PEM file with the CA certificates of the catalog and the token endpoint, in place of the system's."},
-	{Name: "catalog.vendedCredentials", Type: Bool, Default: "true", Meaning: "Whether the catalog is asked for S3 credentials. Without any, the node's own are used."},
-	{Name: "catalog.location", Type: String, Meaning: "The directory for new tables, which lie in NAMESPACE/TABLE below it; by default the catalog chooses. Glue needs it."},
+	{Name: "catalog.vendedCredentials", Type: Bool, Default: "true", Meaning: "Whether S3 is reached with the credentials and the endpoint that the catalog gives, if any, in place of the node's own."},
+	{Name: "catalog.location", Type: String, Meaning: "The directory for new tables, which lie in NAMESPACE/TABLE below it; by default warehouse if that is a directory, or else the catalog's choice. Glue needs one."},
 	{Name: "kerberosPrincipal", Type: String, Meaning: "The Kerberos principal for HDFS; without it, the ticket cache is used."},
 	{Name: "kerberosKeytab", Type: Path, Meaning: "The keytab of that principal."},
 }

@@ -42,3 +42,60 @@ func (m *Metadata) numbered(s *iceberg.Schema) (_ *iceberg.Schema, isNew bool) {
 	}
 	return iceberg.NewSchemaWithIdentifiers(id, s.IdentifierFieldIDs, s.Fields()...), true
 }
+
+// members is a JSON object of a request.
+type members = map[string]any
+
+// requirements are the conditions of conflict for a REST catalog. The protocol has none against a new tag.
+func (c Change) requirements(base *Metadata) []members {
+	list := []members{{"type": "assert-table-uuid", "uuid": base.UUID}}
+	if _, hasMain := base.Refs[MainBranch]; !hasMain && c.pinsMain() {
+		list = append(list, members{"type": "assert-ref-snapshot-id", "ref": MainBranch, "snapshot-id": nil})
+	}
+	for _, name := range slices.Sorted(maps.Keys(base.Refs)) {
+		if len(c.Expire) > 0 || name == MainBranch && c.pinsMain() {
+			list = append(list, members{"type": "assert-ref-snapshot-id", "ref": name, "snapshot-id": base.Refs[name].SnapshotID})
+		}
+	}
+	if c.Schema != nil {
+		list = append(list,
+			members{"type": "assert-current-schema-id", "current-schema-id": base.CurrentSchemaID},
+			members{"type": "assert-last-assigned-field-id", "last-assigned-field-id": base.LastColumnID})
+	}
+	return list
+}
+
+func (c Change) updates(base *Metadata) []any {
+	const lastAdded = -1
+	list := []any{}
+	if c.Schema != nil {
+		schema, isNew := base.numbered(c.Schema)
+		id := schema.ID
+		if isNew {
+			id = lastAdded
+			list = append(list, members{"action": "add-schema", "schema": schema, "last-column-id": max(base.LastColumnID, schema.HighestFieldID())})
+		}
+		list = append(list, members{"action": "set-current-schema", "schema-id": id})
+	}
+	if c.Snapshot != nil {
+		list = append(list, members{"action": "add-snapshot", "snapshot": c.Snapshot}, struct {
+			Action string `json:"action"`
+			Name   string `json:"ref-name"`
+			Ref
+		}{"set-snapshot-ref", MainBranch, base.mainAt(c.Snapshot.ID)})
+	}
+	if len(c.Expire) > 0 {
+		list = append(list, members{"action": "remove-snapshots", "snapshot-ids": c.Expire})
+	}
+	if len(c.Properties) > 0 {
+		list = append(list, members{"action": "set-properties", "updates": c.Properties})
+	}
+	return list
+}
+
+// mainAt returns the main branch with a new head, and with the retention that it has.
+func (m *Metadata) mainAt(id int64) Ref {
+	main := m.Refs[MainBranch]
+	main.SnapshotID, main.Type = id, "branch"
+	return main
+}

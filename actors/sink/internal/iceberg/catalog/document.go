@@ -22,19 +22,19 @@ type object = map[string]json.RawMessage
 // document is a whole metadata.json. What the sink does not know of it is written back unchanged.
 // A document does not change; the next shares what is equal.
 type document struct {
-	Metadata
-	parts
-	members object // those that parts does not have
+	Metadata `json:"-"`
+	parts    `json:"-"`
+	members  object // those that parts does not have
 }
 
-// parts are the members that a commit edits. Schemas and Snapshots run parallel to those of Metadata.
+// parts are the members that a commit edits. RawSchemas and RawSnapshots run parallel to Metadata's lists.
 type parts struct {
-	UpdatedMs   int64             `json:"last-updated-ms"`
-	RawSchemas  []json.RawMessage `json:"schemas"`
-	RawSnaps    []json.RawMessage `json:"snapshots"`
-	RawRefs     map[string]object `json:"refs"`
-	SnapshotLog []logEntry        `json:"snapshot-log"`
-	MetadataLog []logEntry        `json:"metadata-log"`
+	UpdatedMs    int64             `json:"last-updated-ms"`
+	RawSchemas   []json.RawMessage `json:"schemas"`
+	RawSnapshots []json.RawMessage `json:"snapshots"`
+	RawRefs      map[string]object `json:"refs"`
+	SnapshotLog  []logEntry        `json:"snapshot-log"`
+	MetadataLog  []logEntry        `json:"metadata-log"`
 	// Statistics are optional, and belong to snapshots.
 	Statistics          []object `json:"statistics"`
 	PartitionStatistics []object `json:"partition-statistics"`
@@ -95,7 +95,7 @@ func (d document) edited() map[string]any {
 	return map[string]any{
 		"last-updated-ms": d.UpdatedMs, "last-sequence-number": d.LastSequenceNumber, "properties": copyOf(d.Properties),
 		"schemas": d.RawSchemas, "current-schema-id": d.CurrentSchemaID, "last-column-id": d.LastColumnID,
-		"snapshots": orEmpty(d.RawSnaps), "current-snapshot-id": head, "refs": copyOf(d.RawRefs),
+		"snapshots": orEmpty(d.RawSnapshots), "current-snapshot-id": head, "refs": copyOf(d.RawRefs),
 		"snapshot-log": orEmpty(d.SnapshotLog), "metadata-log": orEmpty(d.MetadataLog),
 		"statistics": orEmpty(d.Statistics), "partition-statistics": orEmpty(d.PartitionStatistics),
 	}
@@ -154,14 +154,13 @@ func (d *document) setHead(s Snapshot) error {
 	}
 	raw, err := json.Marshal(s)
 	d.Snapshots = append(slices.Clip(d.Snapshots), s)
-	d.RawSnaps = append(slices.Clip(d.RawSnaps), raw)
+	d.RawSnapshots = append(slices.Clip(d.RawSnapshots), raw)
 	d.LastSequenceNumber = s.SequenceNumber
 
-	main, rawMain := d.Refs[MainBranch], copyOf(d.RawRefs[MainBranch])
-	main.SnapshotID, main.Type = s.ID, "branch"
+	rawMain := copyOf(d.RawRefs[MainBranch])
 	rawMain["snapshot-id"], rawMain["type"] = strconv.AppendInt(nil, s.ID, 10), json.RawMessage(`"branch"`)
 	d.Refs, d.RawRefs = copyOf(d.Refs), copyOf(d.RawRefs)
-	d.Refs[MainBranch], d.RawRefs[MainBranch] = main, rawMain
+	d.Refs[MainBranch], d.RawRefs[MainBranch] = d.mainAt(s.ID), rawMain
 
 	since := s.TimestampMs
 	if n := len(d.SnapshotLog); n > 0 {
@@ -182,12 +181,12 @@ func (d *document) expire(ids []int64) error {
 			return fmt.Errorf("expire snapshot %d: %.100q refers to it", ref.SnapshotID, name)
 		}
 	}
-	all, raw := d.Snapshots, d.RawSnaps
-	d.Snapshots, d.RawSnaps = nil, nil
+	all, raw := d.Snapshots, d.RawSnapshots
+	d.Snapshots, d.RawSnapshots = nil, nil
 	for i, s := range all {
 		if !expired[s.ID] {
 			d.Snapshots = append(d.Snapshots, s)
-			d.RawSnaps = append(d.RawSnaps, raw[i])
+			d.RawSnapshots = append(d.RawSnapshots, raw[i])
 		}
 	}
 	// With a gap in the log, a query for a time in the gap would silently get an older state.
