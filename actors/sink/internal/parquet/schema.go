@@ -1,5 +1,5 @@
-// Package parquet writes Parquet files from rows in Avro's binary encoding. An Avro schema
-// describes both.
+// Package parquet writes Parquet files from rows in Avro's binary encoding, and reads them
+// back. An Avro schema describes both.
 //
 // It writes the subset that every reader knows: version 1 data pages, plain and
 // dictionary encoding, three-level lists and maps, and statistics for each column chunk.

@@ -17,7 +17,7 @@ type Summary struct {
 	// Values include Nulls, and those include the rows in which an enclosing record is null.
 	Values, Nulls, NaNs int64
 
-	// Min and Max are nil if all values are null or NaN. A decimal is big-endian, and other
+	// Min and Max are nil if all values are null or NaN. A decimal is big-endian and minimal, and other
 	// numbers are little-endian. Of longer values they are the first 256 bytes.
 	Min, Max []byte
 }
@@ -41,6 +41,9 @@ func (w *Writer) Summaries() []Summary {
 		if s.Decimal && c.typ != typeFixed {
 			slices.Reverse(s.Min)
 			slices.Reverse(s.Max)
+		}
+		if s.Decimal {
+			s.Min, s.Max = shortest(s.Min), shortest(s.Max)
 		}
 		all = append(all, s)
 	}

@@ -50,7 +50,7 @@ func bounds(c parquet.Summary) (lower, upper []byte) {
 	case c.NaNs > 0: // A bound cannot be NaN, yet in Spark and DuckDB NaN matches "x > 1".
 		return nil, nil
 	case c.Decimal:
-		return shortest(c.Min), shortest(c.Max)
+		return c.Min, c.Max
 	case c.Kind == datum.Float || c.Kind == datum.Double:
 		return signZero(c.Min, 0x80), signZero(c.Max, 0)
 	case c.Kind == datum.String:
@@ -63,14 +63,6 @@ func bounds(c parquet.Summary) (lower, upper []byte) {
 		return nil, nil
 	}
 	return c.Min, c.Max
-}
-
-// shortest drops the leading bytes of a two's complement number that only repeat its sign.
-func shortest(v []byte) []byte {
-	for len(v) > 1 && v[0] == byte(int8(v[1])>>7) {
-		v = v[1:]
-	}
-	return v
 }
 
 // signZero gives a little-endian float that is zero a sign, since Iceberg orders -0 before +0.

@@ -9,9 +9,6 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 )
 
-// ErrUnsupported marks a file or a schema that may be valid, but that this package cannot read or write.
-var ErrUnsupported = parquet.ErrUnsupported
-
 // SchemaOf returns the Parquet schema of an Iceberg schema, or of a selection of one.
 // An optional column is the union ["null", T]. Maps must have string keys.
 func SchemaOf(s *iceberg.Schema) (*parquet.Schema, error) {
