@@ -228,3 +228,19 @@ var (
 		Effect: "the notice of a restarted component ends",
 	})
 )
+
+// Periods of Iceberg tables.
+var (
+	SnapshotAge = add(&Period{
+		Name: "SnapshotAge", Default: 5 * day, Floor: 20 * time.Second,
+		Effect: "a snapshot expires, unless its table sets another age",
+	})
+	TableGrace = add(&Period{
+		Name: "TableGrace", Default: time.Hour, Floor: 15 * time.Second,
+		Effect: "files that no snapshot needs are deleted",
+	})
+	TableSweep = add(&Period{
+		Name: "TableSweep", Default: day, Floor: 20 * time.Second,
+		Effect: "a table's directories are searched for the sink's orphans",
+	})
+)
