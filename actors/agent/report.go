@@ -263,6 +263,7 @@ func sinkStatus(p sinkPart, m *sink.Member, kind string, tree supervise.Part) Si
 			st.Reason = tree.Remark
 		}
 	}
+	st.showTables(c.Tables.List(), time.Now())
 	st.Ledger = Ledger{Received: delivered + dead, Delivered: delivered, DeadLettered: dead}
 	return st
 }

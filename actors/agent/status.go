@@ -135,6 +135,8 @@ type SinkStatus struct {
 	DeadLetters map[string]int64 `json:"deadLetters,omitempty"`
 	// JavaCounters are what its Java plugins count themselves, by group and name.
 	JavaCounters map[string]map[string]string `json:"javaCounters,omitempty"`
+	// Tables are those of an iceberg sink, by name.
+	Tables []TableStatus `json:"tables,omitempty"`
 }
 
 // SinkCounts are sink.Counters at one moment.

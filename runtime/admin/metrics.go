@@ -350,6 +350,9 @@ func (m meter) sink(on []string, k agent.SinkStatus) {
 	m.counter(sinkTimeless, k.Counts.TimestampMissing, on...)
 	m.byReason(sinkFailed, k.Failed, on, "delivery")
 	m.byReason(deadLetters, k.DeadLetters, on, "undeliverable")
+	for _, t := range k.Tables {
+		m.table(on, t)
+	}
 }
 
 func truth(b bool) float64 {

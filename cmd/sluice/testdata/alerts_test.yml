@@ -50,6 +50,8 @@ tests:
       - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="close", topic="t", partition="0"}', values: 0+1x60}
       - {series: 'sluice_source_unread_bytes{component="r1"}', values: 20000000x60}
       - {series: 'sluice_source_unread_bytes{component="burst"}', values: 0x55 20000000x4}
+      - {series: 'sluice_sink_table_stalled{table="orders"}', values: 1x60}
+      - {series: 'sluice_sink_table_stalled{table="brief"}', values: 0x57 1x2}
       - {series: 'sluice_channel_fill_ratio{component="c1"}', values: 0.9x60}
       - {series: 'sluice_channel_fill_ratio{component="ok"}', values: 0.7x60}
       - {series: 'sluice_dead_letter_queue_events{component="k1"}', values: 0x55 3x4}
@@ -117,6 +119,7 @@ tests:
           - {value: 1, labels: '{alertname="SluiceRecordsRefused", topic="t"}'}
           - {value: 1, labels: '{alertname="SluiceGroupFallingBehind", group="billing", topic="t"}'}
           - {value: 1, labels: '{alertname="SluiceSourceBehind", component="r1"}'}
+          - {value: 1, labels: '{alertname="SluiceTableStalled", table="orders"}'}
           - {value: 1, labels: '{alertname="SluiceChannelFillingUp", component="c1"}'}
           - {value: 1, labels: '{alertname="SluiceDeadLetters", component="k1"}'}
           - {value: 1, labels: '{alertname="SluiceDeadLetterQueueFull", component="k1"}'}

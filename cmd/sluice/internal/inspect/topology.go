@@ -120,6 +120,9 @@ func writeDescription(w io.Writer, d description) error {
 		if err := writeComponents(w, a); err != nil {
 			return err
 		}
+		if err := writeTables(w, a); err != nil {
+			return err
+		}
 		_, _ = fmt.Fprintln(w)
 		if err := writeLedger(w, a); err != nil {
 			return err
@@ -168,6 +171,21 @@ func writeComponents(w io.Writer, a agent.Status) error {
 		row("sink", k.Part, fmt.Sprintf("%s -> delivered %d", k.Channel, k.Counts.EventDrainSuccess))
 	}
 	return cli.Table(w, "COMPONENT NAME KIND STATE RESTARTS EVENTS REASON", rows)
+}
+
+// writeTables lists the tables of the agent's iceberg sinks, if it has any.
+func writeTables(w io.Writer, a agent.Status) error {
+	var rows [][]string
+	for _, k := range a.Sinks {
+		for _, t := range k.Tables {
+			rows = append(rows, []string{t.Table, k.Name, fmt.Sprint(t.Commits), cli.Ago(t.LastCommit), cli.Ago(t.Oldest), cmp.Or(t.Cause, t.Progress, t.Warning)})
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	_, _ = fmt.Fprintln(w)
+	return cli.Table(w, "TABLE SINK COMMITS LAST-COMMIT OLDEST-UNCOMMITTED REASON", rows)
 }
 
 func writeLedger(w io.Writer, a agent.Status) error {

@@ -77,6 +77,8 @@ var nodeAlerts = []alert{
 		"Source {agent}/{component} on {node} has over 10 MB of its files to read.", "`sluice topology files --node {node}` lists them. Resume the source, or make room in its channel, before they are rotated away."},
 	{"SluiceChannelFillingUp", warning, "sluice_channel_fill_ratio > 0.8", "5m",
 		"Channel {agent}/{component} on {node} is over 80 % full; its sources will block.", "`sluice topology describe` shows which sink is slow or down (docs/operate/troubleshooting.md#a-sink-is-stuck)."},
+	{"SluiceTableStalled", warning, "sluice_sink_table_stalled == 1", "5m",
+		"Sink {agent}/{component} on {node} cannot commit to the Iceberg table {table}.", "`sluice health` has the cause, and the age of the oldest uncommitted record. Fix it before the topic's retention removes records."},
 	{"SluiceDeadLetters", warning, "sluice_dead_letter_queue_events > 0", "",
 		"{agent}/{component} on {node} has dead letters.", "`sluice dlq list` shows why. Fix the cause, then redrive or purge them (docs/pipelines/dead-letters.md)."},
 	{"SluiceDeadLetterQueueFull", critical, "sluice_dead_letter_queue_full == 1", "",

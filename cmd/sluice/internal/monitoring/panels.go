@@ -45,6 +45,8 @@ var sections = []section{
 			query{"sum by (agent, component) (rate(sluice_sink_events_delivered_total{@}~))", "{{agent}}/{{component}}"}),
 		graph("Oldest event in a channel", "s", "How far the sinks are behind.",
 			query{"max by (agent, component) (sluice_channel_oldest_event_age_seconds{@})", "{{agent}}/{{component}}"}),
+		graph("Oldest uncommitted record", "s", "How far each Iceberg table is behind. It rises to the sink's commitInterval.",
+			query{"max by (agent, component, table) (sluice_sink_table_oldest_uncommitted_age_seconds{@})", "{{agent}}/{{component}} {{table}}"}),
 		graph("Failures", "cps", "Failed deliveries are retried.",
 			query{"sum by (agent, component) (rate(sluice_sink_events_failed_total{@}~))", "sink {{agent}}/{{component}}"},
 			query{"sum by (agent, component) (rate(sluice_source_failed_total{@}~))", "source {{agent}}/{{component}}"}),

@@ -58,7 +58,7 @@ func describeAgents(local Local, now time.Time) (agents []AgentState, failures [
 		}
 		for _, k := range status.Sinks {
 			add(Sink, k.Part, ComponentState{
-				In: k.Ledger.Received, Out: k.Counts.EventDrainSuccess, Channels: []string{k.Channel},
+				In: k.Ledger.Received, Out: k.Counts.EventDrainSuccess, Channels: []string{k.Channel}, Tables: worstTables(k.Tables),
 				Errors: max(k.Counts.EventWriteFail, k.Counts.ConnectionFailed) + k.Counts.ChannelReadFail, // most failed connections fail a write too
 			})
 		}
@@ -78,6 +78,12 @@ func unreadBytes(s agent.SourceStatus) int64 {
 		return 0
 	}
 	return s.Files.UnreadBytes
+}
+
+func worstTables(tables []agent.TableStatus) []agent.TableStatus {
+	rank := func(t agent.TableStatus) int { return 2*one(t.Cause != "") + one(t.Warning != "") }
+	tables = slices.SortedStableFunc(slices.Values(tables), func(a, b agent.TableStatus) int { return rank(b) - rank(a) })
+	return tables[:min(len(tables), listMax)]
 }
 
 // sinksPaused reports whether a channel has sinks, and all are paused.

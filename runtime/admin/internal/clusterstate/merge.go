@@ -61,6 +61,7 @@ func (sum *ComponentState) add(c *ComponentState) {
 	if sum.ID == "" {
 		*sum = *c
 		sum.Topics, sum.Unhealthy = slices.Clone(c.Topics), one(c.Health != OK)
+		sum.Tables = nil
 		return
 	}
 	if c.Health.rank() > sum.Health.rank() {

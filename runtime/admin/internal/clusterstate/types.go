@@ -144,6 +144,9 @@ type ComponentState struct {
 
 	UnreadBytes int64 `json:"unreadBytes,omitempty"` // in the files of a source
 
+	// Tables are at most listMax of an iceberg sink's, the stalled ones first. A sum of instances has none.
+	Tables []agent.TableStatus `json:"tables,omitempty"`
+
 	Channels []string `json:"channels,omitempty"` // that a source writes or a sink reads
 	// Topics and Group are those of this cluster that it writes or reads.
 	Topics []string `json:"topics,omitempty"`

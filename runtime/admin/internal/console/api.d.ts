@@ -2166,6 +2166,8 @@ export interface ComponentInstance {
   oldestSeconds: number;
   /** in the files of a source */
   unreadBytes?: number;
+  /** of an iceberg sink: at most 200, the stalled ones first. A sum of instances has none */
+  tables?: TableStatus[];
   /** that a source writes or a sink reads */
   channels?: string[];
   /** of this cluster that it writes or reads, as configured */
@@ -2610,6 +2612,8 @@ export interface SinkStatus {
   /** Undeliverable events, by reason. */
   deadLetters?: { [key: string]: number };
   javaCounters?: { [key: string]: { [key: string]: string } | null };
+  /** Those of an iceberg sink. */
+  tables?: TableStatus[];
 }
 
 export interface TopicStatus {
@@ -2677,6 +2681,8 @@ export interface ComponentState {
   oldestSeconds: number;
   /** in the files of a source */
   unreadBytes?: number;
+  /** of an iceberg sink: at most 200, the stalled ones first. A sum of instances has none */
+  tables?: TableStatus[];
   /** that a source writes or a sink reads */
   channels?: string[];
   /** of this cluster that it writes or reads, as configured */
@@ -2973,6 +2979,23 @@ export interface SinkCounts {
   timestampMissing: number;
   /** JSON members that the Parquet schema has no column for. */
   unknownFields?: number;
+}
+
+export interface TableStatus {
+  table: string;
+  /** Timestamp of the oldest record that the sink has read and the table lacks. */
+  oldestUncommitted?: string;
+  /** Why commits fail. */
+  cause?: string;
+  /** When they began to. */
+  since?: string;
+  /** Long work that commits wait for. */
+  progress?: string;
+  /** Trouble that does not stop commits. */
+  warning?: string;
+  lastCommit?: string;
+  /** Since the sink was deployed, or the node started. */
+  commits: number;
 }
 
 export interface PartitionStatus {

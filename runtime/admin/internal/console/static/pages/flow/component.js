@@ -13,6 +13,7 @@ import { button, emptyState, errorState, loading, notice, pageHeader, panel, sta
 import { componentDetails } from './details.js';
 import { readsFiles, sourceFiles } from './files.js';
 import { pauseButtons } from './pause.js';
+import { sinkTables } from './tables.js';
 
 /** @typedef {import('../../lib/router.js').Page} Page */
 /** @typedef {{topology: string, agent: string, category: string, name: string, path: string, node?: string}} Target */
@@ -53,7 +54,7 @@ export function mountComponent(page, target) {
       errorState(error, poller.refresh),
       worst.reason && notice(toneOf(worst), many && h('strong', null, `${worst.node}: `), clip(worst.reason, 2000)),
       missing && notice('warn', `No answer from ${missing}. Any instances there are left out.`),
-      figures(sum), neighbours(target, sum), readsFiles(sum) && files.draw(instances), history(),
+      figures(sum), neighbours(target, sum), readsFiles(sum) && files.draw(instances), sinkTables(page, instances), history(),
       many && instanceTable(page, target, instances),
       details.draw(instances.map((i) => i.node)));
   }
