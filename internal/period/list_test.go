@@ -21,6 +21,7 @@ var exemptions = map[string][]string{
 		"actors/ask lateMax",
 		"actors/sink/internal/file longestCall",
 		"actors/sink/internal/file openFiles",
+		"actors/sink/internal/iceberg/maintain maxOutputAge",
 		"actors/source/internal/java defaultTimeout",
 		"runtime/admin withheldFor",
 		"runtime/internal/link purgeWait",
@@ -46,6 +47,9 @@ var exemptions = map[string][]string{
 	},
 	"a bound on the timestamps within one object, for which nothing waits": {
 		"internal/tiered maxMergeDelay",
+	},
+	"when a compaction takes fewer files than usual, which a unit test ages": {
+		"actors/sink/internal/iceberg/maintain settleTime",
 	},
 	"the cap on a share of a listed period, which is shortened with that": {
 		"runtime/internal/tiering trimSlackMax",

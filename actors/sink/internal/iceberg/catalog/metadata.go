@@ -21,6 +21,7 @@ type Metadata struct {
 	CurrentSchemaID    int                     `json:"current-schema-id"`
 	Specs              []iceberg.PartitionSpec `json:"partition-specs"`
 	DefaultSpecID      int                     `json:"default-spec-id"`
+	DefaultSortOrderID int                     `json:"default-sort-order-id"` // 0 is unsorted
 	Properties         map[string]string       `json:"properties"`
 	Snapshots          []Snapshot              `json:"snapshots"`
 	Refs               map[string]Ref          `json:"refs"` // has MainBranch unless the table is empty

@@ -1,0 +1,146 @@
+package maintain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/apache/iceberg-go"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
+)
+
+const (
+	maxRewriteAttempts = 4
+	// maxOutputAge keeps a commit well ahead of a Cleaner on another node, which takes older files for orphans.
+	maxOutputAge = 30 * time.Minute
+)
+
+// errSuperseded says that another writer has made a rewrite invalid.
+var errSuperseded = errors.New("another writer has changed the rewritten files")
+
+// run writes and commits a rewrite. Losing to another writer is no error.
+func (r *Rewriter) run(ctx context.Context, t *catalog.Table, w *rewrite, now time.Time) (_ *catalog.Table, more bool, err error) {
+	c := replacement{Rewriter: r, table: t, rewrite: w, started: time.Now().Round(0)} // the wall clock also counts a suspended machine
+	out := newOutput(r.Target, t, w)
+	file, err := out.write(ctx, w, r.schema)
+	if file != nil {
+		c.outputs = []iceberg.DataFile{file}
+	}
+	if err == nil {
+		err = c.commit(ctx, now)
+	}
+	if err == nil {
+		return c.table, true, nil
+	}
+	if !c.unknown && file != nil {
+		discard(ctx, t, file.FilePath())
+	}
+	causes := w.inputs()
+	if out.reading != nil {
+		causes = []iceberg.DataFile{out.reading}
+	}
+	switch {
+	case errors.Is(err, catalog.ErrConflict), errors.Is(err, errSuperseded):
+		r.Log.Debug("compaction lost to another writer", "table", t.Name)
+		return c.table, false, nil
+	case r.skip(t, err, causes...):
+		return c.table, true, nil
+	}
+	return c.table, false, err
+}
+
+// discard deletes files that no snapshot has. What it cannot delete is left to the Cleaner.
+func discard(ctx context.Context, t *catalog.Table, locations ...string) {
+	for _, location := range locations {
+		_ = t.Files.Delete(ctx, location)
+	}
+}
+
+// replacement commits the outputs of a rewrite.
+type replacement struct {
+	*Rewriter
+	rewrite *rewrite
+	outputs []iceberg.DataFile
+	started time.Time // before the outputs were named
+
+	table   *catalog.Table // the newest version seen
+	unknown bool           // the outcome is unknown, so the table may have the outputs, now or later
+}
+
+func (c *replacement) commit(ctx context.Context, now time.Time) error {
+	edit := snapshot.Edit{
+		ID: snapshot.NewID(), Operation: "replace", Add: c.outputs, Remove: locationsOf(c.rewrite.inputs()),
+		MergeManifests: true, Lister: c.Lister,
+	}
+	applied, err := c.deletesInEffect(ctx)
+	if err != nil {
+		return err
+	}
+	for attempt := 1; ; attempt++ {
+		err := c.attempt(ctx, edit, now)
+		if !errors.Is(err, catalog.ErrConflict) || attempt == maxRewriteAttempts {
+			return err
+		}
+		if err := c.reload(ctx, applied); err != nil {
+			return err
+		}
+	}
+}
+
+func (c *replacement) attempt(ctx context.Context, edit snapshot.Edit, now time.Time) error {
+	s, written, err := snapshot.Build(ctx, c.table, c.Target.Namer, edit, now)
+	switch age := time.Since(c.started); {
+	case errors.Is(err, snapshot.ErrNotLive):
+		err = fmt.Errorf("%w: %w", errSuperseded, err)
+	case err != nil:
+	case age > maxOutputAge:
+		err = fmt.Errorf("the rewrite took %v, and its files may be taken for orphans: check the speed of the storage", age.Round(time.Second))
+	default:
+		var committed *catalog.Table
+		if committed, err = c.Catalog.Commit(ctx, c.table, catalog.Change{Snapshot: s}); err == nil {
+			c.table = committed
+			return nil
+		}
+		c.unknown = !errors.Is(err, catalog.ErrConflict)
+	}
+	if !c.unknown {
+		discard(ctx, c.table, written...)
+	}
+	return err
+}
+
+// reload fails with errSuperseded unless the outputs still have the rows that the inputs have. Build checks
+// that the inputs are live.
+func (c *replacement) reload(ctx context.Context, applied map[string]bool) error {
+	t, err := c.Catalog.Load(ctx, c.table.Name)
+	if err != nil {
+		return err
+	}
+	same := t.UUID == c.table.UUID && t.Location == c.table.Location && t.CurrentSchemaID == c.table.CurrentSchemaID
+	c.table = t
+	if !same {
+		return errSuperseded
+	}
+	deletes, err := c.deletesInEffect(ctx)
+	if err == nil && !maps.Equal(deletes, applied) {
+		return errSuperseded
+	}
+	return err
+}
+
+// deletesInEffect returns the delete files that may apply to the partition.
+func (c *replacement) deletesInEffect(ctx context.Context) (map[string]bool, error) {
+	_, deletes, err := c.Lister.Live(ctx, c.table)
+	locations := map[string]bool{}
+	for _, f := range deletes {
+		if datafile.PartitionKey(f) == c.rewrite.partition.key || isGlobal(c.table, f) {
+			locations[f.FilePath()] = true
+		}
+	}
+	return locations, err
+}
