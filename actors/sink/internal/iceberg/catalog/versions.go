@@ -71,6 +71,9 @@ func (v versions) newest(ctx context.Context, known versionFile) (versionFile, e
 		default: // and look again, since this may replace another writer's newer hint
 			hint = found.number
 			err = v.files.Replace(ctx, v.dir+"/"+hintName, strconv.AppendInt(nil, hint, 10))
+			if err == nil {
+				found, err = v.start(ctx, found, hint)
+			}
 		}
 	}
 	return versionFile{}, err
