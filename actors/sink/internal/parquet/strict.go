@@ -55,6 +55,12 @@ func (n *node) hasIDs() bool {
 	return n.id != 0 || n.key.hasIDs() || n.items.hasIDs()
 }
 
+// AppendTimeText appends the text that a strict file has for a time of day or a timestamp in nanoseconds.
+func AppendTimeText(dst []byte, c *datum.Clock, count int64) ([]byte, error) {
+	count, err := storedTime(c, count)
+	return appendTimeText(dst, c, count), err
+}
+
 // appendTimeText writes ISO 8601 with a fixed number of digits, so that the texts sort as the times do.
 func appendTimeText(dst []byte, c *datum.Clock, count int64) []byte {
 	switch sign := c.Infinite(count); {
