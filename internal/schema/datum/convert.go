@@ -39,6 +39,10 @@ func ConversionOf(from, to *Type) Conversion {
 	switch {
 	case Copies(from, to):
 		return func(dst []byte, v Value, _ *Type) ([]byte, Fit) { return append(dst, v.Data...), Exact }
+	case to.Lenient && from.Clock.isTimestamp() && to.Clock.isTimestamp() && from.Kind != String:
+		return convertTime
+	case to.Lenient && goesByText(from, to):
+		return ConvertByText
 	case from.Clock != nil && to.Clock != nil && from.Clock.Family != to.Clock.Family:
 	case to.Clock != nil && (from.Clock != nil || from.Kind == String):
 		return convertTime
@@ -46,6 +50,8 @@ func ConversionOf(from, to *Type) Conversion {
 		return convertText
 	case numeric && (to.isNumber() || to.Kind == Boolean || to.Numbers != nil):
 		return convertNumber
+	case to.Lenient:
+		return ConvertByText
 	}
 	return nil
 }

@@ -30,6 +30,8 @@ type Encoder struct {
 	// Loose is for JSON without a schema, whose types are all nullable. A number or boolean and the string
 	// that spells it stand for each other, a number is no time, and a null is no unknown member.
 	Loose bool
+	// SkipNulls says, as Loose does, that a null is no unknown member.
+	SkipNulls bool
 
 	// Of the last value:
 	Unmapped   Unmapped
@@ -99,6 +101,8 @@ func (e *Encoder) value(dst []byte, t *Type, value []byte, depth int) ([]byte, e
 		return e.record(dst, t, value, depth+1)
 	case t.Kind == Map && value[0] == '{', t.Kind == Array && value[0] == '[':
 		return e.items(dst, t, value, depth+1)
+	case t.Lenient:
+		return e.lenientScalar(dst, t, value)
 	case e.Loose:
 		return e.looseScalar(dst, t, value)
 	}
@@ -219,7 +223,7 @@ func (e *Encoder) findMembers(members [][]byte, t *Type, object []byte) error {
 			e.placeLoosely(members, t, i, value)
 		case known:
 			members[i] = value
-		case e.inDefault, e.Loose && value[0] == 'n':
+		case e.inDefault, (e.Loose || e.SkipNulls) && value[0] == 'n':
 		case e.Refuse&UnknownMember != 0:
 			return fmt.Errorf("%w %s", errNoField, Quote(name))
 		default:

@@ -99,7 +99,7 @@ func (e *Encoder) placeLoosely(members [][]byte, t *Type, i int, value []byte) {
 // on a whole table once a struct that has nulls gains a struct, as those of logs soon do.
 func appendAbsent(dst []byte, nullable *Type) []byte {
 	t := nullable.Branches[1]
-	if t.Kind != Record {
+	if t.Kind != Record || t.Lenient {
 		return append(dst, NullBranch)
 	}
 	dst = append(dst, ValueBranch)

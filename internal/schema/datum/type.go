@@ -97,6 +97,11 @@ type Type struct {
 
 	// Written, if set, is the scalar type of the JSON that an Encoder converts to this one.
 	Written *Type
+	// Lenient marks the type of a column that somebody else has chosen. It takes whatever spells
+	// one of its values, and a timestamp without a zone is in UTC. See lenient.go.
+	Lenient bool
+	// UUID says that the text of a Lenient Fixed is a UUID, and not base64.
+	UUID bool
 }
 
 // Field is a field of a Record.

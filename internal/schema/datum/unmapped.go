@@ -23,6 +23,14 @@ const partBytes = 48
 // Len is the number of parts.
 func (u *Unmapped) Len() int { return len(u.parts) }
 
+// Paths returns those of the parts.
+func (u *Unmapped) Paths() (paths []string) {
+	for _, p := range u.parts {
+		paths = append(paths, strings.TrimPrefix(p.path, "."))
+	}
+	return paths
+}
+
 // Add keeps JSON, without copying it.
 func (u *Unmapped) Add(value []byte) {
 	if u.bytes += partBytes + len(value); u.bytes <= MaxBytes || len(u.parts) == 0 {

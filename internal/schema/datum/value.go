@@ -115,6 +115,14 @@ func AppendBytes[T string | []byte](dst []byte, v T) []byte {
 	return append(binary.AppendVarint(dst, int64(len(v))), v...)
 }
 
+// AppendNullable appends the datum of a Nullable String or Bytes.
+func AppendNullable(dst, value []byte, present bool) []byte {
+	if !present {
+		return append(dst, NullBranch)
+	}
+	return AppendBytes(append(dst, ValueBranch), value)
+}
+
 // AppendBool appends the datum of a Boolean.
 func AppendBool(dst []byte, v bool) []byte {
 	if v {
@@ -148,6 +156,9 @@ func (v Value) long() int64 {
 	n, _ := CutLong(v.Data)
 	return n
 }
+
+// Content returns the bytes of a String, Bytes or Fixed that is not JSON.
+func (v Value) Content() []byte { return v.bytes() }
 
 // bytes returns the content of a String, Bytes or Fixed.
 func (v Value) bytes() []byte {
@@ -233,6 +244,30 @@ func (v Value) jsonMember(name string) (member Value, found bool) {
 		}
 	}
 	return member, member.Data != nil
+}
+
+// Members yields the fields of a record or the members of a JSON object, in one pass. It yields nothing for other values.
+func (v Value) Members(yield func(name []byte, member Value) bool) {
+	v = v.Branch()
+	t := v.Type.Target()
+	switch {
+	case v.IsJSON && v.Data[0] == '{':
+		c := jsonscan.Open(v.Data)
+		for key := c.Next(); key != nil; key = c.Next() {
+			name, _ := unquote(key) // one that is not UTF-8 is empty
+			if !yield(name, Value{Type: cmp.Or(t.FieldType(string(name)), Any), Data: c.Next(), IsJSON: true}) {
+				return
+			}
+		}
+	case !v.IsJSON && t.Kind == Record:
+		for i := range t.Fields {
+			member := Value{Type: t.Fields[i].Type}
+			member.Data, v.Data = Cut(member.Type, v.Data)
+			if !yield([]byte(t.Fields[i].Name), member) {
+				return
+			}
+		}
+	}
 }
 
 // Item returns an item of an array.

@@ -31,10 +31,16 @@ func (r *ConnectReader) Read(body []byte) (datum.Value, error) {
 	if !hasSchema || !hasPayload {
 		return v, errNotConnect
 	}
-	if v.Type = r.types[string(text.Data)]; v.Type == nil {
-		v.Type, err = r.parse(string(text.Data))
-	}
+	v.Type, err = r.Type(text.Data)
 	return v, err
+}
+
+// Type returns the type that a schema, which is valid JSON, describes.
+func (r *ConnectReader) Type(text []byte) (*datum.Type, error) {
+	if t := r.types[string(text)]; t != nil {
+		return t, nil
+	}
+	return r.parse(string(text))
 }
 
 func (r *ConnectReader) parse(text string) (*datum.Type, error) {

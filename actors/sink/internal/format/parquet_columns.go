@@ -40,7 +40,7 @@ var unknownColumn = recordColumn{"unknown", `"string"`, func(dst []byte, p *Parq
 		return append(dst, datum.NullBranch), nil
 	}
 	text, err := p.row.Unmapped.AppendJSON(nil)
-	return appendNullable(dst, text, true), err
+	return datum.AppendNullable(dst, text, true), err
 }}
 
 // changeColumns come from Debezium's envelope.
@@ -49,7 +49,7 @@ var changeColumns = []recordColumn{envelopeColumn("op"), envelopeColumn("source"
 func envelopeColumn(name string) recordColumn {
 	return recordColumn{name, `"string"`, func(dst []byte, p *Parquet, _ *record.Slab, _ int) ([]byte, error) {
 		text := typed.Text(nil, p.row.event, name)
-		return appendNullable(dst, text, text != nil), nil
+		return datum.AppendNullable(dst, text, text != nil), nil
 	}}
 }
 
@@ -84,21 +84,14 @@ func namesIn(s topologies.Settings, property string) []string {
 func headerColumn(header string) recordColumn {
 	return recordColumn{columnname.Of(header), `"string"`, func(dst []byte, _ *Parquet, s *record.Slab, i int) ([]byte, error) {
 		value, ok := s.Header(i, header)
-		return appendNullable(dst, value, ok), nil
+		return datum.AppendNullable(dst, value, ok), nil
 	}}
-}
-
-func appendNullable(dst, value []byte, present bool) []byte {
-	if !present {
-		return append(dst, datum.NullBranch)
-	}
-	return datum.AppendBytes(append(dst, datum.ValueBranch), value)
 }
 
 func bytesColumn(name, header, typ string) recordColumn {
 	return recordColumn{name, typ, func(dst []byte, _ *Parquet, s *record.Slab, i int) ([]byte, error) {
 		value, ok := recordfield.Get(s, i, header)
-		return appendNullable(dst, value, ok), nil
+		return datum.AppendNullable(dst, value, ok), nil
 	}}
 }
 
@@ -117,7 +110,7 @@ func appendKeyColumn(dst []byte, p *Parquet, s *record.Slab, i int) ([]byte, err
 	if err != nil {
 		return dst, fmt.Errorf("%w (keyBytes in serializer.recordColumns takes any key)", err)
 	}
-	return appendNullable(dst, key, ok), nil
+	return datum.AppendNullable(dst, key, ok), nil
 }
 
 func appendHeadersColumn(dst []byte, _ *Parquet, s *record.Slab, i int) ([]byte, error) {

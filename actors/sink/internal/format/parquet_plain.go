@@ -1,13 +1,8 @@
 package format
 
 import (
-	"bytes"
-	"fmt"
-	"unicode/utf8"
-
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
-	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -35,7 +30,7 @@ func newPlainJSON(pattern string, unwrap bool) *plainJSON {
 
 // read appends the name of the record's table to room.
 func (p *plainJSON) read(room []byte, s *record.Slab, i int) (b typedBody, err error) {
-	if b.Value, err = readPlain(s.Body(i)); err == nil && p.unwrap {
+	if b.Value, err = typed.ReadPlain(s.Body(i), "serializer.input"); err == nil && p.unwrap {
 		b.event = b.Value
 		b.Value, err = table.UnwrapPlain(b.event)
 	}
@@ -55,19 +50,6 @@ func (p *plainJSON) read(room []byte, s *record.Slab, i int) (b typedBody, err e
 	}
 	b.Topic = room
 	return b, nil
-}
-
-func readPlain(body []byte) (datum.Value, error) {
-	v, err := datum.FromJSON(datum.Any, bytes.TrimPrefix(body, []byte("\ufeff")))
-	switch {
-	case err != nil && bytes.HasPrefix(body, []byte{0}):
-		return v, fmt.Errorf("the body is %w; if it has a schema id, set serializer.input = registry", err)
-	case err != nil:
-		return v, fmt.Errorf("the body is %w; a parse interceptor makes JSON of text", err)
-	case !utf8.Valid(body):
-		return v, fmt.Errorf("%w; give the source its charset", datum.ErrNotUTF8)
-	}
-	return v, nil
 }
 
 // records yields those of the batch that can be read.

@@ -85,14 +85,8 @@ func (t *tables) load(r *parquetRow, dst []byte, s *record.Slab, i int) error {
 	return err
 }
 
-func (t *tables) getVersions() (types []*datum.Type, _ error) {
-	versions, err := typed.Versions(context.Background(), t.env.Schemas, t.slab, t.index)
-	for _, version := range versions {
-		if typ := formats.NamedTypes(version); typ != nil {
-			types = append(types, typ)
-		}
-	}
-	return types, err
+func (t *tables) getVersions() ([]*datum.Type, error) {
+	return typed.Versions(context.Background(), t.env.Schemas, t.slab, t.index)
 }
 
 // begin finds out whether an earlier release has written to the lake and, if a topic channel

@@ -96,7 +96,7 @@ func (f *Fields) Load(d *schema.Decoder, s *record.Slab, i int) error {
 		}
 		return nil
 	case err != nil:
-		return withoutWaiting(err)
+		return WithoutWaiting(err)
 	}
 	f.values[0], err = Read(writer, f.room[:], payload)
 	return err

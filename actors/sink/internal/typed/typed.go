@@ -2,6 +2,7 @@
 package typed
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -12,6 +13,8 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/jsonscan"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
+	"github.com/sluicehq/sluice/internal/schema/formats"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -45,12 +48,26 @@ func (o *Opener) Open(ctx context.Context, d *schema.Decoder, s *record.Slab, i 
 func Body(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) ([]byte, error) {
 	id, _ := s.Header(i, schema.ValueHeader)
 	text, err := ofTopic(d, s, i).JSON(ctx, s.Body(i), id)
-	return text, withoutWaiting(err)
+	return text, WithoutWaiting(err)
 }
 
-// withoutWaiting does not wait for a registry that nobody has set: these sinks also take plain JSON,
+// ReadPlain returns a body that is JSON without a schema. input names the setting that would allow others.
+func ReadPlain(body []byte, input string) (datum.Value, error) {
+	v, err := datum.FromJSON(datum.Any, bytes.TrimPrefix(body, []byte("\ufeff")))
+	switch {
+	case err != nil && bytes.HasPrefix(body, []byte{0}):
+		return v, fmt.Errorf("the body is %w; if it has a schema id, set %s = registry", err, input)
+	case err != nil:
+		return v, fmt.Errorf("the body is %w; a parse interceptor makes JSON of text", err)
+	case !utf8.Valid(body):
+		return v, fmt.Errorf("%w; give the source its charset", datum.ErrNotUTF8)
+	}
+	return v, nil
+}
+
+// WithoutWaiting does not wait for a registry that nobody has set: these sinks also take plain JSON,
 // and one binary record must not stop them.
-func withoutWaiting(err error) error {
+func WithoutWaiting(err error) error {
 	if errors.Is(err, schema.ErrNoRegistry) {
 		return fmt.Errorf("it has a schema id, and %v", err)
 	}
@@ -76,7 +93,7 @@ func Key(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) (key []b
 				return text, true, nil
 			}
 		case !errors.Is(err, schema.ErrNoID):
-			return nil, true, fmt.Errorf("decode the key: %w", withoutWaiting(err))
+			return nil, true, fmt.Errorf("decode the key: %w", WithoutWaiting(err))
 		}
 	} else if utf8.Valid(key) {
 		return key, true, nil
@@ -91,8 +108,14 @@ func unquoted(value []byte) []byte {
 	return value
 }
 
-// Versions returns the versions of the subject of the body's schema; see schema.TopicDecoder.Versions.
-func Versions(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) ([]schema.Schema, error) {
+// Versions returns the named types in the versions of the subject of the body's schema; see schema.TopicDecoder.Versions.
+func Versions(ctx context.Context, d *schema.Decoder, s *record.Slab, i int) (types []*datum.Type, _ error) {
 	id, _ := s.Header(i, schema.ValueHeader)
-	return ofTopic(d, s, i).Versions(ctx, s.Body(i), id)
+	versions, err := ofTopic(d, s, i).Versions(ctx, s.Body(i), id)
+	for _, version := range versions {
+		if typ := formats.NamedTypes(version); typ != nil {
+			types = append(types, typ)
+		}
+	}
+	return types, err
 }
