@@ -33,19 +33,27 @@ type column struct {
 	// Source is the stable name of the record or enum that the column was made for.
 	Source string `json:"source,omitempty"`
 
+	// Given says that somebody else has made this column of an Iceberg table. It has no Field until
+	// one has its name. First describes the first type of that field, whose values are converted.
+	Given bool   `json:"given,omitempty"`
+	First string `json:"first,omitempty"`
+	UUID  bool   `json:"uuid,omitempty"` // of a Given Fixed
+
 	Fields []*column `json:"fields,omitempty"`
 	Items  *column   `json:"items,omitempty"`
 
 	// What the schema proposes for a new column.
 	wantedName string
 	wantedID   int
+	// beside are names that a new field of this record cannot have.
+	beside []string
 }
 
 func (c *column) isScalar() bool { return c.Kind < datum.Record }
 
 // scalar returns the type of a scalar or JSON column.
 func (c *column) scalar() *datum.Type {
-	return &datum.Type{Kind: c.Kind, Clock: datum.ClockNamed(c.Clock), Precision: c.Precision, Scale: c.Scale, Size: c.Size}
+	return &datum.Type{Kind: c.Kind, Clock: datum.ClockNamed(c.Clock), Precision: c.Precision, Scale: c.Scale, Size: c.Size, Lenient: c.Given, UUID: c.UUID}
 }
 
 // walk visits the columns below c with their paths in Parquet.
@@ -83,7 +91,7 @@ func (c *column) leaves() (count int) {
 // nameFields names the new columns below c. fold says which names count as the same.
 func (c *column) nameFields(reserved []string, fold func(string) string) {
 	taken, fields := map[string]bool{}, map[string]bool{}
-	for _, name := range reserved {
+	for _, name := range slices.Concat(reserved, c.beside) {
 		taken[fold(name)] = true
 	}
 	for _, f := range c.Fields {

@@ -15,7 +15,6 @@ const maxLeaves = 2000
 // evolver changes a table so that it holds the values of one more schema. Doing so again changes nothing.
 type evolver struct {
 	matcher
-	options *Options
 	// inherited makes JSON of the types for which the releases without tables did.
 	inherited bool
 
@@ -85,7 +84,7 @@ func (e *evolver) admit(t *datum.Type) bool {
 
 // addField returns nil if f gets no column.
 func (e *evolver) addField(record *column, f datum.Field, nullable bool) *column {
-	if f.Name == "" || isUnknown(f) || e.leaves >= maxLeaves {
+	if f.Name == "" || isUnknown(f) || e.leaves >= maxLeaves || e.options.frozen() {
 		return nil
 	}
 	leaves := e.leaves
@@ -111,6 +110,7 @@ func (e *evolver) addField(record *column, f datum.Field, nullable bool) *column
 // record adds the columns that t lacks in c, and evolves the others.
 func (e *evolver) record(c *column, t *datum.Type) {
 	defer e.enter(t)()
+	c.bind(namesOfFields(t))
 	filled := map[*column]bool{}
 	for i, field := range e.columnsOf(c, t) {
 		if field == nil {
@@ -128,6 +128,9 @@ func (e *evolver) record(c *column, t *datum.Type) {
 // column evolves c for a field or item of type t.
 func (e *evolver) column(c *column, t *datum.Type) {
 	all, nullable := t.Alternatives()
+	if c.Given && c.First == "" {
+		e.adopt(c, all)
+	}
 	several := e.compete(c, all)
 	types := slices.DeleteFunc(slices.Clone(all), func(t *datum.Type) bool { return !e.takes(c, t, several) })
 	c.Nullable = c.Nullable || nullable || len(types) < len(all) || e.options.ConnectTypes
@@ -145,7 +148,7 @@ func (e *evolver) column(c *column, t *datum.Type) {
 		case e.becomesSingle(c, t):
 			e.column(c, datum.Nullable(t.Items))
 		case c.isScalar():
-			if promoted {
+			if promoted && e.mayWiden(c, t, all) {
 				c.widen(e.options.scalarColumn(t), e.options.strict)
 			}
 			if promoted = promoted && !e.holds(c, t); c.countsTime(t) {

@@ -20,6 +20,7 @@ const (
 // no type changes once the column has an id: Spark reads no table whose files disagree.
 type grower struct {
 	table   *table
+	frozen  bool // see Iceberg.Frozen
 	changed bool
 	split   []string // the members that have got a second column
 	below   int      // the fields and items of the current top-level member
@@ -32,6 +33,9 @@ func (g *grower) add(value []byte) {
 }
 
 func (g *grower) members(record *column, object []byte, depth int) {
+	if record.bind(namesOfMembers(object)) {
+		g.changed = true
+	}
 	cursor := jsonscan.Open(object)
 	for key := cursor.Next(); key != nil; key = cursor.Next() {
 		name, value := string(jsonscan.Unescape(nil, key[1:len(key)-1])), cursor.Next()
@@ -101,6 +105,10 @@ func (g *grower) column(c *column, value []byte, depth int) {
 				g.column(c.Items, item, depth+1)
 			}
 		}
+	case c.Kind == datum.Map && value[0] == '{':
+		for cursor := jsonscan.Open(value); cursor.Next() != nil; {
+			g.column(c.Items, cursor.Next(), depth+1)
+		}
 	case c.ID == 0 && c.isLong() && datum.IsFraction(value):
 		c.Kind = datum.Double
 	}
@@ -108,7 +116,7 @@ func (g *grower) column(c *column, value []byte, depth int) {
 
 // newColumn returns nil if the table is full, or the value has no type yet, as null and [] have none.
 func (g *grower) newColumn(value []byte, depth int, fractions bool) *column {
-	if value[0] == 'n' || g.table.Members >= datum.MaxColumnMembers || g.below >= maxBelowMember {
+	if value[0] == 'n' || g.frozen || g.table.Members >= datum.MaxColumnMembers || g.below >= maxBelowMember {
 		return nil
 	}
 	c := &column{Nullable: true}

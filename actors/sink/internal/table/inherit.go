@@ -33,7 +33,7 @@ type recentRecord struct {
 // Add notes the schema of a record, and keeps nothing else of it.
 func (all *Recent) Add(r Record, schemaID int) {
 	v := datum.Value{Type: r.Value.Type, IsJSON: r.Value.IsJSON}
-	key := planKey{string(r.Topic), v.Type, r.Value.Branch().Type}
+	key := planKey{topic: string(r.Topic), typ: v.Type, branch: r.Value.Branch().Type}
 	if all.seen[key] {
 		return
 	}

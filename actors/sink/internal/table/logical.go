@@ -1,6 +1,8 @@
 package table
 
 import (
+	"time"
+
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/schema/formats"
@@ -62,6 +64,8 @@ func (o *Options) scalarColumn(t *datum.Type) *column {
 	switch {
 	case t.Clock != nil && t.Kind == datum.Record: // nanoseconds would end in 2262
 		return &column{Kind: datum.Long, Clock: "timestamp-micros"}
+	case t.Clock != nil && t.Clock.Unit == time.Millisecond && o.Iceberg != nil:
+		return &column{Kind: datum.Long, Clock: t.Clock.In(time.Microsecond).Name}
 	case t.Clock != nil:
 		return &column{Kind: t.Clock.Kind, Clock: t.Clock.Name}
 	case t.Form == datum.VariableDecimal:

@@ -8,7 +8,8 @@ import (
 
 // matcher says which values of one schema go into which columns. Types have their stable names.
 type matcher struct {
-	types namedTypes
+	options *Options
+	types   namedTypes
 	// protobuf reads booleans, enums and integers as each other, and so single and repeated fields.
 	protobuf bool
 	// avro reads a decimal as a string, so a union of the two can become either.
@@ -50,6 +51,16 @@ func (m matcher) columnsOf(c *column, t *datum.Type) []*column {
 // keeps a type whose values another version leaves unmapped: in a new column they would differ from those.
 func (m matcher) takesAny(c *column, t *datum.Type) bool {
 	types, _ := t.Alternatives()
+	if c.Given {
+		if m.converts(c, types) {
+			return true
+		}
+		c = new(*c)
+		c.Given = false // a field that changes its type does so as in any table
+	}
+	if m.outgrows(c, types) {
+		return false
+	}
 	if m.keepLongs && c.isLong() && hasKind(types, datum.Float, datum.Double) && !hasKind(types, datum.Int, datum.Long) {
 		return false
 	}

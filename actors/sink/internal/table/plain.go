@@ -21,7 +21,7 @@ func (s *Set) PlainRow(dst []byte, r Record, batch iter.Seq[Record]) (Row, error
 	if err != nil || s.encoder.Unknown == 0 && !s.encoder.Mismatched {
 		return row, err
 	}
-	g := grower{table: p.table}
+	g := grower{table: p.table, frozen: s.options.frozen()}
 	if g.add(r.Value.Data); !g.changed {
 		return row, nil
 	}
@@ -30,6 +30,7 @@ func (s *Set) PlainRow(dst []byte, r Record, batch iter.Seq[Record]) (Row, error
 			g.add(other.Value.Data)
 		}
 	}
+	s.options.Iceberg.number(p.table.Root)
 	p.table.Root.nameFields(s.options.Reserved, strings.ToLower)
 	p.table.Root.assignIDs(s.options.Path)
 	if err := s.commit(p.columns.Table, p.table); err != nil {
@@ -56,7 +57,8 @@ func (s *Set) plainRow(dst []byte, r Record) (p *plan, row Row, err error) {
 func (s *Set) newPlainPlan(r Record) *plan {
 	name := s.plainTableName(r.Topic)
 	t := s.table(name)
-	t.Root, t.Unmapped = cmp.Or(t.Root, &column{Kind: datum.Record}), true
+	t.Root, t.Unmapped = cmp.Or(t.Root, &column{Kind: datum.Record}), s.options.Iceberg == nil
+	t.Root.walk(nil, func(c *column, _ []string) { c.Nullable = true }) // an Iceberg table may have begun with a schema
 	p := &plan{table: t, json: t.Root.plainType(), err: s.commit(name, t)}
 	p.columns = t.columns
 	s.account(1 + t.Members)
@@ -79,14 +81,14 @@ func (c *column) plainType() *datum.Type {
 	case datum.Record:
 		fields, first := make([]datum.Field, len(c.Fields)), map[string]int{}
 		for i, f := range c.Fields {
-			fields[i] = datum.Field{Name: f.Field, Type: f.plainType()}
+			fields[i] = datum.Field{Name: cmp.Or(f.Field, noMember), Type: f.plainType()}
 			if whole, ok := first[f.Field]; ok {
 				fields[i].Twin, fields[whole].Twin = whole+1, i+1
 			}
 			first[f.Field] = i
 		}
 		t.SetFields(fields...)
-	case datum.Array:
+	case datum.Array, datum.Map:
 		t.Items = c.Items.plainType()
 	case datum.Double:
 		t.Form = datum.Finite

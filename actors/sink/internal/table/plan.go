@@ -23,6 +23,8 @@ type Row struct {
 	Data    []byte // a datum of Columns.Avro
 	// Unmapped is what Data lacks, or has only rounded.
 	Unmapped datum.Unmapped
+	// Missing counts those of its values whose fields have no column.
+	Missing int
 	// Ignored counts what Options.IgnoreUnknown has left out of that.
 	Ignored int
 	// Mismatched says that some JSON has another type than its column, and so perhaps than its schema.
@@ -35,9 +37,9 @@ func (p *plan) datumRow(r *rowState, dst []byte, v datum.Value) (row Row, _ erro
 	if !p.wrapped {
 		v = v.Branch()
 	}
-	r.unmapped, r.ignored, r.err = datum.Unmapped{}, 0, nil
+	r.unmapped, r.ignored, r.missing, r.err = datum.Unmapped{}, 0, 0, nil
 	row.Data, _ = p.step.run(r, dst, v.Data)
-	row.Unmapped, row.Ignored = r.unmapped, r.ignored
+	row.Unmapped, row.Ignored, row.Missing = r.unmapped, r.ignored, r.missing
 	return row, r.err
 }
 
@@ -61,6 +63,8 @@ func (p *plan) objectRow(e *datum.Encoder, dst, text []byte) (row Row, err error
 	row.Data, err = e.Append(dst, datum.Value{Type: p.json, Data: object, IsJSON: true})
 	if e.Keep&datum.UnknownMember == 0 {
 		row.Ignored = e.Unknown
+	} else {
+		row.Missing = e.Unknown
 	}
 	if row.Unmapped, row.Mismatched = e.Unmapped, e.Mismatched || stray; stray {
 		row.Unmapped.Add(text)

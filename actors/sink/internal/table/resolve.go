@@ -13,6 +13,7 @@ import (
 type rowState struct {
 	unmapped datum.Unmapped
 	ignored  int
+	missing  int
 	fields   [][]byte // a stack: the fields of each open record
 	err      error    // the first
 }
@@ -39,7 +40,6 @@ func (s step) run(r *rowState, dst, data []byte) ([]byte, datum.Fit) {
 type resolver struct {
 	matcher
 	speller  speller
-	options  *Options
 	sortMaps bool
 }
 
@@ -62,6 +62,8 @@ func (b resolver) column(c *column, t *datum.Type, place string) step {
 		takes := b.takes(c, branch, several)
 		if steps[i] = noFit; takes {
 			steps[i] = b.value(c, branch, place)
+		} else if c.Given {
+			steps[i] = b.byText(c, branch)
 		}
 		if !takes || steps[i] != nil && (c.isScalar() || b.becomesSingle(c, branch)) {
 			printed = b.speller.at(place, t)
@@ -241,8 +243,11 @@ func (b resolver) withoutColumn(f datum.Field, place string) step {
 			r.ignored++
 		case b.options.RejectUnknown && isUnknown(f):
 			r.fail(errUnknownNumber)
+		case isUnknown(f):
+			r.keep(printed, data)
 		default:
 			r.keep(printed, data)
+			r.missing++
 		}
 		return dst, datum.Exact
 	}

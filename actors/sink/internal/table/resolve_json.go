@@ -1,6 +1,10 @@
 package table
 
-import "github.com/sluicehq/sluice/internal/schema/datum"
+import (
+	"cmp"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
 
 var stringType = &datum.Type{Kind: datum.String}
 
@@ -47,12 +51,13 @@ func (m matcher) jsonFields(c *column, t *datum.Type) []datum.Field {
 	}
 	fields := make([]datum.Field, len(c.Fields))
 	for i, field := range c.Fields {
-		name, written := field.Field, declared[field]
+		name, written := cmp.Or(field.Field, field.Name), declared[field]
 		if written == nil {
-			if written = datum.Any; named[name] {
+			taken := named[name]
+			named[name] = true
+			if written = datum.Any; taken {
 				name = noMember
 			}
-			named[field.Field] = true
 		}
 		fields[i] = datum.Field{Name: name, Type: m.jsonType(field, written)}
 	}

@@ -43,6 +43,9 @@ type Options struct {
 	// IgnoreUnknown drops those, and digits that a column does not hold.
 	IgnoreUnknown bool
 
+	// Iceberg, if set, makes this the one table of an Iceberg sink. It needs Strict.
+	Iceberg *Iceberg
+
 	// Memory accounts for the plans. OnDrop, if set, is told when no earlier *Columns will come again.
 	Memory *membudget.Pool
 	OnDrop func()
@@ -93,6 +96,7 @@ type Set struct {
 type planKey struct {
 	topic       string
 	typ, branch *datum.Type
+	plain       bool
 }
 
 // NewSet continues the tables in a sink's state.
@@ -179,7 +183,11 @@ func (s *Set) KeepUnmapped(c *Columns) (*Columns, error) {
 
 // commit stores the changes to an open table, or undoes them.
 func (s *Set) commit(name string, t *table) error {
-	text, err := t.encode(name, s.options.strict)
+	encode := t.encode
+	if s.options.Iceberg != nil {
+		encode = t.encodeForIceberg
+	}
+	text, err := encode(name, s.options.strict)
 	if err != nil {
 		s.discard(name)
 		return err
@@ -199,7 +207,7 @@ func (s *Set) plan(r Record) (*plan, error) {
 		r.Topic = nil
 	}
 	branch := r.Value.Branch().Type
-	p := s.plans[planKey{string(r.Topic), r.Value.Type, branch}]
+	p := s.plans[planKey{string(r.Topic), r.Value.Type, branch, s.options.Plain}]
 	if p == nil || p.err == nil && p.columns != p.table.columns {
 		if s.made > keptPlans && s.fields > keptFields && s.options.Memory.Room(1) < 0 {
 			s.DropCache()
@@ -208,7 +216,7 @@ func (s *Set) plan(r Record) (*plan, error) {
 		if p, err = s.newPlan(r); err != nil {
 			return nil, err
 		}
-		s.plans[planKey{string(r.Topic), r.Value.Type, branch}] = p
+		s.plans[planKey{string(r.Topic), r.Value.Type, branch, s.options.Plain}] = p
 	}
 	return p, p.err
 }
@@ -235,7 +243,7 @@ func (s *Set) newPlan(r Record) (_ *plan, outage error) {
 		s.discard(name)
 		return nil, outage
 	}
-	p := t.planFor(r.Value, known, &evolver{options: &s.options, inherited: s.Inherited() && t.Root == nil})
+	p := t.planFor(r.Value, known, &evolver{matcher: matcher{options: &s.options}, inherited: s.Inherited() && t.Root == nil})
 	before, leaves := t.columns, t.Root.leaves()
 	p.err = s.commit(name, t)
 	if p.columns = t.columns; p.columns == before && p.json == nil {

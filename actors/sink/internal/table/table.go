@@ -21,6 +21,8 @@ const storedVersion = 1
 // maxStoredBytes bounds a table in the sink's state, and its Avro schema.
 const maxStoredBytes = 900 << 10
 
+var errTooLarge = fmt.Errorf("with this schema, that of the table would be larger than %d KiB", maxStoredBytes>>10)
+
 // table is stored as JSON, which persistence/FORMAT.md describes. It only ever grows.
 type table struct {
 	Version int     `json:"v"`
@@ -48,6 +50,8 @@ type Columns struct {
 	Avro string
 	// Unmapped says that files need a column for Row.Unmapped.
 	Unmapped bool
+	// Stored is the table as Set.Restore takes it. Only Options.Iceberg sets it, in place of Avro and Unmapped.
+	Stored string
 }
 
 func decodeTable(text []byte) (*table, error) {
@@ -69,12 +73,12 @@ func (t *table) encode(name string, strict bool) ([]byte, error) {
 	stored, _ := json.Marshal(t) // these always encode
 	avro, _ := json.Marshal(t.Root.avro(!strict || t.Numbered))
 	if max(len(stored), len(avro)) > maxStoredBytes {
-		return nil, fmt.Errorf("with this schema, that of the table would be larger than %d KiB", maxStoredBytes>>10)
+		return nil, errTooLarge
 	}
 	if len(t.Root.Fields) == 0 {
 		avro = nil
 	}
-	if now := (Columns{name, string(avro), t.Unmapped}); t.columns == nil || *t.columns != now {
+	if now := (Columns{Table: name, Avro: string(avro), Unmapped: t.Unmapped}); t.columns == nil || *t.columns != now {
 		if _, err := parquet.ParseSchema(now.Avro); err != nil && avro != nil {
 			return nil, err
 		}
@@ -89,7 +93,7 @@ const valueField = "value"
 // planFor evolves t for v, whose types have their stable names. known are the names from before.
 func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 	own := v.Branch().Type.Target()
-	e.matcher, e.members = matcher{types: t.Types, protobuf: isProtobuf(own), keepLongs: e.options.strict}, t.Members
+	e.matcher, e.members = matcher{types: t.Types, protobuf: isProtobuf(own), keepLongs: e.options.strict, options: e.options}, t.Members
 	e.avro = !v.IsJSON && !e.protobuf && !e.options.Debezium // whose unions only add null
 	if t.Root == nil {
 		t.begin(v.Type, e)
@@ -103,6 +107,7 @@ func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 	}
 	e.leaves = t.Root.leaves()
 	e.record(t.Root, own)
+	e.options.Iceberg.number(t.Root)
 	if t.Members = e.members; e.inherited {
 		t.Root.nameFields(nil, func(name string) string { return name })
 	} else {
@@ -112,7 +117,7 @@ func (t *table) planFor(v datum.Value, known namedTypes, e *evolver) *plan {
 	if v.IsJSON {
 		p.json = e.jsonType(t.Root, own)
 	} else {
-		p.step = resolver{e.matcher, speller{t.Spellings, map[*datum.Type]*datum.Type{}}, e.options, t.Sorted}.record(t.Root, own)
+		p.step = resolver{e.matcher, speller{t.Spellings, map[*datum.Type]*datum.Type{}}, t.Sorted}.record(t.Root, own)
 	}
 	return p
 }
