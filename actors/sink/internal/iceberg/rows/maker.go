@@ -1,48 +1,275 @@
 package rows
 
 import (
+	"bytes"
+	"cmp"
+	"context"
 	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"slices"
 
-	"github.com/apache/iceberg-go"
-
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
+	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
+	"github.com/sluicehq/sluice/actors/sink/internal/typed"
+	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-var reservedNames, changeNames []string
-
-func headerColumnName(header string) string { return "_" + header }
-
-// Detect returns the format of a topic whose first usable record is this one.
-func Detect(Options, *record.Slab, int) (Format, error) { return Format{}, errors.ErrUnsupported }
+// maxKeptBytes bounds each buffer that a Maker keeps between records.
+const maxKeptBytes = 64 << 10
 
 // Maker makes the rows of one table. It is not safe for concurrent use.
-type Maker struct{}
+type Maker struct {
+	options Options
+	format  Format
+	upsert  bool
+	columns []recordColumn
 
-// NewMaker returns a Maker that needs Use before its first Row.
-func NewMaker(Options, Format, bool) *Maker { return &Maker{} }
+	state
+	set *table.Set
+	ice table.Iceberg
+	// version is a value that set has returned for the columns of layout, or nil.
+	version        *table.Columns
+	initialMapping string
 
-// Initial returns what a new table is created with.
-func (m *Maker) Initial([]record.View, *record.Slab, int) (*iceberg.Schema, iceberg.PartitionSpec, error) {
-	return nil, iceberg.PartitionSpec{}, errors.ErrUnsupported
+	reader   reader
+	event    event
+	versions func() ([]*datum.Type, error) // of event's schema
+	split    []string                      // the members to which event has given a second column
+	checker  parquet.Checker
+
+	key, partition, scratch []byte
+	room                    [typed.RoomBytes]byte
+	text                    [1 << 10]byte
 }
 
-// Use continues from the table as the catalog has it.
-func (m *Maker) Use(*iceberg.Schema, int, *iceberg.PartitionSpec, string) error {
-	return errors.ErrUnsupported
+// NewMaker returns a Maker that needs Use before its first Row, and Close.
+func NewMaker(o Options, f Format, upsert bool) *Maker {
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	m := &Maker{options: o, format: f, upsert: upsert, columns: recordColumns(o, f, upsert), reader: reader{input: o.Input, schemas: o.Schemas}}
+	m.ice = table.Iceberg{Frozen: !o.AddColumns, NextID: m.nextID, Names: m.takenNames}
+	m.versions = func() ([]*datum.Type, error) {
+		return typed.Versions(context.Background(), o.Schemas, m.event.slab, m.event.index)
+	}
+	reserved := slices.Clone(reservedNames)
+	if f.Debezium {
+		reserved = append(reserved, changeNames...)
+	}
+	for _, header := range o.HeaderColumns {
+		reserved = append(reserved, headerColumnName(header))
+	}
+	m.set, _ = table.NewSet(table.Options{ // only a state can be wrong
+		Iceberg: &m.ice, Strict: new(true), Inherited: new(false), Reserved: reserved, Debezium: f.Debezium, Memory: o.Schemas.Pool(),
+		JSONTimes:   o.TimeField != "", // or else no field of a JSON Schema could be one
+		OnFractions: func(member string) { m.split = append(m.split, member) },
+	}, nil)
+	return m
 }
 
-// Row appends the row of a record.
-func (m *Maker) Row([]byte, []record.View, *record.Slab, int) (Row, error) {
-	return Row{}, errors.ErrUnsupported
+// Close returns the Maker's memory to the pool of Options.Schemas.
+func (m *Maker) Close() { m.set.DropCache() }
+
+var (
+	errNoTable  = errors.New("the table is not in use")
+	errNoColumn = errors.New("it has no value, and the table has no column that can be written")
+	errNoKey    = errors.New("it has no key, which an upsert needs: give the records keys, or set mode = append")
+)
+
+// Row appends the row of record i to dst. batch is what is being delivered, and may hold other topics:
+// plain JSON gets its columns for all of it. An error makes a dead letter and leaves no columns
+// behind, unless schema.Retryable(err) or it is ErrSkip.
+func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row Row, err error) {
+	if m.layout == nil {
+		return row, errNoTable
+	}
+	e := &m.event
+	*e = event{slab: s, index: i, room: m.text[:0]}
+	if row.Op, err = m.read(e); err != nil {
+		return Row{}, err
+	}
+	if row.Order = e.order(); m.upsert && row.Op != Truncate {
+		row.Key = e.key
+	}
+	if row.Op != Put {
+		return row, nil
+	}
+	before := m.state
+	err = m.put(&row, dst, noRecords)
+	// Only a record that lands may bring columns for the rest of its batch.
+	if err == nil && e.input == inputJSON && m.layout.version != before.layout.version {
+		m.undo(before)
+		err = m.put(&row, dst, m.plainRecords(batch))
+	}
+	if err != nil {
+		m.undo(before)
+		return Row{}, err
+	}
+	for _, member := range m.split {
+		m.options.Log.Warn("a member that was a whole number has a fraction; its fractions go into a second column, NAME_2, so query both", "member", member)
+	}
+	m.split = nil
+	return row, nil
 }
 
-// Close returns the Maker's memory.
-func (m *Maker) Close() {}
+func (m *Maker) undo(to state) {
+	m.state, m.version, m.split = to, nil, nil
+	if !m.set.Is(to.layout.version) {
+		_, _ = m.set.Restore(to.layout.version.Stored, nil) // the set has written it
+	}
+}
 
-// PartitionValues returns the values of a Row.Partition by the ids of their partition fields.
-func (l *Layout) PartitionValues([]byte) map[int]any { return nil }
+// read completes e, and says what it does.
+func (m *Maker) read(e *event) (op Op, err error) {
+	if e.body, err = m.reader.read(m.room[:], e.slab, e.index); err != nil {
+		if m.format.Input != inputRegistry { // one binary record must not stop a topic of JSON
+			err = typed.WithoutWaiting(err)
+		}
+		return op, err
+	}
+	if op, err = m.operation(&e.body); err != nil {
+		return op, err
+	}
+	if e.readPosition(); m.upsert && e.op != 0 {
+		e.sourceMs, e.sourcePosition = e.position()
+	}
+	if op == Truncate || m.mapping.Columns[KeyColumn] == 0 {
+		return op, nil
+	}
+	if e.key, e.hasKey, err = m.reader.key(reuse(m.key), m.format, e.slab, e.index); err == nil && m.upsert && !e.hasKey {
+		err = errNoKey
+	}
+	m.key = e.key
+	return op, err
+}
 
-// Fill appends row with its placeholders replaced by the values of old.
-func (l *Layout) Fill(dst, row []byte, _ *Layout, _ []byte) (filled []byte, unchanged bool) {
-	return append(dst, row...), true
+// operation leaves the row of a change event in b, if it is needed.
+func (m *Maker) operation(b *body) (Op, error) {
+	if m.format.Debezium {
+		if err := b.open(); err != nil {
+			return Put, err
+		}
+	}
+	switch {
+	case b.op == opMessage, b.Data == nil && !m.upsert:
+		return Put, ErrSkip
+	case b.Data == nil, b.op == opDelete && m.upsert:
+		return Delete, nil
+	case b.op == opTruncate && m.upsert:
+		return Truncate, nil
+	case m.format.Debezium:
+		return Put, b.unwrap()
+	}
+	return Put, nil
+}
+
+// reuse returns an empty buffer that is not nil.
+func reuse(buffer []byte) []byte {
+	if buffer == nil || cap(buffer) > maxKeptBytes {
+		return []byte{}
+	}
+	return buffer[:0]
+}
+
+// put makes the row of m.event, and evolves the table for it and for the plain records that follow.
+func (m *Maker) put(row *Row, dst []byte, following iter.Seq[table.Record]) error {
+	e := &m.event
+	made, err := m.bodyRow(dst, following)
+	if err != nil {
+		return err
+	}
+	if row.Unknown, e.unknown = made.Unmapped.Len(), nil; row.Unknown > 0 {
+		if e.unknown, err = m.unknownValues(&made); err != nil {
+			return err
+		}
+	}
+	if err := m.follow(made.Columns, row.Unknown > 0); err != nil {
+		return err
+	}
+	l, out := m.layout, made.Data
+	if l.Parquet == nil {
+		return errNoColumn
+	}
+	if l.conform != nil {
+		m.scratch = append(reuse(m.scratch), out[len(dst):]...)
+		if out, _, err = l.conform(out[:len(dst)], m.scratch); err != nil {
+			return withUnknown(err, &made)
+		}
+	}
+	for i := range l.columns {
+		if out, err = l.columns[i].appendTo(out, e); err != nil {
+			return err
+		}
+	}
+	row.Layout, row.Data = l, out[len(dst):]
+	if err := m.checker.Check(l.Parquet, row.Data); err != nil {
+		return err
+	}
+	row.Unchanged = m.upsert && m.format.Debezium && l.hasPlaceholder(row.Data)
+	m.partition, err = l.appendPartition(reuse(m.partition), row.Data, e.timestamp)
+	row.Partition = m.partition
+	return err
+}
+
+func (m *Maker) bodyRow(dst []byte, following iter.Seq[table.Record]) (table.Row, error) {
+	e := &m.event
+	m.set.Expect(e.input == inputJSON, m.format.Debezium || e.input == inputConnect)
+	if e.input == inputJSON {
+		return m.set.PlainRow(dst, table.Record{Value: e.Value}, following)
+	}
+	r := table.Record{Value: e.Value}
+	if e.schema != nil {
+		r.Versions = m.versions
+	}
+	made, err := m.set.Row(dst, r)
+	if err == nil && made.Mismatched && e.schema != nil { // only a valid value is worth keeping
+		err = schema.Validate(context.Background(), e.schema, e.payload)
+	}
+	return made, err
+}
+
+// unknownValues returns the text of UnknownColumn, unless the table would have to change and may not.
+func (m *Maker) unknownValues(made *table.Row) ([]byte, error) {
+	switch {
+	case m.ice.Frozen && made.Missing > 0:
+		return nil, withUnknown(errors.New("the table needs another column, and addColumns is false: add the column, or set addColumns = true"), made)
+	case m.ice.Frozen && m.mapping.Columns[UnknownColumn] == 0:
+		return nil, withUnknown(errors.New("the table needs the string column _unknown, and addColumns is false: correct the record, or add that column"), made)
+	}
+	return made.Unmapped.AppendJSON(nil)
+}
+
+// withUnknown names the values that have no place in a row, if there are any.
+func withUnknown(err error, made *table.Row) error {
+	if made.Unmapped.Len() == 0 {
+		return err
+	}
+	return fmt.Errorf("no column holds %.300s: %w", plural.Some(made.Unmapped.Paths(), 3), err)
+}
+
+func noRecords(func(table.Record) bool) {}
+
+// plainRecords yields the rows in a batch that are plain JSON of the topic of m.event.
+func (m *Maker) plainRecords(batch []record.View) iter.Seq[table.Record] {
+	topic := recordfield.Topic(m.event.slab, m.event.index)
+	return func(yield func(table.Record) bool) {
+		for _, v := range batch {
+			for i := v.First; i < v.First+v.Count; i++ {
+				if !bytes.Equal(recordfield.Topic(v.Slab, i), topic) || len(v.Slab.Body(i)) == 0 || hasSchemaID(v.Slab, i) {
+					continue
+				}
+				b, err := m.reader.readJSON(v.Slab.Body(i))
+				if err != nil || b.input != inputJSON {
+					continue
+				}
+				if op, err := m.operation(&b); err == nil && op == Put && !yield(table.Record{Value: b.Value}) {
+					return
+				}
+			}
+		}
+	}
 }

@@ -12,9 +12,11 @@ import (
 	"github.com/apache/iceberg-go"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
+	"github.com/sluicehq/sluice/actors/sink/internal/table"
+	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
-// The names that the record columns get. Another engine may rename them: see Layout.ColumnID.
+// The names of the record columns. Only in a table of appends may another engine rename them.
 const (
 	KeyColumn            = "_key"
 	PartitionColumn      = "_topic_partition"
@@ -71,4 +73,10 @@ type Layout struct {
 	// Parquet has those columns of Schema that are filled, with their ids and types.
 	Parquet *parquet.Schema
 	Spec    *iceberg.PartitionSpec
+
+	version    *table.Columns
+	row        *datum.Type // of Parquet, with the ids of all fields
+	conform    conformer   // from a datum of version to the beginning of a row
+	columns    []placedColumn
+	partitions []partitionField
 }

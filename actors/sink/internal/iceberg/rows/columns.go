@@ -1,0 +1,183 @@
+package rows
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/apache/iceberg-go"
+
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
+	"github.com/sluicehq/sluice/actors/sink/internal/escape"
+	"github.com/sluicehq/sluice/actors/sink/internal/typed"
+	"github.com/sluicehq/sluice/internal/columnname"
+	"github.com/sluicehq/sluice/internal/eventtime"
+	"github.com/sluicehq/sluice/internal/schema/datum"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+var (
+	// reservedNames are those of Iceberg's metadata columns, and of the record columns that any table may have.
+	reservedNames = []string{
+		"_file", "_pos", "_deleted", "_spec_id", "_partition", "_row_id", "_last_updated_sequence_number",
+		"_change_type", "_change_ordinal", "_commit_snapshot_id",
+		KeyColumn, PartitionColumn, OffsetColumn, TimestampColumn, UnknownColumn,
+	}
+	// changeNames are those of the record columns for Debezium.
+	changeNames = []string{SourceMsColumn, SourcePositionColumn, "_op", "_source"}
+)
+
+// event is a record on its way to a row.
+type event struct {
+	slab  *record.Slab
+	index int
+	body
+
+	key                          []byte
+	hasKey                       bool
+	partition, offset, timestamp number
+	sourceMs, sourcePosition     int64
+	unknown                      []byte // the JSON of the values without a column; nil without any
+	room                         []byte // for any text
+}
+
+// number is a value that may be null, and is then 0.
+type number struct {
+	value   int64
+	present bool
+}
+
+// readPosition reads the fields that say where the record is.
+func (e *event) readPosition() {
+	e.partition.value, e.partition.present = escape.ParseMillis(e.field("partition"))
+	if e.partition.value != int64(int32(e.partition.value)) {
+		e.partition = number{}
+	}
+	e.offset.value, e.offset.present = escape.ParseMillis(e.field("offset"))
+	text := e.field("timestamp")
+	ms, ok := eventtime.Header(text, time.UTC)
+	if !ok {
+		ms, ok = escape.ParseMillis(text)
+	}
+	if ok && math.Abs(float64(ms)) < maxTimestampMs {
+		e.timestamp = number{ms, true}
+	}
+}
+
+// maxTimestampMs is about 280,000 years, which microseconds can count.
+const maxTimestampMs = 9e15
+
+func (e *event) field(name string) []byte {
+	text, _ := recordfield.Get(e.slab, e.index, name)
+	return text
+}
+
+func (e *event) order() Order {
+	return Order{
+		Partition: int32(e.partition.value), Offset: e.offset.value, TimestampMs: e.timestamp.value,
+		SourceMs: e.sourceMs, SourcePosition: e.sourcePosition,
+	}
+}
+
+func (n number) append(dst []byte) []byte {
+	if !n.present {
+		return append(dst, datum.NullBranch)
+	}
+	return binary.AppendVarint(append(dst, datum.ValueBranch), n.value)
+}
+
+// recordColumn is a column beside those of the body.
+type recordColumn struct {
+	name string
+	// types are those that it may have. It is made with the first.
+	types []iceberg.Type
+	// append appends a nullable datum.
+	append func(dst []byte, e *event) []byte
+	// asked says that a setting names it, so that a table of somebody else gets it too.
+	asked bool
+}
+
+var (
+	stringTypes = []iceberg.Type{iceberg.StringType{}}
+	longTypes   = []iceberg.Type{iceberg.Int64Type{}}
+)
+
+var commonColumns = []recordColumn{
+	{name: KeyColumn, types: stringTypes, append: func(dst []byte, e *event) []byte { return datum.AppendNullable(dst, e.key, e.hasKey) }},
+	{
+		name: PartitionColumn, types: []iceberg.Type{iceberg.Int32Type{}, iceberg.Int64Type{}},
+		append: func(dst []byte, e *event) []byte { return e.partition.append(dst) },
+	},
+	{name: OffsetColumn, types: longTypes, append: func(dst []byte, e *event) []byte { return e.offset.append(dst) }},
+	{
+		name: TimestampColumn, types: []iceberg.Type{iceberg.TimestampTzType{}, iceberg.TimestampType{}},
+		append: func(dst []byte, e *event) []byte {
+			return number{e.timestamp.value * 1000, e.timestamp.present}.append(dst)
+		},
+	},
+}
+
+var upsertChangeColumns = []recordColumn{
+	{name: SourceMsColumn, types: longTypes, append: func(dst []byte, e *event) []byte { return number{e.sourceMs, true}.append(dst) }},
+	{name: SourcePositionColumn, types: longTypes, append: func(dst []byte, e *event) []byte { return number{e.sourcePosition, true}.append(dst) }},
+}
+
+var appendChangeColumns = []recordColumn{
+	{name: "_op", types: stringTypes, append: func(dst []byte, e *event) []byte { return datum.AppendNullable(dst, []byte{e.op}, true) }},
+	{name: "_source", types: stringTypes, append: func(dst []byte, e *event) []byte {
+		text := typed.Text(e.room[:0], e.source)
+		return datum.AppendNullable(dst, text, text != nil)
+	}},
+}
+
+var unknownColumn = recordColumn{name: UnknownColumn, types: stringTypes, append: func(dst []byte, e *event) []byte {
+	return datum.AppendNullable(dst, e.unknown, e.unknown != nil)
+}}
+
+func headerColumnName(header string) string { return "_" + columnname.Of(header) }
+
+// recordColumns returns those that a table of ours has, with unknownColumn last.
+func recordColumns(o Options, f Format, upsert bool) []recordColumn {
+	columns := slices.Clone(commonColumns)
+	if f.Debezium && upsert {
+		columns = append(columns, upsertChangeColumns...)
+	} else if f.Debezium {
+		columns = append(columns, appendChangeColumns...)
+	}
+	for _, header := range o.HeaderColumns {
+		columns = append(columns, recordColumn{name: headerColumnName(header), types: stringTypes, asked: true, append: func(dst []byte, e *event) []byte {
+			value, ok := e.slab.Header(e.index, header)
+			return datum.AppendNullable(dst, value, ok)
+		}})
+	}
+	return append(columns, unknownColumn)
+}
+
+func (c recordColumn) fits(f iceberg.NestedField) bool {
+	return slices.ContainsFunc(c.types, f.Type.Equals)
+}
+
+// placedColumn is a record column in a table.
+type placedColumn struct {
+	recordColumn
+	field iceberg.NestedField
+}
+
+// appendTo appends the column's datum as a row has it.
+func (c *placedColumn) appendTo(dst []byte, e *event) ([]byte, error) {
+	start := len(dst)
+	dst = c.append(dst, e)
+	switch {
+	case !c.field.Required:
+		return dst, nil
+	case dst[start] == datum.NullBranch:
+		return dst, errRequired(c.field.Name)
+	}
+	return slices.Delete(dst, start, start+1), nil
+}
+
+func errRequired(column string) error {
+	return fmt.Errorf("the column %s is required, and the record has no value that fits it: correct the record, or make the column optional", column)
+}

@@ -1,0 +1,62 @@
+package rows
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+)
+
+const (
+	// plainMappingBytes is the size up to which a mapping stays readable. Every metadata file repeats it.
+	plainMappingBytes = 1 << 10
+	// maxMappingBytes is above what package table stores.
+	maxMappingBytes = 1 << 20
+	deflatedPrefix  = "deflate:"
+)
+
+// mapping says which field fills which column. Its text is JSON, or deflatedPrefix and that in base64.
+type mapping struct {
+	// Table is table.Columns.Stored, which has a version.
+	Table json.RawMessage `json:"table,omitempty"`
+	// Columns has the field ids of the record columns, by the names that they were made for. It
+	// keeps those that the settings no longer ask for, lest a field take them.
+	Columns map[string]int `json:"columns"`
+	// Foreign says that somebody else has made the table.
+	Foreign bool `json:"foreign,omitempty"`
+	// Unnumbered says that the ids are from before the table's creation, which gives others.
+	Unnumbered bool `json:"unnumbered,omitempty"`
+}
+
+func (m mapping) String() string {
+	text, _ := json.Marshal(m) // it always encodes
+	if len(text) <= plainMappingBytes {
+		return string(text)
+	}
+	var deflated bytes.Buffer
+	w, _ := flate.NewWriter(&deflated, flate.DefaultCompression) // the level is valid, and a buffer takes all
+	_, _ = w.Write(text)
+	_ = w.Close()
+	return deflatedPrefix + base64.StdEncoding.EncodeToString(deflated.Bytes())
+}
+
+func parseMapping(text string) (mapping, error) {
+	m := mapping{Columns: map[string]int{}, Foreign: text == ""}
+	if text == "" {
+		return m, nil
+	}
+	var from io.Reader = strings.NewReader(text)
+	if deflated, ok := strings.CutPrefix(text, deflatedPrefix); ok {
+		from = flate.NewReader(base64.NewDecoder(base64.StdEncoding, strings.NewReader(deflated)))
+	}
+	if err := json.NewDecoder(io.LimitReader(from, maxMappingBytes)).Decode(&m); err != nil {
+		return m, fmt.Errorf("read the table's mapping: %w; remove that property of the table to match columns by their names", err)
+	}
+	if m.Columns == nil {
+		m.Columns = map[string]int{}
+	}
+	return m, nil
+}

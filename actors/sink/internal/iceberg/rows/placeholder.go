@@ -1,0 +1,140 @@
+package rows
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/internal/schema/datum"
+)
+
+// placeholder is what Debezium sends by default for a long value that an update has not changed.
+const placeholder = "__debezium_unavailable_value"
+
+// placeholderTexts are its spellings in strings and bytes, each of which may also be the only item of a list.
+var placeholderTexts = map[string]bool{
+	placeholder:             true,
+	`"` + placeholder + `"`: true, // in a column of JSON
+	`{"` + placeholder + `":"` + placeholder + `"}`:        true, // hstore
+	base64.StdEncoding.EncodeToString([]byte(placeholder)): true, // bytes as text
+	hex.EncodeToString([]byte(placeholder)):                true,
+	placeholderUUID:                                        true,
+}
+
+// placeholderUUID is the UUID of version 3 that Java makes of the placeholder, for arrays of UUIDs.
+const placeholderUUID = "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
+
+// maxPlaceholderBytes is above the size of its datum in any type.
+const maxPlaceholderBytes = 160
+
+// isPlaceholder reports whether the value of a top-level column stands for its earlier value.
+func isPlaceholder(v datum.Value) bool {
+	if v = v.Branch(); len(v.Data) < len(placeholder) && v.Type.Kind != datum.Fixed || len(v.Data) > maxPlaceholderBytes && v.Type.Kind != datum.Record {
+		return false
+	}
+	switch v.Type.Kind {
+	case datum.String, datum.Bytes:
+		return placeholderTexts[string(v.Content())]
+	case datum.Fixed:
+		return v.Type.UUID && bytes.Equal(v.Data, placeholderUUIDBytes)
+	case datum.Record: // a geometry, or hstore without a schema
+		for _, field := range v.Members {
+			if isPlaceholder(field) {
+				return true
+			}
+		}
+	case datum.Array, datum.Map:
+		return isPlaceholderList(v)
+	}
+	return false
+}
+
+var placeholderUUIDBytes, _ = hex.DecodeString(strings.ReplaceAll(placeholderUUID, "-", ""))
+
+// isPlaceholderList reports whether v has the placeholder as its only item, or its characters as numbers.
+func isPlaceholderList(v datum.Value) bool {
+	count, spelled, isItem := 0, 0, false
+	for items := datum.ItemsOf(v.Type, v.Data); items.Next(); count++ {
+		item := datum.Value{Type: v.Type.Items, Data: items.Data}
+		if count < len(placeholder) && numberOf(item) == int64(placeholder[count]) {
+			spelled++
+		}
+		isItem = count == 0 && isPlaceholder(item)
+	}
+	return isItem || count == spelled && count == len(placeholder)
+}
+
+// bodyFields are those of a row that the body fills.
+func (l *Layout) bodyFields() []datum.Field { return l.row.Fields[:len(l.row.Fields)-len(l.columns)] }
+
+func (l *Layout) hasPlaceholder(row []byte) bool {
+	for _, f := range l.bodyFields() {
+		v := datum.Value{Type: f.Type}
+		if v.Data, row = datum.Cut(f.Type, row); isPlaceholder(v) {
+			return true
+		}
+	}
+	return false
+}
+
+// Fill appends row with its placeholders replaced by the values of old, matched by field id, and
+// reports whether any are left. One stays if old has no value there: a long value was not null.
+func (l *Layout) Fill(dst, row []byte, oldLayout *Layout, old []byte) (filled []byte, unchanged bool) {
+	for _, f := range l.bodyFields() {
+		v := datum.Value{Type: f.Type}
+		if v.Data, row = datum.Cut(f.Type, row); !isPlaceholder(v) {
+			dst = append(dst, v.Data...)
+			continue
+		}
+		earlier := fieldByID(datum.Value{Type: oldLayout.row, Data: old}, f.ID)
+		out, ok := appendAs(dst, earlier, f.Type)
+		if !ok || earlier.IsNull() || isPlaceholder(earlier) {
+			out, unchanged = append(dst, v.Data...), true
+		}
+		dst = out
+	}
+	return append(dst, row...), unchanged
+}
+
+// fieldByID returns a field of a record, or null.
+func fieldByID(record datum.Value, id int) datum.Value {
+	at := slices.IndexFunc(record.Type.Fields, func(f datum.Field) bool { return f.ID == id })
+	if at < 0 {
+		return datum.Value{Type: &datum.Type{Kind: datum.Null}}
+	}
+	return follow(record, []int{at})
+}
+
+// appendAs appends v as a datum of another version of its column, and reports whether that holds it.
+func appendAs(dst []byte, v datum.Value, column *datum.Type) (_ []byte, ok bool) {
+	types, nullable := column.Alternatives()
+	if v = v.Branch(); v.IsNull() {
+		return append(dst, datum.NullBranch), nullable
+	}
+	if nullable {
+		dst = append(dst, datum.ValueBranch)
+	}
+	to := types[0]
+	switch ok = true; {
+	case to.IsScalar() && v.Type.IsScalar():
+		out, fit := datum.ConversionOf(v.Type, to)(dst, v, to) // there is one, since to is Lenient
+		return out, fit == datum.Exact
+	case to.Kind != v.Type.Kind:
+		return dst, false
+	case to.Kind == datum.Record:
+		for i := 0; i < len(to.Fields) && ok; i++ {
+			dst, ok = appendAs(dst, fieldByID(v, to.Fields[i].ID), to.Fields[i].Type)
+		}
+		return dst, ok
+	}
+	start, count := len(dst), 0
+	for items := datum.ItemsOf(v.Type, v.Data); ok && items.Next(); count++ {
+		if to.Kind == datum.Map {
+			dst = datum.AppendBytes(dst, items.Key)
+		}
+		dst, ok = appendAs(dst, datum.Value{Type: v.Type.Items, Data: items.Data}, to.Items)
+	}
+	return datum.EndItems(dst, start, count), ok
+}
