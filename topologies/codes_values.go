@@ -314,7 +314,7 @@ A topic channel is connected in a way that it does not support.
 A channel of type topic reads a topic of the cluster, and commits one position
 together with the state of one sink. So it has no source, its sink has one instance
 and is in no group, and its agent runs on one node at a time. To write a topic to
-two places, declare two channels.`,
+two places, declare two channels. An iceberg sink takes no other type of channel.`,
 
 	"SL0159": `
 A sink that stages its files cannot fail over with a log channel.

@@ -41,6 +41,12 @@ func (v *validator) topicChannels(a *Agent) {
 		}
 		v.topicSinks(a, c)
 	}
+	for i := range a.Sinks {
+		if s := &a.Sinks[i]; s.Of == "" && s.Kind.Has(kinds.NeedsTopic) && len(s.Channels) > 0 && !a.drains(s, "topic") {
+			v.add("SL0158", Error, s.place("channel"), 0, "%s needs a channel of type topic", title(kinds.Sink, s.Name)).
+				Hint = "write the events to a topic with a kafka sink, and read that with a topic channel"
+		}
+	}
 }
 
 func (v *validator) topicSinks(a *Agent, channel *Component) {

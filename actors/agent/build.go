@@ -321,7 +321,7 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 			Topics:      g.topics(),
 			Schemas:     g.env.Schemas,
 			DeadLetters: dead.Path(), DeadLetterQueue: dead,
-			Staging: g.stagingDir(), AgentIdentity: g.identity,
+			Staging: g.stagingDir(), Scratch: g.scratchDir(), AgentIdentity: g.identity,
 		}
 	}
 	batch := batchDefault

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // fieldsWanted says, by component, which fields of Kafka records it must tell from their headers.
@@ -28,7 +29,7 @@ func fieldsWantedIn(a *topologies.Agent) *fieldsWanted {
 			names = append(names, "topic")
 		}
 		for _, from := range c.Channels {
-			if columns.Text != "" {
+			if columns.Text != "" || c.Kind.Has(kinds.NeedsTopic) {
 				w.channels[from] = recordfield.Names
 			} else {
 				w.channels[from] = slices.Concat(w.channels[from], names)

@@ -122,7 +122,7 @@ func (u *uploadCount) hold(k *SinkStatus, held, lost int64) {
 	if lost > 0 {
 		k.Reason = strings.TrimSuffix(describeLoss(lost)+"; "+k.Reason, "; ")
 	}
-	if held > 0 && k.Reason == "" {
+	if held > 0 && k.Reason == "" && len(k.Tables) == 0 { // tables say it themselves
 		k.Reason = fmt.Sprintf("holds %d events that are staged and not in S3 yet", held)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/webhdfs"
 	"github.com/sluicehq/sluice/actors/sink/internal/hbase"
 	"github.com/sluicehq/sluice/actors/sink/internal/http"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg"
 	"github.com/sluicehq/sluice/actors/sink/internal/java"
 	"github.com/sluicehq/sluice/actors/sink/internal/kafka"
 	"github.com/sluicehq/sluice/actors/sink/internal/logger"
@@ -35,6 +36,7 @@ func makers() map[string]maker {
 		"hbase2":        plain(hbase.New),
 		"hdfs":          plain(schemes().HDFS),
 		"http":          plain(http.New),
+		"iceberg":       plain(iceberg.New),
 		"kafka":         kafka.New,
 		"logger":        plain(logger.New),
 		"null":          plain(null.New),

@@ -132,6 +132,7 @@ func (o *outlet) make(ctx context.Context) error {
 		Log: o.d.Log.With("sink", o.Name), Agent: o.d.Agent, Name: o.Name, Compat: o.d.Compat, State: state, Replays: o.Replays,
 		Counters: &o.Counters, Sole: o.Sole, Portable: portable, Schemas: o.d.Schemas,
 		StagingDir: o.d.stagingDir(o.StateName()), AdmitStaging: o.d.admitStaging, StagingCipher: o.d.cipher(),
+		ScratchDir:  below(o.d.Scratch, o.StateName()),
 		OnPanic:     func(value any, stack []byte) { o.d.end(&runloop.Crash{Reason: value, Stack: stack}) },
 		Keep:        o.taker.keep,
 		Checkpoints: checkpointsOf(ctx, o.taker),

@@ -43,6 +43,8 @@ type Spec struct {
 	DeadLetterQueue *deadletter.Queue
 	// Staging is the directory that holds the api.Env.StagingDir of each member.
 	Staging string
+	// Scratch is the same for api.Env.ScratchDir.
+	Scratch string
 	// Topics are those of the node; nil: it serves none.
 	Topics Topics
 	// Schemas may be nil.
@@ -152,12 +154,14 @@ func (s *Spec) run(ctx context.Context, end context.CancelCauseFunc, self *actor
 	return err
 }
 
-// stagingDir is "" if the Spec has no Staging.
-func (s *Spec) stagingDir(name string) string {
-	if s.Staging == "" {
+func (s *Spec) stagingDir(name string) string { return below(s.Staging, name) }
+
+// below is "" if there is no dir.
+func below(dir, name string) string {
+	if dir == "" {
 		return ""
 	}
-	return filepath.Join(s.Staging, name)
+	return filepath.Join(dir, name)
 }
 
 // cipher encrypts what a sink writes into the data directory; nil: nothing.

@@ -49,3 +49,11 @@ func (c checkpoints) Flush(ctx context.Context) error { return c.session.Flush(c
 func (c checkpoints) Recent(ctx context.Context, each func(*record.Slab, int)) (bool, error) {
 	return c.session.Recent(ctx, each)
 }
+
+func (c checkpoints) Topics() []string { return c.session.Topics() }
+
+func (c checkpoints) Compacted(ctx context.Context, topic string) (bool, error) {
+	return c.session.Compacted(ctx, topic)
+}
+
+func (c checkpoints) Run() context.Context { return c.run }

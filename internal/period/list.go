@@ -231,6 +231,15 @@ var (
 
 // Periods of Iceberg tables.
 var (
+	IcebergCommit = add(&Period{
+		Name: "IcebergCommit", Default: 5 * time.Minute, Floor: time.Second,
+		Setting: "commitInterval",
+		Effect:  "an iceberg sink commits",
+	})
+	IcebergMaintenance = add(&Period{
+		Name: "IcebergMaintenance", Default: 10 * time.Minute, Floor: 5 * time.Second,
+		Effect: "a table without new records is maintained",
+	})
 	SnapshotAge = add(&Period{
 		Name: "SnapshotAge", Default: 5 * day, Floor: 20 * time.Second,
 		Effect: "a snapshot expires, unless its table sets another age",

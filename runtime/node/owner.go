@@ -142,6 +142,9 @@ func openOwned(c *config.Node, o persistence.Options) (*persistence.Store, error
 	if err := agent.BeginIdentities(c.Dir, store); err != nil {
 		o.Log.Warn("cannot record that the store is new; set pathHeaderAllowSlash on its hdfs sinks", "err", err)
 	}
+	if err := agent.RemoveScratch(c.Dir); err != nil {
+		o.Log.Warn("cannot remove the scratch files of the last run", "err", err)
+	}
 	copied := is.File != "" && is.File != fileID(filepath.Join(c.Dir, ownerFile)) || repairedMember(store, is, *c)
 	if image, clustered, err := broker.StoredMetadata(store); err != nil {
 		o.Log.Warn("cannot check the data directory's owner against the metadata", "err", err) // peers may repair the log

@@ -42,6 +42,9 @@ const (
 	Listens
 	// ListsFiles sources report the files that they read, and how much of them is unread.
 	ListsFiles
+
+	// NeedsTopic sinks work only behind a topic channel, and tell a record's fields from its headers.
+	NeedsTopic
 )
 
 // Has reports whether k has any of the abilities. k may be nil.

@@ -101,7 +101,7 @@ var topicChannel = &Kind{
 	Abilities: NeedsBroker | ExactlyOnce,
 	StandIn:   StandIn{Name: "local topic", Keep: "topic group"},
 	Meaning:   "Reads a topic of the own cluster for one sink, so the agent can fail over to another node.",
-	Note:      "Its position is committed together with the sink's state in a replicated topic. Delivery to an hdfs sink is exactly once.",
+	Note:      "Its position is committed together with the sink's state in a replicated topic. Delivery to an hdfs or iceberg sink is exactly once.",
 	Properties: with(channelCommon,
 		Property{Name: "topic", Type: String, Required: true, Meaning: "The topic to read, with all its partitions. With a leading ^ it is a regular expression for the whole names of several."},
 		Property{Name: "start", Type: Enum, Values: []string{"earliest", "latest"}, Default: "earliest", Meaning: "Where to begin in a topic that the channel has never read."},

@@ -200,7 +200,7 @@ func Categories() []Category {
 var all = map[Category][]*Kind{
 	Source:       refused(append(sources, kafkaSource, sqlSource, otlpSource, journaldSource), missingSources),
 	Channel:      append(channels, legacyChannels...),
-	Sink:         refused(append(append(sinks, kafkaSink, elasticsearchSink, otlpSink), hbaseSinks...), missingSinks),
+	Sink:         refused(append(append(sinks, kafkaSink, elasticsearchSink, otlpSink, icebergSink), hbaseSinks...), missingSinks),
 	Selector:     selectors,
 	Processor:    processors,
 	Interceptor:  refused(append(interceptors, nativeInterceptors...), missingParts[Interceptor]),

@@ -58,6 +58,16 @@ type Lake interface {
 	Adopt(own, newer map[string][]byte) (map[string][]byte, error)
 }
 
+// Topics is what a Channel knows besides, for a sink that keeps the checkpoint with each topic's data.
+type Topics interface {
+	// Topics returns those that are being read.
+	Topics() []string
+	// Compacted reports whether a topic keeps only the latest record of each key.
+	Compacted(ctx context.Context, topic string) (bool, error)
+	// Run ends with the sink's run, before its last commit.
+	Run() context.Context
+}
+
 // Channel is the topic channel's side.
 type Channel interface {
 	// Attach returns the sink's state after comparing it with the lake's. It precedes any change

@@ -139,6 +139,8 @@ type Env struct {
 	// StagingDir is a directory of this sink's own in the node's data directory, for data
 	// on its way out. It may not exist yet. Backups include it.
 	StagingDir string
+	// ScratchDir is like StagingDir, for files that only this run needs. The node empties it when it starts.
+	ScratchDir string
 	// AdmitStaging, unless nil, is asked before bytes are written there, and fails while
 	// the volume is nearly full.
 	AdmitStaging func(bytes int) error

@@ -1,0 +1,128 @@
+package iceberg
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+const (
+	// conflictTries bounds the attempts of one step while other writers come first.
+	conflictTries = 5
+	// keptBatchBytes is the largest buffer that is used again for the next batch.
+	keptBatchBytes = 8 << 20
+)
+
+// batch is the rows of one delivery. They are made before any is added to a commit, so that a
+// delivery counts wholly or not at all.
+type batch struct {
+	rows    []tableRow
+	data    []byte // which the rows point into
+	letters []letter
+	touched []*intake
+}
+
+type tableRow struct {
+	rows.Row
+	in *intake
+}
+
+// letter is a record that has no row.
+type letter struct {
+	slab   *record.Slab
+	index  int
+	reason string
+}
+
+func (b *batch) reset() {
+	clear(b.rows)
+	clear(b.letters)
+	if cap(b.data) > keptBatchBytes {
+		b.data = nil
+	}
+	b.rows, b.data, b.letters, b.touched = b.rows[:0], b.data[:0], b.letters[:0], b.touched[:0]
+}
+
+// make makes the rows of views, and returns once their tables have the columns for them.
+func (b *batch) make(ctx context.Context, r *router, views []record.View) error {
+	for try := 1; ; try++ {
+		changed := false
+		err := b.encode(ctx, r, views)
+		for _, in := range b.touched {
+			if err == nil {
+				var evolved bool
+				evolved, err = in.evolve(ctx, r.tables)
+				changed = changed || evolved
+			}
+		}
+		// After a change the rows are made once more, so that they share a file with those that follow.
+		if again := errors.Is(err, catalog.ErrConflict) && try < conflictTries || err == nil && changed && try == 1; !again {
+			return err
+		}
+	}
+}
+
+func (b *batch) encode(ctx context.Context, r *router, views []record.View) error {
+	b.reset()
+	var in *intake
+	var topic []byte
+	for _, v := range views {
+		for i := v.First; i < v.First+v.Count; i++ {
+			var err error
+			if next := recordfield.Topic(v.Slab, i); in == nil || string(next) != string(topic) {
+				topic = next
+				in, err = b.touch(ctx, r, topic, views, v.Slab, i)
+			}
+			if err == nil {
+				err = b.add(in, views, v.Slab, i)
+			}
+			if reason, isUnfit := errors.AsType[unfit](err); isUnfit {
+				b.letters = append(b.letters, letter{v.Slab, i, reason.Error()})
+			} else if err != nil && !errors.Is(err, rows.ErrSkip) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// touch returns the intake of a topic, ready for this batch; nil with an error.
+func (b *batch) touch(ctx context.Context, r *router, topic []byte, views []record.View, s *record.Slab, i int) (_ *intake, err error) {
+	in := r.byTopic[string(topic)]
+	if in == nil {
+		if in, err = r.open(ctx, string(topic), views, s, i); err != nil {
+			return nil, err
+		}
+	}
+	if !slices.Contains(b.touched, in) {
+		if err := r.follow(ctx, in); err != nil {
+			return nil, err
+		}
+		b.touched = append(b.touched, in)
+	}
+	return in, nil
+}
+
+func (b *batch) add(in *intake, views []record.View, s *record.Slab, i int) error {
+	row, err := in.maker.Row(b.data[len(b.data):], views, s, i)
+	if err != nil {
+		return asUnfit(err)
+	}
+	if row.Layout != nil {
+		in.needs = row.Layout
+	}
+	row.Data, row.Partition, row.Key = b.keep(row.Data), b.keep(row.Partition), b.keep(row.Key)
+	b.rows = append(b.rows, tableRow{row, in})
+	return nil
+}
+
+// keep appends p to data, where it may lie already, and returns it there.
+func (b *batch) keep(p []byte) []byte {
+	b.data = append(b.data, p...)
+	return b.data[len(b.data)-len(p):]
+}

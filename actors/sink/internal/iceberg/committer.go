@@ -1,0 +1,227 @@
+package iceberg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/upsert"
+	"github.com/sluicehq/sluice/internal/backoff"
+)
+
+var (
+	commitRetry   = backoff.Policy{Min: 250 * time.Millisecond, Max: 15 * time.Second}
+	conflictRetry = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Second}
+)
+
+// committer takes backlogs into the tables, one at a time:
+//
+//	stage the files → the channel commits them with its offsets → commit to each table
+//
+// The next backlog is staged only when all tables have the one before. Until then the topic is the buffer.
+type committer struct {
+	set         *settings
+	env         api.Env
+	tables      *tables
+	checkpoints *checkpointStore
+	status      *status
+	scratch     spool.Dir
+	// unfinished counts the records of pending.
+	unfinished atomic.Int64
+
+	mu      sync.Mutex // is held for each step, also of maintenance
+	index   *upsert.Index
+	writers map[string]*tableWriter
+	staged  []*pending // the channel has yet to commit these
+	pending []*pending
+	failure error // of the last attempt at those
+}
+
+// writerOf is called under mu.
+func (c *committer) writerOf(table string) *tableWriter {
+	w := c.writers[table]
+	if w == nil {
+		w = &tableWriter{writer: c.checkpoints.writer, tables: c.tables, scratch: c.scratch, report: tableReport{c.status, table}, lister: new(snapshot.Lister)}
+		w.keys = c.index.NewView(w.lister, w.report)
+		if c.set.maintenance {
+			w.maintenance = &maintenance{maxSnapshots: c.set.maxSnapshots}
+		}
+		c.writers[table] = w
+	}
+	return w
+}
+
+// stage writes the files of a backlog, and returns the state that names them.
+func (c *committer) stage(ctx context.Context, b *backlog) (api.State, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	b.flush()
+	if table := c.checkpoints.witness(); table != "" && len(b.parts) > 0 && !b.has(table) {
+		if _, err := c.tables.Load(ctx, table); err != nil && !errors.Is(err, catalog.ErrNoTable) {
+			return nil, c.failed(ctx, inTable(table, err))
+		}
+	}
+	state := api.State{}
+	for _, part := range b.parts {
+		p, err := c.writerOf(part.table).stage(ctx, b, part)
+		if err != nil {
+			return nil, c.failed(ctx, inTable(part.table, err))
+		}
+		if p == nil {
+			c.status.committed(part.table, b.number, time.Now())
+			continue
+		}
+		c.staged, state[p.key()] = append(c.staged, p), p.encode()
+	}
+	return state, nil
+}
+
+func (c *committer) failed(ctx context.Context, err error) error {
+	if ctx.Err() == nil {
+		c.status.failed(err)
+	}
+	return err
+}
+
+// accept takes over the staged commits once the channel has committed them.
+func (c *committer) accept() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pending, c.staged = c.staged, nil
+	for _, p := range c.pending {
+		c.unfinished.Add(p.Records)
+	}
+}
+
+// finish returns when all tables have their pending commits. It tries once, and again until running ends.
+func (c *committer) finish(ctx, running context.Context) error {
+	for try := 0; ; try++ {
+		err := c.finishOnce(ctx)
+		if err == nil || running.Err() != nil {
+			return err
+		}
+		c.env.Log.Warn("commit failed", "err", err, "retry", commitRetry.Delay(try))
+		if commitRetry.Wait(running, try) != nil {
+			return err
+		}
+	}
+}
+
+func (c *committer) finishOnce(ctx context.Context) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var left []*pending
+	var first error
+	done := api.State{}
+	for _, p := range c.pending {
+		if err := inTable(p.Table, c.finishTable(ctx, p)); err != nil {
+			p.fresh, left = false, append(left, p)
+			if _ = c.failed(ctx, err); first == nil {
+				first = err
+			}
+			continue
+		}
+		done[p.key()] = nil
+		c.unfinished.Add(-p.Records)
+		c.status.committed(p.Table, p.backlog, time.Now())
+	}
+	c.pending, c.failure = left, first
+	if len(done) > 0 {
+		// A failure ends the run, and the next one finds these in their tables.
+		_ = c.env.Keep(ctx, done)
+	}
+	return first
+}
+
+// rereadAdvice is the way out if a commit can never be finished.
+const rereadAdvice = "or undeploy the agent, drop the table and delete the agent's state topic to read the topic again"
+
+func (c *committer) finishTable(ctx context.Context, p *pending) error {
+	w := c.writerOf(p.Table)
+	load := c.tables.Load
+	if p.fresh {
+		load = c.tables.get
+	}
+	for try := 0; ; try++ {
+		t, err := load(ctx, p.Table)
+		if errors.Is(err, catalog.ErrNoTable) {
+			return fmt.Errorf("%w, and %d records wait for it; bring it back, create it again to go on without them, %s", err, p.Records, rereadAdvice)
+		} else if err != nil {
+			return err
+		}
+		switch p.step(t, w.writer.lastCommit(t)) {
+		case stepDone:
+			c.checkpoints.claim(p.Table)
+			return nil
+		case stepReplaced:
+			w.report.Warn(fmt.Sprintf("the table was replaced, and %d records went to the old one", p.Records))
+			return nil
+		case stepConfirm:
+			err = c.confirmOwner(ctx)
+		case stepCommit:
+			err = c.env.Checkpoints.Check()
+		}
+		if err == nil {
+			err = w.commit(ctx, t, p, c.checkpoints.property())
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%w; bring the file back, %s", err, rereadAdvice)
+		}
+		if !errors.Is(err, catalog.ErrConflict) || try == 2*conflictTries || conflictRetry.Wait(ctx, try) != nil {
+			return err
+		}
+		load = c.tables.Load
+	}
+}
+
+// confirmOwner fails if another cluster has taken over the tables as they were last loaded, or another node the channel.
+func (c *committer) confirmOwner(ctx context.Context) error {
+	if err := c.env.Checkpoints.Check(); err != nil {
+		return err
+	}
+	return c.env.Keep(ctx, api.State{})
+}
+
+// maintain takes one step for a table, and reports whether more is to do.
+func (c *committer) maintain(ctx context.Context, table string) (more bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.staged)+len(c.pending) > 0 { // their files would pass for orphans
+		return false
+	}
+	w := c.writerOf(table)
+	t, err := c.tables.Load(ctx, table)
+	if errors.Is(err, catalog.ErrNoTable) || err == nil && w.writer.lastCommit(t).id == 0 {
+		return false
+	}
+	if err == nil {
+		w.checkRollback(t)
+		err = c.confirmOwner(ctx)
+	}
+	if err == nil {
+		more, err = w.maintenance.step(ctx, w, t, time.Now())
+	}
+	if ctx.Err() == nil {
+		w.maintenance.report(w.report, err, time.Now())
+	}
+	return more && err == nil
+}
+
+// close returns why commits are left to the next run, if any are.
+func (c *committer) close() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	err := c.index.Close()
+	if len(c.pending) > 0 {
+		err = errors.Join(err, fmt.Errorf("%d records are not in their tables yet, and the sink's next run commits them", c.unfinished.Load()), c.failure)
+	}
+	return err
+}

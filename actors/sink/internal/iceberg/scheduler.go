@@ -1,0 +1,73 @@
+package iceberg
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/task"
+)
+
+// scheduler says which table is maintained next: each after its commits, and all once in a period.
+// It is safe for concurrent use.
+type scheduler struct {
+	wake chan struct{}
+
+	mu    sync.Mutex
+	known map[string]bool
+	queue []string // without repeats
+}
+
+func newScheduler() *scheduler {
+	return &scheduler{wake: make(chan struct{}, 1), known: map[string]bool{}}
+}
+
+// add gives a table a turn.
+func (s *scheduler) add(table string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.known[table] = true; !slices.Contains(s.queue, table) {
+		s.queue = append(s.queue, table)
+	}
+	task.Notify(s.wake)
+}
+
+func (s *scheduler) addAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queue = slices.Sorted(maps.Keys(s.known))
+}
+
+func (s *scheduler) next() (table string, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.queue) == 0 {
+		return "", false
+	}
+	table, s.queue = s.queue[0], s.queue[1:]
+	return table, true
+}
+
+// run calls step for each turn until ctx ends. A table with more to do goes to the end of the queue.
+func (s *scheduler) run(ctx context.Context, every *period.Period, step func(table string) (more bool)) {
+	ticker := time.NewTicker(every.Duration())
+	defer ticker.Stop()
+	for ctx.Err() == nil {
+		if table, ok := s.next(); ok {
+			if step(table) {
+				s.add(table)
+			}
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-s.wake:
+		case <-ticker.C:
+			every.Fired()
+			s.addAll()
+		}
+	}
+}

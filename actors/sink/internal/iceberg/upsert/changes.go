@@ -1,0 +1,114 @@
+package upsert
+
+import (
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
+	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
+)
+
+// Target is a data file to be: rows of one layout and partition.
+type Target struct {
+	Layout    *rows.Layout
+	Partition string
+}
+
+// change is a record of one commit.
+type change struct {
+	key       Key
+	order     rows.Order
+	row       spool.Extent
+	target    *Target // nil for a deletion
+	redriven  bool
+	unchanged bool // its row has placeholders
+	dropped   bool // a later change has the same key
+}
+
+// Changes are the records of one commit to one table, in the order of their arrival.
+type Changes struct {
+	log        *spool.Log
+	list       []change
+	targets    map[Target]*Target
+	truncation *rows.Order // the latest
+}
+
+// NewChanges keeps its rows in log.
+func NewChanges(log *spool.Log) *Changes { return &Changes{log: log, targets: map[Target]*Target{}} }
+
+// Add copies a row.
+func (c *Changes) Add(row *rows.Row, redriven bool) {
+	if row.Op == rows.Truncate {
+		c.truncation = later(c.truncation, new(row.Order))
+		return
+	}
+	next := change{key: KeyOf(row.Key), order: row.Order, redriven: redriven, unchanged: row.Unchanged}
+	if row.Op == rows.Put {
+		next.row, next.target = c.log.Append(row.Data), c.targets[Target{row.Layout, string(row.Partition)}]
+		if next.target == nil {
+			next.target = &Target{row.Layout, string(row.Partition)}
+			c.targets[*next.target] = next.target
+		}
+	}
+	c.list = append(c.list, next)
+}
+
+func later(a, b *rows.Order) *rows.Order {
+	if a == nil || b != nil && compare(*b, *a) >= 0 {
+		return b
+	}
+	return a
+}
+
+// choose drops all changes but the latest of each key, and that too if the table knows a later one.
+// known is asked once for each key.
+func (c *Changes) choose(truncation *rows.Order, known func(Key) (_ rows.Order, found bool, _ error)) error {
+	latest := make(map[Key]*change, len(c.list))
+	for i := range c.list {
+		next := &c.list[i]
+		previous := latest[next.key]
+		switch {
+		case precedes(next.order, truncation):
+			next.dropped = true
+		case previous == nil:
+			order, found, err := known(next.key)
+			if err != nil {
+				return err
+			}
+			next.dropped = found && !replaces(next.order, order, next.redriven)
+		default:
+			next.dropped = !replaces(next.order, previous.order, next.redriven)
+			previous.dropped = !next.dropped
+			if err := c.inherit(previous, next); err != nil {
+				return err
+			}
+		}
+		if !next.dropped {
+			latest[next.key] = next
+		}
+	}
+	return nil
+}
+
+// inherit lets the one of two changes that stays take its unchanged values from the other.
+func (c *Changes) inherit(stays, dropped *change) error {
+	if stays.dropped {
+		stays, dropped = dropped, stays
+	}
+	if !stays.unchanged || dropped.target == nil {
+		return nil
+	}
+	old, err := c.log.Read(dropped.row)
+	if err != nil {
+		return err
+	}
+	return c.fill(stays, dropped.target.Layout, append([]byte(nil), old...))
+}
+
+// fill replaces the placeholders in a change's row with the values of an older row.
+func (c *Changes) fill(ch *change, oldLayout *rows.Layout, old []byte) error {
+	row, err := c.log.Read(ch.row)
+	if err != nil {
+		return err
+	}
+	row, ch.unchanged = ch.target.Layout.Fill(nil, row, oldLayout, old)
+	ch.row = c.log.Append(row)
+	return nil
+}
