@@ -34,6 +34,7 @@ const (
 	maxAnswerBytes = 1 << 20 // of what holds no table metadata
 	// statusTokenExpired is Iceberg's addition to HTTP.
 	statusTokenExpired = 419
+	delegationHeader   = "X-Iceberg-Access-Delegation"
 )
 
 // client makes authenticated requests to a REST catalog. It follows no redirect, and repeats a request
@@ -68,7 +69,7 @@ func newClient(c Config, base *url.URL) (*client, error) {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	if !c.OwnCredentials {
-		cl.headers.Set("X-Iceberg-Access-Delegation", "vended-credentials")
+		cl.headers.Set(delegationHeader, "vended-credentials")
 	}
 	if c.Token != "" {
 		cl.headers.Set("Authorization", "Bearer "+c.Token)
@@ -192,7 +193,7 @@ func newRefusal(r *http.Request, status int, text []byte) *refusal {
 	for name, values := range r.Header { // a server may quote the request
 		const minSecretBytes = 8
 		secret := strings.TrimPrefix(strings.Join(values, ""), "Bearer ")
-		if name != "Accept" && name != "Content-Type" && len(secret) >= minSecretBytes {
+		if name != "Accept" && name != "Content-Type" && name != delegationHeader && len(secret) >= minSecretBytes {
 			message = strings.ReplaceAll(message, secret, "***")
 		}
 	}

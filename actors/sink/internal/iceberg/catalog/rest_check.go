@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"strings"
 
@@ -33,7 +34,11 @@ func (r *rest) Check(ctx context.Context) error {
 		return nil
 	}
 	probe := location + "/" + storage.TempName()
-	if err = files.Replace(ctx, probe, []byte("probe")); err == nil {
+	err = files.Replace(ctx, probe, []byte("probe"))
+	if errors.Is(err, fs.ErrNotExist) { // another node's check has just removed the directory
+		err = files.Replace(ctx, probe, []byte("probe"))
+	}
+	if err == nil {
 		_, err = files.ReadAll(ctx, probe)
 		err = errors.Join(err, files.Delete(ctx, probe))
 	}
