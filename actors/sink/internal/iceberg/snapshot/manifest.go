@@ -71,6 +71,16 @@ func readList(ctx context.Context, t *catalog.Table, s *catalog.Snapshot) ([]ice
 // readManifest visits the live entries, with what they inherit filled in. Only entries
 // that were read with their metrics can be written again.
 func readManifest(ctx context.Context, t *catalog.Table, m iceberg.ManifestFile, metrics bool, visit func(iceberg.ManifestEntry) error) error {
+	return readEntries(ctx, t, m, metrics, func(entry iceberg.ManifestEntry) error {
+		if entry.Status() == iceberg.EntryStatusDELETED {
+			return nil
+		}
+		return visit(entry)
+	})
+}
+
+// readEntries is readManifest with the deleted entries too.
+func readEntries(ctx context.Context, t *catalog.Table, m iceberg.ManifestFile, metrics bool, visit func(iceberg.ManifestEntry) error) error {
 	reader, err := openManifest(ctx, t, m, metrics)
 	if err != nil {
 		return fmt.Errorf("read the manifest %s: %w", m.FilePath(), err)
@@ -83,8 +93,6 @@ func readManifest(ctx context.Context, t *catalog.Table, m iceberg.ManifestFile,
 			return nil
 		case err != nil:
 			return fmt.Errorf("read the manifest %s: %w", m.FilePath(), err)
-		case entry.Status() == iceberg.EntryStatusDELETED:
-			continue
 		}
 		if err := visit(entry); err != nil {
 			return err

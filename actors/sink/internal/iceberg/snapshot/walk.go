@@ -2,9 +2,6 @@ package snapshot
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
 
 	"github.com/apache/iceberg-go"
 
@@ -46,27 +43,13 @@ func Released(ctx context.Context, t *catalog.Table, s *catalog.Snapshot, abando
 	for _, m := range manifests {
 		visit(m.FilePath())
 		if err == nil && m.SnapshotID() == s.ID && (abandoned || m.DeletedDataFiles() != 0) {
-			err = readChanges(ctx, t, m, abandoned, visit)
+			err = readEntries(ctx, t, m, false, func(entry iceberg.ManifestEntry) error {
+				if entry.Status() == iceberg.EntryStatusDELETED || abandoned && entry.Status() == iceberg.EntryStatusADDED {
+					visit(entry.DataFile().FilePath())
+				}
+				return nil
+			})
 		}
 	}
 	return err
-}
-
-func readChanges(ctx context.Context, t *catalog.Table, m iceberg.ManifestFile, added bool, visit func(location string)) error {
-	reader, err := openManifest(ctx, t, m, false)
-	if err != nil {
-		return fmt.Errorf("read the manifest %s: %w", m.FilePath(), err)
-	}
-	defer func() { _ = reader.Close() }()
-	for {
-		entry, err := reader.ReadEntry()
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
-			return fmt.Errorf("read the manifest %s: %w", m.FilePath(), err)
-		case entry.Status() == iceberg.EntryStatusDELETED, added && entry.Status() == iceberg.EntryStatusADDED:
-			visit(entry.DataFile().FilePath())
-		}
-	}
 }
