@@ -21,7 +21,6 @@ var exemptions = map[string][]string{
 		"actors/ask lateMax",
 		"actors/sink/internal/file longestCall",
 		"actors/sink/internal/file openFiles",
-		"actors/sink/internal/iceberg/maintain maxOutputAge",
 		"actors/source/internal/java defaultTimeout",
 		"runtime/admin withheldFor",
 		"runtime/internal/link purgeWait",

@@ -12,13 +12,10 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
+	"github.com/sluicehq/sluice/internal/period"
 )
 
-const (
-	maxRewriteAttempts = 4
-	// maxOutputAge keeps a commit well ahead of a Cleaner on another node, which takes older files for orphans.
-	maxOutputAge = 30 * time.Minute
-)
+const maxRewriteAttempts = 4
 
 // errSuperseded says that another writer has made a rewrite invalid.
 var errSuperseded = errors.New("another writer has changed the rewritten files")
@@ -98,7 +95,7 @@ func (c *replacement) attempt(ctx context.Context, edit snapshot.Edit, now time.
 	case errors.Is(err, snapshot.ErrNotLive):
 		err = fmt.Errorf("%w: %w", errSuperseded, err)
 	case err != nil:
-	case age > maxOutputAge:
+	case age > period.TableGrace.Duration()/2: // well before a Cleaner on another node takes the outputs
 		err = fmt.Errorf("the rewrite took %v, and its files may be taken for orphans: check the speed of the storage", age.Round(time.Second))
 	default:
 		var committed *catalog.Table
