@@ -46,7 +46,7 @@ func (r *Rewriter) Step(ctx context.Context, t *catalog.Table, now time.Time) (_
 	}
 	w, more, err := r.choose(ctx, t, now)
 	if w != nil {
-		t, more, err = r.run(ctx, t, w, now)
+		t, more, err = r.run(ctx, t, w)
 	}
 	if err != nil {
 		return t, false, fmt.Errorf("compact the table %s: %w", t.Name, err)

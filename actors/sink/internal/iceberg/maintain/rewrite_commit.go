@@ -21,7 +21,7 @@ const maxRewriteAttempts = 4
 var errSuperseded = errors.New("another writer has changed the rewritten files")
 
 // run writes and commits a rewrite. Losing to another writer is no error.
-func (r *Rewriter) run(ctx context.Context, t *catalog.Table, w *rewrite, now time.Time) (_ *catalog.Table, more bool, err error) {
+func (r *Rewriter) run(ctx context.Context, t *catalog.Table, w *rewrite) (_ *catalog.Table, more bool, err error) {
 	c := replacement{Rewriter: r, table: t, rewrite: w, started: time.Now().Round(0)} // the wall clock also counts a suspended machine
 	out := newOutput(r.Target, t, w)
 	file, err := out.write(ctx, w, r.schema)
@@ -29,7 +29,7 @@ func (r *Rewriter) run(ctx context.Context, t *catalog.Table, w *rewrite, now ti
 		c.outputs = []iceberg.DataFile{file}
 	}
 	if err == nil {
-		err = c.commit(ctx, now)
+		err = c.commit(ctx)
 	}
 	if err == nil {
 		return c.table, true, nil
@@ -69,7 +69,7 @@ type replacement struct {
 	unknown bool           // the outcome is unknown, so the table may have the outputs, now or later
 }
 
-func (c *replacement) commit(ctx context.Context, now time.Time) error {
+func (c *replacement) commit(ctx context.Context) error {
 	edit := snapshot.Edit{
 		ID: snapshot.NewID(), Operation: "replace", Add: c.outputs, Remove: locationsOf(c.rewrite.inputs()),
 		MergeManifests: true, Lister: c.Lister,
@@ -79,7 +79,7 @@ func (c *replacement) commit(ctx context.Context, now time.Time) error {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
-		err := c.attempt(ctx, edit, now)
+		err := c.attempt(ctx, edit)
 		if !errors.Is(err, catalog.ErrConflict) || attempt == maxRewriteAttempts {
 			return err
 		}
@@ -89,8 +89,8 @@ func (c *replacement) commit(ctx context.Context, now time.Time) error {
 	}
 }
 
-func (c *replacement) attempt(ctx context.Context, edit snapshot.Edit, now time.Time) error {
-	s, written, err := snapshot.Build(ctx, c.table, c.Target.Namer, edit, now)
+func (c *replacement) attempt(ctx context.Context, edit snapshot.Edit) error {
+	s, written, err := snapshot.Build(ctx, c.table, c.Target.Namer, edit, time.Now())
 	switch age := time.Since(c.started); {
 	case errors.Is(err, snapshot.ErrNotLive):
 		err = fmt.Errorf("%w: %w", errSuperseded, err)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/apache/iceberg-go"
 
@@ -108,6 +107,7 @@ func openManifest(ctx context.Context, t *catalog.Table, m iceberg.ManifestFile,
 	if int64(len(content)) < m.Length() { // an Avro file that ends after a block looks whole
 		return nil, fmt.Errorf("it has only %d of %d bytes", len(content), m.Length())
 	}
+	content = withASCIISchema(content)
 	defer func() {
 		if recover() != nil { // iceberg-go assumes that the fields exist
 			err = errors.New("its Avro schema is not that of a manifest")
@@ -195,25 +195,4 @@ func hasSources(schema *iceberg.Schema, spec *iceberg.PartitionSpec) bool {
 		}
 	}
 	return true
-}
-
-// withAvroNames escapes what Avro does not allow in the name of a field. Readers go by the field id.
-func withAvroNames(spec *iceberg.PartitionSpec) iceberg.PartitionSpec {
-	var fields []iceberg.PartitionField
-	for _, field := range spec.Fields() {
-		var name strings.Builder
-		for i, r := range field.Name {
-			switch digit := '0' <= r && r <= '9'; {
-			case digit && i == 0:
-				fmt.Fprintf(&name, "_%c", r)
-			case digit, r == '_', 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z':
-				name.WriteRune(r)
-			default:
-				fmt.Fprintf(&name, "_x%X", r)
-			}
-		}
-		field.Name = name.String()
-		fields = append(fields, field)
-	}
-	return iceberg.NewPartitionSpecID(spec.ID(), fields...)
 }
