@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/big"
 	"strconv"
+	"time"
 	"unicode/utf8"
 )
 
@@ -44,6 +45,8 @@ func ConversionOf(from, to *Type) Conversion {
 	case to.Lenient && goesByText(from, to):
 		return ConvertByText
 	case from.Clock != nil && to.Clock != nil && from.Clock.Family != to.Clock.Family:
+	case from.Clock != nil && to.Clock != nil && from.isInteger() && to.Kind == Long && from.Clock.Unit == time.Millisecond && to.Clock.Unit == time.Microsecond:
+		return millisToMicros
 	case to.Clock != nil && (from.Clock != nil || from.Kind == String):
 		return convertTime
 	case from.isText() && to.isText():
@@ -65,7 +68,16 @@ func convertTime(dst []byte, v Value, to *Type) ([]byte, Fit) {
 		return dst, NoFit
 	}
 	count, fit := to.Clock.count(m)
-	return binary.AppendVarint(dst, count), fit
+	return binary.AppendVarint(dst, count), max(fit, exactIf(to.holds(count)))
+}
+
+// millisToMicros is a faster convertTime for what every record of some topics needs.
+func millisToMicros(dst []byte, v Value, to *Type) ([]byte, Fit) {
+	const most = infiniteTimestamp / 1000
+	if count := v.long(); -most < count && count < most {
+		return binary.AppendVarint(dst, count*1000), Exact
+	}
+	return convertTime(dst, v, to)
 }
 
 func convertText(dst []byte, v Value, to *Type) ([]byte, Fit) {

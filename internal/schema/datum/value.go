@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"unsafe"
 
 	"github.com/sluicehq/sluice/internal/jsonscan"
 )
@@ -246,7 +247,8 @@ func (v Value) jsonMember(name string) (member Value, found bool) {
 	return member, member.Data != nil
 }
 
-// Members yields the fields of a record or the members of a JSON object, in one pass. It yields nothing for other values.
+// Members yields the fields of a record or the members of a JSON object, in one pass, and nothing for
+// other values. A name must not be written to.
 func (v Value) Members(yield func(name []byte, member Value) bool) {
 	v = v.Branch()
 	t := v.Type.Target()
@@ -263,7 +265,8 @@ func (v Value) Members(yield func(name []byte, member Value) bool) {
 		for i := range t.Fields {
 			member := Value{Type: t.Fields[i].Type}
 			member.Data, v.Data = Cut(member.Type, v.Data)
-			if !yield([]byte(t.Fields[i].Name), member) {
+			name := t.Fields[i].Name
+			if !yield(unsafe.Slice(unsafe.StringData(name), len(name)), member) {
 				return
 			}
 		}

@@ -50,17 +50,16 @@ func Detect(o Options, s *record.Slab, i int) (Format, error) {
 		return f, nil
 	}
 	err = b.open()
-	if err == nil && b.op != 0 && o.Unwrap != unwrapDebezium && !b.hasSourceTime() {
-		return f, nil
-	}
-	if err == nil && b.op != 0 && b.op != opMessage {
-		err = b.unwrap()
-	}
 	switch {
-	case err != nil && o.Unwrap == unwrapDebezium:
+	case o.Unwrap != unwrapDebezium && (b.op == 0 || !b.hasSourceTime()):
+		return f, nil
+	case err != nil:
 		return f, err
-	case err == nil && (b.op == 0 || b.op == opTruncate || b.op == opMessage):
+	case b.op == 0, b.op == opTruncate, b.op == opMessage:
 		return f, ErrSkip
+	}
+	if err = b.unwrap(); o.Unwrap == unwrapDebezium && err != nil {
+		return f, err
 	}
 	f.Debezium = err == nil
 	return f, nil

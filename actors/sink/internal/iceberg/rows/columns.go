@@ -57,17 +57,23 @@ func (e *event) readPosition() {
 	}
 	e.offset.value, e.offset.present = escape.ParseMillis(e.field("offset"))
 	text := e.field("timestamp")
-	ms, ok := eventtime.Header(text, time.UTC)
-	if !ok {
-		ms, ok = escape.ParseMillis(text)
+	ms, ok := escape.ParseMillis(text)
+	if ms < usualFromMs || ms > usualToMs {
+		if meant, known := eventtime.Header(text, time.UTC); known { // as a lake reads it
+			ms, ok = meant, true
+		}
 	}
 	if ok && math.Abs(float64(ms)) < maxTimestampMs {
 		e.timestamp = number{ms, true}
 	}
 }
 
-// maxTimestampMs is about 280,000 years, which microseconds can count.
-const maxTimestampMs = 9e15
+const (
+	// A number from 2001 to 2128 is surely a count of milliseconds.
+	usualFromMs, usualToMs = 1e12, 5e12
+	// maxTimestampMs is about 280,000 years, which microseconds can count.
+	maxTimestampMs = 9e15
+)
 
 func (e *event) field(name string) []byte {
 	text, _ := recordfield.Get(e.slab, e.index, name)

@@ -222,12 +222,17 @@ func show(l *Layout, data []byte) string {
 
 func (s *sink) mustLand(body, want string) Row {
 	s.Helper()
-	row, err := s.row(message{"k", body})
+	return s.mustLandAs(message{"k", body}, want)
+}
+
+func (s *sink) mustLandAs(m message, want string) Row {
+	s.Helper()
+	row, err := s.row(m)
 	if err != nil {
-		s.Fatalf("%q is refused: %v", body, err)
+		s.Fatalf("%q is refused: %v", m.body, err)
 	}
 	if got := show(row.Layout, row.Data); got != want {
-		s.Errorf("%q gives the row\n%s, want\n%s", body, got, want)
+		s.Errorf("%q gives the row\n%s, want\n%s", m.body, got, want)
 	}
 	return row
 }
