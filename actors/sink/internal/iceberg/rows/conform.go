@@ -10,17 +10,20 @@ import (
 )
 
 // conformer appends the datum of a column at the start of data as a file has it, and returns what follows.
-// The two differ where the table requires a value, has a time as text, or a decimal is a Fixed.
+// The two differ where only one of them may be null, the table has a time as text, or a decimal is a Fixed.
 type conformer func(dst, data []byte) (out, rest []byte, _ error)
 
 // newConformer returns nil if the datums of c are those of to already. path names c for errors.
 func newConformer(c *table.Column, to *datum.Type, path string) conformer {
 	types, nullable := to.Alternatives()
 	value := valueConformer(c, types[0], path)
-	if !c.Nullable || nullable && value == nil {
+	if c.Nullable == nullable && (value == nil || !nullable) {
 		return value
 	}
 	value = orCopy(value, types[0])
+	if !c.Nullable {
+		return func(dst, data []byte) (_, _ []byte, _ error) { return value(append(dst, datum.ValueBranch), data) }
+	}
 	return func(dst, data []byte) (_, _ []byte, _ error) {
 		switch isNull := data[0] == datum.NullBranch; {
 		case isNull && !nullable:

@@ -113,7 +113,7 @@ func (m *Maker) newLayout(base *iceberg.Schema, spec *iceberg.PartitionSpec, ver
 	m.version = nil
 
 	fields := extendFields(base.Fields(), root.Fields)
-	written := fileFields(fields, root.Fields)
+	written := fileFields(fields, root.Fields, false)
 	for _, c := range m.columns {
 		if id := m.mapping.Columns[c.name]; id != 0 {
 			var f iceberg.NestedField

@@ -130,27 +130,29 @@ func copyOf[T any](old any) *T {
 }
 
 // fileFields returns the fields that files have for the columns, in their order. fields has them all.
-func fileFields(fields []iceberg.NestedField, columns []*table.Column) (selected []iceberg.NestedField) {
+func fileFields(fields []iceberg.NestedField, columns []*table.Column, inOptional bool) (selected []iceberg.NestedField) {
 	place := places(fields)
 	for _, c := range columns {
-		selected = append(selected, fileField(fields[place[c.ID]], c))
+		selected = append(selected, fileField(fields[place[c.ID]], c, inOptional))
 	}
 	return selected
 }
 
 // fileField is required if the table says so, or if no record can lack it: such datums need no change.
-func fileField(f iceberg.NestedField, c *table.Column) iceberg.NestedField {
+// A field of an optional struct is null with the struct, and pyiceberg finds that only if the file calls it optional too.
+func fileField(f iceberg.NestedField, c *table.Column, inOptional bool) iceberg.NestedField {
+	required := f.Required || !c.Nullable && !inOptional
 	switch t := f.Type.(type) {
 	case *iceberg.StructType:
-		f.Type = &iceberg.StructType{FieldList: fileFields(t.FieldList, c.Fields)}
+		f.Type = &iceberg.StructType{FieldList: fileFields(t.FieldList, c.Fields, !required)}
 	case *iceberg.ListType:
-		item := fileField(t.ElementField(), c.Items)
+		item := fileField(t.ElementField(), c.Items, false)
 		f.Type = &iceberg.ListType{ElementID: item.ID, Element: item.Type, ElementRequired: item.Required}
 	case *iceberg.MapType:
-		value := fileField(t.ValueField(), c.Items)
+		value := fileField(t.ValueField(), c.Items, false)
 		f.Type = &iceberg.MapType{KeyID: t.KeyID, KeyType: t.KeyType, ValueID: value.ID, ValueType: value.Type, ValueRequired: value.Required}
 	}
-	return iceberg.NestedField{ID: f.ID, Name: f.Name, Type: f.Type, Required: f.Required || !c.Nullable}
+	return iceberg.NestedField{ID: f.ID, Name: f.Name, Type: f.Type, Required: required}
 }
 
 // datumType returns the type of the datums of a field that files have.
