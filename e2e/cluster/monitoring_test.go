@@ -169,6 +169,13 @@ agents:
     sinks: {k: {type: "null", channel: c}}
 `
 
+const monitoringTable = `version: 1
+agents:
+  table:
+    channels: {c: {type: topic, topic: tiered}}
+    sinks: {k: {type: iceberg, channel: c, warehouse: "file://%s/warehouse", commitInterval: 1s}}
+`
+
 // monitoringTargets starts the demo's three brokers and its agent, and a node with the TLS listener, audit log and dead letters that they lack.
 func monitoringTargets(t *testing.T, dir string) []string {
 	output := monitoringProcess(t, dir, harness.Command(nil, "demo", "--nodes", "3", "--rate", "200", "--http", "127.0.0.1:0"))
@@ -194,7 +201,7 @@ func monitoringTargets(t *testing.T, dir string) []string {
 	return []string{secured.HTTP, nodes[0][1], nodes[1][1], nodes[2][1], nodes[3][1], startWithOptionalMetrics(t, dir, kafka)}
 }
 
-// startWithOptionalMetrics starts a node with a tiered topic, a link to source, a fleet with a rollout and an unready streams group, and returns its HTTP address.
+// startWithOptionalMetrics starts a node with a tiered topic and its Iceberg table, a link to source, a fleet with a rollout and an unready streams group, and returns its HTTP address.
 func startWithOptionalMetrics(t *testing.T, dir, source string) string {
 	kafka, store := harness.FreeAddr(t), filepath.Join(dir, "tier")
 	harness.Must(t, os.Mkdir(store, 0o700))
@@ -204,14 +211,17 @@ func startWithOptionalMetrics(t *testing.T, dir, source string) string {
 	n.MustBeReady()
 	edge := filepath.Join(dir, "edge.yaml")
 	harness.WriteFile(t, edge, monitoringEdgeAgent)
+	table := filepath.Join(dir, "table.yaml")
+	harness.WriteFile(t, table, fmt.Sprintf(monitoringTable, dir))
 	for _, args := range [][]string{
 		{"topic", "create", "tiered", "-c", "remote.storage.enable=true", "--bootstrap-server", kafka},
 		{"topic", "produce", "tiered", "--bootstrap-server", kafka},
 		{"link", "create", "demo", "--from", source, "--topics", "clients", "--server", n.HTTP},
 		{"fleet", "token", "create", "--server", n.HTTP},
 		{"deploy", edge, "--server", n.HTTP},
+		{"deploy", table, "--server", n.HTTP},
 	} {
-		if _, stderr, code := harness.CallWith(t, "record\n", args...); code != 0 {
+		if _, stderr, code := harness.CallWith(t, `{"record": 1}`+"\n", args...); code != 0 {
 			t.Fatalf("%s: %s", args, stderr)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,14 +28,14 @@ type engine struct {
 	plainJSON bool
 }
 
-// sparkCommand runs e2e/peers/spark/Sql.java. It skips the test if Spark is not fetched.
-func sparkCommand(t *testing.T) []string {
+// sparkCommand runs e2e/peers/spark/Sql.java, with further Iceberg catalogs. It skips the test if Spark is not fetched.
+func sparkCommand(t *testing.T, catalogs ...string) []string {
 	jars, dir := peers.Home(t, "spark")+"/jars/*", t.TempDir()
 	command := []string{"env", "SPARK_LOCAL_IP=127.0.0.1", "java", "-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Djava.io.tmpdir=" + dir}
 	for name := range strings.FieldsSeq("sun.nio.ch java.nio java.lang java.lang.invoke java.util sun.util.calendar") {
 		command = append(command, "--add-opens=java.base/"+name+"=ALL-UNNAMED")
 	}
-	return append(command, "-cp", jars, "../peers/spark/Sql.java", dir)
+	return slices.Concat(command, []string{"-cp", jars, "../peers/spark/Sql.java", dir}, catalogs)
 }
 
 func startSpark(t *testing.T) *engine {
@@ -68,7 +69,15 @@ func (e *engine) open(t *testing.T, dir string) {
 }
 
 // query runs a statement of one line, and returns each row as canonical does.
-func (e *engine) query(t *testing.T, sql string) (rows []string) {
+func (e *engine) query(t *testing.T, sql string) []string {
+	t.Helper()
+	rows, err := e.try(t, sql)
+	harness.Must(t, err)
+	return rows
+}
+
+// try is query for a statement that may fail.
+func (e *engine) try(t *testing.T, sql string) (rows []string, _ error) {
 	t.Helper()
 	_, _ = fmt.Fprintln(e.in, sql) // reading tells that the engine has ended
 	for {
@@ -77,10 +86,10 @@ func (e *engine) query(t *testing.T, sql string) (rows []string) {
 		case err != nil:
 			t.Fatalf("%s ended in %s:\n%s", e.name, sql, harness.LastLines(e.stderr, 25))
 		case line == "\n":
-			return rows
+			return rows, nil
 		case line[0] == '!':
 			_, _ = e.out.ReadString('\n')
-			t.Fatalf("%s: %s: %.2000s", e.name, sql, line[1:])
+			return nil, fmt.Errorf("%s: %s: %.2000s", e.name, sql, line[1:])
 		}
 		rows = append(rows, e.canonical(t, line))
 	}

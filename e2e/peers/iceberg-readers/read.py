@@ -1,8 +1,8 @@
 """Usage: read.py duckdb|pyiceberg [CATALOG_URL [ID:SECRET]]
 
 Runs each line of stdin, and answers as ../spark/Sql.java does. For DuckDB a line is SQL, in which the catalog is
-"rest". For pyiceberg it is TABLE [FILTER], where TABLE is NAMESPACE.NAME in the catalog, or else a directory.
-A directory on S3 needs the variables of peers.S3.Env.
+"rest". For pyiceberg it is TABLE [COLUMN,... [FILTER]], where TABLE is NAMESPACE.NAME in the catalog, or else
+a directory. One on S3 needs the variables of peers.S3.Env.
 """
 import base64
 import datetime as dt
@@ -52,6 +52,10 @@ def load_table(name, url=None, credential=None):
     return RestCatalog("rest", uri=url, **properties).load_table(name)
 
 
+def scan(catalog, name, columns="*", condition="true"):
+    return load_table(name, *catalog).scan(condition, tuple(columns.split(","))).to_arrow().to_pylist(maps_as_pydicts="strict")
+
+
 def as_json(v):
     """Writes values as Spark's to_json does. A decimal is a number with all the digits of its scale."""
     match v:
@@ -78,8 +82,7 @@ def main(reader, *catalog):
                 result = db.sql(line)
                 rows = [] if result is None else [dict(zip(result.columns, row, strict=True)) for row in result.fetchall()]
             else:
-                name, _, condition = line.strip().partition(" ")
-                rows = load_table(name, *catalog).scan(condition or "true").to_arrow().to_pylist(maps_as_pydicts="strict")
+                rows = scan(catalog, *line.strip().split(" ", 2))
             for row in rows:
                 print(as_json(row))
         except Exception as e:  # noqa: BLE001 - a reader that fails is an answer too
