@@ -35,6 +35,11 @@ const debeziumAgent = `
         serializer.recordColumns: key partition offset timestamp
 `
 
+const jsonConverter = "org.apache.kafka.connect.json.JsonConverter"
+
+// debeziumConverters are by the name of their connector.
+var debeziumConverters = map[string]string{"connect": jsonConverter, "json": jsonConverter, "registry": "RegistryAvroConverter"}
+
 func TestTheLastRowOfEachKeyFromDebeziumEqualsTheTable(t *testing.T) {
 	tier.Full(t)
 	peers.Home(t, "debezium")
@@ -46,10 +51,8 @@ func TestTheLastRowOfEachKeyFromDebeziumEqualsTheTable(t *testing.T) {
 	connect := peers.Start(t, "debezium", "DEBEZIUM_BROKERS="+m.Kafka)
 	psql(t, postgres, "-f", "../testdata/debezium/snapshot.sql")
 
-	const jsonConverter = "org.apache.kafka.connect.json.JsonConverter"
-	converters := map[string]string{"connect": jsonConverter, "json": jsonConverter, "registry": "RegistryAvroConverter"}
 	topology := "version: 1\nagents:"
-	for input, converter := range converters {
+	for input, converter := range debeziumConverters {
 		topology += strings.NewReplacer("INPUT", input, "DIR", m.C.Dir).Replace(debeziumAgent)
 		m.C.Create(input+".public.orders", 2, 1) // a pattern must match something
 		startDebezium(t, connect, postgres, input, converter, registry)
@@ -63,7 +66,7 @@ func TestTheLastRowOfEachKeyFromDebeziumEqualsTheTable(t *testing.T) {
 			harness.WriteFile(t, filepath.Join(m.C.Dir, table+".jsonl"), psql(t, postgres, "-Atc", "select to_json(t) from "+table+" t"))
 		}
 		out, err := pythonOf(t, "parquet-readers", "", nil, "../testdata/debezium/compare.py", m.C.Dir, "../../docs/pipelines/tables.md")
-		for input := range converters {
+		for input := range debeziumConverters {
 			mustHaveNoDeadLetters(t, m, input+"/files")
 		}
 		if t.Log(out); err != nil {
@@ -71,7 +74,7 @@ func TestTheLastRowOfEachKeyFromDebeziumEqualsTheTable(t *testing.T) {
 		}
 	}
 	lakeEqualsTables()
-	for input := range converters {
+	for input := range debeziumConverters {
 		_, err := m.C.Admin().UpdatePartitions(t.Context(), 3, input+".public.orders")
 		harness.Must(t, err)
 	}
