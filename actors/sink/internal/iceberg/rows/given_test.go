@@ -3,6 +3,7 @@
 package rows
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/apache/iceberg-go"
@@ -123,4 +124,46 @@ func TestATableMayHaveNothingButAColumnThatCannotBeWritten(t *testing.T) {
 	s := appends(t).given("m " + mapByInts)
 	s.mustRefuse(`{}`, "no column")
 	s.mustLand(`{"a":1}`, "a=1")
+}
+
+func TestNoValueIsRefusedOrDroppedByAnOptionalColumn(t *testing.T) {
+	proto := func(field string) schema.Definition {
+		return schema.Definition{Type: schema.Protobuf, Text: `syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "google/protobuf/struct.proto";
+			message M { ` + field + ` v = 1; } enum E { A = 0; B = 1; } message N { int32 X = 1; M m = 2; }`}
+	}
+	jsonSchema := func(typ string) schema.Definition {
+		return schema.Definition{Type: schema.JSON, Text: `{"properties":{"v":` + typ + `}}`}
+	}
+	var definitions []schema.Definition
+	var values, bodies []string
+	for d, value := range map[*schema.Definition]string{
+		new(proto("uint64")): `7`, new(proto("E")): `"B"`, new(proto("bool")): `true`, new(proto("repeated int32")): `[1,2]`, new(proto("N")): `{"X":1,"m":{}}`,
+		new(proto("map<int32,string>")): `{"1":"a"}`, new(proto("google.protobuf.Timestamp")): `"2026-01-31T12:00:00Z"`, new(proto("google.protobuf.Struct")): `{"X":1}`,
+		new(jsonSchema(`{}`)): `{"X":1}`, new(jsonSchema(`{"type":["string","array"]}`)): `[1]`, new(jsonSchema(`{"enum":["a"]}`)): `"a"`,
+		new(avro(`v ["int",` + recordOfX + `]`)): `{"x":1}`, new(avro("v " + fixed(1))): `"/w=="`, new(avro("v " + decimal(50, 1))): `1.5`,
+	} {
+		definitions, values = append(definitions, *d), append(values, value)
+	}
+	first := appends(t)
+	write := withSchemas(t, first, definitions...)
+	for i, value := range values {
+		bodies = append(bodies, write(i+1, `{"v":`+value+`}`))
+	}
+	for typ, value := range map[string]string{
+		`"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"1"}`: `"Dw=="`, `"int64","name":"io.debezium.time.NanoTimestamp"`: `1`,
+		`"string","name":"io.debezium.time.ZonedTimestamp"`: `"2026-01-31T12:00:00Z"`, `"float"`: `0.1`,
+		`"struct","name":"io.debezium.data.VariableScaleDecimal","fields":[{"field":"scale","type":"int32"},{"field":"value","type":"bytes"}]`: `{"scale":1,"value":"Dw=="}`,
+	} {
+		bodies = append(bodies, `{"schema":{"type":"struct","fields":[{"field":"v","type":`+typ+`}]},"payload":{"v":`+value+`}}`)
+	}
+	optional := strings.NewReplacer(`required":true`, `required":false`)
+	for _, column := range append(columnTypes, "boolean", "binary", "date", "fixed[2]", mapOfInts, optional.Replace(structOfX), optional.Replace(listOfDays)) {
+		for _, body := range bodies {
+			s := appends(t).given("v " + column)
+			s.options.Schemas = first.options.Schemas
+			if row, err := s.row(message{body: body}); err != nil || show(row.Layout, row.Data) == "" {
+				t.Errorf("%q gives nothing in a column of %s: %v", body, column, err)
+			}
+		}
+	}
 }
