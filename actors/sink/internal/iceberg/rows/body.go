@@ -94,7 +94,8 @@ var errNotConnect = errors.New(`it is not {"schema": …, "payload": …}: set s
 
 func (r *reader) readJSON(text []byte) (b body, err error) {
 	b.input = inputJSON
-	if b.Value, err = typed.ReadPlain(text, "input"); err != nil || r.input == inputJSON {
+	b.Value, err = typed.ReadPlain(text, "input")
+	if err != nil || r.input == inputJSON {
 		return b, err
 	}
 	payload, isConnect, err := r.payloadOf(b.Value)
@@ -134,7 +135,8 @@ func (r *reader) payloadOf(v datum.Value) (payload datum.Value, isConnect bool, 
 	if text == nil || payload.Data == nil || text[0] != '{' && text[0] != 'n' {
 		return v, false, nil
 	}
-	if payload.Type, err = r.connect.Type(text); payload.Type == datum.Any && text[0] == '{' {
+	payload.Type, err = r.connect.Type(text)
+	if payload.Type == datum.Any && text[0] == '{' {
 		_, isConnect = datum.Value{Type: datum.Any, Data: text, IsJSON: true}.Member("type")
 		return payload, isConnect, nil
 	}

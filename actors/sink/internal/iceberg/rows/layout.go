@@ -132,13 +132,15 @@ func (m *Maker) newLayout(base *iceberg.Schema, spec *iceberg.PartitionSpec, ver
 		l.Schema = extended
 	}
 	if len(written) > 0 { // or else no row has this layout
-		if l.Parquet, err = datafile.SchemaOf(iceberg.NewSchema(0, written...)); err != nil {
+		l.Parquet, err = datafile.SchemaOf(iceberg.NewSchema(0, written...))
+		if err != nil {
 			return nil, err
 		}
 	}
 	l.row = datumType(iceberg.NestedField{Required: true, Type: &iceberg.StructType{FieldList: written}})
 	l.conform = recordConformer(root, l.row, "")
-	if l.partitions, err = partitionFields(l, m.mapping.Columns[TimestampColumn]); err != nil {
+	l.partitions, err = partitionFields(l, m.mapping.Columns[TimestampColumn])
+	if err != nil {
 		return nil, err
 	}
 	return l, nil

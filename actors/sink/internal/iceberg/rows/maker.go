@@ -89,10 +89,12 @@ func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row
 	}
 	e := &m.event
 	*e = event{slab: s, index: i, room: m.text[:0]}
-	if row.Op, err = m.read(e); err != nil {
+	row.Op, err = m.read(e)
+	if err != nil {
 		return Row{}, err
 	}
-	if row.Order = e.order(); m.upsert && row.Op != Truncate {
+	row.Order = e.order()
+	if m.upsert && row.Op != Truncate {
 		row.Key = e.key
 	}
 	if row.Op != Put {
@@ -125,7 +127,8 @@ func (m *Maker) undo(to state) {
 
 // read completes e, and says what it does.
 func (m *Maker) read(e *event) (op Op, err error) {
-	if e.body, err = m.reader.read(m.room[:], e.slab, e.index); err != nil {
+	e.body, err = m.reader.read(m.room[:], e.slab, e.index)
+	if err != nil {
 		if m.format.Input != inputRegistry { // one binary record must not stop a topic of JSON
 			err = typed.WithoutWaiting(err)
 		}
@@ -134,13 +137,15 @@ func (m *Maker) read(e *event) (op Op, err error) {
 	if op, err = m.operation(&e.body); err != nil {
 		return op, err
 	}
-	if e.readPosition(); m.upsert && e.op != 0 {
+	e.readPosition()
+	if m.upsert && e.op != 0 {
 		e.sourceMs, e.sourcePosition = e.position()
 	}
 	if op == Truncate || m.mapping.Columns[KeyColumn] == 0 {
 		return op, nil
 	}
-	if e.key, e.hasKey, err = m.reader.key(reuse(m.key), m.format, e.slab, e.index); err == nil && m.upsert && !e.hasKey {
+	e.key, e.hasKey, err = m.reader.key(reuse(m.key), m.format, e.slab, e.index)
+	if err == nil && m.upsert && !e.hasKey {
 		err = errNoKey
 	}
 	m.key = e.key
@@ -182,8 +187,10 @@ func (m *Maker) put(row *Row, dst []byte, following iter.Seq[table.Record]) erro
 	if err != nil {
 		return err
 	}
-	if row.Unknown, e.unknown = made.Unmapped.Len(), nil; row.Unknown > 0 {
-		if e.unknown, err = m.unknownValues(&made); err != nil {
+	row.Unknown, e.unknown = made.Unmapped.Len(), nil
+	if row.Unknown > 0 {
+		e.unknown, err = m.unknownValues(&made)
+		if err != nil {
 			return err
 		}
 	}

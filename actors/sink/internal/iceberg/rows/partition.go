@@ -149,7 +149,8 @@ func (l *Layout) PartitionValues(partition []byte) map[int]any {
 	for _, f := range l.partitions {
 		v := datum.Value{Type: nullable}
 		v.Data, partition = datum.Cut(nullable, partition)
-		if values[f.FieldID] = nil; v.IsNull() {
+		values[f.FieldID] = nil
+		if v.IsNull() {
 			continue
 		}
 		if literal, err := iceberg.LiteralFromBytes(f.result, slices.Clone(v.Branch().Content())); err == nil {

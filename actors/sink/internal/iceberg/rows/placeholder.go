@@ -31,12 +31,13 @@ const maxPlaceholderBytes = 160
 
 // isPlaceholder reports whether the value of a top-level column stands for its earlier value.
 func isPlaceholder(v datum.Value) bool {
-	if v = v.Branch(); len(v.Data) < len(placeholder) && v.Type.Kind != datum.Fixed || len(v.Data) > maxPlaceholderBytes && v.Type.Kind != datum.Record {
+	v = v.Branch()
+	if len(v.Data) > maxPlaceholderBytes && v.Type.Kind != datum.Record {
 		return false
 	}
 	switch v.Type.Kind {
 	case datum.String, datum.Bytes:
-		return placeholderTexts[string(v.Content())]
+		return len(v.Data) > len(placeholder) && placeholderTexts[string(v.Content())]
 	case datum.Fixed:
 		return v.Type.UUID && bytes.Equal(v.Data, placeholderUUIDBytes)
 	case datum.Record: // a geometry, or hstore without a schema
@@ -72,7 +73,8 @@ func (l *Layout) bodyFields() []datum.Field { return l.row.Fields[:len(l.row.Fie
 func (l *Layout) hasPlaceholder(row []byte) bool {
 	for _, f := range l.bodyFields() {
 		v := datum.Value{Type: f.Type}
-		if v.Data, row = datum.Cut(f.Type, row); isPlaceholder(v) {
+		v.Data, row = datum.Cut(f.Type, row)
+		if isPlaceholder(v) {
 			return true
 		}
 	}
@@ -84,7 +86,8 @@ func (l *Layout) hasPlaceholder(row []byte) bool {
 func (l *Layout) Fill(dst, row []byte, oldLayout *Layout, old []byte) (filled []byte, unchanged bool) {
 	for _, f := range l.bodyFields() {
 		v := datum.Value{Type: f.Type}
-		if v.Data, row = datum.Cut(f.Type, row); !isPlaceholder(v) {
+		v.Data, row = datum.Cut(f.Type, row)
+		if !isPlaceholder(v) {
 			dst = append(dst, v.Data...)
 			continue
 		}
@@ -117,7 +120,8 @@ func appendAs(dst []byte, v datum.Value, column *datum.Type) (_ []byte, ok bool)
 		dst = append(dst, datum.ValueBranch)
 	}
 	to := types[0]
-	switch ok = true; {
+	ok = true
+	switch {
 	case to.IsScalar() && v.Type.IsScalar():
 		out, fit := datum.ConversionOf(v.Type, to)(dst, v, to) // there is one, since to is Lenient
 		return out, fit == datum.Exact

@@ -16,7 +16,7 @@ import (
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 
-// The names of the record columns. Only in a table of appends may another engine rename them.
+// The names of the record columns. Maker.Use fails if another engine has renamed one that upserts need.
 const (
 	KeyColumn            = "_key"
 	PartitionColumn      = "_topic_partition"
