@@ -58,16 +58,15 @@ func later(a, b *rows.Order) *rows.Order {
 }
 
 // choose drops all changes but the latest of each key, and that too if the table knows a later one.
-// known is asked once for each key.
+// known is asked in the order of the keys, so that it reads each part of the index once.
 func (c *Changes) choose(truncation *rows.Order, known func(Key) (_ rows.Order, found bool, _ error)) error {
-	latest := make(map[Key]*change, len(c.list))
-	for i := range c.list {
+	var previous *change // the last that was not dropped
+	for _, i := range orderOfKeys(len(c.list), func(i int32) Key { return c.list[i].key }) {
 		next := &c.list[i]
-		previous := latest[next.key]
 		switch {
 		case precedes(next.order, truncation):
 			next.dropped = true
-		case previous == nil:
+		case previous == nil || previous.key != next.key:
 			order, found, err := known(next.key)
 			if err != nil {
 				return err
@@ -81,7 +80,7 @@ func (c *Changes) choose(truncation *rows.Order, known func(Key) (_ rows.Order, 
 			}
 		}
 		if !next.dropped {
-			latest[next.key] = next
+			previous = next
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/apache/iceberg-go"
 	"github.com/dgraph-io/badger/v4"
@@ -130,26 +131,41 @@ func (v *View) Deletes(ctx context.Context, t *catalog.Table, removed Removed, t
 	return written, nil
 }
 
-func (v *View) replacedRows(ctx context.Context, t *catalog.Table, p Prepared, added []iceberg.DataFile) (datafile.Deletes, error) {
-	txn := v.index.db.NewTransaction(false)
-	defer txn.Discard()
-	replaced := datafile.Deletes{}
-	replace := func(key Key) error {
-		e, found, err := v.rows.get(txn, key)
-		if f := v.fileOf(e); found && f != nil {
-			replaced.Add(f.FilePath(), e.position)
-		}
-		return err
+// changedKeys returns those of a prepared commit, in the order of the index.
+func changedKeys(ctx context.Context, t *catalog.Table, p Prepared, added []iceberg.DataFile) (keys []Key, _ error) {
+	add := func(key Key) error {
+		keys = append(keys, key)
+		return nil
 	}
 	for _, f := range added {
-		if _, err := scanKeys(ctx, t, f, nil, func(key Key, _ int64, _ rows.Order) error { return replace(key) }); err != nil {
+		if _, err := scanKeys(ctx, t, f, nil, func(key Key, _ int64, _ rows.Order) error { return add(key) }); err != nil {
 			return nil, err
 		}
 	}
 	if lists := p.Removed.Lists; p.Deletions > 0 && len(lists) > 0 {
-		err := lists[len(lists)-1].read(ctx, t, p.Removed.total()-p.Deletions, func(d deletion) error { return replace(d.key) })
+		if err := lists[len(lists)-1].read(ctx, t, p.Removed.total()-p.Deletions, func(d deletion) error { return add(d.key) }); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortFunc(keys, compareKeys)
+	return keys, nil
+}
+
+func (v *View) replacedRows(ctx context.Context, t *catalog.Table, p Prepared, added []iceberg.DataFile) (datafile.Deletes, error) {
+	keys, err := changedKeys(ctx, t, p, added)
+	if err != nil {
+		return nil, err
+	}
+	txn := v.index.db.NewTransaction(false)
+	defer txn.Discard()
+	replaced := datafile.Deletes{}
+	for _, key := range keys {
+		e, found, err := v.rows.get(txn, key)
 		if err != nil {
 			return nil, err
+		}
+		if f := v.fileOf(e); found && f != nil {
+			replaced.Add(f.FilePath(), e.position)
 		}
 	}
 	if !p.Truncates {

@@ -30,8 +30,8 @@ const (
 	memtableBytes = 16 << 20
 	// reserveBytes covers memtables and a compaction. Badger maps its files, so a full disk would end the process.
 	reserveBytes = 8 * memtableBytes
-	// reserveEvery is how many entries are written between two looks at the free space.
-	reserveEvery = 100_000
+	// chunkEntries are written together and sorted, which a memtable takes faster.
+	chunkEntries = 65_536
 )
 
 func (x *Index) path() string { return filepath.Join(x.dir.Path, "index") }
@@ -97,21 +97,39 @@ func (s *space) keyOf(key Key) []byte {
 	return append(append(make([]byte, 0, len(s.prefix)+len(key)), s.prefix[:]...), key[:]...)
 }
 
-// fill stores what from puts. After an error any part of that may be stored.
+type keyedEntry struct {
+	key Key
+	entry
+}
+
+// fill stores what from puts; of two entries for a key, the later. After an error any part may be stored.
 func (s *space) fill(from func(put func(Key, entry) error) error) error {
-	batch, count := s.index.db.NewWriteBatch(), 0
-	defer batch.Cancel()
-	err := from(func(key Key, e entry) error {
-		if count++; count%reserveEvery == 1 {
-			if err := s.index.dir.Reserve(reserveBytes); err != nil {
-				return err
-			}
+	var chunk []keyedEntry
+	err := from(func(key Key, e entry) (err error) {
+		if chunk = append(chunk, keyedEntry{key, e}); len(chunk) == chunkEntries {
+			err, chunk = s.store(chunk), chunk[:0]
 		}
-		value := binary.AppendUvarint(make([]byte, 0, 48), uint64(e.file))
-		return batch.Set(s.keyOf(key), appendOrder(binary.AppendUvarint(value, uint64(e.position)), e.order))
+		return err
 	})
 	if err != nil {
 		return err
+	}
+	return s.store(chunk)
+}
+
+func (s *space) store(chunk []keyedEntry) error {
+	if err := s.index.dir.Reserve(reserveBytes); err != nil {
+		return err
+	}
+	order := orderOfKeys(len(chunk), func(i int32) Key { return chunk[i].key })
+	batch := s.index.db.NewWriteBatch()
+	defer batch.Cancel()
+	for _, i := range order {
+		e := &chunk[i]
+		value := binary.AppendUvarint(make([]byte, 0, 48), uint64(e.file))
+		if err := batch.Set(s.keyOf(e.key), appendOrder(binary.AppendUvarint(value, uint64(e.position)), e.order)); err != nil {
+			return err
+		}
 	}
 	return batch.Flush()
 }

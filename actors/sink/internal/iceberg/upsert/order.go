@@ -6,9 +6,11 @@
 package upsert
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 )
@@ -20,6 +22,18 @@ type Key [16]byte
 func KeyOf(text []byte) Key {
 	sum := sha256.Sum256(text)
 	return Key(sum[:len(Key{})])
+}
+
+func compareKeys(a, b Key) int { return bytes.Compare(a[:], b[:]) }
+
+// orderOfKeys returns the numbers below count by their keys, and those of one key in ascending order.
+func orderOfKeys(count int, keyOf func(int32) Key) []int32 {
+	order := make([]int32, count)
+	for i := range order {
+		order[i] = int32(i)
+	}
+	slices.SortFunc(order, func(a, b int32) int { return cmp.Or(compareKeys(keyOf(a), keyOf(b)), cmp.Compare(a, b)) })
+	return order
 }
 
 // replaces reports whether a change takes the place of the latest that is known of its key.
