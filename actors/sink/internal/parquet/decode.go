@@ -62,7 +62,7 @@ func (p *decodedPage) decode(c *cursor, h *format.PageHeader, body []byte) (err 
 	if c.stored.def > 0 {
 		count = bytes.Count(p.defs, []byte{c.stored.def})
 	}
-	p.indexed = encoding == format.RLEDictionary || encoding == format.PlainDictionary
+	p.indexed = encoding == format.RLEDictionary || encoding == encodingDictionary
 	switch {
 	case count == 0:
 		return nil
@@ -137,7 +137,7 @@ func gunzip(dst, src []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer in.Close()
+	defer func() { _ = in.Close() }()
 	return io.ReadFull(in, dst)
 }
 

@@ -35,7 +35,7 @@ func Read(ctx context.Context, files storage.Files, f iceberg.DataFile, as *parq
 	if err != nil {
 		return err
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }()
 	reader, err := parquet.NewReader(file, f.FileSizeBytes(), as)
 	if err != nil {
 		return err

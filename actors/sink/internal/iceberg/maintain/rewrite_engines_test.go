@@ -44,7 +44,7 @@ func startSpark(t *testing.T, warehouse string) *engine {
 // ask returns the rows, sorted.
 func (e *engine) ask(t *testing.T, query string) (rows []string) {
 	t.Helper()
-	fmt.Fprintln(e.in, strings.ReplaceAll(query, "\n", " "))
+	_, _ = fmt.Fprintln(e.in, strings.ReplaceAll(query, "\n", " ")) // an engine that has ended gives no answer either
 	for e.out.Scan() {
 		switch line := e.out.Text(); {
 		case line == "":
@@ -100,6 +100,11 @@ var sparkHistories = map[string][]string{
 		"ALTER TABLE T SET TBLPROPERTIES ('format-version'='2', " + mergeOnRead + ")", "16", "24",
 		"DELETE FROM T WHERE id % 6 = 1 AND id > 7",
 	},
+	"dropped": {
+		"CREATE TABLE T " + sparkColumns + " PARTITIONED BY (truncate(2, bin)) TBLPROPERTIES (" + mergeOnRead + ")", "0", "8", "16", "24",
+		"DELETE FROM T WHERE id % 6 = 1 AND id > 7",
+		"ALTER TABLE T DROP PARTITION FIELD truncate(2, bin)", "ALTER TABLE T DROP COLUMN bin",
+	},
 	"evolved": {
 		"CREATE TABLE T " + sparkColumns + " TBLPROPERTIES (" + mergeOnRead + ")",
 		"ALTER TABLE T ADD PARTITION FIELD bucket(2, i) AS `größe 1`", "0", "8",
@@ -146,11 +151,14 @@ func TestEnginesReadWhatSparkWroteAfterARewrite(t *testing.T) {
 			}
 			for _, filter := range engineFilters {
 				want := spark.ids(t, "SELECT id"+from+" AND "+filter)
-				for engine, got := range map[string][]int64{
+				found := map[string][]int64{
 					"Spark":     spark.ids(t, "SELECT id FROM "+table+" WHERE "+filter),
-					"DuckDB":    duckdb.ids(t, "SELECT id FROM iceberg_scan('"+dir+"') WHERE "+filter),
 					"pyiceberg": pyiceberg.ids(t, dir+" "+filter),
-				} {
+				}
+				if name != "dropped" { // on which DuckDB fails as soon as Spark has written it
+					found["DuckDB"] = duckdb.ids(t, "SELECT id FROM iceberg_scan('"+dir+"') WHERE "+filter)
+				}
+				for engine, got := range found {
 					if !slices.Equal(got, want) || len(want) == 0 {
 						t.Errorf("%s finds %v for %s, want %v", engine, got, filter, want)
 					}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -193,6 +194,9 @@ func TestNothingIsDeletedAfterALostAnswer(t *testing.T) {
 }
 
 func TestOutputsThatMayBeTakenForOrphansAreNotCommitted(t *testing.T) {
+	// A pooled zstd encoder has a channel, which must not leave the bubble. Two collections empty a pool.
+	defer runtime.GC()
+	defer runtime.GC()
 	synctest.Test(t, func(t *testing.T) {
 		c := threeFiles(t)
 		c.commits.before = func() {

@@ -84,7 +84,7 @@ func readEntries(ctx context.Context, t *catalog.Table, m iceberg.ManifestFile, 
 	if err != nil {
 		return fmt.Errorf("read the manifest %s: %w", m.FilePath(), err)
 	}
-	defer reader.Close()
+	defer func() { _ = reader.Close() }()
 	for {
 		entry, err := reader.ReadEntry()
 		switch {
