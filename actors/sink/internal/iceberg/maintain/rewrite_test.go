@@ -194,7 +194,9 @@ func TestNothingIsDeletedAfterALostAnswer(t *testing.T) {
 }
 
 func TestOutputsThatMayBeTakenForOrphansAreNotCommitted(t *testing.T) {
-	// A pooled zstd encoder has a channel, which must not leave the bubble. Two collections empty a pool.
+	// zstd's coders have channels, which must not leave the bubble. The first read makes the shared
+	// decoder, and two collections empty the pool of encoders.
+	threeFiles(t).IDs()
 	defer runtime.GC()
 	defer runtime.GC()
 	synctest.Test(t, func(t *testing.T) {
