@@ -92,6 +92,7 @@ func (r *router) begin(ctx context.Context, in *intake, t *catalog.Table, batch 
 	}
 	properties := map[string]string{
 		formatProperty:                    in.format.String(),
+		columnsProperty:                   in.maker.InitialMapping(),
 		"write.parquet.compression-codec": "zstd",
 	}
 	if in.topic != "" {
