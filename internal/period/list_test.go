@@ -62,6 +62,7 @@ var exemptions = map[string][]string{
 	"an upper limit of input": {
 		"actors/group Defaults",
 		"actors/sink/internal/httpheader RetryAfterMax",
+		"actors/sink/internal/iceberg maxCommitInterval",
 		"actors/txn DefaultConfig",
 		"runtime/admin DeployWaitMax",
 		"runtime/chaos/fault.go",
@@ -89,6 +90,8 @@ var exemptions = map[string][]string{
 		"actors/share duration",
 		"actors/sink/internal/escape/escape_time.go",
 		"actors/sink/internal/file timeOfBody",
+		"actors/sink/internal/iceberg/rows usualFromMs",
+		"actors/sink/internal/iceberg/rows usualToMs",
 		"actors/source/interceptor/internal/lineparse aheadMax",
 		"actors/source/interceptor/internal/lineparse readSpelled",
 		"internal/eventtime InZone",

@@ -141,6 +141,9 @@ func settingOf(row *ast.CompositeLit) (name string, nanoseconds float64) {
 	if !stated {
 		unit = strings.TrimPrefix(path.Ext(fields["Name"]), ".")
 	}
+	if spelled, err := time.ParseDuration(fields["Default"]); err == nil {
+		return fields["Name"], float64(spelled)
+	}
 	number, _ := strconv.ParseFloat(fields["Default"], 64)
 	return fields["Name"], number * units[unit]
 }
@@ -174,6 +177,7 @@ func TestTheScanFindsEachWayToWriteADuration(t *testing.T) {
 		`func f() { parse("24h") }`:                         "f 24h0m0s",
 		`var t = T{{"sweep", "5m", "how often"}}`:           "--sweep 5m0s",
 		`var t = T{{Name: "a.ms", Default: "120000"}}`:      "a.ms 2m0s",
+		`var t = T{{Name: "every", Default: "5m"}}`:         "every 5m0s",
 		`var t = T{{Name: "a.bytes", Default: "120000"}}`:   "",
 		`var t = T{{Name: "a", Unit: "s", Default: "180"}}`: "a 3m0s",
 	} {

@@ -52,8 +52,8 @@ func (s *scheduler) next() (table string, ok bool) {
 }
 
 // run calls step for each turn until ctx ends. A table with more to do goes to the end of the queue.
-func (s *scheduler) run(ctx context.Context, every *period.Period, step func(table string) (more bool)) {
-	ticker := time.NewTicker(every.Duration())
+func (s *scheduler) run(ctx context.Context, step func(table string) (more bool)) {
+	ticker := time.NewTicker(period.IcebergMaintenance.Duration())
 	defer ticker.Stop()
 	for ctx.Err() == nil {
 		if table, ok := s.next(); ok {
@@ -66,7 +66,7 @@ func (s *scheduler) run(ctx context.Context, every *period.Period, step func(tab
 		case <-ctx.Done():
 		case <-s.wake:
 		case <-ticker.C:
-			every.Fired()
+			period.IcebergMaintenance.Fired()
 			s.addAll()
 		}
 	}

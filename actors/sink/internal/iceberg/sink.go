@@ -154,7 +154,7 @@ func (s *sink) work() {
 	if s.committer.finish(s.ctx, s.running) != nil || !s.set.maintenance {
 		return
 	}
-	s.scheduler.run(s.running, period.IcebergMaintenance, func(table string) bool { return s.committer.maintain(s.running, table) })
+	s.scheduler.run(s.running, func(table string) bool { return s.committer.maintain(s.running, table) })
 }
 
 // Deliver implements api.Sink.
