@@ -21,8 +21,6 @@ import (
 
 const historiesPerNode = 150
 
-var historyAgents = []string{"plain", "tuned"}
-
 // historyLake has a strict lake, and one with the layout of release da169a4f.
 const historyLake = `version: 1
 topics: # a pattern must match something
@@ -56,13 +54,57 @@ agents:
         serializer.lake: new
 `
 
+// historyWarehouse has tables that stay as they are written, and tables that are maintained.
+const historyWarehouse = `version: 1
+topics:
+  plain-empty: {partitions: 1}
+  maintained-empty: {partitions: 1}
+agents:
+  plain:
+    channels:
+      topics: {type: topic, topic: "^plain-.*"}
+    sinks:
+      files: {type: iceberg, channel: topics, warehouse: "file://DIR/lake", commitInterval: 1s, maintenance: false}
+  maintained:
+    channels:
+      topics: {type: topic, topic: "^maintained-.*"}
+    sinks:
+      files: {type: iceberg, channel: topics, warehouse: "file://DIR/lake", commitInterval: 1s, input: registry, maxSnapshots: 1}
+`
+
+// historyTarget is where histories land.
+type historyTarget struct {
+	name, topology string // the name is main.py's
+	readers        string // a peer
+	agents         []string
+	// untilReadable waits for the records that the sinks have committed to their channels.
+	untilReadable func(t *testing.T, dir string, records int64)
+}
+
+var (
+	intoLakes   = historyTarget{"lake", historyLake, "parquet-readers", []string{"plain", "tuned"}, untilPublished}
+	intoIceberg = historyTarget{"iceberg", historyWarehouse, "iceberg-readers", []string{"plain", "maintained"}, untilInTables}
+)
+
+func (h historyTarget) packages(t *testing.T) string {
+	return peers.Home(t, "confluent-python") + ":" + peers.Home(t, h.readers)
+}
+
+func TestSchemaHistoriesLandWithTheirValues(t *testing.T) {
+	testHistories(t, intoLakes, harness.Times(18, 150, 6000))
+}
+
+func TestSchemaHistoriesLandInIcebergWithTheirValuesAndBounds(t *testing.T) {
+	testHistories(t, intoIceberg, harness.Times(9, 150, 3000))
+}
+
 // ../testdata/histories draws and checks the histories. SLUICE_HISTORIES is their count, or a
 // duration; their seeds count up from SLUICE_SEED.
-func TestSchemaHistoriesLandWithTheirValues(t *testing.T) {
+func testHistories(t *testing.T, target historyTarget, usual int) {
 	tier.Long(t)
-	packages := peers.Home(t, "confluent-python") + ":" + peers.Home(t, "parquet-readers")
+	target.packages(t)
 	t.Parallel()
-	wanted := cmp.Or(os.Getenv("SLUICE_HISTORIES"), strconv.Itoa(harness.Times(18, 150, 6000)))
+	wanted := cmp.Or(os.Getenv("SLUICE_HISTORIES"), strconv.Itoa(usual))
 	count, _ := strconv.Atoi(wanted)
 	duration, _ := time.ParseDuration(wanted)
 	if count <= 0 && duration <= 0 {
@@ -75,7 +117,7 @@ func TestSchemaHistoriesLandWithTheirValues(t *testing.T) {
 		if count > 0 {
 			size = min(size, count-passed)
 		}
-		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { records += runHistories(t, packages, seed, size) }) {
+		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { records += runHistories(t, target, seed, size) }) {
 			t.Fatal("repeat one with SLUICE_SEED=N SLUICE_HISTORIES=1; SLUICE_KEEP=1 keeps its lake, and its schemas and values in N.txt")
 		}
 		passed += size
@@ -85,21 +127,25 @@ func TestSchemaHistoriesLandWithTheirValues(t *testing.T) {
 
 func TestSparkReadsTheStrictLakesOfSchemaHistories(t *testing.T) {
 	tier.Full(t)
-	packages := peers.Home(t, "confluent-python") + ":" + peers.Home(t, "parquet-readers")
-	runHistories(t, packages, harness.Seed(), harness.Times(60, 60, historiesPerNode), "SPARK="+jsonOf(sparkCommand(t)))
+	runHistories(t, intoLakes, harness.Seed(), harness.Times(60, 60, historiesPerNode), "SPARK="+jsonOf(sparkCommand(t)))
+}
+
+func TestSparkReadsTheIcebergTablesOfSchemaHistories(t *testing.T) {
+	tier.Full(t)
+	runHistories(t, intoIceberg, harness.Seed(), harness.Times(60, 60, historiesPerNode), "SPARK="+jsonOf(sparkCommand(t)))
 }
 
 // runHistories uses a new node, which it kills twice: after a commit, and with open files.
-func runHistories(t *testing.T, packages string, seed uint64, count int, env ...string) (records int64) {
-	m := harness.Standalone(t)
+func runHistories(t *testing.T, target historyTarget, seed uint64, count int, env ...string) (records int64) {
+	packages, m := target.packages(t), harness.Standalone(t)
 	registry, _ := m.WithRegistry()
 	m.Start()
 	file := filepath.Join(m.C.Dir, "lake.yaml")
-	harness.WriteFile(t, file, strings.ReplaceAll(historyLake, "DIR", m.C.Dir))
+	harness.WriteFile(t, file, strings.ReplaceAll(target.topology, "DIR", m.C.Dir))
 	m.Do("deploy", file)
 
 	var report strings.Builder
-	python := exec.CommandContext(t.Context(), "python3", "../testdata/histories/main.py", m.Kafka, registry, m.C.Dir, fmt.Sprint(seed), fmt.Sprint(count))
+	python := exec.CommandContext(t.Context(), "python3", "../testdata/histories/main.py", m.Kafka, registry, m.C.Dir, fmt.Sprint(seed), fmt.Sprint(count), target.name)
 	python.Env, python.Stderr = slices.Concat(os.Environ(), env, []string{"PYTHONPATH=" + packages}), &report
 	resume, err := python.StdinPipe()
 	harness.Must(t, err)
@@ -112,7 +158,7 @@ func runHistories(t *testing.T, packages string, seed uint64, count int, env ...
 			break // Wait says why
 		}
 		if records += sent; after.commit {
-			untilHistoriesAreCommitted(t, m, records)
+			untilHistoriesAreCommitted(t, m, target.agents, records)
 		} else {
 			time.Sleep(time.Duration(seed*397%1500) * time.Millisecond) // anywhere between two commits
 		}
@@ -120,10 +166,10 @@ func runHistories(t *testing.T, packages string, seed uint64, count int, env ...
 			m.Kill()
 			m.Start()
 		} else {
-			for _, agent := range historyAgents {
+			for _, agent := range target.agents {
 				mustHaveNoDeadLetters(t, m, agent+"/files")
 			}
-			untilPublished(t, filepath.Join(m.C.Dir, "lake"))
+			target.untilReadable(t, filepath.Join(m.C.Dir, "lake"), records)
 			m.Stop()
 		}
 		_, _ = fmt.Fprintln(resume)
@@ -137,12 +183,12 @@ func runHistories(t *testing.T, packages string, seed uint64, count int, env ...
 	return records
 }
 
-func untilHistoriesAreCommitted(t *testing.T, m *harness.Member, want int64) {
+func untilHistoriesAreCommitted(t *testing.T, m *harness.Member, agents []string, want int64) {
 	var before int64
 	harness.UntilStill(t, fmt.Sprint(want, " records are committed"), func() (done, moved bool) {
 		time.Sleep(100 * time.Millisecond)
 		var sum int64
-		for _, agent := range historyAgents {
+		for _, agent := range agents {
 			offsets, _ := m.C.Admin().FetchOffsets(t.Context(), "sluice."+agent+".topics")
 			offsets.Each(func(o kadm.OffsetResponse) { sum += o.At })
 		}
@@ -152,10 +198,17 @@ func untilHistoriesAreCommitted(t *testing.T, m *harness.Member, want int64) {
 }
 
 // untilPublished ignores empty row files: a kill just after their creation leaves them behind.
-func untilPublished(t *testing.T, lake string) {
+func untilPublished(t *testing.T, lake string, _ int64) {
 	harness.Until(t, "no row file is left", func() bool {
 		left, err := exec.Command("find", lake, "-name", "*.rows*", "-size", "+0").Output()
 		return err == nil && len(left) == 0
+	})
+}
+
+func untilInTables(t *testing.T, warehouse string, records int64) {
+	eventually(t, func() error {
+		tables, _ := filepath.Glob(filepath.Join(warehouse, "*_*")) // the pattern is valid
+		return hasRecords(records, tables...)
 	})
 }
 

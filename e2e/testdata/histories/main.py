@@ -1,6 +1,6 @@
-"""Usage: main.py BROKERS REGISTRY DIR SEED COUNT
+"""Usage: main.py BROKERS REGISTRY DIR SEED COUNT lake|iceberg
 
-Writes the histories of COUNT seeds from SEED on, and checks their tables in DIR/lake. A history is a topic
+Writes the histories of COUNT seeds from SEED on, and checks their lakes or Iceberg tables in DIR/lake. A history is a topic
 with the versions of its schema and its records. After each third of the records it prints how many it has
 sent, and waits for a line, so that the caller can restart the node. Failures go to stderr.
 """
@@ -16,6 +16,7 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 
 import oracle
 import readers
+import spark
 from format_avro import Avro
 from format_json import JSON
 from format_protobuf import Protobuf
@@ -24,9 +25,9 @@ FORMATS, PARTS, MAX_CHANGES = [Avro, Protobuf, JSON], 3, 16
 
 
 class History:
-    def __init__(self, seed, registry):
+    def __init__(self, seed, registry, target):
         self.seed, self.rng = seed, random.Random(seed)
-        self.sink = self.rng.choice(["plain", "plain", "tuned"])
+        self.sink = self.rng.choice(["plain", "plain", "tuned" if target == "lake" else "maintained"])
         self.topic = f"{self.sink}-{seed}"
         self.format = FORMATS[seed % len(FORMATS)](self.rng, self.topic, registry)
         self.versions, self.values, self.records, self.log = [], [], [], []
@@ -76,7 +77,12 @@ class History:
                 self.values.append(value)
                 self.records.append({"value": serialize(value, context), "headers": context.headers})
 
-    def check(self, lake):
+    def check_iceberg(self, lake):
+        import iceberg  # only its peer has pyiceberg
+
+        oracle.check_rows(self.values, iceberg.check(lake / self.topic.replace("-", "_"), self.rng), oracle.ICEBERG)
+
+    def check_lake(self, lake):
         files = sorted(map(str, (lake / self.topic).rglob("*.parquet")))
         rows = readers.read_each(files)
         strict = self.sink == "plain"
@@ -116,21 +122,24 @@ def create_topics(conf, histories):
         created.result()
 
 
-def main(brokers, url, directory, first, count):
+def main(brokers, url, directory, first, count, target):
     registry, conf = SchemaRegistryClient({"url": url}), {"bootstrap.servers": brokers, "log_level": 3}
     registry.set_compatibility(level="NONE")  # an imported type is judged as a part of what imports it
-    histories = [History(seed, registry) for seed in range(first, first + count)]
+    histories = [History(seed, registry, target) for seed in range(first, first + count)]
     create_topics(conf, histories)
     for step in (History.draw_versions, History.draw_records):
         histories = passing(histories, directory, step)
     for part in range(PARTS):
         print(produce(conf, histories, part), flush=True)
         input()
-    histories = passing(histories, directory, lambda h: h.check(directory / "lake"))
+    if spark.COMMAND:
+        spark.COMMAND.append(f"lake={directory}/lake")
+    check = {"lake": History.check_lake, "iceberg": History.check_iceberg}[target]
+    histories = passing(histories, directory, lambda h: check(h, directory / "lake"))
     for workaround, tables in readers.workarounds.items():
         print(f"in {tables} of {count} tables, {workaround}", file=sys.stderr)
     return len(histories) < count
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1], sys.argv[2], Path(sys.argv[3]), int(sys.argv[4]), int(sys.argv[5])))
+    sys.exit(main(sys.argv[1], sys.argv[2], Path(sys.argv[3]), int(sys.argv[4]), int(sys.argv[5]), sys.argv[6]))

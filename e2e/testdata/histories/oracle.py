@@ -21,6 +21,7 @@ from readers import ITEMS, NUMBERS, TIMES, Column, Mismatch, same, unique, unit_
 from values import EPOCH, SECOND, Value, count_of, float32
 
 PARSED = Column("parsed", "JSON")  # a place inside a JSON text
+ICEBERG = "iceberg"  # as strict, and with fewer promotions
 TEXTS = ("string", "bytes", "enum")
 NOT_FINITE = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf}
 
@@ -32,7 +33,7 @@ class Cell(NamedTuple):
     offset: int
     unknown: dict  # of its row
     symbols: dict  # see Identity
-    strict: bool  # its lake
+    strict: bool | str  # its lake, or ICEBERG
     steps: tuple = ()
     reused: bool = False  # its column may have been made for another field
 
@@ -176,7 +177,7 @@ def check_records(cells):
     uses, named, used, claimed = defaultdict(list), defaultdict(set), set(), set()
     for c in cells:
         for f in c.written.data:
-            uses[f.identity, c.strict and has_left_longs(f)].append((c, f))
+            uses[f.identity, second_column(f, c.strict)].append((c, f))
     # To a table, a number in the union of a field whose name is used again is a promotion.
     for f in {f for c in cells for f in c.written.data if f.identity.reused and f.type}:
         f.identity.columns.update(t.column for t in f.type.descendants() if t.kind in NUMBERS)
@@ -186,7 +187,7 @@ def check_records(cells):
     for (identity, _), pairs in uses.items():
         first, f = pairs[0]
         # Only at the top is a field's first value also the first sight of its name.
-        stems = identity.names if first.steps or identity.reused or (first.strict and has_left_longs(f)) else [f.name]
+        stems = identity.names if first.steps or identity.reused or second_column(f, first.strict) else [f.name]
         names = sorted({name for stem in stems for name in named[column_name(stem) if first.strict and first.column is not PARSED else stem]})
         if not f.declared or not names or first.column is PARSED:  # JSON may leave a field out
             names.append(None)
@@ -213,13 +214,22 @@ def alternatives(t):
     return t.branches() if t.kind == "union" else [t]
 
 
-def has_left_longs(f):
-    """Says whether a field that has been a long is floating point in this version."""
+def second_column(f, strict):
+    """Returns what sets this version of a field apart from versions that cannot share its column, or False."""
     branches = alternatives(f.type) if f.type else []
     while len(branches) == 1 and branches[0].kind in ("list", "map"):
         branches = alternatives(branches[0].parts[0])
     kinds = {t.kind for t in branches}
-    return "int64" in f.identity.columns and "real" in kinds and "integer" not in kinds
+    if strict == ICEBERG:  # within a family, Iceberg promotes
+        families = {family_of(column) for column in f.identity.columns} - {None}
+        return len(families) > 1 and frozenset(family_of(t.column) for t in branches if t.kind in NUMBERS)
+    return strict and "int64" in f.identity.columns and "real" in kinds and "integer" not in kinds
+
+
+def family_of(column):
+    if decimal := re.fullmatch(r"decimal\d+\(\d+, (\d+)\)", column):
+        return "scale " + decimal[1]
+    return {"int32": "integer", "int64": "integer", "float": "real", "double": "real"}.get(column)
 
 
 def column_name(name):

@@ -13,9 +13,10 @@ import spark
 from values import DAY, UNITS, float32
 
 KINDS = {
-    "record": pa.types.is_struct, "map": pa.types.is_map, "list": pa.types.is_list, "bool": pa.types.is_boolean, "integer": pa.types.is_integer,
-    "real": pa.types.is_floating, "decimal": pa.types.is_decimal, "string": pa.types.is_string, "date": pa.types.is_date, "time": pa.types.is_time,
-    "timestamp": pa.types.is_timestamp, "bytes": lambda t: "binary" in str(t),
+    "record": pa.types.is_struct, "map": pa.types.is_map, "list": lambda t: isinstance(t, pa.ListType | pa.LargeListType),
+    "bool": pa.types.is_boolean, "integer": pa.types.is_integer, "real": pa.types.is_floating, "decimal": pa.types.is_decimal,
+    "string": lambda t: str(t).endswith("string"), "date": pa.types.is_date, "time": pa.types.is_time, "timestamp": pa.types.is_timestamp,
+    "bytes": lambda t: "binary" in str(t),
 }
 NUMBERS = ("integer", "decimal", "real")  # in the order of promotion
 TIMES = {str(t): t for t in [pa.time32("ms"), pa.time64("us"), *(pa.timestamp(unit, tz) for unit in ("ms", "us", "ns") for tz in (None, "UTC"))]}
