@@ -193,6 +193,7 @@ func (d *disasters) checkOutputs() {
 	if d.typed != nil {
 		d.must("the schemas, and their lake", eventually(d.ctx, d.typed.verify))
 	}
+	d.must("the Iceberg tables", d.warehouse.verifyAfterLoss(d.ctx, d.shop.everSent))
 	if d.index != nil {
 		d.must("the index by key", d.index.verify(d.ctx))
 	}

@@ -16,7 +16,7 @@ func (d *disasters) checkGreen() {
 	defer disconnect()
 	sending := func(r *kgo.Record) { d.shop.sending(writeOf(r)) }
 	probes := prober{site: d.site, cluster: d.active, topic: checksTopic, life: life, sending: sending}.all()
-	probes = append(probes, d.shop.lake.probe(), (&relay{site: d.site}).probe())
+	probes = append(probes, d.shop.lake.probe(), d.warehouse.probe(), (&relay{site: d.site}).probe())
 	if d.fleet != nil {
 		probes = append(probes, d.fleet.lake.probe())
 	}

@@ -40,7 +40,7 @@ func (d *disasters) rehearse(end ending) {
 	d.must("taking over is refused while the original lives", expectExit(err, exitRefused, "refused: the original is running"))
 	ctx, cancel := d.deadline()
 	defer cancel()
-	d.must("a rehearsal takes writes", produce(ctx, c.Client(), &kgo.Record{Topic: "sales", Value: []byte("rehearsed")}))
+	d.must("a rehearsal takes writes", produce(ctx, c.Client(), &kgo.Record{Topic: "sales", Value: []byte("rehearsed")}, clickOf(2*firstSale)))
 	c.must("topic", "delete", "archive", "--yes")
 	backoff.Sleep(d.ctx, shortened(period.TierUpload)+writePause)
 	tier, tierErr := n.api.Tier(ctx)
@@ -84,7 +84,7 @@ func (d *disasters) newCopy(firstMachine, nodes int) *cluster {
 	return c
 }
 
-// outside describes what an idle site leaves alone: the lakes, the hosts, and in the tier the
+// outside describes what an idle site leaves alone: the lakes, the Iceberg tables, the hosts, and in the tier the
 // clusters and the objects of the archive.
 func (d *disasters) outside() (list []string) {
 	ctx, cancel := d.deadline()
@@ -108,6 +108,7 @@ func (d *disasters) outside() (list []string) {
 			list = append(list, fmt.Sprint(found.Name, " ", found.State, " ", found.Topologies))
 		}
 	}
+	list = append(list, d.warehouse.describe()...)
 	slices.Sort(list)
 	return list
 }

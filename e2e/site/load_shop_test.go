@@ -21,8 +21,8 @@ const (
 	firstSale = 1_000_000
 )
 
-// shop is the load around disasters. It writes numbers to a plain, a tiered and a compacted topic
-// and to the relay, has the hosts log lines, and makes an invoice of each sale exactly once.
+// shop is the load around disasters. It writes numbers to a plain, a tiered and a compacted topic,
+// the relay and the Iceberg tables, has the hosts log lines, and makes an invoice of each sale exactly once.
 // It notes each write, and when it was acknowledged.
 type shop struct {
 	site *site
@@ -174,11 +174,12 @@ func (h *shift) sell(producer *kgo.Client, name string) {
 		{Topic: "archive", Partition: partition, Value: number},
 		{Topic: "table", Partition: partition, Key: number, Value: number},
 		{Topic: "events", Value: number},
+		clickOf(h.next), accountOf(string(number), h.next, h.next),
 	}
 	if older := fmt.Append(nil, h.next-10*partitions); h.calm && h.next%3 == 0 {
-		records = append(records, &kgo.Record{Topic: "table", Partition: partition, Key: older})
+		records = append(records, &kgo.Record{Topic: "table", Partition: partition, Key: older}, &kgo.Record{Topic: "accounts", Partition: partition, Key: older})
 	} else if h.calm {
-		records = append(records, &kgo.Record{Topic: "table", Partition: partition, Key: older, Value: number})
+		records = append(records, &kgo.Record{Topic: "table", Partition: partition, Key: older, Value: number}, accountOf(string(older), h.next, h.next))
 	}
 	h.logLines(h.calm)
 	var answers sync.WaitGroup

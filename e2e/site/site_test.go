@@ -49,8 +49,11 @@ type site struct {
 	index   *index
 	standby *standby
 	scans   *scans // nil until the nodes have data disks
-	ids     identities
-	rnd     *rand.Rand // only for the test's goroutine; see fork
+
+	warehouse *warehouse // nil in a short run without it
+
+	ids identities
+	rnd *rand.Rand // only for the test's goroutine; see fork
 	// initial is the binary that the site begins on, and current the one under test.
 	initial, current string
 	// suspect is the node whose links have a fault now, if any.
@@ -178,7 +181,7 @@ func TestDisasters(t *testing.T) {
 	defer s.end("-d " + names)
 	s.start()
 	startScans(s)
-	drain(s, startPipelines(s, selection{"relay"}))
+	drain(s, startPipelines(s, selection{"relay", "iceberg"}))
 	surviveDisasters(s, names)
 	s.notePassed()
 }

@@ -57,6 +57,8 @@ var topics = map[string]struct {
 	"elastic":    {partitions, forever},
 	"events":     {1, forever},
 	"trickle":    {1, forever},
+	"clicks":     {partitions, forever},
+	"accounts":   {partitions, compacted + " delete.retention.ms=" + oneYear}, // a sink that is down must not miss a tombstone
 	"bulk":       {1, forever + " segment.ms=" + oneWeek},
 	"scans":      {scanPartitions, forever},
 	"visits":     {1, tiered},

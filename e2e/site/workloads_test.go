@@ -11,7 +11,7 @@ type selection []string
 
 var allWorkloads = selection{
 	"orders", "archive", "groups", "kcat", "table", "ordered", "typed", "fleet",
-	"bulk", "relay", "standby", "branch", "cutover", "visitors", "tokens", "topics", "trickle", "probes",
+	"bulk", "relay", "standby", "branch", "cutover", "visitors", "tokens", "topics", "trickle", "iceberg", "probes",
 }
 
 // selectWorkloads takes "all", or names with commas. It adds the workloads that those depend on.
@@ -84,6 +84,7 @@ func startPipelines(s *site, chosen selection) []workload {
 	return startWanted(s, []starter{
 		{chosen.has("relay"), startRelay},
 		{chosen.has("trickle"), startTrickle},
+		{chosen.has("iceberg"), startWarehouse},
 		{chosen.has("branch"), startBranch},
 		{chosen.has("ordered"), startIndex},
 		{s.layout.schemas, startTyped},

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/apache/iceberg-go"
 
@@ -101,11 +102,11 @@ func (tb *Table) Head() Snapshot {
 type Usage struct {
 	Live     int // the data and delete files of the head
 	Versions int // of metadata.json
-	Unused   int // the other files that no snapshot needs
+	Unused   int // the other files that no snapshot needs, and that are not recent
 }
 
-// Usage fails if a file is missing that some snapshot needs.
-func (tb *Table) Usage() (u Usage, _ error) {
+// Usage fails if a file is missing that some snapshot needs. A file is recent if it was written after that time.
+func (tb *Table) Usage(recent time.Time) (u Usage, _ error) {
 	needed := map[string]bool{filepath.Join(tb.dir, "metadata", "version-hint.text"): true}
 	for _, s := range tb.Snapshots {
 		manifests, manifestErr := tb.manifests(s)
@@ -130,7 +131,9 @@ func (tb *Table) Usage() (u Usage, _ error) {
 		case strings.HasSuffix(path, ".metadata.json"):
 			u.Versions++
 		case !needed[path]:
-			u.Unused++
+			if info, err := entry.Info(); err == nil && !info.ModTime().After(recent) {
+				u.Unused++
+			}
 		}
 		delete(needed, path)
 		return err
