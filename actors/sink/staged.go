@@ -50,6 +50,7 @@ func EachRowFile(store *persistence.Store, agent string, fn func(sink, location 
 
 // uploader is a sink that commits events before they are in its store.
 type uploader interface {
+	Unpublished() int64
 	CloseFiles()
 }
 
@@ -63,12 +64,10 @@ func (m *Member) uploader() (u uploader, ok bool) {
 // Unpublished counts the events of a topic channel that are committed, and whose objects
 // or snapshots do not exist yet.
 func (m *Member) Unpublished() int64 {
-	if w := m.watched.Load(); w != nil {
-		if u, ok := (*w).(interface{ Unpublished() int64 }); ok {
-			return u.Unpublished()
-		}
+	if u, ok := m.uploader(); ok {
+		return u.Unpublished()
 	}
-	return 0
+	return m.Counters.Tables.Unfinished.Load()
 }
 
 // CloseFiles has the sink close its open files now, so that they are uploaded.

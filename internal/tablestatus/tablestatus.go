@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -28,6 +29,9 @@ type Status struct {
 // Board holds the statuses of one sink, and outlives its restarts. It is safe for concurrent use.
 // The zero value is empty.
 type Board struct {
+	// Unfinished counts the records whose offsets are committed, and which their tables may yet lack.
+	Unfinished atomic.Int64
+
 	mu     sync.Mutex
 	tables map[string]Status
 }

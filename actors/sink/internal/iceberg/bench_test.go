@@ -16,8 +16,6 @@ func BenchmarkSmallCommits(b *testing.B) {
 				r := newRig(b, "t")
 				r.set.mode, r.set.maintenance = mode, true
 				n := r.start()
-				n.halt()
-				n.background.Wait()
 				var took []time.Duration
 				for commit := range 2100 {
 					for i := range 10 {

@@ -1,12 +1,12 @@
 package iceberg
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
@@ -34,8 +34,6 @@ type committer struct {
 	checkpoints *checkpointStore
 	status      *status
 	scratch     spool.Dir
-	// unfinished counts the records of pending.
-	unfinished atomic.Int64
 
 	mu      sync.Mutex // is held for each step, also of maintenance
 	index   *upsert.Index
@@ -96,9 +94,7 @@ func (c *committer) accept() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pending, c.staged = c.staged, nil
-	for _, p := range c.pending {
-		c.unfinished.Add(p.Records)
-	}
+	c.status.unfinished(c.pending)
 }
 
 // finish returns when all tables have their pending commits. It tries once, and again until running ends.
@@ -124,16 +120,14 @@ func (c *committer) finishOnce(ctx context.Context) error {
 	for _, p := range c.pending {
 		if err := inTable(p.Table, c.finishTable(ctx, p)); err != nil {
 			p.fresh, left = false, append(left, p)
-			if _ = c.failed(ctx, err); first == nil {
-				first = err
-			}
+			first = cmp.Or(first, c.failed(ctx, err))
 			continue
 		}
 		done[p.key()] = nil
-		c.unfinished.Add(-p.Records)
 		c.status.committed(p.Table, p.backlog, time.Now())
 	}
 	c.pending, c.failure = left, first
+	c.status.unfinished(left)
 	if len(done) > 0 {
 		// A failure ends the run, and the next one finds these in their tables.
 		_ = c.env.Keep(ctx, done)
@@ -221,7 +215,7 @@ func (c *committer) close() error {
 	defer c.mu.Unlock()
 	err := c.index.Close()
 	if len(c.pending) > 0 {
-		err = errors.Join(err, fmt.Errorf("%d records are not in their tables yet, and the sink's next run commits them", c.unfinished.Load()), c.failure)
+		err = errors.Join(err, fmt.Errorf("%d records are not in their tables yet, and the sink's next run commits them", c.status.board.Unfinished.Load()), c.failure)
 	}
 	return err
 }

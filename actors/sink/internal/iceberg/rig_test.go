@@ -247,6 +247,8 @@ func (r *rig) start() *node {
 	r.t.Helper()
 	n, err := r.tryStart()
 	r.must(err)
+	n.halt() // the test takes the turns
+	n.background.Wait()
 	r.must(n.committer.finishOnce(n.ctx))
 	return n
 }
@@ -281,9 +283,8 @@ func (n *node) commit() {
 	r.must(n.deliver())
 	p, err := n.prepare()
 	r.must(err)
-	n.committer.accept()
-	r.must(n.committer.finishOnce(n.ctx))
 	p.Committed()
+	r.must(n.committer.finishOnce(n.ctx))
 }
 
 func (n *node) redrive(e event) {

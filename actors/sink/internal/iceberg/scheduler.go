@@ -11,7 +11,7 @@ import (
 	"github.com/sluicehq/sluice/internal/task"
 )
 
-// scheduler says which table is maintained next: each after its commits, and all once in a period.
+// scheduler says which table has the next turn in the background: each after its commits, and all once in a period.
 // It is safe for concurrent use.
 type scheduler struct {
 	wake chan struct{}

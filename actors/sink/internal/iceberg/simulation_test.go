@@ -95,7 +95,6 @@ func (s *simulation) unreliable(apply func() (*catalog.Table, error)) (*catalog.
 
 func (s *simulation) restart() {
 	s.node = s.start()
-	s.node.background.Wait()
 	s.node.catalog.commit = s.unreliable
 }
 

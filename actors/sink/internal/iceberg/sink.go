@@ -93,7 +93,7 @@ func start(set *settings, env api.Env, c catalog.Catalog) (api.Sink, error) {
 		s.Abandon()
 		return nil, err
 	}
-	s.background.Go(func() { defer s.env.Recover(); s.work() })
+	s.background.Go(func() { defer s.env.Recover(); s.scheduler.run(s.running, s.turn) })
 	return s, nil
 }
 
@@ -115,6 +115,7 @@ func (s *sink) attach(topics []string) error {
 		names = append(names, p.Table)
 		s.read(p.Table, 0, p.OldestMs)
 	}
+	s.unfinished(own)
 	if err := c.tables.Check(s.running); err != nil {
 		return err
 	}
@@ -143,18 +144,18 @@ func (s *sink) attach(topics []string) error {
 	}
 	s.restart(names, c.staged)
 	c.accept()
+	for _, p := range c.pending {
+		names = append(names, p.Table)
+	}
 	for _, name := range names {
 		s.scheduler.add(name)
 	}
 	return nil
 }
 
-// work finishes the commits of the last run, and then maintains the tables.
-func (s *sink) work() {
-	if s.committer.finish(s.ctx, s.running) != nil || !s.set.maintenance {
-		return
-	}
-	s.scheduler.run(s.running, func(table string) bool { return s.committer.maintain(s.running, table) })
+// turn finishes what is pending, and then takes a step of a table's maintenance.
+func (s *sink) turn(table string) (more bool) {
+	return s.committer.finish(s.ctx, s.running) == nil && s.set.maintenance && s.committer.maintain(s.running, table)
 }
 
 // Deliver implements api.Sink.
@@ -237,9 +238,6 @@ func (c commit) Sync() (state api.State, err error) {
 
 func (c commit) Committed() {
 	c.committer.accept()
-	if c.committer.finish(c.ctx, c.running) != nil {
-		return // Close tells
-	}
 	c.settled()
 	for _, p := range c.backlog.parts {
 		c.scheduler.add(p.table)
@@ -260,9 +258,6 @@ func (s *sink) UnpublishedFiles(state api.State) map[string]bool {
 // Skipped is for a redrive too. No record is read twice.
 func (s *sink) Skipped() []record.Offset { return nil }
 
-// Unpublished counts the records that the channel has committed and the tables lack.
-func (s *sink) Unpublished() int64 { return s.committer.unfinished.Load() }
-
 // StopBy ends the last commit when the node must stop. The next run finishes or repeats it.
 func (s *sink) StopBy(deadline time.Time) {
 	time.AfterFunc(time.Until(deadline), task.Guard(task.Logged(s.env.Log, "ending an iceberg sink"), s.cancel))
@@ -279,6 +274,9 @@ func (s *sink) Close() error {
 	s.unwatch()
 	s.halt()
 	s.background.Wait()
+	if s.ctx.Err() == nil {
+		_ = s.committer.finishOnce(s.ctx) // close tells
+	}
 	s.cancel()
 	s.router.close()
 	s.backlog.log.Close()

@@ -42,7 +42,7 @@ func TestEachTopicBecomesATable(t *testing.T) {
 	r.expect("shop_orders", "v w", "a ", "c d")
 	_, second := r.set.tableNames("shop-orders")
 	r.expect(second, "v", "b")
-	if len(r.letters) != 1 || len(n.UnpublishedFiles(r.journal.values)) != 0 || n.Unpublished() != 0 {
+	if len(r.letters) != 1 || len(n.UnpublishedFiles(r.journal.values)) != 0 || r.counters.Tables.Unfinished.Load() != 0 {
 		t.Fatalf("dead letters %q, state %q; want one, and no unfinished commit", r.letters, r.journal.values)
 	}
 }
@@ -122,8 +122,8 @@ func TestAStallShowsItsCauseAndOldestRecord(t *testing.T) {
 	if err := n.committer.finishOnce(n.ctx); !errors.Is(err, errNoAnswer) {
 		t.Fatalf("the commit returned %v", err)
 	}
-	if s := r.statusOf("t"); s.Cause != "no answer" || s.Oldest.UnixMilli() != r.events[0].timeMs || n.Problem() == nil || n.Unpublished() != 2 {
-		t.Fatalf("status %+v with %d unpublished records", s, n.Unpublished())
+	if s := r.statusOf("t"); s.Cause != "no answer" || s.Oldest.UnixMilli() != r.events[0].timeMs || n.Problem() == nil || r.counters.Tables.Unfinished.Load() != 2 {
+		t.Fatalf("status %+v with %d unpublished records", s, r.counters.Tables.Unfinished.Load())
 	}
 	if err := n.Close(); !errors.Is(err, errNoAnswer) {
 		t.Fatalf("Close returned %v, want the cause", err)
@@ -266,8 +266,6 @@ func TestMaintenanceLeavesStagedFilesAlone(t *testing.T) {
 	r := newRig(t, "t")
 	r.set.maintenance = true
 	n := r.start()
-	n.halt() // the test takes the turns
-	n.background.Wait()
 	for i := range 30 {
 		r.produce("", fmt.Sprintf(`{"v":"a%d"}`, i))
 		n.commit()
@@ -281,6 +279,7 @@ func TestMaintenanceLeavesStagedFilesAlone(t *testing.T) {
 		t.Fatal("maintenance ran between the two halves of a commit")
 	}
 	p.Committed()
+	r.must(n.committer.finishOnce(n.ctx))
 	for n.committer.maintain(context.Background(), "t") {
 	}
 	if files := r.load("t").Head().Summary["total-data-files"]; len(files) > 1 || len(r.query("t", "v")) != 31 {

@@ -62,6 +62,15 @@ func (s *status) committed(table string, commit int, now time.Time) {
 	})
 }
 
+// unfinished takes all commits that the channel has and a table may lack.
+func (s *status) unfinished(all []*pending) {
+	var records int64
+	for _, p := range all {
+		records += p.Records
+	}
+	s.board.Unfinished.Store(records)
+}
+
 // failed gives the table that err names its cause, if there is one.
 func (s *status) failed(err error) {
 	if in, ok := errors.AsType[*tableError](err); ok {
