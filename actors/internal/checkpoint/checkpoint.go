@@ -64,6 +64,8 @@ type Topics interface {
 	Topics() []string
 	// Compacted reports whether a topic keeps only the latest record of each key.
 	Compacted(ctx context.Context, topic string) (bool, error)
+	// Sample gives each the last records of every partition of a topic, with the limits of Recent.
+	Sample(ctx context.Context, topic string, each func(s *record.Slab, i int)) error
 	// Run ends with the sink's run, before its last commit.
 	Run() context.Context
 }

@@ -30,30 +30,51 @@ func (s *Session) Recent(ctx context.Context, each func(s *record.Slab, i int)) 
 	if !delivered {
 		return false, nil
 	}
+	return true, s.visitBefore(ctx, s.progress.position(func(o *offsets) int64 { return o.committed }), each)
+}
+
+// Sample is for checkpoint.Topics.
+func (s *Session) Sample(ctx context.Context, topic string, each func(s *record.Slab, i int)) error {
+	listing, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
+	defer cancel()
+	listed, err := kadm.NewClient(s.client).ListCommittedOffsets(listing, topic)
+	if err = cmp.Or(err, listed.Error()); err != nil {
+		return fmt.Errorf("list offsets of topic %s: %w", topic, err)
+	}
+	ends := Position{}
+	for slot, from := range s.slots.Load().sources {
+		if end, ok := listed.Lookup(from.topic, from.partition); ok && s.slots.Load().byName[from.topicPartition] == slot {
+			ends[slot] = end.Offset
+		}
+	}
+	return s.visitBefore(ctx, ends, each)
+}
+
+// visitBefore gives each the last records before a position, newest first.
+func (s *Session) visitBefore(ctx context.Context, ends Position, each func(s *record.Slab, i int)) error {
 	client, err := s.reader.scanner()
 	if err != nil {
-		return true, err
+		return err
 	}
 	defer client.Close()
 	topics, err := s.describe(ctx)
 	if err != nil {
-		return true, err
+		return err
 	}
 	starts, err := kadm.NewClient(client).ListStartOffsets(ctx, topics.Names()...)
 	if err = cmp.Or(err, starts.Error()); err != nil {
-		return true, fmt.Errorf("list offsets of topic %s: %w", s.reader.cfg.Topic, err)
+		return fmt.Errorf("list offsets of topic %s: %w", s.reader.cfg.Topic, err)
 	}
-	committed := s.progress.position(func(o *offsets) int64 { return o.committed })
-	for _, slot := range slices.Sorted(maps.Keys(committed)) {
+	for _, slot := range slices.Sorted(maps.Keys(ends)) {
 		from := s.slots.Load().sources[slot]
 		start, exists := starts.Lookup(from.topic, from.partition)
 		if !exists {
 			continue
 		}
 		log := partitionLog{from, client.Broker(int(topics[from.topic].Partitions[from.partition].Leader))}
-		records, err := log.last(ctx, start.Offset, committed[slot])
+		records, err := log.last(ctx, start.Offset, ends[slot])
 		if err != nil {
-			return true, fmt.Errorf("read the last delivered records of partition %d of topic %s: %w", from.partition, from.topic, err)
+			return fmt.Errorf("read the last records of partition %d of topic %s: %w", from.partition, from.topic, err)
 		}
 		for _, r := range slices.Backward(records) {
 			slab := record.NewSlab(len(r.Key) + len(r.Value) + headerBytes)
@@ -64,7 +85,7 @@ func (s *Session) Recent(ctx context.Context, each func(s *record.Slab, i int)) 
 			slab.Release()
 		}
 	}
-	return true, nil
+	return nil
 }
 
 // scanner returns a client for a partitionLog, which passes over broken batches.

@@ -69,6 +69,7 @@ func (b *batch) make(ctx context.Context, r *router, views []record.View) error 
 
 func (b *batch) encode(ctx context.Context, r *router, views []record.View) error {
 	b.reset()
+	r.sampled = map[string]bool{}
 	var in *intake
 	var topic []byte
 	for _, v := range views {
@@ -95,7 +96,7 @@ func (b *batch) encode(ctx context.Context, r *router, views []record.View) erro
 func (b *batch) touch(ctx context.Context, r *router, topic []byte, views []record.View, s *record.Slab, i int) (_ *intake, err error) {
 	in := r.byTopic[string(topic)]
 	if in == nil {
-		if in, err = r.open(ctx, string(topic), views, s, i); err != nil {
+		if in, err = r.open(ctx, string(topic), first{views, s, i}); err != nil {
 			return nil, err
 		}
 	}

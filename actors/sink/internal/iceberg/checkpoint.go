@@ -16,9 +16,6 @@ import (
 	"github.com/sluicehq/sluice/internal/compression"
 )
 
-// maxCheckpointBytes bounds the property, which every reader of a table loads.
-const maxCheckpointBytes = 4 << 20
-
 // checkpointStore keeps the topic channel's checkpoint in a property of the tables, where each
 // commit writes it together with its snapshot. So the highest of all tables covers all that readers
 // can see, and names the commits that the other tables may yet lack. It is safe for concurrent use.
@@ -27,24 +24,33 @@ type checkpointStore struct {
 	tables *tables
 	writer writer // set by Store
 
-	mu      sync.Mutex
-	highest stored            // of all that were seen
-	stamps  map[string]string // the id that each table was last seen with
-	own     stored            // for the next commits
+	mu   sync.Mutex
+	seen map[string]stored // the latest of each table
+	own  stored            // for the next commits
+	// settledMs is when the newest generation began that has committed records. It has continued from the
+	// tables of its topics, so an older checkpoint in any other table is of no use.
+	settledMs int64
 }
 
 // stored is a checkpoint as a property has it.
 type stored struct {
-	table string
+	id    string // of the stamp in the table, which claim may have replaced
 	stamp checkpoint.Stamp
 	value string
 	err   error // why it cannot be read
 }
 
+func (s stored) generationMs() int64 { return max(0, s.stamp.Generation.Began.UnixMilli()) }
+
+// compareNumbers orders stamps without their generations.
+func compareNumbers(a, b stored) int {
+	return cmp.Or(cmp.Compare(a.stamp.SeriesMs, b.stamp.SeriesMs), cmp.Compare(a.stamp.Seq, b.stamp.Seq))
+}
+
 // Store implements checkpoint.Lake. The tables of the channel's topics are loaded by then.
 func (s *checkpointStore) Store(name string) checkpoint.Store {
 	if s.writer == "" {
-		s.writer, s.stamps = writer(name), map[string]string{}
+		s.writer, s.seen = writer(name), map[string]stored{}
 		for _, t := range s.tables.all() {
 			s.observe(t)
 		}
@@ -59,41 +65,44 @@ func (s *checkpointStore) Adopt(_, newer map[string][]byte) (map[string][]byte, 
 }
 
 func (s *checkpointStore) read(t *catalog.Table) stored {
-	found := stored{table: t.Name, value: t.Properties[s.writer.checkpointProperty()]}
+	found := stored{value: t.Properties[s.writer.checkpointProperty()]}
 	header, _ := checkpoint.Split([]byte(found.value))
 	found.stamp, found.err = checkpoint.Parse(header)
+	found.id = found.stamp.ID
 	return found
 }
 
+// observe ignores an answer that another has overtaken.
 func (s *checkpointStore) observe(t *catalog.Table) {
 	found := s.read(t)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	changed := s.stamps[t.Name] != found.stamp.ID
-	s.stamps[t.Name] = found.stamp.ID
-	switch {
-	case s.highest.err != nil, s.isReplacedBy(s.highest.stamp): // either stops the channel
-	case found.err != nil, s.isReplacedBy(found.stamp), changed && outranks(found.stamp, s.highest.stamp):
-		s.highest = found
+	s.settledMs = max(s.settledMs, s.writer.lastCommit(t).generationMs)
+	before := s.seen[t.Name]
+	if found.err != nil || found.id != before.id && found.id != "" && cmp.Or(cmp.Compare(found.generationMs(), before.generationMs()), compareNumbers(found, before)) >= 0 {
+		s.seen[t.Name] = found
 	}
 }
 
-// isReplacedBy reports whether a stamp is that of a newer cluster than this. Under mu.
-func (s *checkpointStore) isReplacedBy(other checkpoint.Stamp) bool {
-	return !s.own.stamp.None() && other.Generation.Began.After(s.own.stamp.Generation.Began)
+// highest returns the checkpoint that counts, and its table. Under mu.
+func (s *checkpointStore) highest() (best stored, table string) {
+	for name, found := range s.seen {
+		if found.err != nil || !s.own.stamp.None() && found.generationMs() > s.own.generationMs() {
+			return found, name // either stops the channel
+		}
+		// Of two generations with one number the older has committed records, just before the newer could fence its table.
+		order := cmp.Or(compareNumbers(found, best), cmp.Compare(best.generationMs(), found.generationMs()))
+		if found.generationMs() >= s.settledMs && (order > 0 || order == 0 && found.stamp.ID != s.own.stamp.ID) {
+			best, table = found, name
+		}
+	}
+	return best, table
 }
 
-// outranks reports whether a table's stamp counts before another. Of two generations with one
-// number the older has committed records, just before the newer could fence its table.
-func outranks(a, b checkpoint.Stamp) bool {
-	return !a.None() && cmp.Or(cmp.Compare(a.SeriesMs, b.SeriesMs), cmp.Compare(a.Seq, b.Seq), b.Generation.Began.Compare(a.Generation.Began)) >= 0
-}
-
-// witness returns a table that a newer cluster would have fenced, or "".
-func (s *checkpointStore) witness() string {
+func (s *checkpointStore) current() (_ stored, table string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.highest.table
+	return s.highest()
 }
 
 // claim says that the stamp of a table came with a commit of this channel. An earlier run may have sent that,
@@ -101,17 +110,16 @@ func (s *checkpointStore) witness() string {
 func (s *checkpointStore) claim(table string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	theirs, own := s.highest.stamp, s.own.stamp
-	if s.highest.table == table && theirs.Generation.ID == own.Generation.ID && theirs.SeriesMs == own.SeriesMs && theirs.Seq == own.Seq {
-		s.highest.stamp, s.highest.value = own, s.own.value
+	if found := s.seen[table]; found.stamp.Generation.ID == s.own.stamp.Generation.ID && compareNumbers(found, s.own) == 0 {
+		s.seen[table] = stored{id: found.id, stamp: s.own.stamp, value: s.own.value}
 	}
 }
 
-// property is the value for the next commit.
-func (s *checkpointStore) property() string {
+// next is the checkpoint for the next commit.
+func (s *checkpointStore) next() stored {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.own.value
+	return s.own
 }
 
 func (s *checkpointStore) String() string {
@@ -120,17 +128,15 @@ func (s *checkpointStore) String() string {
 
 // Header implements checkpoint.Store. A commit has just loaded the tables that it changes.
 func (s *checkpointStore) Header(context.Context) (string, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	header, _ := checkpoint.Split([]byte(s.highest.value))
+	found, _ := s.current()
+	header, _ := checkpoint.Split([]byte(found.value))
 	return header, nil
 }
 
 // Body implements checkpoint.Store.
 func (s *checkpointStore) Body(context.Context) ([]byte, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_, body := checkpoint.Split([]byte(s.highest.value))
+	found, _ := s.current()
+	_, body := checkpoint.Split([]byte(found.value))
 	return checkpoint.Read(compression.NewStdDeflateReader(base64.NewDecoder(base64.StdEncoding, bytes.NewReader(body))))
 }
 
@@ -141,9 +147,6 @@ func (s *checkpointStore) Replace(_ context.Context, header string, body []byte)
 		return err
 	}
 	value := string(checkpoint.Join(header, base64.StdEncoding.AppendEncode(nil, compression.Deflate.Append(nil, body))))
-	if len(value) > maxCheckpointBytes {
-		return fmt.Errorf("it would exceed %d MiB; divide the topics among several agents", maxCheckpointBytes>>20)
-	}
 	s.mu.Lock()
 	sameGeneration := s.own.stamp.Generation.ID == stamp.Generation.ID && !s.own.stamp.None()
 	s.own = stored{stamp: stamp, value: value}
@@ -167,7 +170,7 @@ func (s *checkpointStore) fence(stamp checkpoint.Stamp, value string) error {
 		if found := s.read(t).stamp; !found.None() && found.Generation.ID == stamp.Generation.ID {
 			continue
 		}
-		empty, _, err := snapshot.Build(s.ctx, t, s.writer.namer(t), snapshot.Edit{ID: snapshot.NewID(), Operation: "append"}, time.Now())
+		empty, err := snapshot.Build(s.ctx, t, s.writer.namer(t), snapshot.Edit{ID: snapshot.NewID(), Operation: "append"}, time.Now())
 		if err == nil {
 			_, err = s.tables.Commit(s.ctx, t, catalog.Change{Snapshot: empty, Properties: map[string]string{s.writer.checkpointProperty(): value}})
 		}

@@ -47,7 +47,7 @@ type committer struct {
 func (c *committer) writerOf(table string) *tableWriter {
 	w := c.writers[table]
 	if w == nil {
-		w = &tableWriter{writer: c.checkpoints.writer, tables: c.tables, scratch: c.scratch, report: tableReport{c.status, table}, lister: new(snapshot.Lister)}
+		w = &tableWriter{writer: c.checkpoints.writer, place: c.set.place(), tables: c.tables, scratch: c.scratch, report: tableReport{c.status, table}, lister: new(snapshot.Lister)}
 		w.keys = c.index.NewView(w.lister, w.report)
 		if c.set.maintenance {
 			w.maintenance = &maintenance{maxSnapshots: c.set.maxSnapshots}
@@ -62,7 +62,8 @@ func (c *committer) stage(ctx context.Context, b *backlog) (api.State, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	b.flush()
-	if table := c.checkpoints.witness(); table != "" && len(b.parts) > 0 && !b.has(table) {
+	// A newer cluster has fenced only the tables that it knows.
+	if _, table := c.checkpoints.current(); table != "" && len(b.parts) > 0 && !b.has(table) {
 		if _, err := c.tables.Load(ctx, table); err != nil && !errors.Is(err, catalog.ErrNoTable) {
 			return nil, c.failed(ctx, inTable(table, err))
 		}
@@ -71,6 +72,9 @@ func (c *committer) stage(ctx context.Context, b *backlog) (api.State, error) {
 	for _, part := range b.parts {
 		p, err := c.writerOf(part.table).stage(ctx, b, part)
 		if err != nil {
+			for _, w := range c.writers {
+				w.unstage(ctx)
+			}
 			return nil, c.failed(ctx, inTable(part.table, err))
 		}
 		if p == nil {
@@ -78,6 +82,9 @@ func (c *committer) stage(ctx context.Context, b *backlog) (api.State, error) {
 			continue
 		}
 		c.staged, state[p.key()] = append(c.staged, p), p.encode()
+	}
+	for _, w := range c.writers {
+		w.keepStaged()
 	}
 	return state, nil
 }
@@ -136,7 +143,7 @@ func (c *committer) finishOnce(ctx context.Context) error {
 }
 
 // rereadAdvice is the way out if a commit can never be finished.
-const rereadAdvice = "or undeploy the agent, drop the table and delete the agent's state topic to read the topic again"
+const rereadAdvice = "or undeploy the agent, drop all its tables and delete its state topic to read the topics again"
 
 func (c *committer) finishTable(ctx context.Context, p *pending) error {
 	w := c.writerOf(p.Table)
@@ -146,25 +153,25 @@ func (c *committer) finishTable(ctx context.Context, p *pending) error {
 	}
 	for try := 0; ; try++ {
 		t, err := load(ctx, p.Table)
-		if errors.Is(err, catalog.ErrNoTable) {
-			return fmt.Errorf("%w, and %d records wait for it; bring it back, create it again to go on without them, %s", err, p.Records, rereadAdvice)
-		} else if err != nil {
+		if err != nil && !errors.Is(err, catalog.ErrNoTable) {
 			return err
 		}
-		switch p.step(t, w.writer.lastCommit(t)) {
+		switch p.step(t, w.writer, w.place) {
 		case stepDone:
 			c.checkpoints.claim(p.Table)
 			return nil
-		case stepReplaced:
-			w.report.Warn(fmt.Sprintf("the table was replaced, and %d records went to the old one", p.Records))
+		case stepDropped:
+			w.report.Warn(fmt.Sprintf("the table was dropped or renamed, perhaps before it had its last %d records", p.Records))
 			return nil
+		case stepElsewhere:
+			return fmt.Errorf("%d records wait for the table in an earlier catalog, warehouse or namespace; deploy those settings again, %s", p.Records, rereadAdvice)
 		case stepConfirm:
 			err = c.confirmOwner(ctx)
 		case stepCommit:
 			err = c.env.Checkpoints.Check()
 		}
 		if err == nil {
-			err = w.commit(ctx, t, p, c.checkpoints.property())
+			err = w.commit(ctx, t, p, c.checkpoints.next())
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%w; bring the file back, %s", err, rereadAdvice)

@@ -23,6 +23,7 @@ type pending struct {
 	Version int    `json:"v"`
 	Table   string `json:"table"`
 	UUID    string `json:"uuid"`
+	Place   string `json:"place"` // see settings.place
 	// ID is that of its snapshot, and After that of the table's lastCommit when the files were written.
 	ID       int64             `json:"id"`
 	After    int64             `json:"after"`
@@ -70,14 +71,21 @@ const (
 	// stepConfirm says that the channel has committed since. That may have been its next owner, who has
 	// then finished this commit first, so only the owner may go on.
 	stepConfirm
-	// stepReplaced says that the table is another of the same name.
-	stepReplaced
+	// stepDropped says that the table is gone, or is another of the same name.
+	stepDropped
+	// stepElsewhere says the same after the settings have changed, so the table may well exist.
+	stepElsewhere
 )
 
-func (p *pending) step(t *catalog.Table, last lastCommit) step {
-	switch {
-	case t.UUID != p.UUID:
-		return stepReplaced
+// step takes nil for a table that does not exist.
+func (p *pending) step(t *catalog.Table, w writer, place string) step {
+	if t == nil || t.UUID != p.UUID {
+		if place != p.Place {
+			return stepElsewhere
+		}
+		return stepDropped
+	}
+	switch last := w.lastCommit(t); {
 	case last.id == p.ID, t.Snapshot(p.ID) != nil:
 		return stepDone
 	case last.id != p.After:

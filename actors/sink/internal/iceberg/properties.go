@@ -3,6 +3,7 @@ package iceberg
 import (
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
@@ -37,18 +38,24 @@ func (w writer) commitProperty() string { return "sluice.commit." + string(w) }
 
 func (w writer) removedProperty() string { return "sluice.removed." + string(w) }
 
+// namer also tells tables apart: a new one gets the location of one that was renamed, whose files are no orphans.
 func (w writer) namer(t *catalog.Table) datafile.Namer {
-	return datafile.Namer{Location: t.Location, Prefix: "sluice-" + string(w) + "-"}
+	return datafile.Namer{Location: t.Location, Prefix: fmt.Sprintf("sluice-%s-%08x-", w, crc32.ChecksumIEEE([]byte(t.UUID)))}
 }
 
 // lastCommit is a writer's latest snapshot with records. Unlike the snapshot, it does not expire.
-type lastCommit struct{ id, sequenceNumber int64 }
+type lastCommit struct {
+	id, sequenceNumber int64
+	generationMs       int64 // when the generation of its cluster began; 0 for the first
+}
 
-func (c lastCommit) String() string { return fmt.Sprintf("%d %d", c.id, c.sequenceNumber) }
+func (c lastCommit) String() string {
+	return fmt.Sprintf("%d %d %d", c.id, c.sequenceNumber, c.generationMs)
+}
 
 // lastCommit is zero if there is none.
 func (w writer) lastCommit(t *catalog.Table) (c lastCommit) {
-	_, _ = fmt.Sscan(t.Properties[w.commitProperty()], &c.id, &c.sequenceNumber)
+	_, _ = fmt.Sscan(t.Properties[w.commitProperty()], &c.id, &c.sequenceNumber, &c.generationMs)
 	return c
 }
 

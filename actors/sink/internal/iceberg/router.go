@@ -22,6 +22,7 @@ type router struct {
 
 	byTopic map[string]*intake
 	byName  map[string]*intake
+	sampled map[string]bool // the topics in which this batch has looked for a first record
 }
 
 // unfit is the fault of one record, which becomes a dead letter.
@@ -35,58 +36,118 @@ func asUnfit(err error) error {
 	return unfit{err}
 }
 
-// open returns the intake of a topic that has none yet. Record i of s is its first.
-func (r *router) open(ctx context.Context, topic string, batch []record.View, s *record.Slab, i int) (*intake, error) {
+// first is the record that decides on a topic's format and its first columns.
+type first struct {
+	batch []record.View
+	slab  *record.Slab
+	index int
+}
+
+// open returns the intake of a topic that has none yet.
+func (r *router) open(ctx context.Context, topic string, from first) (*intake, error) {
 	name, t, err := r.tables.find(ctx, r.set, topic)
 	if err != nil {
 		return nil, err
 	}
 	in := r.byName[name]
 	if in == nil {
-		in = &intake{name: name}
-		if _, second := r.set.tableNames(topic); second != "" {
-			in.topic = topic
+		if in, err = r.newIntake(ctx, name, t, topic, from); errors.Is(err, rows.ErrSkip) {
+			in, err = r.newIntakeBySample(ctx, name, t, topic)
 		}
-		if in.format, err = r.formatOf(ctx, name, t, topic, s, i); err != nil {
+		if err != nil {
 			return nil, err
 		}
-		in.maker = rows.NewMaker(r.set.rows, rows.Format{Input: in.format.Input, Debezium: in.format.Debezium, HasKey: in.format.Upsert}, in.format.Upsert)
-		if err := r.begin(ctx, in, t, batch, s, i); err != nil {
-			in.maker.Close()
-			return nil, err
-		}
+		r.byName[name] = in
 	}
-	r.byTopic[topic], r.byName[name] = in, in
+	if err := r.checkShared(ctx, in, topic); err != nil {
+		return nil, inTable(name, err)
+	}
+	r.byTopic[topic] = in
 	return in, nil
 }
 
-func (r *router) formatOf(ctx context.Context, name string, t *catalog.Table, topic string, s *record.Slab, i int) (format, error) {
+func (r *router) newIntake(ctx context.Context, name string, t *catalog.Table, topic string, from first) (_ *intake, err error) {
+	in := &intake{name: name}
+	if _, second := r.set.tableNames(topic); second != "" {
+		in.topic = topic
+	}
+	if in.format, err = r.formatOf(ctx, name, t, topic, from); err != nil {
+		return nil, err
+	}
+	in.maker = rows.NewMaker(r.set.rows, rows.Format{Input: in.format.Input, Debezium: in.format.Debezium, HasKey: in.format.Upsert}, in.format.Upsert)
+	if t == nil {
+		err = r.create(ctx, in, from)
+	}
+	if err != nil {
+		in.maker.Close()
+		return nil, err
+	}
+	return in, nil
+}
+
+// newIntakeBySample is for a topic that begins with a tombstone or a truncation. Those show no format,
+// but may remove rows that another partition has yet to deliver.
+func (r *router) newIntakeBySample(ctx context.Context, name string, t *catalog.Table, topic string) (in *intake, err error) {
+	if r.sampled[topic] {
+		return nil, rows.ErrSkip
+	}
+	r.sampled[topic], err = true, rows.ErrSkip
+	readErr := r.topics.Sample(ctx, topic, func(s *record.Slab, i int) {
+		if !errors.Is(err, rows.ErrSkip) {
+			return
+		}
+		in, err = r.newIntake(ctx, name, t, topic, first{[]record.View{{Slab: s, First: i, Count: 1}}, s, i})
+		if _, isUnfit := errors.AsType[unfit](err); isUnfit {
+			err = rows.ErrSkip
+		}
+	})
+	if in == nil && readErr != nil {
+		return nil, readErr
+	}
+	return in, err
+}
+
+// checkShared keeps a topic of events out of a table that a compacted topic has made one of upserts.
+func (r *router) checkShared(ctx context.Context, in *intake, topic string) error {
+	if in.topic != "" || r.set.mode != modeAuto || !in.format.Upsert || in.format.Debezium {
+		return nil
+	}
+	compacted, err := r.compacted(ctx, topic)
+	if err == nil && !compacted {
+		err = fmt.Errorf("it has upserts, and topic %s is not compacted; set mode to upsert, or give each topic its table with %s", topic, topicEscape)
+	}
+	return err
+}
+
+func (r *router) compacted(ctx context.Context, topic string) (bool, error) {
+	compacted, err := r.topics.Compacted(ctx, topic)
+	if err != nil {
+		return false, fmt.Errorf("find out whether topic %s is compacted: %w; allow DescribeConfigs on it, or set mode to append or upsert", topic, err)
+	}
+	return compacted, nil
+}
+
+func (r *router) formatOf(ctx context.Context, name string, t *catalog.Table, topic string, from first) (format, error) {
 	if f, found, err := storedFormat(t, r.set); found || err != nil {
 		return f, inTable(name, err)
 	}
-	first, err := rows.Detect(r.set.rows, s, i)
+	detected, err := rows.Detect(r.set.rows, from.slab, from.index)
 	if err != nil {
 		return format{}, asUnfit(err)
 	}
-	f, err := chooseFormat(r.set.mode, first, func() (bool, error) { return r.topics.Compacted(ctx, topic) })
-	if err != nil {
-		return f, inTable(name, fmt.Errorf("find out whether topic %s is compacted, which setting mode to append or upsert would spare: %w", topic, err))
-	}
-	if first.Debezium && !first.HasKey && r.set.mode == modeAuto {
+	if detected.Debezium && !detected.HasKey && r.set.mode == modeAuto {
 		r.log.Warn("the change events have no key, so the table gets a row for each change, with its operation in _op; for current rows, give the source table a primary key", "table", name)
 	}
-	if f.Upsert && t != nil {
+	f, err := chooseFormat(r.set.mode, detected, func() (bool, error) { return r.compacted(ctx, topic) })
+	if err == nil && f.Upsert && t != nil {
 		err = checkUpsertable(t)
 	}
 	return f, inTable(name, err)
 }
 
-// begin creates the table unless t is set. If somebody else is first, that is a conflict.
-func (r *router) begin(ctx context.Context, in *intake, t *catalog.Table, batch []record.View, s *record.Slab, i int) error {
-	if t != nil {
-		return nil
-	}
-	columns, spec, err := in.maker.Initial(batch, s, i)
+// create makes the table. If somebody else is first, that is a conflict.
+func (r *router) create(ctx context.Context, in *intake, from first) error {
+	columns, spec, err := in.maker.Initial(from.batch, from.slab, from.index)
 	if err != nil {
 		return asUnfit(err)
 	}
@@ -101,7 +162,8 @@ func (r *router) begin(ctx context.Context, in *intake, t *catalog.Table, batch 
 	if r.set.maintenance {
 		properties["write.metadata.delete-after-commit.enabled"], properties["write.metadata.previous-versions-max"] = "true", "20"
 	}
-	if t, err = r.tables.Create(ctx, in.name, columns, spec, properties); err != nil {
+	t, err := r.tables.Create(ctx, in.name, columns, spec, properties)
+	if err != nil {
 		return inTable(in.name, fmt.Errorf("create it: %w", err))
 	}
 	r.log.Info("created an Iceberg table", "table", in.name, "location", t.Location, "input", in.format.Input, "upsert", in.format.Upsert)

@@ -51,15 +51,31 @@ func (s *scheduler) next() (table string, ok bool) {
 	return table, true
 }
 
-// run calls step for each turn until ctx ends. A table with more to do goes to the end of the queue.
+// catchUp gives one turn to each table that waits for one.
+func (s *scheduler) catchUp(ctx context.Context, step func(table string) (more bool)) {
+	s.mu.Lock()
+	waiting := len(s.queue)
+	s.mu.Unlock()
+	for ; waiting > 0 && ctx.Err() == nil; waiting-- {
+		s.takeTurn(step)
+	}
+}
+
+// takeTurn reports false if no table waits. A table with more to do goes to the end of the queue.
+func (s *scheduler) takeTurn(step func(table string) (more bool)) bool {
+	table, ok := s.next()
+	if ok && step(table) {
+		s.add(table)
+	}
+	return ok
+}
+
+// run calls step for each turn until ctx ends.
 func (s *scheduler) run(ctx context.Context, step func(table string) (more bool)) {
 	ticker := time.NewTicker(period.IcebergMaintenance.Duration())
 	defer ticker.Stop()
 	for ctx.Err() == nil {
-		if table, ok := s.next(); ok {
-			if step(table) {
-				s.add(table)
-			}
+		if s.takeTurn(step) {
 			continue
 		}
 		select {

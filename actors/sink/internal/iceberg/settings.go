@@ -54,6 +54,11 @@ func readSettings(s topologies.Settings) (settings, error) {
 	return set, s.Err()
 }
 
+// place tells whether the sink still looks for its tables where it did.
+func (s *settings) place() string {
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Appendln(nil, s.catalog.URL, s.catalog.Warehouse, s.catalog.Namespace)))
+}
+
 // nameCharacters need no quotes in any engine, and every catalog takes them.
 const nameCharacters = "abcdefghijklmnopqrstuvwxyz0123456789_"
 

@@ -228,6 +228,7 @@ type commit struct {
 func (c commit) Sync() (state api.State, err error) {
 	defer c.backlog.log.Close()
 	if err = c.committer.finish(c.ctx, c.running); err == nil {
+		c.scheduler.catchUp(c.running, c.turn) // or commits that follow each other at once would starve maintenance
 		state, err = c.committer.stage(c.ctx, c.backlog)
 	}
 	if err != nil {

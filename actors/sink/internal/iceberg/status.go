@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -38,6 +39,9 @@ func (s *status) read(table string, commit int, timestampMs int64) {
 	defer s.mu.Unlock()
 	if s.oldest[table] == nil {
 		s.oldest[table] = map[int]int64{}
+	}
+	if now := time.Now().UnixMilli(); timestampMs <= 0 || timestampMs > now { // a producer may set any
+		timestampMs = cmp.Or(s.oldest[table][commit], now)
 	}
 	s.oldest[table][commit] = timestampMs
 	s.board.Update(table, func(t *tablestatus.Status) { t.Oldest = s.oldestOf(table) })

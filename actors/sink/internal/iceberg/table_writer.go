@@ -19,12 +19,16 @@ import (
 // tableWriter writes the files and the snapshots of one table. It is not safe for concurrent use.
 type tableWriter struct {
 	writer      writer
+	place       string // see settings.place
 	tables      *tables
 	scratch     spool.Dir
 	report      tableReport
 	lister      *snapshot.Lister
 	keys        *upsert.View
 	maintenance *maintenance // nil if it is off
+
+	stagedIn *catalog.Table
+	staged   []string // the locations of files that nothing names yet
 }
 
 func (w *tableWriter) target(t *catalog.Table) datafile.Target {
@@ -32,17 +36,18 @@ func (w *tableWriter) target(t *catalog.Table) datafile.Target {
 }
 
 // stage writes the files of a part, which no reader sees yet. It returns nil if no record changes the table.
-func (w *tableWriter) stage(ctx context.Context, b *backlog, p *part) (_ *pending, err error) {
+// After an error, and until the channel has committed, the files can go with unstage.
+func (w *tableWriter) stage(ctx context.Context, b *backlog, p *part) (*pending, error) {
 	t, err := w.tables.Load(ctx, p.table)
 	if errors.Is(err, catalog.ErrNoTable) || err == nil && t.UUID != p.uuid {
 		return nil, errors.New("it was dropped, so its uncommitted records go into a new one")
 	} else if err != nil {
 		return nil, err
 	}
-	last := w.writer.lastCommit(t)
 	w.checkRollback(t)
+	w.stagedIn, w.staged = t, nil
 	next := &pending{
-		Version: pendingVersion, Table: p.table, UUID: p.uuid, ID: snapshot.NewID(), After: last.id,
+		Version: pendingVersion, Table: p.table, UUID: p.uuid, Place: w.place, ID: snapshot.NewID(), After: w.writer.lastCommit(t).id,
 		Records: p.records, OldestMs: p.oldestMs, backlog: b.number, fresh: true,
 	}
 	contents, err := w.choose(ctx, t, p, next)
@@ -53,20 +58,28 @@ func (w *tableWriter) stage(ctx context.Context, b *backlog, p *part) (_ *pendin
 	for to, extents := range contents {
 		f, err := w.writeFile(ctx, t, to, b.log, extents)
 		if err != nil {
-			w.discard(ctx, t, locationsOf(files))
 			return nil, err
 		}
-		files = append(files, f)
+		files, w.staged = append(files, f), append(w.staged, f.FilePath())
 	}
-	if len(files) == 0 {
-		if next.Upsert.Deletions == 0 && !next.Upsert.Truncates {
-			return nil, nil
-		}
-		return next, nil
+	if len(files) == 0 && next.Upsert.Deletions == 0 && !next.Upsert.Truncates {
+		return nil, nil
 	}
 	next.Staged, err = snapshot.Stage(ctx, t, w.writer.namer(t), next.ID, files)
+	for _, manifest := range next.Staged {
+		w.staged = append(w.staged, manifest.Location(t))
+	}
 	return next, err
 }
+
+// unstage deletes what the last stage has written. Each retry of a failing commit would leave as much again.
+func (w *tableWriter) unstage(ctx context.Context) {
+	discard(ctx, w.stagedIn, w.staged)
+	w.keepStaged()
+}
+
+// keepStaged precedes the channel's commit, from which on the files may count.
+func (w *tableWriter) keepStaged() { w.stagedIn, w.staged = nil, nil }
 
 // choose returns the rows of each file to write.
 func (w *tableWriter) choose(ctx context.Context, t *catalog.Table, p *part, next *pending) (map[*upsert.Target][]spool.Extent, error) {
@@ -83,6 +96,9 @@ func (w *tableWriter) choose(ctx context.Context, t *catalog.Table, p *part, nex
 	}
 	prepared, contents, err := w.keys.Prepare(ctx, t, removed, w.writer.namer(t), p.changes)
 	next.Upsert = &prepared
+	if err == nil {
+		w.staged = prepared.Removed.Without(t, removed)
+	}
 	return contents, err
 }
 
@@ -106,14 +122,14 @@ func (w *tableWriter) writeFile(ctx context.Context, t *catalog.Table, to *upser
 
 func (w *tableWriter) checkRollback(t *catalog.Table) {
 	if last := w.writer.lastCommit(t); last.rolledBack(t) {
-		w.report.Warn(fmt.Sprintf("the table was rolled back to before snapshot %d, and the sink does not write those records again; for that, drop the table and read the topic again", last.id))
+		w.report.Warn(fmt.Sprintf("the table was rolled back to before snapshot %d, and the sink does not write those records again", last.id))
 	}
 }
 
 // commit makes one attempt to add p to the head of t, together with the channel's checkpoint.
-func (w *tableWriter) commit(ctx context.Context, t *catalog.Table, p *pending, checkpoint string) error {
+func (w *tableWriter) commit(ctx context.Context, t *catalog.Table, p *pending, own stored) error {
 	edit := snapshot.Edit{ID: p.ID, Operation: "append", Staged: p.Staged, MergeManifests: w.maintenance != nil}
-	properties := map[string]string{w.writer.checkpointProperty(): checkpoint}
+	properties := map[string]string{w.writer.checkpointProperty(): own.value}
 	var added []iceberg.DataFile
 	var obsolete []string
 	var err error
@@ -131,21 +147,18 @@ func (w *tableWriter) commit(ctx context.Context, t *catalog.Table, p *pending, 
 			return err
 		}
 		edit.Operation = operationOf(len(added), len(edit.Add))
-		properties[w.writer.removedProperty()], obsolete = p.Upsert.Removed.String(), removed.Obsolete(t, p.Upsert.Removed)
+		properties[w.writer.removedProperty()], obsolete = p.Upsert.Removed.String(), removed.Without(t, p.Upsert.Removed)
 	}
-	next, written, err := snapshot.Build(ctx, t, w.writer.namer(t), edit, time.Now())
+	next, err := snapshot.Build(ctx, t, w.writer.namer(t), edit, time.Now())
 	if err != nil {
 		return err
 	}
-	properties[w.writer.commitProperty()] = lastCommit{p.ID, next.SequenceNumber}.String()
-	// After any other outcome than these two, the table may need all of those files.
-	switch _, err = w.tables.Commit(ctx, t, catalog.Change{Snapshot: next, Properties: properties}); {
-	case err == nil:
-		w.discard(ctx, t, obsolete)
-	case errors.Is(err, catalog.ErrConflict):
-		w.discard(ctx, t, append(written, locationsOf(edit.Add)...))
+	properties[w.writer.commitProperty()] = lastCommit{p.ID, next.SequenceNumber, own.generationMs()}.String()
+	if _, err = w.tables.Commit(ctx, t, catalog.Change{Snapshot: next, Properties: properties}); err != nil {
+		return err // the table may have this attempt's files all the same, so they are left to maintenance
 	}
-	return err
+	discard(ctx, t, obsolete)
+	return nil
 }
 
 func operationOf(dataFiles, deleteFiles int) string {
@@ -181,17 +194,10 @@ func readLastByte(ctx context.Context, t *catalog.Table, f iceberg.DataFile) err
 }
 
 // discard deletes files that no snapshot has or can get. Maintenance finds those that stay.
-func (w *tableWriter) discard(ctx context.Context, t *catalog.Table, locations []string) {
+func discard(ctx context.Context, t *catalog.Table, locations []string) {
 	for _, location := range locations {
 		if t.Files.Delete(ctx, location) != nil {
 			return // each further one could wait as long
 		}
 	}
-}
-
-func locationsOf(files []iceberg.DataFile) (locations []string) {
-	for _, f := range files {
-		locations = append(locations, f.FilePath())
-	}
-	return locations
 }

@@ -13,7 +13,7 @@ import (
 var (
 	// ErrNoTable says that a table does not exist.
 	ErrNoTable = errors.New("the table does not exist")
-	// ErrConflict says that another writer came first, and that nothing was changed.
+	// ErrConflict says that the table has changed. That may have been by this very commit, if a proxy has repeated it.
 	ErrConflict = errors.New("another writer has changed the table")
 )
 

@@ -82,7 +82,7 @@ func (c *cleaned) edit(add string, remove ...string) {
 	for _, location := range remove {
 		e.Remove[location] = true
 	}
-	s, _, err := snapshot.Build(c.Context(), c.table, c.cleaner.Namer, e, time.Now())
+	s, err := snapshot.Build(c.Context(), c.table, c.cleaner.Namer, e, time.Now())
 	c.must(err)
 	c.table, err = c.Catalog.Commit(c.Context(), c.table, catalog.Change{Snapshot: s})
 	c.must(err)

@@ -35,7 +35,7 @@ func (r *Rewriter) run(ctx context.Context, t *catalog.Table, w *rewrite) (_ *ca
 		return c.table, true, nil
 	}
 	if !c.unknown && file != nil {
-		discard(ctx, t, file.FilePath())
+		_ = t.Files.Delete(ctx, file.FilePath()) // or else the Cleaner does
 	}
 	causes := w.inputs()
 	if out.reading != nil {
@@ -49,13 +49,6 @@ func (r *Rewriter) run(ctx context.Context, t *catalog.Table, w *rewrite) (_ *ca
 		return c.table, true, nil
 	}
 	return c.table, false, err
-}
-
-// discard deletes files that no snapshot has. What it cannot delete is left to the Cleaner.
-func discard(ctx context.Context, t *catalog.Table, locations ...string) {
-	for _, location := range locations {
-		_ = t.Files.Delete(ctx, location)
-	}
 }
 
 // replacement commits the outputs of a rewrite.
@@ -80,17 +73,31 @@ func (c *replacement) commit(ctx context.Context) error {
 	}
 	for attempt := 1; ; attempt++ {
 		err := c.attempt(ctx, edit)
-		if !errors.Is(err, catalog.ErrConflict) || attempt == maxRewriteAttempts {
+		if !errors.Is(err, catalog.ErrConflict) {
 			return err
 		}
-		if err := c.reload(ctx, applied); err != nil {
+		// A proxy that repeats a request gets a conflict with its own commit.
+		t, loadErr := c.Catalog.Load(ctx, c.table.Name)
+		if loadErr != nil {
+			return loadErr
+		}
+		before := c.table
+		c.table = t
+		if t.Snapshot(edit.ID) != nil {
+			return nil
+		}
+		c.unknown = false
+		if attempt == maxRewriteAttempts {
+			return err
+		}
+		if err := c.revalidate(ctx, before, applied); err != nil {
 			return err
 		}
 	}
 }
 
 func (c *replacement) attempt(ctx context.Context, edit snapshot.Edit) error {
-	s, written, err := snapshot.Build(ctx, c.table, c.Target.Namer, edit, time.Now())
+	s, err := snapshot.Build(ctx, c.table, c.Target.Namer, edit, time.Now())
 	switch age := time.Since(c.started); {
 	case errors.Is(err, snapshot.ErrNotLive):
 		err = fmt.Errorf("%w: %w", errSuperseded, err)
@@ -103,24 +110,15 @@ func (c *replacement) attempt(ctx context.Context, edit snapshot.Edit) error {
 			c.table = committed
 			return nil
 		}
-		c.unknown = !errors.Is(err, catalog.ErrConflict)
-	}
-	if !c.unknown {
-		discard(ctx, c.table, written...)
+		c.unknown = true
 	}
 	return err
 }
 
-// reload fails with errSuperseded unless the outputs still have the rows that the inputs have. Build checks
+// revalidate fails with errSuperseded unless the outputs still have the rows that the inputs have. Build checks
 // that the inputs are live.
-func (c *replacement) reload(ctx context.Context, applied map[string]bool) error {
-	t, err := c.Catalog.Load(ctx, c.table.Name)
-	if err != nil {
-		return err
-	}
-	same := t.UUID == c.table.UUID && t.Location == c.table.Location && t.CurrentSchemaID == c.table.CurrentSchemaID
-	c.table = t
-	if !same {
+func (c *replacement) revalidate(ctx context.Context, before *catalog.Table, applied map[string]bool) error {
+	if t := c.table; t.UUID != before.UUID || t.Location != before.Location || t.CurrentSchemaID != before.CurrentSchemaID {
 		return errSuperseded
 	}
 	deletes, err := c.deletesInEffect(ctx)

@@ -99,16 +99,14 @@ func (c *compacted) want(dataFiles, deleteFiles int, ids ...int64) {
 	}
 }
 
-// outputs counts the files that the Rewriter has left.
+// outputs counts the data files that the Rewriter has left. Manifests are left to the Cleaner.
 func (c *compacted) outputs() (n int) {
-	for _, dir := range []string{"/data", "/metadata"} {
-		_ = c.Files.List(c.t.Context(), c.Location+dir, func(name string) error {
-			if _, own := c.rewriter.Target.Namer.Time(name); own {
-				n++
-			}
-			return nil
-		})
-	}
+	_ = c.Files.List(c.t.Context(), c.Location+"/data", func(name string) error {
+		if _, own := c.rewriter.Target.Namer.Time(name); own {
+			n++
+		}
+		return nil
+	})
 	return n
 }
 

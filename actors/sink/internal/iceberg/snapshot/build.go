@@ -33,8 +33,8 @@ func NewID() int64 { return 1 + rand.Int64N(math.MaxInt64) }
 // Edit is how a snapshot differs from its parent.
 type Edit struct {
 	ID        int64
-	Operation string // append, overwrite, delete or replace
-	Staged    []Staged
+	Operation string             // append, overwrite, delete or replace
+	Staged    []Staged           // for ID
 	Add       []iceberg.DataFile // data or delete files
 	Remove    map[string]bool    // the locations of live files
 
@@ -43,9 +43,8 @@ type Edit struct {
 	Lister *Lister
 }
 
-// Build writes the manifests and the manifest list for a child of t's head. written are the files of
-// this attempt alone, also after an error. They may be deleted if the snapshot is known not to be committed.
-func Build(ctx context.Context, t *catalog.Table, names datafile.Namer, e Edit, now time.Time) (s *catalog.Snapshot, written []string, err error) {
+// Build writes the manifests and the manifest list for a child of t's head.
+func Build(ctx context.Context, t *catalog.Table, names datafile.Namer, e Edit, now time.Time) (*catalog.Snapshot, error) {
 	b := builder{table: t, names: names, edit: e, missing: map[string]bool{}, summary: newSummary()}
 	b.edit.Lister = cmp.Or(e.Lister, &Lister{})
 	for location, remove := range e.Remove {
@@ -53,8 +52,7 @@ func Build(ctx context.Context, t *catalog.Table, names datafile.Namer, e Edit, 
 			b.missing[location] = true
 		}
 	}
-	s, err = b.build(ctx, now)
-	return s, b.written, err
+	return b.build(ctx, now)
 }
 
 // builder is one attempt at a snapshot.
@@ -66,7 +64,6 @@ type builder struct {
 	manifests []iceberg.ManifestFile // of the new snapshot
 	missing   map[string]bool        // the files to remove that have not been found yet
 	summary   summary
-	written   []string
 }
 
 func (b *builder) build(ctx context.Context, now time.Time) (*catalog.Snapshot, error) {
@@ -83,7 +80,7 @@ func (b *builder) build(ctx context.Context, now time.Time) (*catalog.Snapshot, 
 	schemaID := b.table.CurrentSchemaID
 	s := &catalog.Snapshot{
 		ID: b.edit.ID, SequenceNumber: b.table.LastSequenceNumber + 1, TimestampMs: now.UnixMilli(), SchemaID: &schemaID,
-		ManifestList: b.newLocation(listSuffix), Summary: b.summary.finish(b.edit.Operation, parent),
+		ManifestList: b.names.Metadata(listSuffix), Summary: b.summary.finish(b.edit.Operation, parent),
 	}
 	if parent != nil {
 		s.ParentID = new(parent.ID)
@@ -100,27 +97,18 @@ func (b *builder) build(ctx context.Context, now time.Time) (*catalog.Snapshot, 
 	return s, nil
 }
 
-func (b *builder) newLocation(suffix string) string {
-	location := b.names.Metadata(suffix)
-	b.written = append(b.written, location)
-	return location
-}
-
 func (b *builder) addFiles(ctx context.Context) error {
-	add := slices.Clone(b.edit.Add)
 	for _, staged := range b.edit.Staged {
 		// Reading it also proves that it still exists: a snapshot with a missing manifest fails every query.
-		files, snapshotID, err := staged.read(ctx, b.table)
+		files, err := staged.read(ctx, b.table)
+		if err == nil {
+			err = b.addStaged(staged, files)
+		}
 		if err != nil {
 			return err
 		}
-		if snapshotID != b.edit.ID {
-			add = append(add, files...)
-		} else if err := b.addStaged(staged, files); err != nil {
-			return err
-		}
 	}
-	for _, files := range groupBy(add, kindOfFile) {
+	for _, files := range groupBy(b.edit.Add, kindOfFile) {
 		w, err := manifestOfNew(b.table, b.edit.ID, files)
 		if err == nil {
 			err = b.upload(ctx, w)
@@ -139,7 +127,7 @@ func (b *builder) addStaged(staged Staged, files []iceberg.DataFile) error {
 	if err != nil {
 		return err
 	}
-	m, err := w.ToManifestFile(staged.location(b.table), staged.Length)
+	m, err := w.ToManifestFile(staged.Location(b.table), staged.Length)
 	if err != nil {
 		return fmt.Errorf("describe the manifest %s: %w", staged.Name, err)
 	}
@@ -152,7 +140,7 @@ func (b *builder) upload(ctx context.Context, w *manifestWriter) error {
 	if errors.Is(w.Close(), iceberg.ErrEmptyManifest) {
 		return nil
 	}
-	m, err := w.upload(ctx, b.table, b.newLocation(manifestSuffix))
+	m, err := w.upload(ctx, b.table, b.names.Metadata(manifestSuffix))
 	if err == nil {
 		b.manifests = append(b.manifests, m)
 	}

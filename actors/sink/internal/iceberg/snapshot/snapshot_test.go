@@ -65,13 +65,7 @@ func TestStagedFilesGetTheSequenceNumberOfTheAttemptThatWins(t *testing.T) {
 		t.Fatal(err)
 	}
 	edit := snapshot.Edit{ID: id, Operation: "append", Staged: staged}
-	_, lost, err := snapshot.Build(t.Context(), table.Table, table.Target.Namer, edit, time.Now())
-	for _, location := range lost {
-		err = errors.Join(err, table.Files.Delete(t.Context(), location))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(snapshot.Build(t.Context(), table.Table, table.Target.Namer, edit, time.Now())) // an attempt that loses
 	table.Append(nil, 3)
 	table.Commit(edit)
 
@@ -94,7 +88,7 @@ func TestAStagedManifestMustExistInTheTablesDirectory(t *testing.T) {
 		{Name: "../metadata/" + good.Name}, {Name: "gone.avro"}, {}, {Name: good.Name, Length: good.Length + 1}, {Name: good.Name, SpecID: 7},
 	} {
 		edit := snapshot.Edit{ID: 1, Operation: "append", Staged: []snapshot.Staged{bad}}
-		if _, _, err := snapshot.Build(t.Context(), table.Table, table.Target.Namer, edit, time.Now()); err == nil {
+		if _, err := snapshot.Build(t.Context(), table.Table, table.Target.Namer, edit, time.Now()); err == nil {
 			t.Errorf("a snapshot was built of %+v", bad)
 		}
 	}
@@ -124,7 +118,7 @@ func TestRemovalKeepsSequenceNumbersAndTotals(t *testing.T) {
 	if got := table.Head().Summary; !maps.Equal(got, want) {
 		t.Errorf("the summary is %v, want %v", got, want)
 	}
-	if _, _, err := snapshot.Build(t.Context(), table.Table, table.Target.Namer, remove(gone), time.Now()); !errors.Is(err, snapshot.ErrNotLive) {
+	if _, err := snapshot.Build(t.Context(), table.Table, table.Target.Namer, remove(gone), time.Now()); !errors.Is(err, snapshot.ErrNotLive) {
 		t.Errorf("removing a file again: %v, want ErrNotLive", err)
 	}
 	table.Commit(remove(kept, deletes[0]))
@@ -230,7 +224,7 @@ func TestListingAgainReadsOnlyWhatIsNew(t *testing.T) {
 func commitStaged(ctx context.Context, table *catalog.Table, names datafile.Namer, f iceberg.DataFile) {
 	edit := snapshot.Edit{ID: snapshot.NewID(), Operation: "append", MergeManifests: true}
 	edit.Staged = must(snapshot.Stage(ctx, table, names, edit.ID, []iceberg.DataFile{f}))
-	s, _, err := snapshot.Build(ctx, table, names, edit, time.Now())
+	s, err := snapshot.Build(ctx, table, names, edit, time.Now())
 	table.Snapshots = []catalog.Snapshot{*must(s, err)}
 	table.Refs = map[string]catalog.Ref{catalog.MainBranch: {SnapshotID: s.ID}}
 	table.LastSequenceNumber++

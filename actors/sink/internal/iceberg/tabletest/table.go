@@ -114,7 +114,7 @@ func (t *Table) Commit(edit snapshot.Edit) {
 	if edit.ID == 0 {
 		edit.ID = snapshot.NewID()
 	}
-	s, _, err := snapshot.Build(t.tb.Context(), t.Table, t.Target.Namer, edit, time.Now())
+	s, err := snapshot.Build(t.tb.Context(), t.Table, t.Target.Namer, edit, time.Now())
 	check(t.tb, err)
 	t.Change(catalog.Change{Snapshot: s})
 }

@@ -64,10 +64,10 @@ func (r Removed) total() int64 {
 	return r.Lists[len(r.Lists)-1].End
 }
 
-// Obsolete returns the locations of the files that r has and next has not.
-func (r Removed) Obsolete(t *catalog.Table, next Removed) (locations []string) {
+// Without returns the locations of the files that r has and other has not.
+func (r Removed) Without(t *catalog.Table, other Removed) (locations []string) {
 	for _, l := range r.Lists {
-		if !slices.Contains(next.Lists, l) {
+		if !slices.Contains(other.Lists, l) {
 			locations = append(locations, l.location(t))
 		}
 	}
