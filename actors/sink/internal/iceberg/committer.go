@@ -142,8 +142,8 @@ func (c *committer) finishOnce(ctx context.Context) error {
 	return first
 }
 
-// rereadAdvice is the way out if a commit can never be finished.
-const rereadAdvice = "or undeploy the agent, drop all its tables and delete its state topic to read the topics again"
+// rereadAdvice is how to begin again.
+const rereadAdvice = "undeploy the agent, drop all its tables and delete its state topic to read the topics again"
 
 func (c *committer) finishTable(ctx context.Context, p *pending) error {
 	w := c.writerOf(p.Table)
@@ -164,7 +164,7 @@ func (c *committer) finishTable(ctx context.Context, p *pending) error {
 			w.report.Warn(fmt.Sprintf("the table was dropped or renamed, perhaps before it had its last %d records", p.Records))
 			return nil
 		case stepElsewhere:
-			return fmt.Errorf("%d records wait for the table in an earlier catalog, warehouse or namespace; deploy those settings again, %s", p.Records, rereadAdvice)
+			return fmt.Errorf("%d records wait for the table in an earlier catalog, warehouse or namespace; deploy those settings again, or %s", p.Records, rereadAdvice)
 		case stepConfirm:
 			err = c.confirmOwner(ctx)
 		case stepCommit:
@@ -174,7 +174,7 @@ func (c *committer) finishTable(ctx context.Context, p *pending) error {
 			err = w.commit(ctx, t, p, c.checkpoints.next())
 		}
 		if errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%w; bring the file back, %s", err, rereadAdvice)
+			return fmt.Errorf("%w; bring the file back, or %s", err, rereadAdvice)
 		}
 		if !errors.Is(err, catalog.ErrConflict) || try == 2*conflictTries || conflictRetry.Wait(ctx, try) != nil {
 			return err

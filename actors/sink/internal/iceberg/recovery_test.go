@@ -103,11 +103,15 @@ func TestADroppedTableHoldsUpNoOther(t *testing.T) {
 	r.produceTo("b", 0, "", `{"v":"b0"}`)
 	r.leavePending()
 	r.must(os.RemoveAll(r.dirOf("b")))
-	r.produceTo("b", 0, "", `{"v":"b1"}`)
-	r.start().commit()
+	n := r.start()
 	r.expect("a", "v", "a0")
-	r.expect("b", "v", "b1")
 	if warning := r.statusOf("b").Warning; !strings.Contains(warning, "dropped") {
+		t.Fatalf("warning %q", warning)
+	}
+	r.produceTo("b", 0, "", `{"v":"b1"}`)
+	n.commit()
+	r.expect("b", "v", "b1")
+	if warning := r.statusOf("b").Warning; !strings.Contains(warning, "went to another table") {
 		t.Fatalf("warning %q", warning)
 	}
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/internal/schema"
@@ -18,7 +18,9 @@ type router struct {
 	set    *settings
 	tables *tables
 	topics checkpoint.Topics
-	log    *slog.Logger
+	status *status
+	state  api.State // as of the start, with what keep has added
+	keep   func(context.Context, api.State) error
 
 	byTopic map[string]*intake
 	byName  map[string]*intake
@@ -62,8 +64,35 @@ func (r *router) open(ctx context.Context, topic string, from first) (*intake, e
 	if err := r.checkShared(ctx, in, topic); err != nil {
 		return nil, inTable(name, err)
 	}
+	if err := r.remember(ctx, topic, name); err != nil {
+		return nil, err
+	}
 	r.byTopic[topic] = in
 	return in, nil
+}
+
+// tableOfPrefix and a topic are a key in the sink's state, with the UUID of the topic's table.
+const tableOfPrefix = "table-of/"
+
+// remember warns if a topic has had another table, whose records this one lacks.
+func (r *router) remember(ctx context.Context, topic, name string) error {
+	t, err := r.tables.get(ctx, name)
+	if err != nil {
+		return inTable(name, err)
+	}
+	key := tableOfPrefix + topic
+	switch before := string(r.state[key]); before {
+	case t.UUID:
+		return nil
+	case "":
+	default:
+		tableReport{r.status, name}.Warn(fmt.Sprintf("earlier records of topic %s went to another table, so this one lacks them; to have all, %s", topic, rereadAdvice))
+	}
+	if err := r.keep(ctx, api.State{key: []byte(t.UUID)}); err != nil {
+		return err
+	}
+	r.state[key] = []byte(t.UUID)
+	return nil
 }
 
 func (r *router) newIntake(ctx context.Context, name string, t *catalog.Table, topic string, from first) (_ *intake, err error) {
@@ -136,7 +165,7 @@ func (r *router) formatOf(ctx context.Context, name string, t *catalog.Table, to
 		return format{}, asUnfit(err)
 	}
 	if detected.Debezium && !detected.HasKey && r.set.mode == modeAuto {
-		r.log.Warn("the change events have no key, so the table gets a row for each change, with its operation in _op; for current rows, give the source table a primary key", "table", name)
+		r.status.log.Warn("the change events have no key, so the table gets a row for each change, with its operation in _op; for current rows, give the source table a primary key", "table", name)
 	}
 	f, err := chooseFormat(r.set.mode, detected, func() (bool, error) { return r.compacted(ctx, topic) })
 	if err == nil && f.Upsert && t != nil {
@@ -166,7 +195,7 @@ func (r *router) create(ctx context.Context, in *intake, from first) error {
 	if err != nil {
 		return inTable(in.name, fmt.Errorf("create it: %w", err))
 	}
-	r.log.Info("created an Iceberg table", "table", in.name, "location", t.Location, "input", in.format.Input, "upsert", in.format.Upsert)
+	r.status.log.Info("created an Iceberg table", "table", in.name, "location", t.Location, "input", in.format.Input, "upsert", in.format.Upsert)
 	return nil
 }
 

@@ -83,7 +83,7 @@ func start(set *settings, env api.Env, c catalog.Catalog) (api.Sink, error) {
 
 	tables := newTables(c)
 	scratch := spool.Dir{Path: env.ScratchDir, Cipher: env.StagingCipher, Admit: env.AdmitStaging}
-	s.router = &router{set: set, tables: tables, topics: topics, log: env.Log, byTopic: map[string]*intake{}, byName: map[string]*intake{}}
+	s.router = &router{set: set, tables: tables, topics: topics, status: s.status, keep: env.Keep, byTopic: map[string]*intake{}, byName: map[string]*intake{}}
 	s.committer = &committer{
 		set: set, env: env, tables: tables, checkpoints: &checkpointStore{ctx: s.running, tables: tables}, status: s.status,
 		scratch: scratch, index: upsert.NewIndex(scratch), writers: map[string]*tableWriter{},
@@ -142,6 +142,7 @@ func (s *sink) attach(topics []string) error {
 	if c.staged, err = readPending(state); err != nil {
 		return err
 	}
+	s.router.state = state
 	s.restart(names, c.staged)
 	c.accept()
 	for _, p := range c.pending {

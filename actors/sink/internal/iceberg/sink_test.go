@@ -47,6 +47,15 @@ func TestEachTopicBecomesATable(t *testing.T) {
 	}
 }
 
+func TestAnAppendedTombstoneIsARowWithItsKey(t *testing.T) {
+	r := newRig(t, "t")
+	r.produce("a", `{"schema":{"type":"struct","fields":[{"field":"v","type":"string"}]},"payload":{"v":"a1"}}`)
+	r.produce("a", "")
+	r.produce("", "")
+	r.start().commit()
+	r.expect("t", "_key v", "a a1", "a ")
+}
+
 func TestACompactedTopicIsItsCurrentRows(t *testing.T) {
 	r := newRig(t, "users")
 	r.compacted = true

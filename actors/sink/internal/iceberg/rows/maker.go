@@ -134,6 +134,9 @@ func (m *Maker) read(e *event) (op Op, err error) {
 		}
 		return op, err
 	}
+	if err := m.keepTombstone(e); err != nil {
+		return op, err
+	}
 	if op, err = m.operation(&e.body); err != nil {
 		return op, err
 	}
@@ -150,6 +153,21 @@ func (m *Maker) read(e *event) (op Op, err error) {
 	}
 	m.key = e.key
 	return op, err
+}
+
+// keepTombstone makes an appended tombstone a row with only its key. Debezium's follow a deletion, which is a row already.
+func (m *Maker) keepTombstone(e *event) error {
+	if e.Data != nil || m.upsert || m.format.Debezium {
+		return nil
+	}
+	if _, hasKey := recordfield.Get(e.slab, e.index, "key"); !hasKey {
+		return nil
+	}
+	if m.mapping.Columns[KeyColumn] == 0 {
+		return errors.New("it is a tombstone, and the table has no string column _key to say of what: add that, or set mode = upsert")
+	}
+	e.body = body{input: inputJSON, Value: datum.Value{Type: datum.Any, Data: []byte("{}"), IsJSON: true}}
+	return nil
 }
 
 // operation leaves the row of a change event in b, if it is needed.
