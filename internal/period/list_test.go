@@ -58,6 +58,7 @@ var exemptions = map[string][]string{
 		"actors/source/internal/journald gapReportTime",
 		"actors/source/internal/taildir lossReportTime",
 		"internal/stopreport reportTime",
+		"internal/tablestatus warningLasts",
 	},
 	"an upper limit of input": {
 		"actors/group Defaults",

@@ -34,6 +34,21 @@ type Board struct {
 
 	mu     sync.Mutex
 	tables map[string]Status
+	warned map[string]time.Time // by table
+}
+
+// warningLasts is how long a Warning is shown after the last Warn.
+const warningLasts = time.Hour
+
+// Warn sets a table's Warning for a while, and reports whether that is news.
+func (b *Board) Warn(table, text string) (isNew bool) {
+	b.Update(table, func(s *Status) {
+		if b.warned == nil {
+			b.warned = map[string]time.Time{}
+		}
+		isNew, s.Warning, b.warned[table] = s.Warning != text, text, time.Now()
+	})
+	return isNew
 }
 
 // Update changes the status of a table, which may be new.
@@ -54,11 +69,19 @@ func (b *Board) Remove(table string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.tables, table)
+	delete(b.warned, table)
 }
 
 // List returns the statuses in the order of the tables' names.
 func (b *Board) List() []Status {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	for table, at := range b.warned {
+		if status := b.tables[table]; time.Since(at) >= warningLasts {
+			status.Warning = ""
+			b.tables[table] = status
+			delete(b.warned, table)
+		}
+	}
 	return slices.SortedFunc(maps.Values(b.tables), func(a, b Status) int { return strings.Compare(a.Table, b.Table) })
 }

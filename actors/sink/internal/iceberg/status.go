@@ -155,12 +155,9 @@ func (r tableReport) Progress(text string) {
 }
 
 func (r tableReport) Warn(text string) {
-	r.board.Update(r.table, func(t *tablestatus.Status) {
-		if t.Warning != text {
-			r.log.Warn(text, "table", r.table)
-		}
-		t.Warning = text
-	})
+	if r.board.Warn(r.table, text) {
+		r.log.Warn(text, "table", r.table)
+	}
 }
 
 // retract removes a warning, unless another has followed it.
