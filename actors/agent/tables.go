@@ -32,11 +32,14 @@ func (k *SinkStatus) showTables(list []tablestatus.Status, now time.Time) {
 		k.addReasons(describeTables(k.Tables, func(t TableStatus) string { return t.Warning }, func([]TableStatus) string { return "" }))
 		return
 	}
-	// The sink's own reason is usually one of these causes, without the age.
+	// The sink's own reason is usually one of these causes without the age, or that of the attempt before.
 	own := topologies.Redact(k.Reason)
 	k.Reason = ""
 	k.addReasons(describeTables(stalled, func(t TableStatus) string { return t.Cause }, func(same []TableStatus) string { return describeStall(same, now) }))
-	if own != "" && !slices.ContainsFunc(stalled, func(t TableStatus) bool { return strings.Contains(own, t.Cause) }) {
+	repeats := func(t TableStatus) bool {
+		return strings.Contains(own, t.Cause) || strings.Contains(own, "table "+t.Table+": ")
+	}
+	if own != "" && !slices.ContainsFunc(stalled, repeats) {
 		k.addReasons([]string{own})
 	}
 	if k.State == Running {

@@ -24,7 +24,7 @@ export function sinkTables(page, instances) {
 /** @param {API.TableStatus} t */
 function state({ cause, warning, progress }) {
   const text = [cause, progress, warning].filter(Boolean).join('; ');
-  return [cause ? badge('stalled', 'bad') : warning ? badge('warning', 'warn') : badge('ok', 'ok'), h('span', { class: 'muted break' }, ` ${clip(text, 300)}`)];
+  return [cause ? badge('stalled', 'bad') : warning ? badge('warning', 'warn') : badge('ok', 'ok'), h('span', { class: 'muted break wide' }, ` ${clip(text, 300)}`)];
 }
 
 /** @param {API.TableStatus} t */
