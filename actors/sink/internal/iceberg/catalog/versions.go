@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"bytes"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/storage"
 	"github.com/sluicehq/sluice/internal/bounded"
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 const (
@@ -155,7 +155,7 @@ func (v versions) read(ctx context.Context, f versionFile, known *version) (*ver
 }
 
 func gunzip(stored []byte) ([]byte, error) {
-	r, err := gzip.NewReader(bytes.NewReader(stored))
+	r, err := compression.OpenGzip(bytes.NewReader(stored))
 	if err != nil {
 		return nil, err
 	}
@@ -171,11 +171,7 @@ func (v versions) write(ctx context.Context, number int64, d document) (*version
 	// Writers exclude each other only if they choose the same name.
 	f := versionFile{number, strings.EqualFold(d.Properties["write.metadata.compression-codec"], "gzip")}
 	if f.compressed {
-		var packed bytes.Buffer
-		w := gzip.NewWriter(&packed)
-		_, _ = w.Write(stored) // a buffer does not fail
-		_ = w.Close()
-		stored = packed.Bytes()
+		stored = compression.Gzip.Append(nil, stored)
 	}
 	return &version{f, d, stored}, v.files.CreateExclusive(ctx, v.location(f), stored)
 }

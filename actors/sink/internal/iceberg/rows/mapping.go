@@ -1,13 +1,13 @@
 package rows
 
 import (
-	"bytes"
-	"compress/flate"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/sluicehq/sluice/internal/compression"
 )
 
 const (
@@ -36,11 +36,7 @@ func (m mapping) String() string {
 	if len(text) <= plainMappingBytes {
 		return string(text)
 	}
-	var deflated bytes.Buffer
-	w, _ := flate.NewWriter(&deflated, flate.DefaultCompression) // the level is valid, and a buffer takes all
-	_, _ = w.Write(text)
-	_ = w.Close()
-	return deflatedPrefix + base64.StdEncoding.EncodeToString(deflated.Bytes())
+	return deflatedPrefix + base64.StdEncoding.EncodeToString(compression.Deflate.Append(nil, text))
 }
 
 func parseMapping(text string) (mapping, error) {
@@ -50,7 +46,7 @@ func parseMapping(text string) (mapping, error) {
 	}
 	var from io.Reader = strings.NewReader(text)
 	if deflated, ok := strings.CutPrefix(text, deflatedPrefix); ok {
-		from = flate.NewReader(base64.NewDecoder(base64.StdEncoding, strings.NewReader(deflated)))
+		from = compression.NewStdDeflateReader(base64.NewDecoder(base64.StdEncoding, strings.NewReader(deflated)))
 	}
 	if err := json.NewDecoder(io.LimitReader(from, maxMappingBytes)).Decode(&m); err != nil {
 		return m, fmt.Errorf("read the table's mapping: %w; remove that property of the table to match columns by their names", err)
