@@ -105,6 +105,7 @@ func (b *batch) touch(ctx context.Context, r *router, topic []byte, views []reco
 			return nil, err
 		}
 		b.touched = append(b.touched, in)
+		r.checkFormat(in, s, i)
 	}
 	return in, nil
 }

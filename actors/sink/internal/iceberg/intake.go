@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/apache/iceberg-go"
 
@@ -75,11 +74,14 @@ func storedFormat(t *catalog.Table, set *settings) (f format, found bool, _ erro
 	if json.Unmarshal([]byte(t.Properties[formatProperty]), &f) != nil {
 		return f, false, fmt.Errorf("its property %s is damaged; remove it", formatProperty)
 	}
-	if set.mode != modeAuto && f.Upsert != (set.mode == modeUpsert) {
+	if set.mode != auto && f.Upsert != (set.mode == modeUpsert) {
 		return f, false, fmt.Errorf("it was not written with mode %s; remove that setting, or choose a new table", set.mode)
 	}
-	if !strings.EqualFold(set.rows.Input, "auto") {
-		f.Input = strings.ToLower(set.rows.Input)
+	if unwrap := set.rows.Unwrap; unwrap != auto && f.Debezium != (unwrap == "debezium") {
+		return f, false, fmt.Errorf("it was not written with unwrap %s; remove that setting, or choose a new table", unwrap)
+	}
+	if set.rows.Input != auto {
+		f.Input = set.rows.Input
 	}
 	return f, true, nil
 }
@@ -88,7 +90,7 @@ func storedFormat(t *catalog.Table, set *settings) (f format, found bool, _ erro
 func chooseFormat(mode string, first rows.Format, compacted func() (bool, error)) (f format, err error) {
 	f = format{Input: first.Input, Debezium: first.Debezium}
 	switch {
-	case mode != modeAuto:
+	case mode != auto:
 		f.Upsert = mode == modeUpsert
 	case first.Debezium || !first.HasKey:
 		f.Upsert = first.HasKey

@@ -198,3 +198,32 @@ func TestATimestampInMicrosecondsLeavesTheStatusReadable(t *testing.T) {
 	_, err := json.Marshal(r.counters.Tables.List())
 	r.must(err)
 }
+
+func TestAWarehouseThatIsNotMountedStallsTheSink(t *testing.T) {
+	r := newRig(t, "t")
+	n := r.start()
+	r.produce("", `{"v":"a"}`)
+	n.commit()
+	warehouse, aside := filepath.Dir(r.dirOf("t")), filepath.Join(t.TempDir(), "aside")
+	r.must(os.Rename(warehouse, aside))
+	r.must(os.Mkdir(warehouse, 0o700))
+
+	r.produce("", `{"v":"b"}`)
+	r.must(n.deliver())
+	if _, err := n.prepare(); err == nil || !strings.Contains(r.statusOf("t").Cause, "mount the volume") {
+		t.Fatalf("the commit returned %v", err)
+	}
+	n.Abandon()
+	var err error
+	r.catalog, err = catalog.Open(catalog.Config{Warehouse: warehouse, InUse: hasTablesAt(r.journal.values, r.set.place())})
+	r.must(err)
+	defer r.catalog.Close()
+	if _, err := r.tryStart(); err == nil || !strings.Contains(err.Error(), "mount the volume") {
+		t.Fatalf("the start returned %v", err)
+	}
+
+	r.must(os.Remove(warehouse))
+	r.must(os.Rename(aside, warehouse))
+	r.start().commit()
+	r.expect("t", "v", "a", "b")
+}

@@ -202,7 +202,7 @@ func newRig(t testing.TB, topics ...string) *rig {
 		t: t, catalog: c, topics: topics, journal: (&journal{values: map[string][]byte{}}).restored(1),
 		set: settings{
 			rows:  rows.Options{Input: "auto", Unwrap: "auto", AddColumns: true, Log: slog.New(slog.DiscardHandler)},
-			table: topicEscape, mode: modeAuto, commitInterval: time.Minute, maxSnapshots: 100,
+			table: topicEscape, mode: auto, commitInterval: time.Minute, maxSnapshots: 100,
 		},
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/actors/sink/api"
@@ -71,8 +72,18 @@ func (r *router) open(ctx context.Context, topic string, from first) (*intake, e
 	return in, nil
 }
 
-// tableOfPrefix and a topic are a key in the sink's state, with the UUID of the topic's table.
+// tableOfPrefix and a topic are a key in the sink's state, with the place and the UUID of the topic's table.
 const tableOfPrefix = "table-of/"
+
+// hasTablesAt reports whether a sink with this state has had tables in a place.
+func hasTablesAt(state api.State, place string) bool {
+	for key, value := range state {
+		if strings.HasPrefix(key, tableOfPrefix) && strings.HasPrefix(string(value), place+" ") {
+			return true
+		}
+	}
+	return false
+}
 
 // remember warns if a topic has had another table, whose records this one lacks.
 func (r *router) remember(ctx context.Context, topic, name string) error {
@@ -80,18 +91,17 @@ func (r *router) remember(ctx context.Context, topic, name string) error {
 	if err != nil {
 		return inTable(name, err)
 	}
-	key := tableOfPrefix + topic
-	switch before := string(r.state[key]); before {
-	case t.UUID:
+	key, value := tableOfPrefix+topic, r.set.place()+" "+t.UUID
+	switch before := string(r.state[key]); {
+	case before == value:
 		return nil
-	case "":
-	default:
+	case before != "" && !strings.HasSuffix(before, t.UUID):
 		tableReport{r.status, name}.Warn(fmt.Sprintf("earlier records of topic %s went to another table, so this one lacks them; to have all, %s", topic, rereadAdvice))
 	}
-	if err := r.keep(ctx, api.State{key: []byte(t.UUID)}); err != nil {
+	if err := r.keep(ctx, api.State{key: []byte(value)}); err != nil {
 		return err
 	}
-	r.state[key] = []byte(t.UUID)
+	r.state[key] = []byte(value)
 	return nil
 }
 
@@ -136,9 +146,19 @@ func (r *router) newIntakeBySample(ctx context.Context, name string, t *catalog.
 	return in, err
 }
 
+// checkFormat warns if a record shows that the topic's first has led to the wrong format. It is for one record in a batch.
+func (r *router) checkFormat(in *intake, s *record.Slab, i int) {
+	if in.format.Debezium || r.set.rows.Unwrap != auto {
+		return
+	}
+	if detected, err := rows.Detect(r.set.rows, s, i); err == nil && detected.Debezium {
+		tableReport{r.status, in.name}.Warn("Debezium's events are kept whole, since the topic's first record was none; set unwrap to none to keep it so, or else to debezium, and " + rereadAdvice)
+	}
+}
+
 // checkShared keeps a topic of events out of a table that a compacted topic has made one of upserts.
 func (r *router) checkShared(ctx context.Context, in *intake, topic string) error {
-	if in.topic != "" || r.set.mode != modeAuto || !in.format.Upsert || in.format.Debezium {
+	if in.topic != "" || r.set.mode != auto || !in.format.Upsert || in.format.Debezium {
 		return nil
 	}
 	compacted, err := r.compacted(ctx, topic)
@@ -164,7 +184,7 @@ func (r *router) formatOf(ctx context.Context, name string, t *catalog.Table, to
 	if err != nil {
 		return format{}, asUnfit(err)
 	}
-	if detected.Debezium && !detected.HasKey && r.set.mode == modeAuto {
+	if detected.Debezium && !detected.HasKey && r.set.mode == auto {
 		r.status.log.Warn("the change events have no key, so the table gets a row for each change, with its operation in _op; for current rows, give the source table a primary key", "table", name)
 	}
 	f, err := chooseFormat(r.set.mode, detected, func() (bool, error) { return r.compacted(ctx, topic) })

@@ -12,9 +12,11 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// The values of the setting mode.
+// auto lets a topic's first record decide on a setting.
+const auto = "auto"
+
+// The other values of the setting mode.
 const (
-	modeAuto   = "auto"
 	modeAppend = "append"
 	modeUpsert = "upsert"
 )

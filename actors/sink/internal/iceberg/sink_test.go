@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/apache/iceberg-go"
+
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/internal/tablestatus"
@@ -106,6 +108,31 @@ func TestUnchangedValuesComeFromTheRowBefore(t *testing.T) {
 	r.expect("t", "v long more", "d text e")
 	if warning := r.statusOf("t").Warning; warning != "" {
 		t.Fatalf("warning %q, want none", warning)
+	}
+}
+
+func TestAStrayFirstRecordIsWarnedOf(t *testing.T) {
+	r := newRig(t, "t")
+	n := r.start()
+	r.produce("", `{"test":1}`)
+	n.commit()
+	r.produce(`{"id":1}`, changeEvent("c", 1, `{"v":"a"}`))
+	n.commit()
+	if warning := r.statusOf("t").Warning; !strings.Contains(warning, "kept whole") {
+		t.Fatalf("warning %q", warning)
+	}
+}
+
+func TestADeadLetterAddsNoColumnToATableThatExists(t *testing.T) {
+	r := newRig(t, "t")
+	_, err := r.catalog.Create(t.Context(), "t", iceberg.NewSchema(0, iceberg.NestedField{ID: 1, Name: "id", Type: iceberg.PrimitiveTypes.Int64, Required: true}), *iceberg.UnpartitionedSpec, nil)
+	r.must(err)
+	r.produce("", `{"id":1,"v":"a"}`)
+	r.produce("", `{"id":4.5,"other":"b"}`)
+	r.start().commit()
+	r.expect("t", "v", "a")
+	if columns := r.load("t").Schema().Fields(); len(columns) != 2 || len(r.letters) != 1 {
+		t.Fatalf("columns %v and dead letters %q, want id and v, and one", columns, r.letters)
 	}
 }
 

@@ -60,7 +60,7 @@ func ReadPlain(body []byte, input string) (datum.Value, error) {
 	case err != nil:
 		return v, fmt.Errorf("the body is %w; a parse interceptor makes JSON of text", err)
 	case !utf8.Valid(body):
-		return v, fmt.Errorf("%w; give the source its charset", datum.ErrNotUTF8)
+		return v, fmt.Errorf("%w; convert it, or give the source that read it its charset", datum.ErrNotUTF8)
 	}
 	return v, nil
 }

@@ -22,6 +22,8 @@ type Config struct {
 	Namespace string // with dots between its levels
 	Kerberos  kerberos.Config
 	Log       *slog.Logger // may be nil
+	// InUse says that an earlier run has had tables there.
+	InUse bool
 
 	// The rest is for a REST catalog, and is named after the settings catalog.*.
 	URL                              string
@@ -83,6 +85,11 @@ func (c Config) validate(fail func(setting, why string)) {
 	}
 	if slices.ContainsFunc(c.levels(), func(level string) bool { return !validName(level) }) {
 		fail("namespace", "want names without slashes, and one dot between them")
+	}
+	for setting, value := range map[string]string{"warehouse": c.Warehouse, "namespace": c.Namespace, "catalog.location": c.Location} {
+		if strings.Contains(value, "%{") {
+			fail(setting, "it takes no escapes: each topic gets its own table, which the setting table names")
+		}
 	}
 	if c.URL == "" {
 		if c.Warehouse == "" {

@@ -131,8 +131,8 @@ func checkContract(t *testing.T, c, other catalog.Catalog) {
 	}
 	must(t, c.Check(ctx))
 	if storage.IsLocal(empty.Location) {
-		if left, _ := os.ReadDir(strings.TrimPrefix(strings.TrimSuffix(empty.Location, "/t"), "file://")); len(left) != 1 {
-			t.Errorf("the check has left something beside the table: %v", left)
+		if left, _ := os.ReadDir(strings.TrimPrefix(strings.TrimSuffix(empty.Location, "/t"), "file://")); len(left) != 1 && (len(left) != 2 || left[0].Name() != ".sluice-warehouse") {
+			t.Errorf("the check has left something beside the table and the warehouse's marker: %v", left)
 		}
 	}
 	must(t, empty.Files.Replace(ctx, empty.Location+"/data/f", []byte("x")))

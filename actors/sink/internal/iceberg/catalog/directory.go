@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"weak"
 
@@ -27,6 +29,8 @@ type directory struct {
 	stores *storage.Stores
 	files  storage.Files
 	log    *slog.Logger
+	// marked says that the directory has had markerName, so that a missing table is no proof of a drop without it.
+	marked atomic.Bool
 
 	mu   sync.Mutex
 	seen map[string]weak.Pointer[version] // by table; saves listing and parsing while a caller holds that Table
@@ -38,18 +42,48 @@ func openDirectory(c Config) (Catalog, error) {
 		return nil, err
 	}
 	stores := storage.New(storage.Options{Kerberos: c.Kerberos, Confined: !storage.IsLocal(c.Warehouse)})
-	return &directory{
+	d := &directory{
 		root:   strings.Join(append([]string{warehouse}, c.levels()...), "/"),
 		stores: stores, files: stores.Files(nil), log: c.Log, seen: map[string]weak.Pointer[version]{},
-	}, nil
+	}
+	d.marked.Store(c.InUse)
+	return d, nil
+}
+
+// markerName is a file that tells a warehouse from its bare mount point.
+const markerName = ".sluice-warehouse"
+
+// mark follows the first sight of a table.
+func (d *directory) mark(ctx context.Context) error {
+	if d.marked.Load() {
+		return nil
+	}
+	err := d.files.Replace(ctx, d.root+"/"+markerName, nil)
+	d.marked.Store(err == nil)
+	return err
+}
+
+// checkMounted fails if a warehouse that has had tables is not there.
+func (d *directory) checkMounted(ctx context.Context) error {
+	if !d.marked.Load() {
+		return nil
+	}
+	_, err := d.files.ReadAll(ctx, d.root+"/"+markerName)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("the warehouse %s has lost its file %s; mount the volume or, if you deleted the tables, create that file again", d.root, markerName)
+	}
+	return err
 }
 
 func (d *directory) Close() { d.stores.Close() }
 
 func (d *directory) Check(ctx context.Context) error {
+	if err := d.checkMounted(ctx); err != nil {
+		return err
+	}
 	probe := d.root + "/" + storage.TempName()
 	if err := d.files.CreateExclusive(ctx, probe, []byte("first")); err != nil {
-		return fmt.Errorf("write to the warehouse %s: %w", d.root, err)
+		return fmt.Errorf("write to the warehouse %s: %w; check that it is right, and that this node may write there", d.root, err)
 	}
 	err := d.files.CreateExclusive(ctx, probe, []byte("second"))
 	if err == nil {
@@ -86,6 +120,9 @@ func (d *directory) lastSeen(name string) *version {
 
 func (d *directory) Load(ctx context.Context, name string) (*Table, error) {
 	v, err := d.current(ctx, name)
+	if err == nil {
+		err = d.mark(ctx)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("load table %s: %w", name, err)
 	}
@@ -98,7 +135,9 @@ func (d *directory) current(ctx context.Context, name string) (*version, error) 
 	}
 	known := d.lastSeen(name)
 	file, err := d.versions(name).newest(ctx, known.versionFile)
-	if err != nil {
+	if errors.Is(err, ErrNoTable) {
+		return nil, cmp.Or(d.checkMounted(ctx), err)
+	} else if err != nil {
 		return nil, err
 	}
 	v, err := d.versions(name).read(ctx, file, known)
@@ -121,6 +160,8 @@ func (d *directory) Create(ctx context.Context, name string, schema *iceberg.Sch
 	}
 	if errors.Is(err, fs.ErrExist) {
 		err = fmt.Errorf("%w: it exists", ErrConflict)
+	} else if err == nil {
+		err = d.mark(ctx)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("create table %s: %w", name, err)

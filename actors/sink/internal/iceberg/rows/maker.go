@@ -10,6 +10,8 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/apache/iceberg-go"
+
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
@@ -102,8 +104,8 @@ func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row
 	}
 	before := m.state
 	err = m.put(&row, dst, noRecords)
-	// Only a record that lands may bring columns for the rest of its batch.
-	if err == nil && e.input == inputJSON && m.layout.version != before.layout.version {
+	// Only a record that lands may bring columns for the rest of its batch, and only if those are sure to land too.
+	if err == nil && e.input == inputJSON && m.layout.version != before.layout.version && !slices.ContainsFunc(m.layout.Schema.Fields(), isRequired) {
 		m.undo(before)
 		err = m.put(&row, dst, m.plainRecords(batch))
 	}
@@ -117,6 +119,8 @@ func (m *Maker) Row(dst []byte, batch []record.View, s *record.Slab, i int) (row
 	m.split = nil
 	return row, nil
 }
+
+func isRequired(f iceberg.NestedField) bool { return f.Required }
 
 func (m *Maker) undo(to state) {
 	m.state, m.version, m.split = to, nil, nil

@@ -86,6 +86,9 @@ func (b *builder) build(ctx context.Context, now time.Time) (*catalog.Snapshot, 
 		s.ParentID = new(parent.ID)
 		s.TimestampMs = max(s.TimestampMs, parent.TimestampMs+1) // whatever the clock of the parent's writer said
 	}
+	for i, m := range b.manifests {
+		b.manifests[i] = withSoundBounds(b.table, m)
+	}
 	var list bytes.Buffer
 	err := iceberg.WriteManifestList(formatVersion, &list, s.ID, s.ParentID, &s.SequenceNumber, 0, b.manifests)
 	if err == nil {
