@@ -30,6 +30,8 @@ type column struct {
 	Size      int        `json:"size,omitempty"`
 	// Counts is the first logical type of time that has gone into a plain integer. Others are converted to it.
 	Counts string `json:"counts,omitempty"`
+	// Millis says that a column of an Iceberg table was made for milliseconds, which a plain integer then counts too.
+	Millis bool `json:"millis,omitempty"`
 	// Source is the stable name of the record or enum that the column was made for.
 	Source string `json:"source,omitempty"`
 

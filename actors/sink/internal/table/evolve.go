@@ -167,5 +167,5 @@ func (e *evolver) column(c *column, t *datum.Type) {
 
 // holds reports whether c is as wide as the column that the scalar t would get.
 func (e *evolver) holds(c *column, t *datum.Type) bool {
-	return c.isScalar() && t.IsScalar() && datum.Copies(e.options.scalarColumn(t).scalar(), e.scalar(c, t))
+	return c.isScalar() && t.IsScalar() && !c.countsMillis(t) && datum.Copies(e.options.scalarColumn(t).scalar(), e.scalar(c, t))
 }

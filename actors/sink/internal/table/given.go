@@ -87,7 +87,7 @@ func (m matcher) converts(c *column, types []*datum.Type) bool {
 func (e *evolver) adopt(c *column, types []*datum.Type) {
 	if c.Kind == datum.String && len(types) == 1 && types[0].IsScalar() {
 		if own := e.options.scalarColumn(types[0]); own.IsTimeText() {
-			c.Kind, c.Clock, c.Given = own.Kind, own.Clock, false
+			c.Kind, c.Clock, c.Millis, c.Given = own.Kind, own.Clock, own.Millis, false
 			return
 		}
 	}

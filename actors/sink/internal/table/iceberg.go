@@ -102,6 +102,25 @@ func (c *column) IsTimeText() bool {
 	return clock != nil && !c.Given && (clock.Family == datum.TimeOfDay || clock.Unit == time.Nanosecond)
 }
 
+// countsMillis reports whether t is a plain integer that has been a time in milliseconds.
+func (c *column) countsMillis(t *datum.Type) bool {
+	return c.Millis && t.Clock == nil && (t.Kind == datum.Int || t.Kind == datum.Long)
+}
+
+// throughMillis converts a plain integer to the milliseconds that a lake would have, and those to microseconds.
+func throughMillis(from, to *datum.Type) step {
+	clock := to.Clock.In(time.Millisecond)
+	millis := &datum.Type{Kind: clock.Kind, Clock: clock}
+	toMillis, toMicros := datum.ConversionOf(from, millis), datum.ConversionOf(millis, to)
+	return func(_ *rowState, dst, data []byte) ([]byte, datum.Fit) {
+		count, fit := toMillis(nil, datum.Value{Type: from, Data: data}, millis)
+		if fit != datum.Exact {
+			return dst, datum.NoFit
+		}
+		return toMicros(dst, datum.Value{Type: millis, Data: count}, to)
+	}
+}
+
 // outgrows reports whether c could only hold the types after a change that Iceberg forbids.
 func (m matcher) outgrows(c *column, types []*datum.Type) (outgrown bool) {
 	if m.options.Iceberg == nil || !c.isScalar() {

@@ -65,7 +65,7 @@ func (o *Options) scalarColumn(t *datum.Type) *column {
 	case t.Clock != nil && t.Kind == datum.Record: // nanoseconds would end in 2262
 		return &column{Kind: datum.Long, Clock: "timestamp-micros"}
 	case t.Clock != nil && t.Clock.Unit == time.Millisecond && o.Iceberg != nil:
-		return &column{Kind: datum.Long, Clock: t.Clock.In(time.Microsecond).Name}
+		return &column{Kind: datum.Long, Clock: t.Clock.In(time.Microsecond).Name, Millis: true}
 	case t.Clock != nil:
 		return &column{Kind: t.Clock.Kind, Clock: t.Clock.Name}
 	case t.Form == datum.VariableDecimal:

@@ -139,6 +139,9 @@ func (b resolver) value(c *column, t *datum.Type, place string) step {
 		return eachItem(t, b.column(c.Items, t.Items, itemPlace(place)))
 	}
 	to := b.scalar(c, t)
+	if c.countsMillis(t) {
+		return throughMillis(t, to)
+	}
 	if datum.Copies(t, to) {
 		return nil
 	}

@@ -48,6 +48,9 @@ func TestATypeChangesOnlyAsIcebergAllows(t *testing.T) {
 		{decimal(38, 2), decimal(38, 4), "0.1234", "v_2=0.1234", "v decimal(38, 2), …, v_2 decimal(38, 4)"},
 		{fixed(1), fixed(2), `"AAA="`, `v_2="AAA="`, "v fixed[1], …, v_2 fixed[2]"},
 		{logical("long", "timestamp-millis"), logical("long", "timestamp-micros"), "1", `v="1970-01-01T00:00:00.000001Z"`, "v timestamptz, …"},
+		{logical("long", "timestamp-millis"), "long", "1000", `v="1970-01-01T00:00:01Z"`, "v timestamptz, …"},
+		{logical("long", "timestamp-millis"), "long", "9007199254740993000", `_unknown="{'v':9007199254740993000}"`, "v timestamptz, …, _unknown string"},
+		{logical("int", "time-millis"), "int", "20", `v="00:00:00.020000"`, "v string, …"},
 		{`{"type":"array","items":"int"}`, `{"type":"array","items":"double"}`, "[0.5]", "v_2=[0.5]", "v list<int>, …, v_2 list<double>"},
 		{`{"type":"map","values":"int"}`, `{"type":"map","values":"long"}`, `{"a":1}`, `v={"a":1}`, "v map<string, long>, …"},
 	} {
