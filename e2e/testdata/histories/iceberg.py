@@ -121,9 +121,11 @@ def check_filters(directory, table, rows, files, rng):
     for kind in rng.sample(sorted(by_type), min(len(by_type), FILTERED_COLUMNS)):
         path, column = rng.choice(by_type[kind])
         cells = {row["_offset"]: cell_at(row, path) for row, _ in rows}
+        id_ = table.schema().find_field(".".join(path)).field_id
+        was_float = any(id_ in s.field_ids and s.find_type(id_) == types.FloatType() for s in table.schemas().values())
         for (in_duckdb, in_spark), in_python, holds in filters(path, column, cells, files):
             found = {"DuckDB": query_duckdb(directory, "_offset", in_duckdb)["_offset"].to_pylist()}
-            if not (kind == "float" and "inf'" in in_duckdb):  # pyiceberg takes that literal for out of range, and reads no file
+            if not (was_float and "inf'" in in_duckdb):  # in a file of floats, pyiceberg takes that literal for out of range
                 found["pyiceberg"] = table.scan(in_python, ("_offset",)).to_arrow()["_offset"].to_pylist()
             if spark.COMMAND:
                 found["Spark"] = [row["_offset"] for row in spark.sql(f"SELECT _offset FROM lake.{directory.name} WHERE {in_spark}")]
