@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/internal/icebergtable"
+	"github.com/sluicehq/sluice/e2e/internal/icebergtest"
 	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/schema"
@@ -70,7 +70,7 @@ func eventually(t *testing.T, check func() error) {
 func untilOrders(t *testing.T, dir string, first, end int) {
 	t.Helper()
 	eventually(t, func() error {
-		rows, err := icebergtable.Rows(t, dir)
+		rows, err := icebergtest.Rows(t, dir)
 		if err != nil {
 			return err
 		}
@@ -131,7 +131,7 @@ func TestIcebergTableOfATopicIsReadWithoutAServer(t *testing.T) {
 	const columns = "id,price,customer,tags"
 	mustReadInPython(t, nil, table, columns, "true", want)
 	mustReadInPython(t, nil, table, columns, fmt.Sprintf(`"_timestamp" < '%s'`, today.Format("2006-01-02T15:04:05-07:00")), want[:1])
-	version, err := icebergtable.Load(table)
+	version, err := icebergtest.Load(table)
 	harness.Must(t, err)
 	if files := version.Head().Summary["total-data-files"]; files != "3" {
 		t.Errorf("the table has %s files, want one for each day and commit", files)
@@ -142,7 +142,7 @@ func TestIcebergTableOfATopicIsReadWithoutAServer(t *testing.T) {
 func hasRecords(want int64, dirs ...string) error {
 	var sum int64
 	for _, dir := range dirs {
-		table, err := icebergtable.Load(dir)
+		table, err := icebergtest.Load(dir)
 		if err != nil {
 			return err
 		}

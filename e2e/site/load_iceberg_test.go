@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/e2e/internal/icebergtable"
+	"github.com/sluicehq/sluice/e2e/internal/icebergtest"
 )
 
 const icebergTopology = `version: 1
@@ -27,7 +27,7 @@ const accountKeys = 30
 // These limits do not grow with a run, which makes hundreds of commits.
 const snapshotsMax = 40
 
-var usageMax = icebergtable.Usage{Live: 40, Versions: 30, Unused: 40}
+var usageMax = icebergtest.Usage{Live: 40, Versions: 30, Unused: 40}
 
 // garbageAge is when a file that no snapshot needs should be gone, unless it has been live for long.
 const garbageAge = 75 * time.Second
@@ -87,7 +87,7 @@ func (w *warehouse) deploy(*rand.Rand) error {
 
 func (w *warehouse) probe() *probe {
 	clicks := func() (rows int64) {
-		if table, err := icebergtable.Load(w.site.path("iceberg", "clicks")); err == nil {
+		if table, err := icebergtest.Load(w.site.path("iceberg", "clicks")); err == nil {
 			_, _ = fmt.Sscan(table.Head().Summary["total-records"], &rows) // an empty table has none
 		}
 		return rows
@@ -116,7 +116,7 @@ func (w *warehouse) verifyAfterLoss(ctx context.Context, sent map[string]bool) (
 
 func (w *warehouse) compare(ctx context.Context, topic string, sent map[string]bool) error {
 	records, err := readTopic(ctx, w.site.active, topic)
-	rows, rowsErr := icebergtable.Rows(w.site.t, w.site.path("iceberg", topic))
+	rows, rowsErr := icebergtest.Rows(w.site.t, w.site.path("iceberg", topic))
 	if err = errors.Join(err, rowsErr); err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (w *warehouse) compare(ctx context.Context, topic string, sent map[string]b
 }
 
 func (w *warehouse) checkUsage(topic string) error {
-	table, err := icebergtable.Load(w.site.path("iceberg", topic))
+	table, err := icebergtest.Load(w.site.path("iceberg", topic))
 	if err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (w *warehouse) checkUsage(topic string) error {
 func (w *warehouse) describe() (list []string) {
 	for _, topic := range icebergTopics {
 		w.site.must("read the table "+topic, eventually(w.site.ctx, func(context.Context) error {
-			rows, err := icebergtable.Rows(w.site.t, w.site.path("iceberg", topic))
+			rows, err := icebergtest.Rows(w.site.t, w.site.path("iceberg", topic))
 			for _, row := range rows {
 				list = append(list, fmt.Sprint(topic, row))
 			}

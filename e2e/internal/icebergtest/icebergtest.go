@@ -1,6 +1,6 @@
-// Package icebergtable reads a table that the iceberg sink has written to a directory, for tests
+// Package icebergtest reads a table that the iceberg sink has written to a directory, for tests
 // that run without peers. It shares only iceberg-go with the sink, and knows only flat columns.
-package icebergtable
+package icebergtest
 
 import (
 	"bytes"
