@@ -17,8 +17,8 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from model import Field, Identity, Type
-from readers import ITEMS, NUMBERS, TIMES, Column, Mismatch, same, unique, unit_of
-from values import EPOCH, SECOND, Value, count_of, float32
+from readers import ITEMS, NUMBERS, TIMES, Column, Mismatch, column_of, same, unique, unit_of
+from values import EPOCH, SECOND, UNITS, Value, count_of, float32
 
 PARSED = Column("parsed", "JSON")  # a place inside a JSON text
 ICEBERG = "iceberg"  # as strict, and with fewer promotions
@@ -74,9 +74,11 @@ def check_rows(written, rows, strict):
 
 def check(cells):
     used, groups, spellings = set(), defaultdict(list), {}
+    unit = counted_unit(cells)
     for c in cells:
-        in_union = bool(c.written) and c.written.type.kind == "union" and len(c.written.type.branches()) > 1
-        c = reshape(c)
+        siblings = c.written.type.branches() if c.written and c.written.type.kind == "union" else []
+        in_union = len(siblings) > 1
+        c = as_counted(reshape(c), unit)
         if c.written is None:
             c.require(c.read is None, "want null")
             continue
@@ -86,7 +88,8 @@ def check(cells):
             if t.kind != "bytes" or is_utf8(c.written.data):  # other bytes need a tag among strings
                 first = spellings.setdefault(t.identity, tag)
                 if len(t.identity.names) > 1 and t.kind in TEXTS + NUMBERS:  # it may have taken the type of a former branch
-                    first = tag if spellings.get(t.name, first) == tag else first
+                    is_taken = any(other is not t and other.name == first for other in siblings)  # or left its own to another
+                    first = tag if spellings.get(t.name, t.name if is_taken else first) == tag else first
                 spellings.setdefault(t.name, tag)
                 c.require(tag == first, f"the tag is {tag}, and was {first}")
         else:
@@ -107,6 +110,26 @@ def check(cells):
     for kind, group in groups.items():
         used |= check_records(group) if kind == "record" else check([item for c in group for item in items(c)])
     return used
+
+
+def is_counted(c):
+    """Says whether a timestamp has gone into a column that its field had as a plain long."""
+    return c.reused and c.written and c.written.type.kind == "timestamp" and c.column.kind == "integer"
+
+
+def counted_unit(cells):
+    """Returns the one unit in which such a column counts all its times: that of the first time's schema, or of a null before it."""
+    for c in filter(is_counted, map(reshape, cells)):
+        if c.read and math.isfinite(c.written.data):
+            return min(("ms", "us", "ns"), key=lambda unit, c=c: abs(c.read * UNITS[unit] - c.written.data))
+    return None
+
+
+def as_counted(c, unit):
+    if not is_counted(c) or not unit or math.isinf(c.written.data):
+        return c
+    column = column_of(TIMES[f"timestamp[{unit}{', tz=UTC' if 'tz' in c.written.type.column else ''}]"])
+    return c._replace(column=column, read=c.read and c.read * UNITS[unit])
 
 
 def branch_of(value):

@@ -71,6 +71,11 @@ func (b jsonTypes) of(s *jsonschema.Schema) *datum.Type {
 		if b.object(t.Branches[0], s); slices.Contains(types, "array") {
 			b.array(t.Branches[1], s)
 		}
+		for _, name := range types { // a table may have one column for whole numbers and one for fractions
+			if name == "integer" || name == "number" {
+				t.Branches = append(t.Branches, &datum.Type{Kind: jsonKinds[name]})
+			}
+		}
 	}
 	return t
 }

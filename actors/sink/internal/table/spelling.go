@@ -69,7 +69,8 @@ func (s speller) spell(place string, t *datum.Type, siblings []*datum.Type) spel
 		}
 		replaced := !slices.ContainsFunc(siblings, func(b *datum.Type) bool { return b.Tag() == k.Type })
 		unnamed := t.Name == "" && new(datum.Kind).UnmarshalText([]byte(k.Type)) == nil
-		if t.IsScalar() && replaced && (unnamed || k.Tag == "") || t.JSONKind() == datum.Double && k.Tag == "" {
+		promoted := unnamed && (t.JSONKind() != datum.Double || k.Type != "bytes") // no other number becomes a decimal
+		if t.IsScalar() && replaced && (promoted || k.Tag == "") || t.JSONKind() == datum.Double && k.Tag == "" {
 			return k
 		}
 		alike = true
@@ -81,6 +82,15 @@ func (s speller) spell(place string, t *datum.Type, siblings []*datum.Type) spel
 	return own
 }
 
+// itemsOf returns the place of the items of t. An array and a map in one union have nothing in common.
+func (s speller) itemsOf(place string, t *datum.Type) string {
+	first := slices.IndexFunc(s.known[place], func(k spelling) bool { return k.Type == "array" || k.Type == "map" })
+	if first >= 0 && t.Kind != datum.Reference && s.known[place][first].Type != t.Tag() {
+		return place + "[2]"
+	}
+	return itemPlace(place)
+}
+
 func (s speller) copy(place string, from *datum.Type) *datum.Type {
 	if from.IsScalar() || from.Form == datum.Inline {
 		return from
@@ -90,7 +100,7 @@ func (s speller) copy(place string, from *datum.Type) *datum.Type {
 	}
 	t := new(*from)
 	if s.copies[from] = t; t.Items != nil {
-		t.Items = s.at(itemPlace(place), t.Items)
+		t.Items = s.at(s.itemsOf(place, t), t.Items)
 	}
 	t.Fields = slices.Clone(t.Fields)
 	for i, f := range t.Fields {

@@ -20,6 +20,7 @@ func TestOnlyAStrictTableKeepsToWhatSparkReads(t *testing.T) {
 			{landing{jsonV(`{"type":"integer"}`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
 			{landing{jsonV(`{"type":"number"}`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":null,"v_2":1.5}`},
 			{landing{jsonV(`{"oneOf":[{"type":"number"},{"type":"string"}]}`), `{"v":2.5}`, `{"v":2.5}`}, `{"v":null,"v_2":2.5}`},
+			{landing{jsonV(`{"type":["number","string"]}`), `{"v":2.5}`, `{"v":2.5}`}, `{"v":null,"v_2":2.5}`},
 			{landing{jsonV(`{"type":"number"}`), `{"v":3.5}`, `{"v":3.5}`}, `{"v":null,"v_2":3.5}`},
 		},
 		"an int becomes a double": {

@@ -177,6 +177,13 @@ var histories = map[string][]landing{
 		{avroV(`"bytes"`), `{"v":"eA=="}`, `{"v":"'eA=='"}`},
 		{avroV(`"string"`), `{"v":"x"}`, `{"v":"'eA=='"}`},
 	},
+	"an int comes after a decimal and a long": {
+		{avroV(`[{"type":"bytes","logicalType":"decimal","precision":4},"long"]`), `{"v":{"long":1}}`, `{"v":"{'long':1}"}`},
+		{avroV(`"int"`), `{"v":2}`, `{"v":"{'long':2}"}`},
+	},
+	"bytes in an array are not the strings of a map beside it": {
+		{avroV(`[{"type":"map","values":"string"},{"type":"array","items":"bytes"}]`), `{"v":["eA=="]}`, `{"v":"['eA==']"}`},
+	},
 	"a time gets finer": {
 		{avroV(`{"type":"long","logicalType":"timestamp-millis"}`), `{"v":1}`, `{"v":"1970-01-01T00:00:00.001Z"}`},
 		{avroV(`{"type":"long","logicalType":"timestamp-micros"}`), `{"v":1001}`, `{"v":"1970-01-01T00:00:00.001Z"} {"v":"1970-01-01T00:00:00.001001Z"}`},
