@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"github.com/apache/iceberg-go"
-	"github.com/dgraph-io/badger/v4"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/spool"
+	"github.com/sluicehq/sluice/persistence"
 )
 
 // Prepared is what any node needs, besides the new data files, to finish a commit. It is part of the sink's state.
@@ -29,15 +29,15 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, n
 	if err := v.follow(ctx, t, removed); err != nil {
 		return Prepared{}, nil, err
 	}
-	txn := v.index.db.NewTransaction(false)
-	defer txn.Discard()
+	reader := v.index.db.Read()
+	defer reader.Close()
 	removed.Truncation = later(removed.Truncation, c.truncation)
 	err := c.choose(removed.Truncation, func(key Key) (rows.Order, bool, error) {
-		e, found, err := v.latest(txn, key)
+		e, found, err := v.latest(reader, key)
 		return e.order, found, cmp.Or(err, ctx.Err())
 	})
 	if err == nil {
-		err = v.fillUnchanged(ctx, txn, t, c)
+		err = v.fillUnchanged(ctx, reader, t, c)
 	}
 	if err != nil {
 		return Prepared{}, nil, err
@@ -65,7 +65,7 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, n
 }
 
 // fillUnchanged gives the rows with placeholders the values of the rows that they replace.
-func (v *View) fillUnchanged(ctx context.Context, txn *badger.Txn, t *catalog.Table, c *Changes) error {
+func (v *View) fillUnchanged(ctx context.Context, reader persistence.TempMapReader, t *catalog.Table, c *Changes) error {
 	type source struct {
 		*file
 		layout *rows.Layout
@@ -76,7 +76,7 @@ func (v *View) fillUnchanged(ctx context.Context, txn *badger.Txn, t *catalog.Ta
 		if ch.dropped || !ch.unchanged {
 			continue
 		}
-		e, found, err := v.rows.get(txn, ch.key)
+		e, found, err := v.rows.get(reader, ch.key)
 		if err != nil {
 			return err
 		}
@@ -156,11 +156,11 @@ func (v *View) replacedRows(ctx context.Context, t *catalog.Table, p Prepared, a
 	if err != nil {
 		return nil, err
 	}
-	txn := v.index.db.NewTransaction(false)
-	defer txn.Discard()
+	reader := v.index.db.Read()
+	defer reader.Close()
 	replaced := datafile.Deletes{}
 	for _, key := range keys {
-		e, found, err := v.rows.get(txn, key)
+		e, found, err := v.rows.get(reader, key)
 		if err != nil {
 			return nil, err
 		}
@@ -171,7 +171,7 @@ func (v *View) replacedRows(ctx context.Context, t *catalog.Table, p Prepared, a
 	if !p.Truncates {
 		return replaced, nil
 	}
-	return replaced, v.rows.each(txn, func(e entry) {
+	return replaced, v.rows.each(reader, func(e entry) {
 		if f := v.fileOf(e); f != nil && precedes(e.order, p.Removed.Truncation) {
 			replaced.Add(f.FilePath(), e.position)
 			v.forgotten++

@@ -8,12 +8,12 @@ import (
 	"slices"
 
 	"github.com/apache/iceberg-go"
-	"github.com/dgraph-io/badger/v4"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
+	"github.com/sluicehq/sluice/persistence"
 )
 
 // Reporter tells the operator about one table.
@@ -220,12 +220,12 @@ func (v *View) fileOf(e entry) *file {
 }
 
 // latest returns the live row of a key, or else its deletion, or else the row that it last had.
-func (v *View) latest(txn *badger.Txn, key Key) (_ entry, found bool, _ error) {
-	row, found, err := v.rows.get(txn, key)
+func (v *View) latest(reader persistence.TempMapReader, key Key) (_ entry, found bool, _ error) {
+	row, found, err := v.rows.get(reader, key)
 	if err != nil || found && v.fileOf(row) != nil || v.remembered == 0 {
 		return row, found, err
 	}
-	if deletion, deleted, err := v.deletions.get(txn, key); deleted || err != nil {
+	if deletion, deleted, err := v.deletions.get(reader, key); deleted || err != nil {
 		return deletion, deleted, err
 	}
 	return row, found, nil
