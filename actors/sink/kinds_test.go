@@ -13,11 +13,11 @@ import (
 // What a test makes sinks of: a kind by its name, or by a helper.
 var (
 	made  = regexp.MustCompile(`kindtest\.Maker\("([^"]+)"`)
-	calls = regexp.MustCompile(`\b(rollTarget|f\.target)\b`)
+	calls = regexp.MustCompile(`\b(rollTarget|f\.target|tableTarget)\b`)
 )
 
 // kindOfTarget is the kind that the helpers of these tests make.
-var kindOfTarget = map[string]string{"rollTarget": "file_roll", "f.target": "hdfs"}
+var kindOfTarget = map[string]string{"rollTarget": "file_roll", "f.target": "hdfs", "tableTarget": "iceberg"}
 
 // Whoever adds a sink lets the shared suite judge it.
 func TestEverySinkIsJudgedByTheSharedSuite(t *testing.T) {

@@ -212,8 +212,7 @@ func (n *node) commitBeside(p *part) bool {
 	synced := make(chan struct{})
 	go func() { p.sync(); close(synced) }()
 	ok := n.deliver()
-	<-synced
-	return ok
+	return n.call(func() error { <-synced; return nil }) == nil && ok
 }
 
 // deliver gives the sink the next records and says whether the process lives.
@@ -283,7 +282,9 @@ func (n *node) commit(p *part) {
 	if p == nil || n.ended() {
 		return
 	}
-	p.sync()
+	if n.call(func() error { p.sync(); return nil }) != nil {
+		return
+	}
 	if p.err != nil {
 		n.t.Fatalf("sync what is pending: %v", p.err)
 	}

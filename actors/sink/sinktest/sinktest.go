@@ -34,6 +34,9 @@ type Target struct {
 	// Once says that the sink brings every record once though it is not Durable,
 	// as long as it alone takes from a durable channel.
 	Once bool
+	// Portable says that the sink runs only behind a topic channel. Its records always come
+	// again, and it must publish none that is not committed.
+	Portable bool
 }
 
 // patience is how long a call may take that must not block.
@@ -79,6 +82,9 @@ func keepsOnClose(t *testing.T, target Target) {
 		n.deliver()
 	}
 	n.close()
+	if target.Portable {
+		n.records = nil
+	}
 	n.expectOnce()
 }
 
@@ -181,6 +187,9 @@ func crashEverywhere(t *testing.T, target Target) {
 // crashWithoutReplay stops a sink whose uncommitted records do not come again,
 // as with a source that cannot be read twice: what it has written must stay.
 func crashWithoutReplay(t *testing.T, target Target) {
+	if target.Portable {
+		t.Skip("this target's records always come again")
+	}
 	n := newNode(t, target, 0)
 	n.replays = false
 	for range 5 {

@@ -51,7 +51,7 @@ func (in *intake) evolve(ctx context.Context, to catalog.Catalog) (changed bool,
 	if in.needs.Schema != in.schema {
 		change.Schema = in.needs.Schema
 	}
-	for property, value := range map[string]string{columnsProperty: in.needs.Mapping, formatProperty: in.format.String(), topicProperty: in.topic} {
+	for property, value := range map[string]string{columnsProperty: in.needs.Mapping, formatProperty: in.format.String(), ownerProperty: in.topic} {
 		if value != "" && in.table.Properties[property] != value {
 			change.Properties[property] = value
 		}

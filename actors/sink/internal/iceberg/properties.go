@@ -12,7 +12,7 @@ import (
 
 // Table properties that all sinks share. persistence/FORMAT.md describes these and those of a writer.
 const (
-	topicProperty   = "sluice.topic"
+	ownerProperty   = "sluice.topic" // the topic that has the name
 	formatProperty  = "sluice.format"
 	columnsProperty = "sluice.columns"
 )

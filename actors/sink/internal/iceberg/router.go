@@ -206,7 +206,7 @@ func (r *router) create(ctx context.Context, in *intake, from first) error {
 		"write.parquet.compression-codec": "zstd",
 	}
 	if in.topic != "" {
-		properties[topicProperty] = in.topic
+		properties[ownerProperty] = in.topic
 	}
 	if r.set.maintenance {
 		properties["write.metadata.delete-after-commit.enabled"], properties["write.metadata.previous-versions-max"] = "true", "20"

@@ -98,7 +98,7 @@ func (ts *tables) all() []*catalog.Table {
 func (ts *tables) find(ctx context.Context, set *settings, topic string) (string, *catalog.Table, error) {
 	name, second := set.tableNames(topic)
 	t, err := ts.get(ctx, name)
-	if err == nil && second != "" && t.Properties[topicProperty] != "" && t.Properties[topicProperty] != topic {
+	if err == nil && second != "" && t.Properties[ownerProperty] != "" && t.Properties[ownerProperty] != topic {
 		name = second
 		t, err = ts.get(ctx, name)
 	}
