@@ -99,7 +99,7 @@ func (p *Policy) placeState(agent string, c *topologies.Component) {
 
 var (
 	// written are the properties whose paths are written to.
-	written = []string{"positionFile", "spoolDir", "trackerDir", "status.file.path", "sink.directory", "hdfs.path"}
+	written = []string{"positionFile", "spoolDir", "trackerDir", "status.file.path", "sink.directory", "hdfs.path", "warehouse", "catalog.location"}
 	// untypedPath matches the names that hold a path, though no kind says so: settings of Kafka's
 	// clients, JAAS options and parameters of JDBC drivers.
 	untypedPath = regexp.MustCompile(`(?i)(\.location|\.file|keytab|ticketcache|passwordFile|ssl(root)?cert|sslkey|(key|trust)store(url)?)$|^filegroups\.`)
@@ -138,7 +138,7 @@ func (p *Policy) check(kind *kinds.Kind, values map[string]topologies.Value) err
 
 func (p *Policy) checkValue(kind *kinds.Kind, name, text string) error {
 	property, known := kind.Property(name)
-	takesURL := name == "hdfs.path" || name == "spoolDir" || strings.HasSuffix(name, "schemaURL")
+	takesURL := slices.Contains([]string{"hdfs.path", "spoolDir", "warehouse", "catalog.location"}, name) || strings.HasSuffix(name, "schemaURL")
 	switch {
 	case namePart.MatchString(name) && climbs(text):
 		return errors.New(`".." is not allowed on an edge host`)
