@@ -4,7 +4,6 @@ package tablestatus
 import (
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,56 +31,64 @@ type Board struct {
 	// Unfinished counts the records whose offsets are committed, and which their tables may yet lack.
 	Unfinished atomic.Int64
 
-	mu     sync.Mutex
-	tables map[string]Status
-	warned map[string]time.Time // by table
+	mu sync.Mutex
+	// tables is a pointer so that a sink's Counters, which have a Board, stay comparable.
+	tables *map[string]*entry
+}
+
+type entry struct {
+	Status
+	warned time.Time // zero unless Warn has set Warning
 }
 
 // warningLasts is how long a Warning is shown after the last Warn.
 const warningLasts = time.Hour
 
-// Warn sets a table's Warning for a while, and reports whether that is news.
-func (b *Board) Warn(table, text string) (isNew bool) {
-	b.Update(table, func(s *Status) {
-		if b.warned == nil {
-			b.warned = map[string]time.Time{}
-		}
-		isNew, s.Warning, b.warned[table] = s.Warning != text, text, time.Now()
-	})
-	return isNew
+// all is called under mu.
+func (b *Board) all() map[string]*entry {
+	if b.tables == nil {
+		b.tables = &map[string]*entry{}
+	}
+	return *b.tables
+}
+
+func (b *Board) update(table string, change func(*entry)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.all()[table] == nil {
+		b.all()[table] = &entry{Status: Status{Table: table}}
+	}
+	change(b.all()[table])
 }
 
 // Update changes the status of a table, which may be new.
 func (b *Board) Update(table string, change func(*Status)) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.tables == nil {
-		b.tables = map[string]Status{}
-	}
-	status := b.tables[table]
-	status.Table = table
-	change(&status)
-	b.tables[table] = status
+	b.update(table, func(e *entry) { change(&e.Status) })
+}
+
+// Warn sets a table's Warning for a while, and reports whether that is news.
+func (b *Board) Warn(table, text string) (isNew bool) {
+	b.update(table, func(e *entry) { isNew, e.Warning, e.warned = e.Warning != text, text, time.Now() })
+	return isNew
 }
 
 // Remove forgets a table.
 func (b *Board) Remove(table string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.tables, table)
-	delete(b.warned, table)
+	delete(b.all(), table)
 }
 
 // List returns the statuses in the order of the tables' names.
-func (b *Board) List() []Status {
+func (b *Board) List() (list []Status) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for table, at := range b.warned {
-		if status := b.tables[table]; time.Since(at) >= warningLasts {
-			status.Warning = ""
-			b.tables[table] = status
-			delete(b.warned, table)
+	for _, table := range slices.Sorted(maps.Keys(b.all())) {
+		e := b.all()[table]
+		if !e.warned.IsZero() && time.Since(e.warned) >= warningLasts {
+			e.Warning, e.warned = "", time.Time{}
 		}
+		list = append(list, e.Status)
 	}
-	return slices.SortedFunc(maps.Values(b.tables), func(a, b Status) int { return strings.Compare(a.Table, b.Table) })
+	return list
 }
