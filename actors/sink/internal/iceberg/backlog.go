@@ -101,8 +101,9 @@ func (b *backlog) flush() {
 			if len(f.rest) > 0 {
 				f.extents = append(f.extents, b.log.Append(f.rest))
 			}
-			// Only a buffer that was well used is kept, so all together stay within the limit.
-			if f.rest = f.rest[:0:cap(f.rest)]; cap(f.rest) > 2*maxBufferedBytes/b.files {
+			// A buffer above its share is dropped, so that all together stay within the limit.
+			f.rest = f.rest[:0]
+			if cap(f.rest) > 2*maxBufferedBytes/b.files {
 				f.rest = nil
 			}
 		}

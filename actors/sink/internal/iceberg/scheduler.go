@@ -29,7 +29,8 @@ func newScheduler() *scheduler {
 func (s *scheduler) add(table string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.known[table] = true; !slices.Contains(s.queue, table) {
+	s.known[table] = true
+	if !slices.Contains(s.queue, table) {
 		s.queue = append(s.queue, table)
 	}
 	task.Notify(s.wake)

@@ -155,7 +155,7 @@ func (s *sink) attach(topics []string) error {
 	return nil
 }
 
-// turn finishes what is pending, and then takes a step of a table's maintenance.
+// turn finishes what is pending, and then, with maintenance, takes a step for a table.
 func (s *sink) turn(table string) (more bool) {
 	return s.committer.finish(s.ctx, s.running) == nil && s.set.maintenance && s.committer.maintain(s.running, table)
 }

@@ -120,8 +120,8 @@ func TestOnlyA409IsAConflictAndNoCommitIsSentTwice(t *testing.T) {
 
 func TestTheCatalogsConfigurationGivesThePaths(t *testing.T) {
 	f := newFake(t, httptest.NewServer)
-	f.answer(getConfig, 200, `{"defaults":{"prefix":"no"},"overrides":{"prefix":"arn%3Ax%2Fy","uri":"`+f.URL+`/root/"}}`)
-	const namespaces = "/root/v1/arn%3Ax%2Fy/namespaces"
+	f.answer(getConfig, 200, `{"defaults":{"prefix":"no"},"overrides":{"prefix":"arn%3Ax%2Fy","uri":"`+f.URL+`/moved/"}}`)
+	const namespaces = "/moved/v1/arn%3Ax%2Fy/namespaces"
 	f.answer("POST "+namespaces, 409, "")
 	f.answer("POST "+namespaces+"/a%1Fb%2Bc/tables", 200, `{"config":{"a":"b"},"metadata":`+f.metadata+`}`)
 	create(t, open(t, catalog.Config{URL: f.URL + "/", Warehouse: "my lake", Namespace: "a.b+c", Location: "s3://lake/w/", Token: "T"}), nil)

@@ -50,7 +50,8 @@ func (v *View) Prepare(ctx context.Context, t *catalog.Table, removed Removed, n
 		case ch.target == nil:
 			deletions = append(deletions, deletion{ch.key, ch.order})
 		default:
-			if chosen[ch.target] = append(chosen[ch.target], ch.row); ch.unchanged {
+			chosen[ch.target] = append(chosen[ch.target], ch.row)
+			if ch.unchanged {
 				placeholders++
 			}
 		}

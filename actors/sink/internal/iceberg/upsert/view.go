@@ -135,7 +135,8 @@ func (v *View) followDeletes(ctx context.Context, t *catalog.Table, deletes []ic
 	applied := make(map[string]bool, len(deletes))
 	var unread []iceberg.DataFile
 	for _, f := range deletes {
-		if applied[f.FilePath()] = true; !v.applied[f.FilePath()] {
+		applied[f.FilePath()] = true
+		if !v.applied[f.FilePath()] {
 			unread = append(unread, f)
 		}
 	}
