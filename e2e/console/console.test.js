@@ -89,6 +89,23 @@ scenario('the keyboard reaches everything', async ({ open }) => {
   assert.notEqual(await background(), light);
 });
 
+scenario('a dialog leaves the page in the moment that it closes, since it may hold a token', async ({ open }) => {
+  const page = await open('#/flow');
+  await loaded(page);
+  for (const way of ['its button', 'Escape', 'leaving the page']) {
+    await page.keyboard.press('?');
+    // One call does both, so that no frame passes between the closing and the look.
+    const stays = await page.getByRole('dialog', { name: 'Keyboard shortcuts' }).evaluate(async (dialog, by) => {
+      const { closeAll } = await import('/console/lib/dialog.js');
+      if (by === 'its button') dialog.querySelector('[aria-label=Close]').click();
+      else if (by === 'Escape') dialog.requestClose();
+      else closeAll();
+      return dialog.isConnected;
+    }, way);
+    assert.equal(stays, false, `closed by ${way}`);
+  }
+});
+
 scenario('a banner says while the node does not answer', async ({ open }) => {
   const page = await open('#/flow');
   page.allow(/ERR_INTERNET_DISCONNECTED/);

@@ -6,15 +6,22 @@ import { button, errorState } from './ui.js';
 /** @typedef {import('./dom.js').Child} Child */
 /** @typedef {{el: HTMLDialogElement, body: HTMLElement, signal: AbortSignal, close: () => void}} Overlay signal aborts when it closes */
 
+/** Removes it at once, since it may show a token: the browser's close event comes a frame later. @param {HTMLDialogElement} el */
+function dismiss(el) {
+  el.close();
+  el.remove();
+}
+
 /** @param {string} kind its classes @param {string} title @param {Child[]} content @returns {Overlay} */
 function open(kind, title, content) {
   const closed = new AbortController();
   const body = h('div', { class: 'dialog-body' });
   render(body, ...content);
-  const close = () => el.close();
+  const close = () => dismiss(el);
   /** @type {HTMLDialogElement} */
   const el = h('dialog', {
     class: kind, 'aria-label': title,
+    oncancel: (event) => event.target === el && close(), // Escape; a file input's cancel bubbles up too
     onclose() {
       el.remove();
       closed.abort();
@@ -41,7 +48,7 @@ export function openDrawer(title, ...content) {
 
 /** Closes dialogs and drawers, as leaving a page does. */
 export function closeAll(selector = 'dialog') {
-  for (const el of document.querySelectorAll(selector)) /** @type {HTMLDialogElement} */ (el).close();
+  for (const el of document.querySelectorAll(selector)) dismiss(/** @type {HTMLDialogElement} */ (el));
 }
 
 /**
