@@ -61,6 +61,8 @@ func TestWhatIsDroppedInEachMode(t *testing.T) {
 			"warning SL0105, error SL0112", "warning SL0105, warning SL0112", "warning SL0105, warning SL0112", whole, whole},
 		{"one of two channels is unknown", strings.Replace(base, "r1.channels = c1", "r1.channels = c1 c9", 1), "warning SL0112", "warning SL0112", "warning SL0112", whole, whole},
 		{"an agent without sources", without("a1.sources"), "warning SL0118", "warning SL0118", "warning SL0118", "a1: c1 k1<c1", "a1: c1 k1<c1"},
+		{"a topic channel needs no source", strings.Replace(without("a1.sources"), "type = memory", "type = topic", 1) + "a1.channels.c1.topic = orders\n",
+			"", "", "", "a1: c1 k1<c1", "a1: c1 k1<c1"},
 		{"nothing is left", without("a1.channels.c1"), "error SL0116, error SL0110", "error SL0116, warning SL0110", "error SL0116, warning SL0110", "", ""},
 		{"an unknown class costs all in every mode", strings.Replace(two, "k2.type = null", "k2.type = nul", 1), "error SL0125", "error SL0125", "error SL0125", whole, whole},
 		{"a kind that is not there costs all in every mode", strings.Replace(two, "k2.type = null", "k2.type = irc", 1), "error SL0126", "error SL0126", "error SL0126", whole, whole},

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // record is an error as Flume records it.
@@ -52,7 +53,13 @@ func (r *reader) validate(a *agent) survivors {
 	for _, c := range s.channels {
 		channels[c.name] = true
 	}
+	if a.lists["sources"] == nil && !slices.ContainsFunc(s.channels, r.readsTopic) {
+		r.oneSided(a, "sources")
+	}
 	s.sources = r.sources(a, channels)
+	if a.lists["sinks"] == nil {
+		r.oneSided(a, "sinks")
+	}
 	s.sinks = r.sinks(a, channels)
 	s.groups = r.groups(a, s.sinks)
 	s.valid = len(s.sources)+len(s.sinks) > 0
@@ -158,6 +165,12 @@ func (r *reader) hasType(a *agent, c *component) bool {
 	return false
 }
 
+// readsTopic says whether channel has the type topic, which needs no source.
+func (r *reader) readsTopic(channel *component) bool {
+	kind, ok := r.o.Kinds.Lookup(kinds.Channel, channel.get("type"))
+	return ok && kind.Name == "topic"
+}
+
 // oneSided notes that an agent lists no sources, or no sinks.
 func (r *reader) oneSided(a *agent, word string) {
 	r.records = append(r.records, record{"WARNING", "PROPERTY_VALUE_NULL", a.name, word})
@@ -172,9 +185,6 @@ func (r *reader) oneSided(a *agent, word string) {
 
 // sources are the sources that have a type and a channel.
 func (r *reader) sources(a *agent, channels map[string]bool) []*survivor {
-	if a.lists["sources"] == nil {
-		r.oneSided(a, "sources")
-	}
 	var out []*survivor
 	for _, c := range r.listed(a, "sources") {
 		if !r.hasType(a, c) {
@@ -250,9 +260,6 @@ func (r *reader) unknownChannel(a *agent, c *component, w text, channels map[str
 
 // sinks are the sinks that have a type and a channel that runs.
 func (r *reader) sinks(a *agent, channels map[string]bool) []*survivor {
-	if a.lists["sinks"] == nil {
-		r.oneSided(a, "sinks")
-	}
 	var out []*survivor
 	for _, c := range r.listed(a, "sinks") {
 		if !r.hasType(a, c) {
