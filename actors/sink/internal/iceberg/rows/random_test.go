@@ -3,11 +3,13 @@
 package rows
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/apache/iceberg-go"
 	"pgregory.net/rapid"
@@ -81,7 +83,7 @@ func (h *history) alteration(s *sink) func([]iceberg.NestedField) []iceberg.Nest
 	return func(f []iceberg.NestedField) []iceberg.NestedField {
 		switch {
 		case kind == 0:
-			f[at].Name = "renamed" + strconv.Itoa(at) + f[at].Name
+			f[at].Name = freeName(f, "renamed"+strconv.Itoa(at)+f[at].Name)
 		case kind == 1 && len(f) > 1:
 			return slices.Delete(f, at, at+1)
 		case kind == 2 && freeName(f, added.Name) == added.Name:
@@ -123,6 +125,9 @@ func TestAnyHistoryIsLegalLosesNothingAndSurvivesRestarts(t *testing.T) {
 				body = string(schematest.Record(t, d, version+1, body))
 			}
 			row, err := running.row(message{body: body})
+			if errors.Is(err, errNoColumn) && len(tokens[version]) == 0 && hasOnlyAMapByInts(running.schema) {
+				continue // a dead letter, since a Parquet file needs a column
+			}
 			running.must(err)
 			got := show(row.Layout, row.Data)
 			restarted.restart()
@@ -141,12 +146,26 @@ func TestAnyHistoryIsLegalLosesNothingAndSurvivesRestarts(t *testing.T) {
 	})
 }
 
+func hasOnlyAMapByInts(s *iceberg.Schema) bool {
+	first, isMap := s.Field(0).Type.(*iceberg.MapType)
+	return s.NumFields() == 1 && isMap && !first.KeyType.Equals(iceberg.StringType{})
+}
+
 func mustKeep(s *sink, tokens []string, row string) {
 	s.Helper()
-	countsTime := strings.Contains(row, "1970-") || strings.Contains(row, "1989-") || strings.Contains(row, "00:00:00.")
 	for _, token := range tokens {
-		if !strings.Contains(row, token) && !countsTime {
+		if !slices.ContainsFunc(spellings(token), func(text string) bool { return strings.Contains(row, text) }) {
 			s.Fatalf("%s is not in the row %s of %s", token, row, s.schema)
 		}
+	}
+}
+
+// spellings are the ways that a row may show a number: as it is, or as the days or milliseconds that its field counts.
+func spellings(token string) []string {
+	count, _ := strconv.Atoi(token)
+	return []string{
+		token,
+		time.Unix(0, 0).UTC().AddDate(0, 0, count).Format(time.DateOnly),
+		time.UnixMilli(int64(count)).UTC().Format("15:04:05.999"),
 	}
 }
