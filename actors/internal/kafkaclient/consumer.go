@@ -273,6 +273,9 @@ func (c *Consumer) collect(fetches kgo.Fetches) []Batch {
 		}
 		p.advance(p.next.After(last))
 		p.consumed, p.since = true, last.Timestamp.Add(time.Millisecond)
+		if now := time.Now(); last.Timestamp.After(now) { // else a reset would skip all that is written until then
+			p.since = now
+		}
 		if f.Err == nil {
 			c.health.clear(partition)
 		}

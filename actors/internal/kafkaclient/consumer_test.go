@@ -62,6 +62,20 @@ func TestATruncatedPartitionIsReadAgain(t *testing.T) {
 	}
 }
 
+func TestARecordFromTheFutureMakesLatestSkipNothing(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		m := c.join(c.config())
+		c.produce("t", 0, "a b c")
+		client := c.client()
+		c.must(client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("d"), Timestamp: time.Now().Add(time.Hour)}).FirstErr())
+		client.Close()
+		m.wants("a b c d")
+		c.loseLog()
+		c.produce("t", 0, "e f")
+		m.wants("e f")
+	})
+}
+
 func TestAnOffsetBelowTheLogStartFollowsAutoOffsetReset(t *testing.T) {
 	for reset, want := range map[string]string{"earliest": "c d", "latest": "", "none": ""} {
 		scenario(t, func(t *testing.T, c *cluster) {

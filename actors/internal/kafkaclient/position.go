@@ -97,7 +97,7 @@ type progress struct {
 	outdated  bool  // the client fetches at an offset of a removed partition, or of an earlier copy
 	recopied  bool  // the latter; nothing may be committed
 	// consumed is set once a record was read; since is just after that record's
-	// timestamp, and before that the time of the assignment.
+	// timestamp unless that lay in the future, and before that the time of the assignment.
 	consumed bool
 	since    time.Time
 }
