@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/internal/scaling"
 )
 
@@ -62,7 +63,7 @@ func (p Position) with(other Position) Position {
 // After is the position that follows a record of the same log.
 func (p Position) After(r *kgo.Record) Position {
 	if p = p.at(r.Offset+1, r.LeaderEpoch); p.Copy != 0 {
-		p.Sum = crc32.Update(uint32(r.Timestamp.UnixMilli()), crc32.IEEETable, r.Value)
+		p.Sum = crc32.Update(uint32(recordfield.StoredMillis(r)), crc32.IEEETable, r.Value)
 	}
 	return p
 }

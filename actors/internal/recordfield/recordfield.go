@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -91,6 +92,12 @@ func field(scratch []byte, r *kgo.Record, name string) []byte {
 		return strconv.AppendInt(scratch, r.Timestamp.UnixMilli(), 10)
 	}
 	return r.Key
+}
+
+// StoredMillis is the timestamp of r as stored positions and their checksums have it: in milliseconds,
+// and wrapped around outside the years 1678 to 2262, as da169a4f read it.
+func StoredMillis(r *kgo.Record) int64 {
+	return time.Unix(0, r.Timestamp.UnixMilli()*int64(time.Millisecond)).UnixMilli()
 }
 
 // Get returns a field of the record that event i was made of. For other events it is the header of that name.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 )
 
 // Two copies of a disk give the same offsets and leader epochs to different records. But a copy begins
@@ -37,7 +39,7 @@ type epochStart struct {
 var forgottenStarts = epochStart{Epoch: -2}
 
 func recordSum(r *kgo.Record) uint32 {
-	sum := crc32.ChecksumIEEE(fmt.Appendln(nil, r.Offset, r.Timestamp.UnixMilli(), r.ProducerID, r.Key))
+	sum := crc32.ChecksumIEEE(fmt.Appendln(nil, r.Offset, recordfield.StoredMillis(r), r.ProducerID, r.Key))
 	return crc32.Update(sum, crc32.IEEETable, r.Value)
 }
 

@@ -37,3 +37,14 @@ func TestARecordsHeadersDoNotPassForItsFields(t *testing.T) {
 		}
 	}
 }
+
+func TestAStoredPositionKnowsItsRecordWhateverItsTimestamp(t *testing.T) {
+	// The stored values are what da169a4f's client read.
+	for written, stored := range map[int64]int64{-1: -1, 1799000000123: 1799000000123, 1799000000123456: -8780919100081, 1799000000123456789: -268920993523} {
+		r := &kgo.Record{Timestamp: time.UnixMilli(written)}
+		last := lastRecord{AtMs: stored, Sum: contentSum(r), Run: 1}
+		if !last.equals(r) || recordSum(r) != recordSum(&kgo.Record{Timestamp: time.UnixMilli(stored)}) {
+			t.Errorf("a record with the timestamp %d is not the one that was stored with %d", written, stored)
+		}
+	}
+}

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/actors/internal/recordfield"
 )
 
 // lastPrefix begins the journal's keys last/offset/…, the lastRecord before each position.
@@ -35,7 +37,7 @@ func contentSum(r *kgo.Record) uint32 {
 
 // count extends the run by r.
 func (l *lastRecord) count(r *kgo.Record) {
-	if at := r.Timestamp.UnixMilli(); at != l.AtMs {
+	if at := recordfield.StoredMillis(r); at != l.AtMs {
 		l.AtMs, l.Run = at, 0
 	}
 	l.Run++
@@ -55,7 +57,7 @@ func hasAppendTime(r *kgo.Record) bool { return r.Attrs.TimestampType() == 1 }
 
 // equals compares only what a copy back keeps.
 func (l lastRecord) equals(r *kgo.Record) bool {
-	return (hasAppendTime(r) || r.Timestamp.UnixMilli() == l.AtMs) && contentSum(r) == l.Sum
+	return (hasAppendTime(r) || recordfield.StoredMillis(r) == l.AtMs) && contentSum(r) == l.Sum
 }
 
 // lastIn has no record for a position of an earlier release, or one that was taken back.

@@ -236,6 +236,19 @@ func TestEventsCarryTheirRecordsTimeAndAStablePlace(t *testing.T) {
 	}
 }
 
+func TestATimestampInAnotherUnitArrivesUnchanged(t *testing.T) {
+	c := newCluster(t)
+	s := c.open(c.node())
+	for _, want := range []int64{1799000000, 1799000000123456, 1799000000123456789} {
+		c.check(c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "orders", Timestamp: time.UnixMilli(want)}).FirstErr())
+		view := c.peek(s, 1).Views[0]
+		if got, _ := view.Slab.Header(view.First, "timestamp"); string(got) != fmt.Sprint(want) {
+			t.Errorf("the timestamp %d arrives as %s", want, got)
+		}
+		s.Advance()
+	}
+}
+
 func TestOnlyCommittedTransactionsAreReadAndTheirMarkersAreNoLag(t *testing.T) {
 	tier.Medium(t)
 	c := newCluster(t)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -40,5 +41,19 @@ func TestARecordCannotControlATerminal(t *testing.T) {
 	err = errors.Join(escaping(print)(w, r), print(w, r), w.Flush())
 	if want := `\x1b[2J` + "\t" + `ü\r\x9b` + "\n\x1b[2J\tü\r\x9b\n"; err != nil || out.String() != want {
 		t.Errorf("a terminal and then a pipe get %q, %v; want %q", out.String(), err, want)
+	}
+}
+
+func TestAnyTimestampIsPrintedAsJSON(t *testing.T) {
+	printRecord, err := Printer("json", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for ms, want := range map[int64]string{1800000000000: "2027-01-15T08:00:00Z", 1800000000120: "2027-01-15T08:00:00.12Z", 253402300800000: "10000-01-01T00:00:00Z"} {
+		var line strings.Builder
+		w := bufio.NewWriter(&line)
+		if err := errors.Join(printRecord(w, &kgo.Record{Timestamp: time.UnixMilli(ms)}), w.Flush()); err != nil || !strings.Contains(line.String(), `"time":"`+want+`"`) {
+			t.Errorf("the timestamp %d is printed as %s (%v), want %s", ms, line.String(), err, want)
+		}
 	}
 }

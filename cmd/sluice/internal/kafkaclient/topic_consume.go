@@ -66,7 +66,7 @@ type jsonRecord struct {
 	Topic     string            `json:"topic"`
 	Partition int32             `json:"partition"`
 	Offset    int64             `json:"offset"`
-	Time      time.Time         `json:"time"`
+	Time      string            `json:"time"` // a time.Time refuses years above 9999
 	Key       *string           `json:"key"`
 	Value     *string           `json:"value"`
 	Headers   map[string]string `json:"headers,omitempty"`
@@ -74,7 +74,8 @@ type jsonRecord struct {
 }
 
 func recordJSON(r *kgo.Record) jsonRecord {
-	j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(), Key: optional(r.Key), Value: optional(r.Value)}
+	j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Key: optional(r.Key), Value: optional(r.Value)}
+	j.Time = r.Timestamp.UTC().Format(time.RFC3339Nano)
 	if r.Context != nil {
 		j.decodings, _ = r.Context.Value(decodings{}).(decodings)
 	}
