@@ -45,6 +45,8 @@ type process struct {
 	ended   chan struct{} // closed when the process ends
 	end     sync.Once
 	release chan struct{} // closed when the test is over
+
+	closeSink func() error // only once, also if the process ends within it
 }
 
 func (p *process) stop() { p.end.Do(func() { close(p.ended) }) }
@@ -86,19 +88,19 @@ func (n *node) open() {
 	if err != nil {
 		n.t.Fatalf("open the sink: %v", err)
 	}
-	n.sink = s
+	n.sink, p.closeSink = s, sync.OnceValue(s.Close)
 	_, n.durable = s.(sink.Durable)
 }
 
 // crash leaves the sink as it is, and never speaks to it again until the test
 // is over.
 func (n *node) crash() {
-	left, p := n.sink, n.process
+	p := n.process
 	p.stop()
 	n.awaitIdle()
 	n.t.Cleanup(func() {
 		close(p.release)
-		_ = left.Close()
+		_ = p.closeSink()
 	})
 	n.sink = nil
 }
@@ -116,8 +118,7 @@ func (n *node) close() {
 // closed closes the sink, and says whether the process lived to see that.
 func (n *node) closed() bool {
 	n.t.Helper()
-	left := n.sink
-	err := n.call(left.Close)
+	err := n.call(n.process.closeSink)
 	if n.ended() {
 		return false
 	}
