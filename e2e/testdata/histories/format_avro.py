@@ -50,6 +50,11 @@ def tag(t):
     return "shop." + t.name if is_named(t) else t.name
 
 
+def texts_in(t):
+    """Returns the strings and bytes of a type, outside its records."""
+    return [t] if t.kind in ("string", "bytes") and not t.size else [text for part in t.parts for text in texts_in(part)]
+
+
 class Avro(Format):
     def scalar(self):
         rng = self.rng
@@ -133,6 +138,17 @@ class Avro(Format):
         logical = {"int": date(), "long": timestamp("ms", False), "bytes": decimal(9, 2)}.get(f.type.name)
         if logical:
             f.type, f.identity = primitive(f.type.name) if f.type.style else logical, f.identity.successor()
+
+    def accept(self):
+        """A new branch of bytes in the place of a removed string, or the reverse, gives the same schemas as a promotion."""
+        for f in (f for record in self.types("record") for f in record.fields):
+            texts = texts_in(f.type)
+            now = {t.column for t in texts}
+            for t in texts:
+                if not t.identity.accepted:
+                    t.identity.columns |= f.identity.texts - now
+            f.identity.texts |= now
+        super().accept()
 
     def schema(self, top):
         defined, references = set(), {}

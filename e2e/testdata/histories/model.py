@@ -16,6 +16,7 @@ class Identity:
 
     names: set = field(default_factory=set)
     columns: set = field(default_factory=set)  # the types of column that its versions ask for
+    texts: set = field(default_factory=set)  # of an Avro field: which of the columns string and binary its branches have had
     reused: bool = False
     accepted: bool = False  # of a type: the registry has taken a version with it
     symbols: dict = field(default_factory=dict)  # of the root: the number of each symbol of all enums
