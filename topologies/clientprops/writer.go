@@ -57,7 +57,7 @@ func (c *Client) Writer() (*Writer, error) {
 	w.batch, w.small = min(w.batch, w.record), min(w.small, w.record)
 	w.limit, _ = c.Span("delivery.timeout.ms")
 	w.block, _ = c.Span("max.block.ms")
-	// franz-go counts from the time that a record carries, which may be long ago.
+	// The limit counts from the last progress, where franz-go's would also end a slow write that advances.
 	w.options = append(append(w.options, c.Options...), kgo.RecordDeliveryTimeout(0), kgo.WithHooks(&w.progress))
 	if c.values["acks"] == "0" {
 		w.options = append(w.options, produceByName())
