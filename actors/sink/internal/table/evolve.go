@@ -131,8 +131,7 @@ func (e *evolver) column(c *column, t *datum.Type) {
 	if c.Given && c.First == "" {
 		e.adopt(c, all)
 	}
-	several := e.compete(c, all)
-	types := slices.DeleteFunc(slices.Clone(all), func(t *datum.Type) bool { return !e.takes(c, t, several) })
+	types := e.taken(c, all)
 	c.Nullable = c.Nullable || nullable || len(types) < len(all) || e.options.ConnectTypes
 	if c.Kind == datum.JSON {
 		return

@@ -121,14 +121,14 @@ func throughMillis(from, to *datum.Type) step {
 	}
 }
 
-// outgrows reports whether c could only hold the types after a change that Iceberg forbids.
-func (m matcher) outgrows(c *column, types []*datum.Type) (outgrown bool) {
+// outgrows reports whether c could only hold the types taken into it after a change that Iceberg forbids.
+func (m matcher) outgrows(c *column, taken []*datum.Type) (outgrown bool) {
 	if m.options.Iceberg == nil || !c.isScalar() {
 		return false
 	}
-	for _, t := range types {
+	for _, t := range taken {
 		switch {
-		case !t.IsScalar() || !m.takesScalar(c, t):
+		case !t.IsScalar():
 		case c.canBecome(m.options.scalarColumn(t)):
 			return false
 		default:

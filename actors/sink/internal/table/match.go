@@ -58,16 +58,22 @@ func (m matcher) takesAny(c *column, t *datum.Type) bool {
 		c = new(*c)
 		c.Given = false // a field that changes its type does so as in any table
 	}
-	if m.outgrows(c, types) {
+	taken := m.taken(c, types)
+	if m.outgrows(c, taken) {
 		return false
 	}
-	if m.keepLongs && c.isLong() && hasKind(types, datum.Float, datum.Double) && !hasKind(types, datum.Int, datum.Long) {
+	if m.keepLongs && c.isLong() && hasKind(taken, datum.Float, datum.Double) && !hasKind(taken, datum.Int, datum.Long) {
 		return false
 	}
-	several := m.compete(c, types)
-	return len(types) == 0 || slices.ContainsFunc(types, func(t *datum.Type) bool {
-		return m.takes(c, t, several) || !m.strict && (c.Mixed || m.avro && isBytes(c.Kind) && isBytes(t.Kind))
+	return len(types) == 0 || len(taken) > 0 || !m.strict && slices.ContainsFunc(types, func(t *datum.Type) bool {
+		return c.Mixed || m.avro && isBytes(c.Kind) && isBytes(t.Kind)
 	})
+}
+
+// taken returns those of a field's types whose values go into c.
+func (m matcher) taken(c *column, types []*datum.Type) []*datum.Type {
+	several := m.compete(c, types)
+	return slices.DeleteFunc(slices.Clone(types), func(t *datum.Type) bool { return !m.takes(c, t, several) })
 }
 
 // hasKind reports whether one of the types, or of those that JSON may have, is of one of the kinds.

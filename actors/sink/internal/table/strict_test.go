@@ -23,6 +23,11 @@ func TestOnlyAStrictTableKeepsToWhatSparkReads(t *testing.T) {
 			{landing{jsonV(`{"type":["number","string"]}`), `{"v":2.5}`, `{"v":2.5}`}, `{"v":null,"v_2":2.5}`},
 			{landing{jsonV(`{"type":"number"}`), `{"v":3.5}`, `{"v":3.5}`}, `{"v":null,"v_2":3.5}`},
 		},
+		"a long becomes a double, then a union with a time": {
+			{landing{avroV(`"long"`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
+			{landing{avroV(`"double"`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":null,"v_2":1.5}`},
+			{landing{avroV(`["double",` + millis + `]`), `{"v":2.5}`, `{"v":2.5}`}, `{"v":null,"v_2":2.5}`},
+		},
 		"an int becomes a double": {
 			{landing{avroV(`"int"`), `{"v":1}`, `{"v":1}`}, `{"v":1}`},
 			{landing{avroV(`"double"`), `{"v":1.5}`, `{"v":1.5}`}, `{"v":1.5}`},

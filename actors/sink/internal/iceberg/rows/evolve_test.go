@@ -64,6 +64,25 @@ func TestATypeChangesOnlyAsIcebergAllows(t *testing.T) {
 	}
 }
 
+// A date is an int to Avro, but no reason to return to a column that rounds the other branch.
+func TestAUnionWithATimeStaysInItsSecondColumn(t *testing.T) {
+	for _, c := range []struct{ first, then, columns string }{
+		{decimal(30, 1), decimal(28, 3), "v decimal(30, 1), …, v_2 decimal(28, 3)"},
+		{"int", "double", "v int, …, v_2 double"},
+		{"long", "double", "v long, …, v_2 double"},
+	} {
+		t.Run(c.first+" to "+c.then, func(t *testing.T) {
+			s := appends(t)
+			union := `[` + quoted(c.then) + `,` + logical("int", "date") + `]`
+			write := withSchemas(t, s, avro(`v ["null",`+quoted(c.first)+`]`), avro("v "+c.then), avro("v "+union))
+			s.mustLand(write(1, `{"v":null}`), "")
+			s.mustLand(write(2, `{"v":0.125}`), "v_2=0.125")
+			s.mustLand(write(3, `{"v":0.375}`), "v_2=0.375")
+			s.mustHave(c.columns)
+		})
+	}
+}
+
 func quoted(typ string) string {
 	if strings.ContainsAny(typ, "{[") {
 		return typ
