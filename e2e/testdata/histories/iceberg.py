@@ -14,7 +14,7 @@ from pyiceberg.schema import index_by_id
 import readers
 import spark
 from readers import Mismatch
-from values import DAY
+from values import DAY, float32
 
 sys.path.append(str(Path(__file__).parents[2] / "peers" / "iceberg-readers"))
 import read
@@ -130,6 +130,10 @@ def check_filters(directory, table, rows, files, rng):
             if spark.COMMAND:
                 found["Spark"] = [row["_offset"] for row in spark.sql(f"SELECT _offset FROM lake.{directory.name} WHERE {in_spark}")]
             want = [at for at, cell in cells.items() if holds(cell)]
+            if was_float and " = " in in_duckdb:  # in a file of floats, DuckDB 1.5 and pyiceberg 0.12 round the literal to a float
+                rounded = float32(cells[want[0]])
+                for reader in found.keys() - {"Spark"}:
+                    found[reader] = [at for at in found[reader] if at in want or cells[at] != rounded]
             for reader, offsets in found.items():
                 if sorted(offsets) != want:
                     raise Mismatch(f"{reader} finds the rows {sorted(offsets)} where {in_duckdb} ({column}), want {want}")

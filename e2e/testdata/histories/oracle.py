@@ -97,7 +97,8 @@ def check(cells):
             if t.kind == "record":
                 c.require(spellings.setdefault(t.identity, moved) == moved, "only some records of this type are in the column")
             if moved:
-                c.require(not fits(c.written, c.column) or (in_union and t.kind == "record"), "it fits its column, yet is in _unknown")
+                is_other_branch = in_union and (t.kind == "record" or has_other_numbers(t, c.column, c.strict))
+                c.require(not fits(c.written, c.column) or is_other_branch, "it fits its column, yet is in _unknown")
                 used |= check_unknown(c) | check_rounded(c)
                 continue
         if t.kind in ("record", "list", "map"):
@@ -237,11 +238,25 @@ def alternatives(t):
     return t.branches() if t.kind == "union" else [t]
 
 
-def second_column(f, strict):
-    """Returns what sets this version of a field apart from versions that cannot share its column, or False."""
-    branches = alternatives(f.type) if f.type else []
+def innermost(t):
+    """Returns the alternatives of a type, or of the items of its lists and maps."""
+    branches = alternatives(t)
     while len(branches) == 1 and branches[0].kind in ("list", "map"):
         branches = alternatives(branches[0].parts[0])
+    return branches
+
+
+def has_other_numbers(t, column, strict):
+    """Says whether t is a list or map of numbers to which the column's items may not be promoted."""
+    families = {family_of(item.column) for item in innermost(t) if item.kind in NUMBERS} if t.kind in ("list", "map") else set()
+    if strict == ICEBERG:
+        return bool(families) and family_of(str(column.leaf())) not in families
+    return strict and families == {"real"} and str(column.leaf()) == "int64"
+
+
+def second_column(f, strict):
+    """Returns what sets this version of a field apart from versions that cannot share its column, or False."""
+    branches = innermost(f.type) if f.type else []
     kinds = {t.kind for t in branches}
     if strict == ICEBERG:  # within a family, Iceberg promotes
         families = {family_of(column) for column in f.identity.columns} - {None}
