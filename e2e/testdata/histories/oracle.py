@@ -208,10 +208,12 @@ def check_records(cells):
     for name in {name for c in cells for name in c.read}:
         for stem in stems_of(name):
             named[stem].add(name)
+    seen = set()
     for (identity, _), pairs in uses.items():
         first, f = pairs[0]
         # Only at the top is a field's first value also the first sight of its name.
-        stems = identity.names if first.steps or identity.reused or second_column(f, first.strict) else [f.name]
+        stems = identity.names if first.steps or identity.reused or identity in seen or second_column(f, first.strict) else [f.name]
+        seen.add(identity)
         names = sorted({name for stem in stems for name in named[column_name(stem) if first.strict and first.column is not PARSED else stem]})
         if not f.declared or not names or first.column is PARSED:  # JSON may leave a field out
             names.append(None)

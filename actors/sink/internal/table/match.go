@@ -59,10 +59,7 @@ func (m matcher) takesAny(c *column, t *datum.Type) bool {
 		c.Given = false // a field that changes its type does so as in any table
 	}
 	taken := m.taken(c, types)
-	if m.outgrows(c, taken) {
-		return false
-	}
-	if m.keepLongs && c.isLong() && hasKind(taken, datum.Float, datum.Double) && !hasKind(taken, datum.Int, datum.Long) {
+	if m.forbidsPromotion(c, taken) {
 		return false
 	}
 	return len(types) == 0 || len(taken) > 0 || !m.strict && slices.ContainsFunc(types, func(t *datum.Type) bool {
@@ -74,6 +71,19 @@ func (m matcher) takesAny(c *column, t *datum.Type) bool {
 func (m matcher) taken(c *column, types []*datum.Type) []*datum.Type {
 	several := m.compete(c, types)
 	return slices.DeleteFunc(slices.Clone(types), func(t *datum.Type) bool { return !m.takes(c, t, several) })
+}
+
+// forbidsPromotion reports whether the types taken into c ask for a change that its table does not allow.
+func (m matcher) forbidsPromotion(c *column, taken []*datum.Type) bool {
+	switch {
+	case len(taken) != 1: // Protobuf has no unions
+	case m.becomesList(c, taken[0]):
+		c = c.Items
+	case m.becomesSingle(c, taken[0]):
+		taken, _ = taken[0].Items.Alternatives()
+	}
+	becomesFloat := hasKind(taken, datum.Float, datum.Double) && !hasKind(taken, datum.Int, datum.Long)
+	return m.outgrows(c, taken) || m.keepLongs && c.isLong() && becomesFloat
 }
 
 // hasKind reports whether one of the types, or of those that JSON may have, is of one of the kinds.

@@ -83,6 +83,23 @@ func TestAUnionWithATimeStaysInItsSecondColumn(t *testing.T) {
 	}
 }
 
+func TestAFieldBetweenSingleAndRepeatedStaysInItsSecondColumn(t *testing.T) {
+	message := func(field string) schema.Definition {
+		return schema.Definition{Type: schema.Protobuf, Text: `syntax = "proto3"; message M { ` + field + ` v = 1; }`}
+	}
+	s := appends(t)
+	write := withSchemas(t, s, message("int32"), message("uint64"), message("repeated uint64"))
+	s.mustLand(write(1, `{"v":1}`), "v=1")
+	s.mustLand(write(2, `{"v":4294967296}`), "v_2=4294967296")
+	s.mustLand(write(3, `{"v":[4294967297]}`), "v_2=4294967297")
+
+	s = appends(t)
+	write = withSchemas(t, s, message("repeated int32"), message("repeated uint64"), message("uint64"))
+	s.mustLand(write(1, `{"v":[1]}`), "v=[1]")
+	s.mustLand(write(2, `{"v":[4294967296]}`), "v_2=[4294967296]")
+	s.mustLand(write(3, `{"v":4294967297}`), "v_2=[4294967297]")
+}
+
 func quoted(typ string) string {
 	if strings.ContainsAny(typ, "{[") {
 		return typ
