@@ -211,7 +211,7 @@ def check_records(cells):
     seen = set()
     for (identity, _), pairs in uses.items():
         first, f = pairs[0]
-        # Only at the top is a field's first value also the first sight of its name.
+        # Only at the top is a field's first value also the first sight of its name, and only in its first column.
         stems = identity.names if first.steps or identity.reused or identity in seen or second_column(f, first.strict) else [f.name]
         seen.add(identity)
         names = sorted({name for stem in stems for name in named[column_name(stem) if first.strict and first.column is not PARSED else stem]})

@@ -62,9 +62,11 @@ func (m matcher) takesAny(c *column, t *datum.Type) bool {
 	if m.forbidsPromotion(c, taken) {
 		return false
 	}
-	return len(types) == 0 || len(taken) > 0 || !m.strict && slices.ContainsFunc(types, func(t *datum.Type) bool {
-		return c.Mixed || m.avro && isBytes(c.Kind) && isBytes(t.Kind)
-	})
+	if len(types) == 0 || len(taken) > 0 {
+		return true
+	}
+	bothBytes := isBytes(c.Kind) && slices.ContainsFunc(types, func(t *datum.Type) bool { return isBytes(t.Kind) })
+	return !m.strict && (c.Mixed || m.avro && bothBytes)
 }
 
 // taken returns those of a field's types whose values go into c.
@@ -74,9 +76,10 @@ func (m matcher) taken(c *column, types []*datum.Type) []*datum.Type {
 }
 
 // forbidsPromotion reports whether the types taken into c ask for a change that its table does not allow.
+// Between Protobuf's single and repeated fields, which are never unions, the items decide.
 func (m matcher) forbidsPromotion(c *column, taken []*datum.Type) bool {
 	switch {
-	case len(taken) != 1: // Protobuf has no unions
+	case len(taken) != 1:
 	case m.becomesList(c, taken[0]):
 		c = c.Items
 	case m.becomesSingle(c, taken[0]):
