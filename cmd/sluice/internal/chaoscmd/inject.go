@@ -16,8 +16,8 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/chaos"
 )
@@ -105,7 +105,7 @@ func await(ctx context.Context, n node, a chaos.Active, progress io.Writer) erro
 	defer cancel()
 	over := make(chan bool, 1)
 	go func() { over <- poll(ctx, n, a, ends) }()
-	if !cli.IsTerminal(progress) {
+	if !terminal.IsTerminal(progress) {
 		progress = io.Discard
 	}
 	show := func(text string) { _, _ = fmt.Fprint(progress, "\r\x1b[K", text) }

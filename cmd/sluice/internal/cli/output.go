@@ -5,15 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -45,20 +43,7 @@ func checkFirst(cmd *cobra.Command, check func() error) {
 	}
 }
 
-func WriteJSON(w io.Writer, v any) error { return WriteJSONIndent(w, v, "  ") }
-
-// WriteJSONIndent is WriteJSON with another indent; "" writes one line.
-func WriteJSONIndent(w io.Writer, v any, indent string) error {
-	var document strings.Builder
-	e := json.NewEncoder(&document)
-	e.SetIndent("", indent)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
-		return err
-	}
-	_, err := io.WriteString(w, terminal.EscapeJSON(document.String()))
-	return err
-}
+func WriteJSON(w io.Writer, v any) error { return terminal.WriteJSON(w, v, "  ") }
 
 // WriteJSONLine writes v as one line, for scripts that read line by line.
 func WriteJSONLine(w io.Writer, v any) error { return json.NewEncoder(w).Encode(v) }
@@ -82,11 +67,6 @@ func OrDash(s string) string { return cmp.Or(s, "-") }
 func FirstLine(s string) string {
 	line, _, _ := strings.Cut(s, "\n")
 	return terminal.Escape(line)
-}
-
-func IsTerminal(stream any) bool {
-	f, ok := stream.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 func CountFaults(faults []topologies.Fault) (errors, warnings, notes int) {

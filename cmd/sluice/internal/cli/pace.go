@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
 // Pace shows how much is left to do, and when it will be done: redrawn on a
@@ -23,7 +24,7 @@ type Pace struct {
 }
 
 func NewPace(w io.Writer, what string) *Pace {
-	return &Pace{w: w, what: what, Unit: "partition", live: IsTerminal(w), began: time.Now(), first: -1}
+	return &Pace{w: w, what: what, Unit: "partition", live: terminal.IsTerminal(w), began: time.Now(), first: -1}
 }
 
 // toldEvery is how often a line is written at most where it stays.

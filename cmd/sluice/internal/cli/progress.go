@@ -5,6 +5,8 @@ import (
 	"io"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
 // Progress shows how far long work is, on a terminal: one line that is drawn
@@ -19,7 +21,7 @@ type Progress struct {
 
 func NewProgress(w io.Writer, total int64) *Progress {
 	p := &Progress{line: NewStatusLine(w, time.Second), total: total, began: time.Now()}
-	if IsTerminal(w) {
+	if terminal.IsTerminal(w) {
 		p.line.Show(p.status)
 	}
 	return p

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
 // ByteProgress shows how far a long copy is: on a terminal as one line that is redrawn,
@@ -16,7 +18,7 @@ type ByteProgress struct {
 }
 
 func NewByteProgress(w io.Writer, doing string) *ByteProgress {
-	return &ByteProgress{w: w, doing: doing, terminal: IsTerminal(w), began: time.Now()}
+	return &ByteProgress{w: w, doing: doing, terminal: terminal.IsTerminal(w), began: time.Now()}
 }
 
 func (p *ByteProgress) Update(done, total int64) {

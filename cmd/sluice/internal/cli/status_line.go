@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
 const (
@@ -28,7 +28,7 @@ type StatusLine struct {
 
 // NewStatusLine starts one, which the caller must Close.
 func NewStatusLine(out io.Writer, redrawEvery time.Duration) *StatusLine {
-	p := &StatusLine{out: out, live: IsTerminal(out), done: make(chan struct{})}
+	p := &StatusLine{out: out, live: terminal.IsTerminal(out), done: make(chan struct{})}
 	every := logEvery
 	if p.live {
 		every = redrawEvery

@@ -3,14 +3,11 @@ package cli
 import (
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
 
-	"golang.org/x/term"
-
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
 // tableWidthMin keeps a narrow terminal from turning a table into a line for each cell.
@@ -28,20 +25,10 @@ func TableWidth(w io.Writer) int {
 	if b, ok := w.(*Buffer); ok {
 		w = b.For
 	}
-	if !IsTerminal(w) {
+	if !terminal.IsTerminal(w) {
 		return 0
 	}
-	return max(Columns(w, terminal.StandardWidth), tableWidthMin)
-}
-
-// Columns returns the width of the terminal w, or otherwise if it has none.
-func Columns(w io.Writer, otherwise int) int {
-	if f, ok := w.(*os.File); ok {
-		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
-			return width
-		}
-	}
-	return otherwise
+	return max(terminal.Columns(w, terminal.StandardWidth), tableWidthMin)
 }
 
 // Table writes rows under the titles in head. On a terminal it fits the width, and elsewhere it is

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/tools/removal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -24,7 +25,7 @@ func Remove(cmd *cobra.Command, c *admin.Client, form, name string, wait time.Du
 	if !ok {
 		return fmt.Errorf("node %s: %w; known nodes: %s", name, admin.ErrNotFound, nodeNames(before))
 	}
-	letters := LetterCheck{Status: StatusVia(c), Warnings: cmd.ErrOrStderr(), Advice: ", or leave them behind with --abandon"}
+	letters := removal.LetterCheck{Status: removal.StatusVia(c), Warnings: cmd.ErrOrStderr(), Advice: ", or leave them behind with --abandon"}
 	if !off && !abandon && node.Reached {
 		if err := letters.Before(cmd.Context(), node.Name); err != nil {
 			return err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/backup"
@@ -24,7 +25,7 @@ import (
 func Backup(cmd *cobra.Command, form, dir, file, version string) error {
 	report := cmd.OutOrStdout()
 	if file == "-" {
-		if cli.IsTerminal(report) {
+		if terminal.IsTerminal(report) {
 			return &cli.UsageError{Err: errors.New("a backup is binary data: redirect standard output, or name a file")}
 		}
 		report = cmd.ErrOrStderr()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/shellword"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/backup"
 )
 
@@ -64,7 +65,7 @@ func runRestore(cmd *cobra.Command, file, dir string, o backup.RestoreOptions) (
 		}
 		defer func() { _ = f.Close() }() // read only
 		from = f
-	} else if cli.IsTerminal(from) {
+	} else if terminal.IsTerminal(from) {
 		return backup.Summary{}, &cli.UsageError{Err: errors.New("a backup is binary data: redirect standard input, or name a file")}
 	}
 	if dir == "" {

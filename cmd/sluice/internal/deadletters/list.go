@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -205,7 +205,7 @@ func newShow() *cobra.Command {
 			err = cli.WriteJSON(out, placedLetter{q.Node, q.Name, l})
 		case *s.form == "table":
 			err = writeLetter(out, placedLetter{q.Node, q.Name, l})
-		case cli.IsTerminal(out):
+		case terminal.IsTerminal(out):
 			_, err = fmt.Fprintln(out, terminal.EscapeLines(string(l.Body)))
 		default:
 			_, err = out.Write(l.Body)

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
 // screen shows lines, and on a terminal a last line that is drawn anew. Keys
@@ -28,11 +28,11 @@ type screen struct {
 // as it was; it may be called twice.
 func newScreen(w io.Writer, in *os.File) (s *screen, restore func()) {
 	s = &screen{w: w}
-	if !cli.IsTerminal(w) || os.Getenv("TERM") == "dumb" {
+	if !terminal.IsTerminal(w) || os.Getenv("TERM") == "dumb" {
 		return s, func() {}
 	}
 	s.live = true
-	if !cli.IsTerminal(in) {
+	if !terminal.IsTerminal(in) {
 		return s, func() {}
 	}
 	before, err := term.MakeRaw(int(in.Fd()))
@@ -94,7 +94,7 @@ func (s *screen) redraw(fields ...field) {
 		s.line("%s", fit(fields, 1<<20))
 		return
 	}
-	width := cli.Columns(s.w, 80)
+	width := terminal.Columns(s.w, 80)
 	// A line that fills the last column could make the terminal begin a new one.
 	s.write("\r\x1b[K" + fit(fields, width-1))
 	s.drawn = true

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -169,7 +169,7 @@ func (r Reading) Run(cmd *cobra.Command) (n int64, err error) {
 	defer cl.CloseAllowingRebalance()
 	out := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
 	defer out.Flush()
-	if cli.IsTerminal(cmd.OutOrStdout()) {
+	if terminal.IsTerminal(cmd.OutOrStdout()) {
 		r.Print = escaping(r.Print)
 	}
 	r.Print = decoding(cmd, r.Schemas, r.Print)

@@ -15,9 +15,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/filter"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/kafkatag"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/internal/textfile"
 )
 
@@ -98,7 +98,7 @@ func decoding(cmd *cobra.Command, d *schema.Decoder, print PrintFunc) PrintFunc 
 			case part.Unavailable:
 				return &cli.ExitError{Code: cli.ExitUnreachable, Err: errors.New(terminal.Escape(part.Error) + "; --raw prints the stored bytes")}
 			case part.Error == schema.ErrNoRegistry.Error():
-				if d != nil && cli.IsTerminal(cmd.OutOrStdout()) {
+				if d != nil && terminal.IsTerminal(cmd.OutOrStdout()) {
 					warn(r, part)
 				}
 				d = nil // ask no more

@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/acls"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
 func newKafkaACLs() *cobra.Command {

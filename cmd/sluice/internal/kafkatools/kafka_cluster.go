@@ -15,8 +15,8 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/nullable"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
 func newKafkaCluster() *cobra.Command {

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/help"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
 // tuningFlags of the producer set a property only if they are given.
@@ -74,7 +75,7 @@ func newKafkaConsoleProducer() *cobra.Command {
 			}
 		}
 		var prompt func()
-		if cli.IsTerminal(cmd.InOrStdin()) {
+		if terminal.IsTerminal(cmd.InOrStdin()) {
 			prompt = func() { fmt.Fprint(cmd.OutOrStdout(), ">") }
 		}
 		_, err = kafkaclient.ProduceLines(cmd, broker, *topic, -1, cmd.InOrStdin(), format, nil, prompt)

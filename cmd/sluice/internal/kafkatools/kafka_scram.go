@@ -17,8 +17,8 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/users"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
 // scramChanges is what kafka-configs --alter does to the credentials of one user.

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
 // sampleMax bounds the bytes that are read of a file.
@@ -61,7 +62,7 @@ func readSample(cmd *cobra.Command, args []string) ([]byte, error) {
 		}
 		defer func() { _ = file.Close() }()
 		in = file
-	} else if cli.IsTerminal(in) {
+	} else if terminal.IsTerminal(in) {
 		return nil, &cli.UsageError{Err: errors.New("name a sample file, or pipe lines to standard input")}
 	}
 	text, err := io.ReadAll(io.LimitReader(in, sampleMax+1))

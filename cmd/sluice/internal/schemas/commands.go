@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/internal/textfile"
 )
 
@@ -52,7 +52,7 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *schema.Clie
 }
 
 func printText(cmd *cobra.Command, text string) error {
-	if cli.IsTerminal(cmd.OutOrStdout()) {
+	if terminal.IsTerminal(cmd.OutOrStdout()) {
 		text = terminal.EscapeLines(text)
 	}
 	_, err := fmt.Fprintln(cmd.OutOrStdout(), strings.TrimSuffix(text, "\n"))

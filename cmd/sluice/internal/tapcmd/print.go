@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 )
 
 // progressEvery is how often the counts are printed while events are being skipped.
@@ -67,7 +67,7 @@ func skipped(c tap.Counts) int64 { return c.Seen - c.Shown }
 
 func (p *printer) event(e tap.Event, at *place) error {
 	if p.json {
-		return cli.WriteJSONIndent(p.events, struct {
+		return terminal.WriteJSON(p.events, struct {
 			tap.Event
 			*place
 		}{e, at}, "")
@@ -100,7 +100,7 @@ func (p *printer) event(e tap.Event, at *place) error {
 
 func (p *printer) summary() error {
 	if p.json {
-		return cli.WriteJSONIndent(p.notes, p.counts, "")
+		return terminal.WriteJSON(p.notes, p.counts, "")
 	}
 	p.note("(%s)", p.describe())
 	return nil

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -25,7 +26,7 @@ const (
 )
 
 func isInteractive(in, out *os.File) bool {
-	return cli.IsTerminal(in) && cli.IsTerminal(out) && os.Getenv("TERM") != "dumb"
+	return terminal.IsTerminal(in) && terminal.IsTerminal(out) && os.Getenv("TERM") != "dumb"
 }
 
 // interact fills the terminal until the user quits, and restores it however it ends.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/internal/textfile"
 )
 
@@ -52,7 +53,7 @@ func (f *PasswordFlags) Read(cmd *cobra.Command) (Password, error) {
 		return Password{text: rand.Text(), generated: true}, nil
 	case f.file != "" && f.file != "-":
 		text, err = readPasswordFile(f.file)
-	case cli.IsTerminal(in):
+	case terminal.IsTerminal(in):
 		text, err = prompt(cmd.Context(), int(in.(*os.File).Fd()), cmd.ErrOrStderr())
 	default:
 		text, err = interruptible(cmd.Context(), func() (string, error) { return readPassword(in) })
