@@ -10,10 +10,11 @@ import (
 	"testing"
 )
 
-// clientPackages, below cmd/sluice/internal, run in a command's own process and never
-// in a node. A panic there ends the command.
+// clientPackages, below cmd/sluice/internal or internal/tools, run in a command's own
+// process and never in a node. A panic there ends the command.
 var clientPackages = []string{
-	"avroclient", "bench", "capacity", "chaoscmd", "cli", "demo", "kafkaclient", "localnode", "top", "topotest", "tuning", "users", "validate", "verify",
+	"avroclient", "bench", "capacity", "chaoscmd", "cli", "demo", "kafkaclient", "localnode",
+	"testcmd", "top", "topotest", "tuning", "users", "validate", "verify",
 }
 
 // signals are the calls that a timer may make without an owner: they only post a message,
@@ -38,9 +39,10 @@ func TestEveryGoroutineHasAnOwner(t *testing.T) {
 
 func runsInANode(file string) bool {
 	dir := path.Dir(file)
-	if below, ok := strings.CutPrefix(dir, "cmd/sluice/internal/"); ok {
+	for _, parent := range []string{"cmd/sluice/internal/", tools + "/"} {
+		below, ok := strings.CutPrefix(dir, parent)
 		top, _, _ := strings.Cut(below, "/")
-		if slices.Contains(clientPackages, top) {
+		if ok && slices.Contains(clientPackages, top) {
 			return false
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 func TestTheCommandOfTheReleaseRemovesANodeWithDeadLettersOnlyWithAbandon(t *testing.T) {
@@ -23,10 +22,7 @@ func TestTheCommandOfTheReleaseRemovesANodeWithDeadLettersOnlyWithAbandon(t *tes
 			args := append([]string{"cluster", "remove", holder.Name(), "--server", "http://" + other.HTTP}, flags...)
 			out, err := exec.CommandContext(t.Context(), binary, args...).CombinedOutput()
 			t.Logf("%v: %s", flags, out)
-			var s admin.ClusterStatus
-			other.Ask(&s, "cluster", "info")
-			n, _ := s.Named(holder.Name())
-			return string(out), n.State, err
+			return string(out), describeNode(other, holder.Name()).State, err
 		}
 		if _, state, err := remove("--wait", "1s"); err == nil || state != "alive" {
 			t.Fatalf("without --abandon: got %v, and the node is %s; want a failure that changes nothing", err, state)

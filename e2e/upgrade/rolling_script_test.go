@@ -6,7 +6,6 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 // The script was written for d669fc4d, where a restart ended a drain and health ignored links.
@@ -49,12 +48,28 @@ func TestAScriptThatDrainsRestartsAndWaitsRunsToItsEndWithAPausedLink(t *testing
 	})
 }
 
+// nodeInfo is what a script reads of a node in sluice cluster info.
+type nodeInfo struct {
+	Name, State string
+	Fallback    bool
+}
+
+func describeNode(asked *harness.Member, name string) nodeInfo {
+	var info struct{ Nodes []nodeInfo }
+	asked.Ask(&info, "cluster", "info")
+	for _, n := range info.Nodes {
+		if n.Name == name {
+			return n
+		}
+	}
+	return nodeInfo{}
+}
+
 func drainRestartAndWait(t *testing.T, m *harness.Member) {
 	t.Helper()
 	m.Do("cluster", "drain", m.Name(), "--wait", harness.StillMax.String())
-	var status admin.ClusterStatus
-	m.Ask(&status, "cluster", "info")
-	if drained, _ := status.Named(m.Name()); drained.State != "draining" || drained.Fallback {
+	drained := describeNode(m, m.Name())
+	if drained.State != "draining" || drained.Fallback {
 		t.Errorf("after its drain the node is %+v", drained)
 	}
 	m.Stop()

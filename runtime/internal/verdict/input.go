@@ -11,8 +11,8 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// firstEventTime is how long a changed source may take to find events again before it counts as failing.
-const firstEventTime = 5 * time.Second
+// FirstEventTime is how long a changed source may take to find events again before it counts as failing.
+const FirstEventTime = 5 * time.Second
 
 var (
 	// tuning matches the properties of a source that decide neither what it finds nor what it passes on.
@@ -46,7 +46,7 @@ func (v *Verdict) checkInput(before, now Snapshot, plan topologies.Plan, elapsed
 			continue
 		}
 		f := Finding{parts[0], lost + "; check its settings, " + ifIntended, agent.Backoff}
-		if elapsed < firstEventTime {
+		if elapsed < FirstEventTime {
 			f.Reason, f.State = "waiting for its first events", agent.Starting
 		}
 		v.notRunning(f)

@@ -42,7 +42,7 @@ func (v *Verdict) checkLetters(before Snapshot, a agent.Status, formerName strin
 		return
 	case dead >= minLetters:
 		reason = "dead letters have become more frequent"
-	case elapsed < firstEventTime: // a node would pass after a second
+	case elapsed < FirstEventTime: // a node would pass after a second
 		v.Pending = append(v.Pending, Finding{"agent/" + a.Name, "counting its dead letters", agent.Starting})
 		return
 	default:

@@ -57,7 +57,7 @@ func listenerProblems(ctx context.Context, node *admin.Client) (problems []strin
 		if _, port, _ := net.SplitHostPort(l.Listen); port == "0" {
 			continue // nobody can have published it
 		}
-		if err := probe(ctx, l); err != nil {
+		if err := Probe(ctx, l); err != nil {
 			problems = append(problems, fmt.Sprintf("the listener on %s does not answer: %v", l.Listen, err))
 		}
 	}
@@ -85,8 +85,8 @@ func listenersOf(ctx context.Context, node *admin.Client) ([]config.Listener, er
 	return kafka.Listeners()
 }
 
-// probe sends what a client sends first, and waits for the start of the answer.
-func probe(ctx context.Context, l config.Listener) error {
+// Probe sends what a client sends first, and waits for the start of the answer.
+func Probe(ctx context.Context, l config.Listener) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", l.Listen) // 0.0.0.0 dials this machine
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ func Check(cmd *cobra.Command, form, dir string) error {
 	if err != nil {
 		return err
 	}
-	if err := writeReport(cmd.OutOrStdout(), form, dir, r, names, queues...); err != nil {
+	if err := WriteReport(cmd.OutOrStdout(), form, dir, r, names, queues...); err != nil {
 		return err
 	}
 	if len(r.Doubts) > 0 {
@@ -81,7 +81,8 @@ type doubtJSON struct {
 	partitionJSON
 }
 
-func writeReport(w io.Writer, form, dir string, r persistence.Report, names topicNames, queues ...queueJSON) error {
+// WriteReport prints what a check or a repair has found.
+func WriteReport(w io.Writer, form, dir string, r persistence.Report, names topicNames, queues ...queueJSON) error {
 	if form == "json" {
 		out := ReportJSON{Dir: dir, Sequence: r.Sequence, Logs: []logJSON{}, Doubts: []doubtJSON{}, Remarks: []doubtJSON{}, Kept: r.Kept, DeadLetters: queues, LostDisks: r.LostDisks}
 		for _, d := range r.Disks {

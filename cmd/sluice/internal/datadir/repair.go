@@ -26,7 +26,7 @@ func Repair(cmd *cobra.Command, form, dir string, accept, truncate bool, lostDis
 	if err != nil && len(r.Doubts) == 0 {
 		return err
 	}
-	if err := writeReport(cmd.OutOrStdout(), form, dir, r, names); err != nil {
+	if err := WriteReport(cmd.OutOrStdout(), form, dir, r, names); err != nil {
 		return err
 	}
 	for _, disk := range r.LostDisks {

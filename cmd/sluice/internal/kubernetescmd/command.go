@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kubernetescmd/podfiles"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/users"
 	"github.com/sluicehq/sluice/internal/tools/kubernetes"
 )
@@ -43,18 +44,18 @@ The node has the pod's name, and its broker id is the pod's ordinal plus 1.`,
   sluice kubernetes prepare /run/sluice --pod s-3 --internal s-3.nodes:9092 --ca /ca --users /users`,
 		Args: cobra.ExactArgs(1),
 	}
-	var p pod
+	var p podfiles.Pod
 	flags := cmd.Flags()
-	flags.StringVar(&p.name, "pod", "", "the pod's name")
-	flags.IntVar(&p.bootstrapNodes, "bootstrap-nodes", 3, "how many pods start a new cluster")
-	flags.StringVar(&p.internal, "internal", "", "HOST:PORT that the listener internal advertises")
-	flags.StringVar(&p.external, "external", "", "HOST:PORT that the listener external advertises")
-	flags.BoolVar(&p.portPerPod, "port-per-pod", false, "add the pod's ordinal to the port of --external")
-	flags.StringVar(&p.caDir, "ca", "", "directory with the ca.crt and ca.key that sign the node's certificate")
-	flags.StringSliceVar(&p.hosts, "hosts", nil, "names for the certificate, besides the advertised ones")
-	flags.StringVar(&p.usersDir, "users", "", "directory with a password file for each initial user")
-	flags.StringVar(&p.tls.dir, "tls", "", "directory with your own tls.crt; see sluice kubernetes trust")
-	flags.StringVar(&p.tls.service, "service", "", "the Service's host name, which --tls needs for the listener internal")
+	flags.StringVar(&p.Name, "pod", "", "the pod's name")
+	flags.IntVar(&p.BootstrapNodes, "bootstrap-nodes", 3, "how many pods start a new cluster")
+	flags.StringVar(&p.Internal, "internal", "", "HOST:PORT that the listener internal advertises")
+	flags.StringVar(&p.External, "external", "", "HOST:PORT that the listener external advertises")
+	flags.BoolVar(&p.PortPerPod, "port-per-pod", false, "add the pod's ordinal to the port of --external")
+	flags.StringVar(&p.CADir, "ca", "", "directory with the ca.crt and ca.key that sign the node's certificate")
+	flags.StringSliceVar(&p.Hosts, "hosts", nil, "names for the certificate, besides the advertised ones")
+	flags.StringVar(&p.UsersDir, "users", "", "directory with a password file for each initial user")
+	flags.StringVar(&p.TLS.Dir, "tls", "", "directory with your own tls.crt; see sluice kubernetes trust")
+	flags.StringVar(&p.TLS.Service, "service", "", "the Service's host name, which --tls needs for the listener internal")
 	node := flags.String("kubernetes-node", "", "the Kubernetes node that runs the pod")
 	label := flags.String("rack-label", "", "the label of --kubernetes-node whose value is the rack")
 	cmd.MarkFlagsRequiredTogether("tls", "service")
@@ -66,16 +67,33 @@ The node has the pod's name, and its broker id is the pod's ordinal plus 1.`,
 			if err != nil {
 				return err
 			}
-			p.rack, err = a.NodeLabel(cmd.Context(), *node, *label)
+			p.Rack, err = a.NodeLabel(cmd.Context(), *node, *label)
 			if err != nil {
 				return err
 			}
-			if p.rack == "" {
-				cmd.PrintErrf("warning: Kubernetes node %s has no label %s, so %s has no rack\n", *node, *label, p.name)
+			if p.Rack == "" {
+				cmd.PrintErrf("warning: Kubernetes node %s has no label %s, so %s has no rack\n", *node, *label, p.Name)
 			}
 		}
-		return p.write(args[0])
+		return p.Write(args[0])
 	}
+	return cmd
+}
+
+func newTrust() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "trust DIR",
+		Short: "Link DIR/ca.crt to what verifies the nodes of a cluster with its own certificate",
+		Long: `If tls.crt in --tls names --service, that is the ca.crt beside it, or else tls.crt itself.
+If not, only the listener external serves tls.crt, and the link is to cluster-ca.crt.`,
+		Example: `  sluice kubernetes trust /run/sluice --service sluice.default.svc.cluster.local
+  sluice kubernetes trust /run/sluice --service sluice.shop.svc.cluster.local --tls /mnt`,
+		Args: cobra.ExactArgs(1),
+	}
+	var c podfiles.OwnCertificate
+	cmd.Flags().StringVar(&c.Dir, "tls", "/etc/sluice", "directory with tls.crt, cluster-ca.crt and perhaps ca.crt")
+	cmd.Flags().StringVar(&c.Service, "service", "", "the Service's host name")
+	cmd.RunE = func(_ *cobra.Command, args []string) error { return c.LinkTrust(args[0]) }
 	return cmd
 }
 

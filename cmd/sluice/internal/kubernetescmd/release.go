@@ -139,14 +139,14 @@ func newSettle() *cobra.Command {
 		if err != nil || !unbalanced {
 			return err
 		}
-		return rebalance(cmd, c)
+		return Rebalance(cmd, c)
 	})
 	return cmd
 }
 
-// rebalance only warns of a cluster.LeftOutError. To fail would skip the release's users, ACLs and
+// Rebalance only warns of a cluster.LeftOutError. To fail would skip the release's users, ACLs and
 // topologies, and block every upgrade and rollback while one node is down or cordoned.
-func rebalance(cmd *cobra.Command, c *admin.Client) error {
+func Rebalance(cmd *cobra.Command, c *admin.Client) error {
 	err := cluster.Balance(cmd, c, cluster.BalanceFlags{Form: "table", Wait: balanceWait}, "balanced")
 	if _, leftOut := errors.AsType[cluster.LeftOutError](err); !leftOut {
 		return err

@@ -1,4 +1,4 @@
-package kubernetescmd
+package podfiles
 
 import (
 	"os"
@@ -20,8 +20,8 @@ func TestAPodGetsItsIdentityFromItsName(t *testing.T) {
 		"my-sluice-10": {11, nil, "[fd00::1]:31100"},
 	} {
 		dir := t.TempDir()
-		p := pod{name: name, rack: "a", bootstrapNodes: 3, internal: name + ":9092", external: "fd00::1:31090", portPerPod: true}
-		if err := p.write(dir); err != nil {
+		p := Pod{Name: name, Rack: "a", BootstrapNodes: 3, Internal: name + ":9092", External: "fd00::1:31090", PortPerPod: true}
+		if err := p.Write(dir); err != nil {
 			t.Fatal(err)
 		}
 		n, _, err := config.Read(config.Input{File: filepath.Join(dir, "sluice.yaml"),
@@ -36,9 +36,9 @@ func TestAPodGetsItsIdentityFromItsName(t *testing.T) {
 }
 
 func TestEveryStartWritesTheSameInitialUsers(t *testing.T) {
-	p, path := pod{caDir: t.TempDir(), usersDir: t.TempDir()}, filepath.Join(t.TempDir(), "initial-users")
+	p, path := Pod{CADir: t.TempDir(), UsersDir: t.TempDir()}, filepath.Join(t.TempDir(), "initial-users")
 	written := func(ca string) string {
-		for name, content := range map[string]string{p.caDir + "/ca.crt": ca, p.usersDir + "/admin": "password\r\n", p.usersDir + "/..data": ""} {
+		for name, content := range map[string]string{p.CADir + "/ca.crt": ca, p.UsersDir + "/admin": "password\r\n", p.UsersDir + "/..data": ""} {
 			if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
 				t.Fatal(err)
 			}

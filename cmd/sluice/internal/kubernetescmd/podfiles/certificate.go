@@ -1,4 +1,4 @@
-package kubernetescmd
+package podfiles
 
 import (
 	"crypto/x509"
@@ -8,46 +8,21 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-
-	"github.com/spf13/cobra"
 )
 
-func newTrust() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "trust DIR",
-		Short: "Link DIR/ca.crt to what verifies the nodes of a cluster with its own certificate",
-		Long: `If tls.crt in --tls names --service, that is the ca.crt beside it, or else tls.crt itself.
-If not, only the listener external serves tls.crt, and the link is to cluster-ca.crt.`,
-		Example: `  sluice kubernetes trust /run/sluice --service sluice.default.svc.cluster.local
-  sluice kubernetes trust /run/sluice --service sluice.shop.svc.cluster.local --tls /mnt`,
-		Args: cobra.ExactArgs(1),
-	}
-	var c ownCertificate
-	cmd.Flags().StringVar(&c.dir, "tls", "/etc/sluice", "directory with tls.crt, cluster-ca.crt and perhaps ca.crt")
-	cmd.Flags().StringVar(&c.service, "service", "", "the Service's host name")
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		internal, err := c.namesService()
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a hook may run before the certificate is issued
-			return err
-		}
-		return c.linkTrust(args[0], internal)
-	}
-	return cmd
-}
-
-// ownCertificate is the mounted Secret of the chart's value tls.secretName.
+// OwnCertificate is the mounted Secret of the chart's value tls.secretName.
 //
 // A public CA signs no names inside Kubernetes. Such a certificate serves only the external
 // listener, and nothing in the cluster trusts its issuer. No certificate of this Secret
 // verifies a peer or a client: nodes know each other by the generated CA alone.
-type ownCertificate struct {
-	dir     string
-	service string // the host name that clients inside Kubernetes dial
+type OwnCertificate struct {
+	Dir     string
+	Service string // the host name that clients inside Kubernetes dial
 }
 
-func (c ownCertificate) file(name string) string { return filepath.Join(c.dir, name) }
+func (c OwnCertificate) file(name string) string { return filepath.Join(c.Dir, name) }
 
-func (c ownCertificate) namesService() (bool, error) {
+func (c OwnCertificate) namesService() (bool, error) {
 	text, err := os.ReadFile(c.file("tls.crt"))
 	if err != nil {
 		return false, fmt.Errorf("tls.secretName: %w", err)
@@ -60,14 +35,14 @@ func (c ownCertificate) namesService() (bool, error) {
 		if err != nil {
 			return false, fmt.Errorf("tls.secretName: tls.crt: %w", err)
 		}
-		return leaf.VerifyHostname(c.service) == nil, nil
+		return leaf.VerifyHostname(c.Service) == nil, nil
 	}
 	return false, errors.New("tls.secretName: tls.crt has no PEM certificate")
 }
 
 // prepareNode links the trust of kubectl exec into runDir. If the internal listener and HTTPS
 // cannot serve the certificate, it returns the settings that give them the node's generated one.
-func (c ownCertificate) prepareNode(runDir string, hasExternal bool) (settings string, err error) {
+func (c OwnCertificate) prepareNode(runDir string, hasExternal bool) (settings string, err error) {
 	internal, err := c.namesService()
 	switch {
 	case err != nil:
@@ -78,14 +53,23 @@ func (c ownCertificate) prepareNode(runDir string, hasExternal bool) (settings s
 		settings = fmt.Sprintf("broker-configs: %q\n", "listener.name.internal.ssl.keystore.location="+filepath.Join(runDir, "node.pem"))
 	default:
 		return "", fmt.Errorf("tls.secretName: no listener can serve tls.crt, which does not name %s; "+
-			"add that name and the pods' names, or set external.enabled and external.host", c.service)
+			"add that name and the pods' names, or set external.enabled and external.host", c.Service)
 	}
 	return settings, c.linkTrust(runDir, internal)
 }
 
+// LinkTrust makes runDir the working directory of a hook's clients.
+func (c OwnCertificate) LinkTrust(runDir string) error {
+	internal, err := c.namesService()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a hook may run before the certificate is issued
+		return err
+	}
+	return c.linkTrust(runDir, internal)
+}
+
 // linkTrust makes runDir the working directory of clients: client.properties names a
 // relative ca.crt. Unlike copies, links follow a renewal.
-func (c ownCertificate) linkTrust(runDir string, internal bool) error {
+func (c OwnCertificate) linkTrust(runDir string, internal bool) error {
 	trusted := "ca.crt"
 	if !internal {
 		trusted = "cluster-ca.crt"

@@ -1,4 +1,4 @@
-package kubernetescmd
+package podfiles
 
 import (
 	"crypto/ed25519"
@@ -12,7 +12,7 @@ import (
 )
 
 // mountCertificate writes a tls.crt for host, and the other files.
-func mountCertificate(t *testing.T, host string, files map[string]string) ownCertificate {
+func mountCertificate(t *testing.T, host string, files map[string]string) OwnCertificate {
 	t.Helper()
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	template := &x509.Certificate{DNSNames: []string{host}}
@@ -21,7 +21,7 @@ func mountCertificate(t *testing.T, host string, files map[string]string) ownCer
 		t.Fatal(err)
 	}
 	files["tls.crt"] = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-	c := ownCertificate{dir: t.TempDir(), service: "s.shop.svc"}
+	c := OwnCertificate{Dir: t.TempDir(), Service: "s.shop.svc"}
 	for name, content := range files {
 		if err := os.WriteFile(c.file(name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)

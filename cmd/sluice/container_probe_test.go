@@ -1,4 +1,4 @@
-package container
+package main
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/container"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 )
@@ -41,7 +42,7 @@ func TestOnlyAnUnconfiguredListenerIsOpened(t *testing.T) {
 		n, origins, err := config.Read(config.Input{Standard: map[string]string{"kafka": "127.0.0.1:9092"}, Environ: strings.Fields(environ)})
 		must(t, err)
 		got := ""
-		if OpenListener(&n, origins) {
+		if container.OpenListener(&n, origins) {
 			got = n.Kafka.Listen + " " + n.Kafka.Advertise
 		}
 		if got != want || n.Kafka.AllowPublic != (want != "") || n.InsecurePublic {
@@ -62,15 +63,15 @@ func TestTheNodeIsFoundByItsOpenLockFile(t *testing.T) {
 		return dir
 	}
 	process("1") // another program's lock
-	if dir, err := FindNode(proc); err == nil {
+	if dir, err := container.FindNode(proc); err == nil {
 		t.Errorf("found %s where no node runs", dir)
 	}
 	want := process("7", admin.SocketName)
-	if dir, err := FindNode(proc); dir != want {
+	if dir, err := container.FindNode(proc); dir != want {
 		t.Errorf("found %q (%v), want %s", dir, err, want)
 	}
 	process("8", admin.SocketName)
-	if _, err := FindNode(proc); err == nil || !strings.Contains(err.Error(), "--server") {
+	if _, err := container.FindNode(proc); err == nil || !strings.Contains(err.Error(), "--server") {
 		t.Errorf("with two nodes: %v, want an error that names --server", err)
 	}
 }
@@ -104,7 +105,7 @@ func TestAProbePassesOnlyIfTheListenerAnswers(t *testing.T) {
 			limit = 50 * time.Millisecond
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
-		if err := probe(ctx, c.l); (err == nil) != c.answers {
+		if err := container.Probe(ctx, c.l); (err == nil) != c.answers {
 			t.Errorf("%s: %v, want an answer: %t", c.what, err, c.answers)
 		}
 		cancel()

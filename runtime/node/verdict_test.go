@@ -1,4 +1,4 @@
-package verdict
+package node_test
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/runtime/internal/verdict"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -15,12 +16,12 @@ import (
 const sourcePart, sinkPart = "agent/a/source/r", "agent/a/sink/k"
 
 // flowing is an agent whose busy source has read a file.
-func flowing() Snapshot {
+func flowing() verdict.Snapshot {
 	source := agent.SourceStatus{Part: agent.Part{Name: "r", Kind: "taildir", State: agent.Running, Ledger: agent.Ledger{Received: 100, Delivered: 100}}, Busy: true, Files: &api.FileList{Count: 1}}
 	sink := agent.SinkStatus{Part: agent.Part{Name: "k", State: agent.Running, Ledger: agent.Ledger{Received: 100, Delivered: 100}}}
-	return Snapshot{
+	return verdict.Snapshot{
 		Agents:     []agent.Status{{Name: "a", Sources: []agent.SourceStatus{source}, Sinks: []agent.SinkStatus{sink}, Ledger: agent.Ledger{Received: 100, Delivered: 100}}},
-		NotRunning: map[string]Finding{}, LastLetter: map[string]time.Time{},
+		NotRunning: map[string]verdict.Finding{}, LastLetter: map[string]time.Time{},
 	}
 }
 
@@ -31,8 +32,8 @@ func changing(source, sink topologies.Action, property string) topologies.Plan {
 	}
 }
 
-func summary(v Verdict) string {
-	for i, findings := range [][]Finding{v.Failing, v.Pending, v.AsBefore, v.Paused, v.Unrelated} {
+func summary(v verdict.Verdict) string {
+	for i, findings := range [][]verdict.Finding{v.Failing, v.Pending, v.AsBefore, v.Paused, v.Unrelated} {
 		if len(findings) > 0 {
 			return []string{"failing", "pending", "as before", "paused", "unrelated"}[i] + ": " + findings[0].Reason
 		}
@@ -41,16 +42,18 @@ func summary(v Verdict) string {
 }
 
 func TestAChangeIsCheckedByWhatItHasChanged(t *testing.T) {
-	type state = func(*Snapshot)
-	same := func(*Snapshot) {}
+	type state = func(*verdict.Snapshot)
+	same := func(*verdict.Snapshot) {}
 	sinkIs := func(s agent.State, reason string) state {
-		return func(now *Snapshot) { now.NotRunning[sinkPart] = Finding{sinkPart, reason, s} }
+		return func(now *verdict.Snapshot) {
+			now.NotRunning[sinkPart] = verdict.Finding{Part: sinkPart, Reason: reason, State: s}
+		}
 	}
 	refused, refusedAgain := sinkIs(agent.Backoff, "from port 4001: refused"), sinkIs(agent.Backoff, "from port 57002: refused")
-	nothingRead := func(s *Snapshot) { s.Agents[0].Sources[0].Ledger = agent.Ledger{} }
-	quiet := func(s *Snapshot) { s.Agents[0].Sources[0].Busy = false }
+	nothingRead := func(s *verdict.Snapshot) { s.Agents[0].Sources[0].Ledger = agent.Ledger{} }
+	quiet := func(s *verdict.Snapshot) { s.Agents[0].Sources[0].Busy = false }
 	letters := func(dead, delivered int64) state {
-		return func(s *Snapshot) {
+		return func(s *verdict.Snapshot) {
 			a := &s.Agents[0]
 			more := agent.Ledger{Received: dead + delivered, Delivered: delivered, DeadLettered: dead}
 			a.Ledger.Add(more)
@@ -58,12 +61,12 @@ func TestAChangeIsCheckedByWhatItHasChanged(t *testing.T) {
 		}
 	}
 	files := func(count int, emptyGroups ...string) state {
-		return func(s *Snapshot) {
+		return func(s *verdict.Snapshot) {
 			s.Agents[0].Sources[0].Files = &api.FileList{Count: count, EmptyGroups: emptyGroups}
 		}
 	}
 	earlier := func(dead int64, ago, restartedAgo time.Duration) state {
-		return func(s *Snapshot) {
+		return func(s *verdict.Snapshot) {
 			letters(dead, 0)(s)
 			s.LastLetter["a"] = s.At.Add(-ago)
 			s.Agents[0].Sources[0].Started = s.At.Add(-restartedAgo)
@@ -87,7 +90,7 @@ func TestAChangeIsCheckedByWhatItHasChanged(t *testing.T) {
 		"a new source breaks a sink": {same, refused, newPath, "failing"},
 		"a kept sink still fails":    {refused, refused, newPath, "unrelated"},
 		"an unchanged agent fails":   {same, refused, changing("keep", "keep", ""), "unrelated"},
-		"a sink is paused":           {same, func(s *Snapshot) { s.Agents[0].Sinks[0].Paused = true }, newPath, "paused"},
+		"a sink is paused":           {same, func(s *verdict.Snapshot) { s.Agents[0].Sinks[0].Paused = true }, newPath, "paused"},
 
 		"a busy source finds nothing": {same, nothingRead, newPath, "failing: it was busy, and now finds no events"},
 		"only its tuning has changed": {same, nothingRead, newBatch, "works"},
@@ -98,13 +101,13 @@ func TestAChangeIsCheckedByWhatItHasChanged(t *testing.T) {
 		"only a header is added":      {same, nothingRead, changing("restart", "keep", "fileHeader"), "works"},
 		"a group is removed":          {files(2, "old"), files(1, "old"), newPath, "works"},
 		"it was quiet before":         {quiet, nothingRead, newPath, "works"},
-		"its channel is full":         {same, func(s *Snapshot) { nothingRead(s); s.Agents[0].Sources[0].BlockedBy = "c" }, newPath, "works"},
-		"a filter drops all":          {same, func(s *Snapshot) { s.Agents[0].Sources[0].Ledger = agent.Ledger{Dropped: 9} }, newPath, "failing: it was busy, and now drops"},
-		"a quiet one loses its files": {quiet, func(s *Snapshot) {
+		"its channel is full":         {same, func(s *verdict.Snapshot) { nothingRead(s); s.Agents[0].Sources[0].BlockedBy = "c" }, newPath, "works"},
+		"a filter drops all":          {same, func(s *verdict.Snapshot) { s.Agents[0].Sources[0].Ledger = agent.Ledger{Dropped: 9} }, newPath, "failing: it was busy, and now drops"},
+		"a quiet one loses its files": {quiet, func(s *verdict.Snapshot) {
 			nothingRead(s)
 			*s.Agents[0].Sources[0].Files = api.FileList{EmptyGroups: []string{"f"}}
 		}, newPath, "failing: it was reading files"},
-		"it has long been idle": {func(s *Snapshot) { quiet(s); s.At = s.At.Add(Recent) }, func(s *Snapshot) {
+		"it has long been idle": {func(s *verdict.Snapshot) { quiet(s); s.At = s.At.Add(verdict.Recent) }, func(s *verdict.Snapshot) {
 			nothingRead(s)
 			*s.Agents[0].Sources[0].Files = api.FileList{EmptyGroups: []string{"f"}}
 		}, newPath, "works"},
@@ -122,7 +125,7 @@ func TestAChangeIsCheckedByWhatItHasChanged(t *testing.T) {
 		before, now := flowing(), flowing()
 		c.before(&before)
 		c.now(&now)
-		if got := summary(Check(before, now, c.plan, time.Minute)); !strings.HasPrefix(got, c.want) {
+		if got := summary(verdict.Check(before, now, c.plan, time.Minute)); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}
@@ -133,20 +136,20 @@ func TestASourceThatReplacesABusyOneMustFindEventsInTime(t *testing.T) {
 	plan.Changes = append(plan.Changes, topologies.Change{Agent: "a", Category: kinds.Source, Name: "new", Action: topologies.Start})
 	now := flowing()
 	now.Agents[0].Sources[0].Name, now.Agents[0].Sources[0].Ledger = "new", agent.Ledger{}
-	for elapsed, want := range map[time.Duration]string{time.Second: "pending", firstEventTime: "failing"} {
-		if got := summary(Check(flowing(), now, plan, elapsed)); !strings.HasPrefix(got, want) {
+	for elapsed, want := range map[time.Duration]string{time.Second: "pending", verdict.FirstEventTime: "failing"} {
+		if got := summary(verdict.Check(flowing(), now, plan, elapsed)); !strings.HasPrefix(got, want) {
 			t.Errorf("after %s: %s, want %s", elapsed, got, want)
 		}
 	}
-	if got := summary(CheckComponents(flowing(), now, plan)); got != "works" {
+	if got := summary(verdict.CheckComponents(flowing(), now, plan)); got != "works" {
 		t.Errorf("as a rollback: %s, want works", got)
 	}
 	now.Agents[0].Sources[0].Kind = "journald"
-	if got := summary(Check(flowing(), now, plan, time.Minute)); !strings.HasPrefix(got, "failing") {
+	if got := summary(verdict.Check(flowing(), now, plan, time.Minute)); !strings.HasPrefix(got, "failing") {
 		t.Errorf("a source of another kind: %s, want failing", got)
 	}
 	now.Agents[0].Sources = nil
-	if got := summary(Check(flowing(), now, plan, time.Minute)); got != "works" {
+	if got := summary(verdict.Check(flowing(), now, plan, time.Minute)); got != "works" {
 		t.Errorf("a source that is only removed: %s", got)
 	}
 }
@@ -154,7 +157,7 @@ func TestASourceThatReplacesABusyOneMustFindEventsInTime(t *testing.T) {
 func TestABudgetIsANumberOrAPercentage(t *testing.T) {
 	for text, want := range map[string]string{"": "3", "0": "0", "7": "7", "1%": "1", "100%": "10", "101%": "error", "-1": "error", "1.5": "error", "%": "error"} {
 		got := "error"
-		if b, err := ParseBudget(text); err == nil {
+		if b, err := verdict.ParseBudget(text); err == nil {
 			got = fmt.Sprint(b.Of(10))
 		}
 		if got != want {
@@ -167,8 +170,8 @@ func TestAFewUnusualDeadLettersProlongTheCheck(t *testing.T) {
 	before, now := flowing(), flowing()
 	before.LastLetter["a"] = before.At.Add(-time.Minute)
 	now.Agents[0].Sinks[0].Ledger.DeadLettered = 3
-	for elapsed, want := range map[time.Duration]string{time.Second: "pending", firstEventTime: "works"} {
-		if got := summary(Check(before, now, changing("keep", "restart", ""), elapsed)); !strings.HasPrefix(got, want) {
+	for elapsed, want := range map[time.Duration]string{time.Second: "pending", verdict.FirstEventTime: "works"} {
+		if got := summary(verdict.Check(before, now, changing("keep", "restart", ""), elapsed)); !strings.HasPrefix(got, want) {
 			t.Errorf("after %s: %s, want %s", elapsed, got, want)
 		}
 	}
@@ -190,7 +193,7 @@ func TestARollbackCountsWhatTheSourcesThatItReplacesFilteredOut(t *testing.T) {
 		s := flowing()
 		s.Agents[0].Sources[0].Dropped = c.dropped
 		got := ""
-		for _, f := range FilteredBefore(s, changing(c.action, topologies.Restart, c.property)) {
+		for _, f := range verdict.FilteredBefore(s, changing(c.action, topologies.Restart, c.property)) {
 			got += f.On("n1")
 		}
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {

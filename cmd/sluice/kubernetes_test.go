@@ -1,4 +1,4 @@
-package kubernetescmd
+package main
 
 import (
 	"encoding/json"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kubernetescmd"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -35,7 +36,7 @@ func TestAReleaseGoesOnWithoutANodeButNotWithoutSpace(t *testing.T) {
 			cmd := &cobra.Command{}
 			cmd.SetContext(t.Context())
 			cmd.SetErr(&stderr)
-			err = rebalance(cmd, client)
+			err = kubernetescmd.Rebalance(cmd, client)
 			if warned := strings.Contains(stderr.String(), c.reason); (err != nil) != c.fails || err == nil && !warned {
 				t.Errorf("got %v and %q; want a failure: %v, or else a warning", err, stderr.String(), c.fails)
 			}

@@ -1,0 +1,105 @@
+// Package podfiles writes what a StatefulSet's pod starts with: settings, certificates and initial users.
+package podfiles
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/securityinit"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/users"
+	"github.com/sluicehq/sluice/runtime/config"
+)
+
+// Pod is what sets a node of a StatefulSet apart from the others.
+type Pod struct {
+	Name, Rack         string
+	BootstrapNodes     int
+	Internal, External string // advertised HOST:PORT
+	PortPerPod         bool
+	Hosts              []string       // further names for the certificate
+	CADir, UsersDir    string         // empty in an unsecured cluster
+	TLS                OwnCertificate // zero without one
+}
+
+// settings returns the pod's settings file. Ordinals start at 0 and broker ids at 1.
+func (p Pod) settings() ([]byte, error) {
+	ordinal, err := strconv.ParseUint(p.Name[strings.LastIndex(p.Name, "-")+1:], 10, 16)
+	if err != nil {
+		return nil, fmt.Errorf("--pod %q: want the name of a StatefulSet's pod, such as sluice-0", p.Name)
+	}
+	advertise := "internal=" + p.Internal
+	if p.External != "" {
+		at := strings.LastIndex(p.External, ":") // an IPv6 address from the downward API has no brackets
+		port, err := strconv.ParseUint(p.External[at+1:], 10, 16)
+		if err != nil || at < 1 {
+			return nil, fmt.Errorf("--external %q: want HOST:PORT", p.External)
+		}
+		if p.PortPerPod {
+			port += ordinal
+		}
+		advertise += ",external=" + net.JoinHostPort(hostOf(p.External), strconv.FormatUint(port, 10))
+	}
+	var bootstrap []string
+	if int(ordinal) < p.BootstrapNodes { // later pods join, and can never start a second cluster
+		for id := 1; id <= p.BootstrapNodes; id++ {
+			bootstrap = append(bootstrap, strconv.Itoa(id))
+		}
+	}
+	return fmt.Appendf(nil, "node: %q\nbroker-id: %d\nrack: %q\nbootstrap: %q\nkafka-advertise: %q\n",
+		p.Name, ordinal+1, p.Rack, strings.Join(bootstrap, ","), advertise), nil
+}
+
+func hostOf(address string) string {
+	return strings.Trim(address[:max(0, strings.LastIndex(address, ":"))], "[]")
+}
+
+// Write fills dir, which may hold the files of an earlier start of the pod.
+func (p Pod) Write(dir string) error {
+	settings, err := p.settings()
+	if err == nil && p.TLS.Dir != "" {
+		var serving string
+		serving, err = p.TLS.prepareNode(dir, p.External != "")
+		settings = append(settings, serving...)
+	}
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, "sluice.yaml"), settings, 0o600)
+	}
+	if err == nil && p.CADir != "" {
+		hosts := slices.DeleteFunc(append([]string{hostOf(p.Internal), hostOf(p.External)}, p.Hosts...), func(h string) bool { return h == "" })
+		err = securityinit.WriteKeystore(dir, p.CADir, p.Name, hosts)
+	}
+	if err == nil && p.UsersDir != "" {
+		err = p.writeInitialUsers(filepath.Join(dir, "initial-users"))
+	}
+	return err
+}
+
+// writeInitialUsers salts with the cluster's CA. A node warns of a file whose verifiers
+// differ from the stored ones, as those with random salts would.
+func (p Pod) writeInitialUsers(path string) error {
+	ca, err := os.ReadFile(filepath.Join(p.CADir, "ca.crt"))
+	if err != nil {
+		return err
+	}
+	list, err := users.ReadDir(p.UsersDir)
+	if err != nil {
+		return err
+	}
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, u := range list {
+		u.SaltSeed = string(ca)
+		if err := config.AddInitialUser(path, u); err != nil {
+			return err
+		}
+	}
+	return nil
+}
