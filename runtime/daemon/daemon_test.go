@@ -25,11 +25,7 @@ import (
 )
 
 func TestRunDrainsWhenItsContextEndsAndLeavesNoGoroutine(t *testing.T) {
-	// Protoactor's dead-letter throttle ends by itself a second later.
-	// Its name depends on inlining.
-	const throttle = "github.com/asynkron/protoactor-go/actor."
-	defer goleak.VerifyNone(t, goleak.IgnoreCurrent(),
-		goleak.IgnoreTopFunction(throttle+"NewDeadLetter.NewThrottle.func4.1"), goleak.IgnoreTopFunction(throttle+"NewThrottle.func1.1"))
+	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	events, started := make(chan string), make(chan *daemon.Daemon, 1)
 	o := options(t)
 	o.Kinds, o.Definitions = allKinds(events), []deploy.Definition{inline("f.yaml", strings.Replace(yamlConf, "file", "memory", 1))}

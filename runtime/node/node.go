@@ -27,6 +27,9 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link"
 )
 
+// deadLetterThrottle is how long a goroutine of protoactor may outlive Stop. It limits log lines that quiet drops anyway.
+const deadLetterThrottle = 10 * time.Millisecond
+
 // Options are what a node needs besides its settings.
 type Options struct {
 	Config  config.Node
@@ -130,6 +133,7 @@ func Open(o Options) (*Node, error) {
 	system := actor.NewActorSystem(
 		actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(quiet{o.Log.Handler()}) }),
 		actor.WithDeadLetterRequestLogging(false),
+		actor.WithDeadLetterThrottleInterval(deadLetterThrottle),
 	)
 	shrinkRegistry(system)
 	started := time.Now()
