@@ -63,7 +63,12 @@ func outsideModule(t *testing.T) string {
 	if err := errors.Join(err, os.CopyFS(dir, os.DirFS("testdata/embedder")), os.Mkdir(filepath.Join(dir, "examples"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	for from, to := range map[string]string{"../../go.mod": ".", "../../go.sum": ".", "example_test.go": "examples", "example_kinds_test.go": "examples", "suites_test.go": "examples"} {
+	files := map[string]string{"../../go.mod": ".", "../../go.sum": ".", "suites_test.go": "examples"}
+	examples, _ := filepath.Glob("example*_test.go") // the pattern is valid
+	for _, name := range examples {
+		files[name] = "examples"
+	}
+	for from, to := range files {
 		text, err := os.ReadFile(from)
 		if err := errors.Join(err, os.WriteFile(filepath.Join(dir, to, filepath.Base(from)), text, 0o600)); err != nil {
 			t.Fatal(err)

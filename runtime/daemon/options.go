@@ -27,7 +27,7 @@ type Options struct {
 	// Definitions are deployed like Files. They can carry their text, select one agent
 	// and set properties. Those with Paths are watched.
 	Definitions []deploy.Definition
-	// Kinds are this daemon's custom sources, sinks and interceptors; see [SourceKind].
+	// Kinds are this daemon's custom sources, sinks and interceptors; see package component.
 	// Give every node of a cluster the same.
 	Kinds []kinds.Kind
 	// Java says where Java plugins are and how their JVMs start, beyond what the

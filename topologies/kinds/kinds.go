@@ -125,7 +125,7 @@ type Kind struct {
 	Abilities          Ability `json:"-"`
 	StandIn            StandIn `json:"-"`
 	// Factory is the constructor of a custom kind, and nil for a built-in one. Its
-	// type belongs to the layer above; see runtime/daemon.SourceKind.
+	// type belongs to the layer above; see runtime/component.SourceKind.
 	Factory any `json:"-"`
 
 	set *Set

@@ -32,7 +32,7 @@ type Place struct {
 // Subject is a kind of source to be judged.
 type Subject struct {
 	Kind string
-	// Custom is judged instead of a built-in Kind: what runtime/daemon.SourceKind returns.
+	// Custom is judged instead of a built-in Kind: what runtime/component.SourceKind returns.
 	Custom *kinds.Kind
 	// Place makes a fresh place. Settings should hold a batch size of about 10.
 	Place func(t *testing.T) Place

@@ -1,0 +1,88 @@
+// Package component declares custom sources, sinks and interceptors. An interceptor needs no
+// other import. A source also needs actors/source/api and a sink actors/sink/api, which have
+// their interfaces, environments, errors and recover helpers. See docs/pipelines/embedding.md.
+//
+// The types here are aliases, so code that names the originals can be mixed with code that does not.
+package component
+
+import (
+	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+// What a kind declares, and what its constructor reads.
+type (
+	// Kind has a component's names and properties. [SourceKind], [SinkKind] or
+	// [InterceptorKind] adds the constructor.
+	Kind = kinds.Kind
+	// Property is one setting of a kind, with its type, default and bounds.
+	Property = kinds.Property
+	// Settings are the values of one component's properties, with their defaults. The getters
+	// collect what is wrong, and the constructor returns Err.
+	Settings = topologies.Settings
+)
+
+// Type is how a property's text is read.
+type Type = kinds.Type
+
+// The values of Property.Type.
+const (
+	String   = kinds.String
+	Int      = kinds.Int
+	Long     = kinds.Long
+	Bool     = kinds.Bool
+	Duration = kinds.Duration // a number of Property.Unit, which is "ms" or "s"
+	List     = kinds.List     // split at white space
+	Enum     = kinds.Enum     // one of Property.Values, in any case
+	Path     = kinds.Path
+	Regex    = kinds.Regex // java.util.regex
+	Charset  = kinds.Charset
+)
+
+// The values of Property.Support, for a property that does not simply work. Property.Note says why.
+const (
+	Noted   = kinds.Noted   // works, with a difference
+	Ignored = kinds.Ignored // read and without effect
+	Missing = kinds.Missing // refused
+)
+
+// The flags of Kind.Abilities that a node heeds in a custom kind.
+const (
+	Pushed        = kinds.Pushed        // a source that cannot read its events again
+	SetsTimestamp = kinds.SetsTimestamp // a source that gives events a timestamp header
+	Listens       = kinds.Listens       // a source whose port stays open while a stopping node drains its sinks
+	ListsFiles    = kinds.ListsFiles    // a source that is a FileLister
+	Local         = kinds.Local         // a sink without a remote destination to verify
+	StagesLocally = kinds.StagesLocally // a sink that may hold committed events in Env.StagingDir
+	NeedsTopic    = kinds.NeedsTopic    // a sink that works only behind a topic channel
+)
+
+// BatchDuration names the property that limits how long a sink's partial batch waits for more
+// events. Declare it as a [Duration]; without it, a batch does not wait.
+const BatchDuration = kinds.BatchDuration
+
+// Events in memory.
+type (
+	// Slab is a batch of events, each with a body and headers.
+	Slab = record.Slab
+	// View is a run of a slab's events. A sink's batch consists of views.
+	View = record.View
+	// Offset is an event's position in its channel.
+	Offset = record.Offset
+)
+
+// NewSlab returns an empty batch with room for size bytes. It grows as needed.
+func NewSlab(size int) *Slab { return record.NewSlab(size) }
+
+// The contract of an interceptor.
+type (
+	// Interceptor changes or drops a batch's events in place, in its method Intercept(*Slab) error.
+	// One goroutine calls it at a time. After an error the batch is tried again later.
+	Interceptor = interceptor.Interceptor
+	// InterceptorEnv is what an interceptor gets from its node.
+	InterceptorEnv = interceptor.Env
+	// DeadLetters takes the events that an interceptor rejects.
+	DeadLetters = interceptor.DeadLetters
+)
