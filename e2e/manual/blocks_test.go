@@ -43,8 +43,8 @@ func unindented(text string) string {
 	return b.String()
 }
 
-// testedExamples is the source of all test files that have an Example, and of the programs
-// that packaging/test/testcontainers.sh runs, unindented.
+// testedExamples is the source of all test files that have an Example or are named example_*, and of
+// the programs that packaging/test/testcontainers.sh runs, unindented.
 func testedExamples(t *testing.T) string {
 	t.Helper()
 	var all strings.Builder
@@ -57,7 +57,7 @@ func testedExamples(t *testing.T) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if program || strings.Contains(string(text), "\nfunc Example") {
+		if program || strings.Contains(path, "/example_") || strings.Contains(string(text), "\nfunc Example") {
 			all.WriteString(unindented(string(text)))
 		}
 	}

@@ -9,8 +9,8 @@ package manual
 //	                  is validated with the configuration after it, and a test file by running it
 //	text              after <!-- output -->: each line is part of what the last sh block printed
 //	json              must parse
-//	go, java, js,     is quoted from a test file with an Example, or from a program of
-//	python            packaging/test/testcontainers; "// ..." or "# ..." leaves lines out
+//	go, java, js,     is quoted from a test file with an Example or named example_*, or from a program
+//	python            of packaging/test/testcontainers; "// ..." or "# ..." leaves lines out
 //	mermaid           not checked
 //
 // <!-- not run: REASON --> on the line before a block exempts it, except from the check of
