@@ -27,8 +27,8 @@ var exemptions = map[string][]string{
 		"runtime/internal/dlq deliverTimeout",
 		"runtime/internal/link syncTimeout",
 		"runtime/internal/peerhttp headerTimeout",
-		"runtime/internal/tiering workTimeout",
-		"runtime/internal/tiering partitionListingLimit",
+		"runtime/internal/tier/peer WorkTimeout",
+		"runtime/internal/tier/watched partitionListingLimit",
 		"runtime/node electionWait",
 		"topologies/kinds hdfs.retryInterval",
 		"topologies/kinds query.timeout",
@@ -51,7 +51,7 @@ var exemptions = map[string][]string{
 		"actors/sink/internal/iceberg/maintain settleTime",
 	},
 	"the cap on a share of a listed period, which is shortened with that": {
-		"runtime/internal/tiering trimSlackMax",
+		"runtime/internal/tier/upload trimSlackMax",
 	},
 	"how long a past loss is shown, which changes nothing else": {
 		"actors/broker lossWarningLasts",

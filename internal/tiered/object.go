@@ -15,6 +15,8 @@ const (
 	// MaxObjectBytes bounds the batches of an object, unless one is larger. An object is built in
 	// memory; this and blockBytes leave room in the buffer pool's sizes.
 	MaxObjectBytes = 30 << 20
+	// MinObjectBytes is the lowest bound that an upload is given instead.
+	MinObjectBytes = 1 << 20
 	// blockBytes is what a consumer takes of a partition in one fetch, by default. Earlier releases wrote 4 MiB.
 	blockBytes = 1<<20 - 4<<10
 

@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/link"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
-	"github.com/sluicehq/sluice/runtime/internal/tiering"
+	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
 )
 
 type route struct {
@@ -105,7 +105,7 @@ func (s *Server) routes() http.Handler {
 func (s *Server) peerRoutes() http.Handler {
 	onlyForNodes := map[string]http.HandlerFunc{
 		link.PeerPath:    withBody(s.o.Links.ServePeer, concludeLink),
-		tiering.PeerPath: withBody(s.o.Tier.ServePeer, concludeTier),
+		peer.Path: withBody(s.o.Tier.ServePeer, concludeTier),
 		dlq.PeerPath:     s.dlqForPeer,
 
 		balance.ReportPath:   withBody(s.o.Balancer.ServeReport, concludeBalance),

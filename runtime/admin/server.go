@@ -32,7 +32,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/socketpath"
-	"github.com/sluicehq/sluice/runtime/internal/tiering"
+	"github.com/sluicehq/sluice/runtime/internal/tier"
 )
 
 // SocketName is the API's socket in a node's data directory.
@@ -70,7 +70,7 @@ type Options struct {
 	// Taps samples the events of Node's agents; nil offers none.
 	Taps *tap.Hub
 	// Tier is the node's tiered storage; nil without one.
-	Tier *tiering.Service
+	Tier *tier.Service
 	// Schemas may be zero: records are then shown as bytes.
 	Schemas Schemas
 	// PartitionMetrics says whether /metrics has series for each partition: on, off, or else in small clusters.

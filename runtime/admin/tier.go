@@ -8,47 +8,48 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
-	"github.com/sluicehq/sluice/runtime/internal/tiering"
+	"github.com/sluicehq/sluice/runtime/internal/tier"
+	"github.com/sluicehq/sluice/runtime/internal/tier/tierapi"
 )
 
 type (
 	// TierStatus is the state of a node's tiered storage.
-	TierStatus = tiering.TierStatus
+	TierStatus = tierapi.TierStatus
 	// TierRestore asks for a restore from the tier.
-	TierRestore = tiering.TierRestore
+	TierRestore = tierapi.TierRestore
 	// TierRestored answers TierRestore.
-	TierRestored = tiering.TierRestored
+	TierRestored = tierapi.TierRestored
 	// TierTakeOver asks a restored cluster to own what it has inherited.
-	TierTakeOver = tiering.TierTakeOver
+	TierTakeOver = tierapi.TierTakeOver
 	// TierTakenOver answers TierTakeOver.
-	TierTakenOver = tiering.TierTakenOver
+	TierTakenOver = tierapi.TierTakenOver
 )
 
 const tierPath = "/api/v1/tier"
 
-func tierRoutes(tier *tiering.Service) []route {
+func tierRoutes(service *tier.Service) []route {
 	return []route{
 		{"GET " + tierPath, httpauth.Reader, monitoring, func(w http.ResponseWriter, _ *http.Request) {
-			if tier == nil {
+			if service == nil {
 				conclude(w, nil, fmt.Errorf("%w: this node was started without --tier", ErrNotFound))
 				return
 			}
-			conclude(w, tier.Status(), nil)
+			conclude(w, service.Status(), nil)
 		}},
 		{"POST " + tierPath + "/restore", httpauth.Admin, toRestore, func(w http.ResponseWriter, r *http.Request) {
 			var q TierRestore
 			if read(w, r, &q) {
-				restored, err := tier.Restore(r.Context(), q)
-				tiering.NoteLogin(&restored, callerOf(w).Principal.Name())
+				restored, err := service.Restore(r.Context(), q)
+				tierapi.NoteLogin(&restored, callerOf(w).Principal.Name())
 				concludeTier(w, restored, err)
 			}
 		}},
-		{"POST " + tierPath + "/take-over", httpauth.Admin, toAlterCluster, withBody(tier.TakeOver, concludeTier)},
+		{"POST " + tierPath + "/take-over", httpauth.Admin, toAlterCluster, withBody(service.TakeOver, concludeTier)},
 	}
 }
 
 func concludeTier(w http.ResponseWriter, v any, err error) {
-	if errors.Is(err, tiering.ErrRefused) || errors.Is(err, encryption.ErrKey) {
+	if errors.Is(err, tierapi.ErrRefused) || errors.Is(err, encryption.ErrKey) {
 		err = &remoteError{err.Error(), ErrBadConfig}
 	}
 	conclude(w, v, err)

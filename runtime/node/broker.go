@@ -24,7 +24,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/requeststats"
 	"github.com/sluicehq/sluice/runtime/internal/security"
-	"github.com/sluicehq/sluice/runtime/internal/tiering"
+	"github.com/sluicehq/sluice/runtime/internal/tier"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
 
@@ -50,7 +50,7 @@ type kafkaService struct {
 	quotas   *kafka.Quotas
 	memory   *kafka.Memory
 	requests requeststats.Recorder
-	tiering  *tiering.Service // nil without a tier
+	tiering  *tier.Service // nil without a tier
 	schemas  *schemaService
 	standbys *link.Standbys
 	peers    *peerhttp.Network // shares the tunnel of agentAccess

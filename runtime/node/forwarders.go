@@ -18,7 +18,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
-	"github.com/sluicehq/sluice/runtime/internal/tiering"
+	"github.com/sluicehq/sluice/runtime/internal/tier"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -127,7 +127,7 @@ func (n *Node) Schemas() admin.Schemas {
 }
 
 // Tiering returns the node's tiered storage, or nil.
-func (n *Node) Tiering() *tiering.Service { return n.kafka.tiering }
+func (n *Node) Tiering() *tier.Service { return n.kafka.tiering }
 
 // Links is for the admin API.
 func (n *Node) Links() *link.Service { return n.links }

@@ -16,7 +16,7 @@ import (
 	"github.com/sluicehq/sluice/internal/tiered/stores"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/runtime/internal/tiering"
+	"github.com/sluicehq/sluice/runtime/internal/tier"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -47,7 +47,7 @@ func checkTier(c config.Node) error {
 }
 
 // newTiering returns nil for a node without a tier.
-func newTiering(ks *kafkaService) (*tiering.Service, error) {
+func newTiering(ks *kafkaService) (*tier.Service, error) {
 	c := ks.env.Config
 	if c.Tier.URL == "" || !runsBroker(c) {
 		return nil, nil
@@ -61,13 +61,18 @@ func newTiering(ks *kafkaService) (*tiering.Service, error) {
 	if cipher := ks.env.store.Cipher(); cipher != nil {
 		spill.Cipher = cipher
 	}
-	return tiering.New(tiering.Options{
+	return tier.New(tier.Options{
 		Options:  tiered.Options{Store: store, Log: ks.env.Log, CacheBytes: max(budget/8, 16<<20), Spill: spill, Compress: c.Tier.Compress},
 		Interval: max(period.TierUpload.Of(cmp.Or(c.Tier.Interval, period.TierUpload.Default)), time.Second), UploadBytes: max(budget/4, 4<<20),
 		URL: c.Tier.URL, Backup: c.Tier.Backup, Grace: period.BackupGrace.Of(c.Tier.BackupGrace), GraceOmitted: c.Tier.BackupGraceOmitted, Dir: c.Dir, Mount: mountID(c.Dir), Peers: ks.peers,
 		ScrubInterval: c.Tier.ScrubInterval, ScrubRate: c.Scrub.WithDefaults().Rate,
-		Disk: ks.env.store, Tree: ks.env.tree, Broker: ks.cluster.Broker, Client: ks.LocalClients().ForNode, Keys: ks.env.keys,
+		Disk: ks.env.store, Tree: ks.env.tree, Broker: ks.tierParts, Client: ks.LocalClients().ForNode, Keys: ks.env.keys,
 	}), nil
+}
+
+func (ks *kafkaService) tierParts() tier.BrokerParts {
+	b := ks.cluster.Broker()
+	return tier.BrokerParts{Catalog: b.Catalog, Leaders: b.Leaders, Progress: b.Progress, LagReader: b.LagReader, DeletedLogs: b.DeletedLogs, WhileConnected: b.WhileConnected}
 }
 
 func (ks *kafkaService) tierWarnings() (reasons []admin.Reason) {
