@@ -23,7 +23,7 @@ const (
 
 // planted says whether a test has planted b. It is constant false, and compiles away with
 // the branch it guards, unless the build has the tag plantedbugs.
-func (m *Member) planted(b bug) bool { return plantable && m.conf.bug == b }
+func (c *Config) planted(b bug) bool { return plantable && c.bug == b }
 
 // answerOthers is what ackEarly does.
 func (m *Member) answerOthers(msg *raftpb.Message) {

@@ -4,6 +4,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/persistence"
 )
 
 // OpenMachine is Open with raft's machine also for the only member.
@@ -13,7 +14,7 @@ func OpenMachine(c Config) (*Member, error) {
 }
 
 // Machine says whether the member has raft's machine.
-func (m *Member) Machine() bool { return m.node != nil }
+func (m *Member) Machine() bool { return m.node.RawNode != nil }
 
 // What the simulation needs of the inside.
 
@@ -68,4 +69,4 @@ var (
 )
 
 // UncleanKey is the key under which a member notes that it is unclean.
-func (m *Member) UncleanKey() []byte { return m.uncleanKey() }
+func (m *Member) UncleanKey() []byte { return persistence.UncleanKey(m.conf.Log) }

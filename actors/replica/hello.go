@@ -2,7 +2,6 @@ package replica
 
 import (
 	"encoding/binary"
-	"fmt"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -39,7 +38,22 @@ import (
 // answers one of the session, so that it tells how things are and not how they
 // were.
 
-// greeting is what a member knows of hellos.
+// handshake says and hears hellos, and decides what an unclean member may do. Invariants:
+//
+//   - persistence.UncleanKey is set while the member is unclean, and until it has applied marked.
+//   - heard holds only answers to the current session.
+//   - best is set only while the member is unclean and has heard every voter.
+type handshake struct {
+	*env
+	writer     *writer
+	membership *membership
+
+	greeting
+	marked uint64 // with this entry applied the mark of an unclean member goes; 0: there is none
+	ledIn  uint64 // the last term in which it led, in this run
+}
+
+// greeting is what a member knows of hellos. It begins again when the member becomes clean or unclean.
 type greeting struct {
 	unclean bool
 	session uint64
@@ -99,148 +113,84 @@ const (
 	helloBytes = 17
 )
 
-func (m *Member) acceptedKey() []byte { return m.conf.Log.StateKey(persistence.KeyConfState, 'a') }
-
-func (m *Member) uncleanKey() []byte { return persistence.UncleanKey(m.conf.Log) }
-
-// anewKey is set while all that an unclean member has in its log came from others.
-func (m *Member) anewKey() []byte { return m.conf.Log.StateKey(persistence.KeyConfState, 'n') }
-
 // greet begins the hellos. That the member is unclean is kept until it is not:
-// it may be stopped before.
-func (m *Member) greet() error {
-	g := &m.greeting
-	g.session, g.all, g.met = m.rand.Uint64()|1, true, map[uint64]meeting{}
-	reason, marked, err := m.conf.Log.Get(m.uncleanKey())
+// it may be stopped before. It reports whether the log has the key with anewSuffix.
+func (hs *handshake) greet() (anew bool, err error) {
+	hs.session, hs.all, hs.met = hs.rand.Uint64()|1, true, map[uint64]meeting{}
+	reason, marked, err := hs.conf.Log.Get(persistence.UncleanKey(hs.conf.Log))
 	if err != nil {
-		return err
+		return false, err
 	}
-	if g.unclean = marked || m.conf.Unclean; g.unclean {
-		g.heard = map[uint64]hello{}
-		m.loadDiscarded(reason)
+	if hs.unclean = marked || hs.conf.Unclean; hs.unclean {
+		hs.heard = map[uint64]hello{}
+		hs.loadDiscarded(reason)
 	}
-	accepted, _, err := m.conf.Log.Get(m.acceptedKey())
+	accepted, _, err := hs.conf.Log.Get(memberKey(hs.conf.Log, acceptedSuffix))
 	if err != nil {
-		return err
+		return false, err
 	}
-	g.restored = slices.Equal(accepted, []byte{acceptedByRestore})
-	if g.unclean && !marked {
-		m.mark(m.uncleanKey())
+	hs.restored = slices.Equal(accepted, []byte{acceptedByRestore})
+	if hs.unclean && !marked {
+		hs.writer.mark(persistence.UncleanKey(hs.conf.Log))
 	}
-	if last, _ := m.state.LastIndex(); g.unclean && last == 0 {
-		m.mark(m.anewKey())
+	if last, _ := hs.state.LastIndex(); hs.unclean && last == 0 {
+		hs.writer.mark(memberKey(hs.conf.Log, anewSuffix))
 	}
-	return m.findOwn()
+	_, anew, err = hs.conf.Log.Get(memberKey(hs.conf.Log, anewSuffix))
+	return anew, err
 }
 
-// findOwn finds out whether the log was begun when nobody else had a say. The members of
-// one that is filled again are those of its beginning until it gets to where others came.
-func (m *Member) findOwn() error {
-	last, _ := m.state.LastIndex()
-	_, conf, _ := m.state.InitialState()
-	_, anew, err := m.conf.Log.Get(m.anewKey())
-	m.recreated = anew || m.greeting.unclean && last == 0
-	m.ownLog = soleVoter(conf, m.conf.ID) && !anew && (last > 0 || !m.greeting.unclean)
-	return err
+// restart begins a session in which the member is unclean.
+func (hs *handshake) restart() {
+	hs.ledIn = 0
+	hs.greeting = greeting{unclean: true, session: hs.rand.Uint64() | 1, all: true, heard: map[uint64]hello{}, met: hs.met}
+	hs.writer.mark(persistence.UncleanKey(hs.conf.Log))
 }
-
-// mark keeps on disk that what key stands for is so.
-func (m *Member) mark(key []byte) {
-	w := m.newWrite()
-	w.Sets = append(w.Sets, persistence.KV{Key: key, Value: []byte{1}})
-	m.submit(w)
-}
-
-// doubt makes the member unclean.
-func (m *Member) doubt(why string) {
-	g := &m.greeting
-	if g.unclean {
-		m.forgetDiscarded()
-		return
-	}
-	m.conf.Logger.Warn("replica unclean: it will not vote or lead until it has caught up with a leader", "log", m.conf.Log.Name(), "why", why)
-	if m.node.BasicStatus().RaftState != raft.StateFollower { // the vote that it needs may be its own, on its way to the disk
-		m.stepDown()
-	}
-	m.ledIn = 0
-	*g = greeting{unclean: true, session: m.rand.Uint64() | 1, all: true, heard: map[uint64]hello{}, met: g.met}
-	m.still = stillness{down: m.still.down}
-	m.mark(m.uncleanKey())
-}
-
-// Unclean says whether what the member has acknowledged may not all be there.
-func (m *Member) Unclean() bool { return m.greeting.unclean }
 
 // hellos says hello to everyone if it is time. It is called once a turn.
-func (m *Member) hellos() {
-	g := &m.greeting
-	if !g.all {
+func (hs *handshake) hellos() {
+	if !hs.all {
 		return
 	}
-	g.all = false
-	for _, id := range m.contacts() {
-		m.sayHello(id, hello{echo: g.heard[id].session})
+	hs.all = false
+	for _, id := range hs.contacts() {
+		hs.sayHello(id, hello{echo: hs.heard[id].session})
 	}
-	m.weigh() // a voter may be the only one
+	hs.weigh() // a voter may be the only one
 }
 
 // others are the other members of the group, as far as this one knows.
-func (m *Member) others() []uint64 {
-	conf := m.members()
+func (hs *handshake) others() []uint64 {
+	conf := hs.members()
 	ids := slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing(), conf.GetLearners(), conf.GetLearnersNext())
 	slices.Sort(ids)
-	return slices.DeleteFunc(slices.Compact(ids), func(id uint64) bool { return id == m.conf.ID })
+	return slices.DeleteFunc(slices.Compact(ids), func(id uint64) bool { return id == hs.conf.ID })
 }
 
-func (m *Member) sayHello(to uint64, h hello) {
+func (hs *handshake) sayHello(to uint64, h hello) {
 	b := make([]byte, 1, helloBytes)
-	if m.greeting.unclean {
+	if hs.unclean {
 		b[0] |= 1
 	}
 	if h.answer {
 		b[0] |= 2
 	}
-	b = binary.BigEndian.AppendUint64(b, m.greeting.session)
+	b = binary.BigEndian.AppendUint64(b, hs.session)
 	b = binary.BigEndian.AppendUint64(b, h.echo)
-	end, changed := m.end(), m.confIndex
-	_, conf, _ := m.state.InitialState()
-	members := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: &changed, ConfState: proto.CloneOf(conf)}}
-	m.say(&raftpb.Message{
-		Type: msgHello.Enum(), To: &to, Term: &m.term, LogTerm: &end.Term, Index: &end.Index, Commit: new(uint64(m.unused())), Context: b, Snapshot: members,
+	end, changed := endOf(hs.state), hs.membership.confIndex
+	members := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: &changed, ConfState: proto.CloneOf(confOf(hs.state))}}
+	hs.out.say(&raftpb.Message{
+		Type: msgHello.Enum(), To: &to, Term: &hs.node.term, LogTerm: &end.Term, Index: &end.Index, Commit: new(uint64(hs.conf.Unused())), Context: b, Snapshot: members,
 	})
 }
 
-func (m *Member) unused() record.Offset {
-	if m.conf.Unused == nil {
-		return 0
-	}
-	return m.conf.Unused()
-}
-
-// end is the last entry on disk.
-func (m *Member) end() (e persistence.EntryID) {
-	e.Index, _ = m.state.LastIndex()
-	e.Term, _ = m.state.Term(e.Index)
-	return e
-}
-
-// say sends a message that is not raft's. What it points to may change later.
-func (m *Member) say(msg *raftpb.Message) {
-	to, term := msg.GetTo(), msg.GetTerm()
-	msg.From, msg.To, msg.Term = &m.conf.ID, &to, &term
-	m.out.Messages = append(m.out.Messages, msg)
-}
+func isHello(msg *raftpb.Message) bool { return len(msg.GetContext()) == helloBytes }
 
 // asks says whether a hello wants an answer.
-func asks(msg *raftpb.Message) bool {
-	return len(msg.GetContext()) == helloBytes && msg.GetContext()[0]&2 == 0
-}
+func asks(msg *raftpb.Message) bool { return isHello(msg) && msg.GetContext()[0]&2 == 0 }
 
-// meet hears a hello.
-func (m *Member) meet(msg *raftpb.Message) {
-	if len(msg.GetContext()) != helloBytes {
-		return
-	}
+// meet hears a message that isHello.
+func (hs *handshake) meet(msg *raftpb.Message) {
 	b := msg.GetContext()
 	h := hello{
 		unclean: b[0]&1 != 0, answer: b[0]&2 != 0,
@@ -248,226 +198,159 @@ func (m *Member) meet(msg *raftpb.Message) {
 		term: msg.GetTerm(), logTerm: msg.GetLogTerm(), last: msg.GetIndex(), unused: record.Offset(msg.GetCommit()),
 	}
 	from := msg.GetFrom()
-	m.wake()
 	told := msg.GetSnapshot().GetMetadata()
 	h.changed, h.votes = told.GetIndex(), isVoter(told.GetConfState(), from)
-	m.learn(told)
+	hs.learn(told)
 	if !h.answer {
-		m.sayHello(from, hello{answer: true, echo: h.session})
+		hs.sayHello(from, hello{answer: true, echo: h.session})
 	}
-	if g := &m.greeting; g.unclean && (h.echo == g.session || m.planted(staleHellos)) {
-		g.heard[from] = h
-		m.weigh()
+	if hs.unclean && (h.echo == hs.session || hs.conf.planted(staleHellos)) {
+		hs.heard[from] = h
+		hs.weigh()
 	}
 	if h.unclean {
-		m.receive(from, h)
+		hs.receive(from, h)
 	}
-	if m.conf.First && m.term == 0 && m.lead == raft.None && !m.greeting.unclean {
-		m.node.Campaign()
+	if hs.conf.First && hs.node.term == 0 && hs.node.lead == raft.None && !hs.unclean {
+		hs.node.Campaign()
 	}
 }
 
 // receive welcomes an unclean member, or makes sure that the next leader does.
-func (m *Member) receive(from uint64, h hello) {
-	g := &m.greeting
-	if g.met[from].session != h.session {
-		g.met[from] = meeting{session: h.session}
+func (hs *handshake) receive(from uint64, h hello) {
+	if hs.met[from].session != h.session {
+		hs.met[from] = meeting{session: h.session}
 	}
 	switch {
-	case !m.Leading() || !slices.Contains(m.others(), from):
-	case g.met[from].before || m.planted(staleMatch):
-		m.say(&raftpb.Message{
-			Type: msgWelcome.Enum(), To: &from, Term: &m.term, Commit: new(max(m.begun, m.node.BasicStatus().HardState.GetCommit())),
+	case !hs.node.leading() || !slices.Contains(hs.others(), from):
+	case hs.met[from].before || hs.conf.planted(staleMatch):
+		hs.out.say(&raftpb.Message{
+			Type: msgWelcome.Enum(), To: &from, Term: &hs.node.term, Commit: new(max(hs.node.begun, hs.node.BasicStatus().HardState.GetCommit())),
 			Context: binary.BigEndian.AppendUint64(nil, h.session),
 		})
 	default:
-		m.stepDownPast(h.term) // a restored member is terms ahead, and would depose the next leader too
-		m.stand()
+		hs.node.stepDownPast(h.term) // a restored member is terms ahead, and would depose the next leader too
+		hs.node.stand()
 	}
 }
 
-// leads notes that the member was elected: it knows of nobody what they have.
-func (m *Member) leads() {
-	g := &m.greeting
-	for id, x := range g.met {
+// elected notes that the member was elected: it knows of nobody what they have.
+func (hs *handshake) elected() {
+	for id, x := range hs.met {
 		x.before = true
-		g.met[id] = x
+		hs.met[id] = x
 	}
-	if g.unclean && g.doubt || !g.unclean && m.borrowed() {
-		m.lost()
-		if !m.planted(offsetsAgain) {
-			m.skip = g.unused
-		}
+	if hs.unclean {
+		hs.clean()
 	}
-	if m.state.Void() > 0 {
-		m.skip = max(m.skip, m.state.Next())
-	}
-	if g.unclean {
-		m.clean()
-	}
-	m.ledIn = m.term
+	hs.ledIn = hs.node.term
 }
-
-// stepDown ends the leadership, or a campaign for it, as a message of a later term
-// would.
-func (m *Member) stepDown() { m.stepDownPast(m.term) }
-
-// stepDownPast is stepDown into a term that is also later than term.
-func (m *Member) stepDownPast(term uint64) {
-	m.node.Step(&raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: &m.conf.ID, To: &m.conf.ID, Term: new(max(m.term, term) + 1), Reject: new(true)})
-}
-
-// stand has a leader that has stepped down be elected again, without waiting for
-// the others to miss it.
-func (m *Member) stand() {
-	term := m.node.BasicStatus().HardState.GetTerm()
-	m.node.Step(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &m.conf.ID, To: &m.conf.ID, Term: &term})
-}
-
-// Resign ends the leadership in favour of the voter that is furthest, if one is
-// near. Turn has to be called next.
-func (m *Member) Resign() {
-	if m.node == nil || !m.Leading() {
-		return
-	}
-	best, match := uint64(raft.None), uint64(0)
-	for _, p := range m.Status().Progress {
-		if p.ID != m.conf.ID && !p.Learner && p.Active && !m.still.down[p.ID] && p.Match > match {
-			best, match = p.ID, p.Match
-		}
-	}
-	m.wake()
-	if best != raft.None && match+messagesBehind >= m.end().Index {
-		m.node.TransferLeader(best)
-		return
-	}
-	m.stepDown()
-}
-
-// messagesBehind is how many entries behind a member may be to be handed over to.
-const messagesBehind = 1024
 
 // welcome lets an unclean member take part in what a leader says.
-func (m *Member) welcome(msg *raftpb.Message) {
-	g := &m.greeting
+func (hs *handshake) welcome(msg *raftpb.Message) {
 	c := msg.GetContext()
-	if !g.unclean || g.welcomed || len(c) != 8 || binary.BigEndian.Uint64(c) != g.session {
+	if !hs.unclean || hs.welcomed || len(c) != 8 || binary.BigEndian.Uint64(c) != hs.session {
 		return
 	}
-	g.welcomed, g.minTerm, g.target = true, msg.GetTerm(), msg.GetCommit()
-	if m.planted(cureEarly) {
-		g.target = 0
+	hs.welcomed, hs.minTerm, hs.target = true, msg.GetTerm(), msg.GetCommit()
+	if hs.conf.planted(cureEarly) {
+		hs.target = 0
 	}
-	g.silence = 0
+	hs.silence = 0
 }
 
 // admits says whether an unclean member may hear a message of raft's.
-func (m *Member) admits(msg *raftpb.Message) bool {
-	g := &m.greeting
-	if !g.unclean {
+func (hs *handshake) admits(msg *raftpb.Message) bool {
+	if !hs.unclean {
 		return true
 	}
 	switch msg.GetType() {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
-		again := msg.GetType() == raftpb.MsgVote && msg.GetTerm() <= g.told
-		return g.best == msg.GetFrom() && !again || m.coversDiscarded(msg) || m.planted(uncleanVotes)
+		again := msg.GetType() == raftpb.MsgVote && msg.GetTerm() <= hs.told
+		return hs.best == msg.GetFrom() && !again || hs.coversDiscarded(msg) || hs.conf.planted(uncleanVotes)
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:
-		return g.best == m.conf.ID
+		return hs.best == hs.conf.ID
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
-		if !g.welcomed || msg.GetTerm() < g.minTerm {
-			return m.planted(uncleanListens)
+		if !hs.welcomed || msg.GetTerm() < hs.minTerm {
+			return hs.conf.planted(uncleanListens)
 		}
-		g.silence = 0
+		hs.silence = 0
 		return true
 	case raftpb.MsgReadIndexResp:
-		return g.welcomed
+		return hs.welcomed
 	}
 	return false
 }
 
 // introduce says hello to a leader that has not welcomed this unclean member, and to
 // who would lead. It may be none of those that the member knows of.
-func (m *Member) introduce(msg *raftpb.Message) {
+func (hs *handshake) introduce(msg *raftpb.Message) {
 	from, kind := msg.GetFrom(), msg.GetType()
 	leads := kind == raftpb.MsgHeartbeat || kind == raftpb.MsgPreVote
-	if leads && !m.greeting.welcomed && !slices.Contains(m.others(), from) {
-		m.sayHello(from, hello{echo: m.greeting.heard[from].session})
+	if leads && !hs.welcomed && !slices.Contains(hs.others(), from) {
+		hs.sayHello(from, hello{echo: hs.heard[from].session})
 	}
-}
-
-// fits says whether a heartbeat commits what is there. If it does not, the
-// leader was told of an entry that is gone, and nobody has noticed.
-func (m *Member) fits(msg *raftpb.Message) bool {
-	if msg.GetType() != raftpb.MsgHeartbeat || msg.GetTerm() < m.term || msg.GetCommit() <= m.newest {
-		return true
-	}
-	m.collect() // what came in this turn counts
-	if m.failed != nil || msg.GetCommit() <= m.newest {
-		return m.failed == nil
-	}
-	m.doubt(fmt.Sprintf("entry %d was acknowledged to the leader but is missing from the log", msg.GetCommit()))
-	return false
 }
 
 // tickUnclean is a tick of an unclean member.
-func (m *Member) tickUnclean() {
-	g := &m.greeting
-	if g.ticks++; g.ticks%helloTicks == 0 {
-		g.all = true
+func (hs *handshake) tickUnclean() {
+	if hs.ticks++; hs.ticks%helloTicks == 0 {
+		hs.all = true
 	}
-	if g.silence++; g.silence == electionTicks {
-		m.node.ForgetLeader() // it would not vote for another, were it asked
+	if hs.silence++; hs.silence == electionTicks {
+		hs.node.ForgetLeader() // it would not vote for another, were it asked
 	}
-	if g.best != m.conf.ID {
+	if hs.best != hs.conf.ID {
 		return
 	}
-	if g.stand--; g.stand <= 0 {
-		g.stand = electionTicks + m.rand.IntN(electionTicks)
-		m.node.Campaign()
+	if hs.stand--; hs.stand <= 0 {
+		hs.stand = electionTicks + hs.rand.IntN(electionTicks)
+		hs.node.Campaign()
 	}
 }
 
 // learn notes who the members are if that is newer than what is known.
-func (m *Member) learn(x *raftpb.SnapshotMetadata) {
-	if g := &m.greeting; g.unclean && x.GetIndex() > max(m.confIndex, g.changed) && len(x.GetConfState().GetVoters()) > 0 {
-		g.latest, g.changed, g.all = x.GetConfState(), x.GetIndex(), true
-		if len(m.givenUp) > 0 {
-			g.latest, _ = remaining(g.latest, m.givenUp)
+func (hs *handshake) learn(x *raftpb.SnapshotMetadata) {
+	if hs.unclean && x.GetIndex() > max(hs.membership.confIndex, hs.changed) && len(x.GetConfState().GetVoters()) > 0 {
+		hs.latest, hs.changed, hs.all = x.GetConfState(), x.GetIndex(), true
+		if len(hs.membership.givenUp) > 0 {
+			hs.latest, _ = remaining(hs.latest, hs.membership.givenUp)
 		}
 	}
 }
 
 // members are the members as far as this one knows.
-func (m *Member) members() *raftpb.ConfState {
-	if g := &m.greeting; g.unclean && g.changed > m.confIndex {
-		return g.latest
+func (hs *handshake) members() *raftpb.ConfState {
+	if hs.unclean && hs.changed > hs.membership.confIndex {
+		return hs.latest
 	}
-	_, conf, _ := m.state.InitialState()
-	return conf
+	return confOf(hs.state)
 }
 
 // cure makes the member clean once it has what a leader knew as committed.
-func (m *Member) cure() {
-	if g := &m.greeting; g.unclean && g.welcomed && m.applied >= g.target {
-		m.clean()
+func (hs *handshake) cure() {
+	if hs.unclean && hs.welcomed && hs.node.applied >= hs.target {
+		hs.clean()
 	}
-	m.unmark()
 }
 
 // clean ends that the member is unclean.
-func (m *Member) clean() {
-	m.greeting = greeting{session: m.greeting.session, met: m.greeting.met}
-	m.marked = max(m.applied, 1)
+func (hs *handshake) clean() {
+	hs.greeting = greeting{session: hs.session, met: hs.met}
+	hs.marked = max(hs.node.applied, 1)
 }
 
+// markUntil keeps the mark on disk at least until index is applied.
+func (hs *handshake) markUntil(index uint64) { hs.marked = max(hs.marked, index) }
+
 // unmark forgets on disk, too, that the member was unclean, when all is applied
-// that this takes.
-func (m *Member) unmark() {
-	if m.marked == 0 || m.applied < m.marked || m.skip > 0 || m.greeting.unclean {
+// that this takes. skip is an offset gap that is still to be proposed; 0: none.
+func (hs *handshake) unmark(skip record.Offset) {
+	if hs.marked == 0 || hs.node.applied < hs.marked || skip > 0 || hs.unclean {
 		return
 	}
-	m.marked = 0
-	w := m.newWrite()
-	w.Deletes = append(w.Deletes, m.uncleanKey(), m.acceptedKey(), m.anewKey(), memberKey(m.conf.Log, gapSuffix))
-	m.submit(w)
+	hs.marked = 0
+	w := hs.writer.newWrite()
+	w.Deletes = append(w.Deletes, Unmark(hs.conf.Log).Deletes...)
+	hs.writer.submit(w)
 }

@@ -1,10 +1,13 @@
 package replica
 
 import (
+	"fmt"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
@@ -65,7 +68,7 @@ type lineage struct {
 	peerStarted atomic.Bool
 }
 
-// lineageOf is what is known of another node's store.
+// lineageOf is what is known of another node's store. Invariant: a stale store never replaces it.
 type lineageOf struct {
 	Heard
 	asked  bool   // what is remembered was looked up
@@ -155,6 +158,19 @@ func (x *Exchange) trace(p *peer, h *head) bool {
 		k.Heard = id.Heard(p.id)
 		k.kept = k.Sequence
 	}
+	known, stale, keep := k.hear(h)
+	p.mu.Unlock()
+	if stale {
+		x.note(p, h.store, known)
+	} else if keep {
+		id.Remember(p.id, known)
+	}
+	return !stale
+}
+
+// hear takes the head of a frame. If its store is stale, known is how far that was once.
+// Otherwise keep says that known is to be remembered.
+func (k *lineageOf) hear(h *head) (known Heard, stale, keep bool) {
 	another := k.Store != h.store && k.Store != 0
 	// Frames of one session overtake each other, and say nothing by that.
 	less := !another && h.session != k.Session && h.opened < k.Sequence
@@ -164,16 +180,13 @@ func (x *Exchange) trace(p *peer, h *head) bool {
 		if another {
 			most.Sequence = anotherStore
 		}
-		p.mu.Unlock()
-		x.note(p, h.store, most)
-		return false
+		return most, true, false
 	}
 	if h.aware && !h.settled { // it would not know any more after a restart
-		p.mu.Unlock()
-		return true
+		return k.Heard, false, false
 	}
 	firstProgress := k.kept <= h.opened+1 && h.sequence > k.kept // see Identity.Told
-	keep := !k.met || firstProgress || k.Store != h.store || k.Session != h.session || h.sequence >= k.kept+rememberEvery
+	keep = !k.met || firstProgress || k.Store != h.store || k.Session != h.session || h.sequence >= k.kept+rememberEvery
 	k.met = true
 	if k.Store != h.store || k.Session != h.session {
 		k.Sequence = 0
@@ -182,12 +195,7 @@ func (x *Exchange) trace(p *peer, h *head) bool {
 	if keep {
 		k.kept = k.Sequence
 	}
-	now := k.Heard
-	p.mu.Unlock()
-	if keep {
-		id.Remember(p.id, now)
-	}
-	return true
+	return k.Heard, false, keep
 }
 
 // rememberLast keeps how far a store was when its node, or this one, went away.
@@ -239,4 +247,83 @@ func (x *Exchange) less(id *Identity, by, sequence uint64) {
 		x.log.Error("this node's data directory is an old copy; its replicas will not vote until they have caught up", "reported_by", by, "sequence", opened, "was", sequence)
 		x.tell(msgStale, x.self)
 	}
+}
+
+// leaderCheck finds leaders that run on an old copy, or whose log is not the member's. Invariants:
+//
+//   - No append of the current or a later term reaches raft if it contradicts an applied entry.
+//   - Only a clean voter among several ignores a leader. Any other member begins its log anew.
+type leaderCheck struct {
+	*env
+
+	// ownLog: the log was begun when nobody else had a say. If others lead now it is from
+	// an old copy, and may have gone on alone since, in terms that they had, too: no term
+	// tells which of its entries are theirs.
+	ownLog  bool
+	foreign reign // it is not listened to, see agrees
+	rival   reign // it was told of, see usurps
+}
+
+// reign is a leader in its term.
+type reign struct{ leader, term uint64 }
+
+func (c *leaderCheck) ignores(msg *raftpb.Message) bool {
+	return c.foreign == reign{msg.GetFrom(), msg.GetTerm()}
+}
+
+// agrees says whether what a leader sends begins with what this member has applied. If
+// not the two would refuse each other's word for ever: the log has to begin anew.
+//
+// But not that of a clean voter among several. What it has applied they have committed,
+// and whom they elect has it: the other one leads from an old copy.
+func (c *leaderCheck) agrees(msg *raftpb.Message, unclean bool) bool {
+	if kind := msg.GetType(); c.failed != nil || kind != raftpb.MsgApp && kind != raftpb.MsgSnap || msg.GetTerm() < c.node.term {
+		return c.failed == nil
+	}
+	switch {
+	case c.ownLog && soleVoter(confOf(c.state), c.conf.ID):
+	case msg.GetType() == raftpb.MsgSnap || c.begins(msg):
+		return true
+	case c.vouches(unclean):
+		c.foreign = reign{msg.GetFrom(), msg.GetTerm()}
+		c.conf.Logger.Error("ignoring a leader whose log lacks committed entries; check whether it runs on an old copy of its data directory", "log", c.conf.Log.Name(), "leader", msg.GetFrom(), "term", msg.GetTerm())
+		return false
+	}
+	c.node.lead = msg.GetFrom()
+	c.failed = fmt.Errorf("%s: entry %d: %w", c.conf.Log.Name(), msg.GetIndex(), ErrElsewhere)
+	return false
+}
+
+// vouches says that the member is a clean voter among several.
+func (c *leaderCheck) vouches(unclean bool) bool {
+	conf := confOf(c.state)
+	return !unclean && isVoter(conf, c.conf.ID) && len(conf.GetVoters()) > 1 && !c.conf.planted(copyBelieved)
+}
+
+// usurps says that msg is of a second leader in the term of the one whom this member
+// follows. One of the two has elected itself with an old copy. Their entries have the
+// same terms and indexes, so that raft would take those of one for those of the other.
+func (c *leaderCheck) usurps(msg *raftpb.Message, unclean bool) bool {
+	kind, claim := msg.GetType(), reign{msg.GetFrom(), msg.GetTerm()}
+	leads := kind == raftpb.MsgApp || kind == raftpb.MsgHeartbeat || kind == raftpb.MsgSnap
+	follows := c.node.lead != raft.None && c.foreign != (reign{c.node.lead, c.node.term})
+	if !leads || !follows || claim.term != c.node.term || claim.leader == c.node.lead || !c.vouches(unclean) {
+		return false
+	}
+	if c.rival != claim {
+		c.rival = claim
+		c.conf.Logger.Error("ignoring a second leader in the same term: one of the two runs on an old copy of its data directory",
+			"log", c.conf.Log.Name(), "term", c.node.term, "first", c.node.lead, "second", claim.leader)
+	}
+	return true
+}
+
+// begins says whether the entries of msg, and the one before, are those that this
+// member has applied, as far as it has.
+func (c *leaderCheck) begins(msg *raftpb.Message) bool {
+	same := func(index, term uint64) bool {
+		has, err := c.state.Term(index)
+		return index > c.node.applied || err != nil || has == term
+	}
+	return same(msg.GetIndex(), msg.GetLogTerm()) && !slices.ContainsFunc(msg.GetEntries(), func(e *raftpb.Entry) bool { return !same(e.GetIndex(), e.GetTerm()) })
 }

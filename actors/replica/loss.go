@@ -31,20 +31,18 @@ type Loss struct {
 // weigh finds the voter that may be elected although too few are clean. Where the
 // unclean ones cannot have committed anything by themselves, one of the others has all
 // that was, and nothing is lost by it.
-func (m *Member) weigh() {
-	g := &m.greeting
-	if g.best = raft.None; !g.unclean {
+func (hs *handshake) weigh() {
+	if hs.best = raft.None; !hs.unclean {
 		return
 	}
-	conf := m.members()
+	conf := hs.members()
 	clean, unclean := map[uint64]bool{}, map[uint64]bool{}
 	voters := map[uint64]hello{}
 	for _, id := range slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing()) {
-		h, ok := g.heard[id]
-		if id == m.conf.ID {
-			end := m.end()
-			_, own, _ := m.state.InitialState()
-			h, ok = hello{unclean: true, logTerm: end.Term, last: end.Index, changed: m.confIndex, votes: isVoter(own, id), unused: m.unused()}, true
+		h, ok := hs.heard[id]
+		if id == hs.conf.ID {
+			end := endOf(hs.state)
+			h, ok = hello{unclean: true, logTerm: end.Term, last: end.Index, changed: hs.membership.confIndex, votes: isVoter(confOf(hs.state), id), unused: hs.conf.Unused()}, true
 		}
 		if !ok {
 			return
@@ -54,14 +52,14 @@ func (m *Member) weigh() {
 	if !elects(conf, clean) {
 		// A change that somebody knows was committed, be it by a member that it
 		// took away: whose log does not reach it has lost it.
-		g.best = furthest(voters)
-		g.doubt = elects(conf, unclean) || voters[g.best].last < max(m.confIndex, g.changed)
+		hs.best = furthest(voters)
+		hs.doubt = elects(conf, unclean) || voters[hs.best].last < max(hs.membership.confIndex, hs.changed)
 		for _, h := range voters {
-			g.unused, g.told = max(g.unused, h.unused), max(g.told, h.term)
+			hs.unused, hs.told = max(hs.unused, h.unused), max(hs.told, h.term)
 		}
-		unsure := g.doubt && !m.conf.AcceptLoss || g.best == m.conf.ID && m.alone && len(m.givenUp) == 0 // others may have joined since
-		if unsure && (m.conf.Only == nil || !m.conf.Only()) || g.doubt && m.learnerObjects(voters[g.best]) {
-			g.best = raft.None
+		unsure := hs.doubt && !hs.conf.AcceptLoss || hs.best == hs.conf.ID && hs.membership.alone && len(hs.membership.givenUp) == 0 // others may have joined since
+		if unsure && (hs.conf.Only == nil || !hs.conf.Only()) || hs.doubt && hs.learnerObjects(voters[hs.best]) {
+			hs.best = raft.None
 		}
 	}
 }
@@ -79,175 +77,113 @@ func furthest(voters map[uint64]hello) (best uint64) {
 	return best
 }
 
-func isVoter(conf *raftpb.ConfState, id uint64) bool {
-	return slices.Contains(conf.GetVoters(), id) || slices.Contains(conf.GetVotersOutgoing(), id)
-}
-
-func soleVoter(conf *raftpb.ConfState, id uint64) bool {
-	voters := slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing())
-	return len(voters) > 0 && !slices.ContainsFunc(voters, func(v uint64) bool { return v != id })
-}
-
-// elects says whether these are enough to elect a leader, and to commit.
-func elects(conf *raftpb.ConfState, these map[uint64]bool) bool {
-	return quorum(conf.GetVoters(), these) && (len(conf.GetVotersOutgoing()) == 0 || quorum(conf.GetVotersOutgoing(), these))
-}
-
-func quorum(voters []uint64, have map[uint64]bool) bool {
-	n := 0
-	for _, v := range voters {
-		if have[v] {
-			n++
-		}
-	}
-	return n > len(voters)/2
-}
-
-// lost reports a Loss.
-func (m *Member) lost() {
-	end := m.end()
-	l := &Loss{Commit: m.applied, Index: end.Index, Term: end.Term, End: m.state.Next()}
-	g := &m.greeting
-	if g.unclean {
-		l.Unclean = append(l.Unclean, m.conf.ID)
-	}
-	for _, id := range m.others() {
-		if _, lent := g.lent[id]; lent && !g.unclean || g.heard[id].unclean {
-			l.Unclean = append(l.Unclean, id)
-		}
-	}
-	m.out.Loss = l
-	if m.conf.Lost != nil {
-		m.conf.Lost()
-	}
-	m.conf.Logger.Error("unclean leader election: committed entries that this replica lacks are lost", "log", m.conf.Log.Name(), "certain", l.Commit, "index", l.Index, "term", l.Term, "unclean", brokerid.Map(l.Unclean, brokerid.Of))
-}
-
-// agrees says whether what a leader sends begins with what this member has applied. If
-// not the two would refuse each other's word for ever: the log has to begin anew.
-//
-// But not that of a clean voter among several. What it has applied they have committed,
-// and whom they elect has it: the other one leads from an old copy.
-func (m *Member) agrees(msg *raftpb.Message) bool {
-	if kind := msg.GetType(); m.failed != nil || kind != raftpb.MsgApp && kind != raftpb.MsgSnap || msg.GetTerm() < m.term {
-		return m.failed == nil
-	}
-	_, conf, _ := m.state.InitialState()
-	switch {
-	case m.ownLog && soleVoter(conf, m.conf.ID):
-	case msg.GetType() == raftpb.MsgSnap || m.begins(msg):
-		return true
-	case m.vouches():
-		m.foreign = reign{msg.GetFrom(), msg.GetTerm()}
-		m.conf.Logger.Error("ignoring a leader whose log lacks committed entries; check whether it runs on an old copy of its data directory", "log", m.conf.Log.Name(), "leader", msg.GetFrom(), "term", msg.GetTerm())
-		return false
-	}
-	m.lead = msg.GetFrom()
-	m.failed = fmt.Errorf("%s: entry %d: %w", m.conf.Log.Name(), msg.GetIndex(), ErrElsewhere)
-	return false
-}
-
-// vouches says that the member is a clean voter among several.
-func (m *Member) vouches() bool {
-	_, conf, _ := m.state.InitialState()
-	return !m.greeting.unclean && isVoter(conf, m.conf.ID) && len(conf.GetVoters()) > 1 && !m.planted(copyBelieved)
-}
-
-// usurps says that msg is of a second leader in the term of the one whom this member
-// follows. One of the two has elected itself with an old copy. Their entries have the
-// same terms and indexes, so that raft would take those of one for those of the other.
-func (m *Member) usurps(msg *raftpb.Message) bool {
-	kind, claim := msg.GetType(), reign{msg.GetFrom(), msg.GetTerm()}
-	leads := kind == raftpb.MsgApp || kind == raftpb.MsgHeartbeat || kind == raftpb.MsgSnap
-	follows := m.lead != raft.None && m.foreign != (reign{m.lead, m.term})
-	if !leads || !follows || claim.term != m.term || claim.leader == m.lead || !m.vouches() {
-		return false
-	}
-	if m.rival != claim {
-		m.rival = claim
-		m.conf.Logger.Error("ignoring a second leader in the same term: one of the two runs on an old copy of its data directory",
-			"log", m.conf.Log.Name(), "term", m.term, "first", m.lead, "second", claim.leader)
-	}
-	return true
-}
-
-// reign is a leader in its term.
-type reign struct{ leader, term uint64 }
-
-// begins says whether the entries of msg, and the one before, are those that this
-// member has applied, as far as it has.
-func (m *Member) begins(msg *raftpb.Message) bool {
-	same := func(index, term uint64) bool {
-		has, err := m.state.Term(index)
-		return index > m.applied || err != nil || has == term
-	}
-	return same(msg.GetIndex(), msg.GetLogTerm()) && !slices.ContainsFunc(msg.GetEntries(), func(e *raftpb.Entry) bool { return !same(e.GetIndex(), e.GetTerm()) })
-}
-
 // A clean voter may be the one whose log ends last, and yet lack what the unclean
 // ones had committed without it. It has not weighed what they said to each other, so
 // their votes tell it.
 
 // lend notes in a vote of this unclean member that there is such a doubt.
-func (m *Member) lend(vote *raftpb.Message) {
-	if g := &m.greeting; g.discarded != nil {
-		if h := g.heard[vote.GetTo()]; upToDate(persistence.EntryID{Index: h.last, Term: h.logTerm}, *g.discarded) {
+func (hs *handshake) lend(vote *raftpb.Message) {
+	if hs.discarded != nil {
+		if h := hs.heard[vote.GetTo()]; upToDate(persistence.EntryID{Index: h.last, Term: h.logTerm}, *hs.discarded) {
 			return // the candidate has all that was discarded
 		}
 	}
-	if g := &m.greeting; g.unclean && g.doubt && vote.GetType() == raftpb.MsgVoteResp && !vote.GetReject() {
-		vote.Context = binary.BigEndian.AppendUint64(nil, uint64(g.unused))
+	if hs.unclean && hs.doubt && vote.GetType() == raftpb.MsgVoteResp && !vote.GetReject() {
+		vote.Context = binary.BigEndian.AppendUint64(nil, uint64(hs.unused))
 	}
 }
 
 // borrow takes note of such a vote.
-func (m *Member) borrow(msg *raftpb.Message) {
+func (hs *handshake) borrow(msg *raftpb.Message) {
 	if msg.GetType() != raftpb.MsgVoteResp || msg.GetReject() || len(msg.GetContext()) != 8 {
 		return
 	}
-	g := &m.greeting
-	if g.lentIn != msg.GetTerm() {
-		g.lent, g.lentIn = map[uint64]record.Offset{}, msg.GetTerm()
+	if hs.lentIn != msg.GetTerm() {
+		hs.lent, hs.lentIn = map[uint64]record.Offset{}, msg.GetTerm()
 	}
-	g.lent[msg.GetFrom()] = record.Offset(binary.BigEndian.Uint64(msg.GetContext()))
+	hs.lent[msg.GetFrom()] = record.Offset(binary.BigEndian.Uint64(msg.GetContext()))
 }
 
 // borrowed says whether this clean member was elected by such votes: it had no more
 // than it needed.
-func (m *Member) borrowed() bool {
-	g := &m.greeting
-	if g.lentIn != m.term || len(g.lent) == 0 {
+func (hs *handshake) borrowed() bool {
+	if hs.lentIn != hs.node.term || len(hs.lent) == 0 {
 		return false
 	}
-	if m.ledIn != 0 && m.ledIn == m.end().Term {
+	if hs.ledIn != 0 && hs.ledIn == endOf(hs.state).Term {
 		return false // it led last: what was committed, it has
 	}
-	g.unused = m.unused()
-	for _, o := range g.lent {
-		g.unused = max(g.unused, o)
+	hs.unused = hs.conf.Unused()
+	for _, o := range hs.lent {
+		hs.unused = max(hs.unused, o)
 	}
 	return true
+}
+
+// lossRecovery is what a leader owes after an election that may have lost entries. Invariants:
+//
+//   - The loss is reported before the member acts as the leader.
+//   - The offset gap is proposed in the turn of the election, before the owner can propose.
+type lossRecovery struct {
+	*env
+	handshake *handshake
+
+	skip      record.Offset // the term begins with a leap to there; 0: without
+	recreated bool          // the log was lost, and has begun again; see anewSuffix
+}
+
+// elected reports a loss if the election may have caused one, and decides on the offset gap.
+func (lr *lossRecovery) elected() {
+	hs := lr.handshake
+	if hs.unclean && hs.doubt || !hs.unclean && hs.borrowed() {
+		lr.lost()
+		if !lr.conf.planted(offsetsAgain) {
+			lr.skip = hs.unused
+		}
+	}
+	if lr.state.Void() > 0 {
+		lr.skip = max(lr.skip, lr.state.Next())
+	}
+}
+
+// lost reports a Loss.
+func (lr *lossRecovery) lost() {
+	end := endOf(lr.state)
+	l := &Loss{Commit: lr.node.applied, Index: end.Index, Term: end.Term, End: lr.state.Next()}
+	if lr.handshake.unclean {
+		l.Unclean = append(l.Unclean, lr.conf.ID)
+	}
+	for _, id := range lr.handshake.others() {
+		if _, lent := lr.handshake.lent[id]; lent && !lr.handshake.unclean || lr.handshake.heard[id].unclean {
+			l.Unclean = append(l.Unclean, id)
+		}
+	}
+	lr.out.Loss = l
+	if lr.conf.Lost != nil {
+		lr.conf.Lost()
+	}
+	lr.conf.Logger.Error("unclean leader election: committed entries that this replica lacks are lost", "log", lr.conf.Log.Name(), "certain", l.Commit, "index", l.Index, "term", l.Term, "unclean", brokerid.Map(l.Unclean, brokerid.Of))
 }
 
 // pass has the log go on behind every offset that may have been given out, and takes the
 // others over what was given up here. Who is unclean is welcome with that only, so that
 // whoever leads next has it; and until it is committed this member would be unclean again
 // after a stop.
-func (m *Member) pass() error {
-	batches := m.state.Skip(m.skip, m.term)
-	m.skip = 0
-	if m.recreated && m.state.Next() == 0 && m.conf.Refill != nil {
-		if entry := m.conf.Refill(m.term); entry != nil {
+func (lr *lossRecovery) pass() error {
+	batches := lr.state.Skip(lr.skip, lr.node.term)
+	lr.skip = 0
+	if lr.recreated && lr.state.Next() == 0 && lr.conf.Refill != nil {
+		if entry := lr.conf.Refill(lr.node.term); entry != nil {
 			batches = [][]byte{entry}
 		}
 	}
 	if len(batches) == 0 {
 		return nil
 	}
-	if err := m.propose(batches); err != nil {
-		return fmt.Errorf("%s: skip lost offsets: %w", m.conf.Log.Name(), err)
+	if err := lr.node.propose(batches); err != nil {
+		return fmt.Errorf("%s: skip lost offsets: %w", lr.conf.Log.Name(), err)
 	}
-	m.begun += uint64(len(batches))
-	m.marked = max(m.marked, m.begun)
+	lr.node.begun += uint64(len(batches))
+	lr.handshake.markUntil(lr.node.begun)
 	return nil
 }

@@ -24,13 +24,13 @@ func IsLostDiskReason(reason string) bool { return strings.HasPrefix(reason, los
 // Promised returns an entry behind which no commit can count on this member; nil if that is unknown.
 // The member must send nothing afterwards.
 func (m *Member) Promised() *persistence.EntryID {
-	end := m.votingEnd()
-	if end == nil || m.node == nil || !m.Leading() {
+	end := m.handshake.votingEnd()
+	if end == nil || m.node.RawNode == nil || !m.Leading() {
 		return end
 	}
 	// Only the leader counts its own copies, and it has used them up to its commit index.
-	if commit := m.node.BasicStatus().GetCommit(); m.begun > 0 && commit >= m.begun {
-		return &persistence.EntryID{Index: commit, Term: m.term}
+	if commit := m.node.BasicStatus().GetCommit(); m.node.begun > 0 && commit >= m.node.begun {
+		return &persistence.EntryID{Index: commit, Term: m.node.term}
 	}
 	return end
 }
@@ -38,63 +38,33 @@ func (m *Member) Promised() *persistence.EntryID {
 // Covers reports whether this member has every committed entry of another one, and stays a voter.
 // promised is the other's Promised.
 func (m *Member) Covers(promised *persistence.EntryID) bool {
-	conf := m.members()
-	pending, err := m.pendingChanges()
-	if err != nil || m.greeting.unclean || !isVoter(conf, m.conf.ID) || slices.ContainsFunc(pending, m.losesVoteBy) {
+	conf := m.handshake.members()
+	pending, err := m.membership.pendingChanges()
+	if err != nil || m.handshake.unclean || !isVoter(conf, m.conf.ID) || slices.ContainsFunc(pending, m.losesVoteBy) {
 		return false
 	}
-	if promised != nil && upToDate(m.end(), *promised) {
+	if promised != nil && upToDate(endOf(m.state), *promised) {
 		return true
 	}
 	// Nothing is committed without a member that every quorum needs, not even a change of the voters.
 	others := map[uint64]bool{}
-	for _, id := range m.others() {
+	for _, id := range m.handshake.others() {
 		others[id] = true
 	}
 	return len(pending) == 0 && !elects(conf, others)
 }
 
-// pendingChanges are the membership changes that are in the log, and not applied.
-func (m *Member) pendingChanges() (changes []*raftpb.ConfChangeV2, err error) {
-	for _, e := range m.state.RecordlessEntries() {
-		if e.Index <= m.confIndex || raftpb.EntryType(e.Type) == raftpb.EntryNormal {
-			continue
-		}
-		entries, err := m.state.Entries(e.Index, e.Index+1, All)
-		if err != nil {
-			return nil, err
-		}
-		change, err := changeOf(entries[0])
-		if err != nil {
-			return nil, err
-		}
-		changes = append(changes, change.AsV2())
-	}
-	return changes, nil
-}
-
 func (m *Member) losesVoteBy(change *raftpb.ConfChangeV2) bool {
-	outgoing := !slices.Contains(m.members().GetVoters(), m.conf.ID)
+	outgoing := !slices.Contains(m.handshake.members().GetVoters(), m.conf.ID)
 	return outgoing || slices.ContainsFunc(change.GetChanges(), func(c *raftpb.ConfChangeSingle) bool { return c.GetNodeId() == m.conf.ID })
 }
 
 // PeerOffline treats another member as if its node were down, until its next message.
 // Turn has to be called next.
 func (m *Member) PeerOffline(id uint64) {
-	if m.node == nil || m.sparse.storing != nil {
+	if m.node.RawNode == nil || m.sparse.storing != nil {
 		return // it is told again
 	}
-	if m.offline == nil {
-		m.offline = map[uint64]bool{}
-	}
-	m.offline[id] = true
-	m.unreachable(id)
-}
-
-// heardOf ends PeerOffline.
-func (m *Member) heardOf(id uint64) {
-	if m.offline[id] {
-		delete(m.offline, id)
-		delete(m.still.down, id)
-	}
+	m.peers.setOffline(id)
+	m.quiet.unreachable(id)
 }

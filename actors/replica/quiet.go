@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"maps"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -14,13 +13,19 @@ import (
 // other all the same: when the leader's node is gone its followers hear of it
 // from their exchange, and stand in turn. Any message wakes whom it reaches.
 
-// stillness is what a member knows of the quiet.
-type stillness struct {
-	on    bool
-	calm  int // ticks since something happened
-	ticks int
-	// down are the nodes that cannot be reached.
-	down map[uint64]bool
+// quiescence decides when the member needs no ticks, and who campaigns when there are none. Invariants:
+//
+//   - A leader falls quiet only when all is committed and applied, and every member that can be reached has it.
+//   - A follower falls quiet only at its leader's word and with the same log, or when it is stranded.
+//   - An unclean member is never quiet.
+type quiescence struct {
+	*env
+	writer    *writer
+	peers     *reachability
+	handshake *handshake
+
+	on   bool
+	calm int // ticks since something happened
 	// campaign is the number of ticks until the member campaigns, because the
 	// leader's node is gone; 0: it does not. More are the times it tries again.
 	campaign, more int
@@ -37,231 +42,159 @@ const (
 	crowdedTicks = 2*heartbeatTick + 1 // in place of quietTicks, see Config.Crowded
 	standTicks   = 3                   // between one candidate and the next
 	standTimes   = 3
-	stuckTicks   = 3 // of electionTicks each
 	askedTicks   = 2 // after which an answer has got lost
 	missTicks    = 2*heartbeatTick + 1
 )
 
-// Quiet says that the member needs no ticks until it has something to do.
-func (m *Member) Quiet() bool { return m.still.on && m.still.asked == 0 }
-
 // wake ends the quiet.
-func (m *Member) wake() { m.still.on, m.still.calm, m.still.asked, m.still.missed = false, 0, 0, 0 }
+func (q *quiescence) wake() { q.on, q.calm, q.asked, q.missed = false, 0, 0, 0 }
 
-// tickAsked ends the quiet where reads are not confirmed: only heartbeats ask again.
-func (m *Member) tickAsked() {
-	if m.still.asked == 0 {
-		return
-	}
-	if m.still.waited++; m.still.waited >= askedTicks {
-		m.wake()
+// ask notes a read that is to be confirmed, until it is answered.
+func (q *quiescence) ask() {
+	if q.on {
+		q.asked++
+		q.waited = 0
 	}
 }
 
-// tickMissed wakes a leader that may be quiet while this follower is not: a
+func (q *quiescence) answered() { q.asked = max(q.asked-1, 0) }
+
+// tickAsked ends the quiet where reads are not confirmed: only heartbeats ask again.
+func (q *quiescence) tickAsked() {
+	if q.asked == 0 {
+		return
+	}
+	if q.waited++; q.waited >= askedTicks {
+		q.wake()
+	}
+}
+
+// tickFollower wakes a leader that may be quiet while this follower is not: a
 // message that was sent before the quiet and came after it is enough for that. The
-// follower would miss its leader, and have another elected.
-func (m *Member) tickMissed() {
-	if m.still.missed++; m.lead != raft.None && m.still.missed%missTicks == 0 {
-		m.say(&raftpb.Message{Type: msgWake.Enum(), To: &m.lead})
+// follower would miss its leader, and have another elected. A stranded one falls quiet.
+func (q *quiescence) tickFollower() {
+	if q.missed++; q.node.lead != raft.None && q.missed%missTicks == 0 {
+		q.out.say(&raftpb.Message{Type: msgWake.Enum(), To: &q.node.lead})
+	}
+	if q.node.lead == raft.None && q.missed > 2*electionTicks && q.writer.idle() && q.stranded() {
+		q.on = true
 	}
 }
 
 // stir is wake for a message of raft's. What a follower answered before it fell
 // quiet says nothing new, and a leader that only asks whether it leads brings none.
-func (m *Member) stir(msg *raftpb.Message) {
+func (q *quiescence) stir(msg *raftpb.Message) {
 	late := msg.GetType() == raftpb.MsgHeartbeatResp || msg.GetType() == raftpb.MsgAppResp && !msg.GetReject()
 	beat := msg.GetType() == raftpb.MsgHeartbeat
-	if msg.GetFrom() == m.lead {
-		m.still.missed = 0
+	if msg.GetFrom() == q.node.lead {
+		q.missed = 0
 	}
 	switch {
-	case m.still.on && beat && len(msg.GetContext()) > 0 && msg.GetTerm() == m.term && msg.GetFrom() == m.lead:
-	case m.still.on && !(late && m.Leading()):
-		m.wake()
+	case q.on && beat && len(msg.GetContext()) > 0 && msg.GetTerm() == q.node.term && msg.GetFrom() == q.node.lead:
+	case q.on && !(late && q.node.leading()):
+		q.wake()
 	case !late && !beat:
-		m.still.calm = 0
+		q.calm = 0
 	}
 }
 
-// tickStill is a tick of a member that is awake.
-func (m *Member) tickStill() {
-	s := &m.still
-	m.tickCampaign()
-	if !m.Leading() {
-		m.tickMissed()
-		if m.lead == raft.None && s.missed > 2*electionTicks && m.Idle() && m.stranded() {
-			s.on = true
-		}
-		return
-	}
-	m.urge()
-	s.ticks++
-	if s.ticks%electionTicks == 0 {
-		m.unstick()
-	}
-	if s.calm++; s.calm < crowdedTicks || s.calm < quietTicks && (m.conf.Crowded == nil || !m.conf.Crowded()) {
-		return
+// tickLeader reports whether nothing has happened for long enough to announce the quiet.
+func (q *quiescence) tickLeader() bool {
+	if q.calm++; q.calm < crowdedTicks || q.calm < quietTicks && (q.conf.Crowded == nil || !q.conf.Crowded()) {
+		return false
 	}
 	// A heartbeat that arrives after msgQuiet wakes the followers again. So one that is due
 	// gets a tick's head start, or at least goes first.
-	if s.calm%2 == 1 && m.node.HasReady() {
-		return
-	}
-	if m.collect(); m.failed != nil || !m.Leading() {
-		return
-	}
-	if at, ok := m.settled(); ok {
-		for _, id := range m.others() {
-			if !s.down[id] {
-				m.say(&raftpb.Message{Type: msgQuiet.Enum(), To: &id, Term: &m.term, Index: &at, LogTerm: &m.term, Commit: &at})
+	return q.calm%2 == 0 || !q.node.HasReady()
+}
+
+// announce has the group fall quiet if it is settled. Raft has no work pending.
+func (q *quiescence) announce() {
+	if at, ok := q.settled(); ok {
+		for _, id := range q.handshake.others() {
+			if !q.peers.down[id] {
+				q.out.say(&raftpb.Message{Type: msgQuiet.Enum(), To: &id, Term: &q.node.term, Index: &at, LogTerm: &q.node.term, Commit: &at})
 			}
 		}
-		s.on = true
+		q.on = true
 	}
 }
 
 // tickCampaign campaigns when it is the member's turn. An election that has begun since gets
 // more time: on a busy node it takes longer than a turn, and a new campaign would undo it.
-func (m *Member) tickCampaign() {
-	s := &m.still
-	if s.campaign == 0 {
+func (q *quiescence) tickCampaign() {
+	if q.campaign == 0 {
 		return
 	}
-	switch s.campaign--; {
-	case s.campaign > 0 || m.lead != raft.None:
-	case s.campaignIn != m.term || !m.Idle():
-		s.campaign, s.campaignIn = standTicks+m.rand.IntN(standTicks), m.term
+	switch q.campaign--; {
+	case q.campaign > 0 || q.node.lead != raft.None:
+	case q.campaignIn != q.node.term || !q.writer.idle():
+		q.campaign, q.campaignIn = standTicks+q.rand.IntN(standTicks), q.node.term
 	default:
-		m.node.Campaign()
-		if s.more--; s.more > 0 {
-			s.campaign = standTicks
+		q.node.Campaign()
+		if q.more--; q.more > 0 {
+			q.campaign = standTicks
 		}
 	}
 }
 
 // settled says whether the leader has nothing to do, and everyone who can be
 // reached has everything up to at.
-func (m *Member) settled() (at uint64, ok bool) {
-	at, _ = m.state.LastIndex()
-	b := m.node.BasicStatus()
-	_, conf, _ := m.state.InitialState()
-	term, _ := m.state.Term(at)
-	if !m.Idle() || b.HardState.GetCommit() != at || b.Applied != at || term != m.term || b.LeadTransferee != raft.None || len(conf.GetVotersOutgoing()) > 0 {
+func (q *quiescence) settled() (at uint64, ok bool) {
+	at, _ = q.state.LastIndex()
+	b := q.node.BasicStatus()
+	conf := confOf(q.state)
+	term, _ := q.state.Term(at)
+	if !q.writer.idle() || b.HardState.GetCommit() != at || b.Applied != at || term != q.node.term || b.LeadTransferee != raft.None || len(conf.GetVotersOutgoing()) > 0 {
 		return at, false
 	}
 	up := map[uint64]bool{}
 	ok = true
-	m.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
+	q.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		up[id] = p.Match == at
-		ok = ok && (up[id] || m.still.down[id])
+		ok = ok && (up[id] || q.peers.down[id])
 	})
 	return at, ok && quorum(conf.GetVoters(), up)
 }
 
-// unstick has a snapshot sent again that has got lost.
-func (m *Member) unstick() {
-	now := map[uint64]int{}
-	m.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
-		if p.State == tracker.StateSnapshot {
-			now[id] = m.stuck[id] + 1
-		}
-	})
-	for _, id := range slices.Sorted(maps.Keys(now)) {
-		n := now[id]
-		if n > stuckTicks {
-			now[id] = 0
-			m.node.ReportSnapshot(id, raft.SnapshotFailure)
-		}
-	}
-	m.stuck = now
-}
-
 // hush is a leader's word that nothing happens any more.
-func (m *Member) hush(msg *raftpb.Message) {
-	if m.greeting.unclean || msg.GetTerm() < m.term {
+func (q *quiescence) hush(msg *raftpb.Message) {
+	if q.handshake.unclean || msg.GetTerm() < q.node.term {
 		return
 	}
-	end := m.end()
-	b := m.node.BasicStatus()
-	if msg.GetTerm() == m.term && msg.GetFrom() == m.lead && m.Idle() && end.Index == msg.GetIndex() && end.Term == msg.GetLogTerm() && b.HardState.GetCommit() == end.Index && m.applied == end.Index {
-		m.still.on = true
+	end := endOf(q.state)
+	b := q.node.BasicStatus()
+	if msg.GetTerm() == q.node.term && msg.GetFrom() == q.node.lead && q.writer.idle() && end.Index == msg.GetIndex() && end.Term == msg.GetLogTerm() && b.HardState.GetCommit() == end.Index && q.node.applied == end.Index {
+		q.on = true
 		return
 	}
 	from := msg.GetFrom()
-	m.say(&raftpb.Message{Type: msgWake.Enum(), To: &from})
+	q.out.say(&raftpb.Message{Type: msgWake.Enum(), To: &from})
 }
 
-// unreachable notes that a node is gone. Its followers stand one after the
+// unreachable acts on a node that is gone. Its followers stand one after the
 // other, in another order in each group, so that they do not all stand at once.
-func (m *Member) unreachable(id uint64) {
-	if m.still.down == nil {
-		m.still.down = map[uint64]bool{}
-	}
-	if m.silent == nil {
-		m.silent = map[uint64]bool{}
-	}
-	m.still.down[id], m.silent[id] = true, true
-	if m.Leading() {
-		m.node.ReportUnreachable(id)
-		if !m.canCommit() {
-			m.wake()
+func (q *quiescence) unreachable(id uint64) {
+	if q.node.leading() {
+		q.node.ReportUnreachable(id)
+		if !q.peers.canCommit(confOf(q.state)) {
+			q.wake()
 		}
 		return
 	}
-	if id != m.lead || m.greeting.unclean {
+	if id != q.node.lead || q.handshake.unclean {
 		return
 	}
-	m.wake()
-	m.node.ForgetLeader()
-	if turn, ok := m.inTurn(); ok {
-		m.still.campaign, m.still.more, m.still.campaignIn = 1+turn*standTicks+m.rand.IntN(2), standTimes, m.term
+	q.wake()
+	q.node.ForgetLeader()
+	if turn, ok := q.peers.inTurn(confOf(q.state), q.conf.ID, q.conf.Group); ok {
+		q.campaign, q.more, q.campaignIn = 1+turn*standTicks+q.rand.IntN(2), standTimes, q.node.term
 	}
-}
-
-// canCommit says whether enough voters can be reached.
-func (m *Member) canCommit() bool {
-	_, conf, _ := m.state.InitialState()
-	up := map[uint64]bool{}
-	for _, id := range slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing()) {
-		up[id] = !m.still.down[id]
-	}
-	return elects(conf, up)
 }
 
 // stranded says that no leader can be elected or found until a peer returns, which wakes the member.
-func (m *Member) stranded() bool {
-	conf := m.members()
-	mayKnowLeader := func(id uint64) bool { return !m.still.down[id] && (!isVoter(conf, id) || !isVoter(conf, m.conf.ID)) }
-	return !m.canCommit() && !slices.ContainsFunc(m.contacts(), mayKnowLeader)
-}
-
-// inTurn is the member's place among the voters that can be reached.
-func (m *Member) inTurn() (turn int, ok bool) {
-	_, conf, _ := m.state.InitialState()
-	var up []uint64
-	for _, id := range conf.GetVoters() {
-		if !m.still.down[id] {
-			up = append(up, id)
-		}
-	}
-	slices.Sort(up)
-	i := slices.Index(up, m.conf.ID)
-	if i < 0 {
-		return 0, false
-	}
-	sum := 0
-	for _, b := range m.conf.Group {
-		sum += int(b)
-	}
-	return (i + sum) % len(up), true
-}
-
-// reachable notes that a node is there again, perhaps another life of it.
-func (m *Member) reachable(id uint64) {
-	delete(m.still.down, id)
-	if slices.Contains(m.contacts(), id) {
-		m.wake()
-		m.sayHello(id, hello{echo: m.greeting.heard[id].session})
-	}
+func (q *quiescence) stranded() bool {
+	conf := q.handshake.members()
+	mayKnowLeader := func(id uint64) bool { return !q.peers.down[id] && (!isVoter(conf, id) || !isVoter(conf, q.conf.ID)) }
+	return !q.peers.canCommit(confOf(q.state)) && !slices.ContainsFunc(q.handshake.contacts(), mayKnowLeader)
 }

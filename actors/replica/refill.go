@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/raftstate"
 )
 
 // A member that discards a sound log to copy the leader's is unclean, but knows where that log
@@ -23,13 +24,13 @@ const (
 
 // RefillReason is the value of persistence.UncleanKey for an empty log that replaces the member's
 // and keeps its term, vote and membership. The member must send nothing afterwards.
-func (m *Member) RefillReason() string { return withEnd(refillReason, m.votingEnd()) }
+func (m *Member) RefillReason() string { return withEnd(refillReason, m.handshake.votingEnd()) }
 
 // votingEnd is how far the log of a candidate must go to get the member's vote; nil if it does not vote.
-func (m *Member) votingEnd() *persistence.EntryID {
-	end := m.end()
-	switch discarded := m.greeting.discarded; {
-	case m.greeting.unclean && discarded == nil:
+func (hs *handshake) votingEnd() *persistence.EntryID {
+	end := endOf(hs.state)
+	switch discarded := hs.discarded; {
+	case hs.unclean && discarded == nil:
 		return nil
 	case discarded != nil && !upToDate(end, *discarded):
 		end = *discarded
@@ -45,30 +46,37 @@ func withEnd(reason string, end *persistence.EntryID) string {
 }
 
 // loadDiscarded takes the end of the discarded log from a RefillReason.
-func (m *Member) loadDiscarded(reason []byte) {
+func (hs *handshake) loadDiscarded(reason []byte) {
 	var end persistence.EntryID
 	_, rest, _ := strings.Cut(string(reason), "; ")
 	if _, err := fmt.Sscanf(rest, discardedEnd, &end.Index, &end.Term); err == nil {
-		m.greeting.discarded = &end
+		hs.discarded = &end
 	}
-	if m.conf.Unclean || len(m.givenUp) > 0 {
-		m.forgetDiscarded()
+	if hs.conf.Unclean || len(hs.membership.givenUp) > 0 {
+		hs.forgetDiscarded()
 	}
 }
 
 // forgetDiscarded makes the member like any unclean one: it may have lost more than it discarded.
-func (m *Member) forgetDiscarded() {
-	if m.greeting.discarded != nil {
-		m.greeting.discarded = nil
-		m.mark(m.uncleanKey())
+func (hs *handshake) forgetDiscarded() {
+	if hs.discarded != nil {
+		hs.discarded = nil
+		hs.writer.mark(persistence.UncleanKey(hs.conf.Log))
 	}
 }
 
 // coversDiscarded reports whether a candidate's log is at least as up-to-date as the discarded one.
 // Raft then compares it with the new one.
-func (m *Member) coversDiscarded(vote *raftpb.Message) bool {
+func (hs *handshake) coversDiscarded(vote *raftpb.Message) bool {
 	candidate := persistence.EntryID{Index: vote.GetIndex(), Term: vote.GetLogTerm()}
-	return m.greeting.discarded != nil && upToDate(candidate, *m.greeting.discarded)
+	return hs.discarded != nil && upToDate(candidate, *hs.discarded)
+}
+
+// endOf is the last entry on disk.
+func endOf(state *raftstate.State) (e persistence.EntryID) {
+	e.Index, _ = state.LastIndex()
+	e.Term, _ = state.Term(e.Index)
+	return e
 }
 
 func upToDate(end, other persistence.EntryID) bool {

@@ -1,10 +1,3 @@
-// Package replica is one member of a raft group as a plain struct. Its owner,
-// an actor, drives it: it has no goroutine and no clock. What must be written,
-// sent and applied comes out of Turn; completions, messages and ticks go in.
-//
-// A group of one leads from Open on, needs no ticks and writes nothing but
-// entries: when it begins it writes its term together with its first entry. It
-// does without raft's machine until the group grows, see solo.
 package replica
 
 import (
@@ -12,7 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"math/rand/v2"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -105,6 +98,8 @@ type Config struct {
 	bug     bug  // planted by a test
 }
 
+func (c *Config) unfit() bool { return c.Unfit != nil && c.Unfit() }
+
 // All is the Applied of an owner that has read the log to its end.
 const All = math.MaxUint64
 
@@ -119,293 +114,98 @@ const (
 	writeEntries   = 512
 )
 
-// Member is one member of a group.
+// Member is one member of a group. It passes each input to its parts, in order, and
+// drives raft's machine.
 type Member struct {
-	conf  Config
-	state *raftstate.State
-	rand  *rand.Rand
-	// node is raft's machine. The only member of a group that it leads goes
-	// without: solo is set then, and node is not.
-	node *raft.RawNode
-	solo *solo
+	env
 
-	term, lead uint64
-	alone      bool
-	begun      uint64        // index of the first entry of the term, if it is the leader's, or of what it has begun with
-	recreated  bool          // the log was lost, and has begun again; see anewKey
-	marked     uint64        // with this entry applied the mark of an unclean member goes; 0: there is none
-	skip       record.Offset // the term begins with a leap to there; 0: without
-	applied    uint64        // what has come out
-	newest     uint64        // what raft knows, whether or not it is on disk
-	ledIn      uint64        // the last term in which it led, in this run
-	begunTerm  uint64        // the first entry of this term is on disk, or will be before it is answered for
-	changing   int           // changes of members that are on their way to the disk
-	changeAt   uint64        // index of the last change of members that came into the log under this leader
-	confIndex  uint64        // of the change by which the members are what they are
-	// uncommitted are the bytes that were proposed in this term and have not come
-	// out. Raft's own count would drop a part of a proposal.
-	uncommitted int
-
-	// ownLog: the log was begun when nobody else had a say. If others lead now it is from
-	// an old copy, and may have gone on alone since, in terms that they had, too: no term
-	// tells which of its entries are theirs.
-	ownLog bool
-
-	greeting greeting
-	foreign  reign // it is not listened to, see agrees
-	rival    reign // it was told of, see usurps
-	still    stillness
-	fitness  fitness
-	stall    stall
-	sparse   sparseState
-	stuck    map[uint64]int // how long a member has been waiting for a snapshot
-	// silent are the members that have not answered since their node was gone: what
-	// they had once may not be there any more.
-	silent  map[uint64]bool
-	offline map[uint64]bool // see PeerOffline
-	// givenUp are the members whose disks will not come back, until all know that they
-	// are none any more; buried is the term in which that was proposed.
-	givenUp []uint64
-	buried  uint64
-
-	flight   []*Write          // submitted, in order
-	pending  persistence.Write // changes that go with the next entries
-	free     []*Write          // to be used again
-	prop     raftpb.Message    // a proposal, used again
-	entries  []raftpb.Entry    // of prop
-	pointers []*raftpb.Entry   // to entries
-	out      Output            // see Turn
-	given    bool              // out is the owner's
-	failed   error             // why the member cannot go on
-}
-
-// Write is a write for the store. Its Done is the owner's: it hands the write
-// back with Stored.
-type Write struct {
-	persistence.Write
-	Err error // for the owner's use
-
-	entries   []*raftpb.Entry
-	own       []*raftpb.Entry // the memory of entries, if it is the write's
-	responses []*raftpb.Message
-	members   bool // it changes who the members are
-	done      bool
-}
-
-// Output is what a turn yields. It is valid until the next one.
-type Output struct {
-	Writes    []*Write          // to submit, in this order
-	Messages  []*raftpb.Message // to other members
-	Committed []*raftpb.Entry   // in order; a batch has its offset in its header; a blank one may stand for many
-	Reads     []Read
-	// Installed replaces what the owner knows; Committed goes on behind it.
-	Installed *Snapshot
-	// Loss: the member was elected although too few were clean.
-	Loss *Loss
-}
-
-// Open takes the member up from its log.
-func Open(c Config) (*Member, error) {
-	state, err := raftstate.Open(c.Log, c.ID, c.Founders)
-	if err != nil {
-		return nil, err
-	}
-	if c.Unclean {
-		state.Doubt()
-	}
-	if c.Records == nil {
-		c.Records = func([]byte) (int, int64) { return 0, 0 }
-	}
-	if c.Logger == nil {
-		c.Logger = slog.Default()
-	}
-	m := &Member{conf: c, state: state}
-	m.chance()
-	if err := m.loadConfIndex(); err != nil {
-		return nil, fmt.Errorf("replica of %s: %w", c.Log.Name(), err)
-	}
-	if err := m.bereave(); err != nil {
-		return nil, fmt.Errorf("replica of %s: %w", c.Log.Name(), err)
-	}
-	m.alone = m.state.Alone()
-	hard, _, _ := state.InitialState()
-	m.term = hard.GetTerm()
-	first, _ := state.FirstIndex()
-	last, _ := state.LastIndex()
-	if c.Applied != All {
-		state.Committed(c.Applied)
-	}
-	applied := max(min(c.Applied, state.Commit()), first-1)
-	if c.Applied == All && state.Commit() < last && m.alone {
-		return nil, fmt.Errorf("replica of %s: the log ends at %d and is committed to %d", c.Log.Name(), last, state.Commit())
-	}
-	m.applied, m.newest, m.begunTerm = applied, last, c.Log.LastEntry().Term
-	if err := m.greet(); err != nil {
-		return nil, fmt.Errorf("replica of %s: %w", c.Log.Name(), err)
-	}
-	if m.alone && !c.machine && !m.greeting.unclean && len(m.givenUp) == 0 {
-		if ok, err := m.begin(applied); ok || err != nil {
-			return m, err
-		}
-	}
-	return m, m.build(m.storage(), applied)
-}
-
-// chance begins the member's own chances.
-func (m *Member) chance() {
-	seed := m.conf.Seed
-	for seed == 0 {
-		seed = rand.Uint64()
-	}
-	m.rand = rand.New(rand.NewPCG(seed, m.conf.ID))
-}
-
-// build makes raft's machine.
-func (m *Member) build(storage raft.Storage, applied uint64) (err error) {
-	m.node, err = raft.NewRawNode(&raft.Config{
-		ID: m.conf.ID, Storage: storage, Applied: applied, AsyncStorageWrites: true,
-		ElectionTick: electionTicks, HeartbeatTick: heartbeatTick,
-		MaxSizePerMsg: messageBytes, MaxCommittedSizePerReady: math.MaxUint64,
-		MaxInflightMsgs: flightMax, MaxInflightBytes: flightBytes,
-		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
-		Logger: logger{m.conf.Logger.With("log", m.conf.Log.Name())},
-	})
-	if err != nil {
-		return fmt.Errorf("replica of %s: %w", m.conf.Log.Name(), err)
-	}
-	return nil
+	writer     writer
+	membership membership
+	peers      reachability
+	handshake  handshake
+	loss       lossRecovery
+	leaders    leaderCheck
+	quiet      quiescence
+	stall      stall
+	fitness    fitness
+	storage    storage
+	sparse     sparseReceiver
+	solo       *solo // set while the member goes without raft's machine
 }
 
 // Alone says whether the member leads as the only one of its group: it needs no
 // ticks. One of whose group others were given up is not alone before that is
 // committed: like any new leader it has to find out where its term begins.
-func (m *Member) Alone() bool { return m.alone && m.Leading() && len(m.givenUp) == 0 }
+func (m *Member) Alone() bool {
+	return m.membership.alone && m.Leading() && len(m.membership.givenUp) == 0
+}
 
 // sole says whether nobody else has a say in the group, as far as a log tells that
 // is all there.
-func (m *Member) sole() bool { return m.alone && !m.greeting.unclean }
+func (m *Member) sole() bool { return m.membership.alone && !m.handshake.unclean }
 
 // Leading says whether the member leads.
-func (m *Member) Leading() bool { return m.lead == m.conf.ID }
+func (m *Member) Leading() bool { return m.node.leading() }
 
 // Leader is the member that leads, 0 if none is known.
-func (m *Member) Leader() uint64 { return m.lead }
+func (m *Member) Leader() uint64 { return m.node.lead }
 
 // Term is the current term.
-func (m *Member) Term() uint64 { return m.term }
+func (m *Member) Term() uint64 { return m.node.term }
 
 // State is what the member remembers. It is read and compacted by the owner only.
 func (m *Member) State() *raftstate.State { return m.state }
 
 // Idle says that no write is on its way.
-func (m *Member) Idle() bool { return len(m.flight) == 0 }
+func (m *Member) Idle() bool { return m.writer.idle() }
 
-// Propose hands entries to the group, in their order: all of them or none.
-//
-// While the member is alone the slices are used as they are and must not change
-// until their entries come out as committed. In a group of several raft takes a
-// copy, since a follower that is behind may need it longer than whoever proposed:
-// they may be used again at once. Turn has to be called next.
-func (m *Member) Propose(data ...[]byte) error {
-	if !m.Leading() {
-		return ErrNotLeader
-	}
-	if m.solo != nil {
-		m.solo.queue = append(m.solo.queue, data...)
-		return nil
-	}
-	size := 0
-	for _, b := range data {
-		size += len(b)
-	}
-	if m.uncommitted > 0 && m.uncommitted+size > uncommittedMax {
-		return fmt.Errorf("propose to %s: %w", m.conf.Log.Name(), ErrBusy)
-	}
-	m.wake()
-	// A message to a follower is made of each part at once.
-	for len(data) > 0 {
-		n, bytes := 0, 0
-		for n < len(data) && (n == 0 || bytes+len(data[n]) <= messageBytes) {
-			bytes += len(data[n])
-			n++
-		}
-		if err := m.propose(data[:n]); err != nil { // it refuses the first part, or none
-			return fmt.Errorf("propose to %s: %w: %w", m.conf.Log.Name(), ErrNotLeader, err)
-		}
-		data = data[n:]
-	}
-	m.uncommitted += size
-	return nil
-}
+// Unclean says whether what the member has acknowledged may not all be there.
+func (m *Member) Unclean() bool { return m.handshake.unclean }
 
-func (m *Member) propose(data [][]byte) error {
-	if n := len(data); cap(m.entries) < n {
-		m.entries, m.pointers = make([]raftpb.Entry, n), make([]*raftpb.Entry, n)
-		for i := range m.entries {
-			m.pointers[i] = &m.entries[i]
-		}
-	}
-	for i, b := range data {
-		m.entries[i].Data = b
-	}
-	m.prop.Type, m.prop.From, m.prop.Entries = raftpb.MsgProp.Enum(), &m.conf.ID, m.pointers[:len(data)]
-	err := m.node.Step(&m.prop)
-	for i := range data {
-		m.entries[i].Data = nil
-	}
-	return err
-}
+// Quiet says that the member needs no ticks until it has something to do.
+func (m *Member) Quiet() bool { return m.quiet.on && m.quiet.asked == 0 }
 
-// ProposeMembers proposes a change of the group's members. Turn has to be called
-// next.
-func (m *Member) ProposeMembers(c *raftpb.ConfChangeV2) error {
-	if !m.Leading() {
-		return ErrNotLeader
-	}
-	if m.solo != nil {
-		m.solo.change(c)
-		return nil
-	}
-	m.wake()
-	if err := m.node.ProposeConfChange(c); err != nil {
-		return fmt.Errorf("propose to %s: %w: %w", m.conf.Log.Name(), ErrNotLeader, err)
-	}
-	return nil
-}
+// MembersStored says whether it is on disk who the members are: who has left may
+// be told then.
+func (m *Member) MembersStored() bool { return m.writer.changing == 0 }
 
 // Step takes a message of another member, or what the exchange has to say. Turn
 // has to be called next.
 func (m *Member) Step(msg *raftpb.Message) {
-	m.heardOf(msg.GetFrom())
+	m.peers.heardOf(msg.GetFrom())
 	if m.solo != nil {
 		switch t := msg.GetType(); {
-		case t == raftpb.MsgHeartbeat && msg.GetTerm() <= m.term, t == raftpb.MsgPreVote, t == msgHello && asks(msg):
-			m.sayHello(msg.GetFrom(), hello{answer: true}) // the other node hears of this one's store: it may be an old copy
+		case t == raftpb.MsgHeartbeat && msg.GetTerm() <= m.node.term, t == raftpb.MsgPreVote, t == msgHello && asks(msg):
+			m.handshake.sayHello(msg.GetFrom(), hello{answer: true}) // the other node hears of this one's store: it may be an old copy
 		case t < msgReachable && t != raftpb.MsgUnreachable, t == msgStale:
 			m.solo.step(msg)
 		}
 		return
 	}
-	if m.sparse.storing != nil && m.withholds(msg) {
+	if m.sparse.storing != nil && m.sparse.withholds(msg) {
 		return
 	}
 	switch msg.GetType() {
 	case msgTick:
 		m.Tick()
 	case raftpb.MsgUnreachable:
-		m.unreachable(msg.GetFrom())
+		m.peers.setDown(msg.GetFrom())
+		m.quiet.unreachable(msg.GetFrom())
 	case msgReachable:
 		m.reachable(msg.GetFrom())
 	case msgStale:
 		m.doubt("the data directory is an old copy")
 	case msgHello:
-		m.meet(msg)
+		if isHello(msg) {
+			m.quiet.wake()
+			m.handshake.meet(msg)
+		}
 	case msgWelcome:
-		m.welcome(msg)
+		m.handshake.welcome(msg)
 	case msgQuiet:
-		m.hush(msg)
+		m.quiet.hush(msg)
 	case msgWake:
-		m.wake()
+		m.quiet.wake()
 	default:
 		m.step(msg)
 	}
@@ -413,88 +213,96 @@ func (m *Member) Step(msg *raftpb.Message) {
 
 // step takes a message of raft's.
 func (m *Member) step(msg *raftpb.Message) {
-	if !m.admits(msg) {
-		m.introduce(msg)
+	if !m.handshake.admits(msg) {
+		m.handshake.introduce(msg)
 		return
 	}
-	if m.foreign == (reign{msg.GetFrom(), msg.GetTerm()}) || m.usurps(msg) || !m.fits(msg) || !m.agrees(msg) {
+	if m.leaders.ignores(msg) || m.leaders.usurps(msg, m.handshake.unclean) || !m.fits(msg) || !m.leaders.agrees(msg, m.handshake.unclean) {
 		return
 	}
-	m.stir(msg)
-	if m.declines(msg) || m.sparse.intercept(msg) {
+	m.quiet.stir(msg)
+	if m.stall.declines(msg) || m.sparse.intercept(msg) {
 		return
 	}
-	if t := msg.GetType(); t == raftpb.MsgAppResp || t == raftpb.MsgHeartbeatResp {
-		delete(m.silent, msg.GetFrom())
+	switch msg.GetType() {
+	case raftpb.MsgAppResp:
+		m.storage.noteAck(msg.GetFrom(), msg.GetContext())
+		m.peers.answered(msg.GetFrom())
+	case raftpb.MsgHeartbeatResp:
+		m.peers.answered(msg.GetFrom())
 	}
-	m.borrow(msg)
+	m.handshake.borrow(msg)
 	m.node.Step(msg)
+}
+
+// fits says whether a heartbeat commits what is there. If it does not, the
+// leader was told of an entry that is gone, and nobody has noticed.
+func (m *Member) fits(msg *raftpb.Message) bool {
+	if msg.GetType() != raftpb.MsgHeartbeat || msg.GetTerm() < m.node.term || msg.GetCommit() <= m.node.newest {
+		return true
+	}
+	m.collect() // what came in this turn counts
+	if m.failed != nil || msg.GetCommit() <= m.node.newest {
+		return m.failed == nil
+	}
+	m.doubt(fmt.Sprintf("entry %d was acknowledged to the leader but is missing from the log", msg.GetCommit()))
+	return false
+}
+
+// doubt makes the member unclean.
+func (m *Member) doubt(why string) {
+	if m.handshake.unclean {
+		m.handshake.forgetDiscarded()
+		return
+	}
+	m.conf.Logger.Warn("replica unclean: it will not vote or lead until it has caught up with a leader", "log", m.conf.Log.Name(), "why", why)
+	if m.node.BasicStatus().RaftState != raft.StateFollower { // the vote that it needs may be its own, on its way to the disk
+		m.node.stepDown()
+	}
+	m.quiet.wake()
+	m.quiet.campaign, m.storage.ticks = 0, 0
+	m.handshake.restart()
+}
+
+// reachable notes that a node is there again, perhaps another life of it.
+func (m *Member) reachable(id uint64) {
+	m.peers.setUp(id)
+	if slices.Contains(m.handshake.contacts(), id) {
+		m.quiet.wake()
+		m.handshake.sayHello(id, hello{echo: m.handshake.heard[id].session})
+	}
 }
 
 // Tick lets time pass: a tenth of the time after which a leader is missed. Turn
 // has to be called next.
 func (m *Member) Tick() {
-	if m.node == nil || m.sparse.storing != nil {
+	if m.node.RawNode == nil || m.sparse.storing != nil {
 		return
 	}
-	if m.greeting.unclean {
-		m.tickUnclean()
+	if m.handshake.unclean {
+		m.handshake.tickUnclean()
 		return
 	}
-	if m.still.on {
-		m.tickAsked()
+	if m.quiet.on {
+		m.quiet.tickAsked()
 		return
 	}
-	m.tickStall()
-	m.tickRaft()
-	m.tickSeek()
-	if m.conf.First && m.term == 0 {
-		m.greeting.all = true // who was not there yet has not heard the last hello
+	m.stall.tick(m.handshake.members(), m.Idle())
+	m.fitness.tickRaft(m.Idle())
+	m.handshake.tickSeek()
+	m.quiet.tickCampaign()
+	if !m.Leading() {
+		m.quiet.tickFollower()
+		return
 	}
-	m.tickStill()
-}
-
-// Stored takes back a write that is on disk. They come in any order that the
-// store gives them.
-func (m *Member) Stored(w *Write) {
-	w.done = true
-	for len(m.flight) > 0 && m.flight[0].done {
-		first := m.flight[0]
-		n := copy(m.flight, m.flight[1:])
-		m.flight[n] = nil
-		m.flight = m.flight[:n]
-		m.state.Stored(&first.Write, first.entries)
-		if first.members {
-			m.changing--
-		}
-		if m.solo != nil {
-			m.solo.committed = append(m.solo.committed, first.entries...)
-		}
-		if m.planted(commitEarly) && m.Leading() {
-			m.renew()
-			m.out.Committed = append(m.out.Committed, first.entries...)
-		}
-		m.answer(first.responses)
-		m.reuse(first)
+	m.urge()
+	m.storage.tick()
+	if !m.quiet.tickLeader() {
+		return
 	}
-}
-
-// What is kept for reuse follows the current load. Else each member would in time hold the
-// memory of its worst burst.
-const (
-	freeWrites   = 8
-	spareAppends = 8
-)
-
-func (m *Member) reuse(w *Write) {
-	keep := len(m.free) < freeWrites && cap(w.Appends) <= spareAppends+4*len(w.Appends)
-	clear(w.Appends)
-	clear(w.Sets)
-	w.Appends, w.Sets, w.Deletes, w.Trims, w.Strict, w.Direct = w.Appends[:0], w.Sets[:0], nil, nil, false, false
-	clear(w.own)
-	w.entries, w.own, w.responses, w.members, w.done = nil, w.own[:0], nil, false, false
-	if keep {
-		m.free = append(m.free, w)
+	m.collect()
+	if m.failed == nil && m.Leading() {
+		m.quiet.announce()
 	}
 }
 

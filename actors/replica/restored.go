@@ -12,7 +12,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/raftstate"
 )
 
-// acceptedByRestore is the value of acceptedKey in a log that was restored from a backup.
+// acceptedByRestore is the value under acceptedSuffix in a log that was restored from a backup.
 const acceptedByRestore = 2
 
 // learnerTicks is how long restored voters wait to hear from the learners. A sole voter waits
@@ -22,22 +22,21 @@ const learnerTicks = 100
 // learnerObjects reports whether restored voters must not elect best, because a learner that
 // was not restored has a longer log, or may yet say so. Their leader would make the learner
 // discard it; in the metadata log that deletes every topic created since the backups.
-func (m *Member) learnerObjects(best hello) bool {
-	g := &m.greeting
-	if !g.restored || len(m.givenUp) > 0 {
+func (hs *handshake) learnerObjects(best hello) bool {
+	if !hs.restored || len(hs.membership.givenUp) > 0 {
 		return false
 	}
-	return slices.ContainsFunc(m.members().GetLearners(), func(id uint64) bool {
-		h, heard := g.heard[id]
+	return slices.ContainsFunc(hs.members().GetLearners(), func(id uint64) bool {
+		h, heard := hs.heard[id]
 		if !heard {
-			return id != m.conf.ID && (g.ticks < learnerTicks || soleVoter(m.members(), m.conf.ID))
+			return id != hs.conf.ID && (hs.ticks < learnerTicks || soleVoter(hs.members(), hs.conf.ID))
 		}
 		ahead := !h.unclean && (h.logTerm > best.logTerm || h.logTerm == best.logTerm && h.last > best.last)
-		if ahead && !g.objected {
-			g.objected = true
-			m.conf.Logger.Error("no leader is elected: every voter was restored from a backup, and another node has newer data. "+
+		if ahead && !hs.objected {
+			hs.objected = true
+			hs.conf.Logger.Error("no leader is elected: every voter was restored from a backup, and another node has newer data. "+
 				"Keep that with sluice cluster recover on the other node, or discard it by restoring that node too",
-				"log", m.conf.Log.Name(), "node", id)
+				"log", hs.conf.Log.Name(), "node", id)
 		}
 		return ahead
 	})
@@ -58,7 +57,8 @@ func memberKey(log raftstate.Log, suffix ...byte) []byte {
 	return log.StateKey(persistence.KeyConfState, suffix...)
 }
 
-// The suffixes of Member.acceptedKey and Member.anewKey.
+// The key with acceptedSuffix is set when an operator has accepted a loss, or restored the log. That with
+// anewSuffix is set while all that an unclean member has in its log came from others.
 const acceptedSuffix, anewSuffix = 'a', 'n'
 
 // gapSuffix is that of the offset gap which a restore has chosen; see persistence.Log.Unused.

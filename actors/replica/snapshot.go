@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/raftstate"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -25,31 +24,23 @@ const (
 	snapshotHead    = 1 + 3*8
 )
 
-// storage is the group's memory with the owner's part of snapshots.
-type storage struct {
-	*raftstate.State
-	m *Member
-}
-
-func (m *Member) storage() raft.Storage { return storage{m.state, m} }
-
 // Snapshot implements raft.Storage.
-func (s storage) Snapshot() (*raftpb.Snapshot, error) {
+func (s *storage) Snapshot() (*raftpb.Snapshot, error) {
 	out, err := s.State.Snapshot()
 	if err != nil {
 		if !errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable) {
-			s.m.unreadable(err)
+			s.conf.Unreadable(err)
 		}
 		return nil, raft.ErrSnapshotTemporarilyUnavailable // raft panics on any other error
 	}
 	start, end := s.State.Begin()
 	b := make([]byte, 1, snapshotHead)
 	b[0] = snapshotVersion
-	for _, v := range [...]uint64{uint64(start), uint64(end), s.m.confIndex} {
+	for _, v := range [...]uint64{uint64(start), uint64(end), s.membership.confIndex} {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
-	if s.m.conf.Snapshot != nil {
-		b = append(b, s.m.conf.Snapshot()...)
+	if s.conf.Snapshot != nil {
+		b = append(b, s.conf.Snapshot()...)
 	}
 	out.Data = b
 	return out, nil
@@ -68,15 +59,15 @@ func (m *Member) install(s *raftpb.Snapshot) error {
 		Start: record.Offset(binary.BigEndian.Uint64(b[1:])), End: record.Offset(binary.BigEndian.Uint64(b[9:])),
 		Data: b[snapshotHead:],
 	}
-	w := m.newWrite()
+	w := m.writer.newWrite()
 	mark := persistence.Mark{EntryID: persistence.EntryID{Index: x.Index, Term: x.Term}, Next: x.End}
 	m.state.Install(&w.Write, mark, x.Start)
 	if err := m.state.SetConf(&w.Write, proto.CloneOf(s.GetMetadata().GetConfState())); err != nil {
 		return err
 	}
-	m.setConfIndex(w, binary.BigEndian.Uint64(b[17:]))
-	m.alone, m.applied, m.newest, m.begunTerm = m.state.Alone(), x.Index, max(m.newest, x.Index), x.Term
-	m.submit(w)
+	m.membership.setConfIndex(w, binary.BigEndian.Uint64(b[17:]))
+	m.membership.alone, m.node.applied, m.node.newest, m.writer.begunTerm = m.state.Alone(), x.Index, max(m.node.newest, x.Index), x.Term
+	m.writer.submit(w)
 	x.Write = w
 	m.out.Installed = x
 	return nil

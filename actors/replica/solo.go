@@ -17,6 +17,9 @@ import (
 // A machine takes over when no write is on its way, so that all it has to know
 // is in the state. Until then proposals wait that came later than the reason.
 type solo struct {
+	*env
+	writer *writer
+
 	term  uint64
 	last  uint64   // index of the newest entry
 	queue [][]byte // data to make entries of
@@ -48,7 +51,7 @@ type soloEntry struct {
 // change of members has to be applied first, which takes a machine.
 func (m *Member) begin(applied uint64) (bool, error) {
 	last, _ := m.state.LastIndex()
-	s := &solo{term: m.term + 1, last: last}
+	s := &solo{env: &m.env, writer: &m.writer, term: m.node.term + 1, last: last}
 	s.queue = append([][]byte{nil}, m.state.Skip(0, s.term)...) // a term begins with an entry of its own
 	if applied < last {
 		entries, err := m.state.SparseEntries(applied+1, last+1, All)
@@ -63,10 +66,10 @@ func (m *Member) begin(applied uint64) (bool, error) {
 		s.committed = slices.Clone(entries)
 	}
 	commit := m.state.Commit()
-	if err := m.keepHard(&raftpb.HardState{Term: &s.term, Vote: &m.conf.ID, Commit: &commit}); err != nil {
+	if err := m.writer.keepHard(&raftpb.HardState{Term: &s.term, Vote: &m.conf.ID, Commit: &commit}, m.sole()); err != nil {
 		return false, err
 	}
-	m.term, m.lead, m.solo = s.term, m.conf.ID, s
+	m.node.term, m.node.lead, m.solo = s.term, m.conf.ID, s
 	return true, nil
 }
 
@@ -99,35 +102,32 @@ func (s *solo) step(msg *raftpb.Message) {
 }
 
 // turn makes writes of what was proposed, and gives out what is on disk.
-func (s *solo) turn(m *Member) error {
-	m.out.Committed = append(m.out.Committed, s.committed...)
+func (s *solo) turn() error {
+	s.out.Committed = append(s.out.Committed, s.committed...)
 	clear(s.committed)
 	s.committed = s.committed[:0]
-	index, _ := m.state.LastIndex()
+	index, _ := s.state.LastIndex()
 	for _, ctx := range s.reads {
-		m.out.Reads = append(m.out.Reads, Read{Context: ctx, Index: index})
+		s.out.Reads = append(s.out.Reads, Read{Context: ctx, Index: index})
 	}
 	s.reads = nil
 	n := len(s.queue)
 	if s.wanted() {
 		n = s.limit
 	}
-	if err := s.write(m, s.queue[:n]); err != nil {
+	if err := s.write(s.queue[:n]); err != nil {
 		return err
 	}
 	rest := copy(s.queue, s.queue[n:])
 	clear(s.queue[rest:])
 	s.queue, s.limit = s.queue[:rest], 0
-	if s.wanted() && m.Idle() {
-		return s.hand(m)
-	}
 	return nil
 }
 
 // write makes entries of data, and writes of them.
-func (s *solo) write(m *Member, data [][]byte) error {
+func (s *solo) write(data [][]byte) error {
 	for len(data) > 0 {
-		w := m.newWrite()
+		w := s.writer.newWrite()
 		n, bytes := 0, 0
 		for n < len(data) && n < writeEntries && (n == 0 || bytes+len(data[n]) <= writeBytes) {
 			w.own = append(w.own, s.entry(data[n]))
@@ -135,12 +135,9 @@ func (s *solo) write(m *Member, data [][]byte) error {
 			n++
 		}
 		data, w.entries = data[n:], w.own
-		if err := m.state.Append(&w.Write, w.entries, m.records); err != nil {
+		if err := s.writer.submitEntries(w); err != nil {
 			return err
 		}
-		w.Sets = append(w.Sets, m.pending.Sets...)
-		m.pending.Sets = m.pending.Sets[:0]
-		m.submit(w)
 	}
 	return nil
 }
@@ -176,10 +173,11 @@ func (s *solo) applied(index uint64) {
 // and committed. A machine leads only after an election. It is shown the vote of
 // the term as not given yet, and elects itself once more: nobody else can have
 // been elected in it.
-func (s *solo) hand(m *Member) error {
+func (m *Member) hand() error {
+	s := m.solo
 	term, vote := s.term-1, uint64(raft.None)
-	m.solo, m.begunTerm = nil, 0
-	if err := m.build(retold{m.storage(), &raftpb.HardState{Term: &term, Vote: &vote, Commit: &s.last}}, s.last); err != nil {
+	m.solo, m.writer.begunTerm = nil, 0
+	if err := m.build(retold{&m.storage, &raftpb.HardState{Term: &term, Vote: &vote, Commit: &s.last}}, s.last); err != nil {
 		return err
 	}
 	if err := m.elect(); err != nil {
@@ -232,5 +230,5 @@ func (m *Member) rejoin() {
 	if !m.Leading() || !m.Idle() || status.Applied != last || status.GetCommit() != last {
 		return
 	}
-	m.node, m.solo = nil, &solo{term: m.term, last: last}
+	m.node.RawNode, m.solo = nil, &solo{env: &m.env, writer: &m.writer, term: m.node.term, last: last}
 }

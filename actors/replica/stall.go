@@ -21,39 +21,42 @@ const (
 	abstainTicks = 3 * electionTicks
 )
 
-// stall counts ticks without progress. A change of leader restarts the count.
+// stall counts ticks without progress. A change of leader restarts the count. Invariant: a leader
+// that is deposed after an offer refuses to lead for abstainTicks.
 type stall struct {
+	*env
+
 	index   uint64 // a leader's commit index, or a follower's last index
 	ticks   int    // since it changed
 	offered bool   // in those ticks
 	abstain int    // ticks left
 }
 
-func (m *Member) tickStall() {
-	s := &m.stall
+// tick takes the members, and whether no write is on its way.
+func (s *stall) tick(conf *raftpb.ConfState, idle bool) {
 	s.abstain = max(s.abstain-1, 0)
-	index, waiting := m.newest, m.Idle()
-	if m.Leading() {
-		index = m.node.BasicStatus().GetCommit()
-		waiting = index < m.newest
+	index, waiting := s.node.newest, idle
+	if s.node.leading() {
+		index = s.node.BasicStatus().GetCommit()
+		waiting = index < s.node.newest
 	}
 	if !waiting || index != s.index {
-		*s = stall{index: index, abstain: s.abstain}
+		s.index, s.ticks, s.offered = index, 0, false
 		return
 	}
-	if s.ticks++; m.Leading() && s.ticks >= stallTicks && s.ticks%offerTicks == 0 {
-		m.offerLeadership(index)
+	if s.ticks++; s.node.leading() && s.ticks >= stallTicks && s.ticks%offerTicks == 0 {
+		s.offerLeadership(conf, index)
 	}
 }
 
 // offerLeadership asks the most up-to-date of the voters that get no entries, if they can elect it.
-func (m *Member) offerLeadership(commit uint64) {
+func (s *stall) offerLeadership(conf *raftpb.ConfState, commit uint64) {
 	starved := map[uint64]bool{}
 	var best []uint64
 	var match uint64
-	m.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
-		paused := m.conf.Paused != nil && m.conf.Paused(id)
-		if id == m.conf.ID || kind == raft.ProgressTypeLearner || !p.RecentActive || paused || p.Match == m.newest {
+	s.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
+		paused := s.conf.Paused != nil && s.conf.Paused(id)
+		if id == s.conf.ID || kind == raft.ProgressTypeLearner || !p.RecentActive || paused || p.Match == s.node.newest {
 			return
 		}
 		starved[id] = true
@@ -63,31 +66,31 @@ func (m *Member) offerLeadership(commit uint64) {
 			best = append(best, id)
 		}
 	})
-	if len(best) == 0 || !elects(m.members(), starved) {
+	if len(best) == 0 || !elects(conf, starved) {
 		return
 	}
-	m.stall.offered = true
-	m.say(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), To: &best[m.rand.IntN(len(best))], Term: new(m.term), Context: []byte("stalled")})
+	s.offered = true
+	s.out.say(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), To: &best[s.rand.IntN(len(best))], Term: new(s.node.term), Context: []byte("stalled")})
 }
 
 // declines says that msg asks this member to lead, and that it should not.
-func (m *Member) declines(msg *raftpb.Message) bool {
+func (s *stall) declines(msg *raftpb.Message) bool {
 	if msg.GetType() != raftpb.MsgTimeoutNow {
 		return false
 	}
 	offer := len(msg.GetContext()) > 0
-	return m.stall.abstain > 0 || offer && (m.stall.ticks < starvedTicks || m.unfit())
+	return s.abstain > 0 || offer && (s.ticks < starvedTicks || s.conf.unfit())
 }
 
-// endStall takes note of a change of leader.
-func (m *Member) endStall() {
-	deposed := m.stall.offered
-	m.stall = stall{abstain: m.stall.abstain}
+// led takes note of a change of leader.
+func (s *stall) led() {
+	deposed := s.offered
+	s.index, s.ticks, s.offered = 0, 0, false
 	if !deposed {
 		return
 	}
-	m.stall.abstain = abstainTicks
-	if m.conf.Stalled != nil {
-		m.conf.Stalled()
+	s.abstain = abstainTicks
+	if s.conf.Stalled != nil {
+		s.conf.Stalled()
 	}
 }

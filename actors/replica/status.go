@@ -51,9 +51,8 @@ type Status struct {
 
 // Status tells what the member knows of its group.
 func (m *Member) Status() Status {
-	hard, _, _ := m.state.InitialState()
 	last, _ := m.state.LastIndex()
-	s := Status{Conf: m.members(), Term: m.term, Lead: m.lead, Commit: hard.GetCommit(), Last: last, Leading: m.Leading(), Quiet: m.still.on, Unclean: m.greeting.unclean}
+	s := Status{Conf: m.handshake.members(), Term: m.node.term, Lead: m.node.lead, Last: last, Leading: m.Leading(), Quiet: m.quiet.on, Unclean: m.handshake.unclean}
 	if m.solo != nil {
 		s.Commit, s.Progress = last, []Progress{{ID: m.conf.ID, Match: last, Active: true}}
 		return s
@@ -61,44 +60,12 @@ func (m *Member) Status() Status {
 	basic := m.node.BasicStatus()
 	s.Commit, s.Transferring = basic.HardState.GetCommit(), basic.LeadTransferee
 	if s.Leading {
-		s.Changing = m.changeAt > m.applied
+		s.Changing = m.node.changeAt > m.node.applied
 		m.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
-			s.Progress = append(s.Progress, Progress{ID: id, Match: p.Match, Active: p.RecentActive && !m.silent[id], Silent: m.silent[id], Learner: kind == raft.ProgressTypeLearner})
+			s.Progress = append(s.Progress, Progress{ID: id, Match: p.Match, Active: p.RecentActive && !m.peers.silent[id], Silent: m.peers.silent[id], Learner: kind == raft.ProgressTypeLearner})
 		})
 	}
 	return s
-}
-
-// Campaign has the member try to lead. Turn has to be called next.
-func (m *Member) Campaign() {
-	if m.node != nil && !m.greeting.unclean && m.sparse.storing == nil {
-		m.wake()
-		m.node.Campaign()
-	}
-}
-
-// Transfer hands leadership to another voter once that has every entry; until
-// then, or until it has taken too long, nothing can be proposed. Turn has to be
-// called next.
-func (m *Member) Transfer(to uint64) {
-	if m.node != nil && m.Leading() {
-		m.wake()
-		m.node.TransferLeader(to)
-	}
-}
-
-// urge tells who is to take over once more. Raft tells it once and takes no proposal for
-// ten ticks, though that is in vain where it does not know yet that it has become a voter.
-func (m *Member) urge() {
-	to := m.node.BasicStatus().LeadTransferee
-	if to == raft.None {
-		return
-	}
-	m.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id == to && p.Match == m.newest {
-			m.say(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), To: &id, Term: &m.term})
-		}
-	})
 }
 
 // ReadIndex asks from where on a read sees everything: a turn gives the answer,
@@ -110,9 +77,6 @@ func (m *Member) ReadIndex(ctx []byte) {
 		m.solo.reads = append(m.solo.reads, ctx)
 		return
 	}
-	if m.still.on {
-		m.still.asked++
-		m.still.waited = 0
-	}
+	m.quiet.ask()
 	m.node.ReadIndex(ctx)
 }

@@ -18,8 +18,14 @@ const (
 	giveWayTicks = 2 * electionTicks
 )
 
-// fitness counts the ticks that decide when an unfit member acts.
+// fitness counts the ticks that decide when an unfit member acts. Invariant: unfitness alone keeps
+// a member from campaigning for deferTicks at most.
 type fitness struct {
+	*env
+	peers *reachability
+	quiet *quiescence
+	stall *stall
+
 	leaderless int // since a leader was known
 	pause      int // until GiveWay may try again
 	// retry is the argument of a GiveWay that found nobody. Raft forgets who is active once a
@@ -27,54 +33,54 @@ type fitness struct {
 	retry func(id uint64) bool
 }
 
-// tickRaft advances raft's timers.
-func (m *Member) tickRaft() {
-	f := &m.fitness
+// tickRaft advances raft's timers. idle says that no write is on its way.
+func (f *fitness) tickRaft(idle bool) {
 	f.pause = max(f.pause-1, 0)
 	if f.retry != nil {
-		m.GiveWay(f.retry)
+		f.giveWay(f.retry)
 		f.retry = nil
 	}
-	if m.lead != raft.None {
+	if f.node.lead != raft.None {
 		f.leaderless = 0
-	} else if f.leaderless++; !m.Idle() {
+	} else if f.leaderless++; !idle {
 		// A vote counts once it is on disk. If that takes longer than the election timeout
 		// on every node, a running timer would end each election before its result.
 		return
 	}
-	m.node.Tick()
+	f.node.Tick()
 }
 
 // defersTo says that msg begins a campaign which this member leaves to fitter ones.
-func (m *Member) defersTo(msg *raftpb.Message) bool {
-	return msg.GetType() == raftpb.MsgPreVote && m.fitness.leaderless < deferTicks && m.unfit()
+func (f *fitness) defersTo(msg *raftpb.Message) bool {
+	return msg.GetType() == raftpb.MsgPreVote && f.leaderless < deferTicks && (f.stall.abstain > 0 || f.conf.unfit())
 }
-
-func (m *Member) unfit() bool { return m.stall.abstain > 0 || m.conf.Unfit != nil && m.conf.Unfit() }
 
 // GiveWay transfers leadership to the most up-to-date voter that is fit, if one is nearly caught
 // up. That needs no write on this node. The owner calls it again and again while it is unfit.
 // Turn has to be called next.
-func (m *Member) GiveWay(fit func(id uint64) bool) {
-	if m.node == nil || !m.Leading() {
+func (m *Member) GiveWay(fit func(id uint64) bool) { m.fitness.giveWay(fit) }
+
+func (f *fitness) giveWay(fit func(id uint64) bool) {
+	if f.node.RawNode == nil || !f.node.leading() {
 		return
 	}
-	if m.fitness.pause > 0 {
-		m.wake() // only ticks end the pause
+	if f.pause > 0 {
+		f.quiet.wake() // only ticks end the pause
 		return
 	}
 	best, match := uint64(raft.None), uint64(0)
-	m.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
-		follows := p.State == tracker.StateReplicate && (p.RecentActive || m.still.on) && !m.silent[id]
-		if id != m.conf.ID && kind != raft.ProgressTypeLearner && follows && p.Match > match && fit(id) {
+	f.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
+		follows := p.State == tracker.StateReplicate && (p.RecentActive || f.quiet.on) && !f.peers.silent[id]
+		if id != f.conf.ID && kind != raft.ProgressTypeLearner && follows && p.Match > match && fit(id) {
 			best, match = id, p.Match
 		}
 	})
-	if best != raft.None && match+messagesBehind >= m.node.BasicStatus().GetCommit() {
-		m.fitness.pause = giveWayTicks
-		m.Transfer(best)
-	} else if !m.still.on { // a quiescent member gets no tick soon
-		m.fitness.retry = fit
+	if best != raft.None && match+messagesBehind >= f.node.BasicStatus().GetCommit() {
+		f.pause = giveWayTicks
+		f.quiet.wake()
+		f.node.TransferLeader(best)
+	} else if !f.quiet.on { // a quiescent member gets no tick soon
+		f.retry = fit
 	}
 }
 
