@@ -414,6 +414,10 @@ func BenchmarkPropose(b *testing.B) {
 			}
 			b.ReportAllocs()
 			for b.Loop() {
+				next := o.member.State().Next()
+				for i, d := range data {
+					record.SetBaseOffset(d, next+record.Offset(i))
+				}
 				if err := o.member.Propose(data...); err != nil {
 					b.Fatal(err)
 				}
