@@ -3,10 +3,12 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
@@ -61,18 +63,21 @@ func (a *Actor) start(in *supervise.Incarnation) {
 	a.abandonPass()
 	log, err := a.openLog()
 	if err == nil {
-		err = a.noteDiskRefill(log)
+		if replaced, unclean := a.disk.Opened(log); replaced {
+			a.Unclean, a.refilled = unclean, true
+		}
+		err = a.disk.LoadRefill(log)
 	}
 	if err == nil && log.Offline() == nil {
 		err = a.loadRepairMark(log)
 	}
-	if err == nil && log.Offline() == nil && !a.repairHeld.Load() {
+	if err == nil && log.Offline() == nil && !a.tier.RepairHeld.Load() {
 		err = a.seed(log)
 	}
 	if err != nil {
 		panic(fmt.Errorf("open %s: %w", a.ID, err))
 	}
-	a.watchLog(log)
+	a.repair.WatchLog(log)
 	if a.Priority == persistence.PriorityRecords { // not metadata, offsets or transactions
 		log.PaceAs(a.ID.Topic)
 	}
@@ -97,7 +102,7 @@ func (a *Actor) startCore(log *persistence.Log) {
 		return
 	}
 	if errors.Is(err, errCorruptState) {
-		a.unreadable(err)
+		a.repair.Unreadable(err)
 	}
 	if err != nil {
 		panic(fmt.Errorf("open %s: %w", a.ID, err))
@@ -111,7 +116,7 @@ func (a *Actor) startCore(log *persistence.Log) {
 func (a *Actor) interrupt() {
 	if a.core != nil && !a.offline() {
 		a.core.dropAsked()
-		a.core.handedOver(ErrInterrupted)
+		a.core.reassign.HandedOver(ErrInterrupted)
 	}
 }
 
@@ -124,9 +129,9 @@ func (a *Actor) openMember(c *core, applied uint64) (*replica.Member, error) {
 	return replica.Open(replica.Config{
 		ID: a.Node, Group: a.group(), Founders: a.Founders, Log: log, Applied: applied, Records: records,
 		Snapshot: c.snapshot, Unclean: a.Unclean, AcceptLoss: accepted || log.Lazy() && !a.Unclean, Only: a.only, Unused: a.unused, First: a.Founders[0] == a.Node, Logger: a.Log,
-		Paused: func(id uint64) bool { return a.paused(id) || c.holdsBack(id) }, Unfit: a.unfit.Load, Unreadable: a.unreadable,
+		Paused: func(id uint64) bool { return a.paused(id) || c.throttle.HoldsBack(id) }, Unfit: a.unfit.Load, Unreadable: a.repair.Unreadable,
 		Assigned: a.Assigned, Crowded: a.Exchange.Crowded, Stalled: func() { a.stalled.Store(true) }, Lost: a.ElectedUnclean,
-		Refill: func(term uint64) []byte { return c.beginRefill(term, a.InStore) },
+		Refill: func(term uint64) []byte { return c.heads.BeginRefill(term, a.InStore) },
 	})
 }
 
@@ -146,10 +151,10 @@ func (a *Actor) only() bool { return a.Only != nil && !a.refilled && a.Only() }
 // submit implements host.
 func (a *Actor) submit(list []*replica.Write) {
 	for _, w := range list {
-		head := hasHead(w)
+		head := tierstate.HasHead(w)
 		w.Strict = w.Strict || head // files in the tier are deleted on the strength of it
 		a.overrideFlush(w)
-		if head || a.head.Load() != nil {
+		if head || a.tier.Tiered() {
 			if err := a.Store.UpgradeFormat(); err != nil {
 				panic(fmt.Errorf("write to %s: %w", a.ID, err))
 			}
@@ -226,7 +231,7 @@ func (a *Actor) turn() {
 func (a *Actor) turnOnline() {
 	w := &a.taken
 	now := a.clock.Wall().UnixMilli()
-	a.core.now = now
+	a.core.view.Now = now
 	for i, x := range w.stored {
 		w.stored[i] = nil
 		switch {
@@ -234,7 +239,7 @@ func (a *Actor) turnOnline() {
 		case errors.Is(x.Err, persistence.ErrNoSpace):
 			a.full = x.Err
 			a.scheduleTend()
-			a.core.yield()
+			a.core.reassign.Yield()
 		case x.Err != nil:
 			panic(fmt.Errorf("write to %s: %w", a.ID, x.Err))
 		default:
@@ -260,13 +265,13 @@ func (a *Actor) turnOnline() {
 		c.do(a)
 		w.calls[i] = call{}
 	}
-	if len(w.calls) > 0 && (a.core.several || len(a.core.heads) > 0) {
+	if len(w.calls) > 0 && (a.core.several || a.core.heads.Waiting() > 0) {
 		a.drive()
 	}
-	a.Unclean = a.Unclean && a.core.unclean // else the next life would be, too
-	a.refilled = a.refilled && a.core.unclean
-	if a.diskRefill.Load() && !a.core.unclean {
-		a.endDiskRefill()
+	a.Unclean = a.Unclean && a.core.view.Unclean // else the next life would be, too
+	a.refilled = a.refilled && a.core.view.Unclean
+	if a.disk.Refilling() && !a.core.view.Unclean {
+		a.disk.EndRefill()
 	}
 	a.clearOversized()
 	a.rest()
@@ -289,7 +294,7 @@ func (a *Actor) rest() {
 	if a.Exchange == nil {
 		return
 	}
-	if following := a.core.lead != 0 && !a.core.leads; following != a.following {
+	if following := a.core.view.Lead != 0 && !a.core.view.Leads; following != a.following {
 		a.following = following
 		a.Exchange.Follows(a.group(), following)
 		if !following {
@@ -306,7 +311,7 @@ func (a *Actor) rest() {
 // stop ends the partition: whoever waits is answered, and what is known beside
 // the log is stored, so that the next start reads little.
 func (a *Actor) stop() {
-	defer a.memory.lease.Release()
+	defer a.producers.Release()
 	a.ending.Lock()
 	a.endLife()
 	a.ending.Unlock()
@@ -316,7 +321,7 @@ func (a *Actor) stop() {
 	a.abandonPass()
 	a.background.Wait() // what works on the log ends before the store may
 	a.inbox.settle()
-	a.endDiskRefill()
+	a.disk.EndRefill()
 	online := a.core != nil && !a.offline()
 	if online {
 		a.core.close()
@@ -328,4 +333,18 @@ func (a *Actor) stop() {
 	for _, c := range a.inbox.close(ErrNotLeader).calls { // writes that came back meanwhile
 		c.do(a)
 	}
+}
+
+// overrideFlush has w wait for one fsync where the flush policy is too lazy for it. Each replica fsyncs a
+// marker: a coordinator never repeats one that was acknowledged, so after a power cut nothing would end its transaction.
+func (a *Actor) overrideFlush(w *replica.Write) {
+	lazy := a.log.Load().Lazy()
+	w.Strict = w.Strict || lazy && a.Strict // the policy always has a faster way than a strict write
+	w.Fsync = hasMarker(w)                  // the records before it need their segment's fsync anyway
+}
+
+func hasMarker(w *replica.Write) bool {
+	return slices.ContainsFunc(w.Appends, func(a persistence.Append) bool {
+		return a.Count > 0 && len(a.Payload) >= record.HeaderSize && record.Batch(a.Payload).Control()
+	})
 }

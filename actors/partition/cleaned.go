@@ -58,7 +58,7 @@ func parseCleaned(b []byte) (x cleaned, ok bool) {
 // nextCleaned returns a value that no other log has.
 func (c *core) nextCleaned(index uint64) cleaned {
 	h := fnv.New64a()
-	_, _ = fmt.Fprintln(h, c.cleaned.version, c.node, c.now) // a hash does not fail
+	_, _ = fmt.Fprintln(h, c.cleaned.version, c.node, c.view.Now) // a hash does not fail
 	return cleaned{index, h.Sum64()}
 }
 
@@ -153,4 +153,53 @@ func (c *core) checkSource(out *replica.Output, source cleaned) error {
 		c.setCleaned(w, c.nextCleaned(first.Index-1))
 	}
 	return nil
+}
+
+// Expired deletes are kept for followers that are catching up. Safety does not depend on that,
+// see cleaned, but a copy that takes longer than the time between compactions would never end.
+
+// stallLags is for how many times replica.lag.time.max.ms a follower without progress keeps deletes.
+const stallLags = 10
+
+// progress is how far a follower has been since some time.
+type progress struct {
+	term, match uint64
+	since       int64 // ms since the epoch
+}
+
+// cleanableTo returns the index up to which compaction may remove deletes now.
+func (c *core) cleanableTo() uint64 {
+	if c.view.Lead == 0 || c.view.Applied <= c.cleaned.index { // it may lead next, or is being filled
+		return 0
+	}
+	if !c.view.Leads {
+		return c.view.Applied
+	}
+	to := min(c.view.Applied, c.slowestFollower())
+	if to < c.cleaned.index { // any removal would restart its copy
+		return 0
+	}
+	return to
+}
+
+// slowestFollower returns the lowest match index of the members that are neither down nor stalled.
+func (c *core) slowestFollower() uint64 {
+	stallMillis := stallLags * int64(c.config.Load().Timing.lagTicks()) * tickLength.Milliseconds()
+	status, before := c.member.Status(), c.progress
+	slowest := status.Last
+	c.progress = map[uint64]progress{}
+	for _, peer := range status.Progress {
+		if peer.Silent || peer.Match >= status.Last {
+			continue
+		}
+		p := before[peer.ID]
+		if p.term != c.view.Term || p.match != peer.Match {
+			p = progress{c.view.Term, peer.Match, c.view.Now}
+		}
+		c.progress[peer.ID] = p
+		if c.view.Now-p.since < stallMillis {
+			slowest = min(slowest, peer.Match)
+		}
+	}
+	return slowest
 }

@@ -23,7 +23,7 @@ func (c *client) addShortLived(b *record.Builder) {
 func (n *simNode) noteCleaned(index uint64, markers []record.Offset) {
 	c := n.core
 	c.storeCleaned(index, func(*core, error) {})
-	c.dropAborted(markers)
+	c.producers.DropAborted(markers)
 	c.keepNow()
 	for _, o := range n.disk.small {
 		n.disk.image.apply(o, 0)

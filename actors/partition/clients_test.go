@@ -203,7 +203,7 @@ func (c *client) ask(value string, b record.Batch) {
 		again()
 		return
 	}
-	committed, proposed := n.shared.state.Fed(c.id)
+	committed, proposed := n.shared.producers.State.Fed(c.id)
 	switch {
 	case committed != proposed:
 		again()
@@ -279,7 +279,7 @@ func (w *world) confirmer(stop *bool) {
 		}
 		want := w.truth.acked
 		n.do(func() {
-			n.core.confirm(func(hw record.Offset, err error) {
+			n.core.confirms.Confirm(func(hw record.Offset, err error) {
 				if err == nil && hw < want {
 					w.violate("C6: node %d confirms high watermark %d, and %d was acknowledged before", n.id, hw, want)
 				}
@@ -304,8 +304,8 @@ func (w *world) administrator(stop *bool, moves bool) {
 		switch w.pick(4) {
 		case 0, 1:
 			n.do(func() {
-				start := n.core.startOf(n.core.view)
-				to := start + record.Offset(w.pick(int64(n.core.view.hw-start)+1))
+				start := n.core.tier.StartOf(n.core.view.Start, n.core.view.HW)
+				to := start + record.Offset(w.pick(int64(n.core.view.HW-start)+1))
 				if w.tier != nil {
 					w.tier.deletable = max(w.tier.deletable, to)
 				}
@@ -317,7 +317,7 @@ func (w *world) administrator(stop *bool, moves bool) {
 				})
 			})
 		case 2:
-			n.do(func() { n.core.transfer(w.ids[w.pick(int64(len(w.ids)))], func(error) {}) })
+			n.do(func() { n.core.reassign.Transfer(w.ids[w.pick(int64(len(w.ids)))], func(error) {}) })
 		case 3:
 			if moves {
 				w.move()

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/logcleaner"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -34,12 +36,12 @@ func (a *Actor) compact() {
 		return
 	}
 	compacting := a.health.Load().compaction
-	if !a.config.Load().Compact || a.core.unclean || a.refilling() {
+	if !a.config.Load().Compact || a.core.view.Unclean || a.tier.Refilling() {
 		compacting.Done()
 		return
 	}
 	a.compacting = true
-	p, ref, stable := a.part, Ref{a.part}, a.core.view.stable
+	p, ref, stable := a.part, Ref{a.part}, a.core.view.Stable
 	planner, ctx, keepDeletesFrom := a, a.passContext(), a.core.cleanableTo()+1
 	p.inBackground(func() {
 		pass, err := p.preparePass(ctx, compacting, stable, keepDeletesFrom)
@@ -60,7 +62,7 @@ func (a *Actor) compact() {
 // it yet. Whoever gets a pass holds its slot until it ends.
 func (p *part) preparePass(ctx context.Context, compacting *supervise.Work, stable record.Offset, keepDeletesFrom uint64) (pass *partitionlog.Pass, err error) {
 	config := p.config.Load()
-	if !config.Compact || p.copiedHold(config, p.clock.Wall()).delaysCompaction() {
+	if !config.Compact || p.copiedHold(config, p.clock.Wall()).DelaysCompaction() {
 		return nil, nil
 	}
 	c := config.compaction()
@@ -98,18 +100,11 @@ func (p *part) preparePass(ctx context.Context, compacting *supervise.Work, stab
 	if r, ok, err = plan(); err != nil || !ok {
 		return nil, err
 	}
-	p.stateMu.RLock()
-	aborted := p.state.Aborted(r.From, r.To)
-	p.stateMu.RUnlock()
+	aborted := p.producers.Aborted(r.From, r.To)
 	c.Cuts = new(p.cuts())
 	aborted = c.Cuts.Abort(aborted, r.From, r.To)
-	producer := func(id int64) (partitionlog.Producer, bool) {
-		p.stateMu.RLock()
-		defer p.stateMu.RUnlock()
-		return p.state.Producer(id)
-	}
 	began := time.Now()
-	pass, err = c.PrepareWith(partitionlog.WithProgress(ctx, compacting.Progress), log, r, producer, aborted, p.clock.Wall().UnixMilli())
+	pass, err = c.PrepareWith(partitionlog.WithProgress(ctx, compacting.Progress), log, r, p.producers.Producer, aborted, p.clock.Wall().UnixMilli())
 	if noSpace, ok := errors.AsType[*partitionlog.SpaceError](err); ok {
 		p.backoff.Store(newSpaceBackoff(config, noSpace.CopyBytes, began, time.Now()))
 	}
@@ -173,7 +168,7 @@ func (a *Actor) prepared(ctx context.Context, pass *partitionlog.Pass, err error
 			stored(c, err)
 			return
 		}
-		a.dropAborted(pass.Gone)
+		a.producers.DropAborted(pass.Gone)
 		c.keepThen(stored)
 	})
 }
@@ -239,5 +234,79 @@ func (a *Actor) abandonPass() {
 	if pass := a.pass; pass != nil {
 		a.pass = nil
 		a.inBackground(func() { a.dropPass(pass) })
+	}
+}
+
+// errPostponed marks a pass that was not attempted.
+var errPostponed = errors.New("postponed")
+
+// spaceBackoff postpones a compaction whose copy did not fit, until it does. New records may make
+// the copy smaller, which only reading the partition can tell, so the backoff also expires.
+type spaceBackoff struct {
+	config    *Config
+	copyBytes int64
+	until     time.Time
+}
+
+// spaceBackoffFactor times the duration of an attempt passes before the next.
+const spaceBackoffFactor = 10
+
+func newSpaceBackoff(c *Config, copyBytes int64, began, now time.Time) *spaceBackoff {
+	wait := max(period.Wait(30*time.Second, 3*time.Second), spaceBackoffFactor*now.Sub(began))
+	return &spaceBackoff{c, copyBytes, now.Add(wait)}
+}
+
+// check returns errPostponed while the backoff holds. noSpace is why the copy does not fit now, or nil.
+func (b *spaceBackoff) check(c *Config, noSpace error, now time.Time) error {
+	if noSpace == nil || !now.Before(b.until) || !b.config.compactsLike(c) {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", errPostponed, noSpace)
+}
+
+// Deletions are planned outside of the actor, by configs that may change meanwhile or be stale
+// already. So each asks the cluster just before it takes effect, and is dropped if they differ.
+
+// errReconfigured ends work that was planned with other configs. The next check plans it again.
+var errReconfigured = errors.New("the topic's configs have changed")
+
+// syncConfig returns when Configure was called for all changes made before the call.
+func (p *part) syncConfig(ctx context.Context) (err error) {
+	if p.SyncConfig != nil {
+		err = p.SyncConfig(ctx)
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// compactsLike reports whether a pass that was planned with c is right for other too.
+func (c *Config) compactsLike(other *Config) bool {
+	return c.Compact == other.Compact && c.compaction() == other.compaction() && reflect.DeepEqual(c.Cuts, other.Cuts)
+}
+
+// passContext returns the context of a new pass. Configure cancels it, so read the configs afterwards.
+func (p *part) passContext() context.Context {
+	ctx, cancel := context.WithCancelCause(p.life)
+	p.interruptPass()
+	p.cancelPass.Store(&cancel)
+	return ctx
+}
+
+// interruptPass ends the pass that waits or runs, if any.
+func (p *part) interruptPass() {
+	if cancel := p.cancelPass.Load(); cancel != nil {
+		(*cancel)(errReconfigured)
+	}
+}
+
+// WatchConfig returns a function that reports whether the replica's configs of now are still the topic's.
+func (l TierLog) WatchConfig() (unchanged func(context.Context) (bool, error)) {
+	p := l.ref.p
+	planned := p.config.Load()
+	return func(ctx context.Context) (bool, error) {
+		err := p.syncConfig(ctx)
+		return err == nil && p.config.Load() == planned, err
 	}
 }

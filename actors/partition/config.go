@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/partition/internal/retention"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/scaling"
 	"github.com/sluicehq/sluice/internal/schema"
@@ -59,10 +60,12 @@ type Config struct {
 	removedEnds *[]record.Offset // scaling.RemovedEnds, or nil; a pointer keeps Config comparable
 }
 
+// Copied describes the records that a promoted topic has from its source: when it was Promoted, their
+// Ends by partition, and the source's Retention.
+type Copied = retention.Copied
+
 // Unlimited switches a bound off.
 const Unlimited = time.Duration(-1)
-
-const defaultSegmentBytes = 1 << 30
 
 // Defaults are the settings of a topic that names none, as in Kafka.
 func Defaults() Config {
@@ -74,7 +77,7 @@ func Defaults() Config {
 		DeleteRetention:   period.Tombstones.Duration(),
 		MaxCompactionLag:  Unlimited,
 		MinCleanableRatio: 0.5,
-		SegmentBytes:      defaultSegmentBytes,
+		SegmentBytes:      retention.DefaultSegmentBytes,
 		SegmentAge:        period.SegmentAge.Duration(),
 	}
 }
@@ -178,4 +181,135 @@ func (c *Config) retention() partitionlog.Retention {
 		return partitionlog.Retention{Bytes: partitionlog.Unlimited, Age: partitionlog.Unlimited}
 	}
 	return c.Retention
+}
+
+// Timing are the broker configs that partitions go by. Zero fields take the defaults.
+type Timing struct {
+	ProducerExpiry time.Duration // producer.id.expiration.ms
+	ReplicaLag     time.Duration // replica.lag.time.max.ms
+	// CheckEvery is the lowest of log.retention.check.interval.ms, log.cleaner.backoff.ms
+	// and producer.id.expiration.check.interval.ms.
+	CheckEvery time.Duration
+	// RetentionCheck (log.retention.check.interval.ms) is how long batches stay that arrive
+	// in an expired segment; 0: until the next check.
+	RetentionCheck time.Duration
+}
+
+const (
+	tickLength = 100 * time.Millisecond // on a node
+	// noteTicks is how often the status is made anew while time passes.
+	noteTicks = 8
+	// syncTicks is for how long a member that had all counts as in sync.
+	syncTicks = 160
+	// replicaLagMin keeps a healthy follower in the ISR between two status updates.
+	replicaLagMin = time.Second
+	checkEveryMin = 100 * time.Millisecond
+)
+
+// lagTicks is for how long a follower that had everything counts as in sync.
+func (t Timing) lagTicks() int {
+	if t.ReplicaLag == 0 {
+		return syncTicks
+	}
+	return int(max(t.ReplicaLag, replicaLagMin) / tickLength)
+}
+
+// tendEvery is the time until the next check of retention and compaction. Configs can
+// only shorten it: disk space must come back within a minute of expiry.
+func (p *part) tendEvery() time.Duration {
+	if every := p.config.Load().Timing.CheckEvery; every > 0 {
+		return min(p.TendEvery, max(every, checkEveryMin))
+	}
+	return p.TendEvery
+}
+
+func (p *part) producerExpiry() time.Duration {
+	return period.ProducerExpiry.Of(cmp.Or(p.config.Load().Timing.ProducerExpiry, p.ProducerExpiry))
+}
+
+// set reads one broker config; other names are left alone.
+func (t *Timing) set(name, text string) error {
+	var to *time.Duration
+	switch name {
+	case "producer.id.expiration.ms":
+		to = &t.ProducerExpiry
+	case "replica.lag.time.max.ms":
+		to = &t.ReplicaLag
+	case "log.retention.check.interval.ms", "log.cleaner.backoff.ms", "producer.id.expiration.check.interval.ms":
+		to = &t.CheckEvery
+	default:
+		return nil
+	}
+	d, err := milliseconds(text)
+	if d == Unlimited {
+		d = 1 << 62
+	}
+	if name == "log.retention.check.interval.ms" {
+		t.RetentionCheck = period.Retention.Of(d)
+	}
+	if d = max(d, time.Millisecond); *to == 0 || d < *to {
+		*to = d
+	}
+	return err
+}
+
+// Tiering are a topic's configs for tiered storage.
+type Tiering struct {
+	Enabled      bool // remote.storage.enable
+	CopyDisabled bool // remote.log.copy.disable
+
+	localAge, localBytes, lagAge, lagBytes override
+}
+
+// override is a limit that follows another one unless it is set.
+type override struct {
+	set   bool
+	value int64
+}
+
+// set reads one config; other names are left alone.
+func (t *Tiering) set(name, text string) (err error) {
+	number := func(inherit int64) (o override) {
+		o.value, err = strconv.ParseInt(text, 10, 64)
+		if o.set = o.value != inherit; err == nil && strings.HasSuffix(name, ".ms") {
+			age, _ := periodOf(period.LocalRetention, text)
+			o.value = int64(age)
+		}
+		return o
+	}
+	switch name {
+	case "remote.storage.enable":
+		t.Enabled = strings.EqualFold(text, "true")
+	case "remote.log.copy.disable":
+		t.CopyDisabled = strings.EqualFold(text, "true")
+	case "local.retention.ms":
+		t.localAge = number(-2)
+	case "local.retention.bytes":
+		t.localBytes = number(-2)
+	case "remote.copy.lag.ms":
+		t.lagAge = number(-1)
+	case "remote.copy.lag.bytes":
+		t.lagBytes = number(-1)
+	}
+	return err
+}
+
+func overridden(r partitionlog.Retention, age, bytes override) partitionlog.Retention {
+	if age.set {
+		r.Age = time.Duration(age.value)
+	}
+	if bytes.set {
+		r.Bytes = bytes.value
+	}
+	return r
+}
+
+// localRetention is how long tiered records also stay on the disk.
+func (c *Config) localRetention() partitionlog.Retention {
+	return overridden(c.retention(), c.Tiering.localAge, c.Tiering.localBytes)
+}
+
+// copyLag is how long records wait for their upload.
+func (c *Config) copyLag() partitionlog.Retention {
+	return overridden(c.localRetention(), c.Tiering.lagAge, c.Tiering.lagBytes)
 }

@@ -8,8 +8,14 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/actors/internal/producers"
+	"github.com/sluicehq/sluice/actors/partition/internal/members"
+	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
+	"github.com/sluicehq/sluice/actors/partition/internal/reads"
+	"github.com/sluicehq/sluice/actors/partition/internal/retention"
+	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
+	"github.com/sluicehq/sluice/actors/partition/internal/view"
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/raftstate"
@@ -23,60 +29,36 @@ import (
 // has no goroutine and no clock.
 type core struct {
 	*shared
-	host   host
-	log    journal
-	member *replica.Member
-	kept   kept
-	view   view
-	now    int64 // ms since the epoch
-	ticks  int
+	host    host
+	log     journal
+	member  *replica.Member
+	view    view.View
+	several bool // there may be members on other nodes
 
-	// What raft said last. A leader is told of when it knows what is committed:
-	// then view.leading.
-	term, lead uint64
-	leads      bool
-	unclean    bool // neither votes nor serves
+	tail    tail
+	acks    ackFilter
+	frames  heldFrames
+	datas   [][]byte  // of one turn's proposals
+	settled []outcome // of open appends, to be answered
+	held    []heldAppend
+	failed  error // once set, no entry is written and no message sent
 
-	keepEvery int           // batches between two snapshots
-	several   bool          // there may be members on other nodes
-	applied   uint64        // index of the last entry applied
-	next      record.Offset // of the next batch
-	tail      tail
-	acks      ackFilter
-	frames    heldFrames
-	datas     [][]byte // of one turn's proposals
-
-	settled  []outcome // of open appends, to be answered
-	held     []heldAppend
-	trims    []trim
-	heads    []headProposal
-	reads    []reading
-	readID   uint64
-	wish     *wish
-	yieldAt  int // not before this tick once more
-	handover *handover
-	contacts map[uint64]contact // of the leader with other members
-	before   uint64             // what was committed when the status was made last
-	// contactsIn is the epoch that contacts are of; -1: none.
-	contactsIn int32
-
-	needsSpace func(voters []uint64) bool // see begin
-	retention  retentionLimit
-	throttle   throttling
-	forgetting forgetting
-	hasRecords bool   // false: not known; see startsOver
-	gapTerm    uint32 // the electionTerm of the last committed batch
-	repairLoss repaired.Loss
-	skippedTo  record.Offset // by this leader, which takes appends before it has applied that gap
-	refillTerm uint64        // in which this replica began a refill
-
-	blanksTo       record.Offset        // the end of the last blank batch that this replica has applied
-	producerExpiry func() time.Duration // see begin
+	kept      kept
+	keepEvery int // batches between two snapshots
 
 	cleaned       cleaned
 	cleanedStored bool
 	progress      map[uint64]progress // of a leader's followers that are behind
-	failed        error               // once set, no entry is written and no message sent
+
+	// The parts; see doc.go.
+	check    producers.Checker
+	confirms reads.Confirmer
+	trims    retention.Trims
+	heads    tierstate.Heads
+	mirror   mirror.Leader
+	isr      members.Tracker
+	reassign members.Reassigner
+	throttle members.Throttler
 }
 
 // host is what a core is driven by.
@@ -122,12 +104,7 @@ type begin struct {
 
 // openCore takes a replica up from its log.
 func openCore(s *shared, b begin) (*core, error) {
-	c := &core{shared: s, host: b.host, log: b.log, several: b.several, now: b.now, contacts: map[uint64]contact{}, contactsIn: -1, keepEvery: b.keepBatches, needsSpace: b.needsSpace}
-	c.throttle.Throttle = b.throttle
-	c.producerExpiry = b.producerExpiry
-	if c.keepEvery == 0 {
-		c.keepEvery = keepBatches
-	}
+	c := newCore(s, &b)
 	alone, err := c.beganAlone(&b)
 	if err != nil {
 		return nil, err
@@ -136,34 +113,36 @@ func openCore(s *shared, b begin) (*core, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.member, err = b.member(c, applied); err != nil {
+	member, err := b.member(c, applied)
+	if err != nil {
 		return nil, err
 	}
-	c.unclean = c.member.Unclean() // its log may say so as well
+	c.connect(member)
+	c.view.Unclean = c.member.Unclean() // its log may say so as well
 	end, last := b.log.Next(), b.log.LastEntry().Index
-	c.next, c.tail = end, tail{end: end, last: last, old: last}
-	c.applied = min(applied, last)
+	c.view.Next, c.tail = end, tail{end: end, last: last, old: last}
+	c.view.Applied = min(applied, last)
 	start := b.log.Start()
 	if c.several {
-		if start, err = c.startKnown(start); err != nil {
+		if start, err = retention.StartKnown(c.log, c.view.Applied, start); err != nil {
 			return nil, err
 		}
 	}
-	if start, err = c.replayHeads(start); err != nil {
+	if start, err = c.heads.Replay(c.member.State().RecordlessEntries(), start); err != nil {
 		return nil, err
 	}
-	if start, err = c.evictLost(start); err != nil {
+	if start, err = c.heads.EvictLost(start); err != nil {
 		return nil, err
 	}
-	if err := c.loadRepairLoss(); err != nil {
+	if err := c.heads.LoadRepairLoss(); err != nil {
 		return nil, err
 	}
-	c.view = view{start: start, hw: max(hw, start), end: end, epoch: -1}
-	c.view.stable = c.state.LastStable(c.view.hw)
-	if err := c.loadGapTerm(); err != nil {
+	c.view.Start, c.view.HW, c.view.End, c.view.Epoch = start, max(hw, start), end, -1
+	c.view.Stable = c.producers.State.LastStable(c.view.HW)
+	if err := c.heads.LoadGapTerm(); err != nil {
 		return nil, err
 	}
-	c.serving.Store(!c.unclean)
+	c.serving.Store(!c.view.Unclean)
 	if err := c.drive(); err != nil {
 		return nil, err
 	}
@@ -184,26 +163,26 @@ func (c *core) takeOver() {
 	for _, p := range pending {
 		switch {
 		case p == nil: // it was being answered when the earlier life ended
-		case p.end <= c.view.hw && c.epochAt(p.base) == p.epoch:
+		case p.end <= c.view.HW && c.producers.EpochAt(p.base) == p.epoch:
 			c.acknowledge(p, p.base)
-		case alone || p.end <= c.view.hw:
+		case alone || p.end <= c.view.HW:
 			c.refuse(p, ErrInterrupted)
 		default:
-			p.opened = c.ticks
+			p.opened = c.view.Ticks
 			c.open = append(c.open, p)
 		}
 	}
 	for _, p := range repeats {
 		switch {
 		case p == nil:
-		case p.base < c.view.hw:
+		case p.base < c.view.HW:
 			c.acknowledge(p, p.base)
 		default:
 			c.refuse(p, ErrInterrupted)
 		}
 	}
 	for _, p := range c.open {
-		p.opened = c.ticks
+		p.opened = c.view.Ticks
 	}
 	for _, p := range c.doubted {
 		c.refuse(p, ErrInterrupted)
@@ -222,7 +201,7 @@ func (c *core) receive(m received) {
 		return // the next drive reports it
 	}
 	if !c.member.Leading() { // the only member of a group steps its messages later
-		c.frames.hold(m, c.applied)
+		c.frames.hold(m, c.view.Applied)
 	}
 	c.step(m.Message)
 	if stamped {
@@ -234,8 +213,8 @@ func (c *core) receive(m received) {
 func (c *core) step(m *raftpb.Message) {
 	c.acks.received(m)
 	c.member.Step(m)
-	if m.GetType() == raftpb.MsgUnreachable && c.leads {
-		c.note() // who is gone is not in sync
+	if m.GetType() == raftpb.MsgUnreachable && c.view.Leads {
+		c.isr.Note() // who is gone is not in sync
 	}
 }
 
@@ -260,7 +239,7 @@ func (c *core) accept(list []*pending) {
 // propose checks p, stamps its batch and takes it into the proposal.
 func (c *core) propose(p *pending) {
 	b := record.Batch(p.Batch)
-	if !c.view.leading {
+	if !c.view.Leading {
 		c.refuse(p, ErrNotLeader)
 		return
 	}
@@ -268,7 +247,7 @@ func (c *core) propose(p *pending) {
 		c.refuse(p, err)
 		return
 	}
-	if p.All && c.short() {
+	if p.All && c.isr.Short() {
 		c.refuse(p, ErrTooFew)
 		return
 	}
@@ -276,24 +255,37 @@ func (c *core) propose(p *pending) {
 		c.proposeMirrored(p, mode)
 		return
 	}
-	dup, err := c.checkAndPropose(b, p.Origin, p.Guard, c.next, c.now)
+	dup, err := c.check.Check(b, p.Origin, p.Guard, c.view.Next, c.view.Stable, c.view.Now)
 	switch {
 	case err != nil:
 		c.refuseSurely(p, err)
-	case dup >= c.view.hw:
+	case dup >= c.view.HW:
 		p.base = dup
 		c.repeats = append(c.repeats, p)
 	case dup != none:
 		c.acknowledge(p, dup)
 	default:
-		record.SetBaseOffset(b, c.next)
-		record.SetLeaderEpoch(b, c.view.epoch)
-		p.base, p.epoch = c.next, c.view.epoch
-		c.next += record.Offset(b.LastOffsetDelta()) + 1
-		p.end = c.next
+		record.SetBaseOffset(b, c.view.Next)
+		record.SetLeaderEpoch(b, c.view.Epoch)
+		p.base, p.epoch = c.view.Next, c.view.Epoch
+		c.view.Next += record.Offset(b.LastOffsetDelta()) + 1
+		p.end = c.view.Next
 		c.pending = append(c.pending, p)
 		c.datas = append(c.datas, b)
 	}
+}
+
+// proposeMirrored is propose for a mirror.
+func (c *core) proposeMirrored(p *pending, mode MirrorMode) {
+	b := record.Batch(p.Batch)
+	if err := c.mirror.Check(b, p.Origin, mode); err != nil {
+		c.refuse(p, err)
+		return
+	}
+	p.base, p.end, p.epoch = c.view.Next, b.LastOffset()+1, c.view.Epoch
+	c.view.Next = p.end
+	c.pending = append(c.pending, p)
+	c.datas = append(c.datas, b)
 }
 
 // takeBack refuses the proposals from number from on: raft did not take them.
@@ -301,13 +293,13 @@ func (c *core) takeBack(from int, why error) {
 	if errors.Is(why, replica.ErrNotLeader) || errors.Is(why, replica.ErrBusy) {
 		why = fmt.Errorf("%w: %w", ErrNotLeader, why) // or it is being handed over, or too few are there
 	}
-	c.next = c.pending[from].base
+	c.view.Next = c.pending[from].base
 	for i, p := range c.pending[from:] {
 		c.pending[from+i] = nil
 		c.refuse(p, why)
 	}
 	c.pending = c.pending[:from]
-	c.proposeAgain(c.pending, c.now)
+	c.proposeAgain(c.pending, c.view.Now)
 }
 
 // drive carries out what raft wants, until it wants nothing more.
@@ -336,10 +328,10 @@ func (c *core) driveFrom(source cleaned) error {
 	sendsSnapshot := slices.ContainsFunc(out.Messages, isSnapshot)
 	if c.several {
 		for _, w := range out.Writes {
-			c.tail.note(w, c.applied)
+			c.tail.note(w, c.view.Applied)
 		}
 		c.stampCleaned(out.Messages)
-		c.charge(out.Messages)
+		c.throttle.Charge(out.Messages)
 		c.frames.sending(out.Messages)
 		c.host.send(slices.DeleteFunc(out.Messages, c.acks.redundant))
 		c.member.Sent()
@@ -354,28 +346,27 @@ func (c *core) driveFrom(source cleaned) error {
 		}
 	}
 	changed, cut := c.apply(out.Committed)
-	c.read(out.Reads)
-	if c.several && !c.leads {
-		c.next = c.tail.end
+	c.confirms.Read(out.Reads)
+	if c.several && !c.view.Leads {
+		c.view.Next = c.tail.end
 	}
 	skipped := c.skipRemovedOffsets()
-	c.view.end, c.view.alone = max(c.next, c.view.hw), c.member.Alone()
-	c.refillBegins.Store(c.refillProposed())
-	c.publishWithHolds()
+	c.view.End, c.view.Alone = max(c.view.Next, c.view.HW), c.member.Alone()
+	c.heads.PublishWithHolds(func() { c.publish(&c.view) })
 	c.answerCommitted()
-	c.answerHeads()
-	c.keepForgotten()
+	c.heads.Answer()
+	c.mirror.KeepForgotten()
 	c.keep()
 	if changed || sendsSnapshot {
 		c.sharePeak()
 	}
 	if changed {
-		c.changed()
-	} else if c.wish != nil && c.wish.stays && c.member.MembersStored() {
-		c.carry()
+		c.reassign.Changed()
+	} else {
+		c.reassign.CarryIfStored()
 	}
-	if c.member.Unclean() != c.unclean {
-		c.note() // a group that falls quiet gets no tick that would do it
+	if c.member.Unclean() != c.view.Unclean {
+		c.isr.Note() // a group that falls quiet gets no tick that would do it
 	}
 	if cut > 0 {
 		c.trimTo(cut, (*core).answerTrims)
@@ -386,112 +377,6 @@ func (c *core) driveFrom(source cleaned) error {
 	return nil
 }
 
-// heed takes note of who leads.
-func (c *core) heed() error {
-	leads, term, lead := c.member.Leading(), c.member.Term(), c.member.Leader()
-	if leads == c.leads && term == c.term && lead == c.lead {
-		return nil
-	}
-	c.leaderChanges(lead)
-	if c.leads && (!leads || term != c.term) {
-		c.depose()
-	}
-	begins := leads && (!c.leads || term != c.term)
-	c.leads, c.term, c.lead = leads, term, lead
-	c.view.leader = lead
-	if lead != 0 {
-		// Raft counts terms from 1, Kafka epochs from 0.
-		c.view.epoch = int32(term) - 1
-	}
-	if !begins {
-		c.note()
-		return nil
-	}
-	c.view.leader = 0
-	if c.member.Alone() && !c.unclean { // one that was may have to go on elsewhere
-		c.beginEpoch(c.view.epoch, c.next)
-		c.noteSkip(c.next)
-		c.next = c.member.State().Next() // the term may begin with a leap
-		c.ready()
-		return nil
-	}
-	return c.inherit()
-}
-
-// ready says that this node leads, and knows what is committed.
-func (c *core) ready() {
-	c.view.leading, c.view.leader = true, c.node
-	c.note()
-}
-
-// inherit takes note of what the log holds beyond what is known to be
-// committed: it is proposed again with the first entry of the new term.
-func (c *core) inherit() error {
-	c.next = c.tail.end
-	c.dropProposed()
-	if c.tail.old > c.applied {
-		var list []persistence.Entry
-		err := c.log.Entries(c.view.hw, func(e persistence.Entry) bool {
-			if e.Index > c.applied && e.Index <= c.tail.old {
-				list = append(list, e)
-			}
-			return e.Index < c.tail.old
-		})
-		if err != nil {
-			return fmt.Errorf("become leader: %w", err)
-		}
-		for _, e := range list {
-			b, err := c.log.Read(e, nil)
-			if err != nil {
-				return fmt.Errorf("become leader: %w", err)
-			}
-			c.proposed(record.Batch(b).BaseOffset(), b, c.now)
-			record.PutBuffer(b)
-		}
-	}
-	for i := range c.tail.list {
-		if u := &c.tail.list[i]; u.bytes > 0 {
-			c.proposed(u.base, u.head[:u.bytes], c.now)
-		}
-	}
-	return nil
-}
-
-// depose ends what only a leader can do.
-func (c *core) depose() {
-	c.skippedTo = 0
-	c.view.leading = false
-	c.dropProposed()
-	for i, p := range c.pending {
-		c.pending[i] = nil
-		if p == nil {
-			continue
-		}
-		p.opened, p.index = c.ticks, c.tail.at(p.base, uint64(p.epoch)+1)
-		c.open = append(c.open, p)
-	}
-	c.pending = c.pending[:0]
-	for i, p := range c.repeats {
-		c.repeats[i] = nil
-		if p != nil {
-			c.refuse(p, ErrInterrupted)
-		}
-	}
-	c.repeats = c.repeats[:0]
-	c.dropAsked()
-	c.handedOver(nil)
-}
-
-// dropAsked sends those to the next leader who have asked this one for anything but an append.
-func (c *core) dropAsked() {
-	c.dropHeld()
-	c.dropHeads()
-	c.forgetting.take()(ErrNotLeader)
-	c.dropTrims(ErrNotLeader)
-	c.dropReads(ErrNotLeader)
-	c.dropWish(ErrNotLeader)
-}
-
 // apply takes note of committed entries. changed says that members did; cut is
 // where the log is to begin.
 func (c *core) apply(entries []*raftpb.Entry) (changed bool, cut record.Offset) {
@@ -499,28 +384,28 @@ func (c *core) apply(entries []*raftpb.Entry) (changed bool, cut record.Offset) 
 		return false, 0
 	}
 	changed, cut = c.commit(entries)
-	if cut = min(cut, c.view.hw); cut > c.view.start {
+	if cut = min(cut, c.view.HW); cut > c.view.Start {
 		// Readers do not see what is below from now on; the disk follows.
-		c.view.start = cut
+		c.view.Start = cut
 		c.forget(cut)
 	} else {
 		cut = 0
 	}
 	last := entries[len(entries)-1]
-	c.applied = last.GetIndex()
-	if c.leads && !c.view.leading && last.GetTerm() == c.term {
+	c.view.Applied = last.GetIndex()
+	if c.view.Leads && !c.view.Leading && last.GetTerm() == c.view.Term {
 		c.ready()
 	}
-	c.tail.applied(c.applied)
-	c.member.Applied(c.applied)
-	c.frames.release(c.applied)
+	c.tail.applied(c.view.Applied)
+	c.member.Applied(c.view.Applied)
+	c.frames.release(c.view.Applied)
 	return changed, cut
 }
 
 // answerCommitted answers those whose batches are below the high watermark.
 func (c *core) answerCommitted() {
 	n := 0
-	for n < len(c.pending) && c.pending[n].end <= c.view.hw {
+	for n < len(c.pending) && c.pending[n].end <= c.view.HW {
 		p := c.pending[n]
 		c.pending[n] = nil
 		n++
@@ -533,7 +418,7 @@ func (c *core) answerCommitted() {
 	}
 	for i := 0; i < len(c.repeats); {
 		p := c.repeats[i]
-		if p.base >= c.view.hw {
+		if p.base >= c.view.HW {
 			i++
 			continue
 		}
@@ -556,27 +441,27 @@ func records(data []byte) (count int, newest int64) {
 
 // tick lets time pass.
 func (c *core) tick(now int64) {
-	c.now = now
-	c.ticks++
+	c.view.Now = now
+	c.view.Ticks++
 	c.member.Tick()
 	c.expireOpen()
-	c.expireReads()
-	c.expireHandover()
+	c.confirms.Expire()
+	c.reassign.ExpireHandover()
 	// A group that has fallen quiet gets no later tick to refresh its ISR.
-	if c.ticks%noteTicks == 0 || c.wish != nil || c.member.Quiet() {
-		c.note()
-		c.carry()
+	if c.view.Ticks%noteTicks == 0 || c.reassign.Wishing() || c.member.Quiet() {
+		c.isr.Note()
+		c.reassign.Carry()
 	}
 }
 
 // wantsTime says whether ticks are needed.
 func (c *core) wantsTime() bool {
-	return !c.member.Alone() && !c.member.Quiet() || c.wish != nil || c.handover != nil || len(c.open)+len(c.reads)+len(c.held) > 0
+	return !c.member.Alone() && !c.member.Quiet() || c.reassign.Wishing() || c.reassign.HandingOver() || len(c.open)+c.confirms.Waiting()+len(c.held) > 0
 }
 
 // close ends the replica: whoever waits is answered. No write is on its way.
 func (c *core) close() {
-	end := c.view.hw
+	end := c.view.HW
 	if c.member.Alone() {
 		end = c.log.Next()
 	}
@@ -610,7 +495,7 @@ func (c *core) closeAt(end record.Offset) {
 	c.leaveOpen(func(*pending) bool { return true })
 	c.answerSettled()
 	c.depose()
-	c.view.leader = 0
+	c.view.Leader = 0
 	c.serving.Store(false)
-	c.publish(c.view)
+	c.publish(&c.view)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/internal/tiered"
@@ -41,7 +42,7 @@ func (r Ref) GapsWithLastMarkers(from record.Offset, deadline time.Time) offsetg
 func (r Ref) track(from record.Offset, deadline time.Time) offsetgap.Tracker {
 	p, hw := r.p, r.HighWatermark()
 	log := p.log.Load()
-	if from >= hw || log == nil || p.awaitsTier() {
+	if from >= hw || log == nil || p.tier.AwaitsTier() {
 		return offsetgap.Tracker{}
 	}
 	t := p.index.Load().Gaps()
@@ -52,7 +53,7 @@ func (r Ref) track(from record.Offset, deadline time.Time) offsetgap.Tracker {
 		t.Gaps = t.Gaps.With(offsetgap.Gap{From: int64(first), To: int64(next)})
 	}
 	// A log that continues from the tier has a gap in the place of the tier's records, until it is trimmed.
-	head, local := p.tierHead(), r.LocalStart()
+	head, local := p.tier.Head(), r.LocalStart()
 	if head.Resumes() {
 		local = max(local, head.End)
 	}
@@ -72,7 +73,7 @@ func (r Ref) track(from record.Offset, deadline time.Time) offsetgap.Tracker {
 // gaps where compaction has dropped batches, and all replicas should count alike.
 func (r Ref) compactedAway(g offsetgap.Gap) bool {
 	before, after := r.EpochAt(record.Offset(g.From-1)), r.EpochAt(record.Offset(g.To))
-	uncleanElection := after != before && g.To-g.From >= lossGap/2
+	uncleanElection := after != before && g.To-g.From >= tierstate.LossGap/2
 	return g.To < int64(r.HighWatermark()) && !lineage.Branched(before, after) && !uncleanElection
 }
 

@@ -1,6 +1,10 @@
 package partition
 
 import (
+	"encoding/binary"
+
+	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -18,13 +22,13 @@ type stateKind struct {
 	encode func(*core) []byte
 	load   func(c *core, index *partitionlog.Index, hw record.Offset) error
 
-	// Replicas: apply takes a Raft entry with this first byte and length, with stateMu held.
+	// Replicas: apply takes a Raft entry with this first byte and length, with producers.Mu held.
 	entry      byte
 	entryBytes int
 	apply      func(c *core, entry []byte)
 
 	// A restore from the tier, which does not read tiered batches: save runs at a clean stop, with
-	// stateMu held, and restore returns the entries that put the state back.
+	// producers.Mu held, and restore returns the entries that put the state back.
 	save    func(*shared, *SavedState)
 	restore func(SavedState) [][]byte
 
@@ -46,7 +50,7 @@ var stateKinds = []stateKind{
 		save: (*shared).saveHosts, restore: hostEntries,
 		forgetAtCut: (*partitionlog.State).ForgetProducers,
 	},
-	{name: "blanks", key: blanksKey, encode: (*core).encodeBlanks, load: (*core).restoreBlanks},
+	{name: "blanks", key: blanksKey, encode: func(c *core) []byte { return c.check.EncodeBlanks() }, load: (*core).restoreBlanks},
 	{name: "segments", key: kafkaSegmentsKey, encode: (*core).encodeSegments, load: (*core).restoreAging},
 	{name: "gaps", key: gapsKey, encode: (*core).encodeGaps, load: (*core).restoreGaps}, // manifests list the tier's
 	{
@@ -70,8 +74,8 @@ type SavedState struct {
 
 // SaveState returns the state that MirrorRef.EndRestore puts back.
 func (l TierLog) SaveState() (saved SavedState) {
-	l.ref.p.stateMu.RLock()
-	defer l.ref.p.stateMu.RUnlock()
+	l.ref.p.producers.Mu.RLock()
+	defer l.ref.p.producers.Mu.RUnlock()
 	for _, kind := range stateKinds {
 		if kind.save != nil {
 			kind.save(&l.ref.p.shared, &saved)
@@ -99,4 +103,50 @@ func (c *core) applyStateEntry(entry []byte) bool {
 		}
 	}
 	return false
+}
+
+// applyForget is called with producers.Mu held.
+func (c *core) applyForget(data []byte) {
+	end := record.Offset(binary.BigEndian.Uint64(data[1:]))
+	for _, kind := range stateKinds {
+		if kind.forget != nil {
+			kind.forget(c.producers.State, end)
+		}
+		if kind.forgetAtCut != nil && data[0] == mirror.ForgetHostsKind {
+			kind.forgetAtCut(c.producers.State, end)
+		}
+	}
+	c.mirror.Forgotten()
+}
+
+var blanksKey = stateKey{persistence.KeySnapshot, 'b'}
+
+func (c *core) restoreBlanks(*partitionlog.Index, record.Offset) error {
+	value, _, err := c.log.Get(blanksKey.in(c.log))
+	c.check.RestoreBlanks(value)
+	return err
+}
+
+// A restore does not read tiered batches, so it tells the partition how far edge hosts had written.
+// A host that has missed an acknowledgement would otherwise send that batch again.
+
+const (
+	// hostEntry is the Raft entry with one such position; see FORMAT.md.
+	hostEntry      = 4
+	hostEntryBytes = 25
+)
+
+func (s *shared) saveHosts(saved *SavedState) { saved.Hosts = s.producers.State.HostPositions() }
+
+func hostEntries(saved SavedState) (entries [][]byte) {
+	for _, h := range saved.Hosts {
+		entry, _ := binary.Append([]byte{hostEntry}, binary.BigEndian, [...]int64{h.ID, h.Position, h.Time}) // its size is fixed
+		entries = append(entries, entry)
+	}
+	return entries
+}
+
+func (c *core) applyHost(entry []byte) {
+	field := func(i int) int64 { return int64(binary.BigEndian.Uint64(entry[1+8*i:])) }
+	c.producers.State.RestoreHost(partitionlog.HostPosition{ID: field(0), Position: field(1), Time: field(2)})
 }

@@ -5,9 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
-
+	"github.com/sluicehq/sluice/actors/partition/internal/members"
+	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -31,6 +30,9 @@ const (
 	readChunk       = 1 << 20
 )
 
+// errCorruptState says that what is stored beside the log cannot be decoded.
+var errCorruptState = errors.New("corrupt partition state")
+
 // kept says what came since the last snapshot.
 type kept struct {
 	batches, bytes int
@@ -50,7 +52,7 @@ func (c *core) beganAlone(b *begin) (bool, error) {
 	if _, marked, err := c.log.Get(persistence.UncleanKey(c.log)); err != nil || marked || b.unclean {
 		return false, err
 	}
-	conf, err := storedMembers(c.log, b.founders)
+	conf, err := members.Stored(c.log, b.founders)
 	if err != nil {
 		return false, err
 	}
@@ -58,27 +60,13 @@ func (c *core) beganAlone(b *begin) (bool, error) {
 	return others == 0 && len(conf.GetVoters()) == 1 && conf.GetVoters()[0] == c.node, nil
 }
 
-// storedMembers are the members of the group as log has them.
-func storedMembers(log journal, founders []uint64) (*raftpb.ConfState, error) {
-	conf := &raftpb.ConfState{Voters: founders}
-	v, ok, err := log.Get(log.StateKey(persistence.KeyConfState))
-	if err == nil && ok {
-		conf.Reset()
-		err = proto.Unmarshal(v, conf)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("members: %w", err)
-	}
-	return conf, nil
-}
-
 // restore reads what is known beside the log, and the batches that came later as
 // far as they are known to be committed: in a group of several that is what the
 // snapshot knows, the rest comes from the leader. It answers up to which entry
 // and offset that goes.
 func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error) {
-	c.kept = kept{completeAt: c.now, generations: map[byte]uint32{}, chunks: map[byte]uint16{}}
-	state, err := load(c, persistence.KeySnapshot, c.decodeSnapshot, c.emptyState)
+	c.kept = kept{completeAt: c.view.Now, generations: map[byte]uint32{}, chunks: map[byte]uint16{}}
+	state, err := load(c, persistence.KeySnapshot, c.tier.DecodeSnapshot, c.tier.EmptyState)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -111,7 +99,7 @@ func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error)
 		index = partitionlog.NewIndex()
 	}
 	start := c.log.Start()
-	c.trimState(state, start)
+	c.tier.TrimState(state, start)
 	index.Trim(start)
 	for _, kind := range stateKinds {
 		if kind.load == nil {
@@ -122,7 +110,7 @@ func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error)
 		}
 	}
 	index.ExpectReplay(c.log.Next())
-	if err := index.LoadTo(c.log, hw, c.now); err != nil {
+	if err := index.LoadTo(c.log, hw, c.view.Now); err != nil {
 		return 0, 0, fmt.Errorf("time index: %w", err)
 	}
 	c.restored(state, index)
@@ -158,10 +146,10 @@ func (c *core) replay(state *partitionlog.State, end record.Offset) error {
 			if b, rest, err = record.Split(rest); err != nil {
 				return fmt.Errorf("batch after offset %d: %w", from, err)
 			}
-			state.Commit(b.BaseOffset(), b, c.now)
+			state.Commit(b.BaseOffset(), b, c.view.Now)
 			from = b.LastOffset() + 1
 			if b.Blank() {
-				c.blanksTo = max(c.blanksTo, from)
+				c.check.NoteBlank(b)
 			}
 			c.kept.batches++
 			c.kept.bytes += len(b)
@@ -184,7 +172,7 @@ func (c *core) snapshotDue(batches, bytes int) bool {
 	if c.kept.writing > 0 || c.kept.batches < batches && c.kept.bytes < bytes {
 		return false
 	}
-	scale := 1 + c.state.ProducerCount()/keepBatches + int(c.kept.chunks[persistence.KeyTimes])
+	scale := 1 + c.producers.State.ProducerCount()/keepBatches + int(c.kept.chunks[persistence.KeyTimes])
 	return c.kept.batches >= scale*batches || c.kept.bytes >= min(scale, keepScaleMax)*bytes
 }
 
@@ -207,8 +195,8 @@ func (c *core) toKeep() [][]*persistence.Write {
 
 func (c *core) keepNow() {
 	c.kept.batches, c.kept.bytes, c.kept.failed = 0, 0, nil
-	c.kept.completeAt = c.now
-	told, next := c.kept.then, c.state.Next()
+	c.kept.completeAt = c.view.Now
+	told, next := c.kept.then, c.producers.State.Next()
 	c.kept.then = nil
 	for _, list := range c.toKeep() {
 		for _, w := range list {
@@ -333,4 +321,67 @@ func load[T any](c *core, family byte, decode func([]byte) (*T, error), begin fu
 		return nil, fmt.Errorf("%w: snapshot %c: %w", errCorruptState, family, err)
 	}
 	return x, nil
+}
+
+// seed makes a new log continue a tier that an earlier release has restored. Every founder does the same, as if all had
+// installed one snapshot; a replica that comes later gets it from the leader.
+func (p *part) seed(log *persistence.Log) error {
+	h := p.Restored
+	if h.Term == 0 || p.Unclean || log.LastEntry().Index > 0 {
+		return nil
+	}
+	if _, unclean, err := log.Get(persistence.UncleanKey(log)); unclean || err != nil {
+		return err
+	}
+	k := kept{generations: map[byte]uint32{}, chunks: map[byte]uint16{}}
+	w := k.writes(log, persistence.KeySnapshot, partitionlog.New().Append(tierstate.HeadPrefix(&h)))[0]
+	w.Appends = []persistence.Append{{Log: log, Index: 1, Term: uint64(h.Term), Base: h.End, Anew: true}}
+	w.Trims, w.Each, w.Strict = []persistence.Trim{{Log: log, To: h.End}}, true, true
+	return p.Store.Do(w)
+}
+
+// A member that lacks what the leader has given back gets a snapshot: where the
+// log begins, and what the leader knew beside it when it was sent. That is as of
+// a later moment than the first entry that follows, so that commit passes over
+// what the state knows already. Batches are never in it.
+
+// install begins the log anew where the snapshot says.
+func (c *core) install(s *replica.Snapshot) error {
+	state, err := c.tier.DecodeSnapshot(s.Data)
+	if err != nil {
+		return fmt.Errorf("snapshot at entry %d: %w", s.Index, err)
+	}
+	index := partitionlog.NewIndex()
+	start := max(s.Start, s.End)
+	c.tier.TrimState(state, start)
+	index.Trim(start)
+	state.Behind(partitionlog.New())
+	c.restored(state, index)
+	c.setMeter(assumedMeter(s.End))
+	c.view.Applied = s.Index
+	c.tail = tail{end: s.End, last: s.Index, old: s.Index}
+	c.view.Next = s.End
+	c.view.Start, c.view.HW = start, start
+	c.view.Stable = state.LastStable(start)
+	c.leaveOpen(func(p *pending) bool { return p.index <= s.Index })
+	c.keepWith(&s.Write.Write)
+	c.slog.Info("replica log reset from the leader's snapshot", "partition", c.id.String(), "start", int64(start), "index", s.Index)
+	return nil
+}
+
+// recount makes the state anew of what the log has: what it knew beyond that is
+// lost to the group. end is where the log ended before the loss was noticed.
+func (c *core) recount(end record.Offset) error {
+	if c.producers.State.Next() <= end {
+		return nil
+	}
+	state := partitionlog.New()
+	state.Trim(c.view.Start)
+	if err := c.replay(state, c.view.HW); err != nil {
+		return fmt.Errorf("rebuild the partition state: %w", err)
+	}
+	c.restored(state, c.index.Load())
+	c.kept.next = 0
+	c.keepThen(func(*core, error) {}) // the one on disk may know what is lost
+	return nil
 }

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/producers"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/markerhint"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -17,7 +17,7 @@ func TestAbortedRecordsAreNotCommittedAfterAllReplicasAreTruncated(t *testing.T)
 	tier.Medium(t)
 	c := newCluster(t, 3)
 	c.start(orders, c.nodes)
-	var hint markerhint.Hint
+	var hint producers.MarkerHint
 	end := func(producer int64, epoch int16, o partition.Origin, commit bool) {
 		_, leader := c.leader(orders)
 		marker := partitionlog.AppendMarker(nil, producer, epoch, partitionlog.Marker{Commit: commit}, time.Now().UnixMilli())
@@ -70,7 +70,7 @@ func TestACommitThatMayRepeatATrimmedMarkerAborts(t *testing.T) {
 			_, leader := c.leader(orders)
 			commit := func(at time.Time, stale bool) {
 				marker := partitionlog.AppendMarker(nil, 1, 0, partitionlog.Marker{Commit: true}, at.UnixMilli())
-				markerhint.Hint{Stale: stale}.Put(marker)
+				producers.MarkerHint{Stale: stale}.Put(marker)
 				appendMarker(t, leader, marker, partitionlog.CoordinatorV1)
 			}
 			first := time.Now()
@@ -98,7 +98,7 @@ func TestAnAbortThatIsKnownByItsTimeIsNotCommitted(t *testing.T) {
 	end := func(producer int64, commit bool, at int64) {
 		_, leader := c.leader(orders)
 		marker := partitionlog.AppendMarker(nil, producer, 0, partitionlog.Marker{Commit: commit}, at)
-		markerhint.Hint{LastAbort: markerhint.AbortAfter(now)}.Put(marker)
+		producers.MarkerHint{LastAbort: producers.AbortAfter(now)}.Put(marker)
 		appendMarker(t, leader, marker, partitionlog.CoordinatorV1)
 	}
 	const abortLost, abortKept = 1, 2

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
 	"github.com/sluicehq/sluice/actors/sim"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -22,7 +23,7 @@ func (w *world) sourceLog() (log []record.Batch) {
 			next += record.Offset(w.pick(50))
 		}
 		if w.chance(0.03) {
-			epoch += int32(w.pick(2 * epochMargin))
+			epoch += int32(w.pick(2 * mirror.EpochMargin))
 		}
 		record.SetBaseOffset(b, next)
 		record.SetLeaderEpoch(b, epoch)
@@ -50,15 +51,15 @@ func (w *world) link(source []record.Batch) {
 	}
 	w.after(10*ms+w.pick(60*ms), func() { w.link(source) })
 	n := w.nodes[w.ids[w.pick(int64(len(w.ids)))]]
-	if n.core == nil || !n.core.view.leading {
+	if n.core == nil || !n.core.view.Leading {
 		return
 	}
-	next, epoch := n.core.view.end, n.core.view.epoch
+	next, epoch := n.core.view.End, n.core.view.Epoch
 	from := slices.IndexFunc(source, func(b record.Batch) bool { return b.BaseOffset() >= next })
 	if from < 0 {
 		return
 	}
-	batches, err := fillGaps(next, source[from:min(len(source), from+1+int(w.pick(8)))], 0)
+	batches, err := mirror.FillGaps(next, source[from:min(len(source), from+1+int(w.pick(8)))], 0)
 	if err != nil {
 		w.violate("the source's batches are refused: %v", err)
 		return
@@ -73,7 +74,7 @@ func (w *world) link(source []record.Batch) {
 	}
 	w.after(w.pick(80*ms), func() {
 		n.do(func() {
-			if err := n.core.raiseEpoch(batches[len(batches)-1].LeaderEpoch()); err != nil {
+			if err := n.core.mirror.RaiseEpoch(batches[len(batches)-1].LeaderEpoch()); err != nil {
 				w.violate("raise the epoch: %v", err)
 			}
 		})
@@ -121,7 +122,9 @@ func simulateMirror(t *testing.T, seed uint64, trace func(string, ...any)) *worl
 	sealed := false
 	w.eventually("the mirror is sealed", func() bool {
 		if n := w.leader(); n != nil && !sealed {
-			n.do(func() { n.core.forgetProducers(MirrorStopped, func(err error) { sealed = sealed || err == nil }) })
+			n.do(func() {
+				n.core.mirror.Forget(mirror.ForgetKind, MirrorStopped, func(err error) { sealed = sealed || err == nil })
+			})
 		}
 		return sealed
 	})
@@ -150,12 +153,12 @@ func (w *world) checkMirrored(source []record.Batch) {
 		if w.truth.batches[b.BaseOffset()].sum != crc32.ChecksumIEEE(b) {
 			w.violate("the source's batch at %d is missing or changed", b.BaseOffset())
 		}
-		if _, end := c.state.EpochEnd(b.LeaderEpoch(), c.view.end); end <= b.LastOffset() || c.view.epoch <= b.LeaderEpoch() {
-			w.violate("a consumer at %d with epoch %d is told of epoch %d, and that its own ends at %d", b.LastOffset(), b.LeaderEpoch(), c.view.epoch, end)
+		if _, end := c.producers.State.EpochEnd(b.LeaderEpoch(), c.view.End); end <= b.LastOffset() || c.view.Epoch <= b.LeaderEpoch() {
+			w.violate("a consumer at %d with epoch %d is told of epoch %d, and that its own ends at %d", b.LastOffset(), b.LeaderEpoch(), c.view.Epoch, end)
 		}
 	}
-	if c.view.stable != c.view.hw {
-		w.violate("a transaction is still open at %d", c.view.stable)
+	if c.view.Stable != c.view.HW {
+		w.violate("a transaction is still open at %d", c.view.Stable)
 	}
 }
 
@@ -179,7 +182,7 @@ func TestAMirrorRefusesBatchesThatItCannotHold(t *testing.T) {
 	for name, batches := range map[string][]record.Batch{
 		"below the end": {at(9)}, "descending": {at(12), at(11)}, "too far": {at(1 << 62)}, "corrupt": {flipped},
 	} {
-		if _, err := fillGaps(10, batches, 0); !errors.Is(err, ErrInvalid) && !errors.Is(err, record.ErrCorrupt) {
+		if _, err := mirror.FillGaps(10, batches, 0); !errors.Is(err, ErrInvalid) && !errors.Is(err, record.ErrCorrupt) {
 			t.Errorf("%s: got %v, want a refusal", name, err)
 		}
 	}

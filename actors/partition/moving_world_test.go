@@ -1,8 +1,6 @@
 package partition
 
-import (
-	"slices"
-)
+import "slices"
 
 // moving is where the partition is, and where it is sent, as the metadata of a
 // cluster has it. A node that it leaves forgets it; one that it comes to begins
@@ -54,14 +52,14 @@ func (w *world) shepherd() {
 	if lead == nil || w.target == nil {
 		return
 	}
-	told := [2]uint64{lead.id, lead.core.term}
+	told := [2]uint64{lead.id, lead.core.view.Term}
 	if w.told == told {
 		return
 	}
 	w.told = told
 	list := w.target
 	lead.do(func() {
-		lead.core.retarget(list, nil, func(err error) {
+		lead.core.reassign.Retarget(list, nil, func(err error) {
 			w.trace("%d on the way to %v: %v", lead.id, list, err)
 			switch {
 			case err != nil && w.told == told:

@@ -53,7 +53,7 @@ func (p *part) checkReplicable(b record.Batch) error {
 	if log == nil {
 		return ErrNotLeader
 	}
-	others, err := p.otherMembers(log)
+	others, err := p.peers.Others(log)
 	if err != nil {
 		return err
 	}

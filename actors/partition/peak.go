@@ -116,14 +116,14 @@ func StoredPeak(log *persistence.Log) lineage.Peak {
 
 // Peak is the partition's peak rate, as this replica has seen it.
 func (r Ref) Peak() lineage.Peak {
-	r.p.stateMu.RLock()
-	defer r.p.stateMu.RUnlock()
+	r.p.producers.Mu.RLock()
+	defer r.p.producers.Mu.RUnlock()
 	return r.p.meter.peak()
 }
 
 func (s *shared) setMeter(m peakMeter) {
-	s.stateMu.Lock()
-	defer s.stateMu.Unlock()
+	s.producers.Mu.Lock()
+	defer s.producers.Mu.Unlock()
 	s.meter = m
 }
 
@@ -143,15 +143,15 @@ func (c *core) proposePeak(peak lineage.Peak) error {
 
 // sharePeak is for a follower that is about to copy the log, and would take that speed for the peak.
 func (c *core) sharePeak() {
-	if peak := c.meter.peak(); c.view.leading && !c.member.Alone() && int64(c.view.hw) > int64(peak)+peakSlack {
+	if peak := c.meter.peak(); c.view.Leading && !c.member.Alone() && int64(c.view.HW) > int64(peak)+peakSlack {
 		_ = c.proposePeak(peak) // without it, the follower errs towards a wider gap
 	}
 }
 
 func isSnapshot(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgSnap }
 
-// applyPeak is called with stateMu held.
+// applyPeak is called with producers.Mu held.
 func (c *core) applyPeak(entry []byte) {
-	c.meter = peakMeter{Current: int64(binary.BigEndian.Uint64(entry[1:])), Next: c.view.hw}
+	c.meter = peakMeter{Current: int64(binary.BigEndian.Uint64(entry[1:])), Next: c.view.HW}
 	c.kept.batches++ // so that a stop stores it
 }

@@ -1,6 +1,10 @@
 package partition
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/partition/internal/members"
+)
 
 // From the moment the ISR is full, the followers can do without the leader.
 func TestAGrownPartitionSurvivesItsLeaderOnceTheISRIsFull(t *testing.T) {
@@ -8,9 +12,9 @@ func TestAGrownPartitionSurvivesItsLeaderOnceTheISRIsFull(t *testing.T) {
 		s := &scenario{t: t}
 		s.play("nodes 3 1\nlead 1\nappend 1 a\ntarget 1 " + before + "\nrun 5\ntarget 1 1 2 3")
 		leader := s.w.nodes[1].shared
-		for deadline := s.w.now + 20*second; len(leader.status.Load().isr()) < 3; s.w.run(ms / 10) {
+		for deadline := s.w.now + 20*second; len(members.ISR(leader.status.Load())) < 3; s.w.run(ms / 10) {
 			if s.w.now > deadline {
-				t.Fatalf("from replicas %s: the ISR stays %v", before, leader.status.Load().isr())
+				t.Fatalf("from replicas %s: the ISR stays %v", before, members.ISR(leader.status.Load()))
 			}
 		}
 		s.play("kill 1")

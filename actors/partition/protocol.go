@@ -1,28 +1,18 @@
-// Package partition is the actor that keeps one partition of a topic: it gives
-// batches their offsets, checks the sequences of their producers in the same
-// step, and says when they are committed.
-//
-// Batches do not go through its mailbox but lie in an inbox, where they are
-// still when the actor starts anew; all that waits there goes to the disk
-// together. Nobody who reads asks the actor: offsets are numbers that it
-// publishes, and bytes come from the log.
 package partition
 
 import (
 	"errors"
-	"fmt"
 
+	"github.com/sluicehq/sluice/actors/internal/producers"
+	"github.com/sluicehq/sluice/actors/partition/internal/members"
+	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
+	"github.com/sluicehq/sluice/actors/partition/internal/view"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// ID names a partition.
-type ID struct {
-	Topic string
-	Index int32
-}
-
-func (id ID) String() string { return fmt.Sprintf("%s-%d", id.Topic, id.Index) }
+// ID names a partition by its Topic and Index.
+type ID = view.ID
 
 // Origin says who appends; see partitionlog.
 type Origin = partitionlog.Origin
@@ -38,7 +28,7 @@ const (
 var (
 	// ErrNotLeader says that this node does not lead the partition, or not yet,
 	// or not any more.
-	ErrNotLeader = errors.New("this node is not the partition's leader")
+	ErrNotLeader = view.ErrNotLeader
 	// ErrFencedLeaderEpoch answers those who know an older leader than this.
 	ErrFencedLeaderEpoch = errors.New("the leader epoch is fenced by a newer one")
 	// ErrUnknownLeaderEpoch answers those who know a newer leader than this.
@@ -62,6 +52,14 @@ var (
 	// ErrInterrupted answers appends of which it is not known whether they will
 	// be committed: the partition started anew, or stopped.
 	ErrInterrupted = errors.New("the partition restarted during the request")
+	// ErrTooManyProducers answers the first batch of a producer for whose state there is no room.
+	ErrTooManyProducers = producers.ErrTooMany
+	// ErrMirror answers writes to a mirror topic.
+	ErrMirror = mirror.ErrReadOnly
+	// ErrSuperseded answers a wish for replicas that a newer one has replaced.
+	ErrSuperseded = members.ErrSuperseded
+	// ErrNotTaken says that a voter did not take leadership over in time.
+	ErrNotTaken = members.ErrNotTaken
 )
 
 // What the sequences and transactions of a producer do not allow.

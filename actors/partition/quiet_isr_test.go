@@ -3,6 +3,7 @@ package partition
 import (
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/partition/internal/members"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
@@ -17,12 +18,12 @@ func TestAFollowerThatCatchesUpJustBeforeTheQuietIsInTheISR(t *testing.T) {
 		s.play("start 3\nrun 20")
 		s.w.run(ticks * worldTick)
 		leader := s.w.nodes[1].core
-		if leader.status.Load().inSync(3) {
+		if members.InSync(leader.status.Load(), 3) {
 			t.Fatal("node 3 is in the ISR without the record")
 		}
 		s.w.paused = 0
 		s.w.run(20 * second)
-		if !leader.status.Load().inSync(3) {
+		if !members.InSync(leader.status.Load(), 3) {
 			t.Errorf("resumed after %d ticks: node 3 is not in the ISR", ticks)
 		}
 	}

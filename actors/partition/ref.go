@@ -6,9 +6,12 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
+	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // Ref is the address of a partition on this node. It is small and may be
@@ -96,7 +99,7 @@ func (r Ref) ReadZeroCopy(from, to record.Offset, limit int, buf []byte, files *
 }
 
 func (r Ref) read(from, to record.Offset, limit int, buf []byte, files *persistence.FileBatches, waitForTier bool) ([]byte, error) {
-	if r.p.awaitsTier() {
+	if r.p.tier.AwaitsTier() {
 		return buf, fmt.Errorf("read %s: %w", r.p.ID, r.p.notServing())
 	}
 	return r.readCommitted(from, to, limit, buf, files, waitForTier)
@@ -135,7 +138,7 @@ func (r Ref) readCommitted(from, to record.Offset, limit int, buf []byte, files 
 		if found {
 			return out, nil // what was read before is good
 		}
-		if h := p.tierHead(); !h.Empty() && from >= h.Start { // evicted meanwhile
+		if h := p.tier.Head(); !h.Empty() && from >= h.Start { // evicted meanwhile
 			return r.readTier(from, to, limit, buf, waitForTier)
 		}
 		return buf, fmt.Errorf("read %s at %d: %w: the log start offset is %d", p.ID, from, ErrOffsetOutOfRange, r.LogStart())
@@ -150,16 +153,14 @@ func (r Ref) readCommitted(from, to record.Offset, limit int, buf []byte, files 
 		return appendBlank(out, from, to), nil
 	}
 	if !found && log.Void(from, to) {
-		out = appendGapMarker(out, to)
+		out = mirror.AppendGapMarker(out, to)
 	}
 	return out, nil
 }
 
 // Aborted lists the aborted transactions of the local log that overlap [from, to); see AbortedIn.
 func (r Ref) Aborted(from, to record.Offset) []partitionlog.Aborted {
-	r.p.stateMu.RLock()
-	defer r.p.stateMu.RUnlock()
-	return r.p.state.Aborted(from, to)
+	return r.p.producers.Aborted(from, to)
 }
 
 // Watch has w told of changes from now on. Who waits for something looks once
@@ -222,7 +223,7 @@ func (r Ref) find(look func(*persistence.Log, *partitionlog.Index, record.Offset
 }
 
 // EpochAt is the epoch of the record at offset, -1 where it is not known.
-func (r Ref) EpochAt(o record.Offset) int32 { return r.p.epochAt(o) }
+func (r Ref) EpochAt(o record.Offset) int32 { return r.p.producers.EpochAt(o) }
 
 // EpochEnd finds the greatest epoch up to asked and where it ends, -1 and -1
 // where that is not known. current is as in CheckEpoch.
@@ -230,12 +231,12 @@ func (r Ref) EpochEnd(current, asked int32) (epoch int32, end record.Offset, err
 	if err := r.CheckEpoch(current); err != nil {
 		return -1, -1, err
 	}
-	r.p.stateMu.RLock()
-	defer r.p.stateMu.RUnlock()
+	r.p.producers.Mu.RLock()
+	defer r.p.producers.Mu.RUnlock()
 	if asked <= r.LeaderEpoch() { // a mirror's own epochs have no batches
-		asked = min(asked, r.p.state.LastEpoch())
+		asked = min(asked, r.p.producers.State.LastEpoch())
 	}
-	epoch, end = r.p.state.EpochEnd(asked, r.LogEnd())
+	epoch, end = r.p.producers.State.EpochEnd(asked, r.LogEnd())
 	return epoch, end, nil
 }
 
@@ -243,12 +244,15 @@ func (r Ref) EpochEnd(current, asked int32) (epoch int32, end record.Offset, err
 // the client takes for the current one; -1: it does not say.
 func (r Ref) CheckEpoch(current int32) error { return r.p.checkEpoch(current) }
 
+// describedMax bounds the producers that are listed for a partition.
+const describedMax = 10_000
+
 // Producers lists what is known of the partition's 10,000 newest producers, and of all with
 // an open transaction.
 func (r Ref) Producers(done func([]partitionlog.Producer)) {
-	r.p.stateMu.RLock()
-	list := r.p.state.NewestProducers(describedMax)
-	r.p.stateMu.RUnlock()
+	r.p.producers.Mu.RLock()
+	list := r.p.producers.State.NewestProducers(describedMax)
+	r.p.producers.Mu.RUnlock()
 	done(list)
 }
 
@@ -262,25 +266,25 @@ func (r Ref) Fed(feeder int64) (position int64, whole bool, err error) {
 	if r.p.config.Load().Mirror != NotMirror { // its positions are those of the source's sinks
 		return -1, false, ErrMirror
 	}
-	r.p.stateMu.RLock()
-	defer r.p.stateMu.RUnlock()
-	committed, proposed := r.p.state.Fed(feeder)
+	r.p.producers.Mu.RLock()
+	defer r.p.producers.Mu.RUnlock()
+	committed, proposed := r.p.producers.State.Fed(feeder)
 	return committed, committed == proposed, nil
 }
 
 // OngoingTxn says whether the producer has a transaction open in the partition.
 func (r Ref) OngoingTxn(producer int64, epoch int16) bool {
-	r.p.stateMu.RLock()
-	defer r.p.stateMu.RUnlock()
-	return r.p.state.Ongoing(producer, epoch)
+	r.p.producers.Mu.RLock()
+	defer r.p.producers.Mu.RUnlock()
+	return r.p.producers.State.Ongoing(producer, epoch)
 }
 
 // TxnGuard is taken before the coordinator is asked about a batch of a producer
 // that keeps its epoch; see partitionlog.
 func (r Ref) TxnGuard(producer int64) partitionlog.Guard {
-	r.p.stateMu.RLock()
-	defer r.p.stateMu.RUnlock()
-	return r.p.state.Guard(producer)
+	r.p.producers.Mu.RLock()
+	defer r.p.producers.Mu.RUnlock()
+	return r.p.producers.State.Guard(producer)
 }
 
 // DeleteRecords gives back what lies below to; partitionlog.HighWatermark is
@@ -311,4 +315,67 @@ func (r Ref) Configure(c Config) {
 		do:   func(a *Actor) { a.flushBy(c.Flush) },
 		fail: func(error) {}, // it has stopped
 	})
+}
+
+// Confirm tells done of a high watermark that is not below anything that was
+// acknowledged before the call; ErrNotLeader where this node does not lead. What
+// the Ref says of the partition from then on is not older either. In a group of
+// one done is called at once; else a majority is asked, and it must not block.
+//
+// There is no lease that would spare the question: a follower votes as soon as
+// the leader's node is not heard, and a machine that was paused does not know for
+// how long.
+func (r Ref) Confirm(done func(hw record.Offset, err error)) {
+	if r.p.alone.Load() {
+		done(r.HighWatermark(), nil)
+		return
+	}
+	if r.p.down.Load() {
+		done(-1, fmt.Errorf("confirm %s: %w", r.p.id, errDown))
+		return
+	}
+	r.call(call{
+		do:   func(a *Actor) { a.core.confirms.Confirm(done) },
+		fail: func(err error) { done(-1, fmt.Errorf("confirm %s: %w", r.p.id, err)) },
+	})
+}
+
+// limitSegments gives the log, once it is open, the topic's segment settings.
+func (p *part) limitSegments() {
+	for log := p.log.Load(); log != nil; {
+		c := p.config.Load()
+		log.SetSegmentLimits(segment.Limits{Bytes: c.SegmentBytes, Age: c.SegmentAge, Jitter: c.SegmentJitter})
+		if p.config.Load() == c { // else a newer Configure may have been overwritten
+			return
+		}
+	}
+}
+
+// DiskBytes is what this replica takes on disk. Unlike Size it includes frame
+// headers, and deleted records in segments that are not released yet.
+func (r Ref) DiskBytes() int64 {
+	if log := r.p.log.Load(); log != nil {
+		return log.DiskBytes(r.Size())
+	}
+	return r.Size()
+}
+
+// batchUsual is up to where max.message.bytes is a good enough bound.
+const batchUsual = 2 << 20
+
+// FirstBatchBound is the memory to reserve for the batch that a Read at from
+// begins with. It may wait for the disk.
+func (r Ref) FirstBatchBound(from record.Offset) int {
+	if r.remote(from) {
+		return min(r.p.config.Load().MaxMessageBytes, tiered.MaxObjectBytes)
+	}
+	bound := int(min(int64(r.p.config.Load().MaxMessageBytes), r.Size()))
+	if log := r.p.log.Load(); bound > batchUsual && log != nil && r.p.serving.Load() {
+		bound = 0
+		_ = log.Entries(from, func(e persistence.Entry) bool { // the Read reports errors
+			bound = e.Bytes
+			return !e.Records()
+		})
+	}
+	return max(bound, record.HeaderSize)
 }

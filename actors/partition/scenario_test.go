@@ -128,7 +128,9 @@ func (s *scenario) do(f []string) []string {
 		for i := range f[2:] {
 			list = append(list, uint64(number(i+2)))
 		}
-		n.do(func() { n.core.retarget(list, nil, func(err error) { s.say("replicas %v: %s", list, short(err)) }) })
+		n.do(func() {
+			n.core.reassign.Retarget(list, nil, func(err error) { s.say("replicas %v: %s", list, short(err)) })
+		})
 	case "cut":
 		w.isolate(n.id, true, true)
 	case "heal":
@@ -178,8 +180,8 @@ func (s *scenario) lead(n *simNode) []string {
 		if lead == nil {
 			return false
 		}
-		if lead != n && lead.core.handover == nil {
-			lead.do(func() { lead.core.transfer(n.id, func(error) {}) })
+		if lead != n && !lead.core.reassign.HandingOver() {
+			lead.do(func() { lead.core.reassign.Transfer(n.id, func(error) {}) })
 		}
 		return lead == n
 	})
@@ -211,7 +213,7 @@ func (s *scenario) show(only *simNode) (said []string) {
 		if n.shared.leading.Load() {
 			role = "leads"
 		}
-		if n.core.unclean {
+		if n.core.view.Unclean {
 			role = "unclean"
 		}
 		said = append(said, fmt.Sprintf("%d: %s, log %d to %d, committed %d, voters %v learners %v", id, role, n.shared.logStart.Load(), n.shared.logEnd.Load(), n.shared.highWatermark.Load(), st.Voters, st.Learners))
@@ -222,7 +224,7 @@ func (s *scenario) show(only *simNode) (said []string) {
 func (s *scenario) log(n *simNode) (said []string) {
 	for _, e := range n.disk.image.entries {
 		b := record.Batch(e.data)
-		if e.count() > 0 && e.Base >= n.core.view.start && e.Last < n.core.view.hw {
+		if e.count() > 0 && e.Base >= n.core.view.Start && e.Last < n.core.view.HW {
 			said = append(said, fmt.Sprintf("%d %s", b.BaseOffset(), valueIn(b)))
 		}
 	}

@@ -6,7 +6,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/actors/internal/producers"
+	"github.com/sluicehq/sluice/actors/partition/internal/recovery"
+	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
+	"github.com/sluicehq/sluice/actors/partition/internal/view"
 	"github.com/sluicehq/sluice/internal/topicstats"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -26,29 +29,21 @@ type shared struct {
 
 	config atomic.Pointer[Config]
 	index  atomic.Pointer[partitionlog.Index]
-	head   atomic.Pointer[tiered.Head] // nil: never tiered
-	tier   *tiered.Tier                // Env.Tier
 
 	logStart, highWatermark, lastStable, logEnd atomic.Int64
 	localStart                                  atomic.Int64
 	epoch                                       atomic.Int32
 	leading                                     atomic.Bool
-	alone                                       atomic.Bool            // it leads, and nobody else could
-	serving                                     atomic.Bool            // it may be read
-	down                                        atomic.Bool            // see Checkup; the watchdog sets it
-	startedOver                                 atomic.Bool            // see awaitsTier
-	gapUnchecked                                atomic.Bool            // see awaitsGapCheck
-	refillBegins                                atomic.Bool            // see refillProposed
-	repairMarked, repairHeld                    atomic.Bool            // see loadRepairMark
-	outage                                      atomic.Pointer[outage] // nil unless the log is offline
+	alone                                       atomic.Bool // it leads, and nobody else could
+	serving                                     atomic.Bool // it may be read
+	down                                        atomic.Bool // see Checkup; the watchdog sets it
 	leader                                      atomic.Pointer[leadership]
 	status                                      atomic.Pointer[Status]
 
-	// state is changed by the core only, and by it without a lock read.
-	stateMu sync.RWMutex
-	state   *partitionlog.State
-	memory  producerMemory
-	meter   peakMeter
+	producers producers.Table
+	meter     peakMeter // guarded by producers.Mu
+	tier      tierstate.State
+	disk      recovery.Refiller
 
 	watch watchers
 
@@ -57,17 +52,6 @@ type shared struct {
 	repeats []*pending // their batches are on their way already, at base
 	doubted []*pending // to be refused, if this node leads
 	open    []*pending // of terms that are over: nobody knows yet what became of them
-}
-
-// init makes s that of a replica of which nothing is known.
-func (s *shared) init(id ID, node uint64, log *slog.Logger, c *Config, members []uint64) {
-	s.id, s.node, s.slog = id, node, log
-	s.state = partitionlog.New()
-	s.config.Store(c)
-	s.index.Store(partitionlog.NewIndex())
-	s.epoch.Store(-1)
-	s.leader.Store(&leadership{epoch: -1})
-	s.status.Store(&Status{Epoch: -1, Voters: members})
 }
 
 // pending is an append on its way. It is used again for another.
@@ -116,16 +100,6 @@ func (w *watchers) wake() {
 	}
 }
 
-// view is what others see.
-type view struct {
-	// start <= hw; a log that goes on after a snapshot may end below both.
-	start, stable, hw, end record.Offset
-	epoch                  int32  // of the leader known last
-	leader                 uint64 // 0: none is known
-	leading                bool   // and what is committed is known here
-	alone                  bool   // the group has no other member
-}
-
 // leadership is who leads, with which epoch.
 type leadership struct {
 	node  uint64
@@ -134,23 +108,23 @@ type leadership struct {
 
 // publish lets others see where the log begins and ends, and wakes those who
 // watch when something has moved.
-func (s *shared) publish(v view) {
+func (s *shared) publish(v *view.View) {
 	moved := false
-	s.localStart.Store(int64(v.start))
+	s.localStart.Store(int64(v.Start))
 	for _, x := range [...]struct {
 		to  *atomic.Int64
 		now record.Offset
-	}{{&s.logEnd, v.end}, {&s.highWatermark, v.hw}, {&s.lastStable, v.stable}, {&s.logStart, s.startOf(v)}} {
+	}{{&s.logEnd, v.End}, {&s.highWatermark, v.HW}, {&s.lastStable, v.Stable}, {&s.logStart, s.tier.StartOf(v.Start, v.HW)}} {
 		moved = x.to.Swap(int64(x.now)) != int64(x.now) && x.to != &s.logEnd || moved
 	}
-	moved = s.epoch.Swap(v.epoch) != v.epoch || moved
-	moved = s.leading.Swap(v.leading) != v.leading || moved
-	s.alone.Store(v.leading && v.alone)
+	moved = s.epoch.Swap(v.Epoch) != v.Epoch || moved
+	moved = s.leading.Swap(v.Leading) != v.Leading || moved
+	s.alone.Store(v.Leading && v.Alone)
 	if moved {
 		s.watch.wake()
 	}
-	if was := s.leader.Load(); was.node != v.leader || was.epoch != v.epoch {
-		now := &leadership{v.leader, v.epoch}
+	if was := s.leader.Load(); was.node != v.Leader || was.epoch != v.Epoch {
+		now := &leadership{v.Leader, v.Epoch}
 		s.leader.Store(now)
 		if s.tell != nil {
 			s.tell(*now)
@@ -166,7 +140,7 @@ func (s *shared) checkEpoch(current int32) error { return s.checkLeader(current,
 func (s *shared) checkLeader(current int32, origin partitionlog.Origin) error {
 	epoch := s.epoch.Load()
 	switch {
-	case s.outage.Load() != nil:
+	case s.disk.Outage() != nil:
 		return fmt.Errorf("%s: %w", s.id, s.notServing())
 	case current >= 0 && current < epoch:
 		return fmt.Errorf("%s with epoch %d, now %d: %w", s.id, current, epoch, ErrFencedLeaderEpoch)
@@ -174,10 +148,18 @@ func (s *shared) checkLeader(current int32, origin partitionlog.Origin) error {
 		return fmt.Errorf("%s with epoch %d, now %d: %w", s.id, current, epoch, ErrUnknownLeaderEpoch)
 	case !s.leading.Load() || s.down.Load():
 		return fmt.Errorf("%s: %w", s.id, ErrNotLeader)
-	case s.awaitsTier() && origin != partitionlog.Mirror:
+	case s.tier.AwaitsTier() && origin != partitionlog.Mirror:
 		return fmt.Errorf("%s has lost its log, and waits for the tier: %w", s.id, ErrNotLeader)
 	}
 	return nil
+}
+
+// mirrorMode says whose batches the log takes.
+func (s *shared) mirrorMode() MirrorMode {
+	if s.tier.Refilling() {
+		return MirrorCopying
+	}
+	return s.config.Load().Mirror
 }
 
 // answer ends an append whose batch is in the log at base.

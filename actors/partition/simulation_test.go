@@ -64,7 +64,7 @@ func simulate(t testing.TB, seed uint64, p plant, trace func(string, ...any), ex
 			return false
 		}
 		for _, v := range lead.shared.status.Load().Voters {
-			if n := w.nodes[v]; n.hw != lead.hw || n.core.unclean || n.core.view.leader != lead.id {
+			if n := w.nodes[v]; n.hw != lead.hw || n.core.view.Unclean || n.core.view.Leader != lead.id {
 				return false
 			}
 		}
@@ -85,7 +85,7 @@ func simulate(t testing.TB, seed uint64, p plant, trace func(string, ...any), ex
 		w.run(w.pick(8 * second)) // the group may fall quiet
 		if lead := w.leader(); w.fault == "" && lead != nil {
 			voters := lead.shared.status.Load().Voters
-			lead.do(func() { lead.core.transfer(voters[w.pick(int64(len(voters)))], func(error) {}) })
+			lead.do(func() { lead.core.reassign.Transfer(voters[w.pick(int64(len(voters)))], func(error) {}) })
 		}
 		if w.run(ms); w.fault == "" && !w.until(60*second, settled) {
 			w.violate("C11: the replicas have no leader a minute after it was changed in all calm")
@@ -149,7 +149,7 @@ func (w *world) misfortune(stop *bool) {
 // damaged then.
 func (w *world) clean() bool {
 	for _, id := range w.ids {
-		if n := w.nodes[id]; !n.away && (n.core == nil || n.core.unclean) {
+		if n := w.nodes[id]; !n.away && (n.core == nil || n.core.view.Unclean) {
 			return false
 		}
 	}

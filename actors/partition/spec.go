@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/clock"
+	"github.com/sluicehq/sluice/actors/partition/internal/recovery"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/logcleaner"
@@ -113,17 +114,16 @@ type part struct {
 
 	log     atomic.Pointer[persistence.Log]
 	backlog atomic.Pointer[partitionlog.Backlog] // of compaction; nil: to be read from the log
-	damage  atomic.Pointer[damage]               // of log
-	discard atomic.Pointer[persistence.Log]      // is replaced at the next start by a copy of the leader's
-	peers   repairPeers
-	health  atomic.Pointer[health] // nil before the actor starts
+	health  atomic.Pointer[health]               // nil before the actor starts
+
+	repair recovery.Repairer
+	peers  recovery.Peers
 
 	cancelPass  atomic.Pointer[context.CancelCauseFunc] // of the newest compaction
 	backoff     atomic.Pointer[spaceBackoff]            // nil unless the last one did not fit
 	unconfirmed atomic.Bool                             // the last one failed in syncConfig
 
 	unfit      atomic.Bool // see Checkup
-	diskRefill atomic.Bool // the log replaces an offline one, and has not caught up
 	stalled    atomic.Bool // see Ref.Stalled
 	uploads    tiered.UploadGate
 	tierGaps   atomic.Pointer[tierGaps]
@@ -173,18 +173,8 @@ func Start(ctx Spawner, env Env) (Ref, error) {
 	if env.ProducerExpiry == 0 {
 		env.ProducerExpiry = period.ProducerExpiry.Default
 	}
-	p := &part{Env: env, system: ctx.ActorSystem(), clock: clock.New(env.Wall), leave: func() {}}
-	p.shared.init(env.ID, env.Node, env.Log, &env.Config, env.Founders)
-	p.stats, p.tier = env.Stats, env.Tier
-	if env.Leads != nil {
-		p.shared.tell = func(at leadership) { env.Leads(Ref{p}, at.node, at.epoch) }
-	}
-	p.memory = producerMemory{pool: env.ProducerMemory, lease: env.ProducerMemory.Lease()}
-	if env.ISRChanged != nil {
-		p.isrChanged = func() { env.ISRChanged(Ref{p}) }
-	}
-	p.inbox.init()
-	p.life, p.endLife = context.WithCancel(context.Background())
+	p := newPart(env)
+	p.system = ctx.ActorSystem()
 	name := "partition/" + env.ID.String()
 	pid, err := ctx.SpawnNamed(env.Tree.Props("partition", supervise.Default, func() actor.Actor { return &Actor{part: p} }), name)
 	if err != nil {
@@ -211,6 +201,16 @@ func (p *part) whileAlive(fn func()) bool {
 	}
 	p.inBackground(fn)
 	return true
+}
+
+// restart has the actor start anew. That fails only if the partition has stopped.
+func (p *part) restart() { _ = p.Tree.Restart(p.pid.Load().Id) }
+
+// restartFailed restarts the actor unless it is running.
+func (p *part) restartFailed() {
+	if part, err := p.Tree.Get(p.pid.Load().Id); err == nil && part.State != supervise.Running {
+		_ = p.Tree.Restart(part.Path)
+	}
 }
 
 // crashed fails the actor with the panic of one of its goroutines.
@@ -241,7 +241,7 @@ func (p *part) deliver(m *raftpb.Message) {
 	case replica.IsTick(m):
 		p.wake(p.inbox.tick())
 	case m.GetType() == replica.MsgRepair:
-		p.receiveRepair(m)
+		p.peers.Receive(p.log.Load(), m)
 	default:
 		p.enqueue(m, nil)
 	}

@@ -2,88 +2,41 @@ package partition
 
 import (
 	"errors"
+	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/actors/internal/producers"
+	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
+	"github.com/sluicehq/sluice/actors/partition/internal/retention"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// Others read the state of a partition while its actor changes it. Only what is
-// here changes it, and holds the lock for that.
+// Others read the state of a partition while its actor changes it. What is here
+// changes it together with the index, the meter or the tier's Head, under the lock of the producers.
 
-// none says that a batch is no repeat.
-const none = record.Offset(-2)
-
-// checkAndPropose checks b, and takes note of it at base when it is new. dup is
-// where its repeat lies, -1 where that is not known any more.
-func (c *core) checkAndPropose(b record.Batch, o Origin, g partitionlog.Guard, base record.Offset, now int64) (dup record.Offset, err error) {
-	c.stateMu.Lock()
-	defer c.stateMu.Unlock()
-	found, err := c.state.Check(b, o, g)
-	if errors.Is(err, ErrOutOfOrder) && o == Client && c.compactedTo() > 0 {
-		err = c.state.CheckRelearned(b, err, c.expiredAt)
-	}
-	switch {
-	case err != nil:
-		return none, err
-	case found != nil:
-		return found.Base, nil
-	}
-	if err := c.guardAcrossGap(b, o, now); err != nil {
-		return none, err
-	}
-	if o == Client {
-		if err := c.admitProducer(b, now); err != nil {
-			return none, err
-		}
-	}
-	c.state.Propose(base, b, now)
-	return none, nil
-}
+// none is no offset.
+const none = producers.NoRepeat
 
 // proposeAgain takes note of what is on its way, and of nothing else.
 func (s *shared) proposeAgain(list []*pending, now int64) {
-	s.stateMu.Lock()
-	defer s.stateMu.Unlock()
-	s.state.DropProposed()
+	s.producers.Mu.Lock()
+	defer s.producers.Mu.Unlock()
+	s.producers.State.DropProposed()
 	for _, x := range list {
-		s.state.Propose(x.base, x.Batch, now)
+		s.producers.State.Propose(x.base, x.Batch, now)
 	}
-}
-
-// proposed takes note of a batch that is in the log, and not known to be
-// committed. Of one with records its header will do.
-func (s *shared) proposed(base record.Offset, b record.Batch, now int64) {
-	s.stateMu.Lock()
-	defer s.stateMu.Unlock()
-	s.state.Propose(base, b, now)
-}
-
-func (s *shared) dropProposed() {
-	s.stateMu.Lock()
-	defer s.stateMu.Unlock()
-	s.state.DropProposed()
-}
-
-func (s *shared) beginEpoch(epoch int32, start record.Offset) {
-	s.stateMu.Lock()
-	defer s.stateMu.Unlock()
-	s.state.BeginEpoch(epoch, start)
-}
-
-func (s *shared) epochAt(o record.Offset) int32 {
-	s.stateMu.RLock()
-	defer s.stateMu.RUnlock()
-	return s.state.EpochAt(o)
 }
 
 // commit takes note of committed entries. Some may be known already: the state
 // that came with a snapshot is that of a later moment than the log it began.
 func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset) {
-	c.stateMu.Lock()
-	defer c.stateMu.Unlock()
+	c.producers.Mu.Lock()
+	defer c.producers.Mu.Unlock()
 	index := c.agingIndex()
 	for _, e := range entries {
 		base, data := none, e.GetData()
@@ -91,18 +44,18 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 		case e.GetType() != raftpb.EntryNormal:
 			changed = true
 		case len(data) == 0: // a term begins
-			if c.view.hw >= c.state.Next() { // a state that is ahead has the epochs up to there
-				c.state.BeginEpoch(int32(e.GetTerm())-1, c.view.hw)
+			if c.view.HW >= c.producers.State.Next() { // a state that is ahead has the epochs up to there
+				c.producers.State.BeginEpoch(int32(e.GetTerm())-1, c.view.HW)
 			}
 		case tiered.IsHead(data):
-			cut = max(cut, c.applyHead(data))
-		case len(data) == forgetBytes && (data[0] == forgetEntry || data[0] == forgetHostsEntry):
+			cut = max(cut, c.tier.ApplyHead(c.producers.State, data))
+		case mirror.IsForget(data):
 			c.applyForget(data)
 		case len(data) < record.HeaderSize:
 			if c.applyStateEntry(data) {
 				break
 			}
-			to, err := parseTrim(data)
+			to, err := retention.ParseTrim(data)
 			if err != nil {
 				c.slog.Warn("cannot decode Raft entry", "partition", c.id.String(), "index", e.GetIndex(), "err", err)
 			}
@@ -110,20 +63,16 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 		default:
 			b := record.Batch(data)
 			base = b.BaseOffset()
-			c.state.Follow(base, b, c.now)
+			c.producers.State.Follow(base, b, c.view.Now)
 			if base >= index.Next() {
-				index.AddBatch(b, c.now)
+				index.AddBatch(b, c.view.Now)
 			}
-			c.view.hw = max(c.view.hw, b.LastOffset()+1)
-			c.gapTerm = electionTerm(b)
+			c.view.HW = max(c.view.HW, b.LastOffset()+1)
+			cut = max(cut, c.heads.Committed(b))
 			if b.Blank() {
-				c.blanksTo = max(c.blanksTo, b.LastOffset()+1)
-				cut = max(cut, c.evictSkipped(b))
-			} else {
-				c.hasRecords = true
-				if len(b) > record.HeaderSize {
-					c.meter.add(base, b.LastOffset()+1, c.now)
-				}
+				c.check.NoteBlank(b)
+			} else if len(b) > record.HeaderSize {
+				c.meter.add(base, b.LastOffset()+1, c.view.Now)
 			}
 			c.kept.batches++
 			c.kept.bytes += len(b)
@@ -132,42 +81,107 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 			c.decide(e, base)
 		}
 	}
-	c.view.stable = c.state.LastStable(c.view.hw)
-	if c.state.ProducerBytes() != c.memory.bytes {
-		c.boundMirroredProducers()
-		c.accountProducers()
-	}
+	c.view.Stable = c.producers.State.LastStable(c.view.HW)
+	c.producers.Settle(c.mirrorMode() == MirrorCopying)
 	return changed, cut
 }
 
 // restored makes state what is known from now on.
 func (s *shared) restored(state *partitionlog.State, index *partitionlog.Index) {
-	s.stateMu.Lock()
-	defer s.stateMu.Unlock()
-	s.state = state
+	s.producers.Mu.Lock()
+	defer s.producers.Mu.Unlock()
+	s.producers.State = state
 	s.index.Store(index)
-	s.accountProducers()
+	s.producers.Account()
 }
 
 // forget drops what lies below start.
 func (c *core) forget(start record.Offset) {
-	c.stateMu.Lock()
-	defer c.stateMu.Unlock()
-	c.trimState(c.state, start)
+	c.producers.Mu.Lock()
+	defer c.producers.Mu.Unlock()
+	c.tier.TrimState(c.producers.State, start)
 	c.index.Load().Trim(start)
-	c.view.stable = c.state.LastStable(c.view.hw)
-}
-
-// dropAborted forgets the aborted transactions with these markers.
-func (s *shared) dropAborted(markers []record.Offset) {
-	s.stateMu.Lock()
-	defer s.stateMu.Unlock()
-	s.state.DropAborted(markers)
+	c.view.Stable = c.producers.State.LastStable(c.view.HW)
 }
 
 // snapshot is what is known beside the log.
 func (s *shared) snapshot() []byte {
-	s.stateMu.RLock()
-	defer s.stateMu.RUnlock()
-	return s.state.Append(headPrefix(s.head.Load()))
+	s.producers.Mu.RLock()
+	defer s.producers.Mu.RUnlock()
+	return s.producers.State.Append(s.tier.Prefix())
+}
+
+// deleteRecords gives back what lies below to, and tells done when that holds.
+func (c *core) deleteRecords(to record.Offset, done func(record.Offset, error)) {
+	if !c.view.Leading || c.heads.HoldsDeletes() {
+		done(-1, fmt.Errorf("delete records of %s: %w", c.id, ErrNotLeader))
+		return
+	}
+	start := c.tier.StartOf(c.view.Start, c.view.HW)
+	low, err := partitionlog.DeleteTo(to, start, c.view.HW)
+	switch {
+	case errors.Is(err, partitionlog.ErrOffsetOutOfRange):
+		done(-1, fmt.Errorf("delete records of %s below %d: %w: the log holds offsets %d to %d", c.id, to, ErrOffsetOutOfRange, start, c.view.HW))
+	case err != nil:
+		done(-1, fmt.Errorf("delete records of %s: %w", c.id, err))
+	case low == start:
+		done(low, nil)
+	default:
+		c.heads.BeginAt(low, done)
+	}
+}
+
+// retained hears from retention where the log should begin.
+func (c *core) retained(to record.Offset, size, gone int64) {
+	to, ok := c.trims.Retainable(to, size, gone, c.config.Load().SegmentBytes)
+	if !ok || c.tier.AwaitsTier() {
+		return
+	}
+	c.heads.BeginAt(to, func(_ record.Offset, err error) {
+		period.Retention.FiredIf(err == nil && c.config.Load().Retention.Age >= 0)
+		if err != nil && !errors.Is(err, ErrNotLeader) {
+			c.slog.Warn("retention", "partition", c.id.String(), "err", err)
+		}
+	})
+}
+
+// trimTo gives back what lies below to, and calls then when that is on disk. What
+// is known of batches that go, their producers' sequences above all, has to be on
+// disk by then: no start can read it from them any more.
+func (c *core) trimTo(to record.Offset, then func(*core, error)) {
+	w := &persistence.Write{}
+	if err := c.member.State().Compact(w, to); err != nil {
+		then(c, fmt.Errorf("trim %s: %w", c.id, err))
+		return
+	}
+	if to > c.kept.next || c.tier.Tiered() { // the entry of the Head may go too
+		c.keepWith(w)
+	}
+	c.host.write(w, func(c *core, err error) {
+		if err != nil {
+			then(c, fmt.Errorf("trim %s: %w", c.id, err))
+			return
+		}
+		c.kept.next = max(c.kept.next, to)
+		c.view.Start = max(c.view.Start, to)
+		c.view.HW = max(c.view.HW, c.view.Start)
+		c.forget(c.view.Start)
+		c.publish(&c.view)
+		then(c, nil)
+	})
+}
+
+// answerTrims is for trimTo, whose write may return to a later core.
+func (c *core) answerTrims(err error) { c.trims.Answer(err) }
+
+// trimApplied trims a follower up to the leader's log start, as far as it has
+// applied its log. That start is committed, so every later leader has it too.
+func (c *core) trimApplied(start record.Offset) {
+	to := min(start, c.view.HW)
+	if c.view.Leads || c.view.Unclean || to <= c.view.Start {
+		return
+	}
+	c.view.Start = to
+	c.forget(to)
+	c.trimTo(to, func(*core, error) {})
 }

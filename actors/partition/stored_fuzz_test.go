@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
 	"github.com/sluicehq/sluice/internal/fuzztest"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -15,10 +16,10 @@ func FuzzTieredSnapshot(f *testing.F) {
 	f.Add(head.Append(nil), state)
 	f.Fuzz(func(t *testing.T, encodedHead, rest []byte) {
 		fuzztest.LimitAllocation(t, len(encodedHead)+len(rest))
-		_, _ = new(shared).decodeSnapshot(slices.Concat(encodedHead, rest)) // with a wrong checksum
-		s, want := new(shared), tiered.ParseHead(encodedHead)
-		if _, err := s.decodeSnapshot(append(headPrefix(&want), state...)); err != nil || *s.head.Load() != want {
-			t.Errorf("the head %+v came back as %+v (%v)", want, s.head.Load(), err)
+		_, _ = new(tierstate.State).DecodeSnapshot(slices.Concat(encodedHead, rest)) // with a wrong checksum
+		s, want := new(tierstate.State), tiered.ParseHead(encodedHead)
+		if _, err := s.DecodeSnapshot(append(tierstate.HeadPrefix(&want), state...)); err != nil || !s.Tiered() || s.Head() != want {
+			t.Errorf("the head %+v came back as %+v (%v)", want, s.Head(), err)
 		}
 	})
 }

@@ -77,7 +77,7 @@ func (w *world) compactor(stop *bool) {
 		}
 		w.after(50*ms+w.pick(500*ms), turn)
 		n := w.nodes[w.ids[w.pick(int64(len(w.ids)))]]
-		if n.core != nil && !n.core.unclean {
+		if n.core != nil && !n.core.view.Unclean {
 			n.guard(n.compact)
 		}
 	}
@@ -90,7 +90,7 @@ func (n *simNode) compact() {
 	i, c := &n.disk.image, n.core
 	var ends []record.Offset
 	for _, e := range i.entries {
-		if e.count() > 0 && e.Last >= i.start && e.Last < c.view.stable && e.Last+1 < i.end {
+		if e.count() > 0 && e.Last >= i.start && e.Last < c.view.Stable && e.Last+1 < i.end {
 			ends = append(ends, e.Last+1)
 		}
 	}
@@ -106,12 +106,12 @@ func (n *simNode) compactTo(to record.Offset) {
 	if n.w.deletesExpire {
 		retention = 0
 	}
-	c.now = n.w.now / ms
+	c.view.Now = n.w.now / ms
 	cleanable, lastCleaned := c.cleanableTo(), uint64(0)
 	n.w.truth.count.compactions++
 	n.w.trace("%d compacts %d to %d", n.id, i.start, to)
 	in := func(e simEntry) bool { return e.count() > 0 && e.Last >= i.start && e.Last < to }
-	cleaner := partitionlog.NewCleaner(1<<16, c.state.Producers(), c.state.Aborted(i.start, to), retention, n.w.now/ms)
+	cleaner := partitionlog.NewCleaner(1<<16, c.producers.State.Producers(), c.producers.State.Aborted(i.start, to), retention, n.w.now/ms)
 	cleaner.Begin(i.start)
 	for _, e := range i.entries {
 		if in(e) {
@@ -242,7 +242,7 @@ func (x *truth) checkAlike(n *simNode) {
 		txn   record.Offset
 	}
 	known := func(n *simNode) (list []producer) {
-		for _, p := range n.core.state.Producers() {
+		for _, p := range n.core.producers.State.Producers() {
 			list = append(list, producer{p.ID, p.Epoch, p.LastSeq(), p.TxnFirst})
 		}
 		return list
@@ -254,7 +254,7 @@ func (x *truth) checkAlike(n *simNode) {
 		x.w.violate("C7: the last stable offset of node %d is %d, and that of its leader %d", n.id, a, b)
 	}
 	epochs := func(n *simNode) []partitionlog.Epoch { // that of the last leader may not have come yet
-		return slices.DeleteFunc(n.core.state.Epochs(), func(e partitionlog.Epoch) bool { return e.Start >= n.hw })
+		return slices.DeleteFunc(n.core.producers.State.Epochs(), func(e partitionlog.Epoch) bool { return e.Start >= n.hw })
 	}
 	if a, b := epochs(n), epochs(lead); !slices.Equal(a, b) {
 		x.w.violate("C6: node %d knows epochs %v, and its leader %v", n.id, a, b)

@@ -4,12 +4,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"math"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
+	"github.com/sluicehq/sluice/actors/partition/internal/view"
+	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/persistence/partitionlog"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -25,7 +29,7 @@ func (l TierLog) Partition() tiered.Partition {
 }
 
 // Head is the committed state of the tier.
-func (l TierLog) Head() tiered.Head { return l.ref.p.tierHead() }
+func (l TierLog) Head() tiered.Head { return l.ref.p.tier.Head() }
 
 // Enabled is remote.storage.enable.
 func (l TierLog) Enabled() bool { return l.ref.p.config.Load().Tiering.Enabled }
@@ -70,8 +74,8 @@ func (l TierLog) Retention(now time.Time) tiered.Retention {
 	config := l.ref.p.config.Load()
 	total, r := config.retention(), tiered.Retention{Bytes: math.MaxInt64}
 	hold := l.ref.p.copiedHold(config, now)
-	total.Bytes = hold.retentionBytes(total.Bytes)
-	if total.Age >= 0 && !hold.keepsTier() {
+	total.Bytes = hold.RetentionBytes(total.Bytes)
+	if total.Age >= 0 && !hold.KeepsTier() {
 		r.Before = now.UnixMilli() - total.Age.Milliseconds()
 		r.ExpirableTo = l.ref.p.agingIndex().ExpirableTo(now.UnixMilli())
 	}
@@ -110,12 +114,12 @@ func (l TierLog) Aborted(from, to record.Offset) (list []tiered.Aborted) {
 // Confirm implements tiered.Log.
 func (l TierLog) Confirm(ctx context.Context) (tiered.Leader, error) {
 	return askActor(ctx, l.ref, func(a *Actor, done func(tiered.Leader, error)) {
-		a.core.confirm(func(_ record.Offset, err error) {
+		a.core.confirms.Confirm(func(_ record.Offset, err error) {
 			if err != nil {
 				done(tiered.Leader{}, err)
 				return
 			}
-			done(a.core.tierLeader())
+			done(a.core.heads.Leader(a.meter.peak()))
 		})
 	})
 }
@@ -125,7 +129,7 @@ func (l TierLog) Commit(ctx context.Context, term uint32, next tiered.Head) (tie
 	if !l.ref.Leading() {
 		return next, fmt.Errorf("%s: %w: %w", l.ref.ID(), tiered.ErrNotProposed, ErrNotLeader)
 	}
-	head, err := askActor(ctx, l.ref, func(a *Actor, done func(tiered.Head, error)) { a.core.proposeHead(term, next, done) })
+	head, err := askActor(ctx, l.ref, func(a *Actor, done func(tiered.Head, error)) { a.core.heads.Propose(term, next, done) })
 	if err == nil { // a busy partition fills its disk before the next regular check
 		l.ref.call(call{do: func(a *Actor) { a.evict(a.clock.Wall()) }, fail: func(error) {}})
 	}
@@ -148,50 +152,176 @@ func askActor[T any](ctx context.Context, r Ref, do func(*Actor, func(T, error))
 	return got.value, cmp.Or(err, got.err)
 }
 
-// clockSkew is how far a timestamp may be ahead before it counts as one in the future.
-const clockSkew = time.Minute
-
-// evict applies local.retention.*, in a goroutine: that may read.
-func (a *Actor) evict(now time.Time) {
-	if a.evicting {
-		return
+// Dropped returns the offsets that repairs have dropped from this replica.
+func (l TierLog) Dropped() []repaired.Range {
+	if log := l.ref.p.log.Load(); log != nil {
+		return tierstate.DroppedByRepairs(log)
 	}
-	eviction := a.health.Load().eviction
-	c, end := a.config.Load(), min(a.tierHead().End, a.core.view.hw)
-	if !c.Tiering.Enabled || end <= a.core.view.start || !a.core.view.leading {
-		eviction.Done()
-		return
-	}
-	r, index, log, ref := c.localRetention(), a.index.Load(), a.log.Load(), Ref{a.part}
-	// A timestamp in the future stops the total retention, which otherwise frees the disk too.
-	future := !c.Tiering.CopyDisabled && !a.tierHead().OlderThan(now.Add(clockSkew).UnixMilli())
-	if r == c.retention() && !future && !a.copiedHold(c, now).keepsTier() || !index.DueLocal(r, log.Start(), now.UnixMilli()) {
-		eviction.Done()
-		return
-	}
-	eviction.Begin()
-	a.evicting = a.whileAlive(func() {
-		to, err := index.RetainLocal(log, r, end, now.UnixMilli()) // after an error, as far as it got
-		var unconfirmed error
-		if to > log.Start() {
-			unconfirmed = ref.p.syncConfig(ref.p.life)
-		}
-		eviction.Attempted(unlessOvertaken(cmp.Or(unconfirmed, err)))
-		ref.call(call{fail: func(error) {}, do: func(a *Actor) {
-			a.evicting = false
-			if unconfirmed == nil && a.config.Load() == c {
-				a.core.evict(to)
-			}
-		}})
-	})
+	return nil
 }
 
-// totalRetention is the retention that the local log alone can decide on, so that it works while the
-// store is down. Deleting a local batch deletes all before it, which must have expired too.
-func (a *Actor) totalRetention(now time.Time) partitionlog.Retention {
-	r, h := a.config.Load().retention(), a.tierHead()
-	if !h.Empty() && !h.OlderThan(now.UnixMilli()-r.Age.Milliseconds()) {
-		r.Age = partitionlog.Unlimited
+// Lost reports that the partition may lack records of the tier, and waits for ContinueFrom, Commit or EndRefill.
+func (l TierLog) Lost() bool { return l.ref.p.tier.AwaitsTier() }
+
+// ContinueFrom makes a log that ends at end continue a tier that has all its records, at offset
+// next. head.Term must be the current term, and above that of the log's own Head.
+func (l TierLog) ContinueFrom(ctx context.Context, end record.Offset, head tiered.Head, next record.Offset) error {
+	_, err := askActor(ctx, l.ref, func(a *Actor, done func(tiered.Head, error)) { a.core.heads.Resume(end, head, next, done) })
+	return err
+}
+
+// Resume is ContinueFrom without a gap.
+func (l TierLog) Resume(ctx context.Context, head tiered.Head) error {
+	return l.ContinueFrom(ctx, l.ref.HighWatermark(), head, head.End)
+}
+
+// RaiseTerm begins an election above term. It always fails, as the caller no longer leads.
+func (l TierLog) RaiseTerm(ctx context.Context, term uint32) error {
+	_, err := askActor(ctx, l.ref, func(a *Actor, done func(struct{}, error)) {
+		done(struct{}{}, a.core.member.RaiseTerm(uint64(term)))
+		a.drive()
+	})
+	if err != nil {
+		return err
 	}
-	return r
+	return fmt.Errorf("%s: %w", l.ref.ID(), ErrNotLeader)
+}
+
+// Size implements tiered.BackupLog.
+func (l TierLog) Size() int64 { return l.ref.Size() }
+
+// BytesFrom estimates the size of the committed local batches from an offset on.
+func (l TierLog) BytesFrom(from record.Offset) int64 {
+	index := l.ref.p.index.Load()
+	return max(index.Below(l.ref.HighWatermark())-index.Below(from), 0)
+}
+
+// Delayed reports that remote.copy.lag.* holds uploads back.
+func (l TierLog) Delayed() bool {
+	lag := l.ref.p.config.Load().copyLag()
+	return lag.Age != 0 && lag.Bytes != 0
+}
+
+// CopyLagAge is remote.copy.lag.ms; negative if only bytes count.
+func (l TierLog) CopyLagAge() time.Duration { return l.ref.p.config.Load().copyLag().Age }
+
+// Retained is where the local log would begin under the retention of c. It may wait for the disk.
+func (l TierLog) Retained(c Config, now time.Time) (record.Offset, error) {
+	log := l.ref.p.log.Load()
+	if log == nil || !c.Delete {
+		return l.ref.LocalStart(), nil
+	}
+	return l.ref.p.index.Load().Retain(log, c.Retention, l.ref.HighWatermark(), now.UnixMilli())
+}
+
+// Has implements tiered.BackupLog.
+func (l TierLog) Has(id tiered.BatchID) (bool, error) {
+	log := l.ref.p.log.Load()
+	switch {
+	case id.End <= l.Next():
+		return true, nil
+	case log == nil:
+		return false, fmt.Errorf("%s: %w", l.ref.ID(), ErrNotLeader)
+	case l.Lost(): // it serves no reads, but may have records after a repair
+		if l.ref.p.tier.Refilling() || id.CRC == 0 {
+			return false, nil
+		}
+		return id.In(log.ReadBatches, l.ref.HighWatermark(), false)
+	}
+	return id.In(l.ref.Read, l.ref.HighWatermark(), l.ref.Config().Compact || log.Rewritten() > 0)
+}
+
+// LastRecords identifies the last committed local batch that has records; zero if there is none.
+// It may wait for the disk.
+func (l TierLog) LastRecords() (tiered.BatchID, error) {
+	log := l.ref.p.log.Load()
+	if log == nil {
+		return tiered.BatchID{}, fmt.Errorf("%s: %w", l.ref.ID(), ErrNotLeader)
+	}
+	for end := l.ref.HighWatermark(); end > l.ref.LocalStart(); {
+		e, ok, err := log.Before(end)
+		if !ok || e.Last < l.ref.LocalStart() {
+			return tiered.BatchID{}, err
+		}
+		end = e.Base
+		if e.Bytes <= record.HeaderSize {
+			continue
+		}
+		data, err := log.Read(e, nil)
+		if err != nil {
+			return tiered.BatchID{}, err
+		}
+		if b := record.Batch(data); !b.Control() {
+			return tiered.IDOf(b), nil
+		}
+	}
+	return tiered.BatchID{}, nil
+}
+
+// LostDeletes implements tiered.BackupLog.
+func (l TierLog) LostDeletes(ctx context.Context, from record.Offset) (lost bool, err error) {
+	index, err := askActor(ctx, l.ref, func(a *Actor, done func(uint64, error)) { done(a.core.cleaned.index, nil) })
+	if err != nil || index == 0 {
+		return false, err
+	}
+	return l.precedes(from, index)
+}
+
+// precedes reports whether an offset lies in or before the entry with a Raft index.
+func (l TierLog) precedes(from record.Offset, index uint64) (bool, error) {
+	// A gap that compaction has left has the index of the last entry that it stands for, so this
+	// goes by the entry before it.
+	before, _, err := l.ref.p.log.Load().Before(from)
+	return before.Index < index, err
+}
+
+// StoppedLog is the TierLog of a replica that no longer runs, for tiered.Tier.ExtendBackup. It takes
+// every entry for committed. It has no actor, so it must not be asked to confirm or commit.
+type StoppedLog struct{ TierLog }
+
+// Stopped returns the StoppedLog of a log that nothing writes to.
+func Stopped(log *persistence.Log, id ID, topic [16]byte) StoppedLog {
+	// A replica may have copied a compacted log without ever compacting its own.
+	p := newPart(Env{ID: id, TopicID: topic, Log: slog.New(slog.DiscardHandler), Config: Config{Compact: true}})
+	p.log.Store(log)
+	p.serving.Store(true)
+	p.publish(&view.View{Start: log.Start(), Stable: log.Next(), HW: log.Next(), End: log.Next()})
+	return StoppedLog{Ref{p}.Tier()}
+}
+
+// LostDeletes implements tiered.BackupLog.
+func (l StoppedLog) LostDeletes(_ context.Context, from record.Offset) (bool, error) {
+	c := core{shared: &l.ref.p.shared, log: l.ref.p.log.Load()}
+	if err := c.loadCleaned(nil, 0); err != nil {
+		return false, err
+	}
+	return l.precedes(from, c.cleaned.index)
+}
+
+// loadStopped is load for a log without a core.
+func loadStopped[T any](log journal, family byte, decode func([]byte) (*T, error), begin func() *T) (*T, error) {
+	return load(&core{log: log, kept: kept{generations: map[byte]uint32{}, chunks: map[byte]uint16{}}}, family, decode, begin)
+}
+
+// StoredHead returns the last Head in the log of a replica that does not run.
+func StoredHead(log *persistence.Log) (tiered.Head, error) {
+	var snapshot tierstate.State
+	if _, err := loadStopped(log, persistence.KeySnapshot, snapshot.DecodeSnapshot, snapshot.EmptyState); err != nil {
+		return tiered.Head{}, err
+	}
+	var last persistence.Entry
+	err := log.Recordless(func(e persistence.Entry) error {
+		if tierstate.MayBeHead(e) {
+			last = e
+		}
+		return nil
+	})
+	if err != nil || last.Index == 0 {
+		return snapshot.Head(), err
+	}
+	data, err := log.Read(last, nil)
+	if head := tiered.ParseHead(data); head.After(snapshot.Head()) {
+		return head, err
+	}
+	return snapshot.Head(), err
 }

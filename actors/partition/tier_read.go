@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -31,7 +32,7 @@ func (r Ref) remote(o record.Offset) bool { return o < r.LocalStart() && o >= r.
 // withTier calls read with the tier, which must hold from. Unless wait is set, the partition's
 // watchers are woken after a tiered.ErrPending.
 func (r Ref) withTier(ctx context.Context, from record.Offset, wait bool, read func(tiered.Reader, tiered.Head) error) error {
-	p, h := r.p, r.p.tierHead()
+	p, h := r.p, r.p.tier.Head()
 	var waker tiered.Waker
 	if !wait {
 		waker = &p.watch
@@ -54,7 +55,7 @@ func (r Ref) withTier(ctx context.Context, from record.Offset, wait bool, read f
 func (r Ref) readTier(from, to record.Offset, limit int, buf []byte, wait bool) ([]byte, error) {
 	err := r.withTier(r.p.life, from, wait, func(t tiered.Reader, h tiered.Head) (err error) {
 		if buf, err = t.WithEpochs(r.EpochAt).Read(from, to, limit, buf); errors.Is(err, tiered.ErrGap) {
-			buf, err = appendGapMarker(buf, min(to, h.End)), nil
+			buf, err = mirror.AppendGapMarker(buf, min(to, h.End)), nil
 		}
 		return err
 	})
@@ -62,13 +63,6 @@ func (r Ref) readTier(from, to record.Offset, limit int, buf []byte, wait bool) 
 		return buf, nil
 	}
 	return buf, err
-}
-
-// appendGapMarker appends a control batch that moves a reader to end.
-func appendGapMarker(buf []byte, end record.Offset) []byte {
-	out := partitionlog.AppendMarker(buf, -1, -1, partitionlog.Marker{Commit: true}, -1)
-	record.SetBaseOffset(out[len(buf):], end-1)
-	return out
 }
 
 // Prefetch reports whether a read at from has its answer without waiting for the tier. If not,
@@ -105,10 +99,10 @@ func (r Ref) AbortedIn(from, to record.Offset, wait bool) ([]partitionlog.Aborte
 
 func (r Ref) abortedByMarkers(from, to record.Offset, wait bool) ([]partitionlog.Aborted, error) {
 	// Under one lock: the records may have been evicted since they were read.
-	r.p.stateMu.RLock()
-	list, local := r.p.state.Aborted(from, to), r.p.state.Start()
-	r.p.stateMu.RUnlock()
-	if from >= local || r.p.head.Load() == nil {
+	r.p.producers.Mu.RLock()
+	list, local := r.p.producers.State.Aborted(from, to), r.p.producers.State.Start()
+	r.p.producers.Mu.RUnlock()
+	if from >= local || !r.p.tier.Tiered() {
 		return list, nil
 	}
 	// The tier decides about its own records: an old copy of the log may have aborted what was committed.
@@ -142,9 +136,9 @@ func (r Ref) findInBothTiers(log *persistence.Log, ts int64, findLocal func() (p
 	if err != nil {
 		return f, ok, err
 	}
-	r.p.stateMu.RLock()
-	local, head := max(log.Start(), r.p.state.Start()), r.p.tierHead()
-	r.p.stateMu.RUnlock()
+	r.p.producers.Mu.RLock()
+	local, head := max(log.Start(), r.p.producers.State.Start()), r.p.tier.Head()
+	r.p.producers.Mu.RUnlock()
 	if head.Empty() || head.Start >= local || ts == maxTimestamp && ok && head.OlderThan(f.Time) {
 		return f, ok, nil
 	}

@@ -16,7 +16,7 @@ import (
 // A repair of the store leaves gaps in a partition's only replica, and the backup in the tier may have
 // their records. Consumers would skip them, so a log with the repair's mark serves nobody until its
 // leader has asked the store. A Raft log takes no batches in its middle: the leader adds its newer
-// records to the backup, discards the log, and refills it as in tier_refill.go.
+// records to the backup, discards the log, and refills it as after tierstate.Heads.BeginRefill.
 //
 // The mark passes to the empty log, and goes only when the backup has nothing that the log lacks. So
 // any of these steps can be repeated after a crash.
@@ -42,18 +42,13 @@ func (a *Actor) loadRepairMark(log *persistence.Log) error {
 	if err != nil {
 		return err
 	}
-	a.repairMarked.Store(marked)
-	a.repairHeld.Store(marked && a.InStore != nil && a.InStore() && a.only())
+	a.tier.RepairMarked.Store(marked)
+	a.tier.RepairHeld.Store(marked && a.InStore != nil && a.InStore() && a.only())
 	why, err := log.Unclean()
 	if why != repaired.Discarded {
 		return err
 	}
 	return a.Store.Do(replica.Unmark(log)) // there is no other replica to wait for
-}
-
-// awaitsBackupCheck is false in a fenced cluster, whose restore compares the logs.
-func (s *shared) awaitsBackupCheck() bool {
-	return s.repairHeld.Load() && s.tier != nil && !s.tier.Settings().Paused && s.config.Load().Mirror == NotMirror
 }
 
 // RepairedLog is a replica that may have a repair's mark. Unlike a TierLog, it can be read while it serves nobody.
@@ -63,10 +58,12 @@ type RepairedLog struct{ TierLog }
 func (l TierLog) Repaired() RepairedLog { return RepairedLog{l} }
 
 // Marked reports that the store may have what a repair has dropped from the log.
-func (l RepairedLog) Marked() bool { return l.ref.p.repairMarked.Load() }
+func (l RepairedLog) Marked() bool { return l.ref.p.tier.RepairMarked.Load() }
 
 // CheckDue reports that the partition waits for nothing but Unmark or Discard.
-func (l RepairedLog) CheckDue() bool { return l.ref.p.awaitsBackupCheck() && !l.ref.p.awaitsHead() }
+func (l RepairedLog) CheckDue() bool {
+	return l.ref.p.tier.AwaitsBackupCheck() && !l.ref.p.tier.AwaitsHead()
+}
 
 // Read implements tiered.Log.
 func (l RepairedLog) Read(from, to record.Offset, limit int, buf []byte) ([]byte, error) {
@@ -87,8 +84,8 @@ func (l RepairedLog) Unmark() error {
 	if err := p.Store.Do(&persistence.Write{Deletes: [][]byte{repairMarkKey(p.log.Load())}}); err != nil {
 		return err
 	}
-	p.repairMarked.Store(false)
-	p.repairHeld.Store(false)
+	p.tier.RepairMarked.Store(false)
+	p.tier.RepairHeld.Store(false)
 	return nil
 }
 
@@ -104,7 +101,7 @@ func (l RepairedLog) Discard(ctx context.Context, end record.Offset) error {
 	}
 	_, err := askActor(ctx, l.ref, func(a *Actor, done func(struct{}, error)) {
 		switch {
-		case !a.core.view.leading || a.core.next != end || !a.awaitsBackupCheck():
+		case !a.core.view.Leading || a.core.view.Next != end || !a.tier.AwaitsBackupCheck():
 			done(struct{}{}, fmt.Errorf("%s: %w", a.ID, ErrNotLeader))
 		case !a.core.member.Alone():
 			done(struct{}{}, ErrNotAlone)

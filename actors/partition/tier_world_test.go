@@ -29,7 +29,7 @@ func (s *simTier) run(stop *bool) {
 	w := s.w
 	w.after(20*ms+w.pick(100*ms), func() { s.run(stop) })
 	for _, id := range w.ids { // deposed leaders too
-		if n := w.nodes[id]; n.core != nil && n.core.view.leading {
+		if n := w.nodes[id]; n.core != nil && n.core.view.Leading {
 			n.do(func() { s.step(n, n.core) })
 		}
 	}
@@ -37,12 +37,12 @@ func (s *simTier) run(stop *bool) {
 
 func (s *simTier) step(n *simNode, c *core) {
 	w := s.w
-	if to := c.view.start + record.Offset(w.pick(int64(c.view.hw-c.view.start)+1)); w.plant == evictsEarly && !c.tierHead().Empty() {
-		c.beginLocallyAt(to, func(record.Offset, error) {})
+	if to := c.view.Start + record.Offset(w.pick(int64(c.view.HW-c.view.Start)+1)); w.plant == evictsEarly && !c.tier.Head().Empty() {
+		c.trims.BeginLocallyAt(to, func(record.Offset, error) {})
 	} else if w.chance(0.3) {
-		c.evict(to)
+		c.heads.Evict(to)
 	}
-	lead, err := c.tierLeader()
+	lead, err := c.heads.Leader(c.meter.peak())
 	if err != nil || s.writing[c] {
 		return
 	}
@@ -55,10 +55,10 @@ func (s *simTier) step(n *simNode, c *core) {
 		next, s.deletable = tiered.Head{}, max(s.deletable, next.End)
 	case w.chance(0.05) && !next.Empty(): // an object is missing, and still local
 		next.End, next.Manifest = lead.LocalStart, tiered.FileID{Term: lead.Term, Nonce: w.rand.Uint32()}
-	case c.view.stable <= max(next.Start, next.End):
+	case c.view.Stable <= max(next.Start, next.End):
 		return
 	default:
-		next.End, next.Manifest = c.view.stable, tiered.FileID{Term: lead.Term, Nonce: w.rand.Uint32()}
+		next.End, next.Manifest = c.view.Stable, tiered.FileID{Term: lead.Term, Nonce: w.rand.Uint32()}
 	}
 	s.writing[c] = true
 	delay := w.pick(300 * ms)
@@ -73,7 +73,7 @@ func (s *simTier) step(n *simNode, c *core) {
 			return
 		}
 		n.do(func() {
-			c.proposeHead(lead.Term, next, func(_ tiered.Head, err error) {
+			c.heads.Propose(lead.Term, next, func(_ tiered.Head, err error) {
 				if delete(s.writing, c); err == nil {
 					s.uploads++
 					delete(s.manifests, lead.Head.Manifest)
@@ -85,21 +85,21 @@ func (s *simTier) step(n *simNode, c *core) {
 
 // look checks that every offset that nobody has deleted is in one of the tiers.
 func (s *simTier) look(n *simNode) {
-	c, h := n.core, n.shared.tierHead()
+	c, h := n.core, n.shared.tier.Head()
 	start := record.Offset(n.shared.logStart.Load())
-	if !c.unclean && start > s.deletable {
+	if !c.view.Unclean && start > s.deletable {
 		s.w.violate("node %d starts at %d, and only records below %d were to be deleted", n.id, start, s.deletable)
 	}
-	if s.w.leader() != n || c.term < s.newestTerm() {
+	if s.w.leader() != n || c.view.Term < s.newestTerm() {
 		return
 	}
 	if start < s.w.truth.deleted {
 		s.w.violate("leader %d starts at %d, and records below %d were deleted", n.id, start, s.w.truth.deleted)
 	}
-	if start < c.view.start {
+	if start < c.view.Start {
 		s.remoteOnly++
-		if m, ok := s.manifests[h.Manifest]; !ok || m.First > start || m.End < c.view.start {
-			s.w.violate("leader %d needs offsets %d to %d from the tier, which has %+v (%v)", n.id, start, c.view.start, m, ok)
+		if m, ok := s.manifests[h.Manifest]; !ok || m.First > start || m.End < c.view.Start {
+			s.w.violate("leader %d needs offsets %d to %d from the tier, which has %+v (%v)", n.id, start, c.view.Start, m, ok)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func TestTieredReplicasLoseNoOffsetInEveryWorld(t *testing.T) {
 		}
 		w.run(5 * second)
 		for _, id := range w.replicas {
-			if got, want := w.nodes[id].shared.tierHead(), w.nodes[w.replicas[0]].shared.tierHead(); got != want {
+			if got, want := w.nodes[id].shared.tier.Head(), w.nodes[w.replicas[0]].shared.tier.Head(); got != want {
 				t.Fatalf("SLUICE_SEED=%d: node %d has the head %+v, another %+v", seed, id, got, want)
 			}
 		}

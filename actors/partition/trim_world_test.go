@@ -25,7 +25,7 @@ func TestDeletedRecordsTakeNoSequencesAlong(t *testing.T) {
 				}
 				lead := w.leader()
 				lead.do(func() {
-					lead.core.deleteRecords(lead.core.view.hw, func(low record.Offset, err error) {
+					lead.core.deleteRecords(lead.core.view.HW, func(low record.Offset, err error) {
 						if err == nil {
 							w.truth.deleted = max(w.truth.deleted, low)
 							trims++

@@ -178,7 +178,7 @@ func (x *truth) check() {
 		}
 	}
 	for _, id := range w.ids {
-		if n := w.nodes[id]; n.core != nil && !n.core.unclean && n.hw == x.end {
+		if n := w.nodes[id]; n.core != nil && !n.core.view.Unclean && n.hw == x.end {
 			x.checkTransactions(n)
 			x.checkAlike(n)
 			x.checkTable(n)
@@ -193,7 +193,7 @@ func sorted[V any](m map[string]V) []string {
 // checkTransactions reads as a client does that wants what is committed.
 func (x *truth) checkTransactions(n *simNode) {
 	start, stable := record.Offset(n.shared.localStart.Load()), record.Offset(n.shared.lastStable.Load())
-	aborted := n.shared.state.Aborted(start, stable)
+	aborted := n.shared.producers.State.Aborted(start, stable)
 	slices.SortFunc(aborted, func(a, b partitionlog.Aborted) int { return int(a.First - b.First) })
 	visible, skip := map[string]bool{}, map[int64]bool{}
 	for _, e := range n.disk.image.entries {

@@ -295,7 +295,7 @@ func (n *simNode) do(what func()) {
 		return
 	}
 	n.guard(func() {
-		n.core.now = n.w.now / ms
+		n.core.view.Now = n.w.now / ms
 		what()
 		if err := n.core.drive(); errors.Is(err, errMissedDeletes) {
 			n.refill()
@@ -409,20 +409,20 @@ func (w *world) heal() {
 // sabotage is what a planted fault does.
 func (n *simNode) sabotage() {
 	c := n.core
-	begins := c.view.leading && !n.led
-	n.led = c.view.leading
+	begins := c.view.Leading && !n.led
+	n.led = c.view.Leading
 	switch n.w.plant {
 	case forgetsRepeats:
-		if begins && len(c.state.Producers()) > 0 {
-			c.state.Expire(1<<50, 0)
+		if begins && len(c.producers.State.Producers()) > 0 {
+			c.producers.State.Expire(1<<50, 0)
 		}
 	case reusesOffsets:
-		if begins && c.next > 0 && c.term > 2 {
-			c.next--
+		if begins && c.view.Next > 0 && c.view.Term > 2 {
+			c.view.Next--
 		}
 	case skipsAborts:
-		if list := c.state.Aborted(0, 1<<60); len(list) > 0 {
-			c.state.DropAborted([]record.Offset{list[len(list)-1].Last})
+		if list := c.producers.State.Aborted(0, 1<<60); len(list) > 0 {
+			c.producers.State.DropAborted([]record.Offset{list[len(list)-1].Last})
 		}
 	case acksEarly:
 		for i, p := range c.pending {
@@ -431,9 +431,9 @@ func (n *simNode) sabotage() {
 		}
 		c.pending = c.pending[:0]
 	case losesTrims:
-		if begins && c.term > 2 {
-			c.view.start = 0
-			c.publish(c.view)
+		if begins && c.view.Term > 2 {
+			c.view.Start = 0
+			c.publish(&c.view)
 		}
 	}
 }

@@ -24,8 +24,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/actors/internal/producers"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/markerhint"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -131,7 +131,7 @@ type Marker struct {
 	Missed    bool  // it was sent before, and nobody told what became of it
 
 	timestamp int64 // 0: now
-	hint      markerhint.Hint
+	hint      producers.MarkerHint
 }
 
 // Answer answers a Request.

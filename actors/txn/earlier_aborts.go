@@ -1,7 +1,7 @@
 package txn
 
 import (
-	"github.com/sluicehq/sluice/internal/markerhint"
+	"github.com/sluicehq/sluice/actors/internal/producers"
 )
 
 // earlierAborts finds in the log when one producer epoch last aborted in each partition. That stands
@@ -9,7 +9,7 @@ import (
 type earlierAborts struct {
 	producer int64
 	epoch    int16
-	last     map[Partition]markerhint.Abort
+	last     map[Partition]producers.Abort
 }
 
 // stateAt is the place of the state in a stored value, after its version, producer, epoch and timeout.
@@ -25,10 +25,10 @@ func (e *earlierAborts) note(stored []byte) {
 		return
 	}
 	if e.last == nil || !e.of(&v) {
-		*e = earlierAborts{v.producer, v.epoch, map[Partition]markerhint.Abort{}}
+		*e = earlierAborts{v.producer, v.epoch, map[Partition]producers.Abort{}}
 	}
 	for _, p := range v.partitions {
-		e.last[p] = markerhint.AbortAfter((v.started + v.updated) / 2) // furthest from the markers on both sides
+		e.last[p] = producers.AbortAfter((v.started + v.updated) / 2) // furthest from the markers on both sides
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/markerhint"
+	"github.com/sluicehq/sluice/actors/internal/producers"
 )
 
 // firstBumpingEndTxn is the version of EndTxn from which on the epoch is bumped
@@ -167,9 +167,9 @@ func (c *Coordinator) mark(now int64, t *transaction) {
 		if now < m.at || m.sent && t.version < versionBumps {
 			continue
 		}
-		var hint markerhint.Hint
+		var hint producers.MarkerHint
 		if t.state == PrepareCommit && t.version < versionBumps {
-			hint = markerhint.Hint{LastAbort: t.history.aborts[m.Partition], Stale: t.stale}
+			hint = producers.MarkerHint{LastAbort: t.history.aborts[m.Partition], Stale: t.stale}
 		}
 		c.put(Marker{
 			ID: t.id, Partition: m.Partition, Producer: t.producer, Epoch: t.epoch,

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/sluicehq/sluice/actors/internal/producers"
 	"github.com/sluicehq/sluice/internal/binread"
-	"github.com/sluicehq/sluice/internal/markerhint"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -18,12 +18,12 @@ type history struct {
 	// decided is the timestamp of the last transaction's markers. It rises with each; 0: unknown.
 	decided int64
 	// aborts has each partition's last abort marker, or a bound for it. Copies of a value share it.
-	aborts map[Partition]markerhint.Abort
+	aborts map[Partition]producers.Abort
 }
 
 func (h *history) decide(wall int64) {
 	// A clock that was once wrong must not date markers in the future.
-	if h.decided++; h.decided < wall || h.decided > wall+markerhint.MaxSkewMillis {
+	if h.decided++; h.decided < wall || h.decided > wall+producers.MaxSkewMillis {
 		h.decided = wall
 	}
 }
@@ -36,13 +36,13 @@ func (c *Coordinator) noteAbort(m Marker, at record.Offset) {
 	}
 	// Unlike a time, the offset of the next marker still bounds an abort once the log is trimmed.
 	if _, byTime := t.history.aborts[m.Partition].After(); byTime || !m.Commit {
-		t.history.setAbort(m.Partition, markerhint.Abort(at))
+		t.history.setAbort(m.Partition, producers.Abort(at))
 	}
 }
 
-func (h *history) setAbort(p Partition, a markerhint.Abort) {
+func (h *history) setAbort(p Partition, a producers.Abort) {
 	if h.aborts == nil {
-		h.aborts = map[Partition]markerhint.Abort{}
+		h.aborts = map[Partition]producers.Abort{}
 	}
 	h.aborts[p] = a
 }
@@ -62,7 +62,7 @@ func decodeHistory(b []byte) history {
 	h := history{decided: int64(r.Uint64())}
 	for r.Len() > 0 && !r.Failed() {
 		p := Partition{Topic: string(r.Take(int(r.Uint16()))), Index: int32(r.Uint32())}
-		h.setAbort(p, markerhint.Abort(r.Uint64()))
+		h.setAbort(p, producers.Abort(r.Uint64()))
 	}
 	if r.Failed() {
 		return history{}

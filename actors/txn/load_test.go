@@ -4,11 +4,11 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/internal/producers"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/logscan/agedtest"
-	"github.com/sluicehq/sluice/internal/markerhint"
 )
 
 func TestAnAgedLogIsLoaded(t *testing.T) {
@@ -56,7 +56,7 @@ func TestACommitNamesTheAbortsOfAnEarlierRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Loaded(100)
-	h, want := &c.txns["id"].history, map[Partition]markerhint.Abort{a: markerhint.AbortAfter(35)}
+	h, want := &c.txns["id"].history, map[Partition]producers.Abort{a: producers.AbortAfter(35)}
 	if got := decodeHistory(h.encode()).aborts; !maps.Equal(got, want) {
 		t.Errorf("the stored aborts are %v, want %v", got, want)
 	}
