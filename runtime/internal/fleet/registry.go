@@ -47,7 +47,7 @@ type storedHost struct {
 // image is empty while the node has no broker.
 func (r *Registry) image() *controller.Image {
 	if b, err := r.node.Broker(); err == nil {
-		return b.Controller().Image()
+		return b.Catalog.Controller().Image()
 	}
 	return new(controller.Image)
 }
@@ -66,12 +66,12 @@ func (r *Registry) alter(ctx context.Context, changes ...controller.ObjectChange
 	if err != nil {
 		return err
 	}
-	if !b.Controller().Image().Enabled(controller.FeatureFleet) {
-		if err := b.Controller().Enable(ctx, controller.FeatureFleet); err != nil {
+	if !b.Catalog.Controller().Image().Enabled(controller.FeatureFleet) {
+		if err := b.Catalog.Controller().Enable(ctx, controller.FeatureFleet); err != nil {
 			return err
 		}
 	}
-	return b.Controller().AlterObjects(ctx, changes...)
+	return b.Catalog.Controller().AlterObjects(ctx, changes...)
 }
 
 // CreateToken returns a new token with its secret, which is not stored.

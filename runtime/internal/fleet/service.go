@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/schema"
@@ -29,6 +30,16 @@ import (
 // Listener names the port for hosts in the audit log.
 const Listener = "fleet"
 
+// BrokerParts are the parts of a broker that the fleet uses.
+type BrokerParts struct {
+	Catalog *broker.Catalog
+	Leaders *broker.Leaders
+	// Appender finds a partition to write to, whichever node leads it.
+	Appender interface {
+		Target(partition.ID) (producer.Target, error)
+	}
+}
+
 // Node is what the fleet needs of the node that it runs on.
 type Node struct {
 	Name, Version string
@@ -37,7 +48,7 @@ type Node struct {
 	Peers         *peerhttp.Network
 	Tree          *supervise.Tree
 	// Broker fails until the node serves.
-	Broker func() (*broker.Broker, error)
+	Broker func() (BrokerParts, error)
 	// Current reports whether the node hears from the controller, and so would learn of a revocation.
 	Current func() bool
 	// Topic finds a topic, if the ACLs let the client write to it.

@@ -43,7 +43,7 @@ func (w writer) serve(ctx context.Context, h *storedHost, address string, f Fram
 	case p.Index < 0 || p.Index >= topic.Partitions:
 		return nil, fmt.Errorf("topic %s has no partition %d", p.Topic, p.Index)
 	}
-	target, err := b.Target(partition.ID{Topic: p.Topic, Index: p.Index})
+	target, err := b.Appender.Target(partition.ID{Topic: p.Topic, Index: p.Index})
 	switch {
 	case err != nil:
 		return nil, err
