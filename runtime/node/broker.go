@@ -20,7 +20,7 @@ import (
 	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/runtime/admin"
-	"github.com/sluicehq/sluice/runtime/internal/link"
+	"github.com/sluicehq/sluice/runtime/internal/link/standby"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/requeststats"
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -52,7 +52,7 @@ type kafkaService struct {
 	requests requeststats.Recorder
 	tiering  *tier.Service // nil without a tier
 	schemas  *schemaService
-	standbys *link.Standbys
+	standbys *standby.Standbys
 	peers    *peerhttp.Network // shares the tunnel of agentAccess
 	// agentAccess is set before the node has a broker, and not used without one.
 	agentAccess *agentAccess
@@ -68,7 +68,7 @@ type kafkaService struct {
 func newKafkaService(env *environment, cluster *membership, sec *nodeSecurity, outside *schema.Client) (_ *kafkaService, err error) {
 	ks := &kafkaService{env: env, cluster: cluster, security: sec, quotas: kafka.NewQuotas(), memory: kafka.NewMemory(env.Config.Memory.WithDefaults().Budget)}
 	ks.peers = ks.newPeers()
-	ks.standbys = link.NewStandbys(link.Env{Broker: cluster.Broker, Peers: ks.peers, Log: env.Log})
+	ks.standbys = standby.NewStandbys(func() controller.Ref { return cluster.Broker().Controller() }, ks.peers, env.Log)
 	ks.schemas = newSchemaService(ks, outside)
 	ks.tiering, err = newTiering(ks)
 	return ks, err

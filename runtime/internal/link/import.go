@@ -11,96 +11,101 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
+	"github.com/sluicehq/sluice/runtime/internal/link/cutover"
+	"github.com/sluicehq/sluice/runtime/internal/link/finding"
+	"github.com/sluicehq/sluice/runtime/internal/link/session"
+	"github.com/sluicehq/sluice/runtime/internal/link/syncer"
 )
 
 // importStep serves sluice import kafka-logs, which is a link whose client reads files and pushes
 // what a source would be asked for. Every step can be repeated.
-func importStep(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
-	step, isNew := q.Import, s.link.Version == controller.ObjectAbsent
+func importStep(ctx context.Context, s *call, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
+	step, isNew := q.Import, s.Link.Version == controller.ObjectAbsent
 	switch {
 	case step == nil:
-		return r, invalid("the request has no import")
-	case !isNew && (s.link.From != "" || s.link.Cluster != step.Cluster):
+		return r, finding.Invalid("the request has no import")
+	case !isNew && (s.Link.From != "" || s.Link.Cluster != step.Cluster):
 		return r, fmt.Errorf("link %s is to another source; finish or delete it first", q.Name)
 	case step.Items != nil:
-		changes, _ := planItems(s, relevantItems(s, step.Items, s.mirrors()), nil)
-		applyItems(ctx, s, changes)
+		changes, _ := syncer.PlanItems(s.Session, syncer.RelevantItems(s.Session, step.Items, s.Mirrors()), nil)
+		syncer.ApplyItems(ctx, s.Session, changes)
 		return r, nil
 	case step.Topics != nil:
-		return r, importTopics(ctx, s, q)
+		return r, importTopics(ctx, s.Turn, q)
 	case isNew:
 		return r, notFound(q.Name)
 	case step.Batches != nil:
-		return r, retry(ctx, requestTimeout, func() error { return sendToLeader(ctx, s, step.Batches) })
+		return r, cluster.Retry(ctx, cluster.RequestTimeout, func() error { return sendToLeader(ctx, s.Session, step.Batches) })
 	case !step.Finish:
-		return r, importOffsets(ctx, s, step.Offsets)
+		return r, importOffsets(ctx, s.Turn, step.Offsets)
 	}
-	invalidateCommits(ctx, s, s.mirrors())
-	if r, err = cutOver(ctx, s, nil, false); err == nil {
+	cutover.InvalidateCommits(ctx, s.Session, s.Mirrors())
+	if r, err = cutover.Run(ctx, s.Turn, nil, false); err == nil {
 		_, err = remove(ctx, s, linkapi.LinkRequest{Name: q.Name})
 	}
 	return r, err
 }
 
 // importTopics creates all of the topics that are missing, or none if one exists.
-func importTopics(ctx context.Context, s *session, q linkapi.LinkRequest) error {
+func importTopics(ctx context.Context, s *syncer.Turn, q linkapi.LinkRequest) error {
 	if _, err := linkapi.Filter(q.Topics, q.Exclude); err != nil {
-		return invalid("%s", err)
+		return finding.Invalid("%s", err)
 	}
-	var plan topicPlan
-	for _, m := range s.mirrors() {
-		if !slices.ContainsFunc(q.Import.Topics, func(t linkapi.ImportedTopic) bool { return t.Name == m.Topic && t.Partitions == m.partitions }) {
-			s.fail(m.Topic, errors.New("an unfinished import has begun it; import it too, or delete it"))
+	var plan syncer.TopicPlan
+	for _, m := range s.Mirrors() {
+		if !slices.ContainsFunc(q.Import.Topics, func(t linkapi.ImportedTopic) bool { return t.Name == m.Topic && t.Partitions == m.Partitions }) {
+			s.Fail(m.Topic, errors.New("an unfinished import has begun it; import it too, or delete it"))
 		}
 	}
 	for _, t := range q.Import.Topics {
 		id, err := base64.RawURLEncoding.DecodeString(t.ID)
-		switch _, exists := s.view().Topic(t.Name); {
+		switch _, exists := s.View().Topic(t.Name); {
 		case err != nil || len(id) != 0 && len(id) != 16 || linkapi.Internal(t.Name) || t.Partitions < 1:
-			return invalid("topic %.250q is internal, or has an invalid id or partition count", t.Name)
+			return finding.Invalid("topic %.250q is internal, or has an invalid id or partition count", t.Name)
 		case !exists:
-			m := newMirror(s, t.Name, controller.TopicID(append(id, make([]byte, 16)...)), t.Partitions)
-			m.Configs = usableConfigs(s, t.Name, t.Configs)
-			plan.create = append(plan.create, m)
-		case s.view().mirrors[t.Name].Link != s.link.Name:
-			s.fail(t.Name, existsHere(t.Name))
+			m := syncer.NewMirror(s.Session, t.Name, controller.TopicID(append(id, make([]byte, 16)...)), t.Partitions)
+			m.Configs = syncer.UsableConfigs(s.Session, t.Name, t.Configs)
+			plan.Create = append(plan.Create, m)
+		case s.View().Mirrors[t.Name].Link != s.Link.Name:
+			s.Fail(t.Name, syncer.ExistsHere(t.Name))
 		}
 	}
-	if len(s.problems) > 0 {
+	if len(s.Problems) > 0 {
 		return nil
 	}
-	s.link.State, s.link.Cluster, s.link.Topics, s.link.Exclude = linkapi.Mirroring, q.Import.Cluster, q.Topics, q.Exclude
-	if err := store(ctx, s); err != nil {
+	s.Link.State, s.Link.Cluster, s.Link.Topics, s.Link.Exclude = linkapi.Mirroring, q.Import.Cluster, q.Topics, q.Exclude
+	if err := syncer.Store(ctx, s); err != nil {
 		return err
 	}
-	return plan.apply(ctx, s)
+	return plan.Apply(ctx, s.Session)
 }
 
-func sendToLeader(ctx context.Context, s *session, b *linkapi.ImportedBatches) error {
+func sendToLeader(ctx context.Context, s *session.Session, b *linkapi.ImportedBatches) error {
 	id := partition.ID{Topic: b.Topic, Index: b.Partition}
 	leader, _, _ := s.Broker().Leaders.Leader(id)
 	for _, m := range s.Peers.Members() {
 		if m.ID == leader && m.Self {
-			return appendImported(ctx, s.Service, s.link.Name, b)
+			return appendImported(ctx, s.Node, s.Link.Name, b)
 		} else if m.ID == leader {
-			_, err := s.Peers.Read(ctx, m, PeerRequest{Link: s.link.Name, Batches: b}.encode())
+			_, err := s.Peers.Read(ctx, m, session.PeerRequest{Link: s.Link.Name, Batches: b}.Encode())
 			return err
 		}
 	}
 	return fmt.Errorf("partition %s has no leader", id)
 }
 
-func appendImported(ctx context.Context, s *Service, link string, b *linkapi.ImportedBatches) error {
+func appendImported(ctx context.Context, s *session.Node, link string, b *linkapi.ImportedBatches) error {
 	ref, err := s.Broker().Catalog.Partition(partition.ID{Topic: b.Topic, Index: b.Partition})
 	if err != nil {
 		return err
 	}
-	batches, err := split(b.Data)
+	batches, err := cluster.Split(b.Data)
 	if err != nil {
 		return err
 	}
-	if s.view().mirrors[b.Topic].Link != link {
-		return invalid("topic %.250q is not part of the import", b.Topic)
+	if s.View().Mirrors[b.Topic].Link != link {
+		return finding.Invalid("topic %.250q is not part of the import", b.Topic)
 	}
 	_ = partition.MirrorRef{Ref: ref, Epoch: ref.LeaderEpoch()}.RaiseEpoch(ctx, b.Epoch) // the next call tells
 	to, next := partition.MirrorRef{Ref: ref, Epoch: ref.LeaderEpoch()}, ref.HighWatermark()
@@ -114,23 +119,23 @@ func appendImported(ctx context.Context, s *Service, link string, b *linkapi.Imp
 	return to.FollowStart(ctx, record.Offset(b.Start))
 }
 
-func importOffsets(ctx context.Context, s *session, list []linkapi.ImportedOffset) error {
-	groups := map[string]*group{}
+func importOffsets(ctx context.Context, s *syncer.Turn, list []linkapi.ImportedOffset) error {
+	groups := map[string]*cluster.Group{}
 	for _, o := range list {
-		if id := (partition.ID{Topic: o.Topic, Index: o.Partition}); s.view().mirrors[o.Topic].Link == s.link.Name {
+		if id := (partition.ID{Topic: o.Topic, Index: o.Partition}); s.View().Mirrors[o.Topic].Link == s.Link.Name {
 			if groups[o.Group] == nil {
-				groups[o.Group] = (&group{name: o.Group}).empty()
+				groups[o.Group] = (&cluster.Group{Name: o.Group}).Empty()
 			}
-			groups[o.Group].commits[id] = commit{o.Offset, o.Metadata}
+			groups[o.Group].Commits[id] = cluster.Commit{Offset: o.Offset, Metadata: o.Metadata}
 		}
 	}
-	if err := s.connect(); err != nil {
+	if err := s.Connect(); err != nil {
 		return err
 	}
-	err := retry(ctx, requestTimeout, func() error { return copyCommits(ctx, s, groups) })
+	err := cluster.Retry(ctx, cluster.RequestTimeout, func() error { return syncer.CopyCommits(ctx, s, groups) })
 	for name, g := range groups {
-		if g.refused {
-			s.fail("", fmt.Errorf("group %s has members here; stop them, and run the import again", name))
+		if g.Refused {
+			s.Fail("", fmt.Errorf("group %s has members here; stop them, and run the import again", name))
 		}
 	}
 	return err

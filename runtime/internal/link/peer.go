@@ -3,100 +3,53 @@ package link
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
+	"github.com/sluicehq/sluice/runtime/internal/link/cutover"
+	"github.com/sluicehq/sluice/runtime/internal/link/fetcher"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
-	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/link/mirror"
+	"github.com/sluicehq/sluice/runtime/internal/link/session"
 )
 
-// PeerPath is where nodes ask each other about links. It is no route of the admin API.
-const PeerPath = "/peer/link"
-
-const (
-	reportTimeout = 3 * time.Second
-	stepTimeout   = 10 * time.Second
-)
-
-// PeerRequest asks a node about the partitions of a link that it leads.
-type PeerRequest struct {
-	Link string
-	// Step, if set, selects the topics in that state. A partition is reported once it has done
-	// what the state requires.
-	Step linkapi.State
-	// Seal names the Frozen topics whose open transactions are aborted.
-	Seal []string
-	// Deleted are topics of which the node must have nothing left.
-	Deleted   []controller.TopicID
-	Batches   *linkapi.ImportedBatches
-	Disk      bool
-	Releases  []release `json:",omitempty"`
-	Successor bool      `json:",omitempty"`
-	// Hurry asks the coordinator for a sync pass now.
-	Hurry bool `json:",omitempty"`
-}
-
-// PeerReport answers a PeerRequest.
-type PeerReport struct {
-	Partitions []replicaReport
-	FreeBytes  int64
-	Successor  string       `json:",omitempty"` // see Standbys.successor
-	Sync       *syncSummary `json:",omitempty"`
-}
-
-// syncSummary is what the coordinator tells of its last pass. Ages need no common clock.
-type syncSummary struct {
-	PointAge time.Duration
-	Problem  string
-}
-
-type replicaReport struct {
-	ID                 partition.ID
-	Epoch              int32
-	Start, Stable, End int64
-	Producer           int64        // the highest id of a client
-	Compacted          bool         `json:",omitempty"` // ever
-	Peak               lineage.Peak `json:",omitempty"`
-	Progress           progress
-}
+// PeerPath is the route of ServePeer.
+const PeerPath = session.PeerPath
 
 // ServePeer answers another node, or this one.
-func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (report PeerReport, err error) {
+func (s *Service) ServePeer(ctx context.Context, q session.PeerRequest) (report session.PeerReport, err error) {
 	if !s.running() {
 		return report, ErrUnavailable
 	}
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cluster.StepTimeout)
 	defer cancel()
 	switch {
 	case q.Disk:
-		if !s.Broker().Settings().ControllerOnly {
+		if !s.Broker().Catalog.Settings().ControllerOnly {
 			report.FreeBytes = s.Broker().Catalog.FreeBytes()
 		}
 		return report, nil
 	case q.Successor:
-		return PeerReport{Successor: s.Standbys.successor()}, nil
+		return session.PeerReport{Successor: s.Standbys.Successor()}, nil
 	case q.Hurry:
-		s.syncOf(q.Link).hurry()
+		s.stateOf(q.Link).sync.Hurry()
 		return report, nil
 	case q.Releases != nil:
-		return report, s.fetcherOf(q.Link).release(ctx, q.Releases)
+		return report, s.fetcherOf(q.Link).Release(ctx, q.Releases)
 	case q.Batches != nil:
-		return report, appendImported(ctx, s, q.Link, q.Batches)
+		return report, appendImported(ctx, s.node, q.Link, q.Batches)
 	case q.Step == "" && q.Deleted == nil:
 		return s.report(q.Link), nil
 	}
 	// The epochs are read first, so that the metadata is at least as new as each leadership.
-	refs := s.leading(s.view().of(q.Link))
+	refs := s.node.Leading(s.node.View().Of(q.Link))
 	if err := s.applyMetadata(ctx); err != nil {
 		return report, err
 	}
@@ -106,12 +59,12 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (report PeerRepo
 			return report, errors.New("it is still deleting the earlier copy")
 		}
 	}
-	view, reports := s.view(), make([]replicaReport, len(refs))
+	view, reports := s.node.View(), make([]session.ReplicaReport, len(refs))
 	var steps task.Group
 	for i, ref := range refs {
-		if view.mirrors[ref.ID().Topic].State == q.Step {
+		if view.Mirrors[ref.ID().Topic].State == q.Step {
 			steps.Start(func() {
-				if q.step(ctx, ref, view.mirrors[ref.ID().Topic]) == nil {
+				if takeStep(ctx, q, ref, view.Mirrors[ref.ID().Topic]) == nil {
 					reports[i] = reportOn(ref)
 					reports[i].Producer = highestProducer(ref)
 					reports[i].Peak = ref.Peak()
@@ -121,21 +74,21 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (report PeerRepo
 		}
 	}
 	steps.Wait()
-	report.Partitions = slices.DeleteFunc(reports, func(r replicaReport) bool { return r.ID.Topic == "" })
+	report.Partitions = slices.DeleteFunc(reports, func(r session.ReplicaReport) bool { return r.ID.Topic == "" })
 	return report, nil
 }
 
 // applyMetadata returns when this node's partitions go by every change made before the call.
 func (s *Service) applyMetadata(ctx context.Context) error {
-	if err := s.control().CatchUp(ctx); err != nil {
+	if err := s.node.Control().CatchUp(ctx); err != nil {
 		return err
 	}
 	return s.Broker().Progress.AwaitTopics(ctx)
 }
 
-func (q PeerRequest) step(ctx context.Context, ref partition.MirrorRef, m mirror) error {
+func takeStep(ctx context.Context, q session.PeerRequest, ref partition.MirrorRef, m mirror.Topic) error {
 	if q.Step == linkapi.Sealing && m.Next != nil {
-		if err := ref.SkipTo(ctx, record.Offset(offsetAt(m.Next, ref.ID().Index))); err != nil {
+		if err := ref.SkipTo(ctx, record.Offset(mirror.OffsetAt(m.Next, ref.ID().Index))); err != nil {
 			return err
 		}
 	}
@@ -152,14 +105,14 @@ func (q PeerRequest) step(ctx context.Context, ref partition.MirrorRef, m mirror
 	return nil
 }
 
-func reportOn(ref partition.MirrorRef) replicaReport {
-	return replicaReport{ID: ref.ID(), Epoch: ref.Epoch, Start: int64(ref.LogStart()), Stable: int64(ref.LastStable()), End: int64(ref.HighWatermark())}
+func reportOn(ref partition.MirrorRef) session.ReplicaReport {
+	return session.ReplicaReport{ID: ref.ID(), Epoch: ref.Epoch, Start: int64(ref.LogStart()), Stable: int64(ref.LastStable()), End: int64(ref.HighWatermark())}
 }
 
 func highestProducer(ref partition.MirrorRef) (highest int64) {
 	ref.Producers(func(list []partitionlog.Producer) {
 		for _, p := range list {
-			if p.ID < plausibleProducerID {
+			if p.ID < cutover.PlausibleProducerID {
 				highest = max(highest, p.ID)
 			}
 		}
@@ -167,63 +120,26 @@ func highestProducer(ref partition.MirrorRef) (highest int64) {
 	return highest
 }
 
-func (s *Service) fetcherOf(link string) *fetcher {
+func (s *Service) fetcherOf(link string) *fetcher.Fetcher {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f := s.fetchers[link]; f != nil {
 		return f
 	}
-	return &fetcher{throttle: newThrottle(0)}
+	return fetcher.New(s.node, linkmeta.Link{}, nil)
 }
 
-func (s *Service) report(link string) (report PeerReport) {
-	last := s.syncOf(link).report()
-	report.Sync = &syncSummary{PointAge: time.Since(last.point)}
-	if err := last.err(); err != nil {
+func (s *Service) report(link string) (report session.PeerReport) {
+	last := s.stateOf(link).sync.Report()
+	report.Sync = &session.SyncSummary{PointAge: time.Since(last.Point)}
+	if err := last.Err(); err != nil {
 		report.Sync.Problem = err.Error()
 	}
-	known := map[partition.MirrorRef]progress{}
-	for _, f := range s.fetcherOf(link).all() {
-		known[f.MirrorRef] = f.progress()
-	}
-	for _, ref := range s.leading(s.view().of(link)) {
+	known := s.fetcherOf(link).Progress()
+	for _, ref := range s.node.Leading(s.node.View().Of(link)) {
 		r := reportOn(ref)
 		r.Progress = known[ref]
 		report.Partitions = append(report.Partitions, r)
 	}
 	return report
-}
-
-func (q PeerRequest) encode() peerhttp.Request {
-	return peerhttp.Request{Caller: peerhttp.AsNode, Method: http.MethodPost, Path: PeerPath, Body: linkmeta.JSON(q)}
-}
-
-// askLeaders returns the reports of the partitions whose leaders answered, and why a node did not.
-func (s *Service) askLeaders(ctx context.Context, q PeerRequest) (reports map[partition.ID]replicaReport, err error) {
-	limit := reportTimeout
-	if q.Step != "" {
-		limit += stepTimeout
-	}
-	reports = map[partition.ID]replicaReport{}
-	for _, reply := range peerhttp.AskAll[PeerReport](ctx, s.Peers, limit, q.encode()) {
-		if reply.Err != nil {
-			err = fmt.Errorf("node %s: %w", reply.Node.Name, reply.Err)
-		}
-		for _, r := range reply.Value.Partitions {
-			if r.Epoch >= reports[r.ID].Epoch {
-				reports[r.ID] = r
-			}
-		}
-	}
-	return reports, err
-}
-
-// allReported names a partition of mirrors that reports lack.
-func allReported(reports map[partition.ID]replicaReport, mirrors ...mirror) error {
-	for _, id := range partitionsOf(mirrors...) {
-		if _, ok := reports[id]; !ok {
-			return fmt.Errorf("partition %s has no leader here that answers; see sluice cluster health", id)
-		}
-	}
-	return nil
 }

@@ -1,22 +1,13 @@
-// Package link mirrors topics of another Kafka or sluice cluster at their own offsets.
-//
-// On every node the actor link-fetcher copies the partitions that the node leads. On the
-// controller's node link-sync copies everything else, and operations such as a promotion take
-// turns with it. docs/internals/links.md has the design.
 package link
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
@@ -24,8 +15,17 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
+	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
+	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
+	"github.com/sluicehq/sluice/runtime/internal/link/cutover"
+	"github.com/sluicehq/sluice/runtime/internal/link/fetcher"
+	"github.com/sluicehq/sluice/runtime/internal/link/finding"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmem"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/link/session"
+	"github.com/sluicehq/sluice/runtime/internal/link/standby"
+	"github.com/sluicehq/sluice/runtime/internal/link/syncer"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -33,53 +33,78 @@ import (
 // Errors that callers tell apart.
 var (
 	ErrNotFound    = errors.New("no such link")
-	ErrInvalid     = errors.New("invalid link request")
-	ErrUnavailable = errors.New("this node is starting or stopping, or serves no topics")
+	ErrInvalid     = finding.ErrInvalid
+	ErrUnavailable = finding.ErrUnavailable
 )
 
-func invalid(format string, args ...any) error {
-	return localclient.Reword(ErrInvalid, "%s", fmt.Sprintf(format, args...))
-}
+// BrokerParts are the parts of a broker that links use.
+type BrokerParts = session.BrokerParts
 
 // Env is what links need of their node.
 type Env struct {
-	Broker  func() *broker.Broker // nil while there is none
-	Clients *localclient.Factory
-	Peers   *peerhttp.Network
-	Store   *persistence.Store
-	Tree    *supervise.Tree
-	Log     *slog.Logger
-	// Only a Service needs these. CheckStore fails if the tier shows that a primary with a lineage runs.
-	Standbys   *Standbys
+	Broker   func() BrokerParts
+	Problems func(node int32) []broker.Problem // that a node reports of itself
+	Clients  *localclient.Factory
+	Peers    *peerhttp.Network
+	Store    *persistence.Store
+	Tree     *supervise.Tree
+	Log      *slog.Logger
+	Standbys *standby.Standbys
+	Memory   *linkmem.Budget
+	// CheckStore fails if the tier shows that a primary with a lineage runs.
 	CheckStore func(context.Context, lineage.Lineage) error
-	Memory     *linkmem.Budget
 }
 
 // Service runs a node's share of all links. It is safe for concurrent use.
 type Service struct {
 	Env
-	cached atomic.Pointer[view]
-	jobs   jobs
+	node *session.Node
+	jobs jobs
 
 	mu       sync.Mutex
-	fetchers map[string]*fetcher
-	syncs    map[string]*syncState
+	fetchers map[string]*fetcher.Fetcher
+	states   map[string]*linkState
+}
+
+// linkState is what the coordinator remembers of a link between sessions.
+type linkState struct {
+	sync     *syncer.State
+	back     copyback.State
+	lastLook cutover.Look // of the last attempt to promote; it needs the link's turn
 }
 
 // New returns a service that does nothing before Start.
 func New(env Env) *Service {
-	return &Service{Env: env, fetchers: map[string]*fetcher{}, syncs: map[string]*syncState{}}
+	n := &session.Node{
+		Broker: env.Broker, Clients: env.Clients, Peers: env.Peers, Log: env.Log, Memory: env.Memory,
+		CheckStore: env.CheckStore, HasEdgeAgents: hasEdgeAgents,
+	}
+	return &Service{Env: env, node: n, fetchers: map[string]*fetcher.Fetcher{}, states: map[string]*linkState{}}
+}
+
+func hasEdgeAgents(topology string) bool {
+	release, err := fleet.ReleaseOf(topology)
+	return err == nil && len(release.Agents) > 0
+}
+
+func (s *Service) stateOf(link string) *linkState {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.states[link] == nil {
+		s.states[link] = &linkState{sync: syncer.NewState()}
+	}
+	return s.states[link]
 }
 
 // Start accepts operations, and spawns the actors once the cluster uses links.
 func (s *Service) Start() (stop func()) {
-	if s.Broker() == nil {
+	if s.Broker().Catalog == nil {
 		return nil
 	}
 	life, cancel := context.WithCancel(context.Background())
 	s.jobs.open(life)
 	used, use := context.WithCancel(life)
-	unwatch := s.control().Watch(func(image *controller.Image) {
+	unwatch := s.node.Control().Watch(func(image *controller.Image) {
 		if image.Enabled(controller.FeatureLinks) {
 			use()
 		}
@@ -110,7 +135,7 @@ func copies(l linkmeta.Link) bool { return l.State == linkapi.Mirroring && l.Fro
 
 func (s *Service) runFetchers(run *service.Run) {
 	s.forEachLink(run, copies, func(ctx context.Context, l linkmeta.Link) {
-		f := &fetcher{Service: s, link: l, run: run, throttle: newThrottle(l.Throttle)}
+		f := fetcher.New(s.node, l, run)
 		s.mu.Lock()
 		s.fetchers[l.Name] = f
 		s.mu.Unlock()
@@ -121,35 +146,47 @@ func (s *Service) runFetchers(run *service.Run) {
 				delete(s.fetchers, l.Name)
 			}
 		}()
-		run.Start(func() { f.watch(ctx) })
-		f.reconcile(ctx)
+		f.Run(ctx)
 	})
 }
 
 func (s *Service) runSyncs(run *service.Run) {
-	s.forEachLink(run, func(linkmeta.Link) bool { return s.coordinates() }, func(ctx context.Context, l linkmeta.Link) {
+	s.forEachLink(run, func(linkmeta.Link) bool { return s.node.Coordinates() }, func(ctx context.Context, l linkmeta.Link) {
+		state := s.stateOf(l.Name)
 		if copies(l) {
-			run.Start(func() { verifyLoop(ctx, run, s.newSession(l)) })
+			throttle := func(ctx context.Context, bytes int) { s.fetcherOf(l.Name).Throttle(ctx, bytes) }
+			run.Start(func() { syncer.VerifyLoop(ctx, run, session.New(s.node, l), throttle) })
 		}
 		if l.From != "" {
-			run.Start(func() { copyBackLoop(ctx, run, s.newSession(l)) })
+			run.Start(func() { copyback.Loop(ctx, run, session.New(s.node, l), &state.back) })
 		}
-		s.notifySource(ctx, run, l)
-		syncLoop(ctx, run, s.newSession(l))
-		if state := s.syncOf(l.Name); run.Ctx.Err() == nil && !s.coordinates() && state.acquire(run.Ctx) == nil {
-			state.reset() // another coordinator goes on
-			state.release()
+		standby.Notifier{Node: s.node, Standbys: s.Standbys, IsAhead: state.sync.IsAhead}.Start(ctx, run, l)
+		syncer.Loop(ctx, run, &syncer.Turn{Session: session.New(s.node, l), State: state.sync}, finishOperations)
+		if run.Ctx.Err() == nil && !s.node.Coordinates() && state.sync.Acquire(run.Ctx) == nil {
+			state.sync.Reset() // another coordinator goes on
+			state.sync.Release()
 		}
 	})
+}
+
+// finishOperations begins each sync pass with what operations have left to it.
+func finishOperations(ctx context.Context, s *syncer.Turn) {
+	_, obsolete := session.Recorded(s.View(), s.Link.Name)
+	if s.Link.State != linkapi.Rehearsing {
+		obsolete = append(obsolete, standby.SavepointParts(s.Session)...)
+	}
+	s.Fail("", s.Put(ctx, session.Deletions(obsolete)...))
+	s.Fail("", cutover.Advance(ctx, s))
+	s.Fail("", copyback.RecordCompaction(ctx, s.Session))
 }
 
 // forEachLink runs work for each wanted link, and starts it again when the link changes.
 func (s *Service) forEachLink(run *service.Run, wanted func(linkmeta.Link) bool, work func(context.Context, linkmeta.Link)) {
 	running := map[int64]context.CancelFunc{} // by version: a request writes one link
-	for ; run.Proceed(); backoff.Sleep(run.Ctx, reconcileEvery) {
+	for ; run.Proceed(); backoff.Sleep(run.Ctx, cluster.PollEvery) {
 		next := map[int64]context.CancelFunc{}
-		for _, l := range s.view().links {
-			if !wanted(l) || s.view().fenced(l) != nil {
+		for _, l := range s.node.View().Links {
+			if !wanted(l) || s.node.View().Fenced(l) != nil {
 				continue
 			}
 			if next[l.Version] = running[l.Version]; next[l.Version] == nil {
@@ -166,23 +203,10 @@ func (s *Service) forEachLink(run *service.Run, wanted func(linkmeta.Link) bool,
 	}
 }
 
-func (s *Service) control() controller.Ref { return s.Broker().Controller() }
-
-func (s *Service) view() *view {
-	v := s.cached.Load()
-	if image := s.control().Image(); v == nil || v.Image != image {
-		v = newView(image)
-		s.cached.Store(v)
-	}
-	return v
-}
-
-func (s *Service) coordinates() bool { return s.Broker().Leaders.ControllerNode() == s.Broker().Node() }
-
 // Coordinator returns the node that changes and describes links, if that is another one.
 // Before the first link any node does, since the controller may be of a release without links.
 func (s *Service) Coordinator() (peerhttp.Member, bool) {
-	if s.running() && s.control().Image().Enabled(controller.FeatureLinks) {
+	if s.running() && s.node.Control().Image().Enabled(controller.FeatureLinks) {
 		for _, m := range s.Peers.Members() {
 			if m.ID == s.Broker().Leaders.ControllerNode() && !m.Self && m.Up {
 				return m, true
@@ -194,37 +218,7 @@ func (s *Service) Coordinator() (peerhttp.Member, bool) {
 
 func (s *Service) running() bool { return s != nil && s.jobs.isOpen() }
 
-// leading returns the partitions of mirrors that this node leads.
-func (s *Service) leading(mirrors []mirror) (refs []partition.MirrorRef) {
-	for _, id := range partitionsOf(mirrors...) {
-		if ref, err := s.Broker().Catalog.Partition(id); err == nil && ref.Leading() {
-			refs = append(refs, partition.MirrorRef{Ref: ref, Epoch: ref.LeaderEpoch()})
-		}
-	}
-	return refs
-}
-
-// put writes objects in order, atomically as far as they fit into one request.
-func (s *Service) put(ctx context.Context, changes ...controller.ObjectChange) error {
-	const requestBytes = 900 << 10
-	for len(changes) > 0 {
-		n, size := 1, len(changes[0].Value)
-		for ; n < len(changes) && size+len(changes[n].Value) < requestBytes; n++ {
-			size += len(changes[n].Name) + len(changes[n].Value)
-		}
-		if err := s.control().AlterObjects(ctx, changes[:n]...); err != nil {
-			return err
-		}
-		changes = changes[n:]
-	}
-	return nil
-}
-
-// retry calls try until it succeeds or limit has passed, and returns its last error.
-func retry(ctx context.Context, limit time.Duration, try func() error) error {
-	for began := time.Now(); ; backoff.Sleep(ctx, reconcileEvery) {
-		if err := try(); err == nil || ctx.Err() != nil || time.Since(began) > limit {
-			return err
-		}
-	}
+// CheckSuccessorGone fails if the standby that has fenced this cluster is running.
+func (s *Service) CheckSuccessorGone(ctx context.Context) error {
+	return standby.CheckSuccessorGone(ctx, s.node)
 }

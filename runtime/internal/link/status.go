@@ -4,16 +4,20 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
-	"slices"
+	"fmt"
+	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/internal/brokerid"
 	"github.com/sluicehq/sluice/internal/linkapi"
-	"github.com/sluicehq/sluice/internal/offsetgap"
-	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
+	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
+	"github.com/sluicehq/sluice/runtime/internal/link/cutover"
+	"github.com/sluicehq/sluice/runtime/internal/link/finding"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/link/mirror"
+	"github.com/sluicehq/sluice/runtime/internal/link/session"
+	"github.com/sluicehq/sluice/runtime/internal/link/syncer"
 )
 
 // firstPassWait is how long Status waits for a new coordinator's first sync pass.
@@ -25,7 +29,7 @@ func (s *Service) List(ctx context.Context) ([]linkapi.LinkStatus, error) {
 		return nil, ErrUnavailable
 	}
 	list := []linkapi.LinkStatus{}
-	for _, l := range s.view().links {
+	for _, l := range s.node.View().Links {
 		if status, err := s.Status(ctx, l.Name); err == nil { // else it has just been deleted
 			status.Partitions = nil
 			list = append(list, status)
@@ -39,35 +43,35 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 	if !s.running() {
 		return status, ErrUnavailable
 	}
-	view := s.view()
+	view := s.node.View()
 	l, ok := linkmeta.FindLink(view.Image, name)
 	if !ok {
 		return status, notFound(name)
 	}
-	var last syncReport
-	unknown := retry(ctx, firstPassWait, func() error {
-		if last = s.syncOf(name).report(); !last.passed && l.From != "" && view.fenced(l) == nil {
+	var last syncer.Report
+	unknown := cluster.Retry(ctx, firstPassWait, func() error {
+		if last = s.stateOf(name).sync.Report(); !last.Passed && l.From != "" && view.Fenced(l) == nil {
 			return errors.New("the source is not checked yet, since the controller has just started or moved")
 		}
 		return nil
 	})
-	found := findings{slices.Clone(last.problems), slices.Clone(last.notes), maps.Clone(last.noteKinds)}
-	found.fail("", cmp.Or(view.fenced(l), rehearsing(l), unknown))
-	if !s.coordinates() {
-		found.problems = []problem{{"", "there is no controller, so only records are copied; see sluice cluster health"}}
+	found := last.Clone()
+	found.Fail("", cmp.Or(view.Fenced(l), cutover.Rehearsing(l), unknown))
+	if !s.node.Coordinates() {
+		found.Problems = []finding.Problem{{Topic: "", Text: "there is no controller, so only records are copied; see sluice cluster health"}}
 	}
-	reports, _ := s.askLeaders(ctx, PeerRequest{Link: name})
-	status = linkapi.LinkStatus{Name: name, LinkSettings: l.LinkSettings, State: l.State, Synced: last.synced, Mirrors: len(view.of(name))}
-	status.Point = later(last.point, linkmeta.FindSource(view.Image, name).Point).UTC()
-	told := map[problem]bool{}
-	for _, p := range found.problems {
+	reports, _ := s.node.AskLeaders(ctx, session.PeerRequest{Link: name})
+	status = linkapi.LinkStatus{Name: name, LinkSettings: l.LinkSettings, State: l.State, Synced: last.Synced, Mirrors: len(view.Of(name))}
+	status.Point = mirror.Later(last.Point, linkmeta.FindSource(view.Image, name).Point).UTC()
+	told := map[finding.Problem]bool{}
+	for _, p := range found.Problems {
 		told[p] = true
 	}
-	for _, id := range partitionsOf(view.of(name)...) {
-		m := view.mirrors[id.Topic]
+	for _, id := range mirror.PartitionsOf(view.Of(name)...) {
+		m := view.Mirrors[id.Topic]
 		p := linkapi.LinkPartition{Topic: id.Topic, Partition: id.Index, State: m.State, Start: -1, End: -1, SourceEnd: -1, Problem: "it has no leader here"}
-		if end, ok := last.ends[id]; ok {
-			p.SourceEnd, p.Seen = end, last.seen
+		if end, ok := last.Ends[id]; ok {
+			p.SourceEnd, p.Seen = end, last.Seen
 		}
 		if r, ok := reports[id]; ok {
 			if p.Start, p.End, p.Problem = r.Start, r.End, r.Progress.Problem; !r.Progress.Seen.IsZero() {
@@ -77,70 +81,89 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 			}
 		}
 		if m.Rehearsal { // the records of test clients make up for nothing
-			p.End = min(p.End, offsetAt(m.Ends, id.Index))
+			p.End = min(p.End, mirror.OffsetAt(m.Ends, id.Index))
 		}
 		if m.State == linkapi.Mirroring || m.Rehearsal {
-			p.Lag = lagOf(p, view.gapsAtSource(last.gaps, p))
+			p.Lag = mirror.LagOf(p, view.GapsAtSource(last.Gaps, p))
 		}
 		if status.Lag >= 0 {
 			if status.Lag += p.Lag; p.Lag < 0 {
 				status.Lag = -1
 			}
 		}
-		if p.Problem != "" && !told[problem{"", p.Problem}] && !told[problem{id.Topic, p.Problem}] {
-			told[problem{id.Topic, p.Problem}] = true
-			found.problems = append(found.problems, problem{id.String(), p.Problem})
+		if p.Problem != "" && !told[finding.Problem{Topic: "", Text: p.Problem}] && !told[finding.Problem{Topic: id.Topic, Text: p.Problem}] {
+			told[finding.Problem{Topic: id.Topic, Text: p.Problem}] = true
+			found.Problems = append(found.Problems, finding.Problem{Topic: id.String(), Text: p.Problem})
 		}
 		status.Partitions = append(status.Partitions, p)
 	}
 	if l.State == linkapi.Paused {
-		found.fail("", errPaused)
+		found.Fail("", syncer.ErrPaused)
 	}
-	s.syncOf(name).back.report().addTo(&status, &found, view)
-	found.noteInherited(view, l)
-	found.addHealth(s, name)
-	found.addRecorded(view, name, anyTopic)
+	s.stateOf(name).back.Report().AddTo(&status, &found, view)
+	mirror.NoteInherited(&found, view, l)
+	s.addHealth(&found, name)
+	session.AddRecorded(&found, view, name, mirror.AnyTopic)
 	if l.Standby && l.State != linkapi.Promoted {
-		found.noteKept(view.copied()[name])
+		cutover.NoteKept(&found, view.Copied()[name])
 	}
-	status.Problems, status.Notes = found.problemTexts(), found.noteTexts()
+	status.Problems, status.Notes = found.ProblemTexts(), found.NoteTexts()
 	return status, nil
 }
 
-// noteKept names the topologies among a standby's items.
-func (f *findings) noteKept(copied map[string]linkmeta.Item) {
-	for key, item := range copied {
-		if item.Value != nil {
-			f.note("%s starts at the failover", key)
+const fetcherActor, syncActor = "link-fetcher", "link-sync"
+
+// problemsOn are those of a node's problems that concern a link.
+func (s *Service) problemsOn(node int32, link string) (list []broker.Problem) {
+	for _, p := range s.Problems(node) {
+		if p.Subject == session.SubjectOf(link) || p.Subject == "" && (p.Actor == fetcherActor || p.Actor == syncActor) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// addHealth adds what the nodes' health says about a link, so that its status is never the greener of the two.
+func (s *Service) addHealth(f *finding.Findings, link string) {
+	explained := len(f.Problems) > 0
+	for _, node := range s.node.View().Brokers {
+		for _, p := range s.problemsOn(node.Node, link) {
+			// The link's state tells of a pause, and is more recent.
+			if p.Subject != "" && (explained || strings.HasSuffix(p.Text, syncer.ErrPaused.Error())) {
+				continue
+			}
+			f.Problems = append(f.Problems, finding.Problem{Topic: "", Text: fmt.Sprintf("on node %d, %s", brokerid.Of(node.Node), p.Text)})
 		}
 	}
 }
 
-// sourceGaps returns the offset gaps of a source that has had a recovery, as far as it tells them.
-func sourceGaps(ctx context.Context, s *session, ends offsets) gapquery.Gaps {
-	if len(s.export.Lineage) <= 1 {
+// Health is what this node alone knows of a link.
+type Health struct {
+	Link  string
+	Lag   int64 // of the partitions that it leads
+	Bytes int64 // fetched since the link last changed
+	// CopyBackLag is that of the whole link, on the coordinator.
+	CopyBackLag int64
+	Problems    int
+	Warning     error // about the recorded ones, which stall nothing
+}
+
+// Health does not block.
+func (s *Service) Health() (all []Health) {
+	if !s.running() || len(s.node.Control().Image().Objects(linkmeta.LinkKind)) == 0 {
 		return nil
 	}
-	var from kadm.Offsets
-	for id := range ends {
-		from.AddOffset(id.Topic, id.Index, 0, -1)
+	for _, l := range s.node.View().Links {
+		var recorded finding.Findings
+		if s.node.Coordinates() {
+			recorded.Fail("", cutover.Rehearsing(l))
+			session.AddRecorded(&recorded, s.node.View(), l.Name, mirror.AnyTopic)
+		}
+		h := Health{Link: l.Name, Warning: recorded.Err()}
+		h.Bytes, h.Lag = s.fetcherOf(l.Name).Stats()
+		h.CopyBackLag = s.stateOf(l.Name).back.Report().Lag()
+		h.Problems = len(recorded.Problems) + len(s.problemsOn(s.Broker().Catalog.Node(), l.Name))
+		all = append(all, h)
 	}
-	gaps, _ := gapquery.From(ctx, s.source.Client, from)
-	return gaps
-}
-
-// gapsAtSource adds to those that the source has told the leading gap, if the copy has yet to reach that.
-func (v *view) gapsAtSource(told gapquery.Gaps, p linkapi.LinkPartition) offsetgap.List {
-	gaps := told[p.Topic][p.Partition]
-	if p.End != 0 {
-		return gaps
-	}
-	return gaps.With(offsetgap.Gap{To: int64(v.FirstOffset(v.mirrors[p.Topic].ID, p.Partition))})
-}
-
-func lagOf(p linkapi.LinkPartition, gaps offsetgap.List) int64 {
-	if p.SourceEnd < 0 || p.End < 0 {
-		return -1
-	}
-	return gaps.Count(p.End, p.SourceEnd)
+	return all
 }

@@ -1,9 +1,10 @@
 // Package copyback copies the committed records of promoted topics to their link's source, exactly
 // once and without transactions, whose markers would shift the offsets there.
 //
-// It writes as an idempotent producer whose id is stored, and whose sequence numbers follow from
-// the offsets. So the source refuses what a stale copier repeats, and its log shows which records
-// are copies. The type checkpoint has the invariant.
+// The Copier writes as an idempotent producer whose id is stored, and whose sequence numbers follow
+// from the offsets. So the source refuses what a stale copier repeats, and its log shows which records
+// are copies. The type checkpoint has the invariant. It knows only the interfaces of log.go;
+// copyBack joins it to a link for the continuous copy (Loop) and for a rollback (Preview, Drain).
 package copyback
 
 import (

@@ -6,36 +6,24 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/link/settings"
 )
 
 // noTimestamp passes every limit on timestamps.
 const noTimestamp = -1
 
-// Limits are the configs by which a topic rejects records. math.MaxInt64 is no limit.
-type Limits struct {
-	BatchBytes        int64
-	BeforeMs, AfterMs int64
-	NeedsKeys         bool
-}
-
-// MayReject reports whether l can reject a record that a topic with other limits has accepted
-// earlier. An equal limit on the past can, since the record has aged.
-func (l Limits) MayReject(other Limits, now time.Time) bool {
-	return l.BatchBytes < other.BatchBytes || l.AfterMs < other.AfterMs || l.BeforeMs < now.UnixMilli() || l.NeedsKeys && !other.NeedsKeys
-}
-
-// Check reads the committed records up to end, and names the first that l rejects.
-func (l Limits) Check(ctx context.Context, log Log, from At, end int64, now time.Time) error {
+// checkRecords reads the committed records up to end, and names the first that l rejects.
+func checkRecords(ctx context.Context, l settings.Limits, log Log, from At, end int64, now time.Time) error {
 	rest := scan{log: log, id: from.ID, from: from.Offset, to: end, isolation: Committed}
 	for e := range rest.records(ctx) {
-		if reason := l.rejects(e, now.UnixMilli()); reason != "" {
+		if reason := rejects(l, e, now.UnixMilli()); reason != "" {
 			return fmt.Errorf("the record at offset %d %s at the source; change that config there", e.offset(), reason)
 		}
 	}
 	return rest.err
 }
 
-func (l Limits) rejects(e entry, nowMs int64) (reason string) {
+func rejects(l settings.Limits, e entry, nowMs int64) (reason string) {
 	switch age := nowMs - e.timestamp(); {
 	case l.NeedsKeys && e.Key() == nil:
 		return "has no key for cleanup.policy=compact"

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/nullable"
-	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -76,8 +76,21 @@ func TopicDifferences(here, source []kmsg.DescribeConfigsResponseResourceConfig)
 	return differences
 }
 
+// Limits are the configs by which a topic rejects records. math.MaxInt64 is no limit.
+type Limits struct {
+	BatchBytes        int64
+	BeforeMs, AfterMs int64
+	NeedsKeys         bool
+}
+
+// MayReject reports whether l can reject a record that a topic with other limits has accepted
+// earlier. An equal limit on the past can, since the record has aged.
+func (l Limits) MayReject(other Limits, now time.Time) bool {
+	return l.BatchBytes < other.BatchBytes || l.AfterMs < other.AfterMs || l.BeforeMs < now.UnixMilli() || l.NeedsKeys && !other.NeedsKeys
+}
+
 // TopicLimits takes a config that is not described for unlimited.
-func TopicLimits(described []kmsg.DescribeConfigsResponseResourceConfig) copyback.Limits {
+func TopicLimits(described []kmsg.DescribeConfigsResponseResourceConfig) Limits {
 	all := valuesOf(described)
 	all.splitTimestampLimit("message.timestamp.")
 	limit := func(name string) int64 {
@@ -87,7 +100,7 @@ func TopicLimits(described []kmsg.DescribeConfigsResponseResourceConfig) copybac
 		}
 		return n
 	}
-	limits := copyback.Limits{
+	limits := Limits{
 		BatchBytes: limit("max.message.bytes"),
 		BeforeMs:   limit("message.timestamp.before.max.ms"),
 		AfterMs:    limit("message.timestamp.after.max.ms"),

@@ -1,0 +1,49 @@
+package cutover
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/link/mirror"
+)
+
+var input = partition.ID{Topic: "orders"}
+
+var journal = partition.ID{Topic: "sluice.state.a.c"}
+
+var standbyLink = linkmeta.Link{Name: "main", LinkSettings: linkapi.LinkSettings{Standby: true}}
+
+// second is a time of the tests' clock.
+func second(n int64) time.Time { return time.Unix(1_000_000+n, 0) }
+
+// wantError requires an error with text, or none if text is "".
+func wantError(t *testing.T, what string, err error, text string) {
+	t.Helper()
+	if (err == nil) != (text == "") || err != nil && !strings.Contains(err.Error(), text) {
+		t.Errorf("%s: got %v, want %q", what, err, text)
+	}
+}
+
+func mirrorNamed(topic string) mirror.Topic {
+	m := linkmeta.Mirror{ID: controller.TopicID{1}, Link: "main", Topic: topic, Origin: "east", Created: second(0).UnixMilli()}
+	m.State = linkapi.Mirroring
+	return mirror.Topic{Mirror: m, Partitions: 1}
+}
+
+func wantEqual[T any](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("%s: got %+v, want %+v", what, got, want)
+	}
+}
+
+func groupAt(offset int64) map[string]*cluster.Group {
+	return map[string]*cluster.Group{"job": {Name: "job", Commits: map[partition.ID]cluster.Commit{input: {Offset: offset}}}}
+}
