@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicehq/sluice/persistence/internal/compactguard"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
 )
@@ -55,6 +56,17 @@ func TestReadersSeeOnlyWhatIsSyncedAndDoNotWaitForIt(t *testing.T) {
 		t.Fatalf("the commit ended with %v", err)
 	}
 	want("after a failed sync", "one")
+}
+
+func TestAnUncheckedBadgerSyncsItsOwnLog(t *testing.T) {
+	if got := commitPathStore(t).db.Opts().SyncWrites; got == fsyncCoversMaps {
+		t.Errorf("the checked Badger has SyncWrites %v", got)
+	}
+	defer func(checked func() bool) { compactguard.Checked = checked }(compactguard.Checked)
+	compactguard.Checked = func() bool { return false }
+	if !commitPathStore(t).db.Opts().SyncWrites {
+		t.Error("an unchecked Badger leaves the sync to the store")
+	}
 }
 
 // commitPathSteps counts the steps that it is told of.

@@ -55,7 +55,10 @@ func (s *DB) Open(dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	db, err := badger.OpenManaged(o.WithSyncWrites(!fsyncCoversMaps))
+	if !compactguard.Checked() { // no probe shows that the store's own fsync covers every write
+		s.logger.log.Info("this program's Badger is not the checked version, so each commit is synced twice", "checked", compactguard.CheckedVersion)
+	}
+	db, err := badger.OpenManaged(o.WithSyncWrites(!fsyncCoversMaps || !compactguard.Checked()))
 	if err != nil {
 		return err
 	}

@@ -137,10 +137,13 @@ func changeByRewrite(path string, now tables) (change, error) {
 
 // keepPrevious links the accepted MANIFEST m while the next change may replace it. A compaction
 // fsyncs the directory before its change. A file system without hard links has to do without.
+// An unchecked Badger may replace it at any change.
 func keepPrevious(path string, m badger.Manifest) {
-	if m.Deletions+len(m.Tables) > rewriteDeletions {
-		_ = os.Link(path, path+previousSuffix) // usually it exists
-	} else {
+	due := m.Deletions+len(m.Tables) > rewriteDeletions
+	if !due {
 		_ = os.Remove(path + previousSuffix)
+	}
+	if due || !Checked() {
+		_ = os.Link(path, path+previousSuffix) // it may exist
 	}
 }
