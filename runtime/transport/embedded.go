@@ -22,6 +22,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
 )
 
 const (
@@ -69,7 +70,9 @@ func embed(o Options, t *Transport, arrive arrival) (carrier, error) {
 	}
 	options.Accounts, options.Nkeys, options.Cluster.PinnedAccounts = accounts, users, names
 	w := &wired{options: options.Clone()} // the server changes its own
-	if o.Lines != NoLines {
+	if o.Lines != NoLines && !direct.Supported() {
+		t.log.Warn("this program's nats-server takes no direct connections; replicating over the NATS route, which uses more CPU; pin the version that sluice requires in go.mod", "version", server.VERSION)
+	} else if o.Lines != NoLines {
 		w.acceptor = t.newAcceptor(options.Cluster, arrive)
 		options.CustomRouterAuthentication = w.acceptor
 	}

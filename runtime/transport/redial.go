@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
 )
 
 const (
@@ -211,7 +212,7 @@ func (r *redialer) announce(routes map[int32][]*server.RouteInfo) {
 		return // the server is shutting down
 	}
 	a := announcement{Server: r.server.ID(), Host: r.options.Cluster.Host, Port: strconv.Itoa(listening.Port), Peers: maps.Clone(r.addresses)}
-	a.Direct = r.t.o.Lines != NoLines
+	a.Direct = r.t.o.Lines != NoLines && direct.Supported()
 	if host, port, err := net.SplitHostPort(r.t.o.Advertise); err == nil {
 		if a.Host = host; port != "0" { // NATS reads 0 as its own port, too
 			a.Port = port

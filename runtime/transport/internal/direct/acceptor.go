@@ -50,9 +50,15 @@ func (a *Acceptor) Check(c server.ClientAuthentication) bool {
 	return false
 }
 
+// Supported reports whether this program's NATS server has the private fields that hijack uses.
+func Supported() bool {
+	c := reflect.New(reflect.TypeOf((*server.Server).GetClient).Out(0).Elem()).Interface()
+	return field[sync.RWMutex](c, "mu") != nil && field[net.Conn](c, "nc") != nil
+}
+
 // hijack returns the connection of c, and leaves the server a closed one. The server has no
 // hook for its route listener, and behind a proxy of ours it would take every peer for
-// 127.0.0.1. If a later version lacks these two fields, the result is nil and routes carry the records.
+// 127.0.0.1. Unless Supported, the result is nil.
 func hijack(c server.ClientAuthentication) net.Conn {
 	mu, conn := field[sync.RWMutex](c, "mu"), field[net.Conn](c, "nc")
 	if mu == nil || conn == nil {

@@ -58,3 +58,14 @@ func FuzzFramesArriveAsTheyWereSent(f *testing.F) {
 		}
 	})
 }
+
+func TestTheServersPrivateFieldsAreFoundByNameAndType(t *testing.T) {
+	if !Supported() {
+		t.Error(`the NATS server of go.mod lacks them; see "Upgrading NATS or Raft" in CONTRIBUTING.md`)
+	}
+	for _, other := range []any{&struct{ conn net.Conn }{}, &struct{ nc io.Closer }{}} {
+		if field[net.Conn](other, "nc") != nil {
+			t.Errorf("%T is taken for a client of the server", other)
+		}
+	}
+}
