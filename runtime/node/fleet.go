@@ -12,14 +12,7 @@ import (
 func (n *Node) FleetNode() fleet.Node {
 	return fleet.Node{
 		Name: n.env.Config.Name, Version: n.env.Version, Log: n.env.Log, Audit: n.security.audit, Peers: n.kafka.peers, Tree: n.env.tree,
-		Topic: n.agents.topics.topic, CheckWrite: n.agents.topics.checkWrite, Schema: n.kafka.schemas.registry.Relay,
-		Broker: func() (fleet.BrokerParts, error) {
-			b, err := n.cluster.clustered()
-			if err != nil {
-				return fleet.BrokerParts{}, err
-			}
-			return fleet.BrokerParts{Catalog: b.Catalog, Leaders: b.Leaders, Appender: b}, nil
-		},
+		Broker: n.cluster.clustered, Topic: n.agents.topics.topic, CheckWrite: n.agents.topics.checkWrite, Schema: n.kafka.schemas.registry.Relay,
 		Current: func() bool {
 			return n.cluster.currentMetadata() != nil && n.cluster.leased() && !n.cluster.Broker().Isolated()
 		},

@@ -2,7 +2,6 @@ package node
 
 import (
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/link"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmem"
@@ -13,15 +12,7 @@ func newLinks(ks *kafkaService) *link.Service {
 	memory := linkmem.New(ks.memory.Links())
 	memory.MakeRoom = ks.memory.MakeRoomForLinks
 	return link.New(link.Env{
-		Broker: func() link.BrokerParts {
-			b := ks.cluster.Broker()
-			if b == nil {
-				return link.BrokerParts{}
-			}
-			return link.BrokerParts{Catalog: b.Catalog, Leaders: b.Leaders, Progress: b.Progress}
-		},
-		Problems: func(node int32) []broker.Problem { return ks.cluster.Broker().Problems(node) },
-		Clients:  ks.LocalClients(), Peers: ks.peers, Store: ks.env.store, Tree: ks.env.tree, Log: ks.env.Log,
+		Broker: ks.cluster.Broker, Clients: ks.LocalClients(), Peers: ks.peers, Store: ks.env.store, Tree: ks.env.tree, Log: ks.env.Log,
 		Standbys: ks.standbys, CheckStore: ks.tiering.CheckPrimaryGone, Memory: memory,
 	})
 }

@@ -66,13 +66,8 @@ func newTiering(ks *kafkaService) (*tier.Service, error) {
 		Interval: max(period.TierUpload.Of(cmp.Or(c.Tier.Interval, period.TierUpload.Default)), time.Second), UploadBytes: max(budget/4, 4<<20),
 		URL: c.Tier.URL, Backup: c.Tier.Backup, Grace: period.BackupGrace.Of(c.Tier.BackupGrace), GraceOmitted: c.Tier.BackupGraceOmitted, Dir: c.Dir, Mount: mountID(c.Dir), Peers: ks.peers,
 		ScrubInterval: c.Tier.ScrubInterval, ScrubRate: c.Scrub.WithDefaults().Rate,
-		Disk: ks.env.store, Tree: ks.env.tree, Broker: ks.tierParts, Client: ks.LocalClients().ForNode, Keys: ks.env.keys,
+		Disk: ks.env.store, Tree: ks.env.tree, Broker: ks.cluster.Broker, Client: ks.LocalClients().ForNode, Keys: ks.env.keys,
 	}), nil
-}
-
-func (ks *kafkaService) tierParts() tier.BrokerParts {
-	b := ks.cluster.Broker()
-	return tier.BrokerParts{Catalog: b.Catalog, Leaders: b.Leaders, Progress: b.Progress, LagReader: b.LagReader, DeletedLogs: b.DeletedLogs, WhileConnected: b.WhileConnected}
 }
 
 func (ks *kafkaService) tierWarnings() (reasons []admin.Reason) {

@@ -34,8 +34,7 @@ func newService(t *testing.T) (*Service, *broker.Broker) {
 	b, log := brokertest.Start(t), slog.New(slog.DiscardHandler)
 	peers := peerhttp.New(peerhttp.Options{Members: func() []peerhttp.Member { return []peerhttp.Member{{Name: "n1", Self: true, Up: true}} }})
 	s := New(Node{
-		Log: log, Peers: peers, Current: func() bool { return true },
-		Broker:     func() (BrokerParts, error) { return BrokerParts{b.Catalog, b.Leaders, b}, nil },
+		Log: log, Peers: peers, Broker: func() (*broker.Broker, error) { return b, nil }, Current: func() bool { return true },
 		CheckBatch: kafka.New(kafka.Options{Broker: b, Log: log, Quotas: kafka.NewQuotas()}).CheckBatch,
 		Topic: func(context.Context, inprocess.Identity, string) (sink.Topic, error) {
 			return sink.Topic{Partitions: 1}, nil

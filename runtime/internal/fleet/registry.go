@@ -46,15 +46,15 @@ type storedHost struct {
 
 // image is empty while the node has no broker.
 func (r *Registry) image() *controller.Image {
-	if b, err := r.node.Broker(); err == nil {
-		return b.Catalog.Controller().Image()
+	if b, err := r.node.brokerParts(); err == nil {
+		return b.catalog.Controller().Image()
 	}
 	return new(controller.Image)
 }
 
 // Ready fails while the node has no metadata.
 func (r *Registry) Ready() error {
-	_, err := r.node.Broker()
+	_, err := r.node.brokerParts()
 	return err
 }
 
@@ -62,16 +62,16 @@ func (r *Registry) Ready() error {
 func (r *Registry) Enabled() bool { return r.image().Enabled(controller.FeatureFleet) }
 
 func (r *Registry) alter(ctx context.Context, changes ...controller.ObjectChange) error {
-	b, err := r.node.Broker()
+	b, err := r.node.brokerParts()
 	if err != nil {
 		return err
 	}
-	if !b.Catalog.Controller().Image().Enabled(controller.FeatureFleet) {
-		if err := b.Catalog.Controller().Enable(ctx, controller.FeatureFleet); err != nil {
+	if !b.catalog.Controller().Image().Enabled(controller.FeatureFleet) {
+		if err := b.catalog.Controller().Enable(ctx, controller.FeatureFleet); err != nil {
 			return err
 		}
 	}
-	return b.Catalog.Controller().AlterObjects(ctx, changes...)
+	return b.catalog.Controller().AlterObjects(ctx, changes...)
 }
 
 // CreateToken returns a new token with its secret, which is not stored.

@@ -30,16 +30,6 @@ import (
 // Listener names the port for hosts in the audit log.
 const Listener = "fleet"
 
-// BrokerParts are the parts of a broker that the fleet uses.
-type BrokerParts struct {
-	Catalog *broker.Catalog
-	Leaders *broker.Leaders
-	// Appender finds a partition to write to, whichever node leads it.
-	Appender interface {
-		Target(partition.ID) (producer.Target, error)
-	}
-}
-
 // Node is what the fleet needs of the node that it runs on.
 type Node struct {
 	Name, Version string
@@ -48,7 +38,7 @@ type Node struct {
 	Peers         *peerhttp.Network
 	Tree          *supervise.Tree
 	// Broker fails until the node serves.
-	Broker func() (BrokerParts, error)
+	Broker func() (*broker.Broker, error)
 	// Current reports whether the node hears from the controller, and so would learn of a revocation.
 	Current func() bool
 	// Topic finds a topic, if the ACLs let the client write to it.
@@ -59,6 +49,21 @@ type Node struct {
 	CheckBatch func(principal, topic string, b record.Batch, config *partition.Config) (time.Duration, error)
 	// Schema asks the built-in schema registry for a path.
 	Schema func(ctx context.Context, principal, host, path string) schema.Relayed
+}
+
+// brokerParts are the parts of a broker that the fleet uses.
+type brokerParts struct {
+	catalog *broker.Catalog
+	leaders *broker.Leaders
+	target  func(partition.ID) (producer.Target, error) // to write to, whichever node leads it
+}
+
+func (n *Node) brokerParts() (brokerParts, error) {
+	b, err := n.Broker()
+	if err != nil {
+		return brokerParts{}, err
+	}
+	return brokerParts{b.Catalog, b.Leaders, b.Target}, nil
 }
 
 // Service is the fleet on one node. A node without a port for hosts still shows and steers them.

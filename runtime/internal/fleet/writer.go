@@ -30,7 +30,7 @@ func (w writer) serve(ctx context.Context, h *storedHost, address string, f Fram
 	if f.Op != OpTopic && f.Op != OpPosition && f.Op != OpAppend || json.Unmarshal(f.JSON, &p) != nil {
 		return nil, fmt.Errorf("sluice %s does not understand call %d; upgrade the cluster", w.node.Version, f.Op)
 	}
-	b, err := w.node.Broker()
+	b, err := w.node.brokerParts()
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (w writer) serve(ctx context.Context, h *storedHost, address string, f Fram
 	case p.Index < 0 || p.Index >= topic.Partitions:
 		return nil, fmt.Errorf("topic %s has no partition %d", p.Topic, p.Index)
 	}
-	target, err := b.Appender.Target(partition.ID{Topic: p.Topic, Index: p.Index})
+	target, err := b.target(partition.ID{Topic: p.Topic, Index: p.Index})
 	switch {
 	case err != nil:
 		return nil, err

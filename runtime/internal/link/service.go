@@ -37,13 +37,9 @@ var (
 	ErrUnavailable = finding.ErrUnavailable
 )
 
-// BrokerParts are the parts of a broker that links use.
-type BrokerParts = session.BrokerParts
-
 // Env is what links need of their node.
 type Env struct {
-	Broker   func() BrokerParts
-	Problems func(node int32) []broker.Problem // that a node reports of itself
+	Broker   func() *broker.Broker // nil while there is none; the jobs get only its parts
 	Clients  *localclient.Factory
 	Peers    *peerhttp.Network
 	Store    *persistence.Store
@@ -76,8 +72,12 @@ type linkState struct {
 // New returns a service that does nothing before Start.
 func New(env Env) *Service {
 	n := &session.Node{
-		Broker: env.Broker, Clients: env.Clients, Peers: env.Peers, Log: env.Log, Memory: env.Memory,
+		Clients: env.Clients, Peers: env.Peers, Log: env.Log, Memory: env.Memory,
 		CheckStore: env.CheckStore, HasEdgeAgents: hasEdgeAgents,
+		Broker: func() session.BrokerParts {
+			b := env.Broker()
+			return session.BrokerParts{Catalog: b.Catalog, Leaders: b.Leaders, Progress: b.Progress}
+		},
 	}
 	return &Service{Env: env, node: n, fetchers: map[string]*fetcher.Fetcher{}, states: map[string]*linkState{}}
 }
@@ -98,7 +98,7 @@ func (s *Service) stateOf(link string) *linkState {
 
 // Start accepts operations, and spawns the actors once the cluster uses links.
 func (s *Service) Start() (stop func()) {
-	if s.Broker().Catalog == nil {
+	if s.Broker() == nil {
 		return nil
 	}
 	life, cancel := context.WithCancel(context.Background())

@@ -51,23 +51,12 @@ type Options struct {
 	UploadBytes int64
 	Disk        *persistence.Store
 	Tree        *supervise.Tree
-	// Broker is not called before the node has one.
-	Broker func() BrokerParts
+	// Broker is not called before the node has one. The jobs get only its parts.
+	Broker func() *broker.Broker
 	// Client connects to the node's own cluster.
 	Client func(...kgo.Opt) (*kgo.Client, error)
 	// Keys returns the operator's keys, or nil.
 	Keys func() (*encryption.Keyring, error)
-}
-
-// BrokerParts are the parts of the broker that the tier uses.
-type BrokerParts struct {
-	Catalog     *broker.Catalog
-	Leaders     *broker.Leaders
-	Progress    *broker.Progress
-	LagReader   *broker.LagReader
-	DeletedLogs *broker.DeletedLogs
-	// WhileConnected is that of broker.Broker.
-	WhileConnected func() context.Context
 }
 
 // New connects the parts, and returns a Service that does nothing before Start.

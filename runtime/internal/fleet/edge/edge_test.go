@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/service/servicetest"
@@ -59,10 +60,7 @@ func startNode(t *testing.T) (address, joinToken string) {
 	must(t, errors.Join(err, b.Progress.AwaitTopics(t.Context(), "t")))
 	peers := peerhttp.New(peerhttp.Options{Members: func() []peerhttp.Member { return []peerhttp.Member{{Name: "n1", Self: true, Up: true}} }})
 	s := fleet.New(fleet.Node{
-		Name: "n1", Version: "2", Log: log, Current: func() bool { return true },
-		Broker: func() (fleet.BrokerParts, error) {
-			return fleet.BrokerParts{Catalog: b.Catalog, Leaders: b.Leaders, Appender: b}, nil
-		},
+		Name: "n1", Version: "2", Log: log, Broker: func() (*broker.Broker, error) { return b, nil }, Current: func() bool { return true },
 		Peers: peers, Tree: servicetest.Tree(), CheckBatch: kafka.New(kafka.Options{Broker: b, Log: log}).CheckBatch,
 		Topic: func(context.Context, inprocess.Identity, string) (sink.Topic, error) {
 			return sink.Topic{Partitions: 1}, nil

@@ -22,7 +22,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
-// BrokerParts are the parts of a broker that links use. They are nil while the node has none.
+// BrokerParts are the parts of a broker that links use.
 type BrokerParts struct {
 	Catalog  *broker.Catalog
 	Leaders  *broker.Leaders
