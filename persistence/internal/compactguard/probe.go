@@ -52,8 +52,8 @@ func CheckBadger() error {
 func probe(dir string) error {
 	defer Forget(dir)
 	silent := badger.Options{}.WithLoggingLevel(badger.ERROR + 1).Logger
-	o := badger.DefaultOptions(dir).WithNumCompactors(0).WithNumLevelZeroTables(1).WithMetricsEnabled(false). // only Flatten compacts
-															WithMemTableSize(probeMemtableBytes).WithValueThreshold(8 << 10).WithValueLogFileSize(1 << 20).WithBlockCacheSize(1 << 20)
+	o := badger.DefaultOptions(dir).WithNumCompactors(0).WithNumLevelZeroTables(1) // only Flatten compacts
+	o = o.WithMemTableSize(probeMemtableBytes).WithValueThreshold(8 << 10).WithValueLogFileSize(1 << 20).WithBlockCacheSize(1 << 20).WithMetricsEnabled(false)
 	for _, step := range []func(*badger.DB, *Guard) error{probeLog, probeLostTable, probeFailedFsync, probeCompaction, probeRead} {
 		g, err := Watch(dir, silent)
 		if err != nil {
