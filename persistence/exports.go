@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/internal/layout"
+	"github.com/sluicehq/sluice/persistence/internal/repair"
 	"github.com/sluicehq/sluice/persistence/internal/restore"
 	"github.com/sluicehq/sluice/persistence/internal/space"
 	"github.com/sluicehq/sluice/persistence/internal/witness"
@@ -95,7 +96,18 @@ const (
 	KeyMark      = keys.Mark      // the entry before the first one kept
 	KeySnapshot  = keys.Snapshot  // of a partition: its producers, transactions and epochs
 	KeyTimes     = keys.Times     // of a partition: its index of times
+	KeyRepair    = keys.Repair    // a RepairLoss
+	KeyUnchecked = keys.Unchecked // follows KeyConfState, in the key of a log that the tier must check
 )
+
+// UncleanUnknownMembers is why a log is unclean that was repaired without the list of its replicas.
+const UncleanUnknownMembers = repair.UnknownMembers
+
+// RepairLoss is what a repaired log may lack although the tier's store has it.
+type RepairLoss = repair.Loss
+
+// DecodeRepairLoss reads the value of KeyRepair, which is empty for a log that was never repaired.
+func DecodeRepairLoss(value []byte) (RepairLoss, error) { return repair.DecodeLoss(value) }
 
 // RewriteOverhead is what a rewritten batch is taken to need for its frame and its index row.
 const RewriteOverhead = compaction.RewriteOverhead

@@ -8,7 +8,6 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies/configs"
@@ -27,7 +26,7 @@ func (pl *placement) disableCleanup(ctx context.Context, image *controller.Image
 	if len(image.Brokers) > 1 || metadata == nil || pl.recovery.metadataWhole.Load() {
 		return nil
 	}
-	if _, survived, err := metadata.Get(metadata.StateKey(repaired.Key)); !survived {
+	if _, survived, err := metadata.Get(metadata.StateKey(persistence.KeyRepair)); !survived {
 		return err
 	}
 	for _, t := range image.Topics() {

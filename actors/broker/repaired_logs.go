@@ -9,7 +9,6 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -24,7 +23,7 @@ func (r *recovery) resolveUnknownMembers(image *controller.Image) error {
 		onlyHere := p != nil && slices.Equal(p.Nodes(), []int32{r.env.Node()})
 		why, err := log.Unclean()
 		switch {
-		case why != repaired.UnknownMembers:
+		case why != persistence.UncleanUnknownMembers:
 		case onlyHere && (r.env.Exchange == nil || mayHaveRecords(log)):
 			err = r.makeOnlyVoter(log)
 		default:

@@ -10,7 +10,6 @@ import (
 	"github.com/sluicehq/sluice/actors/partition/internal/recovery"
 	"github.com/sluicehq/sluice/actors/partition/internal/view"
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/raftstate"
@@ -58,7 +57,7 @@ func (a *Actor) openLog() (*persistence.Log, error) {
 		if log, err = a.Store.RenewLog(name, options, true, a.refillReason); err != nil {
 			return nil, fmt.Errorf("discard the outdated replica: %w", err)
 		}
-		a.refilled = a.refillReason != repaired.Discarded // that has no other replica to hear from
+		a.refilled = a.refillReason != discarded // that has no other replica to hear from
 		a.refillReason = ""
 	}
 	if err != nil || !a.repair.Discards(log) {

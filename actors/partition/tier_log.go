@@ -10,7 +10,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
 	"github.com/sluicehq/sluice/actors/partition/internal/view"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
@@ -153,7 +152,7 @@ func askActor[T any](ctx context.Context, r Ref, do func(*Actor, func(T, error))
 }
 
 // Dropped returns the offsets that repairs have dropped from this replica.
-func (l TierLog) Dropped() []repaired.Range {
+func (l TierLog) Dropped() []tiered.Range {
 	if log := l.ref.p.log.Load(); log != nil {
 		return tierstate.DroppedByRepairs(log)
 	}

@@ -7,11 +7,13 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
+
+// discarded is why the empty log is unclean that replaces one with the mark persistence.KeyUnchecked.
+const discarded = "repaired: it is refilled from the tier"
 
 // A repair of the store leaves gaps in a partition's only replica, and the backup in the tier may have
 // their records. Consumers would skip them, so a log with the repair's mark serves nobody until its
@@ -22,7 +24,7 @@ import (
 // any of these steps can be repeated after a crash.
 
 func repairMarkKey(log *persistence.Log) []byte {
-	return log.StateKey(persistence.KeyConfState, repaired.Unchecked)
+	return log.StateKey(persistence.KeyConfState, persistence.KeyUnchecked)
 }
 
 // MarkRepaired returns the write that has the log of an only replica compared with its backup.
@@ -45,7 +47,7 @@ func (a *Actor) loadRepairMark(log *persistence.Log) error {
 	a.tier.RepairMarked.Store(marked)
 	a.tier.RepairHeld.Store(marked && a.InStore != nil && a.InStore() && a.only())
 	why, err := log.Unclean()
-	if why != repaired.Discarded {
+	if why != discarded {
 		return err
 	}
 	return a.Store.Do(replica.Unmark(log)) // there is no other replica to wait for
@@ -106,7 +108,7 @@ func (l RepairedLog) Discard(ctx context.Context, end record.Offset) error {
 		case !a.core.member.Alone():
 			done(struct{}{}, ErrNotAlone)
 		default:
-			a.restartEmpty(repaired.Discarded)
+			a.restartEmpty(discarded)
 			done(struct{}{}, nil)
 		}
 	})

@@ -9,7 +9,6 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/outcome"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 )
@@ -17,7 +16,7 @@ import (
 // Redrive is for sluice. It has a sink behind a topic channel deliver letters, and returns when they
 // are committed, and in a lake published. After an error any may have been, and a lake knows which.
 // letters must not be changed afterwards.
-func (m *Member) Redrive(ctx context.Context, letters []deadletter.Letter) ([]outcome.Outcome, error) {
+func (m *Member) Redrive(ctx context.Context, letters []deadletter.Letter) ([]deadletter.Outcome, error) {
 	inbox := m.inbox.Load()
 	if inbox == nil {
 		return nil, fmt.Errorf("sink %s has not started", m.Name)
@@ -33,7 +32,7 @@ type redriveInbox struct {
 	wake    atomic.Pointer[context.CancelFunc] // ends the run's wait for records
 }
 
-func (in *redriveInbox) redrive(ctx context.Context, letters []deadletter.Letter) ([]outcome.Outcome, error) {
+func (in *redriveInbox) redrive(ctx context.Context, letters []deadletter.Letter) ([]deadletter.Outcome, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(in.session.Context(), func() { cancel(context.Cause(in.session.Context())) })()

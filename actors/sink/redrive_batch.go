@@ -9,7 +9,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
-	"github.com/sluicehq/sluice/internal/outcome"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -23,7 +22,7 @@ type redriveBatch struct {
 	ctx       context.Context // of the caller
 	letters   []deadletter.Letter
 	ids       []recordID
-	outcomes  []outcome.Outcome
+	outcomes  []deadletter.Outcome
 	chosen    map[recordID]int // the letter that stands for its copies
 	committed chan struct{}
 
@@ -35,7 +34,7 @@ type redriveBatch struct {
 // newRedriveBatch offers one letter of each record that is ready: the one that was edited last.
 func newRedriveBatch(ctx context.Context, letters []deadletter.Letter, ids []recordID, ready func(recordID) bool) *redriveBatch {
 	b := &redriveBatch{
-		ctx: ctx, letters: letters, ids: ids, outcomes: make([]outcome.Outcome, len(letters)),
+		ctx: ctx, letters: letters, ids: ids, outcomes: make([]deadletter.Outcome, len(letters)),
 		chosen: map[recordID]int{}, committed: make(chan struct{}),
 	}
 	for i, id := range ids {
@@ -57,9 +56,9 @@ func (b *redriveBatch) begin(now time.Time, landed func(recordID) bool) {
 	b.until = now.Add(redriveTurn)
 	b.waiting = slices.DeleteFunc(b.waiting, func(i int) bool {
 		if landed(b.ids[i]) {
-			b.outcomes[i].Status = outcome.Duplicate
+			b.outcomes[i].Status = deadletter.Duplicate
 		}
-		return b.outcomes[i].Status == outcome.Duplicate
+		return b.outcomes[i].Status == deadletter.Duplicate
 	})
 }
 
@@ -102,13 +101,13 @@ func (b *redriveBatch) lease(limit int, marked bool) *channel.Lease {
 
 // failed notes that the sink has made a dead letter of event n of the lease.
 func (b *redriveBatch) failed(n int, again *deadletter.Letter) {
-	b.outcomes[b.waiting[n]] = outcome.Outcome{Status: outcome.Failed, Code: again.Code, Reason: again.Reason}
+	b.outcomes[b.waiting[n]] = deadletter.Outcome{Status: deadletter.Failed, Code: again.Code, Reason: again.Reason}
 }
 
 // rollBack ends the lease, of which nothing counts.
 func (b *redriveBatch) rollBack() {
 	for _, i := range b.waiting[:b.leased] {
-		b.outcomes[i] = outcome.Outcome{}
+		b.outcomes[i] = deadletter.Outcome{}
 	}
 	b.leased = 0
 }
@@ -116,8 +115,8 @@ func (b *redriveBatch) rollBack() {
 // delivered ends the lease, and returns its records that have not failed.
 func (b *redriveBatch) delivered() (ids []recordID) {
 	for _, i := range b.waiting[:b.leased] {
-		if b.outcomes[i].Status == outcome.Pending {
-			b.outcomes[i].Status = outcome.Delivered
+		if b.outcomes[i].Status == deadletter.Pending {
+			b.outcomes[i].Status = deadletter.Delivered
 			ids = append(ids, b.ids[i])
 		}
 	}
@@ -126,10 +125,10 @@ func (b *redriveBatch) delivered() (ids []recordID) {
 }
 
 // result has an outcome for each letter.
-func (b *redriveBatch) result() []outcome.Outcome {
+func (b *redriveBatch) result() []deadletter.Outcome {
 	for i, id := range b.ids {
-		if chosen := b.chosen[id]; chosen != i && b.outcomes[chosen].Status != outcome.Pending {
-			b.outcomes[i].Status = outcome.Duplicate
+		if chosen := b.chosen[id]; chosen != i && b.outcomes[chosen].Status != deadletter.Pending {
+			b.outcomes[i].Status = deadletter.Duplicate
 		}
 	}
 	return b.outcomes

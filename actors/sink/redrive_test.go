@@ -19,7 +19,6 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/s3/s3test"
-	"github.com/sluicehq/sluice/internal/outcome"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 )
 
@@ -44,7 +43,7 @@ func (l *lake) deadLetters(records int, settings ...string) (letters []deadlette
 }
 
 // redrive tries until the sink answers.
-func (l *lake) redrive(n lakeNode, letters ...deadletter.Letter) (statuses []outcome.Status) {
+func (l *lake) redrive(n lakeNode, letters ...deadletter.Letter) (statuses []deadletter.Status) {
 	l.until("the sink answers", func() bool {
 		ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
 		defer cancel()
@@ -219,7 +218,7 @@ func TestALetterAfterALostUploadStillLands(t *testing.T) {
 	letters := l.deadLetters(2, path...)
 	refuse(server.Uploads("")[0], http.StatusNotFound, "NoSuchUpload")
 	n = l.start(path...)
-	l.until("the letters are taken", func() bool { return !slices.Contains(l.redrive(n, letters...), outcome.Pending) })
+	l.until("the letters are taken", func() bool { return !slices.Contains(l.redrive(n, letters...), deadletter.Pending) })
 	if got := linesIn(server); !slices.Equal(got, l.produced) {
 		t.Errorf("the store has %q, want %q", got, l.produced)
 	}

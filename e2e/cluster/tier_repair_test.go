@@ -14,7 +14,6 @@ import (
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/metacopy"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -210,7 +209,7 @@ func asEarlierRepair(t *testing.T, m *harness.Member) {
 	store, err := persistence.Open(m.Data, persistence.Options{})
 	harness.Must(t, err)
 	for _, log := range store.RaftLogs() {
-		harness.Must(t, store.Do(&persistence.Write{Deletes: [][]byte{log.StateKey(repaired.Key), log.StateKey(persistence.KeyConfState, repaired.Unchecked)}}))
+		harness.Must(t, store.Do(&persistence.Write{Deletes: [][]byte{log.StateKey(persistence.KeyRepair), log.StateKey(persistence.KeyConfState, persistence.KeyUnchecked)}}))
 	}
 	harness.Must(t, store.Close())
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -67,7 +66,7 @@ func (c *backupComparison) add(list []record.Batch) error {
 }
 
 func (c *backupComparison) dropped(offset record.Offset) bool {
-	return slices.ContainsFunc(c.leader.Dropped, func(r repaired.Range) bool { return r.First <= offset && offset < r.End })
+	return slices.ContainsFunc(c.leader.Dropped, func(r Range) bool { return r.First <= offset && offset < r.End })
 }
 
 // checkHole fails if the log has records between the backup's last batch and end.
@@ -111,7 +110,7 @@ func (c *backupComparison) mayCommitWrongly(producer int64, from record.Offset) 
 		}
 		for b := range batches(data).all {
 			if b.Control() && b.ProducerID() == producer {
-				return slices.ContainsFunc(c.leader.Dropped, func(r repaired.Range) bool { return r.First < b.BaseOffset() && r.End > from }), nil
+				return slices.ContainsFunc(c.leader.Dropped, func(r Range) bool { return r.First < b.BaseOffset() && r.End > from }), nil
 			}
 			next = b.LastOffset() + 1
 		}

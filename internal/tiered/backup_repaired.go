@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence/record"
 )
+
+// Range is the offsets [First, End).
+type Range struct{ First, End record.Offset }
 
 // checkDropped fails with ErrForked if the backup has records that a repair has dropped from the
 // log. They would be deleted when the backup is next replaced.
@@ -49,7 +51,7 @@ func hasRecords(read ReadFunc, from, to record.Offset) (bool, error) {
 }
 
 // HasAny reports whether r has records in one of the ranges, at or after an offset.
-func (r Recoverable) HasAny(ctx context.Context, ranges []repaired.Range, from record.Offset) (bool, error) {
+func (r Recoverable) HasAny(ctx context.Context, ranges []Range, from record.Offset) (bool, error) {
 	for _, within := range ranges {
 		stored := Reader{files: r.files, head: r.Head(), ctx: ctx}
 		has, err := hasRecords(stored.Read, max(within.First, r.First, from), min(within.End, r.End))

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -37,7 +36,7 @@ type Leader struct {
 	Peak                      lineage.Peak
 	// HeadMayBeStale says that a repair may have lost a later Head. Dropped are offsets that it has dropped.
 	HeadMayBeStale bool
-	Dropped        []repaired.Range
+	Dropped        []Range
 }
 
 var (

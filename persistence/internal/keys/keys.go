@@ -98,7 +98,12 @@ const (
 	Mark      = 'm' // the entry before the first one kept
 	Snapshot  = 's' // of a partition: its producers, transactions and epochs
 	Times     = 't' // of a partition: its index of times
+	Repair    = 'q' // what its last repair has lost
 )
+
+// Unchecked follows ConfState, in the key of a mark: the tier's store may have records that
+// the log has lost. Once the log is to be refilled from there, the value is its start offset.
+const Unchecked = 'r'
 
 // LogPrefixBytes is the length of what all keys of one log begin with.
 const LogPrefixBytes = 5

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/binread"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -14,7 +13,7 @@ import (
 // A repair that is repeated after an interruption no longer sees the gaps that it has filled.
 // So the markers that it plans after their gap are stored until they are written.
 
-func pendingAbortsKey(gid uint32) []byte { return append(keys.Log(gid, repaired.Key), 'a') }
+func pendingAbortsKey(gid uint32) []byte { return append(keys.Log(gid, keys.Repair), 'a') }
 
 func encodePending(aborts []abort, end record.Offset) []byte {
 	b := []byte{}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/check"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
@@ -277,7 +276,7 @@ func (r *Repair) readopt(v *survey.Log, partition bool) error {
 		return err
 	}
 	if partition && !hasMembers {
-		sets = append(sets, layout.KV{Key: keys.Unclean(v.GID), Value: []byte(repaired.UnknownMembers)})
+		sets = append(sets, layout.KV{Key: keys.Unclean(v.GID), Value: []byte(UnknownMembers)})
 	}
 	return r.Queue.Apply(writes.Changes{Sets: sets})
 }

@@ -6,7 +6,6 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/persistence/internal/health"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"
@@ -52,7 +51,7 @@ func lastTierHead(l *index.Log) (head []byte, outdated bool, err error) {
 
 // uncheckedMark has the partition of l compare it with its backup before it serves.
 func uncheckedMark(l *index.Log) layout.KV {
-	return layout.KV{Key: append(keys.Log(l.GID, keys.ConfState), repaired.Unchecked), Value: []byte{1}}
+	return layout.KV{Key: append(keys.Log(l.GID, keys.ConfState), keys.Unchecked), Value: []byte{1}}
 }
 
 // markIfDoubted marks the only replica of a partition that may have lost records.
@@ -67,12 +66,12 @@ func (r *Repair) markIfDoubted(m *logRepair) error {
 
 // recordLoss tells the partition of l what to look for in the tier's store. It can be repeated.
 func recordLoss(l *index.Log, minHeadTerm uint32) error {
-	key := keys.Log(l.GID, repaired.Key)
+	key := keys.Log(l.GID, keys.Repair)
 	value, _, err := l.KV.Get(key)
 	if err != nil {
 		return err
 	}
-	earlier, _ := repaired.Decode(value) // a corrupt one is replaced
-	loss := repaired.Loss{MinHeadTerm: max(minHeadTerm, earlier.MinHeadTerm)}
+	earlier, _ := DecodeLoss(value) // a corrupt one is replaced
+	loss := Loss{MinHeadTerm: max(minHeadTerm, earlier.MinHeadTerm)}
 	return l.Queue.Apply(writes.Set(key, loss.Encode()))
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink"
-	"github.com/sluicehq/sluice/internal/outcome"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -33,7 +32,7 @@ const (
 var errDeliverTimeout = fmt.Errorf("no commit within %s; sluice health shows whether the sink is failing or paused", deliverTimeout)
 
 // ServePeer answers a PeerRequest.
-func (s *Service) ServePeer(ctx context.Context, q PeerRequest) ([]outcome.Outcome, error) {
+func (s *Service) ServePeer(ctx context.Context, q PeerRequest) ([]deadletter.Outcome, error) {
 	m := s.topicSink(q.Agent, q.Sink)
 	if m == nil {
 		return nil, notFound("node %s does not run sink %s of agent %s", s.node, q.Sink, q.Agent)
@@ -53,7 +52,7 @@ func (s *Service) topicSink(agent, name string) *sink.Member {
 	return nil
 }
 
-func deliver(ctx context.Context, to *sink.Member, letters []deadletter.Letter) ([]outcome.Outcome, error) {
+func deliver(ctx context.Context, to *sink.Member, letters []deadletter.Letter) ([]deadletter.Outcome, error) {
 	if len(letters) == 0 {
 		return nil, nil
 	}
@@ -72,11 +71,11 @@ type clusterSink struct {
 var errNoSink = errors.New("no node that answers runs the sink")
 
 // deliver only looks for the sink if there are no letters.
-func (c clusterSink) deliver(ctx context.Context, letters []deadletter.Letter) (outcomes []outcome.Outcome, err error) {
+func (c clusterSink) deliver(ctx context.Context, letters []deadletter.Letter) (outcomes []deadletter.Outcome, err error) {
 	if m := c.service.topicSink(c.name.Agent, c.name.Component); m != nil {
 		return deliver(ctx, m, letters)
 	}
-	for _, reply := range peerhttp.AskAll[[]outcome.Outcome](ctx, c.peers, findTimeout, c.request(nil)) {
+	for _, reply := range peerhttp.AskAll[[]deadletter.Outcome](ctx, c.peers, findTimeout, c.request(nil)) {
 		if reply.Err != nil {
 			continue
 		}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/outcome"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 )
 
@@ -30,7 +29,7 @@ var errPending = errors.New("it is failing, or has yet to read their records fro
 type topicSinkTarget struct {
 	sink    string
 	queue   *deadletter.Queue // takes those that fail again
-	deliver func(context.Context, []deadletter.Letter) ([]outcome.Outcome, error)
+	deliver func(context.Context, []deadletter.Letter) ([]deadletter.Outcome, error)
 
 	// Of the letters that may be deleted, since the last report:
 	duplicates int64
@@ -77,10 +76,10 @@ func (t *topicSinkTarget) attempt(ctx context.Context, letters []deadletter.Lett
 	}
 	err = t.requeue(sent, outcomes)
 	for n, o := range outcomes {
-		if o.Status == outcome.Duplicate {
+		if o.Status == deadletter.Duplicate {
 			t.duplicates++
 		}
-		if o.Status == outcome.Delivered || o.Status == outcome.Duplicate || o.Status == outcome.Failed && err == nil {
+		if o.Status == deadletter.Delivered || o.Status == deadletter.Duplicate || o.Status == deadletter.Failed && err == nil {
 			pending[indexes[n]] = false
 			settled++
 		}
@@ -89,10 +88,10 @@ func (t *topicSinkTarget) attempt(ctx context.Context, letters []deadletter.Lett
 }
 
 // requeue appends the letters that failed again to the queue, with their new reasons.
-func (t *topicSinkTarget) requeue(sent []deadletter.Letter, outcomes []outcome.Outcome) error {
+func (t *topicSinkTarget) requeue(sent []deadletter.Letter, outcomes []deadletter.Outcome) error {
 	var again []deadletter.Letter
 	for n, o := range outcomes {
-		if l := sent[n]; o.Status == outcome.Failed {
+		if l := sent[n]; o.Status == deadletter.Failed {
 			l.Time, l.Code, l.Reason = time.Now(), o.Code, o.Reason
 			l.Redrives++
 			again = append(again, l)

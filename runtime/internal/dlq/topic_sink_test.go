@@ -11,7 +11,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/sluicehq/sluice/internal/outcome"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 )
 
@@ -19,12 +18,12 @@ func TestOnlyLettersThatASinkHasAnsweredForLeaveTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tries := 0
 		to := &topicSinkTarget{queue: deadletter.Open(filepath.Join(t.TempDir(), "k1.jsonl"), nil)}
-		to.deliver = func(_ context.Context, letters []deadletter.Letter) (outcomes []outcome.Outcome, _ error) {
+		to.deliver = func(_ context.Context, letters []deadletter.Letter) (outcomes []deadletter.Outcome, _ error) {
 			if tries++; tries < 3 {
 				return nil, errNoSink
 			}
 			for _, l := range letters {
-				outcomes = append(outcomes, outcome.Outcome{Status: outcome.Status(l.ID), Reason: "secret"})
+				outcomes = append(outcomes, deadletter.Outcome{Status: deadletter.Status(l.ID), Reason: "secret"})
 			}
 			return outcomes, nil
 		}

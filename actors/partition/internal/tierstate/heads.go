@@ -9,7 +9,6 @@ import (
 	"github.com/sluicehq/sluice/actors/partition/internal/view"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/raftstate"
@@ -41,7 +40,7 @@ type Heads struct {
 	heads      []headProposal
 	hasRecords bool   // false: not known; see startsOver
 	gapTerm    uint32 // the electionTerm of the last committed batch
-	repairLoss repaired.Loss
+	repairLoss persistence.RepairLoss
 	refillTerm uint64 // in which this replica began a refill
 }
 
@@ -213,11 +212,11 @@ func (h *Heads) startsOver() bool {
 
 // LoadRepairLoss reads what a repair of the store has noted.
 func (h *Heads) LoadRepairLoss() error {
-	value, _, err := h.Log.Get(h.Log.StateKey(repaired.Key))
+	value, _, err := h.Log.Get(h.Log.StateKey(persistence.KeyRepair))
 	if err != nil {
 		return err
 	}
-	h.repairLoss, err = repaired.Decode(value)
+	h.repairLoss, err = persistence.DecodeRepairLoss(value)
 	if !h.State.Enabled() {
 		h.repairLoss.MinHeadTerm = 0
 	}
@@ -225,9 +224,9 @@ func (h *Heads) LoadRepairLoss() error {
 }
 
 // DroppedByRepairs returns the offsets that repairs have dropped from log.
-func DroppedByRepairs(log Log) (ranges []repaired.Range) {
+func DroppedByRepairs(log Log) (ranges []tiered.Range) {
 	for first, end := range log.Repaired {
-		ranges = append(ranges, repaired.Range{First: first, End: end})
+		ranges = append(ranges, tiered.Range{First: first, End: end})
 	}
 	return ranges
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/plural"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/tierapi"
@@ -117,9 +116,9 @@ type Compared struct {
 	// UnexpiredEnd is the end of its tier, or 0 if all of that is older than retention.ms.
 	UnexpiredEnd record.Offset `json:",omitempty"`
 	// Dropped are the offsets that a repair has dropped.
-	Dropped []repaired.Range `json:",omitempty"`
+	Dropped []tiered.Range `json:",omitempty"`
 	// Gaps are the widest gaps of its local log, of any cause. It is nil from an earlier release, and while it waits for the store.
-	Gaps []repaired.Range
+	Gaps []tiered.Range
 }
 
 // Refill is what the leader of a partition does in a restore, or after losing its log. It goes by

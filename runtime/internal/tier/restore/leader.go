@@ -14,7 +14,6 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -98,13 +97,13 @@ func tryRetention(c *peer.Compared, ref partition.Ref, lowered map[string]string
 }
 
 // localGaps returns the value of peer.Compared.Gaps.
-func localGaps(ref partition.Ref) []repaired.Range {
+func localGaps(ref partition.Ref) []tiered.Range {
 	if ref.Tier().Lost() {
 		return nil
 	}
-	gaps := []repaired.Range{}
+	gaps := []tiered.Range{}
 	for _, g := range ref.Gaps(ref.LocalStart(), time.Time{}) {
-		gaps = append(gaps, repaired.Range{First: record.Offset(g.From), End: record.Offset(g.To)})
+		gaps = append(gaps, tiered.Range{First: record.Offset(g.From), End: record.Offset(g.To)})
 	}
 	return gaps
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/repaired"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
@@ -117,6 +116,6 @@ func continuesHead(leader tiered.Leader, found tiered.Recoverable, hasLast bool)
 	if !found.Found() || found.Problem != "" || head.Lineage != 0 && head.Lineage != found.Head().Lineage {
 		return false
 	}
-	droppedLast := slices.ContainsFunc(leader.Dropped, func(r repaired.Range) bool { return r.First < found.Last.End && found.Last.End <= r.End })
+	droppedLast := slices.ContainsFunc(leader.Dropped, func(r tiered.Range) bool { return r.First < found.Last.End && found.Last.End <= r.End })
 	return (hasLast || droppedLast) && found.Next >= max(leader.LocalStart, head.Start, head.End)
 }

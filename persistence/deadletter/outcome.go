@@ -1,7 +1,6 @@
-// Package outcome has what a sink behind a topic channel answers to redriven dead letters.
-package outcome
+package deadletter
 
-// Status is what became of a letter. It crosses nodes.
+// Status is what became of a letter that was redriven to a sink behind a topic channel. It crosses nodes.
 type Status string
 
 // A letter may leave its queue if it is Delivered or a Duplicate.
