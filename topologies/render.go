@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
 

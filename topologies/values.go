@@ -13,7 +13,7 @@ import (
 
 	"github.com/dlclark/regexp2"
 
-	"github.com/sluicehq/sluice/internal/charsets"
+	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 

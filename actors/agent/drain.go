@@ -9,7 +9,7 @@ import (
 	"time"
 
 	deadletterfile "github.com/sluicehq/sluice/actors/internal/deadletter"
-	"github.com/sluicehq/sluice/internal/stopreport"
+	"github.com/sluicehq/sluice/internal/pipeline/stopreport"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )

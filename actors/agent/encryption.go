@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/client/jceks"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/topologies"
 )

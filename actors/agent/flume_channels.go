@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/internal/flumelog"
-	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/client/jceks"
-	"github.com/sluicehq/sluice/internal/shellword"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
+	"github.com/sluicehq/sluice/internal/text/shellword"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/stopreport"
+	"github.com/sluicehq/sluice/internal/pipeline/stopreport"
 )
 
 // lostLines describes the lines of tailed logs that vanished before they were delivered.

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
 	deadletterfile "github.com/sluicehq/sluice/actors/internal/deadletter"
-	"github.com/sluicehq/sluice/internal/stopreport"
+	"github.com/sluicehq/sluice/internal/pipeline/stopreport"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/source"
-	"github.com/sluicehq/sluice/internal/rewind"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/sink"
-	"github.com/sluicehq/sluice/internal/stopreport"
+	"github.com/sluicehq/sluice/internal/pipeline/stopreport"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 

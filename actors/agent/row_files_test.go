@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/stopreport"
+	"github.com/sluicehq/sluice/internal/pipeline/stopreport"
 )
 
 func TestTheRowFilesOfARemovedSinkAreReportedAndHeldUntilItIsBack(t *testing.T) {

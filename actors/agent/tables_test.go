@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/tablestatus"
+	"github.com/sluicehq/sluice/internal/pipeline/tablestatus"
 )
 
 func TestASinksReasonNamesItsStalledTablesAndEachCauseOnce(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/charsets"
+	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 // Deflates says whether that is what a compression-type asks for; case does not count.

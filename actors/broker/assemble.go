@@ -7,7 +7,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/txn"
-	"github.com/sluicehq/sluice/internal/logcleaner"
+	"github.com/sluicehq/sluice/internal/topic/logcleaner"
 	"github.com/sluicehq/sluice/persistence"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/membudget"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -72,7 +72,7 @@ type Env struct {
 	// Memory bounds the state of producers, groups and transactions, and compaction; zero: nothing does.
 	Memory membudget.State
 	// Tier reads tiered records; nil: the node has no store.
-	Tier *tiered.Tier
+	Tier *tierstore.Tier
 	// Endpoints go into the first registration, so that no client is told those of the last run.
 	// Zero keeps those until Register.
 	Endpoints Endpoints

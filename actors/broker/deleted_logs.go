@@ -8,7 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -19,7 +19,7 @@ type DeletedLog struct {
 	Index int32
 	Since time.Time // when this run of the node set it aside
 	// Head returns its last one. Only the first call reads the disk.
-	Head func() (tiered.Head, error)
+	Head func() (tierstore.Head, error)
 }
 
 // DeletedLogs are the logs that stay on the disk until the tier releases them. No replica runs on
@@ -43,7 +43,7 @@ func (k *DeletedLogs) keep(image *controller.Image, names []string) []string {
 		d, _ := image.DeletedTopic(id)
 		for index := range int32(len(d.Logs)) {
 			if name := (place{id, index}).logName(); logs[name] != nil && slices.Contains(names, name) {
-				head := sync.OnceValues(func() (tiered.Head, error) { return partition.StoredHead(logs[name]) })
+				head := sync.OnceValues(func() (tierstore.Head, error) { return partition.StoredHead(logs[name]) })
 				k.logs[name] = DeletedLog{Log: logs[name], Topic: id, Index: index, Since: time.Now(), Head: head}
 			}
 		}

@@ -6,9 +6,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 )
 
 // recordsAtOnce is how many topics record their gaps concurrently, to share an fsync.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/offsetgap"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
-	"github.com/sluicehq/sluice/internal/logdirs"
+	"github.com/sluicehq/sluice/internal/kafka/logdirs"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies/configs"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -63,7 +63,7 @@ func keepRecords(t *controller.Topic, logs map[string]*persistence.Log) (control
 		if err != nil {
 			return change, err
 		}
-		if head.Manifest != (tiered.FileID{}) {
+		if head.Manifest != (tierstore.FileID{}) {
 			values["remote.storage.enable"] = new("true")
 		}
 	}

@@ -2,7 +2,7 @@ package broker
 
 import (
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/topicstats"
+	"github.com/sluicehq/sluice/internal/topic/topicstats"
 )
 
 // TopicStats returns this node's counters for a topic, or nil if there is no such topic. It takes no lock.

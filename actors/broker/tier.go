@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
 // inStore reports whether the tier can refill a partition of the topic. A mirror has its source for
@@ -26,14 +26,14 @@ func keepsOffline(t *controller.Topic, allUpgraded bool) bool {
 }
 
 // restoredHead is what a partition of a topic that was restored from the tier starts with; zero for any other.
-func restoredHead(image *controller.Image, t *controller.Topic, index int32) tiered.Head {
+func restoredHead(image *controller.Image, t *controller.Topic, index int32) tierstore.Head {
 	o, ok := image.Object(controller.TierRestoredKind, t.ID.Hex())
 	// The value is a JSON string with all heads in base64. Decoding only one keeps a start linear in the partitions.
-	const width = tiered.HeadBytes / 3 * 4
+	const width = tierstore.HeadBytes / 3 * 4
 	at := len(`"`) + int(index)*width
 	if !ok || at+width >= len(o.Value) || t.Partitions[index].Created != t.Partitions[0].Created {
-		return tiered.Head{}
+		return tierstore.Head{}
 	}
 	head, _ := base64.StdEncoding.AppendDecode(nil, o.Value[at:at+width]) // ParseHead checks the length
-	return tiered.ParseHead(head)
+	return tierstore.ParseHead(head)
 }

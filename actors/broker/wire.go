@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/binread"
-	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 )
 
 // How the messages of protocol.go look between nodes: numbers big-endian in their

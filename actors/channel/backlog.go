@@ -3,7 +3,7 @@ package channel
 import (
 	"sync"
 
-	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 )
 
 // backlog is what the topic of a log channel has for this node to read: that is

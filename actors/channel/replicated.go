@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/offsetgap"
-	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )

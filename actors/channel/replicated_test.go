@@ -11,7 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/logscan/agedtest"
+	"github.com/sluicehq/sluice/internal/topic/logscan/agedtest"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"

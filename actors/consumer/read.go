@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -144,7 +144,7 @@ func (f *Fetch) one(w *Want, r *Result, left int) int {
 		if r.Aborted, err = w.Ref.AbortedIn(w.From, r.last()+1, false); err != nil {
 			f.buffer, r.Records, r.Files, r.Aborted = buf[:before], nil, nil, nil
 			f.files.Truncate(filesBefore)
-			if !errors.Is(err, tiered.ErrPending) {
+			if !errors.Is(err, tierstore.ErrPending) {
 				r.Err = err
 			}
 			return 0

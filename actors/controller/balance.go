@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/level"
+	"github.com/sluicehq/sluice/internal/cluster/level"
 )
 
 type leveler = level.Leveler[place]

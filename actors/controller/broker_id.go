@@ -3,7 +3,7 @@ package controller
 import (
 	"strconv"
 
-	"github.com/sluicehq/sluice/internal/brokerid"
+	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 )
 
 // BrokerID is the id that clients and tools see for node. It is the node's number, except for

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicehq/sluice/internal/brokerid"
-	"github.com/sluicehq/sluice/internal/logdirs"
+	"github.com/sluicehq/sluice/internal/kafka/brokerid"
+	"github.com/sluicehq/sluice/internal/kafka/logdirs"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicehq/sluice/internal/brokerid"
-	"github.com/sluicehq/sluice/internal/logdirs"
+	"github.com/sluicehq/sluice/internal/kafka/brokerid"
+	"github.com/sluicehq/sluice/internal/kafka/logdirs"
 )
 
 // Only a node knows its directories and its static configs, so it reports that all are cordoned.

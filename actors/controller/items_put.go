@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

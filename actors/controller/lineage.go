@@ -7,8 +7,8 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 )
 
 // The lineage and the fence are stored like drains, as configs that earlier releases keep without

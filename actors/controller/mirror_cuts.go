@@ -5,7 +5,7 @@ import (
 	"maps"
 	"math"
 
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 )
 
 // recordShrink sets ShrunkTo in the mirror object of a promoted topic. Its copy back would otherwise

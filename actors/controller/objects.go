@@ -27,7 +27,7 @@ const ObjectAbsent int64 = -1
 // ErrObjectChanged reports that an object did not have the version that a change required.
 var ErrObjectChanged = errors.New("it was changed concurrently")
 
-// ObjectKind is the kind of an object. Each constant of this type in sluice must be in internal/inventory.
+// ObjectKind is the kind of an object. Each constant of this type in sluice must be in internal/cluster/inventory.
 type ObjectKind = string
 
 // Object is a JSON value that a feature keeps in the metadata. The controller does not interpret it.

@@ -3,7 +3,7 @@ package controller
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 )
 
 func TestTwoClustersShareNoProducerIDs(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/brokerid"
+	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicehq/sluice/internal/brokerid"
+	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 )
 
 // checkAssigned refuses replicas chosen by a client that could not elect a leader.

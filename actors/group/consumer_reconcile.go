@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/nullable"
+	"github.com/sluicehq/sluice/internal/kafka/nullable"
 )
 
 // topicsChanged says whether the subscribed topics are others, or have other

@@ -3,7 +3,7 @@ package group
 import (
 	"encoding/json"
 
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 )
 
 // A link commits an offset only when that changes, so its age here says nothing of the group at the source.

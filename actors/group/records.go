@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/nullable"
+	"github.com/sluicehq/sluice/internal/kafka/nullable"
 )
 
 // Versions of the keys in the log. The numbers up to 2 and their values are

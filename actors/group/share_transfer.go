@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/sharestate"
+	"github.com/sluicehq/sluice/internal/kafka/sharestate"
 )
 
 // A link moves the state batches of a share group along with its start offsets: see sharestate.Tag.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/sharestate"
+	"github.com/sluicehq/sluice/internal/kafka/sharestate"
 )
 
 // sharePartition is a partition that a share group works through.

@@ -1,6 +1,6 @@
 package group
 
-import "github.com/sluicehq/sluice/internal/nullable"
+import "github.com/sluicehq/sluice/internal/kafka/nullable"
 
 // What the parts of a group take in memory beside their strings, with their entries in maps
 // and timers. BenchmarkStateMemory compares the sums with the heap.

@@ -1,9 +1,9 @@
-// Package gssapi keeps released names working; the code is in internal/gssapi.
+// Package gssapi keeps released names working; the code is in internal/security/gssapi.
 //
 // Deprecated: this is a part of sluice's implementation, not meant for embedders. It gets no new names.
 package gssapi
 
-import "github.com/sluicehq/sluice/internal/gssapi"
+import "github.com/sluicehq/sluice/internal/security/gssapi"
 
 type (
 	Client         = gssapi.Client

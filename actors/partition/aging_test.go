@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -21,7 +21,7 @@ func TestAnOldRecordAmongCurrentOnesIsStoredForTheRetention(t *testing.T) {
 		b := old("key", "old")
 		mustProduce(t, r, b)
 		mustProduce(t, r, batch("current"))
-		object := tiered.Extent{Span: tiered.Span{End: 1, Bytes: 1}, Age: b.MaxTimestamp(), Stored: tiered.DatedLog(r.Tier()).StoredAt(0)}
+		object := tierstore.Extent{Span: tierstore.Span{End: 1, Bytes: 1}, Age: b.MaxTimestamp(), Stored: tierstore.DatedLog(r.Tier()).StoredAt(0)}
 		<-time.After(101 * time.Second)
 		mustProduce(t, r, batch("keeps the segment"))
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition/internal/retention"
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/scaling"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/topic/scaling"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"

@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
 )
 
 func TestAFrameIsHeldUntilItsLastEntryIsAppliedOrSentOn(t *testing.T) {

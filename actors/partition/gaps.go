@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/offsetgap"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/tierstore"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -85,7 +85,7 @@ type tierGaps struct {
 }
 
 // trackTier returns the gaps of the tier, at least those below to if the store answers in time.
-func (r Ref) trackTier(head tiered.Head, to record.Offset, deadline time.Time) offsetgap.Tracker {
+func (r Ref) trackTier(head tierstore.Head, to record.Offset, deadline time.Time) offsetgap.Tracker {
 	known := tierGaps{term: head.Term}
 	if last := r.p.tierGaps.Load(); last != nil && last.term == head.Term {
 		known = *last

@@ -8,7 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
 	"github.com/sluicehq/sluice/actors/partition/internal/retention"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -32,7 +32,7 @@ func TestEveryFieldOfAPartitionsStateNamesItsKind(t *testing.T) {
 
 func TestEveryKindOfStateCanBeReadBack(t *testing.T) {
 	keys := map[stateKey]bool{{}: true}
-	entries := map[byte]bool{0: true, retention.TrimKind: true, mirror.ForgetKind: true, mirror.ForgetHostsKind: true, tiered.HeadKind: true}
+	entries := map[byte]bool{0: true, retention.TrimKind: true, mirror.ForgetKind: true, mirror.ForgetHostsKind: true, tierstore.HeadKind: true}
 	for _, k := range stateKinds {
 		if (k.encode != nil || k.load != nil) && (k.load == nil || keys[k.key]) {
 			t.Errorf("kind %s needs load, and a key of its own", k.name)

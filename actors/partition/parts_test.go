@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
 	"github.com/sluicehq/sluice/actors/partition/internal/view"
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -112,8 +112,8 @@ func TestOnlyRecordsThatEveryHeadCoversAreEvicted(t *testing.T) {
 		TermOf: func(uint64) (uint64, error) { return v.Term, nil },
 	}
 	propose := func(end record.Offset) (refused error) {
-		next := tiered.Head{End: end, Manifest: tiered.FileID{Term: 5, Nonce: uint32(end)}}
-		h.Propose(5, next, func(_ tiered.Head, err error) { refused = err })
+		next := tierstore.Head{End: end, Manifest: tierstore.FileID{Term: 5, Nonce: uint32(end)}}
+		h.Propose(5, next, func(_ tierstore.Head, err error) { refused = err })
 		return refused
 	}
 	evict := func(when string, want record.Offset) {
@@ -133,7 +133,7 @@ func TestOnlyRecordsThatEveryHeadCoversAreEvicted(t *testing.T) {
 		t.Fatal(err)
 	}
 	evict("while the tier's end moves back", 50)
-	if err := propose(40); !errors.Is(err, tiered.ErrNotProposed) {
+	if err := propose(40); !errors.Is(err, tierstore.ErrNotProposed) {
 		t.Errorf("a Head that ends below the local start: got %v, want it refused", err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -367,7 +367,7 @@ const batchUsual = 2 << 20
 // begins with. It may wait for the disk.
 func (r Ref) FirstBatchBound(from record.Offset) int {
 	if r.remote(from) {
-		return min(r.p.config.Load().MaxMessageBytes, tiered.MaxObjectBytes)
+		return min(r.p.config.Load().MaxMessageBytes, tierstore.MaxObjectBytes)
 	}
 	bound := int(min(int64(r.p.config.Load().MaxMessageBytes), r.Size()))
 	if log := r.p.log.Load(); bound > batchUsual && log != nil && r.p.serving.Load() {

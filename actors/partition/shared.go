@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition/internal/recovery"
 	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
 	"github.com/sluicehq/sluice/actors/partition/internal/view"
-	"github.com/sluicehq/sluice/internal/topicstats"
+	"github.com/sluicehq/sluice/internal/topic/topicstats"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -15,13 +15,13 @@ import (
 	"github.com/sluicehq/sluice/actors/partition/internal/recovery"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/internal/logcleaner"
+	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
 	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/internal/topicstats"
-	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/internal/tierstore"
+	"github.com/sluicehq/sluice/internal/topic/logcleaner"
+	"github.com/sluicehq/sluice/internal/topic/topicstats"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 )
@@ -67,7 +67,7 @@ type Env struct {
 	// Cleaners limits the compactions of the node; nil: those of the process run one at a time.
 	Cleaners *logcleaner.Pool
 	// Tier reads tiered records; nil: the node has no store.
-	Tier *tiered.Tier
+	Tier *tierstore.Tier
 	// InStore reports whether the tier may have records to refill a lost log with. It may be nil, and must not block.
 	InStore func() bool
 	// ElectedUnclean is called when this replica was elected although it may lack committed entries.
@@ -77,7 +77,7 @@ type Env struct {
 	// this partition. It may be nil, and must not block.
 	HadStandIn func() bool
 	// Restored is the tier that a new log continues; zero: it starts empty.
-	Restored tiered.Head
+	Restored tierstore.Head
 	// Stats counts the batches that are committed through this replica; it may be nil.
 	Stats *topicstats.Topic
 
@@ -125,7 +125,7 @@ type part struct {
 
 	unfit      atomic.Bool // see Checkup
 	stalled    atomic.Bool // see Ref.Stalled
-	uploads    tiered.UploadGate
+	uploads    tierstore.UploadGate
 	tierGaps   atomic.Pointer[tierGaps]
 	receiving  sync.Mutex // held during Receive; Check takes it from an actor that is down
 	downChecks int        // belongs to Check

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
 	"github.com/sluicehq/sluice/actors/partition/internal/retention"
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -47,7 +47,7 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 			if c.view.HW >= c.producers.State.Next() { // a state that is ahead has the epochs up to there
 				c.producers.State.BeginEpoch(int32(e.GetTerm())-1, c.view.HW)
 			}
-		case tiered.IsHead(data):
+		case tierstore.IsHead(data):
 			cut = max(cut, c.tier.ApplyHead(c.producers.State, data))
 		case mirror.IsForget(data):
 			c.applyForget(data)

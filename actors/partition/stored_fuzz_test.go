@@ -6,18 +6,18 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
-	"github.com/sluicehq/sluice/internal/fuzztest"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/testing/fuzztest"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 )
 
 func FuzzTieredSnapshot(f *testing.F) {
-	head, state := tiered.Head{Term: 1, End: 9}, partitionlog.New().Append(nil)
+	head, state := tierstore.Head{Term: 1, End: 9}, partitionlog.New().Append(nil)
 	f.Add(head.Append(nil), state)
 	f.Fuzz(func(t *testing.T, encodedHead, rest []byte) {
 		fuzztest.LimitAllocation(t, len(encodedHead)+len(rest))
 		_, _ = new(tierstate.State).DecodeSnapshot(slices.Concat(encodedHead, rest)) // with a wrong checksum
-		s, want := new(tierstate.State), tiered.ParseHead(encodedHead)
+		s, want := new(tierstate.State), tierstore.ParseHead(encodedHead)
 		if _, err := s.DecodeSnapshot(append(tierstate.HeadPrefix(&want), state...)); err != nil || !s.Tiered() || s.Head() != want {
 			t.Errorf("the head %+v came back as %+v (%v)", want, s.Head(), err)
 		}

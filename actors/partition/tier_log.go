@@ -11,30 +11,30 @@ import (
 	"github.com/sluicehq/sluice/actors/partition/internal/tierstate"
 	"github.com/sluicehq/sluice/actors/partition/internal/view"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// TierLog is a replica as the uploader and monitoring see it. It implements tiered.Log.
+// TierLog is a replica as the uploader and monitoring see it. It implements tierstore.Log.
 type TierLog struct{ ref Ref }
 
 // Tier returns the replica's TierLog.
 func (r Ref) Tier() TierLog { return TierLog{r} }
 
 // Partition identifies the partition in the store.
-func (l TierLog) Partition() tiered.Partition {
-	return tiered.Partition{Name: l.ref.ID().String(), TopicID: l.ref.TopicID(), Index: l.ref.ID().Index}
+func (l TierLog) Partition() tierstore.Partition {
+	return tierstore.Partition{Name: l.ref.ID().String(), TopicID: l.ref.TopicID(), Index: l.ref.ID().Index}
 }
 
 // Head is the committed state of the tier.
-func (l TierLog) Head() tiered.Head { return l.ref.p.tier.Head() }
+func (l TierLog) Head() tierstore.Head { return l.ref.p.tier.Head() }
 
 // Enabled is remote.storage.enable.
 func (l TierLog) Enabled() bool { return l.ref.p.config.Load().Tiering.Enabled }
 
 // Uploads coordinates the replica's uploads with leadership transfers.
-func (l TierLog) Uploads() *tiered.UploadGate { return &l.ref.p.uploads }
+func (l TierLog) Uploads() *tierstore.UploadGate { return &l.ref.p.uploads }
 
 // Next is the first offset that is not tiered yet.
 func (l TierLog) Next() record.Offset { return max(l.Head().End, l.ref.LocalStart()) }
@@ -49,9 +49,9 @@ func (l TierLog) PendingBytes(to record.Offset) int64 {
 }
 
 // Usage is zero unless the topic is tiered.
-func (l TierLog) Usage() (u tiered.Usage) {
+func (l TierLog) Usage() (u tierstore.Usage) {
 	if c, h := l.ref.p.config.Load(), l.Head(); c.Tiering.Enabled {
-		u = tiered.Usage{LocalStart: int64(l.ref.LocalStart()), TieredEnd: int64(h.End), LocalBytes: l.ref.DiskBytes(), TieredBytes: h.Bytes}
+		u = tierstore.Usage{LocalStart: int64(l.ref.LocalStart()), TieredEnd: int64(h.End), LocalBytes: l.ref.DiskBytes(), TieredBytes: h.Bytes}
 		if !c.Tiering.CopyDisabled {
 			u.UploadLagBytes = l.PendingBytes(l.ref.HighWatermark())
 		}
@@ -69,9 +69,9 @@ func (l TierLog) Uploadable(now time.Time) (record.Offset, error) {
 }
 
 // Retention is the tier's share of the topic's retention.
-func (l TierLog) Retention(now time.Time) tiered.Retention {
+func (l TierLog) Retention(now time.Time) tierstore.Retention {
 	config := l.ref.p.config.Load()
-	total, r := config.retention(), tiered.Retention{Bytes: math.MaxInt64}
+	total, r := config.retention(), tierstore.Retention{Bytes: math.MaxInt64}
 	hold := l.ref.p.copiedHold(config, now)
 	total.Bytes = hold.RetentionBytes(total.Bytes)
 	if total.Age >= 0 && !hold.KeepsTier() {
@@ -84,7 +84,7 @@ func (l TierLog) Retention(now time.Time) tiered.Retention {
 	return r
 }
 
-// StoredAt implements tiered.DatedLog.
+// StoredAt implements tierstore.DatedLog.
 func (l TierLog) StoredAt(o record.Offset) int64 { return l.ref.p.index.Load().StoredAt(o) }
 
 // ArrivedAt estimates when the partition got a committed local offset, also before a restart or an election.
@@ -97,25 +97,25 @@ func (l TierLog) ArrivedAt(o record.Offset) time.Time {
 	return time.Now()
 }
 
-// Read implements tiered.Log.
+// Read implements tierstore.Log.
 func (l TierLog) Read(from, to record.Offset, limit int, buf []byte) ([]byte, error) {
 	return l.ref.Read(from, to, limit, buf)
 }
 
-// Aborted implements tiered.Log.
-func (l TierLog) Aborted(from, to record.Offset) (list []tiered.Aborted) {
+// Aborted implements tierstore.Log.
+func (l TierLog) Aborted(from, to record.Offset) (list []tierstore.Aborted) {
 	for _, a := range l.ref.Aborted(from, to) {
-		list = append(list, tiered.Aborted{Producer: a.Producer, First: a.First, Last: a.Last})
+		list = append(list, tierstore.Aborted{Producer: a.Producer, First: a.First, Last: a.Last})
 	}
 	return list
 }
 
-// Confirm implements tiered.Log.
-func (l TierLog) Confirm(ctx context.Context) (tiered.Leader, error) {
-	return askActor(ctx, l.ref, func(a *Actor, done func(tiered.Leader, error)) {
+// Confirm implements tierstore.Log.
+func (l TierLog) Confirm(ctx context.Context) (tierstore.Leader, error) {
+	return askActor(ctx, l.ref, func(a *Actor, done func(tierstore.Leader, error)) {
 		a.core.confirms.Confirm(func(_ record.Offset, err error) {
 			if err != nil {
-				done(tiered.Leader{}, err)
+				done(tierstore.Leader{}, err)
 				return
 			}
 			done(a.core.heads.Leader(a.meter.peak()))
@@ -123,12 +123,12 @@ func (l TierLog) Confirm(ctx context.Context) (tiered.Leader, error) {
 	})
 }
 
-// Commit implements tiered.Log.
-func (l TierLog) Commit(ctx context.Context, term uint32, next tiered.Head) (tiered.Head, error) {
+// Commit implements tierstore.Log.
+func (l TierLog) Commit(ctx context.Context, term uint32, next tierstore.Head) (tierstore.Head, error) {
 	if !l.ref.Leading() {
-		return next, fmt.Errorf("%s: %w: %w", l.ref.ID(), tiered.ErrNotProposed, ErrNotLeader)
+		return next, fmt.Errorf("%s: %w: %w", l.ref.ID(), tierstore.ErrNotProposed, ErrNotLeader)
 	}
-	head, err := askActor(ctx, l.ref, func(a *Actor, done func(tiered.Head, error)) { a.core.heads.Propose(term, next, done) })
+	head, err := askActor(ctx, l.ref, func(a *Actor, done func(tierstore.Head, error)) { a.core.heads.Propose(term, next, done) })
 	if err == nil { // a busy partition fills its disk before the next regular check
 		l.ref.call(call{do: func(a *Actor) { a.evict(a.clock.Wall()) }, fail: func(error) {}})
 	}
@@ -152,7 +152,7 @@ func askActor[T any](ctx context.Context, r Ref, do func(*Actor, func(T, error))
 }
 
 // Dropped returns the offsets that repairs have dropped from this replica.
-func (l TierLog) Dropped() []tiered.Range {
+func (l TierLog) Dropped() []tierstore.Range {
 	if log := l.ref.p.log.Load(); log != nil {
 		return tierstate.DroppedByRepairs(log)
 	}
@@ -164,13 +164,13 @@ func (l TierLog) Lost() bool { return l.ref.p.tier.AwaitsTier() }
 
 // ContinueFrom makes a log that ends at end continue a tier that has all its records, at offset
 // next. head.Term must be the current term, and above that of the log's own Head.
-func (l TierLog) ContinueFrom(ctx context.Context, end record.Offset, head tiered.Head, next record.Offset) error {
-	_, err := askActor(ctx, l.ref, func(a *Actor, done func(tiered.Head, error)) { a.core.heads.Resume(end, head, next, done) })
+func (l TierLog) ContinueFrom(ctx context.Context, end record.Offset, head tierstore.Head, next record.Offset) error {
+	_, err := askActor(ctx, l.ref, func(a *Actor, done func(tierstore.Head, error)) { a.core.heads.Resume(end, head, next, done) })
 	return err
 }
 
 // Resume is ContinueFrom without a gap.
-func (l TierLog) Resume(ctx context.Context, head tiered.Head) error {
+func (l TierLog) Resume(ctx context.Context, head tierstore.Head) error {
 	return l.ContinueFrom(ctx, l.ref.HighWatermark(), head, head.End)
 }
 
@@ -186,7 +186,7 @@ func (l TierLog) RaiseTerm(ctx context.Context, term uint32) error {
 	return fmt.Errorf("%s: %w", l.ref.ID(), ErrNotLeader)
 }
 
-// Size implements tiered.BackupLog.
+// Size implements tierstore.BackupLog.
 func (l TierLog) Size() int64 { return l.ref.Size() }
 
 // BytesFrom estimates the size of the committed local batches from an offset on.
@@ -213,8 +213,8 @@ func (l TierLog) Retained(c Config, now time.Time) (record.Offset, error) {
 	return l.ref.p.index.Load().Retain(log, c.Retention, l.ref.HighWatermark(), now.UnixMilli())
 }
 
-// Has implements tiered.BackupLog.
-func (l TierLog) Has(id tiered.BatchID) (bool, error) {
+// Has implements tierstore.BackupLog.
+func (l TierLog) Has(id tierstore.BatchID) (bool, error) {
 	log := l.ref.p.log.Load()
 	switch {
 	case id.End <= l.Next():
@@ -232,15 +232,15 @@ func (l TierLog) Has(id tiered.BatchID) (bool, error) {
 
 // LastRecords identifies the last committed local batch that has records; zero if there is none.
 // It may wait for the disk.
-func (l TierLog) LastRecords() (tiered.BatchID, error) {
+func (l TierLog) LastRecords() (tierstore.BatchID, error) {
 	log := l.ref.p.log.Load()
 	if log == nil {
-		return tiered.BatchID{}, fmt.Errorf("%s: %w", l.ref.ID(), ErrNotLeader)
+		return tierstore.BatchID{}, fmt.Errorf("%s: %w", l.ref.ID(), ErrNotLeader)
 	}
 	for end := l.ref.HighWatermark(); end > l.ref.LocalStart(); {
 		e, ok, err := log.Before(end)
 		if !ok || e.Last < l.ref.LocalStart() {
-			return tiered.BatchID{}, err
+			return tierstore.BatchID{}, err
 		}
 		end = e.Base
 		if e.Bytes <= record.HeaderSize {
@@ -248,16 +248,16 @@ func (l TierLog) LastRecords() (tiered.BatchID, error) {
 		}
 		data, err := log.Read(e, nil)
 		if err != nil {
-			return tiered.BatchID{}, err
+			return tierstore.BatchID{}, err
 		}
 		if b := record.Batch(data); !b.Control() {
-			return tiered.IDOf(b), nil
+			return tierstore.IDOf(b), nil
 		}
 	}
-	return tiered.BatchID{}, nil
+	return tierstore.BatchID{}, nil
 }
 
-// LostDeletes implements tiered.BackupLog.
+// LostDeletes implements tierstore.BackupLog.
 func (l TierLog) LostDeletes(ctx context.Context, from record.Offset) (lost bool, err error) {
 	index, err := askActor(ctx, l.ref, func(a *Actor, done func(uint64, error)) { done(a.core.cleaned.index, nil) })
 	if err != nil || index == 0 {
@@ -274,7 +274,7 @@ func (l TierLog) precedes(from record.Offset, index uint64) (bool, error) {
 	return before.Index < index, err
 }
 
-// StoppedLog is the TierLog of a replica that no longer runs, for tiered.Tier.ExtendBackup. It takes
+// StoppedLog is the TierLog of a replica that no longer runs, for tierstore.Tier.ExtendBackup. It takes
 // every entry for committed. It has no actor, so it must not be asked to confirm or commit.
 type StoppedLog struct{ TierLog }
 
@@ -288,7 +288,7 @@ func Stopped(log *persistence.Log, id ID, topic [16]byte) StoppedLog {
 	return StoppedLog{Ref{p}.Tier()}
 }
 
-// LostDeletes implements tiered.BackupLog.
+// LostDeletes implements tierstore.BackupLog.
 func (l StoppedLog) LostDeletes(_ context.Context, from record.Offset) (bool, error) {
 	c := core{shared: &l.ref.p.shared, log: l.ref.p.log.Load()}
 	if err := c.loadCleaned(nil, 0); err != nil {
@@ -303,10 +303,10 @@ func loadStopped[T any](log journal, family byte, decode func([]byte) (*T, error
 }
 
 // StoredHead returns the last Head in the log of a replica that does not run.
-func StoredHead(log *persistence.Log) (tiered.Head, error) {
+func StoredHead(log *persistence.Log) (tierstore.Head, error) {
 	var snapshot tierstate.State
 	if _, err := loadStopped(log, persistence.KeySnapshot, snapshot.DecodeSnapshot, snapshot.EmptyState); err != nil {
-		return tiered.Head{}, err
+		return tierstore.Head{}, err
 	}
 	var last persistence.Entry
 	err := log.Recordless(func(e persistence.Entry) error {
@@ -319,7 +319,7 @@ func StoredHead(log *persistence.Log) (tiered.Head, error) {
 		return snapshot.Head(), err
 	}
 	data, err := log.Read(last, nil)
-	if head := tiered.ParseHead(data); head.After(snapshot.Head()) {
+	if head := tierstore.ParseHead(data); head.After(snapshot.Head()) {
 		return head, err
 	}
 	return snapshot.Head(), err

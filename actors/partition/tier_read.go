@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -20,7 +20,7 @@ import (
 // ErrTierUnavailable matches the errors of reads that need the remote tier. Clients retry them.
 var ErrTierUnavailable = fmt.Errorf("the tier is unavailable: %w", kerr.KafkaStorageError)
 
-// Wake implements tiered.Waker.
+// Wake implements tierstore.Waker.
 func (w *watchers) Wake() { w.wake() }
 
 // LocalStart is the first offset that this replica has on its disk.
@@ -30,10 +30,10 @@ func (r Ref) LocalStart() record.Offset { return record.Offset(r.p.localStart.Lo
 func (r Ref) remote(o record.Offset) bool { return o < r.LocalStart() && o >= r.LogStart() }
 
 // withTier calls read with the tier, which must hold from. Unless wait is set, the partition's
-// watchers are woken after a tiered.ErrPending.
-func (r Ref) withTier(ctx context.Context, from record.Offset, wait bool, read func(tiered.Reader, tiered.Head) error) error {
+// watchers are woken after a tierstore.ErrPending.
+func (r Ref) withTier(ctx context.Context, from record.Offset, wait bool, read func(tierstore.Reader, tierstore.Head) error) error {
 	p, h := r.p, r.p.tier.Head()
-	var waker tiered.Waker
+	var waker tierstore.Waker
 	if !wait {
 		waker = &p.watch
 	}
@@ -46,20 +46,20 @@ func (r Ref) withTier(ctx context.Context, from record.Offset, wait bool, read f
 	default:
 		err = read(p.Tier.Reader(ctx, r.Tier().Partition(), h, waker), h)
 	}
-	if err == nil || errors.Is(err, tiered.ErrPending) {
+	if err == nil || errors.Is(err, tierstore.ErrPending) {
 		return err
 	}
 	return fmt.Errorf("read %s: %v: %w", p.ID, err, ErrTierUnavailable) // the cause must not decide the error code
 }
 
 func (r Ref) readTier(from, to record.Offset, limit int, buf []byte, wait bool) ([]byte, error) {
-	err := r.withTier(r.p.life, from, wait, func(t tiered.Reader, h tiered.Head) (err error) {
-		if buf, err = t.WithEpochs(r.EpochAt).Read(from, to, limit, buf); errors.Is(err, tiered.ErrGap) {
+	err := r.withTier(r.p.life, from, wait, func(t tierstore.Reader, h tierstore.Head) (err error) {
+		if buf, err = t.WithEpochs(r.EpochAt).Read(from, to, limit, buf); errors.Is(err, tierstore.ErrGap) {
 			buf, err = mirror.AppendGapMarker(buf, min(to, h.End)), nil
 		}
 		return err
 	})
-	if errors.Is(err, tiered.ErrPending) {
+	if errors.Is(err, tierstore.ErrPending) {
 		return buf, nil
 	}
 	return buf, err
@@ -70,7 +70,7 @@ func (r Ref) readTier(from, to record.Offset, limit int, buf []byte, wait bool) 
 func (r Ref) Prefetch(from record.Offset) bool {
 	ready := true
 	if r.remote(from) {
-		_ = r.withTier(r.p.life, from, false, func(t tiered.Reader, _ tiered.Head) error { // the read reports errors
+		_ = r.withTier(r.p.life, from, false, func(t tierstore.Reader, _ tierstore.Head) error { // the read reports errors
 			ready = t.Ready(from)
 			return nil
 		})
@@ -91,7 +91,7 @@ func (r Ref) ReadCached(from, to record.Offset, limit int, buf []byte, files *pe
 	return r.read(from, to, limit, buf, files, false)
 }
 
-// AbortedIn is Aborted over both tiers. Unless wait is set, it may fail with tiered.ErrPending.
+// AbortedIn is Aborted over both tiers. Unless wait is set, it may fail with tierstore.ErrPending.
 func (r Ref) AbortedIn(from, to record.Offset, wait bool) ([]partitionlog.Aborted, error) {
 	list, err := r.abortedByMarkers(from, to, wait)
 	return r.p.cuts().Abort(list, from, to), err
@@ -110,7 +110,7 @@ func (r Ref) abortedByMarkers(from, to record.Offset, wait bool) ([]partitionlog
 		list[i].First = max(list[i].First, local)
 	}
 	list = slices.DeleteFunc(list, func(a partitionlog.Aborted) bool { return a.First >= to })
-	err := r.withTier(r.p.life, from, wait, func(t tiered.Reader, _ tiered.Head) error {
+	err := r.withTier(r.p.life, from, wait, func(t tierstore.Reader, _ tierstore.Head) error {
 		remote, err := t.Aborted(from, min(to, local))
 		for _, a := range remote {
 			list = append(list, partitionlog.Aborted{Producer: a.Producer, First: a.First, Last: a.Last})
@@ -148,7 +148,7 @@ func (r Ref) findInBothTiers(log *persistence.Log, ts int64, findLocal func() (p
 		ctx, cancel = context.WithTimeout(ctx, r.p.Tier.Settings().LookupTimeout)
 		defer cancel()
 	}
-	err = r.withTier(ctx, head.End-1, true, func(t tiered.Reader, h tiered.Head) (err error) {
+	err = r.withTier(ctx, head.End-1, true, func(t tierstore.Reader, h tierstore.Head) (err error) {
 		if ts == maxTimestamp {
 			if ts, err = t.MaxTime(); err != nil || ts < 0 || ok && ts < f.Time {
 				return err
@@ -171,7 +171,7 @@ func (r Ref) findInBothTiers(log *persistence.Log, ts int64, findLocal func() (p
 // tierTimeAt is TimeAt for a remote offset. It does not wait for the store.
 func (r Ref) tierTimeAt(from record.Offset) int64 {
 	ts := int64(-1)
-	_ = r.withTier(r.p.life, from, false, func(t tiered.Reader, _ tiered.Head) error {
+	_ = r.withTier(r.p.life, from, false, func(t tierstore.Reader, _ tierstore.Head) error {
 		ts = t.TimeAt(from)
 		return nil
 	})

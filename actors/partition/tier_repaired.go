@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -67,13 +67,13 @@ func (l RepairedLog) CheckDue() bool {
 	return l.ref.p.tier.AwaitsBackupCheck() && !l.ref.p.tier.AwaitsHead()
 }
 
-// Read implements tiered.Log.
+// Read implements tierstore.Log.
 func (l RepairedLog) Read(from, to record.Offset, limit int, buf []byte) ([]byte, error) {
 	return l.ref.readCommitted(from, to, limit, buf, nil, true)
 }
 
-// Has implements tiered.BackupLog.
-func (l RepairedLog) Has(id tiered.BatchID) (bool, error) {
+// Has implements tierstore.BackupLog.
+func (l RepairedLog) Has(id tierstore.BatchID) (bool, error) {
 	if id.End <= l.Next() {
 		return true, nil
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -19,7 +19,7 @@ func TestAStoppedLogHasItsLastHead(t *testing.T) {
 			_, err := r.Tier().Confirm(t.Context())
 			return err == nil
 		})
-		want, err := r.Tier().Commit(t.Context(), uint32(r.LeaderEpoch())+1, tiered.Head{Refilling: refilling})
+		want, err := r.Tier().Commit(t.Context(), uint32(r.LeaderEpoch())+1, tierstore.Head{Refilling: refilling})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -7,15 +7,15 @@ import (
 	"github.com/sluicehq/sluice/actors/sim"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/e2e/totals"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// simTier is the store of a world, and the uploader of each node. It follows the steps of tiered.Writer,
+// simTier is the store of a world, and the uploader of each node. It follows the steps of tierstore.Writer,
 // with a manifest standing for its objects.
 type simTier struct {
 	w         *world
-	manifests map[tiered.FileID]tiered.Span
+	manifests map[tierstore.FileID]tierstore.Span
 	writing   map[*core]bool
 	// deletable is the highest log start that anybody has asked for.
 	deletable           record.Offset
@@ -52,13 +52,13 @@ func (s *simTier) step(n *simNode, c *core) {
 	}
 	switch {
 	case w.chance(0.01): // switched off
-		next, s.deletable = tiered.Head{}, max(s.deletable, next.End)
+		next, s.deletable = tierstore.Head{}, max(s.deletable, next.End)
 	case w.chance(0.05) && !next.Empty(): // an object is missing, and still local
-		next.End, next.Manifest = lead.LocalStart, tiered.FileID{Term: lead.Term, Nonce: w.rand.Uint32()}
+		next.End, next.Manifest = lead.LocalStart, tierstore.FileID{Term: lead.Term, Nonce: w.rand.Uint32()}
 	case c.view.Stable <= max(next.Start, next.End):
 		return
 	default:
-		next.End, next.Manifest = c.view.Stable, tiered.FileID{Term: lead.Term, Nonce: w.rand.Uint32()}
+		next.End, next.Manifest = c.view.Stable, tierstore.FileID{Term: lead.Term, Nonce: w.rand.Uint32()}
 	}
 	s.writing[c] = true
 	delay := w.pick(300 * ms)
@@ -66,14 +66,14 @@ func (s *simTier) step(n *simNode, c *core) {
 		delay = w.pick(3 * second)
 	}
 	w.after(delay, func() {
-		maps.DeleteFunc(s.manifests, func(id tiered.FileID, _ tiered.Span) bool {
+		maps.DeleteFunc(s.manifests, func(id tierstore.FileID, _ tierstore.Span) bool {
 			return id != lead.Head.Manifest && (id.Term <= lead.Term || w.plant == sweepsLaterTerms)
 		})
-		if s.manifests[next.Manifest] = (tiered.Span{First: next.Start, End: next.End}); n.core != c {
+		if s.manifests[next.Manifest] = (tierstore.Span{First: next.Start, End: next.End}); n.core != c {
 			return
 		}
 		n.do(func() {
-			c.heads.Propose(lead.Term, next, func(_ tiered.Head, err error) {
+			c.heads.Propose(lead.Term, next, func(_ tierstore.Head, err error) {
 				if delete(s.writing, c); err == nil {
 					s.uploads++
 					delete(s.manifests, lead.Head.Manifest)
@@ -113,7 +113,7 @@ func (s *simTier) newestTerm() (term uint64) {
 
 func simulateTiered(t *testing.T, seed uint64, p plant, trace func(string, ...any)) *world {
 	return simulate(t, seed, p, trace, func(w *world, stop *bool) {
-		w.table, w.tier = false, &simTier{w: w, manifests: map[tiered.FileID]tiered.Span{}, writing: map[*core]bool{}}
+		w.table, w.tier = false, &simTier{w: w, manifests: map[tierstore.FileID]tierstore.Span{}, writing: map[*core]bool{}}
 		w.tier.run(stop)
 	})
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/sim"
-	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )

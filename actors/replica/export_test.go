@@ -3,7 +3,7 @@ package replica
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
 	"github.com/sluicehq/sluice/persistence"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/sluicehq/sluice/internal/binread"
-	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
+	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
 )
 
 // A message that is too large for one frame is sent in several, which the network paces like any

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
 )
 
 // Group names a raft group: the id of a topic and the index of a partition.

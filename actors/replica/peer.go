@@ -8,8 +8,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

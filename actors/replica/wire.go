@@ -9,8 +9,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/sluicehq/sluice/internal/binread"
-	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
+	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
 )
 
 // A frame is a head and messages of any groups:

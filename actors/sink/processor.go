@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/javamap"
+	"github.com/sluicehq/sluice/internal/java/javamap"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/topologies"
 )

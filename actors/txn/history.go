@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/internal/producers"
-	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/txnimport"
+	"github.com/sluicehq/sluice/internal/kafka/txnimport"
 )
 
 // imported is an id's last outcome in another cluster, kept beside its state here. It only answers

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/fuzztest"
-	"github.com/sluicehq/sluice/internal/txnimport"
+	"github.com/sluicehq/sluice/internal/kafka/txnimport"
+	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 )
 
 func FuzzImports(f *testing.F) {

@@ -3,7 +3,7 @@ package txn
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/txnimport"
+	"github.com/sluicehq/sluice/internal/kafka/txnimport"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

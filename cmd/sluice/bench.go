@@ -9,7 +9,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/bench"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
-	"github.com/sluicehq/sluice/internal/gen"
+	"github.com/sluicehq/sluice/internal/load/gen"
 )
 
 func newBench() *cobra.Command {

@@ -59,7 +59,7 @@ func TestImportsGoDownTheLayers(t *testing.T) {
 
 // Tests may use the libraries, as a check that is independent of the table.
 func TestOnlyTheCodecTableImportsCompressionLibraries(t *testing.T) {
-	const table = "internal/compression"
+	const table = "internal/encoding/compression"
 	library := regexp.MustCompile(`\b(compress|p?gzip|zlib|snappy|lz4|zstd|bzip2|brotli|xz|lzo)\b`)
 	sources(t, func(name string, file *ast.File, at func(ast.Node) token.Position) {
 		if pkg := path.Dir(name); pkg == table || forTests(pkg) || strings.HasSuffix(name, "_test.go") {

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/container"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/flumeng"
-	"github.com/sluicehq/sluice/internal/jaas"
+	"github.com/sluicehq/sluice/internal/java/jaas"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/sourcecmd"
-	"github.com/sluicehq/sluice/internal/rewind"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 )
 
 const rewindExamples = `  sluice source rewind r1 -n a1 -f flume.conf --to start --dry-run

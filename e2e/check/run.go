@@ -18,8 +18,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/checker"
-	"github.com/sluicehq/sluice/internal/loadgen"
+	"github.com/sluicehq/sluice/internal/load/checker"
+	"github.com/sluicehq/sluice/internal/load/loadgen"
 )
 
 // Workload says what Run does.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/internal/journaltest"
+	"github.com/sluicehq/sluice/internal/testing/journaltest"
 )
 
 // This is a benchmark: -v prints the figures of docs/benchmarks.md.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/stall/stalltest"
+	"github.com/sluicehq/sluice/internal/client/stall/stalltest"
 )
 
 func TestHostsOnThinLinksTakeARolloutAndDeliverEveryLineOnce(t *testing.T) {

@@ -3,7 +3,7 @@ package cluster
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/checker"
+	"github.com/sluicehq/sluice/internal/load/checker"
 )
 
 // A checker that passes everything would pass everything: what was acknowledged

@@ -18,7 +18,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/freeport"
+	"github.com/sluicehq/sluice/internal/load/freeport"
 )
 
 // monitoringQuery must return series that have the labels which its texts print.

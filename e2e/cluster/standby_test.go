@@ -14,8 +14,8 @@ import (
 	"github.com/sluicehq/sluice/e2e/check"
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/checker"
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/load/checker"
 )
 
 // primaryTerm is what was written to a topic while one cluster was the primary.

@@ -23,8 +23,8 @@ import (
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/internal/client/kerberos"
-	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/internal/tiered/stores"
+	"github.com/sluicehq/sluice/internal/tierstore"
+	"github.com/sluicehq/sluice/internal/tierstore/stores"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -173,7 +173,7 @@ func benchTierThroughput(c *harness.Cluster, store tierStore, size int) {
 }
 
 // download reads each object below dir with one request, one after the other.
-func download(t *testing.T, store tiered.Store, dir string) {
+func download(t *testing.T, store tierstore.Store, dir string) {
 	files, err := store.List(t.Context(), dir)
 	harness.Must(t, err)
 	buf := make([]byte, 1<<20)
@@ -218,7 +218,7 @@ func benchTierIdle(c *harness.Cluster, partitions int32) {
 	harness.Must(t, client.ProduceSync(t.Context(), records...).FirstErr())
 	client.Close()
 	c.Client().Close()
-	awaitTier(t, n1.Kafka, "idle", "is uploaded", func(u tiered.Usage, end int64) bool { return u.LocalStart == end })
+	awaitTier(t, n1.Kafka, "idle", "is uploaded", func(u tierstore.Usage, end int64) bool { return u.LocalStart == end })
 	time.Sleep(5 * time.Second)
 	node := &harness.BenchNode{B: t, PID: n1.Is().Cmd.Process.Pid}
 	// Each partition sweeps a minute after its election, which falls into the first of these periods.

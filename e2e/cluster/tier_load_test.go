@@ -16,7 +16,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/totals"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
 const (
@@ -167,14 +167,14 @@ func pollOrFail(t *testing.T, client *kgo.Client) kgo.Fetches {
 }
 
 // awaitTier waits until `topic describe` shows each partition as wanted.
-func awaitTier(t *testing.T, addr, topic, what string, want func(u tiered.Usage, end int64) bool) {
+func awaitTier(t *testing.T, addr, topic, what string, want func(u tierstore.Usage, end int64) bool) {
 	t.Helper()
 	var last int64
 	harness.UntilStill(t, topic+" "+what, func() (done, moved bool) {
 		var described []struct {
 			Partitions []struct {
 				End  int64
-				Tier *tiered.Usage
+				Tier *tierstore.Usage
 			}
 		}
 		time.Sleep(200 * time.Millisecond)
@@ -198,4 +198,4 @@ func (l *bulkLoad) awaitEvicted() {
 	awaitTier(l.T, l.Nodes[1].Kafka, l.topic, "is uploaded", evicted)
 }
 
-func evicted(u tiered.Usage, end int64) bool { return u.TieredEnd == end && u.LocalStart > 0 }
+func evicted(u tierstore.Usage, end int64) bool { return u.TieredEnd == end && u.LocalStart > 0 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
 // evictedLoad returns the load of a new tiered topic, whose first records are only in the store.
@@ -76,7 +76,7 @@ func TestNoClientCrossesAGapThatTheTierFills(t *testing.T) {
 					only.BackUp()
 				}
 				harness.ProduceTo(t, c.Client(), "orders", 1, value)
-				awaitTier(t, only.Kafka, "orders", "is uploaded", func(u tiered.Usage, end int64) bool { return u.TieredEnd == end })
+				awaitTier(t, only.Kafka, "orders", "is uploaded", func(u tierstore.Usage, end int64) bool { return u.TieredEnd == end })
 			}
 			only.LoseDisk()
 			only.Restore()

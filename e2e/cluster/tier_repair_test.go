@@ -13,8 +13,8 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/metacopy"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/metacopy"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -45,7 +45,7 @@ func TestTierServesItsRecordsAfterARepairWithoutBadger(t *testing.T) {
 		only.Do("cluster", "move", topic+"/0", "--to", only.Name())
 		for _, value := range []string{large, "inline", "also"} {
 			harness.ProduceTo(t, producer, topic, 1, value)
-			awaitTier(t, only.Kafka, topic, "is uploaded", func(u tiered.Usage, end int64) bool { return u.TieredEnd == end })
+			awaitTier(t, only.Kafka, topic, "is uploaded", func(u tierstore.Usage, end int64) bool { return u.TieredEnd == end })
 		}
 	}
 	store.down()
@@ -63,7 +63,7 @@ func TestTierServesItsRecordsAfterARepairWithoutBadger(t *testing.T) {
 			if want := "large inline also large one"; !strings.HasPrefix(got, want) {
 				t.Errorf("%s has %q, want %q first", topic, got, want)
 			}
-			awaitTier(t, only.Kafka, topic, "is uploaded", func(u tiered.Usage, end int64) bool { return u.TieredEnd == end })
+			awaitTier(t, only.Kafka, topic, "is uploaded", func(u tierstore.Usage, end int64) bool { return u.TieredEnd == end })
 		}
 		only.Do("cluster", "health", "--all", "--wait", "60s")
 		only.Kill()
@@ -246,7 +246,7 @@ func TestTierOutlivesARepairThatLosesItsTopicsConfig(t *testing.T) {
 	_, err := c.Admin().AlterTopicConfigs(t.Context(), change, "orders")
 	harness.Must(t, err)
 	harness.ProduceTo(t, c.NewClient(), "orders", 1, "tiered")
-	uploaded := func(u tiered.Usage, end int64) bool { return u.TieredEnd == end }
+	uploaded := func(u tierstore.Usage, end int64) bool { return u.TieredEnd == end }
 	awaitTier(t, m.Kafka, "orders", "is uploaded", uploaded)
 	m.Stop()
 	removeMetadataCopy(t, m)

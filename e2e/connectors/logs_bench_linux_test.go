@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/internal/freeport"
+	"github.com/sluicehq/sluice/internal/load/freeport"
 )
 
 // newAccessLog writes nginx's combined format: 100 requests a second, with random addresses, ids and sizes.

@@ -47,7 +47,7 @@ export async function eventually(what, check, timeout = 30_000) {
 }
 
 // Below the kernel's ephemeral ports, which an outgoing connection can take before a node binds them,
-// and below those of internal/freeport.
+// and below those of internal/load/freeport.
 let nextPort = Number(process.env.SLUICE_PORT_BASE || 10_000 + Math.floor(Math.random() * 9000));
 
 /** The next port that nothing listens on. */

@@ -1,9 +1,9 @@
-// Package gen keeps released names working; the code is in internal/gen.
+// Package gen keeps released names working; the code is in internal/load/gen.
 //
 // Deprecated: this is a part of sluice's implementation, not meant for embedders. It gets no new names.
 package gen
 
-import "github.com/sluicehq/sluice/internal/gen"
+import "github.com/sluicehq/sluice/internal/load/gen"
 
 type Lines = gen.Lines
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 )
 
 func TestSettingsMoveWithALinkOrAreNamedByItsPlan(t *testing.T) {

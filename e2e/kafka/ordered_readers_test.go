@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/scaling"
+	"github.com/sluicehq/sluice/internal/topic/scaling"
 )
 
 // indexed is the ordered topic users, and an index of it behind each kind of reader.

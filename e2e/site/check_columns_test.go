@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/sluicehq/sluice/internal/parquettest"
+	"github.com/sluicehq/sluice/internal/testing/parquettest"
 )
 
 // tableColumns has the type and the field id of each column in the files of the typed lake so far.

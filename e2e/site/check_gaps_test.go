@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 )
 
 // checkGaps holds the offset gaps that sluice tells of against the known records and the groups' offsets.

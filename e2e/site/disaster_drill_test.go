@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 )
 
 // rehearseFailover practises on the standby of the running site. The real failover that follows

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/checker"
+	"github.com/sluicehq/sluice/internal/load/checker"
 )
 
 // protocols are a generation of Kafka's protocols for groups and transactions.

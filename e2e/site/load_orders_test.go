@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/check"
 	"github.com/sluicehq/sluice/e2e/totals"
-	"github.com/sluicehq/sluice/internal/checker"
+	"github.com/sluicehq/sluice/internal/load/checker"
 )
 
 // writePause is how long most writers wait between two records. The test is about age, not throughput.

@@ -8,7 +8,7 @@ import (
 	"os"
 	"sync/atomic"
 
-	"github.com/sluicehq/sluice/internal/parquettest"
+	"github.com/sluicehq/sluice/internal/testing/parquettest"
 )
 
 // parsedSource is a second source in edgeTopology.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/parquettest"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/testing/parquettest"
 )
 
 // typed writes Avro records, whose schema evolves, to a topic that validates them and lands as Parquet.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/gen"
+	"github.com/sluicehq/sluice/internal/load/gen"
 )
 
 // storeReport is what check and repair say about a store.

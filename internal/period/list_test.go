@@ -42,10 +42,10 @@ var exemptions = map[string][]string{
 		"runtime/kafka presumedDownMax",
 	},
 	"the expiry of a bounded cache, which a unit test ages": {
-		"internal/tiered idleTimeout",
+		"internal/tierstore idleTimeout",
 	},
 	"a bound on the timestamps within one object, for which nothing waits": {
-		"internal/tiered maxMergeDelay",
+		"internal/tierstore maxMergeDelay",
 	},
 	"when a compaction takes fewer files than usual, which a unit test ages": {
 		"actors/sink/internal/iceberg/maintain settleTime",
@@ -57,8 +57,8 @@ var exemptions = map[string][]string{
 		"actors/broker lossWarningLasts",
 		"actors/source/internal/journald gapReportTime",
 		"actors/source/internal/taildir lossReportTime",
-		"internal/stopreport reportTime",
-		"internal/tablestatus warningLasts",
+		"internal/pipeline/stopreport reportTime",
+		"internal/pipeline/tablestatus warningLasts",
 	},
 	"an upper limit of input": {
 		"actors/group Defaults",
@@ -95,7 +95,7 @@ var exemptions = map[string][]string{
 		"actors/sink/internal/iceberg/rows usualToMs",
 		"actors/source/interceptor/internal/lineparse aheadMax",
 		"actors/source/interceptor/internal/lineparse readSpelled",
-		"internal/eventtime InZone",
+		"internal/encoding/eventtime InZone",
 		"internal/schema/datum Day",
 	},
 	"a Kafka config whose default has no effect": {
@@ -107,7 +107,7 @@ var exemptions = map[string][]string{
 	},
 	"in a command, not in a node": {
 		"cmd/",
-		"internal/measure/",
+		"internal/load/measure/",
 	},
 	"the console's time axis, a fixed number of samples": {
 		"runtime/admin/internal/timeseries Window",

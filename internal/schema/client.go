@@ -16,9 +16,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/servertext"
-	"github.com/sluicehq/sluice/internal/textfile"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/security/trust"
+	"github.com/sluicehq/sluice/internal/text/servertext"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 // ContentType is that of the registry's API.

@@ -12,8 +12,8 @@ import (
 	"syscall"
 
 	"github.com/sluicehq/sluice/internal/durable"
-	"github.com/sluicehq/sluice/internal/keyfile"
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/security/keyfile"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 const (

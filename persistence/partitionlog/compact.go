@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/logcleaner"
 	"github.com/sluicehq/sluice/internal/period"
+	"github.com/sluicehq/sluice/internal/topic/logcleaner"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )

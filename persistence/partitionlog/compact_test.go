@@ -11,12 +11,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/logcleaner"
+	"pgregory.net/rapid"
+
 	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/topic/logcleaner"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
-	"pgregory.net/rapid"
 )
 
 func check(t testing.TB, err error) {

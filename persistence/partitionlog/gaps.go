@@ -3,8 +3,8 @@ package partitionlog
 import (
 	"encoding/binary"
 
-	"github.com/sluicehq/sluice/internal/binread"
-	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/record"

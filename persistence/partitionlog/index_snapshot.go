@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
 	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -7,7 +7,7 @@ import (
 	"sort"
 	"sync"
 
-	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 	"os"
 
-	"github.com/sluicehq/sluice/internal/logcleaner"
+	"github.com/sluicehq/sluice/internal/topic/logcleaner"
 	"github.com/sluicehq/sluice/persistence"
 )
 

@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/fuzztest"
-	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/testing/fuzztest"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -8,7 +8,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 // Codec is how the records of a batch are compressed, by Kafka's numbers.

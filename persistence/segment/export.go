@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/sluicehq/sluice/internal/sparse"
+	"github.com/sluicehq/sluice/internal/encoding/sparse"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
 

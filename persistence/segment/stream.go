@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/sluicehq/sluice/internal/sparse"
+	"github.com/sluicehq/sluice/internal/encoding/sparse"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/servertext"
-	"github.com/sluicehq/sluice/internal/sparse"
+	"github.com/sluicehq/sluice/internal/encoding/sparse"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 )
 
 const backupPath = "/api/v1/backup"

@@ -3,7 +3,7 @@ package admin
 import (
 	"net/http"
 
-	"github.com/sluicehq/sluice/internal/brokerid"
+	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 )
 
 // showBrokerIDs returns v with broker ids in place of node numbers; see package brokerid.

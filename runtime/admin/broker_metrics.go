@@ -1,7 +1,7 @@
 package admin
 
 import (
-	"github.com/sluicehq/sluice/internal/topicstats"
+	"github.com/sluicehq/sluice/internal/topic/topicstats"
 	"github.com/sluicehq/sluice/runtime/internal/brokermetrics"
 	"github.com/sluicehq/sluice/runtime/internal/requeststats"
 )

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/socketpath"
 	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"

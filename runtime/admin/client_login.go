@@ -8,8 +8,8 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/sluicehq/sluice/internal/servertext"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/security/trust"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 )
 
 // Credentials are what a Client needs for a secured node.

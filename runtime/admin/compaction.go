@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/sluicehq/sluice/internal/logcleaner"
+	"github.com/sluicehq/sluice/internal/topic/logcleaner"
 )
 
 var (

@@ -6,9 +6,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/linkapi"
-	"github.com/sluicehq/sluice/internal/ownership"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
 )
 
 type (

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/internal/javalocale"
+	"github.com/sluicehq/sluice/internal/java/javalocale"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )

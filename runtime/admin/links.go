@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/link"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"

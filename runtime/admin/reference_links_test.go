@@ -1,6 +1,6 @@
 package admin
 
-import "github.com/sluicehq/sluice/internal/linkapi"
+import "github.com/sluicehq/sluice/internal/cluster/linkapi"
 
 var _ = describe(func() map[string]routeDoc {
 	docs := map[string]routeDoc{

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/plural"
-	"github.com/sluicehq/sluice/internal/servertext"
-	"github.com/sluicehq/sluice/internal/shellword"
+	"github.com/sluicehq/sluice/internal/text/plural"
+	"github.com/sluicehq/sluice/internal/text/servertext"
+	"github.com/sluicehq/sluice/internal/text/shellword"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 )

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/durable"
-	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )

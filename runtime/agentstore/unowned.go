@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/bounded"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"

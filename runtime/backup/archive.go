@@ -13,8 +13,8 @@ import (
 	"math"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/binread"
-	"github.com/sluicehq/sluice/internal/sparse"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
+	"github.com/sluicehq/sluice/internal/encoding/sparse"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/fuzztest"
+	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 	"github.com/sluicehq/sluice/runtime/backup"
 )
 

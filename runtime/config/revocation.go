@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/security/trust"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"

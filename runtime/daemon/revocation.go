@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/jaas"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/java/jaas"
+	"github.com/sluicehq/sluice/internal/security/trust"
 	"github.com/sluicehq/sluice/topologies"
 )
 

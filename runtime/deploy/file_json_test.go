@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/textfile/textfiletest"
+	"github.com/sluicehq/sluice/internal/text/textfile/textfiletest"
 	"github.com/sluicehq/sluice/runtime/deploy"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/nullable"
+	"github.com/sluicehq/sluice/internal/kafka/nullable"
 )
 
 // DescribeClientQuotas (48), versions 0 and 1: the quotas of clients that fit

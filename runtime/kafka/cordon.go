@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/logdirs"
+	"github.com/sluicehq/sluice/internal/kafka/logdirs"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/nullable"
+	"github.com/sluicehq/sluice/internal/kafka/nullable"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/delegation"
 	"github.com/sluicehq/sluice/runtime/internal/security"

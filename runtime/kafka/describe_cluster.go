@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/kafkatag"
-	"github.com/sluicehq/sluice/internal/nullable"
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
+	"github.com/sluicehq/sluice/internal/kafka/nullable"
 	"github.com/sluicehq/sluice/internal/schema"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/scaling"
-	"github.com/sluicehq/sluice/internal/topiccopy"
+	"github.com/sluicehq/sluice/internal/topic/scaling"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/txn"
-	"github.com/sluicehq/sluice/internal/txnimport"
+	"github.com/sluicehq/sluice/internal/kafka/txnimport"
 )
 
 // DescribeTransactions (65), version 0: the state of transactional ids, their

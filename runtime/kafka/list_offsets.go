@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/kafkatag"
-	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
+	"github.com/sluicehq/sluice/internal/tierstore"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -133,9 +133,9 @@ func offsetAt(ref partition.Ref, c *confirmation, want *kmsg.ListOffsetsRequestT
 	if err := c.check(ref, want.CurrentLeaderEpoch); err != nil {
 		return err
 	}
-	if _, found := kafkatag.Find(&want.UnknownTags, tiered.UsageTag); found {
+	if _, found := kafkatag.Find(&want.UnknownTags, tierstore.UsageTag); found {
 		usage, _ := json.Marshal(ref.Tier().Usage()) // numbers
-		p.UnknownTags.Set(tiered.UsageTag, usage)
+		p.UnknownTags.Set(tierstore.UsageTag, usage)
 	}
 	readable := ref.HighWatermark
 	if committed {

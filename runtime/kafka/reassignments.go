@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/brokerid"
+	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 )
 
 // AlterPartitionReassignments (45), versions 0 and 1: puts partitions on other

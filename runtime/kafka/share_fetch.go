@@ -9,7 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/share"
-	"github.com/sluicehq/sluice/internal/nullable"
+	"github.com/sluicehq/sluice/internal/kafka/nullable"
 )
 
 // ShareFetch (78), versions 1 and 2: records for a member of a share group, each

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
 )
 
 // A client that moves less than stallBytes in stallWindow is stalled. That costs

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 )
 
 // Target is where a reset puts a group's offsets.

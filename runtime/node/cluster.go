@@ -14,7 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/brokerid"
+	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 

@@ -12,15 +12,15 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/client/kerberos"
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/internal/tiered/stores"
+	"github.com/sluicehq/sluice/internal/tierstore"
+	"github.com/sluicehq/sluice/internal/tierstore/stores"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/tier"
 	"github.com/sluicehq/sluice/topologies"
 )
 
-func openTierStore(c config.Tier) (tiered.Store, error) {
+func openTierStore(c config.Tier) (tierstore.Store, error) {
 	store, err := stores.Open(c.URL, kerberos.Config{Principal: c.Principal, Keytab: c.Keytab})
 	if err != nil {
 		return nil, fmt.Errorf("tier: %w", err)
@@ -57,12 +57,12 @@ func newTiering(ks *kafkaService) (*tier.Service, error) {
 		return nil, err
 	}
 	budget := c.Memory.WithDefaults().Budget
-	spill := tiered.SpillOptions{Dir: c.Dir, Space: ks.env.store.Scratch()}
+	spill := tierstore.SpillOptions{Dir: c.Dir, Space: ks.env.store.Scratch()}
 	if cipher := ks.env.store.Cipher(); cipher != nil {
 		spill.Cipher = cipher
 	}
 	return tier.New(tier.Options{
-		Options:  tiered.Options{Store: store, Log: ks.env.Log, CacheBytes: max(budget/8, 16<<20), Spill: spill, Compress: c.Tier.Compress},
+		Options:  tierstore.Options{Store: store, Log: ks.env.Log, CacheBytes: max(budget/8, 16<<20), Spill: spill, Compress: c.Tier.Compress},
 		Interval: max(period.TierUpload.Of(cmp.Or(c.Tier.Interval, period.TierUpload.Default)), time.Second), UploadBytes: max(budget/4, 4<<20),
 		URL: c.Tier.URL, Backup: c.Tier.Backup, Grace: period.BackupGrace.Of(c.Tier.BackupGrace), GraceOmitted: c.Tier.BackupGraceOmitted, Dir: c.Dir, Mount: mountID(c.Dir), Peers: ks.peers,
 		ScrubInterval: c.Tier.ScrubInterval, ScrubRate: c.Scrub.WithDefaults().Rate,

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
 	"github.com/sluicehq/sluice/persistence"
 )
 

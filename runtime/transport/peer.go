@@ -9,7 +9,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
 )

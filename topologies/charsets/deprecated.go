@@ -1,9 +1,9 @@
-// Package charsets keeps released names working; the code is in internal/charsets.
+// Package charsets keeps released names working; the code is in internal/java/charsets.
 //
 // Deprecated: this is a part of sluice's implementation, not meant for embedders. It gets no new names.
 package charsets
 
-import "github.com/sluicehq/sluice/internal/charsets"
+import "github.com/sluicehq/sluice/internal/java/charsets"
 
 type Charset = charsets.Charset
 

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/sluicehq/sluice/internal/client/kerberos"
-	"github.com/sluicehq/sluice/internal/gssapi"
-	"github.com/sluicehq/sluice/internal/jaas"
-	"github.com/sluicehq/sluice/internal/kdcwait"
+	"github.com/sluicehq/sluice/internal/java/jaas"
+	"github.com/sluicehq/sluice/internal/security/gssapi"
+	"github.com/sluicehq/sluice/internal/security/kdcwait"
 )
 
 // kerberosMechanism logs in to each broker as the service NAME/HOST.

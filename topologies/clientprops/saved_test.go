@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/textfile/textfiletest"
+	"github.com/sluicehq/sluice/internal/text/textfile/textfiletest"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/jaas"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/java/jaas"
+	"github.com/sluicehq/sluice/internal/security/trust"
 )
 
 // securitySettings are read together by secure, and only if security.protocol asks for them.

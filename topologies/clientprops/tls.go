@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/jaas"
-	"github.com/sluicehq/sluice/internal/keystores"
-	"github.com/sluicehq/sluice/internal/stall"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/client/stall"
+	"github.com/sluicehq/sluice/internal/java/jaas"
+	"github.com/sluicehq/sluice/internal/security/keystores"
+	"github.com/sluicehq/sluice/internal/security/trust"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 

@@ -16,7 +16,7 @@ import (
 func namesInCode(t *testing.T) map[string]bool {
 	t.Helper()
 	literal, names := regexp.MustCompile(`"([a-z0-9.]+)"`), map[string]bool{}
-	for _, dir := range []string{"internal/logcleaner", "internal/logdirs", "internal/trust", "internal/schema", "actors/broker", "actors/controller", "actors/group", "actors/partition", "actors/share", "runtime/config", "runtime/internal", "runtime/kafka", "runtime/node"} {
+	for _, dir := range []string{"internal/topic/logcleaner", "internal/kafka/logdirs", "internal/security/trust", "internal/schema", "actors/broker", "actors/controller", "actors/group", "actors/partition", "actors/share", "runtime/config", "runtime/internal", "runtime/kafka", "runtime/node"} {
 		err := filepath.WalkDir(filepath.Join("../..", dir), func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err

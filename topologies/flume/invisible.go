@@ -3,7 +3,7 @@ package flume
 import (
 	"fmt"
 
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/topologies"
 )
 

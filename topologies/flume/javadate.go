@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/javalocale"
+	"github.com/sluicehq/sluice/internal/java/javalocale"
 )
 
 // javaDate is now in the form that pattern, one of Java's SimpleDateFormat,

@@ -8,7 +8,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/javaprops"
+	"github.com/sluicehq/sluice/internal/java/javaprops"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
 

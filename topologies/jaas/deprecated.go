@@ -1,9 +1,9 @@
-// Package jaas keeps released names working; the code is in internal/jaas.
+// Package jaas keeps released names working; the code is in internal/java/jaas.
 //
 // Deprecated: this is a part of sluice's implementation, not meant for embedders. It gets no new names.
 package jaas
 
-import "github.com/sluicehq/sluice/internal/jaas"
+import "github.com/sluicehq/sluice/internal/java/jaas"
 
 type (
 	Entry      = jaas.Entry

@@ -1,9 +1,9 @@
-// Package javalocale keeps released names working; the code is in internal/javalocale.
+// Package javalocale keeps released names working; the code is in internal/java/javalocale.
 //
 // Deprecated: this is a part of sluice's implementation, not meant for embedders. It gets no new names.
 package javalocale
 
-import "github.com/sluicehq/sluice/internal/javalocale"
+import "github.com/sluicehq/sluice/internal/java/javalocale"
 
 type Names = javalocale.Names
 

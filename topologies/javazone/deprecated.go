@@ -1,4 +1,4 @@
-// Package javazone keeps released names working; the code is in internal/javazone.
+// Package javazone keeps released names working; the code is in internal/java/javazone.
 //
 // Deprecated: this is a part of sluice's implementation, not meant for embedders. It gets no new names.
 package javazone
@@ -6,7 +6,7 @@ package javazone
 import (
 	"time"
 
-	"github.com/sluicehq/sluice/internal/javazone"
+	"github.com/sluicehq/sluice/internal/java/javazone"
 )
 
 func Load(id string) (*time.Location, error) { return javazone.Load(id) }

@@ -3,7 +3,7 @@ package load
 import (
 	"go.yaml.in/yaml/v3"
 
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/topologies"
 )
 

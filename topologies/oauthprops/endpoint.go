@@ -18,12 +18,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/bounded"
-	"github.com/sluicehq/sluice/internal/jaas"
-	"github.com/sluicehq/sluice/internal/keystores"
-	"github.com/sluicehq/sluice/internal/servertext"
-	"github.com/sluicehq/sluice/internal/textfile"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
+	"github.com/sluicehq/sluice/internal/java/jaas"
+	"github.com/sluicehq/sluice/internal/security/keystores"
+	"github.com/sluicehq/sluice/internal/security/trust"
+	"github.com/sluicehq/sluice/internal/text/servertext"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 const (

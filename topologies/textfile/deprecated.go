@@ -1,4 +1,4 @@
-// Package textfile keeps released names working; the code is in internal/textfile.
+// Package textfile keeps released names working; the code is in internal/text/textfile.
 //
 // Deprecated: this is a part of sluice's implementation, not meant for embedders. It gets no new names.
 package textfile
@@ -6,7 +6,7 @@ package textfile
 import (
 	"io"
 
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 func Invisible(s string) (at int, name string) { return textfile.Invisible(s) }

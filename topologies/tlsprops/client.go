@@ -9,8 +9,8 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/sluicehq/sluice/internal/keystores"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/security/keystores"
+	"github.com/sluicehq/sluice/internal/security/trust"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -4,7 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 
-	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/security/keystores"
 )
 
 // Deprecated: a part of sluice's implementation, not meant for embedders.

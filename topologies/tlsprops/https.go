@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/security/keystores"
 	"github.com/sluicehq/sluice/topologies"
 )
 

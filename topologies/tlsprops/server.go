@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/security/keystores"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/compression"
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 // checkpoint is a channel's state after the record with a write order id.

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/kdcwait"
+	"github.com/sluicehq/sluice/internal/security/kdcwait"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/scaling"
-	"github.com/sluicehq/sluice/internal/topiccopy"
+	"github.com/sluicehq/sluice/internal/topic/scaling"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 )
 
 // A topic that a link copies again keeps its id, and its records can have other offsets. No error tells of it.

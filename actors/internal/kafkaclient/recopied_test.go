@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/topiccopy"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 )
 
 func TestAPositionOfAnEarlierCopyNeverPassesOverRecords(t *testing.T) {

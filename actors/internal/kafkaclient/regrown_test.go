@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
-	"github.com/sluicehq/sluice/internal/scaling"
+	"github.com/sluicehq/sluice/internal/topic/scaling"
 )
 
 // orderedTopic creates the topic o with two partitions. After regrow, its second one counts as a new

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/rewind"
-	"github.com/sluicehq/sluice/internal/scaling"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
+	"github.com/sluicehq/sluice/internal/topic/scaling"
 )
 
 // rewindTimeout bounds the planning of a rewind, and its commit.

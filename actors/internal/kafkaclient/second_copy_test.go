@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
-	"github.com/sluicehq/sluice/internal/scaling"
-	"github.com/sluicehq/sluice/internal/topiccopy"
+	"github.com/sluicehq/sluice/internal/topic/scaling"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 )
 
 var firstOfT = kafkaclient.Partition{Topic: "t"}

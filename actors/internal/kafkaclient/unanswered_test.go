@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
-	"github.com/sluicehq/sluice/internal/topiccopy"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 )
 
 func TestRecordsWaitUntilTheirCopyIsKnown(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/kdcwait"
+	"github.com/sluicehq/sluice/internal/security/kdcwait"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 

@@ -3,7 +3,7 @@ package otlp
 import (
 	"math"
 
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 func (r *Request) protobuf() (request pb.Builder) {

@@ -3,7 +3,7 @@ package otlp
 import (
 	"encoding/json"
 
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 // Partial is the partial_success of a response. The zero value is full success.

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/scaling"
-	"github.com/sluicehq/sluice/internal/topiccopy"
+	"github.com/sluicehq/sluice/internal/topic/scaling"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 )
 
 // A topic that a link copies again keeps its id, so the journal also names the copy that its positions

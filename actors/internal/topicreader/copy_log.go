@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/topiccopy"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 )
 
 // relocate returns where the positions of an earlier copy of t lie in the present one.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 )
 
 // noteEnds takes up where the partitions end, and the offset gaps in what is left to read.

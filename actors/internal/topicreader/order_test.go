@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicehq/sluice/internal/scaling"
+	"github.com/sluicehq/sluice/internal/topic/scaling"
 )
 
 func TestNewPartitionsWaitForTheSealsOfAllEarlierGrowths(t *testing.T) {

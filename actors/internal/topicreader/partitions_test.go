@@ -4,8 +4,8 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/scaling"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/topic/scaling"
 )
 
 func TestAPartitionGetsANewIDOnlyIfItMayReuseOffsets(t *testing.T) {

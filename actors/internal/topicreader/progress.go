@@ -3,9 +3,9 @@ package topicreader
 import (
 	"sync"
 
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/offsetgap"
-	"github.com/sluicehq/sluice/internal/scaling"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
+	"github.com/sluicehq/sluice/internal/topic/scaling"
 )
 
 // progress is how far each partition is read, delivered and committed.

@@ -19,8 +19,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/topicpattern"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/pipeline/topicpattern"
 	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/logscan/agedtest"
+	"github.com/sluicehq/sluice/internal/topic/logscan/agedtest"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

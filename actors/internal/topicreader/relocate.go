@@ -3,7 +3,7 @@ package topicreader
 import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/topiccopy"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 )
 
 // This file decides where a position of an earlier copy of a partition lies in the present one. It does no I/O.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/topiccopy"
+	"github.com/sluicehq/sluice/internal/topic/topiccopy"
 )
 
 // textLog has a character for each offset. A dot is no record, and a | begins a leader epoch.

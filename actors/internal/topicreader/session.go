@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/pipeline/topicpattern"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/topicpattern"
 )
 
 // Session is one owner's turn at a Reader. Any failed commit ends it, as its outcome may

@@ -9,14 +9,15 @@ package api
 import (
 	"context"
 	"errors"
-	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/actors/internal/checkpoint"
+
 	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/internal/faultpoint"
+	"github.com/sluicehq/sluice/internal/pipeline/tablestatus"
 	"github.com/sluicehq/sluice/internal/schema"
-	"github.com/sluicehq/sluice/internal/tablestatus"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"

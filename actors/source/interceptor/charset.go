@@ -1,6 +1,6 @@
 package interceptor
 
-import "github.com/sluicehq/sluice/internal/charsets"
+import "github.com/sluicehq/sluice/internal/java/charsets"
 
 // Charset reads and writes one of Java's character sets. It is safe for use by
 // several goroutines.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/javalocale"
+	"github.com/sluicehq/sluice/internal/java/javalocale"
 )
 
 // Dialect says whose letters a date pattern uses.

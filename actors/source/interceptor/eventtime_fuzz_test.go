@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/eventtime"
-	"github.com/sluicehq/sluice/internal/fuzztest"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
+	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 )
 
 func FuzzEventTime(f *testing.F) {

@@ -7,7 +7,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/jsonheaders"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/lineparse"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/redaction"
-	"github.com/sluicehq/sluice/internal/eventtime"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/fuzztest"
+	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/e2e/check"
 	"github.com/sluicehq/sluice/e2e/totals"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/checker"
+	"github.com/sluicehq/sluice/internal/load/checker"
 )
 
 // Trial is a topic of a cluster with a load on it. What the load wrote is judged

@@ -4,7 +4,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/freeport"
+	"github.com/sluicehq/sluice/internal/load/freeport"
 )
 
 // FreeAddr is an address that nobody listens on; a node finds its own free when

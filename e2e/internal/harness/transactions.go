@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/check"
-	"github.com/sluicehq/sluice/internal/checker"
+	"github.com/sluicehq/sluice/internal/load/checker"
 	"github.com/sluicehq/sluice/internal/task"
 )
 

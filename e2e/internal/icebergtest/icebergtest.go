@@ -19,7 +19,7 @@ import (
 
 	"github.com/apache/iceberg-go"
 
-	"github.com/sluicehq/sluice/internal/parquettest"
+	"github.com/sluicehq/sluice/internal/testing/parquettest"
 )
 
 // Table is one version of a table. A writer may remove its files, so a test repeats a read that fails.

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/text/encoding/ianaindex"
 
-	"github.com/sluicehq/sluice/internal/bounded"
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 const (

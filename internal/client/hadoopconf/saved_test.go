@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
-	"github.com/sluicehq/sluice/internal/textfile/textfiletest"
+	"github.com/sluicehq/sluice/internal/text/textfile/textfiletest"
 )
 
 func TestAFileIsTheSameHoweverItWasSaved(t *testing.T) {

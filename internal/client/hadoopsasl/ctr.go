@@ -8,7 +8,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 // ctrChunkBytes is how much is encrypted for one write, and so the buffer of a connection.

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/client/kerberos"
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/internal/client/kerberos"
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 // saslCallID marks SASL messages among RPC calls; its low byte marks the connection header.

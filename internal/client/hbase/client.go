@@ -15,7 +15,7 @@ import (
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/client/hadoopsasl"
 	"github.com/sluicehq/sluice/internal/client/zookeeper"
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 // Config says where and how a Client writes.

@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/hbase/hbasetest"
 	"github.com/sluicehq/sluice/internal/client/zookeeper"
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 func start(t *testing.T) (*hbasetest.Cluster, *Client) {

@@ -11,9 +11,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/bounded"
-	"github.com/sluicehq/sluice/internal/pb"
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 const (

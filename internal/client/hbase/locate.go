@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/internal/client/zookeeper"
-	"github.com/sluicehq/sluice/internal/pb"
-	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 // Verify checks that the table is online, has the family and takes writes from this

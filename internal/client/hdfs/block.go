@@ -4,7 +4,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 // datanode is a DataNode, and its storage for one block.

@@ -6,7 +6,7 @@ import (
 	"net"
 
 	"github.com/sluicehq/sluice/internal/client/hadoopsasl"
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 // request is a call as a NameNode sees it.

@@ -8,7 +8,7 @@ import (
 	"path"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 // FileInfo describes a file or directory.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/sluicehq/sluice/internal/pb"
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 	"github.com/sluicehq/sluice/internal/task"
 )
 

@@ -9,8 +9,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/pb"
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 // maxPacket is Hadoop's limit for a packet.

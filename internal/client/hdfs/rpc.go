@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/sluicehq/sluice/internal/bounded"
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"io"
 	"net"
 
-	"github.com/sluicehq/sluice/internal/pb"
-	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 )
 
 // The data transfer protocol.

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
-	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
 )
 
 // These tests write their own key store. e2e reads one that keytool has made.

@@ -1,6 +1,6 @@
 package jceks
 
-import "github.com/sluicehq/sluice/internal/binread"
+import "github.com/sluicehq/sluice/internal/encoding/binread"
 
 // A secret key and its envelope are serialized Java objects. This file reads the part of
 // that format which they use: objects whose fields are strings, byte arrays and enums.

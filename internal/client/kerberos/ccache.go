@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
 )
 
 // cachePath finds the file in which kinit keeps its tickets.

@@ -13,9 +13,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/stall"
-	"github.com/sluicehq/sluice/internal/textfile"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/client/stall"
+	"github.com/sluicehq/sluice/internal/security/trust"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

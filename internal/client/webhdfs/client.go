@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/client/hadoopsasl"
-	"github.com/sluicehq/sluice/internal/servertext"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/security/trust"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 )
 
 const (

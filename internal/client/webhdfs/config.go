@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/internal/client/kerberos"
-	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/security/keystores"
 )
 
 // Config says which cluster a Client talks to, and as whom.

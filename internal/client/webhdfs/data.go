@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
 )
 
 // minUploadRate, in bytes a second, extends the timeout of a large write, which the DataNodes have to sync.

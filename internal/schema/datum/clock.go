@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/eventtime"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 )
 
 // Day is the unit of a date.

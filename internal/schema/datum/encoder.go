@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 )
 
 // Loss is a set of ways in which a datum can hold less than its JSON.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/text/encoding/charmap"
 
-	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 )
 
 func (e *Encoder) scalar(dst []byte, t *Type, value []byte) ([]byte, error) {

@@ -5,8 +5,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/sluicehq/sluice/internal/eventtime"
-	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 )
 
 // The rules for JSON that no schema describes: see Encoder.Loose.

@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/fuzztest"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 )
 
 func FuzzAFramedRecordIsValidatedAndRead(f *testing.F) {

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/columnname"
-	"github.com/sluicehq/sluice/internal/eventtime"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/internal/schema/columnname"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/textfile/textfiletest"
+	"github.com/sluicehq/sluice/internal/text/textfile/textfiletest"
 	"github.com/sluicehq/sluice/internal/tools/topotest/testfile"
 	"github.com/sluicehq/sluice/runtime/chaos"
 	"github.com/sluicehq/sluice/topologies/load"

@@ -5,7 +5,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/sparse"
+	"github.com/sluicehq/sluice/internal/encoding/sparse"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 )

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/sluicehq/sluice/internal/sparse"
+	"github.com/sluicehq/sluice/internal/encoding/sparse"
 	"github.com/sluicehq/sluice/persistence/internal/batchio"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/health"

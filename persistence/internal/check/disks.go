@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/persistence/internal/datadir"
 	"github.com/sluicehq/sluice/persistence/internal/disks"
 	"github.com/sluicehq/sluice/persistence/internal/health"

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/sluicehq/sluice/internal/durable"
-	"github.com/sluicehq/sluice/internal/sparse"
+	"github.com/sluicehq/sluice/internal/encoding/sparse"
 )
 
 const (

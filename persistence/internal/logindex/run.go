@@ -16,7 +16,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
 	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"

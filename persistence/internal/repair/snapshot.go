@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
-	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
 	"github.com/sluicehq/sluice/persistence/internal/checksum"
 	"github.com/sluicehq/sluice/persistence/internal/index"
 	"github.com/sluicehq/sluice/persistence/internal/keys"

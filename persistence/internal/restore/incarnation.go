@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/persistence/internal/backup"
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"
 	"github.com/sluicehq/sluice/persistence/internal/index"

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/sluicehq/sluice/internal/durable"
-	"github.com/sluicehq/sluice/internal/sparse"
+	"github.com/sluicehq/sluice/internal/encoding/sparse"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/internal/backup"
 	"github.com/sluicehq/sluice/persistence/internal/badgerdb"

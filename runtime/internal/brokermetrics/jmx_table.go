@@ -4,7 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/procfs"
 
-	"github.com/sluicehq/sluice/internal/topicstats"
+	"github.com/sluicehq/sluice/internal/topic/topicstats"
 )
 
 // jmxMetric has the name, type and labels that Strimzi's rules give one of Kafka's MBeans.

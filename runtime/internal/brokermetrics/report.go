@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/sluicehq/sluice/internal/topicstats"
+	"github.com/sluicehq/sluice/internal/topic/topicstats"
 )
 
 // Labels says how finely series are split.

@@ -4,7 +4,7 @@ package brokermetrics
 
 import (
 	"github.com/sluicehq/sluice/actors/broker"
-	"github.com/sluicehq/sluice/internal/topicstats"
+	"github.com/sluicehq/sluice/internal/topic/topicstats"
 	"github.com/sluicehq/sluice/runtime/internal/requeststats"
 )
 

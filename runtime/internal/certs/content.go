@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/keystores"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/security/keystores"
+	"github.com/sluicehq/sluice/internal/security/trust"
 )
 
 // The kinds of stores.

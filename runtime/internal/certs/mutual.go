@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/security/trust"
 )
 
 // Addresses say how a node and the others find each other.

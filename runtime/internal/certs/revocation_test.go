@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/security/trust"
 	"github.com/sluicehq/sluice/runtime/internal/certs/certstest"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/security/trust"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 

@@ -9,7 +9,7 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
 )
 
 // HoldsPositions reports whether a topic's records say how far consumers are.

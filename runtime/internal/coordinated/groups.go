@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/coordwait"
+	"github.com/sluicehq/sluice/internal/kafka/coordwait"
 )
 
 // OffsetsTopic is where coordinators keep groups.

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/coordwait"
+	"github.com/sluicehq/sluice/internal/kafka/coordwait"
+	"github.com/sluicehq/sluice/internal/kafka/txnimport"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/txnimport"
 )
 
 // TransactionsTopic holds the state of transactional ids.

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/coordwait"
-	"github.com/sluicehq/sluice/internal/txnimport"
+	"github.com/sluicehq/sluice/internal/kafka/coordwait"
+	"github.com/sluicehq/sluice/internal/kafka/txnimport"
 )
 
 const (

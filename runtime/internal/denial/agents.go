@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/shellword"
+	"github.com/sluicehq/sluice/internal/text/shellword"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/security"

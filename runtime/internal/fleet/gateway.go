@@ -17,8 +17,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/membudget"
-	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/tunnel"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/fuzztest"
+	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 	"github.com/sluicehq/sluice/runtime/internal/verdict"
 	"github.com/sluicehq/sluice/topologies"
 )

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/topologies"
 )

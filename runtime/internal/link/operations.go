@@ -11,10 +11,10 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/linkapi"
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 	"github.com/sluicehq/sluice/runtime/internal/link/cutover"
 	"github.com/sluicehq/sluice/runtime/internal/link/finding"

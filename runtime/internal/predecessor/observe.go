@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 

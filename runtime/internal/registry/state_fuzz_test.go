@@ -3,7 +3,7 @@ package registry
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/fuzztest"
+	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 )
 
 func FuzzARecordOfTheSchemasTopic(f *testing.F) {

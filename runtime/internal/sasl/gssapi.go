@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/gssapi"
+	"github.com/sluicehq/sluice/internal/security/gssapi"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 

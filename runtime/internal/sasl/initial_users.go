@@ -16,8 +16,8 @@ import (
 	"unicode"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/bounded"
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 // Limits of a file of initial users.

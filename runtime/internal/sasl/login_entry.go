@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/jaas"
+	"github.com/sluicehq/sluice/internal/java/jaas"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 

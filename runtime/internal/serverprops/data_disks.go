@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/logdirs"
+	"github.com/sluicehq/sluice/internal/kafka/logdirs"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies/configs"
 )

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/fuzztest"
+	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 )
 
 func FuzzVariablesAndOverrides(f *testing.F) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/jaas"
+	"github.com/sluicehq/sluice/internal/java/jaas"
 )
 
 // Login is one SASL mechanism of one listener.

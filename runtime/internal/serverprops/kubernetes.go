@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 const (

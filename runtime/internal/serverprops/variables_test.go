@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/jaas"
+	"github.com/sluicehq/sluice/internal/java/jaas"
 )
 
 type words = map[string]string

@@ -2,7 +2,7 @@
 //
 // The tier has three layers, each of which uses only those before it:
 //
-//	internal/tiered   the files in the store: objects and manifests, and how they are read, written and merged
+//	internal/tierstore   the files in the store: objects and manifests, and how they are read, written and merged
 //	actors/partition  what a partition's Raft group agrees on, its head; it reads through the first layer
 //	this package      when each step runs, and all that concerns the whole cluster
 //

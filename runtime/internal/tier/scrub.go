@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/scrub"
@@ -19,7 +19,7 @@ import (
 // scrubber, so that a large or slow store does not hold back that of the disk.
 type scrubSource struct {
 	cluster *metadata.Cluster
-	tier    *tiered.Tier
+	tier    *tierstore.Tier
 }
 
 func (scrubSource) Name() string { return "tier-scrub" }
@@ -45,7 +45,7 @@ func (s scrubSource) Find(ctx context.Context, name string) scrub.Log {
 
 type scrubbedLog struct {
 	ctx  context.Context
-	tier *tiered.Tier
+	tier *tierstore.Tier
 	ref  partition.Ref
 }
 
@@ -59,7 +59,7 @@ func (l scrubbedLog) Scrub(from, to record.Offset, _ int) (record.Offset, int, e
 	}
 	s, err := l.tier.Reader(l.ctx, log.Partition(), head, nil).Scrub(from, to)
 	switch now := log.Head(); {
-	case !errors.Is(err, tiered.ErrDamaged):
+	case !errors.Is(err, tierstore.ErrDamaged):
 	case s.End <= now.Start || s.First >= now.End: // deleted meanwhile
 		err = nil
 	default:

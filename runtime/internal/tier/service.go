@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/service"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/scrub"
 	"github.com/sluicehq/sluice/runtime/internal/tier/backup"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
@@ -26,7 +26,7 @@ import (
 type Service struct {
 	Options
 	store    *watched.Store
-	tier     *tiered.Tier
+	tier     *tierstore.Tier
 	catalogs catalog.Store
 	cluster  *metadata.Cluster
 	peers    *peer.Client
@@ -45,7 +45,7 @@ type Service struct {
 }
 
 // Tier is what partitions read through; nil for a nil Service.
-func (s *Service) Tier() *tiered.Tier {
+func (s *Service) Tier() *tierstore.Tier {
 	if s == nil {
 		return nil
 	}

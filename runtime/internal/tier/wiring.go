@@ -13,9 +13,9 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/linkapi"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -32,7 +32,7 @@ import (
 
 // Options are what a Service needs of its node.
 type Options struct {
-	tiered.Options
+	tierstore.Options
 	URL string // of the store
 	// Backup keeps the inventory and all topics in the store, and deleted topics for Grace.
 	Backup bool
@@ -63,7 +63,7 @@ type Options struct {
 func New(o Options) *Service {
 	store := &watched.Store{Store: o.Store}
 	o.Store = store
-	s := &Service{Options: o, store: store, tier: tiered.New(o.Options)}
+	s := &Service{Options: o, store: store, tier: tierstore.New(o.Options)}
 	s.catalogs = catalog.Store{Tier: s.tier, Cipher: o.Disk.Cipher, Keys: o.Keys}
 	s.cluster = &metadata.Cluster{
 		Tier: s.tier, Disk: o.Disk, Log: o.Log, GracePeriod: o.Grace, GraceOmitted: o.GraceOmitted,

@@ -7,9 +7,9 @@ import (
 	"github.com/sluicehq/sluice/actors/partition/internal/mirror"
 	"github.com/sluicehq/sluice/actors/partition/internal/retention"
 	"github.com/sluicehq/sluice/actors/partition/internal/view"
-	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/raftstate"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -46,15 +46,15 @@ type Heads struct {
 
 // headProposal is a Head that the leader has proposed, and that is not committed yet.
 type headProposal struct {
-	head tiered.Head
-	done func(tiered.Head, error)
+	head tierstore.Head
+	done func(tierstore.Head, error)
 }
 
 // Waiting is the number of proposals that are not answered.
 func (h *Heads) Waiting() int { return len(h.heads) }
 
 // newestHead is the Head once all proposals are committed.
-func (h *Heads) newestHead() tiered.Head {
+func (h *Heads) newestHead() tierstore.Head {
 	if n := len(h.heads); n > 0 {
 		return h.heads[n-1].head
 	}
@@ -67,19 +67,19 @@ func (h *Heads) knowsHead() bool {
 	return h.View.Leading && term == h.View.Term && !h.refillProposed()
 }
 
-// Leader implements tiered.Log.Confirm, after the quorum has answered.
-func (h *Heads) Leader(peak lineage.Peak) (tiered.Leader, error) {
+// Leader implements tierstore.Log.Confirm, after the quorum has answered.
+func (h *Heads) Leader(peak lineage.Peak) (tierstore.Leader, error) {
 	if !h.knowsHead() || h.newestHead().Manifest != h.State.Head().Manifest || h.newestHead().Lineage != h.State.Head().Lineage {
-		return tiered.Leader{}, fmt.Errorf("%s: %w", h.View.ID, view.ErrNotLeader)
+		return tierstore.Leader{}, fmt.Errorf("%s: %w", h.View.ID, view.ErrNotLeader)
 	}
-	return tiered.Leader{
+	return tierstore.Leader{
 		Term: uint32(h.View.Term), Head: h.State.Head(), LocalStart: h.View.Start, HighWatermark: h.View.HW, Peak: peak,
 		HeadMayBeStale: h.headMayBeStale(), Dropped: DroppedByRepairs(h.Log),
 	}, nil
 }
 
-// Propose implements tiered.Log.Commit.
-func (h *Heads) Propose(term uint32, next tiered.Head, done func(tiered.Head, error)) {
+// Propose implements tierstore.Log.Commit.
+func (h *Heads) Propose(term uint32, next tierstore.Head, done func(tierstore.Head, error)) {
 	was := h.newestHead()
 	// Records may have been deleted during the upload, and must not come back with it.
 	next.Term, next.Sequence, next.Start = term, was.Sequence+1, max(next.Start, was.Start)
@@ -88,9 +88,9 @@ func (h *Heads) Propose(term uint32, next tiered.Head, done func(tiered.Head, er
 		next.Start = max(next.Start, local)
 	}
 	// The end moves back to upload records again, which must not have been evicted meanwhile.
-	leavesGap := next.Manifest != tiered.FileID{} && next.End < was.End && max(next.Start, next.End) < local
+	leavesGap := next.Manifest != tierstore.FileID{} && next.End < was.End && max(next.Start, next.End) < local
 	if leavesGap || uint64(term) != h.View.Term || !h.knowsHead() || h.Raft.Propose(next.Append(nil)) != nil {
-		done(was, fmt.Errorf("%s: %w: %w", h.View.ID, tiered.ErrNotProposed, view.ErrNotLeader))
+		done(was, fmt.Errorf("%s: %w: %w", h.View.ID, tierstore.ErrNotProposed, view.ErrNotLeader))
 		return
 	}
 	h.heads = append(h.heads, headProposal{next, done})
@@ -122,7 +122,7 @@ func (h *Heads) BeginAt(to record.Offset, done func(record.Offset, error)) {
 		return
 	}
 	next.Start = to
-	h.Propose(uint32(h.View.Term), next, func(head tiered.Head, err error) {
+	h.Propose(uint32(h.View.Term), next, func(head tierstore.Head, err error) {
 		if err != nil {
 			head.Start = -1
 		}
@@ -224,9 +224,9 @@ func (h *Heads) LoadRepairLoss() error {
 }
 
 // DroppedByRepairs returns the offsets that repairs have dropped from log.
-func DroppedByRepairs(log Log) (ranges []tiered.Range) {
+func DroppedByRepairs(log Log) (ranges []tierstore.Range) {
 	for first, end := range log.Repaired {
-		ranges = append(ranges, tiered.Range{First: first, End: end})
+		ranges = append(ranges, tierstore.Range{First: first, End: end})
 	}
 	return ranges
 }
@@ -244,7 +244,7 @@ func (h *Heads) HoldsDeletes() bool {
 
 // Resume makes head the tier of a log that ends at end, and skips the offsets up to next. The
 // records below head.End are deleted, so the tier must have them.
-func (h *Heads) Resume(end record.Offset, head tiered.Head, next record.Offset, done func(tiered.Head, error)) {
+func (h *Heads) Resume(end record.Offset, head tierstore.Head, next record.Offset, done func(tierstore.Head, error)) {
 	next, head.Refilling = max(next, head.End, end), h.State.Refilling()
 	entries, err := mirror.GapEntries(end, mirror.GapEnd(max(end, head.End), next, h.View.Epoch), next)
 	if err != nil {
@@ -323,7 +323,7 @@ func (h *Heads) BeginRefill(term uint64, stored func() bool) []byte {
 		return nil
 	}
 	h.refillTerm = term
-	return tiered.Head{Term: uint32(term), Sequence: 1, Refilling: true}.Append(nil)
+	return tierstore.Head{Term: uint32(term), Sequence: 1, Refilling: true}.Append(nil)
 }
 
 // refillProposed reports that the Head of BeginRefill is not committed yet.

@@ -1,9 +1,9 @@
-// Package tierstate is a replica's part in tiered storage: the tiered.Head that its Raft group has
+// Package tierstate is a replica's part in tiered storage: the tierstore.Head that its Raft group has
 // agreed on, and the holds that keep a log from serving until it was compared with the tier. The
-// objects in the bucket belong to internal/tiered, and the uploads to runtime/internal/tiering.
+// objects in the bucket belong to internal/tierstore, and the uploads to runtime/internal/tiering.
 //
 // A tiered partition has two starts. View.Start, trim entries and the Raft log know only the local
-// one. The log start that clients see is in the tiered.Head, which entries without records replace.
+// one. The log start that clients see is in the tierstore.Head, which entries without records replace.
 // While the tier is not empty, a leader has head.Start <= View.Start <= head.End.
 package tierstate
 
@@ -17,7 +17,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -29,25 +29,25 @@ import (
 //   - Only a later Head, or a snapshot, replaces the Head.
 //   - A hold is set before the offsets that it guards are published, and cleared afterwards.
 type State struct {
-	Tier    *tiered.Tier // nil: the node has no store
-	Enabled func() bool  // remote.storage.enable
-	Mirror  func() bool  // a link owns the partition
+	Tier    *tierstore.Tier // nil: the node has no store
+	Enabled func() bool     // remote.storage.enable
+	Mirror  func() bool     // a link owns the partition
 
 	// RepairMarked: the log has a repair's mark. RepairHeld: it waits for the store because of that.
 	RepairMarked, RepairHeld atomic.Bool
 
-	head         atomic.Pointer[tiered.Head] // nil: never tiered
-	startedOver  atomic.Bool                 // see AwaitsTier
-	gapUnchecked atomic.Bool                 // see awaitsGapCheck
-	refillBegins atomic.Bool                 // see refillProposed
+	head         atomic.Pointer[tierstore.Head] // nil: never tiered
+	startedOver  atomic.Bool                    // see AwaitsTier
+	gapUnchecked atomic.Bool                    // see awaitsGapCheck
+	refillBegins atomic.Bool                    // see refillProposed
 }
 
 // Head returns the committed Head.
-func (s *State) Head() tiered.Head {
+func (s *State) Head() tierstore.Head {
 	if h := s.head.Load(); h != nil {
 		return *h
 	}
-	return tiered.Head{}
+	return tierstore.Head{}
 }
 
 // Tiered reports that the partition has ever had a Head.
@@ -69,7 +69,7 @@ func (s *State) TrimState(state *partitionlog.State, local record.Offset) {
 // ApplyHead applies a committed entry, and returns the least local start that it allows. A snapshot
 // may have brought a later Head already. It is called with the lock of state held.
 func (s *State) ApplyHead(state *partitionlog.State, data []byte) record.Offset {
-	h := tiered.ParseHead(data)
+	h := tierstore.ParseHead(data)
 	if h.After(s.Head()) {
 		s.head.Store(&h)
 		s.TrimState(state, state.Start())
@@ -110,13 +110,13 @@ func (s *State) AwaitsBackupCheck() bool {
 
 // MayBeHead reports whether e has the size and type of a Head entry.
 func MayBeHead(e persistence.Entry) bool {
-	return e.Bytes == tiered.HeadBytes && raftpb.EntryType(e.Type) == raftpb.EntryNormal
+	return e.Bytes == tierstore.HeadBytes && raftpb.EntryType(e.Type) == raftpb.EntryNormal
 }
 
 // HasHead reports whether w stores a Head entry.
 func HasHead(w *replica.Write) bool {
 	for i := range w.Appends {
-		if a := &w.Appends[i]; a.Count == 0 && tiered.IsHead(a.Payload) {
+		if a := &w.Appends[i]; a.Count == 0 && tierstore.IsHead(a.Payload) {
 			return true
 		}
 	}
@@ -124,7 +124,7 @@ func HasHead(w *replica.Write) bool {
 }
 
 // HeadPrefix is what precedes the state in a snapshot: nothing, unless the partition is tiered.
-func HeadPrefix(h *tiered.Head) []byte {
+func HeadPrefix(h *tierstore.Head) []byte {
 	if h == nil {
 		return nil
 	}
@@ -137,9 +137,9 @@ func (s *State) Prefix() []byte { return HeadPrefix(s.head.Load()) }
 
 // DecodeSnapshot returns the state of a snapshot, and makes its Head the current one.
 func (s *State) DecodeSnapshot(b []byte) (*partitionlog.State, error) {
-	var head *tiered.Head
-	if size := tiered.HeadBytes + crc32.Size; len(b) >= size && b[0] == tiered.HeadKind {
-		head = new(tiered.ParseHead(b[:tiered.HeadBytes]))
+	var head *tierstore.Head
+	if size := tierstore.HeadBytes + crc32.Size; len(b) >= size && b[0] == tierstore.HeadKind {
+		head = new(tierstore.ParseHead(b[:tierstore.HeadBytes]))
 		if !slices.Equal(b[:size], HeadPrefix(head)) {
 			return nil, fmt.Errorf("%w: checksum mismatch in the tier's state", partitionlog.ErrSnapshot)
 		}

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/httpclient"
-	"github.com/sluicehq/sluice/internal/servertext"
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 )
 
 const (

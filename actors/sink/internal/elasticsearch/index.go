@@ -11,7 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
-	"github.com/sluicehq/sluice/internal/eventtime"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

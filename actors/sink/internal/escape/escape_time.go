@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/javalocale"
+	"github.com/sluicehq/sluice/internal/java/javalocale"
 )
 
 // letterSteps are the letters that stand for a part of a time, each with the

@@ -11,9 +11,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
-	"github.com/sluicehq/sluice/internal/parquettest"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/schematest"
+	"github.com/sluicehq/sluice/internal/testing/parquettest"
 )
 
 // landEach delivers each body in a run of its own, and returns the folder and the columns of each file.

@@ -22,7 +22,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/parquettest"
+	"github.com/sluicehq/sluice/internal/testing/parquettest"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
 	"github.com/sluicehq/sluice/internal/task"
 )
 

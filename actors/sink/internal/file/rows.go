@@ -13,7 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
 )
 
 // For Parquet, bzip2 and LZO a sink commits events to a hidden row file (see

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/encoding/binread"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 

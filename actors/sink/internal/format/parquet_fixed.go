@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
-	"github.com/sluicehq/sluice/internal/columnname"
+	"github.com/sluicehq/sluice/internal/schema/columnname"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/schema/formats"
 	"github.com/sluicehq/sluice/topologies"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/actors/sink/api"
-	"github.com/sluicehq/sluice/internal/columnname"
-	"github.com/sluicehq/sluice/internal/parquettest"
+	"github.com/sluicehq/sluice/internal/schema/columnname"
 	"github.com/sluicehq/sluice/internal/schema/formats"
+	"github.com/sluicehq/sluice/internal/testing/parquettest"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"

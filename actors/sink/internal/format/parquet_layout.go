@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
-	"github.com/sluicehq/sluice/internal/columnname"
+	"github.com/sluicehq/sluice/internal/schema/columnname"
 )
 
 // LayoutNameBytes is the length of what LayoutName returns.

@@ -14,11 +14,11 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
-	"github.com/sluicehq/sluice/internal/measure"
-	"github.com/sluicehq/sluice/internal/parquettest"
+	"github.com/sluicehq/sluice/internal/load/measure"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/formats"
 	"github.com/sluicehq/sluice/internal/schema/schematest"
+	"github.com/sluicehq/sluice/internal/testing/parquettest"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"

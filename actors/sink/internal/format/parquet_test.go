@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/avro/ocf"
 
-	"github.com/sluicehq/sluice/internal/parquettest"
+	"github.com/sluicehq/sluice/internal/testing/parquettest"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 // converter writes the file that a row file stands for.

@@ -14,9 +14,9 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/httpclient"
 	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
-	"github.com/sluicehq/sluice/internal/compression"
-	"github.com/sluicehq/sluice/internal/servertext"
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 )
 
 // answerMax is how much of an answer is read so that its connection can be used again.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/security/trust"
 )
 
 // New returns a client that keeps one idle connection to each host: for ever if idleTimeout is 0.

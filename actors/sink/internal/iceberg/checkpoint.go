@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 // checkpointStore keeps the topic channel's checkpoint in a property of the tables, where each

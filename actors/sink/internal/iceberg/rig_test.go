@@ -24,7 +24,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/rows"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/snapshot"
 	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
-	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/catalog"
-	"github.com/sluicehq/sluice/internal/tablestatus"
+	"github.com/sluicehq/sluice/internal/pipeline/tablestatus"
 )
 
 var errNoAnswer = errors.New("no answer")

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
-	"github.com/sluicehq/sluice/internal/tablestatus"
+	"github.com/sluicehq/sluice/internal/pipeline/tablestatus"
 	"github.com/sluicehq/sluice/topologies"
 )
 

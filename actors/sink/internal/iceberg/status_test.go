@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/tablestatus"
+	"github.com/sluicehq/sluice/internal/pipeline/tablestatus"
 )
 
 func TestAWarningEndsAnHourAfterItsLastCause(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/security/keystores"
 )
 
 // server is a real peer, with what an administrator does to it.

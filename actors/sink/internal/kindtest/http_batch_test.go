@@ -9,7 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/stall/stalltest"
+	"github.com/sluicehq/sluice/internal/client/stall/stalltest"
 )
 
 func TestHTTPWithBatchesKeepsThePromisesOfASink(t *testing.T) {

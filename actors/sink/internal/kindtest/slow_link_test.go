@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/stall/stalltest"
+	"github.com/sluicehq/sluice/internal/client/stall/stalltest"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/otlp"
 	"github.com/sluicehq/sluice/actors/sink/internal/httpclient"
 	"github.com/sluicehq/sluice/actors/sink/internal/httpheader"
-	"github.com/sluicehq/sluice/internal/compression"
-	"github.com/sluicehq/sluice/internal/servertext"
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 )
 
 const responseBytesMax = 64 << 10

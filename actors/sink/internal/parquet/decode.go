@@ -11,7 +11,7 @@ import (
 	"github.com/parquet-go/parquet-go/encoding/rle"
 	"github.com/parquet-go/parquet-go/format"
 
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 var decodeZstd = compression.SharedZstdDecoder(compression.ZstdLimits{Bytes: maxPageBytes, Concurrency: 4, WithinCap: true})

@@ -12,9 +12,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
-	"github.com/sluicehq/sluice/internal/parquettest"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/schema/formats"
+	"github.com/sluicehq/sluice/internal/testing/parquettest"
 )
 
 // encoder makes rows as a sink with a schema in its settings does.

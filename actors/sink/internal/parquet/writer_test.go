@@ -17,7 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
-	"github.com/sluicehq/sluice/internal/parquettest"
+	"github.com/sluicehq/sluice/internal/testing/parquettest"
 )
 
 func recordOf(fields string) string { return `{"type":"record","name":"R","fields":[` + fields + `]}` }

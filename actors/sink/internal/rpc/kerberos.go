@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/thriftsasl"
 	"github.com/sluicehq/sluice/internal/client/kerberos"
-	"github.com/sluicehq/sluice/internal/gssapi"
+	"github.com/sluicehq/sluice/internal/security/gssapi"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
-	"github.com/sluicehq/sluice/internal/columnname"
+	"github.com/sluicehq/sluice/internal/schema/columnname"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 

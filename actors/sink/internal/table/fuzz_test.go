@@ -3,8 +3,8 @@ package table
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/fuzztest"
 	"github.com/sluicehq/sluice/internal/schema/formats"
+	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 )
 
 // land fails the test if a row does not match the columns of its table.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/columnname"
-	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
+	"github.com/sluicehq/sluice/internal/schema/columnname"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 

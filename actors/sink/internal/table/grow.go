@@ -3,8 +3,8 @@ package table
 import (
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/columnname"
-	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
+	"github.com/sluicehq/sluice/internal/schema/columnname"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 )
 

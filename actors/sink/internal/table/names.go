@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/columnname"
+	"github.com/sluicehq/sluice/internal/schema/columnname"
 )
 
 // A type, a field and a value of a Protobuf enum have a stable name: the one that the table saw first.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/multiline"
-	"github.com/sluicehq/sluice/internal/charsets"
+	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"

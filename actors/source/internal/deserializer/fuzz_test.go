@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
-	"github.com/sluicehq/sluice/internal/charsets"
+	"github.com/sluicehq/sluice/internal/java/charsets"
 )
 
 // readToEnd reads a file from pos to its end, or to the first error.

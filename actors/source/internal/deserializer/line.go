@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
-	"github.com/sluicehq/sluice/internal/charsets"
+	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 // inflate reads a body with Content-Encoding: deflate. The standard means zlib, and many

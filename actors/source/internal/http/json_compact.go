@@ -1,6 +1,6 @@
 package http
 
-import "github.com/sluicehq/sluice/internal/jsonscan"
+import "github.com/sluicehq/sluice/internal/encoding/jsonscan"
 
 // compactEvent reads {"headers":{"k":"v",…},"body":"…"} as most encoders write it, without
 // white space or escapes. If ok is false, it leaves j.at on the { or the comma after which

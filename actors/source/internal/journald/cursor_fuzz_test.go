@@ -3,7 +3,7 @@ package journald
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/fuzztest"
+	"github.com/sluicehq/sluice/internal/testing/fuzztest"
 )
 
 func FuzzCursor(f *testing.F) {

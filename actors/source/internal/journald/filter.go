@@ -3,7 +3,7 @@ package journald
 import (
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/journalfilter"
+	"github.com/sluicehq/sluice/internal/pipeline/journalfilter"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/journald"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/journaltest"
+	"github.com/sluicehq/sluice/internal/testing/journaltest"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )

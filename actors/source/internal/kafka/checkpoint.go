@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/internal/scaling"
+	"github.com/sluicehq/sluice/internal/topic/scaling"
 )
 
 // kafkaDataSize is the size of a Kafka checkpoint's data: the topic ID, then the leader epoch.

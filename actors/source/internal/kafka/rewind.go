@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
-	"github.com/sluicehq/sluice/internal/rewind"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 )
 
 // PlanRewind moves both the group and the checkpoints, so that neither overrides the other.

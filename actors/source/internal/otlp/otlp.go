@@ -21,7 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/otlp"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

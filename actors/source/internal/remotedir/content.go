@@ -11,7 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/hadoopfile"
 	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

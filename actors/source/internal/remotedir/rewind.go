@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/rewind"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 )
 
 // PlanRewind drops the checkpoints of files, and gives completed ones their names back.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/source/internal/filetest"
-	"github.com/sluicehq/sluice/internal/rewind"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 )
 
 func TestARewindReadsTheChosenFilesAgain(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
 	"github.com/sluicehq/sluice/actors/thriftrpc"
-	"github.com/sluicehq/sluice/internal/gssapi"
+	"github.com/sluicehq/sluice/internal/security/gssapi"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"

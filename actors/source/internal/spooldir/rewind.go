@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
-	"github.com/sluicehq/sluice/internal/rewind"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 )
 
 // readBefore is a file of which something was delivered.

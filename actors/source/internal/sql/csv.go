@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/charsets"
+	"github.com/sluicehq/sluice/internal/java/charsets"
 )
 
 // csvFormat writes rows as the plugin does, with opencsv and Java's toString. It differs

@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 )
 
 // heldMax is how long an open transaction may hold rows back before health shows it.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 )
 
 // jdbcURL is a parsed connection URL.

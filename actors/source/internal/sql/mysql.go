@@ -12,8 +12,8 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/sluicehq/sluice/internal/keystores"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/security/keystores"
+	"github.com/sluicehq/sluice/internal/security/trust"
 )
 
 // tlsMode is Connector/J's sslMode.

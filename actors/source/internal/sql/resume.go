@@ -13,7 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
-	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 )
 
 // cursor is the progress in one stream of checkpoints.

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/sluicehq/sluice/internal/rewind"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 )
 
 // PlanRewind gives a new start to the stream that the next run will choose. The status file then

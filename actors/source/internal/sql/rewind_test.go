@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/internal/filetest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
-	"github.com/sluicehq/sluice/internal/rewind"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 )
 
 func TestOnlyADeletedStatusFileStartsOver(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/charsets"
+	"github.com/sluicehq/sluice/internal/java/charsets"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
 )

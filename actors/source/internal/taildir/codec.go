@@ -7,7 +7,7 @@ import (
 	"os"
 	"regexp"
 
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 // zstdWindowMax is that of zstd --long.

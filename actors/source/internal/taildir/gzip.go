@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
 )
 
 // gzipPatience is how long a file that cannot be decompressed may stay unchanged before

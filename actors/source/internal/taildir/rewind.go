@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
-	"github.com/sluicehq/sluice/internal/rewind"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 )
 
 // lineSearchMax is how far before an offset the start of its line is looked for.

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/charsets"
+	"github.com/sluicehq/sluice/internal/java/charsets"
 )
 
 func joining(more ...string) []string {

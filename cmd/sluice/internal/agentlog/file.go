@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/agentlog/log4j"
 	"github.com/sluicehq/sluice/internal/durable"
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/plural"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/load/measure"
 )
 
 // AgentFlags are the flags of sluice bench agent.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
-	"github.com/sluicehq/sluice/internal/loadgen"
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/load/loadgen"
+	"github.com/sluicehq/sluice/internal/load/measure"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
-	"github.com/sluicehq/sluice/internal/loadgen"
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/load/loadgen"
+	"github.com/sluicehq/sluice/internal/load/measure"
 )
 
 // consume reads a topic from its start, as far as there is something and a

@@ -20,7 +20,7 @@ type capacityAsked struct {
 }
 
 // The load where neither flags nor the file say one. The size is the mean of
-// the lines that internal/gen makes.
+// the lines that internal/load/gen makes.
 const (
 	usualRate     = 100_000
 	usualSize     = 208

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/freeport"
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/load/freeport"
+	"github.com/sluicehq/sluice/internal/load/measure"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/gen"
+	"github.com/sluicehq/sluice/internal/load/gen"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -108,7 +108,7 @@ func needsFeed(ways []way) bool {
 	})
 }
 
-// writeFeed writes the lines that sources read: internal/gen's text, cut into lines
+// writeFeed writes the lines that sources read: internal/load/gen's text, cut into lines
 // of the size asked for.
 func (r *capacityRun) writeFeed() error {
 	dir := filepath.Join(r.dir, "feed")

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/plural"
 )
 
 // figure is a rate for people: three digits say more than a machine can repeat.

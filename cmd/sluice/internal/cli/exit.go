@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicehq/sluice/internal/bounded"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
 )
 
 // Exit codes that scripts rely on.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/metacopy"
+	"github.com/sluicehq/sluice/internal/cluster/metacopy"
 	"github.com/sluicehq/sluice/persistence"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/backup"
@@ -64,7 +64,7 @@ func RetireKey(cmd *cobra.Command, form, path, id string, users []string) error 
 			if slices.Contains(ids, id) {
 				return encryption.KeyErrorf("%s still needs key %s: start its node with this key file first, or, for a backup, delete it; nothing was changed", user, id)
 			}
-			if ids, err = tiered.NeededKeys(user); err != nil {
+			if ids, err = tierstore.NeededKeys(user); err != nil {
 				return err
 			}
 			if slices.Contains(ids, id) {

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/metacopy"
+	"github.com/sluicehq/sluice/internal/cluster/metacopy"
 	"github.com/sluicehq/sluice/persistence"
 )
 

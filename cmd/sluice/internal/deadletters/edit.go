@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/bounded"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/gen"
-	"github.com/sluicehq/sluice/internal/loadgen"
+	"github.com/sluicehq/sluice/internal/load/gen"
+	"github.com/sluicehq/sluice/internal/load/loadgen"
 	"github.com/sluicehq/sluice/internal/task"
 )
 

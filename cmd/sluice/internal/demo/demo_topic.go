@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/checker"
-	"github.com/sluicehq/sluice/internal/gen"
-	"github.com/sluicehq/sluice/internal/loadgen"
+	"github.com/sluicehq/sluice/internal/load/checker"
+	"github.com/sluicehq/sluice/internal/load/gen"
+	"github.com/sluicehq/sluice/internal/load/loadgen"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/javamap"
+	"github.com/sluicehq/sluice/internal/java/javamap"
 	"github.com/sluicehq/sluice/topologies"
 )
 

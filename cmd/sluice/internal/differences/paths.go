@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
-	"github.com/sluicehq/sluice/internal/javazone"
+	"github.com/sluicehq/sluice/internal/java/javazone"
 )
 
 func ofPaths() []difference {

@@ -22,7 +22,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/agentlog"
 	"github.com/sluicehq/sluice/internal/text/terminal"
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/topologies"
 )
 

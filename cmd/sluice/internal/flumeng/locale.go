@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/javalocale"
+	"github.com/sluicehq/sluice/internal/java/javalocale"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/agentlog"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/charsets"
-	"github.com/sluicehq/sluice/internal/jaas"
-	"github.com/sluicehq/sluice/internal/javazone"
+	"github.com/sluicehq/sluice/internal/java/charsets"
+	"github.com/sluicehq/sluice/internal/java/jaas"
+	"github.com/sluicehq/sluice/internal/java/javazone"
 )
 
 // systemProperties are those that Flume's JVM would have: from JAVA_TOOL_OPTIONS, the

@@ -12,8 +12,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/plural"
-	"github.com/sluicehq/sluice/internal/stopreport"
+	"github.com/sluicehq/sluice/internal/pipeline/stopreport"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/brokerid"
+	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/kdcwait"
+	"github.com/sluicehq/sluice/internal/security/kdcwait"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/coordwait"
+	"github.com/sluicehq/sluice/internal/kafka/coordwait"
 )
 
 // ForGroups returns flags whose requests first wait for the coordinators of groups.

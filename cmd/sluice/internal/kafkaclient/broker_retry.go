@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/coordwait"
-	"github.com/sluicehq/sluice/internal/kdcwait"
+	"github.com/sluicehq/sluice/internal/kafka/coordwait"
+	"github.com/sluicehq/sluice/internal/security/kdcwait"
 )
 
 // pingSeeds asks all bootstrap servers at once, and leaves cl with those that answer.

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/coordwait"
+	"github.com/sluicehq/sluice/internal/kafka/coordwait"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 

@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/offsetgap"
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/text/terminal"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 )
 
 // CreateTopics creates the named topics, or only validates the request if dry.
@@ -93,8 +93,8 @@ type PartitionRow struct {
 	End       int64   `json:"end"`   // one past the last record; -1 is unknown
 	Error     string  `json:"error,omitempty"`
 
-	Tier *tiered.Usage  `json:"tier,omitempty"`
-	Gaps offsetgap.List `json:"gaps,omitempty"`
+	Tier *tierstore.Usage `json:"tier,omitempty"`
+	Gaps offsetgap.List   `json:"gaps,omitempty"`
 }
 
 // TopicNames returns the name of each topic.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 )
 
 // addGaps asks the leaders of topics for their offset gaps.

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 

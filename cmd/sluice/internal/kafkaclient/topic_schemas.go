@@ -15,10 +15,10 @@ import (
 
 	"github.com/sluicehq/sluice/actors/filter"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/kafkatag"
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/text/terminal"
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 // Registry returns a client that reads the cluster's built-in schema registry over Kafka's protocol,

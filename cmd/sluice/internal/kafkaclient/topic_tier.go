@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/kafkatag"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
+	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
 // addTier asks the leaders of a tiered topic where its records are. Apache Kafka does not say.
@@ -25,7 +25,7 @@ func addTier(ctx context.Context, client kmsg.Requestor, t *TopicRow) {
 		if row.End >= 0 {
 			p := kmsg.NewListOffsetsRequestTopicPartition()
 			p.Partition, p.Timestamp, rows[row.Partition] = row.Partition, -1, &t.Partitions[i]
-			p.UnknownTags.Set(tiered.UsageTag, nil)
+			p.UnknownTags.Set(tierstore.UsageTag, nil)
 			topic.Partitions = append(topic.Partitions, p)
 		}
 	}
@@ -37,7 +37,7 @@ func addTier(ctx context.Context, client kmsg.Requestor, t *TopicRow) {
 	}
 	for _, answered := range resp.Topics {
 		for _, p := range answered.Partitions {
-			value, found := kafkatag.Find(&p.UnknownTags, tiered.UsageTag)
+			value, found := kafkatag.Find(&p.UnknownTags, tierstore.UsageTag)
 			if row := rows[p.Partition]; row != nil && found && json.Unmarshal(value, &row.Tier) != nil {
 				row.Tier = nil
 			}

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 )
 
 const offsetsTopic, transactionsTopic = "__consumer_offsets", "__transaction_state"

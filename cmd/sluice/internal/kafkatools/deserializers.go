@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/charsets"
-	"github.com/sluicehq/sluice/internal/javalocale"
+	"github.com/sluicehq/sluice/internal/java/charsets"
+	"github.com/sluicehq/sluice/internal/java/javalocale"
 )
 
 // deserializer appends the text that Java prints for data, which is not null.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 const resetPlanMax = 64 << 20 // bytes

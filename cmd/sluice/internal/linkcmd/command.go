@@ -14,8 +14,8 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/jaas"
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/java/jaas"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )

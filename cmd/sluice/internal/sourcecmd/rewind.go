@@ -15,7 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/rewind"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/config"

@@ -16,7 +16,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/terminal"
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 const maxPasswordBytes = 1024

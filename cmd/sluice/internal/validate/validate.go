@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/remoteconf"
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/topologies"

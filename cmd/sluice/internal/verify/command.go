@@ -1,6 +1,6 @@
 // Package verify is sluice verify: it writes stamped records to a topic of any Kafka
 // cluster, watches the topic's offsets meanwhile, and then reads the records back. The
-// load is that of internal/loadgen, the rules are those of internal/checker. Start at run.go.
+// load is that of internal/load/loadgen, the rules are those of internal/load/checker. Start at run.go.
 package verify
 
 import (

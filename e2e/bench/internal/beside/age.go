@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/load/measure"
 )
 
 var ageMetrics = []metric{

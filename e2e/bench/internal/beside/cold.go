@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/loadgen"
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/load/loadgen"
+	"github.com/sluicehq/sluice/internal/load/measure"
 )
 
 // cold fills the topic, drops the server's files from the page cache, and consumes the topic

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/load/measure"
 )
 
 // application is one run of an everyday load: clients that repeat their work until it ends.

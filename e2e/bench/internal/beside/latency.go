@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/loadgen"
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/load/loadgen"
+	"github.com/sluicehq/sluice/internal/load/measure"
 )
 
 // pacedProducer sends each record at once, and never waits for room.

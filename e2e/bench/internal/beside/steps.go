@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/gen"
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/load/gen"
+	"github.com/sluicehq/sluice/internal/load/measure"
 )
 
 // step is a command of its own. All but age and soak are parts of an agent's row, for a tool that -agents does not know.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/load/measure"
 )
 
 func syncDisk(dir string) error { return withFile(dir, measure.SyncDisk) }

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/internal/client/zookeeper/zktest"
-	"github.com/sluicehq/sluice/internal/pb"
+	"github.com/sluicehq/sluice/internal/encoding/pb"
 )
 
 // Faults are what a Cluster does wrong.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/bounded"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
 )
 
 // ZooKeeper's numbers.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/pipeline/topicpattern"
 	"github.com/sluicehq/sluice/internal/tools/topotest/standin"
 	"github.com/sluicehq/sluice/internal/tools/topotest/testfile"
-	"github.com/sluicehq/sluice/internal/topicpattern"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )

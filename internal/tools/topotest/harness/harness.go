@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/sluicehq/sluice/internal/freeport"
+	"github.com/sluicehq/sluice/internal/load/freeport"
 	"github.com/sluicehq/sluice/internal/tools/localnode"
 	"github.com/sluicehq/sluice/internal/tools/topotest/standin"
 	"github.com/sluicehq/sluice/internal/tools/topotest/testfile"

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/nullable"
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/kafka/nullable"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/tools/topotest/testfile"
 )
 

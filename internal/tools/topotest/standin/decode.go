@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/avro/ocf"
 
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 // decoder returns the whole events of a file. It stops silently at anything else, since the

@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/sluicehq/sluice/internal/journalfilter"
+	"github.com/sluicehq/sluice/internal/pipeline/journalfilter"
 )
 
 // commonFields are the fields that a test can give to a journald source that makes headers of all.

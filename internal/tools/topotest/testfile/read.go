@@ -15,7 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/internal/tools/topotest/standin"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/load"

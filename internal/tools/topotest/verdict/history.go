@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/checker"
+	"github.com/sluicehq/sluice/internal/load/checker"
 	"github.com/sluicehq/sluice/internal/tools/topotest/standin"
 	"github.com/sluicehq/sluice/internal/tools/topotest/testfile"
 	"github.com/sluicehq/sluice/runtime/chaos"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/internal/tools/topotest/report"
 	"github.com/sluicehq/sluice/internal/tools/topotest/standin"
 	"github.com/sluicehq/sluice/internal/tools/topotest/testfile"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor"
-	"github.com/sluicehq/sluice/internal/topicpattern"
+	"github.com/sluicehq/sluice/internal/pipeline/topicpattern"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 	"github.com/sluicehq/sluice/topologies/kinds"

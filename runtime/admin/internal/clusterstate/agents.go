@@ -9,8 +9,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/plural"
-	"github.com/sluicehq/sluice/internal/topicpattern"
+	"github.com/sluicehq/sluice/internal/pipeline/topicpattern"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/topologies"
 )
 

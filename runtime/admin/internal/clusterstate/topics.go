@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/text/plural"
 )
 
 func (j *join) addTopics() {

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
 

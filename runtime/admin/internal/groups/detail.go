@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/brokerid"
+	"github.com/sluicehq/sluice/internal/kafka/brokerid"
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"

@@ -16,7 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/sluicehq/sluice/actors/filter"
-	"github.com/sluicehq/sluice/internal/logscan/agedtest"
+	"github.com/sluicehq/sluice/internal/topic/logscan/agedtest"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/internal/offsetgap"
-	"github.com/sluicehq/sluice/internal/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/sluicehq/sluice/internal/level"
+	"github.com/sluicehq/sluice/internal/cluster/level"
 )
 
 // countTries is shared among all pairs of nodes. Where loads or racks rule out even counts, it saves

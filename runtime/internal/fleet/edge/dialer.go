@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/stall"
+	"github.com/sluicehq/sluice/internal/client/stall"
 	"github.com/sluicehq/sluice/internal/task"
 )
 

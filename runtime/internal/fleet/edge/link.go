@@ -18,8 +18,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/topologies"
 )

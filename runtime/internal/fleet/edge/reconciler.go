@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/service"
-	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/topologies"

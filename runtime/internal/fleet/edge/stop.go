@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
 

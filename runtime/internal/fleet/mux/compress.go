@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 const (

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/coordwait"
-	"github.com/sluicehq/sluice/internal/laggroup"
-	"github.com/sluicehq/sluice/internal/nullable"
+	"github.com/sluicehq/sluice/internal/kafka/coordwait"
+	"github.com/sluicehq/sluice/internal/kafka/laggroup"
+	"github.com/sluicehq/sluice/internal/kafka/nullable"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 )
 

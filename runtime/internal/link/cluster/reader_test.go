@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/logscan/agedtest"
+	"github.com/sluicehq/sluice/internal/topic/logscan/agedtest"
 )
 
 func TestAnAgedLogIsReadToItsEnd(t *testing.T) {

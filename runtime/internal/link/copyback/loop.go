@@ -14,7 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"

@@ -13,8 +13,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/linkapi"
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 	"github.com/sluicehq/sluice/runtime/internal/link/copyback"
 	"github.com/sluicehq/sluice/runtime/internal/link/finding"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/linkapi"
-	"github.com/sluicehq/sluice/internal/plural"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 	"github.com/sluicehq/sluice/runtime/internal/link/finding"

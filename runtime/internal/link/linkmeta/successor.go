@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 )
 
 // Role is what a cluster's standby link has made of it; "" if none of these.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/ownership"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 

@@ -12,8 +12,8 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 

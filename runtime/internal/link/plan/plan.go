@@ -18,11 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/kafkatag"
-	"github.com/sluicehq/sluice/internal/linkapi"
-	"github.com/sluicehq/sluice/internal/plural"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/kafka/kafkatag"
+	"github.com/sluicehq/sluice/internal/text/plural"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 	"github.com/sluicehq/sluice/runtime/internal/link/cutover"
@@ -241,7 +241,7 @@ type tieredPartition struct {
 	id                     partition.ID
 	start, localStart, end int64
 	localBytes             int64
-	usage                  tiered.Usage // only a sluice tells it
+	usage                  tierstore.Usage // only a sluice tells it
 }
 
 func (p tieredPartition) tieredOffsets() int64 { return p.localStart - p.start }
@@ -299,7 +299,7 @@ func tieredPartitions(ctx context.Context, source cluster.Side, ids []partition.
 	byTopic := map[string][]tieredPartition{}
 	ends, failed := source.List(ctx, cluster.HighWatermark, ids)
 	for some := range slices.Chunk(ids, cluster.RequestPartitions) {
-		resp, err := cluster.Bound{Timestamp: earliestLocal, Isolation: cluster.ReadUncommitted}.Request(some, tiered.UsageTag).RequestWith(ctx, source.Client)
+		resp, err := cluster.Bound{Timestamp: earliestLocal, Isolation: cluster.ReadUncommitted}.Request(some, tierstore.UsageTag).RequestWith(ctx, source.Client)
 		if failed = cmp.Or(failed, err); resp == nil || resp.Version < earliestLocalVersion {
 			continue
 		}
@@ -307,7 +307,7 @@ func tieredPartitions(ctx context.Context, source cluster.Side, ids []partition.
 			for _, answer := range topic.Partitions {
 				id := partition.ID{Topic: topic.Topic, Index: answer.Partition}
 				p := tieredPartition{id: id, start: starts[id], localStart: answer.Offset, end: ends[id], localBytes: sizes[id]}
-				if value, found := kafkatag.Find(&answer.UnknownTags, tiered.UsageTag); found {
+				if value, found := kafkatag.Find(&answer.UnknownTags, tierstore.UsageTag); found {
 					_ = json.Unmarshal(value, &p.usage) // or it is estimated
 				}
 				if _, listed := starts[id]; listed && p.tieredOffsets() > 0 {

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
 func TestTieredBytesComeFromTheBestFigure(t *testing.T) {
@@ -15,7 +15,7 @@ func TestTieredBytesComeFromTheBestFigure(t *testing.T) {
 	p.end, p.localBytes = 1200, 5000
 	wantEqual(t, "like the local records", p.tieredBytes(0), 50_000)
 	wantEqual(t, "like a sample", p.tieredBytes(20), 20_000)
-	p.usage = tiered.Usage{TieredBytes: 30_000, UploadLagBytes: 1000}
+	p.usage = tierstore.Usage{TieredBytes: 30_000, UploadLagBytes: 1000}
 	wantEqual(t, "as a sluice tells, without what is local too", p.tieredBytes(20), 26_000)
 }
 

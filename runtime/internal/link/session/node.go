@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmem"
 	"github.com/sluicehq/sluice/runtime/internal/link/mirror"

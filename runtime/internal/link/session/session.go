@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/coordwait"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/kafka/coordwait"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 	"github.com/sluicehq/sluice/runtime/internal/link/finding"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/sharestate"
+	"github.com/sluicehq/sluice/internal/kafka/sharestate"
 )
 
 const (

@@ -2,7 +2,7 @@ package shares
 
 import (
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/sharestate"
+	"github.com/sluicehq/sluice/internal/kafka/sharestate"
 )
 
 // States are those of one group.

@@ -5,8 +5,8 @@ package standby
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/linkapi"
-	"github.com/sluicehq/sluice/internal/offsetgap"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 	"github.com/sluicehq/sluice/runtime/internal/link/mirror"
 	"github.com/sluicehq/sluice/runtime/internal/link/syncer"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicehq/sluice/internal/kdcwait"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/ownership"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/security/kdcwait"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 

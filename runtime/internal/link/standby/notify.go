@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/runtime/internal/link/session"

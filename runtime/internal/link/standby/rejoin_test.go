@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 )
 
 func TestAFailbackCopiesAgainOnlyWhatACutCannotMakeEqual(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/link/finding"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/runtime/internal/link/session"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 

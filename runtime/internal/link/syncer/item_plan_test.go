@@ -5,8 +5,8 @@ package syncer
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/finding"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )

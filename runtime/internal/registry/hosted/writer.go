@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
-	"github.com/sluicehq/sluice/internal/coordwait"
+	"github.com/sluicehq/sluice/internal/kafka/coordwait"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/registry"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/internal/txnimport"
+	"github.com/sluicehq/sluice/internal/kafka/txnimport"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
@@ -120,7 +120,7 @@ func (e *Env) refillGroups(ctx context.Context, v *metadata.View) error {
 	if err == nil {
 		err = e.commitMissing(ctx, v, stored.Groups)
 	}
-	unusable := errors.Is(err, fs.ErrNotExist) || errors.Is(err, tiered.ErrDamaged) || errors.Is(err, encryption.ErrKey)
+	unusable := errors.Is(err, fs.ErrNotExist) || errors.Is(err, tierstore.ErrDamaged) || errors.Is(err, encryption.ErrKey)
 	if err != nil && !unusable {
 		return fmt.Errorf("put back the groups' offsets after a repair: %w", err)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/guard"
@@ -32,7 +32,7 @@ type Env struct {
 	Cluster  *metadata.Cluster
 	Guard    *guard.Guard
 	Peers    *peer.Client
-	Tier     *tiered.Tier
+	Tier     *tierstore.Tier
 	Catalogs catalog.Store
 	Disk     *persistence.Store
 	Log      *slog.Logger

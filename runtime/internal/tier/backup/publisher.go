@@ -13,7 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
@@ -25,7 +25,7 @@ import (
 // publisher writes the catalog of one incarnation, for as long as its node is the controller.
 type publisher struct {
 	*Env
-	in      tiered.IncarnationID
+	in      tierstore.IncarnationID
 	points  *points
 	retired atomic.Bool
 
@@ -68,7 +68,7 @@ func (p *publisher) load(ctx context.Context, v *metadata.View) error {
 			status, _ := p.Catalogs.Status(ctx, in) // without it the point seems older
 			p.points.set(stored.Point, status.PointOf(stored.Catalog))
 			return nil
-		case errors.Is(err, encryption.ErrKey), errors.Is(err, tiered.ErrDamaged):
+		case errors.Is(err, encryption.ErrKey), errors.Is(err, tierstore.ErrDamaged):
 			p.unreadable = v.State.Published
 		case !errors.Is(err, fs.ErrNotExist):
 			return err

@@ -13,7 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
 	"github.com/sluicehq/sluice/runtime/internal/tier/retry"
 )
@@ -102,7 +102,7 @@ func (p *purger) unless(ctx context.Context, inUse func(*metadata.View) bool) fu
 	}
 }
 
-func (p *purger) topic(ctx context.Context, in tiered.IncarnationID, name string) error {
+func (p *purger) topic(ctx context.Context, in tierstore.IncarnationID, name string) error {
 	return p.Tier.Purge(ctx, in.String()+"/"+name, p.unless(ctx, func(v *metadata.View) bool { return needs(v, name, p.Cluster.Grace(v), time.Now()) }))
 }
 
@@ -140,7 +140,7 @@ func (p *purger) partitionDirs(ctx context.Context, v *metadata.View, id control
 		dir := in.String() + "/" + id.Hex()
 		list, err := p.Tier.List(ctx, dir)
 		for _, file := range list {
-			number, backup := strings.CutSuffix(file.Name, tiered.BackupSuffix)
+			number, backup := strings.CutSuffix(file.Name, tierstore.BackupSuffix)
 			if index, _ := strconv.Atoi(number); err == nil && !inUse(v, index, backup) {
 				err = p.Tier.Purge(ctx, dir+"/"+file.Name, p.unless(ctx, func(v *metadata.View) bool { return inUse(v, index, backup) }))
 			}
@@ -177,7 +177,7 @@ func (p *purger) droppedBackup(ctx context.Context, v *metadata.View) error {
 }
 
 // incarnation deletes the catalogs that describe no cluster, and a predecessor's topics that this one lacks.
-func (p *purger) incarnation(ctx context.Context, v *metadata.View, in tiered.IncarnationID) error {
+func (p *purger) incarnation(ctx context.Context, v *metadata.View, in tierstore.IncarnationID) error {
 	current := in == v.State.Current().ID
 	if current && v.State.Published {
 		return nil

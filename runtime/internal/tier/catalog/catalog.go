@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/plural"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/text/plural"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
 )
@@ -48,8 +48,8 @@ type Catalog struct {
 
 // Incarnation is a directory of the store that a cluster reads.
 type Incarnation struct {
-	ID    tiered.IncarnationID `json:"id"`
-	Since int64                `json:"since"` // µs
+	ID    tierstore.IncarnationID `json:"id"`
+	Since int64                   `json:"since"` // µs
 	// Key encrypts its files. The metadata and the catalog that hold it are encrypted by each node.
 	Key   []byte `json:"key,omitempty"`
 	Owned bool   `json:"owned,omitempty"`
@@ -134,7 +134,7 @@ func (c *Catalog) upgrade() {
 }
 
 // IDsOf returns the ids of list, in its order.
-func IDsOf(list []Incarnation) (ids []tiered.IncarnationID) {
+func IDsOf(list []Incarnation) (ids []tierstore.IncarnationID) {
 	for _, in := range list {
 		ids = append(ids, in.ID)
 	}

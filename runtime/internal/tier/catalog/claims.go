@@ -9,15 +9,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/ownership"
-	"github.com/sluicehq/sluice/internal/servertext"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/text/servertext"
+	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
 const claimFormat = "claim-%013d"
 
-func claimName(in tiered.IncarnationID, written int64) string {
+func claimName(in tierstore.IncarnationID, written int64) string {
 	return statusDir(in) + "/" + fmt.Sprintf(claimFormat, written)
 }
 
@@ -63,12 +63,12 @@ func (s Store) refresh(ctx context.Context, c Cluster, status *Status) (Cluster,
 		}
 		next := ownership.Claim{Dir: c.Dir, Replaces: c.Replaces}
 		err := s.Tier.GetDocument(ctx, claimName(c.Dir, status.claimed), nil, &next)
-		if err == nil || errors.Is(err, tiered.ErrDamaged) || status.claimed == 0 { // its owner writes a lost one again
+		if err == nil || errors.Is(err, tierstore.ErrDamaged) || status.claimed == 0 { // its owner writes a lost one again
 			next.Fence.Why = servertext.OneLine(next.Fence.Why)
 			c.Claim, c.claimed = next, status.claimed
 			return c, nil
 		}
-		if !errors.Is(err, fs.ErrNotExist) || attempt == tiered.Attempts {
+		if !errors.Is(err, fs.ErrNotExist) || attempt == tierstore.Attempts {
 			return c, err
 		}
 		status = nil // it was replaced just now
@@ -92,7 +92,7 @@ func (s Store) Clusters(ctx context.Context) (all []Cluster, err error) {
 }
 
 // ClaimCache keeps the claims of a store between two looks.
-type ClaimCache map[tiered.IncarnationID]Cluster
+type ClaimCache map[tierstore.IncarnationID]Cluster
 
 // Read returns the claims that own has not replaced. status is that of own's directory. A new
 // directory and the first claim of a copy of own's site show at once, and other changes after maxAge.
@@ -101,8 +101,8 @@ func (cache ClaimCache) Read(ctx context.Context, s Store, own ownership.Claim, 
 	if err != nil {
 		return nil, err
 	}
-	ids = slices.DeleteFunc(ids, func(id tiered.IncarnationID) bool { return slices.Contains(own.Replaces, id) })
-	maps.DeleteFunc(cache, func(id tiered.IncarnationID, _ Cluster) bool { return !slices.Contains(ids, id) })
+	ids = slices.DeleteFunc(ids, func(id tierstore.IncarnationID) bool { return slices.Contains(own.Replaces, id) })
+	maps.DeleteFunc(cache, func(id tierstore.IncarnationID, _ Cluster) bool { return !slices.Contains(ids, id) })
 	for _, id := range ids {
 		c := cache[id]
 		c.Dir = id
@@ -135,10 +135,10 @@ func ClaimsOf(all []Cluster) (claims []ownership.Claim) {
 type Origin struct {
 	Generation lineage.Generation `json:"generation"`
 	// Replaces includes what those have replaced.
-	Replaces []tiered.IncarnationID `json:"replaces"`
+	Replaces []tierstore.IncarnationID `json:"replaces"`
 }
 
-func originName(in tiered.IncarnationID) string { return in.String() + "/origin" }
+func originName(in tierstore.IncarnationID) string { return in.String() + "/origin" }
 
 // PutOrigin stores the origin of a claim's directory, unless it has one.
 func (s Store) PutOrigin(ctx context.Context, c ownership.Claim) error {
@@ -153,19 +153,19 @@ func (s Store) PutOrigin(ctx context.Context, c ownership.Claim) error {
 }
 
 // Origin reads the origin of an incarnation. Those of earlier releases have none.
-func (s Store) Origin(ctx context.Context, in tiered.IncarnationID) (o Origin, found bool, err error) {
+func (s Store) Origin(ctx context.Context, in tierstore.IncarnationID) (o Origin, found bool, err error) {
 	err = s.Tier.GetDocument(ctx, originName(in), nil, &o)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, tiered.ErrDamaged) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, tierstore.ErrDamaged) {
 		return Origin{}, false, nil
 	}
 	return o, err == nil, err
 }
 
 // Incarnations lists those in the store, of all clusters.
-func (s Store) Incarnations(ctx context.Context) (all []tiered.IncarnationID, err error) {
+func (s Store) Incarnations(ctx context.Context) (all []tierstore.IncarnationID, err error) {
 	dirs, err := s.Tier.List(ctx, "")
 	for _, dir := range dirs {
-		var id tiered.IncarnationID
+		var id tierstore.IncarnationID
 		if id.UnmarshalText([]byte(dir.Name)) == nil {
 			all = append(all, id)
 		}

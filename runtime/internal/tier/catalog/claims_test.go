@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/client/kerberos"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/ownership"
-	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/internal/tiered/stores"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/tierstore"
+	"github.com/sluicehq/sluice/internal/tierstore/stores"
 )
 
 func TestTheClaimOfASimultaneousRestoreShowsAtOnce(t *testing.T) {
@@ -21,10 +21,10 @@ func TestTheClaimOfASimultaneousRestoreShowsAtOnce(t *testing.T) {
 	}
 	dir, err := stores.Open("file://"+t.TempDir(), kerberos.Config{})
 	must(err)
-	s := Store{Tier: tiered.New(tiered.Options{Store: dir, Log: slog.New(slog.DiscardHandler)})}
-	restored := func(in tiered.IncarnationID, at time.Time) ownership.Claim {
+	s := Store{Tier: tierstore.New(tierstore.Options{Store: dir, Log: slog.New(slog.DiscardHandler)})}
+	restored := func(in tierstore.IncarnationID, at time.Time) ownership.Claim {
 		l := lineage.Founded("east").Begin(in.String(), lineage.Restore, at, at, 0)
-		return ownership.Claim{Dir: in, Replaces: []tiered.IncarnationID{1}, Lineage: l}
+		return ownership.Claim{Dir: in, Replaces: []tierstore.IncarnationID{1}, Lineage: l}
 	}
 	own, later, cache := restored(2, time.Unix(1e9, 0)), restored(3, time.Unix(1e9+1, 0)), ClaimCache{}
 	must(s.PutOrigin(t.Context(), later))

@@ -6,7 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 )
 

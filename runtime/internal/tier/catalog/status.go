@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/ownership"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
 // Heartbeat is what the controller of a running cluster writes. All of it is in the file's name,
@@ -25,7 +25,7 @@ type Heartbeat struct {
 
 const heartbeatFormat = "alive-%013d-%d-%d-%d"
 
-func statusDir(in tiered.IncarnationID) string { return in.String() + "/status" }
+func statusDir(in tierstore.IncarnationID) string { return in.String() + "/status" }
 
 // Status is what the nodes of an incarnation have last said of themselves.
 type Status struct {
@@ -46,7 +46,7 @@ func (s Status) PointOf(c Catalog) time.Time {
 }
 
 // Status takes one request.
-func (s Store) Status(ctx context.Context, in tiered.IncarnationID) (status Status, err error) {
+func (s Store) Status(ctx context.Context, in tierstore.IncarnationID) (status Status, err error) {
 	files, err := s.Tier.List(ctx, statusDir(in))
 	for _, file := range files {
 		name := statusDir(in) + "/" + file.Name
@@ -71,7 +71,7 @@ func (s Store) Status(ctx context.Context, in tiered.IncarnationID) (status Stat
 }
 
 // PutHeartbeat replaces the heartbeats of seen by h.
-func (s Store) PutHeartbeat(ctx context.Context, in tiered.IncarnationID, seen Status, h Heartbeat) error {
+func (s Store) PutHeartbeat(ctx context.Context, in tierstore.IncarnationID, seen Status, h Heartbeat) error {
 	if h.At == seen.At { // no name is written twice
 		h.At++
 	}
@@ -86,7 +86,7 @@ func (s Store) PutHeartbeat(ctx context.Context, in tiered.IncarnationID, seen S
 const LookInterval = 500 * time.Millisecond
 
 // LastHeartbeat reads the newest heartbeat of a cluster with these nodes.
-func (s Store) LastHeartbeat(ctx context.Context, in tiered.IncarnationID, nodes []int32) (ownership.Heartbeat, error) {
+func (s Store) LastHeartbeat(ctx context.Context, in tierstore.IncarnationID, nodes []int32) (ownership.Heartbeat, error) {
 	status, err := s.StatusWithStops(ctx, in, nodes)
 	if err != nil || status.At == 0 {
 		return ownership.Heartbeat{}, err
@@ -95,7 +95,7 @@ func (s Store) LastHeartbeat(ctx context.Context, in tiered.IncarnationID, nodes
 }
 
 // Liveness watches the cluster of an incarnation until it knows whether that runs.
-func (s Store) Liveness(ctx context.Context, in tiered.IncarnationID) (ownership.Liveness, error) {
+func (s Store) Liveness(ctx context.Context, in tierstore.IncarnationID) (ownership.Liveness, error) {
 	c, _ := s.Get(ctx, in) // without its nodes, a clean stop takes as long as a crash
 	var watch ownership.Watch
 	for {

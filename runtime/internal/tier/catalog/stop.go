@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -32,17 +32,17 @@ type Stop struct {
 
 const stopFormat = "stopped-%d"
 
-func stopName(in tiered.IncarnationID, node int32) string {
+func stopName(in tierstore.IncarnationID, node int32) string {
 	return statusDir(in) + "/" + fmt.Sprintf(stopFormat, node)
 }
 
 // PutStop stores a node's Stop. It says no more than the names of objects do, and is not encrypted.
-func (s Store) PutStop(ctx context.Context, in tiered.IncarnationID, node int32, stop Stop) error {
+func (s Store) PutStop(ctx context.Context, in tierstore.IncarnationID, node int32, stop Stop) error {
 	return s.Tier.PutDocument(ctx, stopName(in, node), nil, stop)
 }
 
 // StatusWithStops also reads the stops of these nodes, if each has one. A damaged one counts as a crash.
-func (s Store) StatusWithStops(ctx context.Context, in tiered.IncarnationID, nodes []int32) (Status, error) {
+func (s Store) StatusWithStops(ctx context.Context, in tierstore.IncarnationID, nodes []int32) (Status, error) {
 	status, err := s.Status(ctx, in)
 	if err != nil || slices.ContainsFunc(nodes, func(n int32) bool { return !slices.Contains(status.Stopped, n) }) {
 		return status, err
@@ -53,7 +53,7 @@ func (s Store) StatusWithStops(ctx context.Context, in tiered.IncarnationID, nod
 		switch err := s.Tier.GetDocument(ctx, stopName(in, node), nil, &stop); {
 		case err == nil:
 			status.stops[node] = stop
-		case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, tiered.ErrDamaged):
+		case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, tierstore.ErrDamaged):
 			return status, err
 		}
 	}
@@ -61,7 +61,7 @@ func (s Store) StatusWithStops(ctx context.Context, in tiered.IncarnationID, nod
 }
 
 // RetractStop says that a node runs again. It first renews the heartbeat, since a deletion may fail, or not be copied.
-func (s Store) RetractStop(ctx context.Context, in tiered.IncarnationID, node int32, seen Status) error {
+func (s Store) RetractStop(ctx context.Context, in tierstore.IncarnationID, node int32, seen Status) error {
 	renewed := seen.Heartbeat
 	renewed.At = time.Now().UnixMilli()
 	if err := s.PutHeartbeat(ctx, in, Status{}, renewed); err != nil {

@@ -11,13 +11,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
 // Store reads and writes the files of this package.
 type Store struct {
-	Tier *tiered.Tier
+	Tier *tierstore.Tier
 	// Cipher returns that of the node's data directory, and Keys the operator's keys. Both may return nil.
 	Cipher func() *encryption.Cipher
 	Keys   func() (*encryption.Keyring, error)
@@ -32,7 +32,7 @@ type envelope struct {
 
 // catalogFile is the name of a stored catalog.
 type catalogFile struct {
-	in      tiered.IncarnationID
+	in      tierstore.IncarnationID
 	written int64 // ms
 	nonce   uint32
 	suffix  string // of an incomplete file
@@ -45,7 +45,7 @@ func (f catalogFile) name() string {
 }
 
 // catalogs lists the complete catalogs of an incarnation, the newest first, and the remains of others.
-func (s Store) catalogs(ctx context.Context, in tiered.IncarnationID) (complete, partial []catalogFile, err error) {
+func (s Store) catalogs(ctx context.Context, in tierstore.IncarnationID) (complete, partial []catalogFile, err error) {
 	list, err := s.Tier.List(ctx, in.String())
 	for _, file := range list {
 		f := catalogFile{in: in}
@@ -104,7 +104,7 @@ func (s Store) Put(ctx context.Context, c Catalog, confirm func() error) error {
 	return s.deleteCatalogs(ctx, append(old, partial...))
 }
 
-func catalogContext(in tiered.IncarnationID) []byte { return []byte("catalog " + in.String()) }
+func catalogContext(in tierstore.IncarnationID) []byte { return []byte("catalog " + in.String()) }
 
 func (s Store) getCatalog(ctx context.Context, f catalogFile) (c Stored, err error) {
 	var stored envelope
@@ -128,7 +128,7 @@ func (s Store) getCatalog(ctx context.Context, f catalogFile) (c Stored, err err
 	return c, nil
 }
 
-func (s Store) unseal(in tiered.IncarnationID, stored envelope) ([]byte, error) {
+func (s Store) unseal(in tierstore.IncarnationID, stored envelope) ([]byte, error) {
 	wrapped, err := encryption.ParseWrapped(stored.Keys)
 	if err != nil {
 		return nil, err
@@ -145,7 +145,7 @@ func (s Store) unseal(in tiered.IncarnationID, stored envelope) ([]byte, error) 
 }
 
 // Check fails unless this node's store is the one in which an incarnation was published.
-func (s Store) Check(ctx context.Context, in tiered.IncarnationID) error {
+func (s Store) Check(ctx context.Context, in tierstore.IncarnationID) error {
 	list, err := s.Tier.List(ctx, in.String())
 	if err == nil && len(list) == 0 {
 		return fmt.Errorf("this node's store has nothing in %s/: %w", in, ErrOtherStore)
@@ -159,7 +159,7 @@ var ErrOtherStore = errors.New("give every node the same --tier, and for file://
 // Stored is a catalog that was read.
 type Stored struct {
 	Catalog
-	In      tiered.IncarnationID
+	In      tierstore.IncarnationID
 	Written time.Time
 	KeyID   string // of the key that it needs; "" if none
 	// Damaged is when the newest catalog was written, if that is damaged and this is an older one.
@@ -167,14 +167,14 @@ type Stored struct {
 }
 
 // Get returns the newest readable catalog of an incarnation, or fs.ErrNotExist.
-func (s Store) Get(ctx context.Context, in tiered.IncarnationID) (c Stored, err error) {
-	for range tiered.Attempts {
+func (s Store) Get(ctx context.Context, in tierstore.IncarnationID) (c Stored, err error) {
+	for range tierstore.Attempts {
 		files, _, failed := s.catalogs(ctx, in)
 		if len(files) == 0 {
 			return c, cmp.Or(failed, fmt.Errorf("the catalog of %s: %w", in, fs.ErrNotExist))
 		}
 		for i, f := range files {
-			if i > 0 && f.written != files[i-1].written && !errors.Is(err, tiered.ErrDamaged) {
+			if i > 0 && f.written != files[i-1].written && !errors.Is(err, tierstore.ErrDamaged) {
 				break // a wrong key or a failed request is no reason to go back in time
 			}
 			if c, err = s.getCatalog(ctx, f); err == nil {
@@ -192,7 +192,7 @@ func (s Store) Get(ctx context.Context, in tiered.IncarnationID) (c Stored, err 
 }
 
 // Written returns the time of an incarnation's newest catalog; zero if it has none.
-func (s Store) Written(ctx context.Context, in tiered.IncarnationID) (time.Time, error) {
+func (s Store) Written(ctx context.Context, in tierstore.IncarnationID) (time.Time, error) {
 	files, _, err := s.catalogs(ctx, in)
 	if len(files) == 0 {
 		return time.Time{}, err
@@ -201,7 +201,7 @@ func (s Store) Written(ctx context.Context, in tiered.IncarnationID) (time.Time,
 }
 
 // Delete deletes all that this package keeps in an incarnation. confirm is called once the catalogs are listed.
-func (s Store) Delete(ctx context.Context, in tiered.IncarnationID, confirm func() error) error {
+func (s Store) Delete(ctx context.Context, in tierstore.IncarnationID, confirm func() error) error {
 	complete, partial, err := s.catalogs(ctx, in)
 	if err == nil {
 		err = confirm()

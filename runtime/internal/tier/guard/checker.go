@@ -10,9 +10,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/service"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/ownership"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
@@ -102,7 +102,7 @@ func (c *Checker) noteKeys(v *metadata.View) error {
 	if c.checkedKeys != nil && slices.Equal(keys, *c.checkedKeys) {
 		return nil
 	}
-	if err := tiered.WriteNeededKeys(c.Dir, keys); err != nil {
+	if err := tierstore.WriteNeededKeys(c.Dir, keys); err != nil {
 		return err
 	}
 	c.checkedKeys = &keys
@@ -145,7 +145,7 @@ func (g *Guard) ResumeStore(ctx context.Context, v *metadata.View) error {
 	former := left.State
 	stored, err := g.Catalogs.Get(ctx, former.Current().ID)
 	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, encryption.ErrKey), errors.Is(err, tiered.ErrDamaged), len(v.State.Incarnations) > 1:
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, encryption.ErrKey), errors.Is(err, tierstore.ErrDamaged), len(v.State.Incarnations) > 1:
 		return g.Cluster.Controller().AlterObjects(ctx, metadata.Remove(name))
 	case err != nil:
 		return err

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/linkapi"
-	"github.com/sluicehq/sluice/internal/ownership"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
@@ -40,7 +40,7 @@ const (
 // Observation is what the store says to the cluster in one incarnation.
 type Observation struct {
 	ownership.Store
-	in     tiered.IncarnationID
+	in     tierstore.IncarnationID
 	status catalog.Status
 }
 
@@ -302,7 +302,7 @@ func (g *Guard) ReportPaused(ctx context.Context) error {
 }
 
 // Fork leaves an incarnation as it is, because it has records that the cluster has lost.
-func (g *Guard) Fork(ctx context.Context, from tiered.IncarnationID, lost string) error {
+func (g *Guard) Fork(ctx context.Context, from tierstore.IncarnationID, lost string) error {
 	if !g.Genuine() { // the new one would replace the original's
 		return watched.ErrReadOnly
 	}
@@ -317,7 +317,7 @@ func (g *Guard) Fork(ctx context.Context, from tiered.IncarnationID, lost string
 }
 
 // PutStop records the node's stop in an incarnation.
-func (g *Guard) PutStop(ctx context.Context, in tiered.IncarnationID, stop catalog.Stop) error {
+func (g *Guard) PutStop(ctx context.Context, in tierstore.IncarnationID, stop catalog.Stop) error {
 	g.mu.Lock() // or a look would take it for that of an earlier run
 	defer g.mu.Unlock()
 	g.stopped = true

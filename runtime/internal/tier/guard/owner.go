@@ -4,15 +4,15 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/ownership"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/retry"
 )
 
 // LiveOwner returns the directory of a rival that may not be displaced, or 0.
-func (g *Guard) LiveOwner(ctx context.Context, all []ownership.Claim, rival func(ownership.Claim) bool, force bool) (tiered.IncarnationID, error) {
+func (g *Guard) LiveOwner(ctx context.Context, all []ownership.Claim, rival func(ownership.Claim) bool, force bool) (tierstore.IncarnationID, error) {
 	for _, c := range all {
 		if !rival(c) || !c.Current(all) || ownership.MayDisplace(ownership.Undecided, force) {
 			continue
@@ -28,7 +28,7 @@ func (g *Guard) LiveOwner(ctx context.Context, all []ownership.Claim, rival func
 // A store that does not answer shows nothing: it may have been lost with that primary.
 func (g *Guard) CheckPrimaryGone(ctx context.Context, l lineage.Lineage) error {
 	primary, own := ownership.Claim{Lineage: l}, g.Cluster.View().State.Current().ID
-	var alive tiered.IncarnationID
+	var alive tierstore.IncarnationID
 	err := g.Silence.Await(ctx, admitTimeout, func(ctx context.Context) error {
 		var all []catalog.Cluster
 		err := retry.Persist(ctx, admitSilence, func() (err error) {
@@ -52,13 +52,13 @@ func Fence(kind lineage.FenceKind, format string, args ...any) lineage.Fence {
 }
 
 // CloneFence is for a cluster that shares its directory with another copy.
-func CloneFence(in tiered.IncarnationID) lineage.Fence {
+func CloneFence(in tierstore.IncarnationID) lineage.Fence {
 	return Fence(lineage.Superseded, "another copy of these disks has written to %s in the tier. For a drill, run sluice restore --from-tier --rehearse here. "+
 		"To go on here instead, stop the other copy, and see docs/operate/recover.md#a-fenced-cluster", in)
 }
 
 // fenceFor returns the fence that a verdict calls for, if any. in is the cluster's directory.
-func fenceFor(verdict ownership.Verdict, in tiered.IncarnationID) lineage.Fence {
+func fenceFor(verdict ownership.Verdict, in tierstore.IncarnationID) lineage.Fence {
 	switch verdict.Action {
 	case ownership.CatchUp:
 		return Fence(lineage.Restoring, "the disks may be an old copy, and the cluster is catching up with the tier; sluice restore --from-tier shows the result")

@@ -15,7 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/topologies/configs"
@@ -26,7 +26,7 @@ import (
 type Cluster struct {
 	// Replicas is the broker's part with the metadata and this node's partitions.
 	Replicas func() *broker.Catalog
-	Tier     *tiered.Tier
+	Tier     *tierstore.Tier
 	Disk     *persistence.Store
 	Log      *slog.Logger
 	StoreID  string // see Progress.Store
@@ -78,7 +78,7 @@ func (c *Cluster) FreshView(ctx context.Context) (*View, error) {
 	return c.View(), err
 }
 
-func (c *Cluster) settings(v *View) tiered.Settings {
+func (c *Cluster) settings(v *View) tierstore.Settings {
 	b, image := c.Replicas(), v.Image
 	self := image.ResourceOf(b.Node())
 	number := func(name string) int64 {
@@ -89,7 +89,7 @@ func (c *Cluster) settings(v *View) tiered.Settings {
 	millis := func(name string) time.Duration {
 		return time.Duration(min(number(name), math.MaxInt32)) * time.Millisecond
 	}
-	return tiered.Settings{
+	return tierstore.Settings{
 		Paused:       v.Paused(),
 		Incarnations: Usable(StateOf(image).Incarnations),
 		AllUpgraded:  image.Enabled(controller.FeatureTierMerge),

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
@@ -64,7 +64,7 @@ func Encode(value any) json.RawMessage {
 type State struct {
 	Incarnations []catalog.Incarnation `json:"incarnations"` // the newest first
 	// Replaces is catalog.Origin.Replaces of the newest.
-	Replaces []tiered.IncarnationID `json:"replaces,omitempty"`
+	Replaces []tierstore.IncarnationID `json:"replaces,omitempty"`
 	// Published says that the newest has a catalog. A node that does not see it has another store.
 	Published bool `json:"published,omitempty"`
 	// Restoring is set if an earlier release has left a restore incomplete.
@@ -115,7 +115,7 @@ func (s *State) Current() catalog.Incarnation {
 }
 
 // WithOwnership returns the incarnations that are owned, or those that are not.
-func (s *State) WithOwnership(owned bool) []tiered.IncarnationID {
+func (s *State) WithOwnership(owned bool) []tierstore.IncarnationID {
 	return catalog.IDsOf(slices.DeleteFunc(slices.Clone(s.Incarnations), func(in catalog.Incarnation) bool { return in.Owned != owned }))
 }
 
@@ -141,12 +141,12 @@ func (s *State) Borrow(list []catalog.Incarnation) {
 // Begin starts an incarnation, which replaces the current one and others.
 func (s *State) Begin(encrypted bool, others ...tiered.IncarnationID) {
 	was := s.Current()
-	next := catalog.Incarnation{ID: tiered.IncarnationID(1 + mathrand.Uint64N(math.MaxUint64)), Since: max(time.Now().UnixMicro(), was.Since), Owned: true}
+	next := catalog.Incarnation{ID: tierstore.IncarnationID(1 + mathrand.Uint64N(math.MaxUint64)), Since: max(time.Now().UnixMicro(), was.Since), Owned: true}
 	if encrypted {
 		next.Key = make([]byte, 32)
 		_, _ = rand.Read(next.Key) // never fails
 	}
-	for _, id := range append([]tiered.IncarnationID{was.ID}, others...) {
+	for _, id := range append([]tierstore.IncarnationID{was.ID}, others...) {
 		if id != 0 && !slices.Contains(s.Replaces, id) {
 			s.Replaces = append(s.Replaces, id)
 		}
@@ -156,7 +156,7 @@ func (s *State) Begin(encrypted bool, others ...tiered.IncarnationID) {
 }
 
 // RecordsOf is an entry of State.Unused.
-func RecordsOf(topic string, in tiered.IncarnationID) string {
+func RecordsOf(topic string, in tierstore.IncarnationID) string {
 	return fmt.Sprintf("records of %s in %s", topic, in)
 }
 
@@ -169,11 +169,11 @@ func (s *State) AddUnused(list ...string) {
 	}
 }
 
-// Usable returns the incarnations as a tiered.Tier takes them.
-func Usable(list []catalog.Incarnation) []tiered.Incarnation {
-	out := make([]tiered.Incarnation, len(list))
+// Usable returns the incarnations as a tierstore.Tier takes them.
+func Usable(list []catalog.Incarnation) []tierstore.Incarnation {
+	out := make([]tierstore.Incarnation, len(list))
 	for i, in := range list {
-		out[i] = tiered.Incarnation{ID: in.ID, Owned: in.Owned}
+		out[i] = tierstore.Incarnation{ID: in.ID, Owned: in.Owned}
 		if in.Key != nil {
 			out[i].Cipher = encryption.CipherOf(in.Key)
 		}

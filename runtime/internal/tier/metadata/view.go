@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/ownership"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -21,7 +21,7 @@ type View struct {
 	Progress Progress
 	Order    *Order // of the restore that is in progress, or nil
 	Lineage  lineage.Lineage
-	Owned    []tiered.IncarnationID
+	Owned    []tierstore.IncarnationID
 }
 
 // Paused reports that the cluster must not change the store.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/plural"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/text/plural"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/tierapi"
 )
@@ -30,7 +30,7 @@ type Request struct {
 	Comparisons []Comparison
 	Refills     []Refill
 	// Sources are the incarnations that Refills read.
-	Sources []tiered.IncarnationID
+	Sources []tierstore.IncarnationID
 	// CatchUp has the node apply all changes of the metadata first.
 	CatchUp bool
 	// Written asks whether the node has records of a topic.
@@ -61,8 +61,8 @@ type Place struct {
 }
 
 // In names its directory in the store.
-func (at Place) In(topic string, backup bool) tiered.Partition {
-	return tiered.Partition{Name: partition.ID{Topic: topic, Index: at.Index}.String(), TopicID: at.Topic, Index: at.Index, Backup: backup}
+func (at Place) In(topic string, backup bool) tierstore.Partition {
+	return tierstore.Partition{Name: partition.ID{Topic: topic, Index: at.Index}.String(), TopicID: at.Topic, Index: at.Index, Backup: backup}
 }
 
 // LeaderReport is what its leader knows of a partition.
@@ -93,7 +93,7 @@ type Demand struct {
 // Comparison asks whether a partition has the store's last batch, and the offsets below Reached.
 type Comparison struct {
 	Place
-	Last    tiered.BatchID
+	Last    tierstore.BatchID
 	Reached record.Offset
 	// Lowered are retention configs to try on it.
 	Lowered map[string]string `json:",omitempty"`
@@ -103,7 +103,7 @@ type Comparison struct {
 type Compared struct {
 	Place
 	Has, Reached           bool
-	Last                   tiered.BatchID // its last records on the disk
+	Last                   tierstore.BatchID // its last records on the disk
 	Start, LocalStart, End record.Offset
 	Epoch                  int32
 	Compacted, Refilling   bool
@@ -116,9 +116,9 @@ type Compared struct {
 	// UnexpiredEnd is the end of its tier, or 0 if all of that is older than retention.ms.
 	UnexpiredEnd record.Offset `json:",omitempty"`
 	// Dropped are the offsets that a repair has dropped.
-	Dropped []tiered.Range `json:",omitempty"`
+	Dropped []tierstore.Range `json:",omitempty"`
 	// Gaps are the widest gaps of its local log, of any cause. It is nil from an earlier release, and while it waits for the store.
-	Gaps []tiered.Range
+	Gaps []tierstore.Range
 }
 
 // Refill is what the leader of a partition does in a restore, or after losing its log. It goes by

@@ -30,9 +30,9 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -53,8 +53,8 @@ type Env struct {
 	Cluster     *metadata.Cluster
 	Guard       *guard.Guard
 	Peers       *peer.Client
-	Tier        *tiered.Tier
-	TierOptions tiered.Options // from which Tier was made
+	Tier        *tierstore.Tier
+	TierOptions tierstore.Options // from which Tier was made
 	Catalogs    catalog.Store
 	Disk        *persistence.Store
 	Log         *slog.Logger

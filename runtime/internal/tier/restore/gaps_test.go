@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
@@ -38,7 +38,7 @@ func TestWhereARestoredPartitionContinues(t *testing.T) {
 	} {
 		var r plan
 		r.Generation, r.OffsetGap, r.source.Written = "new", c.fixed, time.Unix(0, 0)
-		p := &partitionPlan{backup: tiered.Recoverable{Next: 100, Reached: 100, Peak: 7}, endKnown: c.known}
+		p := &partitionPlan{backup: tierstore.Recoverable{Next: 100, Reached: 100, Peak: 7}, endKnown: c.known}
 		p.local.End, p.local.Last.End = c.local, c.local
 		g := r.gaps(&topicPlan{TopicSpec: controller.TopicSpec{Name: c.topic}}, p, earlierRestores{c.earlier, c.deleted}, time.Unix(60, 0))
 		want(t, name, int64(g.next(p)), c.want)
@@ -76,7 +76,7 @@ func TestOnlyACleanStopProvesAnEnd(t *testing.T) {
 }
 
 func TestACatchUpWidensAGapThatTheSourceHasOutrun(t *testing.T) {
-	p := &partitionPlan{standing: ahead, reached: 500, local: peer.Compared{Last: tiered.BatchID{End: 20}, End: 120}}
+	p := &partitionPlan{standing: ahead, reached: 500, local: peer.Compared{Last: tierstore.BatchID{End: 20}, End: 120}}
 	topic := topicPlan{action: keep}
 	topic.plan(p, gaps{offsets: 100, whole: true}, true, false)
 	want(t, "the refill", p.refill, &peer.Refill{Next: 600})
@@ -85,7 +85,7 @@ func TestACatchUpWidensAGapThatTheSourceHasOutrun(t *testing.T) {
 func TestATopicThatOnlyASnapshotHasGetsAGapForItsAge(t *testing.T) {
 	var r plan
 	r.Generation, r.source.Written = "new", noon
-	p := &partitionPlan{standing: ahead, local: peer.Compared{Last: tiered.BatchID{End: 20}, End: 20, Peak: 7, StoredAt: noon.Add(-time.Hour).UnixMilli()}}
+	p := &partitionPlan{standing: ahead, local: peer.Compared{Last: tierstore.BatchID{End: 20}, End: 20, Peak: 7, StoredAt: noon.Add(-time.Hour).UnixMilli()}}
 	r.planUnlisted(&topicPlan{action: keep, unlisted: true, parts: []*partitionPlan{p, {standing: unled}}}, earlierRestores{}, noon)
 	want(t, "the refill", p.refill, &peer.Refill{Epoch: int32(lineage.TermGap(time.Hour)), Next: record.Offset(20 + lineage.Gap{Unseen: time.Hour}.Offsets(7))})
 	want(t, "notes on partitions without a leader", len(r.report.Notes), 1)

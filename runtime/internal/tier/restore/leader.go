@@ -13,9 +13,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
@@ -63,7 +63,7 @@ func (l Leader) Compare(list []peer.Comparison) (answers []peer.Compared) {
 		c.Refilling = ref.Tier().Head().Refilling
 		var errs [4]error
 		c.Has, errs[0] = ref.Tier().Has(q.Last)
-		c.Reached, errs[1] = ref.Tier().Has(tiered.BatchID{End: q.Reached})
+		c.Reached, errs[1] = ref.Tier().Has(tierstore.BatchID{End: q.Reached})
 		c.Last, errs[2] = ref.Tier().LastRecords()
 		c.Peak, c.StoredAt = ref.Peak(), ref.Tier().StoredAt(c.Last.End-1)
 		errs[3] = tryRetention(&c, ref, q.Lowered)
@@ -97,19 +97,19 @@ func tryRetention(c *peer.Compared, ref partition.Ref, lowered map[string]string
 }
 
 // localGaps returns the value of peer.Compared.Gaps.
-func localGaps(ref partition.Ref) []tiered.Range {
+func localGaps(ref partition.Ref) []tierstore.Range {
 	if ref.Tier().Lost() {
 		return nil
 	}
-	gaps := []tiered.Range{}
+	gaps := []tierstore.Range{}
 	for _, g := range ref.Gaps(ref.LocalStart(), time.Time{}) {
-		gaps = append(gaps, tiered.Range{First: record.Offset(g.From), End: record.Offset(g.To)})
+		gaps = append(gaps, tierstore.Range{First: record.Offset(g.From), End: record.Offset(g.To)})
 	}
 	return gaps
 }
 
 // Refill does one turn of those of list that are for this node.
-func (l Leader) Refill(ctx context.Context, list []peer.Refill, sources []tiered.IncarnationID) (results []peer.Refilled) {
+func (l Leader) Refill(ctx context.Context, list []peer.Refill, sources []tierstore.IncarnationID) (results []peer.Refilled) {
 	var mu sync.Mutex
 	var all task.Group
 	slots, until := semaphore.NewWeighted(parallelRefills), time.Now().Add(refillTurn)

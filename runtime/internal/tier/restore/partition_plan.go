@@ -9,8 +9,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
@@ -44,7 +44,7 @@ func standingOf(hasStores, storeHasOurs bool) standing {
 // partitionPlan is what both sides have of a partition, and what a restore does with it.
 type partitionPlan struct {
 	peer.Place
-	tier, backup tiered.Recoverable
+	tier, backup tierstore.Recoverable
 	// point is its part of the restore point, and reached how far it is known to have had records.
 	point   catalog.Range
 	reached record.Offset
@@ -63,7 +63,7 @@ type partitionPlan struct {
 	standing standing
 	local    peer.Compared
 	// trimmed has the offsets of users' records that the cluster has and the source has deleted.
-	trimmed tiered.Span
+	trimmed tierstore.Span
 	// lowered has the source's retentionConfigs, if they keep less than the cluster's.
 	lowered map[string]string
 
@@ -72,7 +72,7 @@ type partitionPlan struct {
 }
 
 // newest is the copy in the store that reaches further.
-func (p *partitionPlan) newest() *tiered.Recoverable {
+func (p *partitionPlan) newest() *tierstore.Recoverable {
 	if p.backup.Next > p.tier.Next {
 		return &p.backup
 	}
@@ -236,7 +236,7 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 }
 
 // find looks for the store's copies of p.
-func (p *partitionPlan) find(ctx context.Context, store *tiered.Tier, t *topicPlan, sources []tiered.IncarnationID) (err error) {
+func (p *partitionPlan) find(ctx context.Context, store *tierstore.Tier, t *topicPlan, sources []tierstore.IncarnationID) (err error) {
 	if t.Tiered() {
 		p.tier, err = store.Find(ctx, p.In(t.Name, false), sources)
 	}
@@ -244,7 +244,7 @@ func (p *partitionPlan) find(ctx context.Context, store *tiered.Tier, t *topicPl
 		p.backup, err = store.Find(ctx, p.In(t.Name, true), sources)
 	}
 	if p.tier.Found() && p.backup.Next <= p.tier.Next {
-		p.backup = tiered.Recoverable{}
+		p.backup = tierstore.Recoverable{}
 	}
 	return err
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
@@ -21,7 +21,7 @@ type refiller struct {
 	peer.Refill
 	env     *Env
 	log     partition.MirrorRef
-	sources []tiered.IncarnationID
+	sources []tierstore.IncarnationID
 	until   time.Time
 	problem string
 	// abortLost says that offsets which may have an abort marker were left out since the last batch.
@@ -41,7 +41,7 @@ func (r *refiller) run(ctx context.Context) (end record.Offset, err error) {
 }
 
 func (r *refiller) stage(ctx context.Context) (record.Offset, error) {
-	log, limit := r.log.Tier(), min(max(r.env.UploadBytes/parallelRefills, tiered.MinObjectBytes), tiered.MaxObjectBytes)
+	log, limit := r.log.Tier(), min(max(r.env.UploadBytes/parallelRefills, tierstore.MinObjectBytes), tierstore.MaxObjectBytes)
 	end, err := r.env.Tier.Stage(ctx, log.Partition(), log, max(r.Start, r.log.LocalStart()), r.End, limit, r.until)
 	if err == nil && end < r.End {
 		err = errTurnOver
@@ -125,7 +125,7 @@ func (r *refiller) copyStaged(ctx context.Context) error {
 }
 
 // replay appends the batches that end in (from, to], as far as the log lacks them.
-func (r *refiller) replay(ctx context.Context, found tiered.Recoverable, from, to record.Offset) error {
+func (r *refiller) replay(ctx context.Context, found tierstore.Recoverable, from, to record.Offset) error {
 	next := r.log.HighWatermark()
 	unreadable, err := found.ReplayTransactions(ctx, max(next, from), to, func(batches []record.Batch) error {
 		// Where retention has deleted a part of a batch, two objects may have it.
@@ -166,8 +166,8 @@ func (r *refiller) replay(ctx context.Context, found tiered.Recoverable, from, t
 	return err
 }
 
-func findStaged(ctx context.Context, tier *tiered.Tier, v *metadata.View, at peer.Place, topic string) (tiered.Recoverable, error) {
+func findStaged(ctx context.Context, tier *tierstore.Tier, v *metadata.View, at peer.Place, topic string) (tierstore.Recoverable, error) {
 	p := at.In(topic, false)
 	p.Staged = true
-	return tier.Find(ctx, p, []tiered.IncarnationID{v.State.Current().ID})
+	return tier.Find(ctx, p, []tierstore.IncarnationID{v.State.Current().ID})
 }

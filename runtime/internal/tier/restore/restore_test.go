@@ -9,10 +9,10 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/ownership"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/coordinated"
@@ -32,11 +32,11 @@ func want[T any](t *testing.T, what string, got, want T) {
 }
 
 func TestChooseSource(t *testing.T) {
-	cluster := func(id tiered.IncarnationID, written time.Time, replaces ...tiered.IncarnationID) catalog.Cluster {
+	cluster := func(id tierstore.IncarnationID, written time.Time, replaces ...tiered.IncarnationID) catalog.Cluster {
 		return catalog.Cluster{Claim: ownership.Claim{Dir: id, Replaces: replaces}, Written: written}
 	}
 	all := []catalog.Cluster{cluster(1, noon), cluster(2, noon.Add(-time.Hour), 1), cluster(3, time.Time{}, 1, 2)}
-	choose := func(own tiered.IncarnationID, ownOnly bool, named string) tiered.IncarnationID {
+	choose := func(own tierstore.IncarnationID, ownOnly bool, named string) tierstore.IncarnationID {
 		id, _ := chooseSource(all, familyOf(all, ownership.Claim{Dir: own}), ownOnly, named)
 		return id
 	}
@@ -51,7 +51,7 @@ func TestChooseSource(t *testing.T) {
 
 func TestTheNewerSideDecidesTheMetadata(t *testing.T) {
 	first := lineage.Founded("c")
-	decide := func(l lineage.Lineage, in tiered.IncarnationID, sequence int64, occupied bool) [4]bool {
+	decide := func(l lineage.Lineage, in tierstore.IncarnationID, sequence int64, occupied bool) [4]bool {
 		v := &metadata.View{Image: &controller.Image{}, Lineage: l, Progress: metadata.Progress{Sequence: sequence}, State: metadata.State{Incarnations: []catalog.Incarnation{{ID: in}}}}
 		s := source{Stored: catalog.Stored{In: 1, Catalog: catalog.Catalog{Cluster: "c", Lineage: first, Sequence: 5}}, claim: ownership.Claim{Dir: 1}}
 		var o order
@@ -66,8 +66,8 @@ func TestTheNewerSideDecidesTheMetadata(t *testing.T) {
 	want(t, "a newer backup", decide(restored, 1, 5, true), [4]bool{true, true, false, false})
 }
 
-func storedUpTo(end record.Offset) tiered.Recoverable {
-	return tiered.Recoverable{Span: tiered.Span{End: end, Bytes: 1}, Next: end, Reached: end}
+func storedUpTo(end record.Offset) tierstore.Recoverable {
+	return tierstore.Recoverable{Span: tierstore.Span{End: end, Bytes: 1}, Next: end, Reached: end}
 }
 
 func TestATopicIsReplacedOnlyIfTheStoreHasAllOfIt(t *testing.T) {
@@ -99,7 +99,7 @@ func TestPlanOfAPartition(t *testing.T) {
 	plan := func(topic topicPlan, is standing, g gaps, exact bool) *partitionPlan {
 		p := &partitionPlan{standing: is, backup: storedUpTo(10), reached: 12, point: catalog.Range{Start: 2, End: 8, Epoch: 3}}
 		if is == ahead {
-			p.local = peer.Compared{Last: tiered.BatchID{End: 20}, End: 20}
+			p.local = peer.Compared{Last: tierstore.BatchID{End: 20}, End: 20}
 		}
 		topic.plan(p, g, true, exact)
 		return p
@@ -147,7 +147,7 @@ func TestARestoreDoesNotGoBackUnasked(t *testing.T) {
 	want(t, "an old copy of the source", goesBack("first"), false)
 	want(t, "a generation that the source lacks", goesBack("later"), true)
 	s.claim.Dir = 1
-	s.family = family{{Claim: ownership.Claim{Dir: 2, Replaces: []tiered.IncarnationID{1}}, Generation: lineage.Generation{FirstVersion: 500}}}
+	s.family = family{{Claim: ownership.Claim{Dir: 2, Replaces: []tierstore.IncarnationID{1}}, Generation: lineage.Generation{FirstVersion: 500}}}
 	want(t, "an interrupted restore", goesBack("first"), false)
 	s.family[0].Written = noon
 	want(t, "a successor", []any{goesBack("first"), s.lastVersion()}, []any{true, 500})

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/ownership"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/tier/guard"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
@@ -143,7 +143,7 @@ func (r *restorer) storeOrder(ctx context.Context) error {
 	return r.Cluster.Controller().AlterObjects(ctx, changes...)
 }
 
-func (r *restorer) checkWritable(ctx context.Context, in tiered.IncarnationID) error {
+func (r *restorer) checkWritable(ctx context.Context, in tierstore.IncarnationID) error {
 	if !r.plan.Whole || r.plan.Rehearse {
 		return nil
 	}
@@ -267,7 +267,7 @@ func (r *restorer) dropStaged(ctx context.Context) {
 	if !r.plan.Same || r.plan.Rehearse {
 		return
 	}
-	dir := tiered.StagingDir(r.Cluster.View().State.Current().ID)
+	dir := tierstore.StagingDir(r.Cluster.View().State.Current().ID)
 	if err := r.Tier.Purge(ctx, dir, ctx.Err); err != nil {
 		r.Log.Warn("cannot delete a directory of the store that is no longer needed; delete it yourself", "directory", dir, "err", err)
 	}

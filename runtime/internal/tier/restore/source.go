@@ -11,9 +11,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/ownership"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
@@ -27,7 +27,7 @@ func familyOf(all []catalog.Cluster, c ownership.Claim) family {
 	return slices.DeleteFunc(slices.Clone(all), func(other catalog.Cluster) bool { return !c.SameSite(other.Claim) })
 }
 
-func (f family) ids() (ids []tiered.IncarnationID) {
+func (f family) ids() (ids []tierstore.IncarnationID) {
 	for _, c := range f {
 		ids = append(ids, c.Dirs()...)
 	}
@@ -35,7 +35,7 @@ func (f family) ids() (ids []tiered.IncarnationID) {
 }
 
 // clusterIn returns the zero Cluster if none has the directory.
-func clusterIn(all []catalog.Cluster, dir tiered.IncarnationID) catalog.Cluster {
+func clusterIn(all []catalog.Cluster, dir tierstore.IncarnationID) catalog.Cluster {
 	if at := slices.IndexFunc(all, func(c catalog.Cluster) bool { return c.Dir == dir }); at >= 0 {
 		return all[at]
 	}
@@ -53,7 +53,7 @@ var errNoCatalog = tierapi.Refusal("the store has no catalog")
 
 // chooseSource picks the cluster to restore. own is this cluster's family, and ownOnly says that no
 // other will do unless it is named.
-func chooseSource(all []catalog.Cluster, own family, ownOnly bool, named string) (tiered.IncarnationID, error) {
+func chooseSource(all []catalog.Cluster, own family, ownOnly bool, named string) (tierstore.IncarnationID, error) {
 	choices := newest(own)
 	switch {
 	case named != "":
@@ -100,7 +100,7 @@ type source struct {
 	unproven error
 }
 
-func readSource(ctx context.Context, catalogs catalog.Store, all []catalog.Cluster, id tiered.IncarnationID) (s source, err error) {
+func readSource(ctx context.Context, catalogs catalog.Store, all []catalog.Cluster, id tierstore.IncarnationID) (s source, err error) {
 	s.claim, s.claims = clusterIn(all, id).Claim, catalog.ClaimsOf(all)
 	s.family = familyOf(all, s.claim)
 	if s.Stored, err = catalogs.Get(ctx, id); err == nil {
@@ -136,7 +136,7 @@ func (s *source) branch() time.Time { return cmp.Or(s.point(), s.Written) }
 
 // holders returns those of dirs, newest first, that may have a partition's records. One that was empty at
 // a point of the newest has no manifest there, which would hide what a discarded clone has left in the others.
-func (s *source) holders(at peer.Place, dirs []tiered.IncarnationID) []tiered.IncarnationID {
+func (s *source) holders(at peer.Place, dirs []tierstore.IncarnationID) []tierstore.IncarnationID {
 	point, known := s.Point.Range(at.Topic, at.Index)
 	_, offline := s.Point.FindOffline(at.Topic, at.Index)
 	if known && !offline && point.End == 0 && len(s.Unused) == 0 && s.Point.At.After(time.UnixMicro(s.Incarnations[0].Since)) {

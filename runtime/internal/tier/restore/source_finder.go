@@ -11,10 +11,10 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/ownership"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/guard"
@@ -104,7 +104,7 @@ func (sf *sourceFinder) findSource(ctx context.Context) error {
 	if err == nil {
 		sf.plan.source, err = readSource(ctx, sf.catalogs, all, id)
 	}
-	if errors.Is(err, tiered.ErrDamaged) {
+	if errors.Is(err, tierstore.ErrDamaged) {
 		return fmt.Errorf("%w that can be read: %v. Put back an earlier version of that file, or restore from backup files", errNoCatalog, err)
 	}
 	if err != nil {

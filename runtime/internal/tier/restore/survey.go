@@ -11,10 +11,10 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
@@ -28,8 +28,8 @@ type surveyor struct {
 	progress    *progress
 	cluster     *metadata.Cluster
 	peers       *peer.Client
-	tier        *tiered.Tier
-	tierOptions tiered.Options
+	tier        *tierstore.Tier
+	tierOptions tierstore.Options
 	catalogs    catalog.Store
 	ends        logEnds
 }
@@ -164,9 +164,9 @@ func (sv *surveyor) meet(ctx context.Context, t *topicPlan) error {
 func (sv *surveyor) findPartitions(ctx context.Context) error {
 	// The node's own Tier does not know the source's incarnations yet.
 	options := sv.tierOptions
-	options.Spill = tiered.SpillOptions{} // that disk space has one owner
-	store, sources := tiered.New(options), catalog.IDsOf(sv.plan.source.Incarnations)
-	store.Configure(tiered.Settings{Incarnations: metadata.Usable(sv.plan.source.Incarnations)})
+	options.Spill = tierstore.SpillOptions{} // that disk space has one owner
+	store, sources := tierstore.New(options), catalog.IDsOf(sv.plan.source.Incarnations)
+	store.Configure(tierstore.Settings{Incarnations: metadata.Usable(sv.plan.source.Incarnations)})
 	topics := map[controller.TopicID]*topicPlan{}
 	for _, t := range sv.plan.topics {
 		topics[t.ID] = t
@@ -306,7 +306,7 @@ func (sv *surveyor) findTrims(ctx context.Context) error {
 				if err != nil {
 					return err
 				}
-				p.trimmed = tiered.Span{First: staged.First, End: min(staged.End, p.start())}
+				p.trimmed = tierstore.Span{First: staged.First, End: min(staged.End, p.start())}
 			} else if t.stored && (p.standing == equal || p.standing == behind) {
 				p.findTrim()
 			}

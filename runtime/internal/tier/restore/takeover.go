@@ -10,9 +10,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/lineage"
-	"github.com/sluicehq/sluice/internal/ownership"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/ownership"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
@@ -70,7 +70,7 @@ func (o takeOver) run(ctx context.Context, q tierapi.TierTakeOver) (taken tierap
 
 // checkSourcesGone lets force pass only copies of this cluster, which then fence themselves.
 // A cluster that topics were restored from would just lose its files.
-func (o takeOver) checkSourcesGone(ctx context.Context, own ownership.Claim, all []ownership.Claim, sources []tiered.IncarnationID, force bool) error {
+func (o takeOver) checkSourcesGone(ctx context.Context, own ownership.Claim, all []ownership.Claim, sources []tierstore.IncarnationID, force bool) error {
 	o.progress.show(watchStep, 0)
 	other := func(c ownership.Claim) bool { return slices.Contains(sources, c.Dir) && !own.SameSite(c) }
 	if alive, err := o.Guard.LiveOwner(ctx, all, other, false); alive != 0 || err != nil {
@@ -121,7 +121,7 @@ func (o takeOver) abandonStore(ctx context.Context, v *metadata.View, q tierapi.
 }
 
 // unused describes what the sources have and the cluster lacks.
-func (o takeOver) unused(ctx context.Context, v *metadata.View, sources []tiered.IncarnationID, last tierapi.TierRestored) ([]string, error) {
+func (o takeOver) unused(ctx context.Context, v *metadata.View, sources []tierstore.IncarnationID, last tierapi.TierRestored) ([]string, error) {
 	unused, restoredAt := slices.Clone(v.State.Unused), time.UnixMicro(v.State.Current().Since)
 	logs := sync.OnceValue(func() map[peer.Place]peer.Compared { return o.describeLogs(ctx, v) })
 	if v.Fence().Kind == lineage.Rehearsal {
@@ -170,7 +170,7 @@ func deletedSince(v *metadata.View, leaders map[peer.Place]peer.Compared, last t
 	return list
 }
 
-func (o takeOver) unusedRecords(ctx context.Context, v *metadata.View, in tiered.IncarnationID, restoredAt time.Time) (unused []string, err error) {
+func (o takeOver) unusedRecords(ctx context.Context, v *metadata.View, in tierstore.IncarnationID, restoredAt time.Time) (unused []string, err error) {
 	dirs, err := o.Tier.List(ctx, in.String())
 	for _, dir := range dirs {
 		t, valid := v.TopicNamed(dir.Name)
@@ -227,8 +227,8 @@ func (o takeOver) describeLogs(ctx context.Context, v *metadata.View) map[peer.P
 // appendDropped adds to unused the topics whose backup in an earlier incarnation has records in a gap
 // of the log, and the partitions that cannot be compared. A fork notes only the topics that found
 // theirs before it. With restored, a restore has accounted for all gaps but those of repairs.
-func (o takeOver) appendDropped(ctx context.Context, unused []string, v *metadata.View, logs map[peer.Place]peer.Compared, in tiered.IncarnationID, restored bool) ([]string, error) {
-	dirs := []tiered.IncarnationID{in}
+func (o takeOver) appendDropped(ctx context.Context, unused []string, v *metadata.View, logs map[peer.Place]peer.Compared, in tierstore.IncarnationID, restored bool) ([]string, error) {
+	dirs := []tierstore.IncarnationID{in}
 	for _, t := range v.Topics() {
 		for index := range int32(len(t.Partitions)) {
 			at := peer.Place{Topic: t.ID, Index: index}

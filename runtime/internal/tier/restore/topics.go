@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/linkapi"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/linkapi"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
 	"github.com/sluicehq/sluice/runtime/internal/tier/retry"
@@ -29,7 +29,7 @@ type topicRestorer struct {
 	progress *progress
 	cluster  *metadata.Cluster
 	peers    *peer.Client
-	tier     *tiered.Tier
+	tier     *tierstore.Tier
 	ends     logEnds
 	backup   bool // this node has --tier-backup
 }
@@ -270,7 +270,7 @@ func (r *topicRestorer) dropReplacedTails(ctx context.Context) error {
 			continue
 		}
 		for index := range d.Logs {
-			dir := fmt.Sprintf("%s/%s/%d%s", r.plan.before.State.Current().ID, t.ID.Hex(), index, tiered.BackupSuffix)
+			dir := fmt.Sprintf("%s/%s/%d%s", r.plan.before.State.Current().ID, t.ID.Hex(), index, tierstore.BackupSuffix)
 			if err := r.tier.Purge(ctx, dir, ctx.Err); err != nil {
 				return err
 			}

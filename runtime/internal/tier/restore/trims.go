@@ -7,8 +7,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/consistent"
 	"github.com/sluicehq/sluice/runtime/internal/tier/tierapi"
@@ -81,7 +81,7 @@ func (p *partitionPlan) findTrim() {
 	expired := p.local.Retained > p.local.LocalStart && p.local.Retained >= end
 	displaced := p.local.RetentionBytes > 0 && p.tier.Bytes+p.backup.Bytes >= p.local.RetentionBytes && p.standing == behind
 	if first < end && !expired && !displaced {
-		p.trimmed = tiered.Span{First: first, End: end}
+		p.trimmed = tierstore.Span{First: first, End: end}
 	}
 }
 

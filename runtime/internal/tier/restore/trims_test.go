@@ -3,7 +3,7 @@ package restore
 import (
 	"testing"
 
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
@@ -33,7 +33,7 @@ func TestOnlyLaxerRetentionIsKept(t *testing.T) {
 }
 
 func TestAKeptLogSkipsTheOffsetsThatTheSourceHasTrimmed(t *testing.T) {
-	p := &partitionPlan{standing: equal, backup: storedUpTo(500), point: catalog.Range{Start: 500}, local: peer.Compared{Last: tiered.BatchID{End: 10}, End: 20}}
+	p := &partitionPlan{standing: equal, backup: storedUpTo(500), point: catalog.Range{Start: 500}, local: peer.Compared{Last: tierstore.BatchID{End: 10}, End: 20}}
 	p.findTrim()
 	(&topicPlan{action: keep, stored: true}).plan(p, gaps{}, true, true)
 	want(t, "its start and next offset", []record.Offset{p.refill.Start, p.refill.Next}, []record.Offset{0, 500})
@@ -41,7 +41,7 @@ func TestAKeptLogSkipsTheOffsetsThatTheSourceHasTrimmed(t *testing.T) {
 }
 
 func TestTheReportHasTheGapOfABackupFile(t *testing.T) {
-	p := &partitionPlan{standing: equal, backup: storedUpTo(10), local: peer.Compared{Last: tiered.BatchID{End: 10}, End: 510}}
+	p := &partitionPlan{standing: equal, backup: storedUpTo(10), local: peer.Compared{Last: tierstore.BatchID{End: 10}, End: 510}}
 	(&topicPlan{action: keep, stored: true}).plan(p, gaps{whole: true}, true, true)
 	want(t, "the gap", p.row.Gap, 500)
 }
@@ -49,7 +49,7 @@ func TestTheReportHasTheGapOfABackupFile(t *testing.T) {
 func TestEvictedRecordsAreLostUnlessTheyHadExpired(t *testing.T) {
 	losses := func(start, trimmed record.Offset, local peer.Compared) int {
 		local.LocalStart, local.Retained = 10, 10
-		p := partitionPlan{trimmed: tiered.Span{End: start}, local: local, row: tierapi.RestoredPartition{Start: int64(start)}}
+		p := partitionPlan{trimmed: tierstore.Span{End: start}, local: local, row: tierapi.RestoredPartition{Start: int64(start)}}
 		p.tier.Trimmed, p.tier.Bytes = trimmed, 90
 		var report tierapi.TierRestored
 		p.describeTrim(&report)

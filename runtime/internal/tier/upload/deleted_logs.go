@@ -12,7 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
@@ -179,7 +179,7 @@ func (u *Uploader) DeletedPass(ctx context.Context) {
 			return nil
 		}
 		if head, _ := l.Head(); term > 0 && !head.Refilling { // that has only a part of the backup
-			if err := u.uploadDeleted(ctx, v, l, term); err != nil && !errors.Is(err, tiered.ErrForked) {
+			if err := u.uploadDeleted(ctx, v, l, term); err != nil && !errors.Is(err, tierstore.ErrForked) {
 				return fmt.Errorf("%s-%d: %w", l.topic.Name, l.Index, err)
 			}
 		}
@@ -200,7 +200,7 @@ func (u *Uploader) uploadDeleted(ctx context.Context, v *metadata.View, l delete
 		}
 		from = max(from, found.Next)
 	}
-	limit := min(max(u.UploadBytes/parallelPartitions, tiered.MinObjectBytes), tiered.MaxObjectBytes)
+	limit := min(max(u.UploadBytes/parallelPartitions, tierstore.MinObjectBytes), tierstore.MaxObjectBytes)
 	if err := u.memory.Acquire(ctx, limit); err != nil {
 		return err
 	}

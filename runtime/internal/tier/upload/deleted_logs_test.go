@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
 func TestTheMostUpToDateLogOfADeletedTopicWins(t *testing.T) {
@@ -43,16 +43,16 @@ func TestTheMostUpToDateLogOfADeletedTopicWins(t *testing.T) {
 }
 
 func TestTheHeadOfADeletedLogSaysWhereItBeganAndWhetherItEnded(t *testing.T) {
-	reported := func(head tiered.Head, err error) []any {
+	reported := func(head tierstore.Head, err error) []any {
 		spec := controller.TopicSpec{Replicas: 1, Configs: map[string]string{"remote.storage.enable": "true"}}
 		l := deletedLog{topic: &controller.DeletedTopic{TopicSpec: spec}}
-		l.Head = func() (tiered.Head, error) { return head, err }
+		l.Head = func() (tierstore.Head, error) { return head, err }
 		l.topic.Logs = append(l.topic.Logs, l.withHead(controller.DeletedPartition{Start: 8, Next: 10, Nodes: []int32{1}}))
 		return []any{int(l.topic.Logs[0].Start), l.topic.EndKnown(0)}
 	}
-	want(t, "evicted", reported(tiered.Head{End: 9}, nil), []any{0, true})
-	want(t, "trimmed", reported(tiered.Head{Start: 3, End: 9}, nil), []any{3, true})
-	want(t, "trimmed beyond the tier", reported(tiered.Head{Start: 6, End: 5}, nil), []any{8, true})
-	want(t, "being refilled", reported(tiered.Head{Refilling: true}, nil), []any{0, false})
-	want(t, "unreadable", reported(tiered.Head{}, tiered.ErrDamaged), []any{0, false})
+	want(t, "evicted", reported(tierstore.Head{End: 9}, nil), []any{0, true})
+	want(t, "trimmed", reported(tierstore.Head{Start: 3, End: 9}, nil), []any{3, true})
+	want(t, "trimmed beyond the tier", reported(tierstore.Head{Start: 6, End: 5}, nil), []any{8, true})
+	want(t, "being refilled", reported(tierstore.Head{Refilling: true}, nil), []any{0, false})
+	want(t, "unreadable", reported(tierstore.Head{}, tierstore.ErrDamaged), []any{0, false})
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
@@ -34,20 +34,20 @@ type job struct {
 	uploads, upkeep, sweeps, merges, backups retry.Step
 	demanded                                 atomic.Pointer[peer.Demand] // never nil
 	missing                                  atomic.Pointer[string]
-	damage                                   atomic.Pointer[tiered.Damage] // that of merger
+	damage                                   atomic.Pointer[tierstore.Damage] // that of merger
 	backupRange                              atomic.Pointer[backupRange]
 
-	// maintenance keeps upkeep, sweeps and merges apart; see tiered.Exclusive. It guards merger.
+	// maintenance keeps upkeep, sweeps and merges apart; see tierstore.Exclusive. It guards merger.
 	maintenance sync.Mutex
-	merger      tiered.Merger
-	// writing is held while a tiered.Writer is in use, and backingUp while the backup is.
+	merger      tierstore.Merger
+	// writing is held while a tierstore.Writer is in use, and backingUp while the backup is.
 	writing, backingUp sync.Mutex
 	// lastUpload has the manifest that the next upload extends, or is nil. checked is
-	// tiered.Writer.Checked of an earlier step. writing guards both.
-	lastUpload *tiered.Writer
+	// tierstore.Writer.Checked of an earlier step. writing guards both.
+	lastUpload *tierstore.Writer
 	checked    bool
 	// lastOpened is the only backup that may be changed. backingUp guards it.
-	lastOpened *tiered.Backup
+	lastOpened *tierstore.Backup
 	// unrefilled is what restore.Leader.RefillLost could not read. It belongs to the upload lane.
 	unrefilled string
 
@@ -142,7 +142,7 @@ func (j *job) situation() (is situation) {
 	is = situation{
 		writable: v.State.Current().ID != 0 && j.env.Guard.Writable(v), verified: j.env.Guard.Verified(v), wait: j.wait(),
 		orphans: orphanCauses{owned: len(v.Owned), drops: j.env.Tier.DeleteDrops()},
-		lost:    j.log.Lost(), branched: v.Branched(), switchedOff: !j.log.Enabled() && head.Manifest != (tiered.FileID{}),
+		lost:    j.log.Lost(), branched: v.Branched(), switchedOff: !j.log.Enabled() && head.Manifest != (tierstore.FileID{}),
 		repaired: j.log.Repaired().CheckDue(), mayUpkeep: j.upkeep.Due(), maySweep: j.sweeps.Due(),
 		mayMerge: !head.Empty() && j.env.Tier.Settings().AllUpgraded && j.merges.Due(), changes: j.tierChanges(),
 	}
@@ -163,7 +163,7 @@ func (j *job) wait() time.Duration {
 }
 
 func (j *job) objectBytes() int64 {
-	return max(min(j.ref.Config().SegmentBytes, tiered.MaxObjectBytes, j.env.UploadBytes), tiered.MinObjectBytes)
+	return max(min(j.ref.Config().SegmentBytes, tierstore.MaxObjectBytes, j.env.UploadBytes), tierstore.MinObjectBytes)
 }
 
 // withBuffer lends the memory for an object of so many bytes.
@@ -200,20 +200,20 @@ func (j *job) report(v *metadata.View, r *peer.LeaderReport) {
 }
 
 // conclude acts on the result of a step in an incarnation.
-func (j *job) conclude(r *retry.Step, in tiered.IncarnationID, err error) {
+func (j *job) conclude(r *retry.Step, in tierstore.IncarnationID, err error) {
 	switch {
 	case errors.Is(err, partition.ErrNotLeader), errors.Is(err, partition.ErrInterrupted):
 		j.cancel()
-	case errors.Is(err, tiered.ErrReplaced): // the step stays due
+	case errors.Is(err, tierstore.ErrReplaced): // the step stays due
 		err = nil
-	case errors.Is(err, tiered.ErrForked):
+	case errors.Is(err, tierstore.ErrForked):
 		err = errors.Join(err, j.fork(in))
 	}
 	r.Note(j.ctx, err, j.env.Log, j.ref.ID().String())
 }
 
 // fork keeps the records of an incarnation that the log cannot take.
-func (j *job) fork(in tiered.IncarnationID) error {
+func (j *job) fork(in tierstore.IncarnationID) error {
 	j.env.Log.Error("the store has records that the partition's log has lost; the cluster stops deleting what is there", "partition", j.ref.ID(), "source", in)
 	return j.env.Guard.Fork(j.ctx, in, metadata.RecordsOf(j.ref.ID().Topic, in))
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
 	"github.com/sluicehq/sluice/runtime/internal/tier/retry"
@@ -15,7 +15,7 @@ import (
 // backupKey tells a partition's backups apart. A log with another key may have other records at
 // the same offsets, and so is uploaded anew.
 type backupKey struct {
-	in         tiered.IncarnationID
+	in         tierstore.IncarnationID
 	generation string
 	created    record.Offset
 	tiered     bool
@@ -24,7 +24,7 @@ type backupKey struct {
 // backupRange is the state of a backup after its last step.
 type backupRange struct {
 	key        backupKey
-	backup     *tiered.Backup // nil until it is open
+	backup     *tierstore.Backup // nil until it is open
 	replacing  bool
 	start, end record.Offset
 }
@@ -39,7 +39,7 @@ func backupKeyOf(v *metadata.View, ref partition.Ref) backupKey {
 	return key
 }
 
-// identity is that of tiered.Tier.OpenBackup.
+// identity is that of tierstore.Tier.OpenBackup.
 func (k backupKey) identity() string {
 	return fmt.Sprintf("%s %d %t", k.generation, k.created, k.tiered)
 }
@@ -98,9 +98,9 @@ type backupLog struct {
 	job *job
 }
 
-func (l backupLog) Confirm(ctx context.Context) (tiered.Leader, error) {
+func (l backupLog) Confirm(ctx context.Context) (tierstore.Leader, error) {
 	if l.job.suspended(l.job.env.Cluster.View()) {
-		return tiered.Leader{}, retry.ErrPaused
+		return tierstore.Leader{}, retry.ErrPaused
 	}
 	return l.TierLog.Confirm(ctx)
 }
@@ -118,12 +118,12 @@ func (j *job) tryBackup(r *retry.Step, step func(backupRange) error) {
 	j.conclude(r, b.key.in, err)
 }
 
-func rangeOf(key backupKey, backup *tiered.Backup) *backupRange {
+func rangeOf(key backupKey, backup *tierstore.Backup) *backupRange {
 	return &backupRange{key: key, backup: backup, replacing: backup.Replacing(), start: backup.Head().Start, end: backup.Head().End}
 }
 
 // refreshBackupRange does nothing if the job has let go of the backup.
-func (j *job) refreshBackupRange(backup *tiered.Backup) {
+func (j *job) refreshBackupRange(backup *tierstore.Backup) {
 	j.backingUp.Lock()
 	defer j.backingUp.Unlock()
 	if was := j.backupRange.Load(); was != nil && was.backup == backup {
@@ -156,7 +156,7 @@ func (j *job) uploadBackup(b backupRange) error {
 	j.backingUp.Lock()
 	defer j.backingUp.Unlock()
 	if b.backup != j.lastOpened {
-		return tiered.ErrReplaced
+		return tierstore.ErrReplaced
 	}
 	limit := j.objectBytes()
 	return j.withBuffer(min(j.log.Size(), limit), func(buf []byte) error { // it may begin anew

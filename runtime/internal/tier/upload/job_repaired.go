@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
@@ -45,7 +45,7 @@ func (j *job) checkBackup(v *metadata.View) error {
 		return err
 	}
 	if j.ref.LogEnd() == 0 {
-		_, err := log.Commit(j.ctx, leader.Term, tiered.Head{Refilling: true})
+		_, err := log.Commit(j.ctx, leader.Term, tierstore.Head{Refilling: true})
 		return err
 	}
 	at := peer.Place{Topic: j.ref.TopicID(), Index: j.ref.ID().Index}
@@ -61,7 +61,7 @@ func (j *job) checkBackup(v *metadata.View) error {
 		return log.Unmark()
 	}
 	j.env.Log.Info("the backup has records that a repair has dropped; copying the partition from there", "partition", j.ref.ID())
-	if err = j.discardForBackup(v, backup, leader); !errors.Is(err, tiered.ErrForked) && !errors.Is(err, partition.ErrNotAlone) {
+	if err = j.discardForBackup(v, backup, leader); !errors.Is(err, tierstore.ErrForked) && !errors.Is(err, partition.ErrNotAlone) {
 		return err
 	}
 	j.env.Log.Warn("the repaired partition cannot be refilled from its backup", "partition", j.ref.ID(), "why", err)
@@ -72,8 +72,8 @@ func (j *job) checkBackup(v *metadata.View) error {
 }
 
 // discardForBackup ends the job if it succeeds: the empty log has another leader epoch.
-func (j *job) discardForBackup(v *metadata.View, backup tiered.Recoverable, leader tiered.Leader) error {
-	log, limit := j.log.Repaired(), min(max(j.env.UploadBytes/parallelPartitions, tiered.MinObjectBytes), tiered.MaxObjectBytes)
+func (j *job) discardForBackup(v *metadata.View, backup tierstore.Recoverable, leader tierstore.Leader) error {
+	log, limit := j.log.Repaired(), min(max(j.env.UploadBytes/parallelPartitions, tierstore.MinObjectBytes), tierstore.MaxObjectBytes)
 	if err := j.env.Tier.CompleteBackup(j.ctx, backup, backupKeyOf(v, j.ref).identity(), log, leader, limit); err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (j *job) discardForBackup(v *metadata.View, backup tiered.Recoverable, lead
 
 // recoverHead replaces a Head that a repair may have left outdated by the store's. The tier then
 // serves all that it has, and the log keeps its later records.
-func (j *job) recoverHead(leader tiered.Leader, found tiered.Recoverable) error {
+func (j *job) recoverHead(leader tierstore.Leader, found tierstore.Recoverable) error {
 	if term := max(found.Term, leader.Head.Term) + 1; leader.Term < term {
 		return j.log.RaiseTerm(j.ctx, term)
 	}
@@ -97,7 +97,7 @@ func (j *job) recoverHead(leader tiered.Leader, found tiered.Recoverable) error 
 	j.needSweep(&j.schedule.tier)
 	if !continuesHead(leader, found, hasLast) { // the next upload or sweep reports any conflict
 		head := leader.Head
-		head.Lineage = cmp.Or(head.Lineage, tiered.Recoverable{}.Head().Lineage)
+		head.Lineage = cmp.Or(head.Lineage, tierstore.Recoverable{}.Head().Lineage)
 		_, err := j.log.Commit(j.ctx, leader.Term, head)
 		return err
 	}
@@ -111,11 +111,11 @@ func (j *job) recoverHead(leader tiered.Leader, found tiered.Recoverable) error 
 }
 
 // continuesHead reports that found is an intact tier of the leader's log, and no older than its Head.
-func continuesHead(leader tiered.Leader, found tiered.Recoverable, hasLast bool) bool {
+func continuesHead(leader tierstore.Leader, found tierstore.Recoverable, hasLast bool) bool {
 	head := leader.Head
 	if !found.Found() || found.Problem != "" || head.Lineage != 0 && head.Lineage != found.Head().Lineage {
 		return false
 	}
-	droppedLast := slices.ContainsFunc(leader.Dropped, func(r tiered.Range) bool { return r.First < found.Last.End && found.Last.End <= r.End })
+	droppedLast := slices.ContainsFunc(leader.Dropped, func(r tierstore.Range) bool { return r.First < found.Last.End && found.Last.End <= r.End })
 	return (hasLast || droppedLast) && found.Next >= max(leader.LocalStart, head.Start, head.End)
 }

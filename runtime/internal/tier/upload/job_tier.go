@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/cluster/lineage"
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
 	"github.com/sluicehq/sluice/runtime/internal/tier/metadata"
@@ -28,8 +28,8 @@ func (j *job) tierBacklog(way route, to record.Offset) backlog {
 	return b
 }
 
-// withWriter is the partition's tiered.Exclusive.
-func (j *job) withWriter(step func(*tiered.Writer) error) error {
+// withWriter is the partition's tierstore.Exclusive.
+func (j *job) withWriter(step func(*tierstore.Writer) error) error {
 	j.writing.Lock()
 	defer j.writing.Unlock()
 	if j.log.Lost() || j.suspended(j.env.Cluster.View()) { // since the step was chosen
@@ -52,7 +52,7 @@ func (j *job) try(r *retry.Step, step func() error) {
 	in := j.env.Cluster.View().State.Current().ID
 	head := j.log.Head()
 	err := step()
-	if errors.Is(err, tiered.ErrForked) {
+	if errors.Is(err, tierstore.ErrForked) {
 		j.writing.Lock()
 		defer j.writing.Unlock()
 		if err = nil; j.log.Head() == head { // else another lane may have caught up
@@ -82,7 +82,7 @@ func (j *job) continueLog() error {
 	if behind {
 		err = j.catchUp()
 	}
-	if errors.Is(err, tiered.ErrForked) {
+	if errors.Is(err, tierstore.ErrForked) {
 		err = j.fork(v.State.Current().ID)
 	}
 	if err != nil {
@@ -120,7 +120,7 @@ func (j *job) behindTier(v *metadata.View) (bool, error) {
 	return end == 0 || found.End > end && !beforeRestore, nil
 }
 
-// catchUp continues from the tier. It fails with tiered.ErrForked if the log has records that the tier has not.
+// catchUp continues from the tier. It fails with tierstore.ErrForked if the log has records that the tier has not.
 func (j *job) catchUp() error {
 	leader, err := j.log.Confirm(j.ctx)
 	if err != nil || leader.Head.Refilling { // that has begun since the step was chosen
@@ -138,7 +138,7 @@ func (j *job) catchUp() error {
 		return err
 	}
 	if has, err := found.Has(j.ctx, last, false); !has || !found.Found() || found.Next < leader.LocalStart || j.ref.Config().Mirror != partition.NotMirror {
-		return cmp.Or(err, tiered.ErrForked)
+		return cmp.Or(err, tierstore.ErrForked)
 	}
 	if term := max(found.Term+uint32(lineage.TermGap(0)), leader.Head.Term+1); leader.Term < term {
 		return j.log.RaiseTerm(j.ctx, term)
@@ -166,7 +166,7 @@ func (j *job) uploadIfAllowed() {
 		j.uploads.Postpone(copyLagCheck)
 	default:
 		j.try(&j.uploads, func() error {
-			return j.withWriter(func(w *tiered.Writer) error { return j.upload(w, to) })
+			return j.withWriter(func(w *tierstore.Writer) error { return j.upload(w, to) })
 		})
 	}
 }
@@ -177,7 +177,7 @@ func (j *job) uploadDue(to record.Offset) bool {
 	return j.schedule.tier.uploadDue(j.tierBacklog(routeOf(j.ref, false), to), j.wait(), time.Now())
 }
 
-func (j *job) upload(w *tiered.Writer, to record.Offset) error {
+func (j *job) upload(w *tierstore.Writer, to record.Offset) error {
 	if head := w.Head(); head.Empty() && head.Bytes > 0 { // the new manifest leaves nothing for a trim to find
 		j.update(func() { j.schedule.tier.sweepNow(time.Now()) })
 	}
@@ -195,7 +195,7 @@ func (j *job) upload(w *tiered.Writer, to record.Offset) error {
 		period.TierUpload.FiredIf(size < limit)
 		j.update(func() {
 			j.schedule.tier.uploaded(time.Now())
-			if w.Head().Bytes-before < tiered.SmallObjectBytes {
+			if w.Head().Bytes-before < tierstore.SmallObjectBytes {
 				j.smallUploads++
 			}
 		})

@@ -5,14 +5,14 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // trimResult is the tier after the last trim. It tells without a request when the next is due.
 type trimResult struct {
 	start  record.Offset
-	oldest tiered.Extent // zero: unknown
+	oldest tierstore.Extent // zero: unknown
 	// expiredAt is the time of that trim, if records expired in it.
 	expiredAt time.Time
 }
@@ -29,7 +29,7 @@ func (j *job) trimDue() bool {
 
 func (j *job) trim() error {
 	start, unchanged := j.log.Head().Start, j.log.WatchConfig()
-	oldest, err := tiered.Trim(j.withWriter, func() tiered.Retention { return j.log.Retention(time.Now()) }, unchanged)
+	oldest, err := tierstore.Trim(j.withWriter, func() tierstore.Retention { return j.log.Retention(time.Now()) }, unchanged)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if err != nil {
@@ -49,7 +49,7 @@ func (j *job) trim() error {
 
 func (j *job) sweep() error {
 	began := time.Now()
-	found, err := tiered.Sweep(j.withWriter)
+	found, err := tierstore.Sweep(j.withWriter)
 	if err == nil {
 		err = j.dropBackup()
 	}
@@ -66,7 +66,7 @@ func (j *job) sweep() error {
 }
 
 // noteSweep leaves one that has failed due, so that health recovers with the store.
-func (j *job) noteSweep(t *timers, began time.Time, found tiered.Findings, err error) {
+func (j *job) noteSweep(t *timers, began time.Time, found tierstore.Findings, err error) {
 	if err != nil {
 		return
 	}
@@ -78,7 +78,7 @@ func (j *job) noteSweep(t *timers, began time.Time, found tiered.Findings, err e
 
 // switchOff deletes the tier of a topic without remote.storage.enable.
 func (j *job) switchOff() error {
-	return j.withWriter(func(w *tiered.Writer) error {
+	return j.withWriter(func(w *tierstore.Writer) error {
 		// This node may not have heard yet that it was switched on.
 		if err := j.env.Cluster.Controller().CatchUp(j.ctx); err != nil {
 			return err

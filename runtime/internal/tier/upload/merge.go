@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/tierapi"
 )
@@ -68,7 +68,7 @@ func (j *job) merge() error {
 	var was tierChanges
 	j.update(func() { was = j.tierChanges() })
 	retention := j.ref.Config().Retention
-	more, err := j.merger.Step(j.withWriter, tiered.MergeLimitsFor(j.objectBytes(), retention.Bytes, retention.Age))
+	more, err := j.merger.Step(j.withWriter, tierstore.MergeLimitsFor(j.objectBytes(), retention.Bytes, retention.Age))
 	j.damage.Store(j.merger.Damage)
 	if err == nil && !more {
 		j.update(func() { j.schedule.merges.finished(was, j.merger.Damage != nil, time.Now()) })
@@ -78,7 +78,7 @@ func (j *job) merge() error {
 
 // describeMergeDamage names one of the objects that merges could not read. It is called with mu held.
 func (u *Uploader) describeMergeDamage(s *tierapi.TierStatus) {
-	var first *tiered.Damage
+	var first *tierstore.Damage
 	var name string
 	var partitions int
 	for ref, j := range u.jobs {

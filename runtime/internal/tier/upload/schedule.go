@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/cluster/inventory"
 	"github.com/sluicehq/sluice/internal/period"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/runtime/internal/tier/retry"
 )
 
@@ -92,7 +92,7 @@ func (is situation) ready() bool { return is.writable && is.verified && !is.lost
 // orphanCauses changes when any partition may have got files that only a sweep deletes.
 type orphanCauses struct {
 	owned int // the incarnations that the cluster may delete in
-	drops int // see tiered.Tier.DeleteDrops
+	drops int // see tierstore.Tier.DeleteDrops
 }
 
 // listPageFiles is how many files one request lists.
@@ -148,7 +148,7 @@ func (t *timers) sweepDue(now time.Time) bool {
 }
 
 // swept notes a sweep. It looks again for objects that were missing, as they may be put back.
-func (t *timers) swept(began time.Time, found tiered.Findings) {
+func (t *timers) swept(began time.Time, found tierstore.Findings) {
 	t.sweptAt, t.fullPages = began, found.Files/listPageFiles
 	switch {
 	case t.neededAt.After(began): // it may have missed that
@@ -237,7 +237,7 @@ const (
 )
 
 // withSlack returns the retention that makes a trim due.
-func withSlack(r tiered.Retention, trimmedAt, now time.Time) tiered.Retention {
+func withSlack(r tierstore.Retention, trimmedAt, now time.Time) tierstore.Retention {
 	if now.Sub(trimmedAt) >= trimSlackMax {
 		return r
 	}

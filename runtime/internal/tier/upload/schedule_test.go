@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
 var noon = time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
@@ -68,9 +68,9 @@ func TestSweepsFollowElectionsTakeOversAndUploads(t *testing.T) {
 		}
 		if s.sweep(is, now) == sweepTier {
 			minutes = append(minutes, minute)
-			var found tiered.Findings
+			var found tierstore.Findings
 			if minute == 1540 {
-				found.Missing = []tiered.Span{{}}
+				found.Missing = []tierstore.Span{{}}
 			}
 			s.tier.swept(now, found)
 		}
@@ -94,7 +94,7 @@ func TestTheRequestsOfSweepsDoNotGrowWithAge(t *testing.T) {
 			now := noon.Add(time.Duration(hour) * time.Hour)
 			if timers.uploaded(now); timers.sweepDue(now) {
 				requests += pages
-				timers.swept(now, tiered.Findings{Files: files})
+				timers.swept(now, tierstore.Findings{Files: files})
 			}
 		}
 		if requests < days*9/10 || requests > days+pages {
@@ -106,7 +106,7 @@ func TestTheRequestsOfSweepsDoNotGrowWithAge(t *testing.T) {
 func TestAFailureDuringASweepGetsAnother(t *testing.T) {
 	var timers timers
 	timers.needSweep(noon.Add(time.Second))
-	timers.swept(noon, tiered.Findings{Files: 10 * listPageFiles})
+	timers.swept(noon, tierstore.Findings{Files: 10 * listPageFiles})
 	want(t, "within the pause", timers.sweepDue(noon.Add(9*time.Minute)), false)
 	want(t, "after it", timers.sweepDue(noon.Add(10*time.Minute)), true)
 }
@@ -124,8 +124,8 @@ func TestANewLeaderUploadsOverdueRecordsBesideItsOtherWork(t *testing.T) {
 }
 
 func TestATrimWaitsForSeveralObjects(t *testing.T) {
-	r := tiered.Retention{Before: noon.Add(-100 * time.Minute).UnixMilli(), Bytes: 1000}
-	want(t, "after a trim", withSlack(r, noon, noon), tiered.Retention{Before: r.Before - 60_000, Bytes: 1010})
+	r := tierstore.Retention{Before: noon.Add(-100 * time.Minute).UnixMilli(), Bytes: 1000}
+	want(t, "after a trim", withSlack(r, noon, noon), tierstore.Retention{Before: r.Before - 60_000, Bytes: 1010})
 	want(t, "an hour later", withSlack(r, noon.Add(-time.Hour), noon), r)
-	want(t, "no limit", withSlack(tiered.Retention{Bytes: math.MaxInt64}, noon, noon).Bytes, math.MaxInt64)
+	want(t, "no limit", withSlack(tierstore.Retention{Bytes: math.MaxInt64}, noon, noon).Bytes, math.MaxInt64)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/peer"
 	"github.com/sluicehq/sluice/runtime/internal/tier/retry"
@@ -82,8 +82,8 @@ func (u *Uploader) UploadAlone(ctx context.Context) error {
 	})
 	failures := make([]error, len(refs))
 	_ = task.Each(refs, parallelPartitions, func(i int, ref partition.Ref) error {
-		log, limit := ref.Tier(), max(u.UploadBytes/parallelPartitions, tiered.MinObjectBytes)
-		if err := u.Tier.ExtendBackup(ctx, log.Partition(), backupKeyOf(v, ref).identity(), log, log.Next(), ref.HighWatermark(), min(limit, tiered.MaxObjectBytes)); err != nil {
+		log, limit := ref.Tier(), max(u.UploadBytes/parallelPartitions, tierstore.MinObjectBytes)
+		if err := u.Tier.ExtendBackup(ctx, log.Partition(), backupKeyOf(v, ref).identity(), log, log.Next(), ref.HighWatermark(), min(limit, tierstore.MaxObjectBytes)); err != nil {
 			failures[i] = fmt.Errorf("%s: %w", ref.ID(), err)
 		}
 		return ctx.Err()

@@ -17,7 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/tier/catalog"
@@ -43,7 +43,7 @@ type Env struct {
 	Cluster     *metadata.Cluster
 	Guard       *guard.Guard
 	Peers       *peer.Client
-	Tier        *tiered.Tier
+	Tier        *tierstore.Tier
 	Catalogs    catalog.Store
 	Disk        *persistence.Store
 	Log         *slog.Logger

@@ -10,8 +10,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/internal/tiered/stores"
+	"github.com/sluicehq/sluice/internal/tierstore"
+	"github.com/sluicehq/sluice/internal/tierstore/stores"
 	"github.com/sluicehq/sluice/runtime/internal/tier/retry"
 	"github.com/sluicehq/sluice/runtime/internal/tier/tierapi"
 )
@@ -22,14 +22,14 @@ const probeTimeout = 10 * time.Second
 // AccessCheck tries each kind of request after a start, until all have worked once. It never fails
 // or delays the start: an expired key must not take a node's local topics down at its next restart.
 type AccessCheck struct {
-	tier    *tiered.Tier
+	tier    *tierstore.Tier
 	log     *slog.Logger
 	work    *supervise.Work
 	failure atomic.Pointer[accessError]
 }
 
 // NewAccessCheck returns a check that does nothing before Run.
-func NewAccessCheck(tier *tiered.Tier, log *slog.Logger, run *service.Run) *AccessCheck {
+func NewAccessCheck(tier *tierstore.Tier, log *slog.Logger, run *service.Run) *AccessCheck {
 	return &AccessCheck{tier: tier, log: log, work: run.Work("checking access to the tier")}
 }
 
@@ -97,7 +97,7 @@ func (e *accessError) Error() string {
 }
 
 // probeAccess lists the store and, with mayWrite, writes, reads and deletes a file.
-func probeAccess(ctx context.Context, tier *tiered.Tier, name string, mayWrite bool) (failure *accessError) {
+func probeAccess(ctx context.Context, tier *tierstore.Tier, name string, mayWrite bool) (failure *accessError) {
 	try := func(verb string, request func(context.Context) error) bool {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
@@ -110,7 +110,7 @@ func probeAccess(ctx context.Context, tier *tiered.Tier, name string, mayWrite b
 		}
 		return err == nil
 	}
-	var files []tiered.File
+	var files []tierstore.File
 	list := func(ctx context.Context) (err error) {
 		files, err = tier.List(ctx, "")
 		return err
@@ -119,7 +119,7 @@ func probeAccess(ctx context.Context, tier *tiered.Tier, name string, mayWrite b
 		return failure
 	}
 	for _, leftover := range []string{name, name + stores.TempSuffix} { // HDFS does not overwrite
-		exists := slices.ContainsFunc(files, func(f tiered.File) bool { return f.Name == leftover })
+		exists := slices.ContainsFunc(files, func(f tierstore.File) bool { return f.Name == leftover })
 		if exists && !try("delete", func(ctx context.Context) error { return tier.Delete(ctx, leftover) }) {
 			return failure
 		}

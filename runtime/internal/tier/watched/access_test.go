@@ -13,8 +13,8 @@ import (
 
 	"github.com/sluicehq/sluice/internal/client/kerberos"
 	"github.com/sluicehq/sluice/internal/client/s3/s3test"
-	"github.com/sluicehq/sluice/internal/tiered"
-	"github.com/sluicehq/sluice/internal/tiered/stores"
+	"github.com/sluicehq/sluice/internal/tierstore"
+	"github.com/sluicehq/sluice/internal/tierstore/stores"
 )
 
 func want[T any](t *testing.T, what string, got, want T) {
@@ -24,14 +24,14 @@ func want[T any](t *testing.T, what string, got, want T) {
 	}
 }
 
-func s3Tier(t *testing.T, bucket string) (*s3test.Server, *tiered.Tier) {
+func s3Tier(t *testing.T, bucket string) (*s3test.Server, *tierstore.Tier) {
 	server := s3test.Start(t)
 	server.Use(t)
 	store, err := stores.Open("s3://"+bucket+"/t", kerberos.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	tier := tiered.New(tiered.Options{Store: &Store{Store: store, ReadOnly: func() bool { return false }}, Log: slog.New(slog.DiscardHandler)})
+	tier := tierstore.New(tierstore.Options{Store: &Store{Store: store, ReadOnly: func() bool { return false }}, Log: slog.New(slog.DiscardHandler)})
 	t.Cleanup(tier.Close)
 	return server, tier
 }

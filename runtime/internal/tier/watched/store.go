@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/service"
-	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tierstore"
 )
 
 // A request is stalled after requestLimit, and a second more for each slowestUploadBytes that it sends.
@@ -27,7 +27,7 @@ const deleteBatchLimit = time.Minute
 // Store makes each request work of the tier's actor. A store that hangs would otherwise
 // show only when the client gives up, and a hung mount never.
 type Store struct {
-	tiered.Store
+	tierstore.Store
 	run atomic.Pointer[service.Run] // nil before the first
 	// ReadOnly holds in the rehearsal of a restore, and on disks that may be a clone. Nothing should try a change then, and this makes sure of it.
 	ReadOnly func() bool
@@ -76,7 +76,7 @@ func (s *Store) Open(ctx context.Context, name string, offset, length int64) (_ 
 	return s.Store.Open(ctx, name, offset, length)
 }
 
-func (s *Store) List(ctx context.Context, dir string) (_ []tiered.File, err error) {
+func (s *Store) List(ctx context.Context, dir string) (_ []tierstore.File, err error) {
 	limit := requestLimit
 	if strings.Count(dir, "/") >= 2 {
 		limit = partitionListingLimit
@@ -93,9 +93,9 @@ func (s *Store) Delete(ctx context.Context, name string) (err error) {
 	return s.Store.Delete(ctx, name)
 }
 
-// DeleteBatch implements tiered.BatchDeleter.
+// DeleteBatch implements tierstore.BatchDeleter.
 func (s *Store) DeleteBatch(ctx context.Context, names []string) (_ map[string]error, err error) {
-	store, ok := s.Store.(tiered.BatchDeleter)
+	store, ok := s.Store.(tierstore.BatchDeleter)
 	if !ok {
 		return nil, errors.ErrUnsupported
 	}

@@ -20,8 +20,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/encoding/wirebuf"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

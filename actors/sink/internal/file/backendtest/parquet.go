@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
-	"github.com/sluicehq/sluice/internal/parquettest"
+	"github.com/sluicehq/sluice/internal/testing/parquettest"
 )
 
 // ParquetCrashAtEveryCall is CrashAtEveryCall with the parquet serializer, for a backend

@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 // attributeMax is Linux's limit. That of ext4 is 4 KiB, for all attributes of a directory.

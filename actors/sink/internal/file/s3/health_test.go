@@ -14,7 +14,7 @@ import (
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/s3"
 	"github.com/sluicehq/sluice/internal/client/s3/s3test"
-	"github.com/sluicehq/sluice/internal/stall/stalltest"
+	"github.com/sluicehq/sluice/internal/client/stall/stalltest"
 )
 
 func TestAStoreIsHealthyWhilePingsWaitBehindAnUpload(t *testing.T) {

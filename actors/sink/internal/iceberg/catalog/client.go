@@ -17,13 +17,13 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/storage"
-	"github.com/sluicehq/sluice/internal/bounded"
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/internal/client/s3"
-	"github.com/sluicehq/sluice/internal/servertext"
-	"github.com/sluicehq/sluice/internal/stall"
-	"github.com/sluicehq/sluice/internal/textfile"
-	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/internal/client/stall"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
+	"github.com/sluicehq/sluice/internal/security/trust"
+	"github.com/sluicehq/sluice/internal/text/servertext"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/storage"
-	"github.com/sluicehq/sluice/internal/bounded"
-	"github.com/sluicehq/sluice/internal/compression"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
+	"github.com/sluicehq/sluice/internal/encoding/compression"
 )
 
 const (

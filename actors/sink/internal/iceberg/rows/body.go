@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
-	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/internal/schema/formats"

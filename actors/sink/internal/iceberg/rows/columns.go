@@ -12,8 +12,8 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/recordfield"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
-	"github.com/sluicehq/sluice/internal/columnname"
-	"github.com/sluicehq/sluice/internal/eventtime"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
+	"github.com/sluicehq/sluice/internal/schema/columnname"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/apache/iceberg-go"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
-	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
-	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 	"github.com/sluicehq/sluice/internal/schema/datum"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/internal/iceberg/datafile"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
-	"github.com/sluicehq/sluice/internal/columnname"
+	"github.com/sluicehq/sluice/internal/schema/columnname"
 )
 
 // state is how far a Maker has evolved its table. A record that fails leaves it as it was.

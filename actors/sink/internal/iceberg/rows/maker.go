@@ -16,9 +16,9 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 	"github.com/sluicehq/sluice/actors/sink/internal/table"
 	"github.com/sluicehq/sluice/actors/sink/internal/typed"
-	"github.com/sluicehq/sluice/internal/plural"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/datum"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

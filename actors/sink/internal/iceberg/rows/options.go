@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/topologies"
 )

@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/sluicehq/sluice/internal/bounded"
+	"github.com/sluicehq/sluice/internal/encoding/bounded"
 )
 
 // MaxMetadataBytes is the limit of ReadAll.

@@ -14,7 +14,7 @@ import (
 	"github.com/expr-lang/expr/vm"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
-	"github.com/sluicehq/sluice/internal/eventtime"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )

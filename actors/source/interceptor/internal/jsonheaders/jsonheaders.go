@@ -9,8 +9,8 @@ import (
 	"unsafe"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
-	"github.com/sluicehq/sluice/internal/eventtime"
-	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )

@@ -3,7 +3,7 @@ package lineparse
 import (
 	"strings"
 
-	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 )
 
 // escaping is how a server writes special bytes of a variable.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/sluicehq/sluice/internal/jsonscan"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
 )
 
 var (

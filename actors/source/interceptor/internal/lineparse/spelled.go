@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/eventtime"
+	"github.com/sluicehq/sluice/internal/encoding/eventtime"
 )
 
 // readSpelled reads the times whose order of day and month is beyond doubt, since they begin with

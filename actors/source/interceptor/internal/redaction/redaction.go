@@ -11,8 +11,8 @@ import (
 	"unicode"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
-	"github.com/sluicehq/sluice/internal/jsonscan"
-	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/encoding/jsonscan"
+	"github.com/sluicehq/sluice/internal/text/textfile"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )

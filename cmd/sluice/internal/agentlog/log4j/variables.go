@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor"
-	"github.com/sluicehq/sluice/internal/javaprops"
+	"github.com/sluicehq/sluice/internal/java/javaprops"
 )
 
 // maxValueBytes ends the expansion of variables that contain each other.

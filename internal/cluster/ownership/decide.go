@@ -1,0 +1,95 @@
+package ownership
+
+import "github.com/sluicehq/sluice/internal/cluster/lineage"
+
+// Disks is what a cluster knows of where its disks come from.
+type Disks int
+
+// The first two cannot be a clone.
+const (
+	// Running disks have been the owner's since their process started.
+	Running Disks = iota
+	// Restarted ones are mounted where the owner had them, so its process has ended. They may have been rolled back.
+	Restarted
+	// Remounted ones have been through a reboot, a move to another machine, or a clone of the block device.
+	Remounted
+	// Copied ones were copied file by file.
+	Copied
+	// Restored ones come from backup files or a forced recovery: the operator wants them to take over.
+	Restored
+)
+
+// Self is a cluster that wants to write.
+type Self struct {
+	Claim
+	Disks Disks
+	// Sequence is that of its last catalog.
+	Sequence int64
+}
+
+// Store is what a cluster sees in the store.
+type Store struct {
+	Claims []Claim
+	// Sequence is that of the last catalog in the cluster's directory.
+	Sequence int64
+	// Writer is whoever wrote the heartbeats there. Only Remounted disks need it.
+	Writer Liveness
+}
+
+// Action is what a cluster has to do.
+type Action int
+
+// The actions.
+const (
+	// Write as the owner.
+	Write Action = iota
+	// Wait until Store.Writer is decided.
+	Wait
+	// CatchUp with the store, in a new directory, if MayDisplace allows it.
+	CatchUp
+	// YieldToWriter stops the cluster for another copy that uses its directory.
+	YieldToWriter
+	// YieldToCopy stops it for Verdict.Copy.
+	YieldToCopy
+	// YieldToSite stops it with Verdict.Fence.
+	YieldToSite
+)
+
+// Verdict is the result of Decide.
+type Verdict struct {
+	Action Action
+	Copy   Claim
+	Fence  lineage.Fence
+}
+
+// Decide says whether a cluster may write. self must be newer than store.
+func Decide(self Self, store Store) Verdict {
+	var successor Claim
+	mayHaveMore := false
+	for _, other := range store.Claims {
+		if !self.SameSite(other) || self.replaces(other) {
+			continue
+		}
+		mayHaveMore = true
+		if other.Supersedes(self.Claim) && (successor.Dir == 0 || other.Supersedes(successor)) {
+			successor = other
+		}
+	}
+	fence := self.SuccessorFence(store.Claims)
+	behind := store.Sequence > self.Sequence
+	switch {
+	case self.Disks == Restored && mayHaveMore:
+		return Verdict{Action: CatchUp}
+	case successor.Dir != 0:
+		return Verdict{Action: YieldToCopy, Copy: successor}
+	case self.Disks == Running && behind, self.Disks == Remounted && store.Writer == Alive:
+		return Verdict{Action: YieldToWriter}
+	case behind, mayHaveMore && self.Disks == Copied:
+		return Verdict{Action: CatchUp}
+	case fence.Set():
+		return Verdict{Action: YieldToSite, Fence: fence}
+	case self.Disks == Remounted && store.Writer == Undecided:
+		return Verdict{Action: Wait}
+	}
+	return Verdict{Action: Write}
+}
