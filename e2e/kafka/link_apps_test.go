@@ -22,7 +22,7 @@ var linkRights = []string{
 }
 
 // Each application works on Kafka, then on sluice, and then on Kafka again, by the procedures of
-// docs/reference/cut-over.md. It leaves a backlog at each move.
+// docs/start/flink-streams.md. It leaves a backlog at each move.
 func TestApplicationsMoveInAndBackUnderKills(t *testing.T) {
 	kafka, _ := startKafka(t, "kafka")
 	brokers, cluster := harness.ServeSecuredCluster(t, 3)

@@ -42,10 +42,10 @@ log_in() {
   export SLUICE_COMMAND_CONFIG=admin.properties
 }
 
-# run_documented HEADING: runs the commands under that heading of docs/reference/chart.md.
+# run_documented HEADING: runs the commands under that heading of docs/operate/kubernetes.md.
 run_documented() {
   local fence='```' commands
-  commands=$(sed -n "/^## $1/,/^$fence\$/p" "$root/docs/reference/chart.md" | sed "1,/^${fence}sh/d; \$d")
+  commands=$(sed -n "/^## $1/,/^$fence\$/p" "$root/docs/operate/kubernetes.md" | sed "1,/^${fence}sh/d; \$d")
   (cd "$root" && bash -ec "${commands:?}" >/dev/null)
 }
 

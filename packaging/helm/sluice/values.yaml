@@ -32,7 +32,7 @@ scaleGuard: true
 rackLabel: topology.kubernetes.io/zone
 
 storage:
-  size: 20Gi # docs/reference/chart.md says how to grow it
+  size: 20Gi # docs/operate/kubernetes.md says how to grow it
   className: "" # "": the default class
 
 # true turns off TLS, logins and ACLs: whoever reaches a pod may do anything. It is fixed at the install.

@@ -45,7 +45,7 @@ eventually has_status '.availableReplicas == 2'
 spares "$middle" sluice-1
 upgrade --no-hooks
 bring_back sluice-0
-run_documented 'Which pod an update replaces'
+run_documented 'Restart the nodes'
 has_status '.updatedReplicas == 3 and .readyReplicas == 3'
 
 step "a broken update stops at its first pod, and the next repairs it"

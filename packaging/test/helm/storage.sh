@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154
-# Grows volumes with the commands of docs/reference/chart.md. Local volumes have no driver
+# Grows volumes with the commands of docs/operate/kubernetes.md. Local volumes have no driver
 # that resizes them, so they are tmpfs mounts, which this test resizes to what the claims ask for.
 
 has_free_gib() {
