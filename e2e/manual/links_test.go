@@ -16,14 +16,19 @@ const readmeMaxBytes = 9000
 var (
 	mdLink    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	mdHeading = regexp.MustCompile(`^#+ +(.*)`)
+	mdAnchor  = regexp.MustCompile(`^<a id="([^"]+)"></a>$`)
 	notInSlug = regexp.MustCompile(`[^\pL\pN _-]`)
 )
 
-// anchors are the fragments that GitHub gives the page's headings.
+// anchors are the fragments that GitHub gives the page's headings, and those that the page
+// declares because released error messages link to them.
 func (p docPage) anchors() []string {
 	var all []string
 	seen := map[string]int{}
 	for _, line := range p.prose {
+		if declared := mdAnchor.FindStringSubmatch(line); declared != nil {
+			all = append(all, declared[1])
+		}
 		heading := mdHeading.FindStringSubmatch(line)
 		if heading == nil {
 			continue
@@ -128,8 +133,8 @@ func TestDocsLinksAndPathsExist(t *testing.T) {
 func TestDocsCheckFindsBrokenLinksAndPaths(t *testing.T) {
 	root := fstest.MapFS{
 		"actors/sink/actor.go": {},
-		"docs/b.md":            {Data: []byte("# When `X` dies, or not\n")},
-		"docs/a.md": {Data: []byte("[ok](b.md#when-x-dies-or-not) `sink/actor.go` `actors/KIND` `actors/sink.Ref`\n" +
+		"docs/b.md":            {Data: []byte("# When `X` dies, or not\n<a id=\"old\"></a>\n")},
+		"docs/a.md": {Data: []byte("[ok](b.md#when-x-dies-or-not) [ok](b.md#old) `sink/actor.go` `actors/KIND` `actors/sink.Ref`\n" +
 			"[no](c.md)\n[no](b.md#other)\n`actors/{sink,source}`\n`gone.go`\n")},
 	}
 	pages, files := pagesOf(t, root, inManual), filesOf(t, root)
