@@ -139,7 +139,7 @@ func (s *State) Borrow(list []catalog.Incarnation) {
 }
 
 // Begin starts an incarnation, which replaces the current one and others.
-func (s *State) Begin(encrypted bool, others ...tiered.IncarnationID) {
+func (s *State) Begin(encrypted bool, others ...tierstore.IncarnationID) {
 	was := s.Current()
 	next := catalog.Incarnation{ID: tierstore.IncarnationID(1 + mathrand.Uint64N(math.MaxUint64)), Since: max(time.Now().UnixMicro(), was.Since), Owned: true}
 	if encrypted {

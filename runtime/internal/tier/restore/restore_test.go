@@ -32,7 +32,7 @@ func want[T any](t *testing.T, what string, got, want T) {
 }
 
 func TestChooseSource(t *testing.T) {
-	cluster := func(id tierstore.IncarnationID, written time.Time, replaces ...tiered.IncarnationID) catalog.Cluster {
+	cluster := func(id tierstore.IncarnationID, written time.Time, replaces ...tierstore.IncarnationID) catalog.Cluster {
 		return catalog.Cluster{Claim: ownership.Claim{Dir: id, Replaces: replaces}, Written: written}
 	}
 	all := []catalog.Cluster{cluster(1, noon), cluster(2, noon.Add(-time.Hour), 1), cluster(3, time.Time{}, 1, 2)}
