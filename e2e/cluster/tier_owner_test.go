@@ -3,6 +3,7 @@ package cluster
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -58,7 +59,10 @@ func TestACloneDisplacesItsOriginalOnlyByForce(t *testing.T) {
 			clone.command(1, "", "cluster", "health")
 			clone.restore(0, "rehearsal", "--from-tier", "--rehearse")
 			clone.put("plain", "trial")
-			clone.restore(78, "the original is running", "--take-over-tier", "--yes", "--accept-loss")
+			refusal := harness.ExpectExit(t, 78, "the original is running", "restore", "--server", clone.Data(), "--take-over-tier", "--yes", "--accept-loss")
+			if !regexp.MustCompile(`it writes to [0-9a-f]{16}\. `).MatchString(refusal) {
+				t.Errorf("the refusal does not name the original's directory in the tier: %s", refusal)
+			}
 			n.put("plain", "b")
 			n.wantValues("plain", "a b")
 			n.command(0, "", "cluster", "health")

@@ -78,7 +78,7 @@ func (o takeOver) checkSourcesGone(ctx context.Context, own ownership.Claim, all
 	}
 	copied := func(c ownership.Claim) bool { return slices.Contains(sources, c.Dir) && own.SameSite(c) }
 	if alive, err := o.Guard.LiveOwner(ctx, all, copied, force); alive != 0 || err != nil {
-		return cmp.Or(err, tierapi.Refusal("the original is running: it writes to %o. Stop it for good first, or fence it with --force; a rehearsal needs no take-over", alive))
+		return cmp.Or(err, tierapi.Refusal("the original is running: it writes to %s. Stop it for good first, or fence it with --force; a rehearsal needs no take-over", alive))
 	}
 	return nil
 }
