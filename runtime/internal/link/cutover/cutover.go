@@ -160,7 +160,7 @@ func advanceMirrors(ctx context.Context, s *syncer.Turn, from, to linkapi.State)
 		before := m
 		m.State = to
 		if from == linkapi.Stopping {
-			m = stopped(m, reports, s.State.Report().Ends, firstOffsets(m, s.View().Image, reports))
+			m = Stopped(m, reports, s.State.Report().Ends, firstOffsets(m, s.View().Image, reports))
 			if s.Link.State != linkapi.Rehearsing {
 				floors = append(floors, s.View().RaisedGrowthFloor(m.ID, widestGap(m))...)
 			}

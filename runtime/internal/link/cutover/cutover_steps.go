@@ -97,8 +97,8 @@ func stopping(m mirror.Topic, failover bool) mirror.Topic {
 	return m
 }
 
-// stopped returns m with the final offsets that its leaders report. firsts are its firstOffsets.
-func stopped(m mirror.Topic, reports map[partition.ID]session.ReplicaReport, sourceEnds, firsts cluster.Offsets) mirror.Topic {
+// Stopped returns m with the final offsets that its leaders report. firsts are its firstOffsets.
+func Stopped(m mirror.Topic, reports map[partition.ID]session.ReplicaReport, sourceEnds, firsts cluster.Offsets) mirror.Topic {
 	m.Generation++
 	m.Starts, m.Ends, m.Stable, m.Next = nil, nil, nil, nil
 	for _, id := range mirror.PartitionsOf(m) {

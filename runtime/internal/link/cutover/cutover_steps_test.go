@@ -48,7 +48,7 @@ func TestOnlyAFailoverSkipsOffsets(t *testing.T) {
 	source := linkmeta.Source{Lineage: lineage.Founded("east"), Point: second(100)}
 	firsts := cluster.Offsets{}
 	next := func(m mirror.Topic, failover bool, fixed *int64, sourceEnd int64) []int64 {
-		return stopped(stopping(withGap(m, second(160), source, true, fixed), failover), reports, cluster.Offsets{input: sourceEnd}, firsts).Next
+		return Stopped(stopping(withGap(m, second(160), source, true, fixed), failover), reports, cluster.Offsets{input: sourceEnd}, firsts).Next
 	}
 	gap := lineage.Gap{Unseen: time.Minute}
 	wantEqual(t, "with a leader of an earlier release", next(m, true, nil, 5), []int64{5 + gap.Offsets(5)})

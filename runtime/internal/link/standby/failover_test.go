@@ -5,10 +5,13 @@ package standby
 import (
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/cluster/linkapi"
 	"github.com/sluicehq/sluice/internal/topic/offsetgap"
 	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
+	"github.com/sluicehq/sluice/runtime/internal/link/cutover"
 	"github.com/sluicehq/sluice/runtime/internal/link/mirror"
+	"github.com/sluicehq/sluice/runtime/internal/link/session"
 	"github.com/sluicehq/sluice/runtime/internal/link/syncer"
 )
 
@@ -23,8 +26,9 @@ func TestAFailoverNamesWhatIsLostAndWhatMayRepeat(t *testing.T) {
 		"only the leading gap": {0, 4, 3, nil, nil},
 		"records after it":     {0, 7, 3, []string{"orders-0: offsets 4 to 6"}, nil},
 	} {
-		m := mirrorNamed("orders")
-		m.State, m.Ends, m.Stable = linkapi.Promoted, []int64{c.end}, []int64{c.end}
+		reports := map[partition.ID]session.ReplicaReport{input: {ID: input, Stable: c.end, End: c.end, Progress: session.Progress{Checked: true}}}
+		m := cutover.Stopped(mirrorNamed("orders"), reports, nil, nil)
+		m.State = linkapi.Promoted
 		q := syncer.Checkpoints{Applied: &syncer.Checkpoint{Groups: groupAt(3), Cut: cutAt(cluster.Offsets{input: 5})}, Pending: []*syncer.Checkpoint{{Groups: groupAt(c.sourceOffset)}}}
 		r := linkapi.LinkResult{Point: second(0)}
 		gaps := func(linkapi.LinkPartition) offsetgap.List { return offsetgap.List{{To: 4}} }
