@@ -107,7 +107,7 @@ Connections of Kafka clients are not affected.`,
 	}, {
 		kind: chaos.StallDisk, args: nodeArgs, short: "Make a node's disk writes hang",
 		long: "Holds every write and fsync of the node's store until the fault ends. Reads go on.\n" +
-			"With --disk, a stall of over 30 s takes that disk offline until the node restarts." + aboutNode,
+			"With --disk, a stall of over 30 s takes that disk offline until the fault ends." + aboutNode,
 		examples: [2]string{"--for 30s", "n2 --for 1m --detach"},
 		flags:    withDisk,
 	}, {
