@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicehq/sluice/internal/kafka/nullable"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 )
 
@@ -29,5 +30,5 @@ func explain(what string, err error, message, operation string) error {
 
 // explainCode is explain for the error fields of a response.
 func explainCode(what string, code int16, message *string, operation string) error {
-	return explain(what, kerr.ErrorForCode(code), *cmp.Or(message, new("")), operation)
+	return explain(what, kerr.ErrorForCode(code), nullable.OrEmpty(message), operation)
 }

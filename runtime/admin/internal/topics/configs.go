@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/kafka/nullable"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -47,7 +48,8 @@ func Configs(ctx context.Context, client *kgo.Client, topic string) ([]TopicConf
 }
 
 func configOf(c *kmsg.DescribeConfigsResponseResourceConfig) TopicConfig {
-	to := TopicConfig{Name: c.Name, Value: text(c.Value), Default: text(c.Value), Source: "broker", Doc: text(c.Documentation), ReadOnly: c.ReadOnly}
+	value := nullable.OrEmpty(c.Value)
+	to := TopicConfig{Name: c.Name, Value: value, Default: value, Source: "broker", Doc: nullable.OrEmpty(c.Documentation), ReadOnly: c.ReadOnly}
 	known, ok := configs.Topic.Find(c.Name)
 	if ok {
 		to.Values, to.NoEffect, to.ReadOnly = known.Values, known.Passive, c.ReadOnly || known.Refused
@@ -65,13 +67,11 @@ func configOf(c *kmsg.DescribeConfigsResponseResourceConfig) TopicConfig {
 func inherited(c *configs.Config, synonyms []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) string {
 	for _, s := range synonyms {
 		if s.Source != kmsg.ConfigSourceDynamicTopicConfig && s.Source != kmsg.ConfigSourceDefaultConfig {
-			return text(s.Value)
+			return nullable.OrEmpty(s.Value)
 		}
 	}
 	return c.Default
 }
-
-func text(s *string) string { return *cmp.Or(s, new("")) }
 
 // AlterTopicConfigs overrides some configs of a topic, and removes the overrides of others.
 type AlterTopicConfigs struct {
