@@ -5,6 +5,7 @@
 package topotest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,13 +150,8 @@ func (r *Runner) execute(ctx context.Context, file *testfile.File, test *testfil
 }
 
 func (r *Runner) seedFor(test *testfile.Test) *uint64 {
-	switch {
-	case r.Seed != nil:
-		return r.Seed
-	case test.Seed != nil:
-		return test.Seed
-	}
-	return new(rand.Uint64N(1e9)) // short enough to type, and exact in any JSON reader
+	random := rand.Uint64N(1e9) // short enough to type, and exact in any JSON reader
+	return cmp.Or(r.Seed, test.Seed, &random)
 }
 
 func (r *Runner) replay(file *testfile.File, test *testfile.Test, seed uint64) string {

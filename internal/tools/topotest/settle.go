@@ -1,6 +1,7 @@
 package topotest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -34,10 +35,7 @@ func settle(ctx context.Context, h *harness.Harness, timeout time.Duration, sent
 		}
 		return s.Quiet >= settleLong && s.Empty() && arrived()
 	})
-	if err == nil {
-		err = failure
-	}
-	return state, done, err
+	return state, done, cmp.Or(err, failure)
 }
 
 // describeWait says what a topology that has not settled is waiting for.

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -73,10 +74,7 @@ func isOptional(source topologies.Settings, channel string, headers map[string]s
 	if selectorOf(source) != "multiplexing" {
 		return lists("optional")
 	}
-	header := source.String("selector.header")
-	if header == "" {
-		header = "flume.selector.header"
-	}
+	header := cmp.Or(source.String("selector.header"), "flume.selector.header")
 	if value, known := headers[header]; known {
 		required := lists("mapping."+value) || !source.Has("selector.mapping."+value) && lists("default")
 		return !required && lists("optional."+value)
