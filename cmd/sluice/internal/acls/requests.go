@@ -97,8 +97,5 @@ func Delete(ctx context.Context, broker kmsg.Requestor, filters []Rule) ([]Rule,
 }
 
 func refusal(what string, code int16, message *string) error {
-	if message == nil {
-		return kafkaclient.Refusal(what, kerr.ErrorForCode(code), "")
-	}
-	return kafkaclient.Refusal(what, kerr.ErrorForCode(code), *message)
+	return kafkaclient.Refusal(what, kerr.ErrorForCode(code), nullable.OrEmpty(message))
 }

@@ -4,6 +4,7 @@ package bundle
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -67,9 +68,7 @@ func Write(ctx context.Context, w io.Writer, node *admin.Client, o Options) (Man
 		case i == 0 && errors.Is(err, admin.ErrUnreachable):
 			return m, err
 		case err != nil:
-			if firstFailure == nil {
-				firstFailure = err
-			}
+			firstFailure = cmp.Or(firstFailure, err)
 			m.Missing = append(m.Missing, Missing{p.name, topologies.Redact(err.Error())})
 		}
 		for _, f := range files {

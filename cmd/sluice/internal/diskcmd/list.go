@@ -48,14 +48,11 @@ disks. If a node does not answer, the others are listed and the exit code is 1.`
 }
 
 func writeList(w io.Writer, form string, list admin.DiskList) error {
-	if form == "json" {
-		return cli.WriteJSON(w, list)
-	}
 	var rows [][]string
 	for _, disk := range list.Disks {
 		rows = append(rows, row(disk))
 	}
-	return cli.Table(w, "NODE DIR ROLE STATE SIZE FREE USED REPLICAS REASON", rows)
+	return cli.TableOrJSON(w, form, list, "NODE DIR ROLE STATE SIZE FREE USED REPLICAS REASON", rows)
 }
 
 func row(disk admin.Disk) []string {

@@ -2,6 +2,7 @@
 package linkcmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -276,9 +277,7 @@ func (in *invocation) readConfig() error {
 		}
 		in.q.Config[s.Name] = s.Value
 	}
-	if in.q.From == "" {
-		in.q.From = in.q.Config["bootstrap.servers"]
-	}
+	in.q.From = cmp.Or(in.q.From, in.q.Config["bootstrap.servers"])
 	return err
 }
 

@@ -4,6 +4,7 @@ package monitoring
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -135,11 +136,9 @@ func AlertTable() string {
 	}
 	table := "| alert | severity | fires after | meaning | runbook |\n|---|---|---|---|---|\n"
 	for _, a := range alerts {
-		if a.pending == "" {
-			a.pending = "at once"
-		}
+		pending := cmp.Or(a.pending, "at once")
 		runbook := docsPage.ReplaceAllString(named(a.runbook), "[$2](../$1/$2.md$3)")
-		table += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", a.name, a.severity, a.pending, named(a.summary), runbook)
+		table += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", a.name, a.severity, pending, named(a.summary), runbook)
 	}
 	return table
 }

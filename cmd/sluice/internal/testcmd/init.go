@@ -3,7 +3,6 @@ package testcmd
 import (
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,9 +32,6 @@ func initialize(cmd *cobra.Command, f *flags, topologies []string) error {
 			fmt.Fprintf(&text, "note: %s\n", terminal.Escape(note))
 		}
 	}
-	if *f.form == "json" {
-		return errors.Join(append(errs, cli.WriteJSON(cmd.OutOrStdout(), written))...)
-	}
-	_, err := io.WriteString(cmd.OutOrStdout(), text.String())
+	err := cli.Report(cmd.OutOrStdout(), *f.form, written, "%s", text.String())
 	return errors.Join(append(errs, err)...)
 }

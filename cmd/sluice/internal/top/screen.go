@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -99,9 +100,8 @@ func readKeys(ctx context.Context, in io.Reader, keys chan<- string) {
 	for {
 		n, err := in.Read(buffer)
 		for _, key := range keystroke.FindAllString(string(buffer[:n]), -1) {
-			select {
-			case keys <- strings.Replace(key, "\x1bO", "\x1b[", 1): // cursor keys have two forms
-			case <-ctx.Done():
+			key = strings.Replace(key, "\x1bO", "\x1b[", 1) // cursor keys have two forms
+			if task.Send(ctx, keys, key) != nil {
 				return
 			}
 		}

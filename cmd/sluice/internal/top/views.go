@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -117,10 +118,7 @@ func sinksOf(a admin.AgentState, channel string) string {
 
 func topicRows(o *admin.Overview, _ string) (rows []row) {
 	for _, t := range o.Topics {
-		health := t.Reason
-		if health == "" {
-			health = string(t.Health)
-		}
+		health := cmp.Or(t.Reason, string(t.Health))
 		rows = append(rows, row{style: styleOf(t.Condition), cells: []cell{
 			text(t.Name), number(t.PartitionCount), number(t.Replicas), rate(t.Rate), size(int64(t.ByteRate)),
 			number(t.Records).unless(t.SizeUnknown), size(t.Bytes).unless(t.SizeUnknown), number(t.Groups), text(health),
@@ -180,10 +178,7 @@ func nodeState(n admin.NodeState) string {
 
 func failureRows(o *admin.Overview, _ string) (rows []row) {
 	for _, f := range o.Failures {
-		where := strings.TrimSpace(f.Node + " " + f.Path)
-		if where == "" {
-			where = f.Subject
-		}
+		where := cmp.Or(strings.TrimSpace(f.Node+" "+f.Path), f.Subject)
 		if f.Others > 0 {
 			where += fmt.Sprintf(" (+%d)", f.Others)
 		}

@@ -82,10 +82,7 @@ func (p printer) run(ctx context.Context, count int, first admin.Overview, updat
 			}
 		}
 		lost = u.err != nil
-		select {
-		case u = <-updates:
-		case <-ctx.Done():
-		}
+		u, _ = task.Receive(ctx, updates) // the loop ends with ctx
 	}
 	return &cli.ExitError{Code: cli.ExitInterrupted}
 }

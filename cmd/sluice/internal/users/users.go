@@ -3,6 +3,7 @@
 package users
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,11 +162,7 @@ func report(cmd *cobra.Command, form, name, what string, credentials []kadm.Cred
 	if password.generated {
 		u.Password, text = password.text, text+"password (shown only now): "+password.text+"\n"
 	}
-	if form == "json" {
-		return cli.WriteJSON(cmd.OutOrStdout(), u)
-	}
-	_, err := fmt.Fprint(cmd.OutOrStdout(), text)
-	return err
+	return cli.Report(cmd.OutOrStdout(), form, u, "%s", text)
 }
 
 // describe returns the credentials of a user; none if it does not exist.
@@ -213,8 +210,5 @@ func Remove(ctx context.Context, c *kadm.Client, name string, mechanism kadm.Scr
 }
 
 func refusal(what string, answer kadm.AlteredUserSCRAM, err error) error {
-	if err == nil {
-		err = answer.Err
-	}
-	return kafkaclient.Refusal(what, err, answer.ErrMessage)
+	return kafkaclient.Refusal(what, cmp.Or(err, answer.Err), answer.ErrMessage)
 }

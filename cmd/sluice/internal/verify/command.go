@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -148,10 +149,7 @@ func interrupts(parent context.Context) (ctx, stop context.Context, release func
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		for _, cancel := range []func(){stopWriting, quit} {
-			select {
-			case <-signals:
-			case <-ctx.Done():
-			}
+			_, _ = task.Receive(ctx, signals)
 			cancel()
 		}
 	}()
