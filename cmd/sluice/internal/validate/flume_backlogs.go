@@ -8,11 +8,14 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/differences"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/agentstore"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/load"
 )
 
 // flumeBacklogs warns of events in Flume's files that the store lacks, and of the store's
@@ -45,4 +48,16 @@ func flumeBacklogs(ctx context.Context, t *topologies.Topology, def deploy.Defin
 		faults = append(faults, differenceNotes(a, def, dir)...)
 	}
 	return faults
+}
+
+// differenceNotes names what Flume would do differently with an agent, whose store is or will be in dir.
+func differenceNotes(a *topologies.Agent, def deploy.Definition, dir string) []topologies.Fault {
+	files, _ := def.Inputs(false)
+	if load.IsYAML(files[0].Name) { // Flume has never run it
+		return nil
+	}
+	if dir != "" && persistence.Exists(dir) {
+		a = agent.IdentifiedIn(dir, a)
+	}
+	return differences.Notes(a, files)
 }
