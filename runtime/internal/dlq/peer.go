@@ -71,19 +71,14 @@ type clusterSink struct {
 var errNoSink = errors.New("no node that answers runs the sink")
 
 // deliver only looks for the sink if there are no letters.
-func (c clusterSink) deliver(ctx context.Context, letters []deadletter.Letter) (outcomes []deadletter.Outcome, err error) {
+func (c clusterSink) deliver(ctx context.Context, letters []deadletter.Letter) ([]deadletter.Outcome, error) {
 	if m := c.service.topicSink(c.name.Agent, c.name.Component); m != nil {
 		return deliver(ctx, m, letters)
 	}
 	for _, reply := range peerhttp.AskAll[[]deadletter.Outcome](ctx, c.peers, findTimeout, c.request(nil)) {
-		if reply.Err != nil {
-			continue
+		if reply.Err == nil {
+			return peerhttp.Ask[[]deadletter.Outcome](ctx, c.peers, reply.Node, c.request(letters))
 		}
-		answer, err := c.peers.Read(ctx, reply.Node, c.request(letters))
-		if err == nil {
-			err = json.Unmarshal(answer, &outcomes)
-		}
-		return outcomes, err
 	}
 	return nil, errNoSink
 }

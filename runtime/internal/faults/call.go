@@ -53,18 +53,13 @@ func (m method[Request, Response]) call(ctx context.Context, peers *peerhttp.Net
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	body, _ := json.Marshal(request) // plain data
-	replies := make([]peerhttp.Reply[Response], len(nodes))
-	task.Parallel(nodes, func(i int, node peerhttp.Member) {
-		r := &replies[i]
-		r.Node = node
+	return task.Map(nodes, func(node peerhttp.Member) peerhttp.Reply[Response] {
+		r := peerhttp.Reply[Response]{Node: node}
 		if node.Self {
 			r.Value, r.Err = m.local(request)
-			return
+		} else {
+			r.Value, r.Err = peerhttp.Ask[Response](ctx, peers, node, peerhttp.Request{Caller: as, Method: http.MethodPost, Path: m.path, Body: body})
 		}
-		var answer []byte
-		if answer, r.Err = peers.Read(ctx, node, peerhttp.Request{Caller: as, Method: http.MethodPost, Path: m.path, Body: body}); r.Err == nil {
-			r.Err = json.Unmarshal(answer, &r.Value)
-		}
+		return r
 	})
-	return replies
 }

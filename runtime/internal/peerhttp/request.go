@@ -121,6 +121,15 @@ func (n *Network) Read(ctx context.Context, to Member, q Request) ([]byte, error
 	return body.Bytes(), nil
 }
 
+// Ask is Read that decodes the JSON of the response.
+func Ask[T any](ctx context.Context, n *Network, to Member, q Request) (value T, err error) {
+	body, err := n.Read(ctx, to, q)
+	if err == nil {
+		err = json.Unmarshal(body, &value)
+	}
+	return value, err
+}
+
 // Reply is one node's answer to AskAll.
 type Reply[T any] struct {
 	Node  Member
@@ -138,12 +147,8 @@ func AskAll[T any](ctx context.Context, n *Network, limit time.Duration, q Reque
 func AskEach[T any](ctx context.Context, n *Network, members []Member, limit time.Duration, q Request) []Reply[T] {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	return task.Map(members, func(m Member) (reply Reply[T]) {
-		body, err := n.Read(ctx, m, q)
-		if err == nil {
-			err = json.Unmarshal(body, &reply.Value)
-		}
-		reply.Node, reply.Err = m, err
-		return reply
+	return task.Map(members, func(m Member) Reply[T] {
+		value, err := Ask[T](ctx, n, m, q)
+		return Reply[T]{m, value, err}
 	})
 }

@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -83,11 +82,7 @@ func (c *Client) AskController(ctx context.Context, q Request) (r Report, err er
 	if err != nil {
 		return r, err
 	}
-	body, err := c.Network.Read(ctx, to, q.Encode())
-	if err == nil {
-		err = json.Unmarshal(body, &r)
-	}
-	return r, err
+	return peerhttp.Ask[Report](ctx, c.Network, to, q.Encode())
 }
 
 // AllNodes reports whether every node answers, and agrees.
