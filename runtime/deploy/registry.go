@@ -392,19 +392,26 @@ func (d *Deployments) before(name string) (version int, t *topologies.Topology) 
 // await returns when this node runs its part of a version, or of a later one;
 // version 0 is none at all.
 func (d *Deployments) await(ctx context.Context, name string, version int) error {
+	return d.awaitShare(ctx, name, func(c *committed) (bool, error) {
+		if c == nil {
+			return version == 0, nil
+		}
+		return version > 0 && c.share.Version >= version, c.err
+	})
+}
+
+// awaitShare waits until check is done with this node's share of a topology, or with nil if it has none, and returns its error.
+func (d *Deployments) awaitShare(ctx context.Context, name string, check func(*committed) (done bool, err error)) error {
 	ctx, cancel := context.WithTimeout(ctx, settleMax)
 	defer cancel()
 	defer context.AfterFunc(ctx, d.settled.Broadcast)()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for {
-		c := d.committed[name]
-		switch {
-		case c == nil && version == 0:
-			return nil
-		case c != nil && version > 0 && c.share.Version >= version:
-			return c.err
-		case ctx.Err() != nil:
+		if done, err := check(d.committed[name]); done {
+			return err
+		}
+		if ctx.Err() != nil {
 			return fmt.Errorf("this node has not applied the change yet: %w", ctx.Err())
 		}
 		d.settled.Wait()
@@ -439,24 +446,12 @@ func (d *Deployments) ScaleSink(ctx context.Context, agent, sink string, instanc
 	if err := d.registry.ScaleSink(ctx, agent, sink, instances); err != nil {
 		return fmt.Errorf("scale sink %s/%s: %w", agent, sink, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, settleMax)
-	defer cancel()
-	defer context.AfterFunc(ctx, d.settled.Broadcast)()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for {
-		c := d.committed[name]
-		if c == nil || c.share.Scaled[agent+"/"+sink] == instances {
-			if c != nil {
-				return c.err
-			}
-			return fmt.Errorf("topology %q: %w", name, ErrNotFound)
+	return d.awaitShare(ctx, name, func(c *committed) (bool, error) {
+		if c == nil {
+			return true, fmt.Errorf("topology %q: %w", name, ErrNotFound)
 		}
-		if ctx.Err() != nil {
-			return fmt.Errorf("this node has not applied the change yet: %w", ctx.Err())
-		}
-		d.settled.Wait()
-	}
+		return c.share.Scaled[agent+"/"+sink] == instances, c.err
+	})
 }
 
 // scalable finds the definition of a sink that can have several instances.
