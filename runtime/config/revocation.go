@@ -31,8 +31,7 @@ func (n *Node) checkRevocation(system map[string]string) error {
 	}
 	for _, l := range listeners {
 		p := props(security.ListenerName(l.Name))
-		auth := strings.ToLower(strings.TrimSpace(p.Get("ssl.client.auth")))
-		if l.Protocol.TLS() && auth != "" && auth != "none" && p.Get(trust.CRLSetting) == "" {
+		if l.Protocol.TLS() && p.AsksForCertificates() && p.Get(trust.CRLSetting) == "" {
 			return missing(trust.CRLSetting)
 		}
 		if url, name, _ := p.LookupMechanism("OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url"); strings.HasPrefix(strings.TrimSpace(url), "https:") {

@@ -28,16 +28,11 @@ func CheckAdminAccess(c config.Node) (safeInPublic bool, err error) {
 func hasUsers(c config.Node) bool {
 	listeners, _ := c.Kafka.Listeners() // Check reports the error
 	return slices.ContainsFunc(listeners, func(l config.Listener) bool {
-		return l.Protocol.SASL() || l.Protocol.TLS() && asksForCertificates(listenerProps(c.Kafka, l))
+		return l.Protocol.SASL() || l.Protocol.TLS() && listenerProps(c.Kafka, l).AsksForCertificates()
 	}) || slices.ContainsFunc(slices.Concat(c.HTTPAccess.Admins, c.HTTPAccess.Readers), func(p string) bool {
 		return p != string(security.Anonymous)
-	}) || c.HTTPAccess.TLS && asksForCertificates(httpTLSProps(c.Kafka)) ||
+	}) || c.HTTPAccess.TLS && httpTLSProps(c.Kafka).AsksForCertificates() ||
 		c.InitialUsers != "" || strings.TrimSpace(c.Kafka.Configs["authorizer.class.name"]) != ""
-}
-
-func asksForCertificates(p security.Props) bool {
-	auth := strings.ToLower(strings.TrimSpace(p.Get("ssl.client.auth")))
-	return auth != "" && auth != "none"
 }
 
 func newGuard(c config.Node, users sasl.Node) (*httpauth.Guard, error) {
@@ -56,7 +51,7 @@ func newGuard(c config.Node, users sasl.Node) (*httpauth.Guard, error) {
 	}
 	listeners := httpSASLProps(c.Kafka)
 	broker := runsBroker(c)
-	if !broker && len(listeners) == 0 && (g.TLS == nil || !asksForCertificates(httpTLSProps(c.Kafka))) {
+	if !broker && len(listeners) == 0 && (g.TLS == nil || !httpTLSProps(c.Kafka).AsksForCertificates()) {
 		return nil, errors.New("nobody could log in to the admin API, since an agent without a broker stores no users: " +
 			"set --http-tls with --tls-client-auth, or sasl.enabled.mechanisms to PLAIN or OAUTHBEARER in broker-configs")
 	}
@@ -109,7 +104,7 @@ func httpTLSProps(k config.Kafka) security.Props {
 			}
 		}
 	}
-	if _, explicit := k.Configs[own+"ssl.client.auth"]; !explicit && asksForCertificates(p) {
+	if _, explicit := k.Configs[own+"ssl.client.auth"]; !explicit && p.AsksForCertificates() {
 		p.Configs[own+"ssl.client.auth"] = "requested"
 	}
 	return p

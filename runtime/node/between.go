@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
-	"strings"
 
 	"github.com/sluicehq/sluice/internal/java/jaas"
 	"github.com/sluicehq/sluice/internal/security/trust"
@@ -73,7 +72,7 @@ func peerTLS(c config.Node) (*certs.Peers, *tls.Config, error) {
 func peerProps(c config.Node) security.Props {
 	p := security.Props{Configs: maps.Clone(c.Kafka.Configs), Listener: c.Cluster.KeystoreOf}
 	if c.Cluster.CRLFile != "" {
-		p.Configs["listener.name."+strings.ToLower(p.Listener)+"."+trust.CRLSetting] = c.Cluster.CRLFile
+		p.Configs[p.Prefixed(trust.CRLSetting)] = c.Cluster.CRLFile
 	}
 	return p
 }

@@ -24,7 +24,7 @@ func NewPeers(p security.Props) (*Peers, error) {
 		auth = "none"
 	}
 	p.Configs = maps.Clone(p.Configs)
-	p.Configs["listener.name."+strings.ToLower(p.Listener)+".ssl.client.auth"] = auth
+	p.Configs[p.Prefixed("ssl.client.auth")] = auth
 	s, err := NewServer(p, security.SSL)
 	if err != nil {
 		return nil, err

@@ -18,7 +18,7 @@ func ListenerName(name string) string { return cmp.Or(name, string(Plaintext)) }
 // Lookup returns the value of key and the full name under which it was set, for errors.
 // If it is not set, name is key.
 func (p Props) Lookup(key string) (value, name string, ok bool) {
-	return p.first(p.prefixed(key), key)
+	return p.first(p.Prefixed(key), key)
 }
 
 // Get returns the value of key, or "".
@@ -30,10 +30,17 @@ func (p Props) Get(key string) string {
 // LookupMechanism is Lookup for a key that a SASL mechanism can override, as in
 // listener.name.external.plain.sasl.jaas.config.
 func (p Props) LookupMechanism(mechanism, key string) (value, name string, ok bool) {
-	return p.first(p.prefixed(strings.ToLower(mechanism)+"."+key), p.prefixed(key), key)
+	return p.first(p.Prefixed(strings.ToLower(mechanism)+"."+key), p.Prefixed(key), key)
 }
 
-func (p Props) prefixed(key string) string {
+// AsksForCertificates reports whether ssl.client.auth is set to anything but none.
+func (p Props) AsksForCertificates() bool {
+	auth := strings.ToLower(strings.TrimSpace(p.Get("ssl.client.auth")))
+	return auth != "" && auth != "none"
+}
+
+// Prefixed returns the name under which the listener overrides key.
+func (p Props) Prefixed(key string) string {
 	return "listener.name." + strings.ToLower(p.Listener) + "." + key
 }
 

@@ -24,7 +24,7 @@ func (r *Report) DropUnusableMechanisms(p security.Props) {
 	if r.Line(key) == nil || len(usable) == 0 || len(flaws) == 0 {
 		return
 	}
-	p.Configs["listener.name."+strings.ToLower(p.Listener)+".sasl.enabled.mechanisms"] = strings.Join(usable, ",")
+	p.Configs[p.Prefixed("sasl.enabled.mechanisms")] = strings.Join(usable, ",")
 	for _, flaw := range flaws {
 		r.add(r.Line(key), Noted, codeDiffers, topologies.Warning, flaw, "")
 	}
