@@ -38,8 +38,7 @@ func failureOf(err error) failure {
 	if errors.Is(err, persistence.ErrClosed) {
 		return failure{Message: "the node is stopping"}
 	}
-	var damaged *persistence.ErrDamaged
-	if errors.As(err, &damaged) {
+	if _, damaged := errors.AsType[*persistence.ErrDamaged](err); damaged {
 		return failure{Message: err.Error() + "; stop the node and run sluice check", Disk: true}
 	}
 	disk := errors.Is(err, persistence.ErrNoSpace) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EIO) || errors.Is(err, persistence.ErrOffline)

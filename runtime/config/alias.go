@@ -1,15 +1,12 @@
 package config
 
+import "cmp"
+
 // aliases maps the former names of settings to their current ones. Both work in every place.
 var aliases = map[string]string{"cluster-lines": "cluster-direct"}
 
 // Canonical returns the current name of a setting that was renamed, and any other name unchanged.
-func Canonical(name string) string {
-	if current, ok := aliases[name]; ok {
-		return current
-	}
-	return name
-}
+func Canonical(name string) string { return cmp.Or(aliases[name], name) }
 
 // lookup finds a setting in one place, whose keys are spelled by key, and returns the name that
 // it has there. The current name wins over an alias unless its value is empty, because Compose

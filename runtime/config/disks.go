@@ -2,16 +2,14 @@ package config
 
 import (
 	"path/filepath"
-	"strings"
+
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // dataDisks reads directories as log.dirs lists them.
 func dataDisks(n *Node, list string) error {
 	n.Disks = nil
-	for dir := range strings.SplitSeq(list, ",") {
-		if dir = strings.TrimSpace(dir); dir == "" {
-			continue
-		}
+	for _, dir := range configs.Members(list) {
 		absolute, err := filepath.Abs(dir)
 		if err != nil {
 			return err

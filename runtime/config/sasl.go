@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -50,8 +51,5 @@ func AddInitialUser(path string, u InitialUser) error {
 			kinds = append(kinds, kind)
 		}
 	}
-	if u.Iterations == 0 {
-		u.Iterations = sasl.MinIterations
-	}
-	return sasl.AddInitialUser(path, u.Name, u.Password, kinds, u.Iterations, u.SaltSeed)
+	return sasl.AddInitialUser(path, u.Name, u.Password, kinds, cmp.Or(u.Iterations, sasl.MinIterations), u.SaltSeed)
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -18,9 +19,7 @@ import (
 // advertised is where clients are told to connect to: wanted, or else where the
 // node listens. Who listens everywhere is known by the machine's name.
 func advertised(wanted, listening string) (host string, port int32, err error) {
-	if wanted == "" {
-		wanted = listening
-	}
+	wanted = cmp.Or(wanted, listening)
 	host, text, err := net.SplitHostPort(wanted)
 	if err != nil {
 		return "", 0, fmt.Errorf("advertise %q: %w", wanted, err)

@@ -1,6 +1,7 @@
 package clientprops
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"regexp"
@@ -24,11 +25,7 @@ func bootstrapServers(c *Client, s string) error {
 		if _, err := strconv.ParseUint(m[2], 10, 16); err != nil {
 			return fmt.Errorf("%q: want a port of at most 65535", server)
 		}
-		host := m[1]
-		if host == "" {
-			host = "localhost"
-		}
-		c.Servers = append(c.Servers, net.JoinHostPort(host, m[2]))
+		c.Servers = append(c.Servers, net.JoinHostPort(cmp.Or(m[1], "localhost"), m[2]))
 	}
 	if len(c.Servers) == 0 {
 		return fmt.Errorf("%q: want host:port, host:port", s)

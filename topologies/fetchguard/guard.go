@@ -11,6 +11,7 @@
 package fetchguard
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -111,11 +112,7 @@ func (g *Guard) skip(p partition, first, last int64, why error) {
 		h.from = first
 	}
 	h.to = first
-	topic := p.topic
-	if topic == "" {
-		topic = g.names[p.id]
-	}
-	g.report(Skipped{topic, p.index, first, last, why})
+	g.report(Skipped{cmp.Or(p.topic, g.names[p.id]), p.index, first, last, why})
 }
 
 // crcAttempts is how often a batch with a wrong CRC is fetched before it counts

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"os"
@@ -129,9 +130,7 @@ func (s *Server) setCipherSuites(p security.Props) error {
 
 func (s *Server) setRules(p security.Props) (err error) {
 	value, name := lookup(p, "ssl.principal.mapping.rules")
-	if value == "" {
-		value = "DEFAULT"
-	}
+	value = cmp.Or(value, "DEFAULT")
 	if s.rules, err = parseRules(value); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}

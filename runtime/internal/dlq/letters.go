@@ -2,6 +2,7 @@ package dlq
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,9 +107,7 @@ const cursorFormat = "%x.%x.%x"
 // Letters returns a page. It can be short or empty and still have a next one.
 func (s *Service) Letters(ctx context.Context, q DeadLetterQuery) (DeadLetterPage, error) {
 	page := DeadLetterPage{Letters: []DeadLetter{}}
-	if q.Limit == 0 {
-		q.Limit = pageDefault
-	}
+	q.Limit = cmp.Or(q.Limit, pageDefault)
 	if q.Limit < 0 || q.Limit > pageMax {
 		return page, invalid("limit %d is out of range: 1 to %d", q.Limit, pageMax)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -55,9 +56,7 @@ func (s *Service) Precheck(ctx context.Context, p *HostPlan, topology, stored st
 	if len(asked) > 0 {
 		q := peerhttp.Request{Caller: peerhttp.AsNode, Method: http.MethodPost, Path: PeerPath + "prechecks", Body: encode(request)}
 		for _, reply := range peerhttp.AskAll[map[string]string](ctx, s.node.Peers, precheckTimeout+observeTimeout, q) {
-			for name, why := range reply.Value {
-				refusals[name] = why
-			}
+			maps.Copy(refusals, reply.Value)
 		}
 	}
 	p.Checked = len(refusals)

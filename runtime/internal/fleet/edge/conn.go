@@ -46,7 +46,7 @@ type conn struct {
 	subject  string
 	tunnel   *tunnel.Tunnel
 	welcome  fleet.Welcome
-	slots    chan struct{} // for the calls of sinks
+	slots    task.Semaphore // for the calls of sinks
 	closed   chan struct{}
 	lastCall atomic.Uint32
 	pending  sync.Map // call number to chan fleet.Frame
@@ -57,7 +57,7 @@ type conn struct {
 // dial logs in over socket, which it takes over. The host sends at most rate bytes a second, unless
 // that is 0. changed is called when the node has new orders, and accept for each admin request.
 func dial(ctx context.Context, socket dialed, address string, login credentials, rate int64, changed func(), accept func() net.Conn) (_ *conn, err error) {
-	c := &conn{socket: socket, closed: make(chan struct{}), slots: make(chan struct{}, fleet.MaxCalls)}
+	c := &conn{socket: socket, closed: make(chan struct{}), slots: make(task.Semaphore, fleet.MaxCalls)}
 	c.mux = fleet.NewMux(c.publish, rate)
 	c.tunnel = tunnel.New(tunnel.Options{
 		Reliable: true,

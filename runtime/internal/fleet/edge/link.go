@@ -130,7 +130,7 @@ func (l *Link) flush(ctx context.Context) error {
 func (l *Link) Joined() <-chan error { return l.joined }
 
 // Changed has the host report soon.
-func (l *Link) Changed() { offer(l.changed, struct{}{}) }
+func (l *Link) Changed() { task.Notify(l.changed) }
 
 func offer[T any](c chan T, v T) {
 	select {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
@@ -96,7 +97,7 @@ func (r *reconciler) want(wanted map[string]revision) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.wanted = wanted
-	offer(r.wake, struct{}{})
+	task.Notify(r.wake)
 }
 
 // Topologies says which versions the host runs, and which it cannot.
@@ -124,10 +125,7 @@ func (r *reconciler) reconcile(run *service.Run) {
 
 // halt waits for the pass in progress, and lets no other begin.
 func (r *reconciler) halt(ctx context.Context) {
-	select {
-	case r.turn <- struct{}{}:
-	case <-ctx.Done():
-	}
+	_ = task.Send(ctx, r.turn, struct{}{}) // the stop goes on when its time is up
 }
 
 func (r *reconciler) pass(ctx context.Context) {

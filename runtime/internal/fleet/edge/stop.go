@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/text/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
@@ -52,17 +53,13 @@ func (a *Agent) BeginStop(ctx context.Context) {
 	agents := a.node.Agents()
 	failures := make([]error, len(agents))
 	var unread atomic.Int64
-	var all task.Group
-	for i, s := range agents {
+	task.Parallel(agents, func(i int, s agent.Status) {
 		if running, ok := a.node.Agent(s.Name); ok {
-			all.Start(func() {
-				bytes, err := running.Leave(ctx)
-				unread.Add(bytes)
-				failures[i] = err
-			})
+			bytes, err := running.Leave(ctx)
+			unread.Add(bytes)
+			failures[i] = err
 		}
-	}
-	all.Wait()
+	})
 	d.last = a.describe()
 	d.last.UnreadBytes = unread.Load() + d.last.AbandonedBytes
 	for _, t := range d.last.Topologies {

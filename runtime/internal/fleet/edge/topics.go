@@ -159,12 +159,10 @@ var whileBusy = backoff.Policy{Min: 50 * time.Millisecond, Max: 2 * time.Second}
 
 // callInTurn is call within fleet.MaxCalls.
 func (c *conn) callInTurn(ctx context.Context, op fleet.Op, p fleet.Partition, data []byte, result any) error {
-	select {
-	case c.slots <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := c.slots.Acquire(ctx); err != nil {
+		return err
 	}
-	defer func() { <-c.slots }()
+	defer c.slots.Release()
 	for attempt := 0; ; attempt++ {
 		if err := c.call(ctx, op, p, data, result); !errors.Is(err, errBusy) || attempt == busyAttempts || whileBusy.Wait(ctx, attempt) != nil {
 			return err

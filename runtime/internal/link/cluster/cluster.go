@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -298,10 +299,7 @@ func listOffsets(which Bound, ids []partition.ID, send func(kmsg.Request) []kgo.
 	}
 	for _, id := range ids {
 		if _, ok := found[id]; !ok {
-			if err == nil {
-				err = kerr.OffsetNotAvailable
-			}
-			return found, fmt.Errorf("%s: %w", id, err)
+			return found, fmt.Errorf("%s: %w", id, cmp.Or[error](err, kerr.OffsetNotAvailable))
 		}
 	}
 	return found, nil
@@ -367,9 +365,7 @@ func (c *Cluster) Fetch(ctx context.Context, limits FetchLimits, positions ...Po
 	}
 	answers = make([]*kmsg.FetchResponseTopicPartition, len(positions)) // nil where a quota held it back
 	for _, t := range resp.Topics {
-		if t.Topic == "" {
-			t.Topic = names[t.TopicID]
-		}
+		t.Topic = cmp.Or(t.Topic, names[t.TopicID])
 		for n := range t.Partitions {
 			if i, ok := order[partition.ID{Topic: t.Topic, Index: t.Partitions[n].Partition}]; ok {
 				answers[i] = &t.Partitions[n]

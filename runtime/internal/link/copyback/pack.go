@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/link/cluster"
 )
 
 const (
@@ -120,8 +121,6 @@ func (p *packer) flush() {
 	p.codec = record.None
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // stamp makes b the batch of an idempotent producer.
 func stamp(b record.Batch, producer int64, epoch int16, sequence int32) {
 	const atLeaderEpoch, atCRC, atAttributes, atProducer, atEpoch, atSequence = 12, 17, 21, 43, 51, 53
@@ -131,5 +130,5 @@ func stamp(b record.Batch, producer int64, epoch int16, sequence int32) {
 	binary.BigEndian.PutUint64(b[atProducer:], uint64(producer))
 	binary.BigEndian.PutUint16(b[atEpoch:], uint16(epoch))
 	binary.BigEndian.PutUint32(b[atSequence:], uint32(sequence))
-	binary.BigEndian.PutUint32(b[atCRC:], crc32.Checksum(b[atAttributes:], castagnoli))
+	binary.BigEndian.PutUint32(b[atCRC:], crc32.Checksum(b[atAttributes:], cluster.Castagnoli))
 }

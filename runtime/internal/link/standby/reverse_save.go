@@ -192,9 +192,7 @@ func (w *writer) flush(ctx context.Context) error {
 func (w *writer) fail(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.err == nil {
-		w.err = err
-	}
+	w.err = cmp.Or(w.err, err)
 }
 
 func (w *writer) failure() error {
