@@ -76,7 +76,7 @@ func New(env Env) *Service {
 		CheckStore: env.CheckStore, HasEdgeAgents: hasEdgeAgents,
 		Broker: func() session.BrokerParts {
 			b := env.Broker()
-			return session.BrokerParts{Catalog: b.Catalog, Leaders: b.Leaders, Progress: b.Progress}
+			return session.BrokerParts{Catalog: b.Catalog, Leaders: b.Leaders}
 		},
 	}
 	return &Service{Env: env, node: n, fetchers: map[string]*fetcher.Fetcher{}, states: map[string]*linkState{}}

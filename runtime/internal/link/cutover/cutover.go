@@ -198,7 +198,7 @@ func skipProducerIDs(ctx context.Context, s *session.Session, highest int64) err
 func fitScaling(ctx context.Context, s *session.Session, m mirror.Topic) error {
 	if t, ok := s.View().Topic(m.Topic); ok {
 		if history, changed := fitSeals(t.Generations, m.Stable); changed {
-			return syncer.PutItem(ctx, s.Control(), inventory.Item{Kind: inventory.Scaling, Name: m.Topic, Value: linkmeta.JSON(history)})
+			return syncer.PutItems(ctx, s.Control(), inventory.Item{Kind: inventory.Scaling, Name: m.Topic, Value: linkmeta.JSON(history)})
 		}
 	}
 	return nil

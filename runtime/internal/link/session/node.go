@@ -24,9 +24,8 @@ import (
 
 // BrokerParts are the parts of a broker that links use.
 type BrokerParts struct {
-	Catalog  *broker.Catalog
-	Leaders  *broker.Leaders
-	Progress *broker.Progress
+	Catalog *broker.Catalog
+	Leaders *broker.Leaders
 }
 
 // Node is this node as all work on links sees it. It is safe for concurrent use.

@@ -137,8 +137,7 @@ func (f *failback) yieldItems(ctx context.Context) error {
 			return err
 		}
 	}
-	refusals, err := s.Control().PutItems(ctx, y.remove)
-	if err := cmp.Or(err, cmp.Or(refusals...), standDown(ctx, s.Session)); err != nil {
+	if err := cmp.Or(syncer.PutItems(ctx, s.Control(), y.remove...), standDown(ctx, s.Session)); err != nil {
 		return err
 	}
 	changes := session.Forget(s.Session)
@@ -215,6 +214,5 @@ func standDown(ctx context.Context, s *session.Session) error {
 	if err := s.Put(ctx, changes...); err != nil {
 		return err
 	}
-	refusals, err := s.Control().PutItems(ctx, gone)
-	return cmp.Or(err, cmp.Or(refusals...))
+	return syncer.PutItems(ctx, s.Control(), gone...)
 }

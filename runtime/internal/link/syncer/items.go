@@ -272,13 +272,13 @@ func (c itemChange) apply(ctx context.Context, control controller.Ref) error {
 		all := controller.Resource{Kind: controller.BrokerResource}
 		return controller.FirstError(control.AlterConfigs(ctx, []controller.Alteration{{Resource: all, Ops: []controller.ConfigOp{op}}}, false))
 	default:
-		return PutItem(ctx, control, inventory.Item{Kind: kind, Name: name, Value: c.value})
+		return PutItems(ctx, control, inventory.Item{Kind: kind, Name: name, Value: c.value})
 	}
 }
 
-// PutItem stores one item, or returns why it was refused.
-func PutItem(ctx context.Context, control controller.Ref, item inventory.Item) error {
-	refusals, err := control.PutItems(ctx, []inventory.Item{item})
+// PutItems stores items, and returns the first refusal.
+func PutItems(ctx context.Context, control controller.Ref, items ...inventory.Item) error {
+	refusals, err := control.PutItems(ctx, items)
 	return cmp.Or(err, cmp.Or(refusals...))
 }
 

@@ -100,7 +100,7 @@ func (p TopicPlan) Apply(ctx context.Context, s *session.Session) error {
 // grow does not wait for the seals of an ordered topic: they come from the source, with its history.
 func grow(ctx context.Context, s *session.Session, more controller.MorePartitions) error {
 	if t, ok := s.View().Topic(more.Name); ok && len(t.Generations) > 0 {
-		if err := PutItem(ctx, s.Control(), inventory.Item{Kind: inventory.Scaling, Name: more.Name}); err != nil {
+		if err := PutItems(ctx, s.Control(), inventory.Item{Kind: inventory.Scaling, Name: more.Name}); err != nil {
 			return err
 		}
 	}
@@ -115,7 +115,7 @@ func (p TopicPlan) applyShrinks(ctx context.Context, s *session.Session, ends cl
 		}
 		m := s.View().Mirrors[fewer.Name]
 		sealed := []controller.Generation{{Partitions: int32(m.Partitions), Seals: make([]record.Offset, m.Partitions)}, {Partitions: fewer.Count}}
-		err := PutItem(ctx, s.Control(), inventory.Item{Kind: inventory.Scaling, Name: m.Topic, Value: linkmeta.JSON(sealed)})
+		err := PutItems(ctx, s.Control(), inventory.Item{Kind: inventory.Scaling, Name: m.Topic, Value: linkmeta.JSON(sealed)})
 		if err == nil {
 			err = s.Control().PartitionsRead(ctx, m.ID)
 		}
