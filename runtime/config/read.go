@@ -45,6 +45,16 @@ type Input struct {
 	EarlierBrokerConfigs []Origin
 }
 
+// Default returns the settings of a node for which nothing is set: no data directory,
+// and no listeners.
+func Default() Node {
+	n, _, err := Read(Input{})
+	if err != nil {
+		panic(err) // the table's own defaults are invalid
+	}
+	return n
+}
+
 // Read is the settings that in amounts to. Every error names its place.
 func Read(in Input) (Node, []Origin, error) {
 	file, err := readFile(in.File)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/faults/process"
 )
 
 // clusterIdleBuffers bounds the unused buffers of a cluster node. Its replication queues
@@ -54,4 +55,23 @@ func notifySystemd(state string) {
 	}
 	_, _ = io.WriteString(c, state) // systemd times out and says so
 	_ = c.Close()
+}
+
+// allowNodeFaults enables kill-node and pause-node, if the process is the daemon's own.
+func (d *Daemon) allowNodeFaults() {
+	if !d.o.Standalone || !d.o.Config.AllowChaos {
+		return
+	}
+	var files []string
+	for _, def := range d.defs {
+		if def.Remote == nil {
+			files = append(files, def.Paths...)
+		}
+	}
+	self, err := process.New(d.o.Config.Dir, files)
+	if err != nil {
+		d.o.Log.Warn("kill-node and pause-node are not available", "err", err)
+		return
+	}
+	d.node.Chaos().Local.OwnProcess(self)
 }

@@ -18,63 +18,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/load"
 )
-
-// Definition is a topology as its files tell it. Texts travel and not parsed
-// topologies, so that places in messages stay those of the user's files.
-type Definition struct {
-	Name  string `json:"name"` // empty: the base name of the first file
-	Files []File `json:"files"`
-	// Paths are where they were read from: files and folders.
-	Paths []string `json:"paths,omitempty"`
-	// Agent is the one to run of those in the files; empty: all of them.
-	Agent   string `json:"agent,omitempty"`
-	Lenient bool   `json:"lenient,omitempty"` // drop what is faulty, as Flume does
-	Compat  bool   `json:"compat,omitempty"`  // keep Flume's defects too
-	// Properties are Java's system properties (-Dkey=value), for substitution.
-	Properties map[string]string `json:"properties,omitempty"`
-	// Remote, if set, is where Files came from and where they are read again. Paths then
-	// only name it. Set Name too.
-	Remote Remote `json:"-"`
-	// IDs, unless nil, are those that an edge host has been sent by its cluster.
-	IDs topologies.IDs `json:"-"`
-}
-
-// File is one file of a definition; a later one overrides the properties of
-// those before it.
-type File struct {
-	Name string `json:"name"`
-	Text string `json:"text"`
-}
-
-// Source is the text of the file called name, for RenderFaults.
-func (d Definition) Source(name string) []byte {
-	for _, f := range d.Files {
-		if f.Name == name {
-			return []byte(f.Text)
-		}
-	}
-	return nil
-}
-
-// ReadDefinition reads the files of a definition from this machine. A folder
-// stands for the files in it.
-func ReadDefinition(d Definition, paths ...string) (Definition, error) {
-	files, err := load.Files(paths)
-	if err != nil {
-		return d, err
-	}
-	d.Paths, d.Files = paths, nil
-	for _, f := range files {
-		d.Files = append(d.Files, File{Name: f.Name, Text: string(f.Data)})
-	}
-	if d.Name == "" {
-		base := filepath.Base(paths[0])
-		d.Name = strings.TrimSuffix(base, filepath.Ext(base))
-	}
-	return d, nil
-}
 
 // Loader makes a topology of a definition. It finds all faults at once; the
 // topology is nil when they leave nothing that could run.

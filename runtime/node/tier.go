@@ -1,12 +1,16 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/controller"
@@ -68,6 +72,21 @@ func newTiering(ks *kafkaService) (*tier.Service, error) {
 		ScrubInterval: c.Tier.ScrubInterval, ScrubRate: c.Scrub.WithDefaults().Rate,
 		Disk: ks.env.store, Tree: ks.env.tree, Broker: ks.cluster.Broker, Client: ks.LocalClients().ForNode, Keys: ks.env.keys,
 	}), nil
+}
+
+// mountID names a directory as this machine has it mounted now, or is "" if it cannot. A clone of
+// the block device has the same files, but another device number or kernel.
+func mountID(dir string) string {
+	var stat unix.Stat_t
+	if unix.Stat(dir, &stat) != nil {
+		return ""
+	}
+	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil { // only Linux has it
+		host, _ := os.Hostname()
+		boot = []byte(host)
+	}
+	return fmt.Sprintf("%s %d %d %s", bytes.TrimSpace(boot), stat.Dev, stat.Ino, fileID(dir))
 }
 
 func (ks *kafkaService) tierWarnings() (reasons []admin.Reason) {

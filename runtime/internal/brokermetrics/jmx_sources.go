@@ -2,9 +2,12 @@ package brokermetrics
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/prometheus/procfs"
 
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/topic/topicstats"
 )
 
@@ -109,4 +112,42 @@ func readConnections(s *scrape, emit emitFunc) {
 	for listener, n := range s.Connections {
 		emit(float64(n), listener, "0")
 	}
+}
+
+type logDirTest func(*scrape, broker.LogDir) bool
+
+// logDirOffline includes a main disk that refuses writes: Kafka takes a full directory offline.
+func logDirOffline(s *scrape, dir broker.LogDir) bool {
+	return dir.Offline != "" || dir.Main && !s.storeWritable
+}
+
+func logDirCordoned(_ *scrape, dir broker.LogDir) bool { return dir.Cordoned || dir.Draining }
+
+func ofLogDirs(is logDirTest) source {
+	return source{[]string{"logDirectory"}, func(s *scrape, emit emitFunc) {
+		for _, dir := range s.LogDirs {
+			emit(float64(oneIf(is(s, dir))), strings.ToValidUTF8(dir.Dir, "?"))
+		}
+	}}
+}
+
+func countLogDirs(is logDirTest) source {
+	return ofNode(func(s *scrape) (count int64) {
+		for _, dir := range s.LogDirs {
+			count += oneIf(is(s, dir))
+		}
+		return count
+	})
+}
+
+func countOfflineReplicas(s *scrape) int64 {
+	offline := map[partition.ID]bool{}
+	for _, dir := range s.LogDirs {
+		for _, replica := range dir.Replicas {
+			if replica.Offline {
+				offline[replica.ID] = true
+			}
+		}
+	}
+	return int64(len(offline))
 }

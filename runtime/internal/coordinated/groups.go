@@ -46,6 +46,19 @@ func Groups(ctx context.Context, client *kgo.Client) (groups []Group, err error)
 	return withOffsets(ctx, client, listed)
 }
 
+// ReachableGroups is Groups while some partitions of OffsetsTopic are offline. It leaves out only their groups.
+func ReachableGroups(ctx context.Context, client *kgo.Client, offline []int32) ([]Group, error) {
+	var listed kadm.ListedGroups
+	err := coordwait.ListAllBut(ctx, client, OffsetsTopic, offline, func() (err error) {
+		listed, err = coordwait.ListGroups(ctx, client, kmsg.ListGroupsRequest{})
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list groups: %w", err)
+	}
+	return withOffsets(ctx, client, listed)
+}
+
 // withOffsets returns those of the listed groups that have offsets.
 func withOffsets(ctx context.Context, client *kgo.Client, listed kadm.ListedGroups) (groups []Group, err error) {
 	for _, l := range listed.Sorted() {
@@ -155,4 +168,25 @@ func (g Group) RemoveMembers(ctx context.Context, client *kgo.Client) {
 		q.Members = append(q.Members, kmsg.LeaveGroupRequestMember{MemberID: m.MemberID, InstanceID: m.InstanceID})
 	}
 	_, _ = q.RequestWith(ctx, client)
+}
+
+// Rewind takes the offsets of all groups back to limits, where they are beyond. See Overwrite.
+func Rewind(ctx context.Context, client *kgo.Client, limits kadm.Offsets) error {
+	if len(limits) == 0 {
+		return nil
+	}
+	groups, failed := Groups(ctx, client)
+	for _, g := range groups {
+		back := Group{Name: g.Name, Share: g.Share}
+		for _, o := range g.Offsets {
+			if limit, ok := limits.Lookup(o.Topic, o.Partition); ok && o.Offset > limit.At {
+				o.Offset = limit.At
+				back.Offsets = append(back.Offsets, o)
+			}
+		}
+		if err := back.Overwrite(ctx, client); err != nil {
+			failed = fmt.Errorf("rewind group %q, whose consumers must be stopped: %w", g.Name, err)
+		}
+	}
+	return failed
 }

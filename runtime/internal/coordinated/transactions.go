@@ -43,6 +43,19 @@ func TransactionalIDs(ctx context.Context, client *kgo.Client) (ids []string, er
 	return ids, nil
 }
 
+// ReachableTransactionalIDs is ReachableGroups for TransactionalIDs and TransactionsTopic.
+func ReachableTransactionalIDs(ctx context.Context, client *kgo.Client, offline []int32) (ids []string, err error) {
+	err = coordwait.ListAllBut(ctx, client, TransactionsTopic, offline, func() error {
+		listed, err := coordwait.ListTransactions(ctx, client)
+		ids = listed.TransactionalIDs()
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list transactional ids: %w", err)
+	}
+	return ids, nil
+}
+
 // Transaction is the state of a transactional id.
 type Transaction struct {
 	ID string

@@ -6,6 +6,7 @@ package serverprops
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -214,4 +215,23 @@ func (t *translation) plainSettings() {
 			t.set(s.setting, value+s.unit, s.key)
 		}
 	}
+}
+
+// overridePlace is the place of a property from the command line of kafka-server-start.
+const overridePlace = "--override"
+
+// parseOverrides reads name=value pairs. Of two with one name, only the later is kept.
+func parseOverrides(pairs []string) (overrides []flume.Property, err error) {
+	if len(pairs) > propertiesMax {
+		return nil, fmt.Errorf("%s is given more than %d times", overridePlace, propertiesMax)
+	}
+	for _, pair := range pairs {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok || key == "" {
+			return nil, errors.New(overridePlace + ": want name=value") // the text may be a secret
+		}
+		overrides = slices.DeleteFunc(overrides, func(p flume.Property) bool { return p.Key == key })
+		overrides = append(overrides, flume.Property{Key: key, Value: value, Pos: topologies.Pos{File: overridePlace}})
+	}
+	return overrides, nil
 }

@@ -9,6 +9,9 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"unsafe"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/membudget"
 )
@@ -58,6 +61,14 @@ func (b *Budget) Open() *Buffer {
 	return &Buffer{budget: b, lease: b.pool.Lease(), held: usualBatchBytes, expansion: usualExpansion}
 }
 
+// ReserveShare holds a buffer's share, up to wanted bytes, for work that sizes its own reads or writes.
+func (b *Budget) ReserveShare(wanted int) (bytes int, release func()) {
+	buffer := b.Open()
+	bytes = int(min(int64(wanted), b.share()))
+	buffer.Hold(bytes, bytes)
+	return bytes, buffer.Close
+}
+
 // Close gives the buffer's share to the others.
 func (b *Buffer) Close() {
 	b.Release()
@@ -104,3 +115,14 @@ func (b *Buffer) Hold(fetched, held int) {
 
 // Release says that the records are no longer used.
 func (b *Buffer) Release() { b.lease.Release() }
+
+// SizeOf estimates the memory of decoded records.
+func SizeOf(records []*kgo.Record) (bytes int) {
+	for _, r := range records {
+		bytes += int(unsafe.Sizeof(*r)) + len(r.Key) + len(r.Value)
+		for _, h := range r.Headers {
+			bytes += int(unsafe.Sizeof(h)) + len(h.Key) + len(h.Value)
+		}
+	}
+	return bytes
+}

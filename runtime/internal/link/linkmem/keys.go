@@ -32,6 +32,15 @@ func (b *Budget) OpenKeys() *Keys {
 	return &Keys{pool: b.pool, lease: b.pool.Lease(), seed: maphash.MakeSeed(), last: math.MaxUint64, offsets: map[uint64]int64{}}
 }
 
+// ReserveKeys holds as much as a Keys could grow to now, for a table of another form.
+func (b *Budget) ReserveKeys() (bytes int, release func()) {
+	keys := b.OpenKeys()
+	for keys.grow() {
+		bytes = keys.capacity * keyBytes
+	}
+	return bytes, keys.Close
+}
+
 // Close gives the memory back.
 func (k *Keys) Close() {
 	k.offsets = nil
