@@ -75,15 +75,20 @@ func (f *file) flush(ctx context.Context) error {
 	return err // names the file
 }
 
-// makeFiles creates the staged files, empty, and commits their intents. With
-// them goes what else waits for a commit.
-func (s *files) makeFiles(ctx context.Context) error {
-	var fresh []*file // most batches need no new file
+// uncreated are the staged files that do not exist yet. Most batches have none.
+func (s *files) uncreated() (fresh []*file) {
 	for _, f := range s.touched {
 		if f.w == nil {
 			fresh = append(fresh, f)
 		}
 	}
+	return fresh
+}
+
+// makeFiles creates the staged files, empty, and commits their intents. With
+// them goes what else waits for a commit.
+func (s *files) makeFiles(ctx context.Context) error {
+	fresh := s.uncreated()
 	if len(fresh) == 0 {
 		return nil
 	}

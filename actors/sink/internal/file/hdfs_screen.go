@@ -25,16 +25,11 @@ func (h *hdfs) screen(ctx context.Context) error {
 	if !ok || !h.at.Varies {
 		return nil
 	}
-	var fresh []*file
-	var names []string
-	for _, f := range h.files.touched {
-		if f.w == nil {
-			fresh = append(fresh, f)
-		}
-	}
+	fresh := h.files.uncreated()
 	if len(fresh) == 0 {
 		return nil
 	}
+	var names []string
 	index := map[*bucket]int{}
 	for _, f := range fresh {
 		if _, listed := index[f.bucket]; !listed {

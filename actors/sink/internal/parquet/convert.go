@@ -118,7 +118,7 @@ func decimalConverter(integer bool) converter {
 		if len(v) == 0 {
 			return dst, damaged("a decimal has no bytes")
 		}
-		return convertBytes(dst, shortest(v))
+		return convertBytes(dst, datum.ShortestDecimal(v))
 	}
 }
 

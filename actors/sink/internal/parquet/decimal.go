@@ -65,11 +65,3 @@ func negate(v *[decimalBytes]byte) {
 	binary.BigEndian.PutUint64(v[:], high)
 	binary.BigEndian.PutUint64(v[8:], low)
 }
-
-// shortest drops the leading bytes of a two's complement number that only repeat its sign.
-func shortest(v []byte) []byte {
-	for len(v) > 1 && v[0] == byte(int8(v[1])>>7) {
-		v = v[1:]
-	}
-	return v
-}

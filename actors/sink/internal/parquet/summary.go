@@ -43,7 +43,7 @@ func (w *Writer) Summaries() []Summary {
 			slices.Reverse(s.Max)
 		}
 		if s.Decimal {
-			s.Min, s.Max = shortest(s.Min), shortest(s.Max)
+			s.Min, s.Max = datum.ShortestDecimal(s.Min), datum.ShortestDecimal(s.Max)
 		}
 		all = append(all, s)
 	}

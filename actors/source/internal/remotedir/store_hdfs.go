@@ -8,18 +8,14 @@ import (
 	"strconv"
 
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
-	"github.com/sluicehq/sluice/internal/client/hadoopsasl"
 	"github.com/sluicehq/sluice/internal/client/hdfs"
 )
 
 type hdfsStore struct{ *hdfs.Client }
 
 func openHDFS(at location) (Store, error) {
-	cfg, err := hdfs.Configure(at.hadoop, at.Host)
+	cfg, err := hdfs.ConfigureAs(at.hadoop, at.Host, at.login)
 	if err != nil {
-		return nil, err
-	}
-	if cfg.Security, err = hadoopsasl.New(at.hadoop, at.login); err != nil {
 		return nil, err
 	}
 	cfg.User, cfg.ProxyUser, cfg.Timeout = hadoopconf.User(), at.proxyUser, callTimeout

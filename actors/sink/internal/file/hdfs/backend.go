@@ -15,7 +15,6 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
-	"github.com/sluicehq/sluice/internal/client/hadoopsasl"
 	"github.com/sluicehq/sluice/internal/client/hdfs"
 	"github.com/sluicehq/sluice/internal/client/kerberos"
 )
@@ -34,11 +33,8 @@ type backend struct {
 
 // Open is a file.Open. It opens no connection.
 func Open(at file.Location) (file.Backend, error) {
-	cfg, err := hdfs.Configure(at.Hadoop, at.URL.Host)
+	cfg, err := hdfs.ConfigureAs(at.Hadoop, at.URL.Host, kerberos.Config{Principal: at.Auth.Principal, Keytab: at.Auth.Keytab})
 	if err != nil {
-		return nil, err
-	}
-	if cfg.Security, err = hadoopsasl.New(at.Hadoop, kerberos.Config{Principal: at.Auth.Principal, Keytab: at.Auth.Keytab}); err != nil {
 		return nil, err
 	}
 	cfg.User, cfg.ProxyUser = at.Auth.User, at.Auth.ProxyUser
@@ -209,11 +205,7 @@ func (b *backend) Reread(ctx context.Context, rec file.Record) (io.ReadCloser, e
 	if err != nil {
 		return nil, err
 	}
-	r, err := b.client.Open(ctx, inUsePath(rec), 0)
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
+	return b.OpenFile(ctx, inUsePath(rec))
 }
 
 // Remove is Discard, which in HDFS is durable at once.

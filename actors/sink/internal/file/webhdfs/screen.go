@@ -9,12 +9,9 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 )
 
-// screensAtOnce bounds the requests of one Screen.
-const screensAtOnce = 8
-
 // Screen implements file.Screener.
 func (b *backend) Screen(ctx context.Context, names []string) ([]error, error) {
-	return file.ScreenFolders(ctx, b.Location, names, screensAtOnce, func(ctx context.Context, folder string) (refusal, err error) {
+	return file.ScreenFolders(ctx, b.Location, names, b.Concurrency(), func(ctx context.Context, folder string) (refusal, err error) {
 		dir, err := b.nearestDir(ctx, path.Join(b.Dir, folder))
 		if err == nil {
 			err = b.client.CheckAccess(ctx, dir)
