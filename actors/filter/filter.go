@@ -196,8 +196,7 @@ const messageMax = 200
 
 func (f *Filter) describe(err error) *Error {
 	e := &Error{Message: err.Error()}
-	var placed *file.Error
-	if errors.As(err, &placed) {
+	if placed, ok := errors.AsType[*file.Error](err); ok {
 		e.Message, e.Position = placed.Message, min(placed.From+1, len([]rune(f.source)))
 	}
 	if e.Message == "memory budget exceeded" { // the library's own check, of ranges and repeat

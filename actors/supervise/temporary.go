@@ -3,7 +3,9 @@ package supervise
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"time"
 
@@ -158,8 +160,5 @@ func (t *Tree) failedTemporary(pid *actor.PID, reason error) {
 func (t *Tree) Snapshot() (live, ended []Part) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, sum := range t.ended {
-		ended = append(ended, sum)
-	}
-	return t.list(""), ended
+	return t.list(""), slices.Collect(maps.Values(t.ended))
 }

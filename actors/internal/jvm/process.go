@@ -108,12 +108,10 @@ func (p *Process) Done() <-chan struct{} { return p.done }
 
 // Err is nil while the JVM runs, and then ErrClosed or an *Error.
 func (p *Process) Err() error {
-	select {
-	case <-p.done:
+	if task.Closed(p.done) {
 		return p.err
-	default:
-		return nil
 	}
+	return nil
 }
 
 // Close ends the JVM, and gives its shutdown hooks exitMax. It does not close the objects.

@@ -3,6 +3,7 @@ package kafkaclient
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
@@ -76,11 +77,7 @@ func (h *health) clear(partition Partition) {
 // expire forgets old failures. h.mu is held.
 func (h *health) expire() {
 	now := time.Now()
-	for partition, f := range h.failures {
-		if !f.expires.IsZero() && now.After(f.expires) {
-			delete(h.failures, partition)
-		}
-	}
+	maps.DeleteFunc(h.failures, func(_ Partition, f failure) bool { return !f.expires.IsZero() && now.After(f.expires) })
 }
 
 // problem is the oldest failure.

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/kafka/nullable"
 	"github.com/sluicehq/sluice/internal/security/kdcwait"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -261,10 +262,7 @@ func (m *Monitor) metadata(ctx context.Context, topics []string, autoCreate bool
 	if err != nil {
 		return clusterInfo{}, fmt.Errorf("cannot reach Kafka at %s: %w", m.servers, explain(kdcwait.Explain(m.client, err)))
 	}
-	cluster := clusterInfo{topics: map[string]topicInfo{}, errs: map[string]error{}}
-	if response.ClusterID != nil {
-		cluster.id = *response.ClusterID
-	}
+	cluster := clusterInfo{id: nullable.OrEmpty(response.ClusterID), topics: map[string]topicInfo{}, errs: map[string]error{}}
 	for _, b := range response.Brokers {
 		cluster.brokers = append(cluster.brokers, b.NodeID)
 	}

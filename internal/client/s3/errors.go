@@ -84,8 +84,7 @@ func (c *Client) wrap(op, key string, err error) error {
 	}
 	e := &Error{}
 	var cause, advice string
-	var response minio.ErrorResponse
-	if errors.As(err, &response) {
+	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		e.Status, e.Code = response.StatusCode, response.Code
 		cause = fmt.Sprintf("%s (HTTP %d): %s", printable(response.Code), response.StatusCode, printable(response.Message))
 		advice = c.adviceFor(response)

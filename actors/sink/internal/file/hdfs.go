@@ -261,7 +261,7 @@ func (b *bucket) full(h *hdfsSettings) bool {
 // bucketOf is the bucket of record i.
 func (h *hdfs) bucketOf(s *record.Slab, i int, now time.Time) (*bucket, error) {
 	err := h.expand(h.path, h.prefix, s, i, h.wall)
-	if err != nil && isTimestampError(err) && !h.env.Compat {
+	if _, noTime := errors.AsType[*escape.TimestampError](err); noTime && !h.env.Compat {
 		h.env.Counters.TimestampMissing.Add(1)
 		if !h.warned {
 			h.warned = true
@@ -286,11 +286,6 @@ func (h *hdfs) bucketOf(s *record.Slab, i int, now time.Time) (*bucket, error) {
 	h.used.MoveToFront(b.place)
 	h.last = b
 	return b, nil
-}
-
-func isTimestampError(err error) bool {
-	var noTime *escape.TimestampError
-	return errors.As(err, &noTime)
 }
 
 func (h *hdfs) expand(folder, prefix *escape.Escaper, s *record.Slab, i int, now time.Time) error {

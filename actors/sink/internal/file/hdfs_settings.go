@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -166,9 +167,7 @@ func (h *hdfsSettings) readFormat(s topologies.Settings, log *slog.Logger) error
 			s.Fail("hdfs.codeC", err.Error())
 			return nil // what else it says cannot be told without
 		}
-		if h.suffix == "" {
-			h.suffix = h.codec.Extension
-		}
+		h.suffix = cmp.Or(h.suffix, h.codec.Extension)
 		if h.codec.Deferred() {
 			h.useRowFiles()
 		}

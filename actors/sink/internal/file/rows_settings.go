@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
@@ -24,9 +25,7 @@ func (h *hdfsSettings) readParquetFormat(s topologies.Settings) error {
 	if s.String("hdfs.codeC") != "" {
 		s.Fail("hdfs.codeC", "Parquet is compressed inside the file: set serializer.compression instead")
 	}
-	if h.suffix == "" {
-		h.suffix = parquetExtension
-	}
+	h.suffix = cmp.Or(h.suffix, parquetExtension)
 	h.useRowFiles()
 	p, err := format.NewParquet(s.Sub("serializer.", nil))
 	if err != nil {
@@ -46,9 +45,7 @@ func (f *fileRoll) readParquetFormat(s topologies.Settings, env api.Env) error {
 	if p.Attach(env); p.Evolves() || strings.EqualFold(s.String("sink.serializer.tombstones"), "skip") {
 		s.Fail("sink.serializer", "file_roll needs a schema or schemaFile, and cannot skip tombstones: otherwise use the hdfs sink with hdfs.path file:///…")
 	}
-	if f.names.extension == "" {
-		f.names.extension = parquetExtension
-	}
+	f.names.extension = cmp.Or(f.names.extension, parquetExtension)
 	if hasLongName(f.names.prefix + numberMax + f.names.extension + strings.Repeat("x", rowNameExtra)) {
 		s.Fail("sink.pathManager", "prefix and extension are too long for a file name (255 bytes)")
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
@@ -234,11 +235,7 @@ func (r *router) follow(ctx context.Context, in *intake) error {
 }
 
 func (r *router) drop(in *intake) {
-	for topic, other := range r.byTopic {
-		if other == in {
-			delete(r.byTopic, topic)
-		}
-	}
+	maps.DeleteFunc(r.byTopic, func(_ string, other *intake) bool { return other == in })
 	delete(r.byName, in.name)
 	in.maker.Close()
 }

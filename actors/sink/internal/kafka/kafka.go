@@ -83,8 +83,7 @@ func (k *kafka) Deliver(ctx context.Context, batch *api.Batch) error {
 	records, events := make([]*kgo.Record, 0, batch.Len()), make([]event, 0, batch.Len())
 	err := batch.Each(func(s *record.Slab, i int) error {
 		r, err := k.route.record(s, i)
-		var never *undeliverable
-		if errors.As(err, &never) {
+		if never, ok := errors.AsType[*undeliverable](err); ok {
 			k.env.DeadLetter(s, i, never.code, never.reason)
 			return nil
 		}

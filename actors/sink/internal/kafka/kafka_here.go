@@ -221,8 +221,7 @@ func (k *kafkaHere) view(ctx context.Context, v record.View, place int64) error 
 	for n := range v.Count {
 		i, at := v.First+n, place+int64(n)
 		err := k.add(ctx, v.Slab, i, at)
-		var never *undeliverable
-		if errors.As(err, &never) {
+		if never, ok := errors.AsType[*undeliverable](err); ok {
 			k.env.DeadLetter(v.Slab, i, never.code, never.reason)
 			continue
 		}

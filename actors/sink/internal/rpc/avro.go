@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"net"
@@ -49,9 +50,7 @@ func (d *avroDialer) dial(ctx context.Context) (peer, error) {
 		if err == nil {
 			return &avroPeer{Client: avrorpc.NewClient(conn)}, nil
 		}
-		if first == nil {
-			first = err
-		}
+		first = cmp.Or(first, err)
 		d.outer = orders == 2 && !d.outer
 	}
 	return nil, first

@@ -137,8 +137,7 @@ func (h *httpSource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return // 200, without a body
 	}
 	status := http.StatusServiceUnavailable
-	var told *httpError
-	if errors.As(err, &told) {
+	if told, ok := errors.AsType[*httpError](err); ok {
 		status = told.status
 	}
 	if status == http.StatusServiceUnavailable {

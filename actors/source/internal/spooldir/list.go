@@ -199,12 +199,7 @@ func (s *spooldir) consider(rel string) {
 func (s *spooldir) busy(f *spoolFile) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, other := range s.named[f.rel] {
-		if other.id == f.id || other.aside == nil {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.named[f.rel], func(other *spoolFile) bool { return other.id == f.id || other.aside == nil })
 }
 
 // hold notes that f is on its way. s.mu is held.

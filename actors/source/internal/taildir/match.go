@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -237,9 +238,5 @@ func (g *tailGroup) matches(name string) bool {
 
 // directories are all directories that were read.
 func (g *tailGroup) directories() []string {
-	var all []string
-	for dir := range g.listings {
-		all = append(all, dir)
-	}
-	return all
+	return slices.Collect(maps.Keys(g.listings))
 }
