@@ -1,10 +1,14 @@
 package agent
 
 import (
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/pipeline/stopreport"
 )
 
 // stagingLosses keeps what each sink has lost on the way to S3, also after the sink is
@@ -31,4 +35,15 @@ func (s *stagingLosses) counts() stagedEvents {
 
 func describeLoss(events int64) string {
 	return fmt.Sprintf("%d events count as lost: their files were deleted or cut short before they reached S3; the log has the details", events)
+}
+
+// lostLines describes the lines of tailed logs that vanished before they were delivered.
+func (g *Agent) lostLines(sources map[string]sourcePart) (lost error) {
+	for _, name := range slices.Sorted(maps.Keys(sources)) {
+		if lines := sources[name].ref.LostLines(); lines > 0 {
+			text := fmt.Sprintf("source %s.%s lost about %d lines: their files were deleted or truncated before they were delivered; the log names the files", g.name, name, lines)
+			lost = errors.Join(lost, stopreport.LostError(text))
+		}
+	}
+	return lost
 }

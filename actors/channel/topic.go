@@ -2,6 +2,7 @@ package channel
 
 import (
 	"log/slog"
+	"net"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -56,3 +57,18 @@ func topicSnapshot(stats topicreader.Stats) Snapshot {
 //
 // Deprecated: a copy now continues after an offset gap, so no position skips new records.
 var RewindTopicState = topicreader.Rewind
+
+// withPrivate tells the broker which topic and group ("": none) exist only for this
+// channel, so that the agent needs no ACLs for them.
+func withPrivate(inside clientprops.Inside, topic, group string) clientprops.Inside {
+	if inside == nil {
+		return nil
+	}
+	return func(address string) net.Conn {
+		conn := inside(address)
+		if labeled, ok := conn.(interface{ SetPrivate(topic, group string) }); ok {
+			labeled.SetPrivate(topic, group)
+		}
+		return conn
+	}
+}

@@ -112,3 +112,32 @@ func (s *spread) within(usage map[int32]DiskUsage) *spread {
 func (s *spread) usable(node int32) bool {
 	return slices.Contains(s.nodes, node)
 }
+
+// checkAssigned refuses replicas chosen by a client that could not elect a leader.
+func (c candidates) checkAssigned(partitions [][]int32) error {
+	for _, replicas := range partitions {
+		var down []int32
+		for _, node := range c[tierDown] {
+			if slices.Contains(replicas, node) {
+				down = append(down, node)
+			}
+		}
+		if len(down) > 0 && 2*len(down) >= len(replicas) {
+			return refuse(kerr.InvalidReplicaAssignment, "a partition on brokers %v needs a majority of them to elect a leader (down: %v)",
+				brokerid.Map(replicas, brokerid.Of), brokerid.Map(down, brokerid.Of))
+		}
+	}
+	return nil
+}
+
+func (in Input) isFull(node int32) bool { return in.full != nil && in.full(node) }
+
+// withSpace returns the nodes whose disk is not full, or all of them if that leaves
+// fewer than least.
+func (in Input) withSpace(nodes []int32, least int) []int32 {
+	roomy := slices.DeleteFunc(slices.Clone(nodes), in.isFull)
+	if len(roomy) < least {
+		return nodes
+	}
+	return roomy
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/finish"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // pausePoll is how often a paused source checks whether it was resumed.
@@ -25,4 +26,18 @@ func (s *Spec) waitWhilePaused(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// awaitResume holds a batch back while the source is paused, and with it the goroutine that
+// reads. After an error the batch is released.
+func (e *emitter) awaitResume(ctx context.Context, batch *record.Slab) error {
+	faults := e.Tree.Faults()
+	if faults == nil {
+		return nil
+	}
+	err := faults.AwaitResume(ctx, e.self.Id)
+	if err != nil {
+		batch.Release()
+	}
+	return err
 }

@@ -2,6 +2,8 @@
 // checkpoints and hand them over.
 package batching
 
+import "github.com/sluicehq/sluice/actors/source/api"
+
 const (
 	// BlockMax is the most that is read at once; what an interceptor adds fits
 	// behind it in the same pooled buffer.
@@ -29,3 +31,18 @@ const StoredBytesMax = 192 << 20
 
 // LineBatchMax bounds the records of a batch, also of datagrams.
 const LineBatchMax = 1000
+
+// Limiter is an api.Out that knows its channels.
+type Limiter interface {
+	// BatchLimit is the most records that every channel takes at once.
+	BatchLimit() int
+}
+
+// Fit lowers a batch size to what out stores in one transaction with the checkpoint. A larger
+// batch goes in pieces, which a crash between them would repeat.
+func Fit(out api.Out, size int) int {
+	if l, ok := out.(Limiter); ok {
+		size = min(size, l.BatchLimit())
+	}
+	return max(size, 1)
+}

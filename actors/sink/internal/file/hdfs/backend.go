@@ -196,6 +196,15 @@ func (b *backend) Discard(rec file.Record) error {
 
 func (b *backend) SyncNames() error { return nil }
 
+// OpenFile implements file.FileOpener.
+func (b *backend) OpenFile(ctx context.Context, path string) (io.ReadCloser, error) {
+	r, err := b.client.Open(ctx, path, 0)
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
 // Reread returns the committed bytes of a closed or recovered file.
 func (b *backend) Reread(ctx context.Context, rec file.Record) (io.ReadCloser, error) {
 	inUse, err := b.settleInUse(ctx, rec)

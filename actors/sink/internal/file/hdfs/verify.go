@@ -9,6 +9,7 @@ import (
 	"path"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/internal/client/hdfs"
 )
 
@@ -19,6 +20,17 @@ func (b *backend) Check() error {
 	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
 	return b.client.CheckWritable(ctx, b.Dir)
+}
+
+// Screen implements file.Screener.
+func (b *backend) Screen(ctx context.Context, names []string) ([]error, error) {
+	return file.ScreenFolders(ctx, b.Location, names, b.Concurrency(), func(ctx context.Context, folder string) (refusal, err error) {
+		err = b.client.CheckWritable(ctx, path.Join(b.Dir, folder))
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrInvalid) || errors.Is(err, hdfs.ErrEncrypted) {
+			return err, nil
+		}
+		return nil, err
+	})
 }
 
 // Verify implements file.Verifier. It writes a hidden file to the DataNodes and deletes it.

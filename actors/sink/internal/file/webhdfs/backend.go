@@ -79,6 +79,20 @@ func (b *backend) Check() error {
 	return b.client.CheckAccess(b.ctx, dir)
 }
 
+// Screen implements file.Screener.
+func (b *backend) Screen(ctx context.Context, names []string) ([]error, error) {
+	return file.ScreenFolders(ctx, b.Location, names, b.Concurrency(), func(ctx context.Context, folder string) (refusal, err error) {
+		dir, err := b.nearestDir(ctx, path.Join(b.Dir, folder))
+		if err == nil {
+			err = b.client.CheckAccess(ctx, dir)
+		}
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, errNotDir) {
+			return err, nil
+		}
+		return nil, err
+	})
+}
+
 var errNotDir = errors.New("is not a directory")
 
 // nearestDir is dir, or the directory in which it would be created.

@@ -3,10 +3,13 @@ package snapshot
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/apache/iceberg-go"
 
@@ -195,4 +198,89 @@ func hasSources(schema *iceberg.Schema, spec *iceberg.PartitionSpec) bool {
 		}
 	}
 	return true
+}
+
+// withSoundBounds corrects the partition bounds that iceberg-go would write for a manifest, and with
+// which readers would skip it. An empty string or binary becomes no bound, and -0 and +0 count as equal.
+func withSoundBounds(t *catalog.Table, m iceberg.ManifestFile) iceberg.ManifestFile {
+	summaries := m.Partitions()
+	if len(summaries) == 0 {
+		return m
+	}
+	var fields []iceberg.NestedField
+	if spec := t.Spec(int(m.PartitionSpecID())); schemaFor(t, spec) != nil {
+		fields = spec.PartitionType(schemaFor(t, spec)).FieldList
+	}
+	for i, s := range summaries {
+		isFloat := i < len(fields) && (fields[i].Type.Equals(iceberg.PrimitiveTypes.Float32) || fields[i].Type.Equals(iceberg.PrimitiveTypes.Float64))
+		correctBound(s.LowerBound, isFloat, signBit)
+		correctBound(s.UpperBound, isFloat, 0)
+	}
+	return iceberg.NewManifestFile(m.Version(), m.FilePath(), m.Length(), m.PartitionSpecID(), m.SnapshotID()).
+		Content(m.ManifestContent()).SequenceNum(m.SequenceNum(), m.MinSequenceNum()).KeyMetadata(m.KeyMetadata()).
+		AddedFiles(m.AddedDataFiles()).ExistingFiles(m.ExistingDataFiles()).DeletedFiles(m.DeletedDataFiles()).
+		AddedRows(m.AddedRows()).ExistingRows(m.ExistingRows()).DeletedRows(m.DeletedRows()).
+		Partitions(summaries).Build()
+}
+
+// signBit is in the last byte of a floating-point bound.
+const signBit = 0x80
+
+// correctBound gives a zero this sign. bound may be nil.
+func correctBound(bound *[]byte, isFloat bool, sign byte) {
+	switch {
+	case bound == nil:
+	case len(*bound) == 0:
+		*bound = []byte{} // the Avro encoder takes a nil slice for null
+	case isFloat:
+		if last := len(*bound) - 1; (*bound)[last]&^signBit == 0 && bytes.Count((*bound)[:last], []byte{0}) == last {
+			(*bound)[last] = sign
+		}
+	}
+}
+
+// A manifest's Avro schema has the names of the partition fields, and iceberg-go takes only those that Avro allows.
+
+// withAvroNames escapes what Avro does not allow in the name of a field. Readers go by the field id.
+func withAvroNames(spec *iceberg.PartitionSpec) iceberg.PartitionSpec {
+	var fields []iceberg.PartitionField
+	for _, field := range spec.Fields() {
+		var name strings.Builder
+		for i, r := range field.Name {
+			switch digit := '0' <= r && r <= '9'; {
+			case digit && i == 0:
+				fmt.Fprintf(&name, "_%c", r)
+			case digit, r == '_', 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z':
+				name.WriteRune(r)
+			default:
+				fmt.Fprintf(&name, "_x%X", r)
+			}
+		}
+		field.Name = name.String()
+		fields = append(fields, field)
+	}
+	return iceberg.NewPartitionSpecID(spec.ID(), fields...)
+}
+
+// withASCIISchema escapes the letters beyond ASCII that Java leaves in the names of an Avro file's schema.
+func withASCIISchema(file []byte) []byte {
+	const key = "\x16avro.schema" // in the header's map, with its length
+	before, rest, _ := bytes.Cut(file, []byte(key))
+	length, n := binary.Varint(rest)
+	if n <= 0 || length < 0 || length > int64(len(rest)-n) {
+		return file
+	}
+	schema, after := rest[n:][:length], rest[n:][length:]
+	if utf8.RuneCount(schema) == len(schema) {
+		return file
+	}
+	var escaped []byte
+	for _, r := range string(schema) {
+		if r < utf8.RuneSelf {
+			escaped = append(escaped, byte(r))
+		} else {
+			escaped = fmt.Appendf(escaped, "_x%X", r)
+		}
+	}
+	return slices.Concat(before, binary.AppendVarint([]byte(key), int64(len(escaped))), escaped, after)
 }
