@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Options say what files may refer to and how they are judged.
@@ -148,7 +149,7 @@ func Read(files []flume.File, o Options) (*topologies.Topology, []topologies.Fau
 
 // judged adds what Validate says about values to what the reader of Flume's
 // forms has said, once each. The wiring is the reader's: it also saw what it has
-// dropped.
+// dropped. It does not know how topic and log channels may be wired.
 func judged(read, validated []topologies.Fault) []topologies.Fault {
 	type at struct {
 		code, agent, file string
@@ -159,7 +160,11 @@ func judged(read, validated []topologies.Fault) []topologies.Fault {
 		said[at{f.Code, f.Agent, f.Pos.File, f.Pos.Line}] = true
 	}
 	for _, f := range validated {
-		if (strings.HasPrefix(f.Code, "SL03") || strings.HasPrefix(f.Code, "SL05")) && !said[at{f.Code, f.Agent, f.Pos.File, f.Pos.Line}] {
+		ownChannel := f.Code == "SL0158" || f.Code == "SL0159"
+		if ownChannel && !strings.HasPrefix(f.Message, string(kinds.Source)) {
+			f.Severity = topologies.Warning // released builds run such a file; only a source cannot work at all
+		}
+		if (ownChannel || strings.HasPrefix(f.Code, "SL03") || strings.HasPrefix(f.Code, "SL05")) && !said[at{f.Code, f.Agent, f.Pos.File, f.Pos.Line}] {
 			read = append(read, f)
 		}
 	}
