@@ -22,6 +22,7 @@ const (
 type Actor struct {
 	*Spec
 	source Source // of the run; nil until it is made
+	made   *made  // that brought source
 	loop   runloop.Loop
 	landed []flight // of settle, used again
 }
@@ -35,8 +36,8 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.arm(ctx)
 	case runloop.Due:
 		a.start(ctx)
-	case made:
-		a.source = m.source
+	case *made:
+		a.source, a.made = m.source, m
 	case opened:
 		a.isUp(ctx, m)
 	case settled:
@@ -65,14 +66,14 @@ func (a *Actor) Receive(ctx actor.Context) {
 // likes, and the actor stays able to stop it.
 func (a *Actor) start(ctx actor.Context) {
 	if a.loop.Start(ctx) {
-		a.source = nil
+		a.source, a.made = nil, nil
 	}
 }
 
 // isUp ends the backoff of a source that failed before: a try that fails again must not
 // show as running in between.
 func (a *Actor) isUp(ctx actor.Context, m opened) {
-	if !a.loop.Running() || m.source != a.source {
+	if !a.loop.Running() || m.made != a.made {
 		return
 	}
 	if a.loop.Retrying() {

@@ -58,8 +58,8 @@ type Halted struct{}
 type (
 	// made brings the source that a run has made.
 	made struct{ source Source }
-	// opened says that the source has got past its start.
-	opened struct{ source Source }
+	// opened says that the source has got past its start. A custom Source may not be comparable.
+	opened struct{ made *made }
 	// settled says that batches have come to their end.
 	settled struct{}
 	// poisoned says that an interceptor panicked.

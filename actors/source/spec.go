@@ -211,10 +211,11 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	if err != nil {
 		return err
 	}
-	s.Tree.System().Root.Send(self, made{src})
+	m := &made{src}
+	s.Tree.System().Root.Send(self, m)
 	defer s.watch(src)()
 	defer s.watchFiles(src)()
-	defer s.openWhenUp(ctx, src, self)()
+	defer s.openWhenUp(ctx, m, self)()
 	e := &emitter{
 		Spec: s, self: self, stored: have, keys: map[string][][]byte{},
 		window: make(chan struct{}, windowMax), stopped: end, chain: chain, letters: letters, selector: selector,
@@ -237,12 +238,12 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 
 func (s *Spec) open() { s.opening.Do(func() { close(s.opened) }) }
 
-// openWhenUp tells the actor when src has started. The answer ends the wait.
-func (s *Spec) openWhenUp(ctx context.Context, src Source, self *actor.PID) (end func()) {
+// openWhenUp tells the actor when the source has started. The answer ends the wait.
+func (s *Spec) openWhenUp(ctx context.Context, m *made, self *actor.PID) (end func()) {
 	ctx, end = context.WithCancel(ctx)
 	task.Go(s.Tree.Owner(self.Id), func() {
-		if awaitUp(ctx, src) {
-			s.Tree.System().Root.Send(self, opened{src})
+		if awaitUp(ctx, m.source) {
+			s.Tree.System().Root.Send(self, opened{m})
 		}
 	})
 	return end

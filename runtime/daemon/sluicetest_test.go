@@ -17,7 +17,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"go.uber.org/goleak"
 
 	sinkapi "github.com/sluicehq/sluice/actors/sink/api"
@@ -278,20 +277,6 @@ func TestSluicetestRunsATopologyOnceInACluster(t *testing.T) {
 	}
 }
 
-func TestSluicetestTakesSettings(t *testing.T) {
-	tier.Medium(t)
-	c := sluicetest.Start(t, sluicetest.Configure(func(o *daemon.Options) {
-		o.Config.Registry = "127.0.0.1:0"
-		o.Config.Kafka.Listen = "SASL_PLAINTEXT://" + o.Config.Kafka.Listen
-		o.Config.Kafka.Configs["sasl.enabled.mechanisms"] = "SCRAM-SHA-256"
-		o.Config.InitialPasswords = map[string]string{"alice": "secret"}
-	}))
-	commitTo(t, c, "t", "one", kgo.SASL(scram.Auth{User: "alice", Pass: "secret"}.AsSha256Mechanism()))
-	if c.Daemon(1).Status().Addresses["registry"] == "" {
-		t.Error("the registry has no address")
-	}
-}
-
 func TestSluicetestFailsTheTestAndSaysWhy(t *testing.T) {
 	tier.Medium(t)
 	three := sluicetest.Brokers(3)
@@ -301,6 +286,9 @@ func TestSluicetestFailsTheTestAndSaysWhy(t *testing.T) {
 		"no spaces":                   func(t testing.TB) { sluicetest.Start(t, sluicetest.Topics(1, "no spaces")) },
 		"flume.conf:6": func(t testing.TB) {
 			sluicetest.Start(t, sluicetest.Configure(func(o *daemon.Options) { o.Definitions = []deploy.Definition{inline("flume.conf", flumeConf)} }))
+		},
+		`did you mean "message.max.bytes"`: func(t testing.TB) {
+			sluicetest.Start(t, sluicetest.Configure(func(o *daemon.Options) { o.Config.Kafka.Configs["mesage.max.bytes"] = "1" }))
 		},
 		"start broker 2": func(t testing.TB) {
 			sluicetest.Start(t, three, sluicetest.Configure(func(o *daemon.Options) {

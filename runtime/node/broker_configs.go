@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -51,6 +52,20 @@ func (c brokerConfigs) connecting(listener string) kafka.Connecting {
 		PerIP: c.number("max.connections.per.ip"), LimitLoopback: perIPSet, PerIPOverrides: c.text("max.connections.per.ip.overrides"),
 		ListenerConnections: c.number(own + "max.connections"), ListenerCreationRate: c.number(own + "max.connection.creation.rate"),
 	}
+}
+
+// checkConfigs is for the broker configs of an embedder, which no flag or file has checked.
+// It returns the names that have no effect there.
+func checkConfigs(given map[string]string) (ignored []string, _ error) {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		c, known := configs.Broker.Find(name)
+		if !known || name == "num.partitions" || name == "default.replication.factor" {
+			ignored = append(ignored, name)
+		} else if err := c.Check(given[name]); err != nil {
+			return nil, fmt.Errorf("broker configs: %w", err)
+		}
+	}
+	return ignored, nil
 }
 
 // watchConfigs has the servers follow those configs that are theirs and may change

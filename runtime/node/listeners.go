@@ -11,9 +11,12 @@ import (
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
 
-// Check finds the mistakes in a node's listeners and security settings. It reads the
+// Check finds the mistakes in a node's broker configs, listeners and security settings. It reads the
 // files that they name, but creates nothing and opens no connection.
 func Check(c config.Node) error {
+	if _, err := checkConfigs(c.Kafka.Configs); err != nil {
+		return err
+	}
 	listeners, err := c.Kafka.Listeners()
 	if err != nil {
 		return err

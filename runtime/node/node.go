@@ -110,6 +110,13 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	ignored, err := checkConfigs(o.Config.Kafka.Configs)
+	if err != nil {
+		return nil, err
+	}
+	if len(ignored) > 0 {
+		o.Log.Warn("ignoring broker configs that are unknown, or that have a field in config.Kafka", "configs", ignored)
+	}
 	aclConfig, err := acl.ParseConfig(o.Config.Kafka.Configs)
 	if err != nil {
 		return nil, err

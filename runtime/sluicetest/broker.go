@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 const (
@@ -61,6 +62,7 @@ func (s setup) newBrokers(t testing.TB, dir string) (brokers []*broker) {
 		for _, edit := range s.edits {
 			edit(&b.options)
 		}
+		check(t, configs.Broker.CheckAll(b.options.Config.Kafka.Configs)) // nobody would see the warning of a misspelt name
 	}
 	return brokers
 }
@@ -71,8 +73,8 @@ func openLog(t testing.TB, path string) *slog.Logger {
 	check(t, err)
 	t.Cleanup(func() {
 		_ = file.Close() // it is about to be deleted
-		if t.Failed() {
-			text, _ := os.ReadFile(path)
+		text, _ := os.ReadFile(path)
+		if t.Failed() && len(text) > 0 {
 			t.Logf("sluicetest: the end of the brokers' log:\n%s", text[max(len(text)-logTailBytes, 0):])
 		}
 	})

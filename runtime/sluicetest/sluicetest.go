@@ -5,6 +5,7 @@ package sluicetest
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"slices"
 	"testing"
@@ -91,23 +92,33 @@ func (c *Cluster) Addr() string { return c.addrs[0] }
 func (c *Cluster) Addrs() []string { return slices.Clone(c.addrs) }
 
 // Daemon returns a broker's node, for its status and its other addresses, or nil while it is stopped.
-func (c *Cluster) Daemon(id int) *daemon.Daemon { return c.brokers[id-1].daemon.Load() }
+func (c *Cluster) Daemon(id int) *daemon.Daemon { return c.broker(id).daemon.Load() }
 
 // StopBroker stops a broker as SIGTERM does: it hands over leadership and drains its sinks. Its data stays.
-func (c *Cluster) StopBroker(id int) { c.brokers[id-1].stop(context.Background()) }
+func (c *Cluster) StopBroker(id int) { c.broker(id).stop(context.Background()) }
 
 // StartBroker starts a stopped broker at its former address, and returns when its replicas are in
 // sync. With it, a majority of the brokers must run. Otherwise it fails t, which may be a subtest.
 func (c *Cluster) StartBroker(t testing.TB, id int) {
 	t.Helper()
-	b := c.brokers[id-1]
-	if b.daemon.Load() != nil || len(c.running()) < len(c.brokers)/2 {
-		t.Fatalf("sluicetest: broker %d runs already, or would have no majority", id)
+	b := c.broker(id)
+	if b.daemon.Load() != nil {
+		t.Fatalf("sluicetest: broker %d runs already", id)
+	}
+	if len(c.running()) < len(c.brokers)/2 {
+		t.Fatalf("sluicetest: broker %d would have no majority; keep at least %d running", id, len(c.brokers)/2)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	check(t, b.start(ctx))
 	check(t, c.settle(ctx))
+}
+
+func (c *Cluster) broker(id int) *broker {
+	if id < 1 || id > len(c.brokers) {
+		panic(fmt.Sprintf("sluicetest: there is no broker %d; the ids are 1 to %d", id, len(c.brokers)))
+	}
+	return c.brokers[id-1]
 }
 
 func (c *Cluster) running() (running []*daemon.Daemon) {

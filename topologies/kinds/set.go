@@ -73,7 +73,7 @@ func (s *Set) adopt(k Kind) *Kind {
 func (s *Set) add(k Kind) error {
 	switch {
 	case common[k.Category] == nil:
-		return errors.New("only sources, sinks and interceptors can be added")
+		return errors.New("only sources, sinks and interceptors can be added; make it with SourceKind, SinkKind or InterceptorKind")
 	case k.Factory == nil:
 		return errors.New("its constructor is nil")
 	}
