@@ -198,7 +198,7 @@ export interface Status {
   failed?: string;
   /** It was started with `--insecure-public`. */
   insecure: boolean;
-  /** Listeners by name: `socket`, `http`, `kafka`, `cluster`, `flume`. */
+  /** Listeners by name: `socket`, `http`, `kafka`, `cluster`, `flume`, `registry`. */
   addresses?: { [key: string]: string };
   store: StoreStatus;
   deployed: Deployed[] | null;
