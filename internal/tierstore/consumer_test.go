@@ -15,7 +15,6 @@ import (
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tierstore"
-	"github.com/sluicehq/sluice/internal/tierstore/tiertest"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -48,36 +47,36 @@ func (d *scratchDisk) Release() { d.used.Store(0) }
 // replayNode serves synthetic partitions from a store with latency.
 type replayNode struct {
 	t     testing.TB
-	store *tiertest.Store
+	store *Store
 	tier  *tierstore.Tier
 	disk  scratchDisk
-	logs  []*tiertest.Log
+	logs  []*Log
 	read  atomic.Int64 // bytes, by all consumers
 }
 
-func newReplayNode(t testing.TB, partitions int, shape tiertest.Shape) *replayNode {
-	n := &replayNode{t: t, store: &tiertest.Store{Latency: tiertest.Latency}}
+func newReplayNode(t testing.TB, partitions int, shape Shape) *replayNode {
+	n := &replayNode{t: t, store: &Store{Latency: Latency}}
 	for range partitions {
 		n.add(shape)
 	}
 	options := tierstore.Options{Store: n.store, Log: slog.New(slog.DiscardHandler), CacheBytes: smallCacheBytes}
 	options.Spill = tierstore.SpillOptions{Dir: t.TempDir(), Space: &n.disk}
 	n.tier = tierstore.New(options)
-	n.tier.Configure(tierstore.Settings{Incarnations: []tierstore.Incarnation{{ID: tiertest.Incarnation, Owned: true}}})
+	n.tier.Configure(tierstore.Settings{Incarnations: []tierstore.Incarnation{{ID: Incarnation, Owned: true}}})
 	t.Cleanup(func() {
 		n.tier.Close()
-		backoff.Sleep(context.Background(), tiertest.Latency) // for the lookups in the background to fail
+		backoff.Sleep(context.Background(), Latency) // for the lookups in the background to fail
 	})
 	return n
 }
 
-func (n *replayNode) add(shape tiertest.Shape) *tiertest.Log {
+func (n *replayNode) add(shape Shape) *Log {
 	log := n.store.Seed(tierstore.Partition{Index: int32(len(n.logs))}, shape)
 	n.logs = append(n.logs, log)
 	return log
 }
 
-func (n *replayNode) reader(log *tiertest.Log, waker tierstore.Waker) tierstore.Reader {
+func (n *replayNode) reader(log *Log, waker tierstore.Waker) tierstore.Reader {
 	return n.tier.Reader(n.t.Context(), log.Partition, log.Head(), waker)
 }
 
@@ -98,7 +97,7 @@ func (n *replayNode) merge() {
 			n.t.Fatal(err)
 		}
 	}
-	n.store.SetLatency(tiertest.Latency)
+	n.store.SetLatency(Latency)
 	n.store.TakeCounts()
 }
 
@@ -115,7 +114,7 @@ type fetchSettings struct {
 }
 
 type assignment struct {
-	log      *tiertest.Log
+	log      *Log
 	next     record.Offset
 	servedAt time.Time
 }
@@ -131,7 +130,7 @@ type simulatedConsumer struct {
 	longestWait time.Duration
 }
 
-func (n *replayNode) consumer(settings fetchSettings, logs ...*tiertest.Log) *simulatedConsumer {
+func (n *replayNode) consumer(settings fetchSettings, logs ...*Log) *simulatedConsumer {
 	c := &simulatedConsumer{fetchSettings: settings, node: n, woken: make(chan struct{}, 1)}
 	for _, log := range logs {
 		c.assigned = append(c.assigned, &assignment{log: log, servedAt: time.Now()})

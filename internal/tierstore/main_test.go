@@ -5,13 +5,11 @@ import (
 	"errors"
 	"strings"
 	"testing"
-
-	"github.com/sluicehq/sluice/internal/tierstore/tiertest"
 )
 
 // The shared zstd codecs make channels on first use. In a synctest bubble, those would be fatal to later tests.
 func TestMain(m *testing.M) {
-	ctx, t, text := context.Background(), new(tiertest.Store).Tier(0), strings.Repeat("compressible", 100)
+	ctx, t, text := context.Background(), new(Store).Tier(0), strings.Repeat("compressible", 100)
 	if err := errors.Join(t.PutDocument(ctx, "text", nil, text), t.GetDocument(ctx, "text", nil, &text)); err != nil {
 		panic(err)
 	}

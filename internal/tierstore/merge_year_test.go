@@ -13,21 +13,20 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/tierstore"
-	"github.com/sluicehq/sluice/internal/tierstore/tiertest"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // mergedPartition is the leader of a synthetic partition without retention.
 type mergedPartition struct {
 	t      *testing.T
-	store  *tiertest.Store
+	store  *Store
 	tier   *tierstore.Tier
-	log    *tiertest.Log
+	log    *Log
 	merger tierstore.Merger
 }
 
 func newMergedPartition(t *testing.T, objects int) *mergedPartition {
-	store, shape := &tiertest.Store{Latency: tiertest.Latency}, tiertest.QuietYear
+	store, shape := &Store{Latency: Latency}, QuietYear
 	shape.Objects = objects
 	return &mergedPartition{t: t, store: store, tier: store.Tier(64 << 20), log: store.Seed(tierstore.Partition{Name: "quiet-0"}, shape)}
 }
@@ -68,11 +67,11 @@ func (p *mergedPartition) replay() {
 func TestAQuietYearIsMergedIntoAnObjectAWeek(t *testing.T) {
 	tier.Full(t)
 	synctest.Test(t, func(t *testing.T) {
-		p, began := newMergedPartition(t, tiertest.YearObjects), time.Now()
+		p, began := newMergedPartition(t, YearObjects), time.Now()
 		p.mergeAll()
 		took, counts, files := time.Since(began), p.store.TakeCounts(), len(p.store.Names(""))
 		t.Logf("merged into %d files in %v with %+v", files, took, counts)
-		if files != 53+2 || counts.Requests() > tiertest.YearObjects*102/100 || float64(counts.Requests()) > 210*took.Seconds() {
+		if files != 53+2 || counts.Requests() > YearObjects*102/100 || float64(counts.Requests()) > 210*took.Seconds() {
 			t.Error("want 53 objects and a manifest, for about a request an object, at 200 a second")
 		}
 		began = time.Now()
@@ -97,7 +96,7 @@ func countQuietMonth(t *testing.T, localBatches record.Offset, maxPerUpload floa
 		p.log.LocalBatches = localBatches
 		var previous *tierstore.Writer
 		for n := 1; n <= uploads; n++ {
-			time.Sleep(tiertest.Interval)
+			time.Sleep(Interval)
 			err := p.withWriter(func(w *tierstore.Writer) error {
 				w.Continue(previous)
 				previous = w
@@ -120,7 +119,7 @@ func countQuietMonth(t *testing.T, localBatches record.Offset, maxPerUpload floa
 }
 
 // localLog is a synthetic log that keeps all its records on disk.
-type localLog struct{ *tiertest.Log }
+type localLog struct{ *Log }
 
 func (localLog) Has(tierstore.BatchID) (bool, error) { return true, nil }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/internal/tierstore/tiertest"
 )
 
 var (
@@ -18,15 +17,15 @@ var (
 	fastClient = fetchSettings{work: time.Millisecond}
 
 	// 8 MB in the blocks of earlier releases, and in today's.
-	largeBlocks = tiertest.Shape{Objects: 1, Batches: 80, ValueBytes: 100_000}
-	smallBlocks = tiertest.Shape{Objects: 1, Batches: 80, ValueBytes: 100_000, BlockBytes: 1<<20 - 4<<10}
+	largeBlocks = Shape{Objects: 1, Batches: 80, ValueBytes: 100_000}
+	smallBlocks = Shape{Objects: 1, Batches: 80, ValueBytes: 100_000, BlockBytes: 1<<20 - 4<<10}
 )
 
 // replayCase is a replay of all partitions from start to end.
 type replayCase struct {
 	name       string
 	partitions int
-	shape      tiertest.Shape
+	shape      Shape
 	client     fetchSettings
 	consumers  int // 0: one
 	// independent consumers each read all partitions, and start seven seconds apart. Others share them.
@@ -84,11 +83,11 @@ var benchmarkCases = []replayCase{
 	{name: "group, fast", partitions: 300, consumers: 10, shape: largeBlocks, client: fastClient, within: 10 * second, wait: 5 * second},
 	{name: "group, disk full", partitions: 300, consumers: 10, shape: largeBlocks, client: slowClient, diskFull: true, within: 900 * second, wait: 450 * second},
 	{name: "independent", partitions: 300, consumers: 10, independent: true, shape: largeBlocks, client: slowClient, within: 240 * second, wait: 60 * second},
-	{name: "one fast reader", partitions: 1, shape: tiertest.Shape{Objects: 33, Batches: 300, ValueBytes: 100_000}, client: fastClient, within: 4 * second, wait: second},
-	{name: "one fast reader, small blocks", partitions: 1, shape: tiertest.Shape{Objects: 33, Batches: 300, ValueBytes: 100_000, BlockBytes: smallBlocks.BlockBytes}, client: fastClient, within: 4 * second, wait: second},
-	{name: "quiet year", partitions: 1, shape: tiertest.QuietYear, client: fastClient, within: time.Minute, wait: second},
-	{name: "quiet year, merged", partitions: 1, shape: tiertest.QuietYear, merged: true, client: fastClient, within: 3 * second, wait: second},
-	{name: "300 quiet partitions", partitions: 300, consumers: 10, shape: tiertest.Shape{Objects: 600, Batches: 1, ValueBytes: 1000}, client: slowClient, within: 150 * second, wait: 10 * second},
+	{name: "one fast reader", partitions: 1, shape: Shape{Objects: 33, Batches: 300, ValueBytes: 100_000}, client: fastClient, within: 4 * second, wait: second},
+	{name: "one fast reader, small blocks", partitions: 1, shape: Shape{Objects: 33, Batches: 300, ValueBytes: 100_000, BlockBytes: smallBlocks.BlockBytes}, client: fastClient, within: 4 * second, wait: second},
+	{name: "quiet year", partitions: 1, shape: QuietYear, client: fastClient, within: time.Minute, wait: second},
+	{name: "quiet year, merged", partitions: 1, shape: QuietYear, merged: true, client: fastClient, within: 3 * second, wait: second},
+	{name: "300 quiet partitions", partitions: 300, consumers: 10, shape: Shape{Objects: 600, Batches: 1, ValueBytes: 1000}, client: slowClient, within: 150 * second, wait: 10 * second},
 }
 
 // TestReplayAtScale has the cases of BenchmarkReplay in simulated time, where CPU and disk take none.

@@ -11,13 +11,12 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/tierstore"
-	"github.com/sluicehq/sluice/internal/tierstore/tiertest"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 func TestAReleasedHistoryIsContinuedAndReadWhole(t *testing.T) {
-	store := new(tiertest.Store)
-	log := store.Seed(tierstore.Partition{}, tiertest.Shape{Objects: 300, Batches: 3, ValueBytes: 100, BlockBytes: 400})
+	store := new(Store)
+	log := store.Seed(tierstore.Partition{}, Shape{Objects: 300, Batches: 3, ValueBytes: 100, BlockBytes: 400})
 	node, end := store.Tier(8<<20), log.Produce(2)
 	w, err := node.Writer(t.Context(), log.Partition, log)
 	if err == nil {
@@ -36,7 +35,7 @@ func TestAReleasedHistoryIsContinuedAndReadWhole(t *testing.T) {
 
 func TestAReplayDownloadsEachByteOnceAndServesEveryPartition(t *testing.T) {
 	tier.Long(t)
-	largeBatches := tiertest.Shape{Objects: 1, Batches: 5, ValueBytes: 900_000, BlockBytes: smallBlocks.BlockBytes}
+	largeBatches := Shape{Objects: 1, Batches: 5, ValueBytes: 900_000, BlockBytes: smallBlocks.BlockBytes}
 	for _, c := range []replayCase{
 		{name: "slow", shape: largeBlocks, client: slowClient, within: 30 * second, wait: 5 * second},
 		{name: "very slow", shape: largeBlocks, client: fetchSettings{work: time.Minute}, within: 15 * time.Minute, wait: 3 * time.Minute},
@@ -65,7 +64,7 @@ func TestAPausedConsumerKeepsItsBlocksAndDelaysNobody(t *testing.T) {
 	tier.Medium(t)
 	synctest.Test(t, func(t *testing.T) {
 		n, paused := startReplay(t)
-		other := n.add(tiertest.Shape{Objects: 4, Batches: 250, ValueBytes: 100_000})
+		other := n.add(Shape{Objects: 4, Batches: 250, ValueBytes: 100_000})
 		if took := n.consumer(fastClient, other).run(); took > 700*time.Millisecond {
 			t.Errorf("another reader took %v for 100 MB", took)
 		}
@@ -105,7 +104,7 @@ func TestRecordsGetTheDiskBackAndTheReplayGoesOn(t *testing.T) {
 
 func TestAReplayFollowsAMergeByTheNewHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newReplayNode(t, 1, tiertest.Shape{Objects: 250, Batches: 1, ValueBytes: 100}) // no page: a missing one is always searched for
+		n := newReplayNode(t, 1, Shape{Objects: 250, Batches: 1, ValueBytes: 100}) // no page: a missing one is always searched for
 		c := n.consumer(fastClient, n.logs...)
 		for c.assigned[0].next < 20 {
 			c.fetch()
@@ -128,9 +127,9 @@ func TestSmallObjectsTakeOneRequestEachAndFewRoundTrips(t *testing.T) {
 	const objects, pages = 2560, 10
 	for name, c := range map[string]struct {
 		gets, roundTrips int
-		do               func(*replayNode, *tiertest.Log) error
+		do               func(*replayNode, *Log) error
 	}{
-		"consumer": {1 + pages + objects, 30, func(n *replayNode, log *tiertest.Log) error {
+		"consumer": {1 + pages + objects, 30, func(n *replayNode, log *Log) error {
 			n.consumer(fastClient, log).run()
 			return nil
 		}},
@@ -140,9 +139,9 @@ func TestSmallObjectsTakeOneRequestEachAndFewRoundTrips(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n, began := newReplayNode(t, 1, tiertest.Shape{Objects: objects, Batches: 1, ValueBytes: 100}), time.Now()
+				n, began := newReplayNode(t, 1, Shape{Objects: objects, Batches: 1, ValueBytes: 100}), time.Now()
 				err := c.do(n, n.logs[0])
-				gets, roundTrips := n.store.TakeCounts().Gets, int(time.Since(began)/tiertest.Latency)
+				gets, roundTrips := n.store.TakeCounts().Gets, int(time.Since(began)/Latency)
 				if err != nil || gets > c.gets || roundTrips > c.roundTrips {
 					t.Errorf("%d GETs in %d round trips, %v; want at most %d in %d", gets, roundTrips, err, c.gets, c.roundTrips)
 				}
@@ -151,7 +150,7 @@ func TestSmallObjectsTakeOneRequestEachAndFewRoundTrips(t *testing.T) {
 	}
 }
 
-func lookUpOffset2000(n *replayNode, log *tiertest.Log) error {
+func lookUpOffset2000(n *replayNode, log *Log) error {
 	var found record.Offset
 	err := n.reader(log, nil).Since(log.Time(2000), log.Head().End, func(b record.Batch) bool {
 		found = b.BaseOffset()
@@ -163,7 +162,7 @@ func lookUpOffset2000(n *replayNode, log *tiertest.Log) error {
 	return err
 }
 
-func scrubAll(n *replayNode, log *tiertest.Log) (err error) {
+func scrubAll(n *replayNode, log *Log) (err error) {
 	for covered := (tierstore.Span{}); covered.End < log.Head().End && err == nil; {
 		covered, err = n.reader(log, nil).Scrub(covered.End, log.Head().End)
 	}
@@ -173,8 +172,8 @@ func scrubAll(n *replayNode, log *tiertest.Log) (err error) {
 	return err
 }
 
-func restoreAll(n *replayNode, log *tiertest.Log) error {
-	found, err := n.tier.Find(n.t.Context(), log.Partition, []tierstore.IncarnationID{tiertest.Incarnation})
+func restoreAll(n *replayNode, log *Log) error {
+	found, err := n.tier.Find(n.t.Context(), log.Partition, []tierstore.IncarnationID{Incarnation})
 	if err != nil {
 		return err
 	}

@@ -10,12 +10,11 @@ import (
 
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/tierstore"
-	"github.com/sluicehq/sluice/internal/tierstore/tiertest"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // expire trims a partition to an offset, and returns for how long that has kept its uploads out.
-func expire(t *testing.T, node *tierstore.Tier, log *tiertest.Log, to record.Offset) (locked time.Duration) {
+func expire(t *testing.T, node *tierstore.Tier, log *Log, to record.Offset) (locked time.Duration) {
 	t.Helper()
 	var lock tierstore.Exclusive = func(step func(*tierstore.Writer) error) error {
 		began := time.Now()
@@ -37,18 +36,18 @@ func TestAYearIsTrimmedAndPurgedInBatches(t *testing.T) {
 	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		const expired = 18_723
-		store := &tiertest.Store{Latency: tiertest.Latency}
-		log, node := store.Seed(tierstore.Partition{}, tiertest.QuietYear), store.Tier(64<<20)
+		store := &Store{Latency: Latency}
+		log, node := store.Seed(tierstore.Partition{}, QuietYear), store.Tier(64<<20)
 		defer node.Close()
 		began := time.Now()
 		locked := expire(t, node, log, expired)
 		counts, left := store.TakeCounts(), len(store.Names(".records"))
 		t.Logf("lowering retention by 65 days: %s, %+v; uploads wait %s", time.Since(began), counts, locked)
-		if counts.Deletes > 25 || left != tiertest.YearObjects-expired || locked > 10*tiertest.Latency {
-			t.Errorf("%d objects are left; want %d, after few deletes that no upload waits for", left, tiertest.YearObjects-expired)
+		if counts.Deletes > 25 || left != YearObjects-expired || locked > 10*Latency {
+			t.Errorf("%d objects are left; want %d, after few deletes that no upload waits for", left, YearObjects-expired)
 		}
 		began = time.Now()
-		err := node.Purge(t.Context(), tiertest.Incarnation.String(), t.Context().Err)
+		err := node.Purge(t.Context(), Incarnation.String(), t.Context().Err)
 		counts, left = store.TakeCounts(), len(store.Names(""))
 		t.Logf("deleting the rest: %s, %+v", time.Since(began), counts)
 		if err != nil || counts.Deletes > 100 || left > 0 {
@@ -58,10 +57,10 @@ func TestAYearIsTrimmedAndPurgedInBatches(t *testing.T) {
 }
 
 func TestPartitionsShareADeleteRequest(t *testing.T) {
-	store := new(tiertest.Store)
+	store := new(Store)
 	node := store.Tier(8 << 20)
 	for index := range int32(30) {
-		expire(t, node, store.Seed(tierstore.Partition{Index: index}, tiertest.Shape{Objects: 3, Batches: 1}), 2)
+		expire(t, node, store.Seed(tierstore.Partition{Index: index}, Shape{Objects: 3, Batches: 1}), 2)
 	}
 	store.TakeCounts()
 	err := node.FlushDeletes(t.Context())

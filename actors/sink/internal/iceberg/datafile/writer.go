@@ -76,9 +76,6 @@ func (w *Writer) Rows() int64 { return w.parquet.Rows() }
 // Size is the number of bytes so far, without the open row group.
 func (w *Writer) Size() int64 { return w.parquet.Size() }
 
-// Location is where Finish puts the file.
-func (w *Writer) Location() string { return w.location }
-
 // Finish uploads the file, and ends the Writer even if it fails. A failure may leave an orphan.
 func (w *Writer) Finish(ctx context.Context) (iceberg.DataFile, error) {
 	file, err := w.upload(ctx, iceberg.EntryContentData)

@@ -1,6 +1,4 @@
-// Package tiertest has a simulated object store and synthetic partitions, for the tier's tests and
-// benchmarks. Under testing/synctest the store's latency takes no real time.
-package tiertest
+package tierstore_test
 
 import (
 	"bytes"
@@ -44,6 +42,7 @@ type content interface {
 }
 
 // Store is a tierstore.Store in memory. The zero Store is empty, and answers at once.
+// Under testing/synctest its latency takes no real time.
 type Store struct {
 	// Latency is what each request takes. While any is in flight, use SetLatency.
 	Latency time.Duration

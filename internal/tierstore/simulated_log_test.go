@@ -1,4 +1,4 @@
-package tiertest
+package tierstore_test
 
 import (
 	"context"
