@@ -107,6 +107,7 @@ var exemptions = map[string][]string{
 	},
 	"in a command, not in a node": {
 		"cmd/",
+		"internal/tools/",
 		"internal/load/measure/",
 	},
 	"the console's time axis, a fixed number of samples": {
