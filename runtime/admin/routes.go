@@ -104,9 +104,9 @@ func (s *Server) routes() http.Handler {
 // peerRoutes is the API as other nodes see it.
 func (s *Server) peerRoutes() http.Handler {
 	onlyForNodes := map[string]http.HandlerFunc{
-		link.PeerPath:    withBody(s.o.Links.ServePeer, concludeLink),
-		peer.Path: withBody(s.o.Tier.ServePeer, concludeTier),
-		dlq.PeerPath:     s.dlqForPeer,
+		link.PeerPath: withBody(s.o.Links.ServePeer, concludeLink),
+		peer.Path:     withBody(s.o.Tier.ServePeer, concludeTier),
+		dlq.PeerPath:  s.dlqForPeer,
 
 		balance.ReportPath:   withBody(s.o.Balancer.ServeReport, concludeBalance),
 		balance.DiskMovePath: withBody(s.o.Balancer.ServeDiskMove, concludeBalance),
