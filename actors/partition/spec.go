@@ -203,7 +203,7 @@ func (p *part) whileAlive(fn func()) bool {
 	return true
 }
 
-// restart has the actor start anew. That fails only if the partition has stopped.
+// restart restarts the actor. That fails only if the partition has stopped.
 func (p *part) restart() { _ = p.Tree.Restart(p.pid.Load().Id) }
 
 // restartFailed restarts the actor unless it is running.

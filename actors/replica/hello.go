@@ -115,13 +115,14 @@ const (
 
 // greet begins the hellos. That the member is unclean is kept until it is not:
 // it may be stopped before. It reports whether the log has the key with anewSuffix.
-func (hs *handshake) greet() (anew bool, err error) {
+func (hs *handshake) greet() (recreated bool, err error) {
 	hs.session, hs.all, hs.met = hs.rand.Uint64()|1, true, map[uint64]meeting{}
 	reason, marked, err := hs.conf.Log.Get(persistence.UncleanKey(hs.conf.Log))
 	if err != nil {
 		return false, err
 	}
-	if hs.unclean = marked || hs.conf.Unclean; hs.unclean {
+	hs.unclean = marked || hs.conf.Unclean
+	if hs.unclean {
 		hs.heard = map[uint64]hello{}
 		hs.loadDiscarded(reason)
 	}
@@ -136,8 +137,8 @@ func (hs *handshake) greet() (anew bool, err error) {
 	if last, _ := hs.state.LastIndex(); hs.unclean && last == 0 {
 		hs.writer.mark(memberKey(hs.conf.Log, anewSuffix))
 	}
-	_, anew, err = hs.conf.Log.Get(memberKey(hs.conf.Log, anewSuffix))
-	return anew, err
+	_, recreated, err = hs.conf.Log.Get(memberKey(hs.conf.Log, anewSuffix))
+	return recreated, err
 }
 
 // restart begins a session in which the member is unclean.

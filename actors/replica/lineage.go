@@ -252,7 +252,7 @@ func (x *Exchange) less(id *Identity, by, sequence uint64) {
 // leaderCheck finds leaders that run on an old copy, or whose log is not the member's. Invariants:
 //
 //   - No append of the current or a later term reaches raft if it contradicts an applied entry.
-//   - Only a clean voter among several ignores a leader. Any other member begins its log anew.
+//   - Only a clean voter among several ignores a leader. Any other member recreates its log.
 type leaderCheck struct {
 	*env
 

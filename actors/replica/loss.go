@@ -32,7 +32,8 @@ type Loss struct {
 // unclean ones cannot have committed anything by themselves, one of the others has all
 // that was, and nothing is lost by it.
 func (hs *handshake) weigh() {
-	if hs.best = raft.None; !hs.unclean {
+	hs.best = raft.None
+	if !hs.unclean {
 		return
 	}
 	conf := hs.members()

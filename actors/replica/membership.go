@@ -326,7 +326,8 @@ func (ms *membership) rest(w *Write, change raftpb.ConfChangeI) {
 		gone[c.GetNodeId()] = c.GetType() == raftpb.ConfChangeRemoveNode
 	}
 	whole := len(ms.spare(change.AsV2(), confOf(ms.state).GetVoters()).GetChanges()) == len(gone)
-	if ms.buried = 0; !whole || slices.ContainsFunc(ms.givenUp, func(id uint64) bool { return !gone[id] }) {
+	ms.buried = 0
+	if !whole || slices.ContainsFunc(ms.givenUp, func(id uint64) bool { return !gone[id] }) {
 		return
 	}
 	ms.givenUp = nil

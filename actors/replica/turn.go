@@ -89,7 +89,8 @@ func (m *Member) collect() {
 		return
 	}
 	m.out.renew()
-	if m.failed = m.ready(); m.failed == nil && m.membership.alone && m.node.lead == raft.None && m.mayStand() {
+	m.failed = m.ready()
+	if m.failed == nil && m.membership.alone && m.node.lead == raft.None && m.mayStand() {
 		m.failed = m.elect() // it is about to begin, or has applied what made it the only one
 	}
 }

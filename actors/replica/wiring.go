@@ -81,13 +81,13 @@ func Open(c Config) (*Member, error) {
 		return nil, fmt.Errorf("replica of %s: the log ends at %d and is committed to %d", c.Log.Name(), last, state.Commit())
 	}
 	m.node.applied, m.node.newest, m.writer.begunTerm = applied, last, c.Log.LastEntry().Term
-	anew, err := m.handshake.greet()
+	recreated, err := m.handshake.greet()
 	if err != nil {
 		return nil, fmt.Errorf("replica of %s: %w", c.Log.Name(), err)
 	}
-	m.loss.recreated = anew || m.handshake.unclean && last == 0
+	m.loss.recreated = recreated || m.handshake.unclean && last == 0
 	// The members of a log that is filled again are those of its beginning until it gets to where others came.
-	m.leaders.ownLog = soleVoter(confOf(state), c.ID) && !anew && (last > 0 || !m.handshake.unclean)
+	m.leaders.ownLog = soleVoter(confOf(state), c.ID) && !recreated && (last > 0 || !m.handshake.unclean)
 	if m.membership.alone && !c.machine && !m.handshake.unclean && len(m.membership.givenUp) == 0 {
 		if ok, err := m.begin(applied); ok || err != nil {
 			return m, err

@@ -127,7 +127,7 @@ type contact struct {
 	promotion         promotion
 }
 
-// Note makes the status anew.
+// Note recomputes the status.
 func (t *Tracker) Note() {
 	s := t.Raft.Status()
 	conf := s.Conf

@@ -74,7 +74,8 @@ func (s Side) Read(id partition.ID, from, end int64, isolation int8) *Reader {
 func (r *Reader) Next(ctx context.Context) *kgo.Record {
 	for len(r.records) == 0 && r.at.Offset < r.end && r.Err == nil {
 		_ = Retry(ctx, RequestTimeout, func() error {
-			if r.Err = r.fill(ctx); !IsTransient(r.Err) {
+			r.Err = r.fill(ctx)
+			if !IsTransient(r.Err) {
 				return nil
 			}
 			if known, _, err := r.c.Topics(ctx); err == nil {

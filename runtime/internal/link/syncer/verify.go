@@ -71,7 +71,8 @@ func Verify(ctx context.Context, s *session.Session, q linkapi.LinkRequest) (r l
 		}
 		r.Partitions, records = append(r.Partitions, c.result), records+c.records
 	}
-	if r.Summary = fmt.Sprintf("%s of %s: equal on both sides", plural.Count(records, "record"), mirror.Count(mirrors)); len(s.Problems) > 0 {
+	r.Summary = fmt.Sprintf("%s of %s: equal on both sides", plural.Count(records, "record"), mirror.Count(mirrors))
+	if len(s.Problems) > 0 {
 		r.Summary = "the copy differs from the source"
 	} else if len(r.Partitions) < len(ids) {
 		r.Summary = fmt.Sprintf("%d of %s could be compared, without a difference", len(r.Partitions), plural.Count(len(ids), "partition"))

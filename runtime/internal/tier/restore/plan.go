@@ -128,7 +128,8 @@ func (pl *plan) successorFence() lineage.Fence {
 		return lineage.Fence{}
 	}
 	c := pl.source.claim
-	if c.Lineage = pl.source.Lineage; pl.Generation == "" {
+	c.Lineage = pl.source.Lineage
+	if pl.Generation == "" {
 		c.Lineage = pl.before.Lineage
 	}
 	return c.SuccessorFence(pl.source.claims)

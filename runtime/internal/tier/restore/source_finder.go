@@ -187,7 +187,8 @@ func (sf *sourceFinder) checkOriginal(ctx context.Context) error {
 	if sf.plan.Rehearse && !sf.plan.Whole && !rehearsing {
 		return tierapi.Refusal("a rehearsal restores the whole cluster, into empty nodes")
 	}
-	if sf.plan.Rehearse = sf.plan.Rehearse || rehearsing; !sf.plan.displaces() {
+	sf.plan.Rehearse = sf.plan.Rehearse || rehearsing
+	if !sf.plan.displaces() {
 		return nil
 	}
 	sf.progress.show(watchStep, 0)
