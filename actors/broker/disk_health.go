@@ -115,7 +115,7 @@ func heldBy(d persistence.DiskInfo, replicas []string) string {
 	return someReplicas(replicas)
 }
 
-const lostDiskHelp = "(docs/reference/log-dirs.md#replicas-that-stay-offline)"
+const lostDiskHelp = "(docs/operate/disks.md#if-replicas-stay-offline)"
 
 // nextSteps follow the names of the replicas that are in each state.
 var nextSteps = map[partition.DiskState]string{

@@ -149,7 +149,7 @@ func TestTransactionalIDsMoveInAgainAfterARollback(t *testing.T) {
 		here.node.Start()
 		here.wantRepeatedEnd(end, nil)
 		here.commitV1("job", "results")
-		here.sluice(0, `docs/start/cut-over.md: "job"`, "link rollback old")
+		here.sluice(0, `docs/start/flink-streams.md#take-a-flink-job-back-to-kafka: "job"`, "link rollback old")
 		here.sluice(0, "", "link delete old --delete-topics")
 	}
 }
@@ -160,7 +160,7 @@ func TestPlanNamesTransactionalIDsAndNoClientImportsOne(t *testing.T) {
 	old, here := newSite(t, "--acls", "--broker-configs", "allow.everyone.if.no.acl.found=true"), newSite(t)
 	old.create("results", 1)
 	old.commitV1("job", "results")
-	here.sluice(0, `"The way back" in docs/start/cut-over.md: "job"`, "link plan --from "+old.addr)
+	here.sluice(0, `follow docs/start/flink-streams.md#take-a-flink-job-back-to-kafka: "job"`, "link plan --from "+old.addr)
 	old.tool("acl allow User:flink write --transactional-id job")
 	here.sluice(0, "grant the link Describe on the transactional ids", "link plan --from "+old.addr)
 

@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"path"
@@ -140,6 +141,36 @@ func TestDocsCheckFindsBrokenLinksAndPaths(t *testing.T) {
 	pages, files := pagesOf(t, root, inManual), filesOf(t, root)
 	wantErrors(t, brokenLinks(pages, files), "docs/a.md:2: link to docs/c.md", "docs/a.md:3: link to #other")
 	wantErrors(t, missingPaths(pages, files), "docs/a.md:4: actors/source is not", "docs/a.md:5: gone.go is not")
+}
+
+var (
+	pageInText = regexp.MustCompile(`\b(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
+	// shippedText matches the files whose text can reach a user.
+	shippedText = regexp.MustCompile(`\.(go|js|html|yaml|tpl|txt|conf|service)$`)
+)
+
+func TestDocsThatMessagesNameExist(t *testing.T) {
+	anchors := map[string][]string{}
+	for _, p := range pagesOf(t, repository, inManual) {
+		anchors[p.path] = append(p.anchors(), "")
+	}
+	for _, file := range filesOf(t, repository) {
+		if !shippedText.MatchString(file) || !outsideTestdata(file) || strings.HasPrefix(file, "e2e/") || strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		text, err := fs.ReadFile(repository, file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Contains(text, []byte("docs/")) { // far quicker than the pattern
+			continue
+		}
+		for _, named := range pageInText.FindAllStringSubmatch(string(text), -1) {
+			if !slices.Contains(anchors[named[1]], named[2]) {
+				t.Errorf("%s names %s, which is no page or heading of the manual", file, named[0])
+			}
+		}
+	}
 }
 
 const indexPage = "docs/README.md"

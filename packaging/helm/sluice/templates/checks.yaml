@@ -50,7 +50,7 @@
 {{- /* Kubernetes rewrites 1.5Gi as 1536Mi; the annotation has the size as it was given. */}}
 {{- $size := (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
 {{- if not (has $.Values.storage.size (list $size (dig "metadata" "annotations" "sluice/storage" $.Values.storage.size .))) }}
-{{- fail (printf "storage.size: Kubernetes cannot change a StatefulSet's %s. Resize its claims, run kubectl delete statefulset %s --cascade=orphan, and upgrade again: see docs/reference/chart.md" $size $name) }}
+{{- fail (printf "storage.size: Kubernetes cannot change a StatefulSet's %s. Resize its claims, run kubectl delete statefulset %s --cascade=orphan, and upgrade again: see docs/operate/kubernetes.md#grow-the-volumes" $size $name) }}
 {{- end }}
 {{- end }}
 {{- range splitList " " "node broker-id rack bootstrap routes data kafka kafka-advertise http http-tls cluster cluster-advertise cluster-key cluster-cert cluster-cert-key cluster-ca nats-url tls-cert tls-key initial-users acls insecure-public broker-configs settings server-properties" }}

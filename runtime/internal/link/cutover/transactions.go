@@ -235,7 +235,7 @@ func noteTransactionsBack(ctx context.Context, s *session.Session, mirrors ...mi
 
 func noteNoWayBack(f *finding.Findings, ids []string) {
 	f.Note("rollback cannot move transactional ids back, since Kafka's API cannot set a producer id; "+
-		"for a Flink job with an exactly-once sink, follow \"The way back\" in docs/start/cut-over.md: %s", someIDs(ids))
+		"for a Flink job with an exactly-once sink, follow docs/start/flink-streams.md#take-a-flink-job-back-to-kafka: %s", someIDs(ids))
 }
 
 func someIDs(ids []string) string {
