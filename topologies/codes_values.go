@@ -119,7 +119,7 @@ The hdfs sink cannot write to this kind of file system.
 
 It writes to hdfs://, webhdfs://, swebhdfs://, s3a://, s3://, s3n:// and file:///.
 For other schemes it runs Flume's own sink in a JVM, if FLUME_HOME has that. Without
-Java: for viewfs://, name the cluster behind the mount point; for a store that speaks
+Java: for viewfs://, name the cluster behind the mount point; for a server that speaks
 S3, use s3a://; or mount it and write to file:///.`,
 
 	"SL0335": `

@@ -80,7 +80,7 @@ func (m *machine) checkTiering(old, next map[string]string) error {
 	case !is:
 		return nil
 	case !was && !m.settings.HasTier:
-		return refuse(kerr.InvalidConfig, "%s needs a store: start every node with --tier", remoteStorageEnable)
+		return refuse(kerr.InvalidConfig, "%s needs a tier: start every node with --tier", remoteStorageEnable)
 	}
 	value := func(name string) string {
 		if text, ok := next[name]; ok {

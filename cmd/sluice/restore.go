@@ -53,7 +53,7 @@ read, until --take-over-tier lets the new one delete them. See docs/operate/reco
 	dryRun := cmd.Flags().Bool("dry-run", false, "only verify the backup's checksums, without DIR; for the tier, only say what would happen")
 	check := cmd.Flags().Bool("check", false, "take the arguments as the backups of all nodes of a cluster, and name what they lack")
 	fromTier := cmd.Flags().Bool("from-tier", false, "restore from the tier of the running node that --server names")
-	source := cmd.Flags().String("source", "", "with --from-tier, the cluster's directory in the store, if there are several")
+	source := cmd.Flags().String("source", "", "with --from-tier, the cluster's directory in the tier, if there are several")
 	takeOver := cmd.Flags().Bool("take-over-tier", false, "let the restored cluster delete the tiered files that it has inherited; refused while the original runs")
 	topics := cmd.Flags().StringSlice("topics", nil, "with --from-tier, restore only these topics, by name or id, into the running cluster")
 	acceptLoss := cmd.Flags().Bool("accept-loss", false, "with --from-tier or --take-over-tier, continue although the tier has records that the cluster will lack")

@@ -61,7 +61,7 @@ func TestAStoppingNodeServesWhileItsBucketHangs(t *testing.T) {
 	beginStop(n.Run)
 	n.put("orders", "b")
 	wantCleanExit(n.Run)
-	if n.Run.Said("the tier may lack records") != 1 || n.Run.Said("the store has not answered") == 0 {
+	if n.Run.Said("the tier may lack records") != 1 || n.Run.Said("the tier has not answered") == 0 {
 		t.Error("the node does not say what it has left undone, and why")
 	}
 

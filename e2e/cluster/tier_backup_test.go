@@ -130,12 +130,12 @@ func TestTierBackupWaitsIfBothSidesHaveNewerRecords(t *testing.T) {
 	revert()
 	store.down()
 	n.Start()
-	n.awaitWarning("If the store is gone for good")
+	n.awaitWarning("If the tier is gone for good")
 	n.command(0, "not fenced", "cluster", "unfence", "--accept-loss")
 	n.put("ours", "local")
 	n.put("theirs", "local")
 	store.up()
-	n.awaitWarning("only the store has the records of ours-0")
+	n.awaitWarning("only the tier has the records of ours-0")
 	n.topic(0, "", "delete", "theirs", "--yes")
 	n.restore(1, "ours-0 is incomplete", "--from-tier", "--accept-loss")
 	n.wantValues("ours", "local")
@@ -174,7 +174,7 @@ func TestTierBackupKeepsItsKeyAndSecrets(t *testing.T) {
 	rehearsal.wantValues("plain", "confidential trial")
 	rehearsal.Stop()
 	if after := store.files(); !slices.Equal(after, files) {
-		t.Errorf("the rehearsal has changed the store from %q to %q", files, after)
+		t.Errorf("the rehearsal has changed the tier from %q to %q", files, after)
 	}
 
 	other := directoryStore(t)

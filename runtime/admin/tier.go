@@ -71,8 +71,8 @@ func (c *Client) TakeOverTier(ctx context.Context, q TierTakeOver) (TierTakenOve
 }
 
 var (
-	tierRequests   = desc("sluice_tier_requests_total", "Requests to the tier's store.", "node")
-	tierErrors     = desc("sluice_tier_errors_total", "Requests to the tier's store that have failed.", "node")
+	tierRequests   = desc("sluice_tier_requests_total", "Requests to the tier.", "node")
+	tierErrors     = desc("sluice_tier_errors_total", "Requests to the tier that have failed.", "node")
 	tierUploaded   = desc("sluice_tier_uploaded_bytes_total", "Bytes written to the tier.", "node")
 	tierDownloaded = desc("sluice_tier_downloaded_bytes_total", "Bytes read from the tier.", "node")
 	tierMerged     = desc("sluice_tier_merged_objects_total", "Tiered objects that were merged into larger ones.", "node")

@@ -36,10 +36,10 @@ func openTierStore(c config.Tier) (tierstore.Store, error) {
 func checkTier(c config.Node) error {
 	if c.Tier.URL == "" {
 		if c.Tier.Backup {
-			return errors.New("--tier-backup needs a store: name it in --tier")
+			return errors.New("--tier-backup needs a tier: name its bucket or directory in --tier")
 		}
 		if strings.EqualFold(c.Kafka.Configs["remote.log.storage.system.enable"], "true") {
-			return errors.New("remote.log.storage.system.enable needs a store: name it in --tier")
+			return errors.New("remote.log.storage.system.enable needs a tier: name its bucket or directory in --tier")
 		}
 		return nil
 	}

@@ -10,7 +10,7 @@ var brokerRefused = join(
 		{Name: "group.share.persister.class.name", Type: String, Hidden: true},
 		{Name: "group.streams.topology.description.plugin.class", Type: Class},
 	}),
-	refused("tiered storage needs no plug-in: name the store in --tier", Table{
+	refused("tiered storage needs no plug-in: name the bucket or directory in --tier", Table{
 		{Name: "remote.log.metadata.manager.class.name", Type: String},
 		{Name: "remote.log.metadata.manager.class.path", Type: String},
 		{Name: "remote.log.storage.manager.class.name", Type: String},

@@ -3,7 +3,7 @@ package configs
 import "math"
 
 var topicTiering = Table{
-	{Name: "remote.storage.enable", Type: Boolean, Default: "false", Doc: "Whether older records move to the store that --tier names."},
+	{Name: "remote.storage.enable", Type: Boolean, Default: "false", Doc: "Whether older records move to the tier, the bucket or directory that --tier names."},
 	{Name: "local.retention.bytes", Type: Long, Default: "-2", Min: -2, Max: math.MaxInt64, Synonyms: from("log.local.retention.bytes"),
 		Doc: "How many bytes of a tiered partition stay on the disks; -2 is retention.bytes."},
 	{Name: "local.retention.ms", Type: Long, Default: "-2", Min: -2, Max: math.MaxInt64, Synonyms: from("log.local.retention.ms"),

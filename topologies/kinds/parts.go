@@ -286,7 +286,7 @@ var configFilters = []*Kind{
 		Support: Missing, Note: noJava + "use the env or external filter, or ${file:/path}.",
 		Properties: with(typeOnly,
 			Property{Name: "credential.provider.path", Type: String, Required: true, Meaning: "Where the credential store is."},
-			Property{Name: "credstore.java-keystore-provider.password-file", Type: Path, Meaning: "The file with the password of the store."},
+			Property{Name: "credstore.java-keystore-provider.password-file", Type: Path, Meaning: "The file with the password of the credential store."},
 		),
 	},
 }

@@ -95,13 +95,13 @@ func (c *Client) wrap(op, key string, err error) error {
 		if request := (*url.Error)(nil); errors.As(err, &request) && request.Err != nil {
 			err = request.Err
 		}
-		cause, advice = printable(err.Error()), "check that the store is up, and fs.s3a.endpoint or AWS_ENDPOINT_URL"
+		cause, advice = printable(err.Error()), "check that the S3 store is up, and fs.s3a.endpoint or AWS_ENDPOINT_URL"
 		var certificate *tls.CertificateVerificationError
 		switch {
 		case errors.As(err, &certificate):
-			advice = "name the store's CA certificate in AWS_CA_BUNDLE"
+			advice = "name the S3 store's CA certificate in AWS_CA_BUNDLE"
 		case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded):
-			cause, advice = "timeout: no response within "+c.Timeout.String(), "check the store and the network, or raise hdfs.callTimeout"
+			cause, advice = "timeout: no response within "+c.Timeout.String(), "check the S3 store and the network, or raise hdfs.callTimeout"
 		case errors.As(err, new(credentialsError)):
 			advice = "check that source of keys"
 		}
@@ -131,15 +131,15 @@ func (c *Client) adviceFor(r minio.ErrorResponse) string {
 	case "PermanentRedirect", "TemporaryRedirect", "AuthorizationHeaderMalformed", "InvalidRegion", "IllegalLocationConstraintException":
 		return "set fs.s3a.endpoint.region or AWS_REGION to the bucket's region " + printable(r.Region)
 	case "QuotaExceeded", "XMinioStorageFull", "XMinioAdminBucketQuotaExceeded", "InsufficientCapacity":
-		return "free space in the store, or raise the quota"
+		return "free space in the S3 store, or raise the quota"
 	}
 	switch {
 	case r.StatusCode == http.StatusInsufficientStorage:
-		return "free space in the store, or raise the quota"
+		return "free space in the S3 store, or raise the quota"
 	case r.StatusCode == http.StatusNotImplemented:
-		return "check that the store supports the encryption, ACL and storage class in fs.s3a.*"
+		return "check that the S3 store supports the encryption, ACL and storage class in fs.s3a.*"
 	case r.StatusCode >= 500:
-		return "check the store's health and load"
+		return "check the S3 store's health and load"
 	}
 	return ""
 }

@@ -103,7 +103,7 @@ func (t *translation) classifyForeign(l *Line, afterSecret bool) bool {
 	case l.Key == zooKeeperKey: // quorum says more
 		l.Verdict = NoEffect
 	case strings.HasPrefix(l.Key, "rsm.config."), strings.HasPrefix(l.Key, "rlmm.config."):
-		t.noEffect(l, "tiered storage needs no plug-in: name the store in --tier")
+		t.noEffect(l, "tiered storage needs no plug-in: name the bucket or directory in --tier")
 	case strings.HasPrefix(l.Key, "confluent."):
 		t.noEffect(l, "it belongs to Confluent's broker")
 	case removed.MatchString(l.Key):
@@ -143,7 +143,7 @@ func (t *translation) classifyConfig(l *Line, c *configs.Config, value string) {
 	err := c.Check(value)
 	switch {
 	case c.Name == "remote.log.storage.system.enable" && strings.EqualFold(value, "true") && t.in.Given["tier"] == "":
-		t.add(l, NoEffect, codeDiffers, topologies.Warning, "tiered storage stays off until the store is named",
+		t.add(l, NoEffect, codeDiffers, topologies.Warning, "tiered storage stays off until the tier is named",
 			"add --tier s3://BUCKET/PREFIX or hdfs://NAMENODE/DIR with a new prefix, and keep the topics' configs; Kafka's own objects are not read (docs/kafka/tiered-storage.md#coming-from-kafka)")
 		return
 	case err == nil:

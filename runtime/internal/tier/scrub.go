@@ -88,6 +88,6 @@ func (s *Service) ScrubStats() scrub.Stats {
 func describeDamage(status *tierapi.TierStatus, all []scrub.Damage) {
 	if len(all) > 0 {
 		status.Unreadable = true
-		tierapi.Warn(status, "the scrub cannot read tiered offsets %d to %d of %s (damaged ranges: %d; docs/kafka/tiered-storage.md#when-the-store-fails)", all[0].First, all[0].Next-1, all[0].Log, len(all))
+		tierapi.Warn(status, "the scrub cannot read tiered offsets %d to %d of %s (damaged ranges: %d; docs/kafka/tiered-storage.md#when-the-tier-fails)", all[0].First, all[0].Next-1, all[0].Log, len(all))
 	}
 }

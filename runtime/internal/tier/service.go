@@ -58,7 +58,7 @@ func (s *Service) Start() {
 		return
 	}
 	if s.Backup && s.Disk.Cipher() == nil {
-		s.Log.Warn("--tier-backup stores secrets unencrypted: password hashes, the fleet's key, and the credentials of topologies and links. Restrict access to the store, or use --encryption-key-file")
+		s.Log.Warn("--tier-backup stores secrets unencrypted: password hashes, the fleet's key, and the credentials of topologies and links. Restrict access to the tier, or use --encryption-key-file")
 	}
 	if err := s.actor.Start(s.Tree, nil); err != nil {
 		s.Log.Error("cannot start tiered storage", "err", err)

@@ -7,7 +7,7 @@ import (
 
 // ErrBusy is wrapped by an error of Publish that passes by itself, such as a truncation
 // in progress. The sink tries again soon, and does not count that against hdfs.closeTries.
-var ErrBusy = errors.New("the store is still recovering the file")
+var ErrBusy = errors.New("the file system is still recovering the file")
 
 const (
 	busyRetry = 500 * time.Millisecond

@@ -104,7 +104,7 @@ func (s *files) recoverFile(key string, rec Record, found Recovered) (err error)
 		s.gone = append(s.gone, key)
 		return nil
 	case found.Size > rec.Length && s.env.Replays && !s.env.Portable:
-		log.Warn("file is newer than this disk, or its store has no extended attributes, so it keeps its later events; check its end for a partial event or block", "size", found.Size)
+		log.Warn("file is newer than this disk, or its file system has no extended attributes, so it keeps its later events; check its end for a partial event or block", "size", found.Size)
 	case found.Dropped > 0:
 		log.Info("truncated file to its committed length", "size", found.Size+found.Dropped)
 	case found.Size < rec.Length:

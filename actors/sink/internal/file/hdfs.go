@@ -117,7 +117,7 @@ func (h *hdfs) announce(s topologies.Settings) {
 	if pattern := path.Join(h.at.Dir, h.below); h.at.URL == nil {
 		h.env.Log.Info("hdfs sink writes to the local file system", "path", pattern, "from", s.String("hdfs.path"))
 	} else {
-		h.env.Log.Info("hdfs sink writes to a remote store", "path", h.at.Store()+pattern)
+		h.env.Log.Info("hdfs sink writes to a remote file system", "path", h.at.Store()+pattern)
 	}
 	if h.env.FlatPaths && h.namesHaveHeaders() && !s.Has(allowSlashProperty) {
 		h.env.Log.Warn("keeping the folder layout of an earlier release, where a slash in a header becomes _; " +

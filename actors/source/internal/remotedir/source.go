@@ -104,7 +104,7 @@ func (s *source) Run(ctx context.Context, out api.Out) (err error) {
 			pause = retry.Delay(failures)
 			failures++
 			s.counters.EventReadFail.Add(1)
-			s.log.Warn("cannot read from the store; retrying", "err", err, "in", pause)
+			s.log.Warn("cannot read from the remote directory; retrying", "err", err, "in", pause)
 		}
 		if !backoff.Sleep(ctx, pause) {
 			return nil

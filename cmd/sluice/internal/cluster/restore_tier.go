@@ -118,10 +118,10 @@ func writeRestored(w io.Writer, r admin.TierRestored, dryRun bool) error {
 		list("unknown", []string{unknown})
 	}
 	if r.Complete {
-		list("complete", []string{"the source was stopped cleanly, and the store has all that it had then"})
+		list("complete", []string{"the source was stopped cleanly, and the tier has all that it had then"})
 	}
 	if !r.Stopped.IsZero() {
-		list("stopped", []string{r.Stopped.Format(time.RFC3339) + "; the store cannot show a later run that never reached it"})
+		list("stopped", []string{r.Stopped.Format(time.RFC3339) + "; the tier cannot show a later run that never reached it"})
 	}
 	if r.Rehearsal {
 		list("rehearsal", []string{"this cluster runs no topologies, and changes nothing outside its disks"})
@@ -171,7 +171,7 @@ func TakeOverTier(cmd *cobra.Command, c *admin.Client, form string, q admin.Tier
 	}
 	text := "the cluster already owns all that it uses of the tier"
 	if taken.Anew {
-		text = "the cluster starts over in the store; health recovers within seconds"
+		text = "the cluster starts over in the tier; health recovers within seconds"
 	}
 	if len(taken.Sources) > 0 {
 		text = fmt.Sprintf("the cluster %s %s, which no other cluster may use any more", owns, strings.Join(taken.Sources, ", "))

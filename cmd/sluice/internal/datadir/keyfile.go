@@ -68,7 +68,7 @@ func RetireKey(cmd *cobra.Command, form, path, id string, users []string) error 
 				return err
 			}
 			if slices.Contains(ids, id) {
-				return encryption.KeyErrorf("the tier of %s still needs key %s: its catalog is written again once the controller has the new key and reaches the store; nothing was changed", user, id)
+				return encryption.KeyErrorf("the tier of %s still needs key %s: its catalog is written again once the controller has the new key and reaches the tier; nothing was changed", user, id)
 			}
 		}
 		return nil

@@ -180,7 +180,7 @@ var examples = map[string]struct{ meets, avoids string }{
 	"a folder after the first escape is a symbolic link out of the path": {
 		"hdfs k.hdfs.path=file:///o/%Y", "hdfs k.hdfs.path=hdfs://nn/%Y",
 	},
-	"the store refuses a folder that a header names": {
+	"the file system refuses a folder that a header names": {
 		"r.type=avro hdfs k.hdfs.path=/o/%{a}", "r.type=avro hdfs",
 	},
 	"its open files after a crash": {

@@ -118,7 +118,7 @@ func ofPaths() []difference {
 		},
 		{
 			kinds:  "hdfs",
-			when:   "the store refuses a folder that a header names",
+			when:   "the file system refuses a folder that a header names",
 			flume:  "block the sink",
 			sluice: "makes dead letters of its events",
 			at:     headerIn("hdfs.path", anyText),

@@ -1177,9 +1177,9 @@ export interface TierStatus {
 }
 
 export interface TierRestore {
-  /** The directory in the store of the cluster to restore; needed only if there are several. */
+  /** The directory in the tier of the cluster to restore; needed only if there are several. */
   source?: string;
-  /** Only report what the store has. */
+  /** Only report what the tier has. */
   dryRun?: boolean;
   /** Leave no offset gap; refused if records are known not to have been uploaded. */
   keepOffsets?: boolean;
@@ -1191,7 +1191,7 @@ export interface TierRestore {
   replaceExisting?: boolean;
   /** Make a copy that runs no topologies and changes nothing outside its disks. */
   rehearse?: boolean;
-  /** Keep the cluster's own topic where it and the store each have records that the other lacks. */
+  /** Keep the cluster's own topic where it and the tier each have records that the other lacks. */
   acceptLoss?: boolean;
 }
 
@@ -1200,7 +1200,7 @@ export interface TierRestored {
   cluster: string;
   changed: string;
   point?: string;
-  /** When the source was stopped cleanly, if the store proves that and shows no later run. */
+  /** When the source was stopped cleanly, if the tier proves that and shows no later run. */
   stopped?: string;
   complete: boolean;
   rehearsal: boolean;
@@ -1220,7 +1220,7 @@ export interface TierRestored {
 export interface TierTakeOver {
   /** Make the change; without it the answer only says what it would delete. */
   confirm?: boolean;
-  /** Go on although the store has something newer than the cluster, or is lost. */
+  /** Go on although the tier has something newer than the cluster, or is lost. */
   acceptLoss?: boolean;
   /** Go on although another copy of the cluster runs, which is then fenced. */
   force?: boolean;

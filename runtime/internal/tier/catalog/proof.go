@@ -12,7 +12,7 @@ import (
 const stopSlack = 20 * time.Millisecond
 
 // ErrOldCatalog says that a node has stored a later catalog than the one that was read.
-var ErrOldCatalog = errors.New("the store lacks the source's last catalog")
+var ErrOldCatalog = errors.New("the tier lacks the source's last catalog")
 
 var errNotStopped = errors.New("the source was not stopped cleanly")
 
@@ -93,7 +93,7 @@ func (s Status) CleanStop(c Stored) ([]Stop, error) {
 	case c.Sequence > s.lastSequence():
 		return nil, ErrRanAgain
 	case c.Sequence < s.lastSequence() && !s.knowsLastCatalog(stored):
-		return nil, errors.New("the store may lack the source's last catalog")
+		return nil, errors.New("the tier may lack the source's last catalog")
 	}
 	return stops, nil
 }

@@ -148,7 +148,7 @@ func (s Store) unseal(in tierstore.IncarnationID, stored envelope) ([]byte, erro
 func (s Store) Check(ctx context.Context, in tierstore.IncarnationID) error {
 	list, err := s.Tier.List(ctx, in.String())
 	if err == nil && len(list) == 0 {
-		return fmt.Errorf("this node's store has nothing in %s/: %w", in, ErrOtherStore)
+		return fmt.Errorf("the tier that this node sees has nothing in %s/: %w", in, ErrOtherStore)
 	}
 	return err
 }

@@ -33,7 +33,7 @@ type Checker struct {
 
 // NewChecker returns a Checker whose failures are work of run.
 func NewChecker(g *Guard, run *service.Run) *Checker {
-	return &Checker{Env: g.Env, guard: g, checks: retry.Step{Work: run.Work("finding the cluster in the store")}}
+	return &Checker{Env: g.Env, guard: g, checks: retry.Step{Work: run.Work("finding the cluster in the tier")}}
 }
 
 // Err is the failure of the last check. Any goroutine may call it.
@@ -57,7 +57,7 @@ func (c *Checker) Pass(ctx context.Context) {
 		}
 	case c.checks.Due() || time.Since(c.triedAt) >= c.guard.HeartbeatPeriod(): // after a longer backoff it would seem gone
 		c.triedAt = time.Now()
-		c.checks.Note(ctx, errors.Join(c.noteKeys(v), c.check(ctx)), c.Log, "find the cluster in the store")
+		c.checks.Note(ctx, errors.Join(c.noteKeys(v), c.check(ctx)), c.Log, "find the cluster in the tier")
 	}
 }
 
@@ -169,7 +169,7 @@ func (g *Guard) ResumeStore(ctx context.Context, v *metadata.View) error {
 			return err
 		}
 	}
-	g.Log.Info("the cluster continues its earlier backup in this store", "directory", former.Current().ID)
+	g.Log.Info("the cluster continues its earlier backup in this tier", "directory", former.Current().ID)
 	former.Version = v.State.Version
 	return g.Cluster.Controller().AlterObjects(ctx, former.Change(), metadata.Remove(name))
 }

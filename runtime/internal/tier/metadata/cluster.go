@@ -161,7 +161,7 @@ func (c *Cluster) ForgetStore(ctx context.Context, changes ...controller.ObjectC
 		changes = append(changes, controller.ObjectChange{Kind: o.Kind, Name: o.Name})
 	}
 	return c.Alter(ctx, func(s *State) bool {
-		c.Log.Warn("the cluster starts over in this store; delete its directories in the old one", "directories", catalog.IDsOf(s.Incarnations))
+		c.Log.Warn("the cluster starts over in this tier; delete its directories in the old one", "directories", catalog.IDsOf(s.Incarnations))
 		*s = State{Version: s.Version}
 		return true
 	}, changes...)

@@ -130,7 +130,7 @@ func (d *Driver) pass(ctx context.Context) {
 	v, _ := d.Cluster.FreshView(ctx)
 	waits := guard.Fence(lineage.Restoring, "the cluster may be behind its tier, and cannot catch up: %s", topologies.Redact(err.Error()))
 	if v.Order == nil && !errors.Is(err, tierapi.ErrRefused) || errors.Is(err, errNoCatalog) {
-		waits.Why += ". If the store is gone for good, run sluice cluster unfence --accept-loss"
+		waits.Why += ". If the tier is gone for good, run sluice cluster unfence --accept-loss"
 	}
 	if v.Fence() != waits {
 		d.Log.Error("cannot restore from the tier; retrying", "err", err)

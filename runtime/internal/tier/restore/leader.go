@@ -69,7 +69,7 @@ func (l Leader) Compare(list []peer.Comparison) (answers []peer.Compared) {
 		errs[3] = tryRetention(&c, ref, q.Lowered)
 		c.Dropped, c.Gaps = ref.Tier().Dropped(), localGaps(ref)
 		if err := errors.Join(errs[:]...); err != nil {
-			l.Log.Warn("cannot compare a partition with the store", "partition", ref.ID(), "err", err)
+			l.Log.Warn("cannot compare a partition with the tier", "partition", ref.ID(), "err", err)
 			continue
 		}
 		answers = append(answers, c)

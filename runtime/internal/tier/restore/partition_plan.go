@@ -147,12 +147,12 @@ func (t *topicPlan) reconcile() (conflict string) {
 		t.action = replace
 	case needsAll == nil:
 	case hasMore != nil && hasMore.standing == unled:
-		return fmt.Sprintf("the store has newer records of %s-%d, and %[1]s-%[3]d has no leader", t.Name, needsAll.Index, hasMore.Index)
+		return fmt.Sprintf("the tier has newer records of %s-%d, and %[1]s-%[3]d has no leader", t.Name, needsAll.Index, hasMore.Index)
 	case hasMore != nil:
-		return fmt.Sprintf("only the store has the records of %s-%d up to offset %d, and only this cluster those of %[1]s-%[4]d up to offset %d",
+		return fmt.Sprintf("only the tier has the records of %s-%d up to offset %d, and only this cluster those of %[1]s-%[4]d up to offset %d",
 			t.Name, needsAll.Index, needsAll.newest().End-1, hasMore.Index, hasMore.local.Last.End-1)
 	case damaged >= 0:
-		return fmt.Sprintf("the store has newer records of %s, but is damaged: %s", t.Name, t.parts[damaged].row.Problem)
+		return fmt.Sprintf("the tier has newer records of %s, but is damaged: %s", t.Name, t.parts[damaged].row.Problem)
 	default:
 		t.action = replace
 	}
@@ -188,7 +188,7 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 		}
 		p.refill = &job
 	case p.standing == unled:
-		p.row.Problem = "it has no leader, so it was not compared with the store"
+		p.row.Problem = "it has no leader, so it was not compared with the tier"
 		return
 	default:
 		if p.isTrimmed() { // what only the tier had is gone
@@ -202,7 +202,7 @@ func (t *topicPlan) plan(p *partitionPlan, g gaps, newer, exact bool) {
 		}
 		start = max(p.local.Start, job.Start)
 		if p.standing == behind || p.standing == diverged {
-			p.row.Problem = fmt.Sprintf("the store has other records, up to offset %d, which are not restored", end-1)
+			p.row.Problem = fmt.Sprintf("the tier has other records, up to offset %d, which are not restored", end-1)
 			end = 0
 		}
 		end = max(end, p.local.Last.End)

@@ -58,7 +58,7 @@ func (o *order) goesBack(v *metadata.View, s *source) string {
 	switch later := s.successors(); {
 	case !o.Whole:
 	case len(later) > 0:
-		return fmt.Sprintf("the store has later generations than that in %s: %s", s.In, describeClusters(later))
+		return fmt.Sprintf("the tier has later generations than that in %s: %s", s.In, describeClusters(later))
 	case o.Same && o.Newer && !s.descendsFrom(v):
 		return fmt.Sprintf("%s in %s branched off before this cluster's %s, whose settings it would replace", s.Lineage.Current(), s.In, v.Lineage.Current())
 	}

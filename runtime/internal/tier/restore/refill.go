@@ -90,7 +90,7 @@ func (r *refiller) continueTier(ctx context.Context) error {
 		return err
 	}
 	if found.Next < r.TierEnd {
-		return fmt.Errorf("its manifest has gone from the store: %s", found.Problem)
+		return fmt.Errorf("its manifest has gone from the tier: %s", found.Problem)
 	}
 	leader, err := r.log.Tier().Confirm(ctx)
 	if err != nil {
@@ -108,7 +108,7 @@ func (r *refiller) copyBackup(ctx context.Context) error {
 		return err
 	}
 	if found.Next < r.End {
-		r.problem = fmt.Sprintf("offsets %d to %d have gone from the store meanwhile", max(found.Next, r.TierEnd), r.End-1)
+		r.problem = fmt.Sprintf("offsets %d to %d have gone from the tier meanwhile", max(found.Next, r.TierEnd), r.End-1)
 	}
 	return r.replay(ctx, found, max(r.Start, r.StagedEnd), r.End)
 }
@@ -119,7 +119,7 @@ func (r *refiller) copyStaged(ctx context.Context) error {
 		return err
 	}
 	if !found.Found() {
-		r.problem = fmt.Sprintf("its trimmed records below offset %d have gone from the store; restore the same backup again", r.StagedEnd)
+		r.problem = fmt.Sprintf("its trimmed records below offset %d have gone from the tier; restore the same backup again", r.StagedEnd)
 	}
 	return r.replay(ctx, found, r.Start, r.StagedEnd)
 }
@@ -161,7 +161,7 @@ func (r *refiller) replay(ctx context.Context, found tierstore.Recoverable, from
 		r.problem = fmt.Sprintf("the object of offsets %d to %d is missing or damaged (such ranges: %d)", unreadable[0].First, unreadable[0].End-1, len(unreadable))
 	}
 	if len(r.replaced) > 0 {
-		r.problem = cmp.Or(r.problem, "the store lacks some offsets")
+		r.problem = cmp.Or(r.problem, "the tier lacks some offsets")
 	}
 	return err
 }

@@ -59,7 +59,7 @@ func (pl *plan) unknown(whole bool) (list []string) {
 	switch {
 	case pl.onlyUndeletes(): // those had ended before the source did
 	case s.stops == nil && s.point().IsZero():
-		addf(&list, "the store has no restore point: each partition may lack its newest records, and groups may skip input whose results are lost")
+		addf(&list, "the tier has no restore point: each partition may lack its newest records, and groups may skip input whose results are lost")
 	case s.stops == nil:
 		addf(&list, "%v: what it acknowledged after %s may be lost, and a transaction from then on may be visible in only some partitions", s.unproven, point)
 		addf(&list, "groups and channels continue from %s, and repeat what they had read since; groups that began later need sluice group seek", positions)

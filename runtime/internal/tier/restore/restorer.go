@@ -149,7 +149,7 @@ func (r *restorer) checkWritable(ctx context.Context, in tierstore.IncarnationID
 	}
 	probe := in.String() + "/probe"
 	if err := r.Tier.PutDocument(ctx, probe, nil, struct{}{}); err != nil {
-		return tierapi.Refusal("cannot write to the store: %v; with read access only, pass --rehearse", err)
+		return tierapi.Refusal("cannot write to the tier: %v; with read access only, pass --rehearse", err)
 	}
 	return cmp.Or(r.Tier.Delete(ctx, probe), r.Tier.Delete(ctx, in.String()))
 }
@@ -269,6 +269,6 @@ func (r *restorer) dropStaged(ctx context.Context) {
 	}
 	dir := tierstore.StagingDir(r.Cluster.View().State.Current().ID)
 	if err := r.Tier.Purge(ctx, dir, ctx.Err); err != nil {
-		r.Log.Warn("cannot delete a directory of the store that is no longer needed; delete it yourself", "directory", dir, "err", err)
+		r.Log.Warn("cannot delete a directory of the tier that is no longer needed; delete it yourself", "directory", dir, "err", err)
 	}
 }

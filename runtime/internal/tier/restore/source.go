@@ -49,7 +49,7 @@ func newest(all []catalog.Cluster) []catalog.Cluster {
 	return slices.DeleteFunc(all, func(c catalog.Cluster) bool { return !c.Current(claims) })
 }
 
-var errNoCatalog = tierapi.Refusal("the store has no catalog")
+var errNoCatalog = tierapi.Refusal("the tier has no catalog")
 
 // chooseSource picks the cluster to restore. own is this cluster's family, and ownOnly says that no
 // other will do unless it is named.
@@ -67,7 +67,7 @@ func chooseSource(all []catalog.Cluster, own family, ownOnly bool, named string)
 	case 1:
 		return choices[0].Dir, nil
 	}
-	return 0, tierapi.Refusal("the store has several clusters; --dry-run describes the one that --source names: %s", describeClusters(choices))
+	return 0, tierapi.Refusal("the tier has several clusters; --dry-run describes the one that --source names: %s", describeClusters(choices))
 }
 
 // others returns the newest of each cluster that is not f.
@@ -165,7 +165,7 @@ func (s *source) describe(t *topicPlan, p *partitionPlan) {
 	p.endKnown = t.deleted == nil && !offline && s.provesEnd(p)
 	p.row.Problem = cmp.Or(p.row.Problem, p.tier.Problem, p.backup.Problem)
 	if p.row.Problem == "" && s.Backup && !s.Point.At.IsZero() && p.point.End > max(p.point.Start, p.newest().Next) {
-		p.row.Problem = fmt.Sprintf("it was uploaded up to offset %d, and the store no longer has that", p.point.End-1)
+		p.row.Problem = fmt.Sprintf("it was uploaded up to offset %d, and the tier no longer has that", p.point.End-1)
 	}
 }
 
@@ -188,7 +188,7 @@ func (pl *plan) checkStops(context.Context) error {
 	s := &pl.source
 	live := slices.DeleteFunc(slices.Clone(pl.topics), func(t *topicPlan) bool { return t.deleted != nil })
 	if errors.Is(s.unproven, catalog.ErrOldCatalog) && (pl.Whole || len(live) == len(pl.topics)) && (!pl.Same || pl.Newer) {
-		addf(&pl.report.Lost, "the source's last catalog is missing or damaged, so topics, settings and group offsets are as of %s; if the store is a copy, copy it again", tierapi.Timestamp(s.Written))
+		addf(&pl.report.Lost, "the source's last catalog is missing or damaged, so topics, settings and group offsets are as of %s; if the tier is a copy, copy it again", tierapi.Timestamp(s.Written))
 	}
 	for _, t := range live {
 		for _, p := range t.parts {

@@ -37,7 +37,7 @@ type sourceFinder struct {
 	log      *slog.Logger
 }
 
-const watchStep = "watching the store for a sign of life of the original"
+const watchStep = "watching the tier for a sign of life of the original"
 
 // awaitDeleted waits until the nodes have uploaded the rest of the deleted topics that the request names.
 func (sf *sourceFinder) awaitDeleted(ctx context.Context) error {
@@ -116,7 +116,7 @@ func (sf *sourceFinder) findSource(ctx context.Context) error {
 	switch ours := slices.Contains(own.ids(), id); {
 	case v.Order != nil, len(sf.plan.Topics) > 0:
 	case ours && !sf.plan.catchesUp() && named == "" && len(own.others(all)) > 0:
-		return fmt.Errorf("%w. The store has %s", sf.plan.inUse(sf.occupiedBy(ctx, nil)), describeClusters(own.others(all)))
+		return fmt.Errorf("%w. The tier has %s", sf.plan.inUse(sf.occupiedBy(ctx, nil)), describeClusters(own.others(all)))
 	case ours && !sf.plan.catchesUp():
 		sf.plan.report.Repeated = true
 		addf(&sf.plan.report.Notes, "this is the cluster's own catalog, and the cluster is not behind it; --topics brings back a deleted topic")

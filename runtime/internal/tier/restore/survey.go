@@ -128,7 +128,7 @@ func (sv *surveyor) meet(ctx context.Context, t *topicPlan) error {
 	switch {
 	case idTaken && recovered.Name != t.Name: // a repair has lost its name
 		if !sv.plan.AcceptLoss {
-			return tierapi.Refusal("a repair has kept records of topic %s as %s. Delete that topic to get the store's, or keep it with sluice restore --from-tier --accept-loss", t.Name, recovered.Name)
+			return tierapi.Refusal("a repair has kept records of topic %s as %s. Delete that topic to get the tier's, or keep it with sluice restore --from-tier --accept-loss", t.Name, recovered.Name)
 		}
 		t.action = leave
 		t.parts[0].row.Problem = "this cluster has a part of it as " + recovered.Name
@@ -192,7 +192,7 @@ func (sv *surveyor) comparePartitions(ctx context.Context) error {
 			waiting[p.Place] = p
 		}
 	}
-	sv.progress.show("comparing the cluster with the store", len(waiting))
+	sv.progress.show("comparing the cluster with the tier", len(waiting))
 	var answered []*partitionPlan
 	_ = retry.Persist(ctx, peer.LeadersWait, func() error { // those that stay without a leader are reported
 		var q peer.Request
@@ -243,7 +243,7 @@ func (sv *surveyor) reconcileTopics(ctx context.Context) error {
 			addf(&sv.plan.report.Notes, "topic %s does not catch up: it has records that the source had deleted, and only a real restore joins them with newer ones", t.Name)
 		}
 		if t.action == replace && allAnswer() != nil {
-			t.action, conflict = keep, fmt.Sprintf("the store has newer records of %s, for which every node must run: %v", t.Name, allAnswer())
+			t.action, conflict = keep, fmt.Sprintf("the tier has newer records of %s, for which every node must run: %v", t.Name, allAnswer())
 		}
 		if conflict != "" {
 			conflicts = append(conflicts, conflict)
@@ -253,7 +253,7 @@ func (sv *surveyor) reconcileTopics(ctx context.Context) error {
 		}
 	}
 	if len(conflicts) > 0 && !sv.plan.AcceptLoss && !sv.plan.Rehearse && !sv.plan.DryRun {
-		return tierapi.Refusal("%s (topics like that: %d; --dry-run names them). %s to get the store's, or keep this cluster's with sluice restore --from-tier --accept-loss", conflicts[0], len(conflicts), remedy)
+		return tierapi.Refusal("%s (topics like that: %d; --dry-run names them). %s to get the tier's, or keep this cluster's with sluice restore --from-tier --accept-loss", conflicts[0], len(conflicts), remedy)
 	}
 	return nil
 }

@@ -109,9 +109,9 @@ func (o takeOver) own(ctx context.Context, v *metadata.View, replaced family) er
 func (o takeOver) abandonStore(ctx context.Context, v *metadata.View, q tierapi.TierTakeOver) (taken tierapi.TierTakenOver, err error) {
 	switch {
 	case v.HasTieredTopics():
-		return taken, tierapi.Refusal("the store has nothing of this cluster; if it is lost, first switch remote.storage.enable off on all topics")
+		return taken, tierapi.Refusal("the tier has nothing of this cluster; if it is lost, first switch remote.storage.enable off on all topics")
 	case !q.Confirm || !q.AcceptLoss:
-		return taken, tierapi.Refusal("the store has nothing of this cluster; check --tier, or start over in it with --accept-loss --yes")
+		return taken, tierapi.Refusal("the tier has nothing of this cluster; check --tier, or start over in it with --accept-loss --yes")
 	}
 	taken.Anew = true
 	if err := o.Cluster.ForgetStore(ctx); err != nil {

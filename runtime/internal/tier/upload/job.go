@@ -195,7 +195,7 @@ func (j *job) report(v *metadata.View, r *peer.LeaderReport) {
 	if err := cmp.Or(j.uploads.Err(), j.backups.Err()); err != nil {
 		r.Failure = err.Error()
 	} else if !j.env.Guard.Verified(v) {
-		r.Failure = "its leader has not found the cluster in the store"
+		r.Failure = "its leader has not found the cluster in the tier"
 	}
 }
 
@@ -214,6 +214,6 @@ func (j *job) conclude(r *retry.Step, in tierstore.IncarnationID, err error) {
 
 // fork keeps the records of an incarnation that the log cannot take.
 func (j *job) fork(in tierstore.IncarnationID) error {
-	j.env.Log.Error("the store has records that the partition's log has lost; the cluster stops deleting what is there", "partition", j.ref.ID(), "source", in)
+	j.env.Log.Error("the tier has records that the partition's log has lost; the cluster stops deleting what is there", "partition", j.ref.ID(), "source", in)
 	return j.env.Guard.Fork(j.ctx, in, metadata.RecordsOf(j.ref.ID().Topic, in))
 }

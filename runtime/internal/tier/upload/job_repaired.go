@@ -20,7 +20,7 @@ func (j *job) tryRefill(v *metadata.View) {
 	j.upkeep.Work.Blocked(cmp.Or(j.upkeep.Err(), errLogLost))
 	err := j.env.Restore.RefillLost(j.ctx, v, partition.MirrorRef{Ref: j.ref, Epoch: j.epoch}, &j.unrefilled)
 	if err != nil {
-		err = fmt.Errorf("%w: %w. If the store is gone for good, change it or delete the topic (docs/operate/recover.md#replace-a-lost-disk)", errLogLost, err)
+		err = fmt.Errorf("%w: %w. If the tier is gone for good, replace it or delete the topic (docs/operate/recover.md#replace-a-lost-tier)", errLogLost, err)
 	}
 	j.conclude(&j.upkeep, v.State.Current().ID, err)
 }

@@ -103,7 +103,7 @@ func (j *job) behindTier(v *metadata.View) (bool, error) {
 	case err != nil:
 		return false, err
 	case leader.HeadMayBeStale && v.Branched():
-		return false, errors.New("it was repaired, and waits for the cluster's first catalog in the store")
+		return false, errors.New("it was repaired, and waits for the cluster's first catalog in the tier")
 	case leader.HeadMayBeStale, v.Branched():
 		return leader.HeadMayBeStale, nil
 	}

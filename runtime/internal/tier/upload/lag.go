@@ -103,6 +103,6 @@ const lagMargin = time.Minute
 func describeLag(status *tierapi.TierStatus, partition string, lag, interval time.Duration) {
 	status.LagSeconds = lag.Seconds()
 	if lag > 2*interval+lagMargin {
-		tierapi.Warn(status, "records of %s have waited %s for their upload; check the store's speed and the copy limit, and look for an open transaction", partition, lag.Round(time.Second))
+		tierapi.Warn(status, "records of %s have waited %s for their upload; check the tier's speed and the copy limit, and look for an open transaction", partition, lag.Round(time.Second))
 	}
 }

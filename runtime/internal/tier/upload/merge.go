@@ -93,6 +93,6 @@ func (u *Uploader) describeMergeDamage(s *tierapi.TierStatus) {
 	}
 	if first != nil {
 		s.Unreadable = true
-		tierapi.Warn(s, "a merge cannot read tiered offsets %d to %d of %s: %v (partitions: %d; docs/kafka/tiered-storage.md#when-the-store-fails)", first.First, first.End-1, name, first.Err, partitions)
+		tierapi.Warn(s, "a merge cannot read tiered offsets %d to %d of %s: %v (partitions: %d; docs/kafka/tiered-storage.md#when-the-tier-fails)", first.First, first.End-1, name, first.Err, partitions)
 	}
 }

@@ -69,7 +69,7 @@ func (u *Uploader) Halt() { u.halted.Store(true) }
 func (u *Uploader) UploadAlone(ctx context.Context) error {
 	v := u.Cluster.View()
 	if !u.Guard.Verified(v) {
-		return errors.New("it has not found the cluster in the store")
+		return errors.New("it has not found the cluster in the tier")
 	}
 	led := u.Peers.AskLeaders(ctx, peer.Request{Report: true})
 	var refs []partition.Ref

@@ -177,7 +177,7 @@ func (u *Uploader) Describe(s *tierapi.TierStatus) {
 	}
 	if missing > 0 {
 		s.Unreadable = true
-		tierapi.Warn(s, "the tier has lost records (partitions: %d); %s (docs/kafka/tiered-storage.md#when-the-store-fails)", missing, loss)
+		tierapi.Warn(s, "the tier has lost records (partitions: %d); %s (docs/kafka/tiered-storage.md#when-the-tier-fails)", missing, loss)
 	}
 }
 

@@ -93,7 +93,7 @@ type accessError struct {
 func (e *accessError) refused() bool { return stores.Refused(e.cause) }
 
 func (e *accessError) Error() string {
-	return fmt.Sprintf("cannot %s files in the tier: %v. --tier must name a store in which this node may list, read, write and delete (docs/kafka/tiered-storage.md#the-store)", e.verb, e.cause)
+	return fmt.Sprintf("cannot %s files in the tier: %v. --tier must name a bucket or directory in which this node may list, read, write and delete (docs/kafka/tiered-storage.md#set-up-the-tier)", e.verb, e.cause)
 }
 
 // probeAccess lists the store and, with mayWrite, writes, reads and deletes a file.

@@ -64,7 +64,7 @@ func (s *Silence) length() (longest time.Duration) {
 type SilentError time.Duration
 
 func (e SilentError) Error() string {
-	return fmt.Sprintf("the store has not answered for %s", time.Duration(e).Round(100*time.Millisecond))
+	return fmt.Sprintf("the tier has not answered for %s", time.Duration(e).Round(100*time.Millisecond))
 }
 
 // Await returns the result of work, unless ctx ends or the store is silent for timeout. It then

@@ -35,7 +35,7 @@ type Store struct {
 }
 
 // ErrReadOnly refuses a change while Store.ReadOnly holds.
-var ErrReadOnly = errors.New("the store is read-only for a rehearsal, and until the node has found its cluster there")
+var ErrReadOnly = errors.New("the tier is read-only for a rehearsal, and until the node has found its cluster there")
 
 // ReportTo makes the requests from here on work of run.
 func (s *Store) ReportTo(run *service.Run) { s.run.Store(run) }
@@ -81,7 +81,7 @@ func (s *Store) List(ctx context.Context, dir string) (_ []tierstore.File, err e
 	if strings.Count(dir, "/") >= 2 {
 		limit = partitionListingLimit
 	}
-	defer s.watch("listing "+cmp.Or(dir, "the store"), 0, limit)(&err)
+	defer s.watch("listing "+cmp.Or(dir, "the tier"), 0, limit)(&err)
 	return s.Store.List(ctx, dir)
 }
 

@@ -44,10 +44,10 @@ func (c *conditionalWrites) protect(ctx context.Context, size int64) (bool, erro
 	case errors.Is(err, fs.ErrExist):
 		c.known[multipart] = true
 	case err == nil:
-		c.log.Info("the store does not enforce If-None-Match, so object names get a random part")
+		c.log.Info("the S3 store does not enforce If-None-Match, so object names get a random part")
 		c.known[multipart] = false
 	case answered && (refusal.Status/100 == 4 || refusal.Status == http.StatusNotImplemented):
-		c.log.Debug("the store refuses the probe, so an object's name gets a random part", "err", err)
+		c.log.Debug("the S3 store refuses the probe, so an object's name gets a random part", "err", err)
 	default:
 		return false, err
 	}

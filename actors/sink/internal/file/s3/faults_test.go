@@ -66,15 +66,15 @@ func TestAFailingStoreIsNamedAndHoldsTheEventsBack(t *testing.T) {
 			fault s3test.Fault
 			want  string
 		}{
-			"down":            {hangingUp, "check that the store is up"},
+			"down":            {hangingUp, "check that the S3 store is up"},
 			"silent":          {silent, "timeout: no response within 1s"},
 			"500":             {refusing(500, "InternalError"), "HTTP 500"},
 			"503":             {refusing(503, "SlowDown"), "HTTP 503"},
-			"full":            {when(isPut, refusing(507, "XMinioStorageFull")), "free space in the store"},
+			"full":            {when(isPut, refusing(507, "XMinioStorageFull")), "free space in the S3 store"},
 			"over quota":      {when(isPut, refusing(403, "QuotaExceeded")), "raise the quota"},
 			"read-only":       {when(writes, refusing(403, "AccessDenied")), "AccessDenied"},
 			"revoked":         {refusing(403, "AccessDenied"), "AccessDenied"},
-			"no such feature": {when(isPut, refusing(501, "NotImplemented")), "check that the store supports"},
+			"no such feature": {when(isPut, refusing(501, "NotImplemented")), "check that the S3 store supports"},
 		} {
 			t.Run(name, func(t *testing.T) {
 				r := newRig(t, b)

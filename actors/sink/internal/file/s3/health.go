@@ -102,7 +102,7 @@ func (h *storeHealth) problem(ctx context.Context) error {
 	case h.client.Uploading(): // other requests wait behind it
 		return nil
 	case !h.asked.IsZero() && time.Since(h.asked) >= pingSilence, h.client.Silence() >= requestSilence:
-		return fmt.Errorf("s3://%s at %s does not answer; check the store and the network", h.client.Bucket, h.client.Endpoint.Host)
+		return fmt.Errorf("s3://%s at %s does not answer; check the S3 store and the network", h.client.Bucket, h.client.Endpoint.Host)
 	case !h.writable.Load():
 		return h.noAccess
 	}

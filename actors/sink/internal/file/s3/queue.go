@@ -263,7 +263,7 @@ func (q *uploadQueue) awaitRoom(ctx context.Context) error {
 			if q.uploading() {
 				continue
 			}
-			return fmt.Errorf("S3 is too slow: %d closed files (%d MiB) wait for their upload, and no part finished within %v; check the store and the network",
+			return fmt.Errorf("S3 is too slow: %d closed files (%d MiB) wait for their upload, and no part finished within %v; check the S3 store and the network",
 				now.files, now.bytes>>20, q.patience)
 		}
 	}

@@ -184,7 +184,7 @@ func (w uploader) create(ctx context.Context, u *upload, key string, body *io.Se
 		}
 	}
 	if err == nil && body.Size() < u.rec.Length {
-		w.log.Error("staging file is missing or too short, and the store has no whole object of it; unless that was removed after its upload, committed events are lost",
+		w.log.Error("staging file is missing or too short, and the bucket has no whole object of it; unless that was removed after its upload, committed events are lost",
 			"key", key, "staging", w.staging.path(u.rec.ID), "size", body.Size(), "committed", u.rec.Length)
 	}
 	return ours, err

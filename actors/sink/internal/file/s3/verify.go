@@ -66,7 +66,7 @@ func (b *backend) optional(err error, caveat string) error {
 
 func (b *backend) removeProbe(ctx context.Context, key string, created bool) {
 	if created && b.client.Delete(ctx, key) != nil {
-		b.caveats = append(b.caveats, "the store ignores checksums, and the test object "+key+" could not be deleted")
+		b.caveats = append(b.caveats, "the S3 store ignores checksums, and the test object "+key+" could not be deleted")
 	}
 }
 

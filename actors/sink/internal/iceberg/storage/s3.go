@@ -80,8 +80,8 @@ func (b bucket) create(ctx context.Context, path string, content *io.SectionRead
 }
 
 // ErrNotExclusive says that a store lets one writer replace another's file.
-var ErrNotExclusive = errors.New("the store does not enforce If-None-Match, so two commits could replace each other; " +
-	"use a REST catalog, or a store with conditional writes and fs.s3a.create.conditional.enabled")
+var ErrNotExclusive = errors.New("the S3 store does not enforce If-None-Match, so two commits could replace each other; " +
+	"use a REST catalog, or an S3 store with conditional writes and fs.s3a.create.conditional.enabled")
 
 func (b bucket) publish(ctx context.Context, path string, content []byte, replace bool) error {
 	switch {
