@@ -57,7 +57,7 @@ func sourceToRewind(a *topologies.Agent, name string) (*topologies.Component, er
 		case c.Kind.Name == "kafka":
 			return nil, fmt.Errorf("%s is a Kafka channel, whose position is in its group; move that with sluice group seek", c.Name)
 		case c.Kind.Name == "topic":
-			return nil, fmt.Errorf("%s is a topic channel; to read its topic again, undeploy the agent and delete the topic sluice.state.AGENT.CHANNEL", c.Name)
+			return nil, fmt.Errorf("%s is a topic channel; to read its topic again, undeploy the topology and delete the topic sluice.state.AGENT.CHANNEL", c.Name)
 		}
 	}
 	if len(names) == 0 {

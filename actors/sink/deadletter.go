@@ -8,6 +8,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -64,7 +65,8 @@ func (d *drain) setAside(o *outlet) error {
 	d.aside.records += len(o.letters) - discarded
 	d.checkRoom = true
 	// Readers of the admin API see remarks, and a reason may quote the event.
-	d.Tree.Remark(d.self, fmt.Sprintf("%d events could not be delivered and were written to the dead-letter file %s: %s", d.aside.records, d.DeadLetters, last.Code))
+	d.Tree.Remark(d.self, fmt.Sprintf("%s written to the dead-letter file %s: %s",
+		plural.Irregular(d.aside.records, "event could not be delivered and was", "events could not be delivered and were"), d.DeadLetters, last.Code))
 	if now.Sub(d.aside.told) >= tellEvery {
 		d.aside.told = now
 		d.Log.Warn("undeliverable events are written to the dead-letter file",

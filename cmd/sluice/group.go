@@ -67,7 +67,7 @@ func newGroupSeek() *cobra.Command {
   N            offset N
   -N           N records before the end
   +N, ~N       N records after, or before, the committed offset
-  @TIME        the first record at or after TIME (RFC 3339, or ms since the epoch)`,
+  @TIME        the first record at or after TIME: RFC 3339, a local date, -2h, or ms since the epoch`,
 		Example: `  sluice group seek billing --to @2026-11-22T10:00:00Z --dry-run
   sluice group seek billing --topic orders --to start`,
 		Args: cobra.ExactArgs(1),

@@ -142,7 +142,7 @@ Keys and values that have a schema id are printed as JSON, by the cluster's buil
 or that of --schema-registry. --raw turns that off.
 
 --offset is start, end, an offset, -N (the last N records of each partition), or @TIME
-(RFC 3339, or ms since the epoch).
+(RFC 3339, a local date, -2h, or ms since the epoch).
 
 --format takes %v value, %k key, %h headers, %t topic, %p partition, %o offset,
 %T timestamp in ms, %s value size, %% a percent sign, \n and \t.`,

@@ -225,7 +225,7 @@ func (c *Client) noAnswer(ctx context.Context, err error) error {
 	if explained := c.explainTLS(err); explained != nil {
 		return explained
 	}
-	return fmt.Errorf("%w at %s (%w); is `sluice serve` running there? Choose another node with --server", ErrUnreachable, c.server, servertext.WithoutURL(err))
+	return fmt.Errorf("%w at %s (%w); is `sluice serve` running there? Choose another node with --server; for `sluice agent`, give it the path that the agent prints after \"store:\"", ErrUnreachable, c.server, servertext.WithoutURL(err))
 }
 
 // err is the error that the node answered with, as far as it has a name.

@@ -59,7 +59,8 @@ func (p progress) ready(status admin.Status, advertised string, https bool, took
 	var agents []string
 	for _, a := range status.Agents {
 		channels := slices.DeleteFunc(slices.Clone(a.Channels), func(c agent.ChannelStatus) bool { return c.State == agent.Stopped })
-		agents = append(agents, fmt.Sprintf("%s (%d sources, %d channels, %d sinks)", a.Name, len(a.Sources), len(channels), len(a.Sinks)))
+		agents = append(agents, fmt.Sprintf("%s (%s, %s, %s)", a.Name,
+			plural.Count(len(a.Sources), "source"), plural.Count(len(channels), "channel"), plural.Count(len(a.Sinks), "sink")))
 		for _, c := range channels { // deleting Flume's directories need not have cleared it
 			if c.Kind == "file" && c.Ledger.Carried > 0 {
 				p.say("channel %s of agent %s resumes with %s from the store", c.Name, a.Name, plural.WithCommas(c.Ledger.Carried, "event"))

@@ -79,7 +79,7 @@ func (c *Consumer) listOffsets(ctx context.Context, since time.Time) (now cluste
 	}
 	defer c.monitor.client.Close()
 	if now.clusterInfo, err = c.describeTopics(ctx); err != nil {
-		return now, fmt.Errorf("%w; if the stopped node is that Kafka, start it, undeploy the agent, and use sluice group seek %s", err, c.cfg.Group)
+		return now, fmt.Errorf("%w; if the stopped node is that Kafka, start it, undeploy the topology, and use sluice group seek %s", err, c.cfg.Group)
 	}
 	topics := slices.Collect(maps.Keys(now.topics))
 	if len(topics) == 0 {

@@ -156,7 +156,7 @@ func (s *Session) mirror(ctx context.Context) bool {
 	if err != nil {
 		cfg.Log.Debug("cannot commit offsets to the channel's group; its lag is out of date", "group", cfg.Group, "err", err)
 	} else if wasReset(before, done) {
-		cfg.Log.Warn("the offsets of the channel's group were reset, which has no effect: they only show the lag. To read the topic again, undeploy the agent and delete its state topic",
+		cfg.Log.Warn("the offsets of the channel's group were reset, which has no effect: they only show the lag. To read the topic again, undeploy the topology and delete its state topic",
 			"group", cfg.Group, "stateTopic", cfg.StateTopic)
 	}
 	return err == nil

@@ -143,7 +143,7 @@ func (c *committer) finishOnce(ctx context.Context) error {
 }
 
 // rereadAdvice is how to begin again.
-const rereadAdvice = "undeploy the agent, drop all its tables and delete its state topic to read the topics again"
+const rereadAdvice = "undeploy the topology, drop all its tables and delete its state topic to read the topics again"
 
 func (c *committer) finishTable(ctx context.Context, p *pending) error {
 	w := c.writerOf(p.Table)

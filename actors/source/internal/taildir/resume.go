@@ -155,7 +155,7 @@ func (t *taildir) announce(facts positionFacts, entries int) precedence {
 	log := t.log.With("file", t.positionFile)
 	switch {
 	case reason == "" && p == entriesWin && entries > 0:
-		log.Info("position file was written by another program; resuming at its positions", "entries", entries)
+		log.Info("another agent or program wrote the position file; resuming at its positions", "entries", entries)
 	case reason == "":
 	case facts.restored:
 		log.Info(reason + "; reading resumes where the backup was taken")

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/kafka/laggroup"
 	"github.com/sluicehq/sluice/internal/text/plural"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
@@ -82,6 +83,9 @@ func SeekGroup(cmd *cobra.Command, broker *BrokerFlags, form, group, to string, 
 		return err
 	}
 	return broker.ForGroups(group).Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		if onlyShowsLag(ctx, cl, group) {
+			cmd.PrintErrln("warning: a topic channel shows its lag in this group, and does not follow its offsets; see docs/pipelines/lake.md#write-a-topic-again")
+		}
 		rows, err := Seek(ctx, cl, group, only, target, dry)
 		if err != nil {
 			return err
@@ -92,6 +96,12 @@ func SeekGroup(cmd *cobra.Command, broker *BrokerFlags, form, group, to string, 
 		}
 		return cli.TableOrJSON(cmd.OutOrStdout(), form, rows, "TOPIC PARTITION BEFORE AFTER", lines)
 	})
+}
+
+// onlyShowsLag reports whether a topic channel has committed the group's offsets.
+func onlyShowsLag(ctx context.Context, cl *kgo.Client, group string) bool {
+	committed, _ := kadm.NewClient(cl).FetchOffsets(ctx, group) // the seek reports what fails
+	return slices.ContainsFunc(committed.Sorted(), func(o kadm.OffsetResponse) bool { return o.Metadata == laggroup.Metadata })
 }
 
 // SeekRow is one partition's move.

@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/pipeline/rewind"
 	"github.com/sluicehq/sluice/internal/topic/offsetgap/gapquery"
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
@@ -29,12 +32,20 @@ const (
 	AsPlanned     = kafkaadmin.AsPlanned
 )
 
+// parseTarget also takes the times of "source rewind", whose local zone and "ago" only a command knows.
 func parseTarget(s string) (Target, error) {
 	t, err := kafkaadmin.ParseTarget(s)
-	if err != nil {
+	if err == nil {
+		return Target(t), nil
+	}
+	if !strings.HasPrefix(s, "@") {
 		return Target{}, &cli.UsageError{Err: fmt.Errorf("--to %w", err)}
 	}
-	return Target(t), nil
+	r, err := rewind.ParseRequest(s, nil, time.Now())
+	if err != nil {
+		return Target{}, &cli.UsageError{Err: err}
+	}
+	return Target{Kind: AtTime, N: max(r.Time.UnixMilli(), 0)}, nil
 }
 
 // offset is where a consumer begins with it.

@@ -103,7 +103,7 @@ func ParseOffset(s string) (Target, error) {
 	}
 	at, err := parseTarget(s)
 	if err != nil || at.Kind == FromCommitted {
-		return at, &cli.UsageError{Err: fmt.Errorf("--offset %s: want start, end, N, -N or @TIME", s)}
+		return at, &cli.UsageError{Err: fmt.Errorf("--offset %s: want start, end, N, -N, or a time such as @2026-11-22T10:00:00Z or @-2h", s)}
 	}
 	return at, nil
 }

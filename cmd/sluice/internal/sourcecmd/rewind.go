@@ -20,7 +20,9 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
+	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Stopped is an agent that does not run.
@@ -49,6 +51,9 @@ func (s Stopped) Rewind(cmd *cobra.Command, form, source string, r rewind.Reques
 		options := daemon.LoadOptions{AllowExec: s.Node.AllowExec, Inspect: true, Java: cli.Java(cmd, s.Properties)}
 		a, err = daemon.StoredAgent(store, dir, s.Name, s.Properties, options)
 	}
+	if err == nil {
+		err = checkReachable(a, source)
+	}
 	var moves []rewind.Move
 	if err == nil {
 		moves, err = agent.Rewind(cmd.Context(), store, dir, a, source, r)
@@ -63,6 +68,16 @@ func (s Stopped) Rewind(cmd *cobra.Command, form, source string, r rewind.Reques
 		return cli.WriteJSON(cmd.OutOrStdout(), map[string]any{"store": dir, "agent": a.Name, "source": source, "dryRun": r.DryRun, "positions": moves})
 	}
 	return writeMoves(cmd.OutOrStdout(), moves, r.DryRun)
+}
+
+// checkReachable refuses a source whose Kafka is the stopped node. That address is no name to look up.
+func checkReachable(a *topologies.Agent, source string) error {
+	for _, c := range a.Sources {
+		if c.Name == source && c.Kind.Has(kinds.KafkaClient) && strings.Contains(c.Settings.Afresh().String("kafka.bootstrap.servers"), kafka.InsideAddr) {
+			return fmt.Errorf("source %s reads the cluster of this node, which is stopped; start the node, undeploy the topology, move the source's group with sluice group seek, and deploy again", source)
+		}
+	}
+	return nil
 }
 
 func (s Stopped) open(cmd *cobra.Command, dir string) (store *persistence.Store, err error) {
