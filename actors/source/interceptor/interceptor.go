@@ -32,6 +32,8 @@ type Env struct {
 	Faults *faultpoint.Set
 	// Malformed counts the events that an interceptor marks as invalid. It may be nil.
 	Malformed *atomic.Int64
+
+	fromFiles bool // the source is taildir or spooldir
 }
 
 // DeadLetters takes the events that an interceptor rejects.
@@ -88,6 +90,7 @@ func named(source topologies.Settings, name string, env Env) (Interceptor, error
 	if env.Log == nil {
 		env.Log = slog.New(slog.DiscardHandler)
 	}
+	env.fromFiles = source.Kind().Name == "taildir" || source.Kind().Name == "spooldir"
 	prefix := "interceptors." + name + "."
 	typ := source.String(prefix + "type")
 	kind, ok := source.Kind().Set().Lookup(kinds.Interceptor, typ)

@@ -23,7 +23,7 @@ func newExpr(s topologies.Settings, env Env) (Interceptor, error) {
 
 func newParse(s topologies.Settings, env Env) (Interceptor, error) {
 	return lineparse.New(s, lineparse.Env{
-		DeadLetters: env.DeadLetters, Unmatched: env.Malformed, Now: env.Faults.Now, Dates: simpleDateFormat,
+		DeadLetters: env.DeadLetters, Unmatched: env.Malformed, FromFiles: env.fromFiles, Now: env.Faults.Now, Dates: simpleDateFormat,
 		Regex: func(pattern string) (lineparse.Matcher, error) { return CompileJava(pattern) },
 	})
 }

@@ -3,6 +3,10 @@ package interceptor_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 func TestParseReadsLogfmt(t *testing.T) {
@@ -34,6 +38,30 @@ func TestParseReadsCSV(t *testing.T) {
 		"1,a,b,c\n2,a,b,c", "the body has more than one record",
 		",,,", "the line is empty")
 	checkParsed(t, []string{"format", "csv", "columns", "a b c", "delimiter", "tab", "header", "X\tY y\tZ"}, "X\tY y\tZ", "dropped", "1,5\t\tx", `{"a":"1,5","c":"x"}`)
+}
+
+func TestParseStopsAtAFileWithAnotherOrderOfColumns(t *testing.T) {
+	for _, source := range []string{"taildir", "spooldir"} {
+		chain, err := interceptor.Chain(topologies.SettingsOf(kinds.Source, source, map[string]string{
+			"interceptors": "i", "interceptors.i.type": "parse", "interceptors.i.format": "csv", "interceptors.i.columns": "from,to",
+		}), interceptor.Env{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		check(t, intercept(t, chain[0], bodies("from,to", "tom,fay")), `|{"from":"tom","to":"fay"}`)
+		for _, header := range []string{"to,from", "\ufeff\"To\", From,\r"} {
+			batch := bodies("a,b", header, "b,a")
+			err = chain[0].Intercept(batch)
+			if err == nil || !strings.Contains(err.Error(), "another order") || batch.Len() != 3 || string(batch.Body(0)) != "a,b" {
+				t.Errorf("%s with the header %q: got %v and %d lines, want an error and an unchanged batch", source, header, err, batch.Len())
+			}
+			batch.Release()
+		}
+	}
+}
+
+func TestParseDropsTheStatedHeaderWhateverItsOrder(t *testing.T) {
+	checkParsed(t, []string{"format", "csv", "columns", "a,b", "header", "b,a"}, "b,a", "dropped", "1,2", `{"a":1,"b":2}`)
 }
 
 func TestParseReadsJSONAndKeepsTheLinesBetween(t *testing.T) {

@@ -12,11 +12,16 @@ import (
 	"unicode"
 	"unicode/utf8"
 	"unsafe"
+
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 var (
 	errOtherOrder     = errors.New("this header line has the columns in another order than the property columns")
 	errSeveralRecords = errors.New("the body has more than one record")
+
+	errOtherLayout = errors.New("a file's header line has the columns in another order than the property columns, so its values would land in the wrong fields; " +
+		"leave that file out of this source, and give it one of its own")
 )
 
 // table reads a record of RFC 4180.
@@ -139,16 +144,10 @@ func (t *table) parse(w *writer, line []byte) error {
 		return err
 	}
 	fields := t.layout.fields
-	for len(values) > len(fields) && values[len(values)-1] == "" { // spreadsheets pad rows
-		values = values[:len(values)-1]
-	}
-	for _, header := range t.headers {
-		if slices.EqualFunc(values, header, sameName) {
-			return errHeaderLine
-		}
-		if len(values) == len(header) && hasAll(values, header) {
-			return errOtherOrder
-		}
+	values = t.unpadded(values)
+	err = t.asHeader(values)
+	if err != nil {
+		return err
 	}
 	if len(values) != len(fields) {
 		return fmt.Errorf("expected %d values separated by %q, found %d", len(fields), t.records.Comma, len(values))
@@ -165,6 +164,59 @@ func (t *table) parse(w *writer, line []byte) error {
 	}
 	t.layout.write(w)
 	return nil
+}
+
+// unpadded removes the empty values with which spreadsheets pad rows.
+func (t *table) unpadded(values []string) []string {
+	for len(values) > len(t.layout.fields) && values[len(values)-1] == "" {
+		values = values[:len(values)-1]
+	}
+	return values
+}
+
+// asHeader returns errHeaderLine or errOtherOrder for values that name the columns, and else nil.
+func (t *table) asHeader(values []string) (err error) {
+	for _, header := range t.headers {
+		if slices.EqualFunc(values, header, sameName) {
+			return errHeaderLine
+		}
+		if len(values) == len(header) && hasAll(values, header) {
+			err = errOtherOrder
+		}
+	}
+	return err
+}
+
+// checkOrder fails for a batch with a header line in another order. Only stopping there keeps the
+// lines after it from being misread: they do not tell their file, and a restart would forget the header.
+func (t *table) checkOrder(batch *record.Slab) error {
+	for i := range batch.Len() {
+		line := trimLine(batch.Body(i))
+		if !t.mayBeHeader(line) {
+			continue
+		}
+		values, err := t.read(line)
+		if err == nil && errors.Is(t.asHeader(t.unpadded(values)), errOtherOrder) {
+			return errOtherLayout
+		}
+	}
+	return nil
+}
+
+// mayBeHeader compares first letters, which spares most lines a second reading.
+func (t *table) mayBeHeader(line []byte) bool {
+	const ignored = " \t_\""
+	first, _ := utf8.DecodeRune(bytes.TrimLeft(line, ignored))
+	first = unicode.ToLower(first)
+	for _, header := range t.headers {
+		for _, name := range header {
+			initial, size := utf8.DecodeRuneInString(strings.TrimLeft(name, ignored))
+			if size == 0 || unicode.ToLower(initial) == first {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // sameName takes "First Name" for first_name.

@@ -51,6 +51,8 @@ type Env struct {
 	DeadLetters reject.DeadLetters
 	// Unmatched counts the lines that do not match. It may be nil.
 	Unmatched *atomic.Int64
+	// FromFiles says that the source reads files, which wait while a batch fails.
+	FromFiles bool
 	// Now gives a year to times that have none.
 	Now   func() time.Time
 	Dates eventtime.Compiler
@@ -62,6 +64,7 @@ type Interceptor struct {
 	format    format
 	out       writer
 	preserve  bool
+	fromFiles bool
 	onInvalid reject.Policy
 	unmatched *atomic.Int64
 }
@@ -71,6 +74,7 @@ func New(s topologies.Settings, env Env) (*Interceptor, error) {
 	in := &Interceptor{
 		format:    newFormat(s, env),
 		preserve:  s.Bool("preserveExisting"),
+		fromFiles: env.FromFiles,
 		onInvalid: reject.Read(s, "onInvalid", env.DeadLetters),
 		unmatched: env.Unmatched,
 	}
@@ -79,6 +83,13 @@ func New(s topologies.Settings, env Env) (*Interceptor, error) {
 
 // Intercept implements interceptor.Interceptor.
 func (in *Interceptor) Intercept(batch *record.Slab) error {
+	csv, isCSV := in.format.(*table)
+	if isCSV && in.fromFiles {
+		err := csv.checkOrder(batch)
+		if err != nil {
+			return err
+		}
+	}
 	batch.Keep(func(i int) bool { return in.event(batch, i) })
 	return nil
 }
