@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 )
@@ -41,6 +42,33 @@ func (t *taildir) reportLoss(s *storedStream, reached int64) {
 	t.log.Error("unread lines are lost: the log was deleted or truncated, and no readable copy was found; "+next,
 		"file", s.path, "from", reached, "bytes", e.Size-reached, "lines", lines)
 	t.counters.Lost.Add(lines)
+}
+
+// warnOfVanished names the logs that the last run was following and had read to their end, and that
+// no file continues. Nothing tells whether they got more lines, so none count as lost.
+func (t *taildir) warnOfVanished() {
+	for _, s := range t.stored.byName {
+		e := t.backlog.get(s.name)
+		if !t.wasFollowed(s) || e.Size > e.Settled || e.identity.Rotated || t.groupOfStream(s) == nil || t.awaitsTurn(s) {
+			continue
+		}
+		resumes := false
+		f := t.byPath[s.path]
+		if f != nil {
+			f.peek(func() { resumes = s.isIn(f) })
+		}
+		if !resumes {
+			t.log.Warn("log was deleted, truncated or moved while the source was down, and no readable copy was found; any lines that it got meanwhile are not delivered",
+				"file", s.path, "read", e.Settled)
+		}
+	}
+}
+
+// wasFollowed reports whether s was the latest stream of a matching file when the position file was last written.
+func (t *taildir) wasFollowed(s *storedStream) bool {
+	isLater := func(other *storedStream) bool { return other != s && other.mtime >= s.mtime }
+	isEntry := func(p position) bool { return p.Path == s.path && p.Pos > 0 }
+	return s.matched && slices.ContainsFunc(t.listed[s.id.Inode], isEntry) && !slices.ContainsFunc(t.stored.byInode[s.id.Inode], isLater)
 }
 
 func (t *taildir) expireLossReport() {

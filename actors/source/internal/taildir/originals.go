@@ -56,7 +56,10 @@ func (t *taildir) logDirs() map[string]time.Time {
 
 // originalOf is the path under which a file group matched a rotated file, or "".
 func (t *taildir) originalOf(path string) string {
-	if indexedName(path) != "" && t.matches(unpacked(path)) {
+	if indexedName(path) != "" && t.matches(unpacked(path)) { // it is a log of its own
+		if unpacked(path) == path {
+			return ""
+		}
 		return unpacked(path)
 	}
 	dir := filepath.Dir(path)
@@ -111,13 +114,15 @@ func (t *taildir) isOfLog(m found, original string) bool {
 	return r.formerLogs[original]
 }
 
-// isOfOtherInstance reports whether m is named like app-2.log.gz, and no stream of app.log is in a file with such a name.
+// isOfOtherInstance reports whether m is named like app-2.log or app-2.log.gz, and no stream of app.log is in a file with such a name.
 func (t *taildir) isOfOtherInstance(ctx context.Context, m found, original string) bool {
 	name := filepath.Base(original)
 	if indexedName(m.path) != name {
 		return false
 	}
-	files := slices.DeleteFunc(t.inodes.candidates(original, time.Time{}), func(o found) bool { return indexedName(o.path) != name })
+	files := slices.DeleteFunc(t.inodes.candidates(original, time.Time{}), func(o found) bool {
+		return indexedName(o.path) != name || unpacked(o.path) == o.path && t.matches(o.path)
+	})
 	slices.SortFunc(files, olderFirst)
 	return !slices.ContainsFunc(files[max(0, len(files)-olderMax):], func(o found) bool {
 		c, err := readSample(ctx, o)

@@ -2,8 +2,11 @@ package taildir_test
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,6 +39,7 @@ func TestUnseenLogsAreFoundWhateverTheirNameAndPlace(t *testing.T) {
 	for _, c := range []struct{ pattern, log, rotated string }{
 		{`app\.log`, "app.log", "app.log.%d.gz"},
 		{`app\.log`, "app.log", "app-%d.log.gz"},
+		{`app\.log`, "app.log", "app-%d.log"},
 		{`app\.log`, "app.log", "app.log.2026010%d.bak"},
 		{`app\.log`, "app.log", "2026-01/app-01-31-2026-%d.log.gz"},
 		{`web-01`, "web-01", "web-01.%d.gz"},
@@ -96,6 +100,85 @@ func TestTheCompressedLogOfAnotherInstanceIsNotRead(t *testing.T) {
 	tl.runAndRotate()
 	tl.writeAt("app-2.log.gz", tl.gzipped("of another instance\n"), time.Now())
 	tl.start().wantsOnly("last")
+}
+
+// Log4j 2 renames app.log to app-N.log, and renumbers the older files once it has its maximum.
+func TestLogsThatLog4jRenamesDuringAStopAreDeliveredInOrder(t *testing.T) {
+	for _, option := range []string{"false", "true"} {
+		tl := newTail(t, `(app|zz-last)\.log`, "copyTruncate", option)
+		tl.writeAt("app-1.log", "before the first start\n", time.Now().Add(-time.Hour))
+		tl.write("app.log", "one\n")
+		tl.start().wants("one")
+		tl.stop()
+		rename := func(from, to string) { tl.do(os.Rename(tl.path(from), tl.path(to))) }
+		tl.writeAt("app.log", "two\n", time.Now())
+		rename("app.log", "app-2.log")
+		tl.writeAt("app.log", "six\n", time.Now())
+		rename("app.log", "app-3.log")
+		tl.writeAt("app.log", "ten\n", time.Now())
+		rename("app-2.log", "app-1.log")
+		rename("app-3.log", "app-2.log")
+		rename("app.log", "app-3.log")
+		tl.write("app.log", "last\n")
+		tl.start().wantsOnly("two", "six", "ten", "last")
+		tl.wantsLost(0)
+	}
+}
+
+func TestTheLogOfAnotherInstanceIsNamedAndNotRead(t *testing.T) {
+	tl := newTail(t, `(app|app-1|zz-last)\.log`)
+	tl.runAndRotate()
+	tl.write("app-1.log", "followed\n")
+	tl.writeAt("app-2.log", "of another instance\n", time.Now())
+	wantsLogged := tl.captureLog()
+	tl.start().eventually("both logs are read", func() bool { return len(tl.out.Bodies()) >= 2 })
+	wantsLogged("seems to be of another log", "app-2.log")
+	tl.restart().wantsNoMore()
+}
+
+func TestATarArchiveOfALogIsNamedAndNotRead(t *testing.T) {
+	for _, name := range []string{"app.log.1.tar.gz", "app.log-20260101.tgz"} {
+		tl := newTail(t, `.*\.log`)
+		tl.runAndRotate()
+		tl.writeAt(name, tl.gzipped("app.log\x00\x00two\n"), time.Now())
+		wantsLogged := tl.captureLog()
+		tl.start().wantsOnly("last")
+		wantsLogged("tar archive is not read", name)
+	}
+}
+
+func TestALogThatVanishesDuringAStopIsNamedOnce(t *testing.T) {
+	for _, option := range []string{"false", "true"} {
+		tl := newTail(t, `.*\.log`, "copyTruncate", option)
+		var want []string
+		for _, name := range []string{"deleted", "kept", "packed", "renamed", "truncated"} {
+			tl.write(name+".log", name+"\n")
+			want = append(want, name)
+		}
+		tl.start().eventually("all logs are read", func() bool { return len(tl.out.Bodies()) >= len(want) })
+		tl.stop()
+		tl.archive("packed.log", "packed.log.1.gz")
+		tl.do(os.Rename(tl.path("renamed.log"), tl.path("renamed.log.1")))
+		tl.do(os.Remove(tl.path("deleted.log")))
+		tl.do(os.Truncate(tl.path("truncated.log"), 0))
+		logFile, err := os.Create(filepath.Join(t.TempDir(), "log"))
+		tl.do(err)
+		tl.env.Log = slog.New(slog.NewTextHandler(logFile, nil))
+		tl.start().wantsOnly()
+		tl.stop()
+		tl.do(logFile.Close())
+		log, err := os.ReadFile(logFile.Name())
+		tl.do(err)
+		var named []string
+		for _, m := range regexp.MustCompile(`while the source was down.*/(\w+)\.log`).FindAllSubmatch(log, -1) {
+			named = append(named, string(m[1]))
+		}
+		slices.Sort(named)
+		if !slices.Equal(named, []string{"deleted", "truncated"}) {
+			t.Errorf("copyTruncate %s: two starts have named %q, want deleted and truncated:\n%s", option, named, log)
+		}
+		tl.wantsLost(0)
+	}
 }
 
 func TestRotationsWhileARotatedLogWaitsForTheChannelLoseNothingAndKeepTheOrder(t *testing.T) {

@@ -139,7 +139,7 @@ func (t *taildir) isNext(s *storedStream) bool {
 		}
 	}
 	return !slices.ContainsFunc(t.order, func(f *tailFile) bool {
-		if f.listed || !f.dirty || f.mtime.After(time.Unix(0, s.mtime)) || !rotatedBeside(f.path, s.path) {
+		if f.listed || !f.dirty || f.mtime.After(time.Unix(0, s.mtime)) || filepath.Dir(f.path) != filepath.Dir(s.path) || !mayBeRotated(f.path, s.path) {
 			return false
 		}
 		return f.looked.IsZero() || f.scanned < max(f.size, t.backlog.get(f.stream).Size)
@@ -255,6 +255,7 @@ func (t *taildir) openIfCopy(m found, s *storedStream) (*tailFile, error) {
 	}
 	switch {
 	case related(m.path, s.path), m.id == s.id, c.born != 0 && c.born >= s.mtime:
+	case mayBeRotated(m.path, s.path) && m.id.Inode == t.backlog.get(s.name).identity.Inode:
 	case c.born == 0 && (s.print.n == printMax || namedAfter(m.path, s.path)):
 	default:
 		c.close()

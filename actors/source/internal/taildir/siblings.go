@@ -28,13 +28,14 @@ const (
 )
 
 var (
-	packedSuffix = regexp.MustCompile(`\.(gz|bz2|zst|lz4|xz|zip)$`)
+	packedSuffix = regexp.MustCompile(`(?:\.tar)?\.(?:gz|bz2|zst|lz4|xz|zip|tar|tgz)$`)
+	tarSuffix    = regexp.MustCompile(`\.(?:tgz|tar(?:\.[a-z0-9]+)?)$`)
 	// numberAtEnd is as in app.log.1, app.log-20260101 and app.log.20260101.bak.
 	numberAtEnd = regexp.MustCompile(`^(.+?)[._-]\d[\d._T:-]*(?:bak|old)?$`)
 	// numberInside is as in app.1.log, app-2026-01-01.0.log and app-01-31-2026-1.log. app-2.log is more likely another log.
 	numberInside = regexp.MustCompile(`^(.+?)(?:\.\d+|[._-](?:\d{4}[._-]?\d\d[._-]?\d\d|\d\d-\d\d-\d{4})[\d._T:-]*)(\.[A-Za-z]+)$`)
-	// indexInside is as in log4j2's app-2.log.gz, which may also be the compressed log app-2.log.
-	indexInside = regexp.MustCompile(`^(.+)-\d+(\.[A-Za-z]+)` + packedSuffix.String())
+	// indexInside is as in log4j2's app-2.log, which may also be another log.
+	indexInside = regexp.MustCompile(`^(.+)-\d+(\.[A-Za-z]+)$`)
 )
 
 func unpacked(path string) string { return packedSuffix.ReplaceAllString(path, "") }
@@ -51,9 +52,9 @@ func originalName(path string) string {
 	return name
 }
 
-// indexedName is app.log for app-2.log.gz, and "" for other forms.
+// indexedName is app.log for app-2.log and app-2.log.gz, and "" for other forms.
 func indexedName(path string) string {
-	if m := indexInside.FindStringSubmatch(filepath.Base(path)); m != nil {
+	if m := indexInside.FindStringSubmatch(unpacked(filepath.Base(path))); m != nil {
 		return m[1] + m[2]
 	}
 	return ""
@@ -158,11 +159,11 @@ func (x inodeIndex) candidates(path string, since time.Time) []found {
 	return append(related, others...)
 }
 
-// relatedNames has, by path, those of files that are related to path.
+// relatedNames has, by path, those of files that may be rotated from path.
 func relatedNames(files []found, path string) map[string]fileio.FileID {
 	names := map[string]fileio.FileID{}
 	for _, m := range files {
-		if related(m.path, path) {
+		if mayBeRotated(m.path, path) {
 			names[m.path] = m.id
 		}
 	}
@@ -172,7 +173,12 @@ func relatedNames(files []found, path string) map[string]fileio.FileID {
 // related reports whether rotation usually makes a name like that of later from that of path.
 func related(later, path string) bool {
 	name := originalName(later)
-	return name == filepath.Base(path) || name == originalName(path) || indexedName(later) == filepath.Base(path)
+	return name == filepath.Base(path) || name == originalName(path) || indexedName(later) == filepath.Base(path) && packedSuffix.MatchString(later)
+}
+
+// mayBeRotated is related, or app-2.log for app.log, which as often is the live log of another instance.
+func mayBeRotated(later, path string) bool {
+	return related(later, path) || indexedName(later) == filepath.Base(path)
 }
 
 // rotatedBeside is related for two files of one directory.

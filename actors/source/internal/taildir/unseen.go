@@ -94,6 +94,7 @@ func (t *taildir) startBacklog(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	t.warnOfVanished()
 	t.backlogWriter.loaded = true
 	t.saveBacklog(saveState)
 	return nil
@@ -185,7 +186,7 @@ func (t *taildir) findUnseen(ctx context.Context, files []found, starting bool) 
 		case err == nil && (c.Prefix.Len == 0 || t.isKnown(c, original)):
 			r.accounted[m] = true
 		case m.changed() || ctx.Err() != nil:
-			complete = false
+			complete = complete && m.isLiveInstance()
 		case err != nil && starting:
 			if m.mtime.After(r.checked) {
 				t.noteUnreadable(m, original)
@@ -205,7 +206,7 @@ func (t *taildir) findUnseen(ctx context.Context, files []found, starting bool) 
 		t.findAllRotated(ctx)
 	}
 	for _, m := range unknown {
-		complete = t.accountFor(ctx, m, starting) && complete
+		complete = (t.accountFor(ctx, m, starting) || m.isLiveInstance()) && complete
 	}
 	return complete
 }
@@ -229,10 +230,10 @@ func (t *taildir) accountFor(ctx context.Context, m found, starting bool) bool {
 		return true
 	case t.isOtherFile(c), !starting && !t.isOfLog(m, c.Path):
 	case starting && r.regrouped && len(t.stored.byPath[c.Path]) == 0:
+	case tarSuffix.MatchString(m.path):
+		t.log.Warn("tar archive is not read; it may have lines that were not delivered", "file", m.path, "log", c.Path)
 	case t.isOfOtherInstance(ctx, m, c.Path):
-		if starting {
-			t.log.Warn("compressed file is not read, since it seems to be of another log", "file", m.path, "log", c.Path)
-		}
+		t.log.Warn("file is not read, since it seems to be of another log; if it is a rotated one, let filegroups match it", "file", m.path, "log", c.Path)
 	case starting && t.mayBeReadByOthers(c.Path):
 		t.warnReadByOthers(m)
 	case t.inNewDir(c.Path):
@@ -318,6 +319,20 @@ func (m found) changed() bool {
 	}
 	id, _ := fileio.IDOf(info)
 	return id != m.id || info.Size() != m.size || !info.ModTime().Equal(m.mtime)
+}
+
+// isLiveInstance reports whether m is named like app-2.log and has grown since it was found.
+// A check that waited for such a log to rest might never be complete.
+func (m found) isLiveInstance() bool {
+	if indexedName(m.path) == "" || unpacked(m.path) != m.path {
+		return false
+	}
+	info, err := os.Stat(m.path)
+	if err != nil {
+		return false
+	}
+	id, _ := fileio.IDOf(info)
+	return id == m.id && info.Size() > m.size
 }
 
 // addUnseen names the stream after the file's time. Its inode is 0, as the original's is unknown.
